@@ -21,6 +21,7 @@ import (
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/reads"
+	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -61,7 +62,7 @@ type Cache struct {
 	reader cached.Reader
 
 	// Set only in a reconcile.
-	secrets   *controller.Secrets
+	secrets   *telemetry.Secrets
 	reconcile *controller.Reconcile
 	key       *Key
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/authorship"
 	"github.com/gocampus/hark/internal/controller/cached"
+	"github.com/gocampus/hark/internal/controller/tracking"
 	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/decoded"
@@ -266,9 +267,7 @@ func New[T any](m *Manager, o Options[T]) *Controller[T] {
 		c.addFinalizer(&o)
 	}
 	if slices.ContainsFunc(r.cache.kinds, (*cachedKind).isTracked) {
-		r.tracker = reads.New(r.core.Covers)
-		r.core.Listen(r.tracker)
-		r.core.ListenToScope(r.tracker)
+		r.tracker = tracking.NewTracker(r.core)
 	}
 
 	for _, observer := range m.options.Observers {

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/controller/tracking"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
@@ -48,7 +49,7 @@ func (k *cachedKind) isTracked() bool {
 // endReconcile tells the layers that a reconcile has ended.
 func (r *untypedController) endReconcile(ended *controller.Reconcile) {
 	if r.tracker != nil {
-		r.tracker.End(ended)
+		tracking.End(r.tracker, ended)
 	}
 }
 
@@ -81,7 +82,7 @@ func (r *untypedController) connectReads(k *cachedKind, own []*factory.Shared) *
 				return r.passesFilter(w, kind, e)
 			})
 		}
-		r.core.AddSource(tracked.Source(shared, passes))
+		r.core.AddSource(tracking.Source(tracked, &k.kind, shared, passes))
 	}
 	return tracked
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/chans"
-	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
@@ -32,7 +31,7 @@ func (r *untypedController) status() telemetry.Status {
 	if len(s.Informers) > 0 {
 		s.Kind = s.Informers[0].Kind
 	}
-	s.Waiting = controller.WaitingFor(s.Informers)
+	s.Waiting = telemetry.WaitingFor(s.Informers)
 	return s
 }
 

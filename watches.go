@@ -22,6 +22,7 @@ import (
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/resourcekey"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -327,7 +328,7 @@ func (r *untypedController) mapRelated(
 			}
 		}
 
-		slices.SortFunc(keys, controller.CompareKeys)
+		slices.SortFunc(keys, resourcekey.Compare)
 		return slices.Compact(keys), failure
 	}
 }

@@ -15,7 +15,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 
-	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
@@ -38,7 +37,7 @@ func (o observedCache) Status() telemetry.Status {
 	case slices.ContainsFunc(s.Informers, isUnsynced):
 		// This comes first, because a manager joins the election only after its
 		// cache has synced.
-		s.Waiting = controller.WaitingFor(s.Informers)
+		s.Waiting = telemetry.WaitingFor(s.Informers)
 	case o.settings.awaitsElection():
 		s.AwaitsElection = true
 	default:

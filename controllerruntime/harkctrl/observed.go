@@ -14,7 +14,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/gocampus/hark/internal/chans"
-	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/logs"
 	"github.com/gocampus/hark/internal/stuck"
@@ -214,7 +213,7 @@ func (o *observedController) addInformers(s *telemetry.Status) {
 	}
 
 	if w.started.Load() == nil || slices.ContainsFunc(s.Informers, isUnsynced) {
-		s.Waiting = controller.WaitingFor(s.Informers)
+		s.Waiting = telemetry.WaitingFor(s.Informers)
 		return
 	}
 	s.Synced = true

@@ -13,10 +13,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/resourcekey"
 	"github.com/gocampus/hark/internal/stuck"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
@@ -56,7 +56,7 @@ func (o *observedController) Reconcile(
 	isWatched := o.runs.Begin(run.key, label, r.Started)
 	ctx = stuck.LabelWorker(ctx, label)
 	if o.versions != nil {
-		run.secrets = new(controller.Secrets)
+		run.secrets = new(telemetry.Secrets)
 		ctx = writes.ReportSecrets(ctx, func(secret *wire.Object) {
 			run.secrets.Add(secretKind, secret)
 		})
@@ -299,7 +299,7 @@ func (o *observedController) reportChange(i *dropin.SharedIndexInformer, e infor
 		return
 	}
 
-	cause := controller.CauseOf(new(i.Kind()), e)
+	cause := telemetry.CauseOf(new(i.Kind()), e)
 	for _, hooks := range o.hooks {
 		if hooks.Changed != nil && cause.IsChange() {
 			hooks.Changed(cause)
@@ -310,13 +310,13 @@ func (o *observedController) reportChange(i *dropin.SharedIndexInformer, e infor
 // noteReaders records an event as the cause of its readers' next reconciles. The
 // caller must then queue each reader, because only a reconcile removes the note.
 func (o *observedController) noteReaders(
-	i *dropin.SharedIndexInformer, e informer.Event, readers []controller.Key,
+	i *dropin.SharedIndexInformer, e informer.Event, readers []resourcekey.Key,
 ) {
 	if o == nil || o.versions == nil {
 		return
 	}
 
-	cause := controller.CauseOf(new(i.Kind()), e)
+	cause := telemetry.CauseOf(new(i.Kind()), e)
 	cause.Read = true
 	o.mu.Lock()
 	defer o.mu.Unlock()

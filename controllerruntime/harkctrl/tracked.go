@@ -11,12 +11,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/reads"
+	"github.com/gocampus/hark/internal/resourcekey"
+	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -26,7 +27,7 @@ type run struct {
 	wrapper *Wrapper
 	key     watch.Key
 	reads   reads.Run
-	secrets *controller.Secrets // nil unless an observer may show the error
+	secrets *telemetry.Secrets // nil unless an observer may show the error
 }
 
 type runKey struct{}
@@ -174,7 +175,7 @@ func (w *Wrapper) follow(c *harkCache, i *dropin.SharedIndexInformer) *trackedIn
 	})
 
 	queue := w.started.Load().queue
-	enqueue := func(readers []controller.Key) {
+	enqueue := func(readers []resourcekey.Key) {
 		for _, reader := range readers {
 			queue.Add(reconcile.Request{NamespacedName: types.NamespacedName(reader.Key)})
 		}

@@ -20,11 +20,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
-	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/delta"
 	"github.com/gocampus/hark/internal/reads"
+	"github.com/gocampus/hark/internal/resourcekey"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -211,7 +211,7 @@ func (w *Wrapper) reconcile(
 	// gets the same error when it reads its object.
 	_ = w.findPrimary(ctx)
 
-	key := controller.Key{Key: watch.Key(request.NamespacedName)}
+	key := resourcekey.Key{Key: watch.Key(request.NamespacedName)}
 	r := &run{wrapper: w, key: key.Key, reads: w.tracker.Begin(key)}
 
 	// The run must end even if the Reconciler panics, which counts as a failure.
@@ -302,7 +302,7 @@ func (w *Wrapper) forgetIfGone(name watch.Key) {
 		return exists || !isSynced
 	}
 
-	w.tracker.ForgetIf(controller.Key{Key: name}, func() bool {
+	w.tracker.ForgetIf(resourcekey.Key{Key: name}, func() bool {
 		return !slices.ContainsFunc(w.primaryInformers(), mayHave)
 	})
 	w.observed.Load().forgetIfGone(name)

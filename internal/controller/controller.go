@@ -14,19 +14,13 @@ import (
 	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/resourcekey"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
-	"github.com/gocampus/hark/watch"
 )
 
-// Key identifies an object of any kind.
-type Key struct {
-	Resource string // as kubectl names it: "pods", "deployments.apps"
-	watch.Key
-}
-
-// String returns pods/default/web, or nodes/node-1.
-func (k Key) String() string { return k.Resource + "/" + k.Key.String() }
+// Key identifies an object of any kind. It is the item of the work queue.
+type Key = resourcekey.Key
 
 // Options configure a Controller. Reconcile, AfterEnd, OnProblem, OnLoop,
 // OnFight, OnStuck and OnAllBusy are required.
@@ -134,11 +128,11 @@ type Controller struct {
 	termChanged []time.Time
 	// unfinishedAbsent has the keys without an object whose last reconcile has
 	// left them delayed, parked or waiting.
-	unfinishedAbsent KeyMap[struct{}]
+	unfinishedAbsent resourcekey.Map[struct{}]
 	// dropped has the keys whose objects have left the store although their part
 	// is still in the scope. They stay until the part opens again: see
 	// handleDroppedObject.
-	dropped KeyMap[struct{}]
+	dropped resourcekey.Map[struct{}]
 	// parkedAbsent has the keys that were parked without an object, the oldest
 	// first.
 	parkedAbsent []Key

@@ -19,6 +19,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/testing/randtest"
@@ -176,7 +177,7 @@ func TestTerm_beginsIfNoReplicaMayWatch(t *testing.T) {
 			rig.Settle(time.Minute) // it may ask for Leases before its first watch has failed
 			before := opaque.Unwrap(second).Status().Replicas.Leases
 			rig.Settle(5 * time.Minute)
-			if after := opaque.Unwrap(second).Status().Replicas.Leases; !slices.EqualFunc(before, after, func(a, b election.LeaseStatus) bool { return a.Since.Equal(b.Since) }) {
+			if after := opaque.Unwrap(second).Status().Replicas.Leases; !slices.EqualFunc(before, after, func(a, b membership.LeaseStatus) bool { return a.Since.Equal(b.Since) }) {
 				t.Errorf("the Leases keep moving: %v, then %v", before, after)
 			}
 			first.cut.Store("coordination")

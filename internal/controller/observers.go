@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
@@ -117,17 +116,6 @@ func (c *Controller) ReportFiltered(cause telemetry.Cause) {
 		if hooks.Filtered != nil {
 			hooks.Filtered(cause)
 		}
-	}
-}
-
-// CauseOf returns the cause for an event.
-func CauseOf(kind *kube.Kind, e informer.Event) telemetry.Cause {
-	return telemetry.Cause{
-		Reason:   telemetry.Reason(e.Cause.String()),
-		Received: e.Received,
-		Queued:   time.Now(),
-		Merged:   e.Merged,
-		Kind:     kind, Key: e.Key, Type: e.Type, Old: e.Old, New: e.New,
 	}
 }
 
@@ -355,4 +343,17 @@ func (o *observers) describe(k Key, s *telemetry.KeyStatus) {
 	if err != nil {
 		s.Error = err.Error() // it may search for Secrets
 	}
+}
+
+// hiddenError returns the error of a reconcile without the values of the Secrets
+// that it has got or read.
+func (r *Reconcile) hiddenError() error {
+	if r.Err == nil || r.Outcome == telemetry.OutcomeSkipped {
+		return r.Err
+	}
+	r.Secrets.Add(r.Kind, r.Object, r.Last)
+	for _, cause := range r.Causes {
+		r.Secrets.Add(cause.Kind, cause.Old, cause.New)
+	}
+	return r.Secrets.Hide(r.Err)
 }

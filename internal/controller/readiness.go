@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/chans"
-	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/reflector"
@@ -220,7 +219,7 @@ func (c *Controller) leasesNeedingReadiness() (blocked, vacant bool) {
 		if l.Working && c.terms[shard] == nil {
 			return true, true
 		}
-		if l.Reason == election.ReasonNotSynced && !l.Working {
+		if l.Reason == membership.ReasonNotSynced && !l.Working {
 			blocked = true
 		}
 		if l.Vacant {

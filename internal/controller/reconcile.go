@@ -28,7 +28,7 @@ type Reconcile struct {
 	Key Key
 	// Secrets has the Secrets that the reconcile has read. Observers do not get
 	// their values.
-	Secrets Secrets
+	Secrets telemetry.Secrets
 	// ID is the same for all reconciles of one key in one controller. Their reads
 	// pass it as informer.Read.Reader.
 	ID any

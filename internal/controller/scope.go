@@ -10,6 +10,7 @@ import (
 	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/resourcekey"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/watch"
 )
@@ -51,7 +52,10 @@ func (p Part) Objects() iter.Seq2[Key, *wire.Object] {
 	}
 }
 
-func (p Part) isNamespace() bool { return p.source.Informer.Scope().Namespaces != nil }
+// Namespace returns the name of a part that is a namespace, and false for a shard.
+func (p Part) Namespace() (string, bool) {
+	return p.name, p.source.Informer.Scope().Namespaces != nil
+}
 
 // ScopeListener is a layer above the controller that keeps state for keys. Its
 // methods are called one at a time.
@@ -365,7 +369,7 @@ func (c *Controller) enqueueIfGone(k Key) {
 }
 
 // keysIn returns the keys of a part in a map that mu guards.
-func (c *Controller) keysIn(m *KeyMap[struct{}], p Part) []Key {
+func (c *Controller) keysIn(m *resourcekey.Map[struct{}], p Part) []Key {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return m.In(p)

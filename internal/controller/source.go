@@ -14,6 +14,7 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/resourcekey"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
@@ -139,13 +140,8 @@ func (c *Controller) ObjectKeys() []Key {
 			keys = append(keys, Key{s.resource, object.Key()})
 		}
 	}
-	slices.SortFunc(keys, CompareKeys)
+	slices.SortFunc(keys, resourcekey.Compare)
 	return keys
-}
-
-// CompareKeys orders keys by resource, namespace and name.
-func CompareKeys(a, b Key) int {
-	return cmp.Or(cmp.Compare(a.Resource, b.Resource), a.Compare(b.Key))
 }
 
 // ErrNotWorking is returned by Enqueue for a key whose shard this process does
@@ -302,12 +298,12 @@ func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e informer.Event) {
 		return // each term begins with all objects
 	}
 	if e.Cause == watch.CauseScope {
-		c.handleScopeEvent(s, CauseOf(kind, e), e)
+		c.handleScopeEvent(s, telemetry.CauseOf(kind, e), e)
 		return
 	}
 
 	keys, err := c.mapEvent(s, kind, e)
-	cause := CauseOf(kind, e)
+	cause := telemetry.CauseOf(kind, e)
 	if s.Primary && len(keys) == 0 {
 		c.ReportFiltered(cause)
 
@@ -429,7 +425,7 @@ func (c *Controller) enqueueListed(all []listedObject, reason telemetry.Reason) 
 		if kinds[l.source] == nil {
 			kinds[l.source] = new(l.source.Selection.Kind())
 		}
-		cause := CauseOf(kinds[l.source], InitialEvent(l.object))
+		cause := telemetry.CauseOf(kinds[l.source], InitialEvent(l.object))
 		cause.Reason = reason
 		k := Key{l.source.resource, l.object.Key()}
 		c.expectInOtherForms(l.source, InitialEvent(l.object), k)
@@ -475,7 +471,7 @@ func (c *Controller) enqueueKeysOf(
 		c.handleMappingError(s, e, err)
 	}
 
-	cause := CauseOf(kind, e)
+	cause := telemetry.CauseOf(kind, e)
 	cause.Reason = reason
 	for _, k := range keys {
 		if wanted(k) {

@@ -7,7 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/internal/chans"
-	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/telemetry/keystatus"
@@ -53,7 +53,7 @@ func (c *Controller) Status() telemetry.Status {
 	if s.Synced && !slices.ContainsFunc(s.Informers, isUnlisted) {
 		s.Waiting = describeStaleKind(s.Informers)
 	} else {
-		s.Waiting = WaitingFor(s.Informers)
+		s.Waiting = telemetry.WaitingFor(s.Informers)
 	}
 	return s
 }
@@ -79,32 +79,11 @@ func describeStaleKind(informers []telemetry.Informer) string {
 	return ""
 }
 
-// WaitingFor says why a controller with these informers is not synced.
-func WaitingFor(informers []telemetry.Informer) string {
-	if len(informers) == 0 {
-		return "waiting for the kinds that it watches"
-	}
-
-	waiting := "handling the existing objects"
-	for _, i := range informers {
-		if i.Reflector.Synced {
-			continue
-		}
-		waiting = "waiting for the first list of " + i.Name
-
-		// An informer that fails explains more than one that is merely slow.
-		if i.Reflector.Reason != nil {
-			return fmt.Sprintf("%s: %v", waiting, i.Reflector.Reason)
-		}
-	}
-	return waiting
-}
-
 // replicasStatus returns the state of the Leases. A Lease whose term is not open
 // yet is not working.
-func (c *Controller) replicasStatus() election.Status {
+func (c *Controller) replicasStatus() membership.Status {
 	if c.options.Replicas == nil {
-		return election.Status{}
+		return membership.Status{}
 	}
 
 	status := c.options.Replicas.Status()
@@ -126,9 +105,9 @@ func (c *Controller) replicasStatus() election.Status {
 
 		// The process still leads, so a failed renewal cannot be the reason why
 		// this controller is not working yet.
-		reasonApplies := l.Reason == election.ReasonNotSynced || hasHandedOver && l.Reason != ""
+		reasonApplies := l.Reason == membership.ReasonNotSynced || hasHandedOver && l.Reason != ""
 		if !reasonApplies {
-			l.Reason = election.ReasonCatchingUp
+			l.Reason = membership.ReasonCatchingUp
 			l.Message = "this process has the lease, and makes its caches current before it works"
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	utilerrors "k8s.io/apimachinery/pkg/util/errors"
 
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/resourcekey"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/internal/workqueue/outcome"
@@ -215,7 +216,7 @@ func (c *Controller) endWait(done <-chan struct{}) {
 	defer c.mu.Unlock()
 
 	keys := c.waits.byChannel[done]
-	for _, k := range slices.SortedFunc(maps.Keys(keys), CompareKeys) {
+	for _, k := range slices.SortedFunc(maps.Keys(keys), resourcekey.Compare) {
 		// A key without a term is not lost, because the next term queues every key.
 		_ = c.enqueueLocked(k, telemetry.Cause{}, keys[k])
 		c.waits.forget(k)

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/display/dashapi"
-	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/election/membership"
 )
 
 const (
@@ -26,7 +26,7 @@ const (
 
 // addReplicas adds the Leases to the document of a controller. It sets the
 // State if this process works with none of them.
-func addReplicas(c *dashapi.Controller, s election.Status, now time.Time) {
+func addReplicas(c *dashapi.Controller, s membership.Status, now time.Time) {
 	c.Identity = s.Identity
 	working := len(s.Leases) == 0
 	for _, l := range s.Leases {
@@ -59,8 +59,8 @@ func addReplicas(c *dashapi.Controller, s election.Status, now time.Time) {
 // The Reason is that of this process, so it says nothing about another one that
 // holds the Lease.
 func leaseCode(l dashapi.Lease, now time.Time) string {
-	hasFailed := l.Reason == election.ReasonForbidden ||
-		l.Reason == election.ReasonRequestFailed || l.Reason == election.ReasonNotRenewed
+	hasFailed := l.Reason == membership.ReasonForbidden ||
+		l.Reason == membership.ReasonRequestFailed || l.Reason == membership.ReasonNotRenewed
 	switch {
 	case l.Working:
 		return ""
@@ -68,7 +68,7 @@ func leaseCode(l dashapi.Lease, now time.Time) string {
 		return noWorker
 	case l.Vacant:
 		return takingOver
-	case l.Reason == election.ReasonForbidden:
+	case l.Reason == membership.ReasonForbidden:
 		return leaseUnusable
 	}
 	return ""
@@ -83,8 +83,8 @@ func leaseFindings(
 	for _, c := range controllers {
 		for _, l := range c.Leases {
 			code := leaseCode(l, now)
-			waitsForCaches := l.Reason == election.ReasonNotSynced ||
-				l.Reason == election.ReasonNotStarted || l.Reason == election.ReasonCatchingUp
+			waitsForCaches := l.Reason == membership.ReasonNotSynced ||
+				l.Reason == membership.ReasonNotStarted || l.Reason == membership.ReasonCatchingUp
 			followsFromCaches := waitsForCaches && (c.State == notStarted || hasFailingInformer)
 			if code == "" || c.State == stopped || followsFromCaches {
 				continue
@@ -151,8 +151,8 @@ func lastMoves(controllers []*recorder) (moves []dashapi.Move) {
 // failover, and would hide it.
 func trimMoves(moves []dashapi.Move) []dashapi.Move {
 	for i := len(moves) - 1; i >= 0 && len(moves) > maxMoves; i-- {
-		isFirstHolder := moves[i].Reason == string(election.MoveCreated) && moves[i].From == ""
-		if isFirstHolder || moves[i].Reason == string(election.MoveBalanced) {
+		isFirstHolder := moves[i].Reason == string(membership.MoveCreated) && moves[i].From == ""
+		if isFirstHolder || moves[i].Reason == string(membership.MoveBalanced) {
 			moves = slices.Delete(moves, i, i+1)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/display/dashapi"
-	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
@@ -29,7 +29,7 @@ type controllerSnapshot struct {
 	frequent map[watch.Key]int            // the runs of the last minute, from frequentRuns on
 	stuck    int                          // reconciles
 	fights   []telemetry.Fight
-	moves    []election.Move
+	moves    []membership.Move
 }
 
 // hasObjects reports whether the keys name objects. Those of a pool without an

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/rand"
 
 	"github.com/gocampus/hark/internal/election/lease"
+	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -116,7 +117,7 @@ type Elector struct {
 	active int
 
 	// moves is Status.Moves. Its elements never change.
-	moves []Move
+	moves []membership.Move
 
 	// changed is closed and replaced when the status changes.
 	changed chan struct{}

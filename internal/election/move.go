@@ -5,69 +5,8 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/election/lease"
+	"github.com/gocampus/hark/internal/election/membership"
 )
-
-// Move records a failover: a Lease has got a new holder, or this process has it
-// again after a loss.
-type Move struct {
-	// Time is when the new holder took the Lease, even if this process has seen
-	// that later. It comes from the holder's clock, but is neither in the future
-	// nor before the last time at which the Lease is known to have been
-	// unchanged. If the holder needed several attempts while this process was
-	// cut off, it is the time of an attempt that has failed, at most
-	// Options.LeaseDuration earlier.
-	Time  time.Time
-	Lease string
-
-	// From is the former holder. It is "" if there was none, or if it had
-	// released the Lease before this process started.
-	From, To string
-	Reason   MoveReason
-}
-
-// MoveReason says why a Lease has moved.
-type MoveReason string
-
-// The reasons. Only MoveExpired and MoveResumed follow a failure of the holder
-// or of its connection.
-const (
-	// MoveCreated means that the Lease is new.
-	MoveCreated MoveReason = "Created"
-
-	// MoveReleased means that the holder has stopped, as in a rollout.
-	MoveReleased MoveReason = "Released"
-
-	// MoveNotReady means that the holder's caches were not synced, and those of
-	// the other process were.
-	MoveNotReady MoveReason = "NotReady"
-
-	// MoveBalanced means that the Lease has moved to share the shards evenly.
-	MoveBalanced MoveReason = "Balanced"
-
-	// MoveExpired means that the holder has neither renewed nor released it.
-	MoveExpired MoveReason = "Expired"
-
-	// MoveResumed means that this process could not renew the Lease in time, and
-	// has it again.
-	MoveResumed MoveReason = "Resumed"
-
-	// MoveUnknown means that this process has missed what happened, or that
-	// somebody has edited the Lease.
-	MoveUnknown MoveReason = "Unknown"
-)
-
-// Message returns the reason in words.
-func (r MoveReason) Message() string {
-	return map[MoveReason]string{
-		MoveCreated:  "the lease is new",
-		MoveReleased: "the holder has stopped and released it",
-		MoveNotReady: "the caches of the holder were not synced, so it has handed it over",
-		MoveBalanced: "the holder has handed it over, to share the shards evenly",
-		MoveExpired:  "the holder has not renewed it in time",
-		MoveResumed:  "this process had lost it, and has renewed it",
-		MoveUnknown:  "this process has not seen why",
-	}[r]
-}
 
 // holderHistory is what a process remembers about the holders of a Lease, to
 // explain its next move.
@@ -85,13 +24,13 @@ type holderHistory struct {
 	gaveWay bool
 
 	// release is why the Lease was last released.
-	release MoveReason
+	release membership.MoveReason
 }
 
 // noteMove compares the newest record with the one before. If the holder has
 // changed, it records the move and returns it. Otherwise it returns nil. The
 // caller holds mu.
-func (s *shard) noteMove(now time.Time) *Move {
+func (s *shard) noteMove(now time.Time) *membership.Move {
 	h := &s.history
 	next := s.machine.Record()
 	old := h.record
@@ -115,7 +54,7 @@ func (s *shard) noteMove(now time.Time) *Move {
 		return nil
 	}
 
-	move := Move{
+	move := membership.Move{
 		Time:   moveTime(old, next, answered, now),
 		Lease:  s.String(),
 		From:   h.holder,
@@ -154,29 +93,29 @@ func moveTime(old, next lease.Record, answered, now time.Time) time.Time {
 
 // addMove keeps the last moves: enough for a failover of all shards, and the
 // balancing that follows. The caller holds mu.
-func (e *Elector) addMove(move Move) {
+func (e *Elector) addMove(move membership.Move) {
 	maxMoves := max(20, 2*len(e.shards))
 	e.moves = append(e.moves[max(0, len(e.moves)+1-maxMoves):], move)
 }
 
 // releaseReason infers from a record why its holder gave the Lease up.
-func (s *shard) releaseReason(released lease.Record) MoveReason {
+func (s *shard) releaseReason(released lease.Record) membership.MoveReason {
 	isSharded := len(s.shards) > 1
 	switch {
 	case isSharded && released.State == lease.NotReady:
 		// A holder that is not ready gives up all shards when it is asked for one.
-		return MoveNotReady
+		return membership.MoveNotReady
 	case released.Wanted == "":
-		return MoveReleased
+		return membership.MoveReleased
 	case s.history.gaveWay, !isSharded:
 		// A single Lease is asked for only if its holder is not ready.
-		return MoveNotReady
+		return membership.MoveNotReady
 	}
-	return MoveBalanced
+	return membership.MoveBalanced
 }
 
 // moveReason explains the step from one record to another, which has a new holder.
-func (s *shard) moveReason(old, next lease.Record) MoveReason {
+func (s *shard) moveReason(old, next lease.Record) membership.MoveReason {
 	// If this process is the new holder, old is the very record that it has
 	// replaced. Otherwise it may have missed a release in between, unless the
 	// times fit an expiry.
@@ -187,18 +126,18 @@ func (s *shard) moveReason(old, next lease.Record) MoveReason {
 
 	switch {
 	case old.Missing:
-		return MoveCreated
+		return membership.MoveCreated
 	case old.Released():
 		return s.history.release
 	case old.Holder == "":
-		return MoveUnknown
+		return membership.MoveUnknown
 	case s.machine.IsRecordedHolder(), fitsExpiry:
-		return MoveExpired
+		return membership.MoveExpired
 	case idle >= 0 && idle < old.Duration:
 		// The Lease cannot have expired, so this process has missed its release.
 		return s.releaseReason(old)
 	case wasOwn && idle >= old.Duration:
-		return MoveExpired
+		return membership.MoveExpired
 	}
-	return MoveUnknown
+	return membership.MoveUnknown
 }

@@ -8,11 +8,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/election/membership"
 )
 
 // wantMovesFrom checks that some replicas have seen Leases leave a holder since a time, all for one reason.
-func (f *fleet) wantMovesFrom(holder string, since time.Time, reason election.MoveReason, observers ...*replica) {
+func (f *fleet) wantMovesFrom(holder string, since time.Time, reason membership.MoveReason, observers ...*replica) {
 	f.t.Helper()
 	for _, r := range observers {
 		seen := 0
@@ -32,17 +32,17 @@ func (f *fleet) wantMovesFrom(holder string, since time.Time, reason election.Mo
 }
 
 func TestStatus_givesEachProcessTheSameReasonForAMove(t *testing.T) {
-	for reason, cause := range map[election.MoveReason]func(*replica){
-		election.MoveReleased: func(a *replica) { _ = a.stop() },
-		election.MoveNotReady: func(a *replica) { a.SetReady(errNoCache) },
-		election.MoveExpired:  func(a *replica) { time.AfterFunc(30*time.Second, a.network.Cut()) },
+	for reason, cause := range map[membership.MoveReason]func(*replica){
+		membership.MoveReleased: func(a *replica) { _ = a.stop() },
+		membership.MoveNotReady: func(a *replica) { a.SetReady(errNoCache) },
+		membership.MoveExpired:  func(a *replica) { time.AfterFunc(30*time.Second, a.network.Cut()) },
 	} {
 		withShards(t, string(reason), func(t *testing.T, f *fleet) {
 			began := time.Now()
 			a, b, c := f.add("a", nil), f.add("b", nil), f.add("c", nil)
 			time.Sleep(time.Minute)
 			if f.shards > 1 {
-				f.wantMovesFrom("a", began, election.MoveBalanced, a, b)
+				f.wantMovesFrom("a", began, membership.MoveBalanced, a, b)
 			}
 
 			began = time.Now()
@@ -50,7 +50,7 @@ func TestStatus_givesEachProcessTheSameReasonForAMove(t *testing.T) {
 			time.Sleep(25 * time.Second)
 			f.wantMovesFrom("a", began, reason, b, c)
 			time.Sleep(time.Minute)
-			if reason != election.MoveReleased && f.shards == 1 {
+			if reason != membership.MoveReleased && f.shards == 1 {
 				f.wantMovesFrom("a", began, reason, a)
 			}
 		})
@@ -69,7 +69,7 @@ func TestStatus_explainsTheMoveOfAShardThatNobodyAskedFor(t *testing.T) {
 		b.SetReady(nil)
 		time.Sleep(10 * time.Second)
 		f.wantShare(b, 4)
-		f.wantMovesFrom("a", began, election.MoveNotReady, a, b)
+		f.wantMovesFrom("a", began, membership.MoveNotReady, a, b)
 	})
 }
 
@@ -82,7 +82,7 @@ func TestStatus_saysThatAHolderHasStoppedAlsoIfItWasNotReady(t *testing.T) {
 		_ = a.stop()
 		b.SetReady(nil)
 		time.Sleep(10 * time.Second)
-		f.wantMovesFrom("a", began, election.MoveReleased, b)
+		f.wantMovesFrom("a", began, membership.MoveReleased, b)
 	})
 }
 
@@ -100,7 +100,7 @@ func TestStatus_keepsTheMovesOfAllShards(t *testing.T) {
 	})
 }
 
-func (r *replica) lastMove() election.Move {
+func (r *replica) lastMove() membership.Move {
 	moves := r.Status().Moves
 	return moves[len(moves)-1]
 }

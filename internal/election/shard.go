@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/gocampus/hark/internal/election/lease"
+	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/watch"
@@ -54,7 +55,7 @@ type shard struct {
 	err error
 
 	// lastStatus is what Status returns. updateTerm keeps it current.
-	lastStatus LeaseStatus
+	lastStatus membership.LeaseStatus
 	history    holderHistory
 
 	// logged is the last failure in the log. It is "" once the status has no

@@ -11,73 +11,16 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/gocampus/hark/internal/election/lease"
-)
-
-// Status is the state of an Elector.
-type Status struct {
-	// Identity of this process in Leases.
-	Identity string
-	Leases   []LeaseStatus
-
-	// Moves are the last ones that this process has seen, in the order in which
-	// it has seen them: 20, or twice Options.Shards if that is more.
-	Moves []Move
-}
-
-// LeaseStatus is one Lease as this process knows it.
-type LeaseStatus struct {
-	// Lease is its namespace and name.
-	Lease string
-
-	// Holder is the identity of the process that the Lease names, or "".
-	Holder string
-
-	// Since is when the holder took the Lease: the Time of that Move or, if it
-	// came before this process, the Lease's acquireTime.
-	Since time.Time
-
-	// Working is set while this process is the leader for the Lease, and may
-	// reconcile its objects.
-	Working bool
-
-	// Vacant is set if there is no leader: this process is not Working, and no
-	// other one holds the Lease and renews it.
-	Vacant bool
-
-	// Changed is when Working or Vacant has last changed, by the clock of this
-	// process.
-	Changed time.Time
-
-	// Reason says in one word why there is no leader, why this process is about
-	// to stop leading, or why it could not take over: see ReasonNotStarted. It
-	// is "" if one process leads and the others stand by.
-	Reason string
-
-	// Message explains the Reason.
-	Message string
-}
-
-// The values of LeaseStatus.Reason.
-const (
-	ReasonNotStarted    = "NotStarted"    // Run has not been called, or nothing has joined
-	ReasonForbidden     = "Forbidden"     // the server refuses requests for the Lease
-	ReasonRequestFailed = "RequestFailed" // a request for the Lease has failed
-	ReasonStopping      = "Stopping"      // this process stops
-	ReasonShardsDiffer  = "ShardsDiffer"  // other processes have another number of shards
-	ReasonMoving        = "Moving"        // the Lease is being handed over
-	ReasonNotRenewed    = "NotRenewed"    // the holder has not renewed the Lease in time
-	ReasonNotSynced     = "NotSynced"     // caches do not follow the server
-	ReasonNoHolder      = "NoHolder"      // nobody holds the Lease
-	ReasonCatchingUp    = "CatchingUp"    // the new leader makes its caches current
+	"github.com/gocampus/hark/internal/election/membership"
 )
 
 // notSynced is the message to which Status appends the problem of a member.
 const notSynced = "the caches of this process are not synced"
 
 // Status returns the current state.
-func (e *Elector) Status() Status {
+func (e *Elector) Status() membership.Status {
 	e.mu.Lock()
-	status := Status{Identity: e.options.Identity}
+	status := membership.Status{Identity: e.options.Identity}
 	for _, s := range e.shards {
 		s.updateTerm(time.Now())
 		status.Leases = append(status.Leases, s.lastStatus)
@@ -105,9 +48,9 @@ func (e *Elector) StatusChanged() <-chan struct{} {
 }
 
 // status computes the current status of the Lease. The caller holds mu.
-func (s *shard) status(now time.Time) LeaseStatus {
+func (s *shard) status(now time.Time) membership.LeaseStatus {
 	record := s.machine.Record()
-	status := LeaseStatus{Lease: s.String(), Working: s.term != nil}
+	status := membership.LeaseStatus{Lease: s.String(), Working: s.term != nil}
 	status.Reason, status.Message = s.statusReason(now)
 	if !record.Missing && record.Holder != "" {
 		status.Holder = record.Holder
@@ -137,46 +80,46 @@ func (s *shard) statusReason(now time.Time) (reason, message string) {
 
 	switch {
 	case s.election == nil:
-		return ReasonNotStarted, "Elector.Run has not been called"
+		return membership.ReasonNotStarted, "Elector.Run has not been called"
 	case apierrors.IsForbidden(s.err), apierrors.IsUnauthorized(s.err):
-		return ReasonForbidden, s.err.Error()
+		return membership.ReasonForbidden, s.err.Error()
 	case s.err != nil:
-		return ReasonRequestFailed, s.err.Error()
+		return membership.ReasonRequestFailed, s.err.Error()
 	case s.machine.Draining() && s.stopping:
-		return ReasonStopping, "this process is stopping"
+		return membership.ReasonStopping, "this process is stopping"
 	case first.Layout == lease.Changing:
-		return ReasonShardsDiffer,
+		return membership.ReasonShardsDiffer,
 			"the number of shards changes: work begins when all processes with another number have stopped"
 	case s.layoutDiffers() && firstInUse:
-		return ReasonShardsDiffer, fmt.Sprintf("the number of shards is %s in other processes and %s in this one, which waits until they have stopped",
+		return membership.ReasonShardsDiffer, fmt.Sprintf("the number of shards is %s in other processes and %s in this one, which waits until they have stopped",
 			cmp.Or(first.Layout, "1"), cmp.Or(s.options.shardLayout(), "1"))
 	case s.machine.Draining() && record.Wanted != "":
-		return ReasonMoving,
+		return membership.ReasonMoving,
 			"the lease is given to " + record.Wanted + " when the last run has ended"
 	case len(s.members) == 0:
-		return ReasonNotStarted, errNoMember.Error()
+		return membership.ReasonNotStarted, errNoMember.Error()
 	case s.notReadyReason() != nil:
-		return ReasonNotSynced, notSynced
+		return membership.ReasonNotSynced, notSynced
 	case s.term != nil:
 		return "", ""
 	case record.Holder == s.options.Identity && !s.machine.IsRecordedHolder():
-		return ReasonNoHolder,
+		return membership.ReasonNoHolder,
 			"another client wrote this process into the lease; work begins when the lease has expired"
 	case s.mayWork(now):
-		return ReasonNotRenewed,
+		return membership.ReasonNotRenewed,
 			"the lease was lost for a while; work continues when the interrupted runs have ended"
 	case s.machine.IsRecordedHolder():
-		return ReasonNotRenewed, "this process has not renewed the lease in time"
+		return membership.ReasonNotRenewed, "this process has not renewed the lease in time"
 	case record.Holder != "" && s.machine.Expired(now):
-		return ReasonNotRenewed, "the holder has not renewed the lease in time"
+		return membership.ReasonNotRenewed, "the holder has not renewed the lease in time"
 	case record.Holder != "" && record.State == lease.NotReady:
-		return ReasonNotSynced, "the caches of the holder are not synced"
+		return membership.ReasonNotSynced, "the caches of the holder are not synced"
 	case record.Holder != "":
 		return "", ""
 	case record == lease.Record{}:
-		return ReasonNoHolder, "waiting for the server to return the lease"
+		return membership.ReasonNoHolder, "waiting for the server to return the lease"
 	}
-	return ReasonNoHolder, "nobody holds the lease"
+	return membership.ReasonNoHolder, "nobody holds the lease"
 }
 
 // log queues a line about the Lease. The caller holds mu.
@@ -195,7 +138,7 @@ func (s *shard) log(level slog.Level, message string, args ...any) {
 
 // logMove queues a line about a move from one process to another. The caller
 // holds mu.
-func (s *shard) logMove(move *Move) {
+func (s *shard) logMove(move *membership.Move) {
 	if move.From != "" {
 		s.log(slog.LevelInfo, "lease has moved", "from", move.From, "to", move.To,
 			"at", move.Time, "reason", move.Reason.Message())
@@ -204,7 +147,7 @@ func (s *shard) logMove(move *Move) {
 
 // logStatusChange queues a line about the change since the last status. The
 // caller holds mu.
-func (s *shard) logStatusChange(status LeaseStatus) {
+func (s *shard) logStatusChange(status membership.LeaseStatus) {
 	log := s.log
 
 	// A problem is logged once, and again only if it has gone away in between.

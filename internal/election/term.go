@@ -156,7 +156,7 @@ func (s *shard) beginTerm(now time.Time) {
 		resumed:  s.continuesPreviousTerm(),
 	}
 	if s.term.resumed {
-		s.addMove(Move{Time: now, Lease: s.String(), To: s.options.Identity, Reason: MoveResumed})
+		s.addMove(membership.Move{Time: now, Lease: s.String(), To: s.options.Identity, Reason: membership.MoveResumed})
 	}
 
 	s.shareTerm(now)

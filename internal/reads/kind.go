@@ -10,9 +10,9 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/resourcekey"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -161,41 +161,9 @@ func (k *Kind) removeIndexEntry(a *indexEntry) {
 	k.listIndex[a.indexKey] = all[:last]
 }
 
-// Source returns a controller.Source that maps each change in one informer of
-// the kind to the keys that have read the object. The filter passes is called
-// only for events that have such keys.
-func (k *Kind) Source(
-	i *factory.Shared, passes func(*kube.Kind, informer.Event) bool,
-) *controller.Source {
-	mapReaders := func(kind *kube.Kind, e informer.Event) ([]controller.Key, error) {
-		// An initial event is not a change.
-		if e.Cause == watch.CauseInitial {
-			return nil, nil
-		}
-		k.DropOutdated(e.Key)
-
-		// If the fields of a view have not changed, readers see the same object as
-		// before. It may still have entered or left their lists.
-		findKeys := k.Readers
-		if factory.KeepsView(e) && e.New.Deleting() == e.Old.Deleting() {
-			findKeys = k.readersOfChangedLists
-		}
-		keys, err := findKeys(e)
-		if len(keys) == 0 || !passes(kind, e) {
-			return nil, err
-		}
-		return keys, err
-	}
-
-	return &controller.Source{
-		Informer: i.Informer, Selection: i.Source, Map: mapReaders, Read: true, IsDispensable: true,
-		Form: k.options.Kind, Expect: i.ExpectEvent,
-	}
-}
-
 // Readers returns the keys that depend on the object of an event, sorted. After
 // the error of an index they may be incomplete.
-func (k *Kind) Readers(e informer.Event) ([]controller.Key, error) {
+func (k *Kind) Readers(e informer.Event) ([]resourcekey.Key, error) {
 	before, after, err := k.propertiesOfEvent(e)
 	oldLists := k.listsWith(before)
 	newLists := k.listsWith(after)
@@ -210,9 +178,9 @@ func (k *Kind) Readers(e informer.Event) ([]controller.Key, error) {
 	return t.keysOf(reads), err
 }
 
-// readersOfChangedLists is like Readers, but only for the lists that the object
+// ReadersOfChangedLists is like Readers, but only for the lists that the object
 // enters or leaves.
-func (k *Kind) readersOfChangedLists(e informer.Event) ([]controller.Key, error) {
+func (k *Kind) ReadersOfChangedLists(e informer.Event) ([]resourcekey.Key, error) {
 	before, after, err := k.propertiesOfEvent(e)
 	if before.equal(after) {
 		return nil, err
@@ -228,17 +196,17 @@ func (k *Kind) readersOfChangedLists(e informer.Event) ([]controller.Key, error)
 }
 
 // keysOf returns the keys that depend on some reads, sorted.
-func (t *Tracker) keysOf(reads []*read) []controller.Key {
-	var keys []controller.Key
+func (t *Tracker) keysOf(reads []*read) []resourcekey.Key {
+	var keys []resourcekey.Key
 	t.mu.Lock()
 	for _, r := range reads {
 		for d := r.first; d != nil; d = d.next {
-			keys = append(keys, controller.Key{Resource: t.resource, Key: d.reader.key})
+			keys = append(keys, resourcekey.Key{Resource: t.resource, Key: d.reader.key})
 		}
 	}
 	t.mu.Unlock()
 
-	slices.SortFunc(keys, controller.CompareKeys)
+	slices.SortFunc(keys, resourcekey.Compare)
 	return slices.Compact(keys)
 }
 

@@ -25,9 +25,9 @@ func trackLists(t testing.TB, count int, calls *int, fields ...Field) *Kind {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := successOf(fmt.Sprint(n))
-		kind.RecordList(tracker.Begin(r.Key), &Query{Selectors: []labels.Selector{countingSelector{selector, calls}}, Fields: fields})
-		tracker.End(r)
+		r := keyNamed(fmt.Sprint(n))
+		kind.RecordList(tracker.Begin(r), &Query{Selectors: []labels.Selector{countingSelector{selector, calls}}, Fields: fields})
+		tracker.EndRun(r, true)
 	}
 	return kind
 }
@@ -48,7 +48,7 @@ func update(t testing.TB, before, after labels.Set) informer.Event {
 func TestReadersOfChangedLists_asksNoListIfTheLabelsStay(t *testing.T) {
 	calls := 0
 	kind := trackLists(t, 1000, &calls)
-	keys, err := kind.readersOfChangedLists(update(t, labels.Set{"app": "a"}, labels.Set{"app": "a"}))
+	keys, err := kind.ReadersOfChangedLists(update(t, labels.Set{"app": "a"}, labels.Set{"app": "a"}))
 	if err != nil || len(keys) > 0 || calls > 0 {
 		t.Errorf("got %v, %v after asking %d lists", keys, err, calls)
 	}
@@ -56,7 +56,7 @@ func TestReadersOfChangedLists_asksNoListIfTheLabelsStay(t *testing.T) {
 
 func TestReadersOfChangedLists_findsTheListsThatAnObjectEntersOrLeaves(t *testing.T) {
 	kind := trackLists(t, 1000, new(int))
-	keys, err := kind.readersOfChangedLists(update(t, labels.Set{"app": "a", "no-1": ""}, labels.Set{"app": "a", "no-2": ""}))
+	keys, err := kind.ReadersOfChangedLists(update(t, labels.Set{"app": "a", "no-1": ""}, labels.Set{"app": "a", "no-2": ""}))
 	if err != nil || len(keys) != 2 || keys[0].Name != "1" || keys[1].Name != "2" {
 		t.Errorf("got %v, %v; want the keys 1 and 2", keys, err)
 	}
@@ -80,9 +80,9 @@ func TestReaders_callsAnIndexOnceAndAsksEachListOnce(t *testing.T) {
 func TestReaders_findsTheListsThatRemainOfOneAnchor(t *testing.T) {
 	kind := trackLists(t, 10, new(int))
 	for _, name := range []string{"0", "9", "4", "8", "1", "7"} {
-		r := successOf(name)
-		kind.tracker.Begin(r.Key)
-		kind.tracker.End(r) // it has read nothing
+		r := keyNamed(name)
+		kind.tracker.Begin(r)
+		kind.tracker.EndRun(r, true) // it has read nothing
 	}
 	keys, err := kind.Readers(update(t, nil, labels.Set{"app": "a"}))
 	var names []string
@@ -104,7 +104,7 @@ func BenchmarkReadersOfChangedLists(b *testing.B) {
 		event := update(b, labels.Set{"app": "a"}, after)
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
-				_, _ = kind.readersOfChangedLists(event)
+				_, _ = kind.ReadersOfChangedLists(event)
 			}
 		})
 	}

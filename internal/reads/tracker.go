@@ -17,7 +17,6 @@ package reads
 
 import (
 	"cmp"
-	"context"
 	"maps"
 	"slices"
 	"strconv"
@@ -25,23 +24,22 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/resourcekey"
 	"github.com/gocampus/hark/internal/telemetry"
-	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
 )
 
 // Tracker has the reads of one controller. It is safe for concurrent use.
 type Tracker struct {
-	covers func(controller.Key) bool
+	covers func(resourcekey.Key) bool
 	kinds  atomic.Int64 // the number of calls of AddKind
 
 	// mu also guards the readers, dependencies and reads, and the changing fields
 	// of each Kind.
 	mu       sync.Mutex
-	resource string                     // of the keys
-	readers  controller.KeyMap[*reader] // each is running, or has a dependency
-	reads    map[hash]*read             // by id; each has a dependency
+	resource string                   // of the keys
+	readers  resourcekey.Map[*reader] // each is running, or has a dependency
+	reads    map[hash]*read           // by id; each has a dependency
 	// spare has empty maps for reuse as reader.seen, at most one for each worker.
 	spare []map[hash]seenRead
 }
@@ -104,7 +102,7 @@ type indexEntry struct {
 // New returns a tracker. The controller must call End after each reconcile, and
 // have the tracker as a listener of its terms and its scope. covers is its
 // method Covers.
-func New(covers func(controller.Key) bool) *Tracker {
+func New(covers func(resourcekey.Key) bool) *Tracker {
 	return &Tracker{covers: covers, reads: map[hash]*read{}}
 }
 
@@ -144,7 +142,7 @@ type Record struct {
 }
 
 // Begin starts to record for a key. Its earlier records stay until End.
-func (t *Tracker) Begin(k controller.Key) Run {
+func (t *Tracker) Begin(k resourcekey.Key) Run {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
@@ -202,18 +200,9 @@ func (r *reader) addDependency(on *read) *dependency {
 	return d
 }
 
-// End stops recording for a reconcile. It may be called without Begin. After a
-// success, the new reads replace the earlier ones. After a failure the earlier
-// ones stay too, because the reconcile may not have got as far as repeating
-// them.
-func (t *Tracker) End(ended *controller.Reconcile) {
-	t.EndRun(ended.Key, ended.Err == nil)
-	t.ForgetIf(ended.Key, func() bool { return isLast(ended) })
-}
-
 // ForgetIf removes the records of a key if isGone reports true. No reconcile
 // begins meanwhile. isGone may read stores.
-func (t *Tracker) ForgetIf(k controller.Key, isGone func() bool) {
+func (t *Tracker) ForgetIf(k resourcekey.Key, isGone func() bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if r := t.readers.At(k); r != nil && isGone() {
@@ -221,8 +210,11 @@ func (t *Tracker) ForgetIf(k controller.Key, isGone func() bool) {
 	}
 }
 
-// EndRun is End for a caller that also calls ForgetIf.
-func (t *Tracker) EndRun(k controller.Key, hasSucceeded bool) {
+// EndRun stops recording for a reconcile. It may be called without Begin. After
+// a success, the new reads replace the earlier ones. After a failure the earlier
+// ones stay too, because the reconcile may not have got as far as repeating
+// them.
+func (t *Tracker) EndRun(k resourcekey.Key, hasSucceeded bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r := t.readers.At(k)
@@ -236,21 +228,6 @@ func (t *Tracker) EndRun(k controller.Key, hasSucceeded bool) {
 	if len(r.dependencies) == 0 {
 		t.removeReader(r)
 	}
-}
-
-// isLast reports whether r may be the last reconcile of its key. Its records
-// must then be removed now, because nothing would do so later.
-func isLast(r *controller.Reconcile) bool {
-	switch {
-	case r.Object != nil:
-		// The deletion of the object will cause another reconcile.
-		return false
-	case r.Outcome == telemetry.OutcomeSkipped:
-		return true
-	case r.Outcome == workqueue.Parked:
-		return r.Last == nil // a parked clean-up still has its object
-	}
-	return r.Err == nil && r.Result.RequeueAfter <= 0
 }
 
 // closeRun closes the Run of a key. With replace it removes the dependencies
@@ -306,30 +283,20 @@ func (t *Tracker) unlink(d *dependency) {
 	}
 }
 
-// TermBegins implements controller.TermListener.
-func (t *Tracker) TermBegins(context.Context, *controller.Term) {}
-
-// TermCloses implements controller.TermListener.
-func (t *Tracker) TermCloses(context.Context, *controller.Term) {}
-
-// TermEnded implements controller.TermListener. It removes the records of the
-// term's keys.
-func (t *Tracker) TermEnded(term *controller.Term) {
+// ForgetAll removes the records of each key for which matches reports true.
+func (t *Tracker) ForgetAll(matches func(resourcekey.Key) bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for k, r := range t.readers.All() {
-		if term.Has(k) {
+		if matches(k) {
 			t.removeReader(r)
 		}
 	}
 }
 
-// PartOpened implements controller.ScopeListener.
-func (t *Tracker) PartOpened(controller.Part) {}
-
-// PartLeft implements controller.ScopeListener. It removes the records of the
-// part's keys, unless it has returned.
-func (t *Tracker) PartLeft(p controller.Part) {
+// ForgetPart removes the records of a namespace or shard that has left the
+// cache, unless it has returned meanwhile.
+func (t *Tracker) ForgetPart(p resourcekey.Part) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, k := range t.readers.In(p) {
@@ -340,8 +307,8 @@ func (t *Tracker) PartLeft(p controller.Part) {
 }
 
 // keyOf returns the controller's key of a name. The caller holds mu.
-func (t *Tracker) keyOf(name watch.Key) controller.Key {
-	return controller.Key{Resource: t.resource, Key: name}
+func (t *Tracker) keyOf(name watch.Key) resourcekey.Key {
+	return resourcekey.Key{Resource: t.resource, Key: name}
 }
 
 // Of returns what a key reads, sorted. A nil *Tracker has no reads.
@@ -376,7 +343,7 @@ func compareReads(a, b telemetry.Read) int {
 }
 
 // AllReaders returns the keys that depend on any read.
-func (t *Tracker) AllReaders() (keys []controller.Key) {
+func (t *Tracker) AllReaders() (keys []resourcekey.Key) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for k := range t.readers.All() {

@@ -8,18 +8,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/encoding/codec"
-	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/resourcekey"
 	"github.com/gocampus/hark/watch"
 )
 
-// successOf returns a successful reconcile of a key that has an object.
-func successOf(name string) *controller.Reconcile {
-	return &controller.Reconcile{Key: controller.Key{Key: watch.Key{Name: name}}, Reconcile: telemetry.Reconcile{Object: new(wire.Object)}}
-}
+func keyNamed(name string) resourcekey.Key { return resourcekey.Key{Key: watch.Key{Name: name}} }
 
 func TestTracker_allocatesNothingForRepeatedReads(t *testing.T) {
 	tracker := New(nil)
@@ -29,14 +24,14 @@ func TestTracker_allocatesNothingForRepeatedReads(t *testing.T) {
 	for n := range 100 {
 		names = append(names, watch.Key{Namespace: "shop", Name: fmt.Sprint(n)})
 	}
-	r := successOf("a")
+	r := keyNamed("a")
 	allocations := testing.AllocsPerRun(100, func() {
-		run := tracker.Begin(r.Key)
+		run := tracker.Begin(r)
 		for _, name := range names {
 			kind.RecordGet(run, name)
 		}
 		kind.RecordList(run, query)
-		tracker.End(r)
+		tracker.EndRun(r, true)
 	})
 	if allocations > 0 {
 		t.Errorf("a repeated reconcile takes %v allocations", allocations)
@@ -70,9 +65,9 @@ func TestReaders_asksFewOfManyLists(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			r := successOf(fmt.Sprint(n))
-			kind.RecordList(tracker.Begin(r.Key), &Query{Selectors: []labels.Selector{countingSelector{selector, &calls}}})
-			tracker.End(r)
+			r := keyNamed(fmt.Sprint(n))
+			kind.RecordList(tracker.Begin(r), &Query{Selectors: []labels.Selector{countingSelector{selector, &calls}}})
+			tracker.EndRun(r, true)
 		}
 		object, err := codec.Encode(&metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: "x", Labels: labels.Set{"app": "web", "site": "s7"}}})
 		if err != nil {

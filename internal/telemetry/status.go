@@ -1,10 +1,11 @@
 package telemetry
 
 import (
+	"fmt"
 	"iter"
 	"time"
 
-	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
@@ -41,7 +42,7 @@ type Status struct {
 	// is none. After this process has acquired a Lease, and until its caches
 	// are known to be current, the Lease is not Working and has the reason
 	// CatchingUp.
-	Replicas election.Status
+	Replicas membership.Status
 	// AwaitsElection is set if the controller has not started only because this
 	// process is not the leader in an election that Hark does not run, such as
 	// controller-runtime's. Synced is then false, and it is not known whether
@@ -176,4 +177,25 @@ type KeyStatus struct {
 	Holder string
 	// Loop is nil unless the key is in a hot loop, and so slowed down.
 	Loop *workqueue.Loop
+}
+
+// WaitingFor says why a controller with these informers is not synced.
+func WaitingFor(informers []Informer) string {
+	if len(informers) == 0 {
+		return "waiting for the kinds that it watches"
+	}
+
+	waiting := "handling the existing objects"
+	for _, i := range informers {
+		if i.Reflector.Synced {
+			continue
+		}
+		waiting = "waiting for the first list of " + i.Name
+
+		// An informer that fails explains more than one that is merely slow.
+		if i.Reflector.Reason != nil {
+			return fmt.Sprintf("%s: %v", waiting, i.Reflector.Reason)
+		}
+	}
+	return waiting
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
@@ -322,7 +322,7 @@ func (c *Collector) collect(out func(prometheus.Metric)) {
 	// Controllers share informers and Leases. Gather them by name first, so
 	// that each series is sent only once.
 	informers := map[string]informer.Status{}
-	leases := map[string]election.LeaseStatus{}
+	leases := map[string]membership.LeaseStatus{}
 	for _, controller := range controllers {
 		status := controller.status()
 		if !status.InformersOnly {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/election/membership"
 )
 
 var (
@@ -24,7 +24,7 @@ var (
 
 // collectLeases reports the metrics of Leases. Like controller-runtime, it
 // labels a Lease without its namespace, unless another one has taken that name.
-func collectLeases(out func(prometheus.Metric), leases map[string]election.LeaseStatus) {
+func collectLeases(out func(prometheus.Metric), leases map[string]membership.LeaseStatus) {
 	taken := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(leases)) {
 		lease := leases[name]

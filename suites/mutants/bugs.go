@@ -68,8 +68,8 @@ var bugs = []bug{
 	// Tracked reads.
 	{"missing-object-not-tracked", core + "cached/cached.go", "record := k.Reads.RecordGet(r.Run, name)", "if _, err := Newest(ctx, k.Informers, r.readOf(name)); BUG && err != nil { return nil, err }\nRIGHT"},
 	{"list-left-unnoticed", reads + "kind.go", "reads := slices.Concat(oldLists, newLists)", "if BUG { oldLists = nil }\nRIGHT"},
-	{"running-reader-not-woken", reads + "kind.go", "keys = append(keys, controller.Key{Resource: t.resource, Key: d.reader.key})", "if !BUG || d.reader.seen == nil { RIGHT }"},
-	{"reads-outlive-key", reads + "tracker.go", "isLast(ended)", never},
+	{"running-reader-not-woken", reads + "kind.go", "keys = append(keys, resourcekey.Key{Resource: t.resource, Key: d.reader.key})", "if !BUG || d.reader.seen == nil { RIGHT }"},
+	{"reads-outlive-key", core + "tracking/tracking.go", "isLast(ended)", never},
 
 	// Objects on demand.
 	{"outdated-content-kept", reads + "demand.go", "versionOf(stored) == f.asked", always},

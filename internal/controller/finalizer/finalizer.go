@@ -27,6 +27,7 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/resourcekey"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/internal/workqueue/outcome"
@@ -80,7 +81,7 @@ type Finalizer struct {
 	// records has the newest object with the finalizer for each key of the
 	// current terms. A record stays until its object is gone and has had its
 	// clean-up.
-	records controller.KeyMap[record]
+	records resourcekey.Map[record]
 }
 
 // record is an object that needs a clean-up, or has had it.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/resourcekey"
 )
 
 // PartOpened implements controller.ScopeListener. As at the beginning of a term,
@@ -85,7 +86,7 @@ func (f *Finalizer) keysWhere(matches func(controller.Key) bool) []controller.Ke
 
 	// matches is called without the lock, because it may take the lock itself.
 	keys = slices.DeleteFunc(keys, func(k controller.Key) bool { return !matches(k) })
-	slices.SortFunc(keys, controller.CompareKeys)
+	slices.SortFunc(keys, resourcekey.Compare)
 	return keys
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/resourcekey"
 )
 
 // TermBegins implements controller.TermListener. It records the objects that
@@ -131,7 +132,7 @@ func (f *Finalizer) TerminatingKeys() []controller.Key {
 	keys = slices.DeleteFunc(keys, func(k controller.Key) bool {
 		return !f.IsDue(k) || f.isUnprotected(k)
 	})
-	slices.SortFunc(keys, controller.CompareKeys)
+	slices.SortFunc(keys, resourcekey.Compare)
 	return slices.Compact(keys)
 }
 

@@ -27,6 +27,7 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/resourcekey"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
@@ -146,7 +147,7 @@ type Engine struct {
 	// mu guards the fields below, and all mailboxes. Under it the engine calls
 	// the controller, but neither the program nor Options.When.
 	mu        sync.Mutex
-	mailboxes controller.KeyMap[*mailbox]
+	mailboxes resourcekey.Map[*mailbox]
 	backlogs  map[string]*backlog        // by namespace
 	terms     []*controller.Term         // that have begun and not ended
 	restored  map[controller.Key]Failure // of Options.State, until their objects arrive

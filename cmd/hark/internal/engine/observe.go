@@ -105,7 +105,7 @@ func (v view) Status() telemetry.Status {
 	}
 
 	if !s.Synced {
-		s.Waiting = controller.WaitingFor(s.Informers)
+		s.Waiting = telemetry.WaitingFor(s.Informers)
 	}
 	return s
 }

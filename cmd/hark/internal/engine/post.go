@@ -30,7 +30,7 @@ func (e *Engine) deliver(kind *kube.Kind, selection *listwatch.Source, event inf
 		return
 	}
 
-	cause := controller.CauseOf(kind, event)
+	cause := telemetry.CauseOf(kind, event)
 	if !isOfScope {
 		e.core.ReportChange(cause)
 	}

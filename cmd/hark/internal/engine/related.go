@@ -16,6 +16,7 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/resourcekey"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -191,7 +192,7 @@ func (e *Engine) followRelated(ctx context.Context) error {
 					cause.Received = event.Received
 					e.postRelated(e.keysRelatedTo(r, event), cause)
 				default:
-					cause := controller.CauseOf(new(s.selection.Kind()), event)
+					cause := telemetry.CauseOf(new(s.selection.Kind()), event)
 					e.core.ReportChange(cause)
 					e.postRelated(e.keysRelatedTo(r, event), cause)
 				}
@@ -239,7 +240,7 @@ func (e *Engine) keysRelatedTo(r Relation, event informer.Event) []controller.Ke
 		}
 	}
 
-	slices.SortFunc(keys, controller.CompareKeys)
+	slices.SortFunc(keys, resourcekey.Compare)
 	return slices.Compact(keys)
 }
 

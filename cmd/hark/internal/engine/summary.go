@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/resourcekey"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 )
@@ -33,7 +34,7 @@ func failureOf(r *controller.Reconcile) Failure {
 	return f
 }
 
-func compareFailures(a, b Failure) int { return controller.CompareKeys(a.Key, b.Key) }
+func compareFailures(a, b Failure) int { return resourcekey.Compare(a.Key, b.Key) }
 
 // Failures returns the failures of existing objects, sorted by key, for
 // Options.State of a later process.
@@ -200,7 +201,7 @@ func (e *Engine) Summary() Summary {
 		}
 	}
 
-	s.WaitingCleanups = slices.SortedFunc(maps.Keys(waiting), controller.CompareKeys)
+	s.WaitingCleanups = slices.SortedFunc(maps.Keys(waiting), resourcekey.Compare)
 	s.NotRun += len(waiting)
 	slices.SortFunc(s.ParkedKeys, compareFailures)
 	slices.SortFunc(s.FailingKeys, compareFailures)

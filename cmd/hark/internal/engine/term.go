@@ -7,6 +7,7 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/resourcekey"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
 )
@@ -46,7 +47,7 @@ func (e *Engine) TermBegins(ctx context.Context, t *controller.Term) {
 	})
 	for _, o := range objects {
 		event := controller.InitialEvent(o.object)
-		cause := controller.CauseOf(o.kind, event)
+		cause := telemetry.CauseOf(o.kind, event)
 		cause.Reason = t.Reason()
 		e.postExisting(o.key, cause, e.causesRun(o.kind, event))
 	}
@@ -134,7 +135,7 @@ func (e *Engine) unfinishedKeys(t *controller.Term) []controller.Key {
 			keys = append(keys, k)
 		}
 	}
-	slices.SortFunc(keys, controller.CompareKeys)
+	slices.SortFunc(keys, resourcekey.Compare)
 	return keys
 }
 

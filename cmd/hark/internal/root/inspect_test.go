@@ -24,7 +24,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/dash"
 	"github.com/gocampus/hark/internal/display/dashapi"
-	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector"
@@ -38,12 +38,12 @@ import (
 type shownKeys struct {
 	name      string
 	keys      []telemetry.KeyStatus
-	leases    []election.LeaseStatus
+	leases    []membership.LeaseStatus
 	informers []telemetry.Informer
 }
 
 func (c shownKeys) Status() telemetry.Status {
-	return telemetry.Status{Name: cmp.Or(c.name, "rollout"), Synced: true, Workers: 2, Informers: c.informers, Replicas: election.Status{Identity: "a", Leases: c.leases}, Kind: kube.Kind{
+	return telemetry.Status{Name: cmp.Or(c.name, "rollout"), Synced: true, Workers: 2, Informers: c.informers, Replicas: membership.Status{Identity: "a", Leases: c.leases}, Kind: kube.Kind{
 		GVR: corev1.SchemeGroupVersion.WithResource("configmaps"), GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap"),
 	}}
 }
@@ -475,7 +475,7 @@ func TestInspect_saysWhyKeysWait(t *testing.T) {
 
 func TestInspect_saysWhoWorks(t *testing.T) {
 	foreign := []telemetry.KeyStatus{{Key: watch.Key{Name: "x"}, State: telemetry.Elsewhere, Holder: "b"}}
-	standby := shownKeys{keys: foreign, leases: []election.LeaseStatus{{Holder: "b"}}}
+	standby := shownKeys{keys: foreign, leases: []membership.LeaseStatus{{Holder: "b"}}}
 	for _, c := range []struct {
 		shown shownKeys
 		args  string
@@ -484,8 +484,8 @@ func TestInspect_saysWhoWorks(t *testing.T) {
 		{standby, "", []string{"is standing by", "Working elsewhere: b", "rollout +standing by"}},
 		{standby, "--lang zh", []string{"本进程正在待命", "b 正在工作"}},
 		{standby, "x", []string{"not handled here", "HELD BY +b"}},
-		{shownKeys{keys: foreign, leases: []election.LeaseStatus{{Holder: "a", Working: true}, {Holder: "b"}}}, "", []string{"keys of this process", "elsewhere: b"}},
-		{shownKeys{leases: []election.LeaseStatus{{Lease: "shop/l", Vacant: true, Reason: "Forbidden", Message: "no right"}}}, "", []string{"! rollout: no leader is known .* shop/l .*no right"}},
+		{shownKeys{keys: foreign, leases: []membership.LeaseStatus{{Holder: "a", Working: true}, {Holder: "b"}}}, "", []string{"keys of this process", "elsewhere: b"}},
+		{shownKeys{leases: []membership.LeaseStatus{{Lease: "shop/l", Vacant: true, Reason: "Forbidden", Message: "no right"}}}, "", []string{"! rollout: no leader is known .* shop/l .*no right"}},
 		{shownKeys{keys: []telemetry.KeyStatus{{State: telemetry.Parked, Error: `no "x"`}, {State: telemetry.Parked, Error: `no "y"`}}}, "", []string{`2 keys are parked, not retried any more\W+no "x"`}},
 	} {
 		board := dash.New(dash.Options{})

@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/rand"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/election/membership"
 )
 
 // defaultLease returns the name of the Lease, and this process's identity in it.
@@ -54,7 +54,7 @@ func hashWords(words []string) string {
 
 // warnOfOtherCommand prints a warning if a process with another command holds a
 // Lease of the default name. It reports whether it did.
-func (c *clusterSource) warnOfOtherCommand(status election.Status) bool {
+func (c *clusterSource) warnOfOtherCommand(status membership.Status) bool {
 	if c.flags.Replicas.Options.Name != "" {
 		return false
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/election/membership"
 )
 
 // moveLog says why Leases have gone from one process to another. A process that
@@ -14,27 +14,27 @@ import (
 // Lease share a line.
 type moveLog struct {
 	env     *cmdutil.Env
-	known   []election.Move // those of the last call of add
-	pending []moveGroup     // not printed yet
+	known   []membership.Move // those of the last call of add
+	pending []moveGroup       // not printed yet
 }
 
 // moveGroup stands for the moves between two processes that have the same
 // reason and fall into the same second.
 type moveGroup struct {
-	first election.Move
+	first membership.Move
 	count int
 }
 
-func (g moveGroup) includes(m election.Move) bool {
+func (g moveGroup) includes(m membership.Move) bool {
 	isSameSecond := g.first.Time.Truncate(time.Second).Equal(m.Time.Truncate(time.Second))
 	return isSameSecond && g.first.From == m.From && g.first.To == m.To && g.first.Reason == m.Reason
 }
 
-// add notes the new entries of election.Status.Moves for the next flush. It
+// add notes the new entries of membership.Status.Moves for the next flush. It
 // leaves out Leases that had no holder, and moves that only balance the shards.
-func (l *moveLog) add(moves []election.Move) {
+func (l *moveLog) add(moves []membership.Move) {
 	for _, m := range moves {
-		if m.From == "" || m.Reason == election.MoveBalanced || slices.Contains(l.known, m) {
+		if m.From == "" || m.Reason == membership.MoveBalanced || slices.Contains(l.known, m) {
 			continue
 		}
 

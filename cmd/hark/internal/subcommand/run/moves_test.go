@@ -13,6 +13,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -24,20 +25,20 @@ func TestMoveLog_joinsMovesThatDifferOnlyInTheirLease(t *testing.T) {
 	var said strings.Builder
 	log := moveLog{env: envFor(&said)}
 	noon := time.Date(2026, 1, 1, 12, 0, 0, 0, time.Local)
-	var moves []election.Move
-	move := func(after time.Duration, from, to string, reason election.MoveReason) {
-		moves = append(moves, election.Move{Time: noon.Add(after), Lease: fmt.Sprint("n/x-", len(moves)), From: from, To: to, Reason: reason})
+	var moves []membership.Move
+	move := func(after time.Duration, from, to string, reason membership.MoveReason) {
+		moves = append(moves, membership.Move{Time: noon.Add(after), Lease: fmt.Sprint("n/x-", len(moves)), From: from, To: to, Reason: reason})
 		log.add(moves)
 	}
-	move(0, "a", "b", election.MoveReleased)
-	move(0, "a", "c", election.MoveReleased)
-	move(time.Millisecond, "a", "b", election.MoveReleased)
-	move(0, "a", "b", election.MoveExpired)
-	move(0, "c", "b", election.MoveReleased)
-	move(0, "a", "b", election.MoveBalanced)
-	move(0, "", "b", election.MoveCreated)
-	move(999*time.Millisecond, "a", "b", election.MoveReleased)
-	move(time.Second, "a", "b", election.MoveReleased)
+	move(0, "a", "b", membership.MoveReleased)
+	move(0, "a", "c", membership.MoveReleased)
+	move(time.Millisecond, "a", "b", membership.MoveReleased)
+	move(0, "a", "b", membership.MoveExpired)
+	move(0, "c", "b", membership.MoveReleased)
+	move(0, "a", "b", membership.MoveBalanced)
+	move(0, "", "b", membership.MoveCreated)
+	move(999*time.Millisecond, "a", "b", membership.MoveReleased)
+	move(time.Second, "a", "b", membership.MoveReleased)
 	log.flush()
 	log.add(moves)
 	log.flush()

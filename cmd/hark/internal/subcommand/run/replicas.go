@@ -21,6 +21,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/process"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/election/membership"
 )
 
 // ReplicaFlags are the flags of "hark run" for several processes with one
@@ -246,7 +247,7 @@ func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-
 		}
 
 		warned = warned || c.warnOfOtherCommand(status)
-		worked = slices.ContainsFunc(status.Leases, func(l election.LeaseStatus) bool {
+		worked = slices.ContainsFunc(status.Leases, func(l membership.LeaseStatus) bool {
 			return l.Working
 		})
 
@@ -266,7 +267,7 @@ func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-
 
 // printOwnedWork prints a line of describeOwnedWork, with a hint for the first
 // Lease that has a problem.
-func (c *clusterSource) printOwnedWork(line string, status election.Status) {
+func (c *clusterSource) printOwnedWork(line string, status membership.Status) {
 	for _, l := range status.Leases {
 		if l.Reason != "" {
 			c.env.Warn(line, leaseHint(l.Reason))
@@ -276,16 +277,16 @@ func (c *clusterSource) printOwnedWork(line string, status election.Status) {
 	c.env.Log(text.Printable(cmdutil.OneLine(line)))
 }
 
-// leaseHint says what to do about the Reason of a election.LeaseStatus.
+// leaseHint says what to do about the Reason of a membership.LeaseStatus.
 func leaseHint(reason string) text.Message {
 	switch reason {
-	case election.ReasonForbidden:
+	case membership.ReasonForbidden:
 		return text.TryLeaseRights
-	case election.ReasonRequestFailed:
+	case membership.ReasonRequestFailed:
 		return text.TryServerHealth
-	case election.ReasonNotRenewed:
+	case membership.ReasonNotRenewed:
 		return text.TryLeaseTimes
-	case election.ReasonShardsDiffer:
+	case membership.ReasonShardsDiffer:
 		return text.TrySameShards
 	}
 	return text.TryReplicaLogs
@@ -293,7 +294,7 @@ func leaseHint(reason string) text.Message {
 
 // updateUnworkedLeases takes the Leases under which some process works out of
 // c.unworked, and notes the current reason for the others.
-func (c *clusterSource) updateUnworkedLeases(status election.Status) {
+func (c *clusterSource) updateUnworkedLeases(status membership.Status) {
 	for _, l := range status.Leases {
 		hasHealthyHolder := l.Reason == "" && l.Holder != ""
 		if l.Working || hasHealthyHolder {
@@ -312,7 +313,7 @@ func (c *clusterSource) checkLeasesWereHeld(runs int) error {
 	nobodyWorked := runs == 0 && len(c.unworked) == len(leases)
 	for _, l := range leases {
 		reason := c.unworked[l.Lease]
-		wasUnusable := reason == election.ReasonForbidden || reason == election.ReasonRequestFailed
+		wasUnusable := reason == membership.ReasonForbidden || reason == membership.ReasonRequestFailed
 		if nobodyWorked || wasUnusable {
 			return cmdutil.NewFailure(c.env.Say(text.NoWorker, "lease", l.Lease),
 				c.env.Say(text.TryLease), nil)
@@ -324,7 +325,7 @@ func (c *clusterSource) checkLeasesWereHeld(runs int) error {
 // holdsLease reports whether a Lease names this process.
 func (c *clusterSource) holdsLease() bool {
 	status := c.elector.Status()
-	return slices.ContainsFunc(status.Leases, func(l election.LeaseStatus) bool {
+	return slices.ContainsFunc(status.Leases, func(l membership.LeaseStatus) bool {
 		return l.Holder == status.Identity
 	})
 }
@@ -344,13 +345,13 @@ func nameLeases(env *cmdutil.Env, first string, count int) string {
 }
 
 // describeOwnedWork describes what this process works on.
-func (c *clusterSource) describeOwnedWork(status election.Status) string {
+func (c *clusterSource) describeOwnedWork(status membership.Status) string {
 	if len(status.Leases) == 1 {
 		return c.leaseLine(status.Identity, status.Leases[0])
 	}
 
 	working := 0
-	var failing *election.LeaseStatus
+	var failing *membership.LeaseStatus
 	for i, l := range status.Leases {
 		if l.Working {
 			working++
@@ -371,7 +372,7 @@ func (c *clusterSource) describeOwnedWork(status election.Status) string {
 }
 
 // leaseLine describes the state of a Lease for this process.
-func (c *clusterSource) leaseLine(identity string, l election.LeaseStatus) string {
+func (c *clusterSource) leaseLine(identity string, l membership.LeaseStatus) string {
 	say := c.env.Say
 	since := l.Since.Local().Format(time.DateTime)
 	switch {

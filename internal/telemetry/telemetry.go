@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/internal/workqueue/outcome"
 	"github.com/gocampus/hark/kube"
@@ -210,3 +211,14 @@ type Cause struct {
 // IsChange reports whether the cause is a change that happened while the
 // controller worked.
 func (c *Cause) IsChange() bool { return c.Reason == ReasonWatch || c.Reason == ReasonRelist }
+
+// CauseOf returns the cause for an event.
+func CauseOf(kind *kube.Kind, e informer.Event) Cause {
+	return Cause{
+		Reason:   Reason(e.Cause.String()),
+		Received: e.Received,
+		Queued:   time.Now(),
+		Merged:   e.Merged,
+		Kind:     kind, Key: e.Key, Type: e.Type, Old: e.Old, New: e.New,
+	}
+}

@@ -1,4 +1,4 @@
-package controller
+package telemetry
 
 import (
 	"errors"
@@ -10,7 +10,6 @@ import (
 	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
 )
@@ -90,17 +89,4 @@ func withheldText(err error) string {
 		return (&workqueue.PanicError{Value: redact.Withheld}).Error()
 	}
 	return redact.Withheld
-}
-
-// hiddenError returns the error of a reconcile without the values of the Secrets
-// that it has got or read.
-func (r *Reconcile) hiddenError() error {
-	if r.Err == nil || r.Outcome == telemetry.OutcomeSkipped {
-		return r.Err
-	}
-	r.Secrets.Add(r.Kind, r.Object, r.Last)
-	for _, cause := range r.Causes {
-		r.Secrets.Add(cause.Kind, cause.Old, cause.New)
-	}
-	return r.Secrets.Hide(r.Err)
 }

@@ -1,4 +1,4 @@
-package controller
+package resourcekey
 
 import (
 	"iter"
@@ -7,25 +7,25 @@ import (
 	"strings"
 )
 
-// KeyMap is a map that groups its keys by namespace, so that it finds those of
+// Map is a map that groups its keys by namespace, so that it finds those of
 // one namespace without scanning the others. The zero value is an empty map. It
 // is not safe for concurrent use.
-type KeyMap[V any] struct {
+type Map[V any] struct {
 	byNamespace map[string]map[Key]V // no inner map is empty
 	size        int
 }
 
 // Get returns the value of a key, and whether it has one.
-func (m *KeyMap[V]) Get(k Key) (V, bool) {
+func (m *Map[V]) Get(k Key) (V, bool) {
 	value, exists := m.byNamespace[k.Namespace][k]
 	return value, exists
 }
 
 // At returns the value of a key, or the zero value.
-func (m *KeyMap[V]) At(k Key) V { return m.byNamespace[k.Namespace][k] }
+func (m *Map[V]) At(k Key) V { return m.byNamespace[k.Namespace][k] }
 
 // Set gives a key a value.
-func (m *KeyMap[V]) Set(k Key, value V) {
+func (m *Map[V]) Set(k Key, value V) {
 	if m.byNamespace == nil {
 		m.byNamespace = map[string]map[Key]V{}
 	}
@@ -44,7 +44,7 @@ func (m *KeyMap[V]) Set(k Key, value V) {
 }
 
 // Delete removes a key. It may be called while All runs.
-func (m *KeyMap[V]) Delete(k Key) {
+func (m *Map[V]) Delete(k Key) {
 	values := m.byNamespace[k.Namespace]
 	before := len(values)
 	delete(values, k)
@@ -56,10 +56,10 @@ func (m *KeyMap[V]) Delete(k Key) {
 }
 
 // Len returns the number of keys.
-func (m *KeyMap[V]) Len() int { return m.size }
+func (m *Map[V]) Len() int { return m.size }
 
 // All iterates over the keys and their values, in no particular order.
-func (m *KeyMap[V]) All() iter.Seq2[Key, V] {
+func (m *Map[V]) All() iter.Seq2[Key, V] {
 	return func(yield func(Key, V) bool) {
 		for _, values := range m.byNamespace {
 			for k, value := range values {
@@ -71,10 +71,19 @@ func (m *KeyMap[V]) All() iter.Seq2[Key, V] {
 	}
 }
 
+// Part is a set of keys, such as those of one namespace or one shard.
+type Part interface {
+	// Has reports whether a key belongs to the part.
+	Has(Key) bool
+	// Namespace returns the namespace of all its keys, and false if they may be
+	// in several.
+	Namespace() (string, bool)
+}
+
 // In returns the keys of a part, sorted.
-func (m *KeyMap[V]) In(p Part) (keys []Key) {
-	if p.isNamespace() {
-		keys = slices.Collect(maps.Keys(m.byNamespace[p.name]))
+func (m *Map[V]) In(p Part) (keys []Key) {
+	if namespace, ok := p.Namespace(); ok {
+		keys = slices.Collect(maps.Keys(m.byNamespace[namespace]))
 	} else {
 		// A shard spans many namespaces, so every key is a candidate.
 		for k := range m.All() {
@@ -83,6 +92,6 @@ func (m *KeyMap[V]) In(p Part) (keys []Key) {
 	}
 
 	keys = slices.DeleteFunc(keys, func(k Key) bool { return !p.Has(k) })
-	slices.SortFunc(keys, CompareKeys)
+	slices.SortFunc(keys, Compare)
 	return keys
 }

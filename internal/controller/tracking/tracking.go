@@ -1,0 +1,90 @@
+// Package tracking connects a reads.Tracker to Hark's controller, so that a key
+// is reconciled again when something that it has read changes. The wrapper for
+// controller-runtime uses the same tracker without this package.
+package tracking
+
+import (
+	"context"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/factory"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/reads"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// NewTracker returns a tracker that forgets a key's reads when the controller is
+// no longer responsible for the key.
+func NewTracker(c *controller.Controller) *reads.Tracker {
+	tracker := reads.New(c.Covers)
+	c.Listen(listener{tracker})
+	c.ListenToScope(listener{tracker})
+	return tracker
+}
+
+// listener implements controller.TermListener and controller.ScopeListener.
+type listener struct{ tracker *reads.Tracker }
+
+func (l listener) TermBegins(context.Context, *controller.Term) {}
+func (l listener) TermCloses(context.Context, *controller.Term) {}
+func (l listener) TermEnded(term *controller.Term)              { l.tracker.ForgetAll(term.Has) }
+
+func (l listener) PartOpened(controller.Part) {}
+func (l listener) PartLeft(p controller.Part) { l.tracker.ForgetPart(p) }
+
+// Source returns a controller.Source that maps each change in one informer of
+// a kind to the keys that have read the object. The filter passes is called
+// only for events that have such keys. form becomes Source.Form.
+func Source(
+	k *reads.Kind, form *kube.Kind, i *factory.Shared,
+	passes func(*kube.Kind, informer.Event) bool,
+) *controller.Source {
+	mapReaders := func(kind *kube.Kind, e informer.Event) ([]controller.Key, error) {
+		// An initial event is not a change.
+		if e.Cause == watch.CauseInitial {
+			return nil, nil
+		}
+		k.DropOutdated(e.Key)
+
+		// If the fields of a view have not changed, readers see the same object as
+		// before. It may still have entered or left their lists.
+		findKeys := k.Readers
+		if factory.KeepsView(e) && e.New.Deleting() == e.Old.Deleting() {
+			findKeys = k.ReadersOfChangedLists
+		}
+		keys, err := findKeys(e)
+		if len(keys) == 0 || !passes(kind, e) {
+			return nil, err
+		}
+		return keys, err
+	}
+
+	return &controller.Source{
+		Informer: i.Informer, Selection: i.Source, Map: mapReaders, Read: true, IsDispensable: true,
+		Form: form, Expect: i.ExpectEvent,
+	}
+}
+
+// End tells the tracker that a reconcile has ended.
+func End(t *reads.Tracker, ended *controller.Reconcile) {
+	t.EndRun(ended.Key, ended.Err == nil)
+	t.ForgetIf(ended.Key, func() bool { return isLast(ended) })
+}
+
+// isLast reports whether r may be the last reconcile of its key. Its records
+// must then be removed now, because nothing would do so later.
+func isLast(r *controller.Reconcile) bool {
+	switch {
+	case r.Object != nil:
+		// The deletion of the object will cause another reconcile.
+		return false
+	case r.Outcome == telemetry.OutcomeSkipped:
+		return true
+	case r.Outcome == workqueue.Parked:
+		return r.Last == nil // a parked clean-up still has its object
+	}
+	return r.Err == nil && r.Result.RequeueAfter <= 0
+}

@@ -1,0 +1,124 @@
+package membership
+
+import "time"
+
+// Status is the state of an Elector.
+type Status struct {
+	// Identity of this process in Leases.
+	Identity string
+	Leases   []LeaseStatus
+
+	// Moves are the last ones that this process has seen, in the order in which
+	// it has seen them: 20, or twice Options.Shards if that is more.
+	Moves []Move
+}
+
+// LeaseStatus is one Lease as this process knows it.
+type LeaseStatus struct {
+	// Lease is its namespace and name.
+	Lease string
+
+	// Holder is the identity of the process that the Lease names, or "".
+	Holder string
+
+	// Since is when the holder took the Lease: the Time of that Move or, if it
+	// came before this process, the Lease's acquireTime.
+	Since time.Time
+
+	// Working is set while this process is the leader for the Lease, and may
+	// reconcile its objects.
+	Working bool
+
+	// Vacant is set if there is no leader: this process is not Working, and no
+	// other one holds the Lease and renews it.
+	Vacant bool
+
+	// Changed is when Working or Vacant has last changed, by the clock of this
+	// process.
+	Changed time.Time
+
+	// Reason says in one word why there is no leader, why this process is about
+	// to stop leading, or why it could not take over: see ReasonNotStarted. It
+	// is "" if one process leads and the others stand by.
+	Reason string
+
+	// Message explains the Reason.
+	Message string
+}
+
+// The values of LeaseStatus.Reason.
+const (
+	ReasonNotStarted    = "NotStarted"    // Run has not been called, or nothing has joined
+	ReasonForbidden     = "Forbidden"     // the server refuses requests for the Lease
+	ReasonRequestFailed = "RequestFailed" // a request for the Lease has failed
+	ReasonStopping      = "Stopping"      // this process stops
+	ReasonShardsDiffer  = "ShardsDiffer"  // other processes have another number of shards
+	ReasonMoving        = "Moving"        // the Lease is being handed over
+	ReasonNotRenewed    = "NotRenewed"    // the holder has not renewed the Lease in time
+	ReasonNotSynced     = "NotSynced"     // caches do not follow the server
+	ReasonNoHolder      = "NoHolder"      // nobody holds the Lease
+	ReasonCatchingUp    = "CatchingUp"    // the new leader makes its caches current
+)
+
+// Move records a failover: a Lease has got a new holder, or this process has it
+// again after a loss.
+type Move struct {
+	// Time is when the new holder took the Lease, even if this process has seen
+	// that later. It comes from the holder's clock, but is neither in the future
+	// nor before the last time at which the Lease is known to have been
+	// unchanged. If the holder needed several attempts while this process was
+	// cut off, it is the time of an attempt that has failed, at most
+	// Options.LeaseDuration earlier.
+	Time  time.Time
+	Lease string
+
+	// From is the former holder. It is "" if there was none, or if it had
+	// released the Lease before this process started.
+	From, To string
+	Reason   MoveReason
+}
+
+// MoveReason says why a Lease has moved.
+type MoveReason string
+
+// The reasons. Only MoveExpired and MoveResumed follow a failure of the holder
+// or of its connection.
+const (
+	// MoveCreated means that the Lease is new.
+	MoveCreated MoveReason = "Created"
+
+	// MoveReleased means that the holder has stopped, as in a rollout.
+	MoveReleased MoveReason = "Released"
+
+	// MoveNotReady means that the holder's caches were not synced, and those of
+	// the other process were.
+	MoveNotReady MoveReason = "NotReady"
+
+	// MoveBalanced means that the Lease has moved to share the shards evenly.
+	MoveBalanced MoveReason = "Balanced"
+
+	// MoveExpired means that the holder has neither renewed nor released it.
+	MoveExpired MoveReason = "Expired"
+
+	// MoveResumed means that this process could not renew the Lease in time, and
+	// has it again.
+	MoveResumed MoveReason = "Resumed"
+
+	// MoveUnknown means that this process has missed what happened, or that
+	// somebody has edited the Lease.
+	MoveUnknown MoveReason = "Unknown"
+)
+
+// Message returns the reason in words.
+func (r MoveReason) Message() string {
+	return map[MoveReason]string{
+		MoveCreated:  "the lease is new",
+		MoveReleased: "the holder has stopped and released it",
+		MoveNotReady: "the caches of the holder were not synced, so it has handed it over",
+		MoveBalanced: "the holder has handed it over, to share the shards evenly",
+		MoveExpired:  "the holder has not renewed it in time",
+		MoveResumed:  "this process had lost it, and has renewed it",
+		MoveUnknown:  "this process has not seen why",
+	}[r]
+}
+

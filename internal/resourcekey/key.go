@@ -1,0 +1,24 @@
+// Package resourcekey identifies an object by its resource, namespace and name.
+// One controller of "hark run" can reconcile several kinds, so a watch.Key alone
+// would be ambiguous in its queue.
+package resourcekey
+
+import (
+	"cmp"
+
+	"github.com/gocampus/hark/watch"
+)
+
+// Key identifies an object of any kind.
+type Key struct {
+	Resource string // as kubectl names it: "pods", "deployments.apps"
+	watch.Key
+}
+
+// String returns pods/default/web, or nodes/node-1.
+func (k Key) String() string { return k.Resource + "/" + k.Key.String() }
+
+// Compare orders keys by resource, namespace and name.
+func Compare(a, b Key) int {
+	return cmp.Or(cmp.Compare(a.Resource, b.Resource), a.Compare(b.Key))
+}
