@@ -25,9 +25,10 @@ import (
 	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/reads"
 	"github.com/gocampus/hark/internal/telemetry"
-	"github.com/gocampus/hark/internal/workqueue"
+	queue "github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // Key is the namespace and name of an object: see watch.Key.
@@ -160,9 +161,9 @@ type QueueOptions struct {
 	// Pace slows down a hot loop, in which each reconcile of an object triggers
 	// the next one by its own writes. Nil means that after 1,000 such reconciles
 	// in a row, the object waits for 1 s after each further one.
-	// &workqueue.Pace{} turns that off. Another writer's change and a
+	// &Pace{} turns that off. Another writer's change and a
 	// RequeueAfter are never delayed.
-	Pace *workqueue.Pace
+	Pace *Pace
 
 	// Lane assigns an object to a group, such as its tenant. All groups
 	// ("lanes") get an equal share of the workers' time, so that a busy one
@@ -172,11 +173,19 @@ type QueueOptions struct {
 	Lane func(ctx context.Context, c *Cache, k Key) string
 }
 
+// Pace slows down an object whose reconciles keep triggering each other by their
+// own writes. After Burst such reconciles in a row, each further one waits until
+// Rest has passed since the previous one. Set both fields, or neither.
+type Pace struct {
+	Burst int
+	Rest  time.Duration
+}
+
 // forCore returns the default options of a controller's queue, overridden by o.
 // It panics if only one field of Pace is set.
-func (o *QueueOptions) forCore() workqueue.Options[controller.Key] {
+func (o *QueueOptions) forCore() queue.Options[controller.Key] {
 	q := controller.QueueOptions()
-	q.Backoff = o.Backoff
+	q.Backoff = queue.Backoff(o.Backoff)
 	q.RetryLimit = o.RetryLimit
 	q.Debounce = o.Debounce
 
@@ -184,7 +193,7 @@ func (o *QueueOptions) forCore() workqueue.Options[controller.Key] {
 		if (o.Pace.Burst > 0) != (o.Pace.Rest > 0) {
 			panic("hark: QueueOptions.Pace needs both Burst and Rest, or neither")
 		}
-		q.Pace = *o.Pace
+		q.Pace = queue.Pace(*o.Pace)
 	}
 	return q
 }
@@ -222,8 +231,8 @@ func New[T any](m *Manager, o Options[T]) *Controller[T] {
 	r.manager = m
 	r.client = m.client
 	r.resync = o.Resync
-	if !o.EveryReplica {
-		r.elector = m.options.Replicas
+	if m.options.Replicas != nil && !o.EveryReplica {
+		r.elector = opaque.Unwrap(m.options.Replicas)
 	}
 
 	r.cache = newCache(&o, m.options.Cache)
@@ -271,7 +280,7 @@ func New[T any](m *Manager, o Options[T]) *Controller[T] {
 	}
 
 	for _, observer := range m.options.Observers {
-		r.core.Observe(observer.Attach(observedController{r}))
+		r.core.Observe(telemetry.Attach(observer, observedController{r}))
 	}
 	m.add(r)
 	return c
@@ -291,7 +300,7 @@ func nameOf[T any](o *Options[T], client *kube.Client) string {
 	return strings.ToLower(cmp.Or(gvk.Kind, reflect.TypeFor[T]().Name()))
 }
 
-func (c *Controller[T]) callReconcile(ctx context.Context, r *controller.Reconcile) (Result, error) {
+func (c *Controller[T]) callReconcile(ctx context.Context, r *controller.Reconcile) (queue.Result, error) {
 	return c.call(ctx, c.reconcile, r, r.Object)
 }
 
@@ -299,9 +308,9 @@ func (c *Controller[T]) callReconcile(ctx context.Context, r *controller.Reconci
 // user.
 func (c *Controller[T]) call(
 	ctx context.Context, f Reconcile[T], r *controller.Reconcile, raw *wire.Object,
-) (Result, error) {
+) (queue.Result, error) {
 	if r.NotYet != nil {
-		return Result{}, r.NotYet
+		return queue.Result{}, r.NotYet
 	}
 
 	var run reads.Run
@@ -325,7 +334,7 @@ func (c *Controller[T]) call(
 		if err != nil {
 			// A retry would decode the same bytes. A change of the object wakes
 			// the key.
-			return Result{}, Permanent(err)
+			return queue.Result{}, Permanent(err)
 		}
 	}
 
@@ -339,7 +348,7 @@ func (c *Controller[T]) call(
 	}
 
 	result, err := f(c.runner.withKeyLogger(ctx, r.Item), cache, r.Item, object)
-	return result, c.runner.core.WaitIfOutage(ctx, r, err)
+	return queue.Result(result), c.runner.core.WaitIfOutage(ctx, r, err)
 }
 
 // Run is like Manager.Run for this controller alone. It may be called at any
@@ -383,16 +392,38 @@ var ErrNotWorking = controller.ErrNotWorking
 // The error wraps ErrNotWorking, ErrOutsideSelection, or ErrNotSynced before the
 // namespace of the key is listed.
 func (c *Controller[T]) Enqueue(k Key, after time.Duration) error {
-	if err := c.runner.enqueue(k, workqueue.AddOptions{After: after}); err != nil {
+	if err := c.runner.enqueue(k, queue.AddOptions{After: after}); err != nil {
 		return fmt.Errorf("hark: enqueue %s: %w", k, err)
 	}
 	return nil
 }
 
-// Parked returns the last reconcile of each object that is no longer retried
-// (see Permanent), the oldest first. Of those whose objects do not exist, the
-// controller remembers only the newest 1,000.
-func (c *Controller[T]) Parked() []workqueue.Attempt[Key] { return c.runner.core.Parked() }
+// ParkedObject is an object that is no longer retried: see Permanent.
+type ParkedObject struct {
+	Key Key
+	// Err is the error of its last reconcile.
+	Err error
+	// Tries is the number of reconciles that failed in a row.
+	Tries int
+	// Since is when the last one ended.
+	Since time.Time
+}
+
+// Parked returns the objects that are no longer retried, in the order in which
+// they were parked. Of those that do not exist any more, the controller remembers
+// only the newest 1,000.
+func (c *Controller[T]) Parked() []ParkedObject {
+	var parked []ParkedObject
+	for _, last := range c.runner.core.Parked() {
+		parked = append(parked, ParkedObject{
+			Key:   last.Item,
+			Err:   last.Err,
+			Tries: last.Tries,
+			Since: last.Started.Add(last.Duration),
+		})
+	}
+	return parked
+}
 
 // Unpark retries an object that is parked (see Permanent), and reports whether
 // it was parked.
@@ -401,5 +432,5 @@ func (c *Controller[T]) Unpark(k Key) bool {
 	if !chans.IsClosed(r.core.Synced()) {
 		return false
 	}
-	return r.core.IsParked(r.cache.queueKey(k)) && r.enqueue(k, workqueue.AddOptions{}) == nil
+	return r.core.IsParked(r.cache.queueKey(k)) && r.enqueue(k, queue.AddOptions{}) == nil
 }

@@ -15,8 +15,8 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
 )
 
 // Site and PodMonitor stand for custom resources.
@@ -135,7 +135,7 @@ func withOptionalKind(use func(*PodMonitor, error) error) hark.Options[Site] {
 }
 
 func withShards(ctx context.Context, client *kube.Client, reconcile hark.Reconcile[appsv1.Deployment]) error {
-	elector, err := election.New(client, election.Options{Name: "my-operator", Shards: 32, ByNamespace: true, DivideCache: true})
+	elector, err := replicas.New(client, replicas.Options{Name: "my-operator", Shards: 32, ByNamespace: true, DivideCache: true})
 	if err != nil {
 		return err
 	}

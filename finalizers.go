@@ -10,6 +10,7 @@ import (
 	"github.com/gocampus/hark/internal/controller/finalizer"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/workqueue"
 )
 
 // Finalizer keeps a deleted object in Terminating until your Cleanup has
@@ -80,7 +81,7 @@ func (c *Controller[T]) addFinalizer(o *Options[T]) {
 		Former:       f.FormerNames,
 		SelectedOnly: f.SelectedOnly,
 		Reconcile:    c.callReconcile,
-		Cleanup: func(ctx context.Context, call *controller.Reconcile) (Result, error) {
+		Cleanup: func(ctx context.Context, call *controller.Reconcile) (workqueue.Result, error) {
 			return c.call(ctx, f.Cleanup, call, call.Last)
 		},
 		Validate:        checkDecodable[T],
@@ -133,14 +134,14 @@ var finalizerUsers struct {
 // the server cannot serve one of its requests.
 func (r *untypedController) reconcileWithFinalizer(
 	ctx context.Context, call *controller.Reconcile,
-) (Result, error) {
+) (workqueue.Result, error) {
 	result, err := r.finalizer.Reconcile(ctx, call)
 	hasCleanedUp := call.Last != nil && !controller.IsWait(err)
 	err = r.core.WaitIfOutage(ctx, call, err)
 	if hasCleanedUp && controller.IsWait(err) {
 		// The cleanup has succeeded and counts. Only the patch that removes the
 		// finalizer is repeated.
-		return Result{}, nil
+		return workqueue.Result{}, nil
 	}
 	return result, err
 }

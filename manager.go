@@ -13,13 +13,13 @@ import (
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/logs"
 	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/probes"
-	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/replicas"
 )
 
 // ManagerOptions apply to all controllers of a Manager. The zero value is ready
@@ -34,11 +34,11 @@ type ManagerOptions struct {
 	// processes. Nil means that this process reconciles all objects, without a
 	// Lease. The Manager runs the Elector. See
 	// https://github.com/gocampus/hark/blob/main/docs/guide/replicas.md.
-	Replicas *election.Elector
+	Replicas *replicas.Elector
 
 	// Observers follow the work of the controllers, for a dashboard, metrics or
 	// traces.
-	Observers []telemetry.Observer
+	Observers []observe.Observer
 
 	// Logger for changes of state and failures. Nil means the logr logger in the
 	// context of Run, or else slog.Default(). In Reconcile, klog.FromContext and

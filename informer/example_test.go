@@ -11,9 +11,9 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // An informer adds keys to a work queue. Workers read the newest object of each key from the store.

@@ -28,6 +28,7 @@ import (
 	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/metrics"
 )
 
@@ -85,7 +86,7 @@ type harkCache struct {
 	cache.Cache
 	options   cache.Options // the user's, with Scheme and Mapper
 	byObject  map[schema.GroupVersionKind]cache.ByObject
-	metrics   telemetry.Observer
+	metrics   observe.Observer
 	client    *kube.Client // for reads on demand
 	isStarted atomic.Bool
 
@@ -233,10 +234,10 @@ func (c *harkCache) Start(ctx context.Context) error {
 // and returns their hooks. The metrics are attached only once, even if they are
 // among the observers.
 func (c *harkCache) attach(settings *managerSettings, to telemetry.Controller) []telemetry.Hooks {
-	hooks := []telemetry.Hooks{c.metrics.Attach(to)}
+	hooks := []telemetry.Hooks{telemetry.Attach(c.metrics, to)}
 	for _, observer := range settings.observers {
 		if observer != c.metrics {
-			hooks = append(hooks, observer.Attach(to))
+			hooks = append(hooks, telemetry.Attach(observer, to))
 		}
 	}
 	return hooks

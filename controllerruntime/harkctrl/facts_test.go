@@ -16,7 +16,7 @@ import (
 
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/dash"
+	"github.com/gocampus/hark/observe/dash"
 )
 
 // The tests of this file check that observers are told only what is known.

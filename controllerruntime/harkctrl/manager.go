@@ -11,7 +11,7 @@ import (
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/dropin"
-	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/observe"
 )
 
 // NewManager is like manager.New, with the same options and errors. It returns
@@ -24,7 +24,7 @@ import (
 // GetConfig or GetHTTPClient, but not from config itself. If the options have a
 // NewCache, let that function call [NewCache] in the place of cache.New.
 func NewManager(
-	config *rest.Config, options manager.Options, observers ...telemetry.Observer,
+	config *rest.Config, options manager.Options, observers ...observe.Observer,
 ) (manager.Manager, error) {
 	if config == nil {
 		// Let controller-runtime return its own error.
@@ -61,7 +61,7 @@ func NewManager(
 // in the context with which they are started. That works even if the user wraps
 // the manager or its cache in other types.
 type managerSettings struct {
-	observers []telemetry.Observer
+	observers []observe.Observer
 	options   manager.Options
 	elected   <-chan struct{}
 	cache     atomic.Pointer[harkCache] // the first one that has started

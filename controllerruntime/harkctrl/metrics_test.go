@@ -35,10 +35,10 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/election"
-	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/metrics"
+	"github.com/gocampus/hark/replicas"
 )
 
 // difference is a known difference from controller-runtime's metrics. docs/start/from-controller-runtime.md must have it too.
@@ -306,7 +306,7 @@ func (l *workload) startManager(w *world, config *rest.Config, isStock bool) pro
 
 func (l *workload) startHark(w *world, config *rest.Config) prometheus.Gatherer {
 	registry := prometheus.NewPedanticRegistry()
-	observers := []telemetry.Observer{must(metrics.New(registry, metrics.Options{}))}
+	observers := []observe.Observer{must(metrics.New(registry, metrics.Options{}))}
 	client := must(kube.New(must(metrics.CountRequests(config, registry)), kube.Options{}))
 	logger := slog.New(slog.DiscardHandler)
 	work := func(ctx context.Context, k hark.Key) (hark.Result, error) {
@@ -315,7 +315,7 @@ func (l *workload) startHark(w *world, config *rest.Config) prometheus.Gatherer 
 	}
 	var running sync.WaitGroup
 	w.Cleanup(running.Wait)
-	elector := must(election.New(client, election.Options{Namespace: "default", Name: "operator"}))
+	elector := must(replicas.New(client, replicas.Options{Namespace: "default", Name: "operator"}))
 	manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector, Observers: observers, Logger: logger})
 	hark.New(manager, hark.Options[corev1.ConfigMap]{
 		Workers: 1, Timeout: workloadTimeout,

@@ -22,7 +22,7 @@ import (
 
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/dash"
+	"github.com/gocampus/hark/observe/dash"
 )
 
 const pageOfA = "keys/configmap/default/a"

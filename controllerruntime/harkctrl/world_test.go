@@ -30,7 +30,7 @@ import (
 
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/observe"
 )
 
 // cacheLog has the lines of the global logger in the current world. Caches use that logger.
@@ -135,7 +135,7 @@ func likeStock(t *testing.T, scenario func(w *world)) {
 	}
 }
 
-func (w *world) newManager(o ctrl.Options, observers ...telemetry.Observer) ctrl.Manager {
+func (w *world) newManager(o ctrl.Options, observers ...observe.Observer) ctrl.Manager {
 	o.Metrics.BindAddress = "0"
 	o.Controller.SkipNameValidation = new(true)
 	o.Logger = funcr.New(func(_, line string) { w.log.add("%s", line) }, funcr.Options{})

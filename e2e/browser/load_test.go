@@ -16,9 +16,9 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/dash"
-	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/observe/dash"
 )
 
 // publishSite takes a while, and fails for a site without a host.
@@ -43,7 +43,7 @@ func TestKeyPage_explainsAWaitUnderLoad(t *testing.T) {
 	check(err)
 	board := dash.New(dash.Options{Program: "site-operator"})
 	manager := hark.NewManager(client, hark.ManagerOptions{
-		Namespaces: informer.NamedNamespaces("default"), Observers: []telemetry.Observer{board}, Logger: slog.New(slog.DiscardHandler),
+		Namespaces: informer.NamedNamespaces("default"), Observers: []observe.Observer{board}, Logger: slog.New(slog.DiscardHandler),
 	})
 	controller := hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "sites", Reconcile: publishSite})
 	var running sync.WaitGroup

@@ -27,11 +27,11 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/dash"
-	"github.com/gocampus/hark/internal/election"
-	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/observe/dash"
 	"github.com/gocampus/hark/observe/metrics"
+	"github.com/gocampus/hark/replicas"
 )
 
 // operator is a program with several replicas and two controllers, which share a Lease. The controller "sites" reconciles ConfigMaps,
@@ -179,10 +179,10 @@ func (o *operator) start(name, forbidden string) *pod {
 	return p
 }
 
-func (o *operator) newHarkManager(p *pod, config *rest.Config, observers ...telemetry.Observer) (run func(context.Context) error) {
+func (o *operator) newHarkManager(p *pod, config *rest.Config, observers ...observe.Observer) (run func(context.Context) error) {
 	client, err := kube.New(config, kube.Options{})
 	o.check(err)
-	elector, err := election.New(client, election.Options{Namespace: "default", Name: "operator", Identity: p.name})
+	elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "operator", Identity: p.name})
 	o.check(err)
 	manager := hark.NewManager(client, hark.ManagerOptions{
 		Replicas: elector, Observers: observers, DrainTimeout: 2 * time.Second,

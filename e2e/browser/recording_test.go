@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gocampus/hark/internal/dash"
+	"github.com/gocampus/hark/observe/dash"
 )
 
 // recording is what the replicas of an operator have served during a trouble.

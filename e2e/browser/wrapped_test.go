@@ -20,7 +20,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/observe"
 )
 
 func init() {
@@ -30,7 +30,7 @@ func init() {
 }
 
 // newWrappedManager is newHarkManager for controller-runtime.
-func (o *operator) newWrappedManager(p *pod, config *rest.Config, observers ...telemetry.Observer) (run func(context.Context) error) {
+func (o *operator) newWrappedManager(p *pod, config *rest.Config, observers ...observe.Observer) (run func(context.Context) error) {
 	options := ctrl.Options{
 		LeaderElection: true, LeaderElectionNamespace: "default", LeaderElectionID: "operator",
 		Logger: logr.FromSlogHandler(slog.NewTextHandler(&p.log, nil)),

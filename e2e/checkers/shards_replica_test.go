@@ -20,11 +20,11 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/testing/flaky"
-	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // replicaVariable names an environment variable with replicaSettings in JSON. It makes the test program a replica.
@@ -83,7 +83,7 @@ func (r *replica) run(ctx context.Context, settings string) error {
 	}
 	r.api = newAPI(client.Config())
 
-	elector, err := election.New(client, election.Options{
+	elector, err := replicas.New(client, replicas.Options{
 		Namespace: leaseNamespace, Name: "checker", Shards: 2 * replicaCount, ByNamespace: true, DivideCache: true,
 	})
 	if err != nil {

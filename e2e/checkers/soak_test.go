@@ -25,9 +25,9 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/dash"
-	"github.com/gocampus/hark/internal/telemetry"
-	"github.com/gocampus/hark/internal/workqueue"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/observe/dash"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // TestSoak runs a controller whose keys depend on other objects in all ways that Hark tracks. Its reconciles
@@ -97,7 +97,7 @@ func newSoakChecker(t *testing.T) *soakChecker {
 	s.network = network
 	s.own = newAPI(client.Config())
 	manager := hark.NewManager(client, hark.ManagerOptions{
-		Namespaces: informer.LabeledNamespaces(inScope), Observers: []telemetry.Observer{s.dashboard}, Logger: s.logger,
+		Namespaces: informer.LabeledNamespaces(inScope), Observers: []observe.Observer{s.dashboard}, Logger: s.logger,
 	})
 	controller := hark.New(manager, hark.Options[unstructured.Unstructured]{
 		Name:      soakController,

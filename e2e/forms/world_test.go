@@ -19,11 +19,12 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/election/membership"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
 )
 
 const (
@@ -49,7 +50,7 @@ type world struct {
 	namespaces informer.Namespaces
 	names      []string               // of namespaces, if they are chosen by name
 	set        *informer.NamespaceSet // of namespaces, if the program sets them
-	elector    *election.Elector
+	elector    *replicas.Elector
 
 	// A test may set these before start.
 	resource   string // of the objects: "secrets" or "nodes"
@@ -120,8 +121,8 @@ func (w *world) setForbidden(namespaces ...string) {
 	w.forbidden = namespaces
 }
 
-func (w *world) newElector() *election.Elector {
-	elector, err := election.New(w.client, election.Options{
+func (w *world) newElector() *replicas.Elector {
+	elector, err := replicas.New(w.client, replicas.Options{
 		Name: "test", Namespace: "default", Shards: 3, ByNamespace: true, DivideCache: true, Logger: rig.Quiet,
 		RetryPeriod: leasePeriod, RenewDeadline: 3 * leasePeriod, LeaseDuration: 4 * leasePeriod,
 	})
@@ -132,7 +133,7 @@ func (w *world) newElector() *election.Elector {
 // createLeases lets an earlier process hold all shards for a moment.
 func (w *world) createLeases() {
 	elector := w.newElector()
-	elector.Join(func(_ context.Context, term *membership.Term) { <-term.Ending() }).SetReady(nil)
+	opaque.Unwrap(elector).Join(func(_ context.Context, term *membership.Term) { <-term.Ending() }).SetReady(nil)
 	ctx, cancel := context.WithTimeout(w.t.Context(), 2*leasePeriod)
 	defer cancel()
 	rig.Must(w.t, elector.Run(ctx))

@@ -21,8 +21,8 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
-	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
 )
 
 // side is one way to run a reconciler. On all sides the reconciler writes through a client of controller-runtime,
@@ -168,9 +168,9 @@ func buildController(config *rest.Config, s *scenario) (func(context.Context) er
 	for _, w := range s.watches {
 		options.Watches = append(options.Watches, w.hark)
 	}
-	var elector *election.Elector
+	var elector *replicas.Elector
 	if s.hasStandby {
-		elector, err = election.New(kubeClient, election.Options{Namespace: metav1.NamespaceDefault, Name: leaseName})
+		elector, err = replicas.New(kubeClient, replicas.Options{Namespace: metav1.NamespaceDefault, Name: leaseName})
 		if err != nil {
 			return nil, err
 		}

@@ -13,8 +13,8 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/metrics"
 )
 
@@ -24,7 +24,7 @@ func run(ctx context.Context, client *kube.Client, registry prometheus.Registere
 	if err != nil {
 		return err
 	}
-	manager := hark.NewManager(client, hark.ManagerOptions{Observers: []telemetry.Observer{collector}})
+	manager := hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{collector}})
 	limits := hark.Reads[Limit]().OfKind(limitKind).Optional()
 	hark.New(manager, hark.Options[Fleet]{
 		GVK:     fleetKind,

@@ -31,11 +31,11 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/dash"
-	"github.com/gocampus/hark/internal/election"
-	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/observe/dash"
 	"github.com/gocampus/hark/observe/metrics"
+	"github.com/gocampus/hark/replicas"
 )
 
 const operatorName = "site-operator"
@@ -80,7 +80,7 @@ func run(ctx context.Context, config *rest.Config, namespaces []string, zone str
 	if err != nil {
 		return err
 	}
-	elector, err := election.New(client, election.Options{Namespace: operatorName, Name: operatorName})
+	elector, err := replicas.New(client, replicas.Options{Namespace: operatorName, Name: operatorName})
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func run(ctx context.Context, config *rest.Config, namespaces []string, zone str
 	manager := hark.NewManager(client, hark.ManagerOptions{
 		Namespaces: informer.NamedNamespaces(namespaces...),
 		Replicas:   elector,
-		Observers:  []telemetry.Observer{collector, board},
+		Observers:  []observe.Observer{collector, board},
 	})
 	controller := hark.New(manager, hark.Options[Site]{
 		Reconcile: r.reconcile,

@@ -20,7 +20,8 @@ import (
 	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/internal/workqueue"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/workqueue"
 )
 
 var keyA = hark.Key{Namespace: "default", Name: "a"}
@@ -302,7 +303,7 @@ func TestController_searchesAnErrorOnlyForAReaderAndForFewSecrets(t *testing.T) 
 			failure := &countedError{text: "cannot log in with " + password}
 			observed := make(chan error, 1)
 			ended := hooks{Ended: func(_ context.Context, r *telemetry.Reconcile) { observed <- r.Err }}
-			manager := w.ManagerWith(hark.ManagerOptions{Logger: rig.Quiet, Observers: []telemetry.Observer{ended}})
+			manager := w.ManagerWith(hark.ManagerOptions{Logger: rig.Quiet, Observers: []observe.Observer{telemetry.Public(ended)}})
 			rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1},
 				Watches: []hark.Watch{hark.Reads[corev1.Secret]()},
 				Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
@@ -344,7 +345,7 @@ func TestController_hidesSecretsOnlyFromObservers(t *testing.T) {
 		var log strings.Builder
 		var observed lines
 		ended := hooks{Ended: func(_ context.Context, r *telemetry.Reconcile) { observed.add(r.Err.Error()) }}
-		manager := w.ManagerWith(hark.ManagerOptions{Logger: logTo(&log), Observers: []telemetry.Observer{ended}})
+		manager := w.ManagerWith(hark.ManagerOptions{Logger: logTo(&log), Observers: []observe.Observer{telemetry.Public(ended)}})
 		c := hark.New(manager, hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1},
 			Watches: []hark.Watch{hark.Reads[corev1.Secret]()},
 			Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {

@@ -353,10 +353,10 @@ func TestPermanent_parksTheKeyUntilItChanges(t *testing.T) {
 		rig.Start(t, c)
 		rig.Settle(time.Hour)
 		parked := c.Parked()
-		if runs != 1 || len(parked) != 1 || parked[0].Item.Name != "bad" || opaque.Unwrap(c).Status().Queue.Parked != 1 {
+		if runs != 1 || len(parked) != 1 || parked[0].Key.Name != "bad" || opaque.Unwrap(c).Status().Queue.Parked != 1 {
 			t.Fatalf("%d runs, parked %+v; want one run, and the key parked", runs, parked)
 		}
-		if !c.Unpark(parked[0].Item) {
+		if !c.Unpark(parked[0].Key) {
 			t.Error("Unpark = false for a parked key")
 		}
 		rig.Settle(time.Second)

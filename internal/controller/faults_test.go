@@ -27,7 +27,6 @@ import (
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/internal/workqueue"
 )
 
 // These tests check that a small fault stays small: it delays only the keys that need what has failed.
@@ -296,7 +295,7 @@ func TestChildEvent_runsAFailingOwnerAtOnceUntilItIsALoop(t *testing.T) {
 		api := w.Clientset().CoreV1().Secrets("default")
 		var runs atomic.Int32
 		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
-			Queue: hark.QueueOptions{Pace: &workqueue.Pace{Burst: 50, Rest: time.Second}},
+			Queue: hark.QueueOptions{Pace: &hark.Pace{Burst: 50, Rest: time.Second}},
 			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				err := errorOf(api.Create(ctx, childOf(m, fmt.Sprint("child-", runs.Add(1))), metav1.CreateOptions{}))
 				return hark.Result{}, errors.Join(err, errors.New("not ready yet"))

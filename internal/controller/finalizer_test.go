@@ -108,7 +108,7 @@ func TestFinalizer_staysUntilTheCleanupHasSucceeded(t *testing.T) {
 		c := hark.New(f.Manager(), f.options)
 		rig.Start(t, c)
 		f.want("a deleted, a deleted", ours)
-		c.Unpark(c.Parked()[0].Item)
+		c.Unpark(c.Parked()[0].Key)
 		f.want("a deleted", ours)
 		f.want("a deleted", "gone")
 	})

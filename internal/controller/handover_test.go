@@ -18,12 +18,13 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/replicas"
 )
 
 // replica is a process with a Lease.
@@ -55,7 +56,7 @@ func startReplicaWith(t *testing.T, w rig.Rig, shards int, cut string, shared ha
 	shared.Logger = cmp.Or(shared.Logger, rig.Quiet)
 	o.Watches = append(o.Watches, hark.Reads(func(_, _ *corev1.Secret) bool { return false })) // a late event would cause a further reconcile
 	var err error
-	shared.Replicas, err = election.New(w.Client, election.Options{Name: "x", Shards: shards, Logger: shared.Logger})
+	shared.Replicas, err = replicas.New(w.Client, replicas.Options{Name: "x", Shards: shards, Logger: shared.Logger})
 	rig.Must(t, err)
 	work := o.Reconcile
 	o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
@@ -249,7 +250,7 @@ func TestHandOver_doesNotWaitForAnObserver(t *testing.T) {
 			if hook == "Started" {
 				blocked, want = hooks{Started: func(ctx context.Context, _ *telemetry.Reconcile) context.Context { time.Sleep(time.Hour); return ctx }}, ""
 			}
-			leader := startReplicaWith(t, w, 1, "", hark.ManagerOptions{Observers: []telemetry.Observer{blocked}}, idle)
+			leader := startReplicaWith(t, w, 1, "", hark.ManagerOptions{Observers: []observe.Observer{telemetry.Public(blocked)}}, idle)
 			standby := startReplica(t, w, 1, "", idle)
 			go func() { _ = leader.stop() }()
 			rig.Settle(time.Second)

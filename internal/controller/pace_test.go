@@ -18,7 +18,6 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/internal/workqueue"
 )
 
 // setData patches one value of the ConfigMap a.
@@ -69,7 +68,7 @@ func TestHotLoop_isSlowedAndNamedOnce(t *testing.T) {
 					return []hark.Key{{Namespace: "default", Name: c.key}}
 				})
 				rig.Start(t, hark.New(loggingManager(w, s.logger()), hark.Options[corev1.Secret]{Watches: []hark.Watch{toKey},
-					Queue: hark.QueueOptions{Pace: &workqueue.Pace{Burst: 100, Rest: time.Second}},
+					Queue: hark.QueueOptions{Pace: &hark.Pace{Burst: 100, Rest: time.Second}},
 					Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.Secret) (hark.Result, error) {
 						if k.Name != c.key {
 							return hark.Result{}, nil
@@ -172,7 +171,7 @@ func TestFight_isNamedOnceAndNotSlowed(t *testing.T) {
 		api := w.Clientset().CoreV1()
 		var s starts
 		c := hark.New(loggingManager(w, s.logger()), hark.Options[corev1.ConfigMap]{
-			Queue: hark.QueueOptions{Pace: &workqueue.Pace{Burst: 10, Rest: time.Second}},
+			Queue: hark.QueueOptions{Pace: &hark.Pace{Burst: 10, Rest: time.Second}},
 			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				return hark.Result{}, setData(ctx, api, "operator", "size", 3)
 			}})

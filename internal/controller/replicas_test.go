@@ -16,12 +16,13 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // seeds is the number of random histories in a test of replicas:
@@ -53,7 +54,7 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 	w := rig.New(t)
 	r := recorder{rng: rand.New(rand.NewPCG(seed, 1)), done: map[hark.Key]string{}, running: map[hark.Key]bool{}}
 	type process struct {
-		elector *election.Elector
+		elector *replicas.Elector
 		network *flaky.Network
 		stop    func() error
 	}
@@ -63,7 +64,7 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 		config := w.Config()
 		flaky.Install(config, network.Wrap)
 		client := rig.Connect(t, config)
-		elector, err := election.New(client, election.Options{Namespace: "default", Name: "x", Shards: shards, Logger: rig.Quiet})
+		elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Shards: shards, Logger: rig.Quiet})
 		rig.Must(t, err)
 		manager := hark.NewManager(client, hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector, Logger: rig.Quiet})
 		return process{elector, network, rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
@@ -110,7 +111,7 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 	least, most := shards, 0
 	for _, p := range processes {
 		working := 0
-		for _, l := range p.elector.Status().Leases {
+		for _, l := range opaque.Unwrap(p.elector).Status().Leases {
 			if l.Working {
 				working++
 			}
@@ -120,7 +121,7 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 	if most > least+1 {
 		t.Errorf("of %d shards and %d processes, one has %d and another one %d", shards, len(processes), least, most)
 		for _, p := range processes {
-			t.Logf("%+v", p.elector.Status())
+			t.Logf("%+v", opaque.Unwrap(p.elector).Status())
 		}
 	}
 	rig.Settle(time.Minute) // longer than the remaining backoffs
@@ -144,7 +145,7 @@ func TestReplicas_workOnlyWhereTheLeaseIs(t *testing.T) {
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("b")))
 		var seen lines
 		launch := func(name string) (stop func() error) {
-			elector, err := election.New(w.Client, election.Options{Namespace: "default", Name: "x", Identity: name, Logger: rig.Quiet})
+			elector, err := replicas.New(w.Client, replicas.Options{Namespace: "default", Name: "x", Identity: name, Logger: rig.Quiet})
 			rig.Must(t, err)
 			manager := w.ManagerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector})
 			return rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
@@ -181,7 +182,7 @@ func TestReplicas_serveSeveralControllers(t *testing.T) {
 		rig.Must(t, w.Create(t.Context(), secret("default", "s", "red")))
 		var seen lines
 		launch := func(name string) (stop context.CancelFunc) {
-			elector, err := election.New(w.Client, election.Options{Name: "x", Identity: name, Logger: rig.Quiet})
+			elector, err := replicas.New(w.Client, replicas.Options{Name: "x", Identity: name, Logger: rig.Quiet})
 			rig.Must(t, err)
 			manager := w.ManagerWith(hark.ManagerOptions{Replicas: elector})
 			hark.New(manager, hark.Options[corev1.ConfigMap]{
@@ -228,7 +229,7 @@ func TestReplicas_keepWhatWaitsWhileSuspended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("gone")))
-		elector, err := election.New(w.Client, election.Options{Namespace: "default", Name: "x", Logger: rig.Quiet})
+		elector, err := replicas.New(w.Client, replicas.Options{Namespace: "default", Name: "x", Logger: rig.Quiet})
 		rig.Must(t, err)
 		var seen lines
 		manager := w.ManagerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector})
@@ -275,7 +276,7 @@ func TestReplicas_runTheOwnerOfAnOwnedObject(t *testing.T) {
 		var mu sync.Mutex
 		runs := map[hark.Key]string{} // the processes that ran it
 		for _, name := range []string{"a", "b"} {
-			elector, err := election.New(w.Client, election.Options{Name: "x", Identity: name, Shards: 6, Logger: rig.Quiet})
+			elector, err := replicas.New(w.Client, replicas.Options{Name: "x", Identity: name, Shards: 6, Logger: rig.Quiet})
 			rig.Must(t, err)
 			manager := w.ManagerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector})
 			rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
@@ -310,7 +311,7 @@ func TestReplicas_endBeforeTheServerOfATest(t *testing.T) {
 			client, err := kube.New(harktest.StartWith(t, harktest.Options{InMemory: true}).Config(), kube.Options{})
 			rig.Must(t, err)
 			for range 2 {
-				elector, err := election.New(client, election.Options{Namespace: "default", Name: "x", Logger: rig.Quiet})
+				elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Logger: rig.Quiet})
 				rig.Must(t, err)
 				manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector, Logger: rig.Quiet})
 				c := hark.New(manager, hark.Options[corev1.Namespace]{

@@ -19,11 +19,11 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
+	"github.com/gocampus/hark/replicas"
 )
 
 const teamWeb = "team=web"
@@ -36,14 +36,14 @@ func managerIn(w rig.Rig, namespaces informer.Namespaces) *hark.Manager {
 
 // electedManager returns the Manager of one of several replicas, which have one Lease.
 func electedManager(t *testing.T, w rig.Rig, namespaces informer.Namespaces) *hark.Manager {
-	elector, err := election.New(w.Client, election.Options{Name: "test", Logger: rig.Quiet})
+	elector, err := replicas.New(w.Client, replicas.Options{Name: "test", Logger: rig.Quiet})
 	rig.Must(t, err)
 	return w.ManagerWith(hark.ManagerOptions{Namespaces: namespaces, Replicas: elector})
 }
 
 // dividingElector returns an Elector that divides the cache.
-func dividingElector(t *testing.T, w rig.Rig, shards int) *election.Elector {
-	elector, err := election.New(w.Client, election.Options{Name: "test", Shards: shards, ByNamespace: true, DivideCache: true, Logger: rig.Quiet})
+func dividingElector(t *testing.T, w rig.Rig, shards int) *replicas.Elector {
+	elector, err := replicas.New(w.Client, replicas.Options{Name: "test", Shards: shards, ByNamespace: true, DivideCache: true, Logger: rig.Quiet})
 	rig.Must(t, err)
 	return elector
 }
@@ -510,7 +510,7 @@ func TestDivideCache_syncsIfAShardComesDuringTheFirstList(t *testing.T) {
 		var seen lines
 		elector := dividingElector(t, w, 2)
 		rig.Start(t, hark.New(w.ManagerWith(hark.ManagerOptions{Replicas: elector}), notingValues(&seen)))
-		elector.Join(func(_ context.Context, term *membership.Term) { <-term.Ending() }).SetReady(nil)
+		opaque.Unwrap(elector).Join(func(_ context.Context, term *membership.Term) { <-term.Ending() }).SetReady(nil)
 		rig.Settle(time.Minute)
 		seen.want(t, "a")
 	})
@@ -612,7 +612,7 @@ func TestTerm_keepsItsLeaseWhileHandlersFinishALongList(t *testing.T) {
 			rig.Must(t, w.Create(t.Context(), m))
 		}
 		startReplica := func(handlerTime time.Duration) (*hark.Controller[corev1.ConfigMap], func() error) {
-			elector, err := election.New(w.Client, election.Options{Name: "test", Logger: rig.Quiet})
+			elector, err := replicas.New(w.Client, replicas.Options{Name: "test", Logger: rig.Quiet})
 			rig.Must(t, err)
 			manager := w.ManagerWith(hark.ManagerOptions{Replicas: elector})
 			c := hark.New(manager, hark.Options[corev1.ConfigMap]{

@@ -12,8 +12,8 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/testing/rig"
+	"github.com/gocampus/hark/replicas"
 )
 
 // An object outside of Options.Namespace exists, but the controller does not receive it. So its key must
@@ -23,10 +23,10 @@ func TestController_runsOnlyKeysOfItsNamespace(t *testing.T) {
 		t.Run(fmt.Sprintf("with a Lease %t", elects), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := rig.New(t)
-				var elector *election.Elector
+				var elector *replicas.Elector
 				if elects {
 					var err error
-					elector, err = election.New(w.Client, election.Options{Name: "x", Logger: rig.Quiet})
+					elector, err = replicas.New(w.Client, replicas.Options{Name: "x", Logger: rig.Quiet})
 					rig.Must(t, err)
 				}
 				for _, namespace := range []string{"shop", "web"} {

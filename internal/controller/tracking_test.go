@@ -17,6 +17,7 @@ import (
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/testing/rig"
+	"github.com/gocampus/hark/observe"
 )
 
 // reading is a controller of ConfigMaps whose reconciles call a function.
@@ -47,7 +48,7 @@ func startReadingWith(t *testing.T, w rig.Rig, shared hark.ManagerOptions, o har
 	if o.Watches == nil {
 		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]()}
 	}
-	shared.Observers = append(shared.Observers, r)
+	shared.Observers = append(shared.Observers, telemetry.Public(r))
 	o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 		r.runs.add(k.Name)
 		return hark.Result{}, read(ctx, c, m)
@@ -89,7 +90,7 @@ func TestReads_followsAnObjectFromBeforeItsCreation(t *testing.T) {
 			causes.add(fmt.Sprint(r.Causes[0].Key.Name, " ", r.Causes[0].Read))
 			return ctx
 		}}
-		shared := hark.ManagerOptions{Observers: []telemetry.Observer{started}}
+		shared := hark.ManagerOptions{Observers: []observe.Observer{telemetry.Public(started)}}
 		r := startReadingWith(t, rig.New(t), shared, hark.Options[corev1.ConfigMap]{}, func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
 			_, _ = getSecret(ctx, c, "x")
 			return nil
@@ -225,7 +226,7 @@ func TestReads_ofTheOwnKindWithAFilter(t *testing.T) {
 		var changes lines
 		watch := hark.Reads(func(old, new *corev1.ConfigMap) bool { return old.Data["x"] != new.Data["x"] })
 		shared := hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"),
-			Observers: []telemetry.Observer{hooks{Changed: func(c telemetry.Cause) { changes.add(c.Key.Name) }}}}
+			Observers: []observe.Observer{telemetry.Public(hooks{Changed: func(c telemetry.Cause) { changes.add(c.Key.Name) }})}}
 		o := hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{watch}, Filter: func(_, _ *corev1.ConfigMap) bool { return false }}
 		r := startReadingWith(t, rig.New(t), shared, o, func(ctx context.Context, c *hark.Cache, m *corev1.ConfigMap) error {
 			if m.Name == "a" {

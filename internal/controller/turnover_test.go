@@ -20,19 +20,20 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/dash"
-	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/metrics"
+	"github.com/gocampus/hark/replicas"
 )
 
 // sharedOptions returns options with a Factory and an Elector.
 func sharedOptions(t *testing.T, client *kube.Client) hark.ManagerOptions {
-	elector, err := election.New(client, election.Options{Name: "x", Logger: rig.Quiet})
+	elector, err := replicas.New(client, replicas.Options{Name: "x", Logger: rig.Quiet})
 	rig.Must(t, err)
 	f := informer.NewFactory(client, informer.Options{Logger: rig.Quiet})
 	return hark.ManagerOptions{Replicas: elector, Logger: rig.Quiet, Cache: hark.CacheOptions{Factory: f}}
@@ -72,7 +73,7 @@ func TestRun_leavesNothingAfterAThousandControllers(t *testing.T) {
 		collector, err := metrics.New(registry, metrics.Options{})
 		rig.Must(t, err)
 		shared := sharedOptions(t, client)
-		shared.Observers = []telemetry.Observer{board, collector}
+		shared.Observers = []observe.Observer{telemetry.Public(board), collector}
 		manager := hark.NewManager(client, shared)
 
 		round := 0
@@ -199,7 +200,7 @@ func TestStuckReconcile_keepsTheLeaseAfterItsControllerHasLeft(t *testing.T) {
 			}
 			rig.Settle(time.Minute)
 			err := stopLast()
-			released := shared.Replicas.Status().Leases[0].Holder == ""
+			released := opaque.Unwrap(shared.Replicas).Status().Leases[0].Holder == ""
 			if released != returns || (err == nil) != returns {
 				t.Errorf("the reconcile has returned: %t; the Lease is released: %t; Run returned %v", returns, released, err)
 			}

@@ -17,8 +17,8 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/testing/rig"
+	"github.com/gocampus/hark/replicas"
 )
 
 // eraseName removes the name of the ConfigMap "nameless" from responses in JSON.
@@ -71,7 +71,7 @@ func TestTerm_beginsDespiteAnUnreadableObject(t *testing.T) {
 				}
 				shared := hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Logger: rig.Quiet}
 				if elected {
-					elector, err := election.New(w.Client, election.Options{Namespace: "default", Name: "x", Logger: rig.Quiet})
+					elector, err := replicas.New(w.Client, replicas.Options{Namespace: "default", Name: "x", Logger: rig.Quiet})
 					rig.Must(t, err)
 					shared.Replicas = elector
 				}

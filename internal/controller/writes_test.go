@@ -23,7 +23,7 @@ import (
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/internal/testing/writetest"
-	"github.com/gocampus/hark/internal/workqueue"
+	"github.com/gocampus/hark/workqueue"
 )
 
 func TestOwnWrites_areReadAtOnce(t *testing.T) {

@@ -18,7 +18,6 @@ import (
 	"github.com/gocampus/hark/internal/dash"
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/internal/workqueue"
 )
 
 // createIn creates a namespace with the ConfigMaps app-0 and so on.
@@ -175,7 +174,7 @@ func TestDashboard_blamesNoLoopThatHasStoppedRunning(t *testing.T) {
 		defer close(w.let)
 		o := w.settings()
 		o.Workers = 1
-		o.Queue.Pace = &workqueue.Pace{Burst: 10, Rest: time.Second}
+		o.Queue.Pace = &hark.Pace{Burst: 10, Rest: time.Second}
 		o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 			if k.Name == "loops" {
 				time.Sleep(time.Millisecond)

@@ -23,17 +23,12 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Options of a Dashboard. The zero value is ready to use.
+// Options configure a Dashboard. The fields are documented at the Options of the
+// public package observe/dash, which is converted to this type.
 type Options struct {
-	// Program is the program's name; "" means the name of the executable.
 	Program string
-	// Actions lets users requeue objects from the page. Such a request needs
-	// Dashboard.Token.
 	Actions bool
-	// Hosts are further host names that the dashboard accepts, such as
-	// "dash.example.com" behind a proxy. It always accepts IP addresses and
-	// localhost.
-	Hosts []string
+	Hosts   []string
 }
 
 // Dashboard shows controllers and informers. It is an http.Handler for the page

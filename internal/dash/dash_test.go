@@ -26,12 +26,13 @@ import (
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/dash"
 	"github.com/gocampus/hark/internal/display/dashapi"
-	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // world has a server and a dashboard. The field data.do of a ConfigMap controls its runs: see
@@ -41,7 +42,7 @@ type world struct {
 	server     *harktest.Server
 	board      *dash.Dashboard
 	namespaces informer.Namespaces
-	elector    *election.Options
+	elector    *replicas.Options
 	client     *kube.Client  // of the last controller
 	let        chan struct{} // closing it ends the runs with data.do=wait
 }
@@ -70,10 +71,10 @@ func run[T any](w *world, o hark.Options[T]) (end func() error) {
 	client := rig.Connect(w.t, config)
 	w.client = client
 	o.Queue.Backoff = workqueue.Backoff{Base: time.Minute, Max: time.Minute}
-	shared := hark.ManagerOptions{Namespaces: w.namespaces, Observers: []telemetry.Observer{w.board}, Logger: rig.Quiet}
+	shared := hark.ManagerOptions{Namespaces: w.namespaces, Observers: []observe.Observer{telemetry.Public(w.board)}, Logger: rig.Quiet}
 	if w.elector != nil {
 		w.elector.Logger = shared.Logger
-		elector, err := election.New(client, *w.elector)
+		elector, err := replicas.New(client, *w.elector)
 		rig.Must(w.t, err)
 		shared.Replicas = elector
 	}
@@ -568,7 +569,7 @@ func TestDashboard_findsTheKeyThatRunsInALoop(t *testing.T) {
 		m := configMap("a", "")
 		w := newWorld(t, dash.Options{}, m, configMap("b", ""))
 		o := w.settings()
-		o.Queue.Pace = &workqueue.Pace{Burst: 10, Rest: time.Second}
+		o.Queue.Pace = &hark.Pace{Burst: 10, Rest: time.Second}
 		o.Reconcile = func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 			if k.Name != "a" {
 				return hark.Result{}, nil

@@ -16,17 +16,18 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/dash"
 	"github.com/gocampus/hark/internal/display/dashapi"
-	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/replicas"
 )
 
 // replica starts a process with its own dashboard.
 func (w *world) replica(identity string, shards int) (_ *world, stop func() error) {
 	own := *w
 	own.board = dash.New(dash.Options{Actions: true})
-	own.elector = &election.Options{Namespace: "shop", Name: "settings", Identity: identity, Shards: shards}
+	own.elector = &replicas.Options{Namespace: "shop", Name: "settings", Identity: identity, Shards: shards}
 	stop = run(&own, own.settings())
 	rig.Settle(time.Minute)
 	return &own, stop
@@ -80,9 +81,9 @@ func TestDashboard_saysWhyNobodyWorks(t *testing.T) {
 // leaderOfTwo starts a process with the controllers "settings" and "secrets", which share their Leases.
 func (w *world) leaderOfTwo(shards int) {
 	client := rig.Connect(w.t, w.server.Config())
-	elector, err := election.New(client, election.Options{Namespace: "shop", Name: "settings", Identity: "a", Shards: shards, Logger: rig.Quiet})
+	elector, err := replicas.New(client, replicas.Options{Namespace: "shop", Name: "settings", Identity: "a", Shards: shards, Logger: rig.Quiet})
 	rig.Must(w.t, err)
-	manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector, Observers: []telemetry.Observer{w.board}, Logger: rig.Quiet})
+	manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector, Observers: []observe.Observer{telemetry.Public(w.board)}, Logger: rig.Quiet})
 	settings := w.settings()
 	settings.Workers = 10
 	hark.New(manager, settings)
@@ -132,7 +133,7 @@ func TestDashboard_countsAFailoverFromItsBeginning(t *testing.T) {
 		began := time.Now()
 		b := *w
 		b.board = dash.New(dash.Options{})
-		b.elector = &election.Options{Namespace: "shop", Name: "settings", Identity: "b", Shards: 2}
+		b.elector = &replicas.Options{Namespace: "shop", Name: "settings", Identity: "b", Shards: 2}
 		run(&b, b.settings())
 		rig.Settle(5 * time.Second)
 		found := w.leaseFindings()

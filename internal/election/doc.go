@@ -1,12 +1,9 @@
-// Package replicas provides leader election and sharding for a controller that
-// runs in several processes. Either one process is the leader and the others
-// stand by, or the objects are divided into shards and each shard has its own
-// leader. The processes coordinate through Leases, in the format of client-go's
-// leader election (https://kubernetes.io/docs/concepts/architecture/leases/).
+// Package election implements the leader election and sharding of the public
+// package replicas.
 //
-// Pass the result of [New] as [github.com/gocampus/hark.ManagerOptions.Replicas].
-//
-// Other work can use the same Leases: see [Elector.Lead].
-// https://github.com/gocampus/hark/blob/main/docs/guide/replicas.md has the
-// limits and the RBAC permissions.
+// An Elector has one shard for each Lease. Package lease is the state machine
+// that decides when a shard acquires, renews or releases its Lease, and this
+// package sends the requests. A controller joins the Elector through the
+// interfaces of package membership, and gets a term for each Lease that the
+// process holds.
 package election

@@ -20,58 +20,19 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// Options configure an Elector. Only Name is required. All replicas of a program
-// should have the same options, except for Identity.
+// Options configure an Elector. The fields are documented at the public
+// replicas.Options, which is converted to this type.
 type Options struct {
-	// Namespace of the Leases. "" means the namespace of the program's pod, or
-	// "default" outside of a pod.
-	Namespace string
-
-	// Name of the first Lease. No other program may use it. The Leases of
-	// further shards are NAME-1, NAME-2 and so on.
-	Name string
-
-	// Identity in the Leases, unique for each process. "" means $POD_NAME or the
-	// host's name, with random characters.
-	Identity string
-
-	// Shards is the number of parts that the objects are divided into, 100 at
-	// most. Each shard has its own Lease, and the replicas share the shards
-	// evenly, so use at least twice the number of replicas. 0 and 1 mean plain
-	// leader election: one process reconciles all objects, and the others stand
-	// by.
-	Shards int
-
-	// ByNamespace puts all objects of a namespace into the same shard.
-	ByNamespace bool
-
-	// DivideCache makes each process cache only the namespaced objects of its
-	// own shards. So N replicas need about 1/N of the memory each, but all
-	// receive all events. It needs ByNamespace. A reconcile can then read only
-	// the namespace of its own object, cluster-scoped kinds, and Watches with
-	// their own Namespaces: see
-	// https://github.com/gocampus/hark/blob/main/docs/guide/replicas.md.
-	DivideCache bool
-
-	// LeaseDuration is how long a Lease must stay unchanged before another
-	// process may take it: 15 s by default.
+	Namespace     string
+	Name          string
+	Identity      string
+	Shards        int
+	ByNamespace   bool
+	DivideCache   bool
 	LeaseDuration time.Duration
-
-	// RenewDeadline is how long the leader may keep reconciling without renewing
-	// its Lease: 10 s by default. It is also the timeout of a request for the
-	// Lease. If these requests take half of it or more, reconciles are
-	// interrupted.
 	RenewDeadline time.Duration
-
-	// RetryPeriod is the time between two attempts to acquire or renew a Lease:
-	// 2 s by default.
-	RetryPeriod time.Duration
-
-	// Logger for changes of the holder and for failures; nil means that of the
-	// hark.Manager, the logr logger in the context of Run, or else
-	// slog.Default(). A Logger that blocks does not delay the renewal of a
-	// Lease: up to 1,000 lines are buffered, and further ones are dropped.
-	Logger *slog.Logger
+	RetryPeriod   time.Duration
+	Logger        *slog.Logger
 }
 
 const maxShards = 100
@@ -84,13 +45,8 @@ var ErrLeaseLost = errors.New("replicas: the lease was not renewed in time")
 // planned failover, in which its shard moves to another process.
 var ErrHandedOver = errors.New("replicas: the lease is handed over to another process, and the reconcile has not ended in time")
 
-// Elector elects one leader among the processes of a program, or one for each
-// shard of its objects. It uses Leases that are compatible with client-go's
-// leader election. Several controllers of a process may share one Elector, and
-// come and go at any time. It is safe for concurrent use.
-//
-// A process that cannot renew a Lease stops reconciling before another one may
-// start. It does not exit, and resumes when it has the Lease again.
+// Elector holds the Leases of one process, and gives its members a term for each
+// Lease that it acquires. It is safe for concurrent use.
 type Elector struct {
 	client  *leaseClient
 	options Options

@@ -37,8 +37,7 @@ var (
 	errNoMember = errors.New("no controller or other member is running")
 )
 
-// Join adds a member, which is not ready at first. Unstable: it is for Hark's
-// controller; other programs use Lead.
+// Join adds a member, which is not ready at first.
 //
 // lead is called for each term, in a goroutine of its own. A member gets the
 // terms of the Leases that the process holds as soon as it is ready. The context

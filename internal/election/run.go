@@ -26,17 +26,9 @@ type election struct {
 	err   error         // set before done is closed
 }
 
-// Run acquires and renews Leases for the controllers of the Elector until ctx
-// ends. It may be called at any time, and by several goroutines. The Elector
-// works until the contexts of all calls have ended.
-//
-// The last call to end releases each Lease when the reconciles of its shard have
-// ended. It returns an error if a Lease could not be released. Other processes
-// must then wait until the Lease expires. The other calls return nil when their
-// contexts end. A call that begins while the Leases are being released waits for
-// that, and then starts the election again.
-//
-// hark.Manager calls it for hark.ManagerOptions.Replicas.
+// Run takes part in the election until ctx ends. Calls that overlap share one
+// election, and the last of them to end releases the Leases. The public
+// replicas.Elector.Run states the contract.
 func (e *Elector) Run(ctx context.Context) error {
 	// An election that is stopping cannot be joined. Wait for its end, and try
 	// again.

@@ -27,12 +27,3 @@ func Wrap[T any](value T) Handle[T] { return Handle[T]{value} }
 
 // Unwrap returns the internal value behind a public one, which must not be nil.
 func Unwrap[T any](public Wrapper[T]) T { return public.unwrap() }
-
-// UnwrapAll returns the internal values behind a list of public ones.
-func UnwrapAll[W Wrapper[T], T any](public []W) []T {
-	var values []T
-	for _, p := range public {
-		values = append(values, p.unwrap())
-	}
-	return values
-}

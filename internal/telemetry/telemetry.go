@@ -1,18 +1,18 @@
-// Package observe is the interface between a controller and its observers:
-// dashboard, metrics and traces. Observers import this package. The controller
-// imports none of them. A program lists its observers in
-// [github.com/gocampus/hark.ManagerOptions.Observers].
+// Package telemetry is the interface between a controller and its observers: the
+// dashboard, the metrics and the traces. A controller calls their Hooks, and they
+// ask it for its Status. So neither side imports the other.
 //
-// This package is not stable: its API may change in any minor release. See
-// https://github.com/gocampus/hark/blob/main/docs/reference/compatibility.md.
+// Users see an Observer only as the opaque observe.Observer.
 package telemetry
 
 import (
 	"context"
+	"reflect"
 	"time"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/internal/workqueue/outcome"
 	"github.com/gocampus/hark/kube"
@@ -23,6 +23,24 @@ import (
 type Observer interface {
 	// Attach is called once for each controller, when that is created.
 	Attach(Controller) Hooks
+}
+
+// ObserverFunc lets a function serve as an Observer.
+type ObserverFunc func(Controller) Hooks
+
+// Attach implements Observer.
+func (f ObserverFunc) Attach(c Controller) Hooks { return f(c) }
+
+// Public returns o as a value that implements observe.Observer.
+func Public(o Observer) opaque.Handle[Observer] { return opaque.Wrap(o) }
+
+// Attach attaches a public observe.Observer to a controller. A program may pass
+// a nil pointer for an observer that it has turned off, which gets no hooks.
+func Attach(public opaque.Wrapper[Observer], c Controller) Hooks {
+	if public == nil || reflect.ValueOf(public).IsZero() {
+		return Hooks{}
+	}
+	return opaque.Unwrap(public).Attach(c)
 }
 
 // Hooks are the functions that a controller calls, in the style of

@@ -2,6 +2,9 @@
 // a pool of workers for it. An item is usually the key of an object, and a "run"
 // is one call of the worker's function for an item.
 //
+// The public package workqueue exposes the part that programs need. The rest
+// serves Hark's controller and its dashboard.
+//
 // A [Queue] has the methods of client-go's TypedRateLimitingInterface and works
 // in the same way. An item that is added many times before it is handed out is
 // handed out once. An item that is added while it is being processed is handed
@@ -83,21 +86,4 @@
 // Reading the clock takes as long as the rest of Add and Get. So the queue keeps
 // the times for [Queue.Snapshot] and [Queue.Stats] only if it has a Pool, or one
 // of the options Fair, Lane, Debounce and RetryLimit.
-//
-// # Differences from client-go 0.37
-//
-// The counterpart is https://pkg.go.dev/k8s.io/client-go/util/workqueue.
-//
-//   - ShutDownWithDrain waits for queued items too, and any number of callers
-//     may wait at the same time.
-//   - Done of an item that is not being processed changes nothing and is
-//     counted. In client-go it queues a re-added item twice.
-//   - AddAfter followed by Add is one delivery, not two.
-//   - A delay can be postponed.
-//   - Each item has its own backoff: 10 ms, 20 ms, 40 ms … 1000 s. A limit for all
-//     items is an option, and a retry takes its token only when it is due.
-//   - Get hands out delayed items as soon as they are due. In client-go a goroutine
-//     queues them first, which can be later.
-//   - AddRateLimited counts one failure per pause. In client-go each call
-//     doubles the pause. After ShutDown it counts nothing.
 package workqueue

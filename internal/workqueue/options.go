@@ -160,14 +160,12 @@ type AddOptions struct {
 	Replace bool
 
 	// Author says who has made the change. Unless it is Other, the request has
-	// no delay, and of the other options only Lane and Batch count. Unstable: it
-	// is for Hark's controller.
+	// no delay, and of the other options only Lane and Batch count.
 	Author Author
 
 	// Batch names a lane for this delivery alone. The many items that one event
 	// concerns share a batch, so that they do not fill their own lanes. A change
-	// without a Batch moves the item back. Unstable: it is for Hark's
-	// controller.
+	// without a Batch moves the item back.
 	Batch string
 }
 

@@ -9,7 +9,7 @@ import (
 
 	clientgo "k8s.io/client-go/util/workqueue"
 
-	"github.com/gocampus/hark/internal/workqueue"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // defaultQueues makes the queue of each library with its default pauses.

@@ -14,9 +14,9 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
 )
 
 const (
@@ -102,6 +102,6 @@ func (c *controller) reconcile(ctx context.Context, k watch.Key) (workqueue.Resu
 // printFailure 打印失败的调谐。Pool 会重试或搁置这个 key。
 func (c *controller) printFailure(r workqueue.Attempt[watch.Key]) {
 	if r.Err != nil {
-		c.print(formatFailure(r.Item.String(), r.Err, r.Outcome == workqueue.Retried))
+		c.print(formatFailure(r.Item.String(), r.Err, !r.Parked))
 	}
 }

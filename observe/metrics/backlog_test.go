@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/observe/metrics"
@@ -89,7 +90,7 @@ func observePool(
 		hooks.Ended(hooks.Started(context.Background(), r), r)
 	}
 	pool := workqueue.NewPool(queue, work, o)
-	hooks = collector.Attach(poolStatus{pool: pool})
+	hooks = opaque.Unwrap(collector).Attach(poolStatus{pool: pool})
 	return pool
 }
 
@@ -143,7 +144,7 @@ func TestCollector_neverLowersTheAdds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		collector, registry := newCollector(t)
 		source := &fixedStatus{}
-		collector.Attach(source)
+		opaque.Unwrap(collector).Attach(source)
 		for _, queue := range []workqueue.Stats{{Delivered: 2, Queued: 3}, {Delivered: 2}} { // as after the loss of a Lease
 			source.queue = queue
 			expect(t, registry, "workqueue_adds_total", `workqueue_adds_total{controller="x",name="x"} 5`)

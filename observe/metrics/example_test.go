@@ -10,8 +10,8 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/metrics"
 )
 
@@ -39,7 +39,7 @@ func Example() {
 		panic(err)
 	}
 	reconciled := make(chan struct{})
-	manager := hark.NewManager(client, hark.ManagerOptions{Observers: []telemetry.Observer{collector}})
+	manager := hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{collector}})
 	controller := hark.New(manager, hark.Options[corev1.ConfigMap]{
 		Name: "example",
 		Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
@@ -26,14 +27,19 @@ type Options struct {
 	OmitStandard bool
 }
 
-// Collector is an telemetry.Observer that exports metrics. It adds each reconcile
+// Collector is an observe.Observer that exports metrics. It adds each reconcile
 // to three histograms, and reads everything else from its controllers when
 // Prometheus asks. It is safe for concurrent use.
 type Collector struct {
+	observer
+
 	mu          sync.Mutex
 	controllers []*controller
 	stopped     bool // the only controller has stopped
 }
+
+// observer makes a Collector an observe.Observer.
+type observer = opaque.Handle[telemetry.Observer]
 
 type controller struct {
 	name       string
@@ -65,6 +71,8 @@ func (c *controller) countAdds(q *workqueue.Stats) uint64 {
 // that of the registry.
 func New(registry prometheus.Registerer, o Options) (*Collector, error) {
 	c := &Collector{}
+	c.observer = telemetry.Public(telemetry.ObserverFunc(c.attach))
+
 	err := registry.Register(subset{c, ownMetrics})
 	if existing := existingCollector(err); existing != nil {
 		c = existing
@@ -103,10 +111,10 @@ func registerStandard(registry prometheus.Registerer, metrics prometheus.Collect
 	return fmt.Errorf("metrics: %w", err)
 }
 
-// Attach implements telemetry.Observer. The second controller of one name has the
+// attach adds a controller. The second controller of one name has the
 // label NAME-2. The metrics of a controller end when it stops. Those of the
 // last controller stay until another one is attached.
-func (c *Collector) Attach(to telemetry.Controller) telemetry.Hooks {
+func (c *Collector) attach(to telemetry.Controller) telemetry.Hooks {
 	status := to.Status()
 	name := sanitizeLabel(status.Name)
 	added := &controller{name: name, status: to.Status}

@@ -17,12 +17,12 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/opaque"
-	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/internal/workqueue/outcome"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/metrics"
+	"github.com/gocampus/hark/replicas"
 )
 
 func TestCollector_countsWaitingKeysAsNoReconciles(t *testing.T) {
@@ -30,7 +30,7 @@ func TestCollector_countsWaitingKeysAsNoReconciles(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"}}))
 		collector, registry := newCollector(t)
-		manager := w.ManagerWith(hark.ManagerOptions{Observers: []telemetry.Observer{collector}})
+		manager := w.ManagerWith(hark.ManagerOptions{Observers: []observe.Observer{collector}})
 		hark.New(manager, hark.Options[corev1.ConfigMap]{
 			Name: "example",
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
@@ -61,7 +61,7 @@ func TestCollector_hasTheNamesOfControllerRuntime(t *testing.T) {
 		config, err := metrics.CountRequests(server.Config(), registry)
 		rig.Must(t, err)
 		client := rig.Connect(t, config)
-		manager := hark.NewManager(client, hark.ManagerOptions{Observers: []telemetry.Observer{collector}})
+		manager := hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{collector}})
 		controller := hark.New(manager, hark.Options[corev1.ConfigMap]{
 			Name: "example", Workers: 3, Timeout: time.Second,
 			Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
@@ -133,10 +133,10 @@ func TestCollector_exportsTheHolderOfEachLease(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
 		start := func(identity string) (registry *prometheus.Registry, stop func() error) {
 			client := rig.Connect(t, server.Config())
-			elector, err := election.New(client, election.Options{Namespace: "default", Name: "x", Shards: 2, Identity: identity})
+			elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Shards: 2, Identity: identity})
 			rig.Must(t, err)
 			collector, registry := newCollector(t)
-			manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector, Observers: []telemetry.Observer{collector}})
+			manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector, Observers: []observe.Observer{collector}})
 			newController(manager, "first")
 			newController(manager, "second")
 			expect(t, registry, "leader_election_master_status",
@@ -195,7 +195,7 @@ func TestCollector_countsRetriesOfControllersWithOneName(t *testing.T) {
 			var want []string
 			for _, label := range []string{"x", "x-2"} {
 				client := rig.Connect(t, server.Config())
-				c := newController(hark.NewManager(client, hark.ManagerOptions{Observers: []telemetry.Observer{collector}}), "x")
+				c := newController(hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{collector}}), "x")
 				go func() { _ = c.Run(ctx) }()
 				for _, result := range []string{`"error"} 0`, `"requeue"} 1`, `"requeue_after"} 0`, `"success"} 1`} {
 					want = append(want, `controller_runtime_reconcile_total{controller="`+label+`",result=`+result)

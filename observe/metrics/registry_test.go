@@ -10,8 +10,8 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/testing/rig"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/metrics"
 )
 
@@ -31,7 +31,7 @@ func observeController(t *testing.T, registry *prometheus.Registry, o metrics.Op
 	collector, err := metrics.New(registry, o)
 	rig.Must(t, err)
 	client := rig.Connect(t, &rest.Config{})
-	newController(hark.NewManager(client, hark.ManagerOptions{Observers: []telemetry.Observer{collector}}), "x")
+	newController(hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{collector}}), "x")
 }
 
 func TestNew_prefixesTheStandardNamesIfOneIsTaken(t *testing.T) {

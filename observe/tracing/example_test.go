@@ -11,8 +11,8 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/tracing"
 )
 
@@ -36,7 +36,7 @@ func Example() {
 
 	spans := tracetest.NewInMemoryExporter()
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSyncer(spans))
-	manager := hark.NewManager(client, hark.ManagerOptions{Observers: []telemetry.Observer{tracing.New(provider)}})
+	manager := hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{tracing.New(provider)}})
 	controller := hark.New(manager, hark.Options[corev1.ConfigMap]{
 		Name: "example",
 		Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {

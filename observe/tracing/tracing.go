@@ -21,6 +21,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue/outcome"
 )
@@ -32,10 +33,16 @@ const Annotation = "hark.gocampus.github.io/traceparent"
 
 const scope = "github.com/gocampus/hark/observe/tracing"
 
-// Observer is an telemetry.Observer that makes a span named "reconcile NAME" of
+// Observer is an observe.Observer that makes a span named "reconcile NAME" of
 // each reconcile. The span has an event for each cause, and is linked to the
 // trace in the object's Annotation.
-type Observer struct{ tracer trace.Tracer }
+type Observer struct {
+	observer
+	tracer trace.Tracer
+}
+
+// observer makes an Observer an observe.Observer.
+type observer = opaque.Handle[telemetry.Observer]
 
 // New returns an Observer. A nil provider means that of otel.SetTracerProvider,
 // also if it is set later.
@@ -43,15 +50,18 @@ func New(provider trace.TracerProvider) *Observer {
 	if provider == nil {
 		provider = otel.GetTracerProvider()
 	}
-	return &Observer{provider.Tracer(scope)}
+
+	o := &Observer{tracer: provider.Tracer(scope)}
+	o.observer = telemetry.Public(telemetry.ObserverFunc(o.attach))
+	return o
 }
 
 // spanKey is the context key of an Observer's span. The current span of the
 // context will not do, because a later observer may have started its own.
 type spanKey struct{ *Observer }
 
-// Attach implements telemetry.Observer.
-func (o *Observer) Attach(c telemetry.Controller) telemetry.Hooks {
+// attach returns the hooks that trace one controller.
+func (o *Observer) attach(c telemetry.Controller) telemetry.Hooks {
 	name := c.Status().Name
 	return telemetry.Hooks{
 		Started: func(ctx context.Context, r *telemetry.Reconcile) context.Context {

@@ -16,8 +16,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/testing/rig"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/tracing"
 )
 
@@ -36,7 +36,7 @@ func TestObserver_makesLinkedSpansWithoutValuesOfSecrets(t *testing.T) {
 		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 		defer stop()
 		var within []trace.SpanContext
-		manager := w.ManagerWith(hark.ManagerOptions{Observers: []telemetry.Observer{tracing.New(provider)}})
+		manager := w.ManagerWith(hark.ManagerOptions{Observers: []observe.Observer{tracing.New(provider)}})
 		err := hark.New(manager, hark.Options[corev1.Secret]{
 			Name: "example",
 			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, s *corev1.Secret) (hark.Result, error) {

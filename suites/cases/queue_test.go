@@ -15,6 +15,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/internal/workqueue"
+	public "github.com/gocampus/hark/workqueue"
 )
 
 func TestCase31_DrainRunsWhatIsQueued(t *testing.T) {
@@ -165,7 +166,7 @@ func TestCase46_ChangesDuringAPauseDoNotProlongIt(t *testing.T) {
 		w.create("o=0")
 		var runs cell[[]time.Time]
 		c := hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{
-			Queue: hark.QueueOptions{Backoff: workqueue.Backoff{Base: time.Minute}},
+			Queue: hark.QueueOptions{Backoff: public.Backoff{Base: time.Minute}},
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				runs.change(func(times *[]time.Time) { *times = append(*times, time.Now()) })
 				return hark.Result{}, errors.New("bad")

@@ -46,7 +46,7 @@ func TestCase11_OneUndecodableObjectLeavesTheOthersUsable(t *testing.T) {
 		slices.Sort(got)
 		expect(t, "runs", got, "one 1, three 3")
 		parked := c.Parked()
-		if len(parked) != 1 || parked[0].Item.Name != "two" || !strings.Contains(parked[0].Err.Error(), "default/two") {
+		if len(parked) != 1 || parked[0].Key.Name != "two" || !strings.Contains(parked[0].Err.Error(), "default/two") {
 			t.Errorf("parked %+v; want two, with an error that names it", parked)
 		}
 		rig.Must(t, w.Change(t.Context(), three, func() { three.Object["spec"] = map[string]any{"size": int64(4)} }))

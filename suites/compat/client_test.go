@@ -29,9 +29,10 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/dropin"
-	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
 )
 
 // kind is the kind that the clients watch.
@@ -177,13 +178,13 @@ func runHark[T any](ctx context.Context, c *client) error {
 		},
 	}
 	if w.lease {
-		shared.Replicas, err = election.New(connection, election.Options{Namespace: w.namespace, Name: c.name, Logger: shared.Logger})
+		shared.Replicas, err = replicas.New(connection, replicas.Options{Namespace: w.namespace, Name: c.name, Logger: shared.Logger})
 		if err != nil {
 			return err
 		}
 		go func() {
 			for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-tick {
-				c.lead(shared.Replicas.Status().Leases[0].Working)
+				c.lead(opaque.Unwrap(shared.Replicas).Status().Leases[0].Working)
 			}
 		}()
 	}

@@ -7,6 +7,7 @@ import (
 	"go/parser"
 	"go/printer"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -139,42 +140,53 @@ func declarations(p *doc.Package) (lines []string) {
 	return lines
 }
 
-// TestExportedNames_hideInternalTypes checks that users can look up every type with go doc, unless a name is marked
-// as unstable.
+// TestExportedNames_hideInternalTypes checks that users can look up every type of
+// the API with go doc.
 func TestExportedNames_hideInternalTypes(t *testing.T) {
 	enterRoot(t)
 	for _, dir := range publicPackages(t) {
-		p := parsePackage(t, dir)
-		internal := map[string]bool{}
-		for _, path := range p.Imports {
-			isAlsoPublic := slices.ContainsFunc(p.Imports, func(other string) bool { // in another file
-				return filepath.Base(other) == filepath.Base(path) && !strings.Contains(other, "/internal/")
-			})
-			if strings.Contains(path, "/internal/") && !isAlsoPublic {
-				internal[filepath.Base(path)] = true
+		sources, err := filepath.Glob(filepath.Join(dir, "*.go"))
+		must(t, err)
+		for _, source := range sources {
+			if strings.HasSuffix(source, "_test.go") {
+				continue
 			}
-		}
-		check := func(name, doc string, decl ast.Node) {
-			if strings.Contains(doc, "Unstable:") {
-				return
-			}
-			ast.Inspect(decl, func(n ast.Node) bool {
-				if selector, ok := n.(*ast.SelectorExpr); ok {
-					if from, ok := selector.X.(*ast.Ident); ok && internal[from.Name] && name != "Object" {
-						t.Errorf("%s: %s shows %s.%s", dir, name, from.Name, selector.Sel)
-					}
-				}
-				return true
-			})
-		}
-		for _, f := range p.Funcs {
-			check(f.Name, f.Doc, f.Decl.Type)
-		}
-		for _, typ := range p.Types {
-			check(typ.Name, typ.Doc, typ.Decl)
-			for _, f := range append(typ.Funcs, typ.Methods...) {
-				check(typ.Name+"."+f.Name, f.Doc, f.Decl.Type)
+			file, err := parser.ParseFile(token.NewFileSet(), source, nil, 0)
+			must(t, err)
+			for _, name := range exposedInternalNames(file) {
+				t.Errorf("%s shows %s", source, name)
 			}
 		}
 	}
+}
+
+// exposedInternalNames returns the names of internal packages that occur in the
+// exported types and signatures of a file. It removes all else from the file.
+func exposedInternalNames(file *ast.File) (names []string) {
+	isInternal := map[string]bool{}
+	for _, spec := range file.Imports {
+		path := strings.Trim(spec.Path.Value, `"`)
+		name := filepath.Base(path)
+		if spec.Name != nil {
+			name = spec.Name.Name
+		}
+		isInternal[name] = strings.Contains(path, "/internal/")
+	}
+
+	ast.FileExports(file)
+	ast.Inspect(file, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.FuncDecl:
+			n.Body = nil
+			return n.Recv == nil || ast.IsExported(strings.TrimPrefix(types.ExprString(n.Recv.List[0].Type), "*"))
+		case *ast.ValueSpec:
+			n.Values = nil // a sentinel error may be defined elsewhere
+		case *ast.SelectorExpr:
+			if isInternal[types.ExprString(n.X)] {
+				names = append(names, types.ExprString(n))
+			}
+		}
+		return true
+	})
+	return names
 }

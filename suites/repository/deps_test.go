@@ -14,33 +14,58 @@ const module = "github.com/gocampus/hark"
 // layers is the order of all packages. Each may import packages of earlier lines only. A name with
 // "/..." also stands for the packages below it, which may import each other.
 var layers = [][]string{
-	{"internal/workqueue/outcome", "internal/election/membership", "internal/chans", "internal/logs", "internal/informer/reflector/restore", "internal/encoding/dedup", "internal/scope/placement", "internal/controller/expiring"},
-	{"internal/stuck"},
-	{"workqueue", "internal/key", "internal/election/lease", "kube/internal/bounded", "internal/display/diff",
-		"internal/display/podstatus", "internal/probes", "internal/display/redact", "internal/sleep", "internal/display/dashapi"},
-	{"internal/encoding/wire"},
-	{"watch", "internal/encoding/flat"},
-	{"internal/writes", "internal/encoding/view"},
-	{"internal/client/renew"},
+	// Small helpers and pure state machines.
+	{"internal/chans", "internal/key", "internal/logs", "internal/opaque", "internal/probes", "internal/sleep"},
+	{"internal/election/lease", "internal/election/membership", "internal/scope/placement"},
+	{"internal/controller/expiring", "internal/informer/reflector/restore", "kube/internal/bounded"},
+	{"internal/display/...", "watch"},
+
+	// The workqueue.
+	{"internal/stuck", "internal/workqueue/outcome", "internal/resourcekey"},
+	{"internal/workqueue"},
+	{"workqueue"},
+
+	// Stored objects, and the connection.
+	{"internal/encoding/dedup", "internal/encoding/wire"},
+	{"internal/encoding/flat", "internal/encoding/view", "internal/writes"},
+	{"internal/encoding/codec", "internal/client/renew"},
 	{"internal/informer/reflector/protocol", "internal/client/connection"},
+
+	// The informer.
 	{"internal/informer/delta", "internal/informer/store", "internal/informer/reflector"},
 	{"internal/informer"},
 	{"kube", "internal/informer/store/selectors"},
 	{"internal/informer/listwatch", "internal/encoding/copies"},
-	{"internal/factory", "internal/encoding/decoded", "replicas"},
+	{"internal/factory", "internal/encoding/decoded"},
 	{"informer", "internal/dropin"},
 	{"clientgo"},
-	{"observe"},
-	{"internal/telemetry/keystatus", "internal/telemetry/versions"},
-	{"internal/controller"},
-	{"internal/controller/authorship", "internal/controller/finalizer", "internal/reads"},
+
+	// Observers, and the drop-in for controller-runtime. It lies below Hark's own
+	// controller and elector, so that its users link neither.
+	{"internal/telemetry/..."},
+	{"observe", "internal/dash", "internal/reads"},
+	{"observe/dash", "observe/metrics", "observe/tracing"},
+	{"controllerruntime/harkctrl"},
+
+	// The controller.
+	{"internal/election"},
+	{"replicas", "internal/controller"},
+	{"internal/controller/authorship", "internal/controller/finalizer", "internal/controller/tracking"},
 	{"internal/controller/cached"},
 	{"."},
-	{"harktest/...", "observe/dash/...", "observe/metrics", "observe/standalone", "observe/tracing"},
+
+	// What is built on the library.
+	{"harktest/..."},
 	{"internal/testing/..."},
 	{"suites/..."},
 	{"cmd/...", "controllerruntime/...", "examples/...", "lessons/..."},
 	{"e2e/..."},
+}
+
+// optional are the packages of the library that may have dependencies beyond those
+// of Kubernetes. A program links them only if it imports one of them itself.
+var optional = []string{
+	"internal/dash", "observe/dash", "observe/metrics", "observe/tracing", "controllerruntime/harkctrl",
 }
 
 // plain are the packages that know neither Kubernetes' libraries, nor the network, files or logs.
@@ -70,20 +95,23 @@ func TestImports_followTheLayers(t *testing.T) {
 			t.Errorf("%s has no place in layers", dir)
 			continue
 		}
+		isAlwaysLinked := line <= library && !slices.Contains(optional, dir)
 		for _, imported := range imports {
 			own, isOwn := strings.CutPrefix(imported, module)
 			first, _, _ := strings.Cut(imported, "/")
 			other, otherEntry := layerOf(filepath.ToSlash(filepath.Clean("." + own)))
 			switch {
-			case isOwn && (other >= line && otherEntry != entry || slices.Contains(plain, dir) && otherEntry == "workqueue"):
+			case isOwn && (other >= line && otherEntry != entry || slices.Contains(plain, dir) && otherEntry == "internal/workqueue"):
 				t.Errorf("%s imports %s, which is not below it", dir, imported)
+			case isOwn && isAlwaysLinked && slices.Contains(optional, otherEntry):
+				t.Errorf("%s imports %s, which must stay optional", dir, imported)
 			case strings.HasPrefix(imported, "sigs.k8s.io/structured-merge-diff/"):
 				t.Errorf("%s imports %s, whose major version differs between the supported versions of Kubernetes", dir, imported)
 			case isOwn, strings.HasSuffix(imported, "/protowire"):
 			case dir == "internal/logs" && imported == "github.com/go-logr/logr": // client-go links it anyway
 			case slices.Contains(plain, dir) && (strings.Contains(first, ".") || first == "net" || first == "log" || first == "os"):
 				t.Errorf("%s imports %s, but must stay plain", dir, imported)
-			case line <= library && strings.Contains(first, ".") && !strings.HasSuffix(first, "k8s.io") && first != "golang.org":
+			case isAlwaysLinked && strings.Contains(first, ".") && !strings.HasSuffix(first, "k8s.io") && first != "golang.org":
 				t.Errorf("%s imports %s, for which every user of the library would pay", dir, imported)
 			}
 		}

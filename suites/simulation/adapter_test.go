@@ -21,12 +21,12 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/dash"
-	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/telemetry"
-	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe/metrics"
+	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // controller is the subject of the test.
@@ -35,7 +35,7 @@ type controller struct {
 	client      *kube.Client
 	writer      writer
 	factory     *informer.Factory // nil without combination.Shared
-	elector     *election.Elector // nil without shards
+	elector     *replicas.Elector // nil without shards
 	registry    *prometheus.Registry
 	combination *combination
 }
@@ -53,7 +53,7 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 		c.factory = informer.NewFactory(client, informer.Options{Logger: logger})
 	}
 	if r.Shards > 0 {
-		c.elector, err = election.New(client, election.Options{Namespace: "default", Name: leaseName, RenewDeadline: renewDeadline,
+		c.elector, err = replicas.New(client, replicas.Options{Namespace: "default", Name: leaseName, RenewDeadline: renewDeadline,
 			Identity: r.name, Shards: r.Shards, ByNamespace: r.ByNamespace, DivideCache: r.DivideCache, RetryPeriod: r.RetryPeriod, Logger: logger})
 		if err != nil {
 			return nil, err
@@ -72,10 +72,10 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 	shared.DrainTimeout = r.DrainTimeout
 	shared.Cache.MaxPending = r.MaxPending
 	if r.Dashboard {
-		shared.Observers = append(shared.Observers, dash.New(dash.Options{}))
+		shared.Observers = append(shared.Observers, telemetry.Public(dash.New(dash.Options{})))
 	}
 	if r.HookTime > 0 {
-		shared.Observers = append(shared.Observers, slowObserver{r})
+		shared.Observers = append(shared.Observers, telemetry.Public(slowObserver{r}))
 	}
 	if r.Metrics {
 		collector, err := metrics.New(c.registry, metrics.Options{})
@@ -101,7 +101,7 @@ func controllerOptions(r *replica) hark.Options[corev1.ConfigMap] {
 		LabelSelector: selector(r, parents), Watches: watches(r), Resync: r.Resync, Workers: r.Workers,
 		Queue: hark.QueueOptions{
 			Backoff: workqueue.Backoff{Base: firstBackoff, Max: maxBackoff}, MaxTries: r.MaxTries,
-			Debounce: r.Debounce, Pace: &workqueue.Pace{Burst: r.PaceBurst, Rest: paceRest},
+			Debounce: r.Debounce, Pace: &hark.Pace{Burst: r.PaceBurst, Rest: paceRest},
 		},
 		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
 			if object == nil {
@@ -324,7 +324,7 @@ func (c *controller) exhausted() map[id]error {
 	errs := map[id]error{}
 	for _, attempt := range c.Parked() {
 		if !errors.Is(attempt.Err, errPermanent) {
-			errs[id{parents, attempt.Item.Namespace, attempt.Item.Name}] = attempt.Err
+			errs[id{parents, attempt.Key.Namespace, attempt.Key.Name}] = attempt.Err
 		}
 	}
 	return errs

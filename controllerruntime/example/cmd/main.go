@@ -24,7 +24,7 @@ import (
 	"github.com/gocampus/hark/controllerruntime/example/internal/controller"
 	"github.com/gocampus/hark/controllerruntime/example/internal/webhook"
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
-	"github.com/gocampus/hark/internal/dash"
+	"github.com/gocampus/hark/observe/dash"
 )
 
 // operatorName is also the name of the operator's namespace, ServiceAccount and

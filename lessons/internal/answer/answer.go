@@ -12,7 +12,7 @@ import (
 
 	clientgo "k8s.io/client-go/util/workqueue"
 
-	"github.com/gocampus/hark/internal/workqueue"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // Queue is the lesson's Queue with the methods for retries.

@@ -3,8 +3,8 @@ package exercise
 import (
 	"flag"
 
-	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/lessons/internal/miniqueue"
+	"github.com/gocampus/hark/workqueue"
 )
 
 var usesHark = flag.Bool("hark", false, "用 Hark 的队列代替 miniqueue")

@@ -31,6 +31,7 @@ import (
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -322,7 +323,7 @@ func startController[T any](c *cluster, o hark.Options[T]) (addr string, api kub
 	c.t.Cleanup(server.Close)
 	o.Name = "operator"
 	o.Reconcile = func(context.Context, *hark.Cache, hark.Key, *T) (hark.Result, error) { return hark.Result{}, nil }
-	controller := hark.New(hark.NewManager(client, hark.ManagerOptions{Observers: []telemetry.Observer{board}, Logger: slog.New(slog.DiscardHandler)}), o)
+	controller := hark.New(hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{telemetry.Public(board)}, Logger: slog.New(slog.DiscardHandler)}), o)
 	ended := make(chan error)
 	go func() { ended <- controller.Run(c.t.Context()) }()
 	c.t.Cleanup(func() { <-ended })

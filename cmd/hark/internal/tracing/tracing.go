@@ -15,6 +15,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/resource"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/telemetry"
 	spans "github.com/gocampus/hark/observe/tracing"
 )
@@ -59,7 +60,7 @@ func Observer(getenv func(string) string, failed func(error)) (o telemetry.Obser
 	e.report(err)
 	provider := sdk.NewTracerProvider(sdk.WithResource(from), sdk.WithBatcher(e))
 
-	return spans.New(provider), func() {
+	return opaque.Unwrap(spans.New(provider)), func() {
 		ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 		defer cancel()
 		e.report(provider.Shutdown(ctx))

@@ -17,8 +17,8 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/input"
 	"github.com/gocampus/hark/e2e/bench/internal/process"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/dash"
-	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/observe/dash"
 )
 
 // measureChurn replaces the oldest pod by one with a new name, for a virtual day.
@@ -57,7 +57,7 @@ func (j *Job) measureChurn(t *testing.T) Result {
 // startWrapped runs a wrapped controller of pods until the test ends.
 func (j *Job) startWrapped(t *testing.T, server *harktest.Server) {
 	ctrl.SetLogger(logr.Discard())
-	var observers []telemetry.Observer
+	var observers []observe.Observer
 	if j.has("+dash") {
 		observers = append(observers, dash.New(dash.Options{}))
 	}

@@ -21,7 +21,7 @@ import (
 
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
-	"github.com/gocampus/hark/internal/dash"
+	"github.com/gocampus/hark/observe/dash"
 )
 
 // nodeIndex names the index of pods by their node.

@@ -28,9 +28,9 @@ import (
 	untyped "github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/opaque"
-	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // startClientGoPipeline starts an informer, a queue and a worker as client-go's documentation shows.

@@ -10,8 +10,8 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // podView has what a controller of endpoints needs. Every update of the benchmark changes it.

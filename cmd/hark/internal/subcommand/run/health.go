@@ -14,6 +14,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/engine"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/probes"
 	"github.com/gocampus/hark/observe/metrics"
 )
@@ -76,7 +77,7 @@ func (h *health) setEngine(e *engine.Engine) {
 	if h == nil {
 		return
 	}
-	e.Attach(h.collector, "")
+	e.Attach(opaque.Unwrap(h.collector), "")
 
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -16,6 +16,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -65,7 +66,7 @@ func (p *player) playController(ctx context.Context, tasks *taskGroup) error {
 	ready = haveReady(wantedReplicas)
 	p.screen.printExplanationWithTime(text.DemoControllerStarts)
 	s := &scaler{player: p, kind: kind}
-	manager := p.newManager(namespace, p.options.Dash)
+	manager := p.newManager(namespace, telemetry.Public(p.options.Dash))
 	hark.New(manager, hark.Options[appsv1.Deployment]{
 		Name:      "three-replicas",
 		Reconcile: s.reconcile,

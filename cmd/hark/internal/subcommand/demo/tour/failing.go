@@ -11,7 +11,8 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/internal/workqueue"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // The fields of a ConfigMap that reconcileSettings reads.
@@ -34,7 +35,7 @@ func (p *player) runFailingController(ctx context.Context) error {
 		}
 	}
 
-	manager := p.newManager(namespace, p.options.Dash)
+	manager := p.newManager(namespace, telemetry.Public(p.options.Dash))
 	hark.New(manager, hark.Options[corev1.ConfigMap]{
 		Name:      "check-settings",
 		Reconcile: p.reconcileSettings,

@@ -1,12 +1,12 @@
-package election_test
+package replicas_test
 
 import (
 	"context"
 	"fmt"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
 )
 
 // A process works only while it holds the Lease.
@@ -23,7 +23,7 @@ func Example() {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 
-	elector, err := election.New(client, election.Options{Namespace: "default", Name: "example", Identity: "pod-1"})
+	elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "example", Identity: "pod-1"})
 	if err != nil {
 		panic(err)
 	}

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/gocampus/hark/internal/workqueue"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // A key that fails is retried with backoff. A key with a permanent error is parked. Parked lists
-// it, and Requeue runs it again.
+// it, and Add runs it again.
 func ExamplePool() {
 	queue := workqueue.New(workqueue.Options[string]{})
 	tries := 0
@@ -22,6 +22,7 @@ func ExamplePool() {
 			return workqueue.Result{}, errors.New("not yet")
 		}
 		if key == "default/web" {
+			fmt.Println(key, "succeeded after", tries, "failures")
 			queue.ShutDown() // ends the example
 		}
 		return workqueue.Result{}, nil
@@ -33,12 +34,10 @@ func ExamplePool() {
 	if err := pool.Run(context.Background()); err != nil {
 		fmt.Println(err)
 	}
-	stats := pool.Stats()
-	fmt.Println("runs:", stats.Runs, "succeeded:", stats.Succeeded, "retried:", stats.Retried)
 	for _, parked := range pool.Parked() {
 		fmt.Printf("parked: %s: %v\n", parked.Item, parked.Err)
 	}
 	// Output:
-	// runs: 5 succeeded: 2 retried: 2
+	// default/web succeeded after 2 failures
 	// parked: default/broken: the spec is invalid
 }

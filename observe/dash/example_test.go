@@ -1,27 +1,22 @@
-package telemetry_test
+package dash_test
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"net/http/httptest"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/observe/dash"
 )
 
-type reconcilePrinter struct{}
-
-func (reconcilePrinter) Attach(telemetry.Controller) telemetry.Hooks {
-	return telemetry.Hooks{Ended: func(_ context.Context, r *telemetry.Reconcile) {
-		fmt.Printf("reconciled %s, error: %v\n", r.Item, r.Err)
-	}}
-}
-
-// An observer learns of each reconcile of a controller.
+// A Dashboard is an http.Handler. It serves a page at "/", and the same data as JSON.
 func Example() {
 	server, err := harktest.New(harktest.Options{}) // for a real cluster, see kube.LoadConfig
 	if err != nil {
@@ -39,18 +34,31 @@ func Example() {
 		panic(err)
 	}
 
-	manager := hark.NewManager(client, hark.ManagerOptions{Observers: []telemetry.Observer{reconcilePrinter{}}})
+	board := dash.New(dash.Options{})
+	web := httptest.NewServer(board)
+	defer web.Close()
+	reconciled := make(chan struct{})
+	manager := hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{board}})
 	controller := hark.New(manager, hark.Options[corev1.ConfigMap]{
 		Name: "example",
 		Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
-			stop() // one reconcile is enough for the example
+			close(reconciled) // the example has one key
 			return hark.Result{}, nil
 		},
 	})
-	if err := controller.Run(ctx); err != nil {
+	go controller.Run(ctx)
+	<-reconciled
+
+	response, err := web.Client().Get(web.URL + "/api/state")
+	if err != nil {
 		panic(err)
 	}
-
+	defer response.Body.Close()
+	var state struct{ Controllers []struct{ Name string } }
+	if err := json.NewDecoder(response.Body).Decode(&state); err != nil {
+		panic(err)
+	}
+	fmt.Printf("%+v\n", state.Controllers)
 	// Output:
-	// reconciled default/settings, error: <nil>
+	// [{Name:example}]
 }

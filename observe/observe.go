@@ -1,0 +1,25 @@
+// Package observe declares the type that Hark's dashboard, metrics and traces
+// have in common. Each of them is in a package of its own, so that a program
+// links only those that it uses:
+//
+//   - [github.com/gocampus/hark/observe/dash] serves a web page that shows what
+//     each controller does, and why.
+//   - [github.com/gocampus/hark/observe/metrics] exports Prometheus metrics.
+//   - [github.com/gocampus/hark/observe/tracing] records OpenTelemetry spans.
+package observe
+
+import (
+	"github.com/gocampus/hark/internal/opaque"
+	"github.com/gocampus/hark/internal/telemetry"
+)
+
+// Observer follows the work of controllers: it is a *dash.Dashboard, a
+// *metrics.Collector or a *tracing.Observer. Pass it in
+// [github.com/gocampus/hark.ManagerOptions.Observers], or to harkctrl.NewManager.
+// One Observer can serve several controllers, and a nil one is ignored.
+//
+// Only Hark's packages can implement this interface. To run code of your own for
+// each reconcile, wrap your Reconcile function.
+type Observer interface{ wrapper }
+
+type wrapper = opaque.Wrapper[telemetry.Observer]

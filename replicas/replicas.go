@@ -1,0 +1,132 @@
+package replicas
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/opaque"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// Options configure an Elector. Only Name is required. All replicas of a program
+// should have the same options, except for Identity.
+type Options struct {
+	// Namespace of the Leases. "" means the namespace of the program's pod, or
+	// "default" outside of a pod.
+	Namespace string
+
+	// Name of the first Lease. No other program may use it. The Leases of
+	// further shards are NAME-1, NAME-2 and so on.
+	Name string
+
+	// Identity in the Leases, unique for each process. "" means $POD_NAME or the
+	// host's name, with random characters.
+	Identity string
+
+	// Shards is the number of parts that the objects are divided into, 100 at
+	// most. Each shard has its own Lease, and the replicas share the shards
+	// evenly, so use at least twice the number of replicas. 0 and 1 mean plain
+	// leader election: one process reconciles all objects, and the others stand
+	// by.
+	Shards int
+
+	// ByNamespace puts all objects of a namespace into the same shard.
+	ByNamespace bool
+
+	// DivideCache makes each process cache only the namespaced objects of its
+	// own shards. So N replicas need about 1/N of the memory each, but all
+	// receive all events. It needs ByNamespace. A reconcile can then read only
+	// the namespace of its own object, cluster-scoped kinds, and Watches with
+	// their own Namespaces: see
+	// https://github.com/gocampus/hark/blob/main/docs/guide/replicas.md.
+	DivideCache bool
+
+	// LeaseDuration is how long a Lease must stay unchanged before another
+	// process may take it: 15 s by default.
+	LeaseDuration time.Duration
+
+	// RenewDeadline is how long the leader may keep reconciling without renewing
+	// its Lease: 10 s by default. It is also the timeout of a request for the
+	// Lease. If these requests take half of it or more, reconciles are
+	// interrupted.
+	RenewDeadline time.Duration
+
+	// RetryPeriod is the time between two attempts to acquire or renew a Lease:
+	// 2 s by default.
+	RetryPeriod time.Duration
+
+	// Logger for changes of the holder and for failures; nil means that of the
+	// hark.Manager, the logr logger in the context of Run, or else
+	// slog.Default(). A Logger that blocks does not delay the renewal of a
+	// Lease: up to 1,000 lines are buffered, and further ones are dropped.
+	Logger *slog.Logger
+}
+
+// ErrLeaseLost is the context.Cause of a reconcile, or of the work of Lead, that
+// is cancelled because this process has lost its Lease.
+var ErrLeaseLost = election.ErrLeaseLost
+
+// ErrHandedOver is the context.Cause of a reconcile that is cancelled by a
+// planned failover, in which its shard moves to another process.
+var ErrHandedOver = election.ErrHandedOver
+
+// Elector elects one leader among the processes of a program, or one for each
+// shard of its objects. It uses Leases that are compatible with client-go's
+// leader election. Several controllers of a process may share one Elector, and
+// come and go at any time. It is safe for concurrent use.
+//
+// A process that cannot renew a Lease stops reconciling before another one may
+// start. It does not exit, and resumes when it has the Lease again.
+type Elector struct{ handle }
+
+// handle lets a hark.Manager reach the implementation of an Elector.
+type handle = opaque.Handle[*election.Elector]
+
+// New returns the Elector of one program. It sends no request before Run. It
+// returns an error if Name is missing, an option is invalid, the three times do
+// not fit together, or the client's configuration is unusable.
+func New(client *kube.Client, o Options) (*Elector, error) {
+	elector, err := election.New(client, election.Options(o))
+	if err != nil {
+		return nil, err
+	}
+	return &Elector{opaque.Wrap(elector)}, nil
+}
+
+// Run acquires and renews Leases for the controllers of the Elector until ctx
+// ends. It may be called at any time, and by several goroutines. The Elector
+// works until the contexts of all calls have ended.
+//
+// The last call to end releases each Lease when the reconciles of its shard have
+// ended. It returns an error if a Lease could not be released. Other processes
+// must then wait until the Lease expires. The other calls return nil when their
+// contexts end. A call that begins while the Leases are being released waits for
+// that, and then starts the election again.
+//
+// hark.Manager calls it for hark.ManagerOptions.Replicas.
+func (e *Elector) Run(ctx context.Context) error { return opaque.Unwrap(e).Run(ctx) }
+
+// Lead is like Run, and calls work in a new goroutine each time this process
+// gets the Lease of a shard. Without Options.Shards, the shard is 0. Use it like
+// client-go's OnStartedLeading, for work other than a controller that only the
+// leader may do.
+//
+// The context of work ends with ctx, when the shard moves to another process, or
+// with the cause ErrLeaseLost. work must then return quickly. After a loss,
+// another process may start when LeaseDuration minus RenewDeadline has passed.
+// Otherwise the Lease is renewed until work has returned. If work returns early,
+// the process keeps the Lease.
+//
+// The process tries to acquire the Leases at once, so call Lead when the caches
+// of work are synced. Lead returns after ctx has ended and all calls of work
+// have returned. The error is that of Run.
+func (e *Elector) Lead(ctx context.Context, work func(ctx context.Context, shard int)) error {
+	return opaque.Unwrap(e).Lead(ctx, work)
+}
+
+// ShardOf returns the shard of an object, counted from 0. The result is the same
+// in all processes with the same options.
+func (e *Elector) ShardOf(k watch.Key) int { return opaque.Unwrap(e).ShardOf(k) }
