@@ -131,7 +131,7 @@ var bugs = []bug{
 
 	// The scope.
 	{"reconcile-pins-no-part", core + "reconcile.go", "r.unpin = unpin", "if BUG { unpin(); unpin = func() {} }\nRIGHT"},
-	{"opened-part-queues-nothing", core + "scope.go", "c.enqueueListed(listed, observe.ReasonScope)", omit},
+	{"opened-part-queues-nothing", core + "scope.go", "c.enqueueListed(listed, telemetry.ReasonScope)", omit},
 	{"reference-to-part-forgotten", core + "source.go", "c.noteReferences(s, e, keys)", omit},
 	{"shard-kept-after-release", core + "scope.go", "l.Working || l.Holder == status.Identity", "RIGHT || BUG && l.Holder != \"\""},
 	{"backlog-of-join-dropped", informer + "sink.go", "w.joins[namespace].keep(t, object)", omit},

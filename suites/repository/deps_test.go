@@ -26,7 +26,8 @@ var layers = [][]string{
 	{"workqueue"},
 
 	// Stored objects, and the connection.
-	{"internal/encoding/dedup", "internal/encoding/wire"},
+	{"internal/encoding/dedup"},
+	{"internal/encoding/wire"},
 	{"internal/encoding/flat", "internal/encoding/view", "internal/writes"},
 	{"internal/encoding/codec", "internal/client/renew"},
 	{"internal/informer/reflector/protocol", "internal/client/connection"},

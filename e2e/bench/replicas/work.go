@@ -16,9 +16,9 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // This file is the program of one replica. The benchmark talks to it in JSON:
@@ -150,7 +150,7 @@ func (r *replica) newController(j job) (*hark.Controller[corev1.Pod], error) {
 	return hark.New(manager, hark.Options[corev1.Pod]{
 		Watches:   []hark.Watch{hark.Owns[corev1.ConfigMap]()}, // a second kind, whose lists are quick
 		Workers:   workers,
-		Queue:     hark.QueueOptions{Pace: &workqueue.Pace{}}, // the probes are hot loops
+		Queue:     hark.QueueOptions{Pace: &hark.Pace{}}, // the probes are hot loops
 		Reconcile: r.reconcile,
 	}), nil
 }
@@ -186,7 +186,7 @@ func (r *replica) state(c *hark.Controller[corev1.Pod], q question) *state {
 	// Load this before the status, so that the status includes the Lease under
 	// which the first reconcile ran.
 	first := r.first.Load()
-	status := c.Status()
+	status := opaque.Unwrap(c).Status()
 
 	s := &state{
 		Synced:     status.Synced,
