@@ -13,10 +13,6 @@ MODULES   = $(shell $(GO) list -m -f '"{{.Dir}}"')
 BUILD    := -trimpath -tags grpcnotrace -ldflags "-s -w"
 # Compiler, linker and tests collect their garbage less often, which saves CPU. The limit keeps each of them small.
 LESS_GC  := GOGC=400 GOMEMLIMIT=1GiB
-# These packages instantiate the generics of client-go's whole clientset. That is much quicker without inlining.
-GENERIC  := k8s.io/client-go/informers k8s.io/client-go/listers ./internal/testing ./clientgo ./suites ./examples ./lessons
-# go runs a process on each core already, so further threads in each would only spin.
-TEST      = $(LESS_GC) $(GO) test -vet=off -cpu 1 -toolexec 'env GOMAXPROCS=1 GOGC=off' $(GENERIC:%=-gcflags='%/...=-l -dwarf=false')
 TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 
 .PHONY: help test test-all lint race build parity simulate oracle oracle-real soak fuzz mutants conformance cache-suite example-envtest checkers \
@@ -25,8 +21,9 @@ TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 wind
 help:
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 17
 
-test: ## the tests of the library and the tool, with a few seeds of each long run
-	$(TEST) -short $(PACKAGES)
+# The tests skip go vet, because make lint runs it.
+test: ## the tests of the library, the tool and controllerruntime, with a few seeds of each long run
+	$(GO) test -vet=off -short $(PACKAGES) ./controllerruntime/...
 
 test-all: ## all tests that need no real server or browser, at their full length
 	$(LESS_GC) $(GO) test -vet=off -timeout 30m $(PACKAGES) ./controllerruntime/... ./e2e/bench/... ./e2e/cast ./e2e/forms

@@ -100,7 +100,7 @@ func goList(t *testing.T, args ...string) []string {
 	return strings.Split(strings.TrimSpace(string(out)), "\n")
 }
 
-func TestModules_keepKubeAPIServerOutOfTheToolAndMakeTest(t *testing.T) {
+func TestModules_keepKubeAPIServerOutOfTheLibraryAndTheTool(t *testing.T) {
 	enterRoot(t)
 	for _, pkg := range goList(t, "-deps", "-test", "-tags=exercise", "./...", "./cmd/hark/...") {
 		for _, heavy := range []string{"k8s.io/apiserver/", "k8s.io/apiextensions-apiserver/", "k8s.io/kubernetes/"} {
