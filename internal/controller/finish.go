@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/sleep"
-	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
@@ -60,7 +59,7 @@ func (t *Term) giveUpIfSlow(last workqueue.Attempt[Key]) {
 	defer t.controller.mu.Unlock()
 
 	// Most waits end within a moment, so they are no reason to give up.
-	if last.Outcome == telemetry.OutcomeWaiting {
+	if last.Outcome == workqueue.Waiting {
 		return
 	}
 

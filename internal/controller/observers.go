@@ -290,16 +290,16 @@ func (o *observers) ended(r *Reconcile) {
 	switch r.Outcome {
 	case workqueue.Retried, workqueue.Interrupted:
 		again = MarkTried(r.Causes)
-	case telemetry.OutcomeWaiting:
+	case workqueue.Waiting:
 		again = r.Causes
-	case telemetry.OutcomeSkipped:
+	case workqueue.Skipped:
 		if r.Object != nil || r.term == nil {
 			again = r.Causes
 		}
 	}
 	o.addCauses(n, slices.Concat(again, o.takeCauses(n))...)
 
-	if r.Outcome != telemetry.OutcomeSkipped {
+	if r.Outcome != workqueue.Skipped {
 		n.err = shown.Err
 	}
 	if len(n.causes) == 0 && n.err == nil {
@@ -348,7 +348,7 @@ func (o *observers) describe(k Key, s *telemetry.KeyStatus) {
 // hiddenError returns the error of a reconcile without the values of the Secrets
 // that it has got or read.
 func (r *Reconcile) hiddenError() error {
-	if r.Err == nil || r.Outcome == telemetry.OutcomeSkipped {
+	if r.Err == nil || r.Outcome == workqueue.Skipped {
 		return r.Err
 	}
 	r.Secrets.Add(r.Kind, r.Object, r.Last)

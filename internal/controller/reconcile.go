@@ -12,7 +12,6 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
-	"github.com/gocampus/hark/internal/workqueue/outcome"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -67,7 +66,7 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 	attempt, _ := workqueue.AttemptOf[Key](ctx)
 	r, t := c.newReconcile(attempt)
 	if r == nil {
-		return workqueue.Result{}, outcome.ErrSkipped
+		return workqueue.Result{}, workqueue.ErrSkipped
 	}
 
 	ctx = c.markRepetition(ctx, r)
@@ -81,7 +80,7 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 	ctx = c.observers.started(ctx, r)
 	g := t.enter(r)
 	if g == nil {
-		return workqueue.Result{}, outcome.ErrSkipped
+		return workqueue.Result{}, workqueue.ErrSkipped
 	}
 
 	// Cancel the reconcile when the grant ends. If it ignores the end of its
@@ -104,7 +103,7 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 		if why := g.whyEnded(); !errors.Is(err, why) {
 			err = fmt.Errorf("%w: %w", why, err)
 		}
-		return result, fmt.Errorf("%w: %w", outcome.ErrInterrupted, err)
+		return result, fmt.Errorf("%w: %w", workqueue.ErrInterrupted, err)
 	}
 	return result, c.awaitReads(r, err)
 }
@@ -246,7 +245,7 @@ func (c *Controller) forgetLocked(k Key) {
 func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 	k := attempt.Item
 	isComplete := attempt.Err == nil && attempt.Result.RequeueAfter <= 0
-	isFinished := attempt.Outcome == telemetry.OutcomeSkipped || isComplete
+	isFinished := attempt.Outcome == workqueue.Skipped || isComplete
 	isUnfinishedAbsent := !isFinished && c.Object(k) == nil
 
 	// The key becomes recent before it stops running, so that RequeueAll always
@@ -274,7 +273,7 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 	}
 
 	r.Attempt = withPlainKey(attempt)
-	if attempt.Outcome == telemetry.OutcomeWaiting {
+	if attempt.Outcome == workqueue.Waiting {
 		c.waited.Set(k, r.Waits+1)
 	} else {
 		c.waited.Delete(k)

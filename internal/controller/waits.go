@@ -15,7 +15,6 @@ import (
 	"github.com/gocampus/hark/internal/resourcekey"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
-	"github.com/gocampus/hark/internal/workqueue/outcome"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -124,12 +123,12 @@ func (c *Controller) markRepetition(ctx context.Context, r *Reconcile) context.C
 // waitingError marks the error of a reconcile as one that is no failure.
 type waitingError struct{ error }
 
-func (e waitingError) Unwrap() []error { return []error{e.error, outcome.ErrWaiting} }
+func (e waitingError) Unwrap() []error { return []error{e.error, workqueue.ErrWaiting} }
 
 // IsWait reports whether the error of a reconcile will lead to the outcome
 // Waiting. A layer must not give up work for it.
 func IsWait(err error) bool {
-	return errors.Is(err, outcome.ErrWaiting) || consistsOf(err, isNotYet)
+	return errors.Is(err, workqueue.ErrWaiting) || consistsOf(err, isNotYet)
 }
 
 func isNotYet(err error) bool {

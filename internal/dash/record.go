@@ -16,7 +16,6 @@ import (
 	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
-	"github.com/gocampus/hark/internal/workqueue/outcome"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -164,12 +163,12 @@ func (r *recorder) runEnded(_ context.Context, ended *telemetry.Reconcile) {
 		this.Absence = ended.Absence.String()
 	}
 	_, panicked := errors.AsType[*workqueue.PanicError](ended.Err)
-	failure := this.failed && !errors.Is(ended.Err, outcome.ErrAgain)
+	failure := this.failed && !errors.Is(ended.Err, workqueue.ErrAgain)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	r.noteWait(this.key, ended.Outcome == telemetry.OutcomeWaiting, this.Ended)
+	r.noteWait(this.key, ended.Outcome == workqueue.Waiting, this.Ended)
 	if !ended.IsCounted() {
 		// runStarted has counted it before the outcome was known.
 		r.started--

@@ -12,7 +12,6 @@ import (
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/internal/workqueue"
-	"github.com/gocampus/hark/internal/workqueue/outcome"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -70,7 +69,7 @@ func TestDashboard_keepsLittleOfErrors(t *testing.T) {
 
 func TestDashboard_ignoresSkippedRuns(t *testing.T) {
 	d := New(Options{})
-	hooks, r := d.Attach(&many{}), reconcileOf("a", telemetry.OutcomeSkipped, outcome.ErrSkipped)
+	hooks, r := d.Attach(&many{}), reconcileOf("a", workqueue.Skipped, workqueue.ErrSkipped)
 	hooks.Ended(hooks.Started(t.Context(), r), r)
 	s := d.stateDocument()
 	if c := s.Controllers[0].Counts; len(s.Runs) > 0 || c.Queued+c.Runs+c.Failures > 0 {

@@ -14,7 +14,6 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/workqueue"
-	"github.com/gocampus/hark/internal/workqueue/outcome"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -67,8 +66,8 @@ type Hooks struct {
 	// derived from it.
 	Started func(ctx context.Context, r *Reconcile) context.Context
 	// Ended is called once for each Started, with the reconcile's context. The
-	// calls for one key are in order. The Outcome may also be OutcomeSkipped or
-	// OutcomeWaiting, and neither is a failure.
+	// calls for one key are in order. The Outcome may also be Skipped or
+	// Waiting, and neither is a failure.
 	Ended func(ctx context.Context, r *Reconcile)
 }
 
@@ -137,19 +136,9 @@ type Reconcile struct {
 	Causes []Cause
 }
 
-// A Reconcile can have these outcomes beside those of package workqueue.
-const (
-	// OutcomeSkipped means that the controller had nothing to do for the key.
-	OutcomeSkipped workqueue.Outcome = outcome.Skipped
-	// OutcomeWaiting means that the cache could not answer a read. That does
-	// not count as a try, and the object is reconciled again when the cache can
-	// answer, or after 5 minutes.
-	OutcomeWaiting workqueue.Outcome = outcome.Waiting
-)
-
 // IsCounted reports whether a reconcile that has ended is in Status.Counts. It
-// is false for OutcomeSkipped and OutcomeWaiting, whose errors are no failures.
-func (r *Reconcile) IsCounted() bool { return outcome.IsCounted(r.Outcome) }
+// is false for Skipped and Waiting, whose errors are no failures.
+func (r *Reconcile) IsCounted() bool { return r.Outcome.IsCounted() }
 
 // Absence says why a reconcile has no object.
 type Absence uint8

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"time"
-
-	"github.com/gocampus/hark/internal/workqueue/outcome"
 )
 
 // Result is the result of a successful run. With the zero Result the item runs
@@ -47,48 +45,6 @@ type Attempt[T comparable] struct {
 	Loop Loop
 }
 
-// Outcome says what happens to an item after a run. Observers of a controller
-// get two more: see package observe.
-type Outcome uint8
-
-const (
-	// Succeeded means that the item is done. Its failures are forgotten.
-	Succeeded Outcome = iota + 1
-
-	// Requeued means that the run has succeeded, and that the item runs again
-	// after Result.RequeueAfter.
-	Requeued
-
-	// Retried means that the run has failed, and that the item runs again after
-	// the queue's backoff.
-	Retried
-
-	// Parked means that the run has failed, and that the item is not retried.
-	Parked
-
-	// Interrupted means that the run has failed after ErrDrainTimeout, or after
-	// a controller lost its Lease. The item is queued again, and the try does
-	// not count.
-	Interrupted
-)
-
-// outcomeNames is indexed by Outcome. The last two belong to package outcome.
-var outcomeNames = [...]string{
-	"unknown", "succeeded", "requeued", "retried", "parked", "interrupted",
-	"skipped", "waiting",
-}
-
-// String returns the outcome in one lower-case word.
-func (o Outcome) String() string {
-	if int(o) >= len(outcomeNames) {
-		o = 0
-	}
-	return outcomeNames[o]
-}
-
-// MarshalText implements encoding.TextMarshaler. It never fails.
-func (o Outcome) MarshalText() ([]byte, error) { return []byte(o.String()), nil }
-
 // attemptKey is the context key for the Attempt of a run.
 type attemptKey struct{}
 
@@ -120,7 +76,7 @@ func (p *Pool[T]) beginAttempt(item T, worker string, started time.Time) bool {
 // logAttempt logs a run that has ended with an error.
 func (p *Pool[T]) logAttempt(r *Attempt[T]) {
 	log := p.options.Logger
-	if r.Err == nil || !outcome.IsCounted(r.Outcome) {
+	if r.Err == nil || !r.Outcome.IsCounted() {
 		return
 	}
 
@@ -138,7 +94,7 @@ func (r *Attempt[T]) endTime() time.Time { return r.Started.Add(r.Duration) }
 // queued again, because the queue has handed it out during the run. drained says
 // that DrainTimeout has ended the run's context.
 func (p *Pool[T]) recordAttempt(r *Attempt[T], drained bool) (again bool) {
-	failed := r.Err != nil && !errors.Is(r.Err, outcome.ErrAgain)
+	failed := r.Err != nil && !errors.Is(r.Err, ErrAgain)
 	_, panicked := errors.AsType[*PanicError](r.Err)
 
 	p.mu.Lock()
@@ -149,7 +105,7 @@ func (p *Pool[T]) recordAttempt(r *Attempt[T], drained bool) (again bool) {
 
 	s := &p.counts
 	switch r.Outcome {
-	case outcome.Skipped, outcome.Waiting:
+	case Skipped, Waiting:
 		// These runs are not counted. Passing no duration keeps them out of the
 		// count of timeouts too.
 		const hasSucceeded = false

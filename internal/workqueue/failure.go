@@ -3,8 +3,6 @@ package workqueue
 import (
 	"errors"
 	"time"
-
-	"github.com/gocampus/hark/internal/workqueue/outcome"
 )
 
 // This file is the one place where failures are counted, for AddRateLimited and
@@ -220,31 +218,31 @@ type verdict struct {
 	retryAfter time.Duration
 
 	// restored has the failures that an earlier process has saved, or is nil.
-	restored *outcome.Restored
+	restored *Restored
 }
 
 // judge returns the verdict on a run. drained says that DrainTimeout has ended
 // its context.
 func judge(result Result, err error, drained bool) verdict {
 	_, permanent := errors.AsType[*permanentError](err)
-	restored, _ := errors.AsType[*outcome.Restored](err)
+	restored, _ := errors.AsType[*Restored](err)
 
 	switch {
 	case err == nil && result.RequeueAfter > 0:
 		return verdict{outcome: Requeued}
 	case err == nil:
 		return verdict{outcome: Succeeded}
-	case errors.Is(err, outcome.ErrSkipped):
-		return verdict{outcome: outcome.Skipped, restored: restored}
-	case errors.Is(err, outcome.ErrWaiting):
-		return verdict{outcome: outcome.Waiting}
-	case drained && !permanent, errors.Is(err, outcome.ErrInterrupted):
+	case errors.Is(err, ErrSkipped):
+		return verdict{outcome: Skipped, restored: restored}
+	case errors.Is(err, ErrWaiting):
+		return verdict{outcome: Waiting}
+	case drained && !permanent, errors.Is(err, ErrInterrupted):
 		return verdict{outcome: Interrupted}
 	case permanent:
 		return verdict{outcome: Parked, isFailure: true}
 	}
 
-	v := verdict{outcome: Retried, isFailure: !errors.Is(err, outcome.ErrAgain)}
+	v := verdict{outcome: Retried, isFailure: !errors.Is(err, ErrAgain)}
 	if retry, ok := errors.AsType[*retryAfterError](err); ok {
 		v.retryAfter = retry.delay
 	}
@@ -283,11 +281,11 @@ func (q *Queue[T]) conclude(a *Attempt[T], v verdict, maxTries int) {
 		q.setFailure(e, nil)
 		a.Next = limitDelay(a.Result.RequeueAfter)
 		next = &request{due: now + a.Next}
-	case outcome.Skipped:
+	case Skipped:
 		next = q.restore(e, v.restored)
 	case Interrupted:
 		next = &request{class: a.Class}
-	case outcome.Waiting:
+	case Waiting:
 		a.Next = maxWait
 		next = &request{due: now + maxWait}
 		q.setWaiting(e, !q.closed)
@@ -341,7 +339,7 @@ func (q *Queue[T]) recordFailedAttempt(
 
 // restore gives an entry the failures of an earlier process, or none. It returns
 // the request for the retry, or nil.
-func (q *Queue[T]) restore(e *entry[T], saved *outcome.Restored) *request {
+func (q *Queue[T]) restore(e *entry[T], saved *Restored) *request {
 	if saved == nil {
 		q.setFailure(e, nil)
 		return nil

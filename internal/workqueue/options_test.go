@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/gocampus/hark/internal/workqueue"
-	"github.com/gocampus/hark/internal/workqueue/outcome"
 )
 
 // controllerOptions returns the options of a controller's queue.
@@ -20,7 +19,7 @@ func changeBy(author workqueue.Author) (o workqueue.AddOptions) {
 }
 
 func TestOutcome_endsWithThoseOfAController(t *testing.T) {
-	for o, want := range map[workqueue.Outcome]string{workqueue.Interrupted: "interrupted", outcome.Skipped: "skipped", outcome.Waiting: "waiting"} {
+	for o, want := range map[workqueue.Outcome]string{workqueue.Interrupted: "interrupted", workqueue.Skipped: "skipped", workqueue.Waiting: "waiting"} {
 		if o.String() != want {
 			t.Errorf("outcome %d is %s; want %s", o, o, want)
 		}

@@ -29,7 +29,7 @@ type failure struct {
 const overdueRetry = 20 * time.Minute
 
 func (f *failures) observeEnd(r *telemetry.Reconcile) {
-	if r.Outcome == telemetry.OutcomeWaiting {
+	if r.Outcome == workqueue.Waiting {
 		return
 	}
 

@@ -376,7 +376,7 @@ func (c *controller) collect(out func(prometheus.Metric), status *telemetry.Stat
 
 	send(reconciles, float64(w.Succeeded), name, "success")
 	send(reconciles, float64(w.Requeued), name, "requeue_after")
-	// The remaining runs are those that have returned outcome.ErrAgain.
+	// The remaining runs are those that have returned workqueue.ErrAgain.
 	send(reconciles, float64(w.Runs-w.Succeeded-w.Requeued-w.Failures), name, "requeue")
 	send(reconciles, float64(w.Failures), name, "error")
 	send(errorCount, float64(w.Failures), name)

@@ -19,7 +19,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/internal/workqueue/outcome"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/metrics"
 	"github.com/gocampus/hark/replicas"
@@ -175,7 +175,7 @@ func TestCollector_exportsTheHolderOfEachLease(t *testing.T) {
 
 // newController returns a controller whose first reconcile asks for a retry.
 func newController(manager *hark.Manager, name string) *hark.Controller[corev1.ConfigMap] {
-	next := outcome.ErrAgain
+	next := workqueue.ErrAgain
 	return hark.New(manager, hark.Options[corev1.ConfigMap]{
 		Name: name, Workers: 1,
 		Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (_ hark.Result, err error) {

@@ -23,7 +23,7 @@ import (
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/telemetry"
-	"github.com/gocampus/hark/internal/workqueue/outcome"
+	"github.com/gocampus/hark/internal/workqueue"
 )
 
 // Annotation holds the W3C trace context of the last change of an object.
@@ -119,7 +119,7 @@ func (o *Observer) endSpan(ctx context.Context, r *telemetry.Reconcile) {
 	span.SetAttributes(attribute.Stringer("hark.outcome", r.Outcome))
 
 	switch {
-	case r.Err != nil && !errors.Is(r.Err, outcome.ErrAgain):
+	case r.Err != nil && !errors.Is(r.Err, workqueue.ErrAgain):
 		// OTLP would refuse the whole batch if a text were not valid UTF-8.
 		text := strings.ToValidUTF8(r.Err.Error(), "\uFFFD")
 		span.RecordError(errors.New(text))

@@ -21,7 +21,7 @@ var layers = [][]string{
 	{"internal/display/...", "watch"},
 
 	// The workqueue.
-	{"internal/stuck", "internal/workqueue/outcome", "internal/resourcekey"},
+	{"internal/stuck", "internal/resourcekey"},
 	{"internal/workqueue"},
 	{"workqueue"},
 

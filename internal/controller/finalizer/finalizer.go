@@ -30,7 +30,6 @@ import (
 	"github.com/gocampus/hark/internal/resourcekey"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
-	"github.com/gocampus/hark/internal/workqueue/outcome"
 )
 
 // Options configure a Finalizer. Name, Reconcile, Cleanup, OnLost and
@@ -131,7 +130,7 @@ func (f *Finalizer) dropRecord(k controller.Key) {
 	f.records.Delete(k)
 }
 
-func skip() (workqueue.Result, error) { return workqueue.Result{}, outcome.ErrSkipped }
+func skip() (workqueue.Result, error) { return workqueue.Result{}, workqueue.ErrSkipped }
 
 // Reconcile is the controller.Func that the controller must call. It follows the
 // table in the package comment.

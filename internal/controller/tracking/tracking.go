@@ -10,7 +10,6 @@ import (
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/reads"
-	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -81,7 +80,7 @@ func isLast(r *controller.Reconcile) bool {
 	case r.Object != nil:
 		// The deletion of the object will cause another reconcile.
 		return false
-	case r.Outcome == telemetry.OutcomeSkipped:
+	case r.Outcome == workqueue.Skipped:
 		return true
 	case r.Outcome == workqueue.Parked:
 		return r.Last == nil // a parked clean-up still has its object

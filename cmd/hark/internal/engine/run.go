@@ -12,12 +12,11 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
-	"github.com/gocampus/hark/internal/workqueue/outcome"
 	"github.com/gocampus/hark/watch"
 )
 
 // skip returns the result of a reconcile in which the program did not run.
-func skip() (workqueue.Result, error) { return workqueue.Result{}, outcome.ErrSkipped }
+func skip() (workqueue.Result, error) { return workqueue.Result{}, workqueue.ErrSkipped }
 
 // reconcile is the function of the controller. It does the oldest work in the
 // mailbox of a key.
@@ -65,7 +64,7 @@ func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqu
 		inst.restoring = false
 		saved := inst.failure
 		e.mu.Unlock()
-		return workqueue.Result{}, &outcome.Restored{
+		return workqueue.Result{}, &workqueue.Restored{
 			Tries:    saved.Tries,
 			Failures: saved.Failures,
 			Err:      errors.New(saved.Error),
@@ -113,7 +112,7 @@ func (e *Engine) runChanges(ctx context.Context, r *controller.Reconcile) (workq
 
 		// The key was dirty for another reason, and stays parked.
 		if inst.result == parked {
-			return workqueue.Result{}, &outcome.Restored{
+			return workqueue.Result{}, &workqueue.Restored{
 				Tries:    inst.failure.Tries,
 				Failures: inst.failure.Failures,
 				Err:      errors.New(inst.failure.Error),
@@ -293,7 +292,7 @@ func (e *Engine) runProgram(ctx context.Context, r *controller.Reconcile) (workq
 	case parks && ctx.Err() == nil:
 		err = workqueue.Permanent(err)
 	case errors.Is(err, hook.ErrAgain) && !e.options.Once:
-		err = &markedError{err, outcome.ErrAgain}
+		err = &markedError{err, workqueue.ErrAgain}
 	}
 
 	// The text of the error goes into the summary and the state file, so it
@@ -373,7 +372,7 @@ func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 			inst.causes = controller.AppendCauses(controller.MarkTried(ended.causes), inst.causes...)
 			inst.requeue = len(inst.causes) == 0
 		}
-	case telemetry.OutcomeWaiting:
+	case workqueue.Waiting:
 		// The program has not started, so undo what the beginning of the run
 		// has changed.
 		box.lastRun = ended.before.lastRun
@@ -410,13 +409,13 @@ func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 // the program. The caller holds mu.
 func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 	inst := box.present
-	_, restored := errors.AsType[*outcome.Restored](r.Err)
-	if restored || r.Outcome == telemetry.OutcomeWaiting {
+	_, restored := errors.AsType[*workqueue.Restored](r.Err)
+	if restored || r.Outcome == workqueue.Waiting {
 		return
 	}
 
 	// Any outcome but a skip means that a request of the finalizer has failed.
-	if r.Outcome != telemetry.OutcomeSkipped {
+	if r.Outcome != workqueue.Skipped {
 		if inst == nil {
 			e.uncount(r.Key)
 			inst = box.instanceWithoutObject()
@@ -452,7 +451,7 @@ func (e *Engine) enqueueNextWork(r *controller.Reconcile, box *mailbox, ended *r
 	hasOnlyRepeats := box.present == nil && !box.hasRemovals()
 	mayHaveWork := box.hasWork() || e.finalizer != nil
 	switch {
-	case r.Outcome == telemetry.OutcomeWaiting:
+	case r.Outcome == workqueue.Waiting:
 		// The end of the wait queues the key.
 	case isRetried && ended.removal:
 		// The backoff must not keep a new object waiting beyond newObjectPatience.

@@ -8,7 +8,6 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/workqueue"
-	"github.com/gocampus/hark/internal/workqueue/outcome"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -48,7 +47,7 @@ func (e *Engine) runFinalizer(
 	ctx context.Context, r *controller.Reconcile,
 ) (workqueue.Result, error) {
 	result, err := e.finalizer.Reconcile(ctx, r)
-	if errors.Is(err, outcome.ErrWaiting) || !controller.IsOutage(err) {
+	if errors.Is(err, workqueue.ErrWaiting) || !controller.IsOutage(err) {
 		return result, err
 	}
 
@@ -57,7 +56,7 @@ func (e *Engine) runFinalizer(
 	defer e.mu.Unlock()
 
 	hasCleanedUp := e.mailboxOf(r.Key).running != nil
-	if hasCleanedUp && errors.Is(err, outcome.ErrWaiting) {
+	if hasCleanedUp && errors.Is(err, workqueue.ErrWaiting) {
 		// The cleanup has succeeded and counts as a run. Only the patch is
 		// repeated.
 		return workqueue.Result{}, nil
