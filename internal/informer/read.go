@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/gocampus/hark/internal/chans"
@@ -47,19 +46,6 @@ type Read struct {
 
 	// Partial lets a list of all namespaces go without those that are not listed yet.
 	Partial bool
-}
-
-// repetitionKey is the context key of WithRepetition.
-var repetitionKey = new(byte)
-
-// WithRepetition returns the context for work that is repeated because a
-// pending write has refused its read. Each repetition may meet a new write, so
-// waiting for the watch again might never end. Its reads ask the server instead.
-//
-// If that brings no answer, a read calls goOnWithout with the writes that the
-// Store lacks. It is refused unless that returns true.
-func WithRepetition(ctx context.Context, goOnWithout func([]*PendingWrite) bool) context.Context {
-	return context.WithValue(ctx, repetitionKey, goOnWithout)
 }
 
 // These errors say that waiting will not bring an answer. Package informer
@@ -108,59 +94,6 @@ func (i *Informer) Check(r Read) error {
 		end()
 	}
 	return err
-}
-
-// awaitPendingWrites blocks for the writes that concern a read. It returns one
-// that is still pending then, or nil.
-func (i *Informer) awaitPendingWrites(ctx context.Context, r Read) *PendingWrite {
-	if r.AsIs {
-		return nil
-	}
-
-	// Writes that begin during the read do not concern it, so a busy writer
-	// cannot keep it waiting. The newest goes first, because a late watch ends the
-	// older ones one by one, and each would begin a new timeout.
-	var awaited []*PendingWrite
-	for _, p := range slices.Backward(i.pendingWrites()) {
-		if p.concerns(r) && !p.watcher.isAllowedToBeStale() {
-			awaited = append(awaited, p)
-		}
-	}
-	if len(awaited) == 0 {
-		return nil
-	}
-
-	goOnWithout, isRepetition := ctx.Value(repetitionKey).(func([]*PendingWrite) bool)
-	for _, p := range awaited {
-		if p.await(ctx, r, isRepetition) {
-			continue
-		}
-		if !isRepetition {
-			return p
-		}
-
-		// The server has not answered either. The caller of WithRepetition decides
-		// once for all the writes that are still missing.
-		missing := slices.DeleteFunc(awaited, (*PendingWrite).hasEnded)
-		if len(missing) > 0 && !goOnWithout(missing) {
-			return missing[0]
-		}
-		break
-	}
-	return nil
-}
-
-// concerns reports whether a read waits for the write. A read of the written
-// object always does.
-func (p *PendingWrite) concerns(r Read) bool {
-	bothHaveNamespaces := p.Key.Namespace != "" && r.Key.Namespace != ""
-	switch {
-	case bothHaveNamespaces && p.Key.Namespace != r.Key.Namespace:
-		return false
-	case p.Key.Name != "" && r.Key.Name != "":
-		return p.Key.Name == r.Key.Name
-	}
-	return r.Reader == nil || r.Reader == p.Writer
 }
 
 // pinIfCurrent is like BeginRead, but ignores pending writes and does not set

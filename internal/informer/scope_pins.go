@@ -4,7 +4,6 @@ import (
 	"sync/atomic"
 
 	"github.com/gocampus/hark/internal/scope/placement"
-	"github.com/gocampus/hark/watch"
 )
 
 // This file answers the questions of readers about parts. It also has the pins,
@@ -65,22 +64,6 @@ func (s *partSet) pin(names []string) (unpin func()) {
 	}
 }
 
-// failureOf returns why the watch of a part fails, or nil. The caller holds mu.
-func (s *partSet) failureOf(name string) *watch.Error {
-	p := s.machine.Part(name)
-	if p.State == placement.Absent {
-		return nil
-	}
-	return s.watchers[p.Watch].reflector.Status().Reason
-}
-
-// Scope returns Options.Scope.
-func (i *Informer) Scope() Scope { return i.parts.scope }
-
-// InScope reports whether the informer has a namespace, or is about to. It is
-// true for "".
-func (i *Informer) InScope(namespace string) bool { return i.parts.inScope(namespace) }
-
 // Pin keeps a namespace readable until unpin is called once, also if it leaves
 // the scope. Pin fails if the namespace has left already, or is not readable.
 func (i *Informer) Pin(namespace string) (unpin func(), ok bool) {
@@ -94,74 +77,13 @@ func (i *Informer) Pin(namespace string) (unpin func(), ok bool) {
 	return s.pins[name].add(), true
 }
 
-// Unlisted returns the parts of the scope that are not listed yet, each with
-// the failure of its list, or nil.
-func (i *Informer) Unlisted() map[string]*watch.Error {
-	s := i.parts
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-
-	unlisted := map[string]*watch.Error{}
-	names, _ := s.wantedParts()
-	for _, name := range names {
-		if !s.machine.Part(name).State.IsReadable() {
-			unlisted[name] = s.failureOf(name)
+// releaseUnpinned drops the parts that are Leaving and that nobody reads any
+// more. It is an input for step.
+func (s *partSet) releaseUnpinned() (effects []placement.Effect) {
+	for _, name := range s.machine.Leaving() {
+		if isZero := s.pins[name].wakeAtZero(); isZero {
+			effects = append(effects, s.machine.Release(name)...)
 		}
 	}
-	return unlisted
-}
-
-// PartOf returns the name of the part that has a namespace.
-func (i *Informer) PartOf(namespace string) string { return i.parts.partOf(namespace) }
-
-// Parts returns the names of all parts, including those that are not listed yet
-// or are leaving.
-func (i *Informer) Parts() []string {
-	i.parts.mu.RLock()
-	defer i.parts.mu.RUnlock()
-	return i.parts.machine.Parts()
-}
-
-// Serial returns a number that grows each time a part becomes ready for Pin, or
-// 0 while it is not ready. exists reports whether Parts includes it. If the
-// kind has no namespaces, any name stands for its only part.
-func (i *Informer) Serial(name string) (serial uint64, exists bool) {
-	s := i.parts
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-
-	if !s.isDivided.Load() {
-		name = wholeKind
-	}
-
-	p := s.machine.Part(name)
-	if p.State != placement.Ready {
-		return 0, p.State != placement.Absent
-	}
-	return p.Serial, true
-}
-
-// NotifyParts adds the name of a part to changes whenever the part is dropped,
-// cannot be listed, or gets a higher Serial, until stop is called. The name ""
-// stands for all parts.
-func (i *Informer) NotifyParts(changes *Changes) (stop func()) {
-	return i.parts.listeners.add(changes)
-}
-
-// CannotList reports whether a part of the scope is not listed, and its
-// requests keep failing.
-func (i *Informer) CannotList(name string) bool {
-	s := i.parts
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.cannotList(name)
-}
-
-// cannotList is CannotList for a caller that holds mu.
-func (s *partSet) cannotList(name string) bool {
-	p := s.machine.Part(name)
-	if p.State == placement.Absent || p.State.IsReadable() {
-		return false
-	}
-	return s.watchers[p.Watch].reflector.Status().Failures >= repeatedFailures
+	return effects
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector"
-	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/scope/placement"
 	"github.com/gocampus/hark/watch"
 )
@@ -55,16 +54,6 @@ func (w *watcher) stateOf(namespace string) placement.State {
 		return placement.Absent
 	}
 	return p.State
-}
-
-// List implements protocol.Source.
-func (w *watcher) List(ctx context.Context, o protocol.ListOptions) (protocol.ListStream, error) {
-	return w.source.List(ctx, o)
-}
-
-// Watch implements protocol.Source.
-func (w *watcher) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {
-	return w.source.Watch(ctx, o)
 }
 
 // handleUnavailable handles a list that is forbidden, a failed first list of a

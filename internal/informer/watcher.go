@@ -144,3 +144,13 @@ func (w *watcher) stop() {
 		w.cancel()
 	}
 }
+
+// List implements protocol.Source.
+func (w *watcher) List(ctx context.Context, o protocol.ListOptions) (protocol.ListStream, error) {
+	return w.source.List(ctx, o)
+}
+
+// Watch implements protocol.Source.
+func (w *watcher) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {
+	return w.source.Watch(ctx, o)
+}

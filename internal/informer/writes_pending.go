@@ -64,9 +64,6 @@ type PendingWrite struct {
 // all other changes.
 const WaitLimit = 40 * time.Second
 
-// answerTimeout is how long a read blocks after it has asked the server.
-const answerTimeout = 5 * time.Second
-
 // maxPendingWrites bounds Informer.pending. Beyond it the informer lists again.
 const maxPendingWrites = 4096
 
@@ -175,81 +172,6 @@ func (p *PendingWrite) isOver() bool {
 }
 
 func (p *PendingWrite) hasEnded() bool { return chans.IsClosed(p.done) || p.isOver() }
-
-// await blocks a read for a limited time, and returns true if the write has ended.
-//
-// A blocked reconcile occupies a worker that other keys need. So it does not
-// block for a list that has failed, or for a watch that is already late with an
-// earlier write.
-func (p *PendingWrite) await(ctx context.Context, r Read, isRepetition bool) bool {
-	switch {
-	case p.hasEnded():
-		return true
-
-	case isRepetition:
-		if p.askServer(ctx) {
-			return true
-		}
-
-		// Only a write with a version is certain to have been stored, so that
-		// the watch may still bring it.
-		deadline := p.oldestOfSameWatch().since.Add(answerTimeout)
-		return p.Version != 0 && p.block(ctx, deadline, nil)
-
-	case r.Reader != nil:
-		return p.block(ctx, p.oldestOfSameWatch().since.Add(r.Timeout), p.delayed)
-
-	default:
-		if p.block(ctx, p.since.Add(r.Timeout), nil) {
-			return true
-		}
-		return r.AsksServer && p.askServer(ctx)
-	}
-}
-
-// askServer has the result of the write listed now, and blocks for the answer.
-// It returns true if the write has ended.
-func (p *PendingWrite) askServer(ctx context.Context) bool {
-	since := p.ask()
-
-	// The unanswered lists of a namespace share one deadline. Otherwise a server
-	// that hangs would cost the whole timeout for each key.
-	for _, other := range p.watcher.informer.pendingWrites() {
-		isUnanswered := chans.IsClosed(other.asked) && !chans.IsClosed(other.delayed)
-		if isUnanswered && other.Key.Namespace == p.Key.Namespace {
-			since = other.ask()
-			break
-		}
-	}
-	return p.block(ctx, since.Add(answerTimeout), p.delayed)
-}
-
-// block returns true when the write has ended, or false at the deadline or when
-// giveUp is closed.
-func (p *PendingWrite) block(ctx context.Context, deadline time.Time, giveUp <-chan struct{}) bool {
-	select {
-	case <-p.done:
-	case <-giveUp:
-	case <-time.After(time.Until(deadline)):
-	case <-ctx.Done():
-	}
-	return p.hasEnded()
-}
-
-// oldestOfSameWatch returns the oldest write that waits for a version from the
-// same watch as p, or else p.
-func (p *PendingWrite) oldestOfSameWatch() *PendingWrite {
-	if p.Version == 0 {
-		return p
-	}
-
-	for _, other := range p.watcher.informer.pendingWrites() {
-		if other.watcher == p.watcher && other.Version != 0 {
-			return other
-		}
-	}
-	return p
-}
 
 // AwaitWatch gives the watch some time to deliver the result. It returns
 // earlier when the write or ctx has ended, a reader asks for the server's answer,

@@ -51,7 +51,7 @@ var bugs = []bug{
 
 	// Requeues of all keys.
 	{"missed-changes-ignored", core + "requeueall.go", "\t\tc.RequeueAll()\n", omit + "\n"},
-	{"assumed-write-replaced", informer + "list.go", "w.notifyInOrder(changes, skipped)", "if BUG { skipped = nil }\nRIGHT"},
+	{"assumed-write-replaced", informer + "relist.go", "w.notifyInOrder(changes, skipped)", "if BUG { skipped = nil }\nRIGHT"},
 
 	// The finalizer.
 	{"patch-without-version", finalizer + "source.go", `body, err := json.Marshal(`, "if BUG { delete(metadata, \"resourceVersion\") }\nRIGHT"},
@@ -79,7 +79,7 @@ var bugs = []bug{
 	{"first-user-stops-informer", factory + "shared.go", "s.users > 0", never},
 
 	// Optional kinds.
-	{"returning-kind-wakes-nothing", informer + "list.go", "hasForgotten || wasUnavailable", "hasForgotten || !BUG && wasUnavailable"},
+	{"returning-kind-wakes-nothing", informer + "relist.go", "hasForgotten || wasUnavailable", "hasForgotten || !BUG && wasUnavailable"},
 
 	// Own writes.
 	{"write-not-shown", factory + "writes.go", "s.Informer.Assume(s.Source.ApplyView(w.Object))", omit},
@@ -91,14 +91,14 @@ var bugs = []bug{
 	{"known-version-not-awaited", factory + "writes.go", "s.addPending(w, pending, unlessFailing)", omit},
 	{"small-list-not-retried", factory + "confirm.go", "failures++", "if BUG {\nc.awaitTurn(ctx, id.key.Namespace)\n}\nfailures++"},
 	{"retry-after-ignored", factory + "confirm.go", "refusal.RetryAfter > 0", never},
-	{"pending-write-stops-all-gets", informer + "read.go", "p.Key.Name == r.Key.Name", always},
+	{"pending-write-stops-all-gets", informer + "writes_wait.go", "p.Key.Name == r.Key.Name", always},
 	{"repetition-not-recognized", core + "waits.go", "r.wasRefused = true", omit},
 	{"wait-limit-restarts", core + "waits.go", "c.refusedSince[r.Key].IsZero()", always},
 	{"missed-write-not-logged", core + "waits.go", "c.options.OnProblem(WriteMissed, fmt.Errorf(format, r.Key, missing[0].Key))", omit},
 	{"server-not-asked", informer + "writes_pending.go", "close(p.asked)", omit},
 	{"own-object-waits-for-ever", core + "reconcile.go", "r.readObject(ctx)", "if BUG { r.readObject(context.Background()) } else { RIGHT }"},
-	{"list-waits-for-other-keys", informer + "read.go", "r.Reader == nil", always},
-	{"list-ignores-its-own-write", informer + "read.go", "r.Reader == p.Writer", never},
+	{"list-waits-for-other-keys", informer + "writes_wait.go", "r.Reader == nil", always},
+	{"list-ignores-its-own-write", informer + "writes_wait.go", "r.Reader == p.Writer", never},
 	{"child-event-keeps-backoff", core + "source.go", "o.Author = workqueue.SelfOnChild", omit},
 	{"other-form-not-awaited", core + "reconcile.go", "c.awaitOtherForms(r)", omit},
 
@@ -107,8 +107,8 @@ var bugs = []bug{
 	{"end-of-wait-lost", core + "waits.go", "c.endWait(done)", omit},
 	{"stale-ignored", "internal/informer/reflector/stale.go", "l.r.setStale(true)", omit},
 	{"allow-stale-ignored", factory + "shared.go", "AllowStale: id.options.AllowStale,", "AllowStale: !BUG && id.options.AllowStale,"},
-	{"restore-not-reported", informer + "list.go", "restores.Report()", omit},
-	{"tombstone-outlives-restore", informer + "store/overlay.go", "(isListed || t.version > version)", never},
+	{"restore-not-reported", informer + "relist.go", "restores.Report()", omit},
+	{"tombstone-outlives-restore", informer + "store/list.go", "(isListed || t.version > version)", never},
 
 	// The work queue.
 	{"requeue-after-has-jitter", "internal/workqueue/failure.go", "a.Next = limitDelay(a.Result.RequeueAfter)", "RIGHT\nif BUG { a.Next = q.addJitter(a.Next) }"},
@@ -135,9 +135,9 @@ var bugs = []bug{
 	{"reference-to-part-forgotten", core + "source.go", "c.noteReferences(s, e, keys)", omit},
 	{"shard-kept-after-release", core + "scope.go", "l.Working || l.Holder == status.Identity", "RIGHT || BUG && l.Holder != \"\""},
 	{"backlog-of-join-dropped", informer + "sink.go", "w.joins[namespace].keep(t, object)", omit},
-	{"floor-ignored", informer + "scope_parts.go", "shared.setFloor(w.name, w.reached)", omit},
+	{"floor-ignored", informer + "scope_step.go", "shared.setFloor(w.name, w.reached)", omit},
 	{"dropped-write-forgotten", informer + "scope_watcher.go", "w.setFloor(p.Key.Namespace, math.MaxUint64)", omit},
-	{"failing-watch-trusted", informer + "catchup.go", "chans.IsClosed(caughtUp)", always},
+	{"failing-watch-trusted", informer + "read_catchup.go", "chans.IsClosed(caughtUp)", always},
 	{"idle-watcher-runs-on", informer + "watcher.go", "w.cancel != nil", never},
 	{"unreadable-part-is-empty", informer + "read.go", "return nil, err\n\t}\n\ts.eachWatcherOfLocked", "if BUG { return func() {}, nil }\nRIGHT"},
 	{"leaving-taken-for-vanishing", finalizer + "scope.go", "rec.cleanup != done && !rec.unprotected.IsZero()", always},
@@ -150,7 +150,7 @@ var bugs = []bug{
 
 	// What readers and handlers see of a gap in the watch.
 	{"replaced-object-deleted-twice", informer + "writes_replay.go", "known = nil", omit},
-	{"relist-repeats-unchanged", informer + "list.go", "delete(w.deferred, object.Key())", `RIGHT
+	{"relist-repeats-unchanged", informer + "relist.go", "delete(w.deferred, object.Key())", `RIGHT
 		if same := plan.Old; BUG && same != nil {
 			w.informer.mu.Lock()
 			w.informer.notifyHandlers(delta.Change{Key: same.Key(), Old: same, New: same})
@@ -158,10 +158,10 @@ var bugs = []bug{
 		}`},
 	{"current-state-before-skipped", informer + "writes_replay.go", "moveTo(whole.New, rankCurrent)", "if BUG { moveTo(whole.New, rankKnown) } else { RIGHT }"},
 	{"replay-ordered-by-key", informer + "writes_replay.go", "return cmp.Compare(a.rank, b.rank)", "if BUG { return 0 }; RIGHT"},
-	{"relist-stored-one-by-one", informer + "list.go", "w.synced || w.writer.HasObjects()", "!BUG && (RIGHT)"},
+	{"relist-stored-one-by-one", informer + "relist.go", "w.synced || w.writer.HasObjects()", "!BUG && (RIGHT)"},
 	{"event-confirms-later-writes", informer + "store/undelivered.go", "o.takeUpTo(k, version)", "if BUG { version = math.MaxUint64 }\nRIGHT"},
 	{"event-replaces-written-pointer", informer + "store/overlay.go", "e.object.IsCompact()", never},
-	{"relist-deletes-nothing", informer + "list.go", "!keepUnlisted", never},
+	{"relist-deletes-nothing", informer + "relist.go", "!keepUnlisted", never},
 
 	// The mailboxes of "hark run".
 	{"change-replaces-causes", engine + "post.go", "inst.selected = true", "RIGHT\nif BUG { inst.causes = nil }"},

@@ -7,31 +7,6 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// entry is a waiting event.
-type entry struct {
-	// prev and next link all entries, in the order of arrival.
-	prev, next *entry
-	// older and newer link the entries of one key.
-	older, newer *entry
-
-	key  watch.Key
-	seen *wire.Object // the state that the handler has seen before this event
-	now  *wire.Object // the state after it
-	last *wire.Object // the last state of the object in seen, if it is deleted
-
-	mark    bool            // see FIFO.Mark
-	reached chan<- struct{} // of a mark
-
-	received time.Time
-	// merged counts the changes that were merged into the entry.
-	merged int
-	// counted is its share of eventList.old, as of the last recount.
-	counted int
-	cause   watch.Cause
-	// final is set if last comes from a DELETED event.
-	final bool
-}
-
 // eventList is the queue without lock and signal.
 //
 // The first event of a key always gets an entry, and bound limits the further
@@ -55,6 +30,31 @@ type eventList struct {
 	// overflow is set if changes were merged or missed since the last mark was
 	// popped. While it is set, the list contains a mark.
 	overflow bool
+}
+
+// entry is a waiting event.
+type entry struct {
+	// prev and next link all entries, in the order of arrival.
+	prev, next *entry
+	// older and newer link the entries of one key.
+	older, newer *entry
+
+	key  watch.Key
+	seen *wire.Object // the state that the handler has seen before this event
+	now  *wire.Object // the state after it
+	last *wire.Object // the last state of the object in seen, if it is deleted
+
+	mark    bool            // see FIFO.Mark
+	reached chan<- struct{} // of a mark
+
+	received time.Time
+	// merged counts the changes that were merged into the entry.
+	merged int
+	// counted is its share of eventList.old, as of the last recount.
+	counted int
+	cause   watch.Cause
+	// final is set if last comes from a DELETED event.
+	final bool
 }
 
 // maxOld is the limit of eventList.old. Above it changes are merged.

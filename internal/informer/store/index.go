@@ -18,77 +18,6 @@ type IndexFunc func(dst []string, object *wire.Object) ([]string, error)
 // Unindexed is the value of the objects for which an IndexFunc has failed.
 const Unindexed = "\x00unindexed"
 
-// AddIndex adds an index of the present and all later objects. It fails if the
-// name is taken. No other method of the Writer may run meanwhile, and no Plan
-// may wait.
-func (w *Writer) AddIndex(name string, values IndexFunc) error {
-	s := w.store
-	if s.indexPosition(name) >= 0 {
-		return fmt.Errorf("there is an index %q already", name)
-	}
-
-	x := &index{name: name, values: values, sets: map[string]*indexBucket{}}
-	var failures []error
-	compute := func(object *wire.Object) []string {
-		values, err := x.computeValues(nil, object)
-		if err != nil {
-			failures = append(failures, err)
-		}
-		return values
-	}
-
-	// Build the index without the lock, so that reads go on meanwhile. That is
-	// safe because readers use neither x nor record.buckets.
-	for _, r := range s.records {
-		for _, value := range compute(r.object) {
-			r.addTo(x, value)
-		}
-	}
-
-	assumed := map[*assumption][]string{}
-	for _, e := range s.overlay.entries {
-		if e.object != nil {
-			assumed[e] = compute(e.object)
-		}
-	}
-
-	// Publish the complete index in one step.
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for e, values := range assumed {
-		e.indexed = append(e.indexed, values)
-	}
-	s.indexes = append(s.indexes, x)
-	w.scratch = append(w.scratch, nil)
-	s.countIndexFailures(failures)
-	return nil
-}
-
-// RemoveIndex removes an index, under the conditions of AddIndex. It ignores an
-// unknown name.
-func (w *Writer) RemoveIndex(name string) {
-	s := w.store
-	position := s.indexPosition(name)
-	if position < 0 {
-		return
-	}
-
-	// This needs no lock, because readers do not use record.buckets.
-	for _, r := range s.records {
-		r.buckets = r.buckets.without(s.indexes[position])
-	}
-
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, e := range s.overlay.entries {
-		if e.object != nil {
-			e.indexed = slices.Delete(e.indexed, position, position+1)
-		}
-	}
-	s.indexes = slices.Delete(s.indexes, position, position+1)
-	w.scratch = slices.Delete(w.scratch, position, position+1)
-}
-
 // index maps each value of an IndexFunc to the records that have it. It has no
 // empty buckets.
 type index struct {
@@ -228,6 +157,77 @@ func (r *record) setIndexValues(indexes []*index, values [][]string) {
 			r.addTo(x, value)
 		}
 	}
+}
+
+// AddIndex adds an index of the present and all later objects. It fails if the
+// name is taken. No other method of the Writer may run meanwhile, and no Plan
+// may wait.
+func (w *Writer) AddIndex(name string, values IndexFunc) error {
+	s := w.store
+	if s.indexPosition(name) >= 0 {
+		return fmt.Errorf("there is an index %q already", name)
+	}
+
+	x := &index{name: name, values: values, sets: map[string]*indexBucket{}}
+	var failures []error
+	compute := func(object *wire.Object) []string {
+		values, err := x.computeValues(nil, object)
+		if err != nil {
+			failures = append(failures, err)
+		}
+		return values
+	}
+
+	// Build the index without the lock, so that reads go on meanwhile. That is
+	// safe because readers use neither x nor record.buckets.
+	for _, r := range s.records {
+		for _, value := range compute(r.object) {
+			r.addTo(x, value)
+		}
+	}
+
+	assumed := map[*assumption][]string{}
+	for _, e := range s.overlay.entries {
+		if e.object != nil {
+			assumed[e] = compute(e.object)
+		}
+	}
+
+	// Publish the complete index in one step.
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for e, values := range assumed {
+		e.indexed = append(e.indexed, values)
+	}
+	s.indexes = append(s.indexes, x)
+	w.scratch = append(w.scratch, nil)
+	s.countIndexFailures(failures)
+	return nil
+}
+
+// RemoveIndex removes an index, under the conditions of AddIndex. It ignores an
+// unknown name.
+func (w *Writer) RemoveIndex(name string) {
+	s := w.store
+	position := s.indexPosition(name)
+	if position < 0 {
+		return
+	}
+
+	// This needs no lock, because readers do not use record.buckets.
+	for _, r := range s.records {
+		r.buckets = r.buckets.without(s.indexes[position])
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, e := range s.overlay.entries {
+		if e.object != nil {
+			e.indexed = slices.Delete(e.indexed, position, position+1)
+		}
+	}
+	s.indexes = slices.Delete(s.indexes, position, position+1)
+	w.scratch = slices.Delete(w.scratch, position, position+1)
 }
 
 // recordSet is a set of records. Most values of an index have few objects, and

@@ -5,7 +5,6 @@ import (
 	"reflect"
 	"slices"
 	"sort"
-	"strings"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/watch"
@@ -172,24 +171,6 @@ func (w *Writer) DropOverlay() {
 	*o = overlay{reached: o.reached, listed: o.listed, lists: o.lists}
 }
 
-// tombstone hides an object that is gone, and all earlier objects of its key.
-type tombstone struct {
-	key     watch.Key
-	uid     string
-	version uint64 // of a state of the object
-	lists   uint64 // overlay.lists at that time
-	period  uint64 // Store.period at that time
-}
-
-// maxTombstones is enough for an object that leaves a selector and returns,
-// while a watch is late.
-const maxTombstones = 1024
-
-// hides reports whether object is the removed one or a predecessor. It may be nil.
-func (t *tombstone) hides(object *wire.Object) bool {
-	return object != nil && (object.UID() == t.uid || versionOf(object) <= t.version)
-}
-
 // Assume adds a state that the server has sent, such as the response to a
 // write. Reads see it until the store reaches its version. Assume returns false
 // if it ignores the state: if the store is as new, or if the version is not an
@@ -261,91 +242,6 @@ func (s *Store) addAssumption(e *assumption, indexFailures []error) (isAdded boo
 	return true
 }
 
-// AssumeRemoval hides an object that the server has removed. version is that of
-// any of its states. AssumeRemoval does nothing if the version is 0, or the UID
-// is "".
-func (w *Writer) AssumeRemoval(k watch.Key, uid string, version uint64) {
-	t := &tombstone{key: k.Clone(), uid: strings.Clone(uid), version: version}
-
-	s := w.store
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	o := &s.overlay
-	if t.version == 0 || t.uid == "" {
-		return
-	}
-	if later := o.tombstones[t.key]; later != nil && later.version >= t.version {
-		return
-	}
-
-	if o.tombstones == nil {
-		o.tombstones = map[watch.Key]*tombstone{}
-	}
-
-	t.lists = o.lists
-	t.period = s.period
-	o.tombstones[t.key] = t
-	o.byAge = append(o.byAge, t)
-	s.pruneTombstones()
-}
-
-// pruneTombstones drops the oldest tombstones beyond maxTombstones, if they are
-// no longer needed. The caller holds mu.
-func (s *Store) pruneTombstones() {
-	o := &s.overlay
-	for len(o.byAge) > maxTombstones {
-		t := o.byAge[0]
-
-		// byAge also has tombstones that were replaced or withdrawn. Those can always go.
-		if o.tombstones[t.key] == t {
-			if s.version.Number() < t.version || t.hides(s.newestObject(t.key)) {
-				return
-			}
-			delete(o.tombstones, t.key)
-		}
-
-		o.byAge[0] = nil
-		o.byAge = o.byAge[1:]
-	}
-}
-
-// IsRemoved reports whether an object of the running list is known to be
-// removed. Either the list is old, or the server was restored from a backup. A
-// removal during a consistent list does not count.
-func (w *Writer) IsRemoved(object *wire.Object) bool {
-	s := w.store
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-
-	t := s.overlay.tombstones[object.Key()]
-	if t == nil || !t.hides(object) {
-		return false
-	}
-	return !w.consistent || t.lists < s.overlay.lists
-}
-
-// dropContradicted handles the end of a consistent list, which includes all
-// writes from before its start. If it contradicts one, the server was restored
-// from a backup, and the list is right. The caller holds mu.
-func (w *Writer) dropContradicted(version uint64) (skipped []Skipped) {
-	s := w.store
-	o := &s.overlay
-	for k, e := range o.entries {
-		if e.lists < o.lists && e.version > version {
-			skipped = append(skipped, o.takeUpTo(k, math.MaxUint64)...)
-		}
-	}
-
-	for k, t := range o.tombstones {
-		r := s.records[k]
-		isListed := r != nil && r.round == w.round
-		if t.lists < o.lists && (isListed || t.version > version) {
-			skipped = append(skipped, s.withdrawTombstone(t)...)
-		}
-	}
-	return skipped
-}
-
 // advance implements Writer.Advance. The caller holds mu.
 func (s *Store) advance(to wire.Version) (skipped []Skipped) {
 	o := &s.overlay
@@ -373,86 +269,6 @@ func (s *Store) advance(to wire.Version) (skipped []Skipped) {
 	}
 	s.pruneTombstones()
 	return skipped
-}
-
-// recordedObject returns the object of a key without regard to the overlay, or
-// nil.
-func (s *Store) recordedObject(k watch.Key) *wire.Object {
-	if r := s.records[k]; r != nil {
-		return r.object
-	}
-	return nil
-}
-
-// newestObject returns the newer one of the record and the assumption of a key,
-// or nil.
-func (s *Store) newestObject(k watch.Key) *wire.Object {
-	recorded := s.recordedObject(k)
-	if e := s.overlay.entries[k]; e != nil && e.version > versionOf(recorded) {
-		return e.object
-	}
-	return recorded
-}
-
-// visibleObject returns the version that readers see, or nil.
-func (s *Store) visibleObject(k watch.Key) *wire.Object {
-	object := s.newestObject(k)
-	if t := s.overlay.tombstones[k]; t != nil && t.hides(object) {
-		return nil
-	}
-	return object
-}
-
-// isOverlaid reports whether readers see something other than the record.
-func (s *Store) isOverlaid(r *record) bool {
-	// With an empty overlay, a list of all objects need not look at any of them.
-	if len(s.overlay.entries)+len(s.overlay.tombstones) == 0 {
-		return false
-	}
-
-	k := r.object.Key()
-	mayDiffer := s.overlay.entries[k] != nil || s.overlay.tombstones[k] != nil
-	return mayDiffer && s.visibleObject(k) != r.object
-}
-
-// showsInsteadOfRecord reports whether readers get an object from an assumption.
-// Between Writer.Store and Confirm, the record may have that very object.
-func (s *Store) showsInsteadOfRecord(e *assumption) bool {
-	return s.visibleObject(e.key) == e.object && s.recordedObject(e.key) != e.object
-}
-
-// visibleAssumptions iterates over the assumed objects that readers see.
-func (s *Store) visibleAssumptions(yield func(*assumption) bool) {
-	for _, e := range s.overlay.entries {
-		isVisible := e.object != nil && s.showsInsteadOfRecord(e)
-		if isVisible && !yield(e) {
-			return
-		}
-	}
-}
-
-// visibleCount returns the number of objects that readers see.
-func (s *Store) visibleCount() int {
-	n := len(s.records)
-	count := func(k watch.Key) {
-		if s.records[k] != nil {
-			n--
-		}
-		if s.visibleObject(k) != nil {
-			n++
-		}
-	}
-
-	// Correct the number once for each key that the overlay mentions.
-	for k := range s.overlay.entries {
-		count(k)
-	}
-	for k := range s.overlay.tombstones {
-		if s.overlay.entries[k] == nil {
-			count(k)
-		}
-	}
-	return n
 }
 
 // versionOf returns 0 for nil, and for a version that is not an integer.

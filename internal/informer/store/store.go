@@ -11,22 +11,6 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// record is the entry of one key.
-type record struct {
-	object *wire.Object
-	// round is the Writer's round in which the object was last stored or listed.
-	round uint64
-	// buckets are its places in the indexes, added in the order of the indexes and
-	// then of their values. Only the Writer uses this field.
-	buckets *bucketList
-}
-
-// Options configure a Store. The zero value keeps no index.
-type Options struct {
-	// Indexes maps the name of each index to its function.
-	Indexes map[string]IndexFunc
-}
-
 // Store is the read side of the cache; Writer is the write side. It is safe for
 // concurrent use.
 type Store struct {
@@ -50,6 +34,22 @@ type Store struct {
 	// Writer.NoteProgress.
 	period      uint64
 	periodBegan time.Time // only the writer uses it
+}
+
+// record is the entry of one key.
+type record struct {
+	object *wire.Object
+	// round is the Writer's round in which the object was last stored or listed.
+	round uint64
+	// buckets are its places in the indexes, added in the order of the indexes and
+	// then of their values. Only the Writer uses this field.
+	buckets *bucketList
+}
+
+// Options configure a Store. The zero value keeps no index.
+type Options struct {
+	// Indexes maps the name of each index to its function.
+	Indexes map[string]IndexFunc
 }
 
 // New returns an empty store and its Writer.
@@ -121,4 +121,19 @@ func (s *Store) Stats() Stats {
 		IndexFailures:  s.failed,
 		LastIndexError: s.lastErr,
 	}
+}
+
+// Version returns the resourceVersion up to which the store has every change.
+// It is "" before the first complete list.
+func (s *Store) Version() string {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.version.String()
+}
+
+// HasReached reports whether the store has every change up to a version.
+func (s *Store) HasReached(version uint64) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.version.Number() >= version
 }

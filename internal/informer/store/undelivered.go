@@ -1,7 +1,6 @@
 package store
 
 import (
-	"math"
 	"time"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
@@ -94,17 +93,6 @@ func (o *overlay) limitHistory(newest *assumption) {
 			kept++
 		}
 	}
-}
-
-// withdrawTombstone drops a tombstone that has turned out to be wrong. It
-// returns the absence that readers have seen instead of the stored object.
-func (s *Store) withdrawTombstone(t *tombstone) []Skipped {
-	delete(s.overlay.tombstones, t.key)
-	if !t.hides(s.recordedObject(t.key)) {
-		return nil
-	}
-	// A removal has no version, but it follows all other states of its object.
-	return []Skipped{{Key: t.key, Version: math.MaxUint64}}
 }
 
 // An assumption is overdue when the watch has made progress in overduePeriods

@@ -240,13 +240,6 @@ func keepsFailing(s reflector.Status) bool {
 	return s.Phase == reflector.PhaseWaiting && s.Failures >= repeatedFailures
 }
 
-// hasFailed reports whether the informer goes on without the lists of the watcher.
-func (w *watcher) hasFailed() bool {
-	w.set.mu.RLock()
-	defer w.set.mu.RUnlock()
-	return w.set.watchers[w.name] == w && w.set.machine.FailureOf(w.name) != placement.NoFailure
-}
-
 // These constants set the timing of debounce.
 const (
 	minDebounce   = 300 * time.Millisecond

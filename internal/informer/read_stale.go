@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/scope/placement"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -84,4 +85,11 @@ func (i *Informer) listAfterRestore() {
 			w.relist(nil)
 		}
 	}
+}
+
+// hasFailed reports whether the informer goes on without the lists of the watcher.
+func (w *watcher) hasFailed() bool {
+	w.set.mu.RLock()
+	defer w.set.mu.RUnlock()
+	return w.set.watchers[w.name] == w && w.set.machine.FailureOf(w.name) != placement.NoFailure
 }

@@ -1,0 +1,186 @@
+package informer
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/scope/placement"
+	"github.com/gocampus/hark/watch"
+)
+
+// Scope returns Options.Scope.
+func (i *Informer) Scope() Scope { return i.parts.scope }
+
+// InScope reports whether the informer has a namespace, or is about to. It is
+// true for "".
+func (i *Informer) InScope(namespace string) bool { return i.parts.inScope(namespace) }
+
+// PartOf returns the name of the part that has a namespace.
+func (i *Informer) PartOf(namespace string) string { return i.parts.partOf(namespace) }
+
+// Parts returns the names of all parts, including those that are not listed yet
+// or are leaving.
+func (i *Informer) Parts() []string {
+	i.parts.mu.RLock()
+	defer i.parts.mu.RUnlock()
+	return i.parts.machine.Parts()
+}
+
+// Unlisted returns the parts of the scope that are not listed yet, each with
+// the failure of its list, or nil.
+func (i *Informer) Unlisted() map[string]*watch.Error {
+	s := i.parts
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+
+	unlisted := map[string]*watch.Error{}
+	names, _ := s.wantedParts()
+	for _, name := range names {
+		if !s.machine.Part(name).State.IsReadable() {
+			unlisted[name] = s.failureOf(name)
+		}
+	}
+	return unlisted
+}
+
+// failureOf returns why the watch of a part fails, or nil. The caller holds mu.
+func (s *partSet) failureOf(name string) *watch.Error {
+	p := s.machine.Part(name)
+	if p.State == placement.Absent {
+		return nil
+	}
+	return s.watchers[p.Watch].reflector.Status().Reason
+}
+
+// Serial returns a number that grows each time a part becomes ready for Pin, or
+// 0 while it is not ready. exists reports whether Parts includes it. If the
+// kind has no namespaces, any name stands for its only part.
+func (i *Informer) Serial(name string) (serial uint64, exists bool) {
+	s := i.parts
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+
+	if !s.isDivided.Load() {
+		name = wholeKind
+	}
+
+	p := s.machine.Part(name)
+	if p.State != placement.Ready {
+		return 0, p.State != placement.Absent
+	}
+	return p.Serial, true
+}
+
+// NotifyParts adds the name of a part to changes whenever the part is dropped,
+// cannot be listed, or gets a higher Serial, until stop is called. The name ""
+// stands for all parts.
+func (i *Informer) NotifyParts(changes *Changes) (stop func()) {
+	return i.parts.listeners.add(changes)
+}
+
+// CannotList reports whether a part of the scope is not listed, and its
+// requests keep failing.
+func (i *Informer) CannotList(name string) bool {
+	s := i.parts
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.cannotList(name)
+}
+
+// cannotList is CannotList for a caller that holds mu.
+func (s *partSet) cannotList(name string) bool {
+	p := s.machine.Part(name)
+	if p.State == placement.Absent || p.State.IsReadable() {
+		return false
+	}
+	return s.watchers[p.Watch].reflector.Status().Failures >= repeatedFailures
+}
+
+// allWatchers returns the running watchers.
+func (s *partSet) allWatchers() []*watcher {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return slices.Collect(maps.Values(s.watchers))
+}
+
+// watchersFor returns the watchers that receive the events of a namespace, its
+// own watcher first. The shared one is included even if it ignores these events
+// now, because the namespace may join it later.
+func (s *partSet) watchersFor(namespace string) (found []*watcher) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+
+	if own := s.watchers[namespace]; own != nil && namespace != placement.Shared {
+		found = append(found, own)
+	}
+	if shared := s.watchers[placement.Shared]; shared != nil && !shared.isRetired.Load() {
+		found = append(found, shared)
+	}
+	return found
+}
+
+// watcherOf returns the watcher of a part if readers see its objects, or nil.
+// The caller holds mu.
+func (s *partSet) watcherOf(name string) *watcher {
+	if p := s.machine.Part(name); p.State.IsVisible() {
+		return s.watchers[p.Watch]
+	}
+	return nil
+}
+
+// eachWatcherOf calls f for the watchers that may have visible objects of a
+// namespace. "" stands for all. It holds mu meanwhile, so each part is
+// complete, or left out.
+func (s *partSet) eachWatcherOf(namespace string, f func(*watcher)) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	s.eachWatcherOfLocked(namespace, f)
+}
+
+// eachWatcherOfLocked is eachWatcherOf for a caller that holds mu.
+func (s *partSet) eachWatcherOfLocked(namespace string, f func(*watcher)) {
+	if namespace != "" || !s.isDivided.Load() {
+		if w := s.watcherOf(s.partOf(namespace)); w != nil {
+			f(w)
+		}
+		return
+	}
+
+	for name, w := range s.watchers {
+		if w.hasSeveralParts() || s.watcherOf(name) == w {
+			f(w)
+		}
+	}
+}
+
+// collect returns the visible objects among those that read returns for each
+// watcher of a namespace.
+func (s *partSet) collect(namespace string, read func(*watcher) []*wire.Object) (all []*wire.Object) {
+	s.eachWatcherOf(namespace, func(w *watcher) {
+		objects := s.keepVisible(w, read(w))
+		if all == nil {
+			all = objects
+		} else {
+			all = append(all, objects...)
+		}
+	})
+	return all
+}
+
+// keepVisible removes the objects of a watcher that readers must not see. The
+// caller holds mu.
+func (s *partSet) keepVisible(w *watcher, objects []*wire.Object) []*wire.Object {
+	if !w.hasSeveralParts() {
+		return objects
+	}
+	return slices.DeleteFunc(objects, func(o *wire.Object) bool {
+		return s.watcherOf(s.partOf(o.Key().Namespace)) != w
+	})
+}
+
+// isVisible reports whether handlers get the changes of a key. The caller holds
+// writing.
+func (i *Informer) isVisible(k watch.Key) bool {
+	return i.parts.machine.Part(i.parts.partOf(k.Namespace)).State.IsVisible()
+}

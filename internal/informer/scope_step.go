@@ -1,0 +1,178 @@
+package informer
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/informer/delta"
+	"github.com/gocampus/hark/internal/scope/placement"
+	"github.com/gocampus/hark/watch"
+)
+
+// step calls a function that gives the machine an input, and carries out the
+// effects. No store changes meanwhile.
+func (s *partSet) step(input func() []placement.Effect) {
+	s.informer.writing.Lock()
+	defer s.informer.writing.Unlock()
+	s.stepLocked(input)
+}
+
+// stepLocked is step for a caller that holds Informer.writing exclusively.
+func (s *partSet) stepLocked(input func() []placement.Effect) {
+	i := s.informer
+	defer i.notifyChange()
+	defer i.settleDelivered()
+	i.mu.Lock()
+	defer i.mu.Unlock()
+
+	// Readers are locked out only for the input, because they see the same
+	// objects before and after the effects.
+	s.mu.Lock()
+	effects := input()
+	watchers := make([]*watcher, len(effects))
+	for at, e := range effects {
+		watchers[at] = s.updateTables(e)
+	}
+	s.mu.Unlock()
+
+	for at, e := range effects {
+		s.perform(e, watchers[at])
+	}
+	s.markSyncedIfDue()
+	i.wakeHandlers()
+}
+
+// updateTables makes s.watchers and s.pins agree with the machine, and returns
+// the watcher of the effect. The caller holds mu.
+func (s *partSet) updateTables(e placement.Effect) *watcher {
+	w := s.watchers[e.Watch]
+	switch e.Kind {
+	case placement.Start:
+		w = newWatcher(s, e.Watch)
+		s.watchers[e.Watch] = w
+	case placement.Stop:
+		delete(s.watchers, e.Watch)
+		s.endedCounts = addCounts(s.endedCounts, w.reflector.Status().Counts)
+	case placement.Open:
+		for _, name := range e.Parts {
+			if s.pins[name] == nil {
+				s.pins[name] = newPins(s.scopeChanges)
+			}
+		}
+	case placement.Drop:
+		for _, name := range e.Parts {
+			delete(s.pins, name)
+		}
+	}
+
+	// Announce the change under mu, so that whoever reads the new state also
+	// finds the announcement.
+	if e.Kind == placement.Open || e.Kind == placement.Drop {
+		s.listeners.announce(e.Parts...)
+	}
+	return w
+}
+
+// perform does the work of an effect that readers need not wait for. The caller
+// holds Informer.writing and Informer.mu, but not s.mu.
+func (s *partSet) perform(e placement.Effect, w *watcher) {
+	switch e.Kind {
+	case placement.Start:
+		w.start()
+	case placement.Stop:
+		s.stop(w)
+	case placement.Relist:
+		w.requestList()
+	case placement.Join:
+		for _, name := range e.Parts {
+			w.startJoin(name)
+		}
+	case placement.Show:
+		s.show(w.objectsOf(e.Parts))
+	case placement.Close:
+		// Wake run, which releases the part once it has no pins.
+		s.scopeChanges.add()
+	case placement.Hide:
+		for _, object := range w.objectsOf(e.Parts) {
+			s.informer.pushChange(delta.Change{
+				Key:   object.Key(),
+				Old:   object,
+				Cause: watch.CauseScope,
+			})
+		}
+	case placement.Drop:
+		w.drop(e.Parts)
+	}
+}
+
+// show passes objects to the handlers: the newest first, as for the keys of a
+// first list.
+func (s *partSet) show(objects []*wire.Object) {
+	slices.SortFunc(objects, func(a, b *wire.Object) int {
+		newestFirst := cmp.Compare(b.Version().Number(), a.Version().Number())
+		return cmp.Or(newestFirst, a.Key().Compare(b.Key()))
+	})
+
+	cause := watch.CauseInitial
+	if chans.IsClosed(s.informer.synced) {
+		cause = watch.CauseScope
+	}
+	for _, object := range objects {
+		s.informer.pushChange(delta.Change{Key: object.Key(), New: object, Cause: cause})
+	}
+}
+
+// stop ends a watcher that the machine no longer needs.
+func (s *partSet) stop(w *watcher) {
+	w.stop()
+
+	// The namespace may return on the shared watch, which may be behind this one.
+	// Its objects must not go back in time then.
+	if shared := s.watchers[placement.Shared]; shared != nil && w.name != placement.Shared {
+		shared.setFloor(w.name, w.reached)
+	}
+
+	// If w had found an optional kind unavailable and other watchers replace it,
+	// the kind may be available now: it is cluster-scoped, or RBAC allows only
+	// watches per namespace. The first lists of the new watchers do not report
+	// that to the handlers.
+	isUnavailable := func(w *watcher) bool { return w.unavailable.Load() != nil }
+	isReplaced := w.name == placement.Shared || !s.isDivided.Load()
+	if isReplaced && isUnavailable(w) {
+		others := slices.Collect(maps.Values(s.watchers))
+		if !slices.ContainsFunc(others, isUnavailable) {
+			s.informer.markMissedChanges()
+		}
+	}
+}
+
+// updateSynced is called when the status of a watch reports its first list. The
+// machine knows of that list already, so an empty step is enough to reach
+// markSyncedIfDue.
+func (s *partSet) updateSynced() {
+	s.step(func() []placement.Effect { return nil })
+}
+
+// markSyncedIfDue closes Informer.synced when the machine is synced, and the
+// status of each watch says so too.
+func (s *partSet) markSyncedIfDue() {
+	i := s.informer
+	if chans.IsClosed(i.synced) || !s.machine.IsSynced() {
+		return
+	}
+
+	for name, w := range s.watchers {
+		hasListed := s.machine.IsRequired(name) || s.machine.HasReadableParts(name)
+		if hasListed && !chans.IsClosed(w.reflector.Synced()) {
+			return
+		}
+	}
+
+	close(i.synced)
+	for _, h := range i.handlers {
+		h.fifo.Mark(h.synced)
+	}
+}

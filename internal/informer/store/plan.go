@@ -1,0 +1,156 @@
+package store
+
+import (
+	"bytes"
+
+	"github.com/gocampus/hark/internal/encoding/wire"
+)
+
+// Plan is a prepared change of one object.
+type Plan struct {
+	Outcome Outcome
+	// Old is the version in the store, or nil.
+	Old *wire.Object
+	// New is the object, or the copy that Store will keep.
+	New *wire.Object
+
+	record *record
+	// indexed and indexFailures are the results of the index functions. They are
+	// the Writer's scratch memory, except in the plans of PrepareAll.
+	indexed       [][]string
+	indexFailures []error
+}
+
+// Outcome says whether an object is stored.
+type Outcome uint8
+
+const (
+	// Stored means that the object is the newest version.
+	Stored Outcome = iota
+	// Known means that the store already has this version.
+	Known
+	// Stale means that the store has a newer version.
+	Stale
+)
+
+// Prepare compares an object with the store, and calls the index functions. These
+// are the user's code, so the caller should not hold a lock. Store must follow
+// before any other change.
+//
+// Versions are compared as integers. Other versions count as newer if they
+// differ. The same version with other content counts as newer: some servers use
+// versions again.
+//
+// listed says that the object comes from a list. It then also replaces a newer
+// version, unless the key has changed since BeginList.
+func (w *Writer) Prepare(object *wire.Object, listed bool) Plan {
+	p := w.compare(object, listed)
+	if p.Outcome != Stored {
+		return p
+	}
+	return w.complete(p)
+}
+
+// PrepareOverwrite is like Prepare, but stores the object whatever its version.
+func (w *Writer) PrepareOverwrite(object *wire.Object) Plan {
+	k := object.Key()
+	return w.complete(Plan{Old: w.store.recordedObject(k), New: object, record: w.store.records[k]})
+}
+
+// PrepareAll is PrepareOverwrite for objects that are stored in one step. Their
+// keys must differ.
+func (w *Writer) PrepareAll(objects []*wire.Object) []Plan {
+	plans := make([]Plan, len(objects))
+	for at, object := range objects {
+		plans[at] = w.PrepareOverwrite(object)
+
+		// The plan keeps the scratch memory, so the next one needs its own.
+		w.scratch = make([][]string, len(w.scratch))
+		w.errs = nil
+	}
+	return plans
+}
+
+// compare sets the Outcome of a plan, and marks a record that stays as listed.
+func (w *Writer) compare(object *wire.Object, listed bool) Plan {
+	// Only this goroutine changes the records, so it reads them without the lock.
+	p := Plan{New: object, record: w.store.records[object.Key()]}
+	if p.record != nil {
+		p.Old = p.record.object
+
+		// A list may take an object back to an older version, as after a restore, but
+		// must not undo a change that has arrived since it began.
+		mayGoBack := listed && p.record.round != w.round
+		switch order := compareVersions(p.Old, object); {
+		case order == 0 && sameContent(p.Old, object):
+			p.Outcome = Known
+		case order > 0 && !mayGoBack:
+			p.Outcome = Stale
+		}
+
+		// The record stays, so Unlisted must not report it.
+		if p.Outcome != Stored {
+			p.record.round = w.round
+		}
+	}
+	return p
+}
+
+// complete compacts the new object of a plan, and computes its index values.
+func (w *Writer) complete(p Plan) Plan {
+	p.New = w.compactor.Compact(p.New, p.Old)
+	w.computeIndexes(p.New)
+	p.indexed = w.scratch
+	p.indexFailures = w.errs
+	return p
+}
+
+// computeIndexes calls the index functions, and leaves their results in
+// w.scratch and w.errs.
+func (w *Writer) computeIndexes(object *wire.Object) {
+	w.errs = w.errs[:0]
+	for i, x := range w.store.indexes {
+		values, err := x.computeValues(w.scratch[i], object)
+		if err != nil {
+			w.errs = append(w.errs, err)
+		}
+		w.scratch[i] = values
+	}
+}
+
+// compareVersions returns 0 for the same version of one object, and 1 if a is
+// newer. In all other cases it returns -1, so that b counts as newer if the
+// versions cannot be ordered.
+func compareVersions(a, b *wire.Object) int {
+	x, y := a.Version(), b.Version()
+	switch {
+	case y.Older(x):
+		return 1
+	case x == y && x != (wire.Version{}) && a.UID() == b.UID():
+		return 0
+	}
+	return -1
+}
+
+// sameContent compares two objects of one version. In JSON, objects of a watch
+// have kind and apiVersion, and those of a list do not.
+func sameContent(a, b *wire.Object) bool {
+	switch {
+	case a.Equal(b):
+		return true
+	case a.Encoding() != wire.JSON || b.Encoding() != wire.JSON:
+		return false
+	case a.Size() < b.Size():
+		a, b = b, a
+	}
+
+	// The longer one must be the shorter one with its type in front:
+	//
+	//	{"kind":"Pod","apiVersion":"v1","metadata":{...}}
+	//	                               {"metadata":{...}}
+	long, short := a.AppendBytes(nil), b.AppendBytes(nil)
+	more, ok := bytes.CutSuffix(long, short[1:])
+	beginsWithType := bytes.HasPrefix(more, []byte(`{"kind":`)) ||
+		bytes.HasPrefix(more, []byte(`{"apiVersion":`))
+	return ok && beginsWithType
+}

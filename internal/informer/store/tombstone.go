@@ -1,0 +1,86 @@
+package store
+
+import (
+	"math"
+	"strings"
+
+	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/watch"
+)
+
+// tombstone hides an object that is gone, and all earlier objects of its key.
+type tombstone struct {
+	key     watch.Key
+	uid     string
+	version uint64 // of a state of the object
+	lists   uint64 // overlay.lists at that time
+	period  uint64 // Store.period at that time
+}
+
+// maxTombstones is enough for an object that leaves a selector and returns,
+// while a watch is late.
+const maxTombstones = 1024
+
+// hides reports whether object is the removed one or a predecessor. It may be nil.
+func (t *tombstone) hides(object *wire.Object) bool {
+	return object != nil && (object.UID() == t.uid || versionOf(object) <= t.version)
+}
+
+// AssumeRemoval hides an object that the server has removed. version is that of
+// any of its states. AssumeRemoval does nothing if the version is 0, or the UID
+// is "".
+func (w *Writer) AssumeRemoval(k watch.Key, uid string, version uint64) {
+	t := &tombstone{key: k.Clone(), uid: strings.Clone(uid), version: version}
+
+	s := w.store
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	o := &s.overlay
+	if t.version == 0 || t.uid == "" {
+		return
+	}
+	if later := o.tombstones[t.key]; later != nil && later.version >= t.version {
+		return
+	}
+
+	if o.tombstones == nil {
+		o.tombstones = map[watch.Key]*tombstone{}
+	}
+
+	t.lists = o.lists
+	t.period = s.period
+	o.tombstones[t.key] = t
+	o.byAge = append(o.byAge, t)
+	s.pruneTombstones()
+}
+
+// pruneTombstones drops the oldest tombstones beyond maxTombstones, if they are
+// no longer needed. The caller holds mu.
+func (s *Store) pruneTombstones() {
+	o := &s.overlay
+	for len(o.byAge) > maxTombstones {
+		t := o.byAge[0]
+
+		// byAge also has tombstones that were replaced or withdrawn. Those can always go.
+		if o.tombstones[t.key] == t {
+			if s.version.Number() < t.version || t.hides(s.newestObject(t.key)) {
+				return
+			}
+			delete(o.tombstones, t.key)
+		}
+
+		o.byAge[0] = nil
+		o.byAge = o.byAge[1:]
+	}
+}
+
+// withdrawTombstone drops a tombstone that has turned out to be wrong. It
+// returns the absence that readers have seen instead of the stored object.
+func (s *Store) withdrawTombstone(t *tombstone) []Skipped {
+	delete(s.overlay.tombstones, t.key)
+	if !t.hides(s.recordedObject(t.key)) {
+		return nil
+	}
+	// A removal has no version, but it follows all other states of its object.
+	return []Skipped{{Key: t.key, Version: math.MaxUint64}}
+}

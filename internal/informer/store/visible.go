@@ -1,0 +1,86 @@
+package store
+
+import (
+	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/watch"
+)
+
+// recordedObject returns the object of a key without regard to the overlay, or
+// nil.
+func (s *Store) recordedObject(k watch.Key) *wire.Object {
+	if r := s.records[k]; r != nil {
+		return r.object
+	}
+	return nil
+}
+
+// newestObject returns the newer one of the record and the assumption of a key,
+// or nil.
+func (s *Store) newestObject(k watch.Key) *wire.Object {
+	recorded := s.recordedObject(k)
+	if e := s.overlay.entries[k]; e != nil && e.version > versionOf(recorded) {
+		return e.object
+	}
+	return recorded
+}
+
+// visibleObject returns the version that readers see, or nil.
+func (s *Store) visibleObject(k watch.Key) *wire.Object {
+	object := s.newestObject(k)
+	if t := s.overlay.tombstones[k]; t != nil && t.hides(object) {
+		return nil
+	}
+	return object
+}
+
+// isOverlaid reports whether readers see something other than the record.
+func (s *Store) isOverlaid(r *record) bool {
+	// With an empty overlay, a list of all objects need not look at any of them.
+	if len(s.overlay.entries)+len(s.overlay.tombstones) == 0 {
+		return false
+	}
+
+	k := r.object.Key()
+	mayDiffer := s.overlay.entries[k] != nil || s.overlay.tombstones[k] != nil
+	return mayDiffer && s.visibleObject(k) != r.object
+}
+
+// showsInsteadOfRecord reports whether readers get an object from an assumption.
+// Between Writer.Store and Confirm, the record may have that very object.
+func (s *Store) showsInsteadOfRecord(e *assumption) bool {
+	return s.visibleObject(e.key) == e.object && s.recordedObject(e.key) != e.object
+}
+
+// visibleAssumptions iterates over the assumed objects that readers see.
+func (s *Store) visibleAssumptions(yield func(*assumption) bool) {
+	for _, e := range s.overlay.entries {
+		isVisible := e.object != nil && s.showsInsteadOfRecord(e)
+		if isVisible && !yield(e) {
+			return
+		}
+	}
+}
+
+// visibleCount returns the number of objects that readers see.
+func (s *Store) visibleCount() int {
+	n := len(s.records)
+	count := func(k watch.Key) {
+		if s.records[k] != nil {
+			n--
+		}
+		if s.visibleObject(k) != nil {
+			n++
+		}
+	}
+
+	// Correct the number once for each key that the overlay mentions.
+	for k := range s.overlay.entries {
+		count(k)
+	}
+	for k := range s.overlay.tombstones {
+		if s.overlay.entries[k] == nil {
+			count(k)
+		}
+	}
+	return n
+}

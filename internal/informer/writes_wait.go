@@ -1,0 +1,153 @@
+package informer
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/gocampus/hark/internal/chans"
+)
+
+// repetitionKey is the context key of WithRepetition.
+var repetitionKey = new(byte)
+
+// WithRepetition returns the context for work that is repeated because a
+// pending write has refused its read. Each repetition may meet a new write, so
+// waiting for the watch again might never end. Its reads ask the server instead.
+//
+// If that brings no answer, a read calls goOnWithout with the writes that the
+// Store lacks. It is refused unless that returns true.
+func WithRepetition(ctx context.Context, goOnWithout func([]*PendingWrite) bool) context.Context {
+	return context.WithValue(ctx, repetitionKey, goOnWithout)
+}
+
+// awaitPendingWrites blocks for the writes that concern a read. It returns one
+// that is still pending then, or nil.
+func (i *Informer) awaitPendingWrites(ctx context.Context, r Read) *PendingWrite {
+	if r.AsIs {
+		return nil
+	}
+
+	// Writes that begin during the read do not concern it, so a busy writer
+	// cannot keep it waiting. The newest goes first, because a late watch ends the
+	// older ones one by one, and each would begin a new timeout.
+	var awaited []*PendingWrite
+	for _, p := range slices.Backward(i.pendingWrites()) {
+		if p.concerns(r) && !p.watcher.isAllowedToBeStale() {
+			awaited = append(awaited, p)
+		}
+	}
+	if len(awaited) == 0 {
+		return nil
+	}
+
+	goOnWithout, isRepetition := ctx.Value(repetitionKey).(func([]*PendingWrite) bool)
+	for _, p := range awaited {
+		if p.await(ctx, r, isRepetition) {
+			continue
+		}
+		if !isRepetition {
+			return p
+		}
+
+		// The server has not answered either. The caller of WithRepetition decides
+		// once for all the writes that are still missing.
+		missing := slices.DeleteFunc(awaited, (*PendingWrite).hasEnded)
+		if len(missing) > 0 && !goOnWithout(missing) {
+			return missing[0]
+		}
+		break
+	}
+	return nil
+}
+
+// concerns reports whether a read waits for the write. A read of the written
+// object always does.
+func (p *PendingWrite) concerns(r Read) bool {
+	bothHaveNamespaces := p.Key.Namespace != "" && r.Key.Namespace != ""
+	switch {
+	case bothHaveNamespaces && p.Key.Namespace != r.Key.Namespace:
+		return false
+	case p.Key.Name != "" && r.Key.Name != "":
+		return p.Key.Name == r.Key.Name
+	}
+	return r.Reader == nil || r.Reader == p.Writer
+}
+
+// await blocks a read for a limited time, and returns true if the write has ended.
+//
+// A blocked reconcile occupies a worker that other keys need. So it does not
+// block for a list that has failed, or for a watch that is already late with an
+// earlier write.
+func (p *PendingWrite) await(ctx context.Context, r Read, isRepetition bool) bool {
+	switch {
+	case p.hasEnded():
+		return true
+
+	case isRepetition:
+		if p.askServer(ctx) {
+			return true
+		}
+
+		// Only a write with a version is certain to have been stored, so that
+		// the watch may still bring it.
+		deadline := p.oldestOfSameWatch().since.Add(answerTimeout)
+		return p.Version != 0 && p.block(ctx, deadline, nil)
+
+	case r.Reader != nil:
+		return p.block(ctx, p.oldestOfSameWatch().since.Add(r.Timeout), p.delayed)
+
+	default:
+		if p.block(ctx, p.since.Add(r.Timeout), nil) {
+			return true
+		}
+		return r.AsksServer && p.askServer(ctx)
+	}
+}
+
+// answerTimeout is how long a read blocks after it has asked the server.
+const answerTimeout = 5 * time.Second
+
+// askServer has the result of the write listed now, and blocks for the answer.
+// It returns true if the write has ended.
+func (p *PendingWrite) askServer(ctx context.Context) bool {
+	since := p.ask()
+
+	// The unanswered lists of a namespace share one deadline. Otherwise a server
+	// that hangs would cost the whole timeout for each key.
+	for _, other := range p.watcher.informer.pendingWrites() {
+		isUnanswered := chans.IsClosed(other.asked) && !chans.IsClosed(other.delayed)
+		if isUnanswered && other.Key.Namespace == p.Key.Namespace {
+			since = other.ask()
+			break
+		}
+	}
+	return p.block(ctx, since.Add(answerTimeout), p.delayed)
+}
+
+// block returns true when the write has ended, or false at the deadline or when
+// giveUp is closed.
+func (p *PendingWrite) block(ctx context.Context, deadline time.Time, giveUp <-chan struct{}) bool {
+	select {
+	case <-p.done:
+	case <-giveUp:
+	case <-time.After(time.Until(deadline)):
+	case <-ctx.Done():
+	}
+	return p.hasEnded()
+}
+
+// oldestOfSameWatch returns the oldest write that waits for a version from the
+// same watch as p, or else p.
+func (p *PendingWrite) oldestOfSameWatch() *PendingWrite {
+	if p.Version == 0 {
+		return p
+	}
+
+	for _, other := range p.watcher.informer.pendingWrites() {
+		if other.watcher == p.watcher && other.Version != 0 {
+			return other
+		}
+	}
+	return p
+}
