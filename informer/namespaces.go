@@ -4,9 +4,9 @@ import (
 	"errors"
 
 	"github.com/gocampus/hark/internal/factory"
-	untyped "github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/opaque"
+	"github.com/gocampus/hark/internal/scope"
 )
 
 // Namespaces says which namespaces informers and controllers watch. The zero
@@ -35,11 +35,11 @@ func LabeledNamespaces(selector string) Namespaces {
 // NamespaceSet is a set of namespaces that the program changes while informers
 // and controllers watch them. Make one with NewNamespaceSet. It is safe for
 // concurrent use.
-type NamespaceSet struct{ set *untyped.NamespaceSet }
+type NamespaceSet struct{ set *scope.NamespaceSet }
 
 // NewNamespaceSet returns an empty set.
 func NewNamespaceSet() *NamespaceSet {
-	s := untyped.NewNamespaceSet("set by the program")
+	s := scope.NewNamespaceSet("set by the program")
 
 	// Informers wait until a set is known, so declare it known and empty.
 	s.Set(nil)

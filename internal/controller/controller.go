@@ -15,6 +15,7 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/resourcekey"
+	"github.com/gocampus/hark/internal/scope"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 )
@@ -144,7 +145,7 @@ func New(o Options) *Controller {
 		options:      o,
 		synced:       make(chan struct{}),
 		newTerms:     make(chan struct{}, 1),
-		parts:        partTable{changes: informer.NewChanges(), flushes: make(chan chan struct{})},
+		parts:        partTable{changes: scope.NewChanges(), flushes: make(chan chan struct{})},
 		running:      map[Key]*Reconcile{},
 		expected:     map[Key]map[formObject]informer.PendingWrite{},
 		refusedSince: map[Key]time.Time{},

@@ -11,12 +11,13 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/resourcekey"
+	"github.com/gocampus/hark/internal/scope"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/watch"
 )
 
 // Namespaces enter and leave the scope of a primary source in parts: see
-// informer.Scope. A key can be reconciled only while its namespace is in its
+// scope.Scope. A key can be reconciled only while its namespace is in its
 // primary source, and in every other source with the same scope. The reconcile
 // pins the namespace there, so that it cannot leave meanwhile.
 //
@@ -174,7 +175,7 @@ func (c *Controller) partsNamed(names ...string) (parts []Part) {
 
 // partTable has the parts whose keys have been queued.
 type partTable struct {
-	changes *informer.Changes
+	changes *scope.Changes
 	flushes chan chan struct{} // of flushParts
 	serials map[Part]uint64    // results of serialOf; only followScope uses it
 }
@@ -442,14 +443,14 @@ func (c *Controller) forgetPart(p Part) {
 
 // ShardsOf returns the shards of an Elector for a scope, or nil unless it
 // divides the cache. e may be nil.
-func ShardsOf(e *election.Elector) informer.Shards {
+func ShardsOf(e *election.Elector) scope.Shards {
 	if e == nil || !e.DividesCache() {
 		return nil
 	}
 	return electorShards{e}
 }
 
-// electorShards implements informer.Shards. A process has a shard until it has
+// electorShards implements scope.Shards. A process has a shard until it has
 // released the Lease, or sees another holder. So the shard outlasts the last
 // reconcile of its term, and a late renewal.
 type electorShards struct{ elector *election.Elector }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/scope"
 )
 
 // Rule says which namespaces an informer has. The zero Rule leaves that to its
@@ -21,10 +22,10 @@ type Rule struct {
 	// selector for Namespaces.
 	Names    Names
 	Selector string
-	Set      *informer.NamespaceSet
+	Set      *scope.NamespaceSet
 
-	// Shards limits the namespaces to those of this process: see informer.Scope.
-	Shards informer.Shards
+	// Shards limits the namespaces to those of this process: see scope.Scope.
+	Shards scope.Shards
 }
 
 // Names is a comparable set of namespaces. The zero value stands for all.
@@ -95,7 +96,7 @@ func (r Rule) currentNames() (names []string, isNamed bool) {
 // sharedScope is the scope of one Rule. It runs from the Start of its first
 // informer until the Release of its last.
 type sharedScope struct {
-	informer.Scope
+	scope.Scope
 
 	// selected is the informer of the Namespaces that match Rule.Selector, or nil
 	// without a selector. The scope is one of its users.
@@ -122,12 +123,12 @@ func (f *Factory) acquireScope(r Rule) *sharedScope {
 
 // newScope returns a scope without users. The caller holds mu.
 func (f *Factory) newScope(r Rule) *sharedScope {
-	s := &sharedScope{Scope: informer.Scope{Namespaces: r.Set, Shards: r.Shards}}
+	s := &sharedScope{Scope: scope.Scope{Namespaces: r.Set, Shards: r.Shards}}
 	switch {
 	case r.Names != Names{}:
-		s.Namespaces = informer.NamedNamespaces(r.Names.List())
+		s.Namespaces = scope.NamedNamespaces(r.Names.List())
 	case r.Selector != "":
-		s.Namespaces = informer.NewNamespaceSet("with " + r.Selector)
+		s.Namespaces = scope.NewNamespaceSet("with " + r.Selector)
 		options := listwatch.NamespaceOptions(r.Selector)
 		s.selected = f.acquire(identityOf(listwatch.NamespaceKind, options, Rule{}))
 	}
@@ -144,7 +145,7 @@ func (s *sharedScope) start() {
 	s.selected.start()
 	var ctx context.Context
 	ctx, s.stop = context.WithCancel(context.Background())
-	s.running.Go(func() { s.Namespaces.Follow(ctx, s.selected.Informer) })
+	s.running.Go(func() { informer.FollowNamespaces(ctx, s.selected.Informer, s.Namespaces) })
 }
 
 // releaseScope undoes one acquireScope, and stops the scope after its last

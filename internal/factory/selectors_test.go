@@ -14,9 +14,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/store/selectors"
+	"github.com/gocampus/hark/internal/scope"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -44,7 +44,7 @@ func drawMap(random *rand.Rand, n int) *corev1.ConfigMap {
 
 // withMaps runs a test with a synced informer of 1,200 ConfigMaps, without and with a scope.
 func withMaps(t *testing.T, test func(*testing.T, *harktest.Server, *Shared, *rand.Rand)) {
-	set := informer.NewNamespaceSet("of the test")
+	set := scope.NewNamespaceSet("of the test")
 	set.Set(testNamespaces)
 	for _, rule := range []Rule{{}, {Set: set}} {
 		synctest.Test(t, func(t *testing.T) {

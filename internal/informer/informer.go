@@ -11,6 +11,7 @@ import (
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/informer/reflector/restore"
+	"github.com/gocampus/hark/internal/scope"
 )
 
 // ErrStopped is returned by an informer after Run has returned.
@@ -20,7 +21,7 @@ var ErrStopped = errors.New("informer: the informer is stopped")
 type Options struct {
 	// Scope says which namespaces the informer has. Unless it is the zero value,
 	// the source must be a DivisibleSource.
-	Scope Scope
+	Scope scope.Scope
 
 	// Reflector says how to list and watch. Its functions are called for all
 	// watches, also concurrently.
@@ -124,7 +125,7 @@ func New(source protocol.Source, o Options) *Informer {
 		}
 	}
 
-	i.parts = newPartSet(i, source, o.Scope)
+	i.parts = newPartSet(i, source)
 	return i
 }
 

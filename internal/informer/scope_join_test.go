@@ -13,6 +13,7 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/scope"
 	"github.com/gocampus/hark/internal/scope/placement"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/rig"
@@ -27,11 +28,11 @@ type sharing struct {
 	server  *harktest.Server
 	network *flaky.Network
 	names   []string
-	scope   *informer.NamespaceSet
+	scope   *scope.NamespaceSet
 }
 
 func startSharing(t *testing.T) *sharing {
-	s := &sharing{t: t, server: harktest.StartWith(t, harktest.Options{InMemory: true}), scope: informer.NewNamespaceSet("of the test")}
+	s := &sharing{t: t, server: harktest.StartWith(t, harktest.Options{InMemory: true}), scope: scope.NewNamespaceSet("of the test")}
 	for n := range placement.MaxOwnWatches + 2 {
 		s.names = append(s.names, fmt.Sprint("ns-", n))
 		rig.Must(t, s.server.Put(configMap(watch.Key{Namespace: s.names[n], Name: "first"})))
@@ -42,7 +43,7 @@ func startSharing(t *testing.T) *sharing {
 	client := rig.Connect(t, config)
 	kind, err := kube.KindOf[corev1.ConfigMap](t.Context(), client)
 	rig.Must(t, err)
-	s.Informer = informer.New(listwatch.New(client, kind, listwatch.Options{}), informer.Options{Scope: informer.Scope{Namespaces: s.scope}})
+	s.Informer = informer.New(listwatch.New(client, kind, listwatch.Options{}), informer.Options{Scope: scope.Scope{Namespaces: s.scope}})
 	go func() { _ = s.Run(t.Context()) }()
 	return s
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
+	"github.com/gocampus/hark/internal/scope"
 	"github.com/gocampus/hark/internal/scope/placement"
 )
 
@@ -24,7 +25,7 @@ const wholeKind = ""
 type partSet struct {
 	informer *Informer
 	source   protocol.Source
-	scope    Scope
+	scope    scope.Scope
 
 	// isDivided is false if the only part is wholeKind. It changes at most once:
 	// see DivisibleSource.Namespaced.
@@ -36,9 +37,9 @@ type partSet struct {
 
 	// scopeChanges collects the changed namespaces that the machine has not been
 	// told about yet. It also wakes run when a leaving part loses its last pin.
-	scopeChanges *Changes
+	scopeChanges *scope.Changes
 
-	listeners  listeners       // of NotifyParts
+	listeners  scope.Listeners // of NotifyParts
 	goroutines sync.WaitGroup  // grows only while ctx is set
 	ctx        context.Context // nil unless run runs; Informer.writing guards it
 
@@ -55,21 +56,21 @@ type partSet struct {
 	endedCounts reflector.Counts // of the watchers that have stopped
 }
 
-func newPartSet(i *Informer, source protocol.Source, scope Scope) *partSet {
+func newPartSet(i *Informer, source protocol.Source) *partSet {
 	s := &partSet{
 		informer:     i,
 		source:       source,
-		scope:        scope,
-		scopeChanges: NewChanges(),
+		scope:        i.options.Scope,
+		scopeChanges: scope.NewChanges(),
 		watchers:     map[string]*watcher{},
 		pins:         map[string]*pins{},
 	}
 
-	s.isDivided.Store(!scope.IsAll() && s.divisibleSource().Namespaced())
+	s.isDivided.Store(!s.scope.IsAll() && s.divisibleSource().Namespaced())
 	switch {
 	case !s.hasNamespaceParts():
 		s.machine = placement.New(placement.Always)
-	case scope.Namespaces.isFixed:
+	case s.scope.Namespaces.IsFixed():
 		s.machine = placement.New(placement.Never)
 	default:
 		s.machine = placement.New(placement.WhenMany)
@@ -101,7 +102,7 @@ func (s *partSet) inScope(namespace string) bool {
 	switch {
 	case !s.isDivided.Load(), namespace == "":
 		return true
-	case s.scope.Namespaces != nil && !s.scope.Namespaces.has(namespace):
+	case s.scope.Namespaces != nil && !s.scope.Namespaces.Contains(namespace):
 		return false
 	}
 	return s.scope.Shards == nil || slices.Contains(s.heldShards(), s.scope.Shards.ShardOf(namespace))
@@ -134,7 +135,7 @@ func (s *partSet) wantedParts() (names []string, isKnown bool) {
 // watchers have stopped.
 func (s *partSet) run(ctx context.Context) {
 	if s.scope.Namespaces != nil {
-		stopListening := s.scope.Namespaces.listeners.add(s.scopeChanges)
+		stopListening := s.scope.Namespaces.Notify(s.scopeChanges)
 		defer stopListening()
 	}
 
@@ -253,4 +254,21 @@ func (s *partSet) followShards() (parts []string) {
 	return slices.DeleteFunc(names, func(name string) bool {
 		return isUnchanged(s.scope.Shards.ShardOf(name))
 	})
+}
+
+// DivisibleSource is a source that can be read one namespace at a time.
+type DivisibleSource interface {
+	protocol.Source
+
+	// InNamespace returns the same selection in one namespace.
+	InNamespace(namespace string) protocol.Source
+
+	// Empty returns a source that needs the same RBAC permissions, but selects
+	// almost no objects.
+	Empty() protocol.Source
+
+	// Namespaced reports whether the kind has namespaces. For an optional kind
+	// that is a guess at first, and may become false when the server has the
+	// kind.
+	Namespaced() bool
 }

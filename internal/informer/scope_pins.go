@@ -3,6 +3,7 @@ package informer
 import (
 	"sync/atomic"
 
+	"github.com/gocampus/hark/internal/scope"
 	"github.com/gocampus/hark/internal/scope/placement"
 )
 
@@ -23,11 +24,11 @@ type pins struct {
 	unpin func()
 }
 
-func newPins(wake *Changes) *pins {
+func newPins(wake *scope.Changes) *pins {
 	p := new(pins)
 	p.unpin = func() {
 		if p.count.Add(-1) == 0 && p.isAwaited.Swap(false) {
-			wake.add()
+			wake.Signal()
 		}
 	}
 	return p

@@ -5,12 +5,13 @@ import (
 	"slices"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/scope"
 	"github.com/gocampus/hark/internal/scope/placement"
 	"github.com/gocampus/hark/watch"
 )
 
 // Scope returns Options.Scope.
-func (i *Informer) Scope() Scope { return i.parts.scope }
+func (i *Informer) Scope() scope.Scope { return i.parts.scope }
 
 // InScope reports whether the informer has a namespace, or is about to. It is
 // true for "".
@@ -75,8 +76,8 @@ func (i *Informer) Serial(name string) (serial uint64, exists bool) {
 // NotifyParts adds the name of a part to changes whenever the part is dropped,
 // cannot be listed, or gets a higher Serial, until stop is called. The name ""
 // stands for all parts.
-func (i *Informer) NotifyParts(changes *Changes) (stop func()) {
-	return i.parts.listeners.add(changes)
+func (i *Informer) NotifyParts(changes *scope.Changes) (stop func()) {
+	return i.parts.listeners.Add(changes)
 }
 
 // CannotList reports whether a part of the scope is not listed, and its

@@ -71,7 +71,7 @@ func (s *partSet) updateTables(e placement.Effect) *watcher {
 	// Announce the change under mu, so that whoever reads the new state also
 	// finds the announcement.
 	if e.Kind == placement.Open || e.Kind == placement.Drop {
-		s.listeners.announce(e.Parts...)
+		s.listeners.Announce(e.Parts...)
 	}
 	return w
 }
@@ -94,7 +94,7 @@ func (s *partSet) perform(e placement.Effect, w *watcher) {
 		s.show(w.objectsOf(e.Parts))
 	case placement.Close:
 		// Wake run, which releases the part once it has no pins.
-		s.scopeChanges.add()
+		s.scopeChanges.Signal()
 	case placement.Hide:
 		for _, object := range w.objectsOf(e.Parts) {
 			s.informer.pushChange(delta.Change{

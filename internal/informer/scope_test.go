@@ -11,6 +11,7 @@ import (
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
+	"github.com/gocampus/hark/internal/scope"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/watch"
 )
@@ -53,7 +54,7 @@ func (s *letterShards) take(shard int) {
 func TestScope_listsAShardThatEntersDuringTheFirstList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		shards := &letterShards{held: []int{0}, changed: make(chan struct{})}
-		i := New(slowSource{watchtest.New(watchtest.Stream("5", nil), watchtest.Stream("6", nil))}, Options{Scope: Scope{Shards: shards}})
+		i := New(slowSource{watchtest.New(watchtest.Stream("5", nil), watchtest.Stream("6", nil))}, Options{Scope: scope.Scope{Shards: shards}})
 		run(t, i)
 		synctest.Wait()
 		shards.take(1)
@@ -66,16 +67,16 @@ func TestScope_listsAShardThatEntersDuringTheFirstList(t *testing.T) {
 
 func TestBeginRead_keepsThePartsUntilItsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		scope := NewNamespaceSet("of the test")
-		scope.Set([]string{"a"})
-		i := New(slowSource{watchtest.New(watchtest.Stream("5", nil))}, Options{Scope: Scope{Namespaces: scope}})
+		set := scope.NewNamespaceSet("of the test")
+		set.Set([]string{"a"})
+		i := New(slowSource{watchtest.New(watchtest.Stream("5", nil))}, Options{Scope: scope.Scope{Namespaces: set}})
 		run(t, i)
 		time.Sleep(time.Minute)
 		end, err := i.BeginRead(t.Context(), Read{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		scope.Set(nil)
+		set.Set(nil)
 		synctest.Wait()
 		expect(t, "parts during the read", i.Parts(), []string{"a"})
 		end()
@@ -88,7 +89,7 @@ func TestScope_takesOneListForShardsThatEnterEverMoreSlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		shards := &letterShards{changed: make(chan struct{})}
 		source := slowSource{watchtest.New(watchtest.Stream("5", nil), watchtest.Stream("6", nil), watchtest.Stream("7", nil))}
-		i := New(source, Options{Scope: Scope{Shards: shards}})
+		i := New(source, Options{Scope: scope.Scope{Shards: shards}})
 		run(t, i)
 		time.Sleep(5 * time.Second)
 		for shard, gap := range []time.Duration{200, 500, 1000, 0} {
@@ -124,17 +125,17 @@ func (s clusterSource) Namespaced() bool                 { return !s.isConfirmed
 
 func TestOnMissedChanges_reportsAnOptionalKindThatAnotherWatcherFinds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		scope := NewNamespaceSet("of the test")
-		scope.Set([]string{"a", "b"})
+		set := scope.NewNamespaceSet("of the test")
+		set.Set([]string{"a", "b"})
 		source := clusterSource{slowSource{watchtest.New(watchtest.Stream("5", nil))}, new(atomic.Bool)}
-		i := New(source, Options{Scope: Scope{Namespaces: scope}, Optional: true})
+		i := New(source, Options{Scope: scope.Scope{Namespaces: set}, Optional: true})
 		var overflows atomic.Int32
 		if _, err := i.Handle(func(Event) {}, HandlerOptions{OnMissedChanges: func() { overflows.Add(1) }}); err != nil {
 			t.Fatal(err)
 		}
 		run(t, i)
 		time.Sleep(time.Minute)
-		scope.Set([]string{"a"})
+		set.Set([]string{"a"})
 		time.Sleep(time.Minute)
 		if i.Check(Read{Partial: true}) == nil || overflows.Load() != 0 {
 			t.Fatalf("Check = %v after %d calls; want a missing kind, and no call", i.Check(Read{Partial: true}), overflows.Load())

@@ -109,7 +109,7 @@ func (w *watcher) handleStatus(status reflector.Status) {
 
 	// The result of CannotList may have changed.
 	if keepsFailing(status) {
-		w.set.listeners.announce(w.name)
+		w.set.listeners.Announce(w.name)
 	}
 
 	if onStatus := i.options.Reflector.OnStatus; onStatus != nil && !w.isReplaced(status) {

@@ -16,7 +16,7 @@ const module = "github.com/gocampus/hark"
 var layers = [][]string{
 	// Small helpers and pure state machines.
 	{"internal/chans", "internal/key", "internal/logs", "internal/opaque", "internal/probes", "internal/sleep"},
-	{"internal/election/lease", "internal/election/membership", "internal/scope/placement"},
+	{"internal/election/lease", "internal/election/membership", "internal/scope", "internal/scope/placement"},
 	{"internal/controller/expiring", "internal/informer/reflector/restore", "kube/internal/bounded"},
 	{"internal/display/...", "watch"},
 
@@ -72,7 +72,7 @@ var optional = []string{
 // plain are the packages that know neither Kubernetes' libraries, nor the network, files or logs.
 var plain = []string{
 	"internal/key", "internal/encoding/dedup", "internal/encoding/wire", "watch", "internal/informer/reflector/protocol", "internal/informer/delta", "internal/informer/store", "internal/informer/reflector", "internal/informer",
-	"internal/scope/placement", "internal/election/lease",
+	"internal/scope", "internal/scope/placement", "internal/election/lease",
 }
 
 // layerOf returns the line and the entry of a package in layers, or -1.

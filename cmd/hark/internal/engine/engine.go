@@ -28,6 +28,7 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/resourcekey"
+	"github.com/gocampus/hark/internal/scope"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
@@ -395,7 +396,7 @@ const FinalizerFailed = "a request for the finalizer failed, retrying"
 // startFinalizerInformer runs an informer for the finalizer until the last run
 // has ended.
 func (e *Engine) startFinalizerInformer(
-	selection *listwatch.Source, scope informer.Scope,
+	selection *listwatch.Source, scope scope.Scope,
 ) (*listwatch.Source, *informer.Informer) {
 	onStatus := func(status reflector.Status) {
 		if status.Reason == nil || status.Reason.Type == watch.ErrorExpired {

@@ -16,7 +16,7 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Namespaces may enter and leave the sources: see informer.Scope. The objects
+// Namespaces may enter and leave the sources: see scope.Scope. The objects
 // of a namespace that enters are treated like those of a first list. The
 // objects of a namespace that leaves are dropped without a run.
 //

@@ -20,6 +20,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/scope"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/internal/workqueue"
@@ -31,22 +32,22 @@ var tenants = []string{"default", "kube-public", "kube-system"}
 // scoping is an engine for the ConfigMaps of a scope, with the Secrets of their namespaces.
 type scoping struct {
 	selecting
-	scope *informer.NamespaceSet
+	scope *scope.NamespaceSet
 }
 
 // beginScoping starts with all tenants in the scope.
 func beginScoping(t *testing.T, s settings, work func(context.Context, *hook.Request) (hook.Result, error)) scoping {
 	s.Relations = []Relation{Namespace}
-	f := scoping{scope: informer.NewNamespaceSet("of the test")}
+	f := scoping{scope: scope.NewNamespaceSet("of the test")}
 	f.server = harktest.StartWith(t, harktest.Options{InMemory: true})
 	f.world = begin(t, s, work)
 	f.scope.Set(tenants)
 	client := rig.Connect(f.t, f.server.Config())
 	secrets := listwatch.New(client, kind("", "Secret", "secrets"), listwatch.Options{})
-	related := informer.New(secrets, informer.Options{Scope: informer.Scope{Namespaces: f.scope}})
+	related := informer.New(secrets, informer.Options{Scope: scope.Scope{Namespaces: f.scope}})
 	f.do(f.engine.AddRelated(Namespace, secrets, related))
 	configMaps := listwatch.New(client, kind("", "ConfigMap", "configmaps"), listwatch.Options{})
-	primary := informer.New(configMaps, informer.Options{Scope: informer.Scope{Namespaces: f.scope}})
+	primary := informer.New(configMaps, informer.Options{Scope: scope.Scope{Namespaces: f.scope}})
 	f.do(f.engine.AddPrimary(configMaps, primary))
 	go related.Run(t.Context())
 	go primary.Run(t.Context())

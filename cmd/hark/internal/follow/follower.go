@@ -14,6 +14,7 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/scope"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -192,7 +193,7 @@ func (f *Follower) runInformer(
 	choice.AnyVersion = target.AnyVersion
 	source := listwatch.New(f.options.Client, kind, choice).Within(names)
 
-	var scope informer.Scope
+	var scope scope.Scope
 	if kind.Namespaced {
 		scope = f.options.Scopes.scopeOf(target.Scope, names)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/scope"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -27,7 +28,7 @@ type ScopeOptions struct {
 	// Once keeps the namespaces that Selector selects at the start. It excludes
 	// Shards.
 	Once   bool
-	Shards informer.Shards
+	Shards scope.Shards
 }
 
 // Scopes has the sets of namespaces that the Followers of a command share.
@@ -35,18 +36,18 @@ type Scopes struct {
 	options ScopeOptions
 	// selected holds the namespaces that match the selector, and namespaces is
 	// the stream that watches them. Both are nil without a selector.
-	selected   *informer.NamespaceSet
+	selected   *scope.NamespaceSet
 	namespaces *stream
 
 	mu    sync.Mutex
-	named map[string]*informer.NamespaceSet // by their sorted names
+	named map[string]*scope.NamespaceSet // by their sorted names
 }
 
 // NewScopes returns the scopes of a command. It is not known which namespaces
 // match the selector until Run has listed them. Only Dash and the options for
 // connections are used from o.
 func NewScopes(o Options, rules ScopeOptions) *Scopes {
-	s := &Scopes{options: rules, named: map[string]*informer.NamespaceSet{}}
+	s := &Scopes{options: rules, named: map[string]*scope.NamespaceSet{}}
 	if rules.Selector == "" {
 		return s
 	}
@@ -54,8 +55,8 @@ func NewScopes(o Options, rules ScopeOptions) *Scopes {
 	choice := listwatch.NamespaceOptions(rules.Selector)
 	choice.AllowStale = o.AllowStale
 	source := listwatch.New(o.Client, listwatch.NamespaceKind, choice)
-	s.namespaces = New(o).newStream(source, informer.Scope{})
-	s.selected = informer.NewNamespaceSet("with " + rules.Selector)
+	s.namespaces = New(o).newStream(source, scope.Scope{})
+	s.selected = scope.NewNamespaceSet("with " + rules.Selector)
 	return s
 }
 
@@ -70,7 +71,7 @@ func (s *Scopes) Namespaces() (source *listwatch.Source, i *informer.Informer, o
 
 // scopeOf returns the scope of a rule and some named namespaces. s may be nil if
 // there is neither.
-func (s *Scopes) scopeOf(rule ScopeRule, names []string) (scope informer.Scope) {
+func (s *Scopes) scopeOf(rule ScopeRule, names []string) (scope scope.Scope) {
 	if rule.ByShards {
 		scope.Shards = s.options.Shards
 	}
@@ -85,13 +86,13 @@ func (s *Scopes) scopeOf(rule ScopeRule, names []string) (scope informer.Scope) 
 
 // setOf returns the same set whenever it gets the same names, so that the engine
 // can tell which informers share a scope.
-func (s *Scopes) setOf(names []string) *informer.NamespaceSet {
+func (s *Scopes) setOf(names []string) *scope.NamespaceSet {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	id := strings.Join(slices.Sorted(slices.Values(names)), ",")
 	if s.named[id] == nil {
-		s.named[id] = informer.NamedNamespaces(names)
+		s.named[id] = scope.NamedNamespaces(names)
 	}
 	return s.named[id]
 }
@@ -104,7 +105,7 @@ func (s *Scopes) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	if s.namespaces != nil {
 		if !s.options.Once {
-			running.Go(func() { s.selected.Follow(ctx, s.namespaces.informer) })
+			running.Go(func() { informer.FollowNamespaces(ctx, s.namespaces.informer, s.selected) })
 		}
 		running.Go(func() { s.handleFirstList(ctx) })
 		s.namespaces.cancel = cancel

@@ -17,6 +17,7 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/scope"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
@@ -47,7 +48,7 @@ type stream struct {
 }
 
 // newStream returns the stream of a source.
-func (f *Follower) newStream(source *listwatch.Source, scope informer.Scope) *stream {
+func (f *Follower) newStream(source *listwatch.Source, scope scope.Scope) *stream {
 	s := &stream{follower: f, kind: source.Kind(), source: source}
 	tuning := f.options.Reflector
 	tuning.OnStatus = s.handleStatus
