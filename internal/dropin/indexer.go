@@ -10,12 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/gocampus/hark/internal/encoding/decoded"
-	"github.com/gocampus/hark/internal/encoding/flat"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/watch"
@@ -273,90 +271,4 @@ func keysOf(objects []*wire.Object) []string {
 		keys[at] = object.Key().String()
 	}
 	return keys
-}
-
-// Programs and their tests may write to the store of an informer. Such an object
-// stays decoded, because they expect to read its pointer back. Each method first
-// waits for earlier writes to the server, which would otherwise undo its change.
-
-func (x indexer) Update(obj any) error { return x.Add(obj) }
-func (x indexer) Resync() error        { return nil }
-
-func (x indexer) Add(obj any) error {
-	object, err := wrap(obj)
-	if err != nil {
-		return err
-	}
-
-	x.awaitWrites(object.Key())
-	x.informer.core.Overwrite([]*wire.Object{object}, nil)
-	x.Bookmark(object.ResourceVersion())
-	return nil
-}
-
-// wrap returns a stored object that holds obj itself instead of its bytes.
-func wrap(obj any) (*wire.Object, error) {
-	metadata, err := meta.Accessor(obj)
-	if err != nil {
-		return nil, cache.KeyError{Obj: obj, Err: err}
-	}
-	return flat.Wrap(flat.HeaderOf(metadata), obj), nil
-}
-
-func (x indexer) Delete(obj any) error {
-	key, err := cache.DeletionHandlingMetaNamespaceKeyFunc(obj)
-	if err != nil {
-		return cache.KeyError{Obj: obj, Err: err}
-	}
-
-	x.awaitWrites(parseKey(key))
-	x.informer.core.Overwrite(nil, []watch.Key{parseKey(key)})
-	if metadata, err := meta.Accessor(obj); err == nil {
-		x.Bookmark(metadata.GetResourceVersion())
-	}
-	return nil
-}
-
-func (x indexer) Replace(objs []any, version string) error {
-	byKey := map[watch.Key]*wire.Object{}
-	for _, obj := range objs {
-		object, err := wrap(obj)
-		if err != nil {
-			return err
-		}
-		byKey[object.Key()] = object
-	}
-
-	var replaced []watch.Key
-	for _, object := range x.all() {
-		replaced = append(replaced, object.Key())
-	}
-	x.informer.core.Overwrite(slices.Collect(maps.Values(byKey)), replaced)
-	x.Bookmark(version)
-	return nil
-}
-
-// bookmark is a resourceVersion that the user has given to the store. It is
-// valid only until the watch moves on from watchVersion.
-type bookmark struct{ version, watchVersion string }
-
-func (x indexer) Bookmark(version string) {
-	i := x.informer
-	watchVersion := i.core.Version()
-
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	i.bookmark = bookmark{version, watchVersion}
-}
-
-func (x indexer) LastStoreSyncResourceVersion() string {
-	i := x.informer
-	watchVersion := i.core.Version()
-
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	if i.bookmark.watchVersion == watchVersion {
-		return i.bookmark.version
-	}
-	return watchVersion
 }

@@ -1,0 +1,66 @@
+package dropin
+
+import (
+	"fmt"
+
+	"k8s.io/klog/v2"
+
+	"github.com/gocampus/hark/internal/informer/reflector"
+)
+
+// logger returns the logger of Run's context, or the global one before Run.
+func (i *SharedIndexInformer) logger() klog.Logger {
+	i.mu.Lock()
+	log := i.log
+	i.mu.Unlock()
+	return log.WithValues("informer", i.Name())
+}
+
+// logStatus is the reflector's OnStatus.
+func (i *SharedIndexInformer) logStatus(status reflector.Status) {
+	// client-go logs "Caches populated" at this level.
+	if status.Synced && !i.hasLoggedSync.Swap(true) {
+		i.logger().V(2).Info("Caches populated by Hark's informer",
+			"objects", i.core.Store().Len(), "readYourWrites", i.ownWrites.describe())
+	}
+
+	if status.Reason == reflector.ErrListStalled {
+		i.logger().Error(status.Reason, "The cache is waiting for a list",
+			"hint", "check the API server, and whether a transform or index function is blocked")
+	}
+	i.logStale()
+}
+
+// logIfMostAreHot logs, once, that the program reads most objects so often that
+// they stay decoded, which defeats the compact store.
+func (i *SharedIndexInformer) logIfMostAreHot() {
+	// Fewer objects take too little memory to be worth a change of the program.
+	const worthALine = 256
+	hot := i.values.TakeHotCount()
+	if hot < worthALine {
+		return
+	}
+
+	if all := i.core.Store().Len(); hot > all/2 && !i.hasLoggedHot.Swap(true) {
+		i.logger().Info(
+			"Most objects stay decoded because they are read so often, so Hark saves little memory",
+			"decoded", hot, "objects", all,
+			"hint", "replace a lister's List(selector) by clientgo.List")
+	}
+}
+
+// logStale logs when the cache becomes stale, and when it recovers.
+func (i *SharedIndexInformer) logStale() {
+	status := i.Status().Reflector
+	if wasStale := i.isStale.Swap(status.Stale); wasStale == status.Stale {
+		return
+	}
+
+	if !status.Stale {
+		i.logger().Info("The watch works again, so the cache is no longer stale")
+		return
+	}
+	i.logger().Error(nil,
+		"The cache is stale, because its watch keeps failing; reads return the last known state",
+		"reason", fmt.Sprint(status.Reason), "hint", "fix the reason; no restart is needed")
+}
