@@ -5,15 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	clientqueue "k8s.io/client-go/util/workqueue"
-	"k8s.io/utils/ptr"
-	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
@@ -230,43 +227,6 @@ func (w *Wrapper) reconcile(
 	return result, err
 }
 
-// findPrimary sets primary, unless it is set already. It also adds handlers that
-// forget a key when its object is deleted. A reconcile cannot be relied on for
-// that, because a predicate may hide the deletion from the controller.
-func (w *Wrapper) findPrimary(ctx context.Context) error {
-	if w.primary.Load() != nil {
-		return nil
-	}
-
-	all, err := w.manager.GetCache().GetInformer(ctx, w.options.For, cache.BlockUntilSynced(false))
-	if err != nil {
-		return err
-	}
-	informers := partsOf(all)
-	if len(informers) == 0 {
-		return errForeignCache
-	}
-
-	// Several workers may get here at once, and only one must add the handlers.
-	if !w.primary.CompareAndSwap(nil, &informers) {
-		return nil
-	}
-
-	for _, i := range informers {
-		w.handle(i, nil, func(e informer.Event) {
-			w.observed.Load().reportChange(i, e)
-			if e.Type == watch.EventDeleted {
-				w.forgetIfGone(e.Key)
-			}
-		})
-	}
-
-	if observed := w.observed.Load(); observed != nil {
-		go observed.awaitFirstList()
-	}
-	return nil
-}
-
 // handle adds a handler to an informer until the controller stops, or remove is
 // called.
 func (w *Wrapper) handle(
@@ -285,25 +245,4 @@ func (w *Wrapper) handle(
 		cancel()
 		added.Close()
 	}
-}
-
-// primaryInformers returns the informers of For, or nil if they are not known yet.
-func (w *Wrapper) primaryInformers() []*dropin.SharedIndexInformer {
-	return ptr.Deref(w.primary.Load(), nil)
-}
-
-// forgetIfGone drops the reads and the status of a key whose object is gone.
-func (w *Wrapper) forgetIfGone(name watch.Key) {
-	mayHave := func(i *dropin.SharedIndexInformer) bool {
-		// Ask HasSynced first. In the other order, the first list could arrive in
-		// between, and an existing object would seem to be gone.
-		isSynced := i.HasSynced()
-		_, exists := i.Core().Store().Get(name)
-		return exists || !isSynced
-	}
-
-	w.tracker.ForgetIf(resourcekey.Key{Key: name}, func() bool {
-		return !slices.ContainsFunc(w.primaryInformers(), mayHave)
-	})
-	w.observed.Load().forgetIfGone(name)
 }

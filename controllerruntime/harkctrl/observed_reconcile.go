@@ -13,10 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/resourcekey"
 	"github.com/gocampus/hark/internal/stuck"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
@@ -254,73 +251,5 @@ func (o *observedController) forget(k watch.Key) {
 	if last, isKnown := o.keys[k]; isKnown {
 		o.outcomes[last.outcome]--
 		delete(o.keys, k)
-	}
-}
-
-// awaitFirstList keeps an object that is created before any reconcile from
-// counting as one of the first list.
-func (o *observedController) awaitFirstList() {
-	for _, i := range o.wrapper.primaryInformers() {
-		select {
-		case <-i.Core().Synced():
-		case <-o.wrapper.stopped:
-			return
-		}
-	}
-
-	if o.versions != nil {
-		o.firstList.Do(o.versions.RememberFirstList)
-	}
-}
-
-// The methods below do nothing if o is nil.
-
-// forgetIfGone drops what is known of a key that has no object and awaits no
-// retry. It is called after each deletion and each reconcile.
-func (o *observedController) forgetIfGone(k watch.Key) {
-	if o == nil {
-		return
-	}
-	if o.versions != nil {
-		o.versions.Forget(k)
-	}
-
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	runsAgain := o.keys[k].outcome == workqueue.Retried
-	if _, exists := o.Object(k); !exists && !runsAgain {
-		o.forget(k)
-	}
-}
-
-// reportChange calls the observers' Changed hooks if the event is a change.
-func (o *observedController) reportChange(i *dropin.SharedIndexInformer, e informer.Event) {
-	if o == nil {
-		return
-	}
-
-	cause := telemetry.CauseOf(new(i.Kind()), e)
-	for _, hooks := range o.hooks {
-		if hooks.Changed != nil && cause.IsChange() {
-			hooks.Changed(cause)
-		}
-	}
-}
-
-// noteReaders records an event as the cause of its readers' next reconciles. The
-// caller must then queue each reader, because only a reconcile removes the note.
-func (o *observedController) noteReaders(
-	i *dropin.SharedIndexInformer, e informer.Event, readers []resourcekey.Key,
-) {
-	if o == nil || o.versions == nil {
-		return
-	}
-
-	cause := telemetry.CauseOf(new(i.Kind()), e)
-	cause.Read = true
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	for _, reader := range readers {
-		o.changedReads[reader.Key] = cause
 	}
 }

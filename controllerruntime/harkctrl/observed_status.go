@@ -1,0 +1,216 @@
+package harkctrl
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/telemetry/keystatus"
+	"github.com/gocampus/hark/internal/workqueue"
+	"github.com/gocampus/hark/watch"
+)
+
+// queueStats returns what the controller's queue tells. It also returns the
+// queue itself if that is from NewQueue.
+func (o *observedController) queueStats() (workqueue.Stats, *workqueue.Queue[reconcile.Request]) {
+	started := o.wrapper.started.Load()
+	if started == nil {
+		return workqueue.Stats{}, nil
+	}
+
+	// A standby that warms up fills its queue, but nothing waits for a worker.
+	own, isOwn := started.queue.(*queue[reconcile.Request])
+	if isOwn && !o.isStandby() {
+		return own.inner.Stats(), own.inner
+	}
+	return workqueue.Stats{Queued: started.queue.Len()}, nil
+}
+
+// isStandby reports whether the controller waits for the election. One that has
+// reconciled before it evidently needs no leadership.
+func (o *observedController) isStandby() bool {
+	return o.settings.awaitsElection() && !chans.IsClosed(o.wrapper.called)
+}
+
+// Status implements telemetry.Controller.
+func (o *observedController) Status() telemetry.Status {
+	// The metric has the number of workers only once the controller has started.
+	// Until then it may have that of an earlier controller with the same name.
+	o.runs.SetWorkers(stockWorkers.byController()[o.wrapper.options.Name])
+
+	runs := o.runs.Stats()
+	s := telemetry.Status{
+		Name:         o.wrapper.options.Name,
+		Kind:         *o.kind(),
+		ForeignQueue: true,
+		Workers:      runs.Workers,
+		AllBusySince: runs.AllBusySince,
+	}
+	for _, run := range runs.Running {
+		s.Running = append(s.Running, run.Started)
+		if run.Stuck {
+			s.Stuck++
+		}
+	}
+
+	stats, own := o.queueStats()
+	s.Queue = stats
+	s.LengthOnly = own == nil
+	o.addInformers(&s)
+
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	s.Counts = o.counts
+	s.Queue.Delivered = o.begun
+	s.Queue.Failing = o.outcomes[workqueue.Retried]
+	s.Queue.Parked = o.outcomes[workqueue.Parked]
+	return s
+}
+
+// addInformers adds the informers of For and of the tracked reads to a status,
+// and says what the controller is waiting for.
+func (o *observedController) addInformers(s *telemetry.Status) {
+	w := o.wrapper
+	primary := w.primaryInformers()
+	for _, i := range primary {
+		s.Informers = append(s.Informers, describeInformer(i))
+	}
+
+	w.mu.Lock()
+	followed := slices.Collect(maps.Keys(w.followed))
+	w.mu.Unlock()
+	for _, i := range followed {
+		if !slices.Contains(primary, i) && !i.IsStopped() {
+			s.Informers = append(s.Informers, describeInformer(i))
+		}
+	}
+	slices.SortFunc(s.Informers[len(primary):], byName)
+
+	o.mu.Lock()
+	s.Synced = o.begun > 0
+	o.mu.Unlock()
+	s.AwaitsElection = !s.Synced && o.settings.awaitsElection()
+	if s.Synced || s.AwaitsElection {
+		return
+	}
+
+	// Only work that is left undone shows that the workers have not started. An
+	// informer that another controller has added since their start stops nothing.
+	isListed := len(primary) > 0 && !slices.ContainsFunc(s.Informers, isUnsynced)
+	if isListed && s.Queue.Queued == 0 {
+		s.Synced = true
+		return
+	}
+
+	// The Wrapper does not know the controller's other watches. But a controller
+	// starts only when the whole cache has synced, so any informer may hold it
+	// up.
+	for _, i := range o.settings.cache.Load().describeInformers() {
+		hasSameName := func(own telemetry.Informer) bool { return own.Name == i.Name }
+		if isUnsynced(i) && !slices.ContainsFunc(s.Informers, hasSameName) {
+			s.Informers = append(s.Informers, i)
+		}
+	}
+
+	if w.started.Load() == nil || slices.ContainsFunc(s.Informers, isUnsynced) {
+		s.Waiting = telemetry.WaitingFor(s.Informers)
+		return
+	}
+	s.Synced = true
+}
+
+// Keys implements telemetry.Controller.
+func (o *observedController) Keys() (keys []telemetry.KeyStatus) {
+	o.mu.Lock()
+	last := maps.Clone(o.keys)
+	o.mu.Unlock()
+
+	// The first state that is added for a key wins, so the most certain sources
+	// come first.
+	isListed := map[watch.Key]bool{}
+	add := func(k watch.Key, s telemetry.KeyStatus) {
+		if s.State != "" && !isListed[k] {
+			isListed[k] = true
+			s.Key = k
+			keys = append(keys, s)
+		}
+	}
+
+	for _, run := range o.runs.Stats().Running {
+		before := last[run.Item].describe()
+		add(run.Item, telemetry.KeyStatus{
+			State: telemetry.Running, Since: run.Started, Stuck: run.Stuck, Stack: run.Stack,
+			Failing: before.Failing, Tries: before.Tries, Error: before.Error,
+		})
+	}
+
+	stats, own := o.queueStats()
+	if own != nil {
+		content := own.Snapshot()
+		for _, e := range slices.Concat(content.Queued, content.Delayed) {
+			k := watch.Key(e.Item.NamespacedName)
+			add(k, last[k].describePending(&e))
+		}
+	}
+
+	// A queue that is not Hark's tells only its length. If it is not empty,
+	// assume that it has the keys that are due.
+	mayBeQueued := own == nil && stats.Queued > 0
+	for k, run := range last {
+		s := run.describe()
+		if isDue := !run.due.IsZero() && time.Since(run.due) > 0; isDue && mayBeQueued {
+			s = telemetry.KeyStatus{State: telemetry.Queued, Since: run.due}
+		}
+		add(k, s)
+	}
+
+	if o.versions == nil {
+		return keys
+	}
+	for k := range o.Objects {
+		// A change that has queued nothing leaves its object done. Most are
+		// writes of the status, which a predicate drops.
+		if state := o.versions.State(k); state != telemetry.Outdated || mayBeQueued {
+			add(k, telemetry.KeyStatus{State: state})
+		}
+	}
+	return keys
+}
+
+// stateAfter has the state in which each outcome leaves a key.
+var stateAfter = map[workqueue.Outcome]telemetry.State{
+	workqueue.Requeued: telemetry.Scheduled,
+	workqueue.Retried:  telemetry.Retrying,
+	workqueue.Parked:   telemetry.Parked,
+}
+
+// describe returns the status of a key after this reconcile. It may search the
+// error for Secrets, so the caller must hold no lock.
+func (l lastRun) describe() telemetry.KeyStatus {
+	s := telemetry.KeyStatus{State: stateAfter[l.outcome], Since: l.ended, Next: l.due}
+	if l.err != nil {
+		s.Failing = true
+		s.Tries = l.tries
+		s.Error = l.err.Error()
+		s.Stack = keystatus.PanicStack(l.err)
+	}
+	return s
+}
+
+// describePending is like describe for a key that is queued or delayed.
+func (l lastRun) describePending(e *workqueue.Entry[reconcile.Request]) telemetry.KeyStatus {
+	s := l.describe()
+	s.Next = e.Due
+	switch {
+	case e.Due.IsZero():
+		s.State = telemetry.Queued
+		s.Since = e.Queued
+	case s.State != telemetry.Retrying:
+		s.State = telemetry.Scheduled
+	}
+	return s
+}
