@@ -2,9 +2,12 @@ package dropin
 
 import "sync/atomic"
 
-// callbackLock makes the calls of the user's functions take turns, because the
-// watch and the writes of the process both need them. As in client-go, a call of
-// the transform excludes only other such calls, and so do the index functions.
+// callbackLock serializes the calls of a user's callback, which both the watch
+// and ownWrites make. An informer has one for its transform and one for its
+// index functions, so these two do not exclude each other, as in client-go.
+//
+// The lock also counts the calls, so that a waiting reader can tell a blocked
+// callback from a busy one: see ownWrites.awaitWrite.
 type callbackLock struct {
 	// held has a value while the lock is held. A mutex would stop the clock of
 	// testing/synctest while a callback sleeps.
@@ -19,16 +22,17 @@ func newCallbackLock() *callbackLock { return &callbackLock{held: make(chan stru
 func (l *callbackLock) lock()   { l.held <- struct{}{} }
 func (l *callbackLock) unlock() { <-l.held }
 
-// call calls a function of the user. The caller holds the lock.
+// call calls f, and counts its start and its end. The caller holds l.
 func call[R any](l *callbackLock, f func(any) (R, error), value any) (R, error) {
 	l.steps.Add(1)
 	defer l.steps.Add(1)
 	return f(value)
 }
 
-// isStillIn reports whether a call is running, and none has returned since an
-// earlier value of steps.
+// isStillIn reports whether a call is running, and no call has returned since
+// l.steps had the value step.
 func (l *callbackLock) isStillIn(step uint64) bool {
 	now := l.steps.Load()
-	return now%2 == 1 && now-step <= 1
+	isRunning := now%2 == 1
+	return isRunning && now-step <= 1
 }

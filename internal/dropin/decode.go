@@ -13,15 +13,22 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/kube"
 )
 
-// decode decodes the object of an event or a write as the client does. Typed and
-// metadata clients remove its kind.
+// The informer decodes the responses to its requests, and those to the
+// process's writes, in the place of the user's client. The values must be the
+// ones that this client would return. Typed, dynamic and metadata clients
+// differ mainly in whether a value keeps its apiVersion and kind. The type of
+// the informer's example shows which of them to imitate.
+
+// decode decodes the object of a watch event or a write. An unstructured value
+// keeps its kind, and a typed one loses it. Metadata gets the kind of
+// Direct.Kind, which may be zero.
 func (s *source) decode(object *wire.Object) arrival {
 	a := s.decodeItem(object, schema.GroupVersionKind{})
 	switch value := a.value.(type) {
 	case runtime.Unstructured:
+		// The kind is part of its content.
 	case *metav1.PartialObjectMetadata:
 		value.SetGroupVersionKind(s.declaredKind)
 	case runtime.Object:
@@ -30,30 +37,43 @@ func (s *source) decode(object *wire.Object) arrival {
 	return a
 }
 
-// decodeItem decodes an item of a list as the client does, so it keeps the kind
-// that it names. An unstructured item without one gets the implied kind.
+// decodeItem decodes an item of a list, which keeps any kind that it names. An
+// unstructured item without one gets implied, the kind that follows from the
+// name of the list.
 func (s *source) decodeItem(object *wire.Object, implied schema.GroupVersionKind) arrival {
 	a := arrival{key: object.Key(), version: object.ResourceVersion()}
 	example := s.informer.example
 	switch example.(type) {
 	case runtime.Unstructured:
-		value := new(unstructured.Unstructured) // also for a type that embeds it
-		a.value = value
-		kind := kube.Kind{GVK: cmp.Or(s.declaredKind, implied)}
-		a.err = codec.Decode(kind.GVK, object, value)
-		if a.err == nil && s.declaredKind.Empty() && isOtherKind(value, example) {
-			a.err = fmt.Errorf("the example has the kind %q, but the client returns %q",
-				guessKind(example), guessKind(value))
-		}
+		a.value, a.err = s.decodeUnstructured(object, implied)
 	case *metav1.PartialObjectMetadata:
 		a.value = new(metav1.PartialObjectMetadata)
-		a.err = codec.Decode(kube.Kind{GVK: s.declaredKind}.GVK, object, a.value)
+		a.err = codec.Decode(s.declaredKind, object, a.value)
 	default:
 		value := reflect.New(reflect.TypeOf(example).Elem()).Interface().(runtime.Object)
 		a.value = value
 		a.err = decodeTyped(object, value)
 	}
 	return a
+}
+
+// decodeUnstructured decodes an object as a dynamic client does, even if the
+// example only embeds an Unstructured. It also returns the value along with an
+// error, so that the caller can see whether the kind was missing.
+func (s *source) decodeUnstructured(
+	object *wire.Object, implied schema.GroupVersionKind,
+) (*unstructured.Unstructured, error) {
+	value := new(unstructured.Unstructured)
+	if err := codec.Decode(cmp.Or(s.declaredKind, implied), object, value); err != nil {
+		return value, err
+	}
+
+	example := s.informer.example
+	if s.declaredKind.Empty() && isOtherKind(value, example) {
+		return value, fmt.Errorf("the example has the kind %q, but the client returns %q",
+			guessKind(example), guessKind(value))
+	}
+	return value, nil
 }
 
 // decodeTyped decodes an object into a Go struct, as a typed client does.
@@ -64,8 +84,9 @@ func decodeTyped(object *wire.Object, into runtime.Object) error {
 		return json.Unmarshal(object.AppendBytes(nil), into)
 	}
 
-	// Decode adds the kind, which an object in protobuf does not name.
-	err := codec.Decode(kube.Kind{}.GVK, object, into)
+	// Decode sets the kind, but a typed client leaves it empty, because an object
+	// in protobuf does not name it.
+	err := codec.Decode(schema.GroupVersionKind{}, object, into)
 	into.GetObjectKind().SetGroupVersionKind(schema.GroupVersionKind{})
 	return err
 }

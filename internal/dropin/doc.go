@@ -7,10 +7,12 @@
 //
 //	source.go     sends the reflector's requests through the user's ListerWatcher
 //	response.go   reads the response, or takes the ListerWatcher's decoded objects
+//	decode.go     decodes an object of the response, as client-go would
 //	encoder.go    calls the transform, and writes its result as compact bytes
-//	(informer)    stores these, and queues an event for each handler
+//	stream.go     hands these to the reflector, or deals with the failure
+//	(informer)    stores them, and queues an event for each handler
 //	handler.go    calls the user's handler with the decoded object
 //
-// indexer.go and read.go serve the reads, and writes.go shows them the writes
-// of the process.
+// indexer.go and read.go serve the reads. writes.go lets them see what the
+// process has just written to the server (read-your-writes).
 package dropin

@@ -16,48 +16,44 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
-// encoder writes the objects that arrive as compact bytes. Only the holder of
-// SharedIndexInformer.transforming uses it.
+// encoder holds the state for turning decoded objects into stored ones. An
+// object passes through three steps, all within toStored:
+//
+//  1. The user's transform changes it.
+//  2. codec writes the result in the flat form, which mirrors the Go value. JSON
+//     and protobuf would not do, because a transform may set what they omit.
+//  3. compactor shrinks these bytes.
+//
+// Encoding requires the lock SharedIndexInformer.transforming. Readers decode
+// with codec without it.
 type encoder struct {
-	pointer   reflect.Type // of the example; values of other types stay decoded
+	valueType reflect.Type // the example's type; values of other types stay decoded
 	codec     *flat.Codec  // nil if all values stay decoded
 	compactor wire.Compactor
-	hasLogged bool // that a value stays decoded
-}
-
-var secretKind = schema.GroupKind{Kind: "Secret"}
-
-// hasSecrets reports whether the informer is known to be for Secrets. If the
-// example names no kind, only the resource of the first request shows that.
-func (i *SharedIndexInformer) hasSecrets() bool {
-	kind := i.Kind()
-	return kind.GVK.GroupKind() == secretKind ||
-		kind.GVR.GroupResource() == schema.GroupResource{Resource: "secrets"}
-}
-
-// namesSecretKind reports whether a value says that it is a Secret.
-func namesSecretKind(value any) bool {
-	object, ok := value.(runtime.Unstructured)
-	return ok && object.GetObjectKind().GroupVersionKind().GroupKind() == secretKind
+	hasLogged bool // set by logDecoded
 }
 
 // newEncoder returns an encoder for values of the example's type.
 func newEncoder(example runtime.Object) encoder {
-	e := encoder{pointer: reflect.TypeOf(example)}
-	if _, hasMetadata := example.(metav1.Object); hasMetadata && e.pointer.Kind() == reflect.Pointer {
-		e.codec = flat.NewCodec(e.pointer)
+	e := encoder{valueType: reflect.TypeOf(example)}
+	_, hasMetadata := example.(metav1.Object)
+	if hasMetadata && e.valueType.Kind() == reflect.Pointer {
+		e.codec = flat.NewCodec(e.valueType)
 	}
 	return e
 }
 
 var (
-	errPanicked  = errors.New("the transform has panicked")
+	// errPanicked is the result of a panic that did not end the process.
+	errPanicked = errors.New("the transform has panicked")
+
+	// errTransform wraps an error that the transform returned.
 	errTransform = errors.New("transform")
 )
 
-// accept runs the transform on a value that has arrived, and returns the result
+// toStored runs the transform on a value that has arrived, and returns the result
 // in the form that the store keeps, with the server's UID and resourceVersion.
-func (i *SharedIndexInformer) accept(value any) (object *wire.Object, err error) {
+func (i *SharedIndexInformer) toStored(value any) (object *wire.Object, err error) {
 	i.transforming.lock()
 	defer i.transforming.unlock()
 
@@ -69,7 +65,7 @@ func (i *SharedIndexInformer) accept(value any) (object *wire.Object, err error)
 	return object, err
 }
 
-// transformAndEncode does the work of accept. The caller holds i.transforming.
+// transformAndEncode does the work of toStored. The caller holds i.transforming.
 func (i *SharedIndexInformer) transformAndEncode(value any) (*wire.Object, error) {
 	if i.shardErr != nil {
 		return nil, i.shardErr
@@ -79,11 +75,8 @@ func (i *SharedIndexInformer) transformAndEncode(value any) (*wire.Object, error
 	if err != nil {
 		return nil, err
 	}
-	isRestricted := i.namespace != "" && sent.GetNamespace() != ""
-	if isRestricted && sent.GetNamespace() != i.namespace {
-		return nil, fmt.Errorf(
-			"the factory is for the namespace %q: pass clientgo.Use a client for that namespace",
-			i.namespace)
+	if err := i.checkNamespace(sent); err != nil {
+		return nil, err
 	}
 
 	// The transform may drop these, but the store needs them to order states.
@@ -106,6 +99,16 @@ func (i *SharedIndexInformer) transformAndEncode(value any) (*wire.Object, error
 	header.UID = uid
 	header.ResourceVersion = version
 	return i.encode(header, value), nil
+}
+
+// checkNamespace enforces RequireNamespace. A cluster-scoped object passes.
+func (i *SharedIndexInformer) checkNamespace(object metav1.Object) error {
+	isRestricted := i.namespace != "" && object.GetNamespace() != ""
+	if isRestricted && object.GetNamespace() != i.namespace {
+		return fmt.Errorf("the factory is for the namespace %q: "+
+			"pass clientgo.Use a client for that namespace", i.namespace)
+	}
+	return nil
 }
 
 // encode returns the stored form of a value. A value that would not survive
@@ -137,8 +140,9 @@ func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *wire.
 	}
 	object := e.compactor.Compact(encoded, stored)
 
-	// Indexes and handlers that come soon get this value without decoding it
-	// again.
+	// Index functions and handlers are about to ask for the value, so spare them
+	// the decoding. If readers kept the previous version decoded, keep this one
+	// too.
 	_, _ = i.values.Share(object, func(*wire.Object) (any, error) { return value, nil })
 	if stored != nil {
 		i.values.PassOn(stored, object)
@@ -146,9 +150,10 @@ func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *wire.
 	return object
 }
 
-// flatten returns the flat form of a value, or nil if it has none.
+// flatten returns the flat form of a value, or nil if it has none. isText
+// reports whether the value consists mostly of text.
 func (e *encoder) flatten(header metav1.ObjectMeta, value any) (encoded *wire.Object, isText bool) {
-	if e.codec == nil || reflect.TypeOf(value) != e.pointer {
+	if e.codec == nil || reflect.TypeOf(value) != e.valueType {
 		return nil, false
 	}
 	return e.codec.EncodeWith(header, value.(metav1.Object))
@@ -159,7 +164,7 @@ func (e *encoder) flatten(header metav1.ObjectMeta, value any) (encoded *wire.Ob
 // handwritten method may leave fields out. Those of Kubernetes' own types are
 // generated, so they need no check.
 func (e *encoder) copiesExactly(header metav1.ObjectMeta, value any, encoded *wire.Object) bool {
-	if strings.HasPrefix(e.pointer.Elem().PkgPath(), "k8s.io/") {
+	if strings.HasPrefix(e.valueType.Elem().PkgPath(), "k8s.io/") {
 		return true
 	}
 	copied, _ := e.flatten(header, value.(runtime.Object).DeepCopyObject())
@@ -173,4 +178,20 @@ func (i *SharedIndexInformer) logDecoded(reason string) {
 		i.logger().Info("An object stays decoded as in client-go, so it saves no memory; "+
 			"further ones are not logged", "reason", reason)
 	}
+}
+
+var secretKind = schema.GroupKind{Kind: "Secret"}
+
+// hasSecrets reports whether the informer is known to be for Secrets. If the
+// example names no kind, only the resource of the first request shows that.
+func (i *SharedIndexInformer) hasSecrets() bool {
+	kind := i.Kind()
+	return kind.GVK.GroupKind() == secretKind ||
+		kind.GVR.GroupResource() == schema.GroupResource{Resource: "secrets"}
+}
+
+// namesSecretKind reports whether a value says that it is a Secret.
+func namesSecretKind(value any) bool {
+	object, ok := value.(runtime.Unstructured)
+	return ok && object.GetObjectKind().GroupVersionKind().GroupKind() == secretKind
 }

@@ -16,6 +16,10 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// Hark's informer queues the events of each handler, and delivers them with
+// their objects still encoded. This file adapts a cache.ResourceEventHandler to
+// that: it decodes the objects, and treats panics as client-go does.
+
 // AddEventHandler implements cache.SharedInformer.
 func (i *SharedIndexInformer) AddEventHandler(
 	h cache.ResourceEventHandler,
@@ -35,19 +39,7 @@ func (i *SharedIndexInformer) AddEventHandlerWithOptions(
 	h cache.ResourceEventHandler, o cache.HandlerOptions,
 ) (cache.ResourceEventHandlerRegistration, error) {
 	log := ptr.Deref(o.Logger, klog.Background())
-
-	hasPanicked := false
-	handle := func(e informer.Event) {
-		// With ReallyCrash off, client-go slows down a handler that panics.
-		if hasPanicked {
-			time.Sleep(time.Second)
-		}
-
-		hasPanicked = true
-		defer utilruntime.HandleCrashWithLogger(log)
-		i.deliver(h, e)
-		hasPanicked = false
-	}
+	handle := i.adaptHandler(h, log)
 
 	// client-go never merges events, so the handler's queue must have no bound.
 	added, err := i.core.Handle(handle, informer.HandlerOptions{MaxPending: delta.Unbounded})
@@ -58,11 +50,31 @@ func (i *SharedIndexInformer) AddEventHandlerWithOptions(
 
 	r := &registration{informer: i, handler: added}
 	wanted := ptr.Deref(o.ResyncPeriod, i.resync)
-	if period := i.scheduleResyncs(r, wanted); wanted > 0 && period != wanted {
+	period := i.scheduleResyncs(r, wanted)
+	if wanted > 0 && period != wanted {
 		log.Info("The informer does not resync as often as a handler asks for",
 			"informer", i.Name(), "requested", wanted, "resyncPeriod", period)
 	}
 	return r, nil
+}
+
+// adaptHandler returns a function that delivers an event to h, and passes a
+// panic to client-go's PanicHandlers. It must not be called concurrently.
+func (i *SharedIndexInformer) adaptHandler(
+	h cache.ResourceEventHandler, log klog.Logger,
+) func(informer.Event) {
+	hasPanicked := false
+	return func(e informer.Event) {
+		// With ReallyCrash off, client-go pauses for a second after a panic.
+		if hasPanicked {
+			time.Sleep(time.Second)
+		}
+
+		hasPanicked = true // It stays set unless deliver returns.
+		defer utilruntime.HandleCrashWithLogger(log)
+		i.deliver(h, e)
+		hasPanicked = false
+	}
 }
 
 // deliver decodes the objects of an event, and calls the matching method of h.
@@ -82,7 +94,7 @@ func (i *SharedIndexInformer) deliver(h cache.ResourceEventHandler, e informer.E
 
 // crash lets the panic of a handler end the process, as client-go does unless
 // utilruntime.ReallyCrash is off. The handler has lost an event, and only a
-// restart would make up for that.
+// restart would make up for that. A call of runtime.Goexit is not a panic.
 func crash(p *informer.PanicError) {
 	if err, _ := p.Value.(error); !errors.Is(err, informer.ErrGoexit) {
 		panic(p.Value)
@@ -117,8 +129,10 @@ type registration struct {
 func (r *registration) HasSynced() bool { return chans.IsClosed(r.handler.Synced()) }
 
 func (r *registration) HasSyncedChecker() cache.DoneChecker {
-	return doneChecker{r.informer.HasSyncedChecker().Name() + " + event handler", r.handler.Synced()}
+	name := r.informer.HasSyncedChecker().Name() + " + event handler"
+	return doneChecker{name: name, done: r.handler.Synced()}
 }
 
-// ShutdownChan is for cache.ShutDownEventHandler.
+// ShutdownChan returns a channel that is closed when the handler has stopped.
+// cache.ShutDownEventHandler waits for it.
 func (r *registration) ShutdownChan() <-chan struct{} { return r.handler.Done() }

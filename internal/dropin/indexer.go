@@ -19,6 +19,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// indexer implements cache.Indexer, through which listers read an informer's
+// store. A read waits for the process's own writes, finds the stored objects,
+// and decodes them. The methods that modify the store are in indexer_modify.go.
+type indexer struct{ informer *SharedIndexInformer }
+
 // GetStore implements cache.SharedInformer.
 func (i *SharedIndexInformer) GetStore() cache.Store { return indexer{i} }
 
@@ -39,7 +44,9 @@ func (i *SharedIndexInformer) indexFunc(name string) (cache.IndexFunc, error) {
 	if f := (indexer{i}).GetIndexers()[name]; f != nil {
 		return f, nil
 	}
-	return nil, fmt.Errorf("Index with name %s does not exist", name) //nolint:staticcheck // client-go's text
+
+	//nolint:staticcheck // The text is client-go's, including its capital letter.
+	return nil, fmt.Errorf("Index with name %s does not exist", name)
 }
 
 // IndexValues calls the function of an index for an object. The error says that
@@ -66,9 +73,6 @@ func (i *SharedIndexInformer) callIndexFunc(
 	}()
 	return call(i.indexing, f, value)
 }
-
-// indexer implements cache.Indexer.
-type indexer struct{ informer *SharedIndexInformer }
 
 // awaitWrites is AwaitWrites for the methods of cache.Indexer, which have no
 // context. Without one, the wait cannot fail.
@@ -98,7 +102,8 @@ func (x indexer) AddIndexers(indexers cache.Indexers) error {
 	return nil
 }
 
-// conflictError has the text of client-go, which programs test for.
+// conflictError returns the error for an index name that is taken. Its text is
+// that of client-go, because programs test for it.
 func conflictError(name string) error { return fmt.Errorf("indexer conflict: map[%s:{}]", name) }
 
 // addIndex indexes the existing objects, and then makes the index known to
@@ -208,13 +213,15 @@ func (x indexer) ListIndexFuncValues(name string) []string {
 	return x.informer.core.Store().IndexValues(name)
 }
 
+// all waits for the process's writes, and returns all stored objects.
 func (x indexer) all() []*wire.Object {
 	x.awaitWrites(watch.Key{})
 	objects, _ := x.informer.Select(nil, nil, 0) // it needs no index
 	return objects
 }
 
-// find returns the objects that an index has under any of the values.
+// find waits for the process's writes, and returns the objects that an index
+// holds under any of the values.
 func (x indexer) find(index string, values ...string) ([]*wire.Object, error) {
 	// A write cannot change the namespace of its object, so a lookup by namespace
 	// waits only for the writes there. In any other index, any write may matter.
@@ -245,7 +252,7 @@ func List(from cache.Indexer, namespace string, selector labels.Selector) (value
 	x.awaitWrites(watch.Key{Namespace: namespace})
 	found, err := x.informer.Select(terms, selector, 0)
 
-	// An informer need not have an index of namespaces.
+	// Without an index of namespaces, Select also finds the objects of others.
 	found = slices.DeleteFunc(found, func(object *wire.Object) bool {
 		return namespace != "" && object.Key().Namespace != namespace
 	})
@@ -257,6 +264,7 @@ func indexesNamespaces(f cache.IndexFunc) bool {
 	return reflect.ValueOf(f).Pointer() == reflect.ValueOf(cache.MetaNamespaceIndexFunc).Pointer()
 }
 
+// valuesOf decodes the objects of a list. The values are shared among readers.
 func (x indexer) valuesOf(objects []*wire.Object) []any {
 	values := make([]any, len(objects))
 	for at, object := range objects {

@@ -12,13 +12,20 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Programs and their tests may write to the store of an informer. Such an object
-// stays decoded, because they expect to read its pointer back. Each method first
-// waits for earlier writes to the server, which would otherwise undo its change.
+// This file holds the methods of cache.Indexer that modify the store. The
+// informer never calls them, but programs and their tests do, for example to
+// fill a lister. They send no request.
+//
+// Add, Delete and Replace first wait until the store shows the process's
+// earlier writes to the server, which would otherwise undo their change.
 
+// Update is the same as Add.
 func (x indexer) Update(obj any) error { return x.Add(obj) }
-func (x indexer) Resync() error        { return nil }
 
+// Resync does nothing, as in client-go's indexer.
+func (x indexer) Resync() error { return nil }
+
+// Add stores obj, replacing any object with the same key.
 func (x indexer) Add(obj any) error {
 	object, err := wrap(obj)
 	if err != nil {
@@ -31,7 +38,8 @@ func (x indexer) Add(obj any) error {
 	return nil
 }
 
-// wrap returns a stored object that holds obj itself instead of its bytes.
+// wrap returns a stored object that holds obj itself instead of its bytes,
+// because the caller expects to read the same pointer back.
 func wrap(obj any) (*wire.Object, error) {
 	metadata, err := meta.Accessor(obj)
 	if err != nil {
@@ -40,6 +48,8 @@ func wrap(obj any) (*wire.Object, error) {
 	return flat.Wrap(flat.HeaderOf(metadata), obj), nil
 }
 
+// Delete removes the object with the key of obj, which may be a
+// cache.DeletedFinalStateUnknown.
 func (x indexer) Delete(obj any) error {
 	key, err := cache.DeletionHandlingMetaNamespaceKeyFunc(obj)
 	if err != nil {
@@ -54,6 +64,8 @@ func (x indexer) Delete(obj any) error {
 	return nil
 }
 
+// Replace replaces all stored objects. If several of objs have the same key,
+// the last one wins.
 func (x indexer) Replace(objs []any, version string) error {
 	byKey := map[watch.Key]*wire.Object{}
 	for _, obj := range objs {
@@ -77,15 +89,18 @@ func (x indexer) Replace(objs []any, version string) error {
 // valid only until the watch moves on from watchVersion.
 type bookmark struct{ version, watchVersion string }
 
+// Bookmark sets the result of LastStoreSyncResourceVersion.
 func (x indexer) Bookmark(version string) {
 	i := x.informer
 	watchVersion := i.core.Version()
 
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.bookmark = bookmark{version, watchVersion}
+	i.bookmark = bookmark{version: version, watchVersion: watchVersion}
 }
 
+// LastStoreSyncResourceVersion returns the version of the bookmark while that
+// is valid, and otherwise the version of the watch.
 func (x indexer) LastStoreSyncResourceVersion() string {
 	i := x.informer
 	watchVersion := i.core.Version()

@@ -25,33 +25,39 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// SharedIndexInformer implements cache.SharedIndexInformer. It is safe for
-// concurrent use.
+// SharedIndexInformer implements cache.SharedIndexInformer on top of Hark's
+// informer. That informer keeps objects as bytes, whereas client-go's callers
+// expect Go values. So this type encodes each object when it arrives, and
+// decodes it for readers, handlers and index functions.
+//
+// It is safe for concurrent use.
 type SharedIndexInformer struct {
-	core      *informer.Informer
+	// The configuration, which does not change once the informer runs.
+	example   runtime.Object // has the type of the objects; may be nil
+	resync    time.Duration  // the default period of handlers, or 0 for no resyncs
+	namespace string         // see RequireNamespace
+
+	// Objects come from source and ownWrites, and pass through encoder to core.
 	source    *source
-	example   runtime.Object
-	resync    time.Duration
-	namespace string // of RequireNamespace
-	encoder   encoder
 	ownWrites *ownWrites
+	encoder   encoder
+	core      *informer.Informer
 
-	// transforming guards the transform and encoder, and indexing the index
-	// functions.
-	transforming, indexing *callbackLock
+	transforming *callbackLock // guards encoding, and the calls of the transform
+	indexing     *callbackLock // guards the calls of index functions
 
-	// values has the decoded objects. texts has the expanded bytes of those that
-	// are mostly text, each as the address of its first byte.
-	values, texts *decoded.Values
+	// These serve the reads: see read.go.
+	values       *decoded.Values        // the decoded objects that readers share
+	texts        *decoded.Values        // the expanded bytes of objects that are mostly text
+	labelIndexes selectors.Indexes      // built when selectors need them
+	mutations    cache.MutationDetector // client-go's check that shared values stay unchanged
 
-	labelIndexes selectors.Indexes
-	mutations    cache.MutationDetector
-
-	// These flags remember what has been logged, so that it is not repeated.
+	// These flags remember what was logged, so that it is not repeated.
 	isStale, hasLoggedSync, hasLoggedHot atomic.Bool
 
-	// selection lacks the namespace and the selectors until a request has shown
-	// them. It is never nil.
+	// selection is what the informer watches, and is never nil. A ListerWatcher
+	// does not reveal its namespace and selectors, so they are missing until a
+	// request passes through the transport of WrapConfig.
 	selection atomic.Pointer[listwatch.Selection]
 
 	// mu guards all fields below.
@@ -66,13 +72,13 @@ type SharedIndexInformer struct {
 	shardErr     error // the result of SetShardSelector
 
 	indexers cache.Indexers // replaced, never modified
-	bookmark bookmark
+	bookmark bookmark       // see indexer.Bookmark
 
 	// resyncCheckPeriod is how often runResyncs looks for handlers that are due.
 	// It does not change once isStarted is set.
 	resyncCheckPeriod time.Duration
 
-	// nextResyncs has the time from which each handler with resyncs is due.
+	// nextResyncs holds the time from which each handler with resyncs is due.
 	nextResyncs map[*registration]time.Time
 }
 
@@ -108,7 +114,10 @@ func New(
 	options.OnStale = i.logStale
 	options.OnStatus = i.logStatus
 	i.core = informer.New(i.source, informer.Options{
-		Reflector: options, AllowStale: true, TrustsWatch: true, OnPanic: crash,
+		Reflector:   options,
+		AllowStale:  true,
+		TrustsWatch: true,
+		OnPanic:     crash,
 	})
 
 	// This cannot fail, because no name is taken yet.
@@ -116,8 +125,8 @@ func New(
 	return i
 }
 
-// RequireNamespace treats an object of another namespace like one that cannot
-// be decoded. "" allows all. Call it before Run.
+// RequireNamespace makes the informer refuse the objects of other namespaces.
+// The namespace "" allows all. It must be called before Run.
 func (i *SharedIndexInformer) RequireNamespace(namespace string) { i.namespace = namespace }
 
 // Run implements cache.SharedInformer.
@@ -131,7 +140,7 @@ func (i *SharedIndexInformer) RunWithContext(ctx context.Context) {
 	err := i.beforeStart(func() {
 		i.isStarted = true
 		i.log = log
-		i.source.run = ctx
+		i.source.runCtx = ctx
 	})
 	if err != nil {
 		log.Info("The informer was run before, so this call does nothing", "informer", i.Name())
@@ -170,7 +179,8 @@ func (i *SharedIndexInformer) SetTransform(transform cache.TransformFunc) error 
 func (i *SharedIndexInformer) SetShardSelector(selector sharding.Selector) error {
 	var unsupported error
 	if selector != nil && !selector.Empty() {
-		unsupported = errors.New("shard selectors are not supported: keep client-go's informer for this kind")
+		unsupported = errors.New("shard selectors are not supported: " +
+			"keep client-go's informer for this kind")
 	}
 
 	if err := i.beforeStart(func() { i.shardErr = unsupported }); err != nil {
@@ -213,7 +223,7 @@ func (i *SharedIndexInformer) HasSynced() bool { return chans.IsClosed(i.core.Sy
 
 // HasSyncedChecker implements cache.SharedInformer.
 func (i *SharedIndexInformer) HasSyncedChecker() cache.DoneChecker {
-	return doneChecker{fmt.Sprintf("SharedIndexInformer %T", i.example), i.core.Synced()}
+	return doneChecker{name: fmt.Sprintf("SharedIndexInformer %T", i.example), done: i.core.Synced()}
 }
 
 // doneChecker implements cache.DoneChecker.
@@ -234,14 +244,15 @@ func (i *SharedIndexInformer) IsStopped() bool { return chans.IsClosed(i.core.St
 // GetController implements cache.SharedInformer.
 func (i *SharedIndexInformer) GetController() cache.Controller { return idleController{i} }
 
-// idleController cannot run its informer, like that of client-go.
+// idleController reports the state of its informer, but its Run methods do
+// nothing, as in client-go.
 type idleController struct{ *SharedIndexInformer }
 
 func (idleController) Run(<-chan struct{})            {}
 func (idleController) RunWithContext(context.Context) {}
 
-// Core returns the underlying informer, whose objects Share decodes. Do not run
-// it.
+// Core returns the underlying informer, which the caller must not run. Use
+// Share to decode its objects.
 func (i *SharedIndexInformer) Core() *informer.Informer { return i.core }
 
 // Selection returns what the informer watches, as far as that is known.

@@ -8,6 +8,10 @@ import (
 	"github.com/gocampus/hark/internal/informer/reflector"
 )
 
+// client-go's interfaces cannot report that a cache is stale, or that it saves
+// little memory. The informer logs such conditions instead, and takes care not
+// to repeat itself.
+
 // logger returns the logger of Run's context, or the global one before Run.
 func (i *SharedIndexInformer) logger() klog.Logger {
 	i.mu.Lock()
@@ -16,7 +20,8 @@ func (i *SharedIndexInformer) logger() klog.Logger {
 	return log.WithValues("informer", i.Name())
 }
 
-// logStatus is the reflector's OnStatus.
+// logStatus logs the first sync, a stalled list, and any change in staleness.
+// It is the reflector's OnStatus.
 func (i *SharedIndexInformer) logStatus(status reflector.Status) {
 	// client-go logs "Caches populated" at this level.
 	if status.Synced && !i.hasLoggedSync.Swap(true) {
@@ -35,13 +40,18 @@ func (i *SharedIndexInformer) logStatus(status reflector.Status) {
 // they stay decoded, which defeats the compact store.
 func (i *SharedIndexInformer) logIfMostAreHot() {
 	// Fewer objects take too little memory to be worth a change of the program.
-	const worthALine = 256
+	const minHotObjects = 256
 	hot := i.values.TakeHotCount()
-	if hot < worthALine {
+	if hot < minHotObjects {
 		return
 	}
 
-	if all := i.core.Store().Len(); hot > all/2 && !i.hasLoggedHot.Swap(true) {
+	all := i.core.Store().Len()
+	if hot <= all/2 {
+		return
+	}
+
+	if wasLogged := i.hasLoggedHot.Swap(true); !wasLogged {
 		i.logger().Info(
 			"Most objects stay decoded because they are read so often, so Hark saves little memory",
 			"decoded", hot, "objects", all,

@@ -14,6 +14,14 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// A read has three steps: AwaitWrites waits for the process's own writes, Get
+// or Select finds the stored objects, and Read or Copy decodes them. The steps
+// are separate so that the indexer and harkctrl's cache decode only the objects
+// that they return.
+//
+// A few objects are stored as Go values instead of bytes. flat.Unwrap returns
+// such a value, and nil for all other objects.
+
 // AwaitWrites returns when Get and Select show the writes of the process to a key.
 // A key without a name stands for all objects of its namespace, and the zero key
 // for all objects. It never waits for the server. The error is that of ctx.
@@ -60,8 +68,9 @@ func (i *SharedIndexInformer) Select(
 	return found, nil
 }
 
-// Read returns the shared value of an object for a read without a copy.
-// listLength is the number of objects that the reader gets, or decoded.NoList.
+// Read returns the decoded value of an object, which the caller must not
+// modify. An object that is read often stays decoded. listLength is the length
+// of the list that the object is read for, or decoded.NoList.
 func (i *SharedIndexInformer) Read(object *wire.Object, listLength int) any {
 	if value := flat.Unwrap(object); value != nil {
 		return value
@@ -72,7 +81,8 @@ func (i *SharedIndexInformer) Read(object *wire.Object, listLength int) any {
 	return value
 }
 
-// Share returns the shared value of an object for a handler or an index.
+// Share is like Read for a handler or an index function. It does not count as a
+// read.
 func (i *SharedIndexInformer) Share(object *wire.Object) any {
 	if value := flat.Unwrap(object); value != nil {
 		return value
@@ -92,10 +102,8 @@ func (i *SharedIndexInformer) decodeShared(object *wire.Object) (any, error) {
 // Copy is like Read, but the caller may modify the value, unless a transform has
 // made it something other than a runtime.Object.
 func (i *SharedIndexInformer) Copy(object *wire.Object, listLength int) any {
-	stored := object
-
 	// If a decoded value is at hand, copy that.
-	shared := flat.Unwrap(stored)
+	shared := flat.Unwrap(object)
 	if shared == nil {
 		shared = i.values.Peek(object)
 	}
@@ -106,11 +114,11 @@ func (i *SharedIndexInformer) Copy(object *wire.Object, listLength int) any {
 	// Without Hark, deep copies share their strings with the cache, so these
 	// copies share theirs too. Otherwise eight workers that list large ConfigMaps
 	// would need eight times the memory.
-	if stored.IsText() {
+	if object.IsText() {
 		first, _ := i.texts.Read(object, listLength, expand)
-		return i.encoder.codec.DecodeText(unsafe.Slice(first.(*byte), stored.Size()))
+		return i.encoder.codec.DecodeText(unsafe.Slice(first.(*byte), object.Size()))
 	}
-	return flat.Value(stored)
+	return flat.Value(object)
 }
 
 // expand is the decoded.DecodeFunc of SharedIndexInformer.texts. It returns the

@@ -29,14 +29,14 @@ import (
 // one object at a time. Otherwise the ListerWatcher has decoded the objects,
 // and decodedItems or decodedEvents pass them on.
 
-// arrival is an object before its transform. It is valid until the next one is
-// read.
+// arrival is an object as it came from the server: decoded, but not yet
+// transformed. It is valid until the next one is read.
 type arrival struct {
 	key     watch.Key
 	version string
 	value   any
 	err     error // why there is no value
-	isEvent bool  // of a watch, which may be a streaming list
+	isEvent bool  // it came from a watch, which may be a streaming list
 }
 
 // items iterates over the objects of a list. next returns io.EOF after the last
@@ -67,20 +67,21 @@ func (s *source) openList(ctx context.Context, o metav1.ListOptions) (items, err
 	// If the body is lent, the ListerWatcher returns only when the request has
 	// ended, so it needs a goroutine of its own.
 	var list runtime.Object
-	failed := make(chan error, 1)
+	returned := make(chan error, 1)
 	go func() {
 		var err error
 		list, err = callListerWatcher(request, s.lw.ListWithContext, o)
-		failed <- err
+		returned <- err
 	}()
 
 	select {
 	case body := <-lent:
 		s.informer.ownWrites.logIfUnseen()
-		return &encodedItems{body, s, wire.NewListReader(body, body.encoding, readerOptions)}, nil
+		reader := wire.NewListReader(body, body.encoding, readerOptions)
+		return &encodedItems{Closer: body, source: s, reader: reader}, nil
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
-	case err := <-failed:
+	case err := <-returned:
 		if err != nil {
 			return nil, err
 		}
@@ -110,23 +111,25 @@ func (s *source) openWatch(ctx context.Context, o metav1.ListOptions) (events, e
 	select {
 	case body := <-lent:
 		reader := wire.NewWatchReader(body, body.encoding, s.watchReaderOptions())
-		return &encodedEvents{s, w, body, reader}, nil
+		return &encodedEvents{source: s, idle: w, body: body, reader: reader}, nil
 	default:
-		return &decodedEvents{s, w, ctx.Done()}, nil
+		return &decodedEvents{source: s, watch: w, ended: ctx.Done()}, nil
 	}
 }
 
-// askForBody returns the context of a request, and a channel that may get its
-// body.
+// askForBody returns the context for a request, and a channel that may receive
+// the body of its response. The channel is nil unless the ListerWatcher is a
+// Direct, because any other may filter or change the objects.
 func (s *source) askForBody(ctx context.Context) (context.Context, <-chan *lentBody) {
 	if !s.isDirect {
-		return s.run, nil
+		return s.runCtx, nil
 	}
 	return borrowBody(writes.FindHub(ctx, s.informer.ownWrites.follow))
 }
 
-// readerOptions free idle buffers, which would be larger than the objects of a
-// small kind.
+// readerOptions are the options for reading a lent body. Like client-go, they
+// keep managedFields, and accept large objects. They free idle buffers, which
+// could take more memory than all objects of a small kind.
 var readerOptions = wire.Options{
 	KeepManagedFields: true,
 	MaxObject:         math.MaxInt32,
@@ -162,7 +165,7 @@ func (l *encodedItems) next() (arrival, error) {
 	a := l.source.decodeItem(object, implied)
 
 	// The list may name the kind only after its items. client-go can read that,
-	// because it holds the whole list.
+	// because it holds the whole list, so leave the next attempt to it.
 	value, isUnstructured := a.value.(*unstructured.Unstructured)
 	lacksKind := isUnstructured && value.GetKind() == ""
 	if lacksKind && a.err != nil {
@@ -179,7 +182,7 @@ func (l *encodedItems) Meta() (resourceVersion, continueToken string) {
 // encodedEvents reads the events of a watch from a lent body.
 type encodedEvents struct {
 	source *source
-	idle   apiwatch.Interface // of the ListerWatcher, which gets no event
+	idle   apiwatch.Interface // the ListerWatcher's own watch, which gets no events
 	body   io.Closer
 	reader *wire.WatchReader
 }
@@ -226,7 +229,11 @@ func newDecodedItems(list runtime.Object) (items, error) {
 	// Each item gets its own allocation, or one of them would keep the whole list
 	// in memory.
 	values, err := meta.ExtractListWithAlloc(list)
-	return &decodedItems{metadata.GetResourceVersion(), metadata.GetContinue(), values}, err
+	return &decodedItems{
+		version:       metadata.GetResourceVersion(),
+		continueToken: metadata.GetContinue(),
+		left:          values,
+	}, err
 }
 
 func (l *decodedItems) next() (arrival, error) {
@@ -247,6 +254,7 @@ func (l *decodedItems) Meta() (resourceVersion, continueToken string) {
 
 func (l *decodedItems) Close() error { return nil }
 
+// arrivalOf returns the arrival for a value that the ListerWatcher decoded.
 func arrivalOf(value runtime.Object) arrival {
 	m, err := meta.Accessor(value)
 	if err != nil {
@@ -263,7 +271,7 @@ func arrivalOf(value runtime.Object) arrival {
 type decodedEvents struct {
 	source *source
 	watch  apiwatch.Interface
-	ended  <-chan struct{} // of the request's context
+	ended  <-chan struct{} // closed when the request's context ends
 }
 
 func (e *decodedEvents) next() (protocol.Event, arrival, error) {
@@ -279,6 +287,8 @@ func (e *decodedEvents) next() (protocol.Event, arrival, error) {
 	}
 }
 
+// errOtherType marks an event whose object does not match the example. Such an
+// event is logged and skipped.
 var errOtherType = errors.New("the watch has sent another type")
 
 // translate converts an event of client-go. An object of an unexpected type or

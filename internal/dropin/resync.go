@@ -33,6 +33,7 @@ func (i *SharedIndexInformer) scheduleResyncs(r *registration, wanted time.Durat
 	return r.resyncPeriod
 }
 
+// cancelResyncs undoes scheduleResyncs for a handler that was removed.
 func (i *SharedIndexInformer) cancelResyncs(r *registration) {
 	i.mu.Lock()
 	defer i.mu.Unlock()

@@ -50,39 +50,43 @@ func (d Direct) Watch(o metav1.ListOptions) (apiwatch.Interface, error) {
 	return d.WatchWithContext(context.Background(), o)
 }
 
-// source implements protocol.Source. Only the reflector's goroutine calls its
-// methods, except for lists with VersionOnly.
+// source implements protocol.Source: it sends the reflector's lists and watches
+// through the user's ListerWatcher, and reports their errors as client-go does.
+// Only the reflector's goroutine lists and watches, except for lists with
+// VersionOnly.
 type source struct {
-	informer     *SharedIndexInformer
-	lw           cache.ListerWatcherWithContext
-	declaredKind schema.GroupVersionKind // that of a Direct, or zero
-	kind         kube.Kind               // as far as it is known without a request
-	isDirect     bool
-	canStream    bool
+	informer  *SharedIndexInformer
+	lw        cache.ListerWatcherWithContext
+	isDirect  bool // lw is a Direct
+	canStream bool // both lw and client-go's feature gates allow streaming lists
 
-	// hasBrokenOff is set when reading a lent list has failed, until the next
-	// list begins. Slow callbacks count against the timeout of a lent list, so
-	// that next one is left to client-go to read.
+	declaredKind schema.GroupVersionKind // from Direct.Kind, or zero
+	kind         kube.Kind               // Direct.Kind, or else a guess from the example
+
+	// hasBrokenOff is set if the informer read the body of a list itself, and
+	// failed. That may be due to slow callbacks, which count against the
+	// request's timeout. So the next list is left to client-go to read, and
+	// clears the flag.
 	hasBrokenOff bool
 
 	// standIn is the Reflector that the watch error handler receives, and may ask
 	// for its name. It never runs.
 	standIn *cache.Reflector
 
-	// run is the context of RunWithContext, and is set before the first request.
+	// runCtx is the context of RunWithContext. It is set before the first request.
 	// client-go gives it to the user's functions, which may keep it.
-	run context.Context
+	runCtx context.Context
 }
 
 func newSource(i *SharedIndexInformer, lw cache.ListerWatcher) *source {
 	direct, isDirect := lw.(Direct)
 	s := &source{
-		informer: i,
-		lw:       cache.ToListerWatcherWithContext(lw),
-		kind:     direct.Kind,
-		isDirect: isDirect,
+		informer:     i,
+		lw:           cache.ToListerWatcherWithContext(lw),
+		kind:         direct.Kind,
+		declaredKind: direct.Kind.GVK,
+		isDirect:     isDirect,
 	}
-	s.declaredKind = direct.Kind.GVK
 	s.canStream = features.FeatureGates().Enabled(features.WatchListClient) &&
 		!watchlist.DoesClientNotSupportWatchListSemantics(lw)
 	options := cache.ReflectorOptions{Name: "hark"}
@@ -130,6 +134,8 @@ func (s *source) selectionOf(c writes.Collection) *listwatch.Selection {
 // between one and two times as much.
 const minWatchTimeout = 5 * time.Minute
 
+// reflectorOptions returns the options that make Hark's reflector use the
+// ListerWatcher as client-go's would.
 func (s *source) reflectorOptions() reflector.Options {
 	return reflector.Options{
 		LikeClientGo: true,
@@ -151,24 +157,27 @@ func (s *source) List(ctx context.Context, o protocol.ListOptions) (protocol.Lis
 		return s.listVersion(ctx, options)
 	}
 
-	fail := func(err error) error {
-		failure := s.failure("list", err)
-
-		// If the server refuses a version, client-go silently tries without one.
-		hasVersion := o.ResourceVersion != "" || o.Continue != ""
-		isRefused := failure.Type == watch.ErrorExpired || failure.Type == watch.ErrorTooLargeVersion
-		isRetried := hasVersion && isRefused || s.hasBrokenOff
-		if !isRetried {
-			s.reportError(ctx, fmt.Errorf("failed to list %s: %w", s.standIn.TypeDescription(), err))
-		}
-		return failure
-	}
-
+	fail := func(err error) error { return s.failList(ctx, o, err) }
 	items, err := s.openList(ctx, options)
 	if err != nil {
 		return nil, fail(err)
 	}
 	return &listStream{items: items, source: s, fail: fail}, nil
+}
+
+// failList reports the error of a list to the user, unless the list will be
+// retried in another way. It returns the error for the reflector.
+func (s *source) failList(ctx context.Context, o protocol.ListOptions, err error) error {
+	failure := s.failure("list", err)
+
+	// If the server refuses a version, client-go silently tries without one.
+	hasVersion := o.ResourceVersion != "" || o.Continue != ""
+	isRefused := failure.Type == watch.ErrorExpired || failure.Type == watch.ErrorTooLargeVersion
+	isRetried := (hasVersion && isRefused) || s.hasBrokenOff
+	if !isRetried {
+		s.reportError(ctx, fmt.Errorf("failed to list %s: %w", s.standIn.TypeDescription(), err))
+	}
+	return failure
 }
 
 // listVersion returns a list without its objects. client-go makes no such
@@ -229,14 +238,15 @@ func (s *source) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.S
 // reportError calls the handler of watch errors. Some handlers end the process,
 // so it gets only the errors that client-go would give it.
 func (s *source) reportError(ctx context.Context, err error) {
-	defer utilruntime.HandleCrashWithContext(s.run)
+	defer utilruntime.HandleCrashWithContext(s.runCtx)
 
 	switch handler := s.informer.onWatchError; {
 	case ctx.Err() != nil, errors.Is(err, errListerWatcherPanicked):
+		// The request was canceled, or the PanicHandlers have seen the failure.
 	case handler != nil:
-		handler(s.run, s.standIn, err)
+		handler(s.runCtx, s.standIn, err)
 	default:
-		cache.DefaultWatchErrorHandler(s.run, s.standIn, err)
+		cache.DefaultWatchErrorHandler(s.runCtx, s.standIn, err)
 	}
 }
 

@@ -14,10 +14,11 @@ import (
 	"github.com/gocampus/hark/internal/writes"
 )
 
-// WrapConfig returns a copy of a configuration whose clients pass their writes
-// to a hub, and lend responses to informers. The hub lies below the
-// configuration's own wrappers, so it sees where a request really goes. The
-// responses are lent above them, as the client would get them.
+// WrapConfig returns a copy of a configuration with two more layers in its
+// transport. The hub passes the responses to writes on to the informers. It
+// lies below the configuration's own wrappers, so it sees where a request
+// really goes. LendBodies lies above them, so an informer reads a response as
+// the client would get it.
 func WrapConfig(config *rest.Config) (*rest.Config, *writes.Hub) {
 	wrapped := rest.CopyConfig(config)
 	hub := writes.Install(wrapped)
@@ -59,6 +60,18 @@ func abortOnHiddenError(ctx context.Context) context.Context {
 	return context.WithValue(ctx, abortKey{}, abort)
 }
 
+// abortIfHidden cancels a context of abortOnHiddenError if err is one that
+// client-go would hide. It leaves any other context alone.
+func abortIfHidden(ctx context.Context, err error) {
+	abort, isWatch := ctx.Value(abortKey{}).(context.CancelCauseFunc)
+	if !isWatch {
+		return
+	}
+	if utilnet.IsProbableEOF(err) || utilnet.IsTimeout(err) {
+		abort(fmt.Errorf("%w: %w", errNoAnswer, err))
+	}
+}
+
 // errNoAnswer marks the errors that client-go hides from its reflector.
 var errNoAnswer = errors.New("no answer from the server")
 
@@ -76,10 +89,7 @@ func (l lender) RoundTrip(request *http.Request) (*http.Response, error) {
 	// A second lender further down must leave the body alone.
 	withoutBorrower := context.WithValue(ctx, borrowerKey{}, nil)
 	response, err := l.next.RoundTrip(request.WithContext(withoutBorrower))
-	abort, isWatch := ctx.Value(abortKey{}).(context.CancelCauseFunc)
-	if isWatch && (utilnet.IsProbableEOF(err) || utilnet.IsTimeout(err)) {
-		abort(fmt.Errorf("%w: %w", errNoAnswer, err))
-	}
+	abortIfHidden(ctx, err)
 	if err != nil || response.StatusCode != http.StatusOK {
 		return response, err
 	}
@@ -91,9 +101,10 @@ func (l lender) RoundTrip(request *http.Request) (*http.Response, error) {
 	}
 
 	select {
-	case borrower <- &lentBody{response.Body, encoding}:
-		response.Body = emptyBody{ctx.Done()}
+	case borrower <- &lentBody{ReadCloser: response.Body, encoding: encoding}:
+		response.Body = emptyBody{ended: ctx.Done()}
 	default:
+		// The channel still holds an earlier body, so client-go keeps this one.
 	}
 	return response, nil
 }

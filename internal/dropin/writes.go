@@ -15,23 +15,30 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// ownWrites shows the responses to the writes of the process to the readers. It
-// implements writes.Subscriber.
+// ownWrites gives an informer read-your-writes. It receives the responses to
+// the process's writes from a writes.Hub in the HTTP transport, and shows them
+// to readers by adding them to the store ahead of their watch events:
 //
-// A response needs the transform and the index functions, and these may take a
-// lock that the writer holds. So the writer only queues it for a goroutine of the
-// informer, and the readers of that object wait for the goroutine. A response
-// that lacks the new state is left to the watch.
+//	the writer        Apply queues the response
+//	run's goroutine   show transforms it, and adds it to the store
+//	a reader          await blocks until the writes that it can see are shown
+//
+// The writer cannot show the response itself, because the transform and the
+// index functions may take a lock that the writer holds.
+//
+// A write that cannot be shown, such as one whose response lacks the new state,
+// is "left to the watch": it appears with its watch event, as in client-go.
 type ownWrites struct {
 	informer *SharedIndexInformer
-	added    chan struct{} // has a value after queue has grown
+	added    chan struct{} // wakes run after queue has grown
 	stopped  chan struct{} // closed under mu, when no further write will be shown
-	logOnce  sync.Once
-	fullLog  rate.Sometimes
 
-	// stalledFor is the time that the last reader had counted when it returned.
-	// The next one goes on from there, or else readers with short deadlines would
-	// each fail before any of them gives up on a blocked callback.
+	unseenLog sync.Once      // limits logIfUnseen
+	fullLog   rate.Sometimes // limits logFull
+
+	// stalledFor is the time.Duration for which the last reader saw a callback
+	// blocked. The next reader counts on from there. Otherwise readers with short
+	// deadlines would each fail before any of them reached maxStall.
 	stalledFor atomic.Int64
 
 	mu          sync.Mutex
@@ -84,7 +91,7 @@ func (o *ownWrites) logIfUnseen() {
 	o.mu.Unlock()
 
 	if isUnseen && o.informer.source.isDirect {
-		o.logOnce.Do(func() {
+		o.unseenLog.Do(func() {
 			o.informer.logger().Info(
 				"Reads show the writes of this process only when the watch brings them; " +
 					"to see them at once, make all clients from one result of clientgo.WrapConfig, " +
@@ -93,7 +100,8 @@ func (o *ownWrites) logIfUnseen() {
 	}
 }
 
-// describe says whose writes the informer shows. Its first request has succeeded.
+// describe says, for the log, whether the informer has read-your-writes. The
+// answer is valid only after the informer's first request has succeeded.
 func (o *ownWrites) describe() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -120,8 +128,9 @@ func (o *ownWrites) Current(k watch.Key) *wire.Object {
 
 // Apply implements writes.Subscriber.
 func (o *ownWrites) Apply(w *writes.Write, _ *wire.Object) {
-	hasState := w.Effect == writes.Removed || w.Effect == writes.Stored && !w.MayBeRemoved()
-	if !hasState || !o.informer.Selection().Covers(w.Key) {
+	isStored := w.Effect == writes.Stored && !w.MayBeRemoved()
+	isResultKnown := isStored || w.Effect == writes.Removed
+	if !isResultKnown || !o.informer.Selection().Covers(w.Key) {
 		return
 	}
 
@@ -147,6 +156,7 @@ func (o *ownWrites) enqueue(w *writes.Write) (isFull bool) {
 	return false
 }
 
+// logFull logs that writes are being dropped, at most once a minute.
 func (o *ownWrites) logFull(hint string) {
 	o.fullLog.Do(func() {
 		o.informer.logger().Error(nil,
@@ -230,11 +240,13 @@ func (o *ownWrites) show(w *writes.Write) {
 		known = current.Version().Number()
 	}
 	if w.Effect == writes.Removed {
-		// If no version is known, only the UID is hidden.
+		// AssumeRemoval ignores the version 0. If no version is known, 1 makes it
+		// hide the object by its UID alone.
 		i.core.AssumeRemoval(w.Key, w.UID, max(w.Version, known, 1))
 		return
 	}
 	if known >= w.Version {
+		// Readers already see this state, or a later one.
 		return
 	}
 
@@ -254,7 +266,7 @@ func (o *ownWrites) assume(a arrival) {
 	if a.err != nil {
 		return
 	}
-	if object, err := o.informer.accept(a.value); err == nil {
+	if object, err := o.informer.toStored(a.value); err == nil {
 		o.informer.core.Assume(object)
 	}
 }
@@ -286,7 +298,8 @@ func (o *ownWrites) await(ctx context.Context, k watch.Key) error {
 // it turns read-your-writes off for the informer and returns nil.
 func (o *ownWrites) awaitWrite(ctx context.Context, w *queuedWrite) error {
 	i := o.informer
-	for stalled := time.Duration(o.stalledFor.Load()); stalled < maxStall; {
+	stalled := time.Duration(o.stalledFor.Load())
+	for stalled < maxStall {
 		if err := ctx.Err(); err != nil {
 			o.stalledFor.Store(int64(stalled))
 			return err
@@ -314,13 +327,18 @@ func (o *ownWrites) awaitWrite(ctx context.Context, w *queuedWrite) error {
 	}
 
 	// The next write would most likely block in the same way.
+	o.giveUp()
+	return nil
+}
+
+// giveUp turns read-your-writes off because of a blocked callback, and logs it.
+func (o *ownWrites) giveUp() {
 	if wasRunning := o.stop(); wasRunning {
-		i.logger().Error(nil,
+		o.informer.logger().Error(nil,
 			"A transform or index function is blocked, so read-your-writes has ended for this informer: "+
 				"from now on, reads show a write only when the watch delivers it",
 			"hint", "such a function must not read this cache, or wait for a lock that a reader holds")
 	}
-	return nil
 }
 
 // markAwaited marks and returns the queued writes that the read of a key can see.
