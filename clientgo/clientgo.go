@@ -67,7 +67,11 @@ type Client[List runtime.Object] interface {
 //
 // Hark's informer does not support WithShardSelector, so Use also returns an
 // error for a factory with that option.
-func Use[Clientset any, New ~func(Clientset, time.Duration) cache.SharedIndexInformer, List runtime.Object](
+func Use[
+	Clientset any,
+	New ~func(Clientset, time.Duration) cache.SharedIndexInformer,
+	List runtime.Object,
+](
 	factory Factory[Clientset, New], client Client[List], tweak func(*metav1.ListOptions),
 ) error {
 	example, err := itemOf(reflect.TypeFor[List]())
@@ -105,20 +109,31 @@ func Use[Clientset any, New ~func(Clientset, time.Duration) cache.SharedIndexInf
 // itemOf returns an empty item of a list type: a *Pod for *PodList, for
 // example.
 func itemOf(list reflect.Type) (runtime.Object, error) {
-	if list.Kind() == reflect.Pointer && list.Elem().Kind() == reflect.Struct {
-		items, exists := list.Elem().FieldByName("Items")
-		if exists && items.Type.Kind() == reflect.Slice {
-			item := items.Type.Elem()
-			if item.Kind() == reflect.Pointer {
-				item = item.Elem()
-			}
-			if example, ok := reflect.TypeAssert[runtime.Object](reflect.New(item)); ok {
-				return example, nil
-			}
+	if item := itemTypeOf(list); item != nil {
+		if example, ok := reflect.TypeAssert[runtime.Object](reflect.New(item)); ok {
+			return example, nil
 		}
 	}
-	return nil, fmt.Errorf(
-		"clientgo: %s has no Items that are objects: use NewSharedIndexInformer", list)
+	return nil, fmt.Errorf("clientgo: %s has no Items that are objects: "+
+		"use NewSharedIndexInformer", list)
+}
+
+// itemTypeOf returns T if list points to a struct whose field Items is a []T or
+// a []*T. Otherwise it returns nil.
+func itemTypeOf(list reflect.Type) reflect.Type {
+	if list.Kind() != reflect.Pointer || list.Elem().Kind() != reflect.Struct {
+		return nil
+	}
+	items, exists := list.Elem().FieldByName("Items")
+	if !exists || items.Type.Kind() != reflect.Slice {
+		return nil
+	}
+
+	item := items.Type.Elem()
+	if item.Kind() == reflect.Pointer {
+		return item.Elem()
+	}
+	return item
 }
 
 // namespaceOf returns the namespace of a generated client. It returns "" if the
@@ -134,11 +149,11 @@ func namespaceOf(client any) string {
 	return ""
 }
 
-// selection has the options of a factory that it does not pass on.
+// selection holds the options by which a factory selects its objects.
 type selection struct {
-	isKnown   bool
-	namespace string
-	tweak     func(*metav1.ListOptions)
+	namespace        string                    // from WithNamespace; "" means all
+	isNamespaceKnown bool                      // false if the factory's field could not be read
+	tweak            func(*metav1.ListOptions) // from WithTweakListOptions, or nil
 }
 
 // selectionOf reads two private fields of a generated factory, which has no
@@ -155,7 +170,7 @@ func selectionOf(factory any) (s selection) {
 	}
 
 	if field := fields.FieldByName("namespace"); field.Kind() == reflect.String {
-		s.isKnown = true
+		s.isNamespaceKnown = true
 		s.namespace = field.String()
 	}
 
@@ -171,10 +186,10 @@ func selectionOf(factory any) (s selection) {
 // check returns an error if the arguments of Use select different objects than
 // the factory does.
 func (s selection) check(namespace string, tweak func(*metav1.ListOptions)) error {
-	isComparable := s.isKnown && namespace != ""
+	isComparable := s.isNamespaceKnown && namespace != ""
 	if isComparable && namespace != s.namespace {
-		return fmt.Errorf("the client is for the namespace %q, and the factory for %q: give both the same",
-			namespace, s.namespace)
+		return fmt.Errorf("the client is for the namespace %q, and the factory for %q: "+
+			"give both the same", namespace, s.namespace)
 	}
 
 	if s.tweak == nil {

@@ -64,10 +64,17 @@ func NewSharedIndexInformer(
 	return dropin.New(lw, example, resync, indexers)
 }
 
-// clientListWatch is the result of ListWatch.
+// clientListWatch is the result of ListWatch. It carries what is known about
+// the client to NewSharedIndexInformer.
 type clientListWatch struct {
 	*cache.ListWatch
-	item     runtime.Object // an empty one, or nil if the type of the list does not show it
+
+	// item is an empty object of the type that the client returns. It is nil if
+	// the type of the client's lists does not reveal that.
+	item runtime.Object
+
+	// isDirect is set if the client returns the server's responses unchanged, so
+	// that the informer may read them itself.
 	isDirect bool
 }
 
@@ -141,7 +148,8 @@ func isDirect(client any) bool {
 // logIndirect tells the user that the informer of a client lacks
 // read-your-writes.
 func logIndirect(client any) {
-	klog.Background().Info("Listers show the writes of this process only when the watch brings them; "+
-		"to see them at once, use a dynamic client, a metadata client or one of client-gen 0.31 or later, "+
-		"without a wrapper", "client", fmt.Sprintf("%T", client))
+	const message = "Listers show the writes of this process only when the watch brings them; " +
+		"to see them at once, use a dynamic client, a metadata client " +
+		"or one of client-gen 0.31 or later, without a wrapper"
+	klog.Background().Info(message, "client", fmt.Sprintf("%T", client))
 }

@@ -22,20 +22,20 @@ import (
 func NewQueue[T comparable](
 	name string, limiter clientqueue.TypedRateLimiter[T],
 ) clientqueue.TypedRateLimitingInterface[T] {
-	order := fairOrder[T]{workqueue.New(workqueue.Options[T]{Lane: laneOf[T]})}
+	order := fairOrder[T]{workqueue.New(workqueue.Options[T]{Lane: namespaceOfItem[T]})}
 
 	// Stack client-go's three queues on top of Hark's order.
 	plain := clientqueue.NewTypedWithConfig(clientqueue.TypedQueueConfig[T]{Name: name, Queue: order})
 	delaying := clientqueue.NewTypedDelayingQueueWithConfig(clientqueue.TypedDelayingQueueConfig[T]{
 		Name:  name,
-		Queue: fairQueue[T]{plain, order},
+		Queue: fairQueue[T]{TypedInterface: plain, order: order},
 	})
 	config := clientqueue.TypedRateLimitingQueueConfig[T]{DelayingQueue: delaying}
 	return clientqueue.NewTypedRateLimitingQueueWithConfig(limiter, config)
 }
 
-// laneOf returns the namespace of an item, or "" if it has none.
-func laneOf[T comparable](item T) string {
+// namespaceOfItem returns the namespace of an item, or "" if it has none.
+func namespaceOfItem[T comparable](item T) string {
 	switch item := any(item).(type) {
 	case string:
 		namespace, _, _ := cache.SplitMetaNamespaceKey(item) // "" for a key of another form
@@ -48,11 +48,13 @@ func laneOf[T comparable](item T) string {
 	return ""
 }
 
-// fairOrder holds the ready items of client-go's queue. It has no delays, so it
-// needs no shutdown.
+// fairOrder implements clientqueue.Queue, the container in which client-go's
+// queue keeps its ready items. It has no delays, so it needs no shutdown.
 type fairOrder[T comparable] struct{ *workqueue.Queue[T] }
 
-func (o fairOrder[T]) Touch(T)     {}
+// Touch does nothing, so an item that is added again keeps its place.
+func (o fairOrder[T]) Touch(T) {}
+
 func (o fairOrder[T]) Push(item T) { o.Add(item) }
 
 // Pop does not block, because client-go calls it only if there is an item.
@@ -61,7 +63,8 @@ func (o fairOrder[T]) Pop() T {
 	return item
 }
 
-// fairQueue passes Done on to the order, which client-go's queue does not.
+// fairQueue passes Done on to the order, which needs it to measure the workers'
+// time. client-go's queue does not do that.
 type fairQueue[T comparable] struct {
 	clientqueue.TypedInterface[T]
 	order fairOrder[T]
