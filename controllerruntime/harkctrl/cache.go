@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -50,26 +49,15 @@ func NewCache(config *rest.Config, o cache.Options) (cache.Cache, error) {
 		return nil, fmt.Errorf("harkctrl: %w", err)
 	}
 
-	c := &harkCache{
-		options:  o,
-		byObject: map[schema.GroupVersionKind]cache.ByObject{},
-		metrics:  collector,
-	}
-	c.failed = map[schema.GroupVersionKind]failedKind{}
+	c := &harkCache{metrics: collector, failed: map[schema.GroupVersionKind]failedKind{}}
 	c.client, err = newClient(config, o.HTTPClient)
 	if err != nil {
 		return nil, fmt.Errorf("harkctrl: %w", err)
 	}
+	c.keepOptions(o)
 
-	// Keep copies of the namespace maps, so that reads are routed by the options
-	// as the user has given them, whatever happens to the maps later.
-	c.options.DefaultNamespaces = maps.Clone(o.DefaultNamespaces)
-	for object, config := range o.ByObject {
-		gvk, _ := apiutil.GVKForObject(object, o.Scheme) // cache.New returns the error
-		config.Namespaces = maps.Clone(config.Namespaces)
-		c.byObject[gvk] = config
-	}
-
+	// The stock cache makes the informers, but through newInformer, and with a
+	// transport that lets them read their own responses.
 	o.HTTPClient = withTransport(o.HTTPClient, dropin.LendBodies)
 	o.NewInformer = c.newInformer
 	c.Cache, err = cache.New(config, o)
@@ -79,20 +67,25 @@ func NewCache(config *rest.Config, o cache.Options) (cache.Cache, error) {
 	return c, nil
 }
 
-// harkCache is controller-runtime's cache with Hark's informers. The stock cache
-// interprets the options, and starts and stops the informers. Only its reader is
-// replaced, because that would decode each object that it looks at.
+// harkCache is controller-runtime's own cache, the "stock" cache, with Hark's
+// informers. The stock cache interprets the options, and starts and stops the
+// informers. Only its reader is replaced (see read.go), because that would
+// decode each object that it looks at.
 type harkCache struct {
 	cache.Cache
-	options   cache.Options // the user's, with Scheme and Mapper
-	byObject  map[schema.GroupVersionKind]cache.ByObject
-	metrics   observe.Observer
-	client    *kube.Client // for reads on demand
+
+	// NewCache sets these fields, and they never change.
+	options  cache.Options                              // the user's, after setDefaults
+	byObject map[schema.GroupVersionKind]cache.ByObject // options.ByObject, by kind
+	metrics  observe.Observer
+	client   *kube.Client // fetches objects for WrapOptions.OnDemand
+
 	isStarted atomic.Bool
 
+	// mu guards the fields below, which are kept for the observers.
 	mu        sync.Mutex
-	informers []*dropin.SharedIndexInformer // until their Run returns
-	failed    map[schema.GroupVersionKind]failedKind
+	informers []*dropin.SharedIndexInformer          // each stays until its Run returns
+	failed    map[schema.GroupVersionKind]failedKind // the kinds that got no informer
 }
 
 // setDefaults sets the defaults of cache.New that this package needs too.
@@ -113,8 +106,8 @@ func setDefaults(config *rest.Config, o *cache.Options) (err error) {
 	return err
 }
 
-// newClient returns a client with the connections and credentials of an HTTP
-// client.
+// newClient returns a kube.Client that uses the connections and credentials of
+// an HTTP client.
 func newClient(config *rest.Config, client *http.Client) (*kube.Client, error) {
 	server, _, err := rest.DefaultServerUrlFor(config)
 	if err != nil {
@@ -122,15 +115,18 @@ func newClient(config *rest.Config, client *http.Client) (*kube.Client, error) {
 	}
 
 	return kube.New(&rest.Config{
-		Host:      server.String(),
-		Transport: client.Transport,
-		Timeout:   client.Timeout,
-		UserAgent: config.UserAgent,
-		QPS:       config.QPS, Burst: config.Burst, RateLimiter: config.RateLimiter,
+		Host:        server.String(),
+		Transport:   client.Transport,
+		Timeout:     client.Timeout,
+		UserAgent:   config.UserAgent,
+		QPS:         config.QPS,
+		Burst:       config.Burst,
+		RateLimiter: config.RateLimiter,
 	}, kube.Options{})
 }
 
-// newInformer is the option NewInformer of the stock cache.
+// newInformer creates an informer for the stock cache, whose option NewInformer
+// it is. It defers to the user's own NewInformer, if there is one.
 func (c *harkCache) newInformer(
 	lw toolscache.ListerWatcher,
 	example runtime.Object,
@@ -173,7 +169,10 @@ func (c *harkCache) kindOf(example runtime.Object) kube.Kind {
 		return kube.Kind{GVK: gvk}
 	}
 	return kube.Kind{
-		GVK: gvk, GVR: mapping.Resource, Singular: strings.ToLower(gvk.Kind), Watchable: true,
+		GVK:        gvk,
+		GVR:        mapping.Resource,
+		Singular:   strings.ToLower(gvk.Kind),
+		Watchable:  true,
 		Namespaced: mapping.Scope.Name() == meta.RESTScopeNameNamespace,
 	}
 }
@@ -218,7 +217,9 @@ func (c *harkCache) Start(ctx context.Context) error {
 	// A cache that does not belong to a manager of NewManager has no settings.
 	settings := cmp.Or(settingsOf(ctx), new(managerSettings))
 	settings.cache.CompareAndSwap(nil, c)
-	for _, hooks := range c.attach(settings, observedCache{c, settings}) {
+
+	attached := c.attach(settings, observedCache{cache: c, settings: settings})
+	for _, hooks := range attached {
 		if hooks.Connected != nil {
 			hooks.Connected(c.client)
 		}

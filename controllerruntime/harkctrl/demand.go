@@ -20,8 +20,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// A read on demand asks the informer of the kind's metadata which objects exist,
-// and the tracker for their content.
+// This file implements WrapOptions.OnDemand, for whose kinds the cache watches
+// only metadata. A read asks the metadata informer which objects exist. It then
+// asks the Wrapper's reads.Tracker to complete them. The tracker fetches whole
+// objects from the server, and keeps them while a reconciled object depends on
+// them.
 
 // metadataFor returns an example of a kind's metadata if the run reads that kind
 // on demand, or else nil.
@@ -37,6 +40,8 @@ func (r *run) metadataFor(c *harkCache, example client.Object) *metav1.PartialOb
 	return metadataOf(gvk)
 }
 
+// metadataOf returns an empty object that selects the metadata informer of a
+// kind.
 func metadataOf(gvk schema.GroupVersionKind) *metav1.PartialObjectMetadata {
 	metadata := new(metav1.PartialObjectMetadata)
 	metadata.SetGroupVersionKind(gvk)
@@ -65,6 +70,8 @@ func (c *harkCache) getOnDemand(
 	}
 
 	record := r.recordGet(c, i, key)
+
+	// controller-runtime's cache also names the kind in the place of the resource.
 	kind := i.Kind()
 	resource := schema.GroupResource{Group: kind.GVK.Group, Resource: kind.GVK.Kind}
 	notFound := apierrors.NewNotFound(resource, key.Name)
@@ -79,7 +86,8 @@ func (c *harkCache) getOnDemand(
 		return notFound
 	}
 
-	whole, err := r.track(c, i).reads.Complete(ctx, record, []watch.Key{name}, nil)
+	tracked := r.track(c, i)
+	whole, err := tracked.reads.Complete(ctx, record, []watch.Key{name}, nil)
 	switch {
 	case err != nil:
 		return fmt.Errorf("harkctrl: get %s %s: %w", kind, name, err)
@@ -114,7 +122,10 @@ func (c *harkCache) listOnDemand(
 		if err := i.AwaitWrites(ctx, watch.Key{Namespace: o.Namespace}); err != nil {
 			return err
 		}
-		whole, err := r.track(c, i).fetch(ctx, r.recordList(c, i, o), o)
+
+		tracked := r.track(c, i)
+		record := r.recordList(c, i, o)
+		whole, err := tracked.fetch(ctx, record, o)
 		if err != nil {
 			return fmt.Errorf("harkctrl: list %s: %w", i.Kind(), err)
 		}
@@ -134,7 +145,8 @@ func (c *harkCache) listOnDemand(
 	return setItems(into, items)
 }
 
-// fetch returns the content of the objects of a list.
+// fetch returns the whole objects whose metadata match a list's options. The
+// tracker keeps them for the read that record identifies.
 func (t *trackedInformer) fetch(
 	ctx context.Context, record reads.Record, o *client.ListOptions,
 ) ([]*wire.Object, error) {
@@ -152,7 +164,8 @@ func (t *trackedInformer) fetch(
 	// The server may send newer objects, whose labels no longer match.
 	q := t.queryOf(o)
 	whole, err := t.reads.Complete(ctx, record, names, q)
-	return slices.DeleteFunc(whole, func(object *wire.Object) bool {
+	whole = slices.DeleteFunc(whole, func(object *wire.Object) bool {
 		return !q.MatchesMetadata(object)
-	}), err
+	})
+	return whole, err
 }

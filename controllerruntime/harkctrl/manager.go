@@ -45,15 +45,15 @@ func NewManager(
 		options.NewCache = NewCache
 	}
 
-	// shared gets its copy of the options first, so it keeps the user's
-	// BaseContext.
-	shared := &managerSettings{observers: observers, options: options}
-	options.BaseContext = shared.baseContext
+	// The options are copied before BaseContext is replaced, so that baseContext
+	// can call the user's function.
+	settings := &managerSettings{observers: observers, options: options}
+	options.BaseContext = settings.baseContext
 	mgr, err := manager.New(config, options)
 	if err != nil {
 		return nil, err
 	}
-	shared.elected = mgr.Elected()
+	settings.elected = mgr.Elected()
 	return mgr, nil
 }
 
@@ -63,9 +63,14 @@ func NewManager(
 type managerSettings struct {
 	observers []observe.Observer
 	options   manager.Options
-	elected   <-chan struct{}
-	cache     atomic.Pointer[harkCache] // the first one that has started
-	wrapped   sync.Map                  // has Wrapper.stopped of the last Wrapper of each name
+	elected   <-chan struct{} // the manager's Elected
+
+	// cache is the first cache that the manager started, and nil until then.
+	cache atomic.Pointer[harkCache]
+
+	// wrapped maps the name of a controller to the channel Wrapper.stopped of the
+	// last Wrapper that was attached under that name.
+	wrapped sync.Map
 }
 
 // awaitsElection reports whether the manager uses leader election, and has not
@@ -74,6 +79,7 @@ func (s *managerSettings) awaitsElection() bool {
 	return s.options.LeaderElection && !chans.IsClosed(s.elected)
 }
 
+// settingsKey is the context key of a *managerSettings.
 type settingsKey struct{}
 
 // baseContext returns the user's base context with the settings added.
@@ -85,7 +91,8 @@ func (s *managerSettings) baseContext() context.Context {
 	return context.WithValue(base, settingsKey{}, s)
 }
 
-// settingsOf returns nil unless a context is from a manager of NewManager.
+// settingsOf returns the settings in a context, or nil if the context does not
+// come from a manager of NewManager.
 func settingsOf(ctx context.Context) *managerSettings {
 	s, _ := ctx.Value(settingsKey{}).(*managerSettings)
 	return s

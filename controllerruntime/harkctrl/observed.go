@@ -8,8 +8,6 @@ import (
 
 	"github.com/go-logr/logr"
 	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/types"
-	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/encoding/wire"
@@ -24,34 +22,64 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// observedController implements telemetry.Controller and telemetry.ReadTracker for a
-// Wrapper. record.go feeds it.
+// observedController shows the controller of a Wrapper to the observers, such as
+// the metrics and the dashboard. It implements telemetry.Controller and
+// telemetry.ReadTracker.
+//
+// controller-runtime reveals little about a controller, so this type keeps its
+// own record of the reconciles (observed_reconcile.go), and derives the status
+// from that (observed_status.go).
 type observedController struct {
 	wrapper  *Wrapper
 	settings *managerSettings
-	hooks    []telemetry.Hooks
-	runs     *stuck.Detector[watch.Key]
-	// versions is nil if the metrics are the only observer. Then no causes,
-	// errors or Secrets are kept.
-	versions  *versions.Last
-	firstList sync.Once
+	hooks    []telemetry.Hooks          // one for each observer
+	runs     *stuck.Detector[watch.Key] // knows the running reconciles
 
+	// versions remembers which version of each object was last reconciled. It is
+	// nil if NewManager was given no observers. Then no causes, errors or Secrets
+	// are kept, because the metrics do not need them.
+	versions  *versions.Last
+	firstList sync.Once // calls versions.RememberFirstList
+
+	// mu guards all fields below.
 	mu sync.Mutex
-	// keys has the last reconcile of each key that has an object, or that the
-	// queue will deliver again. A success that has not changed its object needs
-	// no entry.
-	keys map[watch.Key]lastRun
-	// changedReads has the newest change of what an object has read, until its
-	// next reconcile.
-	changedReads map[watch.Key]telemetry.Cause
-	// outcomes counts the entries of keys by their outcome.
+
+	// keys holds the last reconcile of each key that has an object, or that the
+	// queue will deliver again. A success that did not change its object needs no
+	// entry. outcomes counts these entries by their outcome.
+	keys     map[watch.Key]lastRun
 	outcomes map[workqueue.Outcome]int
-	counts   workqueue.Counts
-	// begun counts the reconciles that have begun.
-	begun     uint64
-	lastEnded time.Time
-	// freeLabels has the profiler labels that no running reconcile uses.
-	freeLabels []string
+
+	// changedReads holds, for each key, the latest change to something that it
+	// read. The key's next reconcile removes the entry.
+	changedReads map[watch.Key]telemetry.Cause
+
+	begun      uint64           // the number of reconciles that have begun
+	counts     workqueue.Counts // the numbers of those that have ended
+	lastEnded  time.Time        // when the latest one ended
+	freeLabels []string         // the profiler labels that no running reconcile uses
+}
+
+func newObservedController(
+	ctx context.Context, w *Wrapper, settings *managerSettings,
+) *observedController {
+	log := logs.FromContext(logr.NewContext(ctx, w.manager.GetLogger())).
+		With("controller", w.options.Name)
+	o := &observedController{
+		wrapper:  w,
+		settings: settings,
+		runs: stuck.New(stuck.Options[watch.Key]{
+			Logger: log,
+			Caller: "(*observedController).Reconcile",
+		}),
+		keys:         map[watch.Key]lastRun{},
+		changedReads: map[watch.Key]telemetry.Cause{},
+		outcomes:     map[workqueue.Outcome]int{},
+	}
+	if len(settings.observers) > 0 {
+		o.versions = versions.New(o)
+	}
+	return o
 }
 
 // attach connects the wrapper to the observers on its first call, and returns
@@ -64,23 +92,7 @@ func (w *Wrapper) attach(ctx context.Context) *observedController {
 	}
 
 	w.attaching.Do(func() {
-		log := logs.FromContext(logr.NewContext(ctx, w.manager.GetLogger())).
-			With("controller", w.options.Name)
-		o := &observedController{
-			wrapper:  w,
-			settings: settings,
-			runs: stuck.New(stuck.Options[watch.Key]{
-				Logger: log,
-				Caller: "(*observedController).Reconcile",
-			}),
-			keys:         map[watch.Key]lastRun{},
-			changedReads: map[watch.Key]telemetry.Cause{},
-			outcomes:     map[workqueue.Outcome]int{},
-		}
-		if len(settings.observers) > 0 {
-			o.versions = versions.New(o)
-		}
-
+		o := newObservedController(ctx, w, settings)
 		settings.wrapped.Store(w.options.Name, w.stopped)
 		o.hooks = settings.cache.Load().attach(settings, o)
 		w.observed.Store(o)
@@ -136,7 +148,7 @@ func (o *observedController) Requeue(k watch.Key) error {
 	if !o.Status().Synced {
 		return errors.New("harkctrl: the controller has not started")
 	}
-	o.wrapper.started.Load().queue.Add(reconcile.Request{NamespacedName: types.NamespacedName(k)})
+	o.wrapper.enqueue(k)
 	return nil
 }
 
@@ -148,9 +160,10 @@ func (o *observedController) MissingObjects() map[watch.Key]telemetry.Read {
 	return o.wrapper.tracker.MissingObjects()
 }
 
-// awaitFirstList keeps an object that is created before any reconcile from
-// counting as one of the first list.
-func (o *observedController) awaitFirstList() {
+// rememberFirstList waits for the informers of For to sync, and records which
+// objects exist. If that were left to the first reconcile, an object that is
+// created in between would count as one of the first list.
+func (o *observedController) rememberFirstList() {
 	for _, i := range o.wrapper.primaryInformers() {
 		select {
 		case <-i.Core().Synced():
@@ -164,7 +177,8 @@ func (o *observedController) awaitFirstList() {
 	}
 }
 
-// The methods below do nothing if o is nil.
+// The Wrapper calls the methods below even if it is not attached, so they do
+// nothing if o is nil.
 
 // forgetIfGone drops what is known of a key that has no object and awaits no
 // retry. It is called after each deletion and each reconcile.

@@ -24,7 +24,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// observedCache implements telemetry.Controller for the informers of a cache.
+// observedCache shows the informers of a cache to the observers, such as the
+// metrics and the dashboard. Observers know only controllers, so it implements
+// telemetry.Controller as one that has neither a queue nor objects.
 type observedCache struct {
 	cache    *harkCache
 	settings *managerSettings
@@ -44,20 +46,25 @@ func (o observedCache) Status() telemetry.Status {
 		s.Synced = true
 	}
 
-	// Controllers without a Wrapper are known only from controller-runtime's
-	// metrics.
+	s.Unobserved = o.unwrappedControllers()
+	return s
+}
+
+// unwrappedControllers describes the controllers without a Wrapper, sorted by
+// name. They are known only from controller-runtime's metrics.
+func (o observedCache) unwrappedControllers() (all []telemetry.Unobserved) {
 	runs := stockRuns.byController()
 	failures := stockFailures.byController()
 	for _, name := range slices.Sorted(maps.Keys(runs)) {
 		if _, isWrapped := o.settings.wrapped.Load(name); !isWrapped {
-			s.Unobserved = append(s.Unobserved, telemetry.Unobserved{
+			all = append(all, telemetry.Unobserved{
 				Name:     name,
 				Runs:     runs[name],
 				Failures: failures[name],
 			})
 		}
 	}
-	return s
+	return all
 }
 
 func (observedCache) Keys() []telemetry.KeyStatus           { return nil }
@@ -77,17 +84,9 @@ func byName(a, b telemetry.Informer) int { return cmp.Compare(a.Name, b.Name) }
 func (c *harkCache) describeInformers() (all []telemetry.Informer) {
 	c.mu.Lock()
 	informers := slices.Clone(c.informers)
-	maps.DeleteFunc(c.failed, func(_ schema.GroupVersionKind, f failedKind) bool {
-		return time.Since(f.lastTry) > abandonedAfter
-	})
-	for gvk, f := range c.failed {
-		kind := kube.Kind{GVK: gvk}
-		kind.GVR, _ = meta.UnsafeGuessKindToResource(gvk)
-		all = append(all, telemetry.Informer{
-			Name:   kind.String(),
-			Kind:   kind,
-			Status: informer.Status{Reflector: f.status},
-		})
+	c.forgetAbandonedKinds()
+	for gvk, failed := range c.failed {
+		all = append(all, failed.describe(gvk))
 	}
 	c.mu.Unlock()
 
@@ -100,7 +99,7 @@ func (c *harkCache) describeInformers() (all []telemetry.Informer) {
 
 func describeInformer(i *dropin.SharedIndexInformer) telemetry.Informer {
 	options := i.Selection().Options()
-	options.AllowStale = true
+	options.AllowStale = true // As in client-go, reads succeed while the watch fails.
 	return telemetry.Informer{
 		Name:    i.Name(),
 		Kind:    i.Kind(),
@@ -117,17 +116,36 @@ type failedKind struct {
 	lastTry time.Time
 }
 
+// describe returns the status of the informer that the kind would have.
+func (f failedKind) describe(gvk schema.GroupVersionKind) telemetry.Informer {
+	kind := kube.Kind{GVK: gvk}
+	kind.GVR, _ = meta.UnsafeGuessKindToResource(gvk)
+	return telemetry.Informer{
+		Name:   kind.String(),
+		Kind:   kind,
+		Status: informer.Status{Reflector: f.status},
+	}
+}
+
 // abandonedAfter is how long a failedKind is shown after the last attempt to get
 // its informer. A source that still waits for it tries every 10 seconds.
 const abandonedAfter = time.Minute
 
-// GetInformer implements cache.Informers.
+// forgetAbandonedKinds drops the failed kinds that nobody asks for any more.
+// The caller holds mu.
+func (c *harkCache) forgetAbandonedKinds() {
+	maps.DeleteFunc(c.failed, func(_ schema.GroupVersionKind, f failedKind) bool {
+		return time.Since(f.lastTry) > abandonedAfter
+	})
+}
+
+// GetInformer implements cache.Informers. It records a failure for the observers.
 func (c *harkCache) GetInformer(
 	ctx context.Context, example client.Object, options ...cache.InformerGetOption,
 ) (cache.Informer, error) {
 	i, err := c.Cache.GetInformer(ctx, example, options...)
-	if gvk, unknown := apiutil.GVKForObject(example, c.options.Scheme); unknown == nil {
-		c.noteTry(gvk, err)
+	if gvk, gvkErr := apiutil.GVKForObject(example, c.options.Scheme); gvkErr == nil {
+		c.recordAttempt(gvk, err)
 	}
 	return i, err
 }
@@ -137,12 +155,12 @@ func (c *harkCache) GetInformerForKind(
 	ctx context.Context, gvk schema.GroupVersionKind, options ...cache.InformerGetOption,
 ) (cache.Informer, error) {
 	i, err := c.Cache.GetInformerForKind(ctx, gvk, options...)
-	c.noteTry(gvk, err)
+	c.recordAttempt(gvk, err)
 	return i, err
 }
 
-// noteTry records the result of an attempt to get the informer of a kind.
-func (c *harkCache) noteTry(gvk schema.GroupVersionKind, err error) {
+// recordAttempt records the result of an attempt to get the informer of a kind.
+func (c *harkCache) recordAttempt(gvk schema.GroupVersionKind, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -153,6 +171,17 @@ func (c *harkCache) noteTry(gvk schema.GroupVersionKind, err error) {
 		return
 	}
 
+	before := c.failed[gvk].status
+	c.failed[gvk] = failedKind{lastTry: time.Now(), status: reflector.Status{
+		Phase:    reflector.PhaseWaiting,
+		Reason:   reasonOf(err),
+		Failures: before.Failures + 1,
+		Failing:  cmp.Or(before.Failing, time.Now()),
+	}}
+}
+
+// reasonOf translates an error of GetInformer into that of a reflector.
+func reasonOf(err error) *watch.Error {
 	reason := &watch.Error{Type: watch.ErrorUnavailable, Err: err}
 	if refusal, ok := errors.AsType[*apierrors.StatusError](err); ok {
 		reason.Code = int(refusal.ErrStatus.Code)
@@ -160,12 +189,5 @@ func (c *harkCache) noteTry(gvk schema.GroupVersionKind, err error) {
 	if meta.IsNoMatchError(err) {
 		reason.Type = watch.ErrorNotFound
 	}
-
-	before := c.failed[gvk].status
-	c.failed[gvk] = failedKind{lastTry: time.Now(), status: reflector.Status{
-		Phase:    reflector.PhaseWaiting,
-		Reason:   reason,
-		Failures: before.Failures + 1,
-		Failing:  cmp.Or(before.Failing, time.Now()),
-	}}
+	return reason
 }

@@ -22,23 +22,33 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// lastRun is what remains of a key's last reconcile.
+// This file records each reconcile of a wrapped controller for the observers,
+// such as the metrics and the dashboard: why it ran, how long it took, and how
+// it ended.
+
+// lastRun is what is remembered about a key's last reconcile.
 type lastRun struct {
 	outcome workqueue.Outcome
-	tries   int
-	err     error // hides Secrets
+	tries   int   // 1, plus the retried failures directly before it
+	err     error // with the values of Secrets hidden
 	ended   time.Time
-	due     time.Time // of RequeueAfter, or zero
-	// written is the object's version at the end of a success during which it has
-	// changed, or "".
+	due     time.Time // when its RequeueAfter expires, or zero
+
+	// written is the object's resourceVersion after a reconcile without an error,
+	// if the object changed meanwhile. Otherwise it is "".
 	written string
-	loop    workqueue.Loop
+
+	// loop is the hot loop that the reconcile was part of, or zero.
+	loop workqueue.Loop
 }
 
 var (
-	errGoexit   = errors.New("the reconcile has called runtime.Goexit")
+	errGoexit = errors.New("the reconcile has called runtime.Goexit")
+
+	// errTerminal matches any reconcile.TerminalError in errors.Is.
 	errTerminal = reconcile.TerminalError(nil)
-	secretKind  = &kube.Kind{GVK: corev1.SchemeGroupVersion.WithKind("Secret")}
+
+	secretKind = &kube.Kind{GVK: corev1.SchemeGroupVersion.WithKind("Secret")}
 )
 
 // Reconcile calls the user's Reconciler between the observers' Started and Ended
@@ -46,12 +56,16 @@ var (
 func (o *observedController) Reconcile(
 	ctx context.Context, request reconcile.Request,
 ) (result reconcile.Result, err error) {
+	// The worker gets a profiler label, by which its stack is found if it gets
+	// stuck. Restore its own labels at the end.
 	defer pprof.SetGoroutineLabels(ctx)
 
 	run := runOf(ctx)
 	r, label := o.begin(run.key)
 	isWatched := o.runs.Begin(run.key, label, r.Started)
 	ctx = stuck.LabelWorker(ctx, label)
+
+	// An error may quote a Secret, so collect those that the reconcile sees.
 	if o.versions != nil {
 		run.secrets = new(telemetry.Secrets)
 		ctx = writes.ReportSecrets(ctx, func(secret *wire.Object) {
@@ -101,7 +115,7 @@ func (o *observedController) begin(k watch.Key) (r *telemetry.Reconcile, label s
 		Kind:    o.kind(),
 	}
 	if o.versions != nil {
-		o.addCauses(r)
+		o.takeCauses(r)
 	}
 
 	o.mu.Lock()
@@ -111,28 +125,37 @@ func (o *observedController) begin(k watch.Key) (r *telemetry.Reconcile, label s
 	if last.outcome == workqueue.Retried {
 		r.Tries += last.tries
 	}
+	if o.continuesLoop(r, last) {
+		r.Loop = workqueue.Loop{Runs: last.loop.Runs + 1, Since: cmp.Or(last.loop.Since, r.Started)}
+	}
+	return r, o.takeLabel()
+}
 
-	// The queue does not say why it delivers a key, so a hot loop is inferred:
-	// the object has changed during the last reconcile and not since, no
-	// RequeueAfter is due, and a worker has only just become free.
+// continuesLoop reports whether a reconcile seems to be caused by a write of the
+// last one. The queue does not say why it delivers a key, so this is inferred:
+// the object changed during the last reconcile and not since, no RequeueAfter is
+// due, and a worker has only just become free. The caller holds mu.
+func (o *observedController) continuesLoop(r *telemetry.Reconcile, last lastRun) bool {
 	followsWrite := r.Object != nil && r.Object.ResourceVersion() == last.written
 	isPolling := !last.due.IsZero() && !r.Started.Before(last.due)
 	tookNextWorker := r.Started.Sub(o.lastEnded) < time.Second
-	if isLoop := followsWrite && !isPolling && tookNextWorker; isLoop {
-		r.Loop = workqueue.Loop{Runs: last.loop.Runs + 1, Since: cmp.Or(last.loop.Since, r.Started)}
-	}
-
-	// Reuse a label if one is free, so that there are no more labels than workers.
-	if len(o.freeLabels) == 0 {
-		return r, fmt.Sprintf("%p/%d", o, o.begun)
-	}
-	label = o.freeLabels[len(o.freeLabels)-1]
-	o.freeLabels = o.freeLabels[:len(o.freeLabels)-1]
-	return r, label
+	return followsWrite && !isPolling && tookNextWorker
 }
 
-// addCauses adds the object, and what has changed since its last reconcile.
-func (o *observedController) addCauses(r *telemetry.Reconcile) {
+// takeLabel returns an unused profiler label. It reuses free ones, so that there
+// are no more labels than workers. The caller holds mu.
+func (o *observedController) takeLabel() string {
+	if len(o.freeLabels) == 0 {
+		return fmt.Sprintf("%p/%d", o, o.begun)
+	}
+	label := o.freeLabels[len(o.freeLabels)-1]
+	o.freeLabels = o.freeLabels[:len(o.freeLabels)-1]
+	return label
+}
+
+// takeCauses adds to r its object, and what has changed since its last
+// reconcile. Each change is reported only once.
+func (o *observedController) takeCauses(r *telemetry.Reconcile) {
 	o.firstList.Do(o.versions.RememberFirstList)
 
 	var change telemetry.Cause
@@ -190,11 +213,7 @@ func (o *observedController) end(r *telemetry.Reconcile, run *run, label string)
 
 	switch {
 	case r.Err != nil && run.secrets != nil:
-		run.secrets.Add(r.Kind, r.Object)
-		for _, cause := range r.Causes {
-			run.secrets.Add(cause.Kind, cause.Old, cause.New)
-		}
-		r.Err = run.secrets.Hide(r.Err)
+		hideSecrets(r, run.secrets)
 		last.err = r.Err
 	case r.Object != nil:
 		last.written = o.versionAfter(r.Object)
@@ -205,16 +224,32 @@ func (o *observedController) end(r *telemetry.Reconcile, run *run, label string)
 	defer o.mu.Unlock()
 	o.freeLabels = append(o.freeLabels, label)
 	o.lastEnded = last.ended
+
+	// A success is remembered only if it may be part of a hot loop.
 	o.forget(r.Item)
 	if last.outcome != workqueue.Succeeded || last.written != "" {
 		o.keys[r.Item.Clone()] = last
 		o.outcomes[last.outcome]++
 	}
-	count(&o.counts, r.Outcome, hasPanicked)
+
+	count(&o.counts, r.Outcome)
+	if hasPanicked {
+		o.counts.Panics++
+	}
+}
+
+// hideSecrets replaces r.Err by an error that hides the values of secrets, to
+// which it first adds any among the object and the causes of r.
+func hideSecrets(r *telemetry.Reconcile, secrets *telemetry.Secrets) {
+	secrets.Add(r.Kind, r.Object)
+	for _, cause := range r.Causes {
+		secrets.Add(cause.Kind, cause.Old, cause.New)
+	}
+	r.Err = secrets.Hide(r.Err)
 }
 
 // count adds one reconcile to c.
-func count(c *workqueue.Counts, outcome workqueue.Outcome, hasPanicked bool) {
+func count(c *workqueue.Counts, outcome workqueue.Outcome) {
 	c.Runs++
 	switch outcome {
 	case workqueue.Succeeded:
@@ -228,13 +263,11 @@ func count(c *workqueue.Counts, outcome workqueue.Outcome, hasPanicked bool) {
 	}
 
 	c.Failures = c.Retried + c.Parked
-	if hasPanicked {
-		c.Panics++
-	}
 }
 
-// versionAfter returns the version that a read of an object shows now, or "" if
-// it has not changed.
+// versionAfter waits until the cache shows the process's writes to an object,
+// and returns its resourceVersion. It returns "" if the object is unchanged or
+// gone.
 func (o *observedController) versionAfter(before *wire.Object) string {
 	for _, i := range o.wrapper.primaryInformers() {
 		_ = i.AwaitWrites(context.Background(), before.Key()) // only a context can fail it

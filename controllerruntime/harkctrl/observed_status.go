@@ -8,14 +8,21 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/telemetry/keystatus"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
 )
 
-// queueStats returns what the controller's queue tells. It also returns the
-// queue itself if that is from NewQueue.
+// This file tells the observers, such as the dashboard, what a wrapped
+// controller is doing: Status describes the whole controller, and Keys its
+// objects. controller-runtime exposes neither, so both are inferred from the
+// recorded reconciles, the informers and the queue.
+
+// queueStats returns the statistics of the controller's queue, and the queue
+// itself. On a standby, or if the queue is not from NewQueue, it returns only
+// the length and nil.
 func (o *observedController) queueStats() (workqueue.Stats, *workqueue.Queue[reconcile.Request]) {
 	started := o.wrapper.started.Load()
 	if started == nil {
@@ -30,8 +37,8 @@ func (o *observedController) queueStats() (workqueue.Stats, *workqueue.Queue[rec
 	return workqueue.Stats{Queued: started.queue.Len()}, nil
 }
 
-// isStandby reports whether the controller waits for the election. One that has
-// reconciled before it evidently needs no leadership.
+// isStandby reports whether the controller is waiting for leader election. A
+// controller that reconciles before the election evidently does not need it.
 func (o *observedController) isStandby() bool {
 	return o.settings.awaitsElection() && !chans.IsClosed(o.wrapper.called)
 }
@@ -60,7 +67,10 @@ func (o *observedController) Status() telemetry.Status {
 	stats, own := o.queueStats()
 	s.Queue = stats
 	s.LengthOnly = own == nil
-	o.addInformers(&s)
+
+	primary := o.wrapper.primaryInformers()
+	s.Informers = o.describeInformers(primary)
+	o.setStartupState(&s, primary)
 
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -71,25 +81,35 @@ func (o *observedController) Status() telemetry.Status {
 	return s
 }
 
-// addInformers adds the informers of For and of the tracked reads to a status,
-// and says what the controller is waiting for.
-func (o *observedController) addInformers(s *telemetry.Status) {
-	w := o.wrapper
-	primary := w.primaryInformers()
+// describeInformers describes primary, the informers of For, followed by those
+// of the tracked reads in the order of their names.
+func (o *observedController) describeInformers(
+	primary []*dropin.SharedIndexInformer,
+) (all []telemetry.Informer) {
 	for _, i := range primary {
-		s.Informers = append(s.Informers, describeInformer(i))
+		all = append(all, describeInformer(i))
 	}
 
+	w := o.wrapper
 	w.mu.Lock()
 	followed := slices.Collect(maps.Keys(w.followed))
 	w.mu.Unlock()
 	for _, i := range followed {
 		if !slices.Contains(primary, i) && !i.IsStopped() {
-			s.Informers = append(s.Informers, describeInformer(i))
+			all = append(all, describeInformer(i))
 		}
 	}
-	slices.SortFunc(s.Informers[len(primary):], byName)
+	slices.SortFunc(all[len(primary):], byName)
+	return all
+}
 
+// setStartupState records in s whether the controller has started, or else what
+// it is waiting for. s.Queue and s.Informers must be set. It adds any further
+// informers that may be holding the controller up.
+func (o *observedController) setStartupState(
+	s *telemetry.Status, primary []*dropin.SharedIndexInformer,
+) {
+	// A reconcile proves that the controller has started.
 	o.mu.Lock()
 	s.Synced = o.begun > 0
 	o.mu.Unlock()
@@ -98,10 +118,11 @@ func (o *observedController) addInformers(s *telemetry.Status) {
 		return
 	}
 
-	// Only work that is left undone shows that the workers have not started. An
-	// informer that another controller has added since their start stops nothing.
-	isListed := len(primary) > 0 && !slices.ContainsFunc(s.Informers, isUnsynced)
-	if isListed && s.Queue.Queued == 0 {
+	// If its own informers have synced and nothing is queued, the controller may
+	// simply be idle. It then counts as started, even if another controller has
+	// since added an informer that is not synced.
+	haveSynced := len(primary) > 0 && !slices.ContainsFunc(s.Informers, isUnsynced)
+	if haveSynced && s.Queue.Queued == 0 {
 		s.Synced = true
 		return
 	}
@@ -116,7 +137,7 @@ func (o *observedController) addInformers(s *telemetry.Status) {
 		}
 	}
 
-	if w.started.Load() == nil || slices.ContainsFunc(s.Informers, isUnsynced) {
+	if o.wrapper.started.Load() == nil || slices.ContainsFunc(s.Informers, isUnsynced) {
 		s.Waiting = telemetry.WaitingFor(s.Informers)
 		return
 	}
@@ -141,11 +162,10 @@ func (o *observedController) Keys() (keys []telemetry.KeyStatus) {
 	}
 
 	for _, run := range o.runs.Stats().Running {
-		before := last[run.Item].describe()
-		add(run.Item, telemetry.KeyStatus{
-			State: telemetry.Running, Since: run.Started, Stuck: run.Stuck, Stack: run.Stack,
-			Failing: before.Failing, Tries: before.Tries, Error: before.Error,
-		})
+		s := last[run.Item].describeRunning(run.Started)
+		s.Stuck = run.Stuck
+		s.Stack = run.Stack
+		add(run.Item, s)
 	}
 
 	stats, own := o.queueStats()
@@ -162,7 +182,8 @@ func (o *observedController) Keys() (keys []telemetry.KeyStatus) {
 	mayBeQueued := own == nil && stats.Queued > 0
 	for k, run := range last {
 		s := run.describe()
-		if isDue := !run.due.IsZero() && time.Since(run.due) > 0; isDue && mayBeQueued {
+		isDue := !run.due.IsZero() && time.Since(run.due) > 0
+		if isDue && mayBeQueued {
 			s = telemetry.KeyStatus{State: telemetry.Queued, Since: run.due}
 		}
 		add(k, s)
@@ -172,8 +193,9 @@ func (o *observedController) Keys() (keys []telemetry.KeyStatus) {
 		return keys
 	}
 	for k := range o.Objects {
-		// A change that has queued nothing leaves its object done. Most are
-		// writes of the status, which a predicate drops.
+		// An object that changed since its last reconcile is outdated only if it
+		// may be queued. Otherwise a predicate dropped the change, as is common for
+		// writes of the status.
 		if state := o.versions.State(k); state != telemetry.Outdated || mayBeQueued {
 			add(k, telemetry.KeyStatus{State: state})
 		}
@@ -181,7 +203,7 @@ func (o *observedController) Keys() (keys []telemetry.KeyStatus) {
 	return keys
 }
 
-// stateAfter has the state in which each outcome leaves a key.
+// stateAfter holds the state in which each outcome leaves a key.
 var stateAfter = map[workqueue.Outcome]telemetry.State{
 	workqueue.Requeued: telemetry.Scheduled,
 	workqueue.Retried:  telemetry.Retrying,
@@ -199,6 +221,18 @@ func (l lastRun) describe() telemetry.KeyStatus {
 		s.Stack = keystatus.PanicStack(l.err)
 	}
 	return s
+}
+
+// describeRunning is like describe for a key that is being reconciled again.
+func (l lastRun) describeRunning(since time.Time) telemetry.KeyStatus {
+	before := l.describe()
+	return telemetry.KeyStatus{
+		State:   telemetry.Running,
+		Since:   since,
+		Failing: before.Failing,
+		Tries:   before.Tries,
+		Error:   before.Error,
+	}
 }
 
 // describePending is like describe for a key that is queued or delayed.

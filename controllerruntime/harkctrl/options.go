@@ -2,13 +2,34 @@ package harkctrl
 
 import (
 	"cmp"
+	"maps"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 )
 
-// namespacesOf returns the namespaces that the options name for a kind.
+// controller-runtime's cache does not reveal how it has resolved its options.
+// Hark's reader needs two of the results, and derives them again here: the
+// namespaces in which a kind is cached, and whether reads copy its objects.
+
+// keepOptions stores the options for later reads. It copies their namespace
+// maps, so that later changes to those maps do not affect the reads.
+func (c *harkCache) keepOptions(o cache.Options) {
+	c.options = o
+	c.options.DefaultNamespaces = maps.Clone(o.DefaultNamespaces)
+
+	c.byObject = map[schema.GroupVersionKind]cache.ByObject{}
+	for object, config := range o.ByObject {
+		gvk, _ := apiutil.GVKForObject(object, o.Scheme) // cache.New returns the error
+		config.Namespaces = maps.Clone(config.Namespaces)
+		c.byObject[gvk] = config
+	}
+}
+
+// namespacesOf returns the namespaces that the options name for a kind. An
+// empty result means all namespaces.
 func (c *harkCache) namespacesOf(gvk schema.GroupVersionKind) map[string]cache.Config {
 	if own := c.byObject[gvk].Namespaces; own != nil {
 		return own
@@ -24,11 +45,12 @@ func (c *harkCache) lacksNamespace(gvk schema.GroupVersionKind, namespace string
 	return len(named) > 0 && !isNamed && !hasOthers
 }
 
-// sharesObjects reports whether the options have UnsafeDisableDeepCopy for the
+// sharesObjects reports whether the options set UnsafeDisableDeepCopy for the
 // objects of a kind in a namespace.
 func (c *harkCache) sharesObjects(gvk schema.GroupVersionKind, namespace string) bool {
 	var ofKind, ofAllKinds cache.Config
 	if named := c.namespacesOf(gvk); namespace != "" && len(named) > 0 {
+		// The entry AllNamespaces applies to every namespace without its own.
 		if _, isNamed := named[namespace]; !isNamed {
 			namespace = cache.AllNamespaces
 		}

@@ -13,10 +13,17 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// findPrimary sets primary, unless it is set already. It also adds handlers that
-// forget a key when its object is deleted. A reconcile cannot be relied on for
-// that, because a predicate may hide the deletion from the controller.
-func (w *Wrapper) findPrimary(ctx context.Context) error {
+// The primary informers of a Wrapper hold the objects that its controller
+// reconciles: those of WrapOptions.For. There is one for each namespace that
+// the cache is configured for. The Wrapper watches them in order to report
+// changes to the observers, and to free what it remembers about deleted
+// objects.
+
+// watchPrimary finds the primary informers and adds a handler to each, unless
+// that is done already. The handler forgets a key when its object is deleted. A
+// reconcile cannot be relied on for that, because a predicate may hide the
+// deletion from the controller.
+func (w *Wrapper) watchPrimary(ctx context.Context) error {
 	if w.primary.Load() != nil {
 		return nil
 	}
@@ -31,12 +38,13 @@ func (w *Wrapper) findPrimary(ctx context.Context) error {
 	}
 
 	// Several workers may get here at once, and only one must add the handlers.
-	if !w.primary.CompareAndSwap(nil, &informers) {
+	isFirst := w.primary.CompareAndSwap(nil, &informers)
+	if !isFirst {
 		return nil
 	}
 
 	for _, i := range informers {
-		w.handle(i, nil, func(e informer.Event) {
+		w.addHandler(i, nil, func(e informer.Event) {
 			w.observed.Load().reportChange(i, e)
 			if e.Type == watch.EventDeleted {
 				w.forgetIfGone(e.Key)
@@ -45,7 +53,7 @@ func (w *Wrapper) findPrimary(ctx context.Context) error {
 	}
 
 	if observed := w.observed.Load(); observed != nil {
-		go observed.awaitFirstList()
+		go observed.rememberFirstList()
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
@@ -65,9 +66,12 @@ type queue[T comparable] struct {
 	limiter clientqueue.TypedRateLimiter[T]
 	logger  logr.Logger
 	metrics *queueMetrics[T]
+
 	// stopped is closed by the first ShutDown. Get hands out nothing after that.
-	stopped       chan struct{}
-	stop          sync.Once
+	stopped  chan struct{}
+	stopOnce sync.Once
+
+	// logPriorities limits the message about merged priorities to one.
 	logPriorities sync.Once
 }
 
@@ -88,15 +92,7 @@ func (q *queue[T]) AddRateLimited(item T) {
 func (q *queue[T]) AddWithOpts(o priorityqueue.AddOpts, items ...T) {
 	class := q.classOf(ptr.Deref(o.Priority, 0))
 	for _, item := range items {
-		delay := o.After
-		if o.RateLimited {
-			// A delay of 0 would select the inner queue's endless backoff.
-			pause := max(q.limiter.When(item), time.Nanosecond)
-			if delay <= 0 || pause < delay {
-				delay = pause
-			}
-		}
-
+		delay := q.nextDelay(item, o)
 		if delay > 0 {
 			q.metrics.retries.Inc()
 		}
@@ -108,8 +104,24 @@ func (q *queue[T]) AddWithOpts(o priorityqueue.AddOpts, items ...T) {
 	}
 }
 
-// classOf returns the class for a priority. It never returns Urgent, because
-// that class could starve other work.
+// nextDelay returns how long an added item must wait. With o.RateLimited, it
+// also counts a failure in the limiter.
+func (q *queue[T]) nextDelay(item T, o priorityqueue.AddOpts) time.Duration {
+	if !o.RateLimited {
+		return o.After
+	}
+
+	// A delay of 0 would select the inner queue's endless backoff.
+	pause := max(q.limiter.When(item), time.Nanosecond)
+	if o.After > 0 {
+		return min(pause, o.After)
+	}
+	return pause
+}
+
+// classOf returns the inner queue's class for a priority, and logs the first
+// priority that has no exact match. It never returns Urgent, because that class
+// could starve other work.
 func (q *queue[T]) classOf(priority int) workqueue.Class {
 	if priority != 0 && priority != handler.LowPriority {
 		q.logPriorities.Do(func() {
@@ -134,10 +146,8 @@ func (q *queue[T]) Get() (item T, shutdown bool) {
 // queue does. Otherwise a manager that stops would reconcile its whole backlog
 // with a context that has ended.
 func (q *queue[T]) GetWithPriority() (item T, priority int, shutdown bool) {
-	select {
-	case <-q.stopped:
+	if chans.IsClosed(q.stopped) {
 		return item, 0, true
-	default:
 	}
 
 	item, shutdown = q.inner.Get()
@@ -171,7 +181,7 @@ func (q *queue[T]) Len() int { return q.inner.Len() }
 func (q *queue[T]) ShuttingDown() bool { return q.inner.ShuttingDown() }
 
 func (q *queue[T]) ShutDown() {
-	q.stop.Do(func() { close(q.stopped) })
+	q.stopOnce.Do(func() { close(q.stopped) })
 	q.inner.ShutDown()
 }
 

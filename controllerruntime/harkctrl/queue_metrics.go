@@ -17,9 +17,10 @@ import (
 // client-go update their unfinished work at the same interval.
 const updateInterval = 500 * time.Millisecond
 
-// queueMetrics writes to the collectors that controller-runtime has registered.
-// It cannot register its own, because the names workqueue_… are taken, and users'
-// dashboards and alerts expect those names.
+// queueMetrics reports the metrics of a queue from NewQueue, through the
+// collectors that controller-runtime has registered. It cannot register its
+// own, because the names workqueue_… are taken, and users' dashboards and
+// alerts expect those names.
 //
 // The provider of these collectors is in an internal package, which is why
 // stockMetricsProvider and newDepthGauge have to reach it indirectly.
@@ -34,7 +35,7 @@ type queueMetrics[T comparable] struct {
 	shownDepths map[int]int // by priority
 
 	mu      sync.Mutex
-	started map[T]time.Time // of the items between Get and Done
+	started map[T]time.Time // when each item was handed out, until its Done
 }
 
 func newQueueMetrics[T comparable](name string, logger logr.Logger) *queueMetrics[T] {
@@ -52,7 +53,7 @@ func newQueueMetrics[T comparable](name string, logger logr.Logger) *queueMetric
 	}
 }
 
-// begin records that a worker has got an item.
+// begin records that a worker has taken an item.
 func (m *queueMetrics[T]) begin(run workqueue.Attempt[T]) {
 	m.waits.Observe(run.Waited.Seconds())
 
@@ -95,7 +96,9 @@ func (m *queueMetrics[T]) updateUntil(stopped <-chan struct{}, q *workqueue.Queu
 	}
 }
 
-// countAdds counts an item when it is due, as controller-runtime does.
+// countAdds brings the counter of adds up to date. As in controller-runtime, an
+// item counts once it is due, so the total is the items that were delivered
+// plus those that wait for a worker.
 func (m *queueMetrics[T]) countAdds(stats workqueue.Stats) {
 	for m.shownAdds < stats.Delivered+uint64(stats.Queued) {
 		m.adds.Inc()
@@ -127,6 +130,7 @@ func (m *queueMetrics[T]) setDepths(stats workqueue.Stats) {
 	m.setDepth(0, stats.Queued-stats.QueuedRoutine)
 }
 
+// setDepth sets the series of one priority.
 func (m *queueMetrics[T]) setDepth(priority, depth int) {
 	// Create the series, even if no item is ever waiting at the time of an update.
 	if _, exists := m.shownDepths[priority]; !exists {

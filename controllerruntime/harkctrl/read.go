@@ -25,6 +25,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file replaces controller-runtime's own reader, the "stock" reader. A
+// read finds its informers, records itself if it comes from a wrapped
+// Reconciler, waits for the process's own writes, and decodes only the objects
+// that it returns.
+//
 // A read that is bound to fail is passed on to the stock reader, which can read
 // Hark's informers too. The errors are therefore exactly those of
 // controller-runtime.
@@ -51,15 +56,17 @@ func (c *harkCache) Get(
 		return err
 	}
 
-	if !c.get(run, i, key, into, new(client.GetOptions).ApplyOptions(options)) {
+	o := new(client.GetOptions).ApplyOptions(options)
+	if isDone := c.tryGet(run, i, key, into, o); !isDone {
 		return c.Cache.Get(ctx, key, into, options...)
 	}
 	return nil
 }
 
-// get copies an object from an informer to into. It returns false if the stock
-// reader must answer instead, because the object is missing or has another type.
-func (c *harkCache) get(
+// tryGet copies an object from an informer to into. It returns false if the
+// stock reader must answer instead, because the object is missing or has
+// another type.
+func (c *harkCache) tryGet(
 	r *run,
 	i *dropin.SharedIndexInformer,
 	key client.ObjectKey,
@@ -133,7 +140,7 @@ func (c *harkCache) List(
 		}
 	}
 
-	items, isDone := c.list(run, informers, gvk, terms, o)
+	items, isDone := c.tryList(run, informers, gvk, terms, o)
 	if !isDone {
 		return c.Cache.List(ctx, into, options...)
 	}
@@ -150,30 +157,25 @@ func setItems(into client.ObjectList, items []runtime.Object) error {
 	return nil
 }
 
-// list returns the matching objects of some informers. isDone is false if the
+// tryList returns the matching objects of some informers. isDone is false if the
 // stock reader must answer instead.
-func (c *harkCache) list(
+func (c *harkCache) tryList(
 	r *run,
 	informers []*dropin.SharedIndexInformer,
 	gvk schema.GroupVersionKind,
 	terms []informer.Term,
 	o *client.ListOptions,
 ) (items []runtime.Object, isDone bool) {
+	if len(informers) == 0 {
+		return nil, false
+	}
+
 	// The length of the whole list decides what stays decoded, so the objects of
 	// all namespaces are found before any is decoded.
 	byInformer := make([][]*wire.Object, len(informers))
-	length := 0
-	for at, i := range informers {
-		left := max(int(o.Limit)-length, 0)
-		if o.Limit > 0 && left == 0 {
-			break
-		}
-		found, err := i.Select(terms, o.LabelSelector, left)
-		if err != nil {
-			return nil, false
-		}
-		byInformer[at] = found
-		length += len(found)
+	length, err := selectInto(byInformer, informers, terms, o)
+	if err != nil {
+		return nil, false
 	}
 
 	items = make([]runtime.Object, 0, length)
@@ -190,7 +192,35 @@ func (c *harkCache) list(
 			items = append(items, valueOf(i, gvk, object, isShared, length))
 		}
 	}
-	return items, len(informers) > 0 && !slices.Contains(items, nil)
+
+	// An item is nil if the transform did not return a runtime.Object.
+	return items, !slices.Contains(items, nil)
+}
+
+// selectInto sets each element of byInformer to the matching objects of the
+// informer at the same position. It stops at o.Limit, and returns the total
+// number of objects.
+func selectInto(
+	byInformer [][]*wire.Object,
+	informers []*dropin.SharedIndexInformer,
+	terms []informer.Term,
+	o *client.ListOptions,
+) (total int, err error) {
+	for at, i := range informers {
+		// Without a limit, left is 0, which also means no limit to Select.
+		left := max(int(o.Limit)-total, 0)
+		if o.Limit > 0 && left == 0 {
+			break
+		}
+
+		found, err := i.Select(terms, o.LabelSelector, left)
+		if err != nil {
+			return 0, err
+		}
+		byInformer[at] = found
+		total += len(found)
+	}
+	return total, nil
 }
 
 // itemOf returns the kind of a list's items and an empty one, or nil if the
@@ -234,8 +264,9 @@ const (
 	continueToken = "continue-not-supported"
 )
 
-// termsOf returns the namespace and the fields of a list, as the indexes of the
-// stock cache have them.
+// termsOf translates the namespace and the field selector of a list into
+// lookups in the stock cache's indexes. isSupported is false for a continue
+// token, and for a field selector that is not made of exact matches.
 func termsOf(o *client.ListOptions) (terms []informer.Term, isSupported bool) {
 	switch {
 	case o.Continue != "":

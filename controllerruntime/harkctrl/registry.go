@@ -8,9 +8,10 @@ import (
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 )
 
-// A manager has no method that lists its controllers or their workers, so only
-// these metrics tell. Their help texts and labels must equal controller-runtime's,
-// or findMetric does not find them.
+// The observers and the checks of a Wrapper need to know a manager's
+// controllers and their workers. A manager has no method for that, so this
+// package reads controller-runtime's own ("stock") metrics. The help texts and
+// labels below must equal the originals, or findMetric does not find them.
 var (
 	stockRuns = findMetric("controller_runtime_reconcile_total",
 		"Total number of reconciliations per controller", "controller", "result")

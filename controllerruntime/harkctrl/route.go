@@ -18,9 +18,10 @@ import (
 	"github.com/gocampus/hark/internal/dropin"
 )
 
-// The stock cache has an informer for each kind and configured namespace. A read
-// needs the right one, in order to wait for own writes, to be tracked, and to
-// decode only what it returns. But the cache's API cannot name that informer:
+// controller-runtime's own cache, the "stock" cache, has an informer for each
+// kind and configured namespace. A read needs the right one, in order to wait
+// for the process's writes, to be tracked, and to decode only what it returns.
+// But the cache's API cannot name that informer:
 //
 //   - GetInformer returns the informers of all namespaces inside a private type.
 //     It also starts them all and waits for them, so one forbidden namespace
@@ -47,7 +48,8 @@ import (
 // on unchanged (see partsOf). contributing/undocumented.md names their test. An
 // accessor for the informer of one namespace would replace both.
 
-// routeName is the name of no object, because the API server forbids "%" in names.
+// routeName cannot be the name of an object, because the API server forbids "%"
+// in names.
 const routeName = "%route"
 
 // routeError carries an informer through the stock cache to informerFor.
@@ -78,7 +80,10 @@ func (c *harkCache) informerFor(
 
 // GetIndexer implements toolscache.SharedIndexInformer.
 func (i *cachedInformer) GetIndexer() toolscache.Indexer {
-	return routingIndexer{i.SharedIndexInformer.GetIndexer(), i.SharedIndexInformer}
+	return routingIndexer{
+		Indexer:  i.SharedIndexInformer.GetIndexer(),
+		informer: i.SharedIndexInformer,
+	}
 }
 
 // routingIndexer answers a lookup of routeName with a routeError.
@@ -134,7 +139,8 @@ func partsOf(all cache.Informer) (parts []*dropin.SharedIndexInformer) {
 	return parts
 }
 
-// AddIndexers implements toolscache.SharedIndexInformer.
+// AddIndexers implements toolscache.SharedIndexInformer. A call from partsOf
+// adds no index, and only reports the informer.
 func (i *cachedInformer) AddIndexers(indexers toolscache.Indexers) error {
 	if report := indexers[routeName]; report != nil {
 		_, err := report(i.SharedIndexInformer)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -26,19 +27,21 @@ import (
 // this file turn such mistakes into errors.
 
 var (
-	errNoSource = errors.New(
-		"the controller lacks its Source: add WatchesRawSource(wrapper.Source()), or Watch(wrapper.Source())")
-	errNoReconciler = errors.New(
-		"the controller lacks its Reconciler: pass wrapper.Reconciler() to Complete, or to controller.New")
-	errForeignCache = errors.New(
-		"the cache is not Hark's: make the manager with harkctrl.NewManager, also in tests")
+	errNoSource = errors.New("the controller lacks its Source: " +
+		"add WatchesRawSource(wrapper.Source()), or Watch(wrapper.Source())")
+	errNoReconciler = errors.New("the controller lacks its Reconciler: " +
+		"pass wrapper.Reconciler() to Complete, or to controller.New")
+	errForeignCache = errors.New("the cache is not Hark's: " +
+		"make the manager with harkctrl.NewManager, also in tests")
 )
 
+// setupError adds to an error which Wrapper it concerns.
 func (w *Wrapper) setupError(err error) error {
 	return fmt.Errorf("harkctrl: the wrapper for %s: %w", w.kind.Kind, err)
 }
 
-// wrapperRunnable runs with the manager, also on a standby.
+// wrapperRunnable runs the checks and the observers of a Wrapper. The manager
+// starts it even if it is not the leader, and stops if a check fails.
 type wrapperRunnable struct{ wrapper *Wrapper }
 
 // NeedLeaderElection implements manager.LeaderElectionRunnable.
@@ -52,10 +55,11 @@ func (r wrapperRunnable) Start(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 
-	if observed := w.attach(ctx); observed != nil {
+	observed := w.attach(ctx)
+	if observed != nil {
 		running.Go(func() { observed.run(ctx) })
 	}
-	if err := w.checkSetup(ctx); err != nil {
+	if err := w.setUp(ctx); err != nil {
 		return w.setupError(err)
 	}
 
@@ -69,6 +73,7 @@ func (r wrapperRunnable) Start(ctx context.Context) error {
 		}
 	}
 
+	// Returning would stop the observers.
 	select {
 	case <-ctx.Done():
 	case <-w.stopped:
@@ -111,6 +116,7 @@ func (w *Wrapper) checkName(settings *managerSettings) error {
 		return fmt.Errorf("no controller is named %q: %s, one of %q", name, remedy, names)
 	}
 
+	// Of two wrappers with one name, the earlier finds the channel of the later.
 	last, _ := settings.wrapped.Load(name)
 	stopped, isAttached := last.(chan struct{})
 	isShared := isAttached && stopped != w.stopped && !chans.IsClosed(stopped)
@@ -125,15 +131,16 @@ func (w *Wrapper) checkName(settings *managerSettings) error {
 // of Wrap can use the Wrapper.
 const setupGrace = 10 * time.Second
 
-// checkSetup makes the checks that need no running controller.
-func (w *Wrapper) checkSetup(ctx context.Context) error {
+// setUp prepares the tracked kinds, and makes the checks that need no running
+// controller.
+func (w *Wrapper) setUp(ctx context.Context) error {
 	settings := settingsOf(ctx)
 	if settings == nil {
 		return errForeignCache
 	}
 
 	for _, example := range slices.Concat(w.options.Reads, w.options.OnDemand) {
-		if err := w.checkTracked(ctx, example, &settings.options); err != nil {
+		if err := w.prepareTracked(ctx, example, &settings.options); err != nil {
 			return fmt.Errorf("the reads of %T cannot be tracked: %w", example, err)
 		}
 	}
@@ -150,12 +157,32 @@ func (w *Wrapper) checkSetup(ctx context.Context) error {
 	return nil
 }
 
-// checkTracked checks the manager's options for a tracked kind. It starts its
-// informer if a read would not.
-func (w *Wrapper) checkTracked(
+// prepareTracked checks the manager's options for a tracked kind, and starts
+// the kind's informer if a read would not.
+func (w *Wrapper) prepareTracked(
 	ctx context.Context, example client.Object, o *manager.Options,
 ) error {
 	gvk, _ := apiutil.GVKForObject(example, w.manager.GetScheme()) // Wrap has found it
+	if err := w.checkTracked(example, gvk, o); err != nil {
+		return err
+	}
+
+	// With this option, a read fails instead of starting the informer.
+	if !o.Cache.ReaderFailOnMissingInformer {
+		return nil
+	}
+	if w.tracking[gvk.GroupKind()] == onDemand {
+		example = metadataOf(gvk)
+	}
+	_, err := w.manager.GetCache().GetInformer(ctx, example, cache.BlockUntilSynced(false))
+	return err
+}
+
+// checkTracked returns an error that says why the reads of a kind cannot be
+// tracked under the manager's options, or nil if they can.
+func (w *Wrapper) checkTracked(
+	example client.Object, gvk schema.GroupVersionKind, o *manager.Options,
+) error {
 	hasSameKind := func(other client.Object) bool {
 		otherKind, _ := apiutil.GVKForObject(other, w.manager.GetScheme())
 		return otherKind == gvk
@@ -172,17 +199,10 @@ func (w *Wrapper) checkTracked(
 	if w.tracking[gvk.GroupKind()] == onDemand {
 		for other, config := range o.Cache.ByObject {
 			if hasSameKind(other) && config.Transform != nil {
-				return errors.New(
-					"its Transform would get only metadata: remove that, or move the kind from OnDemand to Reads")
+				return errors.New("its Transform would get only metadata: " +
+					"remove that, or move the kind from OnDemand to Reads")
 			}
 		}
-		example = metadataOf(gvk)
 	}
-
-	// With this option, a read fails instead of starting the informer.
-	if !o.Cache.ReaderFailOnMissingInformer {
-		return nil
-	}
-	_, err := w.manager.GetCache().GetInformer(ctx, example, cache.BlockUntilSynced(false))
-	return err
+	return nil
 }

@@ -7,9 +7,7 @@ import (
 	"sync"
 
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/encoding/wire"
@@ -21,15 +19,25 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file implements WrapOptions.Reads. For example, if Secrets are tracked,
+// and the reconcile of web/app gets the Secret web/token:
+//
+//  1. The cache finds the run in the context of Get, and calls recordGet.
+//  2. On the first such read, follow adds a handler to the informer of Secrets.
+//  3. The Wrapper's reads.Tracker notes that web/app has read web/token.
+//  4. When web/token changes, the handler asks the tracker for its readers, and
+//     adds web/app to the controller's queue.
+
 // run is one call of a wrapped Reconciler. The cache finds it in the context of
 // a read. A nil *run records nothing.
 type run struct {
 	wrapper *Wrapper
-	key     watch.Key
-	reads   reads.Run
+	key     watch.Key          // the object that is reconciled
+	reads   reads.Run          // identifies the run to the tracker
 	secrets *telemetry.Secrets // nil unless an observer may show the error
 }
 
+// runKey is the context key of a *run.
 type runKey struct{}
 
 // runOf returns the run of a context, or nil.
@@ -38,7 +46,9 @@ func runOf(ctx context.Context) *run {
 	return r
 }
 
-// noteRead is called with the objects that a read has found.
+// noteRead is called with the objects that a read returns. It remembers the
+// Secrets among them, and calls followDeletion if the reconciled object was
+// read from an informer other than that of For.
 func (r *run) noteRead(i *dropin.SharedIndexInformer, objects ...*wire.Object) {
 	if r == nil {
 		return
@@ -58,9 +68,10 @@ func (r *run) noteRead(i *dropin.SharedIndexInformer, objects ...*wire.Object) {
 	}
 }
 
-// followDeletion has a key reconciled when its object leaves an informer of
-// another form than For. The tracker cannot do that if this form is late,
-// because it forgets the key as soon as the informer of For loses the object.
+// followDeletion arranges for a key to be reconciled when its object leaves i,
+// which holds the kind of For in another form: typed, unstructured or metadata.
+// The tracker cannot do that if i lags behind, because it forgets the key as
+// soon as the informer of For loses the object.
 func (w *Wrapper) followDeletion(i *dropin.SharedIndexInformer, name watch.Key) {
 	w.mu.Lock()
 	tracked := w.followed[i]
@@ -80,7 +91,7 @@ func (w *Wrapper) followDeletion(i *dropin.SharedIndexInformer, name watch.Key) 
 // the registration.
 func (w *Wrapper) requeueOwnReader(t *trackedInformer, name watch.Key) {
 	if _, hasRead := t.ownReaders.LoadAndDelete(name); hasRead {
-		w.started.Load().queue.Add(reconcile.Request{NamespacedName: types.NamespacedName(name)})
+		w.enqueue(name)
 	}
 }
 
@@ -97,7 +108,8 @@ func (r *run) recordGet(
 	// The reconciled object itself is not tracked, because the predicates of For
 	// decide which of its changes matter.
 	name := nameIn(i, key)
-	if isOwnObject := name == r.key && slices.Contains(r.wrapper.primaryInformers(), i); isOwnObject {
+	isOwnObject := name == r.key && slices.Contains(r.wrapper.primaryInformers(), i)
+	if isOwnObject {
 		return reads.Record{}
 	}
 	return tracked.reads.RecordGet(r.reads, name)
@@ -114,7 +126,8 @@ func (r *run) recordList(
 	return tracked.reads.RecordList(r.reads, tracked.queryOf(o))
 }
 
-// nameIn drops the namespace for a kind that has none, as the stock cache does.
+// nameIn returns the key under which an informer stores an object. Like
+// controller-runtime, it ignores the namespace for a cluster-scoped kind.
 func nameIn(i *dropin.SharedIndexInformer, key client.ObjectKey) watch.Key {
 	if !i.Selection().Namespaced() {
 		key.Namespace = ""
@@ -158,9 +171,14 @@ func (w *Wrapper) forgetStoppedInformers() {
 type trackedInformer struct {
 	informer      *dropin.SharedIndexInformer
 	reads         *reads.Kind
-	indexes       sync.Map // the *reads.Index of each field
-	ownReaders    sync.Map // the keys of followDeletion, while their objects exist
 	removeHandler func()
+
+	// indexes maps the name of a field to its *reads.Index.
+	indexes sync.Map
+
+	// ownReaders is the set of the watch.Keys that followDeletion has registered.
+	// A key stays until its object leaves the informer.
+	ownReaders sync.Map
 }
 
 // follow adds a handler to an informer that queues the readers of each changed
@@ -174,16 +192,15 @@ func (w *Wrapper) follow(c *harkCache, i *dropin.SharedIndexInformer) *trackedIn
 		Informers: []*reads.Source{{Informer: i.Core(), Content: content}},
 	})
 
-	queue := w.started.Load().queue
 	enqueue := func(readers []resourcekey.Key) {
 		for _, reader := range readers {
-			queue.Add(reconcile.Request{NamespacedName: types.NamespacedName(reader.Key)})
+			w.enqueue(reader.Key)
 		}
 	}
 	// After a long outage, a reconcile may have read a write that no event shows.
 	enqueueAll := func() { enqueue(w.tracker.AllReaders()) }
 
-	t.removeHandler = w.handle(i, enqueueAll, func(e informer.Event) {
+	t.removeHandler = w.addHandler(i, enqueueAll, func(e informer.Event) {
 		// An initial event is not a change.
 		if e.Cause == watch.CauseInitial {
 			return

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 	clientqueue "k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
@@ -30,16 +31,19 @@ type WrapOptions struct {
 	// For is the kind that the controller reconciles, in the form in which it
 	// watches it. It is required.
 	For client.Object
+
 	// Name must be that of the controller, by which observers find its number of
 	// workers. "" means the kind of For in lower case, as for a builder without
 	// Named.
 	Name string
+
 	// Reads are kinds whose reads are tracked, such as &corev1.Secret{}. An
-	// object is reconciled again when something that its reconcile has got from
+	// object is reconciled again when something that its reconcile has read from
 	// the cache changes or is deleted, when a missing one is created, and when
 	// one enters or leaves a list. So the kind needs no watch, index or mapping
 	// function. A read counts only if it has the context of Reconcile.
 	Reads []client.Object
+
 	// OnDemand is like Reads, but the cache watches only the metadata of these
 	// kinds. A read fetches an object when it is new or has changed, so it may
 	// return the error of that request. The content is kept while a reconciled
@@ -54,30 +58,32 @@ type WrapOptions struct {
 // requests to the controller's queue. Give one controller both its
 // [Wrapper.Source] and its [Wrapper.Reconciler].
 type Wrapper struct {
+	// Wrap sets these fields, and they never change.
 	reconciler reconcile.Reconciler
 	manager    manager.Manager
 	options    WrapOptions
-	kind       schema.GroupVersionKind // of For
-	// tracking has the kinds of Reads and OnDemand. Only Wrap changes it.
-	tracking map[schema.GroupKind]trackingMode
-	tracker  *reads.Tracker
+	kind       schema.GroupVersionKind           // the kind of For
+	tracking   map[schema.GroupKind]trackingMode // the kinds of Reads and OnDemand
+	tracker    *reads.Tracker                    // remembers what each reconcile has read
 
+	// Source and Reconciler set these flags, for the checks in setup.go.
 	gaveSource, gaveReconciler atomic.Bool
-	// started is set once, when the controller starts its sources.
-	started atomic.Pointer[startedSource]
-	// primary has the informers of For. It is set once, and stays nil while the
+
+	// These fields follow the life cycle of the controller.
+	started   atomic.Pointer[startedSource] // set once, when it starts its sources
+	called    chan struct{}                 // closed by its first reconcile
+	firstCall sync.Once                     // closes called
+	stopped   chan struct{}                 // closed when it stops
+
+	// primary holds the informers of For. It is set once, and stays nil while the
 	// server lacks the kind.
 	primary atomic.Pointer[[]*dropin.SharedIndexInformer]
 
-	// called is closed by the first reconcile.
-	called    chan struct{}
-	firstCall sync.Once
-	// stopped is closed when the controller stops.
-	stopped chan struct{}
-	// observed is set once by attach.
+	// observed is what the observers see. It is nil until attach sets it.
 	observed  atomic.Pointer[observedController]
 	attaching sync.Once
 
+	// mu guards followed, which holds each informer that a tracked read has used.
 	mu       sync.Mutex
 	followed map[*dropin.SharedIndexInformer]*trackedInformer
 }
@@ -96,14 +102,15 @@ type requestQueue = clientqueue.TypedRateLimitingInterface[reconcile.Request]
 // startedSource holds what the controller has passed to the wrapper's Source.
 type startedSource struct {
 	queue requestQueue
-	// onStop has a function called when the controller stops, as
+
+	// onStop registers a function to be called when the controller stops, as
 	// context.AfterFunc does.
 	onStop func(func()) (cancel func() bool)
 }
 
 // Wrap returns a Wrapper for a Reconciler. It returns an error if For is
 // missing, or the manager's scheme lacks a kind. The manager's Start returns one
-// if the manager is not from [NewManager], if a half of the Wrapper is not used,
+// if the manager is not from [NewManager], if Source or Reconciler is not used,
 // or if the manager's client would read a tracked kind from the server. Soon
 // after the first reconcile, it also returns one if no controller has the Name,
 // if another Wrapper has it too, or if nothing watches For.
@@ -169,6 +176,8 @@ func (w *Wrapper) Reconciler() reconcile.Reconciler {
 	return reconcile.Func(w.reconcile)
 }
 
+// wrapperSource is how a Wrapper obtains its controller's queue, and learns
+// when the controller starts and stops.
 type wrapperSource struct{ wrapper *Wrapper }
 
 // String names the source in the controller's log.
@@ -182,14 +191,15 @@ func (s wrapperSource) Start(ctx context.Context, queue requestQueue) error {
 	}
 
 	onStop := func(f func()) func() bool { return context.AfterFunc(ctx, f) }
-	if !w.started.CompareAndSwap(nil, &startedSource{queue, onStop}) {
+	isFirst := w.started.CompareAndSwap(nil, &startedSource{queue: queue, onStop: onStop})
+	if !isFirst {
 		return w.setupError(errors.New("its Source is used twice: call Wrap once for each controller"))
 	}
 	onStop(func() { close(w.stopped) })
 	w.attach(ctx)
 
 	// Other errors are left to the controller's own watch, which retries.
-	if err := w.findPrimary(ctx); errors.Is(err, errForeignCache) {
+	if err := w.watchPrimary(ctx); errors.Is(err, errForeignCache) {
 		return w.setupError(err)
 	}
 	return nil
@@ -206,7 +216,7 @@ func (w *Wrapper) reconcile(
 
 	// The kind may have been missing at the start. If it still is, the Reconciler
 	// gets the same error when it reads its object.
-	_ = w.findPrimary(ctx)
+	_ = w.watchPrimary(ctx)
 
 	key := resourcekey.Key{Key: watch.Key(request.NamespacedName)}
 	r := &run{wrapper: w, key: key.Key, reads: w.tracker.Begin(key)}
@@ -218,6 +228,7 @@ func (w *Wrapper) reconcile(
 		w.forgetIfGone(key.Key)
 	}()
 
+	// The observed controller calls the user's Reconciler in its turn.
 	next := w.reconciler
 	if observed := w.observed.Load(); observed != nil {
 		next = observed
@@ -227,13 +238,16 @@ func (w *Wrapper) reconcile(
 	return result, err
 }
 
-// handle adds a handler to an informer until the controller stops, or remove is
-// called.
-func (w *Wrapper) handle(
+// addHandler adds a handler to an informer, until the controller stops or
+// remove is called. The controller must have started. onMissedChanges may be
+// nil.
+func (w *Wrapper) addHandler(
 	i *dropin.SharedIndexInformer, onMissedChanges func(), handler func(informer.Event),
 ) (remove func()) {
 	added, err := i.Core().Handle(handler, informer.HandlerOptions{
-		Name: w.options.Name, MaxPending: delta.Unbounded, OnMissedChanges: onMissedChanges,
+		Name:            w.options.Name,
+		MaxPending:      delta.Unbounded,
+		OnMissedChanges: onMissedChanges,
 	})
 	if err != nil {
 		// The informer has stopped, and has no further events.
@@ -245,4 +259,9 @@ func (w *Wrapper) handle(
 		cancel()
 		added.Close()
 	}
+}
+
+// enqueue adds a request to the queue of the controller, which must have started.
+func (w *Wrapper) enqueue(name watch.Key) {
+	w.started.Load().queue.Add(reconcile.Request{NamespacedName: types.NamespacedName(name)})
 }
