@@ -1,6 +1,10 @@
 package wire
 
-import "google.golang.org/protobuf/encoding/protowire"
+import (
+	"bytes"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
 
 // byteEdit replaces the bytes [start, end) of an object by the varint of length,
 // or removes them if length is cut.
@@ -83,4 +87,68 @@ func appendEdited(dst, raw []byte, edits []byteEdit) []byte {
 		pos = e.end
 	}
 	return append(dst, raw[pos:]...)
+}
+
+// cutManagedFields consumes a metadata object, and adds the edits that remove
+// its managedFields to f. They are relative to start, where the whole object
+// begins. One comma must go with the member:
+//
+//	{"name":"a","managedFields":[]}    {"managedFields":[],"name":"a"}
+//	           ^^^^^^^^^^^^^^^^^^^      ^^^^^^^^^^^^^^^^^^^
+func (s *scanner) cutManagedFields(f *frame, start int) {
+	s.enterObjectOrArray()
+	kept := false // an earlier member stays
+	for first := true; ; first = false {
+		s.peekToken()
+		from := s.pos // the comma, or the key if first
+		key, ok := s.nextMember(first)
+		if !ok {
+			return
+		}
+
+		if s.keyBytes(key) != "managedFields" {
+			s.skipValue()
+			kept = true
+			continue
+		}
+
+		// If no member stays before this one, cut from its opening quote through
+		// the comma after it.
+		if !kept {
+			from = key.start - 1
+		}
+		s.skipValue()
+		to := s.pos
+		if !kept && s.peekToken() == ',' {
+			to = s.pos + 1
+		}
+
+		// Adjacent cuts become one edit.
+		if last := len(f.edits) - 1; last >= 0 && f.edits[last].end == from-start {
+			f.edits[last].end = to - start
+		} else {
+			f.edits = append(f.edits, byteEdit{from - start, to - start, cut})
+		}
+	}
+}
+
+// WithoutManagedFields returns a copy of o without metadata.managedFields, as a
+// reader returns it. It returns o if that fails.
+func (o *Object) WithoutManagedFields() *Object {
+	var cut *Object
+	var err error
+	if o.encoding == Protobuf {
+		r := reader{encoding: Protobuf, frame: frame{object: o.AppendBytes(nil)}}
+		cut, err = r.readObject()
+	} else {
+		// In JSON, the field is found while a frame is scanned, so wrap the
+		// object in a list.
+		list := append(o.AppendBytes([]byte(`{"items":[`)), "]}"...)
+		cut, err = NewListReader(bytes.NewReader(list), JSON, Options{MaxObject: len(list)}).Next()
+	}
+
+	if err != nil {
+		return o
+	}
+	return cut.Clone()
 }

@@ -1,6 +1,9 @@
 package wire
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
 
 // Error describes input that is malformed or cannot be read.
 type Error struct {
@@ -25,3 +28,23 @@ func (e *Error) Error() string {
 
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
+
+// shiftErrorOffset adds by to the offset of err.
+func shiftErrorOffset(err error, by int64) error {
+	if e, ok := errors.AsType[*Error](err); ok {
+		e.Offset += by
+	}
+	return err
+}
+
+// checkSize returns an error if a value is over the limit.
+func checkSize(what string, began, size int64, limit int) error {
+	if size <= int64(limit) {
+		return nil
+	}
+	return &Error{
+		Offset: began,
+		What:   fmt.Sprintf("%s of %d bytes is longer than the limit of %d", what, size, limit),
+		Object: true,
+	}
+}

@@ -1,102 +1,68 @@
 package wire
 
 import (
-	"cmp"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
-	"math"
 	"strings"
-
-	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Field numbers of runtime.Unknown, of lists and of metav1.Status, from the
-// generated.proto files of k8s.io/apimachinery.
-const (
-	unknownTypeMeta = 1
-	unknownRaw      = 2
-	typeMetaKind    = 2
-
-	listMetadata        = 1
-	listItems           = 2
-	listResourceVersion = 2
-	listContinue        = 3
-
-	statusKind    = "Status"
-	statusMessage = 3
-)
-
-// protobufListReader reads a list in protobuf, one field at a time, so that the
-// whole list is never in memory. The body looks like this:
-//
-//	"k8s\x00"
-//	runtime.Unknown     the envelope
-//	  1: typeMeta       its kind is, for example, "PodList"
-//	  2: raw            the list
-//	    1: metadata
-//	    2: items        once for each item
-type protobufListReader struct {
-	streamWindow
-	limit int
-
-	// inside is set while the fields belong to the list, not to the envelope.
-	inside bool
-
-	// end is the offset in the stream at which the list ends. Outside the list
-	// it is math.MaxInt64, because the envelope has no length.
-	end int64
-
-	// listed is set at the end of the list. Only then may the stream end.
-	listed bool
-
-	kind string
-	meta ListMeta
+// ListReader reads the items of a list. It keeps one item in memory. It is for
+// one goroutine.
+type ListReader struct {
+	reader
+	items interface {
+		frameSource
+		// listMeta returns the part of the list's metadata that was read so far.
+		listMeta() ListMeta
+	}
 }
 
-func newProtobufListReader(r io.Reader, limit int) *protobufListReader {
-	return &protobufListReader{streamWindow: streamWindow{r: r}, limit: limit, end: math.MaxInt64}
+// ListMeta is the metadata of a list.
+type ListMeta struct {
+	ResourceVersion string `json:"resourceVersion"`
+	Continue        string `json:"continue"`
 }
 
-func (p *protobufListReader) listMeta() ListMeta { return p.meta }
-
-func (p *protobufListReader) next(f *frame) error {
-	if p.offset == 0 {
-		if err := p.readPrefix(); err != nil {
-			return err
-		}
+// NewListReader returns a reader for the body of a list. It may read ahead.
+func NewListReader(r io.Reader, encoding Encoding, o Options) *ListReader {
+	l := &ListReader{reader: reader{encoding: encoding, keepManagedFields: o.KeepManagedFields}}
+	if encoding == JSON {
+		l.items = &jsonListReader{scanner: newStreamScanner(r, o.maxObjectSize())}
+	} else {
+		l.items = newProtobufListReader(r, o.maxObjectSize())
 	}
+	return l
+}
 
-	for {
-		// More fields of the envelope may follow the list.
-		if p.inside && p.offset == p.end {
-			p.inside = false
-			p.listed = true
-			p.end = math.MaxInt64
-		}
-
-		num, length, err := p.readFieldHeader()
-		switch {
-		case err == io.EOF && p.listed && !p.inside:
-			return err
-		case err != nil:
-			return p.unexpectedEOFError(err, "a list")
-		case p.inside && num == listItems:
-			return p.readItem(f, length)
-		case p.inside && num == listMetadata:
-			err = p.readListMeta(length)
-		case !p.inside && num == unknownTypeMeta:
-			err = p.readTypeMeta(length)
-		case !p.inside && num == unknownRaw:
-			err = p.enterBodyObject(length)
-		default:
-			err = p.unexpectedEOFError(p.discard(length), "a list")
-		}
-		if err != nil {
-			return asListError(err)
-		}
+// Next returns the next item, which is valid until the next call, or io.EOF at the
+// end of a complete list. After an *Error with Object set, the next call returns
+// the next item. All other errors are final. A body that is not a list is an error.
+func (l *ListReader) Next() (*Object, error) {
+	if err := l.next(l.items); err != nil {
+		return nil, err
 	}
+	return l.readObject()
+}
+
+// Meta returns the metadata of the list. It is complete once Next has returned
+// io.EOF.
+func (l *ListReader) Meta() ListMeta { return l.items.listMeta() }
+
+// ItemKind returns the kind that a JSON list implies for its items, because those
+// of a built-in kind name none. Both results are empty for protobuf, and until the
+// list has named both.
+func (l *ListReader) ItemKind() (apiVersion, kind string) {
+	list, isJSON := l.items.(*jsonListReader)
+	if !isJSON || list.apiVersion == "" || list.kind == "" {
+		return "", ""
+	}
+	return list.apiVersion, strings.TrimSuffix(list.kind, "List")
+}
+
+// notAListError returns the error for a body that holds something other than a
+// list.
+func notAListError(offset int64, what string) error {
+	return &Error{Offset: offset, What: "body is not a list: " + what}
 }
 
 // asListError marks err as an error of the whole list, after which the reader
@@ -106,279 +72,4 @@ func asListError(err error) error {
 		e.Object = false
 	}
 	return err
-}
-
-func (p *protobufListReader) readPrefix() error {
-	if err := p.fillAtLeast(len(envelopePrefix)); err != nil {
-		return p.unexpectedEOFError(err, "the prefix of a list")
-	}
-	if string(p.bytes()[:len(envelopePrefix)]) != envelopePrefix {
-		return notAListError(0, `it does not begin with "k8s\x00"`)
-	}
-	p.skip(len(envelopePrefix))
-	return nil
-}
-
-// readFieldHeader reads the tag and length of the next field. It consumes a
-// varint field entirely, and returns 0 as its number and length. It returns
-// io.EOF only if the stream ends before the field.
-func (p *protobufListReader) readFieldHeader() (num protowire.Number, length int64, err error) {
-	began := p.offset
-	num, typ, n := protowire.ConsumeTag(p.bytes())
-	v, size := protowire.ConsumeVarint(p.bytes()[max(n, 0):])
-	switch err := protowire.ParseError(min(n, size)); {
-	case err == io.ErrUnexpectedEOF:
-		// The header has not fully arrived. Read more, and start over.
-		if err := p.fill(0); err != nil && p.size() > 0 {
-			return 0, 0, p.unexpectedEOFError(err, "a protobuf field")
-		} else if err != nil {
-			return 0, 0, err
-		}
-		return p.readFieldHeader()
-	case err != nil || typ != protowire.BytesType && typ != protowire.VarintType:
-		return 0, 0, &Error{Offset: began, What: "malformed protobuf field"}
-	case typ == protowire.VarintType:
-		// No field of interest is a varint, so let next skip it.
-		num = 0
-		v = 0
-	}
-
-	p.skip(n + size)
-	if p.offset > p.end || v > uint64(p.end-p.offset) {
-		return 0, 0, &Error{
-			Offset: began,
-			What:   "protobuf field is longer than the message around it",
-		}
-	}
-	return num, int64(v), nil
-}
-
-// readMessage reads a message. It is valid until the next field is read.
-func (p *protobufListReader) readMessage(what string, length int64) (messageReader, error) {
-	// A message over the limit is skipped, so that the next one can be read.
-	if err := checkSize(what, p.offset, length, p.limit); err != nil {
-		return messageReader{}, cmp.Or(p.unexpectedEOFError(p.discard(length), what), err)
-	}
-
-	if err := p.fillAtLeast(int(length)); err != nil {
-		return messageReader{}, p.unexpectedEOFError(err, what)
-	}
-
-	m := messageReader{data: p.bytes()[:length], base: int(p.offset)}
-	p.skip(int(length))
-	return m, nil
-}
-
-func (p *protobufListReader) readItem(f *frame, length int64) error {
-	f.offset = p.offset
-	item, err := p.readMessage("item", length)
-	f.object = item.data
-	return err
-}
-
-func (p *protobufListReader) readTypeMeta(length int64) error {
-	m, err := p.readMessage("the type of a list", length)
-	for err == nil && m.next() {
-		if m.num == typeMetaKind {
-			m.readString(&p.kind, "typeMeta.kind")
-		}
-	}
-
-	// The string points into the window, which the next read may overwrite.
-	p.kind = strings.Clone(p.kind)
-	return cmp.Or(err, m.err)
-}
-
-func (p *protobufListReader) readListMeta(length int64) error {
-	m, err := p.readMessage("the metadata of a list", length)
-	for err == nil && m.next() {
-		switch m.num {
-		case listResourceVersion:
-			m.readString(&p.meta.ResourceVersion, "metadata.resourceVersion")
-		case listContinue:
-			m.readString(&p.meta.Continue, "metadata.continue")
-		}
-	}
-
-	// The strings point into the window, which the next read may overwrite.
-	p.meta.ResourceVersion = strings.Clone(p.meta.ResourceVersion)
-	p.meta.Continue = strings.Clone(p.meta.Continue)
-	return cmp.Or(err, m.err)
-}
-
-// enterBodyObject enters the list in the envelope. It fails if the envelope
-// holds something else, such as a Status.
-func (p *protobufListReader) enterBodyObject(length int64) error {
-	switch {
-	case p.kind == statusKind:
-		began, text := p.offset, ""
-		m, err := p.readMessage("a Status", length)
-		for err == nil && m.next() {
-			if m.num == statusMessage {
-				m.readString(&text, "a status's message")
-			}
-		}
-		return cmp.Or(err, m.err, notAListError(began, "it is a Status: "+text))
-	case p.kind != "" && !strings.HasSuffix(p.kind, "List"): // all built-in lists have this suffix
-		return notAListError(p.offset, fmt.Sprintf("its kind is %q", p.kind))
-	}
-
-	p.inside = true
-	p.end = p.offset + length
-	return nil
-}
-
-// jsonListReader reads a list in JSON: an object whose member "items" is an array.
-// Members may come in any order.
-type jsonListReader struct {
-	scanner
-	begun      bool // the list was entered
-	inItems    bool
-	first      bool // the next member or item is the first one
-	listed     bool // the items were read
-	apiVersion string
-	kind       string
-	message    string // if the body is a Status
-	meta       ListMeta
-}
-
-func (j *jsonListReader) listMeta() ListMeta { return j.meta }
-
-func (j *jsonListReader) next(f *frame) error {
-	s := &j.scanner
-	if !j.begun {
-		if err := j.enterBodyObject(); err != nil {
-			return err
-		}
-	}
-
-	for s.err == nil {
-		first := j.first
-		j.first = false
-		switch {
-		case j.inItems && s.nextElement(first):
-			return j.readItem(f)
-		case j.inItems:
-			j.inItems = false
-			j.listed = true
-		case s.advanceToKey(first):
-			if err := j.readMember(); err != nil {
-				return err
-			}
-		case s.err == nil:
-			return j.finishList()
-		}
-	}
-	return s.err
-}
-
-// enterBodyObject goes into the body's object.
-func (j *jsonListReader) enterBodyObject() error {
-	s := &j.scanner
-	if err := s.nextDocument(); err != nil {
-		return s.src.unexpectedEOFError(err, "a list")
-	}
-	if c := s.peek(); c != '{' {
-		return notAListError(s.base, fmt.Sprintf("it begins with %q", c))
-	}
-
-	j.begun = true
-	j.first = s.enterObjectOrArray()
-	return nil
-}
-
-// readMember reads a member of the list, or goes into its items.
-func (j *jsonListReader) readMember() error {
-	s := &j.scanner
-	s.beginValue()
-	key, ok := s.scanString()
-	if !ok {
-		return s.err
-	}
-
-	// The name is copied, because reading on may change the buffer. It is empty
-	// if the key is over the limit.
-	name := strings.Clone(s.keyBytes(key))
-	if !s.consumeColon() {
-		return s.err
-	}
-
-	s.beginValue()
-	at := s.base
-	var into any
-	switch {
-	case name == "apiVersion":
-		into = &j.apiVersion
-	case name == "kind":
-		into = &j.kind
-	case name == "metadata":
-		into = &j.meta
-	case name == "message" && j.kind == statusKind:
-		into = &j.message
-	case name == "items" && j.listed:
-		return &Error{Offset: at, What: "list has items twice"}
-	case name == "items" && s.peek() == '[':
-		j.inItems = true
-		j.first = s.enterObjectOrArray()
-		return nil
-	case name == "items" && s.peek() != 'n':
-		return notAListError(at, fmt.Sprintf("its items begin with %q", s.peek()))
-	case name == "items":
-		// The items are null, which is an empty list.
-		j.listed = true
-	}
-
-	// The other members are small, so encoding/json decodes those of interest.
-	s.skipValue()
-	if into == nil || s.err != nil {
-		return s.err
-	}
-	if err := checkSize("the list's "+name, at, s.base+int64(s.pos)-at, s.limit); err != nil {
-		return asListError(err)
-	}
-	if json.Unmarshal(s.buf[:s.pos], into) != nil {
-		return &Error{Offset: at, What: "the list has a malformed " + name}
-	}
-	return nil
-}
-
-// readItem reads the current value into f.
-func (j *jsonListReader) readItem(f *frame) error {
-	s := &j.scanner
-	s.beginValue()
-	began := s.base
-	f.offset = began
-
-	var bad error
-	if s.peek() == '{' {
-		bad = s.scanFrameObject(f)
-	} else {
-		bad = s.valueError("item is not an object")
-		s.skipValue()
-	}
-
-	size := s.base + int64(s.pos) - began
-	if err := cmp.Or(s.err, checkSize("item", began, size, s.limit)); err != nil {
-		return err
-	}
-	f.object = s.buf[:s.pos]
-	return bad
-}
-
-// finishList is called after the closing brace of the body. It returns io.EOF if
-// the body was a list and nothing follows it, and another error otherwise.
-func (j *jsonListReader) finishList() error {
-	s := &j.scanner
-	switch {
-	case j.kind == statusKind:
-		return notAListError(0, "it is a Status: "+j.message)
-	case !j.listed && !strings.HasSuffix(j.kind, "List"):
-		return notAListError(0, fmt.Sprintf("it has no items, and its kind is %q", j.kind))
-	}
-
-	// This is where a well-formed body gives io.EOF.
-	if err := s.nextDocument(); err != nil {
-		return err
-	}
-	return &Error{Offset: s.base, What: fmt.Sprintf("body has %q after the list", s.peek())}
 }

@@ -218,47 +218,6 @@ func (o *Object) Equal(other *Object) (equal bool) {
 	return equal
 }
 
-// Size returns the number of the object's bytes. A compacted object takes less
-// memory.
-func (o *Object) Size() int { return int(o.size) }
-
-// AppendBytes appends a copy of the object's bytes to dst.
-func (o *Object) AppendBytes(dst []byte) []byte {
-	if !o.patched {
-		return o.appendData(dst)
-	}
-	o.withBytes(func(raw []byte) { dst = append(dst, raw...) })
-	return dst
-}
-
-// isWhole reports whether blocks and data have the object's bytes as they are.
-func (o *Object) isWhole() bool { return !o.patched && !o.deflated }
-
-// withBytes calls read with the object's bytes. read must neither change nor
-// keep them.
-func (o *Object) withBytes(read func(raw []byte)) {
-	if o.isWhole() && o.blocks == nil {
-		read(unsafeBytes(o.data))
-		return
-	}
-
-	b := scratchPool.Get().(*scratch)
-	defer b.release()
-	b.window = b.window[:0]
-	begin := b.expand(o)
-	read(b.window[begin:])
-}
-
-// withMetadata is like withBytes, but may leave out the bytes after the metadata.
-func (o *Object) withMetadata(read func(raw []byte)) {
-	isInFirstBlock := o.blocks != nil && 0 < o.head && o.head <= blockSize
-	if o.isWhole() && isInFirstBlock {
-		read((*o.blocks)[0][:])
-	} else {
-		o.withBytes(read)
-	}
-}
-
 // Labels returns the object's labels. For a compacted object it reads no bytes.
 func (o *Object) Labels() *Labels {
 	if o.labels != nil {

@@ -4,7 +4,117 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"io"
+	"strings"
 )
+
+// WatchReader reads the events of a watch. It keeps one frame in memory. It is
+// for one goroutine.
+type WatchReader struct {
+	reader
+	frames interface {
+		frameSource
+		// more reports whether next returns without reading from the stream.
+		more() bool
+	}
+	kind string // Options.Kind
+}
+
+// WatchEvent is one frame of a watch stream.
+type WatchEvent struct {
+	// Type is ADDED, MODIFIED, DELETED, BOOKMARK, ERROR, or an unknown type.
+	Type string
+	// Object is nil for BOOKMARK and ERROR.
+	Object *Object
+	// ResourceVersion of a BOOKMARK.
+	ResourceVersion string
+	// InitialEventsEnd is set on the BOOKMARK at the end of a streaming list.
+	InitialEventsEnd bool
+	// Status has the bytes of an ERROR's Status, in protobuf with its envelope.
+	// They are valid until the next call of Next.
+	Status []byte
+	// More reports that Next returns the next event without reading from the stream.
+	More bool
+}
+
+// NewWatchReader returns a reader for the body of a watch. It may read ahead.
+func NewWatchReader(r io.Reader, encoding Encoding, o Options) *WatchReader {
+	w := &WatchReader{
+		kind:   o.Kind,
+		reader: reader{encoding: encoding, keepManagedFields: o.KeepManagedFields},
+	}
+
+	window := streamWindow{r: r}
+	if o.FreeIdleBuffer {
+		window.idle = make([]byte, idleSize)
+	}
+
+	if encoding == JSON {
+		w.frames = &jsonWatchReader{scanner{src: new(window), limit: o.maxObjectSize()}}
+	} else {
+		w.frames = &protobufWatchReader{streamWindow: window, limit: o.maxObjectSize()}
+	}
+	return w
+}
+
+// Next returns the next event, or io.EOF if the stream ends between two frames.
+// The event's Object is valid until the next call. After an *Error with Object
+// set, the next call returns the next event. All other errors are final.
+func (r *WatchReader) Next() (WatchEvent, error) {
+	if err := r.next(r.frames); err != nil {
+		return WatchEvent{}, err
+	}
+
+	f := &r.frame
+	e := WatchEvent{Type: f.eventType, More: r.frames.more()}
+	var err error
+	switch {
+	case e.Type == "":
+		err = &Error{Offset: f.offset, What: "event has no type", Object: true}
+	case e.Type == "ERROR":
+		e.Status = f.object
+	case f.object == nil:
+		err = &Error{Offset: f.offset, What: e.Type + " event has no object", Object: true}
+	case e.Type == "BOOKMARK":
+		err = r.readBookmark(&e)
+	case r.kind != "" && f.kind != "" && f.kind != r.kind:
+		err = &Error{Offset: f.offset, What: "the event's object is not a " + r.kind, Object: true}
+	default:
+		e.Object, err = r.readObject()
+	}
+	if err != nil {
+		return WatchEvent{}, err
+	}
+	return e, nil
+}
+
+// initialEventsEnd is the annotation of the bookmark at the end of a streaming list.
+const initialEventsEnd = "k8s.io/initial-events-end"
+
+// readBookmark reads a BOOKMARK event.
+func (r *WatchReader) readBookmark(e *WatchEvent) error {
+	m := scannedMeta{collected: stringMap{field: metaAnnotations}}
+	if err := scanMetadata(r.encoding, r.frame.object, &m); err != nil {
+		return shiftErrorOffset(err, r.frame.offset)
+	}
+
+	e.ResourceVersion = strings.Clone(m.resourceVersion)
+	end, _ := m.collected.lookup(initialEventsEnd)
+	e.InitialEventsEnd = end == "true"
+	return nil
+}
+
+// internEventType returns a copy of t. It allocates only for an unknown type.
+func internEventType(t string) string {
+	for _, known := range &eventTypes {
+		if t == known {
+			return known
+		}
+	}
+	return strings.Clone(t)
+}
+
+var eventTypes = [...]string{"MODIFIED", "ADDED", "DELETED", "BOOKMARK", "ERROR"}
 
 const (
 	// Field numbers of metav1.WatchEvent and runtime.RawExtension.

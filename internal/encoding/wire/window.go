@@ -2,7 +2,6 @@ package wire
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"sync"
 )
@@ -201,16 +200,4 @@ func (w *streamWindow) unexpectedEOFError(err error, inside string) error {
 		}
 	}
 	return err
-}
-
-// checkSize returns an error if a value is over the limit.
-func checkSize(what string, began, size int64, limit int) error {
-	if size <= int64(limit) {
-		return nil
-	}
-	return &Error{
-		Offset: began,
-		What:   fmt.Sprintf("%s of %d bytes is longer than the limit of %d", what, size, limit),
-		Object: true,
-	}
 }
