@@ -4,7 +4,13 @@ import (
 	"slices"
 )
 
-// baseSearch finds the base of one object.
+// baseSearch finds the base of one object for a Compactor. The base is a
+// similar object, against which this one is stored as a patch. The Compactor
+// calls try for each candidate until one is good enough, and then commit.
+//
+// The shortest patch is not always the best. A base may have bases of its own.
+// Each read expands that whole chain, and the chain stays in memory as long as
+// the patch does, even if its objects are deleted.
 type baseSearch struct {
 	*scratch
 
@@ -23,35 +29,28 @@ type baseSearch struct {
 	tried [4]*Object
 }
 
-// try makes a patch for a base, which may be nil, and accepts it if it is the
-// best so far. It returns true if the patch is good enough to end the search.
-func (s *baseSearch) try(base *Object) (good bool) {
-	// An object that was not offered as a base stands for its own base. So
-	// chains do not grow with each update.
-	if base != nil && !base.indexed {
-		base = base.base
-	}
-	if base == nil || !s.object.mayReferTo(base) {
-		return false
-	}
-	if slices.Contains(s.tried[:], base) {
-		return false
-	}
-	s.tried[slices.Index(s.tried[:], nil)] = base
+const (
+	// maxExpansion limits the bytes of the bases that a read expands, as a
+	// multiple of the object's own size.
+	maxExpansion = 8
 
-	// Add up the bytes that a read of the chain expands, those that it keeps in
-	// memory, and those in earlier versions that no other object has used.
-	size := len(s.raw)
-	var expanded, retained, ownVersions int
-	for b := base; b != nil; b = b.base {
-		expanded += b.Size()
-		retained += b.StoredSize() + len(b.labels.entries)
-		if !b.shared && b.Key() == s.object.Key() {
-			ownVersions += b.StoredSize()
-		}
+	// maxRetainedPerCopied limits the bytes that bases keep in memory for each
+	// byte that the patch copies from them.
+	maxRetainedPerCopied = 3
+)
+
+// try makes a patch for a candidate, which may be nil, and accepts it if it is
+// the best so far. It returns true if that is good enough to end the search.
+func (s *baseSearch) try(candidate *Object) (good bool) {
+	base := s.claimBase(candidate)
+	if base == nil {
+		return false
 	}
-	if expanded > 8*size || retained > size*3/2 {
-		// Reading or keeping the bases would cost too much.
+
+	// Compact promises to keep at most 1.5 times the object's size in memory.
+	size := len(s.raw)
+	chain := s.measureChain(base)
+	if chain.expanded > maxExpansion*size || chain.retained > size*3/2 {
 		return false
 	}
 
@@ -59,25 +58,75 @@ func (s *baseSearch) try(base *Object) (good bool) {
 	cost := len(s.patch)
 
 	// The bases stay in memory after their deletion, so they must be worth it.
-	// An update must not keep much of the old data.
-	isWorthKeeping := retained <= min((size-cost)*3/2, 3*s.encoder.fromBase)
-	keepsOldData := ownVersions+cost > size+size/50
-	if !isWorthKeeping || keepsOldData {
+	// And an update, together with its earlier versions, may take only 2% more
+	// than it would if it were stored whole.
+	maxRetained := min((size-cost)*3/2, maxRetainedPerCopied*s.encoder.fromBase)
+	keepsOldData := chain.ownVersions+cost > size+size/50
+	if chain.retained > maxRetained || keepsOldData {
 		return false
 	}
 
-	// A good patch has little more than the times and IDs of the object.
+	// A good patch holds little more than the times and IDs of the object.
 	good = cost <= 128+size/12
 	if !good && base.base != nil {
-		// Favor a root as the base. The object could then become a template, and
-		// save these bytes for others.
-		cost = 2*cost + ownVersions
+		// Favor a base that has none itself. The object could then become a
+		// template (see Compactor), and save these bytes for others.
+		cost = 2*cost + chain.ownVersions
 	}
 	if !s.object.patched || cost < s.cost {
 		s.cost = cost
 		s.accept(base)
 	}
 	return good
+}
+
+// claimBase returns the base that a candidate stands for, and records it as
+// tried. It returns nil if there is none, or if it is forbidden or was tried before.
+func (s *baseSearch) claimBase(candidate *Object) *Object {
+	// An object that was not offered as a base stands for its own base, so that
+	// chains do not grow with each update.
+	base := candidate
+	if base != nil && !base.indexed {
+		base = base.base
+	}
+	if base == nil || !s.object.mayReferTo(base) {
+		return nil
+	}
+
+	if slices.Contains(s.tried[:], base) {
+		return nil
+	}
+	free := slices.Index(s.tried[:], nil)
+	s.tried[free] = base
+	return base
+}
+
+// chainSize is what a base and its own bases cost, in bytes.
+type chainSize struct {
+	expanded    int // by each read
+	retained    int // in memory
+	ownVersions int // in earlier versions of the object that no other object has used
+}
+
+// measureChain returns the size of the chain that begins with base.
+func (s *baseSearch) measureChain(base *Object) (chain chainSize) {
+	for ; base != nil; base = base.base {
+		chain.expanded += base.Size()
+		chain.retained += base.StoredSize() + len(base.labels.entries)
+		if !base.shared && base.Key() == s.object.Key() {
+			chain.ownVersions += base.StoredSize()
+		}
+	}
+	return chain
+}
+
+// tryWithoutBase accepts a patch without a base if the object repeats itself so
+// much that it shrinks to a third.
+func (s *baseSearch) tryWithoutBase() {
+	s.encode(nil)
+	if len(s.patch) <= s.object.Size()/3 {
+		s.accept(nil)
+	}
 }
 
 // encode sets s.patch to the patch for a base, which may be nil.
@@ -98,6 +147,25 @@ func (s *baseSearch) accept(base *Object) {
 	s.object.base = base
 	s.object.patched = true
 	s.best, s.patch = s.patch, s.best
+}
+
+// commit ends the search. It stores the best patch in the object, or the whole
+// bytes if no patch was accepted.
+func (s *baseSearch) commit() {
+	// Tell measureChain which bases no longer serve only their own later versions.
+	o := s.object
+	for base := o.base; base != nil; base = base.base {
+		base.shared = base.shared || base.Key() != o.Key()
+	}
+
+	data := s.raw
+	if o.patched {
+		data = s.best
+	}
+	if o.text {
+		data, o.deflated = deflate(data)
+	}
+	o.setData(data)
 }
 
 // mayReferTo reports whether base may be the object's base. A base outlives its

@@ -7,13 +7,18 @@ import (
 	"github.com/gocampus/hark/internal/encoding/dedup"
 )
 
-// compactMasked stores a masked object and its view: see
-// contributing/decisions/0030-views.md. old is its stored version, and sibling
-// has the same labels. Both may be nil.
+// This file is the part of Compactor for masked objects, which hold only the
+// fields that a program reads (see Mask). Such an object is stored twice: as
+// bytes, and as a decoded Go struct, its view. The bytes become a patch, and
+// the view shares its equal parts with the views of similar objects. See
+// contributing/decisions/0030-views.md.
+
+// compactMasked stores s.object and its view. old is its stored version, and
+// sibling is an object with the same labels. Both may be nil.
 func (c *Compactor) compactMasked(s *baseSearch, old, sibling *Object) {
 	o := s.object
 	if sibling != nil && sibling.Key() == o.Key() {
-		sibling = nil
+		sibling = nil // it is only an earlier version of o
 	}
 
 	if !o.isSmallUpdateOf(old) {
@@ -77,11 +82,25 @@ func maskedBase(o, old, sibling *Object) *Object {
 // cannot copy the whole struct, because readers may be writing its field decoded.
 func (o *Object) withoutValues() *Object {
 	return &Object{
-		identity: o.identity, nameAt: o.nameAt, uidAt: o.uidAt, version: o.version,
-		blocks: o.blocks, data: o.data, labels: o.labels, base: o.base,
-		patched: o.patched, deflated: o.deflated, indexed: o.indexed, shared: o.shared,
-		encoding: o.encoding, size: o.size, head: o.head,
-		deleting: o.deleting, secret: o.secret, text: o.text, masked: o.masked,
+		identity: o.identity,
+		nameAt:   o.nameAt,
+		uidAt:    o.uidAt,
+		version:  o.version,
+		blocks:   o.blocks,
+		data:     o.data,
+		labels:   o.labels,
+		base:     o.base,
+		patched:  o.patched,
+		deflated: o.deflated,
+		indexed:  o.indexed,
+		shared:   o.shared,
+		encoding: o.encoding,
+		size:     o.size,
+		head:     o.head,
+		deleting: o.deleting,
+		secret:   o.secret,
+		text:     o.text,
+		masked:   o.masked,
 	}
 }
 
@@ -92,7 +111,7 @@ func (s *baseSearch) tryMasked(base *Object) bool {
 	if base == nil || !s.object.mayReferTo(base) {
 		return false
 	}
-	if base.Size() > 8*size { // reading it would cost too much
+	if base.Size() > maxExpansion*size {
 		return false
 	}
 
@@ -100,7 +119,7 @@ func (s *baseSearch) tryMasked(base *Object) bool {
 
 	// The base and the patch must stay within the 1.5 times that Compact
 	// promises, and the patch must make good use of the base.
-	if base.StoredSize() > min(size*3/2-len(s.patch), 3*s.encoder.fromBase) {
+	if base.StoredSize() > min(size*3/2-len(s.patch), maxRetainedPerCopied*s.encoder.fromBase) {
 		return false
 	}
 	s.accept(base)

@@ -17,7 +17,8 @@ import (
 // it, all four are expanded from the top down.
 //
 // The search for a base tries the object's previous version, then a sibling, and
-// then the most similar template or root. See patch.go for the format, and
+// then the most similar template or root. See basesearch.go for how a candidate
+// is judged, patch.go for the format, and
 // contributing/decisions/0009-compact-store.md for the reasons.
 //
 // A Compactor keeps no object in memory, and its objects stay valid without it.
@@ -34,7 +35,8 @@ type Compactor struct {
 	// added since the last root.
 	templateBytes int
 
-	// lastMasked is the masked object that was last added to byLabels.
+	// lastMasked is the masked object that was last added to byLabels. See
+	// compactMasked.
 	lastMasked weak.Pointer[Object]
 }
 
@@ -42,12 +44,10 @@ const (
 	// maxBases limits the length of a chain of bases, because a read has to
 	// expand them all.
 	maxBases = 3
+
 	// maxCompact is the size limit of compacted objects. It is more than etcd
 	// accepts.
 	maxCompact = 4 << 20
-	// blockSize is the size of the blocks in which long data is stored. The
-	// allocator would round a single piece up by as much as a quarter.
-	blockSize = 2 << 10
 )
 
 // Compact returns an object that is equal to o and is not borrowed. old is the
@@ -58,8 +58,8 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 		return o.Clone()
 	}
 
-	b := scratchPool.Get().(*scratch)
-	defer b.release()
+	work := scratchPool.Get().(*scratch)
+	defer work.release()
 
 	// The strings of o may be borrowed, so the result must not keep them.
 	result := new(*o)
@@ -71,71 +71,68 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 	}
 
 	// Share the labels with the previous version or a sibling, if possible.
-	b.labels = o.appendEntries(b.labels[:0], metaLabels)
-	labels := stringEntries(unsafeString(b.labels))
+	work.labels = o.appendEntries(work.labels[:0], metaLabels)
+	labels := asEntries(work.labels)
 	sibling := c.byLabels.get(labels)
-	newLabels := false
-	switch {
-	case old != nil && old.labels != nil && old.labels.entries == labels:
-		result.labels = old.labels
-	case sibling != nil:
-		result.labels = sibling.labels
-	default:
-		result.labels = &Labels{entries: stringEntries(b.labels)}
-		newLabels = true
+	result.labels = existingLabels(labels, old, sibling)
+	hasNewLabels := result.labels == nil
+	if hasNewLabels {
+		result.labels = &Labels{entries: stringEntries(work.labels)} // a copy
 	}
 
-	s := baseSearch{scratch: b, object: result, raw: unsafeBytes(o.data)}
+	search := baseSearch{scratch: work, object: result, raw: unsafeBytes(o.data)}
 	if o.masked {
-		c.compactMasked(&s, old, sibling)
+		c.compactMasked(&search, old, sibling)
 		return result
 	}
 
 	// The two likely bases come first, because they need no sketch.
-	found := s.try(old) || s.try(sibling)
+	found := search.try(old) || search.try(sibling)
 	if !found {
-		c.searchBySketch(&s)
+		c.searchBySketch(&search)
 	}
 
 	// Offer the result to later siblings, unless they already have a good base.
-	if !found || newLabels {
+	if !found || hasNewLabels {
 		result.indexed = result.depth() < maxBases
 		c.byLabels.add(result)
 	}
 
-	// Mark the bases that belong to other objects as shared: see try.
-	for base := result.base; base != nil; base = base.base {
-		base.shared = base.shared || base.Key() != result.Key()
-	}
-
-	data := s.raw
-	if result.patched {
-		data = b.best
-	}
-	if result.text {
-		data, result.deflated = deflate(data)
-	}
-	result.setData(data)
+	search.commit()
 	return result
 }
 
-// searchBySketch continues a search with all similar objects, and offers the
-// result as a base for others.
+// existingLabels returns the Labels of old if they equal entries, or else those
+// of sibling, or nil. Both objects may be nil.
+func existingLabels(entries stringEntries, old, sibling *Object) *Labels {
+	isCompacted := old != nil && old.labels != nil
+	switch {
+	case isCompacted && old.labels.entries == entries:
+		return old.labels
+	case sibling != nil:
+		return sibling.labels
+	}
+	return nil
+}
+
+// searchBySketch continues a search with the most similar template and root. If
+// neither is a good base, the object may become a template or a root itself.
 func (c *Compactor) searchBySketch(s *baseSearch) {
 	sketch := newSketch(s.raw)
 	root, rootDistance := c.roots.useNearest(&sketch, s.object)
-	template, distance := c.templates.useNearest(&sketch, s.object)
+	template, templateDistance := c.templates.useNearest(&sketch, s.object)
 
 	// A template makes the chain longer, so it must be clearly nearer than the
 	// root.
-	prefersTemplate := distance < rootDistance-rootDistance/4
-	found := prefersTemplate && s.try(template) || s.try(root)
+	prefersTemplate := templateDistance < rootDistance-rootDistance/4
+	found := (prefersTemplate && s.try(template)) || s.try(root)
 
 	o := s.object
+	templateBudget := 2 * len(c.roots) * o.Size()
 	switch depth := o.depth(); {
 	case found || depth > 1:
 		// The object has a good base, or is too deep to be a template.
-	case depth == 1 && c.templateBytes < 2*len(c.roots)*o.Size():
+	case depth == 1 && c.templateBytes < templateBudget:
 		c.templates.add(sketch, o)
 		c.templateBytes += len(s.best)
 	default:
@@ -146,13 +143,9 @@ func (c *Compactor) searchBySketch(s *baseSearch) {
 		o.base = nil
 		o.patched = false
 
-		// A root that repeats itself is stored as a patch without a base. Text
-		// is left to deflate, which saves more.
+		// A root may still repeat itself. Text is left to deflate, which saves more.
 		if depth == 0 && !o.text {
-			s.encode(nil)
-			if len(s.patch) <= o.Size()/3 {
-				s.accept(nil)
-			}
+			s.tryWithoutBase()
 		}
 	}
 }

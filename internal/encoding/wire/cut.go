@@ -6,6 +6,18 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
+// This file removes metadata.managedFields from an object without decoding it.
+// A scan collects a list of edits, which are in order and do not overlap, and
+// appendEdited then applies them in one pass.
+//
+// In JSON, one edit cuts out the member. In protobuf, a message is preceded by
+// its length, which takes a second edit. For 100 bytes of metadata, of which
+// the last 60 are managedFields:
+//
+//	before   tag 100 <40 bytes> <60 bytes> …
+//	edits    {1, 2, 40}, {42, 102, cut}
+//	after    tag 40 <40 bytes> …
+
 // byteEdit replaces the bytes [start, end) of an object by the varint of length,
 // or removes them if length is cut.
 type byteEdit struct{ start, end, length int }
@@ -16,20 +28,40 @@ const cut = -1
 // resetEdits empties edits for reuse. It drops a large slice, so that one
 // unusual object does not hold memory for the rest of the stream.
 func resetEdits(edits []byteEdit) []byteEdit {
-	if cap(edits) > 256 {
+	const maxReused = 256
+	if cap(edits) > maxReused {
 		return nil
 	}
 	return edits[:0]
 }
 
-// In protobuf, a message is preceded by its length. So removing managedFields takes
-// two edits. For 100 bytes of metadata, of which the last 60 are managedFields:
-//
-//	before   tag 100 <40 bytes> <60 bytes> …
-//	edits    {1, 2, 40}, {42, 102, cut}
-//	after    tag 40 <40 bytes> …
-//
-// The edits are in order and do not overlap.
+// appendEdited applies the edits to raw and appends the result to dst.
+func appendEdited(dst, raw []byte, edits []byteEdit) []byte {
+	pos := 0
+	for _, e := range edits {
+		dst = append(dst, raw[pos:e.start]...)
+		if e.length != cut {
+			dst = protowire.AppendVarint(dst, uint64(e.length))
+		}
+		pos = e.end
+	}
+	return append(dst, raw[pos:]...)
+}
+
+// positionAfterEdits returns the position that the byte at pos has after the edits.
+func positionAfterEdits(edits []byteEdit, pos int) int {
+	at := pos
+	for _, e := range edits {
+		if e.end > pos {
+			break
+		}
+		at -= e.end - e.start
+		if e.length != cut {
+			at += protowire.SizeVarint(uint64(e.length))
+		}
+	}
+	return at
+}
 
 // beginMetadataLengthEdit adds the edit for the length of meta, which is the
 // current field of object. It starts with the old length, which removeRange
@@ -39,7 +71,7 @@ func (m *scannedMeta) beginMetadataLengthEdit(object, meta *messageReader) {
 		_, _, tagSize := protowire.ConsumeTag(object.data[object.start:])
 		lengthAt := object.base + object.start + tagSize
 		m.lengthEdit = len(m.edits)
-		m.edits = append(m.edits, byteEdit{lengthAt, meta.base, len(meta.data)})
+		m.edits = append(m.edits, byteEdit{start: lengthAt, end: meta.base, length: len(meta.data)})
 	}
 }
 
@@ -58,35 +90,7 @@ func (m *scannedMeta) removeRange(start, end int) {
 		m.edits[last].end = end
 		return
 	}
-	m.edits = append(m.edits, byteEdit{start, end, cut})
-}
-
-// positionAfterEdits returns the position that the byte at pos has after the edits.
-func positionAfterEdits(edits []byteEdit, pos int) int {
-	at := pos
-	for _, e := range edits {
-		if e.end > pos {
-			break
-		}
-		at -= e.end - e.start
-		if e.length != cut {
-			at += protowire.SizeVarint(uint64(e.length))
-		}
-	}
-	return at
-}
-
-// appendEdited applies the edits to raw and appends the result to dst.
-func appendEdited(dst, raw []byte, edits []byteEdit) []byte {
-	pos := 0
-	for _, e := range edits {
-		dst = append(dst, raw[pos:e.start]...)
-		if e.length != cut {
-			dst = protowire.AppendVarint(dst, uint64(e.length))
-		}
-		pos = e.end
-	}
-	return append(dst, raw[pos:]...)
+	m.edits = append(m.edits, byteEdit{start: start, end: end, length: cut})
 }
 
 // cutManagedFields consumes a metadata object, and adds the edits that remove
@@ -98,15 +102,15 @@ func appendEdited(dst, raw []byte, edits []byteEdit) []byte {
 func (s *scanner) cutManagedFields(f *frame, start int) {
 	s.enterObjectOrArray()
 	kept := false // an earlier member stays
-	for first := true; ; first = false {
-		s.peekToken()
-		from := s.pos // the comma, or the key if first
-		key, ok := s.nextMember(first)
+	for at := atStart; ; at = afterValue {
+		s.skipSpace()
+		from := s.pos // the comma, or the first key
+		key, ok := s.nextMember(at)
 		if !ok {
 			return
 		}
 
-		if s.keyBytes(key) != "managedFields" {
+		if s.keyText(key) != "managedFields" {
 			s.skipValue()
 			kept = true
 			continue
@@ -119,7 +123,7 @@ func (s *scanner) cutManagedFields(f *frame, start int) {
 		}
 		s.skipValue()
 		to := s.pos
-		if !kept && s.peekToken() == ',' {
+		if !kept && s.seekToken() == ',' {
 			to = s.pos + 1
 		}
 
@@ -127,7 +131,7 @@ func (s *scanner) cutManagedFields(f *frame, start int) {
 		if last := len(f.edits) - 1; last >= 0 && f.edits[last].end == from-start {
 			f.edits[last].end = to - start
 		} else {
-			f.edits = append(f.edits, byteEdit{from - start, to - start, cut})
+			f.edits = append(f.edits, byteEdit{start: from - start, end: to - start, length: cut})
 		}
 	}
 }
@@ -135,20 +139,21 @@ func (s *scanner) cutManagedFields(f *frame, start int) {
 // WithoutManagedFields returns a copy of o without metadata.managedFields, as a
 // reader returns it. It returns o if that fails.
 func (o *Object) WithoutManagedFields() *Object {
-	var cut *Object
+	var edited *Object
 	var err error
 	if o.encoding == Protobuf {
 		r := reader{encoding: Protobuf, frame: frame{object: o.AppendBytes(nil)}}
-		cut, err = r.readObject()
+		edited, err = r.readObject()
 	} else {
 		// In JSON, the field is found while a frame is scanned, so wrap the
 		// object in a list.
 		list := append(o.AppendBytes([]byte(`{"items":[`)), "]}"...)
-		cut, err = NewListReader(bytes.NewReader(list), JSON, Options{MaxObject: len(list)}).Next()
+		r := NewListReader(bytes.NewReader(list), JSON, Options{MaxObject: len(list)})
+		edited, err = r.Next()
 	}
 
 	if err != nil {
 		return o
 	}
-	return cut.Clone()
+	return edited.Clone()
 }

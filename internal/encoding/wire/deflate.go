@@ -9,6 +9,10 @@ import (
 	"sync"
 )
 
+// This file compresses the stored bytes of objects that are mostly text, such
+// as ConfigMaps. There is rarely a similar object of which a Compactor could
+// make them a patch. See Object.MarkText.
+
 // minDeflate is the length from which compression is worth its time.
 const minDeflate = 1 << 10
 
@@ -41,7 +45,7 @@ func deflate(data []byte) (_ []byte, ok bool) {
 	return compressed.Bytes(), true
 }
 
-// appendInflated appends the data that deflate has compressed.
+// appendInflated appends the original data for a result of deflate.
 func appendInflated(dst, compressed []byte) []byte {
 	size, start := readUvarint(compressed, 0)
 	r := inflaters.Get().(io.Reader)

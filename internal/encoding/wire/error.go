@@ -29,15 +29,17 @@ func (e *Error) Error() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// shiftErrorOffset adds by to the offset of err.
-func shiftErrorOffset(err error, by int64) error {
+// shiftErrorOffset modifies err, whose offset counts from the start of an
+// object, so that it counts from the start of the stream. It returns err.
+func shiftErrorOffset(err error, objectOffset int64) error {
 	if e, ok := errors.AsType[*Error](err); ok {
-		e.Offset += by
+		e.Offset += objectOffset
 	}
 	return err
 }
 
-// checkSize returns an error if a value is over the limit.
+// checkSize returns an error if the value that began at the given offset is
+// over the limit. what names the value in the message.
 func checkSize(what string, began, size int64, limit int) error {
 	if size <= int64(limit) {
 		return nil

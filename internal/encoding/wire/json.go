@@ -15,16 +15,24 @@ var nestsTooDeeply = fmt.Sprintf("JSON nests deeper than %d", maxDepth)
 // complete text. Otherwise the text comes from a stream, and buf holds what has
 // arrived of it, from the current value on.
 //
-// Methods that consume text return false and set err if it is malformed.
+// Methods that consume text return false and set err if it is malformed. An
+// object is read like this:
+//
+//	s.enterObjectOrArray()
+//	for key, ok := s.nextMember(atStart); ok; key, ok = s.nextMember(afterValue) {
+//		// Consume the value, if only by s.skipValue().
+//	}
+//	return s.err
 type scanner struct {
 	buf   []byte
-	pos   int
+	pos   int   // of the next byte in buf
 	base  int64 // offset of buf[0] in the stream or object
 	depth int   // the number of open objects and arrays
 	err   error // the first error, which is never cleared
 
+	// These are set only for a stream: see jsonstream.go.
 	src          *streamWindow
-	limit        int  // the size limit of a value from a window
+	limit        int  // the size limit of one value
 	exceedsLimit bool // the current value is over the limit; its bytes are dropped
 
 	// inFrameObject is set during scanFrameObject. A value that is nested deeper
@@ -43,9 +51,9 @@ type stringSpan struct {
 	escaped    bool // it contains a backslash
 }
 
-// peekToken skips white space and returns the next byte without consuming it, or
+// seekToken skips white space and returns the next byte without consuming it, or
 // 0 at the end.
-func (s *scanner) peekToken() byte {
+func (s *scanner) seekToken() byte {
 	for {
 		for ; s.pos < len(s.buf); s.pos++ {
 			switch c := s.buf[s.pos]; c {
@@ -59,6 +67,9 @@ func (s *scanner) peekToken() byte {
 		}
 	}
 }
+
+// skipSpace moves to the next token. It sets err if there is none.
+func (s *scanner) skipSpace() { s.seekToken() }
 
 // peek returns the next byte without consuming it, or 0 at the end.
 func (s *scanner) peek() byte {
@@ -124,17 +135,19 @@ func (s *scanner) leaveObjectOrArray() {
 	s.pos++
 }
 
-// These tell nextMember and nextElement where the scanner is in its container.
+// place tells nextMember and nextElement where the scanner is in its container.
+type place uint8
+
 const (
-	atStart    = true  // right after the opening bracket
-	afterValue = false // before a comma or the closing bracket
+	atStart    place = iota // right after the opening bracket
+	afterValue              // before a comma or the closing bracket
 )
 
 // nextMember moves to the next value of the current object: it consumes the
-// comma (unless first is set), the key and the colon. At the end of the object
+// comma (unless it is atStart), the key and the colon. At the end of the object
 // it consumes the bracket and returns false.
-func (s *scanner) nextMember(first bool) (key stringSpan, ok bool) {
-	if !s.advanceToKey(first) {
+func (s *scanner) nextMember(at place) (key stringSpan, ok bool) {
+	if !s.advanceToKey(at) {
 		return key, false
 	}
 	key, ok = s.scanString()
@@ -142,42 +155,43 @@ func (s *scanner) nextMember(first bool) (key stringSpan, ok bool) {
 }
 
 // advanceToKey is the part of nextMember before the key.
-func (s *scanner) advanceToKey(first bool) bool {
-	switch c := s.peekToken(); {
+func (s *scanner) advanceToKey(at place) bool {
+	switch c := s.seekToken(); {
 	case c == '}':
 		s.leaveObjectOrArray()
 		return false
-	case first:
+	case at == atStart:
+		// No comma precedes the first member.
 	case c == ',':
 		s.pos++
 	default:
 		return s.failUnexpected("',' or '}'")
 	}
-	return s.peekToken() == '"' || s.failUnexpected("a key")
+	return s.seekToken() == '"' || s.failUnexpected("a key")
 }
 
 // consumeColon is the part of nextMember after the key.
 func (s *scanner) consumeColon() bool {
-	if s.peekToken() != ':' {
+	if s.seekToken() != ':' {
 		return s.failUnexpected("':'")
 	}
 
 	s.pos++
-	s.peekToken()
+	s.skipSpace()
 	return s.err == nil
 }
 
 // nextElement moves to the next element of the current array, as nextMember does.
-func (s *scanner) nextElement(first bool) bool {
-	switch c := s.peekToken(); {
+func (s *scanner) nextElement(at place) bool {
+	switch c := s.seekToken(); {
 	case c == ']':
 		s.leaveObjectOrArray()
 		return false
-	case first:
+	case at == atStart:
 		return s.err == nil
 	case c == ',':
 		s.pos++
-		s.peekToken()
+		s.skipSpace()
 		return s.err == nil
 	}
 	return s.failUnexpected("',' or ']'")

@@ -7,22 +7,33 @@ import (
 	"strings"
 )
 
-// jsonListReader reads a list in JSON: an object whose member "items" is an array.
-// Members may come in any order.
+// jsonListReader is the source of a ListReader for JSON. It reads one item at a
+// time, so that the whole list is never in memory. The body looks like this, but
+// its members may come in any order:
+//
+//	{"kind":"PodList","apiVersion":"v1","metadata":{…},"items":[{…},{…}]}
+//
+// A server may also send a Status instead, whose message then becomes the error.
 type jsonListReader struct {
 	scanner
-	begun      bool // the list was entered
-	inItems    bool
-	first      bool // the next member or item is the first one
-	listed     bool // the items were read
+
+	// These say how far the body has been read.
+	begun   bool  // the opening brace was consumed
+	inItems bool  // the scanner is inside the array of items
+	listed  bool  // the items have ended, or were null
+	at      place // within the body, or within the items if inItems is set
+
+	// These are the other members, as far as they have been read.
 	apiVersion string
 	kind       string
-	message    string // if the body is a Status
+	message    string // of a Status
 	meta       ListMeta
 }
 
 func (j *jsonListReader) listMeta() ListMeta { return j.meta }
 
+// next implements frameSource. It reads on until it finds an item or the end of
+// the body.
 func (j *jsonListReader) next(f *frame) error {
 	s := &j.scanner
 	if !j.begun {
@@ -32,15 +43,16 @@ func (j *jsonListReader) next(f *frame) error {
 	}
 
 	for s.err == nil {
-		first := j.first
-		j.first = false
+		at := j.at
+		j.at = afterValue
 		switch {
-		case j.inItems && s.nextElement(first):
+		case j.inItems && s.nextElement(at):
 			return j.readItem(f)
 		case j.inItems:
+			// The array has ended, but more members may follow.
 			j.inItems = false
 			j.listed = true
-		case s.advanceToKey(first):
+		case s.advanceToKey(at):
 			if err := j.readMember(); err != nil {
 				return err
 			}
@@ -51,7 +63,7 @@ func (j *jsonListReader) next(f *frame) error {
 	return s.err
 }
 
-// enterBodyObject goes into the body's object.
+// enterBodyObject consumes the opening brace of the body.
 func (j *jsonListReader) enterBodyObject() error {
 	s := &j.scanner
 	if err := s.nextDocument(); err != nil {
@@ -62,7 +74,8 @@ func (j *jsonListReader) enterBodyObject() error {
 	}
 
 	j.begun = true
-	j.first = s.enterObjectOrArray()
+	j.at = atStart
+	s.enterObjectOrArray()
 	return nil
 }
 
@@ -77,46 +90,66 @@ func (j *jsonListReader) readMember() error {
 
 	// The name is copied, because reading on may change the buffer. It is empty
 	// if the key is over the limit.
-	name := strings.Clone(s.keyBytes(key))
+	name := strings.Clone(s.keyText(key))
 	if !s.consumeColon() {
 		return s.err
 	}
 
 	s.beginValue()
-	at := s.base
-	var into any
 	switch {
-	case name == "apiVersion":
-		into = &j.apiVersion
-	case name == "kind":
-		into = &j.kind
-	case name == "metadata":
-		into = &j.meta
-	case name == "message" && j.kind == statusKind:
-		into = &j.message
-	case name == "items" && j.listed:
-		return &Error{Offset: at, What: "list has items twice"}
-	case name == "items" && s.peek() == '[':
-		j.inItems = true
-		j.first = s.enterObjectOrArray()
-		return nil
-	case name == "items" && s.peek() != 'n':
-		return notAListError(at, fmt.Sprintf("its items begin with %q", s.peek()))
 	case name == "items":
-		// The items are null, which is an empty list.
-		j.listed = true
+		return j.enterItems()
+	case name == "apiVersion":
+		return j.decodeValue(name, &j.apiVersion)
+	case name == "kind":
+		return j.decodeValue(name, &j.kind)
+	case name == "metadata":
+		return j.decodeValue(name, &j.meta)
+	case name == "message" && j.kind == statusKind:
+		return j.decodeValue(name, &j.message)
+	}
+	s.skipValue()
+	return s.err
+}
+
+// enterItems consumes the beginning of the value of "items".
+func (j *jsonListReader) enterItems() error {
+	s := &j.scanner
+	began := s.base
+	if j.listed {
+		return &Error{Offset: began, What: "list has items twice"}
 	}
 
-	// The other members are small, so encoding/json decodes those of interest.
-	s.skipValue()
-	if into == nil || s.err != nil {
+	switch c := s.peek(); c {
+	case '[':
+		j.inItems = true
+		j.at = atStart
+		s.enterObjectOrArray()
+		return nil
+	case 'n':
+		// The items are null, which is an empty list.
+		j.listed = true
+		s.skipValue()
+		return s.err
+	default:
+		return notAListError(began, fmt.Sprintf("its items begin with %q", c))
+	}
+}
+
+// decodeValue consumes and decodes the value of the named member. All members
+// but the items are small, so it leaves that to encoding/json.
+func (j *jsonListReader) decodeValue(name string, into any) error {
+	s := &j.scanner
+	began := s.base
+	if !s.skipValue() {
 		return s.err
 	}
-	if err := checkSize("the list's "+name, at, s.base+int64(s.pos)-at, s.limit); err != nil {
-		return asListError(err)
+
+	if err := checkSize("the list's "+name, began, s.offset()-began, s.limit); err != nil {
+		return markFinal(err)
 	}
 	if json.Unmarshal(s.buf[:s.pos], into) != nil {
-		return &Error{Offset: at, What: "the list has a malformed " + name}
+		return &Error{Offset: began, What: "the list has a malformed " + name}
 	}
 	return nil
 }
@@ -128,20 +161,21 @@ func (j *jsonListReader) readItem(f *frame) error {
 	began := s.base
 	f.offset = began
 
-	var bad error
+	// Even a bad item is consumed, so that the next one can be read.
+	var itemErr error
 	if s.peek() == '{' {
-		bad = s.scanFrameObject(f)
+		itemErr = s.scanFrameObject(f)
 	} else {
-		bad = s.valueError("item is not an object")
+		itemErr = s.valueError("item is not an object")
 		s.skipValue()
 	}
 
-	size := s.base + int64(s.pos) - began
+	size := s.offset() - began
 	if err := cmp.Or(s.err, checkSize("item", began, size, s.limit)); err != nil {
 		return err
 	}
 	f.object = s.buf[:s.pos]
-	return bad
+	return itemErr
 }
 
 // finishList is called after the closing brace of the body. It returns io.EOF if
@@ -155,7 +189,7 @@ func (j *jsonListReader) finishList() error {
 		return notAListError(0, fmt.Sprintf("it has no items, and its kind is %q", j.kind))
 	}
 
-	// This is where a well-formed body gives io.EOF.
+	// For a well-formed body, nextDocument returns io.EOF.
 	if err := s.nextDocument(); err != nil {
 		return err
 	}

@@ -2,19 +2,23 @@ package wire
 
 import "google.golang.org/protobuf/encoding/protowire"
 
+// This file reads the metadata of an object in JSON, and skips everything else.
+// protobufmeta.go is its counterpart. The methods of scanner leave their errors
+// in s.err, and their parameter name describes the value in such an error.
+
 // scanJSON reads the metadata of one JSON object. It handles repeated members and
 // null as decoding into a Go struct does. The exception is ownerReferences: if
 // they are repeated, scanJSON uses only the last ones.
 func scanJSON(raw []byte, m *scannedMeta) error {
 	s := scanner{buf: raw}
-	if s.peekToken() != '{' {
+	if s.seekToken() != '{' {
 		s.failUnexpected("an object")
 		return s.err
 	}
 
 	s.enterObjectOrArray()
 	for key, ok := s.nextMember(atStart); ok; key, ok = s.nextMember(afterValue) {
-		if s.keyBytes(key) != "metadata" {
+		if s.keyText(key) != "metadata" {
 			s.skipValue()
 			continue
 		}
@@ -33,18 +37,6 @@ func scanJSON(raw []byte, m *scannedMeta) error {
 	return s.err
 }
 
-// expectEnd fails unless only white space follows.
-func (s *scanner) expectEnd() {
-	for ; s.pos < len(s.buf); s.pos++ {
-		switch s.buf[s.pos] {
-		case ' ', '\t', '\n', '\r':
-		default:
-			s.failUnexpected("the end")
-			return
-		}
-	}
-}
-
 // scanMetadata consumes the value of "metadata" and reads it into m.
 func (s *scanner) scanMetadata(m *scannedMeta) {
 	if !s.enterObject("metadata") {
@@ -52,7 +44,7 @@ func (s *scanner) scanMetadata(m *scannedMeta) {
 	}
 
 	for key, ok := s.nextMember(atStart); ok; key, ok = s.nextMember(afterValue) {
-		switch s.keyBytes(key) {
+		switch s.keyText(key) {
 		case "name":
 			s.readString(&m.key.Name, "metadata.name")
 		case "namespace":
@@ -62,9 +54,9 @@ func (s *scanner) scanMetadata(m *scannedMeta) {
 		case "resourceVersion":
 			s.readString(&m.resourceVersion, "metadata.resourceVersion")
 		case "deletionTimestamp":
-			time := ""
-			s.readString(&time, "metadata.deletionTimestamp")
-			m.deleting = time != ""
+			var timestamp string
+			s.readString(&timestamp, "metadata.deletionTimestamp")
+			m.deleting = timestamp != ""
 		case "labels":
 			s.scanStringMap(&m.collected, metaLabels)
 		case "annotations":
@@ -74,41 +66,6 @@ func (s *scanner) scanMetadata(m *scannedMeta) {
 		default:
 			s.skipValue()
 		}
-	}
-}
-
-// failWrongType fails because the current value has a wrong type.
-func (s *scanner) failWrongType(name, want string) bool {
-	return s.fail(name+" is not "+want, nil)
-}
-
-// consumeNull consumes the current value if it is null.
-func (s *scanner) consumeNull() bool {
-	return s.err == nil && s.peek() == 'n' && s.scanLiteral("null")
-}
-
-// enterObject enters the current object and returns true. If the value is null,
-// it consumes it and returns false. name describes the value in an error.
-func (s *scanner) enterObject(name string) bool {
-	if s.consumeNull() || s.err != nil {
-		return false
-	}
-	if s.peek() != '{' {
-		return s.failWrongType(name, "an object")
-	}
-	return s.enterObjectOrArray()
-}
-
-// readString consumes a string and stores it. null does not change dst.
-func (s *scanner) readString(dst *string, name string) {
-	if s.consumeNull() || s.err != nil {
-		return
-	}
-
-	if s.peek() != '"' {
-		s.failWrongType(name, "a string")
-	} else if text, ok := s.scanString(); ok {
-		*dst = s.unquotedText(text)
 	}
 }
 
@@ -129,13 +86,14 @@ func (s *scanner) scanStringMap(m *stringMap, field protowire.Number) {
 
 	for key, ok := s.nextMember(atStart); ok; key, ok = s.nextMember(afterValue) {
 		if first := s.peek(); first != '"' && first != 'n' {
-			// The other entries still count, so that a selector finds the
-			// malformed object.
+			// The value is neither a string nor null. The other entries still
+			// count, so that a selector finds the malformed object.
 			s.skipValue()
 			continue
 		}
 
-		name, value := s.unquotedText(key), ""
+		name := s.unquotedText(key)
+		var value string
 		s.readString(&value, "a value of the metadata")
 		m.entries = appendEntry(m.entries, name, value)
 	}
@@ -170,7 +128,7 @@ func (s *scanner) scanOwner() (owner Owner, controls bool) {
 		return owner, false
 	}
 	for key, ok := s.nextMember(atStart); ok; key, ok = s.nextMember(afterValue) {
-		switch s.keyBytes(key) {
+		switch s.keyText(key) {
 		case "apiVersion":
 			s.readString(&owner.APIVersion, "an owner's apiVersion")
 		case "kind":
@@ -188,6 +146,31 @@ func (s *scanner) scanOwner() (owner Owner, controls bool) {
 	return owner, controls
 }
 
+// enterObject enters the current object and returns true. If the value is null,
+// it consumes it and returns false.
+func (s *scanner) enterObject(name string) bool {
+	if s.consumeNull() || s.err != nil {
+		return false
+	}
+	if s.peek() != '{' {
+		return s.failWrongType(name, "an object")
+	}
+	return s.enterObjectOrArray()
+}
+
+// readString consumes a string and stores it. null does not change dst.
+func (s *scanner) readString(dst *string, name string) {
+	if s.consumeNull() || s.err != nil {
+		return
+	}
+
+	if s.peek() != '"' {
+		s.failWrongType(name, "a string")
+	} else if text, ok := s.scanString(); ok {
+		*dst = s.unquotedText(text)
+	}
+}
+
 // readBool consumes a boolean and stores it; null counts as false.
 func (s *scanner) readBool(dst *bool, name string) {
 	switch s.peek() {
@@ -202,4 +185,26 @@ func (s *scanner) readBool(dst *bool, name string) {
 	default:
 		s.failWrongType(name, "a boolean")
 	}
+}
+
+// consumeNull consumes the current value if it is null.
+func (s *scanner) consumeNull() bool {
+	return s.err == nil && s.peek() == 'n' && s.scanLiteral("null")
+}
+
+// expectEnd fails unless only white space follows.
+func (s *scanner) expectEnd() {
+	for ; s.pos < len(s.buf); s.pos++ {
+		switch s.buf[s.pos] {
+		case ' ', '\t', '\n', '\r':
+		default:
+			s.failUnexpected("the end")
+			return
+		}
+	}
+}
+
+// failWrongType fails because the current value has a wrong type.
+func (s *scanner) failWrongType(name, want string) bool {
+	return s.fail(name+" is not "+want, nil)
 }

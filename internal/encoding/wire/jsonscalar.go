@@ -5,6 +5,11 @@ import (
 	"math/bits"
 )
 
+// This file consumes the scalars of JSON, and checks them against the grammar
+// of RFC 8259. It converts nothing: jsontext.go unquotes the few strings that
+// are needed. Each method starts at the first byte of its value, and returns
+// false after it has set scanner.err.
+
 // scanScalar consumes a string, number, true, false or null that begins with c.
 func (s *scanner) scanScalar(c byte) bool {
 	switch {
@@ -90,7 +95,7 @@ func (s *scanner) peekAfterDigit() byte {
 	return s.peek()
 }
 
-// scanString consumes a string and returns its content.
+// scanString consumes a string and returns the position of its content.
 func (s *scanner) scanString() (text stringSpan, ok bool) {
 	s.pos++ // the quote
 	text.start = s.pos
@@ -119,7 +124,7 @@ func (s *scanner) scanString() (text stringSpan, ok bool) {
 
 // scanEscape consumes an escape sequence.
 func (s *scanner) scanEscape() bool {
-	s.pos++
+	s.pos++ // the backslash
 	switch c := s.peek(); c {
 	case '"', '\\', '/', 'b', 'f', 'n', 'r', 't':
 		s.pos++
@@ -164,6 +169,9 @@ func specialByteMask(x uint64) uint64 {
 	// For a byte c, (c-n)&^c has its high bit set if c < n. The XOR turns the
 	// wanted character into 0, which is the only byte below 1. A subtraction
 	// borrows only at a match, so it can disturb only the bytes above one.
-	quote, slash := x^('"'*ones), x^('\\'*ones)
-	return (((x - ' '*ones) &^ x) | ((quote - ones) &^ quote) | ((slash - ones) &^ slash)) & highs
+	quote := x ^ ('"' * ones)
+	slash := x ^ ('\\' * ones)
+	return (((x - ' '*ones) &^ x) | // a control character
+		((quote - ones) &^ quote) | // a quote
+		((slash - ones) &^ slash)) & highs // a backslash
 }

@@ -38,7 +38,7 @@ func (s *scanner) skipValue() bool {
 // other container, it moves to the first value and returns false. After an error
 // it returns true.
 func (s *scanner) skipOrEnter() bool {
-	c := s.peekToken()
+	c := s.seekToken()
 	if c != '{' && c != '[' {
 		s.scanScalar(c)
 		return true
@@ -53,7 +53,7 @@ func (s *scanner) skipOrEnter() bool {
 	if !s.enterObjectOrArray() {
 		return true
 	}
-	s.recordContainerType(c == '{')
+	s.recordContainerType(c)
 	return !s.skipToFirstValue(c)
 }
 
@@ -67,7 +67,7 @@ func (s *scanner) skipTooDeep() {
 
 	s.pos++
 	for open := 1; open > 0 && s.err == nil; {
-		switch c := s.peekToken(); c {
+		switch c := s.seekToken(); c {
 		case '{', '[':
 			open++
 			s.pos++
@@ -82,11 +82,12 @@ func (s *scanner) skipTooDeep() {
 	}
 }
 
-// recordContainerType records whether the new container is an object.
-func (s *scanner) recordContainerType(object bool) {
+// recordContainerType records whether the container that was just entered is an
+// object or an array.
+func (s *scanner) recordContainerType(opener byte) {
 	word := s.depth / 64
 	bit := uint64(1) << (s.depth % 64)
-	if object {
+	if opener == '{' {
 		s.nest[word] |= bit
 	} else {
 		s.nest[word] &^= bit
@@ -129,7 +130,7 @@ func (s *scanner) fastSkip(floor int) bool {
 		// Consume a scalar or an empty container, or else go one level down.
 		switch c := b[s.pos]; {
 		case c != '{' && c != '[':
-			if !s.setPosition(fastSkipScalar(b, s.pos)) {
+			if !s.tryMoveTo(fastSkipScalar(b, s.pos)) {
 				return false
 			}
 		case s.depth == maxDepth:
@@ -137,11 +138,11 @@ func (s *scanner) fastSkip(floor int) bool {
 			return false
 		case b[s.pos+1] == closerOf(c):
 			s.pos += 2
-		case !s.setPosition(fastEnter(b, s.pos)):
+		case !s.tryMoveTo(fastEnter(b, s.pos)):
 			return false
 		default:
 			s.depth++
-			s.recordContainerType(c == '{')
+			s.recordContainerType(c)
 			continue
 		}
 
@@ -154,7 +155,7 @@ func (s *scanner) fastSkip(floor int) bool {
 		}
 
 		next := fastNextValue(b, s.pos, s.closingBracket(s.depth))
-		if !s.setPosition(next) {
+		if !s.tryMoveTo(next) {
 			return true
 		}
 	}
@@ -164,8 +165,8 @@ func (s *scanner) fastSkip(floor int) bool {
 // closerOf returns '}' for '{', and ']' for '['. Both pairs are two apart in ASCII.
 func closerOf(opener byte) byte { return opener + 2 }
 
-// setPosition moves to i and returns true, unless i is -1.
-func (s *scanner) setPosition(i int) bool {
+// tryMoveTo moves to i and returns true, unless i is giveUp.
+func (s *scanner) tryMoveTo(i int) bool {
 	if i < 0 {
 		return false
 	}
@@ -181,7 +182,10 @@ func (s *scanner) closingBracket(depth int) byte {
 	return ']'
 }
 
-// The functions below return the next position, or -1 if fastSkip must stop.
+// The functions below take the position i at which something begins in b, and
+// return the next position. They return giveUp, which is negative, to leave the
+// text to the general path.
+const giveUp = -1
 
 // fastEnter returns the position of the first value in a container.
 func fastEnter(b []byte, i int) int {
@@ -194,7 +198,7 @@ func fastEnter(b []byte, i int) int {
 	// After white space or the end of the buffer, the container may still turn
 	// out to be empty.
 	if i < 0 || i == len(b) || b[i] <= ' ' {
-		return -1
+		return giveUp
 	}
 	return i
 }
@@ -203,7 +207,7 @@ func fastEnter(b []byte, i int) int {
 func fastNextValue(b []byte, i int, closing byte) int {
 	switch {
 	case i >= len(b) || b[i] != ',':
-		return -1
+		return giveUp
 	case closing == '}':
 		return fastSkipKey(b, i+1)
 	}
@@ -228,12 +232,12 @@ func fastSkipScalar(b []byte, i int) int {
 // fastSkipKey returns the position after a key and its colon.
 func fastSkipKey(b []byte, i int) int {
 	if i >= len(b) || b[i] != '"' {
-		return -1
+		return giveUp
 	}
 
 	i = fastSkipString(b, i)
 	if i < 0 || i >= len(b) || b[i] != ':' {
-		return -1
+		return giveUp
 	}
 	return i + 1
 }
@@ -247,7 +251,7 @@ func fastSkipString(b []byte, i int) int {
 		if found := specialByteMask(binary.LittleEndian.Uint64(b[i:])); found != 0 {
 			i += bits.TrailingZeros64(found) / 8
 			if b[i] != '"' {
-				return -1
+				return giveUp
 			}
 			return i + 1
 		}
@@ -257,7 +261,7 @@ func fastSkipString(b []byte, i int) int {
 	// The string is longer, or close to the end of the buffer.
 	i += plainPrefixLen(b[i:])
 	if i >= len(b) || b[i] != '"' {
-		return -1
+		return giveUp
 	}
 	return i + 1
 }
@@ -265,7 +269,7 @@ func fastSkipString(b []byte, i int) int {
 // fastSkipWord returns the position after a word.
 func fastSkipWord(b []byte, i int, word string) int {
 	if len(b)-i < len(word) || string(b[i:i+len(word)]) != word {
-		return -1
+		return giveUp
 	}
 	return i + len(word)
 }
@@ -284,7 +288,7 @@ func fastSkipInteger(b []byte, i int) int {
 	// There must be a digit, and no leading zero. At the end of the buffer, more
 	// digits may be on their way.
 	if i == first || i == len(b) || b[first] == '0' && i > first+1 {
-		return -1
+		return giveUp
 	}
 
 	// Anything but a delimiter, such as a fraction, is left to scanNumber.
@@ -292,5 +296,5 @@ func fastSkipInteger(b []byte, i int) int {
 	case ',', '}', ']':
 		return i
 	}
-	return -1
+	return giveUp
 }

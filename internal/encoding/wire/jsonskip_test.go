@@ -107,7 +107,7 @@ func TestSkip_fastPathAgreesWithTheSlowPath(t *testing.T) {
 				hopped, hopping.pos, hopping.depth, errorOf(&hopping), walked, at, walking.depth, errorOf(&walking))
 		}
 		if hopped {
-			hopping.peekToken()
+			hopping.seekToken()
 		}
 		if all := hopped && hopping.pos == len(text)-1; all != valid {
 			t.Fatalf("skip of %q: %t up to %d, %s; json.Valid says %t", text, hopped, hopping.pos, errorOf(&hopping), valid)

@@ -2,8 +2,15 @@ package wire
 
 import "io"
 
-// newStreamScanner returns a scanner that reads from a stream. It keeps the
-// bytes of one value at a time.
+// This file lets a scanner read the body of a list or watch as it arrives. The
+// reader calls beginValue before each item or event. From there on, the scanner
+// keeps all bytes in buf, so the value is in one piece when it ends.
+//
+// A value over the size limit is still scanned, in order to find the next one,
+// but its bytes are dropped.
+
+// newStreamScanner returns a scanner that reads values of up to limit bytes
+// from a stream.
 func newStreamScanner(r io.Reader, limit int) scanner {
 	return scanner{src: &streamWindow{r: r}, limit: limit}
 }
@@ -38,6 +45,9 @@ func (s *scanner) beginValue() {
 	s.exceedsLimit = false
 }
 
+// offset returns the current position in the stream.
+func (s *scanner) offset() int64 { return s.base + int64(s.pos) }
+
 // nextDocument skips white space between the documents of a stream and starts
 // the next one. It returns io.EOF at the end of the stream.
 func (s *scanner) nextDocument() error {
@@ -71,12 +81,13 @@ func (s *scanner) release(err error) {
 
 // valueError returns an error about the current value. The scanner can continue.
 func (s *scanner) valueError(what string) error {
-	return &Error{Offset: s.base + int64(s.pos), What: what, Object: true}
+	return &Error{Offset: s.offset(), What: what, Object: true}
 }
 
-// scanFrameObject consumes an object of a list or watch. It returns an error if
-// the object is nested too deeply. The scanner can then continue. An error of
-// the JSON text is in s.err.
+// scanFrameObject consumes an object of a list or watch, and notes in f where
+// its kind and managedFields are. It returns an error if the object is nested
+// too deeply, after which the scanner can continue. A syntax error is left in
+// s.err.
 func (s *scanner) scanFrameObject(f *frame) error {
 	// The nesting limit counts from the object, not from the list or event.
 	outerDepth := s.depth
@@ -96,19 +107,17 @@ func (s *scanner) scanFrameMembers(f *frame) {
 	start := s.pos
 	s.enterObjectOrArray()
 	for key, ok := s.nextMember(atStart); ok; key, ok = s.nextMember(afterValue) {
-		if name := s.keyBytes(key); name != "metadata" {
-			if name == "kind" && s.peek() == '"' {
-				f.kindAt, _ = s.scanString()
-				continue
+		switch name := s.keyText(key); {
+		case name == "metadata":
+			f.metadataFields++
+			if s.peek() == '{' {
+				s.cutManagedFields(f, start)
+			} else {
+				s.skipValue()
 			}
-			s.skipValue()
-			continue
-		}
-
-		f.metadataFields++
-		if s.peek() == '{' {
-			s.cutManagedFields(f, start)
-		} else {
+		case name == "kind" && s.peek() == '"':
+			f.kindAt, _ = s.scanString()
+		default:
 			s.skipValue()
 		}
 	}

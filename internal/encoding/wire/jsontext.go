@@ -5,22 +5,26 @@ import (
 	"unicode/utf8"
 )
 
-// rawBytes returns the text of a span with its escapes, without copying it. It
+// This file turns the spans that scanString returns into Go strings. The
+// scanner has already checked their escapes, so nothing here can fail. Most
+// results point into the buffer, and are valid only until the scanner reads on.
+
+// rawText returns the text of a span with its escapes, without copying it. It
 // returns "" if the current value is over the limit, because its bytes are gone.
-func (s *scanner) rawBytes(text stringSpan) string {
+func (s *scanner) rawText(text stringSpan) string {
 	if s.exceedsLimit {
 		return ""
 	}
 	return unsafeString(s.buf[text.start:text.end])
 }
 
-// keyBytes returns the unescaped name of a member, for comparing it with known
+// keyText returns the unescaped name of a member, for comparing it with known
 // names. Those are all valid UTF-8, so it saves the check of unquotedText.
-func (s *scanner) keyBytes(text stringSpan) string {
+func (s *scanner) keyText(text stringSpan) string {
 	if text.escaped && !s.exceedsLimit {
 		return unquote(s.buf[text.start:text.end])
 	}
-	return s.rawBytes(text)
+	return s.rawText(text)
 }
 
 // unquotedText returns the string that a span stands for. The result points into
@@ -33,7 +37,7 @@ func (s *scanner) unquotedText(text stringSpan) string {
 	if b := s.buf[text.start:text.end]; text.escaped || !utf8.Valid(b) {
 		return unquote(b)
 	}
-	return s.rawBytes(text)
+	return s.rawText(text)
 }
 
 // unquote returns the value of a valid JSON string. As in encoding/json, invalid
@@ -77,18 +81,19 @@ func unescape(b []byte) (rune, int) {
 
 // unescapeUnicode is unescape for \uXXXX, alone or as a surrogate pair.
 func unescapeUnicode(b []byte) (rune, int) {
-	r := parseHex4(b[2:6])
+	const size = len(`\uXXXX`)
+	r := parseHex4(b[2:size])
 	if !utf16.IsSurrogate(r) {
-		return r, 6
+		return r, size
 	}
 
 	// A surrogate is valid only if its other half follows.
-	if len(b) >= 12 && b[6] == '\\' && b[7] == 'u' {
-		if pair := utf16.DecodeRune(r, parseHex4(b[8:12])); pair != utf8.RuneError {
-			return pair, 12
+	if next := b[size:]; len(next) >= size && string(next[:2]) == `\u` {
+		if pair := utf16.DecodeRune(r, parseHex4(next[2:size])); pair != utf8.RuneError {
+			return pair, 2 * size
 		}
 	}
-	return utf8.RuneError, 6
+	return utf8.RuneError, size
 }
 
 // parseHex4 returns the value of four valid hexadecimal digits.

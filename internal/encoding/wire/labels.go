@@ -9,8 +9,9 @@ import (
 // apimachinery. Compacted objects with equal labels usually share one.
 type Labels struct {
 	entries stringEntries
-	// byName has the entries if they are longer than maxScannedLabels. The first
-	// Lookup sets it.
+
+	// byName holds the same entries if they are longer than maxScannedLabels.
+	// The first Lookup sets it.
 	byName atomic.Pointer[map[string]string]
 }
 
@@ -65,23 +66,32 @@ func (l *Labels) Map() map[string]string {
 // repeated, its last entry counts.
 type stringEntries string
 
+// asEntries returns the results of appendEntry as a map, without a copy. b must
+// not change while the map is in use.
+func asEntries(b []byte) stringEntries { return stringEntries(unsafeString(b)) }
+
+// appendEntry appends one entry in the format of stringEntries.
 func appendEntry(dst []byte, name, value string) []byte {
 	return appendSized(appendSized(dst, unsafeBytes(name)), unsafeBytes(value))
 }
 
+// all iterates over the entries, including repeated ones.
 func (e stringEntries) all(yield func(name, value string) bool) {
-	for e != "" && yield(e.next(), e.next()) {
+	for e != "" && yield(e.pop(), e.pop()) {
+		// The arguments are evaluated in order: the name, then the value.
 	}
 }
 
-// next removes the first name or value from e, and returns it.
-func (e *stringEntries) next() string {
+// pop removes the first name or value from e, and returns it.
+func (e *stringEntries) pop() string {
 	length, n := readUvarint(unsafeBytes(string(*e)), 0)
 	text := (*e)[n:][:length]
 	*e = (*e)[n:][length:]
 	return string(text)
 }
 
+// lookup returns the value for a name. It cannot stop at the first match,
+// because a later entry would override it.
 func (e stringEntries) lookup(name string) (value string, ok bool) {
 	for n, v := range e.all {
 		if n == name {

@@ -6,15 +6,21 @@ import (
 	"strings"
 )
 
-// ListReader reads the items of a list. It keeps one item in memory. It is for
-// one goroutine.
+// ListReader reads the items of a list response one by one, as they arrive, so
+// that the whole list is never in memory. Call Next until it returns io.EOF,
+// and then Meta for the resourceVersion and the continue token.
+//
+// A ListReader is not safe for concurrent use.
 type ListReader struct {
 	reader
-	items interface {
-		frameSource
-		// listMeta returns the part of the list's metadata that was read so far.
-		listMeta() ListMeta
-	}
+	items itemSource
+}
+
+// itemSource is a jsonListReader or a protobufListReader.
+type itemSource interface {
+	frameSource
+	// listMeta returns the part of the list's metadata that was read so far.
+	listMeta() ListMeta
 }
 
 // ListMeta is the metadata of a list.
@@ -53,11 +59,16 @@ func (l *ListReader) Meta() ListMeta { return l.items.listMeta() }
 // list has named both.
 func (l *ListReader) ItemKind() (apiVersion, kind string) {
 	list, isJSON := l.items.(*jsonListReader)
-	if !isJSON || list.apiVersion == "" || list.kind == "" {
+	isNamed := isJSON && list.apiVersion != "" && list.kind != ""
+	if !isNamed {
 		return "", ""
 	}
 	return list.apiVersion, strings.TrimSuffix(list.kind, "List")
 }
+
+// statusKind is the kind of a metav1.Status, which a server may send instead of
+// a list.
+const statusKind = "Status"
 
 // notAListError returns the error for a body that holds something other than a
 // list.
@@ -65,9 +76,9 @@ func notAListError(offset int64, what string) error {
 	return &Error{Offset: offset, What: "body is not a list: " + what}
 }
 
-// asListError marks err as an error of the whole list, after which the reader
+// markFinal marks err as an error of the whole list, after which the reader
 // cannot continue, and returns it.
-func asListError(err error) error {
+func markFinal(err error) error {
 	if e, ok := errors.AsType[*Error](err); ok {
 		e.Object = false
 	}

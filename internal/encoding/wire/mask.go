@@ -2,19 +2,28 @@ package wire
 
 import (
 	"bytes"
+	"encoding/binary"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Mask selects some fields of objects, in both encodings. Make one with NewMask.
-// It is safe for concurrent use after the last call of a Keep method.
+// Mask selects some fields of objects, so that an informer need store only
+// those that a program reads. Object.Masked applies it without decoding. For
+// example, after KeepJSON("spec", "nodeName"):
+//
+//	object   {"metadata":{"name":"a"},"spec":{"nodeName":"n","priority":1}}
+//	masked   {"metadata":{"name":"a"},"spec":{"nodeName":"n"}}
+//
+// JSON names its fields and protobuf numbers them, so a Mask holds a selection
+// for each. Make one with NewMask. It is safe for concurrent use after the last
+// call of a Keep method.
 type Mask struct {
 	json     fieldTree[string]
 	protobuf fieldTree[protowire.Number]
 }
 
-// fieldTree has the selected fields of a message, or of each element of a list.
+// fieldTree holds the selected fields of a message, or of each element of a list.
 // A nil tree selects the whole value.
 type fieldTree[K comparable] map[K]fieldTree[K]
 
@@ -37,7 +46,7 @@ func (t fieldTree[K]) add(path []K) {
 // each object.
 func NewMask() *Mask {
 	m := &Mask{json: fieldTree[string]{}, protobuf: fieldTree[protowire.Number]{}}
-	for name, number := range map[string]protowire.Number{
+	required := map[string]protowire.Number{
 		"name":                       metaName,
 		"namespace":                  metaNamespace,
 		"uid":                        metaUID,
@@ -47,7 +56,8 @@ func NewMask() *Mask {
 		"labels":                     metaLabels,
 		"ownerReferences":            metaOwnerReferences,
 		"finalizers":                 metaFinalizers,
-	} {
+	}
+	for name, number := range required {
 		m.KeepJSON("metadata", name)
 		m.KeepProtobuf(objectMetadata, number)
 	}
@@ -84,14 +94,7 @@ func (o *Object) Masked(m *Mask) (*Object, error) {
 
 	var err error
 	o.withBytes(func(raw []byte) {
-		if o.encoding == Protobuf {
-			b.window, err = appendMaskedProtobuf(b.window[:0], messageReader{data: raw}, m.protobuf)
-			return
-		}
-		s := scanner{buf: raw}
-		s.peekToken()
-		b.window = s.appendMasked(b.window[:0], m.json)
-		err = s.err
+		b.window, err = m.appendSelected(b.window[:0], o.encoding, raw)
 	})
 	if err != nil {
 		return nil, err
@@ -110,12 +113,24 @@ func (o *Object) Masked(m *Mask) (*Object, error) {
 // that the server has.
 func (o *Object) IsMasked() bool { return o.masked }
 
-// SetView gives a masked object its decoded form. Call SetView before the object
-// is shared.
+// SetView attaches the decoded form of a masked object, its view. Call SetView
+// before the object is shared.
 func (o *Object) SetView(view any) { o.view = view }
 
-// View returns the argument of SetView, or nil.
+// View returns the view that was passed to SetView or NewFlat, or nil.
 func (o *Object) View() any { return o.view }
+
+// appendSelected appends the selected fields of the object raw to dst.
+func (m *Mask) appendSelected(dst []byte, encoding Encoding, raw []byte) ([]byte, error) {
+	if encoding == Protobuf {
+		return appendMaskedProtobuf(dst, messageReader{data: raw}, m.protobuf)
+	}
+
+	s := scanner{buf: raw}
+	s.skipSpace()
+	dst = s.appendMasked(dst, m.json)
+	return dst, s.err
+}
 
 // appendMaskedProtobuf appends the selected fields of a message to dst.
 func appendMaskedProtobuf(
@@ -140,7 +155,7 @@ func appendMaskedProtobuf(
 		if err != nil {
 			return dst, err
 		}
-		var length [10]byte
+		var length [binary.MaxVarintLen64]byte
 		prefix := protowire.AppendVarint(length[:0], uint64(len(dst)-begin))
 		dst = slices.Insert(dst, begin, prefix...)
 	}
@@ -161,6 +176,7 @@ func (s *scanner) appendMasked(dst []byte, fields fieldTree[string]) []byte {
 	return append(dst, s.buf[begin:s.pos]...)
 }
 
+// appendMaskedObject consumes a JSON object, and appends its selected members.
 func (s *scanner) appendMaskedObject(dst []byte, fields fieldTree[string]) []byte {
 	if !s.enterObjectOrArray() {
 		return dst
@@ -169,7 +185,7 @@ func (s *scanner) appendMaskedObject(dst []byte, fields fieldTree[string]) []byt
 	dst = append(dst, '{')
 	begin := len(dst)
 	for key, ok := s.nextMember(atStart); ok; key, ok = s.nextMember(afterValue) {
-		inner, isSelected := fields[s.keyBytes(key)]
+		inner, isSelected := fields[s.keyText(key)]
 		if !isSelected {
 			s.skipValue()
 			continue
@@ -179,13 +195,15 @@ func (s *scanner) appendMaskedObject(dst []byte, fields fieldTree[string]) []byt
 			dst = append(dst, ',')
 		}
 		dst = append(dst, '"')
-		dst = append(dst, s.rawBytes(key)...)
+		dst = append(dst, s.rawText(key)...)
 		dst = append(dst, '"', ':')
 		dst = s.appendMasked(dst, inner)
 	}
 	return append(dst, '}')
 }
 
+// appendMaskedArray consumes a JSON array, and appends all its elements, each
+// with the selected members.
 func (s *scanner) appendMaskedArray(dst []byte, fields fieldTree[string]) []byte {
 	if !s.enterObjectOrArray() {
 		return dst

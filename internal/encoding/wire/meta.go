@@ -9,34 +9,30 @@ import (
 // Owner is a controlling owner reference.
 type Owner struct{ APIVersion, Kind, Name, UID string }
 
-// scannedMeta receives the metadata that a scan reads. Its strings are slices of
-// the scanned bytes.
+// scannedMeta holds the options and the results of one call of scanMetadata,
+// which reads an object's metadata without decoding the rest. With the zero
+// value, a scan reads only the basic fields.
 type scannedMeta struct {
+	// The caller sets these options.
+	truncated bool // JSON: stop after the first metadata field; the rest may be missing
+	cutting   bool // protobuf: collect the edits that remove managedFields
+
+	// collected receives the labels or the annotations, if the caller asks.
+	collected stringMap
+
+	// The scan sets these results. The strings may point into the scanned bytes.
 	key             watch.Key
 	uid             string
 	resourceVersion string
-	deleting        bool
-	owner           Owner // the first controlling owner
-	owned           bool  // owner is set (protobuf only)
+	deleting        bool       // deletionTimestamp is set
+	owner           Owner      // the first controlling owner
+	metadataFields  int        // how often the field "metadata" occurs; normally once
+	end             int        // the position after the last metadata field
+	edits           []byteEdit // only if cutting is set; see cut.go
 
-	// truncated is set by the caller to end a scan of JSON after the first
-	// metadata field. The bytes after that may be missing.
-	truncated bool
-
-	// metadataFields counts the metadata fields, of which an object may have
-	// several. end is the position after the last one.
-	metadataFields int
-	end            int
-
-	// cutting is set by the caller to have a scan of protobuf collect the edits
-	// that remove managedFields: see cut.go.
-	cutting bool
-	edits   []byteEdit
-
-	// lengthEdit is the index of the edit for the current metadata field's length.
-	lengthEdit int
-
-	collected stringMap
+	// This is the working state of a scan of protobuf.
+	owned      bool // owner is set
+	lengthEdit int  // the index in edits of the current metadata field's length
 }
 
 // stringMap collects the labels or the annotations. The zero stringMap collects
@@ -47,11 +43,11 @@ type stringMap struct {
 }
 
 func (m *stringMap) lookup(name string) (string, bool) {
-	return stringEntries(unsafeString(m.entries)).lookup(name)
+	return asEntries(m.entries).lookup(name)
 }
 
-// scanMetadata reads the metadata of an object into m. The metadata of the flat
-// form is protobuf.
+// scanMetadata reads the metadata of an object into m. An object in the
+// encoding Flat has its metadata in protobuf.
 func scanMetadata(encoding Encoding, raw []byte, m *scannedMeta) error {
 	if encoding == JSON {
 		return scanJSON(raw, m)

@@ -11,9 +11,14 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Object is one version of one object, as the server sent it. It is immutable.
+// Object is one version of one object, as the server sent it. It holds the
+// encoded bytes and the little metadata that a store needs. Other metadata,
+// such as the owner, is scanned from the bytes on demand.
+//
 // An Object that a reader returns is borrowed: it, its key and its strings are
-// valid until the reader's next call.
+// valid until the reader's next call. Clone and Compactor.Compact return one
+// that may be kept. Once it is shared, an Object is immutable and safe for
+// concurrent use.
 type Object struct {
 	// identity is the namespace, the name and the UID in one string. The latter
 	// two begin at nameAt and uidAt.
@@ -23,6 +28,7 @@ type Object struct {
 	version Version
 
 	// The object's bytes, or its patch, are the blocks followed by data.
+	// See storage.go.
 	blocks *[]*[blockSize]byte // nil for most objects
 	data   string
 
@@ -30,24 +36,24 @@ type Object struct {
 	decoded atomic.Value // see Decoded
 
 	// A Compactor sets these.
-	labels   *Labels
+	labels   *Labels // nil until the object is compacted
 	base     *Object // what the patch refers to, if anything
 	patched  bool    // blocks and data hold a patch
 	deflated bool    // blocks and data are compressed
-	indexed  bool    // it was offered as a base
+	indexed  bool    // it may become the base of other objects
 
 	// shared is set once an object with another key uses this one as a base.
 	// That happens after it is published, so only the Compactor may read it.
 	shared bool
 
 	encoding Encoding
-	size     int32
+	size     int32 // see Size
 
 	// head is the length of a prefix of the bytes that contains all of the
 	// metadata, or 0 if that is unknown.
 	head uint16
 
-	deleting bool
+	deleting bool // see Deleting
 	secret   bool // see MarkSecret
 	text     bool // see MarkText
 	masked   bool // see IsMasked
@@ -69,14 +75,6 @@ func NewObject(encoding Encoding, raw []byte) (*Object, error) {
 	return &o, nil
 }
 
-// newObject is like assemble, but fails if the object has no name.
-func newObject(encoding Encoding, raw []byte, m *scannedMeta, identity *[]byte) (Object, error) {
-	if m.key.Name == "" {
-		return Object{}, &Error{What: "object has no metadata.name", Object: true}
-	}
-	return assemble(encoding, raw, m, identity), nil
-}
-
 // NewFlat returns an Object in the encoding Flat, which needs no name. Its View is
 // what package flat needs to read it. NewFlat panics if the metadata is malformed.
 func NewFlat(raw []byte, view any) *Object {
@@ -89,9 +87,13 @@ func NewFlat(raw []byte, view any) *Object {
 	return &o
 }
 
-// MarkCompact makes a Compactor return the object as it is. Call MarkCompact
-// before the object is shared.
-func (o *Object) MarkCompact() { o.labels = o.Labels() }
+// newObject is like assemble, but fails if the object has no name.
+func newObject(encoding Encoding, raw []byte, m *scannedMeta, identity *[]byte) (Object, error) {
+	if m.key.Name == "" {
+		return Object{}, &Error{What: "object has no metadata.name", Object: true}
+	}
+	return assemble(encoding, raw, m, identity), nil
+}
 
 // assemble returns an Object with the bytes raw and the metadata m. It
 // overwrites the buffer identity, to which the result then refers.
@@ -101,7 +103,9 @@ func assemble(encoding Encoding, raw []byte, m *scannedMeta, identity *[]byte) O
 	if size := uidAt + len(m.uid); cap(*identity) < size {
 		*identity = make([]byte, size)
 	}
-	*identity = append(append(append((*identity)[:0], m.key.Namespace...), m.key.Name...), m.uid...)
+	*identity = append((*identity)[:0], m.key.Namespace...)
+	*identity = append(*identity, m.key.Name...)
+	*identity = append(*identity, m.uid...)
 
 	o := Object{
 		identity: unsafeString(*identity),
@@ -115,7 +119,8 @@ func assemble(encoding Encoding, raw []byte, m *scannedMeta, identity *[]byte) O
 	}
 
 	// The scan may have seen the bytes before managedFields were removed.
-	if end := positionAfterEdits(m.edits, m.end); m.metadataFields == 1 && end <= math.MaxUint16 {
+	end := positionAfterEdits(m.edits, m.end)
+	if m.metadataFields == 1 && end <= math.MaxUint16 {
 		o.head = uint16(end)
 	}
 	return o
@@ -138,20 +143,25 @@ func (o *Object) Clone() *Object {
 // object. It must stay empty while the object is borrowed or is being compacted.
 func (o *Object) Decoded() *atomic.Value { return &o.decoded }
 
+// MarkCompact makes a Compactor return the object as it is. Call MarkCompact
+// before the object is shared.
+func (o *Object) MarkCompact() { o.labels = o.Labels() }
+
 // IsCompact reports whether a Compactor would return the object as it is.
 func (o *Object) IsCompact() bool { return o.labels != nil || o.Size() > maxCompact }
 
-// IsText reports whether MarkText was called.
-func (o *Object) IsText() bool { return o.text }
-
-// MarkSecret marks the object as a Secret. A Compactor then takes its bases only
-// from its own namespace. Call MarkSecret before the object is shared.
+// MarkSecret marks the object as a Secret. A Compactor then shares its bytes
+// only with objects in the same namespace. Call MarkSecret before the object is
+// shared.
 func (o *Object) MarkSecret() { o.secret = true }
 
 // MarkText marks the object as one that is mostly text, such as a ConfigMap. A
 // Compactor then compresses it, and each read takes longer. Call MarkText before
 // the object is shared.
 func (o *Object) MarkText() { o.text = true }
+
+// IsText reports whether MarkText was called.
+func (o *Object) IsText() bool { return o.text }
 
 // Key returns the namespace and name.
 func (o *Object) Key() watch.Key {
@@ -231,7 +241,7 @@ func (o *Object) Label(name string) (string, bool) { return o.Labels().Lookup(na
 
 // Annotation returns the value of an annotation, and whether the object has it.
 func (o *Object) Annotation(name string) (string, bool) {
-	value, ok := stringEntries(unsafeString(o.appendEntries(nil, metaAnnotations))).lookup(name)
+	value, ok := asEntries(o.appendEntries(nil, metaAnnotations)).lookup(name)
 
 	// Without the copy, the value would keep all annotations in memory.
 	return strings.Clone(value), ok

@@ -66,6 +66,8 @@ func appendPatched(window []byte, base int, patch []byte, size int) []byte {
 
 	for at := 0; ; {
 		var literal, match, argument int
+
+		// Copy a literal, which may be the end of the patch.
 		literal, at = readUvarint(patch, at)
 		if literal > 0 {
 			end += copy(window[end:], patch[at:at+literal])
@@ -75,6 +77,7 @@ func appendPatched(window []byte, base int, patch []byte, size int) []byte {
 			return window
 		}
 
+		// A match follows, or else packed digits.
 		match, at = readUvarint(patch, at)
 		length := match >> modeBits
 		mode := match & modeMask
@@ -106,7 +109,7 @@ func appendPatched(window []byte, base int, patch []byte, size int) []byte {
 func readUvarint(b []byte, at int) (n, next int) {
 	for shift := uint(0); ; shift += 7 {
 		c := b[at]
-		n |= int(c&0x7f) << (shift % 64)
+		n |= int(c&0x7f) << (shift % 64) // % spares the check for an oversized shift
 		at++
 		if c < 0x80 {
 			return n, at
@@ -118,6 +121,7 @@ const (
 	minInStep = 4 // the shortest match without an argument
 	minMatch  = 6 // the shortest other match
 	stride    = 4 // the distance between the indexed positions of a base
+
 	// maxProbes limits the search for one patch, because anybody can write data
 	// that is slow to search. The rest of the object then becomes a literal.
 	maxProbes = 1 << 17
@@ -133,14 +137,25 @@ type patchEncoder struct {
 	fromBase int
 }
 
-// appendPatch appends a patch that makes window[start:] from window[:start]. The
-// base is window[:baseEnd].
+// resetPositions empties the hash table, and returns the number of bits in its
+// indexes. Its size follows that of the window, from 2⁸ to 2¹⁸ entries.
+func (e *patchEncoder) resetPositions(windowSize int) (width int) {
+	width = min(max(bits.Len(uint(windowSize))-1, 8), 18)
+	e.positions = slices.Grow(e.positions[:0], 1<<width)[:1<<width]
+	clear(e.positions)
+	return width
+}
+
+// appendPatch appends a patch that makes the object from the bytes before it:
+//
+//	window   | base | labels and identity | object |
+//	         0      baseEnd               start
+//
+// It is greedy: at each position it takes the better of two candidates for a
+// match. The loop may run for every byte, so its steps are written inline.
 func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []byte {
-	// The size of the table follows that of the window, from 2⁸ to 2¹⁸ entries.
-	width := min(max(bits.Len(uint(len(window)))-1, 8), 18)
-	positions := slices.Grow(e.positions[:0], 1<<width)[:1<<width]
-	clear(positions)
-	e.positions = positions
+	width := e.resetPositions(len(window))
+	positions := e.positions
 	e.fromBase = 0
 
 	// Words are little-endian, so a shift to the left keeps their first bytes.
@@ -158,12 +173,14 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 	}
 
 	// The patch so far covers window[start:written].
-	step, written := start, start
+	written := start
+	step := start
 	for at, probes := max(start, 1), 0; at <= last && probes < maxProbes; probes++ {
 		// The first candidate for a match comes from the table.
 		word := loadWord(window, at)
 		position := slot(word)
-		from, length := int(*position), 0
+		from := int(*position)
+		length := 0
 		*position = uint32(at)
 		if from != at-step && (word^loadWord(window, from))<<matchShift == 0 {
 			length = commonPrefix(window[at:], window[from:])
@@ -219,11 +236,15 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 // of a patch.
 func appendLiteral(patch, literal []byte) []byte {
 	const minDigits = 16
+
+	// Only lower case counts, because that is what hex.Encode restores. A byte
+	// below either range wraps around.
 	isDigit := func(c byte) bool { return c-'0' < 10 || c-'a' < 6 }
 
 	// A run of minDigits cannot fit between two of the positions that are tested.
 	for at := minDigits - 1; at < len(literal); at += minDigits {
-		begin, end := at, at
+		begin := at
+		end := at
 		for end < len(literal) && isDigit(literal[end]) {
 			end++
 		}
@@ -252,6 +273,7 @@ func appendSized(dst, b []byte) []byte {
 // hashFactor is 2⁶⁴ divided by the golden ratio, for multiplicative hashing.
 const hashFactor = 0x9E3779B97F4A7C15
 
+// loadWord returns the eight bytes at b[at:] as a little-endian number.
 func loadWord(b []byte, at int) uint64 { return binary.LittleEndian.Uint64(b[at : at+8]) }
 
 // commonPrefix returns the length of the common prefix of a and b. b must be at

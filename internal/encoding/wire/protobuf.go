@@ -2,11 +2,13 @@ package wire
 
 import (
 	"fmt"
+	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// messageReader reads the fields of one protobuf message:
+// messageReader reads the fields of one protobuf message in place, without
+// generated code and without copying:
 //
 //	for m.next() {
 //		switch m.num { … }
@@ -14,9 +16,9 @@ import (
 //	return m.err
 type messageReader struct {
 	data []byte
-	base int // offset of data[0] in the current object
-	pos  int // where the next field starts
-	err  error
+	base int   // offset of data[0] in the stream or object
+	pos  int   // where the next field starts
+	err  error // once it is set, next returns false
 
 	// The current field.
 	num    protowire.Number
@@ -67,7 +69,8 @@ func (m *messageReader) failMalformed(code int) bool {
 	return false
 }
 
-// expectType fails unless the current field has the wire type typ.
+// expectType sets err and returns false unless the current field has the wire
+// type typ. name describes the field in the error.
 func (m *messageReader) expectType(typ protowire.Type, name string) bool {
 	if m.typ == typ {
 		return true
@@ -80,7 +83,8 @@ func (m *messageReader) expectType(typ protowire.Type, name string) bool {
 	return false
 }
 
-// readString stores the current field, a string, in dst.
+// readString stores the current field, a string, in dst. The string points into
+// the message.
 func (m *messageReader) readString(dst *string, name string) {
 	if m.expectType(protowire.BytesType, name) {
 		*dst = unsafeString(m.body)
@@ -99,29 +103,37 @@ func (m *messageReader) nestedMessage(name string) messageReader {
 // but not of watch frames.
 const envelopePrefix = "k8s\x00"
 
+// Field numbers of runtime.Unknown and of its runtime.TypeMeta.
+const (
+	unknownTypeMeta = 1
+	unknownRaw      = 2
+
+	typeMetaKind = 2
+)
+
 // unwrapEnvelope returns the message in an envelope, which consists of the prefix
 // and a runtime.Unknown. If the envelope names a kind, it is stored in kind.
-func unwrapEnvelope(f messageReader, kind *string) (object messageReader, err error) {
-	if len(f.data) < len(envelopePrefix) || string(f.data[:len(envelopePrefix)]) != envelopePrefix {
+func unwrapEnvelope(envelope messageReader, kind *string) (object messageReader, err error) {
+	if !strings.HasPrefix(unsafeString(envelope.data), envelopePrefix) {
 		return object, &Error{
-			Offset: int64(f.base),
+			Offset: int64(envelope.base),
 			What:   `protobuf without the prefix "k8s\x00"`,
 			Object: true,
 		}
 	}
 
-	f.pos = len(envelopePrefix)
-	for f.next() {
-		if f.num == unknownTypeMeta {
-			for m := f.nestedMessage("the type of an envelope"); m.next(); {
+	envelope.pos = len(envelopePrefix)
+	for envelope.next() {
+		switch envelope.num {
+		case unknownTypeMeta:
+			for m := envelope.nestedMessage("the type of an envelope"); m.next(); {
 				if m.num == typeMetaKind {
 					m.readString(kind, "typeMeta.kind")
 				}
 			}
-		}
-		if f.num == unknownRaw {
-			object = f.nestedMessage("the object of an envelope")
+		case unknownRaw:
+			object = envelope.nestedMessage("the object of an envelope")
 		}
 	}
-	return object, f.err
+	return object, envelope.err
 }

@@ -10,22 +10,6 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Field numbers of runtime.Unknown, of lists and of metav1.Status, from the
-// generated.proto files of k8s.io/apimachinery.
-const (
-	unknownTypeMeta = 1
-	unknownRaw      = 2
-	typeMetaKind    = 2
-
-	listMetadata        = 1
-	listItems           = 2
-	listResourceVersion = 2
-	listContinue        = 3
-
-	statusKind    = "Status"
-	statusMessage = 3
-)
-
 // protobufListReader reads a list in protobuf, one field at a time, so that the
 // whole list is never in memory. The body looks like this:
 //
@@ -37,10 +21,10 @@ const (
 //	    2: items        once for each item
 type protobufListReader struct {
 	streamWindow
-	limit int
+	limit int // of the size of one item
 
-	// inside is set while the fields belong to the list, not to the envelope.
-	inside bool
+	// inList is set while the fields belong to the list, not to the envelope.
+	inList bool
 
 	// end is the offset in the stream at which the list ends. Outside the list
 	// it is math.MaxInt64, because the envelope has no length.
@@ -49,9 +33,24 @@ type protobufListReader struct {
 	// listed is set at the end of the list. Only then may the stream end.
 	listed bool
 
+	// These are set once their fields have been read.
 	kind string
 	meta ListMeta
 }
+
+// Field numbers from the generated.proto files of k8s.io/apimachinery.
+const (
+	// Any list, such as a PodList.
+	listMetadata = 1
+	listItems    = 2
+
+	// metav1.ListMeta.
+	listResourceVersion = 2
+	listContinue        = 3
+
+	// metav1.Status.
+	statusMessage = 3
+)
 
 func newProtobufListReader(r io.Reader, limit int) *protobufListReader {
 	return &protobufListReader{streamWindow: streamWindow{r: r}, limit: limit, end: math.MaxInt64}
@@ -59,6 +58,8 @@ func newProtobufListReader(r io.Reader, limit int) *protobufListReader {
 
 func (p *protobufListReader) listMeta() ListMeta { return p.meta }
 
+// next implements frameSource. It reads fields until it finds an item or the
+// end of the body.
 func (p *protobufListReader) next(f *frame) error {
 	if p.offset == 0 {
 		if err := p.readPrefix(); err != nil {
@@ -68,35 +69,37 @@ func (p *protobufListReader) next(f *frame) error {
 
 	for {
 		// More fields of the envelope may follow the list.
-		if p.inside && p.offset == p.end {
-			p.inside = false
+		if p.inList && p.offset == p.end {
+			p.inList = false
 			p.listed = true
 			p.end = math.MaxInt64
 		}
 
+		mayEnd := p.listed && !p.inList
 		num, length, err := p.readFieldHeader()
 		switch {
-		case err == io.EOF && p.listed && !p.inside:
+		case err == io.EOF && mayEnd:
 			return err
 		case err != nil:
 			return p.unexpectedEOFError(err, "a list")
-		case p.inside && num == listItems:
+		case p.inList && num == listItems:
 			return p.readItem(f, length)
-		case p.inside && num == listMetadata:
+		case p.inList && num == listMetadata:
 			err = p.readListMeta(length)
-		case !p.inside && num == unknownTypeMeta:
+		case !p.inList && num == unknownTypeMeta:
 			err = p.readTypeMeta(length)
-		case !p.inside && num == unknownRaw:
+		case !p.inList && num == unknownRaw:
 			err = p.enterBodyObject(length)
 		default:
 			err = p.unexpectedEOFError(p.discard(length), "a list")
 		}
 		if err != nil {
-			return asListError(err)
+			return markFinal(err)
 		}
 	}
 }
 
+// readPrefix consumes the magic bytes with which the body begins.
 func (p *protobufListReader) readPrefix() error {
 	if err := p.fillAtLeast(len(envelopePrefix)); err != nil {
 		return p.unexpectedEOFError(err, "the prefix of a list")
@@ -113,33 +116,44 @@ func (p *protobufListReader) readPrefix() error {
 // io.EOF only if the stream ends before the field.
 func (p *protobufListReader) readFieldHeader() (num protowire.Number, length int64, err error) {
 	began := p.offset
-	num, typ, n := protowire.ConsumeTag(p.bytes())
-	v, size := protowire.ConsumeVarint(p.bytes()[max(n, 0):])
-	switch err := protowire.ParseError(min(n, size)); {
+
+	// A negative size is an error code of protowire.
+	num, typ, tagSize := protowire.ConsumeTag(p.bytes())
+	value, valueSize := protowire.ConsumeVarint(p.bytes()[max(tagSize, 0):])
+	isKnownType := typ == protowire.BytesType || typ == protowire.VarintType
+	switch err := protowire.ParseError(min(tagSize, valueSize)); {
 	case err == io.ErrUnexpectedEOF:
 		// The header has not fully arrived. Read more, and start over.
-		if err := p.fill(0); err != nil && p.size() > 0 {
-			return 0, 0, p.unexpectedEOFError(err, "a protobuf field")
-		} else if err != nil {
+		if err := p.fillHeader(); err != nil {
 			return 0, 0, err
 		}
 		return p.readFieldHeader()
-	case err != nil || typ != protowire.BytesType && typ != protowire.VarintType:
+	case err != nil || !isKnownType:
 		return 0, 0, &Error{Offset: began, What: "malformed protobuf field"}
 	case typ == protowire.VarintType:
 		// No field of interest is a varint, so let next skip it.
 		num = 0
-		v = 0
+		value = 0
 	}
 
-	p.skip(n + size)
-	if p.offset > p.end || v > uint64(p.end-p.offset) {
+	p.skip(tagSize + valueSize)
+	if p.offset > p.end || value > uint64(p.end-p.offset) {
 		return 0, 0, &Error{
 			Offset: began,
 			What:   "protobuf field is longer than the message around it",
 		}
 	}
-	return num, int64(v), nil
+	return num, int64(value), nil
+}
+
+// fillHeader reads more of a field's header. It returns io.EOF only if none of
+// the header has arrived.
+func (p *protobufListReader) fillHeader() error {
+	err := p.fill(0)
+	if p.size() > 0 {
+		return p.unexpectedEOFError(err, "a protobuf field")
+	}
+	return err
 }
 
 // readMessage reads a message. It is valid until the next field is read.
@@ -158,6 +172,7 @@ func (p *protobufListReader) readMessage(what string, length int64) (messageRead
 	return m, nil
 }
 
+// readItem reads one item into f.
 func (p *protobufListReader) readItem(f *frame, length int64) error {
 	f.offset = p.offset
 	item, err := p.readMessage("item", length)
@@ -165,6 +180,7 @@ func (p *protobufListReader) readItem(f *frame, length int64) error {
 	return err
 }
 
+// readTypeMeta reads the kind of the body into p.kind.
 func (p *protobufListReader) readTypeMeta(length int64) error {
 	m, err := p.readMessage("the type of a list", length)
 	for err == nil && m.next() {
@@ -178,6 +194,7 @@ func (p *protobufListReader) readTypeMeta(length int64) error {
 	return cmp.Or(err, m.err)
 }
 
+// readListMeta reads the metadata of the list into p.meta.
 func (p *protobufListReader) readListMeta(length int64) error {
 	m, err := p.readMessage("the metadata of a list", length)
 	for err == nil && m.next() {
@@ -200,19 +217,26 @@ func (p *protobufListReader) readListMeta(length int64) error {
 func (p *protobufListReader) enterBodyObject(length int64) error {
 	switch {
 	case p.kind == statusKind:
-		began, text := p.offset, ""
-		m, err := p.readMessage("a Status", length)
-		for err == nil && m.next() {
-			if m.num == statusMessage {
-				m.readString(&text, "a status's message")
-			}
-		}
-		return cmp.Or(err, m.err, notAListError(began, "it is a Status: "+text))
-	case p.kind != "" && !strings.HasSuffix(p.kind, "List"): // all built-in lists have this suffix
+		return p.readStatus(length)
+	case p.kind != "" && !strings.HasSuffix(p.kind, "List"):
+		// All built-in lists have this suffix.
 		return notAListError(p.offset, fmt.Sprintf("its kind is %q", p.kind))
 	}
 
-	p.inside = true
+	p.inList = true
 	p.end = p.offset + length
 	return nil
+}
+
+// readStatus reads a Status, and returns an error with its message.
+func (p *protobufListReader) readStatus(length int64) error {
+	began := p.offset
+	var text string
+	m, err := p.readMessage("a Status", length)
+	for err == nil && m.next() {
+		if m.num == statusMessage {
+			m.readString(&text, "a status's message")
+		}
+	}
+	return cmp.Or(err, m.err, notAListError(began, "it is a Status: "+text))
 }

@@ -4,11 +4,16 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Field numbers from the generated.proto files of k8s.io/apimachinery. Every
-// built-in kind has its ObjectMeta in field 1.
+// This file reads the metadata of an object in protobuf, and skips everything
+// else. It works for every built-in kind, because all have their ObjectMeta in
+// the same field. jsonmeta.go is its counterpart.
+
+// Field numbers from the generated.proto files of k8s.io/apimachinery.
 const (
+	// Any object, such as a Pod.
 	objectMetadata = 1
 
+	// metav1.ObjectMeta.
 	metaName                = 1
 	metaNamespace           = 3
 	metaUID                 = 5
@@ -21,9 +26,11 @@ const (
 	metaFinalizers          = 14
 	metaManagedFields       = 17
 
+	// An entry of a map.
 	entryKey   = 1
 	entryValue = 2
 
+	// metav1.OwnerReference.
 	ownerKind       = 1
 	ownerName       = 3
 	ownerUID        = 4
@@ -55,71 +62,72 @@ func scanProtobuf(raw []byte, m *scannedMeta) error {
 }
 
 // scanObjectMeta reads one metadata field, an ObjectMeta.
-func scanObjectMeta(f *messageReader, m *scannedMeta) error {
-	for f.next() {
-		switch f.num {
+func scanObjectMeta(field *messageReader, m *scannedMeta) error {
+	for field.next() {
+		switch field.num {
 		case metaName:
-			f.readString(&m.key.Name, "metadata.name")
+			field.readString(&m.key.Name, "metadata.name")
 		case metaNamespace:
-			f.readString(&m.key.Namespace, "metadata.namespace")
+			field.readString(&m.key.Namespace, "metadata.namespace")
 		case metaUID:
-			f.readString(&m.uid, "metadata.uid")
+			field.readString(&m.uid, "metadata.uid")
 		case metaResourceVersion:
-			f.readString(&m.resourceVersion, "metadata.resourceVersion")
+			field.readString(&m.resourceVersion, "metadata.resourceVersion")
 		case metaDeletionTimestamp:
 			// An empty message is the zero time, which counts as not set.
-			m.deleting = f.expectType(protowire.BytesType, "metadata.deletionTimestamp") &&
-				len(f.body) > 0
+			isMessage := field.expectType(protowire.BytesType, "metadata.deletionTimestamp")
+			m.deleting = isMessage && len(field.body) > 0
 		case metaLabels, metaAnnotations:
-			if f.num == m.collected.field {
-				f.err = m.collected.scanEntry(f.nestedMessage("a map of the metadata"))
+			if field.num == m.collected.field {
+				field.err = m.collected.scanEntry(field.nestedMessage("a map of the metadata"))
 			}
 		case metaOwnerReferences:
-			owner, controls, err := scanOwner(f.nestedMessage("metadata.ownerReferences"))
+			owner, controls, err := scanOwner(field.nestedMessage("metadata.ownerReferences"))
 			if controls && !m.owned {
 				m.owner = owner // the first one, as in metav1.GetControllerOf
 				m.owned = true
 			}
-			f.err = err
+			field.err = err
 		case metaManagedFields:
-			if m.cutting && f.typ == protowire.BytesType {
-				m.removeRange(f.base+f.start, f.base+f.pos)
+			if m.cutting && field.typ == protowire.BytesType {
+				m.removeRange(field.base+field.start, field.base+field.pos)
 			}
 		}
 	}
-	return f.err
+	return field.err
 }
 
-// scanEntry reads an entry of a map.
-func (m *stringMap) scanEntry(f messageReader) error {
+// scanEntry reads one entry of a map, and adds it to m.
+func (m *stringMap) scanEntry(field messageReader) error {
 	var name, value string
-	for f.next() {
-		switch f.num {
+	for field.next() {
+		switch field.num {
 		case entryKey:
-			f.readString(&name, "a map entry's key")
+			field.readString(&name, "a map entry's key")
 		case entryValue:
-			f.readString(&value, "a map entry's value")
+			field.readString(&value, "a map entry's value")
 		}
 	}
 	m.entries = appendEntry(m.entries, name, value)
-	return f.err
+	return field.err
 }
 
 // scanOwner reads one owner reference. controls is true for the controlling owner.
-func scanOwner(f messageReader) (owner Owner, controls bool, err error) {
-	for f.next() {
-		switch f.num {
+func scanOwner(field messageReader) (owner Owner, controls bool, err error) {
+	for field.next() {
+		switch field.num {
 		case ownerAPIVersion:
-			f.readString(&owner.APIVersion, "an owner's apiVersion")
+			field.readString(&owner.APIVersion, "an owner's apiVersion")
 		case ownerKind:
-			f.readString(&owner.Kind, "an owner's kind")
+			field.readString(&owner.Kind, "an owner's kind")
 		case ownerName:
-			f.readString(&owner.Name, "an owner's name")
+			field.readString(&owner.Name, "an owner's name")
 		case ownerUID:
-			f.readString(&owner.UID, "an owner's uid")
+			field.readString(&owner.UID, "an owner's uid")
 		case ownerController:
-			controls = f.expectType(protowire.VarintType, "an owner's controller") && f.varint != 0
+			isVarint := field.expectType(protowire.VarintType, "an owner's controller")
+			controls = isVarint && field.varint != 0
 		}
 	}
-	return owner, controls, f.err
+	return owner, controls, field.err
 }

@@ -9,7 +9,7 @@ import (
 // etcd refuses objects of more than 1.5 MiB by default.
 const DefaultMaxObject = 16 << 20
 
-// Options of the readers. The zero value is ready to use.
+// Options configures a ListReader or a WatchReader. The zero value is ready to use.
 type Options struct {
 	// MaxObject limits the bytes of one object or frame; 0 or less means
 	// DefaultMaxObject.
@@ -17,13 +17,15 @@ type Options struct {
 	// KeepManagedFields keeps metadata.managedFields; by default they are removed.
 	KeepManagedFields bool
 	// Kind is the expected kind of a watch. An event that names another kind
-	// gives an error. If Kind is empty, all are accepted.
+	// is an error. If Kind is empty, all are accepted.
 	Kind string
 	// FreeIdleBuffer makes a watch wait for events in a small buffer.
 	// WatchEvent.More is then false more often.
 	FreeIdleBuffer bool
 }
 
+// maxObjectSize returns the effective MaxObject. An Object keeps its size in an
+// int32.
 func (o Options) maxObjectSize() int {
 	if o.MaxObject <= 0 {
 		return DefaultMaxObject
@@ -31,7 +33,10 @@ func (o Options) maxObjectSize() int {
 	return min(o.MaxObject, math.MaxInt32)
 }
 
-// reader is the common part of WatchReader and ListReader.
+// reader is the common part of WatchReader and ListReader. They read in two
+// steps: next has a frameSource find the bytes of one event or item, and
+// readObject turns those into an Object. All memory is reused for the next
+// frame, which is why that Object is only borrowed.
 type reader struct {
 	encoding          Encoding
 	keepManagedFields bool
@@ -54,7 +59,7 @@ type frame struct {
 	offset    int64  // of object in the stream; without an object, that of the frame
 
 	// The JSON scanner finds these while it looks for the end of the object.
-	kindAt         stringSpan
+	kindAt         stringSpan // the value of "kind"
 	edits          []byteEdit // these remove managedFields
 	metadataFields int        // the number of members "metadata"
 }
@@ -104,37 +109,40 @@ func (r *reader) clearFrame() {
 // readObject returns the Object of the frame. It is valid until the next call of
 // next.
 func (r *reader) readObject() (*Object, error) {
-	f := &r.frame
-	raw := f.object
-	var err error
-	if r.encoding == Protobuf {
-		r.meta.cutting = !r.keepManagedFields
-		err = scanProtobuf(raw, &r.meta)
-		raw = r.applyEdits(raw, r.meta.edits)
-	} else {
-		// The frame's scan has already found the edits and checked the grammar.
-		// So this one can stop after the metadata, unless that is repeated.
-		if !r.keepManagedFields {
-			raw = r.applyEdits(raw, f.edits)
-		}
-		r.meta.truncated = f.metadataFields == 1
-		err = scanJSON(raw, &r.meta)
-	}
-
+	raw, err := r.scanObject()
 	if err == nil {
 		r.object, err = newObject(r.encoding, raw, &r.meta, &r.identity)
 	}
 	if err != nil {
-		// The edits have shifted the offsets, so prefer the error that the
-		// original bytes give.
-		if _, uncut := NewObject(r.encoding, f.object); uncut != nil {
-			err = uncut
+		// The edits have shifted the offsets, so prefer the error for the
+		// original bytes.
+		if _, originalErr := NewObject(r.encoding, r.frame.object); originalErr != nil {
+			err = originalErr
 		}
-		return nil, shiftErrorOffset(err, f.offset)
+		return nil, shiftErrorOffset(err, r.frame.offset)
 	}
 
 	r.object.borrowed = true
 	return &r.object, nil
+}
+
+// scanObject reads the metadata of the frame's object into r.meta. It returns the
+// object's bytes, without managedFields unless those are to be kept.
+func (r *reader) scanObject() ([]byte, error) {
+	raw := r.frame.object
+	if r.encoding == Protobuf {
+		r.meta.cutting = !r.keepManagedFields
+		err := scanProtobuf(raw, &r.meta)
+		return r.applyEdits(raw, r.meta.edits), err
+	}
+
+	// In JSON, the source has already found the edits and checked the grammar.
+	// So this scan can stop after the metadata, unless that is repeated.
+	if !r.keepManagedFields {
+		raw = r.applyEdits(raw, r.frame.edits)
+	}
+	r.meta.truncated = r.frame.metadataFields == 1
+	return raw, scanJSON(raw, &r.meta)
 }
 
 // applyEdits applies the edits to raw and returns the result. It is valid until

@@ -8,11 +8,15 @@ import (
 	"weak"
 )
 
-// The indexes in this file find bases. They have a bounded size, and keep no
-// object in memory.
+// This file holds the two indexes in which a Compactor looks for an object that
+// resembles a new one: sketchIndex compares their bytes, and labelIndex their
+// labels. Both are bounded, and their pointers are weak, so they keep no object in
+// memory. A lost entry only costs a longer patch.
+
 const (
-	maxSketches  = 2048
-	maxLabelSets = 1 << 14
+	maxSketches      = 2048     // the entries of a sketchIndex
+	maxLabelSets     = 1 << 14  // the entries of a labelIndex
+	maxSketchedBytes = 16 << 10 // the prefix of an object that its sketch describes
 )
 
 // sketch is a one-bit MinHash of an object's words: the more bytes two objects
@@ -20,14 +24,16 @@ const (
 // Hashing", 2012.
 type sketch [4]uint64
 
-// newSketch returns the sketch of the first 16 KiB of raw.
+// newSketch returns the sketch of an object's bytes.
 func newSketch(raw []byte) (s sketch) {
 	// Hash every run of eight bytes into one of 256 buckets, and keep the
 	// largest hash in each. Similar objects agree in most buckets.
 	var largest [256]uint64
-	for raw = raw[:min(len(raw), 16<<10)]; len(raw) >= 8; raw = raw[1:] {
+	raw = raw[:min(len(raw), maxSketchedBytes)]
+	for ; len(raw) >= 8; raw = raw[1:] {
 		hash := loadWord(raw, 0) * hashFactor
-		largest[hash>>56] = max(largest[hash>>56], hash)
+		bucket := hash >> 56
+		largest[bucket] = max(largest[bucket], hash)
 	}
 
 	// One bit stands for each bucket. Different hashes agree in it half of the
@@ -53,6 +59,7 @@ type sketchedObject struct {
 	object weak.Pointer[Object]
 }
 
+// add adds an object with its sketch, as the most recently used entry.
 func (x *sketchIndex) add(s sketch, o *Object) {
 	// Drop the objects that were freed, and then the oldest. Leave some room, so
 	// that the next calls need not do this again.
@@ -61,7 +68,7 @@ func (x *sketchIndex) add(s sketch, o *Object) {
 		*x = slices.Delete(*x, 0, max(0, len(*x)-maxSketches*3/4))
 		*x = slices.Grow(*x, len(*x)/4)
 	}
-	*x = append(*x, sketchedObject{s, weak.Make(o)})
+	*x = append(*x, sketchedObject{sketch: s, object: weak.Make(o)})
 }
 
 // useNearest returns the most similar object that may be the base of target and is
@@ -88,12 +95,13 @@ func (x sketchIndex) useNearest(s *sketch, target *Object) (found *Object, dista
 	// the older half.
 	if at < len(x)/2 {
 		used := x[at]
-		x[at+copy(x[at:], x[at+1:])] = used
+		copy(x[at:], x[at+1:])
+		x[len(x)-1] = used
 	}
 	return found, distance
 }
 
-// labelIndex has one object for each set of labels. When it is full, it drops
+// labelIndex holds one object for each set of labels. When it is full, it drops
 // random ones.
 type labelIndex struct {
 	objects map[uint64]weak.Pointer[Object] // by the hash of the labels
@@ -102,19 +110,27 @@ type labelIndex struct {
 
 var labelSeed = maphash.MakeSeed()
 
+// add makes o the object for its labels.
 func (x *labelIndex) add(o *Object) {
 	if len(x.objects) >= x.pruneAt {
-		kept := map[uint64]weak.Pointer[Object]{}
-		for hash, object := range x.objects {
-			if len(kept) < maxLabelSets/2 && object.Value() != nil {
-				kept[hash] = object
-			}
-		}
-		x.objects = kept
-		x.pruneAt = max(64, 2*len(kept))
+		x.prune()
 	}
 
 	x.objects[maphash.Comparable(labelSeed, o.labels.entries)] = weak.Make(o)
+}
+
+// prune drops the objects that were freed, and random others until the index is
+// at most half full. It is due again when the index has doubled, so its cost for
+// each add is constant. The first call creates the map.
+func (x *labelIndex) prune() {
+	kept := map[uint64]weak.Pointer[Object]{}
+	for hash, object := range x.objects {
+		if len(kept) < maxLabelSets/2 && object.Value() != nil {
+			kept[hash] = object
+		}
+	}
+	x.objects = kept
+	x.pruneAt = max(64, 2*len(kept))
 }
 
 // get returns an object with these labels, or nil.

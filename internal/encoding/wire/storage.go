@@ -7,9 +7,30 @@ import (
 	"unsafe"
 )
 
+// This file stores the bytes of an Object, and reads them back. A Compactor may
+// put them through up to three steps, which a read undoes in reverse order:
+//
+//	step                                  marked by   undone by
+//	make a patch against a base object    patched     expand
+//	compress text                         deflated    appendData
+//	split long data into blocks           blocks      appendStored
+
+// blockSize is the size of the blocks in which long data is stored. The
+// allocator would round a single piece up by as much as a quarter.
+const blockSize = 2 << 10
+
 // Size returns the number of the object's bytes. A compacted object takes less
 // memory.
 func (o *Object) Size() int { return int(o.size) }
+
+// StoredSize returns the length of the object's bytes or patch in memory. It
+// does not count the bases.
+func (o *Object) StoredSize() int {
+	if o.blocks == nil {
+		return len(o.data)
+	}
+	return len(*o.blocks)*blockSize + len(o.data)
+}
 
 // AppendBytes appends a copy of the object's bytes to dst.
 func (o *Object) AppendBytes(dst []byte) []byte {
@@ -20,7 +41,7 @@ func (o *Object) AppendBytes(dst []byte) []byte {
 	return dst
 }
 
-// isWhole reports whether blocks and data have the object's bytes as they are.
+// isWhole reports whether blocks and data hold the object's bytes as they are.
 func (o *Object) isWhole() bool { return !o.patched && !o.deflated }
 
 // withBytes calls read with the object's bytes. read must neither change nor
@@ -31,11 +52,11 @@ func (o *Object) withBytes(read func(raw []byte)) {
 		return
 	}
 
-	b := scratchPool.Get().(*scratch)
-	defer b.release()
-	b.window = b.window[:0]
-	begin := b.expand(o)
-	read(b.window[begin:])
+	s := scratchPool.Get().(*scratch)
+	defer s.release()
+	s.window = s.window[:0]
+	begin := s.expand(o)
+	read(s.window[begin:])
 }
 
 // withMetadata is like withBytes, but may leave out the bytes after the metadata.
@@ -50,34 +71,41 @@ func (o *Object) withMetadata(read func(raw []byte)) {
 
 // scratch is the working memory for compacting or expanding one object.
 type scratch struct {
-	window, patch, best, labels []byte
-	encoder                     patchEncoder
+	// window holds an expanded object, preceded by the bases that it copies from.
+	window []byte
+	// patch is the patch that is being made or applied.
+	patch []byte
+
+	// Only a Compactor uses these.
+	best    []byte // the best patch so far
+	labels  []byte // the object's labels, as stringEntries
+	encoder patchEncoder
 }
 
 var scratchPool = sync.Pool{New: func() any { return new(scratch) }}
 
-// release returns b to the pool, unless its window is far larger than its last
+// release returns s to the pool, unless its window is far larger than its last
 // use needed. Small objects would otherwise keep a huge buffer alive.
-func (b *scratch) release() {
-	if cap(b.window) <= max(keepBuffer, 16*len(b.window)) {
-		scratchPool.Put(b)
+func (s *scratch) release() {
+	if cap(s.window) <= max(keepBuffer, 16*len(s.window)) {
+		scratchPool.Put(s)
 	}
 }
 
 // expand appends the bases of an object to the window, and then the object's own
 // bytes. It returns the position at which the latter begin. o may be nil.
-func (b *scratch) expand(o *Object) (begin int) {
+func (s *scratch) expand(o *Object) (begin int) {
 	switch {
 	case o == nil:
-		return len(b.window)
+		return len(s.window)
 	case o.patched:
-		base := b.expand(o.base)
-		b.patch = o.appendData(b.patch[:0])
-		b.window = appendPatched(o.appendIdentity(b.window), base, b.patch, o.Size())
+		baseAt := s.expand(o.base)
+		s.patch = o.appendData(s.patch[:0])
+		s.window = appendPatched(o.appendIdentity(s.window), baseAt, s.patch, o.Size())
 	default:
-		b.window = o.appendData(b.window)
+		s.window = o.appendData(s.window)
 	}
-	return len(b.window) - o.Size()
+	return len(s.window) - o.Size()
 }
 
 // appendIdentity appends the strings that the object keeps besides its patch, so
@@ -99,7 +127,7 @@ func (o *Object) setData(data []byte) {
 	o.data = string(data)
 }
 
-// appendData appends the object's bytes or patch.
+// appendData appends the object's bytes or patch, uncompressed.
 func (o *Object) appendData(dst []byte) []byte {
 	if o.deflated {
 		return appendInflated(dst, o.appendStored(nil))
@@ -116,15 +144,6 @@ func (o *Object) appendStored(dst []byte) []byte {
 		}
 	}
 	return append(dst, o.data...)
-}
-
-// StoredSize returns the length of the object's bytes or patch in memory. It
-// does not count the bases.
-func (o *Object) StoredSize() int {
-	if o.blocks == nil {
-		return len(o.data)
-	}
-	return len(*o.blocks)*blockSize + len(o.data)
 }
 
 // unsafeString returns b as a string without a copy. b must not change while the

@@ -8,16 +8,22 @@ import (
 	"strings"
 )
 
-// WatchReader reads the events of a watch. It keeps one frame in memory. It is
-// for one goroutine.
+// WatchReader reads the events of a watch response as they arrive. The bytes of
+// one event are called a frame. An eventSource for the encoding splits the
+// stream into frames, and Next interprets them.
+//
+// A WatchReader is not safe for concurrent use.
 type WatchReader struct {
 	reader
-	frames interface {
-		frameSource
-		// more reports whether next returns without reading from the stream.
-		more() bool
-	}
-	kind string // Options.Kind
+	frames eventSource
+	kind   string // Options.Kind
+}
+
+// eventSource is a jsonWatchReader or a protobufWatchReader.
+type eventSource interface {
+	frameSource
+	// more reports whether next returns without reading from the stream.
+	more() bool
 }
 
 // WatchEvent is one frame of a watch stream.
@@ -26,11 +32,11 @@ type WatchEvent struct {
 	Type string
 	// Object is nil for BOOKMARK and ERROR.
 	Object *Object
-	// ResourceVersion of a BOOKMARK.
+	// ResourceVersion is set only for a BOOKMARK.
 	ResourceVersion string
 	// InitialEventsEnd is set on the BOOKMARK at the end of a streaming list.
 	InitialEventsEnd bool
-	// Status has the bytes of an ERROR's Status, in protobuf with its envelope.
+	// Status holds the bytes of an ERROR's Status, in protobuf with its envelope.
 	// They are valid until the next call of Next.
 	Status []byte
 	// More reports that Next returns the next event without reading from the stream.
@@ -50,7 +56,7 @@ func NewWatchReader(r io.Reader, encoding Encoding, o Options) *WatchReader {
 	}
 
 	if encoding == JSON {
-		w.frames = &jsonWatchReader{scanner{src: new(window), limit: o.maxObjectSize()}}
+		w.frames = &jsonWatchReader{scanner: scanner{src: new(window), limit: o.maxObjectSize()}}
 	} else {
 		w.frames = &protobufWatchReader{streamWindow: window, limit: o.maxObjectSize()}
 	}
@@ -77,7 +83,7 @@ func (r *WatchReader) Next() (WatchEvent, error) {
 		err = &Error{Offset: f.offset, What: e.Type + " event has no object", Object: true}
 	case e.Type == "BOOKMARK":
 		err = r.readBookmark(&e)
-	case r.kind != "" && f.kind != "" && f.kind != r.kind:
+	case r.isWrongKind(f.kind):
 		err = &Error{Offset: f.offset, What: "the event's object is not a " + r.kind, Object: true}
 	default:
 		e.Object, err = r.readObject()
@@ -86,6 +92,11 @@ func (r *WatchReader) Next() (WatchEvent, error) {
 		return WatchEvent{}, err
 	}
 	return e, nil
+}
+
+// isWrongKind reports whether an event names a kind other than the expected one.
+func (r *WatchReader) isWrongKind(kind string) bool {
+	return r.kind != "" && kind != "" && kind != r.kind
 }
 
 // initialEventsEnd is the annotation of the bookmark at the end of a streaming list.
@@ -130,7 +141,7 @@ const (
 // and a metav1.WatchEvent, whose object is in an envelope.
 type protobufWatchReader struct {
 	streamWindow
-	limit int
+	limit int // of the size of one frame
 }
 
 func (p *protobufWatchReader) next(f *frame) error {
@@ -170,11 +181,11 @@ func (p *protobufWatchReader) more() bool {
 // for a Status.
 func readEvent(event messageReader, f *frame) error {
 	var object messageReader
-	var name string
+	var eventType string
 	for event.next() {
 		switch event.num {
 		case watchEventType:
-			event.readString(&name, "an event's type")
+			event.readString(&eventType, "an event's type")
 		case watchEventObject:
 			extension := event.nestedMessage("an event's object")
 			for extension.next() {
@@ -186,7 +197,7 @@ func readEvent(event messageReader, f *frame) error {
 		}
 	}
 
-	f.eventType = internEventType(name)
+	f.eventType = internEventType(eventType)
 	if event.err != nil || len(object.data) == 0 {
 		return event.err
 	}
@@ -218,8 +229,9 @@ func (j *jsonWatchReader) next(f *frame) error {
 
 	began := s.base
 	f.offset = began
-	bad := s.scanEvent(f)
-	return cmp.Or(s.err, checkSize("frame", began, s.base+int64(s.pos)-began, s.limit), bad)
+	contentErr := s.scanEvent(f)
+	sizeErr := checkSize("frame", began, s.offset()-began, s.limit)
+	return cmp.Or(s.err, sizeErr, contentErr)
 }
 
 // more looks for the end of a line, because servers write each frame on one line.
@@ -228,9 +240,9 @@ func (j *jsonWatchReader) more() bool {
 	return bytes.IndexByte(rest, '\n') >= 0
 }
 
-// scanEvent consumes one frame. It returns an error of the frame's content. An
-// error of the JSON text is in s.err.
-func (s *scanner) scanEvent(f *frame) (bad error) {
+// scanEvent consumes one frame into f. It returns an error if the frame is
+// valid JSON but not a valid event. A syntax error is left in s.err.
+func (s *scanner) scanEvent(f *frame) (contentErr error) {
 	if s.peek() != '{' {
 		s.failUnexpected("an event")
 		return nil
@@ -238,32 +250,34 @@ func (s *scanner) scanEvent(f *frame) (bad error) {
 
 	// The buffer may move while the frame arrives, so note only positions for now.
 	s.enterObjectOrArray()
-	var name, object stringSpan
+	var eventType, object stringSpan
 	for key, ok := s.nextMember(atStart); ok; key, ok = s.nextMember(afterValue) {
-		switch what, c := s.keyBytes(key), s.peek(); {
-		case what == "type" && c == '"':
-			name, _ = s.scanString()
-		case what == "object" && c == '{' && object.end == 0: // a second one is malformed
+		switch member, c := s.keyText(key), s.peek(); {
+		case member == "type" && c == '"':
+			eventType, _ = s.scanString()
+		case member == "object" && c == '{' && object.end == 0: // a second one is malformed
 			object.start = s.pos
-			bad = cmp.Or(bad, s.scanFrameObject(f))
+			contentErr = cmp.Or(contentErr, s.scanFrameObject(f))
 			object.end = s.pos
 		default:
-			if (what == "type" || what == "object") && c != 'n' && bad == nil {
-				bad = s.valueError("event has a malformed " + what)
+			// Unknown members and null are ignored.
+			isMalformed := (member == "type" || member == "object") && c != 'n'
+			if isMalformed && contentErr == nil {
+				contentErr = s.valueError("event has a malformed " + member)
 			}
 			s.skipValue()
 		}
 	}
 
-	// The caller reports both of these.
+	// The positions are of no use after these errors, which the caller reports.
 	if s.err != nil || s.exceedsLimit {
 		return nil
 	}
-	f.eventType = internEventType(s.unquotedText(name))
+	f.eventType = internEventType(s.unquotedText(eventType))
 	if object.end > 0 {
 		f.kind = s.unquotedText(f.kindAt)
 		f.object = s.buf[object.start:object.end]
 		f.offset = s.base + int64(object.start)
 	}
-	return bad
+	return contentErr
 }

@@ -6,6 +6,31 @@ import (
 	"sync"
 )
 
+// streamWindow is the read buffer of a list or watch. It holds the bytes that
+// were read and not yet skipped, in one piece, so they can be scanned in place:
+//
+//	buf   | skipped | the window | room |
+//	      0         start        end    len(buf)
+//
+// fill adds bytes at the end, and skip drops them at the start. The buffer is
+// small while the stream is quiet. It grows only with the bytes that arrive, so
+// that a wrong length in the stream causes no large allocation.
+type streamWindow struct {
+	r io.Reader
+
+	// buf is idle, a buffer from one of the pools, or a larger one.
+	buf []byte
+
+	// idle is a small buffer that replaces buf whenever the window is empty. It
+	// is nil without Options.FreeIdleBuffer.
+	idle []byte
+
+	start, end int   // the window is buf[start:end]
+	busy       bool  // the last read returned much data
+	offset     int64 // of buf[start] in the stream
+	err        error // the end of the stream: io.EOF or an *Error
+}
+
 const (
 	// idleSize is the size of the buffer for Options.FreeIdleBuffer.
 	idleSize = 512
@@ -24,25 +49,6 @@ var (
 	buffers     = sync.Pool{New: func() any { return new([bufferSize]byte) }}
 	busyBuffers = sync.Pool{New: func() any { return new([busySize]byte) }}
 )
-
-// streamWindow has the bytes of a stream that were read and not yet skipped. It
-// grows only when it is full, so that a wrong length in the stream causes no
-// large allocation.
-type streamWindow struct {
-	r io.Reader
-
-	// buf is idle, a buffer from one of the pools, or a larger one.
-	buf []byte
-
-	// idle is a small buffer that replaces buf whenever the window is empty. It
-	// is nil without Options.FreeIdleBuffer.
-	idle []byte
-
-	start, end int   // the window is buf[start:end]
-	busy       bool  // the last read returned much data
-	offset     int64 // of buf[start] in the stream
-	err        error // the end of the stream: io.EOF or an *Error
-}
 
 // bytes returns the bytes in the window. They are valid until the next fill or
 // release.
@@ -70,21 +76,23 @@ func (w *streamWindow) fillAtLeast(n int) error {
 // discard skips n bytes, and reads them if necessary.
 func (w *streamWindow) discard(n int64) error {
 	for {
-		if size := int64(w.size()); size < n {
-			n -= size
-			w.skip(int(size))
-		} else {
+		size := int64(w.size())
+		if n <= size {
 			w.skip(int(n))
 			return nil
 		}
+
+		n -= size
+		w.skip(int(size))
 		if err := w.fill(0); err != nil {
 			return err
 		}
 	}
 }
 
-// fill reads at least one more byte, or returns io.EOF or an *Error. want is the
-// number of bytes that the window should have in the end.
+// fill reads at least one more byte, or returns io.EOF or an *Error. want is
+// the size that the caller expects the window to reach, or 0. It is only a hint
+// for growing the buffer.
 func (w *streamWindow) fill(want int) error {
 	if w.err != nil {
 		return w.err
@@ -119,7 +127,11 @@ func (w *streamWindow) fill(want int) error {
 // fail ends the stream because its reader failed with err.
 func (w *streamWindow) fail(err error) {
 	if err != io.EOF {
-		err = &Error{Offset: w.offset + int64(w.size()), What: "the stream cannot be read", Err: err}
+		err = &Error{
+			Offset: w.offset + int64(w.size()),
+			What:   "the stream cannot be read",
+			Err:    err,
+		}
 	}
 	w.err = err
 }
@@ -137,18 +149,21 @@ func (w *streamWindow) makeRoom(want int) {
 			w.replaceBuffer(w.idle)
 			return
 		}
-		if len(w.buf) > keepBuffer || len(w.buf) == busySize && !w.busy {
+		isNoLongerBusy := len(w.buf) == busySize && !w.busy
+		if len(w.buf) > keepBuffer || isNoLongerBusy {
 			w.returnToPool()
 		}
 	}
 
-	switch room := len(w.buf) - w.end; {
+	room := len(w.buf) - w.end
+	isWorthMoving := room < len(w.buf)/4 || size < len(w.buf)/8
+	switch {
 	case len(w.buf) < bufferSize:
 		// There is no buffer, or only the idle one.
 		w.replaceBuffer(buffers.Get().(*[bufferSize]byte)[:])
 	case len(w.buf) == bufferSize && w.busy:
 		w.replaceBuffer(busyBuffers.Get().(*[busySize]byte)[:])
-	case w.start > 0 && (room < len(w.buf)/4 || size < len(w.buf)/8):
+	case w.start > 0 && isWorthMoving:
 		// Move the bytes to the front if room is short, or if they are few.
 		copy(w.buf, w.bytes())
 		w.start = 0
