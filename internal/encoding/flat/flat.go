@@ -62,9 +62,7 @@ type Codec struct {
 func NewCodec(pointer reflect.Type) *Codec {
 	plansMu.Lock()
 	defer plansMu.Unlock()
-
-	const notOpaque = false
-	return &Codec{pointer: pointer, plan: plans.planFor(pointer.Elem(), notOpaque)}
+	return &Codec{pointer: pointer, plan: plans.planFor(pointer.Elem(), transparent)}
 }
 
 // All Codecs share their plans, as the decoders of encoding/json do. A program
@@ -100,7 +98,7 @@ func HeaderOf(object metav1.Object) metav1.ObjectMeta {
 }
 
 // Encode returns the flat form of an object, or nil if the Codec refuses it. Equal
-// objects give equal bytes. Encode panics if the object is nil or of another type.
+// objects yield equal bytes. Encode panics if the object is nil or of another type.
 func (c *Codec) Encode(object metav1.Object) *wire.Object {
 	encoded, _ := c.EncodeWith(HeaderOf(object), object)
 	return encoded
@@ -115,19 +113,22 @@ func (c *Codec) EncodeWith(
 	defer release(buffer)
 
 	w := writer{data: (*buffer)[:0]}
-	if !w.write(c.plan, c.target(object).UnsafePointer()) {
+	if !w.write(c.plan, c.mustValueOf(object).UnsafePointer()) {
 		return nil, false
 	}
 
 	// The buffer may have grown, and the pool should get the larger one.
 	*buffer = w.data
-	return wire.NewFlat(message(&header, w.data), c), w.longText > len(w.data)/2
+
+	isText = w.longText > len(w.data)/2
+	return wire.NewFlat(newMessage(&header, w.data), c), isText
 }
 
-// message returns a new protobuf message with a header and a written value.
-func message(header *metav1.ObjectMeta, value []byte) []byte {
+// newMessage returns a new protobuf message with a header and a written value.
+func newMessage(header *metav1.ObjectMeta, value []byte) []byte {
+	const framing = 16              // enough for two tags and two lengths
 	metadata, _ := header.Marshal() // none of its fields can fail
-	raw := make([]byte, 0, len(metadata)+len(value)+16)
+	raw := make([]byte, 0, len(metadata)+len(value)+framing)
 
 	raw = protowire.AppendTag(raw, metadataField, protowire.BytesType)
 	raw = protowire.AppendBytes(raw, metadata)
@@ -135,9 +136,10 @@ func message(header *metav1.ObjectMeta, value []byte) []byte {
 	return protowire.AppendBytes(raw, value)
 }
 
-// Wrap returns an object that holds a value itself, instead of its flat form.
+// Wrap returns an object that holds a value itself instead of its flat form,
+// such as a value that its Codec refuses.
 func Wrap(header metav1.ObjectMeta, value any) *wire.Object {
-	wrapped := wire.NewFlat(message(&header, nil), value)
+	wrapped := wire.NewFlat(newMessage(&header, nil), value)
 
 	// Keep the object away from the Compactor. As the base of other objects, it
 	// would hold the value in memory.
@@ -168,18 +170,18 @@ func (c *Codec) Decode(encoded *wire.Object) metav1.Object {
 	buffer := buffers.Get().(*[]byte)
 	defer release(buffer)
 	*buffer = encoded.AppendBytes((*buffer)[:0])
-	return c.decode(&reader{data: valueOf(*buffer)})
+	return c.decode(&reader{data: valueFieldOf(*buffer)})
 }
 
 // DecodeText is like Decode, but takes the result of the encoded object's
 // AppendBytes, which must not change afterwards. Long strings point into those
 // bytes, so several results share their text, as the results of DeepCopy do.
 func (c *Codec) DecodeText(expanded []byte) metav1.Object {
-	return c.decode(&reader{data: valueOf(expanded), sharesText: true})
+	return c.decode(&reader{data: valueFieldOf(expanded), sharesText: true})
 }
 
-// valueOf returns the field of a message that follows its metadata.
-func valueOf(message []byte) []byte {
+// valueFieldOf returns the field of a message that follows its metadata.
+func valueFieldOf(message []byte) []byte {
 	_, _, metadataSize := protowire.ConsumeField(message)
 	value, _ := protowire.ConsumeBytes(message[metadataSize+protowire.SizeTag(valueField):])
 	return value
@@ -191,9 +193,9 @@ func (c *Codec) decode(r *reader) metav1.Object {
 	return object.Interface().(metav1.Object)
 }
 
-// target returns the object as a reflect.Value. It panics if the object is nil
-// or of another type, because a plan accesses memory without any checks.
-func (c *Codec) target(object metav1.Object) reflect.Value {
+// mustValueOf returns the object as a reflect.Value. It panics if the object is
+// nil or of another type, because a plan accesses memory without any checks.
+func (c *Codec) mustValueOf(object metav1.Object) reflect.Value {
 	value := reflect.ValueOf(object)
 	if value.Type() != c.pointer || value.IsNil() {
 		panic(fmt.Sprintf("flat: got a %T; want a %v that is not nil", object, c.pointer))
@@ -201,11 +203,13 @@ func (c *Codec) target(object metav1.Object) reflect.Value {
 	return value
 }
 
+// buffers holds the working memory of Encode and Decode.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // release returns a buffer to the pool, unless a huge object has made it grow.
 func release(buffer *[]byte) {
-	if cap(*buffer) <= 256<<10 {
+	const maxPooled = 256 << 10
+	if cap(*buffer) <= maxPooled {
 		buffers.Put(buffer)
 	}
 }

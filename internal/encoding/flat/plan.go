@@ -12,6 +12,21 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 )
 
+// plan says how the values of a Go type are written and read. NewCodec derives it
+// from the type once, so that writer and reader need little reflection for each
+// value. Plans refer to each other as their types do, and may form cycles. They do
+// not change after NewCodec.
+type plan struct {
+	form   form
+	goType reflect.Type
+	size   uintptr // of a value in memory
+
+	// At most one of these is set, depending on the form.
+	elem    *plan   // of an array, pointer, slice or map
+	fields  []field // of a struct; a struct inside is replaced by its fields
+	dynamic []*plan // of an interface: a plan for each of jsonTypes
+}
+
 // form is the way in which a value is written. Numbers are varints.
 type form int
 
@@ -29,19 +44,15 @@ const (
 	formJSONMap               // the same for map[string]any
 	formAny                   // 0 for nil, or 1 + the index of the type in jsonTypes and the value
 	formTime                  // seconds, nanoseconds and the zone
-	formHandle                // 0 for the zero unique.Handle[string], or 1 + the length and the bytes
+	formHandle                // a unique.Handle[string]: like formBytes, with 0 for the zero one
 )
 
-// plan says how the values of a type are written. It does not change after NewCodec.
-type plan struct {
-	form   form
-	goType reflect.Type
-	size   uintptr
-	elem   *plan   // of an array, pointer, slice or map
-	fields []field // of a struct; a struct inside is replaced by its fields
-	// dynamic has a plan for each of jsonTypes, if the form is formAny.
-	dynamic []*plan
-}
+// The zones of formTime. The name and the offset follow zoneFixed.
+const (
+	zoneUTC = iota
+	zoneLocal
+	zoneFixed
+)
 
 // field is a field of a struct. Its offset counts from the start of the
 // outermost struct into which it was flattened.
@@ -64,29 +75,43 @@ var jsonTypes = []reflect.Type{
 type planner map[planKey]*plan
 
 type planKey struct {
-	goType reflect.Type
-	opaque bool
+	goType  reflect.Type
+	opacity opacity
 }
 
-// planFor returns the plan of a type. A value is opaque if the addresses in it
-// may have a meaning (see isOpaque). Its plan then accepts only nil pointers.
-func (known planner) planFor(t reflect.Type, opaque bool) *plan {
-	if p, ok := known[planKey{t, opaque}]; ok {
+// opacity says whether the addresses in a value may have a meaning, which a copy
+// would lose: see isOpaque. All parts of an opaque value are opaque too.
+type opacity uint8
+
+const (
+	transparent opacity = iota // pointers are followed
+	opaque                     // only nil pointers are accepted
+)
+
+// planFor returns the plan of a type. If it is new, planFor makes and registers
+// it, along with the plans of its parts.
+func (known planner) planFor(t reflect.Type, mode opacity) *plan {
+	key := planKey{goType: t, opacity: mode}
+	if p, ok := known[key]; ok {
 		return p
 	}
 
 	// The plan is registered before its parts, because a type may refer to itself.
-	p := &plan{form: formOf(t, opaque), goType: t, size: t.Size()}
-	known[planKey{t, opaque}] = p
+	p := &plan{form: formOf(t, mode), goType: t, size: t.Size()}
+	known[key] = p
 
 	switch p.form {
 	case formArray, formPointer, formSlice, formMap, formJSONMap:
-		p.elem = known.planFor(t.Elem(), opaque || choosesAddresses(t, t))
+		// A named slice or map may have a decoder of its own, just like a struct.
+		if mode == transparent && choosesAddresses(t, t) {
+			mode = opaque
+		}
+		p.elem = known.planFor(t.Elem(), mode)
 	case formStruct:
-		p.fields = known.appendFields(nil, t, 0, opaque)
+		p.fields = known.appendFields(nil, t, 0, mode)
 	case formAny:
 		for _, dynamic := range jsonTypes {
-			p.dynamic = append(p.dynamic, known.planFor(dynamic, opaque))
+			p.dynamic = append(p.dynamic, known.planFor(dynamic, mode))
 		}
 	}
 	return p
@@ -94,9 +119,10 @@ func (known planner) planFor(t reflect.Type, opaque bool) *plan {
 
 // formOf chooses the form of a type. Special cases precede the general form of
 // their kind.
-func formOf(t reflect.Type, opaque bool) form {
+func formOf(t reflect.Type, mode opacity) form {
 	switch kind := t.Kind(); {
 	case reflect.Bool <= kind && kind <= reflect.Complex128:
+		// This range holds bool and all numbers.
 		return formScalar
 	case kind == reflect.String:
 		return formString
@@ -109,7 +135,7 @@ func formOf(t reflect.Type, opaque bool) form {
 		return formStruct
 	case kind == reflect.Array:
 		return formArray
-	case kind == reflect.Pointer && !opaque:
+	case kind == reflect.Pointer && mode == transparent:
 		return formPointer
 	case kind == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
 		return formBytes
@@ -129,17 +155,22 @@ func formOf(t reflect.Type, opaque bool) form {
 
 // appendFields appends the fields of the struct t, which begins at an offset.
 func (known planner) appendFields(
-	fields []field, t reflect.Type, offset uintptr, opaque bool,
+	fields []field, t reflect.Type, offset uintptr, mode opacity,
 ) []field {
 	for f := range t.Fields() {
-		fieldIsOpaque := opaque || isOpaque(t, f)
+		fieldMode := mode
+		if mode == transparent && isOpaque(t, f) {
+			fieldMode = opaque
+		}
+
 		switch {
 		case f.Type.Size() == 0:
 			// There is nothing to write.
-		case formOf(f.Type, fieldIsOpaque) == formStruct:
-			fields = known.appendFields(fields, f.Type, offset+f.Offset, fieldIsOpaque)
+		case formOf(f.Type, fieldMode) == formStruct:
+			fields = known.appendFields(fields, f.Type, offset+f.Offset, fieldMode)
 		default:
-			fields = append(fields, field{offset + f.Offset, known.planFor(f.Type, fieldIsOpaque)})
+			p := known.planFor(f.Type, fieldMode)
+			fields = append(fields, field{offset: offset + f.Offset, plan: p})
 		}
 	}
 	return fields
@@ -155,7 +186,8 @@ func isOpaque(parent reflect.Type, f reflect.StructField) bool {
 	}
 
 	isInline := f.Anonymous && f.Type.Kind() == reflect.Struct
-	if isPrivate := !f.IsExported() && !isInline; isPrivate || f.Tag.Get("json") == "-" {
+	isPrivate := !f.IsExported() && !isInline
+	if isPrivate || f.Tag.Get("json") == "-" {
 		return true
 	}
 	return choosesAddresses(parent, f.Type)
@@ -170,12 +202,14 @@ func choosesAddresses(owner, field reflect.Type) bool {
 		return false
 	}
 
-	if kind := field.Kind(); kind == reflect.Slice || kind == reflect.Array || kind == reflect.Map {
+	switch field.Kind() {
+	case reflect.Slice, reflect.Array, reflect.Map:
 		field = field.Elem()
 	}
 	return field.Kind() == reflect.Pointer && field.Elem().Kind() == reflect.Struct
 }
 
+// decodesItself reports whether the JSON decoder leaves t to a method of t.
 func decodesItself(t reflect.Type) bool {
 	pointer := reflect.PointerTo(t)
 	return pointer.Implements(reflect.TypeFor[json.Unmarshaler]()) ||
@@ -195,10 +229,3 @@ func (p *plan) memory(at unsafe.Pointer) []byte { return unsafe.Slice((*byte)(at
 func (p *plan) index(first unsafe.Pointer, i int) unsafe.Pointer {
 	return unsafe.Add(first, uintptr(i)*p.size)
 }
-
-// The zones of formTime. The name and the offset follow zoneFixed.
-const (
-	zoneUTC = iota
-	zoneLocal
-	zoneFixed
-)

@@ -10,6 +10,21 @@ import (
 	"unsafe"
 )
 
+// reader rebuilds a Go value for Codec.Decode, from what a writer wrote with the
+// same plan. Its methods mirror those of writer. The data never leaves the process,
+// so it is not validated. See the constants of type form for the format.
+type reader struct {
+	data []byte
+	next int // the position of the first unread byte
+
+	// sharesText lets long strings point into data, which then must never change.
+	// No other part of the result refers to data.
+	sharesText bool
+
+	// chunk is the allocation to which short strings are currently appended.
+	chunk strings.Builder
+}
+
 // Short strings share allocations, which are called chunks. DeepCopy allocates
 // no strings, so allocating each one would make a read much slower than a copy.
 //
@@ -20,17 +35,6 @@ const (
 	maxChunk       = 512
 	maxShortString = maxChunk / 4
 )
-
-// reader reads what a writer has written with the same plan. It trusts the data,
-// and validates nothing. See the constants of type form for the format.
-type reader struct {
-	data  []byte
-	next  int // in data
-	chunk strings.Builder
-	// sharesText lets long strings point into data, which then must never change.
-	// No other part of the result refers to data.
-	sharesText bool
-}
 
 func (r *reader) readNumber() int {
 	// A number below 128 takes a single byte.
@@ -50,7 +54,7 @@ func (r *reader) readSigned() int64 {
 	return n
 }
 
-// readLength reads the beginning of a slice or map.
+// readLength reads the beginning of a value that may be nil, such as a slice.
 func (r *reader) readLength() (length int, isNil bool) {
 	n := r.readNumber()
 	return n - 1, n == 0
@@ -62,6 +66,7 @@ func (r *reader) take(size int) []byte {
 	return r.data[r.next-size : r.next]
 }
 
+// readString reads a string. A short one is copied into the current chunk.
 func (r *reader) readString() string {
 	text := r.take(r.readNumber())
 	if r.sharesText && len(text) > maxShortString {
@@ -88,13 +93,14 @@ func (r *reader) readString() string {
 func (r *reader) read(p *plan, at unsafe.Pointer) {
 	switch p.form {
 	case formZero:
+		// Nothing was written.
 	case formScalar:
 		copy(p.memory(at), r.take(int(p.size)))
 	case formString:
 		*(*string)(at) = r.readString()
 	case formStruct:
 		for n := r.readNumber(); n > 0; n = r.readNumber() {
-			f := p.fields[n-1]
+			f := p.fields[n-1] // numbers start at 1, because 0 ends the struct
 			r.read(f.plan, unsafe.Add(at, f.offset))
 		}
 	case formArray:
@@ -128,6 +134,7 @@ func (r *reader) read(p *plan, at unsafe.Pointer) {
 	}
 }
 
+// readElements fills an array whose first element is at the given address.
 func (r *reader) readElements(elem *plan, first unsafe.Pointer, length int) {
 	for i := range length {
 		r.read(elem, elem.index(first, i))
@@ -156,6 +163,7 @@ func (r *reader) readSlice(p *plan, at unsafe.Pointer) {
 	r.readElements(p.elem, slice.data, length)
 }
 
+// readMap reads a map of any type whose keys are strings.
 func (r *reader) readMap(p *plan, at unsafe.Pointer) {
 	length, isNil := r.readLength()
 	if isNil {
@@ -176,6 +184,7 @@ func (r *reader) readMap(p *plan, at unsafe.Pointer) {
 	reflect.NewAt(p.goType, at).Elem().Set(entries)
 }
 
+// readStringMap is like readMap, without the cost of reflection.
 func (r *reader) readStringMap() map[string]string {
 	length, isNil := r.readLength()
 	if isNil {
@@ -190,6 +199,7 @@ func (r *reader) readStringMap() map[string]string {
 	return entries
 }
 
+// readJSONMap is like readStringMap for a map[string]any.
 func (r *reader) readJSONMap(p *plan) map[string]any {
 	length, isNil := r.readLength()
 	if isNil {
@@ -204,6 +214,8 @@ func (r *reader) readJSONMap(p *plan) map[string]any {
 	return entries
 }
 
+// readAny reads the content of an interface: nil, or a value of one of
+// jsonTypes.
 func (r *reader) readAny(p *plan) any {
 	n := r.readNumber()
 	if n == 0 {
@@ -225,6 +237,7 @@ func (r *reader) readAny(p *plan) any {
 	return value.Elem().Interface()
 }
 
+// readTime reads an instant and its zone.
 func (r *reader) readTime() time.Time {
 	seconds := r.readSigned()
 	instant := time.Unix(seconds, int64(r.readNumber()))
@@ -237,5 +250,6 @@ func (r *reader) readTime() time.Time {
 	}
 
 	name := r.readString()
-	return instant.In(time.FixedZone(name, int(r.readSigned())))
+	offset := int(r.readSigned())
+	return instant.In(time.FixedZone(name, offset))
 }

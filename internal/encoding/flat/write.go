@@ -11,6 +11,19 @@ import (
 	"unsafe"
 )
 
+// writer produces the flat form of a Go value for Codec.Encode. It walks the
+// value's memory as the plan of its type directs. See the constants of type form
+// for the format.
+//
+// Its methods return false if they refuse a value, for one of the reasons in the
+// package comment. The output is then incomplete and must be discarded.
+type writer struct {
+	data     []byte // the output
+	longText int    // how many bytes of it are in strings above maxShortString
+
+	depth int // the number of running calls of write
+}
+
 // These limits stop the writer in a cycle, or in a value that refers to the same
 // parts again and again.
 const (
@@ -18,14 +31,8 @@ const (
 	maxSize  = 16 << 20
 )
 
-// writer appends values to data. Its methods return false if they refuse a
-// value. See the constants of type form for the format.
-type writer struct {
-	data  []byte
-	depth int
-	// longText is the number of bytes in strings above maxShortString.
-	longText int
-}
+// smallMap is the number of keys that can be sorted in a slice on the stack.
+const smallMap = 16
 
 func (w *writer) writeNumber(n int) { w.data = binary.AppendUvarint(w.data, uint64(n)) }
 
@@ -37,7 +44,8 @@ func (w *writer) writeString(s string) {
 	}
 }
 
-// writeLength begins a slice or map.
+// writeLength begins a value that may be nil, such as a slice. A pointer has
+// the length 0.
 func (w *writer) writeLength(length int, isNil bool) {
 	if isNil {
 		w.writeNumber(0)
@@ -125,6 +133,7 @@ func (w *writer) writeStruct(p *plan, at unsafe.Pointer) bool {
 	return true
 }
 
+// writeElements writes an array whose first element is at the given address.
 func (w *writer) writeElements(elem *plan, first unsafe.Pointer, length int) bool {
 	for i := range length {
 		if !w.write(elem, elem.index(first, i)) {
@@ -134,16 +143,17 @@ func (w *writer) writeElements(elem *plan, first unsafe.Pointer, length int) boo
 	return true
 }
 
+// writeMap writes a map of any type whose keys are strings.
 func (w *writer) writeMap(p *plan, entries reflect.Value) bool {
 	w.writeLength(entries.Len(), entries.IsNil())
 
-	// The keys are sorted so that equal maps give equal bytes.
+	// The keys are sorted so that equal maps yield equal bytes.
 	keys := entries.MapKeys()
 	slices.SortFunc(keys, func(a, b reflect.Value) int {
 		return strings.Compare(a.String(), b.String())
 	})
 
-	// The values of a map have no address, so each is copied to a place that has.
+	// The values of a map have no address, so each is copied to a variable.
 	value := reflect.New(p.elem.goType)
 	for _, key := range keys {
 		w.writeString(key.String())
@@ -158,7 +168,7 @@ func (w *writer) writeMap(p *plan, entries reflect.Value) bool {
 // writeStringMap is like writeMap, without the cost of reflection.
 func (w *writer) writeStringMap(entries map[string]string) {
 	w.writeLength(len(entries), entries == nil)
-	keys := slices.AppendSeq(make([]string, 0, 16), maps.Keys(entries))
+	keys := slices.AppendSeq(make([]string, 0, smallMap), maps.Keys(entries))
 	slices.Sort(keys)
 	for _, key := range keys {
 		w.writeString(key)
@@ -169,7 +179,7 @@ func (w *writer) writeStringMap(entries map[string]string) {
 // writeJSONMap is like writeMap for a map[string]any.
 func (w *writer) writeJSONMap(p *plan, entries map[string]any) bool {
 	w.writeLength(len(entries), entries == nil)
-	keys := slices.AppendSeq(make([]string, 0, 16), maps.Keys(entries))
+	keys := slices.AppendSeq(make([]string, 0, smallMap), maps.Keys(entries))
 	slices.Sort(keys)
 	for _, key := range keys {
 		w.writeString(key)
@@ -180,6 +190,8 @@ func (w *writer) writeJSONMap(p *plan, entries map[string]any) bool {
 	return true
 }
 
+// writeAny writes the content of an interface. It accepts only nil and
+// jsonTypes.
 func (w *writer) writeAny(p *plan, value any) bool {
 	if value == nil {
 		w.writeNumber(0)
@@ -198,6 +210,7 @@ func (w *writer) writeAny(p *plan, value any) bool {
 	return w.write(p.dynamic[i], addressable.UnsafePointer())
 }
 
+// writeHandle writes the string of a handle, which the reader interns again.
 func (w *writer) writeHandle(handle unique.Handle[string]) {
 	isNil := handle == unique.Handle[string]{}
 	if isNil {
