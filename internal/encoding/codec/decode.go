@@ -39,13 +39,14 @@ func As[T any](obj *wire.Object) (*T, error) {
 // Decode decodes an object of the kind gvk, as As does and with the same errors.
 // If gvk is empty, the type of into decides.
 //
-// into is a pointer to an API type, a View, an unstructured.Unstructured or a
+// into is a pointer to an API type, a view, an unstructured.Unstructured or a
 // metav1.PartialObjectMetadata, or for an object in JSON to any struct with
 // JSON tags. Decode replaces its content. It sets apiVersion and kind, except in
-// a View or a plain struct.
+// a view or a plain struct. A view is a struct with only some fields of a kind.
 //
 // An Unstructured of a built-in kind has only the fields that this program's
-// client-go knows, unless the informer reads JSON: see SelectOptions.JSON.
+// client-go knows, unless the informer reads JSON: see
+// informer.SelectOptions.JSON.
 func Decode(gvk schema.GroupVersionKind, obj *wire.Object, into any) error {
 	if obj == nil {
 		return errors.New("decode: there is no object")
@@ -75,22 +76,30 @@ func decodeInto(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 	if view.Is(into) {
 		return decodeView(obj, gvk, into)
 	}
+	return decodeStruct(obj, gvk, into)
+}
 
-	known, err := expectKind(into, gvk)
-	if err == nil {
-		err = decodeTyped(obj, into)
+// decodeStruct decodes an object into an API type, whose kind it checks and sets,
+// or into a plain struct.
+func decodeStruct(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
+	kind, err := expectKind(into, gvk)
+	if err != nil {
+		return err
+	}
+	if err := decodeTyped(obj, into); err != nil {
+		return err
 	}
 
 	// Objects in protobuf and the items of a list may not name their kind.
 	object, hasKind := into.(interface{ GetObjectKind() schema.ObjectKind })
-	if hasKind && err == nil && !known.Empty() {
-		object.GetObjectKind().SetGroupVersionKind(known)
+	if hasKind && !kind.Empty() {
+		object.GetObjectKind().SetGroupVersionKind(kind)
 	}
-	return err
+	return nil
 }
 
-// decodeFlat decodes an object of a drop-in informer by way of JSON. Only
-// observers get such objects.
+// decodeFlat converts a stored Go value (see package flat) by way of JSON. Only
+// observers need that, for the informers behind client-go's interfaces.
 func decodeFlat(obj *wire.Object, into any) error {
 	encoded, err := json.Marshal(flat.Value(obj))
 	if err != nil {
@@ -104,7 +113,7 @@ func decodeFlat(obj *wire.Object, into any) error {
 	return json.Unmarshal(encoded, into)
 }
 
-// decodeView decodes an object into a View. It makes a plan for each call,
+// decodeView decodes an object into a view. It makes a plan for each call,
 // whereas an informer of the view does so only once.
 func decodeView(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 	viewType := reflect.TypeOf(into).Elem()
@@ -113,7 +122,8 @@ func decodeView(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 		return err
 	}
 
-	if _, err := expectKind(reflect.New(view.KindType(viewType)).Interface(), gvk); err != nil {
+	whole := reflect.New(view.KindType(viewType)).Interface()
+	if _, err := expectKind(whole, gvk); err != nil {
 		return err
 	}
 	return plan.Decode(obj, into)
@@ -125,7 +135,7 @@ func expectKind(into any, gvk schema.GroupVersionKind) (schema.GroupVersionKind,
 	object, ok := into.(runtime.Object)
 	_, partial := into.(*metav1.PartialObjectMetadata)
 	if !ok || partial {
-		// The type says nothing about the kind. PartialObjectMetadata fits all kinds.
+		// The type says nothing about the kind. PartialObjectMetadata fits all.
 		return gvk, nil
 	}
 
@@ -145,22 +155,16 @@ func expectKind(into any, gvk schema.GroupVersionKind) (schema.GroupVersionKind,
 
 var errNoKind = errors.New("the object does not name its kind")
 
+// metadataKind is the kind that objects name if only their metadata was
+// requested.
+const metadataKind = "PartialObjectMetadata"
+
 // decodeUnstructured decodes an object into a map that has apiVersion and kind.
 func decodeUnstructured(
 	obj *wire.Object, gvk schema.GroupVersionKind, into *unstructured.Unstructured,
 ) error {
-	// Protobuf has no field names, so it must pass through the generated type.
 	if obj.Encoding() == wire.Protobuf {
-		object, err := decodeBuiltIn(obj, gvk)
-		if err != nil {
-			return err
-		}
-		into.Object, err = runtime.DefaultUnstructuredConverter.ToUnstructured(object)
-		if err != nil {
-			return err
-		}
-		into.SetGroupVersionKind(gvk)
-		return nil
+		return decodeUnstructuredProtobuf(obj, gvk, into)
 	}
 
 	if err := decodeTyped(obj, &into.Object); err != nil {
@@ -178,17 +182,26 @@ func decodeUnstructured(
 	return nil
 }
 
-// decodeBuiltIn decodes protobuf into client-go's type of a kind.
-func decodeBuiltIn(obj *wire.Object, gvk schema.GroupVersionKind) (runtime.Object, error) {
+// decodeUnstructuredProtobuf is decodeUnstructured for protobuf. That has no field
+// names, so it must pass through client-go's type of the kind.
+func decodeUnstructuredProtobuf(
+	obj *wire.Object, gvk schema.GroupVersionKind, into *unstructured.Unstructured,
+) error {
 	if gvk.Empty() {
-		return nil, errNoKind
+		return errNoKind
 	}
 	object, err := scheme.Scheme.New(gvk)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return object, decodeTyped(obj, object)
-}
+	if err := decodeTyped(obj, object); err != nil {
+		return err
+	}
 
-// metadataKind is the kind that objects name under SelectOptions.MetadataOnly.
-const metadataKind = "PartialObjectMetadata"
+	into.Object, err = runtime.DefaultUnstructuredConverter.ToUnstructured(object)
+	if err != nil {
+		return err
+	}
+	into.SetGroupVersionKind(gvk)
+	return nil
+}

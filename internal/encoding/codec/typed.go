@@ -5,54 +5,31 @@ import (
 	"reflect"
 	"sync"
 
-	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/json"
 
-	"github.com/gocampus/hark/internal/encoding/flat"
 	"github.com/gocampus/hark/internal/encoding/view"
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
+// This file is the last step of Decode: it hands an object's bytes to the
+// decoder that Kubernetes has for their encoding.
+
 // protobufDecoder is implemented by the generated API types.
 type protobufDecoder interface{ Unmarshal([]byte) error }
 
-// decodeTyped decodes into a zero value. It does not check the kind.
+// decodeTyped decodes an object in JSON or protobuf. into must point to a zero
+// value. decodeTyped neither checks nor sets the kind.
 func decodeTyped(obj *wire.Object, into any) error {
-	if obj.Encoding() == wire.Flat {
-		return convertValue(flat.Value(obj), into)
-	}
 	if obj.Encoding() == wire.JSON {
 		return decodeFromCopy(obj, func(raw []byte) error { return json.Unmarshal(raw, into) })
 	}
 
+	// A type assertion would not do: a struct that embeds ObjectMeta inherits an
+	// Unmarshal method that reads only an ObjectMeta.
 	if !view.HasOwnUnmarshal(reflect.TypeOf(into).Elem()) {
 		return errors.New("this type cannot be decoded from protobuf; set SelectOptions.JSON")
 	}
 	return decodeFromCopy(obj, into.(protobufDecoder).Unmarshal)
-}
-
-// convertValue copies a decoded value into another type, for an observer that
-// looks into the cache of a drop-in informer. It does not modify the value.
-func convertValue(value, into any) (err error) {
-	// These two conversions are much quicker than the detour through JSON.
-	if typed, isTyped := value.(metav1.ObjectMetaAccessor); isTyped {
-		switch into := into.(type) {
-		case *metav1.PartialObjectMetadata:
-			meta.AsPartialObjectMetadata(typed.GetObjectMeta()).DeepCopyInto(into)
-			return nil
-		case *map[string]any:
-			*into, err = runtime.DefaultUnstructuredConverter.ToUnstructured(value)
-			return err
-		}
-	}
-
-	raw, err := json.Marshal(value)
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(raw, into)
 }
 
 // decodeBuffers holds the buffers that decodeFromCopy reuses.
