@@ -1,7 +1,13 @@
-// Package copies makes repeated reads of a custom resource cheap. JSON is slow to
-// decode, so the second read of a version keeps its flat form, and later reads use
-// that. The first read is only recorded, because most controllers read a version
-// just once. See contributing/decisions/0029-custom-resources-are-stored-flat.md.
+// Package copies makes repeated reads of a custom resource cheap, for readers
+// that need a copy of their own. JSON is slow to decode, whereas the flat form
+// of package flat costs about one deep copy. So for each version of an object:
+//
+//   - the first read decodes the JSON, and is only recorded, because most
+//     controllers read a version just once;
+//   - the second read decodes the JSON again, and keeps the flat form;
+//   - later reads decode the flat form.
+//
+// See contributing/decisions/0029-custom-resources-are-stored-flat.md.
 package copies
 
 import (
@@ -16,11 +22,10 @@ import (
 	"github.com/gocampus/hark/internal/encoding/flat"
 	"github.com/gocampus/hark/internal/encoding/view"
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/kube"
 )
 
-// Cache has the flat forms of objects. It has at most one for each object in
+// Cache holds the flat forms of objects, at most one for each object in
 // memory and each Go type, and keeps no object alive. The zero value is ready to
 // use. It is safe for concurrent use, and must not be copied.
 type Cache struct {
@@ -38,10 +43,12 @@ type table struct {
 	entries map[key]entry // the object's cleanup removes its entry
 	codecs  map[reflect.Type]*flat.Codec
 
+	// The compactor has its own lock, so that other reads do not wait for it.
 	compactorMu sync.Mutex
 	compactor   wire.Compactor
 }
 
+// key identifies one version of an object, read as one Go type.
 type key struct {
 	object weak.Pointer[wire.Object]
 	codec  *flat.Codec
@@ -55,7 +62,7 @@ type entry struct {
 }
 
 // Decode returns a new T, which the caller may modify. The result and the errors
-// are those of kind.Decode.
+// are those of codec.Decode.
 func Decode[T any](c *Cache, kind kube.Kind, object *wire.Object) (*T, error) {
 	result, err := DecodeAs(c, reflect.TypeFor[*T](), kind, object)
 	if err != nil {
@@ -67,7 +74,7 @@ func Decode[T any](c *Cache, kind kube.Kind, object *wire.Object) (*T, error) {
 // DecodeAs is like Decode for a pointer type that is known only at run time.
 func DecodeAs(c *Cache, pointer reflect.Type, kind kube.Kind, object *wire.Object) (any, error) {
 	if object == nil {
-		return decode(pointer, kind, object)
+		return decode(pointer, kind, object) // for its error
 	}
 	if reflect.TypeOf(view.KeptValue(object)) == pointer {
 		return c.decodeView(pointer, object)
@@ -78,10 +85,17 @@ func DecodeAs(c *Cache, pointer reflect.Type, kind kube.Kind, object *wire.Objec
 	if !isCustom || !isTyped(pointer) {
 		return decode(pointer, kind, object)
 	}
+	return c.decodeCustom(pointer, kind, object)
+}
 
+// decodeCustom decodes a custom resource, from its flat form if there is one. The
+// second read of a version adds that form.
+func (c *Cache) decodeCustom(
+	pointer reflect.Type, kind kube.Kind, object *wire.Object,
+) (any, error) {
 	// The table knows an object by its address, and a reader reuses the address
 	// of a borrowed one.
-	object = protocol.Clone(object)
+	object = object.Clone()
 	c.once.Do(c.makeTable)
 	k, e, wasRead := c.noteRead(object, pointer)
 	if e.flat != nil {
@@ -89,7 +103,8 @@ func DecodeAs(c *Cache, pointer reflect.Type, kind kube.Kind, object *wire.Objec
 	}
 
 	result, err := decode(pointer, kind, object)
-	if err == nil && wasRead && !e.refused {
+	needsFlatForm := wasRead && !e.refused
+	if err == nil && needsFlatForm {
 		c.keep(k, result.(metav1.Object))
 	}
 
@@ -100,6 +115,7 @@ func DecodeAs(c *Cache, pointer reflect.Type, kind kube.Kind, object *wire.Objec
 	return result, err
 }
 
+// decode decodes an object's own bytes, without the cache.
 func decode(pointer reflect.Type, kind kube.Kind, object *wire.Object) (any, error) {
 	result := reflect.New(pointer.Elem()).Interface()
 	if err := codec.Decode(kind.GVK, object, result); err != nil {
@@ -108,8 +124,8 @@ func decode(pointer reflect.Type, kind kube.Kind, object *wire.Object) (any, err
 	return result, nil
 }
 
-// decodeView decodes a new copy of an object's view. It caches the plan, which
-// kube.Kind.Decode would make anew each time.
+// decodeView decodes a new copy of a view, a struct with only some fields of a
+// kind. It caches the plan, which codec.Decode would make anew each time.
 func (c *Cache) decodeView(pointer reflect.Type, object *wire.Object) (any, error) {
 	plan, isKnown := c.plans.Load(pointer)
 	if !isKnown {
@@ -158,7 +174,7 @@ func (t *table) noteRead(object *wire.Object, pointer reflect.Type) (key, entry,
 	return k, e, exists
 }
 
-// keep stores the flat form of a decoded object.
+// keep stores the flat form of a decoded object, or records that it has none.
 func (t *table) keep(k key, decoded metav1.Object) {
 	encoded := k.codec.Encode(decoded)
 	if encoded != nil {
