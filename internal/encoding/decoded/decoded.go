@@ -1,6 +1,12 @@
 // Package decoded lets the readers of one version of an object share its
-// decoding, and keeps it while the object is hot: see
-// contributing/decisions/0010-shared-decode.md.
+// decoded Go value. A store holds only bytes, so each reader would otherwise
+// decode them again.
+//
+// For example, when a pod changes, an index function and a filter both Borrow
+// the same value. Reconcile then calls Read with ReadWrite, and takes that
+// value as its own. The pod is decoded once instead of three times.
+//
+// See contributing/decisions/0010-shared-decode.md.
 package decoded
 
 import (
@@ -14,49 +20,25 @@ import (
 	"github.com/gocampus/hark/internal/encoding/copies"
 	"github.com/gocampus/hark/internal/encoding/view"
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/kube"
 )
 
-// Cache has the Values of several kinds and Go types. The zero value is ready to
+// Cache holds the Values of several kinds and Go types. The zero value is ready to
 // use. It is safe for concurrent use, and must not be copied.
 type Cache struct {
 	copies copies.Cache // for ReadWrite
 
-	// forms is the head of a linked list that only grows, so it can be read
+	// entries is the head of a linked list that only grows, so it can be read
 	// without a lock. A controller has only a few entries.
-	forms atomic.Pointer[form]
+	entries atomic.Pointer[entry]
 }
 
-// form holds the Values of one kind in one Go type. It is immutable.
-type form struct {
+// entry holds the Values of one kind in one Go type. It is immutable.
+type entry struct {
 	goType reflect.Type
 	gvk    schema.GroupVersionKind
 	values *Values
-	next   *form
-}
-
-// valuesOf returns the Values for a kind and the type T, and adds them if they
-// are missing.
-func valuesOf[T any](c *Cache, gvk schema.GroupVersionKind) *Values {
-	for {
-		first := c.forms.Load()
-		for f := first; f != nil; f = f.next {
-			if f.goType == reflect.TypeFor[T]() && f.gvk == gvk {
-				return f.values
-			}
-		}
-
-		// If another goroutine changes the list first, it may have added the
-		// same form. So search again, whether or not the swap succeeds.
-		added := &form{reflect.TypeFor[T](), gvk, NewValues(reflect.TypeFor[*T]()), first}
-		c.forms.CompareAndSwap(first, added)
-	}
-}
-
-func decode[T any](kind *kube.Kind, object *wire.Object) (any, error) {
-	result := new(T)
-	return result, codec.Decode(kind.GVK, object, result)
+	next   *entry
 }
 
 var errNoObject = errors.New("decode: there is no object")
@@ -72,7 +54,7 @@ const (
 )
 
 // Read decodes an object for a Get or a List. listLength is the number of objects
-// that the reader gets, or NoList. Read returns the errors of kube.Kind.Decode.
+// that the reader gets, or NoList. Read returns the errors of codec.Decode.
 func Read[T any](
 	c *Cache, kind kube.Kind, object *wire.Object, access Access, listLength int,
 ) (*T, error) {
@@ -83,14 +65,16 @@ func Read[T any](
 		return take[T](c, kind, object)
 	}
 
-	// A view was already decoded when its object arrived.
+	// If T is a view, a struct with only some fields of the kind, it was already
+	// decoded when the object arrived.
 	if kept := view.Kept[T](object); kept != nil {
 		return kept, nil
 	}
 
-	// Values does not accept a borrowed object. Clone copies only those.
+	// Values does not accept an object that still points into the buffer of a
+	// watch or list. Clone copies only those.
 	decodeT := func(o *wire.Object) (any, error) { return decode[T](&kind, o) }
-	value, err := valuesOf[T](c, kind.GVK).Read(protocol.Clone(object), listLength, decodeT)
+	value, err := valuesOf[T](c, kind.GVK).Read(object.Clone(), listLength, decodeT)
 	result, _ := value.(*T)
 	return result, err
 }
@@ -106,7 +90,7 @@ func Borrow[T any](c *Cache, kind kube.Kind, object *wire.Object, read func(*T) 
 	}
 
 	decodeT := func(o *wire.Object) (any, error) { return decode[T](&kind, o) }
-	return valuesOf[T](c, kind.GVK).Borrow(protocol.Clone(object), decodeT, func(value any) error {
+	return valuesOf[T](c, kind.GVK).Borrow(object.Clone(), decodeT, func(value any) error {
 		return read(value.(*T))
 	})
 }
@@ -124,4 +108,33 @@ func take[T any](c *Cache, kind kube.Kind, object *wire.Object) (*T, error) {
 // time.
 func (c *Cache) Copy(pointer reflect.Type, kind kube.Kind, object *wire.Object) (any, error) {
 	return copies.DecodeAs(&c.copies, pointer, kind, object)
+}
+
+// valuesOf returns the Values for a kind and the type T, and adds them if they
+// are missing.
+func valuesOf[T any](c *Cache, gvk schema.GroupVersionKind) *Values {
+	for {
+		first := c.entries.Load()
+		for e := first; e != nil; e = e.next {
+			if e.goType == reflect.TypeFor[T]() && e.gvk == gvk {
+				return e.values
+			}
+		}
+
+		// If another goroutine changes the list first, it may have added the
+		// same entry. So search again, whether or not the swap succeeds.
+		added := &entry{
+			goType: reflect.TypeFor[T](),
+			gvk:    gvk,
+			values: NewValues(reflect.TypeFor[*T]()),
+			next:   first,
+		}
+		c.entries.CompareAndSwap(first, added)
+	}
+}
+
+// decode returns an object as a new *T.
+func decode[T any](kind *kube.Kind, object *wire.Object) (any, error) {
+	result := new(T)
+	return result, codec.Decode(kind.GVK, object, result)
 }

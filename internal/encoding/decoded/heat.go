@@ -7,8 +7,9 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
-// This file decides which values are kept although nobody holds them. That
-// affects only what a read costs, and never what it returns.
+// This file decides which objects are hot: they are read so often that their
+// decoded values are kept even while no reader holds them. That affects only
+// what a read costs, and never what it returns.
 //
 // One version of an object becomes hot in either of two ways:
 //
@@ -32,19 +33,20 @@ const (
 	sweepInterval = time.Minute
 )
 
-// NoList is the length of the list for a read of one object.
+// NoList is the listLength of a read that is a Get.
 const NoList = 0
 
-// heat has the recent reads of one version of an object. There may be one for
-// each stored object, so its times are in Unix seconds.
+// heat records the recent reads of one version of an object. There may be one for
+// each stored object, so its times are in Unix seconds to save space.
 type heat struct {
-	lastLongList  uint32
-	firstDecoding uint32
-	decodings     uint8 // since firstDecoding
-	isIdle        bool  // no list has returned the kept value since the last sweep
+	lastLongList  uint32 // when a long list last returned the object
+	firstDecoding uint32 // when the current period of hotSeconds began
+	decodings     uint8  // since firstDecoding
+	isIdle        bool   // no list has returned the kept value since the last sweep
 }
 
-// noteRead counts a read of a value that is not kept.
+// noteRead counts a read of a value that is not kept, and returns true if that
+// makes the object hot.
 func (h *heat) noteRead(listLength int, wasDecoded bool, at time.Time) (isHot bool) {
 	now := uint32(at.Unix())
 
@@ -73,28 +75,36 @@ func (h *heat) noteKeptRead(listLength int) {
 // PassOn keeps the value of a new version if that of the old one is kept. The
 // lists that have made an object hot will return its new version too.
 func (v *Values) PassOn(old, next *wire.Object) {
-	s := v.lockSlot(old)
-	if s == nil {
-		return
-	}
-	isHot := s.kept != nil
-	inherited := s.heat
-
-	// The old object may live on as the base of others, but its value must not.
-	s.kept = nil
-	s.mu.Unlock()
-	if !isHot {
+	// The old object may live on, because others are stored as patches of it, but
+	// its value must not.
+	inherited, wasHot := v.stopKeeping(old)
+	if !wasHot {
 		return
 	}
 
-	s = v.addSlot(next)
+	s := v.lockOrAddSlot(next)
 	s.kept = v.valueIn(s)
 	s.heat = inherited
 	s.mu.Unlock()
 	v.sweepLater(s)
 }
 
-// sweepLater registers slots that keep their values.
+// stopKeeping lets go of an object's value. It returns the object's heat, and
+// whether the value was kept.
+func (v *Values) stopKeeping(object *wire.Object) (h heat, wasHot bool) {
+	s := v.lockSlot(object)
+	if s == nil {
+		return heat{}, false
+	}
+	defer s.mu.Unlock()
+
+	wasHot = s.kept != nil
+	s.kept = nil
+	return s.heat, wasHot
+}
+
+// sweepLater registers slots that keep their values, and schedules a sweep
+// unless one is already due. The caller must not hold the lock of a slot.
 func (v *Values) sweepLater(slots ...*slot) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -124,7 +134,7 @@ func (v *Values) sweep() {
 	v.sweepLater(stillHot...)
 }
 
-// TakeHotCount returns the number of values that the last sweep has kept, and
+// TakeHotCount returns the number of values that the last sweep kept, and
 // then 0 until the next one. It is cheap enough to be called for each read.
 func (v *Values) TakeHotCount() int {
 	if v.hotCount.Load() == 0 {
@@ -133,6 +143,8 @@ func (v *Values) TakeHotCount() int {
 	return int(v.hotCount.Swap(0))
 }
 
+// coolDown lets go of the value of an idle slot. Any other slot is marked as
+// idle, so that the next sweep drops its value unless a list returns it first.
 func (s *slot) coolDown() (isStillHot bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

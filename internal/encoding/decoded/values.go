@@ -16,19 +16,21 @@ import (
 //
 // A stored object has a weak pointer to its value. So as long as anybody holds
 // the value, everybody gets that same one, and otherwise the garbage collector
-// frees it. In addition, the value of a hot object is kept: see heat.go.
+// frees it. In addition, the value is kept while the object is hot, which means
+// that it is read often: see heat.go.
 //
 // Values is safe for concurrent use. Its objects must not be borrowed from a
 // wire reader.
 type Values struct {
-	pointer reflect.Type
-	self    weak.Pointer[Values]
+	pointer reflect.Type         // the type of the values
+	self    weak.Pointer[Values] // identifies its slots, which must not keep it alive
+
 	// hotCount is set by each sweep, and cleared by TakeHotCount.
 	hotCount atomic.Int64
 
-	// mu is taken before slot.mu. It also serializes addSlot.
+	// mu is taken before slot.mu. It also serializes lockOrAddSlot.
 	mu sync.Mutex
-	// kept has the slots that keep their value. A sweep is due unless it is
+	// kept lists the slots that keep their value. A sweep is due unless it is
 	// empty. Its pointers are weak, so an outdated object is freed at once.
 	kept []weak.Pointer[slot]
 }
@@ -46,7 +48,7 @@ type slot struct {
 	next *slot // does not change once the slot is in the list
 
 	mu    sync.Mutex
-	owner weak.Pointer[Values]
+	owner weak.Pointer[Values] // once it is freed, another may reuse the slot
 	slotState
 }
 
@@ -75,14 +77,7 @@ func (v *Values) Read(object *wire.Object, listLength int, decode DecodeFunc) (a
 		return nil, err
 	}
 	s.isShared = true
-
-	becomesHot := false
-	if s.kept != nil {
-		s.heat.noteKeptRead(listLength)
-	} else if s.heat.noteRead(listLength, wasDecoded, time.Now()) {
-		s.kept = value
-		becomesHot = true
-	}
+	becomesHot := s.noteRead(value, listLength, wasDecoded)
 	s.mu.Unlock()
 
 	// This takes v.mu, which must not be taken while a slot is locked.
@@ -90,6 +85,21 @@ func (v *Values) Read(object *wire.Object, listLength int, decode DecodeFunc) (a
 		v.sweepLater(s)
 	}
 	return value, nil
+}
+
+// noteRead counts a read of a locked slot's value. If that makes the object hot,
+// it keeps the value and returns true.
+func (s *slot) noteRead(value any, listLength int, wasDecoded bool) (becomesHot bool) {
+	if s.kept != nil {
+		s.heat.noteKeptRead(listLength)
+		return false
+	}
+
+	becomesHot = s.heat.noteRead(listLength, wasDecoded, time.Now())
+	if becomesHot {
+		s.kept = value
+	}
+	return becomesHot
 }
 
 // Share is like Read for a handler or an index function. It never makes an
@@ -124,7 +134,7 @@ func (v *Values) Borrow(object *wire.Object, decode DecodeFunc, use func(any) er
 	return use(value)
 }
 
-// Peek returns the shared value of an object if there is one, or else nil.
+// Peek is like Share, but returns nil instead of decoding.
 func (v *Values) Peek(object *wire.Object) any {
 	s := v.lockSlot(object)
 	if s == nil {
@@ -136,7 +146,8 @@ func (v *Values) Peek(object *wire.Object) any {
 	return v.valueIn(s)
 }
 
-// Take returns a value that nobody else has, or nil. The caller may modify it.
+// Take removes and returns an object's value, which the caller may then modify.
+// It returns nil if there is none, or if anybody else may still hold it.
 func (v *Values) Take(object *wire.Object) any {
 	s := v.lockSlot(object)
 	if s == nil {
@@ -159,7 +170,7 @@ func (v *Values) lockWithValue(
 ) (s *slot, value any, wasDecoded bool, err error) {
 	s = v.lockSlot(object)
 	if s == nil {
-		s = v.addSlot(object)
+		s = v.lockOrAddSlot(object)
 	}
 	if value := v.valueIn(s); value != nil {
 		return s, value, false, nil
@@ -192,8 +203,8 @@ func (v *Values) valueIn(s *slot) any {
 		return nil
 	}
 
-	// The type of a weak pointer is fixed at compile time, but the drop-in learns
-	// that of its values at run time.
+	// The type of a weak pointer is fixed at compile time, but that of the values
+	// is known only at run time.
 	return reflect.NewAt(v.pointer.Elem(), unsafe.Pointer(address)).Interface()
 }
 
@@ -216,8 +227,8 @@ func lockFirst(object *wire.Object, matches func(*slot) bool) *slot {
 	return nil
 }
 
-// addSlot is like lockSlot, but adds a slot that is missing.
-func (v *Values) addSlot(object *wire.Object) *slot {
+// lockOrAddSlot is like lockSlot, but adds a slot that is missing.
+func (v *Values) lockOrAddSlot(object *wire.Object) *slot {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 
@@ -227,7 +238,8 @@ func (v *Values) addSlot(object *wire.Object) *slot {
 	}
 
 	// An object may outlive many controllers, and must not keep a slot for each.
-	if s := lockFirst(object, func(s *slot) bool { return s.owner.Value() == nil }); s != nil {
+	isAbandoned := func(s *slot) bool { return s.owner.Value() == nil }
+	if s := lockFirst(object, isAbandoned); s != nil {
 		s.owner = v.self
 		s.slotState = slotState{}
 		return s
