@@ -3,27 +3,17 @@ package hark
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 	"strings"
 	"time"
 
 	"golang.org/x/time/rate"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/controller/authorship"
-	"github.com/gocampus/hark/internal/controller/cached"
-	"github.com/gocampus/hark/internal/controller/tracking"
-	"github.com/gocampus/hark/internal/display/redact"
-	"github.com/gocampus/hark/internal/encoding/codec"
-	"github.com/gocampus/hark/internal/encoding/decoded"
-	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/manager"
 	"github.com/gocampus/hark/internal/opaque"
-	"github.com/gocampus/hark/internal/reads"
 	"github.com/gocampus/hark/internal/telemetry"
 	queue "github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
@@ -62,7 +52,7 @@ func RetryAfter(err error, pause time.Duration) error { return workqueue.RetryAf
 // Options.Finalizer. Without a finalizer the object may also be terminating:
 // check its deletionTimestamp before you create its children.
 //
-// c has the objects of all kinds that the controller watches. Two reconciles of
+// c holds the objects of all kinds that the controller watches. Two reconciles of
 // one object never run at the same time. After an error or a panic the object is
 // retried with exponential backoff.
 //
@@ -73,6 +63,15 @@ func RetryAfter(err error, pause time.Duration) error { return workqueue.RetryAf
 // as the cache can answer. See
 // https://github.com/gocampus/hark/blob/main/docs/guide/reads.md.
 type Reconcile[T any] func(ctx context.Context, c *Cache, k Key, object *T) (Result, error)
+
+// untyped adapts f for the manager.
+func (f Reconcile[T]) untyped() manager.Func {
+	call := func(ctx context.Context, c manager.Cache, k Key, object *T) (queue.Result, error) {
+		result, err := f(ctx, &Cache{untyped: c}, k, object)
+		return queue.Result(result), err
+	}
+	return manager.FuncOf(call)
+}
 
 // Options configure a Controller for objects of the Go type T, such as
 // appsv1.Deployment. Reconcile is required. What all controllers of a process
@@ -160,9 +159,8 @@ type QueueOptions struct {
 
 	// Pace slows down a hot loop, in which each reconcile of an object triggers
 	// the next one by its own writes. Nil means that after 1,000 such reconciles
-	// in a row, the object waits for 1 s after each further one.
-	// &Pace{} turns that off. Another writer's change and a
-	// RequeueAfter are never delayed.
+	// in a row, the object waits for 1 s after each further one. &Pace{} turns
+	// that off. Another writer's change and a RequeueAfter are never delayed.
 	Pace *Pace
 
 	// Lane assigns an object to a group, such as its tenant. All groups
@@ -181,9 +179,9 @@ type Pace struct {
 	Rest  time.Duration
 }
 
-// forCore returns the default options of a controller's queue, overridden by o.
+// untyped returns the default options of a controller's queue, overridden by o.
 // It panics if only one field of Pace is set.
-func (o *QueueOptions) forCore() queue.Options[controller.Key] {
+func (o QueueOptions) untyped() queue.Options[controller.Key] {
 	q := controller.QueueOptions()
 	q.Backoff = queue.Backoff(o.Backoff)
 	q.RetryLimit = o.RetryLimit
@@ -198,13 +196,23 @@ func (o *QueueOptions) forCore() queue.Options[controller.Key] {
 	return q
 }
 
+// laneFunc adapts o.Lane for the manager. It returns nil if o.Lane is nil.
+func (o QueueOptions) laneFunc() manager.LaneFunc {
+	if o.Lane == nil {
+		return nil
+	}
+	return func(ctx context.Context, c manager.Cache, k Key) string {
+		return o.Lane(ctx, &Cache{untyped: c}, k)
+	}
+}
+
 // Controller watches objects of type T and calls Reconcile for each one that has
 // changed. Its methods are safe for concurrent use. Only Run blocks.
 type Controller[T any] struct {
 	handle
 
-	runner    untypedController
-	reconcile Reconcile[T]
+	untyped *manager.Controller
+	cache   *Cache
 }
 
 // handle lets Hark's own tests and tools see a Controller as observers do.
@@ -224,66 +232,26 @@ func New[T any](m *Manager, o Options[T]) *Controller[T] {
 	}
 	o.Finalizer.check()
 
-	c := &Controller[T]{reconcile: o.Reconcile}
-	r := &c.runner
-	c.handle = opaque.Wrap[telemetry.Controller](observedController{r})
-	r.name = nameOf(&o, m.client)
-	r.manager = m
-	r.client = m.client
-	r.resync = o.Resync
-	if m.options.Replicas != nil && !o.EveryReplica {
-		r.elector = opaque.Unwrap(m.options.Replicas)
-	}
-
-	r.cache = newCache(&o, m.options.Cache)
-	r.cache.rule = opaque.Unwrap(m.options.Namespaces)
-	r.cache.rule.Shards = controller.ShardsOf(r.elector)
-	r.setLogger(m.options.Logger)
-
-	// The core calls the user's function through its layers: first the tracking
-	// of own writes, and then the finalizer, if there is one.
-	reconcile := controller.Func(c.callReconcile)
-	if o.Finalizer.Name != "" {
-		reconcile = r.reconcileWithFinalizer
-	}
-
-	r.authorship = authorship.New(r.enqueueChange)
-
-	// The API server takes the default field manager from the user agent.
-	fieldManager, _, _ := strings.Cut(m.client.Config().UserAgent, "/")
-	options := controller.Options{
-		Name:         r.name,
-		FieldManager: fieldManager,
-		Reconcile:    authorship.ReportBypass(m.client, r.authorship.Wrap(reconcile), r.logBypass),
-		AuthorOf:     r.authorOf,
-		OnEnd:        r.endReconcile,
-		AfterEnd:     r.logReconcile,
-		Queue:        o.Queue.forCore(),
-		Lane:         r.protectLane(o.Queue.Lane),
+	c := m.untyped.NewController(manager.ControllerOptions{
+		Name:         nameOf(&o, m.untyped.Client()),
+		Reconcile:    o.Reconcile.untyped(),
+		Finalizer:    o.Finalizer.untyped(),
+		Primary:      primaryWatchOf(&o),
+		Watches:      untypedWatches(o.Watches),
+		Indexes:      untypedIndexes(o.Indexes),
+		Resync:       o.Resync,
+		Queue:        o.Queue.untyped(),
+		Lane:         o.Queue.laneFunc(),
+		MaxTries:     o.Queue.MaxTries,
 		Workers:      o.Workers,
 		Timeout:      o.Timeout,
-		MaxTries:     o.Queue.MaxTries,
-		DrainTimeout: cmp.Or(m.options.DrainTimeout, 30*time.Second),
-		MaxPending:   m.options.Cache.MaxPending,
-		Replicas:     r.elector,
+		EveryReplica: o.EveryReplica,
+	})
+	return &Controller[T]{
+		handle:  opaque.Wrap(c.Observed()),
+		untyped: c,
+		cache:   &Cache{untyped: c.Cache()},
 	}
-	logReports(&options, r.log)
-	r.core = controller.New(options)
-
-	// The finalizer, the tracker and the observers need the core, so they come
-	// last.
-	if o.Finalizer.Name != "" {
-		c.addFinalizer(&o)
-	}
-	if slices.ContainsFunc(r.cache.kinds, (*cachedKind).isTracked) {
-		r.tracker = tracking.NewTracker(r.core)
-	}
-
-	for _, observer := range m.options.Observers {
-		r.core.Observe(telemetry.Attach(observer, observedController{r}))
-	}
-	m.add(r)
-	return c
 }
 
 // nameOf returns Options.Name, or else the kind in lower case. The name of the
@@ -300,55 +268,18 @@ func nameOf[T any](o *Options[T], client *kube.Client) string {
 	return strings.ToLower(cmp.Or(gvk.Kind, reflect.TypeFor[T]().Name()))
 }
 
-func (c *Controller[T]) callReconcile(ctx context.Context, r *controller.Reconcile) (queue.Result, error) {
-	return c.call(ctx, c.reconcile, r, r.Object)
-}
-
-// call decodes an object, which may be nil, and passes it to a function of the
-// user.
-func (c *Controller[T]) call(
-	ctx context.Context, f Reconcile[T], r *controller.Reconcile, raw *wire.Object,
-) (queue.Result, error) {
-	if r.NotYet != nil {
-		return queue.Result{}, r.NotYet
+// primaryWatchOf returns the watch of the objects that a controller reconciles.
+func primaryWatchOf[T any](o *Options[T]) manager.Watch {
+	w := manager.Watch{
+		GoType:        reflect.TypeFor[T](),
+		GVK:           o.GVK,
+		LabelSelector: o.LabelSelector,
+		FieldSelector: o.FieldSelector,
 	}
-
-	var run reads.Run
-	if tracker := c.runner.tracker; tracker != nil {
-		run = tracker.Begin(r.Key)
+	if o.Filter != nil {
+		w.Filter = manager.FilterOf(o.Filter)
 	}
-
-	// Each reconcile gets a Cache of its own, which attributes the reads to it.
-	cache := &Cache{
-		stores:    c.runner.cache.stores,
-		reader:    cached.ReaderFor(r, run),
-		secrets:   &r.Secrets,
-		reconcile: r,
-		key:       &r.Item,
-	}
-
-	var object *T
-	if raw != nil {
-		var err error
-		object, err = decode[T](cache, cache.kinds[0], raw, decoded.ReadWrite, decoded.NoList)
-		if err != nil {
-			// A retry would decode the same bytes. A change of the object wakes
-			// the key.
-			return queue.Result{}, Permanent(err)
-		}
-	}
-
-	// The function may put new values into a Secret, which must be redacted like
-	// those that it has read.
-	if raw != nil && redact.Applies(r.Kind.GVK.Group, r.Kind.GVK.Kind) {
-		defer func() {
-			modified, _ := codec.Encode(object) // nil after an error
-			r.Secrets.Add(r.Kind, modified)
-		}()
-	}
-
-	result, err := f(c.runner.withKeyLogger(ctx, r.Item), cache, r.Item, object)
-	return queue.Result(result), c.runner.core.WaitIfOutage(ctx, r, err)
+	return w
 }
 
 // Run is like Manager.Run for this controller alone. It may be called at any
@@ -359,25 +290,19 @@ func (c *Controller[T]) call(
 //
 // Run returns the errors of Manager.Run, and an error if the controller has been
 // run before.
-func (c *Controller[T]) Run(ctx context.Context) error {
-	r := &c.runner
-	if wasStarted := r.started.Swap(true); wasStarted {
-		return r.prefixName(errors.New("Run was called twice; create a new controller"))
-	}
-	return r.manager.run(ctx, []*untypedController{r})
-}
+func (c *Controller[T]) Run(ctx context.Context) error { return c.untyped.Run(ctx) }
 
 // Name returns Options.Name, or else the kind in lower case.
-func (c *Controller[T]) Name() string { return c.runner.name }
+func (c *Controller[T]) Name() string { return c.untyped.Name() }
 
 // Cache returns the objects of all kinds that the controller watches, for use
 // outside of Reconcile.
-func (c *Controller[T]) Cache() *Cache { return c.runner.cache }
+func (c *Controller[T]) Cache() *Cache { return c.cache }
 
 // Synced returns a channel that is closed when the first list of each watched
 // kind is in the cache, except for a kind of Reads or Watch.Optional whose
 // requests keep failing.
-func (c *Controller[T]) Synced() <-chan struct{} { return c.runner.core.Synced() }
+func (c *Controller[T]) Synced() <-chan struct{} { return c.untyped.Core().Synced() }
 
 // ErrNotWorking is wrapped by the error of Enqueue if this process is not the
 // leader for the object, or is stopping.
@@ -392,7 +317,7 @@ var ErrNotWorking = controller.ErrNotWorking
 // The error wraps ErrNotWorking, ErrOutsideSelection, or ErrNotSynced before the
 // namespace of the key is listed.
 func (c *Controller[T]) Enqueue(k Key, after time.Duration) error {
-	if err := c.runner.enqueue(k, queue.AddOptions{After: after}); err != nil {
+	if err := c.untyped.Enqueue(k, queue.AddOptions{After: after}); err != nil {
 		return fmt.Errorf("hark: enqueue %s: %w", k, err)
 	}
 	return nil
@@ -414,7 +339,7 @@ type ParkedObject struct {
 // only the newest 1,000.
 func (c *Controller[T]) Parked() []ParkedObject {
 	var parked []ParkedObject
-	for _, last := range c.runner.core.Parked() {
+	for _, last := range c.untyped.Core().Parked() {
 		parked = append(parked, ParkedObject{
 			Key:   last.Item,
 			Err:   last.Err,
@@ -427,10 +352,4 @@ func (c *Controller[T]) Parked() []ParkedObject {
 
 // Unpark retries an object that is parked (see Permanent), and reports whether
 // it was parked.
-func (c *Controller[T]) Unpark(k Key) bool {
-	r := &c.runner
-	if !chans.IsClosed(r.core.Synced()) {
-		return false
-	}
-	return r.core.IsParked(r.cache.queueKey(k)) && r.enqueue(k, queue.AddOptions{}) == nil
-}
+func (c *Controller[T]) Unpark(k Key) bool { return c.untyped.Unpark(k) }

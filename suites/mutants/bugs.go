@@ -37,10 +37,10 @@ var bugs = []bug{
 	{"deletion-ignored", core + "source.go", "e.Cause == watch.CauseInitial", "RIGHT || BUG && s.Primary && e.New == nil"},
 	{"change-in-backoff-dropped", core + "source.go", "e.Cause != watch.CauseResync", never},
 	{"handler-left-behind", core + "controller.go", "c.closeHandlers()", omit},
-	{"any-owner-wakes-only-first", "watches.go", "keys = c.appendOwner(keys, raw, owner)", "RIGHT\nif BUG { break }"},
+	{"any-owner-wakes-only-first", "internal/manager/watch.go", "keys = c.appendOwner(keys, raw, owner)", "RIGHT\nif BUG { break }"},
 
 	// Terms.
-	{"every-replica-is-elected", "controller.go", "!o.EveryReplica", always},
+	{"every-replica-is-elected", "internal/manager/controller.go", "!o.EveryReplica", always},
 	{"term-without-catch-up", core + "term.go", "if g.lease != nil {\n\t\tselect {", "if !BUG && g.lease != nil {\nselect {"},
 	{"late-watch-trusted", informer + "reflector/proof.go", "version == m.resume", always},
 	{"proof-ends-at-first-event", informer + "reflector/proof.go", "!m.resume.Older(m.proof.target)", always},

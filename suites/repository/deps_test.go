@@ -53,6 +53,7 @@ var layers = [][]string{
 	{"replicas", "internal/controller"},
 	{"internal/controller/authorship", "internal/controller/finalizer", "internal/controller/tracking"},
 	{"internal/controller/cached"},
+	{"internal/manager"},
 	{"."},
 
 	// What is built on the library.

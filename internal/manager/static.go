@@ -1,4 +1,4 @@
-package hark
+package manager
 
 import (
 	"cmp"
@@ -21,25 +21,18 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/reads"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
 )
 
-// NewCache returns a cache with copies of some objects, so that a test can call
-// Reconcile without a server. The cache never changes, so it does not show the
-// writes of Reconcile: package harktest has a server for such tests.
-//
-// Every type can be read. An object is found by its Go type, and by a kube.View
-// of that. If it is a built-in kind, or has apiVersion and kind, it can also be
-// read as an Unstructured or a PartialObjectMetadata of that kind. A kind is
-// cluster-scoped if its objects have no namespace. indexes are those of
-// Options.Indexes.
-//
-// NewCache returns an error if an object has no name or is given twice.
-func NewCache(objects []runtime.Object, indexes ...Index) (*Cache, error) {
-	given := &givenObjects{indexes: indexes}
+// NewStaticCache returns a Cache that holds copies of the given objects, and has
+// neither a controller nor informers. It serves unit tests of Reconcile: see
+// hark.NewCache.
+func NewStaticCache(objects []runtime.Object, indexes []Index) (*Cache, error) {
+	given := &staticObjects{indexes: indexes}
 	type identity struct {
 		goType reflect.Type // only if the kind is unknown
 		gvk    schema.GroupVersionKind
-		key    Key
+		key    watch.Key
 	}
 	isGiven := map[identity]bool{}
 
@@ -63,21 +56,30 @@ func NewCache(objects []runtime.Object, indexes ...Index) (*Cache, error) {
 		}
 		isGiven[id] = true
 
-		given.objects = append(given.objects, givenObject{goType, gvk, raw})
+		given.objects = append(given.objects, staticObject{goType: goType, gvk: gvk, raw: raw})
 	}
-	return &Cache{stores: &stores{decodes: new(decoded.Cache), given: given}}, nil
+	return &Cache{cacheState: &cacheState{decodes: new(decoded.Cache), static: given}}, nil
 }
 
-// givenObjects has the arguments of NewCache.
-type givenObjects struct {
-	objects []givenObject
+// staticObjects holds the arguments of NewStaticCache. No Watch declares the
+// types that will be read, so each read builds its kind with kindOf.
+type staticObjects struct {
+	objects []staticObject
 	indexes []Index
 }
 
-type givenObject struct {
+type staticObject struct {
 	goType reflect.Type
 	gvk    schema.GroupVersionKind // may be empty
 	raw    *wire.Object
+}
+
+// matches compares by kind if both sides know theirs, and otherwise by Go type.
+func (o staticObject) matches(gvk schema.GroupVersionKind, t reflect.Type) bool {
+	if gvk.Empty() || o.gvk.Empty() {
+		return o.goType == t
+	}
+	return o.gvk == gvk
 }
 
 // builtInKindOf returns the kind that client-go has for a Go type. It is empty
@@ -93,21 +95,19 @@ func builtInKindOf(t reflect.Type) schema.GroupVersionKind {
 
 // kindOf returns the objects that a read of the Go type t finds. only is the
 // argument of Cache.OfKind, or empty.
-func (g *givenObjects) kindOf(
-	of *stores, t reflect.Type, only schema.GroupVersionKind,
-) (*cachedKind, error) {
+func (s *staticObjects) kindOf(
+	state *cacheState, t reflect.Type, only schema.GroupVersionKind,
+) (*watchedKind, error) {
 	// A view finds the objects of the type that it is a view of.
 	wholeType := cmp.Or(view.KindType(t), t)
 	wanted := cmp.Or(only, builtInKindOf(wholeType))
 
-	// Match by kind if both sides know theirs, and by Go type otherwise. All
-	// matches must be of one kind.
+	// All matches must be of one kind.
 	gvk := wanted
-	found := &givenKind{}
-	for _, o := range g.objects {
-		bothHaveKinds := !wanted.Empty() && !o.gvk.Empty()
+	found := &staticKind{}
+	for _, o := range s.objects {
 		switch {
-		case bothHaveKinds && o.gvk != wanted, !bothHaveKinds && o.goType != wholeType:
+		case !o.matches(wanted, wholeType):
 			continue
 		case gvk.Empty():
 			gvk = o.gvk
@@ -122,29 +122,29 @@ func (g *givenObjects) kindOf(
 	named := cmp.Or(gvk, schema.GroupVersionKind{Kind: wholeType.Name()})
 	found.resource = listwatch.GuessKind(named).GVR
 
-	k := &cachedKind{goType: t, kind: kube.Kind{GVK: gvk, GVR: found.resource}, objects: found}
-	for _, index := range g.indexes {
+	k := &watchedKind{goType: t, kind: kube.Kind{GVK: gvk, GVR: found.resource}, objects: found}
+	for _, index := range s.indexes {
 		if index.goType == t {
-			k.indexes = append(k.indexes, index.forKind(of, k))
+			k.indexes = append(k.indexes, index.forKind(state, k))
 		}
 	}
 	return k, nil
 }
 
-// givenKind implements objectReader.
-type givenKind struct {
+// staticKind is an objectReader for a fixed list of objects.
+type staticKind struct {
 	resource schema.GroupVersionResource
 	objects  []*wire.Object // sorted by key
 }
 
 // Namespaced guesses the scope from the objects, since there is no server to ask.
-func (k *givenKind) Namespaced() bool {
+func (k *staticKind) Namespaced() bool {
 	return len(k.objects) == 0 || slices.ContainsFunc(k.objects, func(o *wire.Object) bool {
 		return o.Key().Namespace != ""
 	})
 }
 
-func (k *givenKind) Get(_ context.Context, _ cached.Reader, name Key) (*wire.Object, error) {
+func (k *staticKind) Get(_ context.Context, _ cached.Reader, name watch.Key) (*wire.Object, error) {
 	at := slices.IndexFunc(k.objects, func(o *wire.Object) bool { return o.Key() == name })
 	if at < 0 {
 		return nil, apierrors.NewNotFound(k.resource.GroupResource(), name.Name)
@@ -152,7 +152,7 @@ func (k *givenKind) Get(_ context.Context, _ cached.Reader, name Key) (*wire.Obj
 	return k.objects[at], nil
 }
 
-func (k *givenKind) List(
+func (k *staticKind) List(
 	_ context.Context, _ cached.Reader, q *reads.Query,
 ) (found []*wire.Object, failure error) {
 	for _, object := range k.objects {

@@ -1,7 +1,8 @@
-package hark
+package manager
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"strings"
 	"time"
@@ -9,46 +10,50 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/logs"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
+	"github.com/gocampus/hark/watch"
 )
 
-// loggers has the loggers of a controller. It is replaced, never modified.
+// This file sets up the logger of a controller, and words the log lines for
+// what the core reports.
+
+// loggers holds the logger of a controller. It is replaced, never modified.
 type loggers struct {
 	named *slog.Logger // with the name of the controller
 
-	// isDefault is set if neither ManagerOptions.Logger nor the context of Run
+	// isDefault is set if neither hark.ManagerOptions.Logger nor the context of Run
 	// has a logger.
 	isDefault bool
 }
 
 // setLogger makes the controller use a logger. nil means the default.
-func (r *untypedController) setLogger(logger *slog.Logger) {
-	r.cache.loggers.Store(&loggers{
-		named:     logs.Adapt(logger).With("controller", r.name),
+func (c *Controller) setLogger(logger *slog.Logger) {
+	c.cache.loggers.Store(&loggers{
+		named:     logs.Adapt(logger).With("controller", c.name),
 		isDefault: logger == nil,
 	})
 }
 
-func (r *untypedController) log() *slog.Logger { return r.cache.Logger() }
+func (c *Controller) log() *slog.Logger { return c.cache.Logger() }
 
 // withKeyLogger returns the context of a reconcile, whose logger names the key.
 // If the program has set no logger, that is klog's own, so that klog's flags
 // still apply.
-func (r *untypedController) withKeyLogger(ctx context.Context, k Key) context.Context {
-	l := r.cache.loggers.Load()
+func (c *Controller) withKeyLogger(ctx context.Context, k watch.Key) context.Context {
+	l := c.cache.loggers.Load()
 	if l.isDefault {
-		return klog.NewContext(ctx, klog.Background().WithValues("controller", r.name, "key", k))
+		return klog.NewContext(ctx, klog.Background().WithValues("controller", c.name, "key", k))
 	}
 	return logs.NewContext(ctx, l.named.With("key", k))
 }
 
-// Logger returns the controller's logger with the attribute "controller", and in
-// Reconcile and Cleanup also with "key". klog.FromContext and logr.FromContext
-// have the same attributes there.
+// Logger returns the controller's logger, which in a reconcile also names the
+// key. A Cache without a controller returns slog.Default().
 func (c *Cache) Logger() *slog.Logger {
-	if c.stores == nil || c.given != nil {
+	if c.cacheState == nil || c.static != nil {
 		return slog.Default()
 	}
 
@@ -59,12 +64,41 @@ func (c *Cache) Logger() *slog.Logger {
 	return named.With("key", *c.key)
 }
 
-// maxLoggedFields bounds the fields in the line for a hot loop or a fight.
-const maxLoggedFields = 5
+// logReconcile logs a failed reconcile, with the stack of a panic.
+func (c *Controller) logReconcile(ended *controller.Reconcile) {
+	if ended.Err == nil || !ended.IsCounted() {
+		return
+	}
+	logs.ReportFailure(c.cache.running, ended.Err)
 
-// logReports sets OnProblem, OnLoop, OnFight, OnStuck and OnAllBusy to functions
+	log := c.log().With("key", ended.Item)
+	details := []any{"tries", ended.Tries, "outcome", ended.Outcome, "error", ended.Err}
+	if ended.Outcome == workqueue.Parked {
+		details = append(details, "hint", "it is retried when the object changes")
+	}
+
+	if p, ok := errors.AsType[*workqueue.PanicError](ended.Err); ok {
+		log.Error("reconcile panicked", append(details, "stack", string(p.Stack))...)
+		return
+	}
+	if errors.Is(ended.Err, election.ErrHandedOver) {
+		log.Info("reconcile interrupted by a planned failover; the next leader repeats it",
+			details...)
+		return
+	}
+	log.Error("reconcile failed", details...)
+}
+
+// logBypass warns that a reconcile has written with a client whose writes the
+// caches do not see.
+func (c *Controller) logBypass(k controller.Key) {
+	c.log().Warn("Reconcile writes with a client that is not made from kube.Client.Config, so its next reads may not show these writes; "+
+		"make the client from that configuration", "key", k.Key)
+}
+
+// setLogHooks sets OnProblem, OnLoop, OnFight, OnStuck and OnAllBusy to functions
 // that write one line each.
-func logReports(o *controller.Options, log func() *slog.Logger) {
+func setLogHooks(o *controller.Options, log func() *slog.Logger) {
 	o.OnProblem = func(what string, err error) {
 		hint := "fix the function of hark.Watches; if a change affects nothing, return no keys instead of an error"
 		switch what {
@@ -109,6 +143,9 @@ func logReports(o *controller.Options, log func() *slog.Logger) {
 		logs.AllBusy(log(), busy)
 	}
 }
+
+// maxLoggedFields bounds the fields in the line for a hot loop or a fight.
+const maxLoggedFields = 5
 
 // withChange adds the object and the names of the changed fields to a logger. It
 // leaves out their values, which may be those of a Secret.

@@ -1,0 +1,73 @@
+package hark
+
+import (
+	"github.com/gocampus/hark/internal/manager"
+)
+
+// Finalizer keeps a deleted object in Terminating until your Cleanup has
+// succeeded, so that no deletion is missed, even while the controller is down.
+// The zero value means no finalizer. See
+// https://github.com/gocampus/hark/blob/main/docs/guide/finalizers.md.
+//
+// The controller adds the finalizer to an object before the first reconcile, so
+// it needs the RBAC verb patch. Reconcile then gets only objects that are not
+// being deleted, and never nil.
+type Finalizer[T any] struct {
+	// Name is the entry in metadata.finalizers, such as "example.com/dns". No
+	// other controller may use it.
+	Name string
+
+	// Cleanup is called for an object that is being deleted, even if the object
+	// no longer matches the selectors. The controller removes the finalizer when
+	// Cleanup returns no error and no RequeueAfter. Cleanup is retried like
+	// Reconcile, and must be idempotent, because it may be called again after a
+	// success. It is required if Name is set.
+	Cleanup Reconcile[T]
+
+	// Needed reports whether an object gets the finalizer, for example because
+	// it has your loadBalancerClass. Nil means that all do. The others are
+	// reconciled without it, and get no Cleanup. An object that has the
+	// finalizer keeps it, whatever Needed says later. Needed must depend on the
+	// object alone, and must neither modify nor keep it.
+	Needed func(object *T) bool
+
+	// SelectedOnly makes the controller ignore all objects that do not match its
+	// selectors. Set it only if no object ever stops matching, as for an agent
+	// that selects the pods of its node; the agents of all nodes can then use
+	// the same Name. Without it, a controller with selectors also watches the
+	// metadata of all objects of the kind, so that it can clean up those that no
+	// longer match.
+	SelectedOnly bool
+
+	// FormerNames are names that earlier versions of the program have used.
+	// Objects with such a name get their Cleanup too. On objects that are not
+	// being deleted, the controller replaces the name by Name.
+	FormerNames []string
+}
+
+// check panics if the fields do not fit together.
+func (f *Finalizer[T]) check() {
+	if (f.Name == "") != (f.Cleanup == nil) {
+		panic("hark: Finalizer.Name and Finalizer.Cleanup need each other")
+	}
+
+	hasOptions := f.Needed != nil || f.SelectedOnly || len(f.FormerNames) > 0
+	if f.Name == "" && hasOptions {
+		panic("hark: Options.Finalizer needs a Name")
+	}
+}
+
+// untyped converts f for the manager. It returns nil for the zero value.
+func (f *Finalizer[T]) untyped() *manager.FinalizerOptions {
+	if f.Name == "" {
+		return nil
+	}
+	return &manager.FinalizerOptions{
+		Name:         f.Name,
+		FormerNames:  f.FormerNames,
+		SelectedOnly: f.SelectedOnly,
+		Cleanup:      f.Cleanup.untyped(),
+		Needed:       manager.PredicateOf(f.Needed),
+		Validate:     manager.CheckDecodable[T],
+	}
+}

@@ -1,0 +1,177 @@
+package manager
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/display/redact"
+	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/encoding/decoded"
+	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/reads"
+	"github.com/gocampus/hark/internal/workqueue"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// The user's callbacks take a *T, whereas a Controller knows only stored objects.
+// This file has an adapter for each kind of callback, which decodes the object
+// and makes the call.
+
+// Func calls the user's Reconcile or Cleanup with raw, which may be nil.
+type Func func(
+	ctx context.Context, c *Controller, r *controller.Reconcile, raw *wire.Object,
+) (workqueue.Result, error)
+
+// FuncOf returns a Func that passes f a copy of the object, and a Cache of its own.
+func FuncOf[T any](f func(context.Context, Cache, watch.Key, *T) (workqueue.Result, error)) Func {
+	return func(
+		ctx context.Context, c *Controller, r *controller.Reconcile, raw *wire.Object,
+	) (workqueue.Result, error) {
+		if r.NotYet != nil {
+			return workqueue.Result{}, r.NotYet
+		}
+
+		var run reads.Run
+		if c.tracker != nil {
+			run = c.tracker.Begin(r.Key)
+		}
+		cache := c.cache.forReconcile(r, run)
+
+		var object *T
+		if raw != nil {
+			var err error
+			object, err = decode[T](&cache, cache.primary(), raw, decoded.ReadWrite, decoded.NoList)
+			if err != nil {
+				// A retry would decode the same bytes. A change of the object
+				// wakes the key.
+				return workqueue.Result{}, workqueue.Permanent(err)
+			}
+		}
+
+		// The function may put new values into a Secret, which must be redacted
+		// like those that it has read.
+		if raw != nil && redact.Applies(r.Kind.GVK.Group, r.Kind.GVK.Kind) {
+			defer func() {
+				modified, _ := codec.Encode(object) // nil after an error
+				r.Secrets.Add(r.Kind, modified)
+			}()
+		}
+
+		result, err := f(c.withKeyLogger(ctx, r.Item), cache, r.Item, object)
+		return result, c.core.WaitIfOutage(ctx, r, err)
+	}
+}
+
+// CheckDecodable returns a permanent error if the object cannot be decoded. Such
+// an object must not get the finalizer, because Cleanup could not be called for
+// it.
+func CheckDecodable[T any](r *controller.Reconcile) error {
+	if err := codec.Decode(r.Kind.GVK, r.Object, new(T)); err != nil {
+		return workqueue.Permanent(err)
+	}
+	return nil
+}
+
+// FilterOf returns a filter that passes an update if all functions do, or
+// nil if there are none. Objects that cannot be decoded pass.
+func FilterOf[T any](filters ...func(old, new *T) bool) Filter {
+	if len(filters) == 0 {
+		return nil
+	}
+	return func(decodes *decoded.Cache, kind *kube.Kind, e informer.Event) bool {
+		if !mayBeFiltered(e) {
+			return true
+		}
+
+		passes := true
+		_ = decoded.Borrow(decodes, *kind, e.Old, func(before *T) error {
+			return decoded.Borrow(decodes, *kind, e.New, func(after *T) error {
+				passes = !slices.ContainsFunc(filters, func(f func(old, new *T) bool) bool {
+					return !f(before, after)
+				})
+				return nil
+			})
+		})
+		return passes
+	}
+}
+
+// MapFuncOf returns a MapFunc that lends each object to keys, and passes it the
+// context of the controller's Run.
+func MapFuncOf[T any](c Cache, keys func(context.Context, *T) ([]watch.Key, error)) MapFunc {
+	return func(kind kube.Kind, raw *wire.Object) ([]watch.Key, error) {
+		var mapped []watch.Key
+		err := decoded.Borrow(c.decodes, kind, raw, func(object *T) (err error) {
+			mapped, err = keys(c.running, object)
+			return err
+		})
+		return mapped, err
+	}
+}
+
+// Predicate reports whether a stored object meets a condition.
+type Predicate func(*decoded.Cache, *kube.Kind, *wire.Object) (bool, error)
+
+// PredicateOf returns a Predicate that lends each object to f, or nil if f is nil.
+func PredicateOf[T any](f func(*T) bool) Predicate {
+	if f == nil {
+		return nil
+	}
+	return func(decodes *decoded.Cache, kind *kube.Kind, raw *wire.Object) (ok bool, err error) {
+		err = borrow(decodes, kind, raw, func(object *T) { ok = f(object) })
+		return ok, err
+	}
+}
+
+// Index finds the objects of one Go type by a value.
+type Index struct {
+	name   string
+	goType reflect.Type
+	values func(*decoded.Cache, *kube.Kind, *wire.Object) ([]string, error)
+}
+
+// IndexOf returns an Index that lends each object to values.
+func IndexOf[T any](name string, values func(object *T) []string) Index {
+	valuesOf := func(
+		decodes *decoded.Cache, kind *kube.Kind, raw *wire.Object,
+	) (result []string, err error) {
+		err = borrow(decodes, kind, raw, func(object *T) {
+			// The slice may be a part of the object, which is only borrowed.
+			result = slices.Clone(values(object))
+		})
+		if err != nil {
+			return nil, fmt.Errorf("hark: index %q: %w", name, err)
+		}
+		return result, nil
+	}
+	return Index{name: name, goType: reflect.TypeFor[T](), values: valuesOf}
+}
+
+// forKind returns the index for one kind of a cache. Its ID includes the address
+// of the cache, because controllers that share an informer may use one name for
+// different indexes.
+func (x Index) forKind(state *cacheState, k *watchedKind) *reads.Index {
+	return &reads.Index{
+		Name: x.name,
+		ID:   fmt.Sprintf("%s of %s (%p)", x.name, x.goType, state),
+		Values: func(raw *wire.Object) ([]string, error) {
+			return x.values(state.decodes, &k.kind, raw)
+		},
+	}
+}
+
+// borrow passes an object to a function of the user that neither modifies nor
+// keeps it. It returns a panic as an error.
+func borrow[T any](decodes *decoded.Cache, kind *kube.Kind, raw *wire.Object, read func(*T)) error {
+	return controller.Protect(kind, raw.Key(), func() error {
+		return decoded.Borrow(decodes, *kind, raw, func(object *T) error {
+			read(object)
+			return nil
+		})
+	})
+}

@@ -1,0 +1,192 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/encoding/decoded"
+	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/reads"
+	"github.com/gocampus/hark/watch"
+)
+
+// This file implements the reads of a Cache. Each finds the kind by its Go type,
+// fetches the objects in their stored form, and decodes them. hark.Get and
+// hark.List describe the errors. A nil Cache is allowed, and fails every read.
+
+// Get returns one object as a T.
+func Get[T any](ctx context.Context, c *Cache, k watch.Key, access decoded.Access) (*T, error) {
+	kind, raw, err := c.getEncoded(ctx, reflect.TypeFor[T](), k)
+	if err != nil {
+		return nil, err
+	}
+	return decode[T](c, kind, raw, access, decoded.NoList)
+}
+
+// GetInto is like Get, but replaces the value that the pointer target points to.
+func (c *Cache) GetInto(ctx context.Context, k watch.Key, target reflect.Value) error {
+	kind, raw, err := c.getEncoded(ctx, target.Type().Elem(), k)
+	if err != nil {
+		return err
+	}
+	object, err := c.decodeCopy(kind, raw)
+	if err != nil {
+		return err
+	}
+
+	target.Elem().Set(reflect.ValueOf(object).Elem())
+	return nil
+}
+
+// getEncoded returns an object in the form in which it is stored, and its kind.
+func (c *Cache) getEncoded(
+	ctx context.Context, t reflect.Type, k watch.Key,
+) (*watchedKind, *wire.Object, error) {
+	kind, err := c.findReadableKind(t)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	raw, err := kind.objects.Get(ctx, c.reader, kind.normalizeKey(k))
+	c.reconcile.NoteRead(err)
+	return kind, raw, err
+}
+
+// List returns the objects that match q. If some cannot be decoded or indexed,
+// it returns the others with the first error.
+func List[T any](ctx context.Context, c *Cache, q *Query, access decoded.Access) ([]*T, error) {
+	found, failure := c.listEncoded(ctx, q)
+
+	objects := slices.Grow([]*T(nil), len(found))
+	for _, raw := range found {
+		object, err := decode[T](c, q.kind, raw, access, len(found))
+		if err != nil {
+			failure = cmp.Or(failure, err)
+			continue
+		}
+		objects = append(objects, object)
+	}
+	return objects, failure
+}
+
+// ListInto is like List, but stores the objects in items, a settable slice of
+// the query's Go type. After an error, items is unchanged.
+func (c *Cache) ListInto(ctx context.Context, q *Query, items reflect.Value) error {
+	found, err := c.listEncoded(ctx, q)
+	if err != nil {
+		return err
+	}
+
+	objects := reflect.MakeSlice(items.Type(), len(found), len(found))
+	for i, raw := range found {
+		object, err := c.decodeCopy(q.kind, raw)
+		if err != nil {
+			return err
+		}
+		objects.Index(i).Set(reflect.ValueOf(object).Elem())
+	}
+	items.Set(objects)
+	return nil
+}
+
+// listEncoded returns the matching objects in the form in which they are stored.
+// If an index has failed for some objects, it returns the others with that
+// error.
+func (c *Cache) listEncoded(ctx context.Context, q *Query) ([]*wire.Object, error) {
+	if q.err != nil {
+		return nil, fmt.Errorf("hark: list %s: %w", q.kind.kind, q.err)
+	}
+
+	found, err := q.kind.objects.List(ctx, c.reader, &q.terms)
+	c.reconcile.NoteRead(err)
+
+	// If Run has ended meanwhile, it may have removed an index that the list has
+	// used.
+	if chans.IsClosed(c.stopped) {
+		return nil, fmt.Errorf("hark: list %s: %w", q.kind.kind, informer.ErrStopped)
+	}
+	return found, err
+}
+
+// decode returns a stored object as a T. listLength is the length of the list
+// that the object is read for, or decoded.NoList. In a reconcile, decode also
+// records a Secret, so that its values can be redacted.
+func decode[T any](
+	c *Cache, k *watchedKind, raw *wire.Object, access decoded.Access, listLength int,
+) (*T, error) {
+	c.secrets.Add(&k.kind, raw)
+	return decoded.Read[T](c.decodes, k.kind, raw, access, listLength)
+}
+
+// decodeCopy is like decode, but returns a pointer to a new value of the kind's
+// Go type.
+func (c *Cache) decodeCopy(k *watchedKind, raw *wire.Object) (any, error) {
+	c.secrets.Add(&k.kind, raw)
+	return c.decodes.Copy(reflect.PointerTo(k.goType), k.kind, raw)
+}
+
+// Query selects the objects of a List. Each call of a method narrows it.
+type Query struct {
+	kind  *watchedKind
+	terms reads.Query
+	err   error // set if an index is unknown; List returns it
+}
+
+// NewQuery returns a Query for all objects of the Go type t. It fails if that
+// type cannot be read.
+func (c *Cache) NewQuery(t reflect.Type) (Query, error) {
+	kind, err := c.findReadableKind(t)
+	return Query{kind: kind}, err
+}
+
+// RequireNamespace selects the objects of a namespace. It does nothing for "",
+// or for a cluster-scoped kind.
+func (q *Query) RequireNamespace(namespace string) {
+	if namespace != "" && q.kind.objects.Namespaced() {
+		q.require(&q.terms.Namespace, namespace)
+	}
+}
+
+// RequireLabels selects the objects that match a selector.
+func (q *Query) RequireLabels(selector labels.Selector) {
+	q.terms.Selectors = append(q.terms.Selectors, selector)
+}
+
+// RequireOwner selects the objects that owner controls.
+func (q *Query) RequireOwner(owner metav1.Object) {
+	// An owner reference cannot point into another namespace.
+	q.RequireNamespace(owner.GetNamespace())
+
+	// An owner without a UID was never created, so it controls nothing.
+	if owner.GetUID() == "" {
+		q.RequireLabels(labels.Nothing())
+	}
+	q.require(&q.terms.Owner, string(owner.GetUID()))
+}
+
+// RequireField selects the objects that have a value in the named index.
+func (q *Query) RequireField(index, value string) {
+	found := q.kind.indexNamed(index)
+	if found == nil {
+		q.err = fmt.Errorf("there is no index %q: add hark.IndexField to Options.Indexes", index)
+		return
+	}
+	q.terms.Fields = append(q.terms.Fields, reads.Field{Index: found, Value: value})
+}
+
+// require sets a term of which each object has only one value, such as the
+// namespace. If two options ask for different values, nothing matches.
+func (q *Query) require(term *string, value string) {
+	if *term != "" && *term != value {
+		q.RequireLabels(labels.Nothing())
+	}
+	*term = value
+}

@@ -1,0 +1,223 @@
+package hark
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/gocampus/hark/internal/encoding/view"
+	"github.com/gocampus/hark/internal/manager"
+)
+
+// Watch is another kind that a controller watches. Reconcile reads its objects
+// with List and Get. Make a Watch with Owns, Reads or Watches, and refine it
+// with its methods, each of which returns a changed copy.
+//
+// Several Watches of one type may select different objects: the cache has them all.
+type Watch struct {
+	untyped manager.Watch
+}
+
+// Owns watches a kind of children, like Owns in controller-runtime. When a child
+// changes, its controlling owner is reconciled, unless the owner does not match
+// the selectors in Options. An update does so only if all filters return true:
+// see Options.Filter. See also Watch.AnyOwner.
+func Owns[T any](filters ...func(old, new *T) bool) Watch {
+	w := watchFor(filters)
+	w.untyped.Owns = true
+	w.untyped.Mapper = manager.MapToController
+	return w
+}
+
+// OwnsObject is like Owns for a type that is known only at run time: that of an
+// example, such as &batchv1.Job{}. An Unstructured or PartialObjectMetadata
+// names its kind by apiVersion and kind. It panics unless the example is a
+// pointer.
+func OwnsObject(example runtime.Object) Watch {
+	w := watchOf(example)
+	w.untyped.Owns = true
+	w.untyped.Mapper = manager.MapToController
+	return w
+}
+
+// Reads watches a kind that Reconcile reads, and requeues an object when
+// something that its reconcile has read changes. For example, if Reconcile gets
+// a Secret, a change of that Secret reconciles the object again, without an
+// index or a mapping function. The kind may be the controller's own.
+//
+// Hark records each Get and List of the kind in Reconcile and Cleanup. It
+// requeues the object when an object that was read changes or is deleted, when
+// one that was not found is created, and when one enters or leaves the result of
+// a List. An update does so only if all filters return true: see Options.Filter.
+//
+// The reads that count are those of the last successful reconcile, and of the
+// failed ones since. See
+// https://github.com/gocampus/hark/blob/main/docs/guide/reads.md.
+func Reads[T any](filters ...func(old, new *T) bool) Watch {
+	w := watchFor(filters)
+	w.untyped.Reads = true
+	return w
+}
+
+// ReadsObject is like Reads for a type that is known only at run time: see
+// OwnsObject, and the method Cache.Get.
+func ReadsObject(example runtime.Object) Watch {
+	w := watchOf(example)
+	w.untyped.Reads = true
+	return w
+}
+
+// Watches watches a kind with a mapping function, like
+// EnqueueRequestsFromMapFunc in controller-runtime. When an object changes, keys
+// is called for its old and its new version, and returns the objects to
+// reconcile. The kind may be the controller's own. An update is mapped only if
+// all filters return true: see Options.Filter.
+//
+// keys must be safe for concurrent use, and must neither modify nor keep the
+// object. Its context ends with that of Run. If it fails or panics, or the
+// object cannot be decoded, the controller logs that and reconciles all objects.
+// If that happens again, it pauses between these rounds: for 5 s at first, and
+// for 2 minutes at most.
+//
+// Watches panics if keys is nil. To watch a kind without a mapping function, use
+// Reads.
+func Watches[T any](
+	keys func(ctx context.Context, c *Cache, object *T) ([]Key, error),
+	filters ...func(old, new *T) bool,
+) Watch {
+	if keys == nil {
+		panic(fmt.Sprintf("hark: Watches needs a mapping: use hark.Reads[%s]() for a kind that Reconcile reads",
+			manager.NameInSource(reflect.TypeFor[T]())))
+	}
+
+	w := watchFor(filters)
+	w.untyped.Mapper = func(c manager.Cache) manager.MapFunc {
+		cache := &Cache{untyped: c}
+		return manager.MapFuncOf(c, func(ctx context.Context, object *T) ([]Key, error) {
+			return keys(ctx, cache, object)
+		})
+	}
+	return w
+}
+
+// watchFor returns a Watch of the type T.
+func watchFor[T any](filters []func(old, new *T) bool) Watch {
+	return Watch{untyped: manager.Watch{
+		GoType: reflect.TypeFor[T](),
+		Filter: manager.FilterOf(filters...),
+	}}
+}
+
+// watchOf returns a Watch of the type and kind of an example.
+func watchOf(example runtime.Object) Watch {
+	t := reflect.TypeOf(example)
+	if t == nil || t.Kind() != reflect.Pointer {
+		panic(fmt.Sprintf("hark: a pointer to an object is needed, such as &corev1.Pod{}, not %T",
+			example))
+	}
+	return Watch{untyped: manager.Watch{GoType: t.Elem(), GVK: kindNamedBy(example)}}
+}
+
+// InNamespaces returns a Watch of the given namespaces, in place of
+// ManagerOptions.Namespaces. metav1.NamespaceAll means all. Each replica caches
+// all their objects, even with replicas.Options.DivideCache.
+func (w Watch) InNamespaces(names ...string) Watch {
+	w.untyped.Namespaces = slices.Clone(names)
+	return w
+}
+
+// WithLabelSelector returns a Watch of the objects that match a selector in the
+// API's text form, such as "app=web". Get reports other objects as not found.
+func (w Watch) WithLabelSelector(selector string) Watch {
+	w.untyped.LabelSelector = selector
+	return w
+}
+
+// WithFieldSelector is like WithLabelSelector for a field selector, such as
+// "spec.nodeName=node-1".
+func (w Watch) WithFieldSelector(selector string) Watch {
+	w.untyped.FieldSelector = selector
+	return w
+}
+
+// OfKind returns a Watch of a kind. It is needed for types that the client's
+// scheme does not have, such as unstructured.Unstructured. One type may be
+// watched with several kinds: see Cache.OfKind.
+func (w Watch) OfKind(gvk schema.GroupVersionKind) Watch {
+	w.untyped.GVK = gvk
+	return w
+}
+
+// AnyOwner returns a Watch for Owns that reconciles every owner of the
+// controller's kind, and not only the controlling one. It is
+// controller-runtime's builder.MatchEveryOwner. New panics if the Watch is not
+// made by Owns, is OnDemand, or is of a kube.View, because the last two follow
+// only the controlling owner.
+func (w Watch) AnyOwner() Watch {
+	w.untyped.AnyOwner = true
+	w.untyped.Mapper = manager.MapToAllOwners
+	return w
+}
+
+// OnDemand returns a Watch that caches the content only of the objects that are
+// read, which saves memory for Secrets and ConfigMaps. Use it with Reads or
+// Owns.
+//
+// The watch then receives only metadata, and Get and List fetch an object from
+// the server when it is first read. So they may block, and may return the error
+// of that request. The content is kept until the object changes, or no
+// reconciled object depends on it any more. See
+// https://github.com/gocampus/hark/blob/main/docs/guide/reads.md.
+//
+// New panics if the type has an index, or a Watch with a filter or a mapping
+// function, because these need the content of every object.
+func (w Watch) OnDemand() Watch {
+	w.untyped.OnDemand = true
+	return w
+}
+
+// Optional returns a Watch for a kind whose CRD may not be installed, such as a
+// PodMonitor. The controller starts without it, and Get and List return
+// ErrKindMissing. If RBAC forbids the kind, they return ErrNotSynced with the
+// reason. All objects are reconciled again when the CRD is installed or removed.
+// See https://github.com/gocampus/hark/blob/main/docs/guide/namespaces.md.
+func (w Watch) Optional() Watch {
+	w.untyped.Optional = true
+	return w
+}
+
+func untypedWatches(watches []Watch) []manager.Watch {
+	untyped := make([]manager.Watch, len(watches))
+	for i, w := range watches {
+		untyped[i] = w.untyped
+	}
+	return untyped
+}
+
+// GenerationChanged is a filter for Options, Owns, Reads and Watches. It ignores
+// updates of the status and the metadata, which do not change
+// metadata.generation. It does not ignore updates of objects without a
+// generation, such as ConfigMaps. It panics unless *T is a metav1.Object, or T
+// is a kube.View with the field metadata.generation.
+func GenerationChanged[T any](old, new *T) bool {
+	generation := generationOf(new)
+	return generation == 0 || generation != generationOf(old)
+}
+
+// generationOf returns metadata.generation of an object or a view.
+func generationOf(pointer any) int64 {
+	if object, isObject := pointer.(metav1.Object); isObject {
+		return object.GetGeneration()
+	}
+	generation, exists := view.Generation(pointer)
+	if !exists {
+		panic(fmt.Sprintf("hark: GenerationChanged needs the field metadata.generation, which %T lacks",
+			pointer))
+	}
+	return generation
+}
