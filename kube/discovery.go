@@ -1,11 +1,9 @@
 package kube
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -14,12 +12,10 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/restmapper"
 
 	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/kube/internal/bounded"
@@ -38,23 +34,6 @@ type discoveryCache struct {
 	turn chan struct{}
 	// current is the newest result, or nil before the first full discovery.
 	current atomic.Pointer[discoveryResult]
-}
-
-// discoveryResult is the result of one discovery. It does not change.
-type discoveryResult struct {
-	fetched   time.Time
-	mapper    meta.RESTMapper
-	resources map[schema.GroupVersion][]metav1.APIResource
-	// shortNames are in the server's order of groups, as kubectl uses them.
-	shortNames []shortName
-	// failed has the group versions that did not answer, such as an aggregated API
-	// whose server is down. Their resources are those of the previous result.
-	failed map[schema.GroupVersion]error
-}
-
-type shortName struct {
-	name     string
-	resource schema.GroupResource
 }
 
 func newDiscoveryCache(
@@ -87,6 +66,66 @@ func (c *discoveryCache) findKind(
 		return Kind{}, err
 	}
 	return match(fresh)
+}
+
+// refresh returns a result newer than known. Concurrent callers share one
+// discovery.
+func (c *discoveryCache) refresh(
+	ctx context.Context, known *discoveryResult,
+) (*discoveryResult, error) {
+	select {
+	case c.turn <- struct{}{}:
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	defer func() { <-c.turn }()
+
+	// Another caller may have run a discovery while this one was waiting.
+	if current := c.current.Load(); current != known {
+		return current, nil
+	}
+
+	fresh, err := c.fetch(ctx, known)
+	if err != nil {
+		return nil, err
+	}
+	c.current.Store(fresh)
+	return fresh, nil
+}
+
+// fetch runs a full discovery. known is the previous result, or nil.
+func (c *discoveryCache) fetch(
+	ctx context.Context, known *discoveryResult,
+) (*discoveryResult, error) {
+	limited, cancel := context.WithTimeoutCause(ctx, c.timeout, connection.ErrNoAnswer)
+	defer cancel()
+	client, err := c.newDiscoveryClient(limited)
+	if err != nil {
+		return nil, err
+	}
+
+	groups, lists, err := discovery.ServerGroupsAndResources(client)
+	_, unreachable := errors.AsType[*url.Error](err)
+	legacyMayWork := !unreachable && !apierrors.IsUnauthorized(err)
+	if len(groups) == 0 && legacyMayWork {
+		// A proxy may not understand aggregated discovery.
+		client.UseLegacyDiscovery = true
+		groups, lists, err = discovery.ServerGroupsAndResources(client)
+	}
+
+	// Groups that have failed do not make the others unusable.
+	failed, partial := discovery.GroupDiscoveryFailedErrorGroups(err)
+	switch {
+	case ctx.Err() != nil:
+		return nil, context.Cause(ctx)
+	case limited.Err() != nil:
+		return nil, discoveryRequest.TimeoutError(c.timeout)
+	case err != nil && !partial:
+		return nil, discoveryError(err)
+	case len(groups) == 0:
+		return nil, discoveryError(errNoGroups)
+	}
+	return newDiscoveryResult(groups, lists, failed, known), nil
 }
 
 // discoverKindInGroup asks only for the kinds of one group and version, unless
@@ -135,29 +174,72 @@ func (c *discoveryCache) discoverKind(
 	return Kind{}, missing
 }
 
-// refresh returns a result newer than known. Concurrent callers share one
-// discovery.
-func (c *discoveryCache) refresh(
-	ctx context.Context, known *discoveryResult,
-) (*discoveryResult, error) {
-	select {
-	case c.turn <- struct{}{}:
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
-	defer func() { <-c.turn }()
-
-	// Another caller may have run a discovery while this one was waiting.
-	if current := c.current.Load(); current != known {
-		return current, nil
+// FindOtherVersion implements connection.Discovery.
+func (c *discoveryCache) FindOtherVersion(
+	ctx context.Context, gone schema.GroupVersionResource,
+) (schema.GroupVersionKind, bool) {
+	// One small request can rule out another version without a full discovery.
+	if !c.hasOtherVersion(ctx, gone.GroupVersion()) {
+		return schema.GroupVersionKind{}, false
 	}
 
-	fresh, err := c.fetch(ctx, known)
+	// A result that still has the old version counts as a miss, so that findKind
+	// asks the server again.
+	kind, err := c.findKind(ctx, func(e *discoveryResult) (Kind, error) {
+		isGone := func(r metav1.APIResource) bool { return r.Name == gone.Resource }
+		kind, ok := e.resolveResourceOrKind(gone.GroupResource().String())
+		if !ok || slices.ContainsFunc(e.resources[gone.GroupVersion()], isGone) {
+			return Kind{}, &NoKindError{Resource: gone.Resource, Group: gone.Group}
+		}
+		return kind, nil
+	})
+	return kind.GVK, err == nil
+}
+
+// hasOtherVersion asks the server, by one small request, whether it has the API
+// group of gv in another version.
+func (c *discoveryCache) hasOtherVersion(ctx context.Context, gv schema.GroupVersion) bool {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	client, err := c.newDiscoveryClient(ctx)
 	if err != nil {
-		return nil, err
+		return false
 	}
-	c.current.Store(fresh)
-	return fresh, nil
+
+	var group metav1.APIGroup
+	if client.RESTClient().Get().AbsPath("apis", gv.Group).Do(ctx).Into(&group) != nil {
+		// The caller already has an error to report.
+		return false
+	}
+	return slices.ContainsFunc(group.Versions, func(v metav1.GroupVersionForDiscovery) bool {
+		return v.Version != gv.Version
+	})
+}
+
+// IsGone implements connection.Discovery.
+func (c *discoveryCache) IsGone(
+	ctx context.Context, gvr schema.GroupVersionResource, gvk schema.GroupVersionKind,
+) bool {
+	if _, stable := lookupBuiltInKind(gvk); stable {
+		return false
+	}
+
+	result := c.current.Load()
+	if result == nil || time.Since(result.fetched) >= c.interval {
+		fresh, err := c.refresh(ctx, result)
+		if err != nil {
+			return false
+		}
+		result = fresh
+	}
+
+	// A group that has not answered may still have the kind.
+	for failed := range result.failed {
+		if failed.Group == gvr.Group {
+			return false
+		}
+	}
+	return !result.hasName(gvr)
 }
 
 // maxDiscovery limits the bytes of one discovery. It is enough for 20,000
@@ -196,201 +278,9 @@ func (t contextTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.next.RoundTrip(r.WithContext(t.ctx))
 }
 
-// hasOtherVersion asks the server, by one small request, whether it has the API
-// group of gv in another version.
-func (c *discoveryCache) hasOtherVersion(ctx context.Context, gv schema.GroupVersion) bool {
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
-	defer cancel()
-	client, err := c.newDiscoveryClient(ctx)
-	if err != nil {
-		return false
-	}
-
-	var group metav1.APIGroup
-	if client.RESTClient().Get().AbsPath("apis", gv.Group).Do(ctx).Into(&group) != nil {
-		// The caller already has an error to report.
-		return false
-	}
-	return slices.ContainsFunc(group.Versions, func(v metav1.GroupVersionForDiscovery) bool {
-		return v.Version != gv.Version
-	})
-}
-
-// fetch runs a full discovery. known is the previous result, or nil.
-func (c *discoveryCache) fetch(
-	ctx context.Context, known *discoveryResult,
-) (*discoveryResult, error) {
-	limited, cancel := context.WithTimeoutCause(ctx, c.timeout, connection.ErrNoAnswer)
-	defer cancel()
-	client, err := c.newDiscoveryClient(limited)
-	if err != nil {
-		return nil, err
-	}
-
-	groups, lists, err := discovery.ServerGroupsAndResources(client)
-	_, unreachable := errors.AsType[*url.Error](err)
-	legacyMayWork := !unreachable && !apierrors.IsUnauthorized(err)
-	if len(groups) == 0 && legacyMayWork {
-		// A proxy may not understand aggregated discovery.
-		client.UseLegacyDiscovery = true
-		groups, lists, err = discovery.ServerGroupsAndResources(client)
-	}
-
-	// Groups that have failed do not make the others unusable.
-	failed, partial := discovery.GroupDiscoveryFailedErrorGroups(err)
-	switch {
-	case ctx.Err() != nil:
-		return nil, context.Cause(ctx)
-	case limited.Err() != nil:
-		return nil, discoveryRequest.TimeoutError(c.timeout)
-	case err != nil && !partial:
-		return nil, discoveryError(err)
-	case len(groups) == 0:
-		return nil, discoveryError(errNoGroups)
-	}
-	return newDiscoveryResult(groups, lists, failed, known), nil
-}
-
 var discoveryRequest = connection.Request{Verb: "discover", What: "what the server serves"}
 
 var errNoGroups = errors.New("the server serves no API group")
-
-func newDiscoveryResult(
-	groups []*metav1.APIGroup,
-	lists []*metav1.APIResourceList,
-	failed map[schema.GroupVersion]error,
-	known *discoveryResult,
-) *discoveryResult {
-	e := &discoveryResult{
-		fetched:   time.Now(),
-		resources: make(map[schema.GroupVersion][]metav1.APIResource, len(lists)),
-		failed:    failed,
-	}
-
-	for _, list := range lists {
-		if gv, err := schema.ParseGroupVersion(list.GroupVersion); err == nil {
-			e.resources[gv] = list.APIResources
-		}
-	}
-
-	// A group that has not answered keeps the resources that it had before.
-	for gv := range failed {
-		if known != nil && len(e.resources[gv]) == 0 {
-			e.resources[gv] = known.resources[gv]
-		}
-	}
-
-	e.buildMapper(groups)
-	return e
-}
-
-// buildMapper builds the mapper and the short names in the server's order of
-// groups.
-func (e *discoveryResult) buildMapper(groups []*metav1.APIGroup) {
-	byGroup := make([]*restmapper.APIGroupResources, 0, len(groups))
-	for _, group := range groups {
-		g := &restmapper.APIGroupResources{
-			Group:              *group,
-			VersionedResources: map[string][]metav1.APIResource{},
-		}
-		for _, version := range group.Versions {
-			gv := schema.GroupVersion{Group: group.Name, Version: version.Version}
-			if resources, ok := e.resources[gv]; ok {
-				g.VersionedResources[version.Version] = resources
-				e.addShortNames(gv, resources)
-			}
-		}
-		byGroup = append(byGroup, g)
-	}
-	e.mapper = restmapper.NewDiscoveryRESTMapper(byGroup)
-}
-
-func (e *discoveryResult) addShortNames(gv schema.GroupVersion, resources []metav1.APIResource) {
-	for _, resource := range resources {
-		for _, name := range resource.ShortNames {
-			target := gv.WithResource(resource.Name).GroupResource()
-			e.shortNames = append(e.shortNames, shortName{name, target})
-		}
-	}
-}
-
-// expandShortName replaces a short name by the name of the resource.
-func (e *discoveryResult) expandShortName(r schema.GroupVersionResource) schema.GroupVersionResource {
-	// The real name of a resource takes precedence over another's short name.
-	if e.hasName(r) {
-		return r
-	}
-
-	name := strings.ToLower(r.Resource)
-	for _, s := range e.shortNames {
-		if s.name == name && (r.Group == "" || strings.HasPrefix(s.resource.Group, r.Group)) {
-			return s.resource.WithVersion(r.Version)
-		}
-	}
-	return r
-}
-
-// hasName reports whether a resource has r's plural or singular name, in any
-// version. An empty group matches all groups.
-func (e *discoveryResult) hasName(r schema.GroupVersionResource) bool {
-	name := strings.ToLower(r.Resource)
-	for gv, resources := range e.resources {
-		if r.Group != "" && r.Group != gv.Group {
-			continue
-		}
-		for i := range resources {
-			if resources[i].Name == name || singularName(&resources[i]) == name {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// singularName returns a resource's singular name. Some aggregated servers
-// leave it out.
-func singularName(resource *metav1.APIResource) string {
-	return cmp.Or(resource.SingularName, strings.ToLower(resource.Kind))
-}
-
-// kindOf returns a kind, by default in its preferred version. The mapper also
-// returns resources that the server does not have, such as that of a list kind.
-// For these ok is false.
-func (e *discoveryResult) kindOf(kind schema.GroupKind, versions ...string) (Kind, bool) {
-	mapping, err := e.mapper.RESTMapping(kind, versions...)
-	if err != nil {
-		return Kind{}, false
-	}
-
-	for _, resource := range e.resources[mapping.Resource.GroupVersion()] {
-		if resource.Name == mapping.Resource.Resource {
-			return newKind(mapping.Resource.GroupVersion(), &resource), true
-		}
-	}
-	return Kind{}, false
-}
-
-func newKind(gv schema.GroupVersion, resource *metav1.APIResource) Kind {
-	watchable := slices.Contains(resource.Verbs, "list") &&
-		slices.Contains(resource.Verbs, "watch")
-	return Kind{
-		GVR:        gv.WithResource(resource.Name),
-		GVK:        gv.WithKind(resource.Kind),
-		Singular:   singularName(resource),
-		Namespaced: resource.Namespaced,
-		Protobuf:   hasProtobuf(gv.WithKind(resource.Kind)),
-		Watchable:  watchable,
-	}
-}
-
-// failedGroupsError returns an error that names the API groups that did not
-// answer, or nil.
-func (e *discoveryResult) failedGroupsError() error {
-	if len(e.failed) == 0 {
-		return nil
-	}
-	return &discovery.ErrGroupDiscoveryFailed{Groups: maps.Clone(e.failed)}
-}
 
 // discoveryError returns the error for a failed discovery.
 func discoveryError(err error) *watch.Error {

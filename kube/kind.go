@@ -1,12 +1,12 @@
 package kube
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
-	"time"
+	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -33,6 +33,32 @@ type Kind struct {
 
 // String returns the resource as kubectl names it: "pods", "deployments.apps".
 func (k Kind) String() string { return k.GVR.GroupResource().String() }
+
+func newKind(gv schema.GroupVersion, resource *metav1.APIResource) Kind {
+	watchable := slices.Contains(resource.Verbs, "list") &&
+		slices.Contains(resource.Verbs, "watch")
+	return Kind{
+		GVR:        gv.WithResource(resource.Name),
+		GVK:        gv.WithKind(resource.Kind),
+		Singular:   singularName(resource),
+		Namespaced: resource.Namespaced,
+		Protobuf:   hasProtobuf(gv.WithKind(resource.Kind)),
+		Watchable:  watchable,
+	}
+}
+
+// singularName returns a resource's singular name. Some aggregated servers
+// leave it out.
+func singularName(resource *metav1.APIResource) string {
+	return cmp.Or(resource.SingularName, strings.ToLower(resource.Kind))
+}
+
+// hasProtobuf reports whether client-go has a generated type that decodes the
+// kind from protobuf.
+func hasProtobuf(gvk schema.GroupVersionKind) bool {
+	object, err := scheme.Scheme.New(gvk)
+	return err == nil && view.HasOwnUnmarshal(reflect.TypeOf(object).Elem())
+}
 
 // NoKindError is returned if the server does not have a kind. Its text is that
 // of kubectl.
@@ -111,10 +137,6 @@ func (c *Client) Resolve(ctx context.Context, arg string) (Kind, error) {
 	})
 }
 
-// isVersion matches the version in "pods.v1", which reads like a group. The
-// name of that kind is "pods.v1." or "pods".
-var isVersion = regexp.MustCompile(`^v[0-9]+((alpha|beta)[0-9]+)?$`).MatchString
-
 // KindOf returns the kind of an API type such as appsv1.Deployment. The type
 // must be in the client's scheme. It returns the errors of Resolve, and an
 // error for an unknown type.
@@ -178,84 +200,4 @@ func (c *Client) KindFor(ctx context.Context, gvk schema.GroupVersionKind) (Kind
 // the group and version. So it notices a CRD that was just added or removed.
 func (c *Client) DiscoverKind(ctx context.Context, gvk schema.GroupVersionKind) (Kind, error) {
 	return c.discovery.discoverKind(ctx, gvk)
-}
-
-// hasProtobuf reports whether client-go has a generated type that decodes the
-// kind from protobuf.
-func hasProtobuf(gvk schema.GroupVersionKind) bool {
-	object, err := scheme.Scheme.New(gvk)
-	return err == nil && view.HasOwnUnmarshal(reflect.TypeOf(object).Elem())
-}
-
-// resolveResourceOrKind finds a kind as kubectl does: by resource, version and
-// group, by resource and group, or by the kind's name.
-func (e *discoveryResult) resolveResourceOrKind(arg string) (Kind, bool) {
-	// The mapper's errors can be ignored, because they leave gvk empty.
-	full, plain := schema.ParseResourceArg(arg)
-	var gvk schema.GroupVersionKind
-	if full != nil {
-		gvk, _ = e.mapper.KindFor(e.expandShortName(*full))
-	}
-	if gvk.Empty() {
-		gvk, _ = e.mapper.KindFor(e.expandShortName(plain.WithVersion("")))
-	}
-	if !gvk.Empty() {
-		return e.kindOf(gvk.GroupKind(), gvk.Version)
-	}
-
-	versioned, groupKind := schema.ParseKindArg(arg)
-	if versioned != nil {
-		if kind, ok := e.kindOf(versioned.GroupKind(), versioned.Version); ok {
-			return kind, true
-		}
-	}
-	return e.kindOf(groupKind)
-}
-
-// FindOtherVersion implements connection.Discovery.
-func (c *discoveryCache) FindOtherVersion(
-	ctx context.Context, gone schema.GroupVersionResource,
-) (schema.GroupVersionKind, bool) {
-	// One small request can rule out another version without a full discovery.
-	if !c.hasOtherVersion(ctx, gone.GroupVersion()) {
-		return schema.GroupVersionKind{}, false
-	}
-
-	// A result that still has the old version counts as a miss, so that findKind
-	// asks the server again.
-	kind, err := c.findKind(ctx, func(e *discoveryResult) (Kind, error) {
-		isGone := func(r metav1.APIResource) bool { return r.Name == gone.Resource }
-		kind, ok := e.resolveResourceOrKind(gone.GroupResource().String())
-		if !ok || slices.ContainsFunc(e.resources[gone.GroupVersion()], isGone) {
-			return Kind{}, &NoKindError{Resource: gone.Resource, Group: gone.Group}
-		}
-		return kind, nil
-	})
-	return kind.GVK, err == nil
-}
-
-// IsGone implements connection.Discovery.
-func (c *discoveryCache) IsGone(
-	ctx context.Context, gvr schema.GroupVersionResource, gvk schema.GroupVersionKind,
-) bool {
-	if _, stable := lookupBuiltInKind(gvk); stable {
-		return false
-	}
-
-	result := c.current.Load()
-	if result == nil || time.Since(result.fetched) >= c.interval {
-		fresh, err := c.refresh(ctx, result)
-		if err != nil {
-			return false
-		}
-		result = fresh
-	}
-
-	// A group that has not answered may still have the kind.
-	for failed := range result.failed {
-		if failed.Group == gvr.Group {
-			return false
-		}
-	}
-	return !result.hasName(gvr)
 }
