@@ -1,4 +1,4 @@
-// Package connection has what the packages kube and listwatch share: the
+// Package connection holds what the packages kube and listwatch share: the
 // connection of a kube.Client, and the translation of failed requests into a
 // *watch.Error.
 package connection
@@ -23,16 +23,25 @@ import (
 type Connection struct {
 	Config *rest.Config
 	HTTP   *http.Client
+
 	// Base is the address of the server. Its path ends without a slash.
 	Base *url.URL
+
 	// Limiter limits the rate of lists.
 	Limiter flowcontrol.RateLimiter
+
 	// ResponseTimeout limits the time until a response begins.
 	ResponseTimeout time.Duration
-	Discovery       Discovery
-	// Writes gets the writes of HTTP, and of all clients that are made from Config.
+
+	// Discovery is asked when the server does not find a resource.
+	Discovery Discovery
+
+	// Writes passes the writes of HTTP, and of all clients that are made from
+	// Config, on to the informers.
 	Writes *writes.Hub
-	// Restores is shared by the informers of the connection.
+
+	// Restores lets one informer tell the others that the server may have been
+	// restored from a backup.
 	Restores *restore.Notifier
 }
 
@@ -55,6 +64,7 @@ type Discovery interface {
 	// FindOtherVersion returns the kind of a resource in another version, if the
 	// server has one.
 	FindOtherVersion(context.Context, schema.GroupVersionResource) (schema.GroupVersionKind, bool)
+
 	// IsGone reports whether a recent discovery shows that the server has a kind
 	// in no version.
 	IsGone(context.Context, schema.GroupVersionResource, schema.GroupVersionKind) bool

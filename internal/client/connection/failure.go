@@ -18,9 +18,18 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Request names a request in errors: "list", "pods in all namespaces".
+// Request describes a request to the API server. It has a method for each way in
+// which a request can fail. Each returns a *watch.Error, whose Type tells the
+// caller how to react, and whose Message is for the user:
+//
+//	list pods in all namespaces: no answer within 2m0s
+//
+// This file covers requests without a usable response, and refusal.go those that
+// the server rejects.
 type Request struct {
-	Verb, What string
+	Verb string // such as "list"
+	What string // such as "pods in all namespaces"
+
 	// SkipRateLimit lets a list go without waiting for Connection.Limiter.
 	SkipRateLimit bool
 }
@@ -63,9 +72,9 @@ func (r Request) TimeoutError(after time.Duration) *watch.Error {
 	}
 }
 
-// ReadError returns the error for a body that cannot be read. A wire.Error with
-// a cause means that the connection has broken, which is ErrorUnavailable.
-// Without a cause the content is wrong, which is ErrorMalformed.
+// ReadError returns the error for a body that cannot be read. Its type is
+// ErrorBadObject if one object is at fault, ErrorMalformed if the content is
+// otherwise wrong, and ErrorUnavailable if the connection broke.
 func (r Request) ReadError(err error) *watch.Error {
 	wireError, ok := errors.AsType[*wire.Error](err)
 	switch {
@@ -76,6 +85,7 @@ func (r Request) ReadError(err error) *watch.Error {
 			Err:     err,
 		}
 	case ok && wireError.Err == nil:
+		// Without a cause, the bytes arrived but made no sense.
 		return &watch.Error{
 			Type:    watch.ErrorMalformed,
 			Message: r.String() + ": " + err.Error(),
@@ -89,18 +99,14 @@ func (r Request) ReadError(err error) *watch.Error {
 	}
 }
 
-const (
-	// maxStatusBody is how many bytes are read of a refusal.
-	maxStatusBody = 64 << 10
-	// maxSample is how many bytes are read of a response that is not an API object.
-	maxSample = 4 << 10
-)
+// maxSample limits the bytes that are read of a body that is not an API object.
+const maxSample = 4 << 10
 
 // NotAPIServerError returns the error for a response that is not from an API
 // server, such as the login page of a proxy.
-func (r Request) NotAPIServerError(contentType string, err error, from io.Reader) *watch.Error {
+func (r Request) NotAPIServerError(contentType string, err error, body io.Reader) *watch.Error {
 	// Whatever can be read is enough for an excerpt.
-	raw, _ := io.ReadAll(io.LimitReader(from, maxSample))
+	raw, _ := io.ReadAll(io.LimitReader(body, maxSample))
 	text := r.String() + ": the answer is " + contentType + " and not an API object"
 	if sample := excerpt(raw); sample != "" {
 		text += ": " + sample
@@ -108,7 +114,7 @@ func (r Request) NotAPIServerError(contentType string, err error, from io.Reader
 	return &watch.Error{Type: watch.ErrorMalformed, Code: http.StatusOK, Message: text, Err: err}
 }
 
-// maxExcerpt is the number of characters that excerpt returns.
+// maxExcerpt limits the characters that excerpt quotes.
 const maxExcerpt = 160
 
 var htmlTitle = regexp.MustCompile(`(?is)<title>\s*([^\s<].*?)</title>`)

@@ -35,7 +35,7 @@ func FuzzStatusIn(f *testing.F) {
 		if text != "" && !equality.Semantic.DeepEqual(status, metav1.Status{}) {
 			t.Errorf("statusIn(%q) = %v and %q", body, status, text)
 		}
-		if err := (Request{Verb: "list", What: "pods"}).refusalError(errorResponse{status: status, text: text}); err.Message == "" || err.RetryAfter < 0 {
+		if err := (Request{Verb: "list", What: "pods"}).refusalError(refusal{status: status, text: text}); err.Message == "" || err.RetryAfter < 0 {
 			t.Errorf("%q: %+v", body, err)
 		}
 	})

@@ -18,51 +18,60 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// errorResponse is a response with an error, or the ERROR event of a watch.
-type errorResponse struct {
+// refusal is what the server says when it rejects a request: a response with an
+// error code, or the ERROR event of a watch. An API server sends a
+// metav1.Status, but a proxy in front of it may send any text.
+//
+// The three methods below read a refusal from their input, and refusalError
+// turns it into a *watch.Error.
+type refusal struct {
 	status     metav1.Status // it has only a Code if the body is not a Status
-	retryAfter time.Duration
-	text       string // an excerpt of a body that is not a Status
+	retryAfter time.Duration // from the Retry-After header, or 0
+	text       string        // an excerpt of a body that is not a Status
 }
 
 // ResponseError reads a response with the code of a failure, and returns its
 // error.
 func (r Request) ResponseError(response *http.Response) *watch.Error {
-	return r.refusalError(readErrorResponse(response))
+	return r.refusalError(readRefusal(response))
 }
 
 // EventError returns the error for the object of an ERROR event.
 func (r Request) EventError(object []byte) *watch.Error {
 	status, text := parseStatus(object)
-	return r.refusalError(errorResponse{status: status, text: text})
+	return r.refusalError(refusal{status: status, text: text})
 }
 
 // StatusError returns the error for a Status that client-go has read.
 func (r Request) StatusError(status metav1.Status) *watch.Error {
-	return r.refusalError(errorResponse{status: status})
+	return r.refusalError(refusal{status: status})
 }
 
-// readErrorResponse reads a response with the code of a failure.
-func readErrorResponse(response *http.Response) errorResponse {
-	a := errorResponse{retryAfter: parseRetryAfter(response.Header.Get("Retry-After"), time.Now())}
+// maxStatusBody limits the bytes that are read of a refusal.
+const maxStatusBody = 64 << 10
+
+// readRefusal reads a response with the code of a failure.
+func readRefusal(response *http.Response) refusal {
+	refused := refusal{retryAfter: parseRetryAfter(response.Header.Get("Retry-After"), time.Now())}
 
 	// If the body cannot be read, the status code is enough.
 	raw, _ := io.ReadAll(io.LimitReader(response.Body, maxStatusBody))
 	if _, err := wire.EncodingOf(response.Header.Get("Content-Type")); err == nil {
-		a.status, a.text = parseStatus(raw)
+		refused.status, refused.text = parseStatus(raw)
 	} else {
-		a.text = excerpt(raw)
+		refused.text = excerpt(raw)
 	}
 
-	a.status.Code = int32(response.StatusCode)
-	if location := response.Header.Get("Location"); location != "" && response.StatusCode/100 == 3 {
-		a.text = "a redirect that is not followed, to " + RedactURL(location)
+	refused.status.Code = int32(response.StatusCode)
+	isRedirect := response.StatusCode/100 == 3
+	if location := response.Header.Get("Location"); isRedirect && location != "" {
+		refused.text = "a redirect that is not followed, to " + RedactURL(location)
 	}
-	return a
+	return refused
 }
 
-// parseStatus reads a metav1.Status, in JSON or protobuf. Any other body gives
-// an excerpt.
+// parseStatus reads a metav1.Status, in JSON or protobuf. For any other body, it
+// returns an excerpt.
 func parseStatus(body []byte) (status metav1.Status, text string) {
 	defaults := &schema.GroupVersionKind{Version: "v1"}
 	object, _, _ := scheme.Codecs.UniversalDeserializer().Decode(body, defaults, nil)
@@ -76,6 +85,7 @@ func parseStatus(body []byte) (status metav1.Status, text string) {
 const maxRetryAfterHeader = 24 * time.Hour
 
 // parseRetryAfter reads a Retry-After header: seconds or an HTTP date (RFC 9110).
+// It returns 0 for anything else.
 func parseRetryAfter(header string, now time.Time) time.Duration {
 	header = strings.TrimSpace(header)
 
@@ -93,43 +103,44 @@ func parseRetryAfter(header string, now time.Time) time.Duration {
 
 // refusalError translates the server's refusal into an error. A Retry-After
 // header takes precedence over the pause that the Status names.
-func (r Request) refusalError(a errorResponse) *watch.Error {
-	if a.retryAfter == 0 && a.status.Details != nil {
-		a.retryAfter = time.Duration(max(0, a.status.Details.RetryAfterSeconds)) * time.Second
+func (r Request) refusalError(refused refusal) *watch.Error {
+	if refused.retryAfter == 0 && refused.status.Details != nil {
+		refused.retryAfter = time.Duration(max(0, refused.status.Details.RetryAfterSeconds)) * time.Second
 	}
 
-	kind := classifyStatus(a.status)
+	errorType := classifyStatus(refused.status)
 	return &watch.Error{
-		Type:       kind,
-		Code:       int(a.status.Code),
-		Message:    r.errorMessage(kind, a),
-		RetryAfter: a.retryAfter,
+		Type:       errorType,
+		Code:       int(refused.status.Code),
+		Message:    r.errorMessage(errorType, refused),
+		RetryAfter: refused.retryAfter,
 	}
 }
 
 // plainNotFound is an API server's response for an unknown path, such as that
-// of a kind whose definition was deleted.
+// of a kind whose CRD was deleted. The quotes are those that excerpt adds.
 const plainNotFound = `"404 page not found"`
 
 // errorMessage returns the message for a refusal. It does not repeat the
 // request if the server's message names it.
-func (r Request) errorMessage(kind watch.ErrorType, a errorResponse) string {
-	message := a.status.Message
-	lacksDetails := message == "" && (a.text == "" || a.text == plainNotFound)
+func (r Request) errorMessage(errorType watch.ErrorType, refused refusal) string {
+	message := refused.status.Message
+	lacksDetails := message == "" && (refused.text == "" || refused.text == plainNotFound)
 	switch {
-	case kind == watch.ErrorNotFound && lacksDetails:
+	case errorType == watch.ErrorNotFound && lacksDetails:
 		message = "the server could not find the requested resource"
 	case message == "":
-		message = "the server answered " + httpStatusText(int(a.status.Code))
-		if a.text != "" {
-			message += ": " + a.text
+		message = "the server answered " + httpStatusText(int(refused.status.Code))
+		if refused.text != "" {
+			message += ": " + refused.text
 		}
-	case kind == watch.ErrorForbidden && strings.Contains(message, "cannot "+r.Verb+" "):
+	case errorType == watch.ErrorForbidden && strings.Contains(message, "cannot "+r.Verb+" "):
 		return message
 	}
 	return r.String() + ": " + message
 }
 
+// httpStatusText completes the sentence "the server answered".
 func httpStatusText(code int) string {
 	if code == 0 {
 		return "with an error and no reason"
