@@ -13,37 +13,41 @@ import (
 // its cluster-scoped kinds, separated by spaces.
 var stableKinds = map[string]struct{ namespaced, cluster string }{
 	"v1": {
-		"ConfigMap Endpoints Event LimitRange PersistentVolumeClaim Pod PodTemplate " +
+		namespaced: "ConfigMap Endpoints Event LimitRange PersistentVolumeClaim Pod PodTemplate " +
 			"ReplicationController ResourceQuota Secret Service ServiceAccount",
-		"Namespace Node PersistentVolume",
+		cluster: "Namespace Node PersistentVolume",
 	},
 	"admissionregistration.k8s.io/v1": {
-		"",
-		"MutatingWebhookConfiguration ValidatingWebhookConfiguration",
+		cluster: "MutatingWebhookConfiguration ValidatingWebhookConfiguration",
 	},
 	"apps/v1": {
-		"ControllerRevision DaemonSet Deployment ReplicaSet StatefulSet",
-		"",
+		namespaced: "ControllerRevision DaemonSet Deployment ReplicaSet StatefulSet",
 	},
-	"autoscaling/v1":               {"HorizontalPodAutoscaler", ""},
-	"autoscaling/v2":               {"HorizontalPodAutoscaler", ""},
-	"batch/v1":                     {"CronJob Job", ""},
-	"certificates.k8s.io/v1":       {"", "CertificateSigningRequest"},
-	"coordination.k8s.io/v1":       {"Lease", ""},
-	"discovery.k8s.io/v1":          {"EndpointSlice", ""},
-	"events.k8s.io/v1":             {"Event", ""},
-	"networking.k8s.io/v1":         {"Ingress NetworkPolicy", "IngressClass"},
-	"node.k8s.io/v1":               {"", "RuntimeClass"},
-	"policy/v1":                    {"PodDisruptionBudget", ""},
-	"rbac.authorization.k8s.io/v1": {"Role RoleBinding", "ClusterRole ClusterRoleBinding"},
-	"scheduling.k8s.io/v1":         {"", "PriorityClass"},
+	"autoscaling/v1":         {namespaced: "HorizontalPodAutoscaler"},
+	"autoscaling/v2":         {namespaced: "HorizontalPodAutoscaler"},
+	"batch/v1":               {namespaced: "CronJob Job"},
+	"certificates.k8s.io/v1": {cluster: "CertificateSigningRequest"},
+	"coordination.k8s.io/v1": {namespaced: "Lease"},
+	"discovery.k8s.io/v1":    {namespaced: "EndpointSlice"},
+	"events.k8s.io/v1":       {namespaced: "Event"},
+	"networking.k8s.io/v1": {
+		namespaced: "Ingress NetworkPolicy",
+		cluster:    "IngressClass",
+	},
+	"node.k8s.io/v1": {cluster: "RuntimeClass"},
+	"policy/v1":      {namespaced: "PodDisruptionBudget"},
+	"rbac.authorization.k8s.io/v1": {
+		namespaced: "Role RoleBinding",
+		cluster:    "ClusterRole ClusterRoleBinding",
+	},
+	"scheduling.k8s.io/v1": {cluster: "PriorityClass"},
 	"storage.k8s.io/v1": {
-		"CSIStorageCapacity",
-		"CSIDriver CSINode StorageClass VolumeAttachment",
+		namespaced: "CSIStorageCapacity",
+		cluster:    "CSIDriver CSINode StorageClass VolumeAttachment",
 	},
 }
 
-// lookupBuiltInKind returns one of stableKinds.
+// lookupBuiltInKind returns the Kind for gvk, if it is one of stableKinds.
 func lookupBuiltInKind(gvk schema.GroupVersionKind) (Kind, bool) {
 	kinds := stableKinds[gvk.GroupVersion().String()]
 	namespaced := slices.Contains(strings.Fields(kinds.namespaced), gvk.Kind)
@@ -51,6 +55,7 @@ func lookupBuiltInKind(gvk schema.GroupVersionKind) (Kind, bool) {
 		return Kind{}, false
 	}
 
+	// The guess is right for all kinds in the table.
 	plural, singular := meta.UnsafeGuessKindToResource(gvk)
 	return Kind{
 		GVR:        plural,

@@ -27,8 +27,8 @@ type Options struct {
 	// It does not limit how long a list or watch takes. 0 means the
 	// configuration's Timeout, or 2 minutes without one.
 	ResponseTimeout time.Duration
-	// RediscoverInterval is the time between two discoveries that unknown kinds
-	// cause; 0 means 5 s.
+	// RediscoverInterval is how long the Client waits before an unknown kind makes
+	// it ask the server for its kinds again; 0 means 5 s.
 	RediscoverInterval time.Duration
 	// Scheme maps Go types to kinds. Nil means client-go's scheme with all
 	// built-in kinds.
@@ -38,7 +38,7 @@ type Options struct {
 const (
 	defaultResponseTimeout    = 2 * time.Minute
 	defaultRediscoverInterval = 5 * time.Second
-	maxRedirects              = 10
+	maxRedirects              = 10 // as in net/http
 )
 
 // Client talks to one API server as one user. It is safe for concurrent use.
@@ -96,15 +96,12 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 	}
 	prefix := strings.TrimRight(base.Path, "/")
 
-	// The hub must be installed before any client is made from the configuration.
+	// The hub shows the writes of this process to the informers. It must be
+	// installed before any client is made from the configuration.
 	hub := writes.Install(config)
-	client, err := rest.HTTPClientFor(config)
+	client, err := newHTTPClient(config)
 	if err != nil {
 		return nil, fmt.Errorf("kube: connection to %s: %w", base.Host, err)
-	}
-	client = withoutCrossHostRedirects(client)
-	if config.ExecProvider != nil {
-		client.Transport = cancelableTransport{client.Transport}
 	}
 
 	interval := firstPositive(o.RediscoverInterval, defaultRediscoverInterval)
@@ -144,14 +141,31 @@ func (c *Client) CloseIdle() {
 	utilnet.CloseIdleConnectionsFor(c.HTTP().Transport)
 }
 
+// newHTTPClient returns client-go's client for config, guarded against redirects
+// to other hosts and against a credential plugin that hangs.
+func newHTTPClient(config *rest.Config) (*http.Client, error) {
+	client, err := rest.HTTPClientFor(config)
+	if err != nil {
+		return nil, err
+	}
+
+	client = withoutCrossHostRedirects(client)
+	if config.ExecProvider != nil {
+		client.Transport = cancelableTransport{next: client.Transport}
+	}
+	return client, nil
+}
+
 // limiterOf returns the rate limiter that client-go would use.
 func limiterOf(config *rest.Config) flowcontrol.RateLimiter {
 	if config.RateLimiter != nil {
 		return config.RateLimiter
 	}
 
-	qps, burst := cmp.Or(config.QPS, rest.DefaultQPS), cmp.Or(config.Burst, rest.DefaultBurst)
+	qps := cmp.Or(config.QPS, rest.DefaultQPS)
+	burst := cmp.Or(config.Burst, rest.DefaultBurst)
 	if qps < 0 {
+		// A negative QPS turns the limit off.
 		return flowcontrol.NewFakeAlwaysRateLimiter()
 	}
 	return flowcontrol.NewTokenBucketRateLimiter(qps, burst)

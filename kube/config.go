@@ -71,7 +71,7 @@ func LoadConfig(o ConfigOptions) (*rest.Config, string, error) {
 	renew.Credentials(config, func() (*rest.Config, error) {
 		return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, overrides).ClientConfig()
 	})
-	config.QPS = -1
+	config.QPS = -1 // no client-side rate limit
 
 	namespace, _, err := loader.Namespace()
 	if err != nil {
@@ -111,7 +111,7 @@ func searchedLocations(o ConfigOptions, rules *clientcmd.ClientConfigLoadingRule
 	return append(looked, "in-cluster service account (not in a pod)")
 }
 
-// describeConfigFile says why a file has yielded no configuration.
+// describeConfigFile says why a file yielded no configuration.
 func describeConfigFile(path string) string {
 	if _, err := os.Stat(path); err != nil {
 		if errors.Is(err, os.ErrNotExist) {

@@ -22,7 +22,13 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// discoveryCache has the kinds that the server serves.
+// discoveryCache asks the API server which kinds it serves, for a Client. It is
+// safe for concurrent use.
+//
+// A full discovery covers all API groups and can be slow, so its result is kept.
+// It is repeated only when a kind is missing, and the result is older than
+// interval. A question about a single group takes one small request, whose
+// response is not kept.
 type discoveryCache struct {
 	config   *rest.Config
 	http     *http.Client
@@ -174,7 +180,8 @@ func (c *discoveryCache) discoverKind(
 	return Kind{}, missing
 }
 
-// FindOtherVersion implements connection.Discovery.
+// FindOtherVersion returns the kind of a resource that the server now serves in
+// another version. It implements connection.Discovery.
 func (c *discoveryCache) FindOtherVersion(
 	ctx context.Context, gone schema.GroupVersionResource,
 ) (schema.GroupVersionKind, bool) {
@@ -185,10 +192,10 @@ func (c *discoveryCache) FindOtherVersion(
 
 	// A result that still has the old version counts as a miss, so that findKind
 	// asks the server again.
-	kind, err := c.findKind(ctx, func(e *discoveryResult) (Kind, error) {
+	kind, err := c.findKind(ctx, func(result *discoveryResult) (Kind, error) {
 		isGone := func(r metav1.APIResource) bool { return r.Name == gone.Resource }
-		kind, ok := e.resolveResourceOrKind(gone.GroupResource().String())
-		if !ok || slices.ContainsFunc(e.resources[gone.GroupVersion()], isGone) {
+		kind, ok := result.resolveResourceOrKind(gone.GroupResource().String())
+		if !ok || slices.ContainsFunc(result.resources[gone.GroupVersion()], isGone) {
 			return Kind{}, &NoKindError{Resource: gone.Resource, Group: gone.Group}
 		}
 		return kind, nil
@@ -216,7 +223,9 @@ func (c *discoveryCache) hasOtherVersion(ctx context.Context, gv schema.GroupVer
 	})
 }
 
-// IsGone implements connection.Discovery.
+// IsGone reports whether the server has a kind in no version, and false if in
+// doubt. It first repeats a discovery that is older than the interval. It
+// implements connection.Discovery.
 func (c *discoveryCache) IsGone(
 	ctx context.Context, gvr schema.GroupVersionResource, gvk schema.GroupVersionKind,
 ) bool {
@@ -249,14 +258,15 @@ const maxDiscovery = 16 << 20
 // newDiscoveryClient returns a client whose requests end with the context.
 func (c *discoveryCache) newDiscoveryClient(ctx context.Context) (*discovery.DiscoveryClient, error) {
 	limited := bounded.Client(c.http, maxDiscovery)
-	limited.Transport = contextTransport{ctx, limited.Transport}
+	limited.Transport = contextTransport{ctx: ctx, next: limited.Transport}
+
+	// Turn a refused redirect into an error that names its target.
 	limited.CheckRedirect = func(next *http.Request, via []*http.Request) error {
 		if c.http.CheckRedirect(next, via) == nil {
 			return nil
 		}
-		return errors.New(
-			"a redirect that is not followed, to " + connection.RedactURL(next.URL.String()),
-		)
+		target := connection.RedactURL(next.URL.String())
+		return errors.New("a redirect that is not followed, to " + target)
 	}
 
 	client, err := discovery.NewDiscoveryClientForConfigAndClient(c.config, limited)
@@ -278,6 +288,7 @@ func (t contextTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.next.RoundTrip(r.WithContext(t.ctx))
 }
 
+// discoveryRequest names a discovery in errors.
 var discoveryRequest = connection.Request{Verb: "discover", What: "what the server serves"}
 
 var errNoGroups = errors.New("the server serves no API group")

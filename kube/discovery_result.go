@@ -13,30 +13,36 @@ import (
 	"k8s.io/client-go/restmapper"
 )
 
-// discoveryResult is the result of one discovery. It does not change.
+// discoveryResult holds the kinds that the server listed in one full discovery,
+// and finds them by the names that kubectl accepts: "deploy", "deployments.apps"
+// and "Deployment" all lead to the same Kind. It never changes, so readers need
+// no lock.
 type discoveryResult struct {
 	fetched   time.Time
 	mapper    meta.RESTMapper
 	resources map[schema.GroupVersion][]metav1.APIResource
 	// shortNames are in the server's order of groups, as kubectl uses them.
 	shortNames []shortName
-	// failed has the group versions that did not answer, such as an aggregated API
+	// failed holds the group versions that did not answer, such as an aggregated API
 	// whose server is down. Their resources are those of the previous result.
 	failed map[schema.GroupVersion]error
 }
 
+// shortName is an abbreviation, such as "po" for pods.
 type shortName struct {
 	name     string
 	resource schema.GroupResource
 }
 
+// newDiscoveryResult indexes the server's responses. known is the previous
+// result, or nil.
 func newDiscoveryResult(
 	groups []*metav1.APIGroup,
 	lists []*metav1.APIResourceList,
 	failed map[schema.GroupVersion]error,
 	known *discoveryResult,
 ) *discoveryResult {
-	e := &discoveryResult{
+	d := &discoveryResult{
 		fetched:   time.Now(),
 		resources: make(map[schema.GroupVersion][]metav1.APIResource, len(lists)),
 		failed:    failed,
@@ -44,24 +50,24 @@ func newDiscoveryResult(
 
 	for _, list := range lists {
 		if gv, err := schema.ParseGroupVersion(list.GroupVersion); err == nil {
-			e.resources[gv] = list.APIResources
+			d.resources[gv] = list.APIResources
 		}
 	}
 
 	// A group that has not answered keeps the resources that it had before.
 	for gv := range failed {
-		if known != nil && len(e.resources[gv]) == 0 {
-			e.resources[gv] = known.resources[gv]
+		if known != nil && len(d.resources[gv]) == 0 {
+			d.resources[gv] = known.resources[gv]
 		}
 	}
 
-	e.buildMapper(groups)
-	return e
+	d.buildMapper(groups)
+	return d
 }
 
 // buildMapper builds the mapper and the short names in the server's order of
 // groups.
-func (e *discoveryResult) buildMapper(groups []*metav1.APIGroup) {
+func (d *discoveryResult) buildMapper(groups []*metav1.APIGroup) {
 	byGroup := make([]*restmapper.APIGroupResources, 0, len(groups))
 	for _, group := range groups {
 		g := &restmapper.APIGroupResources{
@@ -70,60 +76,61 @@ func (e *discoveryResult) buildMapper(groups []*metav1.APIGroup) {
 		}
 		for _, version := range group.Versions {
 			gv := schema.GroupVersion{Group: group.Name, Version: version.Version}
-			if resources, ok := e.resources[gv]; ok {
+			if resources, ok := d.resources[gv]; ok {
 				g.VersionedResources[version.Version] = resources
-				e.addShortNames(gv, resources)
+				d.addShortNames(gv, resources)
 			}
 		}
 		byGroup = append(byGroup, g)
 	}
-	e.mapper = restmapper.NewDiscoveryRESTMapper(byGroup)
+	d.mapper = restmapper.NewDiscoveryRESTMapper(byGroup)
 }
 
-func (e *discoveryResult) addShortNames(gv schema.GroupVersion, resources []metav1.APIResource) {
+func (d *discoveryResult) addShortNames(gv schema.GroupVersion, resources []metav1.APIResource) {
 	for _, resource := range resources {
 		for _, name := range resource.ShortNames {
 			target := gv.WithResource(resource.Name).GroupResource()
-			e.shortNames = append(e.shortNames, shortName{name, target})
+			d.shortNames = append(d.shortNames, shortName{name: name, resource: target})
 		}
 	}
 }
 
 // resolveResourceOrKind finds a kind as kubectl does: by resource, version and
 // group, by resource and group, or by the kind's name.
-func (e *discoveryResult) resolveResourceOrKind(arg string) (Kind, bool) {
+func (d *discoveryResult) resolveResourceOrKind(arg string) (Kind, bool) {
 	// The mapper's errors can be ignored, because they leave gvk empty.
 	full, plain := schema.ParseResourceArg(arg)
 	var gvk schema.GroupVersionKind
 	if full != nil {
-		gvk, _ = e.mapper.KindFor(e.expandShortName(*full))
+		gvk, _ = d.mapper.KindFor(d.expandShortName(*full))
 	}
 	if gvk.Empty() {
-		gvk, _ = e.mapper.KindFor(e.expandShortName(plain.WithVersion("")))
+		gvk, _ = d.mapper.KindFor(d.expandShortName(plain.WithVersion("")))
 	}
 	if !gvk.Empty() {
-		return e.kindOf(gvk.GroupKind(), gvk.Version)
+		return d.kindOf(gvk.GroupKind(), gvk.Version)
 	}
 
 	versioned, groupKind := schema.ParseKindArg(arg)
 	if versioned != nil {
-		if kind, ok := e.kindOf(versioned.GroupKind(), versioned.Version); ok {
+		if kind, ok := d.kindOf(versioned.GroupKind(), versioned.Version); ok {
 			return kind, true
 		}
 	}
-	return e.kindOf(groupKind)
+	return d.kindOf(groupKind)
 }
 
 // expandShortName replaces a short name by the name of the resource.
-func (e *discoveryResult) expandShortName(r schema.GroupVersionResource) schema.GroupVersionResource {
+func (d *discoveryResult) expandShortName(r schema.GroupVersionResource) schema.GroupVersionResource {
 	// The real name of a resource takes precedence over another's short name.
-	if e.hasName(r) {
+	if d.hasName(r) {
 		return r
 	}
 
 	name := strings.ToLower(r.Resource)
-	for _, s := range e.shortNames {
-		if s.name == name && (r.Group == "" || strings.HasPrefix(s.resource.Group, r.Group)) {
+	for _, s := range d.shortNames {
+		// As in kubectl, the group may be abbreviated or left out.
+		if s.name == name && strings.HasPrefix(s.resource.Group, r.Group) {
 			return s.resource.WithVersion(r.Version)
 		}
 	}
@@ -132,9 +139,9 @@ func (e *discoveryResult) expandShortName(r schema.GroupVersionResource) schema.
 
 // hasName reports whether a resource has r's plural or singular name, in any
 // version. An empty group matches all groups.
-func (e *discoveryResult) hasName(r schema.GroupVersionResource) bool {
+func (d *discoveryResult) hasName(r schema.GroupVersionResource) bool {
 	name := strings.ToLower(r.Resource)
-	for gv, resources := range e.resources {
+	for gv, resources := range d.resources {
 		if r.Group != "" && r.Group != gv.Group {
 			continue
 		}
@@ -149,14 +156,14 @@ func (e *discoveryResult) hasName(r schema.GroupVersionResource) bool {
 
 // kindOf returns a kind, by default in its preferred version. The mapper also
 // returns resources that the server does not have, such as that of a list kind.
-// For these ok is false.
-func (e *discoveryResult) kindOf(kind schema.GroupKind, versions ...string) (Kind, bool) {
-	mapping, err := e.mapper.RESTMapping(kind, versions...)
+// For these, kindOf returns false.
+func (d *discoveryResult) kindOf(kind schema.GroupKind, versions ...string) (Kind, bool) {
+	mapping, err := d.mapper.RESTMapping(kind, versions...)
 	if err != nil {
 		return Kind{}, false
 	}
 
-	for _, resource := range e.resources[mapping.Resource.GroupVersion()] {
+	for _, resource := range d.resources[mapping.Resource.GroupVersion()] {
 		if resource.Name == mapping.Resource.Resource {
 			return newKind(mapping.Resource.GroupVersion(), &resource), true
 		}
@@ -166,11 +173,40 @@ func (e *discoveryResult) kindOf(kind schema.GroupKind, versions ...string) (Kin
 
 // failedGroupsError returns an error that names the API groups that did not
 // answer, or nil.
-func (e *discoveryResult) failedGroupsError() error {
-	if len(e.failed) == 0 {
+func (d *discoveryResult) failedGroupsError() error {
+	if len(d.failed) == 0 {
 		return nil
 	}
-	return &discovery.ErrGroupDiscoveryFailed{Groups: maps.Clone(e.failed)}
+	return &discovery.ErrGroupDiscoveryFailed{Groups: maps.Clone(d.failed)}
+}
+
+// missingKindError returns the error for a name that resolveResourceOrKind does
+// not find. If only the version is wrong, the error names the right one.
+func (d *discoveryResult) missingKindError(arg string) *NoKindError {
+	if full, _ := schema.ParseResourceArg(arg); full != nil {
+		kind, ok := d.resolveResourceOrKind(full.GroupResource().String())
+		if ok && kind.GVR.Group == full.Group {
+			return &NoKindError{
+				Resource: full.Resource,
+				Group:    full.Group,
+				Version:  full.Version,
+				Served:   kind.GVR.Version,
+				Err:      d.failedGroupsError(),
+			}
+		}
+	}
+
+	// As kubectl does, take "a.b" as resource and group.
+	resource := schema.ParseGroupResource(arg)
+	missing := &NoKindError{
+		Resource: resource.Resource,
+		Group:    resource.Group,
+		Err:      d.failedGroupsError(),
+	}
+	if kind, ok := d.resolveResourceOrKind(resource.Resource); ok && isVersion(resource.Group) {
+		missing.Served = kind.GVR.Version
+	}
+	return missing
 }
 
 // isVersion matches the version in "pods.v1", which reads like a group. The

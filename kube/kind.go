@@ -34,6 +34,7 @@ type Kind struct {
 // String returns the resource as kubectl names it: "pods", "deployments.apps".
 func (k Kind) String() string { return k.GVR.GroupResource().String() }
 
+// newKind converts an entry of the server's discovery.
 func newKind(gv schema.GroupVersion, resource *metav1.APIResource) Kind {
 	watchable := slices.Contains(resource.Verbs, "list") &&
 		slices.Contains(resource.Verbs, "watch")
@@ -103,37 +104,11 @@ func (e *NoKindError) Unwrap() error { return e.Err }
 // at most once in Options.RediscoverInterval. The error is a *NoKindError, a
 // *watch.Error if discovery has failed, or the cause of ctx.
 func (c *Client) Resolve(ctx context.Context, arg string) (Kind, error) {
-	return c.discovery.findKind(ctx, func(e *discoveryResult) (Kind, error) {
-		if kind, ok := e.resolveResourceOrKind(arg); ok {
+	return c.discovery.findKind(ctx, func(result *discoveryResult) (Kind, error) {
+		if kind, ok := result.resolveResourceOrKind(arg); ok {
 			return kind, nil
 		}
-
-		// The kind is missing. If only its version is wrong, the error names the
-		// right one.
-		if full, _ := schema.ParseResourceArg(arg); full != nil {
-			kind, ok := e.resolveResourceOrKind(full.GroupResource().String())
-			if ok && kind.GVR.Group == full.Group {
-				return Kind{}, &NoKindError{
-					Resource: full.Resource,
-					Group:    full.Group,
-					Version:  full.Version,
-					Served:   kind.GVR.Version,
-					Err:      e.failedGroupsError(),
-				}
-			}
-		}
-
-		// As kubectl does, take "a.b" as resource and group.
-		resource := schema.ParseGroupResource(arg)
-		missing := &NoKindError{
-			Resource: resource.Resource,
-			Group:    resource.Group,
-			Err:      e.failedGroupsError(),
-		}
-		if kind, ok := e.resolveResourceOrKind(resource.Resource); ok && isVersion(resource.Group) {
-			missing.Served = kind.GVR.Version
-		}
-		return Kind{}, missing
+		return Kind{}, result.missingKindError(arg)
 	})
 }
 
@@ -164,9 +139,8 @@ func (c *Client) GVKFor(object any) (schema.GroupVersionKind, error) {
 
 	kinds, _, err := c.scheme.ObjectKinds(known)
 	if err != nil {
-		return schema.GroupVersionKind{}, fmt.Errorf(
-			"kube: the kind of %T is not known: %w", object, err,
-		)
+		err = fmt.Errorf("kube: the kind of %T is not known: %w", object, err)
+		return schema.GroupVersionKind{}, err
 	}
 	return kinds[0], nil
 }
@@ -183,15 +157,15 @@ func (c *Client) KindFor(ctx context.Context, gvk schema.GroupVersionKind) (Kind
 	}
 
 	// Only now use the discovery of all groups, some of which may be slow.
-	return c.discovery.findKind(ctx, func(e *discoveryResult) (Kind, error) {
-		if kind, ok := e.kindOf(gvk.GroupKind(), gvk.Version); ok {
+	return c.discovery.findKind(ctx, func(result *discoveryResult) (Kind, error) {
+		if kind, ok := result.kindOf(gvk.GroupKind(), gvk.Version); ok {
 			return kind, nil
 		}
 		return Kind{}, &NoKindError{
 			Resource: gvk.Kind,
 			Group:    gvk.Group,
 			Version:  gvk.Version,
-			Err:      e.failedGroupsError(),
+			Err:      result.failedGroupsError(),
 		}
 	})
 }

@@ -6,8 +6,9 @@ import (
 )
 
 // cancelableTransport ends a request with its context even while a credential
-// plugin runs. client-go cannot stop a plugin, so a goroutine waits for its
-// end.
+// plugin runs, such as one that waits for a login in a browser. client-go cannot
+// stop a plugin, so the request runs in a goroutine that the caller can abandon.
+// New installs it if the kubeconfig has an exec section.
 type cancelableTransport struct{ next http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.

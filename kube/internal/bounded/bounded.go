@@ -1,5 +1,6 @@
 // Package bounded limits the size of HTTP responses that client-go reads into
-// memory.
+// memory. Package kube uses it for discovery, so that a server with an endless
+// response cannot exhaust the memory of the process.
 package bounded
 
 import (
@@ -45,7 +46,7 @@ type limitedTransport struct {
 func (t *limitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	response, err := t.next.RoundTrip(r)
 	if err == nil {
-		response.Body = &limitedBody{response.Body, t}
+		response.Body = &limitedBody{ReadCloser: response.Body, transport: t}
 	}
 	return response, err
 }
@@ -59,8 +60,9 @@ type limitedBody struct {
 // Read implements io.Reader.
 func (b *limitedBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	if b.transport.left.Add(-int64(n)) < 0 {
-		return 0, &TooLongError{b.transport.limit}
+	left := b.transport.left.Add(-int64(n))
+	if left < 0 {
+		return 0, &TooLongError{Limit: b.transport.limit}
 	}
 	return n, err
 }
