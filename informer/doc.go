@@ -23,7 +23,7 @@
 // are merged into one event only if the DeltaFIFO is full: see
 // Handler.MaxPending. The handler always gets the newest state.
 //
-// An object that was deleted and created again, with another UID, gives a
+// An object that was deleted and created again, with another UID, causes a
 // deletion and an addition, never an update.
 //
 // A handler can get a state that is older than the previous one only after a

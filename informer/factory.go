@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/factory"
 	untyped "github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
@@ -52,7 +53,7 @@ type Factory struct {
 	started   bool                      // Run was called
 	informers []*factory.Shared         // the factory is one user of each
 	handlers  map[*untyped.Handler]bool // of AddHandler, until Close
-	indexes   []addedIndex
+	indexes   []addedIndex              // removed at the end of Run
 }
 
 // handle gives Hark's other packages the implementation behind a public type.
@@ -77,8 +78,8 @@ func NewFactory(client *kube.Client, o Options) *Factory {
 	}
 }
 
-// Run runs the informers of For and Select until ctx ends, also those that are
-// added later. It logs failed requests and retries them.
+// Run runs the informers of For and Select until ctx ends, including those that
+// are added later. It logs failed requests and retries them.
 //
 // When ctx ends, Run removes their handlers and indexes, and their reads fail
 // with ErrStopped. Controllers that share the factory go on. Run returns nil
@@ -132,14 +133,7 @@ func (f *Factory) stop() {
 	}
 }
 
-func (f *Factory) isStopped() bool {
-	select {
-	case <-f.stopped:
-		return true
-	default:
-		return false
-	}
-}
+func (f *Factory) isStopped() bool { return chans.IsClosed(f.stopped) }
 
 // acquire returns a shared informer, which the factory uses until the end of Run.
 func (f *Factory) acquire(
@@ -167,15 +161,16 @@ func (f *Factory) acquire(
 }
 
 // rememberIndex records an index for removal at the end of Run. It returns
-// false if Run has ended already.
-func (f *Factory) rememberIndex(x addedIndex) bool {
+// ErrStopped if Run has already ended.
+func (f *Factory) rememberIndex(index addedIndex) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if f.isStopped() {
-		return false
+		return ErrStopped
 	}
-	f.indexes = append(f.indexes, x)
-	return true
+	f.indexes = append(f.indexes, index)
+	return nil
 }
 
 // WaitSync waits until the stores of all informers of For and Select have all

@@ -10,7 +10,7 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Handler has the functions that an informer calls, one call at a time. Each
+// Handler holds the functions that an informer calls, one call at a time. Each
 // may be nil. They may keep their objects, but must not modify them, as in
 // client-go. If T is a kube.View, they get only the updates that change it.
 type Handler[T any] struct {
@@ -37,7 +37,7 @@ type Handler[T any] struct {
 	// OnEvent is like OnKey, and also says what has happened.
 	OnEvent func(Event)
 
-	// Name identifies the handler in Informer.Status.
+	// Name identifies the handler in the log.
 	Name string
 
 	// Resync replaces Options.Resync for this handler unless it is 0. A negative
@@ -109,17 +109,22 @@ func (i *Informer[T]) AddHandler(h Handler[T]) (*Registration, error) {
 
 // dispatch calls the functions of a handler for an event.
 func (i *Informer[T]) dispatch(h *Handler[T], e untyped.Event) {
+	// Skip an update that changes none of the fields of a kube.View.
 	if factory.KeepsView(e) {
 		return
 	}
 
 	// An object whose namespace is no longer watched still exists, so only
 	// OnLeave hears of it.
-	hasLeft := e.Type == watch.EventDeleted && e.Cause == watch.CauseScope
-	if h.OnKey != nil && !hasLeft {
+	if e.Type == watch.EventDeleted && e.Cause == watch.CauseScope {
+		i.callWithObject(h.OnLeave, e)
+		return
+	}
+
+	if h.OnKey != nil {
 		h.OnKey(e.Key)
 	}
-	if h.OnEvent != nil && !hasLeft {
+	if h.OnEvent != nil {
 		h.OnEvent(Event{
 			Type:              e.Type,
 			Key:               e.Key,
@@ -128,20 +133,21 @@ func (i *Informer[T]) dispatch(h *Handler[T], e untyped.Event) {
 		})
 	}
 
-	// Choose the function first, so that nothing is decoded if there is none.
-	var call func(*T)
 	switch {
-	case hasLeft:
-		call = h.OnLeave
 	case e.Type == watch.EventAdded:
-		call = h.OnAdd
+		i.callWithObject(h.OnAdd, e)
 	case e.Type == watch.EventDeleted:
-		call = h.OnDelete
+		i.callWithObject(h.OnDelete, e)
 	case h.OnUpdate != nil:
 		// If the old state cannot be decoded, the new one stands in for it.
 		old, _ := i.decode(e.Old)
-		call = func(new *T) { h.OnUpdate(cmp.Or(old, new), new) }
+		i.callWithObject(func(new *T) { h.OnUpdate(cmp.Or(old, new), new) }, e)
 	}
+}
+
+// callWithObject decodes the object of an event and passes it to call. If call
+// is nil, nothing is decoded.
+func (i *Informer[T]) callWithObject(call func(*T), e untyped.Event) {
 	if call == nil {
 		return
 	}

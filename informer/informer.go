@@ -19,6 +19,7 @@ import (
 	untyped "github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/opaque"
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -43,14 +44,15 @@ var (
 	ErrOutsideSelection = untyped.ErrOutsideSelection
 )
 
-// Informer is a shared informer for objects of the Go type T. It is safe for
-// concurrent use.
+// Informer is a shared informer for objects of the Go type T. It keeps them
+// encoded, and decodes them for reads and handlers. Get one with For or Select.
+// It is safe for concurrent use.
 type Informer[T any] struct {
 	handle[*factory.Shared]
 
 	shared  *factory.Shared
 	factory *Factory
-	decodes decoded.Cache
+	decodes decoded.Cache // the decoded objects that readers share
 }
 
 // For returns the informer of all objects of a type, such as corev1.Pod, in the
@@ -70,11 +72,11 @@ func Select[T any](
 	ctx context.Context, f *Factory, gvk schema.GroupVersionKind, o SelectOptions,
 ) (*Informer[T], error) {
 	rule := opaque.Unwrap(f.options.Namespaces)
-	err := rule.Validate()
-	if err != nil {
+	if err := rule.Validate(); err != nil {
 		return nil, err
 	}
 	if o.Namespace != "" {
+		// The selection's own namespace replaces those of the factory.
 		rule = factory.Rule{}
 	}
 
@@ -83,31 +85,38 @@ func Select[T any](
 		return nil, err
 	}
 
-	if gvk.Empty() {
-		gvk, err = f.shared.Client().GVKFor(new(T))
-		if err != nil {
-			return nil, err
-		}
+	kind, err := findKind[T](ctx, f, gvk, o)
+	if err != nil {
+		return nil, err
 	}
-
-	// The server may never have an optional kind, so start with a guess instead
-	// of waiting for it.
-	kind := listwatch.GuessKind(gvk)
-	if !o.Optional {
-		kind, err = f.shared.WaitKind(ctx, gvk, nil)
-		if err != nil {
-			return nil, err
-		}
-	}
-
 	if err := f.shared.CheckView(ctx, kind, source); err != nil {
 		return nil, err
 	}
+
 	shared, err := f.acquire(kind, source, rule)
 	if err != nil {
 		return nil, err
 	}
 	return &Informer[T]{handle: opaque.Wrap(shared), shared: shared, factory: f}, nil
+}
+
+// findKind returns the kind that Select watches: gvk, or else the kind of T. It
+// waits until the server has the kind, unless that is optional.
+func findKind[T any](
+	ctx context.Context, f *Factory, gvk schema.GroupVersionKind, o SelectOptions,
+) (kind kube.Kind, err error) {
+	if gvk.Empty() {
+		gvk, err = f.shared.Client().GVKFor(new(T))
+		if err != nil {
+			return kube.Kind{}, err
+		}
+	}
+
+	if o.Optional {
+		// The server may never have the kind, so start with a guess.
+		return listwatch.GuessKind(gvk), nil
+	}
+	return f.shared.WaitKind(ctx, gvk, nil)
 }
 
 // decode returns the view that the store keeps for an object, or else decodes
@@ -133,7 +142,8 @@ func (i *Informer[T]) checkRunning() error {
 	return nil
 }
 
-// readOf returns the read of a key. A key without a name stands for a list.
+// readOf returns the options with which the store is read for a key. A key
+// without a name stands for a list.
 func readOf(k watch.Key) untyped.Read {
 	return untyped.Read{Key: k, Timeout: factory.ReadTimeout, AsksServer: true, Partial: true}
 }
@@ -294,7 +304,7 @@ func (i *Informer[T]) decodeMatching(
 	return objects, failure
 }
 
-// Index finds objects by a value.
+// Index finds objects by a value. Make one with Informer.AddIndex.
 type Index[T any] struct {
 	informer *Informer[T]
 	name     string
@@ -318,9 +328,10 @@ func (i *Informer[T]) AddIndex(name string, values func(*T) []string) (*Index[T]
 
 	// If Run has ended, nobody else would remove the index from the shared
 	// informer.
-	if !i.factory.rememberIndex(addedIndex{i.shared, name}) {
+	err = i.factory.rememberIndex(addedIndex{informer: i.shared, name: name})
+	if err != nil {
 		i.shared.Informer.RemoveIndex(name)
-		return nil, ErrStopped
+		return nil, err
 	}
 	return &Index[T]{informer: i, name: name}, nil
 }

@@ -43,11 +43,11 @@ func NewNamespaceSet() *NamespaceSet {
 
 	// Informers wait until a set is known, so declare it known and empty.
 	s.Set(nil)
-	return &NamespaceSet{s}
+	return &NamespaceSet{set: s}
 }
 
-// Namespaces returns the value for an option Namespaces. It follows later calls
-// of Set.
+// Namespaces returns the set as a value for Options.Namespaces or
+// hark.ManagerOptions.Namespaces. It follows later calls of Set.
 func (s *NamespaceSet) Namespaces() Namespaces {
 	return Namespaces{opaque.Wrap(factory.Rule{Set: s.set})}
 }

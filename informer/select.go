@@ -1,14 +1,12 @@
 package informer
 
-import (
-	"github.com/gocampus/hark/internal/informer/listwatch"
-)
+import "github.com/gocampus/hark/internal/informer/listwatch"
 
 // SelectOptions select the objects that an informer reads. The zero value
 // selects all objects of the kind.
 type SelectOptions struct {
-	// Namespace is the namespace to read, or "" for all. It is ignored for
-	// cluster-scoped kinds.
+	// Namespace is the namespace to read, or "" for those of Options.Namespaces.
+	// It is ignored for cluster-scoped kinds.
 	Namespace string
 
 	// LabelSelector and FieldSelector are in the API's text form. An empty
@@ -36,8 +34,8 @@ type SelectOptions struct {
 	// list may come from the API server's cache if etcd does not answer.
 	AllowStale bool
 
-	// JSON asks for JSON instead of protobuf. Select sets it for a Go
-	// type without generated code. Custom resources are always in JSON.
+	// JSON asks for JSON instead of protobuf. Select sets it for a Go type
+	// without generated code. Custom resources are always in JSON.
 	JSON bool
 
 	// MetadataOnly asks for objects as metav1.PartialObjectMetadata. A server that
