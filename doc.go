@@ -3,7 +3,7 @@
 // A Controller watches the objects of one kind, and calls a function for each
 // object that has changed. It can watch and read further kinds.
 //
-// The Manager has what the controllers of a process share: namespaces, leader
+// The Manager holds what the controllers of a process share: namespaces, leader
 // election, observers and informers. An operator on controller-runtime can keep
 // its Reconcile instead: see
 // [github.com/gocampus/hark/controllerruntime/harkctrl].
@@ -26,13 +26,11 @@
 //     interfaces of client-go
 //   - [github.com/gocampus/hark/workqueue]: the work queue, with delays, backoff
 //     and workers
-//   - [github.com/gocampus/hark/watch]: keys, objects, errors, and the status of
-//     a list and watch
-//   - [github.com/gocampus/hark/kube]: connects to a server, finds kinds and
-//     decodes objects
+//   - [github.com/gocampus/hark/watch]: keys, types of events, and errors
+//   - [github.com/gocampus/hark/kube]: connects to a server and finds kinds
 //   - [github.com/gocampus/hark/replicas]: leader election and shards
-//   - [github.com/gocampus/hark/observe]: the hooks for observers; its
-//     subpackages have the dashboard, metrics and tracing
+//   - [github.com/gocampus/hark/observe]: the type of observers; its
+//     subpackages provide the dashboard, metrics and tracing
 //   - [github.com/gocampus/hark/harktest]: an in-process API server for tests
 //
 // https://github.com/gocampus/hark/blob/main/ARCHITECTURE.md describes the
