@@ -65,6 +65,7 @@ type cacheState struct {
 	// rule selects the namespaces of the Watches that name none.
 	rule factory.Rule
 
+	// loggers is set by NewController, and replaced when Run begins.
 	loggers atomic.Pointer[loggers]
 
 	// static is set by NewStaticCache, which sets no other field but decodes.
@@ -233,6 +234,7 @@ func (c *Cache) findReadableKind(t reflect.Type) (*watchedKind, error) {
 	return k, nil
 }
 
+// notConnectedError returns an error that tells the reader when to try again.
 func (c *Cache) notConnectedError(t reflect.Type) error {
 	return fmt.Errorf("hark: %s: %w", t, &watch.NotYetError{
 		Reason: watch.NotSynced,

@@ -20,7 +20,8 @@ import (
 
 // The user's callbacks take a *T, whereas a Controller knows only stored objects.
 // This file has an adapter for each kind of callback, which decodes the object
-// and makes the call.
+// and makes the call. Most adapters "lend" the object: it may be shared, so the
+// callback must neither modify nor keep it.
 
 // Func calls the user's Reconcile or Cleanup with raw, which may be nil.
 type Func func(
@@ -32,6 +33,7 @@ func FuncOf[T any](f func(context.Context, Cache, watch.Key, *T) (workqueue.Resu
 	return func(
 		ctx context.Context, c *Controller, r *controller.Reconcile, raw *wire.Object,
 	) (workqueue.Result, error) {
+		// If the cache cannot answer for the key yet, the key waits.
 		if r.NotYet != nil {
 			return workqueue.Result{}, r.NotYet
 		}

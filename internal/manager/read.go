@@ -20,7 +20,8 @@ import (
 
 // This file implements the reads of a Cache. Each finds the kind by its Go type,
 // fetches the objects in their stored form, and decodes them. hark.Get and
-// hark.List describe the errors. A nil Cache is allowed, and fails every read.
+// hark.List describe the errors. Get, GetInto and NewQuery return an error for
+// a nil Cache.
 
 // Get returns one object as a T.
 func Get[T any](ctx context.Context, c *Cache, k watch.Key, access decoded.Access) (*T, error) {

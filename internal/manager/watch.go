@@ -64,7 +64,7 @@ type MapFunc func(kube.Kind, *wire.Object) ([]watch.Key, error)
 // be listed.
 func (w *Watch) isDispensable() bool { return w.Reads || w.Optional }
 
-// sourceOptions returns the options of its informer, without the namespaces.
+// sourceOptions returns the options for the informer of w, except the namespaces.
 func (w *Watch) sourceOptions() listwatch.Options {
 	o := listwatch.Options{
 		LabelSelector:     w.LabelSelector,
@@ -203,7 +203,9 @@ func (c *Cache) keysOfAllOwners(_ kube.Kind, raw *wire.Object) (keys []watch.Key
 }
 
 // appendOwner appends the key of an owner, if that has the controller's kind.
-func (c *Cache) appendOwner(keys []watch.Key, owned *wire.Object, owner metav1.OwnerReference) []watch.Key {
+func (c *Cache) appendOwner(
+	keys []watch.Key, owned *wire.Object, owner metav1.OwnerReference,
+) []watch.Key {
 	primary := c.primary()
 	group, _, grouped := strings.Cut(owner.APIVersion, "/")
 	if !grouped {
