@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"hash/fnv"
-	"math/bits"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -15,7 +13,6 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/watch"
 )
 
 // shard is a part of the keys, with its Lease.
@@ -97,36 +94,6 @@ func (s *shard) reset() {
 	s.err = nil
 	s.logged = ""
 	s.history = holderHistory{}
-}
-
-// ShardOf returns the shard of a key, as an index into Status.Leases. It is the
-// same in all processes with the same options. It takes no lock.
-func (e *Elector) ShardOf(k watch.Key) int {
-	if len(e.shards) == 1 {
-		return 0
-	}
-
-	// Hash only the namespace. A cluster-scoped object is hashed like a
-	// namespace of its name, so that a Namespace is in the same shard as its
-	// objects.
-	if e.options.ByNamespace && k.Namespace != "" {
-		k.Name = ""
-	} else if e.options.ByNamespace {
-		k = watch.Key{Namespace: k.Name}
-	}
-
-	hash := fnv.New64a()
-	_, _ = hash.Write([]byte(k.Namespace + "\x00" + k.Name + "\x00"))
-	h := hash.Sum64()
-
-	// The end of a text changes only the low bits of FNV. These steps of
-	// MurmurHash3 spread them.
-	h = (h ^ h>>33) * 0xff51afd7ed558ccd
-	h = (h ^ h>>33) * 0xc4ceb9fe1a85ec53
-
-	// The high word of the product scales the hash to the number of shards.
-	i, _ := bits.Mul64(h^h>>33, uint64(len(e.shards)))
-	return int(i)
 }
 
 // String returns namespace and name of the Lease.
@@ -334,23 +301,4 @@ func (s *shard) updateMachine(f func(now time.Time)) {
 
 	s.balance(now)
 	s.wakeUp()
-}
-
-// claim returns the holder of the shard, for balancing. The caller holds mu.
-func (s *shard) claim(now time.Time) lease.Claim {
-	record := s.machine.Record()
-	mine := s.machine.IsRecordedHolder()
-	// If a Lease names this process but is not its own, another client has
-	// written the name.
-	nobodyRenews := record.Holder == s.options.Identity || s.machine.Expired(now)
-
-	c := lease.Claim{Holder: record.Holder, Wanted: record.Wanted}
-	switch {
-	case record.Missing, !mine && nobodyRenews:
-		c.Holder = ""
-	case mine && s.machine.Draining():
-		// Count the Lease for the process that is about to get it.
-		c.Holder = record.Wanted
-	}
-	return c
 }

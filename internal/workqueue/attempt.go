@@ -2,7 +2,6 @@ package workqueue
 
 import (
 	"context"
-	"errors"
 	"time"
 )
 
@@ -45,6 +44,8 @@ type Attempt[T comparable] struct {
 	Loop Loop
 }
 
+func (r *Attempt[T]) endTime() time.Time { return r.Started.Add(r.Duration) }
+
 // attemptKey is the context key for the Attempt of a run.
 type attemptKey struct{}
 
@@ -59,80 +60,43 @@ func AttemptOf[T comparable](ctx context.Context) (Attempt[T], bool) {
 	return attempt, ok
 }
 
-// beginAttempt records the start of a run. It returns false for an item that is
-// running already: the queue hands it out if the function has called Done
-// itself. The item is then queued after its run.
-func (p *Pool[T]) beginAttempt(item T, worker string, started time.Time) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+// newAttempt returns the beginning of the run of an item that was handed out.
+func (q *Queue[T]) newAttempt(item T) Attempt[T] {
+	q.mu.Lock()
+	defer q.mu.Unlock()
 
-	hasBegun := p.runs.Begin(item, worker, started)
-	if !hasBegun {
-		p.again[item] = true
+	a := Attempt[T]{Item: item, Started: time.Now(), Tries: 1}
+	if e := q.entries[item]; e != nil {
+		a.Class = e.history.class
+		a.Lane = e.history.laneName
+		a.Waited = e.history.waited
+		a.Tries += e.unparkedFailure().last.Tries
+		a.Loop = q.loopOf(e)
 	}
-	return hasBegun
+	return a
 }
 
-// logAttempt logs a run that has ended with an error.
-func (p *Pool[T]) logAttempt(r *Attempt[T]) {
-	log := p.options.Logger
-	if r.Err == nil || !r.Outcome.IsCounted() {
-		return
+// Attempt returns the beginning of an item's current run, for workers that use
+// no Pool: Item, Started, Class, Lane, Waited and Loop. It returns false if the
+// item is not being processed, or if no option makes the queue keep times, as
+// Fair does.
+func (q *Queue[T]) Attempt(item T) (Attempt[T], bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	e := q.entries[item]
+	isProcessing := e != nil && e.processing
+	if !isProcessing || !q.timed {
+		return Attempt[T]{}, false
 	}
 
-	attributes := []any{"item", r.Item, "tries", r.Tries, "outcome", r.Outcome, "error", r.Err}
-	if panicked, ok := errors.AsType[*PanicError](r.Err); ok {
-		log.Error("work panicked", append(attributes, "stack", string(panicked.Stack))...)
-		return
-	}
-	log.Error("work failed", attributes...)
-}
-
-func (r *Attempt[T]) endTime() time.Time { return r.Started.Add(r.Duration) }
-
-// recordAttempt counts a run that has ended. It returns true if the item must be
-// queued again, because the queue has handed it out during the run. drained says
-// that DrainTimeout has ended the run's context.
-func (p *Pool[T]) recordAttempt(r *Attempt[T], drained bool) (again bool) {
-	failed := r.Err != nil && !errors.Is(r.Err, ErrAgain)
-	_, panicked := errors.AsType[*PanicError](r.Err)
-
-	p.mu.Lock()
-	defer p.mu.Unlock()
-
-	again = p.again[r.Item]
-	delete(p.again, r.Item)
-
-	s := &p.counts
-	switch r.Outcome {
-	case Skipped, Waiting:
-		// These runs are not counted. Passing no duration keeps them out of the
-		// count of timeouts too.
-		const hasSucceeded = false
-		p.runs.End(r.Item, 0, hasSucceeded)
-		return again
-	case Succeeded:
-		s.Succeeded++
-	case Requeued:
-		s.Requeued++
-	case Retried:
-		s.Retried++
-	case Parked:
-		s.Parked++
-	case Interrupted:
-		s.Interrupted++
-		if drained {
-			p.interrupted = append(p.interrupted, r.Item)
-		}
-	}
-
-	s.Runs++
-	p.runs.End(r.Item, r.Duration, r.Err == nil)
-	if failed {
-		s.Failures++
-	}
-	if panicked {
-		s.Panics++
-	}
-	return again
+	h := e.history
+	return Attempt[T]{
+		Item:    item,
+		Started: q.toTime(h.started),
+		Class:   h.class,
+		Lane:    h.laneName,
+		Waited:  h.waited,
+		Loop:    q.loopOf(e),
+	}, true
 }

@@ -1,6 +1,7 @@
 package workqueue
 
 import (
+	"maps"
 	"time"
 )
 
@@ -152,61 +153,60 @@ type history[T comparable] struct {
 	loopSince instant
 }
 
-// list is a doubly linked list. Its links are fields of the values, so it allocates
-// nothing, unlike container/list.
-type list[V any] struct {
-	first, last *link[V]
-	len         int
-}
-
-// link is the place of a value in a list. It is in at most one list at a time.
-type link[V any] struct {
-	value      *V
-	list       *list[V] // nil while the link is in no list
-	prev, next *link[V]
-}
-
-// push appends a value by a link that is in no list.
-func (l *list[V]) push(k *link[V], value *V) {
-	*k = link[V]{value: value, list: l, prev: l.last}
-	if l.last == nil {
-		l.first = k
-	} else {
-		l.last.next = k
+// newEntry adds an entry. The caller makes it pending.
+func (q *Queue[T]) newEntry(item T, laneName string) *entry[T] {
+	e := &entry[T]{item: item}
+	if q.timed {
+		e.history = &history[T]{laneName: laneName}
 	}
-	l.last = k
-	l.len++
+	q.entries[item] = e
+	q.peak = max(q.peak, len(q.entries))
+	return e
 }
 
-// all iterates over the values. The loop may remove the current one.
-func (l *list[V]) all(yield func(*V) bool) {
-	for k := l.first; k != nil; {
-		next := k.next
-		if !yield(k.value) {
-			return
+// maxFailed bounds the items that are kept for their failures only.
+const maxFailed = 4096
+
+// retire handles an entry that is no longer pending or being processed. An item
+// that has failed is kept, because AddRateLimited may be called after Done.
+func (q *Queue[T]) retire(e *entry[T]) {
+	switch {
+	case e.isParked():
+		// The entry is in no list, so that no limit drops it.
+	case e.failure != nil:
+		q.failed.push(&e.link, e)
+		if q.failed.len > maxFailed {
+			q.dropEntry(q.failed.first.value)
 		}
-		k = next
+	case q.options.Pace.Burst > 0 && !q.closed:
+		// The event of the item's own write may still come, and the Pace needs
+		// the history to count it.
+		q.resting.push(&e.link, e)
+		q.setTimer()
+	default:
+		q.dropEntry(e)
 	}
 }
 
-// remove takes the link out of its list, if it is in one.
-func (k *link[V]) remove() {
-	l := k.list
-	if l == nil {
-		return
+// dropEntry forgets an entry that is neither pending nor being processed.
+func (q *Queue[T]) dropEntry(e *entry[T]) {
+	q.setFailure(e, nil)
+	e.link.remove()
+	delete(q.entries, e.item)
+	if q.peak >= shrinkFrom && len(q.entries) <= q.peak/16 {
+		q.shrinkEntries()
 	}
+}
 
-	if k.prev == nil {
-		l.first = k.next
-	} else {
-		k.prev.next = k.next
-	}
-	if k.next == nil {
-		l.last = k.prev
-	} else {
-		k.next.prev = k.prev
-	}
+// shrinkFrom is the length from which a map of entries is worth replacing.
+const shrinkFrom = 4096
 
-	l.len--
-	*k = link[V]{}
+// shrinkEntries moves the entries to a new map, because a Go map never becomes
+// smaller. Otherwise the queue would keep the room for a controller's first
+// list, which has all keys.
+func (q *Queue[T]) shrinkEntries() {
+	smaller := make(map[T]*entry[T], len(q.entries))
+	maps.Copy(smaller, q.entries)
+	q.entries = smaller
+	q.peak = len(smaller)
 }

@@ -1,19 +1,11 @@
 package workqueue
 
 import (
-	"container/heap"
 	"context"
-	"errors"
 	"hash/maphash"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 )
-
-// ErrShutDown is returned by GetContext when the queue is shut down and empty, and
-// by Drain when ShutDown ended it early.
-var ErrShutDown = errors.New("workqueue: the queue is shut down")
 
 // Queue hands out items that need work. Use New. All methods are safe for
 // concurrent use. Only Get, GetContext, ShutDownWithDrain and Drain block.
@@ -171,17 +163,6 @@ func (q *Queue[T]) laneOf(item T) string {
 	return q.options.Lane(item)
 }
 
-// newEntry adds an entry. The caller makes it pending.
-func (q *Queue[T]) newEntry(item T, laneName string) *entry[T] {
-	e := &entry[T]{item: item}
-	if q.timed {
-		e.history = &history[T]{laneName: laneName}
-	}
-	q.entries[item] = e
-	q.peak = max(q.peak, len(q.entries))
-	return e
-}
-
 // Remove takes an item out of the queue, whether it is ready, delayed, or to be
 // queued again after Done. It also clears the item's failures, as Forget does.
 // For an item that is being processed, Done must still be called. Unknown items
@@ -205,71 +186,6 @@ func (q *Queue[T]) Remove(item T) {
 	if q.closed {
 		q.drained.Broadcast()
 	}
-}
-
-// withdraw takes an entry out of the heap or queue in which its delivery waits.
-// The rest of the delivery is kept, so that the caller can place it elsewhere.
-func (q *Queue[T]) withdraw(e *entry[T]) {
-	switch e.next.state {
-	case delayed:
-		heap.Remove(&q.delayed, int(e.index))
-	case limited:
-		q.limited.remove(e)
-	case queued:
-		q.queued.remove(e)
-	}
-	e.next.state = none
-}
-
-// dropDelivery forgets all requests for an entry.
-func (q *Queue[T]) dropDelivery(e *entry[T]) {
-	q.withdraw(e)
-	q.clearDelivery(e)
-}
-
-// clearDelivery resets all that belongs to the pending delivery of an entry.
-func (q *Queue[T]) clearDelivery(e *entry[T]) {
-	e.next = delivery{}
-	e.ownChange = Other
-	q.setWaiting(e, false)
-	if h := e.history; h != nil {
-		h.nextIsQuick = false
-		h.batch = ""
-	}
-}
-
-// setWaiting sets entry.isWaiting, and keeps Stats.Waiting up to date.
-func (q *Queue[T]) setWaiting(e *entry[T], isWaiting bool) {
-	if e.isWaiting {
-		q.stats.Waiting--
-	}
-	e.isWaiting = isWaiting
-	if isWaiting {
-		q.stats.Waiting++
-	}
-}
-
-// dropEntry forgets an entry that is neither pending nor being processed.
-func (q *Queue[T]) dropEntry(e *entry[T]) {
-	q.setFailure(e, nil)
-	e.link.remove()
-	delete(q.entries, e.item)
-	if q.peak >= shrinkFrom && len(q.entries) <= q.peak/16 {
-		q.shrinkEntries()
-	}
-}
-
-// shrinkFrom is the length from which a map of entries is worth replacing.
-const shrinkFrom = 4096
-
-// shrinkEntries moves the entries to a new map, because a Go map never becomes
-// smaller. Otherwise the queue would keep the room for a controller's first
-// list, which has all keys.
-func (q *Queue[T]) shrinkEntries() {
-	smaller := make(map[T]*entry[T], len(q.entries))
-	maps.Copy(smaller, q.entries)
-	q.entries = smaller
-	q.peak = len(smaller)
 }
 
 // Get blocks until it can hand out an item. shutdown is true once the queue is shut
@@ -385,130 +301,10 @@ func (q *Queue[T]) Done(item T) {
 	}
 }
 
-// maxFailed bounds the items that are kept for their failures only.
-const maxFailed = 4096
-
-// retire handles an entry that is no longer pending or being processed. An item
-// that has failed is kept, because AddRateLimited may be called after Done.
-func (q *Queue[T]) retire(e *entry[T]) {
-	switch {
-	case e.isParked():
-		// The entry is in no list, so that no limit drops it.
-	case e.failure != nil:
-		q.failed.push(&e.link, e)
-		if q.failed.len > maxFailed {
-			q.dropEntry(q.failed.first.value)
-		}
-	case q.options.Pace.Burst > 0 && !q.closed:
-		// The event of the item's own write may still come, and the Pace needs
-		// the history to count it.
-		q.resting.push(&e.link, e)
-		q.setTimer()
-	default:
-		q.dropEntry(e)
-	}
-}
-
 // Len returns the number of items that Get would hand out now.
 func (q *Queue[T]) Len() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.advance()
 	return q.queued.len()
-}
-
-// ShutDown refuses new items, and drops those that were added with a delay. Get
-// hands out the others, and then returns at once. ShutDown also ends each
-// running Drain.
-func (q *Queue[T]) ShutDown() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.shutdowns++
-	q.close()
-}
-
-// ShuttingDown reports whether ShutDown, ShutDownWithDrain or Drain was called.
-func (q *Queue[T]) ShuttingDown() bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.closed
-}
-
-// ShutDownWithDrain shuts the queue down. It blocks until no item is queued or
-// being processed, or until ShutDown is called.
-func (q *Queue[T]) ShutDownWithDrain() {
-	_, _ = q.Drain(context.Background()) // only ShutDown ends it early
-}
-
-// Drain is like ShutDownWithDrain, but also returns when ctx ends. It then returns
-// the items that are not done, and the cause of ctx. If ShutDown ended it, the
-// error is ErrShutDown. The items stay in the queue.
-func (q *Queue[T]) Drain(ctx context.Context) (left []T, err error) {
-	stop := context.AfterFunc(ctx, func() { q.broadcast(&q.drained) })
-	defer stop()
-
-	q.mu.Lock()
-	defer q.mu.Unlock()
-
-	q.close()
-	shutdowns := q.shutdowns
-	for q.queued.len()+q.processing.len > 0 {
-		if q.shutdowns != shutdowns {
-			return q.unfinishedItems(), ErrShutDown
-		}
-		if ctx.Err() != nil {
-			return q.unfinishedItems(), context.Cause(ctx)
-		}
-		q.drained.Wait()
-	}
-	return nil, nil
-}
-
-// close refuses new items, ends all delays and wakes all blocked calls.
-func (q *Queue[T]) close() {
-	// Queue the items that are already due, so that they are not dropped below.
-	now := q.advance()
-	q.closed = true
-
-	// An item that only Debounce or Pace holds back was added without a delay,
-	// so it is still handed out. The other delayed items are dropped.
-	for len(q.delayed) > 0 {
-		e := q.delayed[0]
-		if e.next.wantedNow {
-			q.withdraw(e)
-			q.makeDue(e, now)
-		} else {
-			q.cancel(e)
-		}
-	}
-	for e := range q.limited.byAge.all {
-		q.cancel(e)
-	}
-	for e := range q.resting.all {
-		q.dropEntry(e)
-	}
-
-	if q.timer != nil {
-		q.timer.Stop()
-	}
-	q.ready.Broadcast()
-	q.drained.Broadcast()
-}
-
-// cancel drops the delivery of an entry, and keeps its failure.
-func (q *Queue[T]) cancel(e *entry[T]) {
-	q.dropDelivery(e)
-	if !e.processing {
-		q.retire(e)
-	}
-}
-
-// unfinishedItems returns the items that are being processed, and then the
-// queued ones.
-func (q *Queue[T]) unfinishedItems() []T {
-	var items []T
-	for _, e := range slices.AppendSeq(slices.Collect(q.processing.all), q.queued.byAge.all) {
-		items = append(items, e.item)
-	}
-	return items
 }

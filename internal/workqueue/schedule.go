@@ -1,7 +1,6 @@
 package workqueue
 
 import (
-	"cmp"
 	"container/heap"
 	"hash/maphash"
 	"math/rand/v2"
@@ -297,148 +296,44 @@ func (q *Queue[T]) enqueue(e *entry[T]) {
 	q.ready.Signal()
 }
 
-// advance queues the delayed items and retries that are due, drops idle entries
-// after Pace.Rest, and returns the current time. If the queue keeps no times and
-// has no delayed item, it returns 0 without reading the clock.
-func (q *Queue[T]) advance() instant {
-	if !q.timed && len(q.delayed) == 0 {
-		return 0
+// withdraw takes an entry out of the heap or queue in which its delivery waits.
+// The rest of the delivery is kept, so that the caller can place it elsewhere.
+func (q *Queue[T]) withdraw(e *entry[T]) {
+	switch e.next.state {
+	case delayed:
+		heap.Remove(&q.delayed, int(e.index))
+	case limited:
+		q.limited.remove(e)
+	case queued:
+		q.queued.remove(e)
 	}
-
-	now := q.now()
-	for len(q.delayed) > 0 && q.delayed[0].next.at <= now {
-		e := q.delayed[0]
-		q.withdraw(e)
-		q.makeDue(e, e.next.at)
-	}
-
-	q.admitRetries(now)
-	for q.resting.first != nil && !q.isResting(q.resting.first.value.history, now) {
-		q.dropEntry(q.resting.first.value)
-	}
-	return now
+	e.next.state = none
 }
 
-// token is the state of the one request that a queue has made to
-// Options.RetryLimit. client-go reserves a token for each failure instead. There
-// one conflict waits for minutes behind items that keep failing.
-type token struct {
-	// reserved is set if the queue has a token, which it may use from due on.
-	reserved bool
-	// due is also when the queue asks again, if it has got no token.
-	due instant
+// dropDelivery forgets all requests for an entry.
+func (q *Queue[T]) dropDelivery(e *entry[T]) {
+	q.withdraw(e)
+	q.clearDelivery(e)
 }
 
-// admitRetries queues as many retries as Options.RetryLimit allows now.
-func (q *Queue[T]) admitRetries(now instant) {
-	for q.limited.len() > 0 && q.token.due <= now {
-		if !q.token.reserved {
-			q.reserveToken(now)
-			continue
-		}
-
-		q.token = token{}
-		e := q.limited.pop(now)
-
-		// The lanes share tokens here, and not time, so each retry is charged
-		// the same.
-		q.limited.settle(e.history, time.Second, now)
-		e.next.at = now
-		q.enqueue(e)
+// clearDelivery resets all that belongs to the pending delivery of an entry.
+func (q *Queue[T]) clearDelivery(e *entry[T]) {
+	e.next = delivery{}
+	e.ownChange = Other
+	q.setWaiting(e, false)
+	if h := e.history; h != nil {
+		h.nextIsQuick = false
+		h.batch = ""
 	}
 }
 
-// reserveToken asks Options.RetryLimit for a token. It reserves none far ahead,
-// because the limit may change.
-func (q *Queue[T]) reserveToken(now instant) {
-	at := q.start.Add(now)
-	reservation := q.options.RetryLimit.ReserveN(at, 1)
-	wait := reservation.DelayFrom(at)
-	if wait > time.Minute {
-		reservation.CancelAt(at)
-		q.token = token{due: now + time.Second}
-	} else {
-		q.token = token{reserved: true, due: now + wait}
+// setWaiting sets entry.isWaiting, and keeps Stats.Waiting up to date.
+func (q *Queue[T]) setWaiting(e *entry[T], isWaiting bool) {
+	if e.isWaiting {
+		q.stats.Waiting--
 	}
-	q.setTimer()
-}
-
-func (q *Queue[T]) now() instant { return time.Since(q.start) }
-
-// nextTimerDue returns when advance must be called next, or 0.
-func (q *Queue[T]) nextTimerDue() instant {
-	const never = 4 * forever
-
-	due := instant(never)
-	if len(q.delayed) > 0 {
-		due = q.delayed[0].next.at
+	e.isWaiting = isWaiting
+	if isWaiting {
+		q.stats.Waiting++
 	}
-	if q.limited.len() > 0 {
-		// The token's time may be 0, which as a result would mean no timer.
-		due = min(due, max(q.token.due, 1))
-	}
-	if first := q.resting.first; first != nil {
-		// Waiting for twice the rest lets one call drop many entries.
-		due = min(due, first.value.history.ended+2*q.options.Pace.Rest)
-	}
-
-	if due == never {
-		return 0
-	}
-	return due
-}
-
-// setTimer makes the timer fire at nextTimerDue, or earlier.
-func (q *Queue[T]) setTimer() {
-	due := q.nextTimerDue()
-	firesInTime := q.timerDue != 0 && q.timerDue <= due
-	if due == 0 || firesInTime {
-		return
-	}
-
-	q.timerDue = due
-	if q.timer == nil {
-		q.timer = time.AfterFunc(due-q.now(), q.onTimer)
-	} else {
-		q.timer.Reset(due - q.now())
-	}
-}
-
-func (q *Queue[T]) onTimer() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-
-	q.timerDue = 0
-	q.advance()
-	q.setTimer()
-}
-
-// delayHeap is a heap of the delayed entries, for container/heap. Entries that are
-// due at the same time keep their order of arrival.
-type delayHeap[T comparable] []*entry[T]
-
-func (d delayHeap[T]) Len() int { return len(d) }
-
-func (d delayHeap[T]) Less(i, j int) bool {
-	a, b := &d[i].next, &d[j].next
-	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.arrival, b.arrival)) < 0
-}
-
-func (d delayHeap[T]) Swap(i, j int) {
-	d[i], d[j] = d[j], d[i]
-	d[i].index = int32(i)
-	d[j].index = int32(j)
-}
-
-func (d *delayHeap[T]) Push(e any) {
-	e.(*entry[T]).index = int32(len(*d))
-	*d = append(*d, e.(*entry[T]))
-}
-
-func (d *delayHeap[T]) Pop() any {
-	last := len(*d) - 1
-	e := (*d)[last]
-	(*d)[last] = nil
-	*d = (*d)[:last]
-	return e
 }

@@ -100,3 +100,79 @@ func (p *Pool[T]) finishAttempt(r *Attempt[T], drained bool) {
 
 	p.queue.Done(r.Item)
 }
+
+// beginAttempt records the start of a run. It returns false for an item that is
+// running already: the queue hands it out if the function has called Done
+// itself. The item is then queued after its run.
+func (p *Pool[T]) beginAttempt(item T, worker string, started time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	hasBegun := p.runs.Begin(item, worker, started)
+	if !hasBegun {
+		p.again[item] = true
+	}
+	return hasBegun
+}
+
+// recordAttempt counts a run that has ended. It returns true if the item must be
+// queued again, because the queue has handed it out during the run. drained says
+// that DrainTimeout has ended the run's context.
+func (p *Pool[T]) recordAttempt(r *Attempt[T], drained bool) (again bool) {
+	failed := r.Err != nil && !errors.Is(r.Err, ErrAgain)
+	_, panicked := errors.AsType[*PanicError](r.Err)
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	again = p.again[r.Item]
+	delete(p.again, r.Item)
+
+	s := &p.counts
+	switch r.Outcome {
+	case Skipped, Waiting:
+		// These runs are not counted. Passing no duration keeps them out of the
+		// count of timeouts too.
+		const hasSucceeded = false
+		p.runs.End(r.Item, 0, hasSucceeded)
+		return again
+	case Succeeded:
+		s.Succeeded++
+	case Requeued:
+		s.Requeued++
+	case Retried:
+		s.Retried++
+	case Parked:
+		s.Parked++
+	case Interrupted:
+		s.Interrupted++
+		if drained {
+			p.interrupted = append(p.interrupted, r.Item)
+		}
+	}
+
+	s.Runs++
+	p.runs.End(r.Item, r.Duration, r.Err == nil)
+	if failed {
+		s.Failures++
+	}
+	if panicked {
+		s.Panics++
+	}
+	return again
+}
+
+// logAttempt logs a run that has ended with an error.
+func (p *Pool[T]) logAttempt(r *Attempt[T]) {
+	log := p.options.Logger
+	if r.Err == nil || !r.Outcome.IsCounted() {
+		return
+	}
+
+	attributes := []any{"item", r.Item, "tries", r.Tries, "outcome", r.Outcome, "error", r.Err}
+	if panicked, ok := errors.AsType[*PanicError](r.Err); ok {
+		log.Error("work panicked", append(attributes, "stack", string(panicked.Stack))...)
+		return
+	}
+	log.Error("work failed", attributes...)
+}

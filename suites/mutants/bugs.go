@@ -111,14 +111,14 @@ var bugs = []bug{
 	{"tombstone-outlives-restore", informer + "store/list.go", "(isListed || t.version > version)", never},
 
 	// The work queue.
-	{"requeue-after-has-jitter", "internal/workqueue/failure.go", "a.Next = limitDelay(a.Result.RequeueAfter)", "RIGHT\nif BUG { a.Next = q.addJitter(a.Next) }"},
+	{"requeue-after-has-jitter", "internal/workqueue/verdict.go", "a.Next = limitDelay(a.Result.RequeueAfter)", "RIGHT\nif BUG { a.Next = q.addJitter(a.Next) }"},
 	{"pace-counts-other-writers", "internal/workqueue/queue.go", "q.request(e, q.newRequest(e, &o), now)", "if BUG && o.Class == Change && o.After == 0 && !o.RateLimited && e.failure == nil && !e.processing && !e.isWaiting { q.requestOwnChange(e, Self, now); return }\nRIGHT"},
 	{"parked-key-drops-own-patch", "internal/workqueue/own.go", "case author == Self:", "case author == Self, BUG && e.isParked():"},
 	{"batch-ignored", core + "source.go", "keys <= maxDirectKeys", always},
-	{"timer-not-moved", "internal/workqueue/schedule.go", "q.timerDue <= due", always},
+	{"timer-not-moved", "internal/workqueue/timer.go", "q.timerDue <= due", always},
 	{"add-while-running-lost", "internal/workqueue/queue.go", "case afterDone:\n\t\tq.makeDue(e, now)", "case afterDone:\nif BUG { q.cancel(e) } else { q.makeDue(e, now) }"},
-	{"limit-has-no-timer", "internal/workqueue/schedule.go", "due = min(due, max(q.token.due, 1))", omit},
-	{"pace-forgets-idle-key", "internal/workqueue/queue.go", "q.options.Pace.Burst > 0 && !q.closed", never},
+	{"limit-has-no-timer", "internal/workqueue/timer.go", "due = min(due, max(q.token.due, 1))", omit},
+	{"pace-forgets-idle-key", "internal/workqueue/entry.go", "q.options.Pace.Burst > 0 && !q.closed", never},
 	{"routine-work-starves", "internal/workqueue/order.go", "routine > 0 && changeLead >= changeBurst", never},
 
 	// Leases.

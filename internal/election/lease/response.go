@@ -1,0 +1,143 @@
+package lease
+
+import (
+	"time"
+)
+
+// HandleWatchEvent handles a record from a watch. It ignores a record that is
+// older than the known one.
+func (m *Machine) HandleWatchEvent(now time.Time, r Record) {
+	if r.Version >= m.record.Version {
+		m.watched = now
+	}
+
+	if r.Version > m.record.Version {
+		if r.Layout == m.layout && r.Layout != m.record.Layout {
+			// Only a response can confirm the layout, because a watch event may
+			// be old. So read the Lease at once: see LayoutAgreed.
+			m.read = time.Time{}
+		}
+		m.adoptRecord(now, r)
+	}
+}
+
+// HandleResponse handles the Lease that the API server returned for a request.
+// If a newer record has arrived meanwhile, that record stays. Otherwise the
+// answer replaces the known record, even with a lower version: the server was
+// restored from a backup.
+func (m *Machine) HandleResponse(now time.Time, request Request, r Record) {
+	if request == m.pending {
+		m.pending = Request{}
+	}
+
+	if m.matchesKnownVersion(request.Record) || r.Version > m.record.Version {
+		m.adoptRecord(now, r)
+	}
+	m.updateLayoutAgreement(request.Sent, r)
+}
+
+// matchesKnownVersion reports whether r has the version of the known record.
+func (m *Machine) matchesKnownVersion(r Record) bool {
+	return r.Version == m.record.Version && r.Missing == m.record.Missing
+}
+
+// updateLayoutAgreement handles a record that the server had at some time after
+// from.
+func (m *Machine) updateLayoutAgreement(from time.Time, r Record) {
+	if r.Missing || m.layout == "" {
+		return
+	}
+	if r.Layout == m.layout && from.After(m.agreedFrom) {
+		m.agreedFrom = from
+	}
+}
+
+// HandleFailure handles a request that failed or timed out. A write may still
+// take effect later, so the Lease is read before the next one. HandleFailure
+// returns true if the machine was waiting for this write.
+func (m *Machine) HandleFailure(request Request) bool {
+	if request != m.pending {
+		return false
+	}
+
+	m.pending = Request{}
+	m.mustRead = true
+	return true
+}
+
+// HandleConflict handles a write that the server refused because the Lease has
+// changed. Unless the change is known, the next request reads the Lease at once.
+func (m *Machine) HandleConflict(request Request) {
+	if m.HandleFailure(request) {
+		m.read = time.Time{}
+	}
+}
+
+// adoptRecord makes r the newest known record. It works out from r whether this
+// process may work, and when it may take the Lease.
+func (m *Machine) adoptRecord(now time.Time, r Record) {
+	m.mustRead = false
+	otherVersion := !r.Missing && r.Version != m.record.Version
+	if otherVersion || r.Missing != m.record.Missing {
+		// The Lease has changed, so the pending write has either succeeded or
+		// will be refused.
+		m.pending = Request{}
+	}
+	if m.renewalSeen.IsZero() {
+		m.renewalSeen = now
+	}
+
+	old := m.record
+	if r.Missing {
+		// Deleting a Lease does not stop its holder. Unless that is this
+		// process, wait as if the Lease had just been renewed.
+		switch {
+		case m.HoldsLease(now):
+			m.wait = 0
+		case !old.Missing && old.Version > 0:
+			m.renewalSeen = now
+			m.wait = m.times.Duration
+		}
+		if !old.Missing {
+			m.acquired = time.Time{}
+		}
+		m.record.Missing = true
+		m.record.Version = max(old.Version, r.Version)
+		m.holdsFrom = time.Time{}
+		return
+	}
+
+	m.record = r
+	newHolder := r.Holder != old.Holder || !r.Acquired.Equal(old.Acquired)
+	if newHolder || r.Layout != old.Layout {
+		m.layoutSeen = now
+	}
+
+	// Only a renewal or a new holder restarts the wait. An Ask does not, or it
+	// would keep the Lease of a dead holder from expiring.
+	renewed := r.Duration != old.Duration || !r.Renewed.Equal(old.Renewed)
+	if newHolder || renewed {
+		m.renewalSeen = now
+		if !m.IsRecordedHolder() {
+			m.acquired = time.Time{}
+		}
+		switch {
+		case r.Released():
+			m.wait = 0
+		case r.Holder != "", r.Duration > 0, old.Holder != "":
+			// If there is no holder, another client has removed its name, and it
+			// may still be working.
+			m.wait = max(r.Duration, m.times.Duration)
+		}
+	}
+
+	// A record with the time of the last Acquire acknowledges that write,
+	// whether it comes from a response or from the watch.
+	switch {
+	case !m.IsRecordedHolder():
+		m.holdsFrom = time.Time{}
+	case !m.renewed.IsZero() && r.Renewed.Equal(renewalTime(m.renewed)):
+		m.updateLayoutAgreement(m.renewed, r)
+		m.holdsFrom = m.renewed
+	}
+}

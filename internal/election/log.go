@@ -1,0 +1,109 @@
+package election
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/gocampus/hark/internal/election/membership"
+)
+
+// maxWaitingLogs bounds the lines that wait for a slow Logger.
+const maxWaitingLogs = 1000
+
+// startLogging starts a goroutine that passes the queued lines to logger. stop
+// waits until the last line is written, but for a second at most. The caller
+// must hold mu for startLogging, and must not hold it for stop.
+func (e *Elector) startLogging(logger *slog.Logger) (stop func()) {
+	lines := e.logs
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		ctx := context.Background()
+		handler := logger.Handler()
+		for line := range lines {
+			if handler.Enabled(ctx, line.Level) {
+				_ = handler.Handle(ctx, line) // as slog.Logger does
+			}
+		}
+	}()
+
+	return func() {
+		// Take the channel away before closing it, so that nothing sends on it.
+		e.mu.Lock()
+		e.logs = nil
+		e.mu.Unlock()
+		close(lines)
+		select {
+		case <-done:
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+// log queues a line about the Lease. The caller holds mu.
+func (s *shard) log(level slog.Level, message string, args ...any) {
+	line := slog.NewRecord(time.Now(), level, message, 0)
+	line.Add("lease", s.String())
+	line.Add(args...)
+
+	// Drop the line if the buffer is full. A blocked Logger must not delay a
+	// renewal.
+	select {
+	case s.logs <- line:
+	default:
+	}
+}
+
+// logMove queues a line about a move from one process to another. The caller
+// holds mu.
+func (s *shard) logMove(move *membership.Move) {
+	if move.From != "" {
+		s.log(slog.LevelInfo, "lease has moved", "from", move.From, "to", move.To,
+			"at", move.Time, "reason", move.Reason.Message())
+	}
+}
+
+// logStatusChange queues a line about the change since the last status. The
+// caller holds mu.
+func (s *shard) logStatusChange(status membership.LeaseStatus) {
+	log := s.log
+
+	// A problem is logged once, and again only if it has gone away in between.
+	if status.Reason == "" {
+		s.logged = ""
+	}
+	if s.notReadyReason() == nil || !status.Working {
+		s.loggedOffer = false
+	}
+
+	before := s.lastStatus
+	stoppedWorking := before.Working && !status.Working
+	handedOver := s.machine.Draining() && s.machine.ActiveWork() == 0
+	newHolder := status.Holder != before.Holder && status.Holder != ""
+	switch {
+	case status.Working && !before.Working:
+		log(slog.LevelInfo, "lease acquired, working", "identity", status.Holder)
+	case stoppedWorking && handedOver:
+		log(slog.LevelInfo, "lease released",
+			"reason", s.releaseReason(s.machine.Record()).Message())
+	case stoppedWorking:
+		log(slog.LevelWarn, "lease lost, runs are suspended",
+			"holder", status.Holder, "reason", status.Message,
+			"hint",
+			"they resume with the Lease; if this recurs, check the latency of the API server and the CPU limit of the pod")
+	case s.err != nil && status.Message != s.logged:
+		// Compare with the last line and not with the last status, because reads
+		// may succeed between writes that fail.
+		s.logged = status.Message
+		log(slog.LevelWarn, "lease cannot be used, retrying", "reason", status.Message,
+			"hint", "a single timeout is harmless; RBAC must allow get, create and update on leases")
+	case status.Working && status.Message == notSynced && !s.loggedOffer:
+		s.loggedOffer = true
+		log(slog.LevelWarn, "caches are not synced, offering the lease to other replicas",
+			"reason", s.notReadyReason(),
+			"hint", "fix the watch that fails")
+	case newHolder && !status.Working:
+		log(slog.LevelInfo, "standing by", "holder", status.Holder)
+	}
+}

@@ -1,0 +1,110 @@
+package election
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/validate/content"
+	"k8s.io/apimachinery/pkg/util/rand"
+
+	"github.com/gocampus/hark/internal/election/lease"
+)
+
+// Options configure an Elector. The fields are documented at the public
+// replicas.Options, which is converted to this type.
+type Options struct {
+	Namespace     string
+	Name          string
+	Identity      string
+	Shards        int
+	ByNamespace   bool
+	DivideCache   bool
+	LeaseDuration time.Duration
+	RenewDeadline time.Duration
+	RetryPeriod   time.Duration
+	Logger        *slog.Logger
+}
+
+const maxShards = 100
+
+// withDefaults returns o with the default of each option that is not set, except
+// for Identity.
+func (o Options) withDefaults() Options {
+	o.Namespace = cmp.Or(o.Namespace, podNamespace())
+	o.Shards = cmp.Or(o.Shards, 1)
+	o.LeaseDuration = cmp.Or(o.LeaseDuration, 15*time.Second)
+	o.RenewDeadline = cmp.Or(o.RenewDeadline, 10*time.Second)
+	o.RetryPeriod = cmp.Or(o.RetryPeriod, 2*time.Second)
+	return o
+}
+
+func (o Options) times() lease.Times {
+	return lease.Times{Duration: o.LeaseDuration, Deadline: o.RenewDeadline, Retry: o.RetryPeriod}
+}
+
+// Validate returns an error if Name is missing, an option is invalid, or the
+// times do not fit together. It needs no client, so a program can check its
+// flags before it connects. New calls it.
+func (o Options) Validate() error {
+	o = o.withDefaults()
+
+	if o.Name == "" {
+		return errors.New("replicas: Options.Name is missing: name the Lease that all replicas share")
+	}
+
+	// The name must also be valid with the suffix of the highest possible shard.
+	for _, name := range []string{o.Name, o.Name + "-99"} {
+		if wrong := content.IsDNS1123Subdomain(name); len(wrong) > 0 {
+			return fmt.Errorf("replicas: Options.Name: %q cannot be the name of a Lease: %s",
+				name, strings.Join(wrong, ", "))
+		}
+	}
+	if wrong := content.IsDNS1123Label(o.Namespace); len(wrong) > 0 {
+		return fmt.Errorf("replicas: Options.Namespace: %q cannot be a namespace: %s",
+			o.Namespace, strings.Join(wrong, ", "))
+	}
+
+	if o.Shards < 1 || o.Shards > maxShards {
+		return fmt.Errorf("replicas: Options.Shards is %d, it must be from 1 to %d",
+			o.Shards, maxShards)
+	}
+	if o.DivideCache && !o.ByNamespace {
+		return errors.New("replicas: Options.DivideCache needs Options.ByNamespace, so that an object and its children are in one shard")
+	}
+	if err := o.times().Check(); err != nil {
+		return fmt.Errorf("replicas: Options: %w", err)
+	}
+	return nil
+}
+
+// newIdentity returns the name of the pod or host, with random characters that
+// make it unique.
+func newIdentity() string {
+	host, _ := os.Hostname()
+	name := cmp.Or(os.Getenv("POD_NAME"), host)
+	return strings.TrimPrefix(name+"_"+rand.String(10), "_")
+}
+
+// shardLayout says how the keys are divided. Processes with different layouts do
+// not work at the same time.
+func (o Options) shardLayout() string {
+	switch {
+	case o.Shards == 1:
+		return ""
+	case o.ByNamespace:
+		return strconv.Itoa(o.Shards) + " by namespace"
+	}
+	return strconv.Itoa(o.Shards)
+}
+
+// podNamespace returns the namespace that a pod's service account is mounted with.
+func podNamespace() string {
+	raw, _ := os.ReadFile("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
+	return cmp.Or(strings.TrimSpace(string(raw)), "default")
+}
