@@ -45,7 +45,8 @@ type Options struct {
 	DivideCache bool
 
 	// LeaseDuration is how long a Lease must stay unchanged before another
-	// process may take it: 15 s by default.
+	// process may take it: 15 s by default. It must be at least RenewDeadline
+	// plus RetryPeriod.
 	LeaseDuration time.Duration
 
 	// RenewDeadline is how long the leader may keep reconciling without renewing
@@ -55,7 +56,7 @@ type Options struct {
 	RenewDeadline time.Duration
 
 	// RetryPeriod is the time between two attempts to acquire or renew a Lease:
-	// 2 s by default.
+	// 2 s by default. It must be at most a third of RenewDeadline.
 	RetryPeriod time.Duration
 
 	// Logger for changes of the holder and for failures; nil means that of the
@@ -93,7 +94,7 @@ func New(client *kube.Client, o Options) (*Elector, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Elector{opaque.Wrap(elector)}, nil
+	return &Elector{handle: opaque.Wrap(elector)}, nil
 }
 
 // Run acquires and renews Leases for the controllers of the Elector until ctx

@@ -7,67 +7,53 @@ import (
 	"github.com/gocampus/hark/internal/election/lease"
 )
 
-// A process leaves a free Lease to others for delayPerLease times the number of
-// Leases that it has. So processes with fewer Leases come first.
+// This file spreads the Leases over the processes. There is no coordinator: each
+// process looks at the holders of all Leases, and decides which one to ask for,
+// which to hand over, and how long to leave a free one to others.
+
 const (
+	// A process leaves a free Lease to others for delayPerLease times the number
+	// of Leases that it holds, up to maxDelay. So processes with fewer Leases
+	// come first.
 	delayPerLease = 10 * time.Millisecond
 	maxDelay      = 50 * time.Millisecond
+
+	// unreadyDelay is added to that if not all members of the process are ready.
+	unreadyDelay = 5 * time.Second
 )
 
-// unreadyDelay is how long a process leaves a free Lease to others if only some
-// of its members are ready.
-const unreadyDelay = 5 * time.Second
-
-// balance asks other processes for Leases, and gives some away, so that all
-// processes have the same number. A process that is not ready gives all away when
-// one is wanted. The caller holds mu.
+// balance decides which Leases to ask for and to hand over, and tells the
+// machine of each shard. The caller holds mu.
 func (e *Elector) balance(now time.Time) {
 	if e.stopping {
 		return
 	}
 
 	claims := make([]lease.Claim, len(e.shards))
-	held := 0
-	wanted := false // another process asks for a Lease of this one
 	for i, s := range e.shards {
 		claims[i] = s.claim(now)
-		if claims[i].Holder == e.options.Identity {
-			held++
-		}
-		if s.machine.IsRecordedHolder() && claims[i].Wanted != "" {
-			wanted = true
-		}
 	}
-
-	ready := e.notReadyReason() == nil
-	giveAll := wanted && !ready
 	give, ask := lease.Balance(e.options.Identity, claims)
-	delay := min(time.Duration(held)*delayPerLease, maxDelay)
+	delay := e.acquireDelay(claims)
+
+	// A process that is not ready gives all its Leases away when one is wanted.
+	giveAll := e.notReadyReason() != nil && slices.ContainsFunc(e.shards, (*shard).isRequested)
 
 	// With another layout this process can use only the first Lease, so there is
 	// nothing to balance.
-	differs := e.layoutDiffers()
-	if differs {
+	layoutDiffers := e.layoutDiffers()
+	if layoutDiffers {
 		give = nil
 		ask = -1
-		if !e.shards[0].machine.Record().Acquired.IsZero() {
-			// Leave the Lease first to the processes that agree with its layout.
-			delay = e.times.Retry
-		}
-	}
-	if !ready {
-		delay += unreadyDelay
 	}
 
-	// Pass the decisions to the machines, and wake only the shards that they
-	// change.
 	for i, s := range e.shards {
 		before := s.machine
 		s.machine.SetAcquireDelay(delay)
 		s.machine.SetWanted(i == ask)
 
 		surplus := slices.Contains(give, i)
-		awaitsLayout := differs && i > 0
+		awaitsLayout := layoutDiffers && i > 0
 		yields := giveAll && s.machine.IsRecordedHolder()
 		switch {
 		case surplus, awaitsLayout, yields:
@@ -75,11 +61,41 @@ func (e *Elector) balance(now time.Time) {
 		case s.machine.Drained():
 			s.machine.Resume()
 		}
+
+		// Wake only the shards for which something changed.
 		if s.machine != before {
 			s.updateTerm(now)
 			s.wakeUp()
 		}
 	}
+}
+
+// acquireDelay returns how long this process leaves a free Lease to others. The
+// caller holds mu.
+func (e *Elector) acquireDelay(claims []lease.Claim) time.Duration {
+	held := 0
+	for _, claim := range claims {
+		if claim.Holder == e.options.Identity {
+			held++
+		}
+	}
+	delay := min(time.Duration(held)*delayPerLease, maxDelay)
+
+	firstWasHeld := !e.shards[0].machine.Record().Acquired.IsZero()
+	if e.layoutDiffers() && firstWasHeld {
+		// Leave the Lease first to the processes that agree with its layout.
+		delay = e.times.Retry
+	}
+	if e.notReadyReason() != nil {
+		delay += unreadyDelay
+	}
+	return delay
+}
+
+// isRequested reports whether this process holds the Lease, and another one asks
+// for it. The caller holds mu.
+func (s *shard) isRequested() bool {
+	return s.machine.IsRecordedHolder() && s.machine.Record().Wanted != ""
 }
 
 // layoutDiffers reports whether the first Lease says that the keys are divided in

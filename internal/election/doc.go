@@ -6,4 +6,15 @@
 // package sends the requests. A controller joins the Elector through the
 // interfaces of package membership, and gets a term for each Lease that the
 // process holds.
+//
+// These words recur:
+//
+//   - A shard is a part of the keys, with the Lease that guards it. Plain leader
+//     election has one shard.
+//   - The layout says how the keys are divided into shards. It is stored in the
+//     first Lease, and a process works only while its own layout matches.
+//   - A member is a controller, or other work that needs the Leases.
+//   - A term is one uninterrupted right to work on a shard.
+//   - A hand-over is the planned end of a term: the members finish their work,
+//     and then the Lease is released.
 package election

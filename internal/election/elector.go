@@ -1,6 +1,7 @@
 package election
 
 import (
+	"cmp"
 	"errors"
 	"hash/fnv"
 	"log/slog"
@@ -21,32 +22,34 @@ var ErrLeaseLost = errors.New("replicas: the lease was not renewed in time")
 // planned failover, in which its shard moves to another process.
 var ErrHandedOver = errors.New("replicas: the lease is handed over to another process, and the reconcile has not ended in time")
 
-// Elector holds the Leases of one process, and gives its members a term for each
-// Lease that it acquires. It is safe for concurrent use.
+// Elector holds the Leases of one process, one for each shard of the keys. Run
+// acquires and renews them. Controllers Join it as members, and are called for
+// each "term", which is a period in which the process holds a Lease without
+// interruption. An Elector is safe for concurrent use.
 type Elector struct {
 	client  *leaseClient
 	options Options
 	times   lease.Times
-	shards  []*shard // at least one; the Lease of the first has the layout
+	shards  []*shard // at least one; the first Lease stores Options.shardLayout
 
 	mu sync.Mutex // guards the fields below, and the state of the shards
 
-	// logs has the lines that wait for the Logger. It is nil between elections,
+	// logs holds the lines that wait for the Logger. It is nil between elections,
 	// so those lines are dropped.
 	logs chan slog.Record
 
 	// election is the current or the last one, and nil before the first Run.
 	election *election
 
-	// members has the members that have not left, the oldest first.
+	// members holds the members that have not left, the oldest first.
 	members []*member
 
 	// stopping is set from the end of the last context of Run until the next
-	// election. All machines drain then.
+	// election. Meanwhile no new work begins, and the Leases are released.
 	stopping bool
 
-	// active is the number of shards whose run has not returned.
-	active int
+	// runningShards is the number of shards whose run has not returned.
+	runningShards int
 
 	// moves is Status.Moves. Its elements never change.
 	moves []membership.Move
@@ -56,8 +59,8 @@ type Elector struct {
 }
 
 // New returns the Elector of one program. It sends nothing before Run. It
-// returns an error if an option is invalid, or if the client's configuration gives
-// no connection.
+// returns an error if an option is invalid, or if the client's configuration is
+// unusable.
 func New(client *kube.Client, o Options) (*Elector, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
@@ -97,12 +100,17 @@ func (e *Elector) ShardOf(k watch.Key) int {
 	// Hash only the namespace. A cluster-scoped object is hashed like a
 	// namespace of its name, so that a Namespace is in the same shard as its
 	// objects.
-	if e.options.ByNamespace && k.Namespace != "" {
-		k.Name = ""
-	} else if e.options.ByNamespace {
-		k = watch.Key{Namespace: k.Name}
+	if e.options.ByNamespace {
+		k = watch.Key{Namespace: cmp.Or(k.Namespace, k.Name)}
 	}
 
+	// The high word of the product scales the hash to the number of shards.
+	index, _ := bits.Mul64(hashKey(k), uint64(len(e.shards)))
+	return int(index)
+}
+
+// hashKey returns a hash of k that is the same in all processes.
+func hashKey(k watch.Key) uint64 {
 	hash := fnv.New64a()
 	_, _ = hash.Write([]byte(k.Namespace + "\x00" + k.Name + "\x00"))
 	h := hash.Sum64()
@@ -111,8 +119,5 @@ func (e *Elector) ShardOf(k watch.Key) int {
 	// MurmurHash3 spread them.
 	h = (h ^ h>>33) * 0xff51afd7ed558ccd
 	h = (h ^ h>>33) * 0xc4ceb9fe1a85ec53
-
-	// The high word of the product scales the hash to the number of shards.
-	i, _ := bits.Mul64(h^h>>33, uint64(len(e.shards)))
-	return int(i)
+	return h ^ h>>33
 }

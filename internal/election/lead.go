@@ -6,8 +6,10 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
-// Lead is like Run, with a member that is always ready and calls work for each
-// of its terms. The public replicas.Elector.Lead states the contract.
+// Lead is like Run, and calls work each time this process gets the Lease of a
+// shard. It joins the Elector as a member that is always ready, and merges the
+// ways in which leadership can end into the one context of work. The public
+// replicas.Elector.Lead states the contract.
 func (e *Elector) Lead(ctx context.Context, work func(ctx context.Context, shard int)) error {
 	m := e.Join(func(termCtx context.Context, t *membership.Term) {
 		workCtx, cancel := context.WithCancelCause(ctx)

@@ -7,10 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gocampus/hark/internal/informer/listwatch"
-	"github.com/gocampus/hark/internal/informer/reflector"
-	"github.com/gocampus/hark/kube"
-
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -19,26 +15,36 @@ import (
 
 	"github.com/gocampus/hark/internal/election/lease"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/kube"
 )
 
+// This file is the I/O of the election: it sends the requests of a lease.Machine
+// to the API server, and converts between Lease objects and lease.Records.
+
+// leaseKind describes Leases, so that watching them needs no discovery.
 var leaseKind = kube.Kind{
 	GVR:        coordinationv1.SchemeGroupVersion.WithResource("leases"),
 	GVK:        coordinationv1.SchemeGroupVersion.WithKind("Lease"),
 	Singular:   "lease",
-	Namespaced: true, Protobuf: true, Watchable: true,
+	Namespaced: true,
+	Protobuf:   true,
+	Watchable:  true,
 }
 
 // Annotations of a Lease.
 const (
-	// wantedBy is the identity of a process that asks the holder for the Lease.
-	wantedBy = "hark.gocampus.github.io/wanted-by"
+	// wantedByAnnotation names a process that asks the holder for the Lease.
+	wantedByAnnotation = "hark.gocampus.github.io/wanted-by"
 
-	// layout says how the keys are divided. Only the first Lease has it.
-	layout = "hark.gocampus.github.io/shards"
+	// layoutAnnotation says how the keys are divided into shards. Only the first
+	// Lease has it.
+	layoutAnnotation = "hark.gocampus.github.io/shards"
 
-	// holderState is a lease.State and the renewTime that it belongs to.
+	// stateAnnotation is a lease.State and the renewTime that it belongs to.
 	// client-go keeps annotations when it takes a Lease, but changes that time.
-	holderState = "hark.gocampus.github.io/holder-state"
+	stateAnnotation = "hark.gocampus.github.io/holder-state"
 )
 
 // leaseClient reads, writes and watches Leases of one namespace.
@@ -49,7 +55,7 @@ type leaseClient struct {
 }
 
 // newLeaseClient returns a client that uses the transport of client, without its
-// rate limit.
+// rate limit, so that a renewal does not wait behind other requests.
 func newLeaseClient(client *kube.Client, namespace string) (*leaseClient, error) {
 	config := client.Config()
 	config.QPS = -1
@@ -106,23 +112,28 @@ func (c *leaseClient) do(
 		}
 		call = c.rest.Post()
 	}
-	setAnnotation(object, wantedBy, request.Record.Wanted)
-	setAnnotation(object, layout, request.Record.Layout)
-
-	// A process that only asks for the Lease leaves the holder's fields alone.
-	if request.Action != lease.Ask {
-		setRecord(&object.Spec, request.Record)
-		delete(object.Annotations, holderState)
-		if state := request.Record.State; state != "" {
-			setAnnotation(object, holderState, string(state)+stateSuffix(request.Record))
-		}
-	}
+	applyWrite(object, request)
 
 	answer := &coordinationv1.Lease{}
 	return answer, c.send(ctx, call.Body(object), answer)
 }
 
-// stateSuffix returns the end of the annotation holderState, which ties the
+// applyWrite changes object as the request says.
+func applyWrite(object *coordinationv1.Lease, request lease.Request) {
+	setAnnotation(object, wantedByAnnotation, request.Record.Wanted)
+	setAnnotation(object, layoutAnnotation, request.Record.Layout)
+
+	// A process that only asks for the Lease leaves the holder's fields alone.
+	if request.Action != lease.Ask {
+		setRecord(&object.Spec, request.Record)
+		delete(object.Annotations, stateAnnotation)
+		if state := request.Record.State; state != "" {
+			setAnnotation(object, stateAnnotation, string(state)+stateSuffix(request.Record))
+		}
+	}
+}
+
+// stateSuffix returns the end of the stateAnnotation, which ties the
 // state to one renewal.
 func stateSuffix(r lease.Record) string {
 	return " at " + r.Renewed.UTC().Format(metav1.RFC3339Micro)
@@ -141,7 +152,11 @@ func setAnnotation(object *coordinationv1.Lease, name, value string) {
 func (c *leaseClient) send(
 	ctx context.Context, r *rest.Request, answer *coordinationv1.Lease,
 ) error {
-	return r.Namespace(c.namespace).Resource(leaseKind.GVR.Resource).MaxRetries(0).Do(ctx).Into(answer)
+	return r.Namespace(c.namespace).
+		Resource(leaseKind.GVR.Resource).
+		MaxRetries(0).
+		Do(ctx).
+		Into(answer)
 }
 
 // isGone reports whether a write was refused because the Lease does not exist
@@ -157,8 +172,8 @@ func recordOf(object *coordinationv1.Lease) lease.Record {
 	version, _ := strconv.ParseUint(object.ResourceVersion, 10, 64) // the API promises a number
 	r := lease.Record{
 		Version: version,
-		Wanted:  object.Annotations[wantedBy],
-		Layout:  object.Annotations[layout],
+		Wanted:  object.Annotations[wantedByAnnotation],
+		Layout:  object.Annotations[layoutAnnotation],
 	}
 
 	spec := object.Spec
@@ -179,7 +194,7 @@ func recordOf(object *coordinationv1.Lease) lease.Record {
 	}
 
 	// A state that was written for another renewal no longer applies.
-	if state, ok := strings.CutSuffix(object.Annotations[holderState], stateSuffix(r)); ok {
+	if state, ok := strings.CutSuffix(object.Annotations[stateAnnotation], stateSuffix(r)); ok {
 		r.State = lease.State(state)
 	}
 	return r

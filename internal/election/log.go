@@ -8,6 +8,10 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
+// This file logs the events of an election. They occur under Elector.mu, where
+// a Logger that blocks would keep the Leases from being renewed. So the lines go
+// into a buffer, and a separate goroutine writes them.
+
 // maxWaitingLogs bounds the lines that wait for a slow Logger.
 const maxWaitingLogs = 1000
 
@@ -34,6 +38,7 @@ func (e *Elector) startLogging(logger *slog.Logger) (stop func()) {
 		e.logs = nil
 		e.mu.Unlock()
 		close(lines)
+
 		select {
 		case <-done:
 		case <-time.After(time.Second):
@@ -67,11 +72,9 @@ func (s *shard) logMove(move *membership.Move) {
 // logStatusChange queues a line about the change since the last status. The
 // caller holds mu.
 func (s *shard) logStatusChange(status membership.LeaseStatus) {
-	log := s.log
-
 	// A problem is logged once, and again only if it has gone away in between.
 	if status.Reason == "" {
-		s.logged = ""
+		s.loggedFailure = ""
 	}
 	if s.notReadyReason() == nil || !status.Working {
 		s.loggedOffer = false
@@ -81,29 +84,29 @@ func (s *shard) logStatusChange(status membership.LeaseStatus) {
 	stoppedWorking := before.Working && !status.Working
 	handedOver := s.machine.Draining() && s.machine.ActiveWork() == 0
 	newHolder := status.Holder != before.Holder && status.Holder != ""
+	leadsUnsynced := status.Working && status.Message == notSynced
+
 	switch {
 	case status.Working && !before.Working:
-		log(slog.LevelInfo, "lease acquired, working", "identity", status.Holder)
+		s.log(slog.LevelInfo, "lease acquired, working", "identity", status.Holder)
 	case stoppedWorking && handedOver:
-		log(slog.LevelInfo, "lease released",
+		s.log(slog.LevelInfo, "lease released",
 			"reason", s.releaseReason(s.machine.Record()).Message())
 	case stoppedWorking:
-		log(slog.LevelWarn, "lease lost, runs are suspended",
+		s.log(slog.LevelWarn, "lease lost, runs are suspended",
 			"holder", status.Holder, "reason", status.Message,
-			"hint",
-			"they resume with the Lease; if this recurs, check the latency of the API server and the CPU limit of the pod")
-	case s.err != nil && status.Message != s.logged:
+			"hint", "they resume with the Lease; if this recurs, check the latency of the API server and the CPU limit of the pod")
+	case s.err != nil && status.Message != s.loggedFailure:
 		// Compare with the last line and not with the last status, because reads
 		// may succeed between writes that fail.
-		s.logged = status.Message
-		log(slog.LevelWarn, "lease cannot be used, retrying", "reason", status.Message,
+		s.loggedFailure = status.Message
+		s.log(slog.LevelWarn, "lease cannot be used, retrying", "reason", status.Message,
 			"hint", "a single timeout is harmless; RBAC must allow get, create and update on leases")
-	case status.Working && status.Message == notSynced && !s.loggedOffer:
+	case leadsUnsynced && !s.loggedOffer:
 		s.loggedOffer = true
-		log(slog.LevelWarn, "caches are not synced, offering the lease to other replicas",
-			"reason", s.notReadyReason(),
-			"hint", "fix the watch that fails")
+		s.log(slog.LevelWarn, "caches are not synced, offering the lease to other replicas",
+			"reason", s.notReadyReason(), "hint", "fix the watch that fails")
 	case newHolder && !status.Working:
-		log(slog.LevelInfo, "standing by", "holder", status.Holder)
+		s.log(slog.LevelInfo, "standing by", "holder", status.Holder)
 	}
 }

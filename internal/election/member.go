@@ -10,7 +10,10 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
-// member implements membership.Member.
+// member is a controller, or other work, that runs under the Leases of an
+// Elector. It implements membership.Member. The readiness of all members
+// together decides whether the process competes for Leases or offers its own to
+// others.
 type member struct {
 	elector *Elector
 	lead    func(context.Context, *membership.Term)
@@ -28,10 +31,11 @@ type member struct {
 	// make the process unready.
 	newcomer bool
 
-	// terms has the last term of each shard that the member got, or nil.
+	// terms holds, for each shard, the last term that the member got, or nil.
 	terms []*memberTerm
 }
 
+// These errors are the reasons for not being ready that no member reports itself.
 var (
 	errStarting = errors.New("a controller waits for the first list of a kind")
 	errNoMember = errors.New("no controller or other member is running")
@@ -39,8 +43,9 @@ var (
 
 // Join adds a member, which is not ready at first.
 //
-// lead is called for each term, in a goroutine of its own. A member gets the
-// terms of the Leases that the process holds as soon as it is ready. The context
+// lead is called in a new goroutine for each term, which is a period in which
+// the process holds one Lease without interruption. A member gets the terms of
+// the Leases that the process already holds as soon as it is ready. The context
 // ends with the cause ErrLeaseLost when the right to work ends. In a hand-over
 // the Lease is renewed until the lead calls of all members have returned. The
 // next term of a shard also waits for them.
@@ -76,7 +81,7 @@ func (m *member) Leave() {
 	}
 
 	// This comes first, so that a process that is stopping does not mark its
-	// Leases as not ready for want of members.
+	// Leases as not ready because it has no members left.
 	e.stopIfUnused()
 	e.updateReadiness()
 	e.mu.Unlock()

@@ -8,29 +8,37 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
+// This file works out when and why a Lease moved to another holder, for the log
+// and the status. The election itself does not depend on it. A Lease does not
+// store the reason, so it is inferred from successive records:
+//
+//	held by A → released → held by B                A stopped
+//	held by A, wanted by B → released → held by B   balancing, or A was not ready
+//	held by A → held by B, a LeaseDuration later    the Lease expired
+
 // holderHistory is what a process remembers about the holders of a Lease, to
 // explain its next move.
 type holderHistory struct {
-	record lease.Record // the newest one that noteMove has seen
-	holder string       // the last one that was named
+	record lease.Record // the newest one that recordMove has seen
+	holder string       // the last holder that a record named
 	since  time.Time    // when that holder took the Lease
 
-	// answered is shard.answered at the last call of noteMove. Any record that
+	// answered is shard.answered at the last call of recordMove. Any record that
 	// follows was written after it.
 	answered time.Time
 
-	// gaveWay is set while another process asks for the Lease, if the holder has
-	// been NotReady during that time.
-	gaveWay bool
+	// askedWhileNotReady is set while another process asks for the Lease, if the
+	// holder was NotReady during that time.
+	askedWhileNotReady bool
 
 	// release is why the Lease was last released.
 	release membership.MoveReason
 }
 
-// noteMove compares the newest record with the one before. If the holder has
+// recordMove compares the newest record with the one before. If the holder has
 // changed, it records the move and returns it. Otherwise it returns nil. The
 // caller holds mu.
-func (s *shard) noteMove(now time.Time) *membership.Move {
+func (s *shard) recordMove(now time.Time) *membership.Move {
 	h := &s.history
 	next := s.machine.Record()
 	old := h.record
@@ -44,13 +52,14 @@ func (s *shard) noteMove(now time.Time) *membership.Move {
 	// the first shows the reason, so remember it for the second.
 	h.record = next
 	wasNotReady := next.State == lease.NotReady || old.State == lease.NotReady
-	h.gaveWay = next.Wanted != "" && (h.gaveWay || wasNotReady)
+	h.askedWhileNotReady = next.Wanted != "" && (h.askedWhileNotReady || wasNotReady)
 	if next.Released() && !old.Released() {
 		h.release = s.releaseReason(next)
 	}
 
 	isSame := next.Holder == old.Holder && next.Acquired.Equal(old.Acquired)
-	if next.Missing || next.Holder == "" || isSame {
+	isFree := next.Missing || next.Holder == ""
+	if isFree || isSame {
 		return nil
 	}
 
@@ -63,7 +72,7 @@ func (s *shard) noteMove(now time.Time) *membership.Move {
 	}
 	h.holder = next.Holder
 	if isFirstSight := old == (lease.Record{}); isFirstSight {
-		// The holder was there before this process looked, which is no move.
+		// The holder was there before this process looked, which is not a move.
 		h.since = next.Acquired
 		return nil
 	}
@@ -82,8 +91,8 @@ func moveTime(old, next lease.Record, answered, now time.Time) time.Time {
 	// exception is after a release, which sets Acquired too, perhaps to the same
 	// time.
 	followsRelease := old.Holder == "" && !next.Renewed.Equal(old.Renewed)
-	isEdited := next.Acquired.IsZero() || next.Acquired.Equal(old.Acquired) && !followsRelease
-	if isEdited {
+	keptOldTime := next.Acquired.Equal(old.Acquired) && !followsRelease
+	if next.Acquired.IsZero() || keptOldTime {
 		return now
 	}
 
@@ -91,11 +100,12 @@ func moveTime(old, next lease.Record, answered, now time.Time) time.Time {
 	return earliest(slices.MaxFunc(notBefore, time.Time.Compare), now)
 }
 
-// addMove keeps the last moves: enough for a failover of all shards, and the
-// balancing that follows. The caller holds mu.
+// addMove appends a move and drops the oldest ones. It keeps enough for a
+// failover of all shards, and the balancing that follows. The caller holds mu.
 func (e *Elector) addMove(move membership.Move) {
 	maxMoves := max(20, 2*len(e.shards))
-	e.moves = append(e.moves[max(0, len(e.moves)+1-maxMoves):], move)
+	excess := max(0, len(e.moves)+1-maxMoves)
+	e.moves = append(e.moves[excess:], move)
 }
 
 // releaseReason infers from a record why its holder gave the Lease up.
@@ -107,7 +117,7 @@ func (s *shard) releaseReason(released lease.Record) membership.MoveReason {
 		return membership.MoveNotReady
 	case released.Wanted == "":
 		return membership.MoveReleased
-	case s.history.gaveWay, !isSharded:
+	case s.history.askedWhileNotReady, !isSharded:
 		// A single Lease is asked for only if its holder is not ready.
 		return membership.MoveNotReady
 	}
@@ -118,7 +128,8 @@ func (s *shard) releaseReason(released lease.Record) membership.MoveReason {
 func (s *shard) moveReason(old, next lease.Record) membership.MoveReason {
 	// If this process is the new holder, old is the very record that it has
 	// replaced. Otherwise it may have missed a release in between, unless the
-	// times fit an expiry.
+	// times fit an expiry: the Lease was idle for about its duration, plus at most
+	// the time for which a process leaves a free Lease to others.
 	idle := next.Acquired.Sub(old.Renewed)
 	fitsExpiry := idle > old.Duration-time.Second &&
 		idle < old.Duration+unreadyDelay+s.times.Retry

@@ -31,6 +31,7 @@ type Options struct {
 	Logger        *slog.Logger
 }
 
+// maxShards is the highest valid Options.Shards.
 const maxShards = 100
 
 // withDefaults returns o with the default of each option that is not set, except
@@ -59,7 +60,8 @@ func (o Options) Validate() error {
 	}
 
 	// The name must also be valid with the suffix of the highest possible shard.
-	for _, name := range []string{o.Name, o.Name + "-99"} {
+	longest := o.Name + "-" + strconv.Itoa(maxShards-1)
+	for _, name := range []string{o.Name, longest} {
 		if wrong := content.IsDNS1123Subdomain(name); len(wrong) > 0 {
 			return fmt.Errorf("replicas: Options.Name: %q cannot be the name of a Lease: %s",
 				name, strings.Join(wrong, ", "))
@@ -86,13 +88,14 @@ func (o Options) Validate() error {
 // newIdentity returns the name of the pod or host, with random characters that
 // make it unique.
 func newIdentity() string {
-	host, _ := os.Hostname()
+	host, _ := os.Hostname() // the random part is enough if this fails
 	name := cmp.Or(os.Getenv("POD_NAME"), host)
 	return strings.TrimPrefix(name+"_"+rand.String(10), "_")
 }
 
-// shardLayout says how the keys are divided. Processes with different layouts do
-// not work at the same time.
+// shardLayout returns the text by which the first Lease says how the keys are
+// divided into shards. Processes with different layouts do not work
+// at the same time.
 func (o Options) shardLayout() string {
 	switch {
 	case o.Shards == 1:
@@ -103,7 +106,8 @@ func (o Options) shardLayout() string {
 	return strconv.Itoa(o.Shards)
 }
 
-// podNamespace returns the namespace that a pod's service account is mounted with.
+// podNamespace returns the namespace of the pod in which this process runs, or
+// "default" outside of a pod.
 func podNamespace() string {
 	raw, _ := os.ReadFile("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
 	return cmp.Or(strings.TrimSpace(string(raw)), "default")

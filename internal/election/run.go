@@ -16,14 +16,17 @@ import (
 	"github.com/gocampus/hark/internal/logs"
 )
 
-// election is the work of an Elector for calls of Run that overlap. It lasts
-// until the Leases are released.
+// election is one period in which an Elector competes for its Leases. Several
+// parts of a program may call Run on the same Elector. The first of these
+// "users" starts an election, and the others join it. When the last one leaves,
+// the election releases the Leases and ends. A later Run starts a new one.
 type election struct {
-	// users has the Done channel of each call of Run that takes part. Elector.mu
+	// users holds the Done channel of each call of Run that takes part. Elector.mu
 	// guards it.
 	users []<-chan struct{}
-	done  chan struct{} // closed when all goroutines of the election have ended
-	err   error         // set before done is closed
+
+	done chan struct{} // closed when all goroutines of the election have ended
+	err  error         // set before done is closed
 }
 
 // Run takes part in the election until ctx ends. Calls that overlap share one
@@ -43,7 +46,8 @@ func (e *Elector) Run(ctx context.Context) error {
 	}
 
 	<-ctx.Done()
-	if last := e.removeUser(ctx, current); !last {
+	last := e.removeUser(ctx, current)
+	if !last {
 		return nil
 	}
 
@@ -97,7 +101,8 @@ func (e *Elector) stopIfUnused() {
 
 	e.stopping = true
 	for _, s := range e.shards {
-		// A release with the mark NotReady would tell the others a wrong reason.
+		// If the released Lease said lease.NotReady, other processes would report
+		// that as the reason for the failover, and not the shutdown.
 		s.machine.SetReady(true)
 		s.machine.Drain()
 		s.updateTerm(time.Now())
@@ -111,14 +116,15 @@ func (e *Elector) startElection(ctx context.Context) {
 	started := &election{done: make(chan struct{})}
 	e.election = started
 	e.stopping = false
-	e.active = len(e.shards)
+	e.runningShards = len(e.shards)
 	e.logs = make(chan slog.Record, maxWaitingLogs)
 	for _, s := range e.shards {
 		s.reset()
 	}
 	e.updateReadiness()
 
-	stopLogging := e.startLogging(logs.Adapt(cmp.Or(e.options.Logger, logs.FromContext(ctx))))
+	logger := logs.Adapt(cmp.Or(e.options.Logger, logs.FromContext(ctx)))
+	stopLogging := e.startLogging(logger)
 	go func() {
 		started.err = e.runShards(ctx)
 		e.client.client.CloseIdle()
@@ -158,6 +164,6 @@ func (e *Elector) runShards(ctx context.Context) error {
 func (e *Elector) markShardEnded() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.active--
+	e.runningShards--
 	e.shards[0].wakeUp()
 }

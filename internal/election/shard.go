@@ -15,11 +15,18 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 )
 
-// shard is a part of the keys, with its Lease.
+// shard is a part of the keys, with the Lease that guards it. It connects a
+// lease.Machine, which makes the decisions, to the API server and the clock:
+//
+//   - run asks the machine for requests, and sleeps until the next one is due.
+//   - sendRequest sends one of them, in a goroutine of its own.
+//   - watchLease receives the changes of the Lease.
+//
+// The last two report back through updateMachine, which wakes run.
 type shard struct {
 	*Elector
-	index int
-	name  string
+	index int    // in Elector.shards
+	name  string // of the Lease
 
 	// wake makes run ask the machine for its next request.
 	wake chan struct{}
@@ -53,18 +60,21 @@ type shard struct {
 
 	// lastStatus is what Status returns. updateTerm keeps it current.
 	lastStatus membership.LeaseStatus
-	history    holderHistory
 
-	// logged is the last failure in the log. It is "" once the status has no
-	// Reason.
-	logged string
+	// history explains the next change of the holder.
+	history holderHistory
+
+	// loggedFailure is the last failure in the log. It is "" once the status has
+	// no Reason.
+	loggedFailure string
 
 	// loggedOffer is set while this process leads with caches that are not
 	// synced, once the log has said so.
 	loggedOffer bool
 }
 
-// newShard returns the shard with an index.
+// newShard returns a shard whose Lease is called NAME, or NAME-index after the
+// first.
 func newShard(e *Elector, index int) *shard {
 	s := &shard{Elector: e, index: index, name: e.options.Name, wake: make(chan struct{}, 1)}
 	if index > 0 {
@@ -74,9 +84,9 @@ func newShard(e *Elector, index int) *shard {
 	return s
 }
 
-// reset forgets the Lease. No request and no lead call may be running. Only the
-// first Lease has the layout.
+// reset forgets the Lease. No request and no work of a member may be running.
 func (s *shard) reset() {
+	// Only the first Lease stores how the keys are divided.
 	layout := ""
 	if s.index == 0 {
 		layout = s.options.shardLayout()
@@ -92,19 +102,19 @@ func (s *shard) reset() {
 	s.previous = nil
 	s.object = nil
 	s.err = nil
-	s.logged = ""
+	s.loggedFailure = ""
 	s.history = holderHistory{}
 }
 
-// String returns namespace and name of the Lease.
+// String returns the namespace and name of the Lease.
 func (s *shard) String() string { return s.options.Namespace + "/" + s.name }
 
 // watchLease watches the Lease and passes its changes to the machine. The watch
 // makes a hand-over quick. If it fails, the machine reads the Lease every
 // RetryPeriod.
 func (s *shard) watchLease(ctx context.Context) {
-	i := s.client.newInformer(s.name)
-	_, err := i.Handle(func(e informer.Event) {
+	watcher := s.client.newInformer(s.name)
+	_, err := watcher.Handle(func(e informer.Event) {
 		object, err := codec.As[coordinationv1.Lease](e.Object())
 		if err != nil {
 			// The requests for the Lease fail too, and they report the reason.
@@ -119,7 +129,7 @@ func (s *shard) watchLease(ctx context.Context) {
 		})
 	}, informer.HandlerOptions{})
 	if err == nil {
-		_ = i.Run(ctx) // ends only with ctx
+		_ = watcher.Run(ctx) // ends only with ctx
 	}
 }
 
@@ -159,42 +169,25 @@ func (s *shard) run(send func(request lease.Request, base *coordinationv1.Lease)
 				s, s.times.Duration)
 		}
 
-		request, next := s.machine.NextRequest(now)
-		s.updateTerm(now) // a Release ends the term
-		if s.term != nil {
-			// The term ends by time alone, so wake up at its deadline.
-			next = earliest(next, s.machine.HoldsUntil(), s.shards[0].machine.LayoutAgreedUntil())
-		}
-
-		// Decide whether the loop is over.
 		if workHasEnded && ended.IsZero() {
 			ended = now
 		}
-		// The other shards may work only while the layout is confirmed, so the
-		// first one keeps reading its Lease until they have ended.
-		othersNeedIt := s.index == 0 && s.active > 1
-		ends := !ended.IsZero() && !othersNeedIt
 
-		// Allow for a slow renewal and then a slow release, or for only two
-		// tries if requests are already failing.
-		giveUp := ended.Add(2 * s.times.Deadline)
-		if s.err != nil {
-			giveUp = ended.Add(2 * s.times.Retry)
-		}
-		finished := s.machine.Drained() || !now.Before(giveUp)
+		request, next := s.beginRequest(now)
 		base := s.object
+		giveUp, mayEnd := s.releaseDeadline(ended)
+		finished := s.machine.Drained() || !now.Before(giveUp)
 		s.mu.Unlock()
 
-		switch {
-		case ends && finished:
+		if mayEnd && finished {
 			return s.checkReleased()
-		case request.Action != lease.None:
+		}
+		if request.Action != lease.None {
 			send(request, base)
 			continue
-		case ends:
-			next = earliest(next, giveUp)
 		}
 
+		next = earliest(next, giveUp)
 		if !next.IsZero() {
 			timer.Reset(time.Until(next))
 		}
@@ -203,6 +196,37 @@ func (s *shard) run(send func(request lease.Request, base *coordinationv1.Lease)
 		case <-timer.C:
 		}
 	}
+}
+
+// beginRequest takes the next request from the machine. If none is due, next is
+// when run must wake up, or zero. The caller holds mu.
+func (s *shard) beginRequest(now time.Time) (request lease.Request, next time.Time) {
+	request, next = s.machine.NextRequest(now)
+	s.updateTerm(now) // a Release ends the term
+
+	if s.term != nil {
+		// The term ends by time alone, so wake up at its deadline.
+		next = earliest(next, s.machine.HoldsUntil(), s.shards[0].machine.LayoutAgreedUntil())
+	}
+	return request, next
+}
+
+// releaseDeadline returns when a stopping process gives up releasing the Lease.
+// It returns zero and false while run must go on in any case. The caller holds mu.
+func (s *shard) releaseDeadline(workEnded time.Time) (deadline time.Time, ok bool) {
+	// The other shards may work only while the layout is confirmed, so the first
+	// one keeps reading its Lease until they have ended.
+	othersNeedIt := s.index == 0 && s.runningShards > 1
+	if workEnded.IsZero() || othersNeedIt {
+		return time.Time{}, false
+	}
+
+	// Allow for only two tries if requests are already failing, and otherwise for
+	// a slow renewal and then a slow release.
+	if s.err != nil {
+		return workEnded.Add(2 * s.times.Retry), true
+	}
+	return workEnded.Add(2 * s.times.Deadline), true
 }
 
 // earliest returns the earliest of the times that are not zero, or else zero.
@@ -247,35 +271,41 @@ func (s *shard) sendRequest(ctx context.Context, request lease.Request, base *co
 	object, err := s.client.do(ctx, s.name, request, base)
 
 	s.updateMachine(func(now time.Time) {
-		if err == nil {
-			s.machine.SetLatency(now.Sub(sent))
-			s.machine.HandleResponse(now, request, recordOf(object))
-			s.setBaseLease(object)
-			s.err = nil
-			s.answered = request.Sent
+		if err != nil {
+			s.handleError(ctx, request, err)
 			return
 		}
 
-		// A conflict is no failure: another write has come first.
-		if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
-			s.machine.HandleConflict(request)
-			return
-		}
-
-		s.machine.SetLatency(0)
-		awaitedWrite := s.machine.HandleFailure(request)
-
-		// Report the error only if nothing has superseded the request. "Not
-		// found" is harmless for an update, since the Lease can be created
-		// again. For a creation it means that the namespace does not exist.
-		recentRead := request.Action == lease.Read && !request.Sent.Before(s.answered)
-		current := awaitedWrite || recentRead
-		deleted := isGone(err) && !request.Record.Missing
-		harmless := deleted || ctx.Err() == context.Canceled
-		if current && !harmless {
-			s.err = err
-		}
+		s.machine.SetLatency(now.Sub(sent))
+		s.machine.HandleResponse(now, request, recordOf(object))
+		s.setBaseLease(object)
+		s.err = nil
+		s.answered = request.Sent
 	})
+}
+
+// handleError passes the error of a request to the machine, and keeps it for the
+// status if it matters. ctx is that of the request. The caller holds mu.
+func (s *shard) handleError(ctx context.Context, request lease.Request, err error) {
+	// A conflict is not a failure: another write came first.
+	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
+		s.machine.HandleConflict(request)
+		return
+	}
+
+	s.machine.SetLatency(0)
+	awaitedWrite := s.machine.HandleFailure(request)
+
+	// Report the error only if nothing has superseded the request. "Not
+	// found" is harmless for an update, since the Lease can be created
+	// again. For a creation it means that the namespace does not exist.
+	recentRead := request.Action == lease.Read && !request.Sent.Before(s.answered)
+	current := awaitedWrite || recentRead
+	deleted := isGone(err) && !request.Record.Missing
+	harmless := deleted || ctx.Err() == context.Canceled
+	if current && !harmless {
+		s.err = err
+	}
 }
 
 // updateMachine calls f, which updates the machine. Then it updates the terms

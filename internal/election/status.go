@@ -15,7 +15,9 @@ import (
 // notSynced is the message to which Status appends the problem of a member.
 const notSynced = "the caches of this process are not synced"
 
-// Status returns the current state.
+// Status returns who holds each Lease and, if nobody works on a shard, why not.
+// It first ends the terms whose deadline has passed, so that it never shows this
+// process as the leader for too long.
 func (e *Elector) Status() membership.Status {
 	e.mu.Lock()
 	status := membership.Status{Identity: e.options.Identity}
@@ -43,6 +45,22 @@ func (e *Elector) StatusChanged() <-chan struct{} {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.changed
+}
+
+// updateStatus brings lastStatus and the list of moves up to date. It logs what
+// changed, and notifies the callers of StatusChanged. The caller holds mu.
+func (s *shard) updateStatus(now time.Time) {
+	move := s.recordMove(now)
+	if move != nil {
+		s.logMove(move)
+	}
+
+	if status := s.status(now); status != s.lastStatus {
+		s.logStatusChange(status)
+		s.lastStatus = status
+		close(s.changed)
+		s.changed = make(chan struct{})
+	}
 }
 
 // status computes the current status of the Lease. The caller holds mu.
@@ -77,6 +95,7 @@ func (s *shard) statusReason(now time.Time) (reason, message string) {
 	}
 
 	switch {
+	// This process cannot take part, or is giving the Lease up.
 	case s.election == nil:
 		return membership.ReasonNotStarted, "Elector.Run has not been called"
 	case apierrors.IsForbidden(s.err), apierrors.IsUnauthorized(s.err):
@@ -89,7 +108,8 @@ func (s *shard) statusReason(now time.Time) (reason, message string) {
 		return membership.ReasonShardsDiffer,
 			"the number of shards changes: work begins when all processes with another number have stopped"
 	case s.layoutDiffers() && firstInUse:
-		return membership.ReasonShardsDiffer, fmt.Sprintf("the number of shards is %s in other processes and %s in this one, which waits until they have stopped",
+		return membership.ReasonShardsDiffer, fmt.Sprintf(
+			"the number of shards is %s in other processes and %s in this one, which waits until they have stopped",
 			cmp.Or(first.Layout, "1"), cmp.Or(s.options.shardLayout(), "1"))
 	case s.machine.Draining() && record.Wanted != "":
 		return membership.ReasonMoving,
@@ -98,6 +118,8 @@ func (s *shard) statusReason(now time.Time) (reason, message string) {
 		return membership.ReasonNotStarted, errNoMember.Error()
 	case s.notReadyReason() != nil:
 		return membership.ReasonNotSynced, notSynced
+
+	// The Lease names this process.
 	case s.term != nil:
 		return "", ""
 	case record.Holder == s.options.Identity && !s.machine.IsRecordedHolder():
@@ -108,6 +130,8 @@ func (s *shard) statusReason(now time.Time) (reason, message string) {
 			"the lease was lost for a while; work continues when the interrupted runs have ended"
 	case s.machine.IsRecordedHolder():
 		return membership.ReasonNotRenewed, "this process has not renewed the lease in time"
+
+	// The Lease names another process, or none.
 	case record.Holder != "" && s.machine.Expired(now):
 		return membership.ReasonNotRenewed, "the holder has not renewed the lease in time"
 	case record.Holder != "" && record.State == lease.NotReady:

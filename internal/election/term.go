@@ -9,19 +9,29 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
-// sharedTerm is one uninterrupted right of the process to work on one shard.
-// Elector.mu guards it.
+// sharedTerm is one uninterrupted right of the process to work on one shard. All
+// members share it: the lead function of each is called once for the term.
+//
+// A term ends in one of two ways. If the Lease is lost, its context is cancelled
+// at once. In a hand-over, the members are asked to finish, and the term lasts
+// until they have done so and the Lease is released. Elector.mu guards it.
 type sharedTerm struct {
-	ctx      context.Context // of the lead calls
-	cancel   context.CancelCauseFunc
-	acquired time.Time // of the Lease when the term began; it changes with each new holder
-	resumed  bool      // it continues shard.previous
+	ctx    context.Context // of the lead calls
+	cancel context.CancelCauseFunc
+
+	// acquired is the Lease's acquireTime when the term began. Each new holder
+	// changes that time.
+	acquired time.Time
+
+	// resumed is set if no other process can have worked since shard.previous.
+	resumed bool
 
 	// handsOver is set once a hand-over has begun. No further member gets the
 	// term after that.
 	handsOver bool
 
-	// transitions is the count of the first Lease when the term was last valid.
+	// transitions is the leaseTransitions of the first Lease when the term was
+	// last valid: see continuesPreviousTerm.
 	transitions int32
 }
 
@@ -72,7 +82,7 @@ func (t *memberTerm) LetExpire() (finished func()) {
 }
 
 // mayWork reports whether this process holds the shard's Lease, and agrees with
-// the others on the layout. The caller holds mu.
+// the others on how the keys are divided (the "layout"). The caller holds mu.
 func (s *shard) mayWork(now time.Time) bool {
 	return s.machine.HoldsLease(now) && s.shards[0].machine.LayoutAgreed(now)
 }
@@ -104,27 +114,23 @@ func (s *shard) updateTerm(now time.Time) {
 		s.term = nil
 		s.previous = t
 	case s.machine.Draining() && !t.handsOver:
-		// The members are asked to finish. The term stays valid meanwhile.
-		t.handsOver = true
-		for _, m := range s.members {
-			if s.isLastTermOf(t, m) {
-				m.terms[s.index].end()
-			}
-		}
+		s.beginHandOver(t)
 	}
 
 	if s.term != nil {
 		s.term.transitions = s.shards[0].machine.Record().Transitions
 	}
 
-	if move := s.noteMove(now); move != nil {
-		s.logMove(move)
-	}
-	if status := s.status(now); status != s.lastStatus {
-		s.logStatusChange(status)
-		s.lastStatus = status
-		close(s.changed)
-		s.changed = make(chan struct{})
+	s.updateStatus(now)
+}
+
+// beginHandOver asks the members to finish. The term stays valid meanwhile.
+func (s *shard) beginHandOver(t *sharedTerm) {
+	t.handsOver = true
+	for _, m := range s.members {
+		if s.isLastTermOf(t, m) {
+			m.terms[s.index].end()
+		}
 	}
 }
 
@@ -156,7 +162,12 @@ func (s *shard) beginTerm(now time.Time) {
 		resumed:  s.continuesPreviousTerm(),
 	}
 	if s.term.resumed {
-		s.addMove(membership.Move{Time: now, Lease: s.String(), To: s.options.Identity, Reason: membership.MoveResumed})
+		s.addMove(membership.Move{
+			Time:   now,
+			Lease:  s.String(),
+			To:     s.options.Identity,
+			Reason: membership.MoveResumed,
+		})
 	}
 
 	s.shareTerm(now)
@@ -180,7 +191,9 @@ func (s *shard) shareTerm(now time.Time) {
 		if !mayLead || s.isLastTermOf(shared, m) {
 			continue
 		}
-		if allowed := s.machine.BeginWork(now); !allowed {
+
+		allowed := s.machine.BeginWork(now)
+		if !allowed {
 			// The hand-over has begun.
 			return
 		}

@@ -8,9 +8,13 @@ type Claim struct {
 	Wanted string // the process that asks the holder for the Lease
 }
 
+// minLead is how many more Leases a holder must have than the process that gets
+// one of them.
+const minLead = 2
+
 // Balance spreads several Leases evenly over the processes that hold or want one.
-// give has the Leases that the process me should give to the processes that want
-// them. ask is a Lease that me should request from its holder, or -1.
+// Each process calls it with its own identity, me, and gets indexes into leases:
+// it should hand over those in give, and request the Lease ask unless that is -1.
 //
 // A Lease moves only if its holder has at least two Leases more than the other
 // process. So each move makes the shares more equal, and in the end they differ
@@ -29,17 +33,23 @@ func Balance(me string, leases []Claim) (give []int, ask int) {
 	// Grant requests. Each counts at once, so that several together do not take
 	// too much.
 	for i, l := range leases {
-		if l.Holder == me && l.Wanted != "" && held[me] >= held[l.Wanted]+2 {
+		isRequested := l.Holder == me && l.Wanted != ""
+		if isRequested && held[me] >= held[l.Wanted]+minLead {
 			give = append(give, i)
 			held[me]--
 			held[l.Wanted]++
 		}
 	}
 
+	return give, leaseToAskFor(me, leases, held)
+}
+
+// leaseToAskFor returns the index of the Lease that the process me should
+// request, or -1. held is the number of Leases of each holder.
+func leaseToAskFor(me string, leases []Claim, held map[string]int) int {
 	// Ask for nothing while there are free Leases to take.
-	ask = -1
 	if held[""] > 0 {
-		return give, ask
+		return -1
 	}
 
 	// Choose a Lease of the process that holds the most.
@@ -49,23 +59,26 @@ func Balance(me string, leases []Claim) (give []int, ask int) {
 		}
 		return preferenceRank(me, i) > preferenceRank(me, j)
 	}
+
+	ask := -1
 	for i, l := range leases {
 		switch {
-		case l.Holder == me || held[l.Holder] < held[me]+2:
+		case l.Holder == me || held[l.Holder] < held[me]+minLead:
 			// Moving this Lease would not make the shares more equal.
 		case l.Wanted == me:
 			// A process makes one request at a time.
-			return give, -1
+			return -1
 		case l.Wanted != "":
 			// Another process has asked first.
 		case ask < 0, isBetter(i, ask):
 			ask = i
 		}
 	}
-	return give, ask
+	return ask
 }
 
-// preferenceRank lets processes that ask the same holder choose different Leases.
+// preferenceRank returns a hash that breaks ties, so that processes which ask
+// the same holder tend to choose different Leases.
 func preferenceRank(identity string, lease int) uint32 {
 	h := fnv.New32a()
 	_, _ = h.Write([]byte{byte(lease), byte(lease >> 8)})

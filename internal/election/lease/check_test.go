@@ -113,7 +113,7 @@ func (w world) steps(with mutation, yield func(string, world)) {
 		}
 		next.lease.Holder = ""
 		yield("another client removes the holder", next)
-		next.lease.Duration = released
+		next.lease.Duration = releasedDuration
 		yield("another client removes the holder and sets 1 s", next)
 		next.lease.Missing = true
 		if !w.p[0].creates() && !w.p[1].creates() {
@@ -153,10 +153,10 @@ func (w world) steps(with mutation, yield func(string, world)) {
 			if with == trustsName && w.lease.Holder == p.machine.identity {
 				p.machine.acquired = w.lease.Acquired
 			}
-			if with == trustsDuration && w.lease.Holder == "" && w.lease.Duration == released {
-				p.machine.wait = 0
+			if with == trustsDuration && w.lease.Holder == "" && w.lease.Duration == releasedDuration {
+				p.machine.expiresAfter = 0
 			}
-			p.machine.watched = time.Time{} // it may always read
+			p.machine.lastWatchEvent = time.Time{} // it may always read
 			return p.machine != before
 		})
 		if w.p[i].machine.runs > 0 {
@@ -344,7 +344,7 @@ func (w *world) ordered(order ...int) key {
 		}
 		put(number(r.Holder) | number(r.Wanted)<<2 | renewal(r.Renewed)<<4)
 		put(byte(slices.Index([]string{"", Changing, w.p[0].machine.layout, w.p[1].machine.layout}, r.Layout)))
-		flag(r.State == NotReady, r.Duration == released, r.Released(),
+		flag(r.State == NotReady, r.Duration == releasedDuration, r.Released(),
 			r.Acquired.Equal(w.p[order[0]].machine.acquired), r.Acquired.Equal(w.p[order[1]].machine.acquired))
 	}
 	record(w.lease)
@@ -352,19 +352,19 @@ func (w *world) ordered(order ...int) key {
 	for _, i := range order {
 		p := &w.p[i]
 		m := &p.machine
-		waits := m.wait > 0 && !m.IsRecordedHolder()
+		waits := m.expiresAfter > 0 && !m.IsRecordedHolder()
 		record(m.record)
-		flag(m.record.Version == w.lease.Version, m.record.Missing, m.mustRead, m.notReady, m.draining, m.runs > 0, m.wrote, waits)
+		flag(m.record.Version == w.lease.Version, m.record.Missing, m.mustRead, m.notReady, m.draining, m.runs > 0, m.hasWritten, waits)
 		age(m.renewalSeen, waits, modelTimes.Duration)
-		age(m.read, true, modelTimes.Retry)
+		age(m.lastRead, true, modelTimes.Retry)
 		put(byte(m.pending.Action))
-		age(m.written, m.pending.Action != None, modelTimes.Retry)
-		age(m.renewed, true, modelTimes.Deadline)
+		age(m.lastWrite, m.pending.Action != None, modelTimes.Retry)
+		age(m.lastAcquire, true, modelTimes.Deadline)
 		age(m.holdsFrom, true, modelTimes.Deadline)
-		if m.renewed.IsZero() {
+		if m.lastAcquire.IsZero() {
 			put(0xff)
 		} else {
-			put(renewal(renewalTime(m.renewed)))
+			put(renewal(renewalTime(m.lastAcquire)))
 		}
 		for _, c := range []call{p.call, p.earlier} {
 			put(byte(c.request.Action))

@@ -1,7 +1,7 @@
 // Package lease decides when one process holds one Lease (coordination.k8s.io).
 //
 // Machine is the whole protocol as a plain value. It has no goroutine, lock,
-// clock or I/O: package replicas sends its requests and passes the responses to
+// clock or I/O: package election sends its requests and passes the responses to
 // it. Six rules keep two holders from working at the same time, whatever the
 // network does:
 //
@@ -19,6 +19,8 @@
 // received the record. This is later than the holder's deadline: a write is sent
 // before it is stored, and stored before others receive it. The clocks may show
 // different times. Their rates may differ by the ratio of Duration to Deadline.
+//
+// A "run" is any work that needs the Lease, from Machine.BeginWork to EndWork.
 //
 // The records are those of client-go's leader election, so programs with either
 // can share one Lease.

@@ -6,6 +6,9 @@ import (
 
 // Machine is one process's view of one Lease. It is not safe for concurrent use.
 //
+// The caller sends the requests that NextRequest returns (request.go), and
+// passes responses and watch events to the Handle methods (response.go). The
+// methods in this file say whether the process may work, and set what it wants.
 // All times come from the caller's clock, with their monotonic readings.
 //
 // For example, with a Deadline of 10 s and a Duration of 15 s:
@@ -16,8 +19,10 @@ import (
 //	16 s   B may take the Lease, Duration after it saw the renewal.
 type Machine struct {
 	identity string
-	layout   string
+	layout   string // see LayoutAgreed
 	times    Times
+
+	// What this process knows about the Lease.
 
 	// record is the newest known content of the Lease.
 	record Record
@@ -25,13 +30,22 @@ type Machine struct {
 	// renewalSeen is when this process received the last renewal.
 	renewalSeen time.Time
 
-	// wait is how long after renewalSeen this process may take the Lease from
-	// another one.
-	wait time.Duration
+	// expiresAfter is how long after renewalSeen this process may take the Lease
+	// from another one.
+	expiresAfter time.Duration
 
 	// layoutSeen is when this process received the last change of the Layout or
 	// of the holder.
 	layoutSeen time.Time
+
+	// lastWatchEvent is when a watch last delivered the newest record.
+	lastWatchEvent time.Time
+
+	// acquired is Record.Acquired as this process wrote it, by which it
+	// recognizes its own records. It is zero after another client's record.
+	acquired time.Time
+
+	// The requests of this process.
 
 	// mustRead is set at the start and after a failed write. Nothing is written
 	// until a record arrives.
@@ -40,25 +54,20 @@ type Machine struct {
 	// pending is the write whose result is not known yet, if there is one.
 	pending Request
 
-	// written is when the last write was sent or repeated.
-	written time.Time
+	// lastWrite is when the last write was sent or repeated.
+	lastWrite time.Time
 
-	// watched is when a watch last delivered the newest record.
-	watched time.Time
+	// lastRead is when the last Read was sent. Clearing it lifts the pause
+	// between two reads.
+	lastRead time.Time
 
-	// acquired is Record.Acquired as this process wrote it, by which it
-	// recognizes its own records. It is zero after another client's record.
-	acquired time.Time
+	// hasWritten is set once an Acquire or a Release has been sent.
+	hasWritten bool
 
-	// read is when the last Read was sent. Clearing it lifts the pause between
-	// two reads.
-	read time.Time
+	// lastAcquire is when the last Acquire was sent. It is zero after a Release.
+	lastAcquire time.Time
 
-	// wrote is set once an Acquire or a Release has been sent.
-	wrote bool
-
-	// renewed is when the last Acquire was sent. It is zero after a Release.
-	renewed time.Time
+	// The right to work.
 
 	// holdsFrom is when the last acknowledged Acquire was sent. The process may
 	// work for Times.Deadline from then on, and not at all while it is zero.
@@ -68,13 +77,15 @@ type Machine struct {
 	// process's layout.
 	agreedFrom time.Time
 
-	delay    time.Duration // see SetAcquireDelay
-	latency  time.Duration // see SetLatency
-	asking   bool          // see SetWanted
-	notReady bool          // see SetReady
-	partly   bool          // see SetPartlyReady
-	draining bool          // see Drain
-	runs     int           // see BeginWork
+	// What the caller has set.
+
+	acquireDelay time.Duration // see SetAcquireDelay
+	latency      time.Duration // see SetLatency
+	asking       bool          // see SetWanted
+	notReady     bool          // see SetReady
+	partlyReady  bool          // see SetPartlyReady
+	draining     bool          // see Drain
+	runs         int           // see BeginWork
 }
 
 // New returns a machine that has no record of the Lease yet. The identity must
@@ -126,15 +137,15 @@ func (m *Machine) LayoutAgreedUntil() time.Time {
 // Expired reports whether another process has not renewed the Lease for so long
 // that this process may take it.
 func (m *Machine) Expired(now time.Time) bool {
-	return now.Sub(m.renewalSeen) >= m.wait
+	return now.Sub(m.renewalSeen) >= m.expiresAfter
 }
 
 // Record returns the newest known record.
 func (m *Machine) Record() Record { return m.record }
 
-// SetLatency sets how long the last successful request took. From Retry on, the
-// machine waits longer before it repeats a request. Otherwise a slow server
-// would get each one several times.
+// SetLatency sets how long the last successful request took. If that is
+// Times.Retry or more, the machine waits longer before it repeats a request.
+// Otherwise a slow server would get each one several times.
 func (m *Machine) SetLatency(d time.Duration) {
 	m.latency = 0
 	if d >= m.times.Retry {
@@ -143,7 +154,7 @@ func (m *Machine) SetLatency(d time.Duration) {
 }
 
 // SetAcquireDelay sets how long this process leaves a free Lease to others.
-func (m *Machine) SetAcquireDelay(d time.Duration) { m.delay = d }
+func (m *Machine) SetAcquireDelay(d time.Duration) { m.acquireDelay = d }
 
 // SetReady sets whether this process can work; a new machine can. A process that
 // is not ready neither takes a Lease nor asks for one. It renews its own with
@@ -152,7 +163,7 @@ func (m *Machine) SetReady(ready bool) { m.notReady = !ready }
 
 // SetPartlyReady sets whether a process that is not ready can do a part of its
 // work. Then it takes a free Lease, with the State NotReady.
-func (m *Machine) SetPartlyReady(partly bool) { m.partly = partly }
+func (m *Machine) SetPartlyReady(partly bool) { m.partlyReady = partly }
 
 // SetWanted sets whether to ask another process for its Lease. The holder sees the
 // request in Record.Wanted. If the holder releases the Lease, other processes
@@ -178,15 +189,16 @@ func (m *Machine) Drain() { m.draining = true }
 // Resume ends Drain: this process may take the Lease and begin runs again.
 func (m *Machine) Resume() { m.draining = false }
 
-// Draining reports whether Drain was called.
+// Draining reports whether Drain was called, and Resume was not called since.
 func (m *Machine) Draining() bool { return m.draining }
 
 // ActiveWork returns the number of runs under way.
 func (m *Machine) ActiveWork() int { return m.runs }
 
-// Drained reports whether, after Drain, there is nothing left to do.
+// Drained reports whether, after Drain, the last run has ended and this process
+// certainly does not hold the Lease.
 func (m *Machine) Drained() bool {
-	resultUnknown := m.mustRead && m.wrote
+	resultUnknown := m.mustRead && m.hasWritten
 	mayHold := m.IsRecordedHolder() || m.pending.Action == Acquire || resultUnknown
 	return m.workHasEnded() && !mayHold
 }

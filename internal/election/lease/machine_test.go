@@ -14,12 +14,12 @@ func at(seconds float64) time.Time { return epoch.Add(time.Duration(seconds * fl
 
 // answer answers the pending write, or else the last read.
 func (m *Machine) answer(now time.Time, r Record) {
-	m.HandleResponse(now, cmp.Or(m.pending, Request{Read, m.record, m.read}), r)
+	m.HandleResponse(now, cmp.Or(m.pending, Request{Read, m.record, m.lastRead}), r)
 }
 
 // nextWatched is NextRequest for a machine that trusts its watch, and so does not poll.
 func (m *Machine) nextWatched(now time.Time) (Request, time.Time) {
-	m.watched = now.Add(time.Hour)
+	m.lastWatchEvent = now.Add(time.Hour)
 	return m.NextRequest(now)
 }
 

@@ -2,21 +2,24 @@ package lease
 
 import "time"
 
-// Record is the content of a Lease.
+// Record is the content of a Lease, as a comparable value. Package election
+// converts it from and to the API object, where Wanted, Layout and State are
+// annotations.
 type Record struct {
-	Version     uint64 // metadata.resourceVersion
-	Missing     bool   // the Lease does not exist
-	Holder      string // "" if there is none
-	Duration    time.Duration
-	Acquired    time.Time
-	Renewed     time.Time
-	Transitions int32
+	Version uint64 // metadata.resourceVersion
+	Missing bool   // the Lease does not exist
+
+	Holder      string        // spec.holderIdentity; "" if there is none
+	Duration    time.Duration // spec.leaseDurationSeconds
+	Acquired    time.Time     // spec.acquireTime
+	Renewed     time.Time     // spec.renewTime
+	Transitions int32         // spec.leaseTransitions
 
 	// Wanted is the process that asks the holder for the Lease, or "".
 	Wanted string
 
-	// Layout says how the keys are divided among Leases. It is "" if they are
-	// not divided.
+	// Layout says how the keys are divided among Leases, such as "4" or
+	// "4 by namespace". It is "" if they are not divided.
 	Layout string
 
 	// State is the holder's state when it renewed or released the Lease.
@@ -35,9 +38,8 @@ const (
 	NotReady State = "not-ready"
 )
 
-// released is the Duration of a Lease that its holder has released, as client-go
-// writes it.
-const released = time.Second
+// releasedDuration is the Duration of a released Lease, as client-go writes it.
+const releasedDuration = time.Second
 
 // Released reports whether the last holder has released the Lease. A release
 // sets both times to one value, as in client-go. An edit that only removes the
@@ -45,7 +47,7 @@ const released = time.Second
 func (r Record) Released() bool {
 	free := !r.Missing && r.Holder == ""
 	timesEqual := !r.Renewed.IsZero() && r.Renewed.Equal(r.Acquired)
-	looksReleased := timesEqual && r.Duration == released
+	looksReleased := timesEqual && r.Duration == releasedDuration
 	return free && looksReleased
 }
 

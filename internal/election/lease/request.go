@@ -5,6 +5,10 @@ import (
 	"time"
 )
 
+// This file contains the output of a Machine: which request to send to the API
+// server, and when. nextWriteDue and readDue compute the times without changing
+// anything, and NextRequest begins whichever request is due.
+
 // Action is the type of a Request.
 type Action uint8
 
@@ -40,22 +44,24 @@ type Request struct {
 	Sent time.Time
 }
 
-// NextRequest returns a request to send now; call it again for further ones. If
-// there is none, the Action is None, and NextRequest returns the time of the
-// next call. That time is zero if only an input can change the result.
+// NextRequest returns a request that the caller must send now, and records it as
+// sent. Call it again for further ones. If none is due, it returns the Action
+// None and the time of the next call. That time is zero if only an input can
+// change the result.
 func (m *Machine) NextRequest(now time.Time) (Request, time.Time) {
 	// A write goes before a read. While one is pending, the next has to wait,
 	// and is the very same request if the action has not changed.
 	action, at := m.nextWriteDue(now)
 	repeats := action != None && m.pending.Action != None
-	if again := m.written.Add(m.times.Retry + m.latency); repeats && at.Before(again) {
+	if again := m.lastWrite.Add(m.times.Retry + m.latency); repeats && at.Before(again) {
 		at = again
 	}
 	if action != None && !now.Before(at) {
 		if action != m.pending.Action {
-			m.pending = Request{action, m.beginWrite(action, now), now}
+			record := m.beginWrite(action, now)
+			m.pending = Request{Action: action, Record: record, Sent: now}
 		}
-		m.written = now
+		m.lastWrite = now
 		return m.pending, time.Time{}
 	}
 
@@ -64,8 +70,8 @@ func (m *Machine) NextRequest(now time.Time) (Request, time.Time) {
 	readComesFirst := action == None || read.Before(at)
 	switch {
 	case ok && !now.Before(read):
-		m.read = now
-		return Request{Read, m.record, now}, time.Time{}
+		m.lastRead = now
+		return Request{Action: Read, Record: m.record, Sent: now}, time.Time{}
 	case ok && readComesFirst:
 		at = read
 	}
@@ -80,7 +86,7 @@ func (m *Machine) beginWrite(action Action, now time.Time) Record {
 		return r
 	}
 
-	m.wrote = true
+	m.hasWritten = true
 	r.State = ""
 	switch {
 	case m.notReady:
@@ -90,18 +96,29 @@ func (m *Machine) beginWrite(action Action, now time.Time) Record {
 	}
 
 	if action == Release {
-		// The right to work ends when the release is sent, because the server
-		// may apply it even if no response arrives.
-		m.renewed = time.Time{}
-		m.holdsFrom = time.Time{}
-		r.Holder = ""
-		r.Duration = released
-		r.Acquired = truncateTime(now)
-		r.Renewed = r.Acquired
-		return r
+		return m.beginRelease(r, now)
 	}
+	return m.beginAcquire(r, now)
+}
 
-	// This is an Acquire. Unless it is a renewal, it begins a new tenure.
+// beginRelease ends the right to work, and returns r as a released Lease. It
+// cannot wait for the response, because the server may apply the release even if
+// none arrives.
+func (m *Machine) beginRelease(r Record, now time.Time) Record {
+	m.lastAcquire = time.Time{}
+	m.holdsFrom = time.Time{}
+
+	r.Holder = ""
+	r.Duration = releasedDuration
+	r.Acquired = truncateTime(now)
+	r.Renewed = r.Acquired
+	return r
+}
+
+// beginAcquire records that an Acquire is sent, and returns r with this process
+// as the holder.
+func (m *Machine) beginAcquire(r Record, now time.Time) Record {
+	// Unless this is a renewal, the Lease gets a new holder.
 	if !m.IsRecordedHolder() {
 		// An earlier attempt may still arrive. Keep its time for a while, so
 		// that it is recognized as this process's own.
@@ -114,7 +131,7 @@ func (m *Machine) beginWrite(action Action, now time.Time) Record {
 		}
 	}
 
-	m.renewed = now
+	m.lastAcquire = now
 	r.Holder = m.identity
 	r.Duration = wholeSeconds(m.times.Duration)
 	r.Renewed = renewalTime(now)
@@ -144,32 +161,35 @@ func (m *Machine) nextLayout(now time.Time) string {
 	return Changing
 }
 
-// nextWriteDue returns the next write and its time.
+// nextWriteDue returns the next write and its time. The cases that do not
+// return wait until the Lease is free, and then take it.
 func (m *Machine) nextWriteDue(now time.Time) (Action, time.Time) {
-	marked := m.record.State == NotReady
+	markedNotReady := m.record.State == NotReady
 	switch {
 	case m.mustRead:
 		return None, time.Time{}
 	case m.IsRecordedHolder() && m.workHasEnded():
 		return Release, now
-	case m.HoldsLease(now) && marked != m.notReady:
-		// The mark is out of date. Correct it soon, but not at once, because a
-		// webhook may remove it each time.
-		return Acquire, m.renewed.Add(m.times.Retry / 4)
+	case m.HoldsLease(now) && markedNotReady != m.notReady:
+		// The State in the Lease is out of date. Correct it soon, but not at
+		// once, because a webhook may remove it each time.
+		return Acquire, m.lastAcquire.Add(m.times.Retry / 4)
 	case m.HoldsLease(now):
+		// Renew while at least half of the Deadline is left.
 		return Acquire, m.holdsFrom.Add(min(m.times.Retry+m.latency, m.times.Deadline/2))
 	case m.IsRecordedHolder():
 		// The right to work has run out, but the record still names this process.
-		return Acquire, m.renewed.Add(m.times.Retry)
-	case m.draining, m.notReady && !m.partly:
+		return Acquire, m.lastAcquire.Add(m.times.Retry)
+	case m.draining, m.notReady && !m.partlyReady:
+		// This process has no use for the Lease.
 		return None, time.Time{}
 	case m.notReady:
 		// A partly ready process takes a free Lease, but asks for none.
 	case m.record.Wanted != "", m.record.Missing, m.Expired(now):
 		// A process has already asked, or there is no holder to ask.
-	case marked:
+	case markedNotReady:
 		// The holder is not ready. Ask before its next renewal.
-		return Ask, m.renewalSeen.Add(min(m.delay, m.times.Retry/2))
+		return Ask, m.renewalSeen.Add(min(m.acquireDelay, m.times.Retry/2))
 	case m.asking:
 		return Ask, now
 	}
@@ -180,9 +200,10 @@ func (m *Machine) nextWriteDue(now time.Time) (Action, time.Time) {
 // for other requests.
 func (m *Machine) readDue(now time.Time) (at time.Time, ok bool) {
 	pause := m.times.Retry
-	releaseIsLikely := m.record.State != "" || now.Sub(m.written) < m.times.Deadline
+	releaseIsLikely := m.record.State != "" || now.Sub(m.lastWrite) < m.times.Deadline
 	switch {
 	case m.mustRead:
+		// Read as soon as the pause allows.
 	case m.pending.Action != None && m.IsRecordedHolder():
 		// The write may have succeeded, and only its response be lost.
 		at = m.pending.Sent.Add(m.times.Retry + m.latency)
@@ -195,14 +216,14 @@ func (m *Machine) readDue(now time.Time) (at time.Time, ok bool) {
 	default:
 		// Read when the watch must have missed a renewal, or earlier if the
 		// layout has to be confirmed.
-		at = m.watched.Add(m.times.Deadline/2 + m.times.Retry/4)
+		at = m.lastWatchEvent.Add(m.times.Deadline/2 + m.times.Retry/4)
 		if agree := m.agreedFrom.Add(m.times.Deadline / 2); m.layout != "" && agree.Before(at) {
 			at = agree
 		}
 	}
 
 	// Whatever the reason for the read, keep a pause after the last one.
-	if next := m.read.Add(max(pause, m.latency)); at.Before(next) {
+	if next := m.lastRead.Add(max(pause, m.latency)); at.Before(next) {
 		at = next
 	}
 	return at, true
@@ -210,14 +231,14 @@ func (m *Machine) readDue(now time.Time) (at time.Time, ok bool) {
 
 // acquirableAt returns when this process may take a Lease that is not its own.
 func (m *Machine) acquirableAt() time.Time {
-	at := m.renewalSeen.Add(m.wait)
+	at := m.renewalSeen.Add(m.expiresAfter)
 	switch m.record.Wanted {
 	case m.identity:
 		return at
 	case "": // no process has asked for the Lease
-		return at.Add(m.delay)
+		return at.Add(m.acquireDelay)
 	}
 
 	// Leave the Lease first to the process that has asked for it.
-	return at.Add(max(m.delay, m.times.Retry))
+	return at.Add(max(m.acquireDelay, m.times.Retry))
 }

@@ -4,18 +4,22 @@ import (
 	"time"
 )
 
+// This file contains the inputs of a Machine: watch events, responses and
+// failures. They may arrive late or in any order. Each record that is news goes
+// to adoptRecord, which alone grants the right to work.
+
 // HandleWatchEvent handles a record from a watch. It ignores a record that is
 // older than the known one.
 func (m *Machine) HandleWatchEvent(now time.Time, r Record) {
 	if r.Version >= m.record.Version {
-		m.watched = now
+		m.lastWatchEvent = now
 	}
 
 	if r.Version > m.record.Version {
 		if r.Layout == m.layout && r.Layout != m.record.Layout {
 			// Only a response can confirm the layout, because a watch event may
 			// be old. So read the Lease at once: see LayoutAgreed.
-			m.read = time.Time{}
+			m.lastRead = time.Time{}
 		}
 		m.adoptRecord(now, r)
 	}
@@ -41,8 +45,8 @@ func (m *Machine) matchesKnownVersion(r Record) bool {
 	return r.Version == m.record.Version && r.Missing == m.record.Missing
 }
 
-// updateLayoutAgreement handles a record that the server had at some time after
-// from.
+// updateLayoutAgreement extends LayoutAgreed if r has the layout of this
+// process. The server must have held r at some time after from.
 func (m *Machine) updateLayoutAgreement(from time.Time, r Record) {
 	if r.Missing || m.layout == "" {
 		return
@@ -69,7 +73,7 @@ func (m *Machine) HandleFailure(request Request) bool {
 // changed. Unless the change is known, the next request reads the Lease at once.
 func (m *Machine) HandleConflict(request Request) {
 	if m.HandleFailure(request) {
-		m.read = time.Time{}
+		m.lastRead = time.Time{}
 	}
 }
 
@@ -87,26 +91,12 @@ func (m *Machine) adoptRecord(now time.Time, r Record) {
 		m.renewalSeen = now
 	}
 
-	old := m.record
 	if r.Missing {
-		// Deleting a Lease does not stop its holder. Unless that is this
-		// process, wait as if the Lease had just been renewed.
-		switch {
-		case m.HoldsLease(now):
-			m.wait = 0
-		case !old.Missing && old.Version > 0:
-			m.renewalSeen = now
-			m.wait = m.times.Duration
-		}
-		if !old.Missing {
-			m.acquired = time.Time{}
-		}
-		m.record.Missing = true
-		m.record.Version = max(old.Version, r.Version)
-		m.holdsFrom = time.Time{}
+		m.adoptDeletion(now, r.Version)
 		return
 	}
 
+	old := m.record
 	m.record = r
 	newHolder := r.Holder != old.Holder || !r.Acquired.Equal(old.Acquired)
 	if newHolder || r.Layout != old.Layout {
@@ -117,18 +107,7 @@ func (m *Machine) adoptRecord(now time.Time, r Record) {
 	// would keep the Lease of a dead holder from expiring.
 	renewed := r.Duration != old.Duration || !r.Renewed.Equal(old.Renewed)
 	if newHolder || renewed {
-		m.renewalSeen = now
-		if !m.IsRecordedHolder() {
-			m.acquired = time.Time{}
-		}
-		switch {
-		case r.Released():
-			m.wait = 0
-		case r.Holder != "", r.Duration > 0, old.Holder != "":
-			// If there is no holder, another client has removed its name, and it
-			// may still be working.
-			m.wait = max(r.Duration, m.times.Duration)
-		}
+		m.restartExpiry(now, old)
 	}
 
 	// A record with the time of the last Acquire acknowledges that write,
@@ -136,8 +115,49 @@ func (m *Machine) adoptRecord(now time.Time, r Record) {
 	switch {
 	case !m.IsRecordedHolder():
 		m.holdsFrom = time.Time{}
-	case !m.renewed.IsZero() && r.Renewed.Equal(renewalTime(m.renewed)):
-		m.updateLayoutAgreement(m.renewed, r)
-		m.holdsFrom = m.renewed
+	case !m.lastAcquire.IsZero() && r.Renewed.Equal(renewalTime(m.lastAcquire)):
+		m.updateLayoutAgreement(m.lastAcquire, r)
+		m.holdsFrom = m.lastAcquire
+	}
+}
+
+// adoptDeletion records that the Lease does not exist. The rest of the last
+// record is kept.
+func (m *Machine) adoptDeletion(now time.Time, version uint64) {
+	old := m.record
+
+	// Deleting a Lease does not stop its holder. Unless that is this
+	// process, wait as if the Lease had just been renewed.
+	switch {
+	case m.HoldsLease(now):
+		m.expiresAfter = 0
+	case !old.Missing && old.Version > 0:
+		m.renewalSeen = now
+		m.expiresAfter = m.times.Duration
+	}
+
+	if !old.Missing {
+		m.acquired = time.Time{}
+	}
+	m.record.Missing = true
+	m.record.Version = max(old.Version, version)
+	m.holdsFrom = time.Time{}
+}
+
+// restartExpiry starts the wait for the Lease to expire again, after a renewal or
+// a change of the holder replaced the record old.
+func (m *Machine) restartExpiry(now time.Time, old Record) {
+	m.renewalSeen = now
+	if !m.IsRecordedHolder() {
+		m.acquired = time.Time{}
+	}
+
+	switch r := m.record; {
+	case r.Released():
+		m.expiresAfter = 0
+	case r.Holder != "", r.Duration > 0, old.Holder != "":
+		// If there is no holder, another client has removed its name, and it
+		// may still be working.
+		m.expiresAfter = max(r.Duration, m.times.Duration)
 	}
 }

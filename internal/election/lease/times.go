@@ -22,8 +22,8 @@ type Times struct {
 	Retry time.Duration
 }
 
-// Check returns an error unless the times fit together. It uses the names of
-// replicas.Options.
+// Check returns an error unless the times fit together. The error is for users,
+// so it calls the times by their names in replicas.Options.
 func (t Times) Check() error {
 	switch {
 	case t.Retry <= 0:
@@ -40,7 +40,8 @@ func (t Times) Check() error {
 
 // elapsed returns the time between from and to by the monotonic clock or by the
 // wall clock, whichever is longer. The monotonic clock stops while the computer is
-// suspended.
+// suspended, and the wall clock can be set back.
 func elapsed(from, to time.Time) time.Duration {
-	return max(to.Sub(from), to.Round(0).Sub(from.Round(0)))
+	wall := to.Round(0).Sub(from.Round(0)) // Round(0) strips the monotonic reading
+	return max(to.Sub(from), wall)
 }

@@ -1,6 +1,11 @@
-// Package membership lets a controller work under the Leases of a
-// replicas.Elector. Other programs have Elector.Lead, which hides readiness and
-// the steps of a hand-over.
+// Package membership is the contract between an election.Elector and the
+// controllers that work under its Leases. It also defines the Elector's status.
+//
+// A controller becomes a Member by passing a function, lead, to Elector.Join.
+// Once the member is ready, the Elector calls lead with a Term for each Lease
+// that the process holds. A term ends either by the loss of the Lease, which
+// cancels the context of lead, or by a "hand-over": the Elector closes
+// Term.Ending, waits for lead to return, and then releases the Lease.
 package membership
 
 // Member is a part of a process that works under its Leases, such as a controller.
@@ -34,6 +39,7 @@ type Term struct {
 	// kept the Lease but renewed it late. No other process can have worked on
 	// the shard since.
 	Resumed bool
+
 	Lease
 }
 

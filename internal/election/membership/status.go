@@ -2,14 +2,17 @@ package membership
 
 import "time"
 
-// Status is the state of an Elector.
+// Status is the state of the leader election as one process sees it: who holds
+// each Lease, and how the Leases moved. election.Elector.Status returns it.
 type Status struct {
 	// Identity of this process in Leases.
 	Identity string
-	Leases   []LeaseStatus
 
-	// Moves are the last ones that this process has seen, in the order in which
-	// it has seen them: 20, or twice Options.Shards if that is more.
+	// Leases is indexed by shard.
+	Leases []LeaseStatus
+
+	// Moves are the latest failovers, in the order in which this process saw
+	// them. It keeps 20, or twice the number of shards if that is more.
 	Moves []Move
 }
 
@@ -38,8 +41,8 @@ type LeaseStatus struct {
 	Changed time.Time
 
 	// Reason says in one word why there is no leader, why this process is about
-	// to stop leading, or why it could not take over: see ReasonNotStarted. It
-	// is "" if one process leads and the others stand by.
+	// to stop leading, or why it could not take over: see the constants
+	// below. It is "" if one process leads and the others stand by.
 	Reason string
 
 	// Message explains the Reason.
@@ -60,7 +63,7 @@ const (
 	ReasonCatchingUp    = "CatchingUp"    // the new leader makes its caches current
 )
 
-// Move records a failover: a Lease has got a new holder, or this process has it
+// Move records a failover: a Lease got a new holder, or this process has it
 // again after a loss.
 type Move struct {
 	// Time is when the new holder took the Lease, even if this process has seen
@@ -69,20 +72,25 @@ type Move struct {
 	// unchanged. If the holder needed several attempts while this process was
 	// cut off, it is the time of an attempt that has failed, at most
 	// Options.LeaseDuration earlier.
-	Time  time.Time
+	Time time.Time
+
+	// Lease is its namespace and name.
 	Lease string
 
 	// From is the former holder. It is "" if there was none, or if it had
 	// released the Lease before this process started.
-	From, To string
-	Reason   MoveReason
+	From string
+
+	// To is the new holder.
+	To     string
+	Reason MoveReason
 }
 
 // MoveReason says why a Lease has moved.
 type MoveReason string
 
-// The reasons. Only MoveExpired and MoveResumed follow a failure of the holder
-// or of its connection.
+// The values of Move.Reason. Only MoveExpired and MoveResumed follow a failure
+// of the holder or of its connection.
 const (
 	// MoveCreated means that the Lease is new.
 	MoveCreated MoveReason = "Created"
@@ -121,4 +129,3 @@ func (r MoveReason) Message() string {
 		MoveUnknown:  "this process has not seen why",
 	}[r]
 }
-
