@@ -98,7 +98,7 @@ func NewPool[T comparable](
 		result, err := work(ctx, item)
 		return core.Result(result), err
 	}
-	return &Pool[T]{core.NewPool(queue.core, run, options)}
+	return &Pool[T]{core: core.NewPool(queue.core, run, options)}
 }
 
 // Run runs the workers until ctx ends, or until the queue is shut down and empty.
@@ -130,7 +130,7 @@ type Attempt[T comparable] struct {
 	Tries int
 	// Err is the run's error, or describes its panic. It is nil after a success.
 	Err error
-	// Parked is set if the run has failed and the item is not retried.
+	// Parked is set if the run failed and the item is not retried.
 	Parked bool
 }
 

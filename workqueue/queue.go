@@ -39,7 +39,7 @@ type Options[T comparable] struct {
 
 	// Debounce delays an item until it has not been added again for this time,
 	// but at most ten times as long. It applies only to the class Change, and
-	// not to retries. 0 or less means no delay.
+	// not to retries or AddAfter. 0 or less means no delay.
 	Debounce time.Duration
 }
 
@@ -56,10 +56,10 @@ type Backoff struct {
 // concurrent use, and its memory is bounded by the number of different items.
 type Queue[T comparable] struct{ core *core.Queue[T] }
 
-// New returns an empty queue. It panics if o.RetryLimit has a burst of 0, because
-// that would never allow a retry.
+// New returns an empty queue. It panics if o.RetryLimit has a finite rate and a
+// burst of 0, because that would never allow a retry.
 func New[T comparable](o Options[T]) *Queue[T] {
-	return &Queue[T]{core.New(core.Options[T]{
+	return &Queue[T]{core: core.New(core.Options[T]{
 		Backoff:    core.Backoff(o.Backoff),
 		Jitter:     o.Jitter,
 		RetryLimit: o.RetryLimit,
@@ -106,7 +106,8 @@ const (
 type AddOptions struct {
 	// Class is the priority. A delayed item keeps the class Change only if it is
 	// due within 10 s of the run for its last change. A later one counts as
-	// polling, and gets the class Routine.
+	// polling, and gets the class Routine. So does an item that the queue has
+	// forgotten, which it does at Done unless the item is pending or failing.
 	Class Class
 
 	// After is the delay; 0 or less means none.
@@ -140,13 +141,15 @@ func (q *Queue[T]) Done(item T) { q.core.Done(item) }
 func (q *Queue[T]) Forget(item T) { q.core.Forget(item) }
 
 // NumRequeues returns the number of failures of an item since the last Forget.
+// Failures within one pause count once. It is 0 for an item that a Pool parked.
 func (q *Queue[T]) NumRequeues(item T) int { return q.core.NumRequeues(item) }
 
 // Len returns the number of items that Get would hand out now.
 func (q *Queue[T]) Len() int { return q.core.Len() }
 
-// ShutDown refuses new items, and drops those that were added with a delay. Get
-// hands out the remaining ones, and then reports the shutdown.
+// ShutDown refuses new items, and drops those that were added with a delay and
+// are not due yet, or still wait for Options.RetryLimit. Get hands out
+// the remaining ones, and then reports the shutdown.
 func (q *Queue[T]) ShutDown() { q.core.ShutDown() }
 
 // ShutDownWithDrain shuts the queue down, and blocks until no item is queued or

@@ -88,7 +88,7 @@ func (o *observedController) Reconcile(
 		setOutcome(&ended, result, err, panicked)
 		o.end(&ended, run, label)
 		if isWatched {
-			o.runs.End(run.key, ended.Duration, ended.Err == nil)
+			o.runs.End(run.key, ended.Duration, ended.Err)
 		}
 
 		for _, hooks := range o.hooks {

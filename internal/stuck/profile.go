@@ -8,6 +8,10 @@ import (
 	"strings"
 )
 
+// This file finds the stack of a worker from another goroutine. Each worker
+// gives itself a profiler label, and the Detector looks for that label in a
+// goroutine profile.
+
 // workerLabel is the name of the profiler's label that identifies a worker's
 // goroutine.
 const workerLabel = "workqueue_worker"
@@ -27,21 +31,24 @@ func LabelWorker(ctx context.Context, worker string) context.Context {
 // text, whose format Go does not promise. The binary format would need a further
 // dependency.
 func goroutineProfile() []string {
+	const textWithLabels = 1 // the debug level of WriteTo
+
 	var profile strings.Builder
-	_ = pprof.Lookup("goroutine").WriteTo(&profile, 1) // a Builder never fails
+	_ = pprof.Lookup("goroutine").WriteTo(&profile, textWithLabels) // a Builder never fails
 	return strings.Split(profile.String(), "\n\n")
 }
 
-// workerStack returns the calls of the run on a worker.
+// workerStack returns the stack of the named worker, as formatCalls writes it.
 func (d *Detector[T]) workerStack(profile []string, worker string) string {
 	label := fmt.Sprintf("%q:%q", workerLabel, worker)
 	var stack string
 	for _, record := range profile {
-		// Goroutines that a run has started inherit the label, so prefer the
-		// record that has Options.Caller.
 		if !strings.Contains(record, label) {
 			continue
 		}
+
+		// Goroutines that a run has started inherit the label, so prefer the
+		// record that has Options.Caller.
 		if stack == "" || strings.Contains(record, d.options.Caller+"+0x") {
 			stack = formatCalls(record)
 		}

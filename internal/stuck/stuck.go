@@ -1,5 +1,6 @@
-// Package stuck finds the runs of workers that do not return, and their stacks.
-// workqueue.Running has the rules.
+// Package stuck detects workers that hang, and reports where. A "run" is one
+// call of the user's function for an item. The workers of workqueue.Pool and of
+// harkctrl tell a Detector when each run begins and ends.
 //
 // Each run has a timer. For example, two workers without a timeout begin their
 // first runs at the same time, and neither returns:
@@ -39,21 +40,37 @@ const (
 	allBusyPause = 10 * time.Minute
 )
 
-// Run is a run that has not ended. It is converted to workqueue.Running, so the
-// two must have the same fields.
+// Run is a run that has not ended.
 type Run[T comparable] struct {
 	Item    T
 	Started time.Time
-	Stuck   bool
-	Stack   string
+
+	// Stuck is set if the run has not returned Options.StuckGrace after its
+	// timeout, or by ReportAll. Without a timeout it is set after 5 minutes, or
+	// after 30 s if all workers wait for a mutex. Both times grow to twice the
+	// longest successful run, up to an hour, so work that is always slow does not
+	// count as stuck.
+	Stuck bool
+
+	// Stack is where the run was when it became Stuck, or else when all workers
+	// were last found busy. It has two lines for each call, as in a panic. It is
+	// "" for other runs.
+	Stack string
 }
 
-// Options are those of workqueue.PoolOptions, without defaults.
+// Options configure a Detector. There are no defaults.
 type Options[T comparable] struct {
+	// Timeout is when the caller cancels a run; 0 or less means never. The run
+	// then has StuckGrace to return.
 	Timeout, StuckGrace time.Duration
-	Logger              *slog.Logger
-	OnStuck             func(Run[T])
-	OnAllBusy           func([]Run[T])
+
+	// Logger gets a line for each report. It must not be nil.
+	Logger *slog.Logger
+
+	// OnStuck reports one stuck run, and OnAllBusy the runs of all workers. They
+	// are called without a lock, and may be nil.
+	OnStuck   func(Run[T])
+	OnAllBusy func([]Run[T])
 
 	// Caller is a suffix of the name of the function that calls user code. It
 	// identifies the worker's stack, since goroutines that a run starts inherit
@@ -68,10 +85,10 @@ type Detector[T comparable] struct {
 	AllBusyAfter time.Duration
 	options      Options[T]
 
-	mu       sync.Mutex
-	workers  int // 0 while the number is not known
+	mu       sync.Mutex // guards the fields below
+	workers  int        // 0 while the number is not known
 	running  map[T]*activeRun[T]
-	timeouts uint64
+	timeouts uint64 // see Stats.Timeouts
 
 	// longestSuccess is the duration of the longest run that has returned no error.
 	longestSuccess time.Duration
@@ -95,8 +112,8 @@ func (d *Detector[T]) SetWorkers(n int) {
 	d.workers = n
 }
 
-// Begin notes that a worker of LabelWorker begins a run. It returns false, and
-// does nothing, if the item is running.
+// Begin records the start of a run. worker is the name given to LabelWorker.
+// Begin returns false, and does nothing, if the item is already running.
 func (d *Detector[T]) Begin(item T, worker string, started time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -111,8 +128,9 @@ func (d *Detector[T]) Begin(item T, worker string, started time.Time) bool {
 	return true
 }
 
-// End notes the end of a run that has begun.
-func (d *Detector[T]) End(item T, duration time.Duration, hasSucceeded bool) {
+// End records the end of a run for which Begin returned true. err is the error
+// of the run.
+func (d *Detector[T]) End(item T, duration time.Duration, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -121,24 +139,34 @@ func (d *Detector[T]) End(item T, duration time.Duration, hasSucceeded bool) {
 	run.watchdog.Stop()
 
 	d.countTimeout(run, duration)
-	if hasSucceeded {
+	if err == nil {
 		d.longestSuccess = min(max(d.longestSuccess, duration), maxUsualDuration)
 	}
 }
 
-// Stats are a part of workqueue.PoolStats.
+// Stats describe the workers at one moment.
 type Stats[T comparable] struct {
-	Workers      int
-	Running      []Run[T]
+	Workers int
+	Running []Run[T] // the oldest first
+
+	// AllBusySince is the start of the newest run, if all workers have been busy
+	// for AllBusyAfter since then. Otherwise it is zero.
 	AllBusySince time.Time
-	Timeouts     uint64
+
+	// Timeouts counts the runs that reached Options.Timeout.
+	Timeouts uint64
 }
 
 // Stats returns the current state.
 func (d *Detector[T]) Stats() Stats[T] {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return Stats[T]{d.workers, d.runningLocked(), d.allBusySince(), d.timeouts}
+	return Stats[T]{
+		Workers:      d.workers,
+		Running:      d.runningLocked(),
+		AllBusySince: d.allBusySince(),
+		Timeouts:     d.timeouts,
+	}
 }
 
 // runningLocked returns the runs that have not ended, the oldest first.
@@ -151,11 +179,10 @@ func (d *Detector[T]) runningLocked() []Run[T] {
 	return running
 }
 
-// ReportAll marks and reports all runs as stuck.
+// ReportAll marks and reports all runs as stuck. A pool calls it when it gives
+// up waiting for them at a shutdown.
 func (d *Detector[T]) ReportAll() {
-	d.mu.Lock()
-	runs := slices.Collect(maps.Values(d.running))
-	d.mu.Unlock()
+	runs := d.activeRuns()
 
 	// The runs share one profile, because one for each would take seconds.
 	profile := goroutineProfile()
@@ -170,6 +197,13 @@ type activeRun[T comparable] struct {
 	worker   string      // the value of workerLabel
 	watchdog *time.Timer // calls inspect
 	timedOut bool        // it is in Stats.Timeouts
+}
+
+// activeRuns returns the runs that have not ended, in no particular order.
+func (d *Detector[T]) activeRuns() []*activeRun[T] {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.Collect(maps.Values(d.running))
 }
 
 // stuckAfter returns the duration from which a run is stuck. The caller holds mu.
@@ -260,9 +294,9 @@ func (d *Detector[T]) reportStuck(run *activeRun[T], profile []string) {
 	}
 }
 
-// reportAllBusy gives each run its stack, and reports them if that is due.
+// reportAllBusy records the stacks of all runs, and reports them if that is due.
 func (d *Detector[T]) reportAllBusy(profile []string) {
-	runs := d.noteStacks(profile)
+	runs := d.recordStacks(profile)
 	if runs == nil {
 		return
 	}
@@ -283,12 +317,10 @@ func (d *Detector[T]) reportAllBusy(profile []string) {
 	}
 }
 
-// noteStacks gives each run its stack, and marks all as stuck if all wait for a
-// mutex. It returns the runs if a report is due.
-func (d *Detector[T]) noteStacks(profile []string) []Run[T] {
-	d.mu.Lock()
-	runs := slices.Collect(maps.Values(d.running))
-	d.mu.Unlock()
+// recordStacks sets the Stack of each run, and marks them as stuck if all wait
+// for a mutex. It returns the runs if a report is due.
+func (d *Detector[T]) recordStacks(profile []string) []Run[T] {
+	runs := d.activeRuns()
 
 	// Search the profile outside the lock.
 	stacks := make([]string, len(runs))
@@ -301,6 +333,8 @@ func (d *Detector[T]) noteStacks(profile []string) []Run[T] {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
+	// There is nothing to report if a worker finished meanwhile, or if each run
+	// was already reported as stuck.
 	since := d.allBusySince()
 	isUnreported := func(run *activeRun[T]) bool { return !run.Stuck }
 	if since.IsZero() || !slices.ContainsFunc(runs, isUnreported) {

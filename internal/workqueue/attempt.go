@@ -14,26 +14,33 @@ type Result struct {
 	RequeueAfter time.Duration
 }
 
-// Attempt is one call of a pool's function for an item.
+// Attempt describes a "run": one call of a Pool's function for an item. The
+// function itself can see how its run began, through AttemptOf. The complete
+// Attempt goes to PoolOptions.OnEnd, and is kept for an item that failed.
 type Attempt[T comparable] struct {
 	Item T
 
 	// Class and Lane are those with which the item was queued, and Waited is how
 	// long it was queued.
-	Class    Class
-	Lane     string
-	Waited   time.Duration
+	Class  Class
+	Lane   string
+	Waited time.Duration
+
 	Started  time.Time
 	Duration time.Duration
 
-	// Tries is the number of runs since the last success or parking, with this one.
+	// Tries is the number of runs since the last success or parking, including
+	// this one.
 	Tries int
 
 	// Failures is the number of them that count for PoolOptions.MaxTries.
 	Failures int
-	Result   Result
-	Err      error
-	Outcome  Outcome
+
+	// Result and Err are what the function returned, and Outcome is what the
+	// pool made of them.
+	Result  Result
+	Err     error
+	Outcome Outcome
 
 	// Next is the pause before the next run, for Requeued and Retried. The
 	// queue's RetryLimit may add to it.
@@ -44,23 +51,24 @@ type Attempt[T comparable] struct {
 	Loop Loop
 }
 
-func (r *Attempt[T]) endTime() time.Time { return r.Started.Add(r.Duration) }
+func (a *Attempt[T]) endTime() time.Time { return a.Started.Add(a.Duration) }
 
 // attemptKey is the context key for the Attempt of a run.
 type attemptKey struct{}
 
-// AttemptOf returns the beginning of the run that a Pool has made ctx for: Item,
-// Class, Lane, Waited, Started, Tries and Loop. It returns false for other
-// contexts.
+// AttemptOf returns the run to which ctx belongs, or false if ctx does not come
+// from a Pool. Only the fields that are known at the start are set: Item, Class,
+// Lane, Waited, Started, Tries and Loop.
 func AttemptOf[T comparable](ctx context.Context) (Attempt[T], bool) {
 	attempt, ok := ctx.Value(attemptKey{}).(Attempt[T])
 
-	// Hide the placeholder that runAttempt has set.
+	// Hide the error that runAttempt presets in case of runtime.Goexit.
 	attempt.Err = nil
 	return attempt, ok
 }
 
-// newAttempt returns the beginning of the run of an item that was handed out.
+// newAttempt returns the Attempt for an item that a worker just got, with the
+// fields that AttemptOf lists.
 func (q *Queue[T]) newAttempt(item T) Attempt[T] {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -76,10 +84,10 @@ func (q *Queue[T]) newAttempt(item T) Attempt[T] {
 	return a
 }
 
-// Attempt returns the beginning of an item's current run, for workers that use
-// no Pool: Item, Started, Class, Lane, Waited and Loop. It returns false if the
-// item is not being processed, or if no option makes the queue keep times, as
-// Fair does.
+// Attempt returns the current run of an item, for workers that use no Pool. Only
+// Item, Started, Class, Lane, Waited and Loop are set. It returns false if the
+// item is not being processed, or if the queue keeps no times: see "Resources"
+// in the package's documentation.
 func (q *Queue[T]) Attempt(item T) (Attempt[T], bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

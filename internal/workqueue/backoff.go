@@ -23,14 +23,14 @@ type Backoff struct {
 // failure counts as one.
 func (b Backoff) Delay(failures int) time.Duration {
 	delay := cmp.Or(max(b.Base, 0), defaultBackoffBase)
-	most := cmp.Or(max(b.Max, 0), defaultBackoffMax)
+	longest := cmp.Or(max(b.Max, 0), defaultBackoffMax)
 
 	for range max(failures, 1) - 1 {
 		// Compare before doubling, which could overflow.
-		if delay > most/2 {
-			return most
+		if delay > longest/2 {
+			return longest
 		}
 		delay *= 2
 	}
-	return min(delay, most)
+	return min(delay, longest)
 }

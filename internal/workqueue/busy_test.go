@@ -17,7 +17,7 @@ func startBusy(t *testing.T, after time.Duration, work func(item string), items 
 		work(item)
 		return Result{}, nil
 	}, PoolOptions[string]{Logger: slog.New(slog.DiscardHandler), OnAllBusy: func(runs []Running[string]) { reports <- runs }, DrainTimeout: time.Hour})
-	pool.runs.AllBusyAfter = after
+	pool.detector.AllBusyAfter = after
 	for _, item := range items {
 		pool.Queue().Add(item)
 	}

@@ -69,8 +69,8 @@
 // other item.
 //
 // A parked item is not retried. It runs again when it is added to the queue, for
-// example because its object has changed, or by [Pool.Requeue]. Until then
-// [Pool.Parked] lists it with its last error.
+// example because its object has changed. Until then [Pool.Parked] lists it with
+// its last error.
 //
 // When the context of [Pool.Run] ends, no new run starts. Current runs may
 // finish within [PoolOptions].DrainTimeout. After that their contexts end with
@@ -85,5 +85,17 @@
 //
 // Reading the clock takes as long as the rest of Add and Get. So the queue keeps
 // the times for [Queue.Snapshot] and [Queue.Stats] only if it has a Pool, or one
-// of the options Fair, Lane, Debounce and RetryLimit.
+// of the options Fair, Lane, Debounce, Pace and RetryLimit.
+//
+// # Files
+//
+// Begin with queue.go, which contains Add, Get and Done. Then follow an item:
+//
+//	entry.go      what the queue remembers about it
+//	schedule.go   when it is due; own.go if it made the change itself
+//	timer.go      how it is queued when that time comes
+//	order.go      when it is its turn
+//	worker.go     how a Pool runs it
+//	verdict.go    what the result of the run leads to
+//	failure.go    how its backoff grows
 package workqueue

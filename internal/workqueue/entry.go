@@ -13,7 +13,10 @@ type instant = time.Duration
 // to an instant cannot overflow.
 const forever = 50 * 365 * 24 * time.Hour
 
-// entry is the state of one item. Queue.mu guards it.
+// entry is all that a Queue remembers about one item. Queue.mu guards it.
+//
+// An entry is created when its item is first added. When the item is neither
+// pending nor being processed any more, retire decides whether to keep it.
 type entry[T comparable] struct {
 	item T
 
@@ -64,17 +67,16 @@ type delivery struct {
 	wantedNow bool
 
 	// isRetry is set if a request was a retry.
-	// cause is the highest cause among the merged requests.
 	isRetry bool
 
-	// cause is the highest of the requests.
+	// cause is the highest cause among the merged requests.
 	cause cause
 
 	// at is when a delayed item is due, or when a due one became so.
 	at instant
 
-	// latest is the time beyond which Debounce does not move at. It is valid
-	// while state is delayed.
+	// latest is the time beyond which Debounce does not postpone the delivery.
+	// It is valid while state is delayed.
 	latest instant
 
 	// arrival is Queue.arrivals when the item was delayed. It orders items that
@@ -82,7 +84,7 @@ type delivery struct {
 	arrival uint64
 }
 
-// cause says what has asked for a delivery.
+// cause says what asked for a delivery. When requests merge, the highest wins.
 type cause uint8
 
 const (
@@ -107,7 +109,8 @@ const (
 	queued
 )
 
-// history has what the order and the pace need to know about an item.
+// history holds what Options.Fair, Options.Pace and snapshots need to know about
+// an item.
 type history[T comparable] struct {
 	// laneName is the result of Options.Lane, or the last AddOptions.Lane.
 	laneName string
@@ -143,14 +146,38 @@ type history[T comparable] struct {
 	// cause is what has asked for the current run, or else for the last one.
 	cause cause
 
-	// nextIsQuick is set if an own change has requested the pending delivery
+	// wokeDuringRest is set if an own change has requested the pending delivery
 	// within Pace.Rest after the last run.
-	nextIsQuick bool
+	wokeDuringRest bool
 
 	// loopRuns counts such runs in a row, with the current one. loopSince is the
 	// start of the first.
 	loopRuns  int
 	loopSince instant
+}
+
+// recordStart saves what a run needs to know about its delivery, before Get
+// clears that.
+func (e *entry[T]) recordStart(now instant) {
+	e.previousOwnChange = e.ownChange
+
+	h := e.history
+	if h == nil {
+		return
+	}
+	h.started = now
+	h.waited = now - e.next.at
+	h.class = e.next.class
+	h.runsChange = e.next.wantedNow && e.next.class != Routine
+	h.cause = e.next.cause
+	e.countRun(now)
+}
+
+// recordEnd records a call of Done.
+func (h *history[T]) recordEnd(now instant) {
+	h.ended = now
+	h.changed = h.followUpStart(now)
+	h.runsChange = false
 }
 
 // newEntry adds an entry. The caller makes it pending.
@@ -193,13 +220,17 @@ func (q *Queue[T]) dropEntry(e *entry[T]) {
 	q.setFailure(e, nil)
 	e.link.remove()
 	delete(q.entries, e.item)
-	if q.peak >= shrinkFrom && len(q.entries) <= q.peak/16 {
+	if q.peak >= shrinkFrom && len(q.entries) <= q.peak/shrinkRatio {
 		q.shrinkEntries()
 	}
 }
 
-// shrinkFrom is the length from which a map of entries is worth replacing.
-const shrinkFrom = 4096
+// The map of entries is replaced if it once held at least shrinkFrom entries,
+// and their number has since fallen by a factor of shrinkRatio.
+const (
+	shrinkFrom  = 4096
+	shrinkRatio = 16
+)
 
 // shrinkEntries moves the entries to a new map, because a Go map never becomes
 // smaller. Otherwise the queue would keep the room for a controller's first

@@ -16,6 +16,7 @@ var (
 	// ended.
 	ErrDrainTimeout = errors.New("workqueue: the pool stopped and the drain timed out")
 
+	// errGoexit is the error of a run that neither returned nor panicked.
 	errGoexit = errors.New("workqueue: the run called runtime.Goexit")
 )
 
@@ -29,7 +30,7 @@ func Permanent(err error) error {
 	if err == nil {
 		return nil
 	}
-	return &permanentError{err}
+	return &permanentError{Err: err}
 }
 
 // Error implements error.
@@ -52,7 +53,7 @@ func RetryAfter(err error, delay time.Duration) error {
 	if err == nil || delay <= 0 {
 		return err
 	}
-	return &retryAfterError{err, delay}
+	return &retryAfterError{error: err, delay: delay}
 }
 
 // Unwrap returns the marked error.
@@ -77,8 +78,8 @@ func (e *PanicError) Unwrap() error {
 	return err
 }
 
-// DrainError is returned by Run when PoolOptions.DrainTimeout interrupted runs and
-// they failed or did not return. It wraps ErrDrainTimeout.
+// DrainError is returned by Pool.Run when PoolOptions.DrainTimeout interrupted
+// runs and they failed or did not return. It wraps ErrDrainTimeout.
 type DrainError[T comparable] struct {
 	// Left are the items whose runs were interrupted.
 	Left []T

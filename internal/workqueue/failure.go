@@ -1,21 +1,19 @@
 package workqueue
 
-// This file is the one place where failures are counted, for AddRateLimited and
-// for a Pool.
-
-// failure has an item's failures since the last Forget. Its value is replaced,
-// never modified.
+// failure is the state of an item's backoff: its failures since the last Forget,
+// whether AddRateLimited or a Pool reported them. Once it is stored in an entry
+// it is replaced but never modified, because snapshots point into it.
 type failure[T comparable] struct {
 	// pauses counts the pauses of the backoff. pauseEnd is the end of the last one.
 	pauses   int
 	pauseEnd instant
 
-	// count is the number of failures: one for each pause, unless the run has
-	// only asked for a retry.
+	// count is the number of failures: one for each pause, unless the run only
+	// asked for a retry with ErrAgain.
 	count int
 
 	// parkings counts the runs that have ended as Parked. It exceeds one only if
-	// the item has woken itself.
+	// the parked item ran again for a change that it made itself.
 	parkings int
 
 	// last is the last run of a Pool that has not succeeded. It is zero without
@@ -23,9 +21,10 @@ type failure[T comparable] struct {
 	last Attempt[T]
 }
 
-// isParked and isFailing accept nil, which stands for an item without failures.
+// isParked reports whether a Pool stopped retrying the item. f may be nil.
 func (f *failure[T]) isParked() bool { return f != nil && f.last.Outcome == Parked }
 
+// isFailing reports whether the item failed and is not parked. f may be nil.
 func (f *failure[T]) isFailing() bool { return f != nil && f.count > 0 && !f.isParked() }
 
 func (e *entry[T]) isParked() bool { return e.failure.isParked() }
@@ -70,8 +69,7 @@ func (q *Queue[T]) setFailure(e *entry[T], f *failure[T]) {
 	}
 }
 
-// nextFailure returns what the failure of an entry becomes if it fails now.
-// counts is false for a run that has only asked for a retry.
+// addFailure updates f for a failure that happens now.
 //
 // A failure begins a new pause, and is counted, only if the last pause has
 // passed. Otherwise a burst of changes would drive the backoff to its limit
@@ -81,31 +79,38 @@ func (q *Queue[T]) setFailure(e *entry[T], f *failure[T]) {
 //	0 ms       1       10 ms
 //	4 ms       1       10 ms     (a change has run it early)
 //	10 ms      2       30 ms
-func (q *Queue[T]) nextFailure(e *entry[T], now instant, counts bool) failure[T] {
-	f := e.unparkedFailure()
-
-	beginsPause := now >= f.pauseEnd
-	if beginsPause {
-		f.pauses++
-		f.pauseEnd = now + q.addJitter(q.options.Backoff.Delay(f.pauses))
-	}
+func (q *Queue[T]) addFailure(f *failure[T], now instant) {
+	beganPause := q.beginPause(f, now)
 
 	// The first real failure counts even during a pause, which a run that only
 	// asked for a retry may have begun.
-	if counts && (beginsPause || f.count == 0) {
+	if beganPause || f.count == 0 {
 		f.count++
 	}
-	return f
 }
 
-// countFailure counts a call of AddRateLimited.
-func (q *Queue[T]) countFailure(e *entry[T], now instant) *failure[T] {
-	const counts = true
-	q.setFailure(e, new(q.nextFailure(e, now, counts)))
-	return e.failure
+// beginPause begins the next pause of the backoff in f. It returns false, and
+// does nothing, if the last pause is not over.
+func (q *Queue[T]) beginPause(f *failure[T], now instant) bool {
+	if now < f.pauseEnd {
+		return false
+	}
+
+	f.pauses++
+	f.pauseEnd = now + q.addJitter(q.options.Backoff.Delay(f.pauses))
+	return true
 }
 
-// NumRequeues returns the counted failures of an item since the last Forget.
+// countFailure counts a call of AddRateLimited, and returns when the retry is due.
+func (q *Queue[T]) countFailure(e *entry[T], now instant) instant {
+	f := e.unparkedFailure()
+	q.addFailure(&f, now)
+	q.setFailure(e, &f)
+	return f.pauseEnd
+}
+
+// NumRequeues returns the number of backoff pauses of an item since it was last
+// forgotten or parked.
 func (q *Queue[T]) NumRequeues(item T) int {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -6,40 +6,46 @@ import (
 	"time"
 )
 
-// forecast has what is needed to predict the order of the queued items without
-// the queue's lock.
+// forecast predicts in which order the queued items will run, for Snapshot. It
+// is a copy of the state of a readyQueue, so that the sorting needs no lock.
 //
-// It assumes that each run takes the mean duration of its lane. For example, if
+// The queue serves the lane that has used the least worker time: see order.go.
+// The forecast assumes that each run takes the mean duration of its lane. If
 // lane A has used 0 s and its runs take 5 s, its items start at a usage of 0 s
 // and 5 s. If B has used 1 s and takes 3 s, its items start at 1 s and 4 s.
 // Sorting by usage gives A, B, B, A.
 type forecast[T comparable] struct {
 	routine, changes, urgent []expectedRun
-	changeLead               time.Duration
+	changeLead               time.Duration // see readyQueue.changeLead
 }
 
 // expectedRun is the run of one queued item.
 type expectedRun struct {
 	// position is that of the item in the unsorted snapshot.
 	position int
+
 	// used and turn are those that its lane will have when the item is next.
-	used     time.Duration
-	turn     uint64
+	used time.Duration
+	turn uint64
+
+	// duration is how long the run is expected to take.
 	duration time.Duration
 }
 
-// forecast calls visit for each entry, and returns their expected runs.
+// forecast calls visit for each entry, and returns their expected runs. The
+// order of the calls defines expectedRun.position.
 func (r *readyQueue[T]) forecast(visit func(*entry[T])) *forecast[T] {
 	f := &forecast[T]{changeLead: r.changeLead}
 	position := 0
 
 	// runsOf predicts the runs of one lane, given its first.
 	runsOf := func(entries *list[entry[T]], first expectedRun) (runs []expectedRun) {
+		run := first
 		for e := range entries.all {
 			visit(e)
-			first.position = position
-			runs = append(runs, first)
-			first.used += max(first.duration, minCharge)
+			run.position = position
+			runs = append(runs, run)
+			run.used += max(run.duration, minCharge)
 			position++
 		}
 		return runs
@@ -57,6 +63,7 @@ func (r *readyQueue[T]) forecast(visit func(*entry[T])) *forecast[T] {
 		return runs
 	}
 
+	// A queue that is not fair behaves like a single lane.
 	if !r.fair {
 		f.changes = runsOf(&r.byAge, expectedRun{duration: r.meanDuration})
 		return f
@@ -67,7 +74,8 @@ func (r *readyQueue[T]) forecast(visit func(*entry[T])) *forecast[T] {
 	return f
 }
 
-// sort returns the entries in their expected order, with WorkAhead.
+// sort returns the entries in their expected order, with WorkAhead set. They
+// must be in the order of their visits. sort consumes the forecast.
 func (f *forecast[T]) sort(entries []Entry[T]) []Entry[T] {
 	byClass := map[Class]*[]expectedRun{Routine: &f.routine, Change: &f.changes, Urgent: &f.urgent}
 	for _, runs := range byClass {
@@ -76,10 +84,10 @@ func (f *forecast[T]) sort(entries []Entry[T]) []Entry[T] {
 		})
 	}
 
-	sorted := slices.Grow([]Entry[T](nil), len(entries))
+	sorted := slices.Grow([]Entry[T](nil), len(entries)) // nil if there are none
 	ahead := time.Duration(0)
 
-	// Merge the classes by the rule that pop follows.
+	// Merge the classes by the rule that readyQueue.pop follows.
 	for range entries {
 		class := nextClass(len(f.urgent), len(f.changes), len(f.routine), f.changeLead)
 		runs := byClass[class]

@@ -1,7 +1,9 @@
 package workqueue
 
 // list is a doubly linked list. Its links are fields of the values, so it allocates
-// nothing, unlike container/list.
+// nothing, unlike container/list. A value with two links can be in two lists, as
+// a queued entry is: once by age, and once in its lane. The zero value is an
+// empty list.
 type list[V any] struct {
 	first, last *link[V]
 	len         int
@@ -14,47 +16,47 @@ type link[V any] struct {
 	prev, next *link[V]
 }
 
-// push appends a value by a link that is in no list.
-func (l *list[V]) push(k *link[V], value *V) {
-	*k = link[V]{value: value, list: l, prev: l.last}
+// push appends value, using its link node, which must not be in a list.
+func (l *list[V]) push(node *link[V], value *V) {
+	*node = link[V]{value: value, list: l, prev: l.last}
 	if l.last == nil {
-		l.first = k
+		l.first = node
 	} else {
-		l.last.next = k
+		l.last.next = node
 	}
-	l.last = k
+	l.last = node
 	l.len++
 }
 
 // all iterates over the values. The loop may remove the current one.
 func (l *list[V]) all(yield func(*V) bool) {
-	for k := l.first; k != nil; {
-		next := k.next
-		if !yield(k.value) {
+	for node := l.first; node != nil; {
+		next := node.next
+		if !yield(node.value) {
 			return
 		}
-		k = next
+		node = next
 	}
 }
 
 // remove takes the link out of its list, if it is in one.
-func (k *link[V]) remove() {
-	l := k.list
+func (node *link[V]) remove() {
+	l := node.list
 	if l == nil {
 		return
 	}
 
-	if k.prev == nil {
-		l.first = k.next
+	if node.prev == nil {
+		l.first = node.next
 	} else {
-		k.prev.next = k.next
+		node.prev.next = node.next
 	}
-	if k.next == nil {
-		l.last = k.prev
+	if node.next == nil {
+		l.last = node.prev
 	} else {
-		k.next.prev = k.prev
+		node.next.prev = node.prev
 	}
 
 	l.len--
-	*k = link[V]{}
+	*node = link[V]{}
 }

@@ -15,7 +15,7 @@ type Options[T comparable] struct {
 
 	// Fair lets changes go before a backlog, and gives each lane an equal share
 	// of the workers' time: see "Order" in the package's documentation. Without
-	// it the order ignores both.
+	// it the order ignores classes and lanes.
 	Fair bool
 
 	// Lane assigns an item to a group, such as its namespace or its tenant. All
@@ -41,7 +41,7 @@ type Options[T comparable] struct {
 	RetryLimit *rate.Limiter
 
 	// Pace slows down an item that keeps waking itself. It needs
-	// AddOptions.Author. The zero value slows down none.
+	// AddOptions.Author. The zero value turns it off.
 	Pace Pace
 
 	// timed records when items are queued and handed out. Reading the clock
@@ -50,8 +50,8 @@ type Options[T comparable] struct {
 	timed bool
 }
 
-// normalize turns on what other options imply. It panics for a limiter that
-// would never allow a retry.
+// normalize returns o with the settings that its options imply. It panics for a
+// limiter that would never allow a retry.
 func (o Options[T]) normalize() Options[T] {
 	if limit := o.RetryLimit; limit != nil {
 		if limit.Burst() < 1 && limit.Limit() != rate.Inf {
@@ -169,9 +169,11 @@ type AddOptions struct {
 	Batch string
 }
 
-// Author says whether an item's own run has made the change that asks for a
-// further one. After a success every change runs the item again, and only the
-// Pace tells them apart. After a failure they differ.
+// Author says whether the change for which an item is added was made by the
+// item's own run, as when a reconcile writes the status of its object.
+//
+// After a success every change runs the item again, and the author matters only
+// to the Pace. After a failure it decides whether the change ends the backoff.
 type Author int8
 
 const (

@@ -9,6 +9,7 @@ import (
 // (Goyal, Vin and Cheng, 1996): each lane is charged for the worker time that it
 // uses, and the lane that has used the least goes next.
 //
+// A lane is a group of items, such as those of one namespace: see Options.Lane.
 // For example, with one worker, a lane A whose runs take 5 s, and a lane B whose
 // runs take 2 s:
 //
@@ -37,41 +38,41 @@ const (
 	minCharge = 100 * time.Microsecond
 )
 
-// readyQueue has entries that are due. Without fair it is one first-in,
+// readyQueue holds entries that are due. Without fair it is one first-in,
 // first-out list.
 type readyQueue[T comparable] struct {
 	fair bool
 
-	// byAge has all entries, the oldest first.
+	// byAge holds all entries, the oldest first.
 	byAge list[entry[T]]
 
 	// With fair, each entry is also in a lane of its class.
 	routine, changes, urgent classQueue[T]
 
 	// changeLead is the worker time that changes have taken beyond their share.
-	// Routine work is next once it has reached changeBurst. It is at least 0
-	// when a change comes to an empty class, and at most 0 for routine work.
+	// Routine work is next once it has reached changeBurst. When an empty class
+	// gets an entry, a balance in its favor is reset to 0.
 	changeLead time.Duration
 
-	// leadResets counts the times that changeLead was set to 0 for that reason.
-	// A run that began before a reset does not correct changeLead when it ends,
-	// because the reset has already discarded what was charged for it.
+	// leadResets counts those resets. A run that began before a reset does not
+	// correct changeLead when it ends, because the reset already discarded
+	// what was charged for it.
 	leadResets uint64
 
 	// meanDuration is the moving average of all runs. Only estimates use it.
 	meanDuration time.Duration
 }
 
-// classQueue has the lanes of one class.
+// classQueue holds the lanes of one class.
 type classQueue[T comparable] struct {
 	// len is the number of entries in its lanes, and waitingLanes the number of
 	// lanes that have some.
 	len, waitingLanes int
 
-	// lanes has each lane that is in byUsage, or has running items.
+	// lanes holds each lane that is in byUsage, or has running items.
 	lanes map[laneID]*lane[T]
 
-	// byUsage has each lane with entries. A lane that has become empty stays
+	// byUsage holds each lane with entries. A lane that has become empty stays
 	// until it would be next, because it must not escape its debt.
 	byUsage laneHeap[T]
 
@@ -162,9 +163,9 @@ func (r *readyQueue[T]) remove(e *entry[T]) {
 	}
 }
 
-// setClass moves an entry to the end of its lane in another class. It keeps its
-// age.
-func (r *readyQueue[T]) setClass(e *entry[T], class Class) {
+// reposition sets the class of an entry, and moves it to the end of the lane in
+// which it now belongs. It keeps its place in byAge.
+func (r *readyQueue[T]) reposition(e *entry[T], class Class) {
 	if !r.fair {
 		e.next.class = class
 		return
@@ -252,22 +253,29 @@ func (r *readyQueue[T]) pop(now instant) *entry[T] {
 	l := c.byUsage[0]
 	c.virtualTime = max(c.virtualTime, l.used)
 
-	// Charge the lane in advance, or it would get every worker until its first
-	// run has ended. Runs that hang raise the guess for the next one.
+	e := l.entries.first.value
+	e.history.charged = r.chargeInAdvance(l, now)
+	e.history.leadResets = r.leadResets
+
+	e.link.remove()
+	r.leaveLane(e)
+	return e
+}
+
+// chargeInAdvance charges a lane for a run that starts now, and returns the
+// guessed duration. Without that, the lane would get every worker until its
+// first run has ended.
+func (r *readyQueue[T]) chargeInAdvance(l *lane[T], now instant) time.Duration {
 	if l.running == 0 {
 		l.busySince = now
 	}
 	l.running++
-	guess := max(minCharge, l.meanDuration, now-l.busySince)
-	c.setUsage(l, l.used+guess)
-	r.changeLead += leadOf(l.class, guess)
 
-	e := l.entries.first.value
-	e.history.charged = guess
-	e.history.leadResets = r.leadResets
-	e.link.remove()
-	r.leaveLane(e)
-	return e
+	// Runs that hang raise the guess for the next one.
+	guess := max(minCharge, l.meanDuration, now-l.busySince)
+	r.classQueue(l.class).setUsage(l, l.used+guess)
+	r.changeLead += leadOf(l.class, guess)
+	return guess
 }
 
 // nextClass returns the class whose turn it is, by the numbers of entries. There
@@ -300,7 +308,7 @@ func (r *readyQueue[T]) settle(h *history[T], duration time.Duration, now instan
 
 	l := h.lane
 	if l == nil {
-		return
+		return // the queue is not fair, so nothing was charged
 	}
 
 	h.lane = nil
@@ -315,16 +323,7 @@ func (r *readyQueue[T]) settle(h *history[T], duration time.Duration, now instan
 		r.changeLead += leadOf(l.class, correction)
 	}
 	c := r.classQueue(l.class)
-	if correction != 0 || l.index < 0 {
-		// A refund for too high a guess can cancel a debt, but earns no credit.
-		leastUsage := min(l.used, c.virtualTime)
-		c.setUsage(l, max(l.used+correction, leastUsage))
-	}
-
-	// If no lane competes for the workers, this one keeps no debt.
-	if c.len == 0 {
-		c.virtualTime = max(c.virtualTime, l.used)
-	}
+	c.correctUsage(l, correction)
 
 	// New lanes start at virtualTime. If a stream of them kept it from
 	// advancing, the lanes with a debt would starve.
@@ -342,6 +341,7 @@ func movingAverage(average, newest time.Duration) time.Duration {
 	return average + (newest-average)/4
 }
 
+// newLane adds an empty lane, which is not in byUsage yet.
 func (c *classQueue[T]) newLane(id laneID, class Class) *lane[T] {
 	// Start the scale again when no lane depends on it, so that it cannot overflow.
 	if len(c.lanes) == 0 {
@@ -366,6 +366,21 @@ func (c *classQueue[T]) setUsage(l *lane[T], used time.Duration) {
 		heap.Push(&c.byUsage, l)
 	} else {
 		heap.Fix(&c.byUsage, l.index)
+	}
+}
+
+// correctUsage adds the difference between the duration of a run and its guess
+// to the usage of a lane, and makes sure that the lane is in byUsage.
+func (c *classQueue[T]) correctUsage(l *lane[T], correction time.Duration) {
+	if correction != 0 || l.index < 0 {
+		// A refund for too high a guess can cancel a debt, but earns no credit.
+		leastUsage := min(l.used, c.virtualTime)
+		c.setUsage(l, max(l.used+correction, leastUsage))
+	}
+
+	// If no lane competes for the workers, this one keeps no debt.
+	if c.len == 0 {
+		c.virtualTime = max(c.virtualTime, l.used)
 	}
 }
 

@@ -14,18 +14,18 @@ const (
 	// Succeeded means that the item is done. Its failures are forgotten.
 	Succeeded Outcome = iota + 1
 
-	// Requeued means that the run has succeeded, and that the item runs again
+	// Requeued means that the run succeeded, and that the item runs again
 	// after Result.RequeueAfter.
 	Requeued
 
-	// Retried means that the run has failed, and that the item runs again after
+	// Retried means that the run failed, and that the item runs again after
 	// the queue's backoff.
 	Retried
 
-	// Parked means that the run has failed, and that the item is not retried.
+	// Parked means that the run failed, and that the item is not retried.
 	Parked
 
-	// Interrupted means that the run has failed after ErrDrainTimeout, or after
+	// Interrupted means that the run failed after ErrDrainTimeout, or after
 	// a controller lost its Lease. The item is queued again, and the try does
 	// not count.
 	Interrupted

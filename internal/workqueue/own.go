@@ -16,9 +16,10 @@ import (
 //	PerhapsSelf                at once, since it may be another writer's
 //	PerhapsSelf, once more     after its backoff
 
-// parkedPauses lie between the runs of a parked item that keeps waking itself.
-// Such a run is needed only in the rare case that the change was another
-// writer's. So the pauses are long from the start, whatever Options.Backoff is.
+// parkedPauses is the backoff of a parked item (one that is no longer retried)
+// whose own changes keep running it. Such a run is needed only in the rare case
+// that the change was another writer's. So the pauses are long from the start,
+// whatever Options.Backoff is.
 var parkedPauses = Backoff{Base: time.Minute}
 
 // mayWake reports whether an own change can run an item that has failed.
@@ -42,14 +43,16 @@ func (q *Queue[T]) addOwnChange(e *entry[T], author Author, now instant) {
 // last run has ended.
 func (q *Queue[T]) requestOwnChange(e *entry[T], author Author, now instant) {
 	r := request{class: Change, isOwn: true}
+	madeProgress := author == SelfOnChild && !e.isParked()
+
 	switch {
 	case e.isWaiting:
 		// The item waits for a cache, and is added again when that can answer.
 		return
-	case !e.awaitsRetryOrChange(), author == SelfOnChild && !e.isParked():
+	case !e.awaitsRetryOrChange(), madeProgress:
 		// There is no backoff to protect, or the item has made progress on a
 		// child. Only the Pace can delay it.
-		r.restEnd = q.applyPace(e, now)
+		r.restEnd = q.updatePace(e, now)
 	case author == Self:
 		// The change is certainly a result of the failed run.
 		return
@@ -71,10 +74,10 @@ func (q *Queue[T]) requestOwnChange(e *entry[T], author Author, now instant) {
 	q.request(e, r, now)
 }
 
-// applyPace records whether an own change continues a hot loop. If Options.Pace
+// updatePace records whether an own change continues a hot loop. If Options.Pace
 // throttles the item, it returns the time at which the item may run, and
 // otherwise 0.
-func (q *Queue[T]) applyPace(e *entry[T], now instant) instant {
+func (q *Queue[T]) updatePace(e *entry[T], now instant) instant {
 	h := e.history
 	if h == nil || !q.isResting(h, now) {
 		return 0
@@ -84,16 +87,16 @@ func (q *Queue[T]) applyPace(e *entry[T], now instant) instant {
 	// A run that the item has asked for by a short requeue, or that another
 	// writer has caused, is never delayed.
 	hasShortDelay := e.next.state != none && e.next.cause == noChange && e.next.at < restEnd
-	asksForSpeed := hasShortDelay && !e.next.isRetry
-	if asksForSpeed || e.next.cause == otherChange {
+	hasShortRequeue := hasShortDelay && !e.next.isRetry
+	if hasShortRequeue || e.next.cause == otherChange {
 		return 0
 	}
 
 	// Only the first change for a delivery decides whether it continues the loop.
 	if e.next.cause == noChange {
-		h.nextIsQuick = true
+		h.wokeDuringRest = true
 	}
-	if !h.nextIsQuick || h.loopRuns < q.options.Pace.Burst {
+	if !h.wokeDuringRest || h.loopRuns < q.options.Pace.Burst {
 		return 0
 	}
 
@@ -104,15 +107,15 @@ func (q *Queue[T]) applyPace(e *entry[T], now instant) instant {
 	return restEnd
 }
 
-// isResting reports whether an item has run less than Pace.Rest before a time.
-func (q *Queue[T]) isResting(h *history[T], at instant) bool {
-	return h.ended > 0 && q.options.Pace.Rest > 0 && at < h.ended+q.options.Pace.Rest
+// isResting reports whether an item's last run ended less than Pace.Rest ago.
+func (q *Queue[T]) isResting(h *history[T], now instant) bool {
+	return h.ended > 0 && q.options.Pace.Rest > 0 && now < h.ended+q.options.Pace.Rest
 }
 
 // nextContinuesLoop reports whether the Pace counts the pending delivery. The
 // entry must have a history.
 func (e *entry[T]) nextContinuesLoop() bool {
-	return e.history.nextIsQuick && e.next.cause == ownChange
+	return e.history.wokeDuringRest && e.next.cause == ownChange
 }
 
 // countRun counts the pending delivery, which is handed out now, for the Pace.

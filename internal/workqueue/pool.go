@@ -56,20 +56,28 @@ type PoolOptions[T comparable] struct {
 	OnAllBusy func([]Running[T])
 }
 
-// Pool runs a function for the items of a queue. Use NewPool. All methods are
-// safe for concurrent use.
+// Pool runs a function for the items of a queue, on a fixed number of workers.
+// One call of that function is a "run". The pool starts and stops the workers,
+// and counts their runs; the queue keeps the failures of each item.
+//
+// Create a Pool with NewPool. All methods are safe for concurrent use.
 type Pool[T comparable] struct {
-	queue   *Queue[T]
-	fn      func(context.Context, T) (Result, error)
-	options PoolOptions[T]
-	timeout error // the cause when PoolOptions.Timeout ends a context
-	runs    *stuck.Detector[T]
+	queue      *Queue[T]
+	fn         func(context.Context, T) (Result, error)
+	options    PoolOptions[T]
+	errTimeout error              // the cause when PoolOptions.Timeout ends a context
+	detector   *stuck.Detector[T] // tracks the runs that have not ended
 
-	mu          sync.Mutex // guards the fields below
-	started     bool       // Run was called
-	again       map[T]bool // running items that the queue has delivered again
-	interrupted []T        // since Run began
-	counts      Counts
+	mu      sync.Mutex // guards the fields below
+	started bool       // Run was called
+	counts  Counts
+
+	// redelivered holds the items that the queue handed out again during their
+	// run, which happens only if fn calls Done itself.
+	redelivered map[T]bool
+
+	// interrupted holds the items whose runs failed after DrainTimeout.
+	interrupted []T
 }
 
 // NewPool returns a pool. It starts nothing. fn does the work for one item. It
@@ -91,13 +99,30 @@ func NewPool[T comparable](
 
 	queue.keepTimes()
 	return &Pool[T]{
-		queue:   queue,
-		fn:      fn,
-		options: o,
-		timeout: fmt.Errorf("%w of %v", ErrTimeout, o.Timeout),
-		runs:    newDetector(&o),
-		again:   map[T]bool{},
+		queue:       queue,
+		fn:          fn,
+		options:     o,
+		errTimeout:  fmt.Errorf("%w of %v", ErrTimeout, o.Timeout),
+		detector:    newDetector(&o),
+		redelivered: map[T]bool{},
 	}
+}
+
+// newDetector returns the detector of stuck runs for a pool. The defaults must
+// already be applied to o.
+func newDetector[T comparable](o *PoolOptions[T]) *stuck.Detector[T] {
+	detector := stuck.New(stuck.Options[T]{
+		// The detector adds these two, and the sum must not overflow.
+		Timeout:    min(o.Timeout, forever),
+		StuckGrace: min(o.StuckGrace, forever),
+
+		Logger:    o.Logger,
+		OnStuck:   o.OnStuck,
+		OnAllBusy: o.OnAllBusy,
+		Caller:    ").runAttempt", // Pool.runAttempt
+	})
+	detector.SetWorkers(o.Workers)
+	return detector
 }
 
 // Run starts the workers. It returns when ctx has ended or the queue is shut
@@ -105,7 +130,7 @@ func NewPool[T comparable](
 // DrainTimeout and StuckGrace. The error is nil, or a *DrainError[T] with the
 // items whose runs were interrupted. A second call returns an error.
 func (p *Pool[T]) Run(ctx context.Context) error {
-	if !p.beginRun() {
+	if !p.markStarted() {
 		return errors.New("workqueue: Pool.Run was called twice")
 	}
 
@@ -136,10 +161,10 @@ func (p *Pool[T]) Run(ctx context.Context) error {
 	if !waitForClose(ended, p.options.DrainTimeout) {
 		interrupt(ErrDrainTimeout)
 		if !waitForClose(ended, p.options.StuckGrace) {
-			p.runs.ReportAll()
+			p.detector.ReportAll()
 		}
 	}
-	return p.endRun()
+	return p.drainError()
 }
 
 // waitForClose waits until c is closed. It returns false if limit passes first.
@@ -154,8 +179,8 @@ func waitForClose(c <-chan struct{}, limit time.Duration) bool {
 	}
 }
 
-// beginRun marks the pool as started. It returns false if it already was.
-func (p *Pool[T]) beginRun() bool {
+// markStarted marks the pool as started. It returns false if it already was.
+func (p *Pool[T]) markStarted() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -166,13 +191,13 @@ func (p *Pool[T]) beginRun() bool {
 	return true
 }
 
-// endRun returns the error of Run, which names the items that are left undone.
-func (p *Pool[T]) endRun() error {
+// drainError returns the error that names the items left undone, or nil.
+func (p *Pool[T]) drainError() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
 	var running []T
-	for _, run := range p.runs.Stats().Running {
+	for _, run := range p.detector.Stats().Running {
 		running = append(running, run.Item)
 	}
 
@@ -195,16 +220,6 @@ func (p *Pool[T]) IsParked(item T) bool {
 	return last.Outcome == Parked
 }
 
-// Requeue adds an item to the queue if it is parked, and reports whether it is.
-// The item stays parked until its run has ended.
-func (p *Pool[T]) Requeue(item T) bool {
-	parked := p.IsParked(item)
-	if parked {
-		p.queue.Add(item)
-	}
-	return parked
-}
-
 // Failure returns the last run of an item that is retried or parked, and false
 // for other items. Queue.Forget drops it.
 func (p *Pool[T]) Failure(item T) (Attempt[T], bool) { return p.queue.lastFailure(item) }
@@ -222,18 +237,38 @@ type Counts struct {
 	Failures, Panics uint64
 
 	// Timeouts are the runs that were still running after PoolOptions.Timeout,
-	// also stuck ones that have not ended.
+	// including stuck ones that have not ended.
 	Timeouts uint64
 }
 
-// PoolStats are the counts, and the current numbers and runs.
+// addRun counts one run with the given outcome.
+func (c *Counts) addRun(outcome Outcome) {
+	c.Runs++
+	switch outcome {
+	case Succeeded:
+		c.Succeeded++
+	case Requeued:
+		c.Requeued++
+	case Retried:
+		c.Retried++
+	case Parked:
+		c.Parked++
+	case Interrupted:
+		c.Interrupted++
+	}
+}
+
+// Running is a run that has not ended. stuck.Run says when it counts as stuck.
+type Running[T comparable] = stuck.Run[T]
+
+// PoolStats describe a Pool at one moment.
 type PoolStats[T comparable] struct {
 	Counts
 
 	// Workers is the number of runs at a time.
 	Workers int
 
-	// Running has the runs that have not ended, the oldest first.
+	// Running holds the runs that have not ended, the oldest first.
 	Running []Running[T]
 
 	// AllBusySince is set if all workers are busy and none has finished for
@@ -241,16 +276,16 @@ type PoolStats[T comparable] struct {
 	AllBusySince time.Time
 }
 
-// Stats returns the counts.
+// Stats returns the counts and the current runs.
 func (p *Pool[T]) Stats() PoolStats[T] {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	runs := p.runs.Stats()
+	runs := p.detector.Stats()
 	stats := PoolStats[T]{
 		Counts:       p.counts,
 		Workers:      runs.Workers,
-		Running:      asRunning(runs.Running),
+		Running:      runs.Running,
 		AllBusySince: runs.AllBusySince,
 	}
 	stats.Timeouts = runs.Timeouts

@@ -214,11 +214,12 @@ func TestPermanent_parksTheItem(t *testing.T) {
 		if parked := b.pool.Parked(); len(parked) != 1 || parked[0].Started.Sub(b.start) != time.Hour+10*time.Millisecond {
 			t.Fatalf("Parked after a change = %+v", parked)
 		}
-		if !b.pool.Requeue("a") || b.pool.Requeue("b") {
-			t.Error("Requeue of a, b = false or true; want true, false")
+		if !b.pool.IsParked("a") || b.pool.IsParked("b") {
+			t.Error("IsParked of a, b = false or true; want true, false")
 		}
+		b.pool.Queue().Add("a")
 		synctest.Wait()
-		if parked := b.pool.Parked(); len(parked) != 0 || b.pool.Requeue("a") {
+		if parked := b.pool.Parked(); len(parked) != 0 || b.pool.IsParked("a") {
 			t.Errorf("Parked after success = %+v", parked)
 		}
 		b.expect(t, "0s a try 1 retried", "10ms a try 2 parked",

@@ -71,7 +71,9 @@ func TestPool_runsEveryChangeDespiteFailures(t *testing.T) {
 	producers.Wait()
 	for settled := false; !settled; runtime.Gosched() {
 		for _, p := range pool.Parked() {
-			pool.Requeue(p.Item)
+			if pool.IsParked(p.Item) {
+				pool.Queue().Add(p.Item)
+			}
 		}
 		settled = true
 		for item := range items {

@@ -7,8 +7,16 @@ import (
 	"time"
 )
 
-// Queue hands out items that need work. Use New. All methods are safe for
-// concurrent use. Only Get, GetContext, ShutDownWithDrain and Drain block.
+// Queue hands out items that need work, each to one worker at a time.
+//
+// It keeps one entry for each item. Adding the item gives the entry a "pending
+// delivery", or is merged into the one that it has. The entry then moves through
+// these fields of the queue, of which the first two are optional:
+//
+//	Add → delayed → limited → queued → Get → processing → Done
+//
+// Create a Queue with New. All exported methods are safe for concurrent use.
+// Only Get, GetContext, ShutDownWithDrain and Drain block.
 type Queue[T comparable] struct {
 	options Options[T]
 
@@ -23,34 +31,34 @@ type Queue[T comparable] struct {
 	// has a history.
 	timed bool
 
-	// entries has each item that is pending, being processed, resting, failed or
+	// entries holds each item that is pending, being processed, resting, failed or
 	// parked.
 	entries map[T]*entry[T]
 
 	// peak is the largest length of entries since that map was made.
 	peak int
 
-	// delayed has the entries whose delivery is delayed, also those that are
+	// delayed holds the entries whose delivery is delayed, also those that are
 	// being processed. It is empty once closed is set.
 	delayed delayHeap[T]
 
 	// arrivals counts the insertions into delayed.
 	arrivals uint64
 
-	// limited has the retries that are due, and wait for Options.RetryLimit. It
+	// limited holds the retries that are due, and wait for Options.RetryLimit. It
 	// is empty once closed is set.
 	limited readyQueue[T]
 
 	// token is the state of the request to Options.RetryLimit.
 	token token
 
-	// queued has the entries that Get may hand out.
+	// queued holds the entries that Get may hand out.
 	queued readyQueue[T]
 
-	// processing has the entries from Get to Done, the oldest first.
+	// processing holds the entries from Get to Done, the oldest first.
 	processing list[entry[T]]
 
-	// resting and failed have the entries that are neither pending, nor being
+	// resting and failed hold the entries that are neither pending, nor being
 	// processed, nor parked, the oldest first. Those in resting are kept for
 	// Pace.Rest. Those in failed have a failure, and are at most maxFailed.
 	resting, failed list[entry[T]]
@@ -62,9 +70,10 @@ type Queue[T comparable] struct {
 	// shutdowns counts the calls of ShutDown. A Drain ends when the count changes.
 	shutdowns int
 
-	// stats has the counters, Failing, Parked and Waiting. statsLocked computes
+	// stats holds the counters, Failing, Parked and Waiting. statsLocked computes
 	// the other fields.
-	stats   Stats
+	stats Stats
+
 	ready   sync.Cond // signalled for each item that is queued
 	drained sync.Cond // signalled when a Drain may have ended
 
@@ -141,18 +150,21 @@ func (q *Queue[T]) AddWith(item T, o AddOptions) {
 		e = q.newEntry(item, laneName)
 	}
 
-	if o.Lane != "" && q.options.Fair {
-		e.history.laneName = o.Lane
-	}
-	if o.Author.mayWake() && o.Batch != "" && q.options.Fair {
-		q.chooseBatch(e, o.Batch)
+	if q.options.Fair {
+		if o.Lane != "" {
+			e.history.laneName = o.Lane
+		}
+		// The request for an own change carries no batch, so set that here.
+		if o.Author.mayWake() && o.Batch != "" {
+			q.chooseBatch(e, o.Batch)
+		}
 	}
 
 	if o.Author != Other {
 		q.addOwnChange(e, o.Author, now)
 		return
 	}
-	q.request(e, q.newRequest(e, &o), now)
+	q.request(e, q.prepareRequest(e, &o), now)
 }
 
 // laneOf returns the lane of an item. The caller must not hold mu.
@@ -215,18 +227,8 @@ func (q *Queue[T]) GetContext(ctx context.Context) (item T, err error) {
 		return item, ErrShutDown
 	}
 
-	// Keep what the run needs to know about its delivery, which is cleared below.
 	e := q.queued.pop(now)
-	if h := e.history; h != nil {
-		h.started = now
-		h.waited = now - e.next.at
-		h.class = e.next.class
-		h.runsChange = e.next.wantedNow && e.next.class != Routine
-		h.cause = e.next.cause
-		e.countRun(now)
-	}
-
-	e.previousOwnChange = e.ownChange
+	e.recordStart(now)
 	q.clearDelivery(e)
 	e.processing = true
 	q.processing.push(&e.link, e)
@@ -238,7 +240,8 @@ func (q *Queue[T]) GetContext(ctx context.Context) (item T, err error) {
 func (q *Queue[T]) getMustWait() bool { return q.queued.len() == 0 && !q.closed }
 
 // waitForItem blocks until an item is queued, the queue is shut down, or ctx
-// ends. It returns what advance does.
+// ends. Like advance, it returns the current time, or 0 if it did not read the
+// clock.
 func (q *Queue[T]) waitForItem(ctx context.Context) (now instant) {
 	stop := context.AfterFunc(ctx, func() { q.broadcast(&q.ready) })
 	defer stop()
@@ -275,9 +278,7 @@ func (q *Queue[T]) Done(item T) {
 
 	if h := e.history; h != nil {
 		q.queued.settle(h, now-h.started, now)
-		h.ended = now
-		h.changed = h.followUpStart(now)
-		h.runsChange = false
+		h.recordEnd(now)
 	}
 
 	// Only now is it known whether the run has failed, which decides what its

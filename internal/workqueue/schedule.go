@@ -11,15 +11,15 @@ import (
 //
 //	request → (delayed) → makeDue → (limited) → queued
 //
-// All requests for an item are merged into one delivery. For example, with a
-// Debounce of 1 s:
+// All requests for an item are merged into one "delivery", which is the next
+// time that Get returns the item. For example, with a Debounce of 1 s:
 //
 //	time    request          due at   at the latest
 //	0 s     AddAfter(30 s)   30 s     30 s
 //	2 s     Add              3 s      12 s
 //	2.5 s   Add              3.5 s    12 s
 //
-// The queue's methods in this file need Queue.mu, except for onTimer.
+// The queue's methods in this file need Queue.mu.
 
 const (
 	// maxDebounces is the longest delay of a change, in multiples of
@@ -40,7 +40,9 @@ type request struct {
 	class Class
 
 	// due is when the item is to be queued; 0 means now.
-	due     instant
+	due instant
+
+	// isRetry is set if the request follows a failure.
 	isRetry bool
 
 	// replace and batch are AddOptions.Replace and AddOptions.Batch.
@@ -55,6 +57,7 @@ type request struct {
 	restEnd instant
 }
 
+// cause returns the kind of change, if any, that the request stands for.
 func (r *request) cause() cause {
 	switch {
 	case r.isOwn:
@@ -65,9 +68,9 @@ func (r *request) cause() cause {
 	return noChange
 }
 
-// newRequest returns the request for a call of AddWith. It counts the failure of
-// a retry.
-func (q *Queue[T]) newRequest(e *entry[T], o *AddOptions) request {
+// prepareRequest returns the request for a call of AddWith. For a retry it also
+// counts the failure, which determines the delay.
+func (q *Queue[T]) prepareRequest(e *entry[T], o *AddOptions) request {
 	r := request{
 		class:   max(Routine, min(o.Class, Urgent)),
 		isRetry: o.RateLimited,
@@ -87,7 +90,7 @@ func (q *Queue[T]) newRequest(e *entry[T], o *AddOptions) request {
 
 	// If there is both a delay and a backoff, the earlier one wins.
 	if o.RateLimited {
-		retry := q.countFailure(e, now).pauseEnd
+		retry := q.countFailure(e, now)
 		if r.due == 0 || retry < r.due {
 			r.due = retry
 		}
@@ -122,7 +125,16 @@ func (q *Queue[T]) request(e *entry[T], r request, now instant) {
 		q.stats.Retries++
 	}
 
-	r.class = q.classify(e, r, now)
+	// A change starts the followUpWindow. What is due after it is routine work.
+	if h := e.history; h != nil {
+		if r.due == 0 && r.class != Routine {
+			h.changed = now
+		}
+		if h.isPolling(r, now) {
+			r.class = Routine
+		}
+	}
+
 	if e.next.state == none {
 		q.stats.Added++
 		e.next = delivery{class: r.class}
@@ -137,7 +149,7 @@ func (q *Queue[T]) request(e *entry[T], r request, now instant) {
 		q.chooseBatch(e, r.batch)
 	}
 	if r.class > e.next.class {
-		q.setClass(e, r.class)
+		q.reposition(e, r.class)
 	}
 	e.next.cause = max(e.next.cause, r.cause())
 	if r.isRetry {
@@ -151,20 +163,14 @@ func (q *Queue[T]) request(e *entry[T], r request, now instant) {
 	}
 }
 
-// classify returns the class of a request, and notes the time of a change.
-func (q *Queue[T]) classify(e *entry[T], r request, now instant) Class {
-	h := e.history
-	switch {
-	case h == nil, r.class == Routine:
-	case r.due == 0:
-		h.changed = now
-	case r.class == Change:
-		// A retry or requeue that comes long after the last change is polling.
-		if start := h.followUpStart(now); start == 0 || r.due >= start+followUpWindow {
-			return Routine
-		}
+// isPolling reports whether r is a retry or requeue of the class Change that is
+// due too long after the item's last change to keep that class.
+func (h *history[T]) isPolling(r request, now instant) bool {
+	if r.due == 0 || r.class != Change {
+		return false
 	}
-	return r.class
+	start := h.followUpStart(now)
+	return start == 0 || r.due >= start+followUpWindow
 }
 
 // followUpStart returns the start of an item's followUpWindow, or 0. The time in
@@ -186,17 +192,17 @@ func (q *Queue[T]) chooseBatch(e *entry[T], batch string) {
 	}
 
 	e.history.batch = batch
-	q.setClass(e, e.next.class)
+	q.reposition(e, e.next.class)
 }
 
-// setClass sets the class of a pending delivery. If the delivery is due, it
+// reposition sets the class of a pending delivery. If the delivery is due, it
 // moves to the end of the lane in which it now belongs.
-func (q *Queue[T]) setClass(e *entry[T], class Class) {
+func (q *Queue[T]) reposition(e *entry[T], class Class) {
 	switch e.next.state {
 	case queued:
-		q.queued.setClass(e, class)
+		q.queued.reposition(e, class)
 	case limited:
-		q.limited.setClass(e, class)
+		q.limited.reposition(e, class)
 	default:
 		e.next.class = class
 	}
@@ -216,14 +222,12 @@ func (q *Queue[T]) requestLater(e *entry[T], r request) {
 
 // requestNow handles a request without a delay.
 func (q *Queue[T]) requestNow(e *entry[T], r request, now instant) {
-	isOnItsWay := e.next.state == queued || e.next.state == afterDone
-	if r.class == Routine && e.next.wantedNow {
-		// Routine work must not cut short the Debounce or Pace of an earlier
-		// request.
-		isOnItsWay = true
-	}
+	isDue := e.next.state == queued || e.next.state == afterDone
+
+	// Routine work must not cut short the Debounce or Pace of an earlier request.
+	followsEarlier := r.class == Routine && e.next.wantedNow
 	e.next.wantedNow = true
-	if isOnItsWay {
+	if isDue || followsEarlier {
 		return
 	}
 
@@ -233,21 +237,25 @@ func (q *Queue[T]) requestNow(e *entry[T], r request, now instant) {
 		return
 	}
 
-	// Each change starts the Debounce again, but only up to a limit, so that an
-	// item which changes all the time still runs.
-	debounce := q.options.Debounce
 	isChange := r.class == Change && e.next.class == Change
-	mayDelay := debounce > 0 && !q.closed
-	if isChange && mayDelay {
-		latest := now + maxDebounces*debounce
-		if e.next.state == delayed {
-			latest = min(latest, e.next.latest)
-		}
-		q.delay(e, min(now+debounce, latest), latest)
+	mayDebounce := q.options.Debounce > 0 && !q.closed
+	if isChange && mayDebounce {
+		q.debounce(e, now)
 		return
 	}
+
 	q.withdraw(e)
 	q.makeDue(e, now)
+}
+
+// debounce delays a change by Options.Debounce. Each change restarts the delay,
+// but only up to a limit, so that an item which changes all the time still runs.
+func (q *Queue[T]) debounce(e *entry[T], now instant) {
+	latest := now + maxDebounces*q.options.Debounce
+	if e.next.state == delayed {
+		latest = min(latest, e.next.latest)
+	}
+	q.delay(e, min(now+q.options.Debounce, latest), latest)
 }
 
 // delay makes a delivery wait until due. Debounce may later postpone it, but not
@@ -280,7 +288,8 @@ func (q *Queue[T]) makeDue(e *entry[T], since instant) {
 
 	// A retry needs no token if the item was also added without a delay.
 	isOnlyRetry := e.next.isRetry && !e.next.wantedNow
-	if isOnlyRetry && q.options.RetryLimit != nil && !q.closed {
+	limitApplies := q.options.RetryLimit != nil && !q.closed
+	if isOnlyRetry && limitApplies {
 		e.next.state = limited
 		q.limited.push(e)
 		q.setTimer()
@@ -322,7 +331,7 @@ func (q *Queue[T]) clearDelivery(e *entry[T]) {
 	e.ownChange = Other
 	q.setWaiting(e, false)
 	if h := e.history; h != nil {
-		h.nextIsQuick = false
+		h.wokeDuringRest = false
 		h.batch = ""
 	}
 }

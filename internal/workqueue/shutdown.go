@@ -3,8 +3,11 @@ package workqueue
 import (
 	"context"
 	"errors"
-	"slices"
 )
+
+// This file stops a Queue. ShutDown and Drain both close it: it accepts no more
+// items, but still hands out those that are ready. Drain then waits until the
+// workers have finished them.
 
 // ErrShutDown is returned by GetContext when the queue is shut down and empty, and
 // by Drain when ShutDown ended it early.
@@ -57,7 +60,8 @@ func (q *Queue[T]) Drain(ctx context.Context) (left []T, err error) {
 	return nil, nil
 }
 
-// close refuses new items, ends all delays and wakes all blocked calls.
+// close refuses new items, ends all delays and wakes all blocked calls. The
+// caller holds mu.
 func (q *Queue[T]) close() {
 	// Queue the items that are already due, so that they are not dropped below.
 	now := q.advance()
@@ -77,6 +81,8 @@ func (q *Queue[T]) close() {
 	for e := range q.limited.byAge.all {
 		q.cancel(e)
 	}
+
+	// These entries were kept only to pace changes that can no longer be added.
 	for e := range q.resting.all {
 		q.dropEntry(e)
 	}
@@ -100,7 +106,10 @@ func (q *Queue[T]) cancel(e *entry[T]) {
 // queued ones.
 func (q *Queue[T]) unfinishedItems() []T {
 	var items []T
-	for _, e := range slices.AppendSeq(slices.Collect(q.processing.all), q.queued.byAge.all) {
+	for e := range q.processing.all {
+		items = append(items, e.item)
+	}
+	for e := range q.queued.byAge.all {
 		items = append(items, e.item)
 	}
 	return items

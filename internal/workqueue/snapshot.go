@@ -6,6 +6,9 @@ import (
 	"time"
 )
 
+// This file shows the state of a Queue to metrics and to the dashboard: Stats
+// counts the items, and Snapshot lists them.
+
 // Stats are the counts since New, and the numbers of items at this moment.
 type Stats struct {
 	// Added counts the times that an item was added. Adding an item that is
@@ -102,7 +105,9 @@ type Entry[T comparable] struct {
 	// Failed is the last run of a Pool if that has not succeeded, or nil. Do not
 	// modify it.
 	Failed *Attempt[T]
-	Loop   Loop
+
+	// Loop is the hot loop that the item is in, if any.
+	Loop Loop
 
 	arrival uint64 // orders equal values of Due
 }
@@ -147,7 +152,7 @@ func (q *Queue[T]) statsLocked() Stats {
 }
 
 // Snapshot copies the content of the queue, and blocks the queue meanwhile.
-// Stats is cheap.
+// Use Stats if the numbers are enough.
 func (q *Queue[T]) Snapshot() Snapshot[T] {
 	s, order := q.unsortedSnapshot()
 
@@ -170,7 +175,9 @@ func (q *Queue[T]) unsortedSnapshot() (Snapshot[T], *forecast[T]) {
 	s.Queued = slices.Grow(s.Queued, s.Stats.Queued)
 	s.Delayed = slices.Grow(s.Delayed, s.Stats.Delayed)
 
-	order := q.queued.forecast(func(e *entry[T]) { s.Queued = append(s.Queued, q.snapshotEntry(e)) })
+	order := q.queued.forecast(func(e *entry[T]) {
+		s.Queued = append(s.Queued, q.snapshotEntry(e))
+	})
 	for _, e := range q.delayed {
 		// An item that is also being processed is listed only under Processing.
 		if !e.processing {
@@ -186,6 +193,7 @@ func (q *Queue[T]) unsortedSnapshot() (Snapshot[T], *forecast[T]) {
 	return s, order
 }
 
+// snapshotEntry returns the exported form of an entry, without WorkAhead.
 func (q *Queue[T]) snapshotEntry(e *entry[T]) Entry[T] {
 	s := Entry[T]{
 		Item:    e.item,
@@ -206,6 +214,7 @@ func (q *Queue[T]) snapshotEntry(e *entry[T]) Entry[T] {
 		}
 	}
 
+	// The remaining fields are known only if the queue keeps times.
 	h := e.history
 	if h == nil {
 		return s
@@ -240,7 +249,7 @@ func (q *Queue[T]) loopOf(e *entry[T]) Loop {
 	return loop
 }
 
-// toTime returns the zero time for 0, which means that no time was kept.
+// toTime converts an instant to a time, and 0 to the zero time.
 func (q *Queue[T]) toTime(t instant) time.Time {
 	if t == 0 {
 		return time.Time{}

@@ -5,6 +5,13 @@ import (
 	"time"
 )
 
+// This file does what the passing of time requires of a Queue, which has no
+// goroutine for that. Add, Get and Done each call advance first, so they never
+// see an overdue item. A single timer calls it too, for the workers that are
+// blocked in Get.
+//
+// The queue's methods in this file need Queue.mu, except for onTimer.
+
 // advance queues the delayed items and retries that are due, drops idle entries
 // after Pace.Rest, and returns the current time. If the queue keeps no times and
 // has no delayed item, it returns 0 without reading the clock.
@@ -21,6 +28,7 @@ func (q *Queue[T]) advance() instant {
 	}
 
 	q.admitRetries(now)
+
 	for q.resting.first != nil && !q.isResting(q.resting.first.value.history, now) {
 		q.dropEntry(q.resting.first.value)
 	}
@@ -28,14 +36,27 @@ func (q *Queue[T]) advance() instant {
 }
 
 // token is the state of the one request that a queue has made to
-// Options.RetryLimit. client-go reserves a token for each failure instead. There
-// one conflict waits for minutes behind items that keep failing.
+// Options.RetryLimit. client-go reserves a token for each failure instead, so
+// there a single retry waits for minutes behind items that keep failing.
 type token struct {
 	// reserved is set if the queue has a token, which it may use from due on.
 	reserved bool
-	// due is also when the queue asks again, if it has got no token.
+
+	// due is also when the queue asks again, if it did not get one.
 	due instant
 }
+
+const (
+	// maxTokenWait is how far ahead a token is reserved. If the wait would be
+	// longer, the queue asks again after tokenPollPeriod, because the limit may
+	// be raised meanwhile.
+	maxTokenWait    = time.Minute
+	tokenPollPeriod = time.Second
+
+	// retryCharge is what a lane is charged for one token. The lanes share tokens
+	// here, and not worker time, so each retry costs the same.
+	retryCharge = time.Second
+)
 
 // admitRetries queues as many retries as Options.RetryLimit allows now.
 func (q *Queue[T]) admitRetries(now instant) {
@@ -47,24 +68,20 @@ func (q *Queue[T]) admitRetries(now instant) {
 
 		q.token = token{}
 		e := q.limited.pop(now)
-
-		// The lanes share tokens here, and not time, so each retry is charged
-		// the same.
-		q.limited.settle(e.history, time.Second, now)
+		q.limited.settle(e.history, retryCharge, now)
 		e.next.at = now
 		q.enqueue(e)
 	}
 }
 
-// reserveToken asks Options.RetryLimit for a token. It reserves none far ahead,
-// because the limit may change.
+// reserveToken asks Options.RetryLimit for a token.
 func (q *Queue[T]) reserveToken(now instant) {
 	at := q.start.Add(now)
 	reservation := q.options.RetryLimit.ReserveN(at, 1)
 	wait := reservation.DelayFrom(at)
-	if wait > time.Minute {
+	if wait > maxTokenWait {
 		reservation.CancelAt(at)
-		q.token = token{due: now + time.Second}
+		q.token = token{due: now + tokenPollPeriod}
 	} else {
 		q.token = token{reserved: true, due: now + wait}
 	}
@@ -75,14 +92,14 @@ func (q *Queue[T]) now() instant { return time.Since(q.start) }
 
 // nextTimerDue returns when advance must be called next, or 0.
 func (q *Queue[T]) nextTimerDue() instant {
-	const never = 4 * forever
+	const never = 4 * forever // later than any due time
 
 	due := instant(never)
 	if len(q.delayed) > 0 {
 		due = q.delayed[0].next.at
 	}
 	if q.limited.len() > 0 {
-		// The token's time may be 0, which as a result would mean no timer.
+		// The token's time may be 0, but returning 0 would mean no timer.
 		due = min(due, max(q.token.due, 1))
 	}
 	if first := q.resting.first; first != nil {

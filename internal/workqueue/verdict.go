@@ -5,16 +5,23 @@ import (
 	"time"
 )
 
-// verdict is what the error of a run asks for.
+// verdict is what the result of a run asks the queue to do with its item.
+//
+// A worker of a Pool ends each run in two steps. First, judge turns the result
+// into a verdict. That calls methods of the user's error, so it happens outside
+// the queue's lock. Then Queue.conclude applies the verdict under the lock.
 type verdict struct {
 	// outcome is Retried for a failure that may still be parked by MaxTries.
 	outcome Outcome
-	// isFailure is not set for a run that has only asked for a retry.
+
+	// isFailure is set if the run counts towards MaxTries. A run that only asked
+	// for a retry, with ErrAgain, does not.
 	isFailure bool
+
 	// retryAfter takes the place of the backoff if it is positive.
 	retryAfter time.Duration
 
-	// restored has the failures that an earlier process has saved, or is nil.
+	// restored holds the failures that an earlier process saved, or is nil.
 	restored *Restored
 }
 
@@ -70,6 +77,7 @@ func (q *Queue[T]) conclude(a *Attempt[T], v verdict, maxTries int) {
 	a.Failures = before.count
 	a.Outcome = v.outcome
 
+	// Update the failures, and request the next run if the outcome needs one.
 	var next *request
 	switch v.outcome {
 	case Succeeded:
@@ -85,8 +93,8 @@ func (q *Queue[T]) conclude(a *Attempt[T], v verdict, maxTries int) {
 	case Waiting:
 		a.Next = maxWait
 		next = &request{due: now + maxWait}
-		q.setWaiting(e, !q.closed)
-	default:
+		q.setWaiting(e, !q.closed) // a closed queue drops the request
+	case Retried, Parked:
 		next = q.recordFailedAttempt(e, a, v, maxTries, now)
 	}
 
@@ -106,7 +114,13 @@ func (q *Queue[T]) conclude(a *Attempt[T], v verdict, maxTries int) {
 func (q *Queue[T]) recordFailedAttempt(
 	e *entry[T], a *Attempt[T], v verdict, maxTries int, now instant,
 ) *request {
-	f := q.nextFailure(e, now, v.isFailure)
+	f := e.unparkedFailure()
+	if v.isFailure {
+		q.addFailure(&f, now)
+	} else {
+		q.beginPause(&f, now)
+	}
+
 	due := f.pauseEnd
 	if v.retryAfter > 0 {
 		due = now + limitDelay(v.retryAfter)

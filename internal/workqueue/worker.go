@@ -11,7 +11,9 @@ import (
 	"github.com/gocampus/hark/internal/stuck"
 )
 
-// worker is one goroutine of a Pool.
+// worker is one goroutine of a Pool. It runs the usual loop of a controller: get
+// an item, call the pool's function, schedule a retry if that failed, and call
+// Done.
 type worker[T comparable] struct {
 	pool *Pool[T]
 
@@ -22,18 +24,18 @@ type worker[T comparable] struct {
 }
 
 // run takes items from the queue until ctx ends or the queue is shut down. The
-// contexts of the runs come from runs.
-func (w worker[T]) run(ctx, runs context.Context) {
+// contexts of the runs derive from runCtx, which outlives ctx during a drain.
+func (w worker[T]) run(ctx, runCtx context.Context) {
 	ended := false
 	defer func() {
 		if !ended {
 			// A run has called runtime.Goexit, which ends this goroutine.
 			// Replace it, so that the pool keeps its size.
-			w.group.Go(func() { w.run(ctx, runs) })
+			w.group.Go(func() { w.run(ctx, runCtx) })
 		}
 	}()
 
-	labelled := stuck.LabelWorker(runs, w.name)
+	labelled := stuck.LabelWorker(runCtx, w.name)
 	for {
 		item, err := w.pool.queue.GetContext(ctx)
 		if err != nil {
@@ -44,61 +46,64 @@ func (w worker[T]) run(ctx, runs context.Context) {
 	}
 }
 
-// runAttempt calls the function for one item, and then finishAttempt, also after
+// runAttempt calls the function for one item, and then finishAttempt, even after
 // a panic.
-func (p *Pool[T]) runAttempt(runs context.Context, item T, worker string) {
-	r := p.queue.newAttempt(item)
+func (p *Pool[T]) runAttempt(runCtx context.Context, item T, worker string) {
+	attempt := p.queue.newAttempt(item)
 
 	// This error remains if the function neither returns nor panics.
-	r.Err = errGoexit
-	if !p.beginAttempt(item, worker, r.Started) {
+	attempt.Err = errGoexit
+	if !p.beginAttempt(item, worker, attempt.Started) {
 		return
 	}
 
-	ctx, cancel := runs, context.CancelFunc(func() {})
+	ctx, cancel := runCtx, context.CancelFunc(func() {})
 	if p.options.Timeout > 0 {
-		ctx, cancel = context.WithTimeoutCause(runs, p.options.Timeout, p.timeout)
+		ctx, cancel = context.WithTimeoutCause(runCtx, p.options.Timeout, p.errTimeout)
 	}
 	defer func() {
 		if value := recover(); value != nil {
-			r.Err = &PanicError{Value: value, Stack: debug.Stack()}
+			attempt.Err = &PanicError{Value: value, Stack: debug.Stack()}
 		}
 		drained := errors.Is(context.Cause(ctx), ErrDrainTimeout)
 		cancel()
-		p.finishAttempt(&r, drained)
+		p.finishAttempt(&attempt, drained)
 	}()
 
-	r.Result, r.Err = p.fn(context.WithValue(ctx, attemptKey{}, r), item)
-	if r.Err == nil {
+	attempt.Result, attempt.Err = p.fn(context.WithValue(ctx, attemptKey{}, attempt), item)
+	if attempt.Err == nil {
 		return
 	}
 
 	// The function may return a bare ctx.Err(), which does not say whose timeout
 	// has passed.
-	if cause := context.Cause(ctx); errors.Is(cause, ErrTimeout) && !errors.Is(r.Err, ErrTimeout) {
-		r.Err = fmt.Errorf("%w: %w", cause, r.Err)
+	cause := context.Cause(ctx)
+	if errors.Is(cause, ErrTimeout) && !errors.Is(attempt.Err, ErrTimeout) {
+		attempt.Err = fmt.Errorf("%w: %w", cause, attempt.Err)
 	}
 
 	// If Err holds a nil pointer, let it panic here, where that is recovered,
 	// and not later in a log call.
-	_ = r.Err.Error()
+	_ = attempt.Err.Error()
 }
 
 // finishAttempt decides whether the item runs again. It changes the queue before
 // it calls Done, because after Done another worker may have the item.
-func (p *Pool[T]) finishAttempt(r *Attempt[T], drained bool) {
-	r.Duration = time.Since(r.Started)
-	p.queue.conclude(r, judge(r.Result, r.Err, drained), p.options.MaxTries)
-	if again := p.recordAttempt(r, drained); again {
-		p.queue.Add(r.Item)
+// drained says that DrainTimeout ended the context of the run.
+func (p *Pool[T]) finishAttempt(attempt *Attempt[T], drained bool) {
+	attempt.Duration = time.Since(attempt.Started)
+	p.queue.conclude(attempt, judge(attempt.Result, attempt.Err, drained), p.options.MaxTries)
+	redelivered := p.recordAttempt(attempt, drained)
+	if redelivered {
+		p.queue.Add(attempt.Item)
 	}
 
-	p.logAttempt(r)
+	p.logAttempt(attempt)
 	if p.options.OnEnd != nil {
-		p.options.OnEnd(*r)
+		p.options.OnEnd(*attempt)
 	}
 
-	p.queue.Done(r.Item)
+	p.queue.Done(attempt.Item)
 }
 
 // beginAttempt records the start of a run. It returns false for an item that is
@@ -108,69 +113,60 @@ func (p *Pool[T]) beginAttempt(item T, worker string, started time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	hasBegun := p.runs.Begin(item, worker, started)
+	hasBegun := p.detector.Begin(item, worker, started)
 	if !hasBegun {
-		p.again[item] = true
+		p.redelivered[item] = true
 	}
 	return hasBegun
 }
 
 // recordAttempt counts a run that has ended. It returns true if the item must be
-// queued again, because the queue has handed it out during the run. drained says
-// that DrainTimeout has ended the run's context.
-func (p *Pool[T]) recordAttempt(r *Attempt[T], drained bool) (again bool) {
-	failed := r.Err != nil && !errors.Is(r.Err, ErrAgain)
-	_, panicked := errors.AsType[*PanicError](r.Err)
+// queued again, because the queue handed it out during the run.
+func (p *Pool[T]) recordAttempt(attempt *Attempt[T], drained bool) (redelivered bool) {
+	// The methods of the error are the user's code, so they run outside the lock.
+	failed := attempt.Err != nil && !errors.Is(attempt.Err, ErrAgain)
+	_, panicked := errors.AsType[*PanicError](attempt.Err)
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	again = p.again[r.Item]
-	delete(p.again, r.Item)
+	redelivered = p.redelivered[attempt.Item]
+	delete(p.redelivered, attempt.Item)
 
-	s := &p.counts
-	switch r.Outcome {
-	case Skipped, Waiting:
-		// These runs are not counted. Passing no duration keeps them out of the
-		// count of timeouts too.
-		const hasSucceeded = false
-		p.runs.End(r.Item, 0, hasSucceeded)
-		return again
-	case Succeeded:
-		s.Succeeded++
-	case Requeued:
-		s.Requeued++
-	case Retried:
-		s.Retried++
-	case Parked:
-		s.Parked++
-	case Interrupted:
-		s.Interrupted++
-		if drained {
-			p.interrupted = append(p.interrupted, r.Item)
-		}
+	if !attempt.Outcome.IsCounted() {
+		// A duration of 0 keeps the run out of the count of timeouts too.
+		p.detector.End(attempt.Item, 0, attempt.Err)
+		return redelivered
 	}
+	p.detector.End(attempt.Item, attempt.Duration, attempt.Err)
 
-	s.Runs++
-	p.runs.End(r.Item, r.Duration, r.Err == nil)
+	p.counts.addRun(attempt.Outcome)
 	if failed {
-		s.Failures++
+		p.counts.Failures++
 	}
 	if panicked {
-		s.Panics++
+		p.counts.Panics++
 	}
-	return again
+	if drained && attempt.Outcome == Interrupted {
+		p.interrupted = append(p.interrupted, attempt.Item)
+	}
+	return redelivered
 }
 
 // logAttempt logs a run that has ended with an error.
-func (p *Pool[T]) logAttempt(r *Attempt[T]) {
+func (p *Pool[T]) logAttempt(attempt *Attempt[T]) {
 	log := p.options.Logger
-	if r.Err == nil || !r.Outcome.IsCounted() {
+	if attempt.Err == nil || !attempt.Outcome.IsCounted() {
 		return
 	}
 
-	attributes := []any{"item", r.Item, "tries", r.Tries, "outcome", r.Outcome, "error", r.Err}
-	if panicked, ok := errors.AsType[*PanicError](r.Err); ok {
+	attributes := []any{
+		"item", attempt.Item,
+		"tries", attempt.Tries,
+		"outcome", attempt.Outcome,
+		"error", attempt.Err,
+	}
+	if panicked, ok := errors.AsType[*PanicError](attempt.Err); ok {
 		log.Error("work panicked", append(attributes, "stack", string(panicked.Stack))...)
 		return
 	}

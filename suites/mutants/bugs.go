@@ -112,7 +112,7 @@ var bugs = []bug{
 
 	// The work queue.
 	{"requeue-after-has-jitter", "internal/workqueue/verdict.go", "a.Next = limitDelay(a.Result.RequeueAfter)", "RIGHT\nif BUG { a.Next = q.addJitter(a.Next) }"},
-	{"pace-counts-other-writers", "internal/workqueue/queue.go", "q.request(e, q.newRequest(e, &o), now)", "if BUG && o.Class == Change && o.After == 0 && !o.RateLimited && e.failure == nil && !e.processing && !e.isWaiting { q.requestOwnChange(e, Self, now); return }\nRIGHT"},
+	{"pace-counts-other-writers", "internal/workqueue/queue.go", "q.request(e, q.prepareRequest(e, &o), now)", "if BUG && o.Class == Change && o.After == 0 && !o.RateLimited && e.failure == nil && !e.processing && !e.isWaiting { q.requestOwnChange(e, Self, now); return }\nRIGHT"},
 	{"parked-key-drops-own-patch", "internal/workqueue/own.go", "case author == Self:", "case author == Self, BUG && e.isParked():"},
 	{"batch-ignored", core + "source.go", "keys <= maxDirectKeys", always},
 	{"timer-not-moved", "internal/workqueue/timer.go", "q.timerDue <= due", always},
