@@ -2,7 +2,6 @@ package reflector
 
 import (
 	"errors"
-	"io"
 	"syscall"
 	"time"
 
@@ -132,15 +131,6 @@ func (m *machine) needsUnpagedList(err *watch.Error) bool {
 // code, for example because a proxy has cut a healthy watch.
 func isConnectionFailure(err *watch.Error) bool {
 	return err.Type == watch.ErrorUnavailable && err.Code == 0
-}
-
-// allowsEarlyRetry reports whether early retries do no harm: the server has
-// named their time, or the network has failed.
-func allowsEarlyRetry(err *watch.Error) bool {
-	// The errors of sockets are recognized by this method.
-	var network interface{ Timeout() bool }
-	return err.RetryAfter > 0 || errors.As(err, &network) ||
-		errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // needsListFallback reports whether err ends a streaming list, and LIST follows
@@ -295,51 +285,6 @@ func (m *machine) isTransient(err *watch.Error) bool {
 	return allowsEarlyRetry(err) && m.retries < 10
 }
 
-// resetFailures records that watches work again, so that the next backoff
-// starts from its shortest pause.
-func (m *machine) resetFailures() {
-	m.failures = 0
-	m.retries = 0
-	m.refusals = 0
-	m.uncheckedSince = time.Time{}
-	m.polling = false
-}
-
-// retryAfterFailure pauses after a failure. The pause grows slowly if the error
-// allows early retries, and exponentially otherwise.
-func (m *machine) retryAfterFailure(err *watch.Error, out *effects) {
-	m.noBookmarks = false
-	if !allowsEarlyRetry(err) {
-		m.backOff(0, out)
-		return
-	}
-
-	m.failures++
-	m.retries++
-	out.add(effect{kind: pause, delay: max(m.tuning.retry(m.retries), capRetryAfter(err.RetryAfter))})
-}
-
-// openAfter opens the next request after a delay, or at once.
-func (m *machine) openAfter(delay time.Duration, now time.Time, out *effects) {
-	if delay > 0 {
-		out.add(effect{kind: pause, delay: delay})
-		return
-	}
-	m.openNextRequest(now, out)
-}
-
-// backOff waits longer after each failure, and at least as long as the server
-// asks for.
-func (m *machine) backOff(atLeast time.Duration, out *effects) {
-	m.failures++
-
-	// Transient failures have their own backoff, and do not lengthen this one.
-	out.add(effect{
-		kind:  pause,
-		delay: max(m.tuning.backoff(m.failures-m.retries), capRetryAfter(atLeast)),
-	})
-}
-
 // waitForKind lists again after the backoff. The sink keeps its objects,
 // because "not found" may be a passing fault.
 func (m *machine) waitForKind(now time.Time, out *effects) {
@@ -354,6 +299,3 @@ func (m *machine) waitForKind(now time.Time, out *effects) {
 func isKindMissing(err *watch.Error) bool { return err != nil && err.Type == watch.ErrorNotFound }
 
 func isKindGone(err *watch.Error) bool { return err != nil && errors.Is(err, protocol.ErrKindGone) }
-
-// capRetryAfter limits the pause that a server can ask for.
-func capRetryAfter(retryAfter time.Duration) time.Duration { return min(retryAfter, 5*time.Minute) }

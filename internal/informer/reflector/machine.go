@@ -110,30 +110,6 @@ type machine struct {
 	limit time.Time
 }
 
-// settings holds the options and times of the protocol, with the defaults
-// filled in. See Options for their meaning.
-type settings struct {
-	pageSize       int64
-	pageGrowth     int64 // the factor from one page to the next
-	watchTimeout   func() time.Duration
-	grace          time.Duration // after a watch's timeout, until the request is closed
-	idle           time.Duration
-	listIdle       time.Duration // the idle time of a LIST, and the wait for any list's response
-	initialIdle    time.Duration // the idle time of a streaming list
-	initialLimit   time.Duration // the longest time of a list
-	backoff        func(failures int) time.Duration
-	retry          func(retries int) time.Duration // the pause after a transient failure
-	reread         func(times int) time.Duration   // between lists while the watch continues
-	optional       bool
-	onlyForbidden  bool
-	forbiddenGrace time.Duration
-	dispensable    bool
-	streaming      bool
-	likeClientGo   bool
-	customSource   bool
-	smallList      int64 // see maxSmallList
-}
-
 // inputKind is the type of an input.
 type inputKind uint8
 
@@ -306,6 +282,3 @@ func (m *machine) extendDeadline(now time.Time, by time.Duration) {
 		m.deadline = m.due
 	}
 }
-
-// relistPending reports whether a list is due after the running watch.
-func (m *machine) relistPending() bool { return m.phase == PhaseWatching && !m.due.IsZero() }

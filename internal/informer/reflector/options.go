@@ -1,7 +1,6 @@
 package reflector
 
 import (
-	"math"
 	"math/rand/v2"
 	"time"
 
@@ -67,6 +66,30 @@ type Options struct {
 	OnBadObject func(*watch.Error)
 }
 
+// settings holds the options and times of the protocol, with the defaults
+// filled in. See Options for their meaning.
+type settings struct {
+	pageSize       int64
+	pageGrowth     int64 // the factor from one page to the next
+	watchTimeout   func() time.Duration
+	grace          time.Duration // after a watch's timeout, until the request is closed
+	idle           time.Duration
+	listIdle       time.Duration // the idle time of a LIST, and the wait for any list's response
+	initialIdle    time.Duration // the idle time of a streaming list
+	initialLimit   time.Duration // the longest time of a list
+	backoff        func(failures int) time.Duration
+	retry          func(retries int) time.Duration // the pause after a transient failure
+	reread         func(times int) time.Duration   // between lists while the watch continues
+	optional       bool
+	onlyForbidden  bool
+	forbiddenGrace time.Duration
+	dispensable    bool
+	streaming      bool
+	likeClientGo   bool
+	customSource   bool
+	smallList      int64 // see maxSmallList
+}
+
 // never is a timeout that does not expire.
 const never = 365 * 24 * time.Hour
 
@@ -121,26 +144,6 @@ func settingsOf(o Options) settings {
 		s.grace = never
 	}
 	return s
-}
-
-// jitter varies a pause, so that clients that failed together do not retry
-// together.
-func jitter(d time.Duration) time.Duration {
-	return time.Duration(float64(d) * (0.8 + 0.4*rand.Float64()))
-}
-
-// exponentialBackoff returns least for the first failure, and doubles it with
-// each further one up to most.
-func exponentialBackoff(least, most time.Duration, failures int) time.Duration {
-	return time.Duration(min(math.Ldexp(float64(least), max(failures-1, 0)), float64(most)))
-}
-
-// gradualBackoff returns least for ten retries, and a seventh more for each
-// further one up to most. So the last pause adds less than a fifth to a long
-// outage.
-func gradualBackoff(least, most time.Duration, retries int) time.Duration {
-	growth := math.Pow(8.0/7, float64(max(retries-10, 0)))
-	return time.Duration(min(float64(least)*growth, float64(most)))
 }
 
 func positiveOr(d, otherwise time.Duration) time.Duration {

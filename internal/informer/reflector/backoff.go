@@ -1,0 +1,88 @@
+package reflector
+
+import (
+	"errors"
+	"io"
+	"math"
+	"math/rand/v2"
+	"time"
+
+	"github.com/gocampus/hark/watch"
+)
+
+// retryAfterFailure pauses after a failure. The pause grows slowly if the error
+// allows early retries, and exponentially otherwise.
+func (m *machine) retryAfterFailure(err *watch.Error, out *effects) {
+	m.noBookmarks = false
+	if !allowsEarlyRetry(err) {
+		m.backOff(0, out)
+		return
+	}
+
+	m.failures++
+	m.retries++
+	out.add(effect{kind: pause, delay: max(m.tuning.retry(m.retries), capRetryAfter(err.RetryAfter))})
+}
+
+// allowsEarlyRetry reports whether early retries do no harm: the server has
+// named their time, or the network has failed.
+func allowsEarlyRetry(err *watch.Error) bool {
+	// The errors of sockets are recognized by this method.
+	var network interface{ Timeout() bool }
+	return err.RetryAfter > 0 || errors.As(err, &network) ||
+		errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+}
+
+// backOff waits longer after each failure, and at least as long as the server
+// asks for.
+func (m *machine) backOff(atLeast time.Duration, out *effects) {
+	m.failures++
+
+	// Transient failures have their own backoff, and do not lengthen this one.
+	out.add(effect{
+		kind:  pause,
+		delay: max(m.tuning.backoff(m.failures-m.retries), capRetryAfter(atLeast)),
+	})
+}
+
+// openAfter opens the next request after a delay, or at once.
+func (m *machine) openAfter(delay time.Duration, now time.Time, out *effects) {
+	if delay > 0 {
+		out.add(effect{kind: pause, delay: delay})
+		return
+	}
+	m.openNextRequest(now, out)
+}
+
+// resetFailures records that watches work again, so that the next backoff
+// starts from its shortest pause.
+func (m *machine) resetFailures() {
+	m.failures = 0
+	m.retries = 0
+	m.refusals = 0
+	m.uncheckedSince = time.Time{}
+	m.polling = false
+}
+
+// capRetryAfter limits the pause that a server can ask for.
+func capRetryAfter(retryAfter time.Duration) time.Duration { return min(retryAfter, 5*time.Minute) }
+
+// jitter varies a pause, so that clients that failed together do not retry
+// together.
+func jitter(d time.Duration) time.Duration {
+	return time.Duration(float64(d) * (0.8 + 0.4*rand.Float64()))
+}
+
+// exponentialBackoff returns least for the first failure, and doubles it with
+// each further one up to most.
+func exponentialBackoff(least, most time.Duration, failures int) time.Duration {
+	return time.Duration(min(math.Ldexp(float64(least), max(failures-1, 0)), float64(most)))
+}
+
+// gradualBackoff returns least for ten retries, and a seventh more for each
+// further one up to most. So the last pause adds less than a fifth to a long
+// outage.
+func gradualBackoff(least, most time.Duration, retries int) time.Duration {
+	growth := math.Pow(8.0/7, float64(max(retries-10, 0)))
+	return time.Duration(min(float64(least)*growth, float64(most)))
+}

@@ -1,0 +1,102 @@
+package reflector
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+)
+
+// watchdog cancels a request at its deadline. Every event postpones the
+// deadline, so that does not reset the timer. Instead, a timer that fires too
+// early is started again.
+type watchdog struct {
+	cancel context.CancelCauseFunc
+
+	mu       sync.Mutex
+	deadline time.Time
+	fires    time.Time // when the timer fires; zero if it does not run
+	timer    *time.Timer
+	expired  bool // the deadline has canceled the request
+	stopped  bool
+	// report is called at the deadline instead of cancel, unless it is nil.
+	report func(*watchdog)
+}
+
+// errTimeout is the cause when a request is canceled at its deadline.
+var errTimeout = errors.New("reflector: nothing came before the deadline")
+
+// startWatchdog returns a context for one request, and its watchdog.
+func startWatchdog(ctx context.Context, deadline time.Time) (context.Context, *watchdog) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	d := &watchdog{cancel: cancel, deadline: deadline, fires: deadline}
+
+	// The timer may fire at once, and its function reads d.timer.
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.timer = time.AfterFunc(time.Until(deadline), d.fire)
+	return ctx, d
+}
+
+// setDeadline moves the deadline, and sets what happens there: see the field
+// report.
+func (d *watchdog) setDeadline(deadline time.Time, report func(*watchdog)) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	d.deadline = deadline
+	d.report = report
+	if d.fires.IsZero() || deadline.Before(d.fires) {
+		d.fires = deadline
+		d.timer.Reset(time.Until(deadline))
+	}
+}
+
+func (d *watchdog) fire() {
+	if report := d.handleTimer(); report != nil {
+		report(d)
+	}
+}
+
+// handleTimer starts the timer again if the deadline has moved. Otherwise it
+// cancels the request, or returns the function to call without the lock.
+func (d *watchdog) handleTimer() (report func(*watchdog)) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	if left := time.Until(d.deadline); left > 0 {
+		d.fires = d.deadline
+		d.timer.Reset(left)
+		return nil
+	}
+
+	d.fires = time.Time{}
+	if d.report == nil {
+		d.expired = true
+		d.cancel(errTimeout)
+	}
+	return d.report
+}
+
+// isOverdue reports whether the request is still running after its deadline.
+func (d *watchdog) isOverdue() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return !d.stopped && !time.Now().Before(d.deadline)
+}
+
+// hasExpired reports whether the watchdog has canceled the request.
+func (d *watchdog) hasExpired() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.expired
+}
+
+// stop ends the request.
+func (d *watchdog) stop(cause error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.stopped = true
+	d.timer.Stop()
+	d.cancel(cause)
+}
