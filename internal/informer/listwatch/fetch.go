@@ -3,67 +3,18 @@ package listwatch
 import (
 	"context"
 	"io"
+	"net/url"
 	"strings"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/fields"
 
-	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/watch"
 )
-
-// IdentityOf returns the part of an object that Options.IdentityOnly
-// keeps. It shares no memory with the object. The error is a *watch.Error of
-// the type ErrorBadObject.
-func IdentityOf(object *wire.Object) (*wire.Object, error) {
-	whole, err := codec.As[metav1.PartialObjectMetadata](object)
-	if err != nil {
-		return nil, &watch.Error{Type: watch.ErrorBadObject, Message: err.Error(), Err: err}
-	}
-
-	var kept metav1.PartialObjectMetadata
-	kept.Namespace = whole.Namespace
-	kept.Name = whole.Name
-	kept.UID = whole.UID
-	kept.ResourceVersion = whole.ResourceVersion
-	kept.Labels = whole.Labels
-	if whole.DeletionTimestamp != nil {
-		kept.DeletionTimestamp = whole.DeletionTimestamp
-		kept.DeletionGracePeriodSeconds = whole.DeletionGracePeriodSeconds
-		kept.Finalizers = whole.Finalizers
-	}
-	if owner := metav1.GetControllerOfNoCopy(whole); owner != nil {
-		kept.OwnerReferences = []metav1.OwnerReference{*owner}
-	}
-
-	identity, err := codec.Encode(&kept)
-	if err != nil {
-		return nil, &watch.Error{Type: watch.ErrorBadObject, Message: err.Error(), Err: err}
-	}
-	return identity, nil
-}
-
-// Narrow returns options that select only a target within what o selects: the
-// object of a key, or the namespace of a key without a name. labelSelector may
-// be "".
-func Narrow(o Options, target watch.Key, labelSelector string) Options {
-	// The caller knows the kind already, so no discovery is needed.
-	o.Optional = false
-	if target.Namespace != "" {
-		o.Namespace = target.Namespace
-	}
-
-	byName := fields.OneTermEqualSelector(nameField, target.Name).String()
-	if target.Name != "" && o.FieldSelector != byName {
-		o.FieldSelector = strings.TrimPrefix(o.FieldSelector+","+byName, ",")
-	}
-
-	o.LabelSelector = strings.Trim(o.LabelSelector+","+labelSelector, ",")
-	return o
-}
 
 // These limit the size and the duration of each page of Fetch.
 const (
@@ -109,5 +60,60 @@ func (s *Source) fetchPage(
 			return "", "", err
 		}
 		each(object)
+	}
+}
+
+// Lookup asks the server for the UID of an object, whether the selectors match
+// it or not. It needs only the permission to list, and does not wait for the
+// rate limit. The error is a *watch.Error, or the cause of ctx.
+func (s *Source) Lookup(ctx context.Context, k watch.Key) (uid string, exists bool, err error) {
+	// No object can have a name or namespace that is invalid in a path.
+	if len(content.IsPathSegmentName(k.Name))+len(content.IsPathSegmentName(k.Namespace)) > 0 {
+		return "", false, nil
+	}
+
+	uid, exists, err = s.lookupOnce(ctx, k, s.jsonOnly.Load())
+	switch {
+	case s.IsKindGone(ctx, err):
+		return "", false, nil
+	case err != nil && statusCode(err) != 429:
+		// The server may have refused the request for metadata.
+		const whole = true
+		return s.lookupOnce(ctx, k, whole)
+	}
+	return uid, exists, err
+}
+
+// lookupOnce asks for the metadata of an object, or for the whole object in JSON.
+func (s *Source) lookupOnce(
+	ctx context.Context, k watch.Key, whole bool,
+) (uid string, exists bool, err error) {
+	one := New(s.client, s.Kind(), Options{
+		Namespace:    k.Namespace,
+		MaxObject:    s.options.MaxObject,
+		MetadataOnly: true,
+	})
+	one.jsonOnly.Store(whole)
+
+	byName := fields.OneTermEqualSelector(nameField, k.Name).String()
+	request := connection.Request{Verb: "look up"}
+	b, err := one.openWithVersionFallback(ctx, request, url.Values{"fieldSelector": {byName}})
+	if err != nil {
+		return "", false, err
+	}
+
+	list := newListStream(b, one.reading)
+	defer list.Close()
+	for {
+		object, err := list.Next()
+		switch {
+		case err == io.EOF:
+			return uid, exists, nil
+		case err != nil:
+			return "", false, err
+		case object.Key() == k:
+			uid = strings.Clone(object.UID())
+			exists = true
+		}
 	}
 }

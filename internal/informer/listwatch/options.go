@@ -3,12 +3,16 @@ package listwatch
 import (
 	"fmt"
 	"reflect"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/internal/encoding/view"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
 )
 
 // Options select the objects that a Source reads, and the form in which it keeps
@@ -66,4 +70,36 @@ func (o Options) Validate() error {
 		return fmt.Errorf("namespace %q: %s", o.Namespace, wrong[0])
 	}
 	return nil
+}
+
+// NamespaceKind is the kind of the informer that a namespace selector needs.
+// Every server has it.
+var NamespaceKind = kube.Kind{
+	GVK:      schema.GroupVersionKind{Version: "v1", Kind: "Namespace"},
+	GVR:      schema.GroupVersionResource{Version: "v1", Resource: "namespaces"},
+	Singular: "namespace", Protobuf: true, Watchable: true,
+}
+
+// NamespaceOptions returns the options of that informer.
+func NamespaceOptions(selector string) Options {
+	return Options{LabelSelector: selector, MetadataOnly: true, DropManagedFields: true}
+}
+
+// Narrow returns options that select only a target within what o selects: the
+// object of a key, or the namespace of a key without a name. labelSelector may
+// be "".
+func Narrow(o Options, target watch.Key, labelSelector string) Options {
+	// The caller knows the kind already, so no discovery is needed.
+	o.Optional = false
+	if target.Namespace != "" {
+		o.Namespace = target.Namespace
+	}
+
+	byName := fields.OneTermEqualSelector(nameField, target.Name).String()
+	if target.Name != "" && o.FieldSelector != byName {
+		o.FieldSelector = strings.TrimPrefix(o.FieldSelector+","+byName, ",")
+	}
+
+	o.LabelSelector = strings.Trim(o.LabelSelector+","+labelSelector, ",")
+	return o
 }

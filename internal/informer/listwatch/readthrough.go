@@ -8,16 +8,8 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/informer/reflector/restore"
-	"github.com/gocampus/hark/internal/writes"
 	"github.com/gocampus/hark/watch"
 )
-
-// Writes returns the hub that has the writes of the Source's client.
-func (s *Source) Writes() *writes.Hub { return s.connection.Writes }
-
-// Restores returns the notifier that the informers of the Source's client share.
-func (s *Source) Restores() *restore.Notifier { return s.connection.Restores }
 
 // ReadThrough makes a target in an informer's store as new as the server is
 // now, without waiting for the watch. The informer must have this Source. Its

@@ -1,23 +1,16 @@
 package listwatch
 
 import (
-	"context"
 	"fmt"
-	"io"
-	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 
-	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	operators "k8s.io/apimachinery/pkg/selection"
 
-	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/view"
 	"github.com/gocampus/hark/internal/encoding/wire"
@@ -67,24 +60,6 @@ func (s *Selection) namespace() string {
 	return s.options.Namespace
 }
 
-// String returns the selection in words: `pods in namespace "default"`.
-func (s *Selection) String() string {
-	if !s.Namespaced() {
-		return s.Kind().String()
-	}
-	return s.Kind().String() + " in " + s.describeNamespaces()
-}
-
-func (s *Selection) describeNamespaces() string {
-	switch {
-	case s.options.Namespace != "":
-		return "namespace " + strconv.Quote(s.options.Namespace)
-	case s.namespaces == nil:
-		return "all namespaces"
-	}
-	return "namespaces " + strings.Join(s.namespaces, ", ")
-}
-
 // parsedSelectors has the parsed selectors of a Selection.
 type parsedSelectors struct {
 	labels labels.Selector // nil without one
@@ -128,55 +103,6 @@ func matchesRequirement(term fields.Requirement, value string) bool {
 // Options returns the options of the Source.
 func (s *Selection) Options() Options { return s.options }
 
-// Client returns the client that has made the Source.
-func (s *Source) Client() *kube.Client { return s.client }
-
-// Name is like String, with version and selectors: `pods in namespace "default"
-// (v1, app=web)`.
-func (s *Selection) Name() string {
-	details := s.Kind().GVR.GroupVersion().String()
-	for _, selector := range []string{s.options.LabelSelector, s.options.FieldSelector} {
-		if selector != "" {
-			details += ", " + selector
-		}
-	}
-	if kept := DescribeContent(s.options); kept != "" {
-		details += ", " + kept
-	}
-	return fmt.Sprintf("%s (%s)", s, details)
-}
-
-// DescribeContent says which part of each object a Source keeps: "metadata
-// only". It returns "" for whole objects.
-func DescribeContent(o Options) string {
-	switch {
-	case o.IdentityOnly:
-		return "identity only"
-	case o.View != nil:
-		return "view " + o.View.String()
-	case o.MetadataOnly:
-		return "metadata only"
-	}
-	return ""
-}
-
-// NameUnder is like Name for an informer with a watch.InformerStatus.Scope,
-// which may be "".
-func (s *Selection) NameUnder(scope string) string {
-	if scope == "" {
-		return s.Name()
-	}
-	return strings.Replace(s.Name(), s.describeNamespaces(), scope, 1)
-}
-
-// NameIn is like Name for one namespace of the Source. "" stands for all.
-func (s *Source) NameIn(namespace string) string {
-	if namespace == "" {
-		return s.Name()
-	}
-	return s.inNamespace(namespace).Name()
-}
-
 // Covers reports whether the Source can select an object with this key.
 func (s *Selection) Covers(k watch.Key) bool {
 	for _, term := range s.selection.byKey {
@@ -200,19 +126,6 @@ func (s *Selection) CoversNamespace(namespace string) bool {
 		return isNamed
 	}
 	return s.namespace() == "" || s.namespace() == namespace
-}
-
-// NamespaceKind is the kind of the informer that a namespace selector needs.
-// Every server has it.
-var NamespaceKind = kube.Kind{
-	GVK:      schema.GroupVersionKind{Version: "v1", Kind: "Namespace"},
-	GVR:      schema.GroupVersionResource{Version: "v1", Resource: "namespaces"},
-	Singular: "namespace", Protobuf: true, Watchable: true,
-}
-
-// NamespaceOptions returns the options of that informer.
-func NamespaceOptions(selector string) Options {
-	return Options{LabelSelector: selector, MetadataOnly: true, DropManagedFields: true}
 }
 
 // SelectsByContent reports whether the selectors may leave out an object whose
@@ -305,67 +218,6 @@ func (s *Selection) termsFor(object *wire.Object) fields.Requirements {
 		}
 	}
 	return terms
-}
-
-// Lookup asks the server for the UID of an object, whether the selectors match
-// it or not. It needs only the permission to list, and does not wait for the
-// rate limit. The error is a *watch.Error, or the cause of ctx.
-func (s *Source) Lookup(ctx context.Context, k watch.Key) (uid string, exists bool, err error) {
-	// No object can have a name or namespace that is invalid in a path.
-	if len(content.IsPathSegmentName(k.Name))+len(content.IsPathSegmentName(k.Namespace)) > 0 {
-		return "", false, nil
-	}
-
-	uid, exists, err = s.lookupOnce(ctx, k, s.jsonOnly.Load())
-	switch {
-	case s.IsKindGone(ctx, err):
-		return "", false, nil
-	case err != nil && statusCode(err) != 429:
-		// The server may have refused the request for metadata.
-		const whole = true
-		return s.lookupOnce(ctx, k, whole)
-	}
-	return uid, exists, err
-}
-
-// IsKindGone reports whether a request has failed because the kind was removed,
-// and with it all its objects.
-func (s *Source) IsKindGone(ctx context.Context, err error) bool {
-	return statusCode(err) == 404 && s.connection.Discovery.IsGone(ctx, s.Kind().GVR, s.Kind().GVK)
-}
-
-// lookupOnce asks for the metadata of an object, or for the whole object in JSON.
-func (s *Source) lookupOnce(
-	ctx context.Context, k watch.Key, whole bool,
-) (uid string, exists bool, err error) {
-	one := New(s.client, s.Kind(), Options{
-		Namespace:    k.Namespace,
-		MaxObject:    s.options.MaxObject,
-		MetadataOnly: true,
-	})
-	one.jsonOnly.Store(whole)
-
-	byName := fields.OneTermEqualSelector(nameField, k.Name).String()
-	request := connection.Request{Verb: "look up"}
-	b, err := one.openWithVersionFallback(ctx, request, url.Values{"fieldSelector": {byName}})
-	if err != nil {
-		return "", false, err
-	}
-
-	list := newListStream(b, one.reading)
-	defer list.Close()
-	for {
-		object, err := list.Next()
-		switch {
-		case err == io.EOF:
-			return uid, exists, nil
-		case err != nil:
-			return "", false, err
-		case object.Key() == k:
-			uid = strings.Clone(object.UID())
-			exists = true
-		}
-	}
 }
 
 // LabelsExclude reports whether no labels match both selectors, which must be

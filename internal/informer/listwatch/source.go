@@ -1,9 +1,7 @@
 package listwatch
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"net/url"
 	"slices"
 	"strconv"
@@ -11,13 +9,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/client-go/util/flowcontrol"
 
 	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
+	"github.com/gocampus/hark/internal/informer/reflector/restore"
 	"github.com/gocampus/hark/internal/opaque"
+	"github.com/gocampus/hark/internal/writes"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -150,204 +149,6 @@ const (
 	acceptBoth = wire.ContentTypeProtobuf + "," + wire.ContentTypeJSON
 )
 
-// openWithVersionFallback opens a request. If the server no longer has the
-// version of the kind, it looks for another one. With AnyVersion it switches to
-// that version, and otherwise names it in the error.
-func (s *Source) openWithVersionFallback(
-	ctx context.Context, r connection.Request, parameters url.Values,
-) (*responseBody, error) {
-	r.What = s.String()
-	if s.options.Optional {
-		return s.openOptional(ctx, r, parameters)
-	}
-
-	kind := s.Kind()
-	b, err := s.openWithPlainFallback(ctx, r, kind, parameters)
-	missing, ok := err.(*watch.Error)
-	if !ok || !s.mayBeRemoved(r, missing) {
-		return b, err
-	}
-
-	// The status code does not tell a removed version from a removed kind or a
-	// passing fault, so ask discovery.
-	limited, finish := s.limitDiscovery(ctx)
-	other, found := s.findOtherVersion(limited, kind)
-	if !found {
-		missing = s.markIfGone(limited, r, missing)
-	}
-	finish()
-
-	switch {
-	case !found:
-		return nil, missing
-	case s.options.AnyVersion:
-		s.kind.Store(&other)
-		return s.openWithPlainFallback(ctx, r, other, parameters)
-	}
-
-	why := &kube.NoKindError{
-		Resource: kind.GVR.Resource,
-		Group:    kind.GVR.Group,
-		Version:  kind.GVR.Version,
-		Served:   other.GVR.Version,
-	}
-	missing.Message = r.String() + ": " + why.Error()
-	missing.Err = why
-	return nil, missing
-}
-
-// mayBeRemoved reports whether a request may have failed because its kind or
-// version is no longer served. An add-on that is uninstalled takes its Role
-// with it, so the server then forbids what has worked before.
-func (s *Source) mayBeRemoved(r connection.Request, err *watch.Error) bool {
-	group := s.Kind().GVR.Group
-	if err.Type == watch.ErrorForbidden && r.Verb == "list" {
-		return s.hasWorked() && strings.Contains(group, ".")
-	}
-	return err.Type == watch.ErrorNotFound && group != ""
-}
-
-// hasWorked reports whether the server has ever served the kind to this Source.
-func (s *Source) hasWorked() bool { return s.lists.worked.Load() || s.watches.worked.Load() }
-
-// minDiscoveryLimit is the first limit of limitDiscovery.
-const minDiscoveryLimit = 5 * time.Second
-
-// limitDiscovery returns the context for a discovery that only explains a failed
-// request, and so must not hold up the next try for long. The limit doubles each
-// time that it is exceeded, so that a slow server gets to answer in the end.
-func (s *Source) limitDiscovery(ctx context.Context) (limited context.Context, finish func()) {
-	// If no request has ever worked, another try is unlikely to succeed without
-	// the answer.
-	if !s.hasWorked() {
-		return ctx, func() {}
-	}
-
-	limit := minDiscoveryLimit << min(s.slowDiscoveries.Load(), 5)
-	limited, cancel := context.WithTimeout(ctx, limit)
-	return limited, func() {
-		if errors.Is(limited.Err(), context.DeadlineExceeded) {
-			s.slowDiscoveries.Add(1)
-		}
-		cancel()
-	}
-}
-
-// markIfGone asks discovery for the kind. It returns the failure of a request
-// as it is, unless the kind is gone.
-func (s *Source) markIfGone(
-	ctx context.Context, r connection.Request, failure *watch.Error,
-) *watch.Error {
-	_, err := s.client.DiscoverKind(ctx, s.Kind().GVK)
-	missing, isGone := errors.AsType[*kube.NoKindError](err)
-	if !isGone {
-		return failure
-	}
-
-	gone := kindGoneError(r, missing)
-	gone.Code = failure.Code
-	return gone
-}
-
-// findOtherVersion returns the kind in another version, if the server has one.
-func (s *Source) findOtherVersion(ctx context.Context, gone kube.Kind) (kube.Kind, bool) {
-	gvk, found := s.connection.Discovery.FindOtherVersion(ctx, gone.GVR)
-	if !found {
-		return kube.Kind{}, false
-	}
-
-	// This sends nothing, because the discovery above has filled the cache.
-	kind, err := s.client.KindFor(ctx, gvk)
-	return kind, err == nil
-}
-
-// openWithPlainFallback opens a request with its optional parameters, or
-// without them if only that works.
-//
-// For example, behind a proxy that refuses allowWatchBookmarks:
-//
-//	full request     fails
-//	plain request    works, but perhaps only because an outage has ended
-//	full request     fails again, so the parameters are the cause
-//
-// The plain response is then returned, and requests stay plain for a minute.
-func (s *Source) openWithPlainFallback(
-	ctx context.Context, r connection.Request, kind kube.Kind, parameters url.Values,
-) (*responseBody, error) {
-	if wrong := content.IsPathSegmentName(s.namespace()); len(wrong) > 0 {
-		return nil, &watch.Error{
-			Type:    watch.ErrorInvalid,
-			Message: r.String() + ": the namespace " + strings.Join(wrong, ", "),
-		}
-	}
-
-	// send repeats a request in JSON if the server refuses the media type.
-	send := func(parameters url.Values, accept string) (*responseBody, error) {
-		target := *s.connection.Base
-		target.Path += resourcePath(kind, s.namespace())
-		target.RawQuery = parameters.Encode()
-		b, err := s.getResponseBody(ctx, r, &target, accept)
-		if code := statusCode(err); accept != acceptJSON && (code == 406 || code == 415) {
-			s.jsonOnly.Store(true)
-			b, err = s.getResponseBody(ctx, r, &target, acceptJSON)
-		}
-		if err == nil {
-			b.source = s
-		}
-		return b, err
-	}
-
-	f, accept := &s.lists, s.acceptHeader(kind, r.Verb)
-	if r.Verb == "watch" {
-		f = &s.watches
-	}
-
-	// Some requests have no plain form. For a streaming list or a later page, the
-	// reflector has its own fallback. A list at an exact version would get another
-	// state.
-	hasNoPlainForm := parameters.Has("sendInitialEvents") ||
-		parameters.Has("continue") ||
-		parameters.Get("resourceVersionMatch") == "Exact"
-
-	// Keep to a recent fallback.
-	last, plainAccept := s.fallback.Load(), accept
-	if last != nil && last.json {
-		plainAccept = acceptJSON
-	}
-	if last != nil && time.Now().Before(last.until) && !hasNoPlainForm {
-		return send(withoutOptionalParameters(parameters), plainAccept)
-	}
-
-	b, err := send(parameters, accept)
-	if !hasNoPlainForm && f.recordFailure(err, last != nil) {
-		// Until an object has been read, the encoding may be the cause too. But a
-		// likely outage is no reason to fetch whole objects instead of metadata.
-		outage := statusCode(err) == 0 || statusCode(err) > 500
-		if !s.readable.Load() && !(outage && s.options.MetadataOnly) {
-			plainAccept = acceptJSON
-		}
-		plain, plainErr := send(withoutOptionalParameters(parameters), plainAccept)
-		if plainErr != nil {
-			return nil, cmp.Or(context.Cause(ctx), err)
-		}
-
-		// Try the full request again. If it works now, an outage has just ended.
-		f.failures.Store(0)
-		b, err = send(parameters, accept)
-		if err != nil {
-			s.fallback.Store(&fallback{time.Now().Add(time.Minute), plainAccept == acceptJSON})
-			return plain, nil
-		}
-		_ = plain.Close()
-	}
-
-	if err == nil {
-		f.worked.Store(true)
-		f.failures.Store(0)
-	}
-	return b, err
-}
-
 // acceptHeader returns the Accept header of a request.
 func (s *Source) acceptHeader(kind kube.Kind, verb string) string {
 	if s.jsonOnly.Load() {
@@ -430,3 +231,12 @@ func (s *Source) selectorParameters() url.Values {
 	}
 	return q
 }
+
+// Client returns the client that has made the Source.
+func (s *Source) Client() *kube.Client { return s.client }
+
+// Writes returns the hub that has the writes of the Source's client.
+func (s *Source) Writes() *writes.Hub { return s.connection.Writes }
+
+// Restores returns the notifier that the informers of the Source's client share.
+func (s *Source) Restores() *restore.Notifier { return s.connection.Restores }
