@@ -15,12 +15,10 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // Factory has one informer for each kind and selection that has users. It is
@@ -136,78 +134,5 @@ func (f *Factory) WaitKind(
 		if ended := sleep.For(ctx, pauses.Delay(failures)); ended != nil {
 			return kind, errors.Join(ended, reason)
 		}
-	}
-}
-
-// failureLog logs each new reason why a watch fails, and its recovery.
-type failureLog struct {
-	log    *slog.Logger
-	watch  string
-	reason string // the last one in the log; "" while the watch works
-
-	// isStale is set once the log has said that the cache is stale.
-	isStale bool
-}
-
-// stale logs once that a watch has failed for so long that its cache is out of
-// date.
-func (l *failureLog) stale(reason error, isAllowed bool) {
-	if l.isStale {
-		return
-	}
-	l.isStale = true
-	l.reason = reason.Error()
-
-	message := "cache is stale; its readers wait until the watch works again"
-	if isAllowed {
-		message = "cache is stale; its readers get old objects, because AllowStale is set"
-	}
-	l.log.Warn(message, "watch", l.watch, "reason", l.reason,
-		"hint", "fix the reason; no restart is needed")
-}
-
-// failed logs a failure, unless its reason is the same as last time.
-func (l *failureLog) failed(err error) {
-	if err.Error() != l.reason {
-		l.reason = err.Error()
-		attributes := append([]any{"watch", l.watch, "reason", l.reason}, hintFor(err)...)
-		l.log.Warn("watch failed, retrying", attributes...)
-	}
-}
-
-// hintFor returns an attribute that says what to do about the failure of a
-// watch, or nil if waiting may be enough.
-func hintFor(err error) []any {
-	reason, _ := errors.AsType[*watch.Error](err)
-	_, isMissing := errors.AsType[*kube.NoKindError](err)
-	switch {
-	case isMissing, reason != nil && reason.Type == watch.ErrorNotFound:
-		return []any{"hint", "install the CRD of this kind, or mark its Watch as Optional"}
-	case reason == nil:
-		return nil
-	case reason.Type == watch.ErrorForbidden:
-		return []any{"hint", "grant the verbs list and watch on this resource by RBAC"}
-	case reason.Type == watch.ErrorUnauthorized:
-		return []any{
-			"hint", "the server does not accept the credentials; renew the token or the kubeconfig",
-		}
-	}
-	return nil
-}
-
-// missing logs once that the server lacks an optional kind. That is not a
-// failure.
-func (l *failureLog) missing() {
-	if l.reason != informer.ErrKindMissing.Error() {
-		l.reason = informer.ErrKindMissing.Error()
-		l.log.Info("optional kind is missing, going on without it", "watch", l.watch)
-	}
-}
-
-// recovered logs that the watch works again, if a problem was logged before.
-func (l *failureLog) recovered() {
-	if l.reason != "" {
-		l.reason = ""
-		l.log.Info("watch recovered", "watch", l.watch)
 	}
 }

@@ -1,0 +1,147 @@
+package factory
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// slowFirstList is the time after which the log mentions a first list that has
+// not ended.
+const slowFirstList = 10 * time.Second
+
+// logProblems logs the failures of the informer until ctx ends.
+func (s *Shared) logProblems(ctx context.Context) {
+	logs := map[string]*failureLog{} // by the namespace of the watch
+	slow := time.After(slowFirstList)
+	for ctx.Err() == nil {
+		logs = s.logWatches(logs)
+		select {
+		case <-s.statusChanged:
+		case <-ctx.Done():
+		case <-slow:
+			if status := s.Informer.Status().Reflector; !status.Synced && status.Reason == nil {
+				s.factory.log.Info("still waiting for the first list",
+					"watch", s.Source.Name(), "phase", status.Phase)
+			}
+		}
+	}
+}
+
+// logWatches logs what is new about each watch. It returns the logs of the
+// watches that have a problem.
+func (s *Shared) logWatches(before map[string]*failureLog) map[string]*failureLog {
+	logs := map[string]*failureLog{}
+	for _, w := range s.Informer.Watches() {
+		log := before[w.Namespace]
+		if w.Reason == nil {
+			if log != nil {
+				log.recovered()
+			}
+			continue
+		}
+
+		if log == nil {
+			log = &failureLog{log: s.factory.log, watch: s.Source.NameIn(w.Namespace)}
+		}
+		logs[w.Namespace] = log
+
+		if s.id.options.Optional && w.Reason.Type == watch.ErrorNotFound {
+			log.missing()
+		} else if !isExpectedFailure(w.Status) {
+			log.failed(w.Reason)
+		}
+		isDispensable := w.Unavailable && s.id.options.Optional
+		if w.Stale && !isDispensable {
+			log.stale(w.Reason, s.id.options.AllowStale)
+		}
+	}
+	return logs
+}
+
+// isExpectedFailure reports whether healthy servers fail in this way too:
+// versions expire, and a watch cache that starts asks for a pause. The status
+// must have a Reason.
+func isExpectedFailure(s reflector.Status) bool {
+	transient := s.Reason.Type == watch.ErrorExpired || s.Reason.Type == watch.ErrorTooManyRequests
+	return transient && s.Failures < 3
+}
+
+// failureLog logs each new reason why a watch fails, and its recovery.
+type failureLog struct {
+	log    *slog.Logger
+	watch  string
+	reason string // the last one in the log; "" while the watch works
+
+	// isStale is set once the log has said that the cache is stale.
+	isStale bool
+}
+
+// stale logs once that a watch has failed for so long that its cache is out of
+// date.
+func (l *failureLog) stale(reason error, isAllowed bool) {
+	if l.isStale {
+		return
+	}
+	l.isStale = true
+	l.reason = reason.Error()
+
+	message := "cache is stale; its readers wait until the watch works again"
+	if isAllowed {
+		message = "cache is stale; its readers get old objects, because AllowStale is set"
+	}
+	l.log.Warn(message, "watch", l.watch, "reason", l.reason,
+		"hint", "fix the reason; no restart is needed")
+}
+
+// failed logs a failure, unless its reason is the same as last time.
+func (l *failureLog) failed(err error) {
+	if err.Error() != l.reason {
+		l.reason = err.Error()
+		attributes := append([]any{"watch", l.watch, "reason", l.reason}, hintFor(err)...)
+		l.log.Warn("watch failed, retrying", attributes...)
+	}
+}
+
+// hintFor returns an attribute that says what to do about the failure of a
+// watch, or nil if waiting may be enough.
+func hintFor(err error) []any {
+	reason, _ := errors.AsType[*watch.Error](err)
+	_, isMissing := errors.AsType[*kube.NoKindError](err)
+	switch {
+	case isMissing, reason != nil && reason.Type == watch.ErrorNotFound:
+		return []any{"hint", "install the CRD of this kind, or mark its Watch as Optional"}
+	case reason == nil:
+		return nil
+	case reason.Type == watch.ErrorForbidden:
+		return []any{"hint", "grant the verbs list and watch on this resource by RBAC"}
+	case reason.Type == watch.ErrorUnauthorized:
+		return []any{
+			"hint", "the server does not accept the credentials; renew the token or the kubeconfig",
+		}
+	}
+	return nil
+}
+
+// missing logs once that the server lacks an optional kind. That is not a
+// failure.
+func (l *failureLog) missing() {
+	if l.reason != informer.ErrKindMissing.Error() {
+		l.reason = informer.ErrKindMissing.Error()
+		l.log.Info("optional kind is missing, going on without it", "watch", l.watch)
+	}
+}
+
+// recovered logs that the watch works again, if a problem was logged before.
+func (l *failureLog) recovered() {
+	if l.reason != "" {
+		l.reason = ""
+		l.log.Info("watch recovered", "watch", l.watch)
+	}
+}

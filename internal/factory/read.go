@@ -1,0 +1,95 @@
+package factory
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/watch"
+)
+
+// ReadTimeout is the informer.Read.Timeout for readers that, unlike a
+// reconcile, are not retried automatically.
+const ReadTimeout = 5 * time.Second
+
+// BeginRead is informer.Informer.BeginRead, with an error that names the kind.
+// If ctx has ended, it wraps its cause too.
+func (s *Shared) BeginRead(ctx context.Context, r informer.Read) (end func(), err error) {
+	if !s.Source.Namespaced() {
+		r.Key.Namespace = ""
+	}
+
+	end, err = s.Informer.BeginRead(ctx, r)
+	switch {
+	case err == nil:
+		return end, nil
+	case errors.Is(err, informer.ErrKindMissing):
+		// Name the kind, because the name of its resource is only a guess.
+		return nil, fmt.Errorf("%s: %w", s.id.kind.GVK.GroupKind(), err)
+	case ctx.Err() != nil:
+		err = fmt.Errorf("%w: %w", err, context.Cause(ctx))
+	}
+	return nil, fmt.Errorf("%s: %w", s.Source.Kind(), err)
+}
+
+// MeansNoObjects reports whether an error of BeginRead says that a required
+// kind was removed. Its readers expect no ErrKindMissing, so they get no
+// objects, as they do when the watch has delivered all deletions.
+func (s *Shared) MeansNoObjects(err error) bool {
+	return errors.Is(err, informer.ErrKindMissing) && !s.id.options.Optional
+}
+
+// Get returns the object of a read. The errors are those of BeginRead and
+// AbsenceError.
+func (s *Shared) Get(ctx context.Context, r informer.Read) (*wire.Object, error) {
+	kind := s.Source.Kind()
+	if !kind.Namespaced {
+		r.Key.Namespace = ""
+	}
+
+	// Waiting for a current store would not change the answer for these keys. A
+	// missing namespace is reported only after BeginRead, because an optional
+	// kind may turn out to be cluster-scoped.
+	lacksNamespace := kind.Namespaced && r.Key.Namespace == ""
+	if lacksNamespace || !s.Source.Covers(r.Key) {
+		r = informer.Read{Key: r.Key, AsIs: true, Partial: true}
+	}
+
+	end, err := s.BeginRead(ctx, r)
+	if s.MeansNoObjects(err) {
+		return nil, s.AbsenceError(r.Key)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer end()
+
+	if lacksNamespace {
+		return nil, fmt.Errorf("get %s %s: the key has no namespace", kind, r.Key)
+	}
+	if object, exists := s.Informer.Store().Get(r.Key); exists {
+		return object, nil
+	}
+	return nil, s.AbsenceError(r.Key)
+}
+
+// AbsenceError returns the error of Get for an object that the store lacks:
+// "not found", with ErrOutsideSelection if a selector may leave it out. For a
+// key that is not watched, it wraps only the latter.
+func (s *Shared) AbsenceError(k watch.Key) error {
+	kind := s.Source.Kind()
+	if !s.Source.Covers(k) {
+		return fmt.Errorf("get %s %s: %w", kind, k, informer.ErrOutsideSelection)
+	}
+
+	notFound := apierrors.NewNotFound(kind.GVR.GroupResource(), k.Name)
+	if s.Source.SelectsByContent() {
+		return fmt.Errorf("%w, or %w", notFound, informer.ErrOutsideSelection)
+	}
+	return notFound
+}
