@@ -2,18 +2,13 @@ package writes
 
 import (
 	"context"
-	"encoding/json"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
 
-	policyv1 "k8s.io/api/policy/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/klog/v2"
 
-	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -136,51 +131,6 @@ func hasNamespace(group string, segments []string) bool {
 		return false
 	}
 	return group != "" || !slices.Contains([]string{"status", "finalize"}, segments[2])
-}
-
-// maxBody limits the bytes of a request or response that are inspected.
-const maxBody = wire.DefaultMaxObject
-
-// requestBody returns a copy of the body of a request that has been sent. ok is
-// false if that is not possible.
-func requestBody(sent *http.Request) (body []byte, ok bool) {
-	if sent.GetBody == nil {
-		return nil, sent.Body == nil || sent.Body == http.NoBody
-	}
-
-	reader, err := sent.GetBody()
-	if err != nil {
-		return nil, false
-	}
-	defer reader.Close()
-
-	body, err = io.ReadAll(io.LimitReader(reader, maxBody))
-	return body, err == nil && len(body) < maxBody
-}
-
-// deleteOptions reads the options in the body of a deletion or eviction. ok is
-// false if they cannot be read.
-func deleteOptions(r *Request, sent *http.Request) (options metav1.DeleteOptions, ok bool) {
-	body, ok := requestBody(sent)
-	if !ok || len(body) == 0 {
-		return options, ok
-	}
-
-	// Either form is decoded into options. All versions of Eviction have the same
-	// fields.
-	eviction := policyv1.Eviction{DeleteOptions: &options}
-	var into interface{ Unmarshal([]byte) error } = eviction.DeleteOptions
-	if r.Subresource == "eviction" {
-		into = &eviction
-	}
-
-	var err error
-	if envelope, isProtobuf := openEnvelope(body); isProtobuf {
-		err = into.Unmarshal(envelope.Raw)
-	} else {
-		err = json.Unmarshal(body, into)
-	}
-	return options, err == nil
 }
 
 // Collection is what a list or watch asks for.

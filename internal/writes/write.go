@@ -2,14 +2,12 @@ package writes
 
 import (
 	"bytes"
-	"encoding/json"
 	"io"
 	"net/http"
 	"slices"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
@@ -139,74 +137,6 @@ func (w *Write) nameFromRequest(sent *http.Request) {
 		w.Sent = &object.ObjectMeta
 		w.Key.Name = object.Name
 	}
-}
-
-// sentObject returns the object in the body of a request. It is empty if the
-// body cannot be read.
-func sentObject(sent *http.Request) (wire.Encoding, []byte) {
-	body, _ := requestBody(sent)
-	return objectIn(body)
-}
-
-// objectIn returns the object in a body, without the envelope of protobuf.
-func objectIn(body []byte) (wire.Encoding, []byte) {
-	if envelope, isProtobuf := openEnvelope(body); isProtobuf {
-		return wire.Protobuf, envelope.Raw
-	}
-	return wire.JSON, body
-}
-
-// sentVersion returns the resourceVersion in the body of a PUT. It is 0 if
-// there is none, or if it cannot be read.
-func sentVersion(sent *http.Request) uint64 {
-	object, err := wire.NewObject(sentObject(sent))
-	if err != nil {
-		return 0
-	}
-	return object.Version().Number()
-}
-
-// peekBody returns the body of a response, and puts it back. ok is false if it
-// is too long, or has failed.
-func peekBody(response *http.Response) (body []byte, ok bool) {
-	var buffer bytes.Buffer
-	buffer.Grow(int(min(max(response.ContentLength, 0), maxBody)) + bytes.MinRead)
-	_, err := buffer.ReadFrom(io.LimitReader(response.Body, maxBody))
-
-	// The caller must get exactly what it would have got: the same bytes, and then
-	// the rest of the body or the same error.
-	rest := io.Reader(response.Body)
-	if err != nil {
-		rest = failingReader{err}
-	}
-	response.Body = struct {
-		io.Reader
-		io.Closer
-	}{io.MultiReader(bytes.NewReader(buffer.Bytes()), rest), response.Body}
-	return buffer.Bytes(), err == nil && buffer.Len() < maxBody
-}
-
-// failingReader returns its error from every Read.
-type failingReader struct{ err error }
-
-func (r failingReader) Read([]byte) (int, error) { return 0, r.err }
-
-// openEnvelope returns the content of a body in protobuf.
-func openEnvelope(body []byte) (envelope runtime.Unknown, ok bool) {
-	message, hasMagic := bytes.CutPrefix(body, []byte("k8s\x00"))
-	if !hasMagic {
-		return envelope, false
-	}
-	err := envelope.Unmarshal(message)
-	return envelope, err == nil
-}
-
-// unmarshal decodes the bytes of an object into a generated type.
-func unmarshal(encoding wire.Encoding, raw []byte, into interface{ Unmarshal([]byte) error }) error {
-	if encoding == wire.JSON {
-		return json.Unmarshal(raw, into)
-	}
-	return into.Unmarshal(raw)
 }
 
 // readItems reads the response for a collection. The Effect stays Unclear
