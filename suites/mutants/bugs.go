@@ -105,7 +105,7 @@ var bugs = []bug{
 	// Waits, stale caches and restores.
 	{"waiting-counts-as-try", core + "waits.go", "err = waitingError{err}", omit},
 	{"end-of-wait-lost", core + "waits.go", "c.endWait(done)", omit},
-	{"stale-ignored", "internal/informer/reflector/stale.go", "l.r.setStale(true)", omit},
+	{"stale-ignored", "internal/informer/reflector/stale.go", "l.reflector.setStale(true)", omit},
 	{"allow-stale-ignored", factory + "shared.go", "AllowStale: id.options.AllowStale,", "AllowStale: !BUG && id.options.AllowStale,"},
 	{"restore-not-reported", informer + "relist.go", "restores.Report()", omit},
 	{"tombstone-outlives-restore", informer + "store/list.go", "(isListed || t.version > version)", never},

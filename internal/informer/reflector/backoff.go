@@ -10,6 +10,10 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file computes the pause after a failed request. Most failures double it,
+// to spare a server that is in trouble. Where retries do no harm it grows
+// slowly instead, so that the reflector is back soon after an outage.
+
 // retryAfterFailure pauses after a failure. The pause grows slowly if the error
 // allows early retries, and exponentially otherwise.
 func (m *machine) retryAfterFailure(err *watch.Error, out *effects) {
@@ -21,7 +25,8 @@ func (m *machine) retryAfterFailure(err *watch.Error, out *effects) {
 
 	m.failures++
 	m.retries++
-	out.add(effect{kind: pause, delay: max(m.tuning.retry(m.retries), capRetryAfter(err.RetryAfter))})
+	delay := max(m.settings.retry(m.retries), capRetryAfter(err.RetryAfter))
+	out.add(effect{kind: pause, delay: delay})
 }
 
 // allowsEarlyRetry reports whether early retries do no harm: the server has
@@ -29,19 +34,19 @@ func (m *machine) retryAfterFailure(err *watch.Error, out *effects) {
 func allowsEarlyRetry(err *watch.Error) bool {
 	// The errors of sockets are recognized by this method.
 	var network interface{ Timeout() bool }
-	return err.RetryAfter > 0 || errors.As(err, &network) ||
-		errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	isCutOff := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	return err.RetryAfter > 0 || errors.As(err, &network) || isCutOff
 }
 
-// backOff waits longer after each failure, and at least as long as the server
-// asks for.
+// backOff counts a failure and pauses, twice as long as after the last one.
+// atLeast extends the pause, within the limit of capRetryAfter.
 func (m *machine) backOff(atLeast time.Duration, out *effects) {
 	m.failures++
 
 	// Transient failures have their own backoff, and do not lengthen this one.
 	out.add(effect{
 		kind:  pause,
-		delay: max(m.tuning.backoff(m.failures-m.retries), capRetryAfter(atLeast)),
+		delay: max(m.settings.backoff(m.failures-m.retries), capRetryAfter(atLeast)),
 	})
 }
 
@@ -67,8 +72,8 @@ func (m *machine) resetFailures() {
 // capRetryAfter limits the pause that a server can ask for.
 func capRetryAfter(retryAfter time.Duration) time.Duration { return min(retryAfter, 5*time.Minute) }
 
-// jitter varies a pause, so that clients that failed together do not retry
-// together.
+// jitter varies a pause by up to 20 %, so that clients that failed together do
+// not retry together.
 func jitter(d time.Duration) time.Duration {
 	return time.Duration(float64(d) * (0.8 + 0.4*rand.Float64()))
 }
@@ -79,10 +84,13 @@ func exponentialBackoff(least, most time.Duration, failures int) time.Duration {
 	return time.Duration(min(math.Ldexp(float64(least), max(failures-1, 0)), float64(most)))
 }
 
-// gradualBackoff returns least for ten retries, and a seventh more for each
-// further one up to most. So the last pause adds less than a fifth to a long
-// outage.
+// quickRetries is the number of retries for which a fault counts as brief.
+const quickRetries = 10
+
+// gradualBackoff returns least for the first quickRetries, and a seventh more
+// for each further one up to most. So the last pause adds less than a fifth to
+// a long outage.
 func gradualBackoff(least, most time.Duration, retries int) time.Duration {
-	growth := math.Pow(8.0/7, float64(max(retries-10, 0)))
+	growth := math.Pow(8.0/7, float64(max(retries-quickRetries, 0)))
 	return time.Duration(min(float64(least)*growth, float64(most)))
 }

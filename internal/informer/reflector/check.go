@@ -18,17 +18,22 @@ import (
 // The machine makes the first try. If that fails, the loop repeats the check
 // beside the watch.
 
-// checkHeadStart is how long a watch that may work waits for a check. A
-// prompt answer keeps the events of a restored server out of the old state.
+// checkHeadStart limits a check that holds up a watch which may well work. It
+// is worth a short wait, because the events of a restored server should not be
+// applied to the state from before the restore.
 const checkHeadStart = time.Second
 
-// checkTimeout limits a check after failed watches, and that of a proof.
+// checkTimeout limits a check after failed watches, and one for CatchUp.
 const checkTimeout = 15 * time.Second
+
+// quietKindFactor is the number of idle times for which a kind without
+// bookmarks may be silent before a check. By default that is half an hour.
+const quietKindFactor = 12
 
 // versionCheckDue reports whether a check precedes the next watch: after a long
 // silence, or a server that was gone.
 func (m *machine) versionCheckDue() bool {
-	return !m.tuning.customSource && (m.wasUnreachable || m.hasBeenSilent())
+	return !m.settings.customSource && (m.wasUnreachable || m.hasBeenSilent())
 }
 
 // hasBeenSilent reports whether watches have delivered nothing for suspiciously
@@ -36,21 +41,23 @@ func (m *machine) versionCheckDue() bool {
 // normal.
 func (m *machine) hasBeenSilent() bool {
 	if m.noBookmarks {
-		return m.silence >= 12*m.tuning.idle
+		return m.silence >= quietKindFactor*m.settings.idle
 	}
 
 	// Allow a margin, because the idle time includes the wait for the response,
 	// and silence does not.
-	return m.silence >= m.tuning.idle*9/10
+	return m.silence >= m.settings.idle*9/10
 }
 
 // openVersionCheck begins a check, which fails unless it ends within limit.
 func (m *machine) openVersionCheck(limit time.Duration, now time.Time, out *effects) {
+	// If watches were silent for so long and no bookmark ever came, this kind
+	// probably has none.
 	m.checksSilence = m.refusal == nil && m.hasBeenSilent()
-	m.noBookmarks = !m.bookmarks && m.checksSilence
+	m.noBookmarks = !m.sawBookmark && m.checksSilence
 	m.silence = 0
 
-	m.startDeadlines(PhaseChecking, now, limit, limit)
+	m.beginRequest(PhaseChecking, now, limit, limit)
 	out.add(effect{kind: openList, list: protocol.ListOptions{Limit: 1, VersionOnly: true}})
 }
 
@@ -61,18 +68,19 @@ func (m *machine) handleVersionCheck(version wire.Version, now time.Time, out *e
 
 	// Some aggregated servers give all their lists the same version. client-go
 	// follows them, because it lists after each refused watch.
-	mayHaveChanged := version != m.resume || m.tuning.likeClientGo && m.isWatchRefused()
+	distrustsVersion := m.settings.likeClientGo && m.isWatchRefused()
+	mayHaveChanged := version != m.resume || distrustsVersion
 
 	switch {
 	case version.Older(m.resume):
 		// The server may have been restored from a backup.
 		m.consistent = true
-		m.scheduleRelist(now, m.tuning.backoff)
+		m.scheduleRelist(now, m.settings.backoff)
 		out.add(effect{kind: reportError, err: errContradiction})
 	case m.refusal != nil && mayHaveChanged:
 		// Lists work while watches fail, so follow the changes by lists.
 		m.polling = true
-		m.due = now
+		m.nextListAt = now
 	default:
 		m.continueAfterCheck(now, out)
 		return
@@ -91,7 +99,7 @@ func (m *machine) isWatchRefused() bool {
 	return m.refusal.Code != 0 || !m.isTransient(m.refusal)
 }
 
-// handleCheckFailure handles a check that has no answer.
+// handleCheckFailure handles a check that failed or timed out.
 func (m *machine) handleCheckFailure(err *watch.Error, now time.Time, out *effects) {
 	followsOutage := m.refusal == nil && m.wasUnreachable
 	if followsOutage && errors.Is(err, syscall.ECONNREFUSED) {
@@ -99,8 +107,8 @@ func (m *machine) handleCheckFailure(err *watch.Error, now time.Time, out *effec
 		return
 	}
 
-	// Behind a load balancer, a server that is down for a restore refuses no
-	// connection, but is unavailable.
+	// Have the check repeated if a restore is possible. Behind a load balancer, a
+	// server that is down for one refuses no connection, but is unavailable.
 	if m.refusal == nil || m.refusal.Type == watch.ErrorUnavailable {
 		m.checkFailure = err
 	}

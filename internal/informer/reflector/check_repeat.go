@@ -13,6 +13,10 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// A check asks for the server's version, to find out whether the server was
+// restored from a backup: see check.go. If it fails, the watch must not wait
+// for it. This file repeats such a check in a goroutine beside the watch.
+
 const (
 	// checkValidity is how long a check may be repeated before a higher version
 	// no longer rules out a restore, because new writes raise the version again.
@@ -28,11 +32,11 @@ const (
 // one. It is called when the server has answered a watch, so that an outage
 // does not get the retries of both.
 func (l *loop) repeatFailedCheck(ctx context.Context) {
-	failure := l.m.takeFailedCheck()
+	failure := l.machine.takeFailedCheck()
 
 	// A quiet watch is no failure, and neither is a slow check. But if the server
 	// says nothing to either, the headers of a new watch may be a proxy's.
-	if failure == errSilent && l.m.checksSilence {
+	if failure == errSilent && l.machine.checksSilence {
 		l.isServerSilent = true
 		l.reportFailure(errSilent)
 	}
@@ -48,11 +52,11 @@ func (l *loop) repeatFailedCheck(ctx context.Context) {
 	l.cancelCheck = cancel
 	l.checkEnded = ended
 
-	known := l.m.resume
+	known := l.machine.resume
 	go func() {
 		defer close(ended)
 		defer cancel()
-		l.r.checkUntilAnswered(ctx, known, failure)
+		l.reflector.checkUntilAnswered(ctx, known, failure)
 	}()
 }
 
@@ -73,12 +77,7 @@ func (r *Reflector) checkUntilAnswered(ctx context.Context, known wire.Version, 
 	var version wire.Version
 	validity := slowCheckValidity
 	for failures := 1; err != nil; failures++ {
-		// The pause grows beyond the usual backoff, because a Role may forbid
-		// lists for good.
-		pause := max(tuning.backoff(failures), min(time.Since(began)/4, maxCheckPause))
-		if failure, ok := errors.AsType[*watch.Error](err); ok {
-			pause = max(pause, capRetryAfter(failure.RetryAfter))
-		}
+		pause := pauseBeforeCheck(tuning.backoff(failures), time.Since(began), err)
 		if sleep.For(ctx, pause) != nil {
 			return
 		}
@@ -95,10 +94,20 @@ func (r *Reflector) checkUntilAnswered(ctx context.Context, known wire.Version, 
 	}
 }
 
+// pauseBeforeCheck returns the pause after a check that failed with err. It
+// grows beyond the usual backoff, because a Role may forbid lists for good.
+func pauseBeforeCheck(backoff, failingFor time.Duration, err error) time.Duration {
+	pause := max(backoff, min(failingFor/4, maxCheckPause))
+	if failure, ok := errors.AsType[*watch.Error](err); ok {
+		pause = max(pause, capRetryAfter(failure.RetryAfter))
+	}
+	return pause
+}
+
 // fetchVersion asks for the server's version, and waits no longer than limit.
 func (r *Reflector) fetchVersion(ctx context.Context, limit time.Duration) (wire.Version, error) {
 	ctx, guard := startWatchdog(ctx, time.Now().Add(limit))
-	defer guard.stop(errNext)
+	defer guard.stop(errReplaced)
 
 	list, err := r.source.List(ctx, protocol.ListOptions{Limit: 1, VersionOnly: true})
 	if err != nil {

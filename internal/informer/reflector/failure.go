@@ -2,12 +2,19 @@ package reflector
 
 import (
 	"errors"
+	"net/http"
 	"syscall"
 	"time"
 
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/watch"
 )
+
+// This file is the part of the machine that recovers from a failed request. A
+// failed list is tried again, in a simpler form if that may help: LIST instead
+// of a streaming list, or one response instead of pages. A broken watch resumes
+// where it stopped, unless the server refuses that version, which takes a list.
+// backoff.go computes the pauses in between.
 
 // handleFailure decides which request follows a failed one, and when.
 func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
@@ -22,30 +29,51 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 		m.openList(now, out)
 	case m.needsUnpagedList(err):
 		m.listUnpaged(now, out)
-	case versionRefused(err.Type) && m.list.read != "":
+	case versionRefused(err.Type) && m.list.minVersion != "":
 		// A consistent read names no version that the server could refuse.
 		m.consistent = true
 		m.openNextRequest(now, out)
 	case err.Type == watch.ErrorNotFound:
-		m.graceEnd = time.Time{}
-		m.wasMissing = true
+		m.handleMissingKind(err, now, out)
+	case err.Type == watch.ErrorForbidden:
+		m.suspendAfterGrace(err, now, out)
+		m.retryList(err, out)
+	case err.Code == http.StatusServiceUnavailable, m.isFirstListBroken(err):
+		// 503 is the answer for a kind whose aggregated server is down.
 		m.suspendIfOptional(err, out)
-		m.waitForKind(now, out)
+		m.retryList(err, out)
 	default:
-		if err.Type == watch.ErrorForbidden {
-			m.suspendAfterGrace(err, now, out)
-		} else if err.Code == 503 || m.isFirstListBroken(err) {
-			m.suspendIfOptional(err, out)
-		}
-
-		// Choose the form of the next try. If the first list has met a server error,
-		// the server's cache may still answer while etcd does not.
-		m.list.unpaged = m.list.unpaged || m.list.token != ""
-		isFirstList := m.phase == PhaseListing && !m.synced
-		m.list.cached = isFirstList && m.list.read == "" && err.Code >= 500
-		m.list.fallback = m.list.cached || m.retriesWithoutStreaming(err)
-		m.retryAfterFailure(err, out)
+		m.retryList(err, out)
 	}
+}
+
+// handleMissingKind lists again after the backoff. The sink keeps its objects,
+// because a server that is starting answers "not found" too.
+func (m *machine) handleMissingKind(err *watch.Error, now time.Time, out *effects) {
+	m.graceEnd = time.Time{}
+	m.wasMissing = true
+	m.suspendIfOptional(err, out)
+
+	// Skip the streaming list, so that each try costs only one request.
+	m.list.skipStreaming = true
+	m.consistent = true
+	m.nextListAt = now
+	m.backOff(0, out)
+}
+
+// retryList chooses the form of the next try of a failed list, and pauses.
+func (m *machine) retryList(err *watch.Error, out *effects) {
+	if isLaterPage := m.list.token != ""; isLaterPage {
+		m.list.unpaged = true
+	}
+
+	// The server's cache may still answer while etcd does not.
+	isFirstList := m.phase == PhaseListing && !m.synced
+	mayBeEtcd := m.list.minVersion == "" && isServerError(err)
+	m.list.allowCached = isFirstList && mayBeEtcd
+
+	m.list.skipStreaming = m.list.allowCached || m.retriesWithoutStreaming(err)
+	m.retryAfterFailure(err, out)
 }
 
 // retriesWithoutStreaming reports whether the retry of a failed list is a LIST.
@@ -76,7 +104,7 @@ func (m *machine) suspendAfterGrace(err *watch.Error, now time.Time, out *effect
 	if m.graceEnd.IsZero() {
 		m.graceEnd = now
 		if m.synced {
-			m.graceEnd = now.Add(m.tuning.forbiddenGrace)
+			m.graceEnd = now.Add(m.settings.forbiddenGrace)
 		}
 	}
 
@@ -91,20 +119,21 @@ func (m *machine) suspendAfterGrace(err *watch.Error, now time.Time, out *effect
 // isOptionalFor reports whether the users of the kind go on if it is
 // unavailable for this reason.
 func (m *machine) isOptionalFor(err *watch.Error) bool {
-	if m.tuning.onlyForbidden && err.Type != watch.ErrorForbidden {
+	if m.settings.onlyForbidden && err.Type != watch.ErrorForbidden {
 		return m.isFirstListBroken(err)
 	}
-	return m.tuning.optional
+	return m.settings.optional
 }
 
 // isFirstListBroken reports whether, with Options.Dispensable, the first list
 // has failed with a 5xx, and the fallback to resourceVersion=0 has failed too
 // or is not allowed.
 func (m *machine) isFirstListBroken(err *watch.Error) bool {
-	if !m.tuning.dispensable || !m.listed.IsZero() {
+	if !m.settings.dispensable || !m.listedAt.IsZero() {
 		return false
 	}
-	return err.Code >= 500 && (m.consistent || m.list.read == "0")
+	hasNoFallbackLeft := m.consistent || m.list.minVersion == "0"
+	return isServerError(err) && hasNoFallbackLeft
 }
 
 // hasFallbackRequest reports whether another request takes the place of the
@@ -114,8 +143,7 @@ func (m *machine) hasFallbackRequest(err *watch.Error, now time.Time) bool {
 		return !isKindGone(err)
 	}
 
-	isHealthyWatchCut := isConnectionFailure(err) && m.watchEndIsNormal(now)
-	return m.needsListFallback(err) || m.needsUnpagedList(err) || isHealthyWatchCut
+	return m.needsListFallback(err) || m.needsUnpagedList(err) || m.isHealthyWatchCut(err, now)
 }
 
 // needsUnpagedList reports whether err ends a list after its first page, and a
@@ -124,13 +152,14 @@ func (m *machine) needsUnpagedList(err *watch.Error) bool {
 	if m.phase != PhaseListing || m.list.token == "" {
 		return false
 	}
-	return !m.list.unpaged && err.Type != watch.ErrorTooManyRequests && err.RetryAfter == 0
+	return !m.list.unpaged && !asksForPause(err)
 }
 
-// isConnectionFailure reports whether a request has failed without a status
-// code, for example because a proxy has cut a healthy watch.
-func isConnectionFailure(err *watch.Error) bool {
-	return err.Type == watch.ErrorUnavailable && err.Code == 0
+// isHealthyWatchCut reports whether a watch that worked lost its connection
+// without an error from the server, as when a proxy cuts it.
+func (m *machine) isHealthyWatchCut(err *watch.Error, now time.Time) bool {
+	isConnectionFailure := err.Type == watch.ErrorUnavailable && err.Code == 0
+	return isConnectionFailure && m.watchEndIsNormal(now)
 }
 
 // needsListFallback reports whether err ends a streaming list, and LIST follows
@@ -143,11 +172,10 @@ func (m *machine) needsListFallback(err *watch.Error) bool {
 	case err.Type == watch.ErrorExpired, err.Type == watch.ErrorTooLargeVersion:
 		// If the request has named a version, that is the cause, and a LIST would
 		// fail in the same way.
-		return m.list.read == ""
+		return m.list.minVersion == ""
 	}
 
-	// A server that asks for a pause gets it before the next request.
-	return err.Type != watch.ErrorTooManyRequests && err.RetryAfter == 0
+	return !asksForPause(err)
 }
 
 // versionRefused reports whether the server refused the requested resourceVersion.
@@ -165,7 +193,7 @@ func (m *machine) handleWatchFailure(err *watch.Error, now time.Time, out *effec
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		m.wasUnreachable = true
 	}
-	if err.Type == watch.ErrorUnavailable && m.answered.IsZero() {
+	if err.Type == watch.ErrorUnavailable && m.answeredAt.IsZero() {
 		m.mayHaveDiverged = true
 	}
 
@@ -173,19 +201,19 @@ func (m *machine) handleWatchFailure(err *watch.Error, now time.Time, out *effec
 	switch {
 	case versionRefused(err.Type):
 		m.consistent = m.consistent || err.Type != watch.ErrorExpired
-		m.scheduleRelist(now, m.tuning.backoff)
-		m.openAfter(max(m.due.Sub(now), capRetryAfter(err.RetryAfter)), now, out)
+		m.scheduleRelist(now, m.settings.backoff)
+		m.openAfter(max(m.nextListAt.Sub(now), capRetryAfter(err.RetryAfter)), now, out)
 	case m.isOptionalFor(err) && isMissingOrForbidden:
 		// Readers must soon learn that the optional kind is unavailable, which takes
 		// a list.
 		m.consistent = true
-		m.scheduleRelist(now, m.tuning.backoff)
-		m.openAfter(m.due.Sub(now), now, out)
+		m.scheduleRelist(now, m.settings.backoff)
+		m.openAfter(m.nextListAt.Sub(now), now, out)
 	case err.Type == watch.ErrorNotFound:
 		// A list shows whether the kind is gone.
 		m.consistent = true
-		m.scheduleRelist(now, m.tuning.backoff)
-		m.backOff(max(m.due.Sub(now), err.RetryAfter), out)
+		m.scheduleRelist(now, m.settings.backoff)
+		m.backOff(max(m.nextListAt.Sub(now), err.RetryAfter), out)
 	default:
 		m.reopenAfterWatch(err, now, out)
 	}
@@ -195,7 +223,7 @@ func (m *machine) handleWatchFailure(err *watch.Error, now time.Time, out *effec
 // healthy, else after a pause. If a list is planned for later, it may come
 // earlier now.
 func (m *machine) reopenAfterWatch(err *watch.Error, now time.Time, out *effects) {
-	healthy := m.watchWasHealthy(now) || isConnectionFailure(err) && m.watchEndIsNormal(now)
+	healthy := m.watchWasHealthy(now) || m.isHealthyWatchCut(err, now)
 	if healthy {
 		m.resetFailures()
 	}
@@ -204,38 +232,39 @@ func (m *machine) reopenAfterWatch(err *watch.Error, now time.Time, out *effects
 		m.polling = true
 		healthy = false
 	}
-	if !m.due.IsZero() || m.listHadNoVersion() || m.polling {
-		m.scheduleRelist(now, m.tuning.backoff)
+	listsAfterEachWatch := m.polling || m.listHadNoVersion()
+	if listsAfterEachWatch || !m.nextListAt.IsZero() {
+		m.scheduleRelist(now, m.settings.backoff)
 	}
 
 	switch {
 	case healthy:
-		if !m.progress {
-			m.silence += now.Sub(m.answered)
+		if !m.hasDelivered {
+			m.silence += now.Sub(m.answeredAt)
 		}
 		if m.listHadNoVersion() {
-			m.due = now
+			m.nextListAt = now
 		}
 		m.openAfter(capRetryAfter(err.RetryAfter), now, out)
-	case m.polling || m.listHadNoVersion():
-		m.backOff(max(m.due.Sub(now), err.RetryAfter), out)
-	case m.tuning.customSource:
+	case listsAfterEachWatch:
+		m.backOff(max(m.nextListAt.Sub(now), err.RetryAfter), out)
+	case m.settings.customSource:
 		m.retryAfterFailure(err, out)
 	default:
 		m.retryWatchOrCheck(err, now, out)
 	}
 }
 
-// isWatchLost reports whether a drop-in must list after a watch has ended with
-// err. That is so if client-go would list, and if a new watch is not certain to
-// bring what this one has missed.
+// isWatchLost reports whether, with Options.LikeClientGo, a list must follow a
+// watch that ended with err. That is so if client-go would list, and a new
+// watch is not certain to bring what this one missed.
 func (m *machine) isWatchLost(err *watch.Error, now time.Time) bool {
-	hasHistory := m.hasVersion() && !m.tuning.customSource
+	hasHistory := m.hasVersion() && !m.settings.customSource
 	switch {
-	case !m.tuning.likeClientGo, hasHistory:
+	case !m.settings.likeClientGo, hasHistory:
 		return false
 	case err == errEnded, err == errSilent:
-		return !m.progress && !m.watchEndIsNormal(now)
+		return !m.hasDelivered && !m.watchEndIsNormal(now)
 	}
 	return err.Type != watch.ErrorTooManyRequests && !errors.Is(err, syscall.ECONNREFUSED)
 }
@@ -244,15 +273,17 @@ func (m *machine) isWatchLost(err *watch.Error, now time.Time) bool {
 // lists work. It leaves time for a list before the sink is stale.
 const checkInterval = 15 * time.Second
 
-// retryWatchOrCheck follows a watch that has failed at once. If that repeats, a
-// check shows whether lists can take its place.
+// retryWatchOrCheck follows a watch that failed at once. If that repeats, a
+// check (a list of one object) shows whether lists can take its place.
 func (m *machine) retryWatchOrCheck(err *watch.Error, now time.Time, out *effects) {
 	if m.uncheckedSince.IsZero() {
 		m.uncheckedSince = now
 	}
 
+	// Transient failures get some time to pass. Others lead to a check as soon as
+	// they repeat.
 	isCheckDue := now.Sub(m.uncheckedSince) >= checkInterval
-	if !m.progress && !m.isTransient(err) {
+	if !m.hasDelivered && !m.isTransient(err) {
 		m.refusals++
 		isCheckDue = m.refusals > 1
 	}
@@ -265,10 +296,10 @@ func (m *machine) retryWatchOrCheck(err *watch.Error, now time.Time, out *effect
 	m.uncheckedSince = now
 	m.refusal = err
 
-	// After a passing fault, client-go only retries the watch, so a drop-in must
-	// not wait for a slow check. Other sinks need lists before they are stale.
+	// After a passing fault, client-go only retries the watch, so LikeClientGo
+	// must not wait for a slow check. Other sinks need lists before they are stale.
 	limit := checkTimeout
-	if m.tuning.likeClientGo && !m.isWatchRefused() {
+	if m.settings.likeClientGo && !m.isWatchRefused() {
 		limit = checkHeadStart
 	}
 	m.openVersionCheck(limit, now, out)
@@ -282,20 +313,18 @@ func (m *machine) isTransient(err *watch.Error) bool {
 	case err.RetryAfter > 0, errors.Is(err, syscall.ECONNREFUSED):
 		return true
 	}
-	return allowsEarlyRetry(err) && m.retries < 10
+	return allowsEarlyRetry(err) && m.retries < quickRetries
 }
 
-// waitForKind lists again after the backoff. The sink keeps its objects,
-// because "not found" may be a passing fault.
-func (m *machine) waitForKind(now time.Time, out *effects) {
-	m.due = now
-	m.consistent = true
-
-	// Skip the streaming list, so that each try costs only one request.
-	m.list.fallback = true
-	m.backOff(0, out)
+// asksForPause reports whether the server wants no further request right now.
+func asksForPause(err *watch.Error) bool {
+	return err.Type == watch.ErrorTooManyRequests || err.RetryAfter != 0
 }
 
+func isServerError(err *watch.Error) bool { return err.Code >= http.StatusInternalServerError }
+
+// isKindMissing reports whether the server answered "not found".
 func isKindMissing(err *watch.Error) bool { return err != nil && err.Type == watch.ErrorNotFound }
 
+// isKindGone reports whether discovery also confirmed that the kind is missing.
 func isKindGone(err *watch.Error) bool { return err != nil && errors.Is(err, protocol.ErrKindGone) }

@@ -10,53 +10,62 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file is the part of the machine that takes a list, in one of two ways. A
+// streaming list is a watch that begins with an ADDED event for each object,
+// and marks their end with a bookmark. The older way is a LIST request for each
+// page. Both lead from beginList to finishList.
+
 // listState is the state of one list, streaming or paged.
 type listState struct {
-	// read is the oldest version that is wanted. "" asks for a consistent read.
-	read string
+	// What the list asks for.
+
+	// minVersion is the oldest version that is wanted. "" asks for a consistent read.
+	minVersion string
 	// floor is the newest version that the sink has seen. An older list would undo
 	// changes.
 	floor uint64
-	// token is the continue token of the next page.
+	// token and limit are the continue token and the size of the next page.
 	token string
-	// limit is the size of the next page.
 	limit int64
+
+	// What has arrived so far.
+
 	// version is that of the first page.
 	version wire.Version
-	// cached lets the next try of the first list read any version, as client-go
-	// does. The server's cache may answer while etcd does not.
-	cached bool
-	// unpaged asks for the whole list at once, after a later page has failed.
-	unpaged bool
-	// fallback makes the next try a LIST instead of a streaming list.
-	fallback bool
+	// newest is the highest version of an object in the list.
+	newest uint64
 	// incomplete is set if an object could not be read. Then the end of the list
 	// deletes nothing.
 	incomplete bool
-	// marked is set when a streaming list has delivered a bookmark that is not its
-	// end.
-	marked bool
-	// live is set when a streaming list has delivered changes before the bookmark at
-	// its end.
-	live bool
-	// newest is the highest version of an object in the list.
-	newest uint64
+	// sawBookmark and sawChange are set when a streaming list delivers an ordinary
+	// bookmark or a change before the bookmark that marks its end.
+	sawBookmark, sawChange bool
+
+	// How to try again after a failure.
+
+	// allowCached lets the next try of the first list read any version, as
+	// client-go does. The server's cache may answer while etcd does not.
+	allowCached bool
+	// unpaged asks for the whole list at once, after a later page has failed.
+	unpaged bool
+	// skipStreaming makes the next try a LIST instead of a streaming list.
+	skipStreaming bool
 }
 
 // openStreamingList begins a list that arrives as the initial events of a watch.
 func (m *machine) openStreamingList(now time.Time, out *effects) {
-	m.startDeadlines(PhaseStreaming, now, m.tuning.listIdle, m.tuning.initialLimit)
-	m.timeout = m.tuning.watchTimeout()
+	m.beginRequest(PhaseStreaming, now, m.settings.listIdle, m.settings.listLimit)
+	m.timeout = m.settings.watchTimeout()
 
 	m.beginList(out)
 	out.add(effect{kind: openWatch, watch: protocol.WatchOptions{
-		ResourceVersion: m.list.read, SendInitialEvents: true, Timeout: m.timeout,
+		ResourceVersion: m.list.minVersion, SendInitialEvents: true, Timeout: m.timeout,
 	}})
 }
 
 // openList begins a list by LIST requests.
 func (m *machine) openList(now time.Time, out *effects) {
-	m.startDeadlines(PhaseListing, now, m.tuning.listIdle, m.tuning.initialLimit)
+	m.beginRequest(PhaseListing, now, m.settings.listIdle, m.settings.listLimit)
 	m.beginList(out)
 	m.openPage(now, out)
 }
@@ -65,33 +74,37 @@ func (m *machine) openList(now time.Time, out *effects) {
 func (m *machine) beginList(out *effects) {
 	// An unfinished list may have passed objects to the sink that are newer than
 	// resume, so its versions count for the floor too.
-	l := listState{
-		limit:   m.tuning.pageSize,
-		unpaged: m.list.unpaged,
-		floor:   max(m.resume.Number(), m.list.floor, m.list.newest),
-	}
+	floor := max(m.resume.Number(), m.list.floor, m.list.newest)
 
+	m.list = listState{
+		minVersion: m.versionToList(floor),
+		floor:      floor,
+		limit:      m.settings.pageSize,
+		unpaged:    m.list.unpaged,
+	}
+	m.size = sizeEstimate{}
+	out.add(effect{kind: begin, newest: m.list.minVersion == ""})
+}
+
+// versionToList returns the resourceVersion parameter for a list that must not
+// be older than floor.
+func (m *machine) versionToList(floor uint64) string {
 	switch {
 	case m.consistent:
-		// A consistent read names no version.
-	case m.list.cached && l.floor == 0:
-		l.read = "0"
-	case m.resume.Number() > 0 && m.resume.Number() < l.floor:
-		l.read = strconv.FormatUint(l.floor, 10)
-	default:
-		l.read = m.resume.String()
+		return "" // the newest state
+	case m.list.allowCached && floor == 0:
+		return "0" // any state
+	case m.resume.Number() > 0 && m.resume.Number() < floor:
+		return strconv.FormatUint(floor, 10)
 	}
-
-	m.list = l
-	m.size = sizeEstimate{}
-	out.add(effect{kind: begin, newest: l.read == ""})
+	return m.resume.String()
 }
 
 // openPage asks for the first or next page.
 func (m *machine) openPage(now time.Time, out *effects) {
-	m.extendDeadline(now, m.tuning.listIdle)
+	m.extendDeadline(now, m.settings.listIdle)
 
-	options := protocol.ListOptions{ResourceVersion: m.list.read, Continue: m.list.token}
+	options := protocol.ListOptions{ResourceVersion: m.list.minVersion, Continue: m.list.token}
 	if options.Continue != "" {
 		// The version is part of the token, and the server refuses a second one.
 		options.ResourceVersion = ""
@@ -113,16 +126,19 @@ func (m *machine) handleInitialEvent(in input, now time.Time, out *effects) {
 	case e.Type != protocol.EventBookmark:
 		m.handleInitialChange(e, now, out)
 	case !e.InitialEventsEnd:
-		m.list.marked = true
+		m.list.sawBookmark = true
 	default:
 		version := wire.ParseVersion(e.ResourceVersion)
-		if m.acceptListOrRelist(version, in.stale, now, out) {
-			// The same request goes on as an ordinary watch.
-			m.phase = PhaseWatching
-			m.progress = true
-			m.limit = m.answered.Add(m.timeout + m.tuning.grace)
-			m.finishList(version, now, out)
+		if m.isListSuspect(version, in.hasOlderObject) {
+			m.rejectList(now, out)
+			return
 		}
+
+		// The same request goes on as an ordinary watch.
+		m.phase = PhaseWatching
+		m.hasDelivered = true
+		m.hardDeadline = m.answeredAt.Add(m.timeout + m.settings.grace)
+		m.finishList(version, now, out)
 	}
 }
 
@@ -130,9 +146,10 @@ func (m *machine) handleInitialEvent(in input, now time.Time, out *effects) {
 // follows the items. Items come in any order, and changes in the order of their
 // versions. If a change is out of order, the machine uses LIST instead.
 func (m *machine) handleInitialChange(e *protocol.Event, now time.Time, out *effects) {
-	m.list.live = m.list.live || e.Type != watch.EventAdded
+	m.list.sawChange = m.list.sawChange || e.Type != watch.EventAdded
 	version := e.Object.Version().Number()
-	if m.list.live && version != 0 && version < m.list.newest {
+	isOutOfOrder := version != 0 && version < m.list.newest
+	if m.list.sawChange && isOutOfOrder {
 		out.add(effect{kind: reportError, err: errContradiction})
 		m.openList(now, out)
 		return
@@ -142,8 +159,8 @@ func (m *machine) handleInitialChange(e *protocol.Event, now time.Time, out *eff
 
 	// Only items extend the deadline. Otherwise the changes of a busy kind would
 	// hide that the server never marks the end of the list.
-	if !m.list.live {
-		m.extendDeadline(now, m.tuning.initialIdle)
+	if !m.list.sawChange {
+		m.extendDeadline(now, m.settings.streamIdle)
 	}
 	out.add(effect{kind: apply})
 }
@@ -155,60 +172,70 @@ func (m *machine) recordListed(t watch.EventType, object *wire.Object) {
 	m.list.newest = max(m.list.newest, object.Version().Number())
 }
 
-// errSamePage is the error of a page that leads to itself. Its list would never
-// end.
-var errSamePage = &watch.Error{Type: watch.ErrorMalformed, Message: "the list repeats a page"}
+// isListSuspect reports whether a complete list is older than the sink, and is
+// not a consistent read. Either the server's cache is wrong, or the server was
+// restored from a backup. Only a consistent read shows which.
+func (m *machine) isListSuspect(version wire.Version, hasOlderObject bool) bool {
+	isBelowFloor := version.Number() != 0 && version.Number() < m.list.floor
+	isOlderThanSink := hasOlderObject || isBelowFloor
+	return isOlderThanSink && m.list.minVersion != ""
+}
 
-// acceptListOrRelist returns true if a complete list can be used, and otherwise
-// starts another one. A list that is older than the sink means that the server
-// is wrong, or was restored from a backup. A consistent read decides which.
-func (m *machine) acceptListOrRelist(
-	version wire.Version, stale bool, now time.Time, out *effects,
-) bool {
-	isOlderThanSink := stale || version.Number() != 0 && version.Number() < m.list.floor
-	if m.list.read != "" && isOlderThanSink {
-		m.consistent = true
-		out.add(effect{kind: reportError, err: errContradiction})
-		m.openNextRequest(now, out)
-		return false
-	}
-	return true
+// rejectList replaces a suspect list by a consistent read.
+func (m *machine) rejectList(now time.Time, out *effects) {
+	m.consistent = true
+	out.add(effect{kind: reportError, err: errContradiction})
+	m.openNextRequest(now, out)
 }
 
 // finishList commits a complete list, and forgets the failures that led to it.
 func (m *machine) finishList(version wire.Version, now time.Time, out *effects) {
 	incomplete := m.list.incomplete
-	if version == anyVersion && !m.tuning.likeClientGo {
+
+	// "0" names no state from which a watch could resume.
+	if version == anyVersion && !m.settings.likeClientGo {
 		version = wire.Version{}
 	}
-
 	m.resume = version
-	m.refusal = nil
-	m.list = listState{}
 	m.synced = true
+
+	m.list = listState{}
 	m.consistent = false
-
-	m.due = time.Time{}
-	m.listed = now
-	m.listDuration = now.Sub(m.opened)
-	m.mayHaveDiverged = false
-
-	m.failures = 0
-	m.retries = 0
-	m.silence = 0
-	m.wasUnreachable = false
-	m.checkFailure = nil
-	m.graceEnd = time.Time{}
-	m.wasMissing = false
+	m.nextListAt = time.Time{}
+	m.listedAt = now
+	m.listDuration = now.Sub(m.openedAt)
+	m.forgetFailuresBeforeList()
 
 	// An incomplete list deletes nothing, so another one must follow.
 	if incomplete {
-		m.scheduleRelist(now, m.tuning.reread)
+		m.scheduleRelist(now, m.settings.reread)
 	}
 
-	m.extendDeadline(now, m.tuning.idle)
+	m.extendDeadline(now, m.settings.idle)
 	out.add(effect{kind: commit, version: version, keep: incomplete})
 }
+
+// forgetFailuresBeforeList clears the failures and doubts that a complete list
+// settles. It leaves polling and refusals alone, because a list does not show
+// that watches work.
+func (m *machine) forgetFailuresBeforeList() {
+	m.failures = 0
+	m.retries = 0
+	m.refusal = nil
+
+	// A restore from a backup cannot have gone unnoticed.
+	m.mayHaveDiverged = false
+	m.wasUnreachable = false
+	m.checkFailure = nil
+	m.silence = 0
+
+	// The kind exists, and may be listed.
+	m.wasMissing = false
+	m.graceEnd = time.Time{}
+}
+
+// pageGrowthLimit is the page size from which pages stop growing.
+const pageGrowthLimit = 1 << 20
 
 // handlePageEnd handles the end of a list or of one page.
 func (m *machine) handlePageEnd(in input, now time.Time, out *effects) {
@@ -216,33 +243,40 @@ func (m *machine) handlePageEnd(in input, now time.Time, out *effects) {
 		m.handleVersionCheck(in.version, now, out)
 		return
 	}
-
-	// A page that leads to itself would make the list endless.
 	if in.token != "" && in.token == m.list.token {
-		if m.needsUnpagedList(errSamePage) {
-			m.listUnpaged(now, out)
-			return
-		}
-		out.add(effect{kind: reportError, err: errSamePage})
-		m.backOff(0, out)
+		m.handleRepeatedPage(now, out)
 		return
 	}
 
 	m.list.version = cmp.Or(m.list.version, in.version)
 	m.list.token = in.token
-	if in.token != "" {
-		const growthLimit = 1 << 20
-		if m.list.limit < growthLimit {
-			m.list.limit *= m.tuning.pageGrowth
+
+	switch {
+	case in.token != "":
+		if m.list.limit < pageGrowthLimit {
+			m.list.limit *= m.settings.pageGrowth
 		}
 		m.openPage(now, out)
-		return
-	}
-
-	if m.acceptListOrRelist(m.list.version, in.stale, now, out) {
+	case m.isListSuspect(m.list.version, in.hasOlderObject):
+		m.rejectList(now, out)
+	default:
 		m.finishList(m.list.version, now, out)
 		m.openWatch(now, out)
 	}
+}
+
+var errSamePage = &watch.Error{Type: watch.ErrorMalformed, Message: "the list repeats a page"}
+
+// handleRepeatedPage abandons a list with a page that leads to itself, because
+// it would never end.
+func (m *machine) handleRepeatedPage(now time.Time, out *effects) {
+	if m.needsUnpagedList(errSamePage) {
+		m.listUnpaged(now, out)
+		return
+	}
+
+	out.add(effect{kind: reportError, err: errSamePage})
+	m.backOff(0, out)
 }
 
 // listUnpaged starts the list again, and asks for all objects at once.
@@ -256,6 +290,8 @@ func (m *machine) listUnpaged(now time.Time, out *effects) {
 // bookmarks or changes, the server does not mark the end of initial events. The
 // machine then never asks for a streaming list again.
 func (m *machine) fallBackToList(now time.Time, out *effects) {
-	m.noStream = m.noStream || m.list.marked || m.list.live
+	if m.list.sawBookmark || m.list.sawChange {
+		m.noStream = true
+	}
 	m.openList(now, out)
 }

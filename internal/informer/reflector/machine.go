@@ -8,12 +8,24 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// machine is the state of the list and watch protocol.
+// machine decides when to list, watch and pause. It does no I/O and reads no
+// clock: step takes what happened as an input, and answers with effects for the
+// loop to carry out. For example, without streaming lists:
+//
+//	input                       effects
+//	started                     begin, openList
+//	pageEnded at version 7      commit 7, openWatch from 7
+//	received MODIFIED at 8      apply, advance 8
+//	closed, minutes later       openWatch from 8
+//	failed with 410 Gone        begin, openList
+//
+// The scenarios in testdata contain many more such dialogues.
 //
 // Invariant: list.token is set only in PhaseListing.
 type machine struct {
-	tuning settings
+	settings settings
 
+	// phase is the type of the running request, or during a pause of the last one.
 	phase Phase
 	// resume is the version up to which the sink has every change. A watch starts
 	// there. It stays zero while listHadNoVersion.
@@ -25,16 +37,19 @@ type machine struct {
 	// was unavailable.
 	synced bool
 
-	// due is the time of the next list, or zero if none is needed. Until then a
-	// watch may continue.
-	due time.Time
-	// consistent makes the next list a consistent read: one without a resourceVersion.
+	// Lists: see listing.go and relist.go.
+
+	// nextListAt is the time of the next list, or zero if none is needed. Until
+	// then a watch may continue.
+	nextListAt time.Time
+	// consistent makes the next list a consistent read, which names no
+	// resourceVersion and returns the newest state.
 	consistent bool
 	// relists counts the lists since the last long time without one (see
 	// relistResetInterval). The pause before the next list grows with it.
 	relists int
-	// listed is when the last list was complete.
-	listed time.Time
+	// listedAt is when the last list was complete.
+	listedAt time.Time
 	// graceEnd is the time from which a forbidden list makes an optional kind
 	// unavailable. It is set from the first such list until a list is complete, or
 	// finds the kind missing.
@@ -49,6 +64,8 @@ type machine struct {
 	// size estimates the next list.
 	size sizeEstimate
 
+	// Showing without a list that the sink is current: see proof.go.
+
 	// proof is the running proof for CatchUp, or zero.
 	proof proof
 	// noProofUntil is set when the server has sent no bookmark that a proof
@@ -60,6 +77,8 @@ type machine struct {
 	// raise the version.
 	mayHaveDiverged bool
 
+	// Failures: see failure.go and backoff.go.
+
 	// failures is the number of pauses since the last event. The next pause grows
 	// with it.
 	failures int
@@ -67,6 +86,12 @@ type machine struct {
 	retries int
 	// refusals counts the watches in a row that failed at once.
 	refusals int
+	// polling is set while lists work and watches do not. A list then follows each
+	// failed watch.
+	polling bool
+
+	// Checks, which ask for the server's version: see check.go.
+
 	// uncheckedSince is when watches began to fail, or when the last check during
 	// these failures began. It is zero while watches work.
 	uncheckedSince time.Time
@@ -81,23 +106,22 @@ type machine struct {
 	checkFailure *watch.Error
 	// checksSilence says that silent watches were the cause of the last check.
 	checksSilence bool
-	// polling is set while lists work and watches do not. A list then follows each
-	// failed watch.
-	polling bool
 
-	// opened is when the running request was sent.
-	opened time.Time
-	// answered is when the server answered the running watch.
-	answered time.Time
-	// progress is set when the running watch has delivered an event.
-	progress bool
+	// The running request, and the silence of watches: see watching.go.
+
+	// openedAt is when the running request was sent.
+	openedAt time.Time
+	// answeredAt is when the server answered the running watch, or zero.
+	answeredAt time.Time
+	// hasDelivered is set when the running watch has delivered an event.
+	hasDelivered bool
 	// replaying is set while the running watch has delivered only ADDED events.
 	// Some servers begin each watch with all objects.
 	replaying bool
 	// silence is how long watches have been open since the last event, list or check.
 	silence time.Duration
-	// bookmarks is set once a watch has delivered a bookmark.
-	bookmarks bool
+	// sawBookmark is set once a watch has delivered a bookmark.
+	sawBookmark bool
 	// noBookmarks is set when the idle time has passed without one. Some kinds
 	// have none, such as Events. Silence is then normal, until the next failure.
 	noBookmarks bool
@@ -106,8 +130,8 @@ type machine struct {
 	timeout time.Duration
 	// deadline is when the running request ends unless something arrives.
 	deadline time.Time
-	// limit is when the running request ends in any case.
-	limit time.Time
+	// hardDeadline is when the running request ends in any case.
+	hardDeadline time.Time
 }
 
 // inputKind is the type of an input.
@@ -137,8 +161,9 @@ type input struct {
 	// version and token are the list's metadata, for pageEnded.
 	version wire.Version
 	token   string
-	// stale is set at the end of a list with an object older than the sink's.
-	stale bool
+	// hasOlderObject is set at the end of a list that contains an object older
+	// than that of the sink.
+	hasOlderObject bool
 }
 
 // effectKind is the type of an effect. The loop carries out effects in their
@@ -186,6 +211,16 @@ func (e *effects) add(x effect) {
 	e.n++
 }
 
+// areRoutine reports whether all effects are those of an ordinary event.
+func (e *effects) areRoutine() bool {
+	for i := range e.n {
+		if kind := e.list[i].kind; kind != apply && kind != advance {
+			return false
+		}
+	}
+	return true
+}
+
 // step handles one input and adds the effects to out. A running request must be
 // closed before an open or pause effect.
 func (m *machine) step(in input, now time.Time, out *effects) {
@@ -205,14 +240,14 @@ func (m *machine) step(in input, now time.Time, out *effects) {
 func (m *machine) stepListAndWatch(in input, now time.Time, out *effects) {
 	switch in.kind {
 	case started:
-		m.due = now
+		m.nextListAt = now
 		m.openNextRequest(now, out)
 	case pauseEnded:
 		m.openNextRequest(now, out)
 	case received:
 		m.handleEvent(in, now, out)
 	case contradicted:
-		m.handleInconsistentEvent(now, out)
+		m.handleContradiction(now, out)
 	case pageEnded:
 		m.handlePageEnd(in, now, out)
 	case closed:
@@ -229,14 +264,14 @@ func (m *machine) stepListAndWatch(in input, now time.Time, out *effects) {
 // listNow begins a consistent list, in place of any request or proof.
 func (m *machine) listNow(now time.Time, out *effects) {
 	m.proof = proof{}
-	m.due = now
+	m.nextListAt = now
 	m.consistent = true
 	m.openNextRequest(now, out)
 }
 
 // openNextRequest makes the next request: a list if one is due, else a watch.
 func (m *machine) openNextRequest(now time.Time, out *effects) {
-	canStream := m.tuning.streaming && !m.noStream && !m.list.fallback
+	canStream := m.settings.streaming && !m.noStream && !m.list.skipStreaming
 	switch {
 	case m.listDue(now) && canStream:
 		m.openStreamingList(now, out)
@@ -249,24 +284,24 @@ func (m *machine) openNextRequest(now time.Time, out *effects) {
 	}
 }
 
-// startDeadlines starts the times of a request: something must arrive within
-// idle, and the request ends after limit.
-func (m *machine) startDeadlines(phase Phase, now time.Time, idle, limit time.Duration) {
+// beginRequest enters the phase of a new request, and sets its deadlines:
+// something must arrive within idle, and the request ends after limit.
+func (m *machine) beginRequest(phase Phase, now time.Time, idle, limit time.Duration) {
 	m.phase = phase
-	m.answered = time.Time{}
-	m.progress = false
+	m.answeredAt = time.Time{}
+	m.hasDelivered = false
 	m.replaying = phase == PhaseWatching
 
-	m.opened = now
-	m.limit = now.Add(limit)
+	m.openedAt = now
+	m.hardDeadline = now.Add(limit)
 	m.extendDeadline(now, idle)
 }
 
 // recordResponse records that the server has answered the running request.
 func (m *machine) recordResponse(now time.Time) {
-	m.answered = now
+	m.answeredAt = now
 	if m.phase == PhaseStreaming {
-		m.extendDeadline(now, m.tuning.initialIdle)
+		m.extendDeadline(now, m.settings.streamIdle)
 	}
 }
 
@@ -275,10 +310,10 @@ func (m *machine) recordResponse(now time.Time) {
 func (m *machine) extendDeadline(now time.Time, by time.Duration) {
 	m.deadline = now.Add(by)
 	isSilenceNormal := m.noBookmarks && m.phase == PhaseWatching
-	if m.limit.Before(m.deadline) || isSilenceNormal {
-		m.deadline = m.limit
+	if m.hardDeadline.Before(m.deadline) || isSilenceNormal {
+		m.deadline = m.hardDeadline
 	}
-	if m.relistPending() && m.due.Before(m.deadline) {
-		m.deadline = m.due
+	if m.relistPending() && m.nextListAt.Before(m.deadline) {
+		m.deadline = m.nextListAt
 	}
 }

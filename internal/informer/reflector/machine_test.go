@@ -83,7 +83,7 @@ func playScenario(t *testing.T, text string) string {
 	tuning.retry = func(retries int) time.Duration { return gradualBackoff(800*time.Millisecond, 30*time.Second, retries) }
 	tuning.reread = func(times int) time.Duration { return exponentialBackoff(30*time.Second, 10*time.Minute, times) }
 	tuning.watchTimeout = func() time.Duration { return 5 * time.Minute }
-	p := &player{m: machine{tuning: tuning}, now: time.Unix(1_000_000, 0)}
+	p := &player{m: machine{settings: tuning}, now: time.Unix(1_000_000, 0)}
 	var out strings.Builder
 	for line := range strings.Lines(text) {
 		line = strings.TrimRight(line, "\n")
@@ -106,9 +106,9 @@ func (p *player) play(t *testing.T, words []string) []string {
 	case "option":
 		switch words[1] {
 		case "streaming=off":
-			p.m.tuning.streaming = false
+			p.m.settings.streaming = false
 		case "small=0":
-			p.m.tuning.smallList = 0
+			p.m.settings.smallList = 0
 		default:
 			t.Fatalf("unknown option %s", words[1])
 		}
@@ -128,7 +128,7 @@ func (p *player) play(t *testing.T, words []string) []string {
 	case "waited":
 		p.now = p.now.Add(p.pause)
 	case "refused":
-		p.m.answered = time.Time{}
+		p.m.answeredAt = time.Time{}
 	}
 	isCall := words[0] == "catch-up" || words[0] == "refresh"
 	if !isCall && (words[0] == "waited") != (p.pause > 0) {
@@ -158,9 +158,9 @@ func (m *machine) check() error {
 		return fmt.Errorf("continue token kept in phase %s", m.phase)
 	case m.phase == PhaseChecking && m.resume == (wire.Version{}):
 		return errors.New("checking without a version")
-	case m.proof.isRunning() && !m.due.IsZero():
+	case m.proof.isRunning() && !m.nextListAt.IsZero():
 		return errors.New("a list is due during a proof")
-	case m.deadline.After(m.limit):
+	case m.deadline.After(m.hardDeadline):
 		return errors.New("deadline is after the limit")
 	}
 	return nil
@@ -190,7 +190,7 @@ func parseInput(t *testing.T, words []string) input {
 		return input{kind: unreadable, err: &watch.Error{Type: watch.ErrorBadObject}}
 	case "page":
 		if word(2) == "stale" {
-			return input{kind: pageEnded, version: wire.ParseVersion(word(1)), stale: true}
+			return input{kind: pageEnded, version: wire.ParseVersion(word(1)), hasOlderObject: true}
 		}
 		return input{kind: pageEnded, version: wire.ParseVersion(version(word(1))), token: word(2)}
 	case "contradicts":

@@ -15,6 +15,10 @@ type Options struct {
 	PageSize int64
 	// NoStreaming uses LIST and WATCH instead of a streaming list.
 	NoStreaming bool
+	// Consistent makes the first list a consistent read, with no fallback to
+	// resourceVersion=0 after a failure.
+	Consistent bool
+
 	// WatchTimeout is how long the server is asked to keep a watch open. Each
 	// watch uses a random time between one and two WatchTimeouts. 0 means 5
 	// minutes.
@@ -30,6 +34,7 @@ type Options struct {
 	// StaleAfter is how long requests may fail before the sink counts as stale. It
 	// should exceed MaxBackoff. 0 means 40 seconds.
 	StaleAfter time.Duration
+
 	// OnUnavailable makes the kind optional. It is called whenever a list finds
 	// that the server lacks the kind, forbids it, or cannot reach the aggregated
 	// server that has it. Such a list counts for WaitSync and Refresh, and leaves
@@ -44,21 +49,21 @@ type Options struct {
 	// Dispensable also calls OnUnavailable while the server fails to make the
 	// first list, even from its cache.
 	Dispensable bool
-	// Consistent makes the first list a consistent read, with no fallback to
-	// resourceVersion=0 after a failure.
-	Consistent bool
-	// LikeClientGo is for the drop-ins. Lists have no timeouts, because their time
-	// includes the user's callbacks. After a list with the version "" or "0",
-	// watches resume from their events.
+
+	// LikeClientGo is for informers that stand in for those of client-go. Lists
+	// have no timeouts, because their time includes the user's callbacks. After a
+	// list with the version "" or "0", watches resume from their events.
 	LikeClientGo bool
-	// CustomSource, with LikeClientGo, says that the source may be no API server.
-	// Its versions may mean nothing and its watch may have no history, so it gets
-	// no checks, its watches have no timeouts, and a list follows a failed watch.
+	// CustomSource, with LikeClientGo, says that the source need not be an API
+	// server. Its versions may mean nothing and its watch may have no history. So
+	// its version is never checked, its watches have no timeouts, and a list
+	// follows a failed watch.
 	CustomSource bool
+
 	// OnStatus is called when Phase, Reason or Synced has changed. It must return
 	// soon. For ErrListStalled, another goroutine than that of Run calls it.
 	OnStatus func(Status)
-	// OnStale is called when watch.Status.Stale may have changed, also from
+	// OnStale is called when Status.Stale may have changed, also from
 	// another goroutine than OnStatus. It must return soon.
 	OnStale func()
 	// OnBadObject is called for each object or event that cannot be read and is
@@ -69,25 +74,34 @@ type Options struct {
 // settings holds the options and times of the protocol, with the defaults
 // filled in. See Options for their meaning.
 type settings struct {
-	pageSize       int64
-	pageGrowth     int64 // the factor from one page to the next
-	watchTimeout   func() time.Duration
-	grace          time.Duration // after a watch's timeout, until the request is closed
-	idle           time.Duration
-	listIdle       time.Duration // the idle time of a LIST, and the wait for any list's response
-	initialIdle    time.Duration // the idle time of a streaming list
-	initialLimit   time.Duration // the longest time of a list
-	backoff        func(failures int) time.Duration
-	retry          func(retries int) time.Duration // the pause after a transient failure
-	reread         func(times int) time.Duration   // between lists while the watch continues
+	// The form of lists.
+	streaming  bool
+	pageSize   int64
+	pageGrowth int64 // the factor from one page to the next
+	smallList  int64 // see maxSmallList
+
+	// Timeouts. An idle time is how long a request may deliver nothing.
+	watchTimeout func() time.Duration
+	grace        time.Duration // after a watch's timeout, until the request is closed
+	idle         time.Duration // of a watch
+	listIdle     time.Duration // of a LIST; also the wait for any list's response
+	streamIdle   time.Duration // of a streaming list
+	listLimit    time.Duration // the longest time of a list
+
+	// Pauses.
+	backoff func(failures int) time.Duration // after a failure
+	retry   func(retries int) time.Duration  // after a transient failure
+	reread  func(times int) time.Duration    // between lists while the watch continues
+
+	// Optional kinds.
 	optional       bool
 	onlyForbidden  bool
 	forbiddenGrace time.Duration
 	dispensable    bool
-	streaming      bool
-	likeClientGo   bool
-	customSource   bool
-	smallList      int64 // see maxSmallList
+
+	// Compatibility with client-go.
+	likeClientGo bool
+	customSource bool
 }
 
 // never is a timeout that does not expire.
@@ -107,13 +121,17 @@ func settingsOf(o Options) settings {
 	}
 
 	s := settings{
-		pageSize:     max(pageSize, 0),
-		pageGrowth:   pageGrowth,
+		streaming:  !o.NoStreaming,
+		pageSize:   max(pageSize, 0),
+		pageGrowth: pageGrowth,
+		smallList:  maxSmallList,
+
 		watchTimeout: func() time.Duration { return timeout + rand.N(timeout) },
 		grace:        30 * time.Second,
 		idle:         positiveOr(o.IdleTimeout, 150*time.Second),
-		initialIdle:  15 * time.Second,
-		initialLimit: 10 * time.Minute,
+		streamIdle:   15 * time.Second,
+		listLimit:    10 * time.Minute,
+
 		backoff: func(failures int) time.Duration {
 			return jitter(exponentialBackoff(least, most, failures))
 		},
@@ -123,21 +141,21 @@ func settingsOf(o Options) settings {
 		reread: func(times int) time.Duration {
 			return exponentialBackoff(30*time.Second, 10*time.Minute, times)
 		},
+
 		optional:       o.OnUnavailable != nil,
 		onlyForbidden:  o.OnlyForbidden,
 		forbiddenGrace: o.ForbiddenGrace,
 		dispensable:    o.Dispensable,
-		streaming:      !o.NoStreaming,
-		smallList:      maxSmallList,
-		likeClientGo:   o.LikeClientGo,
-		customSource:   o.CustomSource,
+
+		likeClientGo: o.LikeClientGo,
+		customSource: o.CustomSource,
 	}
 	s.listIdle = s.idle
 
 	if o.LikeClientGo {
 		s.listIdle = never
-		s.initialIdle = never
-		s.initialLimit = never
+		s.streamIdle = never
+		s.listLimit = never
 	}
 	if o.CustomSource {
 		s.idle = never

@@ -71,6 +71,7 @@ func (s *sizeEstimate) record(t watch.EventType, object *wire.Object) {
 	}
 }
 
+// listBytes returns the number of objects times their average size.
 func (s *sizeEstimate) listBytes() int64 { return s.objects * (s.bytes / max(s.samples, 1)) }
 
 // startCatchUp begins a proof, or a consistent list.
@@ -88,20 +89,20 @@ func (m *machine) startCatchUp(now time.Time, out *effects) {
 // and is worth its time.
 func (m *machine) shouldTryProof(now time.Time) bool {
 	switch {
-	case !m.due.IsZero(), m.resume.Number() == 0, m.mayHaveDiverged:
+	case !m.nextListAt.IsZero(), m.resume.Number() == 0, m.mayHaveDiverged:
 		// A list is needed anyway, or reaching a version would prove nothing.
 		return false
 	case m.polling, m.noBookmarks, now.Before(m.noProofUntil):
 		// The watch would probably fail, or bring no bookmark.
 		return false
 	}
-	return m.size.listBytes() > m.tuning.smallList
+	return m.size.listBytes() > m.settings.smallList
 }
 
 // askForVersion lists one object. The request has the selectors of the watch,
 // so it needs no further permission.
 func (m *machine) askForVersion(now time.Time, out *effects) {
-	m.startDeadlines(PhaseChecking, now, checkTimeout, checkTimeout)
+	m.beginRequest(PhaseChecking, now, checkTimeout, checkTimeout)
 	options := protocol.ListOptions{Limit: 1, VersionOnly: true, SkipRateLimit: true}
 	out.add(effect{kind: openList, list: options})
 }
@@ -120,6 +121,7 @@ func (m *machine) stepProof(in input, now time.Time, out *effects) {
 	case pauseEnded:
 		m.askForVersion(now, out)
 	case timedOut:
+		// A watch that had nothing else to deliver should have sent a bookmark.
 		if m.phase == PhaseWatching && !m.proof.hasBacklog {
 			m.noProofUntil = now.Add(proofRetryInterval)
 		}
@@ -155,7 +157,7 @@ func (m *machine) handleTargetVersion(version wire.Version, now time.Time, out *
 func (m *machine) openProofWatch(now time.Time, out *effects) {
 	m.proof.hasBacklog = false
 	m.timeout = proofWatchTimeout
-	m.startDeadlines(PhaseWatching, now, proofIdle, max(m.proof.end.Sub(now), proofIdle))
+	m.beginRequest(PhaseWatching, now, proofIdle, max(m.proof.end.Sub(now), proofIdle))
 
 	out.add(effect{
 		kind:  openWatch,
@@ -170,7 +172,7 @@ func (m *machine) handleProofEvent(e *protocol.Event, now time.Time, out *effect
 		m.handleProofFailure(e.Err, now, out)
 		return
 	case protocol.EventBookmark:
-		m.bookmarks = true
+		m.sawBookmark = true
 		m.recordProgress(wire.ParseVersion(e.ResourceVersion), now, out)
 	default:
 		m.proof.hasBacklog = true

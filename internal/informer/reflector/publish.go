@@ -5,9 +5,14 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/watch"
 )
+
+// This file maintains the Status. The loop keeps its counters and its newest
+// failure in fields of its own, and publishes them after each step by copying
+// them to the Reflector, where other goroutines can read them.
 
 // Status returns the current state.
 func (r *Reflector) Status() Status {
@@ -20,11 +25,11 @@ func (r *Reflector) Status() Status {
 	return status
 }
 
-// Synced is closed when the sink has held one complete state.
+// Synced returns a channel that is closed once the sink holds a complete state.
 func (r *Reflector) Synced() <-chan struct{} { return r.synced }
 
 // WaitSync waits until the sink has held one complete state. If ctx ends first,
-// the error has its cause and the newest failure. It is ErrStopped if Run ends
+// the error wraps its cause and the newest failure. It is ErrStopped if Run ends
 // first.
 func (r *Reflector) WaitSync(ctx context.Context) error {
 	select {
@@ -51,27 +56,27 @@ func (r *Reflector) WaitSync(ctx context.Context) error {
 
 // publishState copies the state of the loop to Reflector.Status.
 func (l *loop) publishState() {
-	phase := l.m.phase
+	phase := l.machine.phase
 	var retry time.Time
 	switch {
-	case l.waiting:
+	case l.isPausing:
 		phase = PhaseWaiting
-		retry = time.Now().Add(l.pausing)
-	case l.m.wasMissing && isKindMissing(l.reason):
+		retry = time.Now().Add(l.pauseLength)
+	case l.machine.wasMissing && isKindMissing(l.reason):
 		// A missing kind stays in this phase during its retries too.
 		phase = PhaseWaiting
 	}
 
-	l.r.updateStatus(func(s *Status) {
+	l.reflector.updateStatus(func(s *Status) {
 		s.Phase = phase
 		s.Retry = retry
 		s.Reason = l.reason
-		l.r.resume = l.m.resume
-		s.ResourceVersion = l.m.resume.String()
-		s.Synced = l.m.synced
-		s.Failures = l.m.failures
-		s.LastEvent = l.last
+		s.ResourceVersion = l.machine.resume.String()
+		s.Synced = l.machine.synced
+		s.Failures = l.machine.failures
+		s.LastEvent = l.lastReceivedAt
 		s.Counts = l.counts
+		l.reflector.resume = l.machine.resume // guarded by the same lock
 	})
 }
 
@@ -132,20 +137,20 @@ func (r *Reflector) markStarted() {
 
 // publishCounts publishes the numbers that every event changes.
 func (l *loop) publishCounts() {
-	r := l.r
+	r := l.reflector
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	r.resume = l.m.resume
-	r.status.Failures = l.m.failures
-	r.status.LastEvent = l.last
+	r.resume = l.machine.resume
+	r.status.Failures = l.machine.failures
+	r.status.LastEvent = l.lastReceivedAt
 	r.status.Counts = l.counts
 }
 
 // clearFailure clears the reason. While a list is due, its cause remains the
 // reason.
 func (l *loop) clearFailure() {
-	if !l.m.relistPending() {
+	if !l.machine.relistPending() {
 		l.reason = nil
 		l.relistReason = nil
 	} else if l.relistReason != nil {
@@ -155,41 +160,58 @@ func (l *loop) clearFailure() {
 
 // recordInput counts the input, and reports a failure before the machine reacts.
 func (l *loop) recordInput(in input, now time.Time) {
-	switch {
-	case in.kind == unreadable:
-		l.counts.BadObjects++
-		l.relistReason = in.err
-		l.reason = in.err
-		if l.r.options.OnBadObject != nil {
-			l.r.sink.Flush()
-			l.r.options.OnBadObject(in.err)
-		}
-	case in.kind == timedOut && l.m.phase == PhaseWatching && l.m.listDue(now):
-		// The watch was ended to make way for a list, which is no failure.
-	case in.kind == timedOut:
-		l.counts.Timeouts++
-		if !l.m.isTimeoutExpected(now) {
-			l.reportFailure(errSilent)
-		}
-	case in.kind == failed:
+	switch in.kind {
+	case received:
+		l.recordEvent(in.event, now)
+	case unreadable:
+		l.recordBadObject(in.err)
+	case timedOut:
+		l.recordTimeout(now)
+	case failed:
 		l.reportRequestFailure(in.err, now)
-	case in.kind != received:
-		// The remaining cases are about events.
-	case in.event.Type == protocol.EventError:
-		l.reportRequestFailure(in.event.Err, now)
-	case in.event.Type == protocol.EventBookmark:
-		l.last = now
+	}
+}
+
+func (l *loop) recordEvent(e *protocol.Event, now time.Time) {
+	switch e.Type {
+	case protocol.EventError:
+		l.reportRequestFailure(e.Err, now)
+	case protocol.EventBookmark:
+		l.lastReceivedAt = now
 		l.counts.Bookmarks++
 	default:
-		l.last = now
+		l.lastReceivedAt = now
 		l.counts.Events++
+	}
+}
+
+func (l *loop) recordBadObject(err *watch.Error) {
+	l.counts.BadObjects++
+	l.relistReason = err
+	l.reason = err
+
+	if l.reflector.options.OnBadObject != nil {
+		l.reflector.sink.Flush()
+		l.reflector.options.OnBadObject(err)
+	}
+}
+
+func (l *loop) recordTimeout(now time.Time) {
+	// A watch that was ended to make way for a list did not fail.
+	if l.machine.phase == PhaseWatching && l.machine.listDue(now) {
+		return
+	}
+
+	l.counts.Timeouts++
+	if !l.machine.isTimeoutExpected(now) {
+		l.reportFailure(errSilent)
 	}
 }
 
 // reportRequestFailure reports the failure of a request, unless another one
 // takes its place.
 func (l *loop) reportRequestFailure(err *watch.Error, now time.Time) {
-	if !l.m.hasFallbackRequest(err, now) {
+	if !l.machine.hasFallbackRequest(err, now) {
 		l.reportFailure(err)
 	}
 }
@@ -197,8 +219,8 @@ func (l *loop) reportRequestFailure(err *watch.Error, now time.Time) {
 // reportFailure counts a failure towards staleness, and publishes it as
 // Status.Reason.
 func (l *loop) reportFailure(err *watch.Error) {
-	l.r.sink.Flush()
-	l.faulted = true
+	l.reflector.sink.Flush()
+	l.hasReportedFailure = true
 	l.noteFailure(err)
 	if !repeatsMissingKind(l.reason, err) {
 		l.reason = err
@@ -206,30 +228,23 @@ func (l *loop) reportFailure(err *watch.Error) {
 	l.publishState()
 }
 
-// synced reports whether Synced has been published. The machine's own flag is
-// set a little earlier.
-func (l *loop) synced() bool {
-	select {
-	case <-l.r.synced:
-		return true
-	default:
-		return false
-	}
-}
+// hasPublishedSync reports whether Status.Synced is set. The machine's own flag
+// is set a little earlier.
+func (l *loop) hasPublishedSync() bool { return chans.IsClosed(l.reflector.synced) }
 
-// publishStep updates the status after a step. quiet says that the step has
-// changed only counters, and madeProgress is the result of machine.isProgress.
-func (l *loop) publishStep(quiet, madeProgress bool) {
-	switch {
-	case quiet:
-		l.publishCounts()
-	case l.failure != nil && l.m.phase == PhaseWatching:
-		// The watch could not be opened. The next step handles that failure, and
-		// publishes the state together with its reason.
-	default:
-		if madeProgress && !l.faulted && l.m.phase == PhaseWatching {
-			l.clearFailure()
-		}
-		l.publishState()
+// publishStep updates the status after a step that may have changed more than
+// the counters. madeProgress is the result of machine.isProgress.
+func (l *loop) publishStep(madeProgress bool) {
+	// If a watch could not be opened, the next step handles that failure, and
+	// publishes the state together with its reason.
+	isWatching := l.machine.phase == PhaseWatching
+	if isWatching && l.openErr != nil {
+		return
 	}
+
+	hasSucceeded := madeProgress && !l.hasReportedFailure
+	if isWatching && hasSucceeded {
+		l.clearFailure()
+	}
+	l.publishState()
 }

@@ -13,24 +13,34 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Reflector keeps a Sink equal to a Source.
+// Reflector keeps a Sink equal to a Source: it lists all objects, watches for
+// changes, and recovers when a request fails.
+//
+// The work is split in three. The machine decides what to do next, the loop
+// does it in the goroutine of Run, and the Reflector itself holds what other
+// goroutines see. Its methods are safe for concurrent use.
 type Reflector struct {
 	source  protocol.Source
 	sink    Sink
 	options Options
+
+	synced  chan struct{} // closed when the sink first holds a complete state
+	stopped chan struct{} // closed when Run has ended
+
+	// isStale is the value of Status.Stale.
 	isStale atomic.Bool
 	// goneSince is when discovery first confirmed that the kind is gone. The next
 	// success sets it back to nil.
 	goneSince atomic.Pointer[time.Time]
 
+	// mu guards the fields below.
 	mu sync.Mutex
-	// status lacks ResourceVersion and Stale, which Status takes from resume and
-	// isStale.
-	status  Status
-	resume  wire.Version
-	synced  chan struct{}
-	stopped chan struct{} // closed when Run has ended
+	// status is what the loop last published. Its ResourceVersion and Stale may be
+	// out of date, so Status takes them from resume and isStale.
+	status Status
+	resume wire.Version
 
+	// refreshes and catchUps are the waiting calls of Refresh and CatchUp.
 	refreshes, catchUps waiters
 	// interrupt ends the request or pause of Run, which then calls serveWaiters.
 	// It is nil before Run.
@@ -52,28 +62,19 @@ func New(source protocol.Source, sink Sink, o Options) *Reflector {
 	}
 }
 
-// ErrStopped is returned by WaitSync if Run ends before the sink is synced.
+// ErrStopped is returned by WaitSync, Refresh and CatchUp if Run ends while
+// they wait.
 var ErrStopped = errors.New("reflector: stopped")
 
 // Run lists and watches until ctx ends, and returns its cause. A second Run
 // panics.
 func (r *Reflector) Run(ctx context.Context) error {
-	l := &loop{r: r, m: machine{tuning: settingsOf(r.options), consistent: r.options.Consistent}}
 	r.markStarted()
-
-	defer func() {
-		l.flushAndCloseRequest()
-		l.stopRepeatingCheck()
-		if l.endFailure != nil {
-			l.endFailure()
-		}
-
-		close(r.stopped)
-		r.updateStatus(func(s *Status) {
-			s.Phase = PhaseStopped
-			s.Retry = time.Time{}
-		})
-	}()
+	l := &loop{
+		reflector: r,
+		machine:   machine{settings: settingsOf(r.options), consistent: r.options.Consistent},
+	}
+	defer l.shutDown()
 
 	// Refresh and CatchUp interrupt the inner loop by canceling current. The input
 	// of the interrupted request is then dropped, so it does not count as a
@@ -84,7 +85,7 @@ func (r *Reflector) Run(ctx context.Context) error {
 			l.step(current, in)
 			in = l.nextInput(current)
 		}
-		l.waiting = false
+		l.isPausing = false
 	}
 	return context.Cause(ctx)
 }
@@ -92,58 +93,72 @@ func (r *Reflector) Run(ctx context.Context) error {
 // loop is the state of Run's goroutine. It does the I/O for the machine: it
 // turns responses into inputs, and carries out the effects.
 type loop struct {
-	r *Reflector
-	m machine
+	reflector *Reflector
+	machine   machine
 
-	// waiting is set during a pause.
-	waiting bool
-	// pausing is the length of that pause.
-	pausing time.Duration
-	// reason is published as Status.Reason.
-	reason *watch.Error
-	// relistReason says why a list is due while the watch continues.
-	relistReason *watch.Error
-	// faulted is set if the running step has reported a failure.
-	faulted bool
+	// The running request. At most one of list and stream is set.
+	list     protocol.ListStream
+	stream   protocol.Stream
+	openErr  error          // why the request could not be opened
+	watchdog *watchdog      // nil unless there is a request
+	event    protocol.Event // the last event, to which input.event points
 
-	// These fields describe the running request. At most one of list and stream is
-	// set.
-	list    protocol.ListStream
-	stream  protocol.Stream
-	guard   *watchdog
-	failure error // error of opening the request
-	event   protocol.Event
+	// The pause between two requests.
+	isPausing   bool
+	pauseLength time.Duration
 
-	stale        bool // the running list has an object older than the sink's
-	isConsistent bool // the running list is a consistent read
-	contradicts  bool // the last event contradicts the sink
+	// What is known about the running list.
+	hasOlderObject bool // it contains an object older than the sink's
+	isConsistent   bool // it is a consistent read
 
-	counts Counts
-	last   time.Time // when the last item or event arrived
+	// What happened during the running step.
+	hasReportedFailure bool
+	contradicts        bool // the event does not fit the content of the sink
 
+	// The values that are published in the Status: see publish.go.
+	counts         Counts
+	lastReceivedAt time.Time    // when the last item or event arrived
+	reason         *watch.Error // the newest failure
+	relistReason   *watch.Error // why a list is planned while the watch continues
+
+	// stopStaleTimer stops the timer that marks the sink stale: see stale.go. It is
+	// set from a failure until the next success.
+	stopStaleTimer func()
 	// followsByLists is set when a LIST succeeds after a failure, and cleared when
 	// a watch is healthy again.
 	followsByLists bool
-	// endFailure is set from a failure until the next success. It stops the timer
-	// that makes the sink stale.
-	endFailure func()
 
 	// cancelCheck ends the last goroutine of repeatFailedCheck, which then closes
 	// checkEnded. Both are nil before the first one.
 	cancelCheck context.CancelFunc
 	checkEnded  chan struct{}
-	// isServerSilent is set when neither a watch nor its check has delivered
-	// anything, until the next success.
+	// isServerSilent is set when neither a watch nor the version check after it
+	// delivered anything, until the next success.
 	isServerSilent bool
+}
+
+// shutDown ends everything that the loop started, and publishes PhaseStopped.
+func (l *loop) shutDown() {
+	l.flushAndCloseRequest()
+	l.stopRepeatingCheck()
+	if l.stopStaleTimer != nil {
+		l.stopStaleTimer()
+	}
+
+	close(l.reflector.stopped)
+	l.reflector.updateStatus(func(s *Status) {
+		s.Phase = PhaseStopped
+		s.Retry = time.Time{}
+	})
 }
 
 // nextInput waits for the next input of the running request or pause.
 func (l *loop) nextInput(ctx context.Context) input {
 	switch {
-	case l.waiting:
+	case l.isPausing:
 		return l.waitForPause(ctx)
-	case l.failure != nil:
-		return l.inputForError(l.failure)
+	case l.openErr != nil:
+		return l.inputForError(l.openErr)
 	case l.list != nil:
 		return l.nextItem()
 	default:
@@ -154,8 +169,7 @@ func (l *loop) nextInput(ctx context.Context) input {
 // nextEvent waits for the next event of the watch.
 func (l *loop) nextEvent() input {
 	read := l.stream.Next
-	awaitsRecovery := l.endFailure != nil || l.reason != nil && !l.m.relistPending()
-	if awaitsRecovery && l.m.phase == PhaseWatching {
+	if l.machine.phase == PhaseWatching && l.awaitsRecovery() {
 		read = l.readEventAfterFailure
 	}
 
@@ -170,31 +184,39 @@ func (l *loop) nextEvent() input {
 	}
 
 	l.event = event
-	return input{kind: received, event: &l.event, stale: l.stale}
+	return input{kind: received, event: &l.event, hasOlderObject: l.hasOlderObject}
+}
+
+// awaitsRecovery reports whether there is a failure that a working watch would
+// end. The reason for a planned list is not one: it stays until that list.
+func (l *loop) awaitsRecovery() bool {
+	hasPassingReason := l.reason != nil && !l.machine.relistPending()
+	return l.stopStaleTimer != nil || hasPassingReason
 }
 
 // step asks the machine what an input means, and carries out its effects. For
 // an ordinary event these are apply and advance.
 func (l *loop) step(ctx context.Context, in input) {
 	now := time.Now()
-	l.faulted = false
+	l.hasReportedFailure = false
 
-	// These calls judge the input by the request that has delivered it, so they
+	// These calls judge the input by the request that delivered it, so they
 	// must come before the machine moves on to the next one.
-	madeProgress := l.m.isProgress(in, now)
-	isCurrent := l.endFailure != nil && l.provesCurrent(in, now)
+	madeProgress := l.machine.isProgress(in, now)
+	isCurrent := l.stopStaleTimer != nil && l.provesCurrent(in, now)
 	l.noteFollowsByLists(in, now)
 	l.recordInput(in, now)
 
 	var out effects
-	l.m.step(in, now, &out)
-	quiet := in.kind == received && l.reason == nil
+	l.machine.step(in, now, &out)
+
+	// A routine step changes only the counters and the version in the status.
+	isRoutine := in.kind == received && l.reason == nil && out.areRoutine()
 	for i := range out.n {
-		isQuietEffect := l.performEffect(ctx, &out.list[i], in)
-		quiet = quiet && isQuietEffect
+		l.performEffect(ctx, &out.list[i], in)
 	}
 
-	if l.guard != nil {
+	if l.watchdog != nil {
 		l.updateWatchdog()
 	}
 	if isCurrent {
@@ -203,8 +225,8 @@ func (l *loop) step(ctx context.Context, in input) {
 
 	// Wake the handlers if the next read may block. Events that have arrived
 	// together share one wake-up.
-	if !quiet || !in.event.More {
-		l.r.sink.Flush()
+	if !isRoutine || !in.event.More {
+		l.reflector.sink.Flush()
 	}
 
 	// Only the sink can tell that an event is contradictory, so the machine learns
@@ -214,53 +236,43 @@ func (l *loop) step(ctx context.Context, in input) {
 		l.step(ctx, input{kind: contradicted})
 		return
 	}
-	l.publishStep(quiet, madeProgress)
+
+	if isRoutine {
+		l.publishCounts()
+	} else {
+		l.publishStep(madeProgress)
+	}
 }
 
-// performEffect carries out one effect. quiet is true for the effects of an
-// ordinary event, which change only the counters and the version in the status.
-func (l *loop) performEffect(ctx context.Context, e *effect, in input) (quiet bool) {
+// performEffect carries out one effect of an input.
+func (l *loop) performEffect(ctx context.Context, e *effect, in input) {
 	switch e.kind {
 	case apply:
 		l.applyEvent(in.event)
-		return true
 	case advance:
-		l.r.sink.Advance(e.version)
-		return true
+		l.reflector.sink.Advance(e.version)
 	case openList:
 		l.openList(ctx, e.list)
 	case openWatch:
 		l.openWatch(ctx, e.watch)
 	case begin:
-		// The list makes the check needless, and Begin may change the source.
-		l.stopRepeatingCheck()
-
-		l.stale = false
-		l.isConsistent = e.newest
-		l.r.noteListBegins(e.newest)
-		l.r.sink.Begin(e.newest)
+		l.beginList(e)
 	case commit:
-		if l.synced() {
-			l.counts.Relists++
-		}
-		l.r.sink.Commit(e.version, e.keep)
-		l.noteSuccess()
-		l.r.releaseWaiters(l.isConsistent)
+		l.commitList(e)
 	case caughtUp:
-		l.r.sink.Flush()
+		l.reflector.sink.Flush()
 		l.noteSuccess()
-		l.r.releaseWaiters(!l.contradicts)
+		l.reflector.releaseWaiters(currentIf(!l.contradicts))
 	case suspend:
-		l.r.options.OnUnavailable(e.err)
+		l.reflector.options.OnUnavailable(e.err)
 
 		// That the kind is unavailable is the server's current answer.
-		const isCurrent = true
-		l.r.releaseWaiters(isCurrent)
+		l.reflector.releaseWaiters(sinkIsCurrent)
 	case pause:
 		l.flushAndCloseRequest()
-		l.pausing = e.delay
-		l.waiting = true
-		l.r.notePause(l.m.synced)
+		l.pauseLength = e.delay
+		l.isPausing = true
+		l.reflector.notePause(l.machine.synced)
 	case reportError:
 		if e.err == errContradiction {
 			l.counts.Contradictions++
@@ -268,21 +280,45 @@ func (l *loop) performEffect(ctx context.Context, e *effect, in input) (quiet bo
 		}
 		l.reportFailure(e.err)
 	}
-	return false
+}
+
+// beginList carries out the effect begin.
+func (l *loop) beginList(e *effect) {
+	// The list makes a version check needless, and Begin may change the source.
+	l.stopRepeatingCheck()
+
+	l.hasOlderObject = false
+	l.isConsistent = e.newest
+	l.reflector.noteListBegins(e.newest)
+	l.reflector.sink.Begin(e.newest)
+}
+
+// commitList carries out the effect commit.
+func (l *loop) commitList(e *effect) {
+	if l.hasPublishedSync() {
+		l.counts.Relists++
+	}
+
+	l.reflector.sink.Commit(e.version, e.keep)
+	l.noteSuccess()
+	l.reflector.releaseWaiters(currentIf(l.isConsistent))
 }
 
 // applyEvent passes an event to the sink. An ADDED event of a streaming list is
 // a list item.
 func (l *loop) applyEvent(e *protocol.Event) {
-	object := e.Object
-	isListItem := l.m.phase == PhaseStreaming && e.Type == watch.EventAdded
-	if !isListItem {
-		follows := l.r.sink.Apply(e.Type, object)
-		l.contradicts = !follows && l.m.phase == PhaseWatching
+	if l.machine.phase == PhaseStreaming && e.Type == watch.EventAdded {
+		l.putItem(e.Object)
 		return
 	}
 
-	if isStale := l.r.sink.Put(object); isStale {
-		l.stale = true
+	follows := l.reflector.sink.Apply(e.Type, e.Object)
+	l.contradicts = !follows && l.machine.phase == PhaseWatching
+}
+
+// putItem passes an object of a list to the sink.
+func (l *loop) putItem(object *wire.Object) {
+	if isOlder := l.reflector.sink.Put(object); isOlder {
+		l.hasOlderObject = true
 	}
 }

@@ -2,16 +2,20 @@ package reflector
 
 import "context"
 
-// waiters tracks the waiting calls of Refresh, or those of CatchUp. A list or
-// proof that began before a call may lack changes that the caller knows of, so
-// each call waits for the next one to begin, and then for it to end.
+// waiters tracks the waiting calls of Refresh, or those of CatchUp. Both bring
+// the sink up to date on demand: Refresh by a list, and CatchUp preferably by a
+// proof that nothing is missing (see proof.go).
 //
-// It is guarded by Reflector.mu.
+// A list or proof that began before a call may lack changes that the caller
+// knows of. So each call waits for the next one to begin, and then for it to
+// end.
+//
+// Reflector.mu guards all fields.
 type waiters struct {
 	// next is shared by the calls whose list or proof has not begun. It is nil if
 	// there are none.
 	next chan struct{}
-	// served has the channels of the calls whose list or proof has begun.
+	// served holds the channels of the calls whose list or proof has begun.
 	served []chan struct{}
 }
 
@@ -54,7 +58,8 @@ func (r *Reflector) Refresh(ctx context.Context) error {
 	// ever ending. A pause between its tries may be cut short.
 	r.mu.Lock()
 	listed := r.refreshes.join()
-	if len(r.refreshes.served) == 0 || !r.status.Retry.IsZero() {
+	isPausing := !r.status.Retry.IsZero()
+	if len(r.refreshes.served) == 0 || isPausing {
 		r.interrupt()
 	}
 	r.mu.Unlock()
@@ -94,8 +99,9 @@ func (r *Reflector) await(ctx context.Context, done <-chan struct{}) error {
 	}
 }
 
-// serveWaiters returns the machine's input for the calls that wait, and a
-// context that the next call may end.
+// serveWaiters marks all waiting calls as served. It returns a context that the
+// next call may cancel, and the input that makes the machine begin their list
+// or proof.
 func (r *Reflector) serveWaiters(ctx context.Context) (context.Context, input) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -134,16 +140,34 @@ func (r *Reflector) notePause(isSynced bool) {
 	r.isInterruptible = isSynced
 }
 
-// releaseWaiters is called at the end of a list or proof. isCurrent says that
-// the sink is as new as the server was at its beginning. A list with an
-// unreadable object counts, as it does for WaitSync: that object may stay
-// unreadable for ever. No proof runs while a call of Refresh is served.
-func (r *Reflector) releaseWaiters(isCurrent bool) {
+// freshness says whether a list or proof left the sink as new as the server was
+// at its beginning.
+type freshness uint8
+
+const (
+	sinkMayBeBehind freshness = iota
+	sinkIsCurrent
+)
+
+func currentIf(isProven bool) freshness {
+	if isProven {
+		return sinkIsCurrent
+	}
+	return sinkMayBeBehind
+}
+
+// releaseWaiters lets the calls return that waited for the list or proof that
+// just ended. A list with an unreadable object counts, as it does for WaitSync,
+// because that object may stay unreadable forever.
+//
+// Calls of Refresh return whatever the result, because no proof runs while one
+// of them is served.
+func (r *Reflector) releaseWaiters(result freshness) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	r.refreshes.release()
-	if isCurrent {
+	if result == sinkIsCurrent {
 		r.catchUps.release()
 	}
 

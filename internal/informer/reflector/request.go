@@ -12,8 +12,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// errNext is the cause in the context of a request that the next one replaces.
-var errNext = errors.New("reflector: request ended")
+// This file contains the I/O of the loop. It opens and closes the requests that
+// the machine asks for, one at a time, and turns what they return into inputs.
+
+// errReplaced is the cause in the context of a request that the next one replaces.
+var errReplaced = errors.New("reflector: request ended")
 
 // listBatch is the number of list items after which handlers are woken.
 const listBatch = 256
@@ -22,37 +25,19 @@ const listBatch = 256
 // items go straight to the sink, without a step of the machine.
 func (l *loop) nextItem() input {
 	for {
-		listed, err := l.list.Next()
-		object := listed
+		object, err := l.list.Next()
 		switch {
 		case err == nil && object != nil:
-			l.counts.Items++
-			l.last = time.Now()
-			l.m.extendDeadline(l.last, l.m.tuning.listIdle)
-			l.updateWatchdog()
-
-			// A version check is a list too, but its item is not meant for the sink.
-			if l.m.phase == PhaseListing {
-				l.m.recordListed(watch.EventAdded, object)
-				if isStale := l.r.sink.Put(object); isStale {
-					l.stale = true
-				}
-			}
-
-			// A page may be very long, so handlers and the status do not wait for its end.
-			if l.counts.Items%listBatch == 0 {
-				l.r.sink.Flush()
-				l.publishCounts()
-			}
+			l.handleItem(object)
 		case err == nil:
 			return input{kind: unreadable, err: errNoObject}
 		case err == io.EOF:
 			version, token := l.list.Meta()
 			return input{
-				kind:    pageEnded,
-				version: wire.ParseVersion(version),
-				token:   token,
-				stale:   l.stale,
+				kind:           pageEnded,
+				version:        wire.ParseVersion(version),
+				token:          token,
+				hasOlderObject: l.hasOlderObject,
 			}
 		default:
 			return l.inputForError(err)
@@ -60,19 +45,41 @@ func (l *loop) nextItem() input {
 	}
 }
 
+// handleItem counts an object of a LIST, and passes it to the sink.
+func (l *loop) handleItem(object *wire.Object) {
+	l.counts.Items++
+	l.lastReceivedAt = time.Now()
+	l.machine.extendDeadline(l.lastReceivedAt, l.machine.settings.listIdle)
+	l.updateWatchdog()
+
+	// A version check is a list too, but its item is not meant for the sink.
+	if l.machine.phase == PhaseListing {
+		l.machine.recordListed(watch.EventAdded, object)
+		l.putItem(object)
+	}
+
+	// A page may be very long, so handlers and the status do not wait for its end.
+	if l.counts.Items%listBatch == 0 {
+		l.reflector.sink.Flush()
+		l.publishCounts()
+	}
+}
+
 // readEventAfterFailure reads the next event after a failure. A watch that
 // stays open counts as recovered, even without events.
 func (l *loop) readEventAfterFailure() (event protocol.Event, err error) {
 	// Next blocks, so it needs its own goroutine while this one watches the time.
-	came := make(chan struct{})
+	arrived := make(chan struct{})
 	go func() {
-		defer close(came)
+		defer close(arrived)
 		event, err = l.stream.Next()
 	}()
 
+	// While the server is silent, an open watch proves nothing, because a proxy may
+	// have answered it. Start the clock only when the version check has ended.
 	if l.isServerSilent {
 		select {
-		case <-came:
+		case <-arrived:
 		case <-l.checkEnded:
 		}
 	}
@@ -80,16 +87,17 @@ func (l *loop) readEventAfterFailure() (event protocol.Event, err error) {
 	quiet := time.NewTimer(healthyWatch)
 	defer quiet.Stop()
 	select {
-	case <-came:
+	case <-arrived:
 	case <-quiet.C:
 		l.noteSuccess()
 		l.clearFailure()
 		l.publishState()
-		<-came
+		<-arrived
 	}
 	return event, err
 }
 
+// These errors are for a Source that breaks its contract.
 var (
 	errNoObject = &watch.Error{
 		Type:    watch.ErrorBadObject,
@@ -116,7 +124,7 @@ func isWellFormed(e *protocol.Event) bool {
 func (l *loop) inputForError(err error) input {
 	known, ok := errors.AsType[*watch.Error](err)
 	switch {
-	case l.guard.hasExpired():
+	case l.watchdog.hasExpired():
 		// The watchdog has canceled the request, and err is only the result of that.
 		return input{kind: timedOut}
 	case !ok:
@@ -128,14 +136,14 @@ func (l *loop) inputForError(err error) input {
 }
 
 // openList replaces the running request by a list. An error is left in
-// l.failure, where nextInput finds it.
+// l.openErr, where nextInput finds it.
 func (l *loop) openList(ctx context.Context, o protocol.ListOptions) {
 	ctx = l.replaceRequestContext(ctx)
 	l.counts.Lists++
 
-	l.list, l.failure = l.r.source.List(ctx, o)
-	if l.list == nil && l.failure == nil {
-		l.failure = errNoAnswer
+	l.list, l.openErr = l.reflector.source.List(ctx, o)
+	if l.list == nil && l.openErr == nil {
+		l.openErr = errNoAnswer
 	}
 }
 
@@ -146,18 +154,18 @@ func (l *loop) openWatch(ctx context.Context, o protocol.WatchOptions) {
 
 	// Publish the first sync before the request, because a proxy may hold the
 	// response back until the first event.
-	if l.m.synced && !l.synced() {
+	if l.machine.synced && !l.hasPublishedSync() {
 		l.clearFailure()
 		l.publishState()
 	}
 
-	l.stream, l.failure = l.r.source.Watch(ctx, o)
-	if l.stream == nil && l.failure == nil {
-		l.failure = errNoAnswer
+	l.stream, l.openErr = l.reflector.source.Watch(ctx, o)
+	if l.stream == nil && l.openErr == nil {
+		l.openErr = errNoAnswer
 	}
 
-	if l.failure == nil {
-		l.m.recordResponse(time.Now())
+	if l.openErr == nil {
+		l.machine.recordResponse(time.Now())
 		l.repeatFailedCheck(ctx)
 	}
 }
@@ -166,7 +174,7 @@ func (l *loop) openWatch(ctx context.Context, o protocol.WatchOptions) {
 // next one.
 func (l *loop) replaceRequestContext(ctx context.Context) context.Context {
 	l.flushAndCloseRequest()
-	ctx, l.guard = startWatchdog(ctx, l.m.deadline)
+	ctx, l.watchdog = startWatchdog(ctx, l.machine.deadline)
 	l.updateWatchdog()
 	return ctx
 }
@@ -177,14 +185,14 @@ var ErrListStalled = &watch.Error{
 	Message: "the list has made no progress for a minute; still waiting for it",
 }
 
-// updateWatchdog passes the machine's deadline on. The lists of a drop-in have
-// none, as in client-go, but one that hangs must not look healthy.
+// updateWatchdog passes the machine's deadline on. With Options.LikeClientGo,
+// lists have none, but one that hangs must not look healthy.
 func (l *loop) updateWatchdog() {
-	isList := l.m.phase == PhaseListing || l.m.phase == PhaseStreaming
-	if isList && l.m.tuning.likeClientGo {
-		l.guard.setDeadline(time.Now().Add(time.Minute), l.r.reportStalledList)
+	isList := l.machine.phase == PhaseListing || l.machine.phase == PhaseStreaming
+	if isList && l.machine.settings.likeClientGo {
+		l.watchdog.reportAt(time.Now().Add(time.Minute), l.reflector.reportStalledList)
 	} else {
-		l.guard.setDeadline(l.m.deadline, nil)
+		l.watchdog.cancelAt(l.machine.deadline)
 	}
 }
 
@@ -202,10 +210,10 @@ func (r *Reflector) reportStalledList(d *watchdog) {
 // flushAndCloseRequest ends the running request. It flushes the sink first,
 // because the next request may take time.
 func (l *loop) flushAndCloseRequest() {
-	l.r.sink.Flush()
+	l.reflector.sink.Flush()
 
-	if l.guard != nil {
-		l.guard.stop(errNext)
+	if l.watchdog != nil {
+		l.watchdog.stop(errReplaced)
 	}
 	if l.list != nil {
 		l.list.Close()
@@ -214,16 +222,16 @@ func (l *loop) flushAndCloseRequest() {
 		l.stream.Close()
 	}
 
-	l.guard = nil
+	l.watchdog = nil
 	l.list = nil
 	l.stream = nil
-	l.failure = nil
+	l.openErr = nil
 }
 
 // waitForPause sleeps until the pause is over or ctx ends.
 func (l *loop) waitForPause(ctx context.Context) input {
 	// The error can be ignored, because Run checks ctx itself.
-	_ = sleep.For(ctx, l.pausing)
-	l.waiting = false
+	_ = sleep.For(ctx, l.pauseLength)
+	l.isPausing = false
 	return input{kind: pauseEnded}
 }

@@ -13,19 +13,24 @@ type Sink interface {
 	// content. newest is set for a consistent read. Another Begin may come before
 	// Commit.
 	Begin(newest bool)
+
 	// Put passes an object of a list. stale is true if the sink has a newer
 	// version. The sink keeps that version until Commit.
 	Put(*wire.Object) (stale bool)
+
 	// Commit ends a list. The listed objects replace newer versions, too. All
 	// others are deleted, unless keep is set because an object could not be read.
 	// The sink now has every change up to version.
 	Commit(version wire.Version, keep bool)
+
 	// Apply passes a change: ADDED, MODIFIED, DELETED, or an unknown type. follows
 	// is false if the change contradicts the content of the sink. Then the
 	// reflector lists again.
 	Apply(watch.EventType, *wire.Object) (follows bool)
+
 	// Advance says that the sink has every change up to version.
 	Advance(version wire.Version)
+
 	// Flush wakes the handlers. It is called after all changes that arrived
 	// together, and after every 256 items of a list.
 	Flush()

@@ -6,11 +6,16 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// A sink is stale when requests have failed for so long that it may be far
+// behind the server. The first failure starts a timer that marks it so, and any
+// evidence that the sink follows the server again stops the timer and clears
+// the mark.
+
 // defaultStaleAfter is longer than the longest default pause, so one failure
 // never makes a sink stale.
 const defaultStaleAfter = 40 * time.Second
 
-// IsStale reports watch.Status.Stale. It takes no lock.
+// IsStale returns Status.Stale without taking a lock.
 func (r *Reflector) IsStale() bool { return r.isStale.Load() }
 
 // IsKindGone reports whether the server's last answer was that it lacks the
@@ -28,42 +33,48 @@ func (l *loop) noteFailure(err *watch.Error) {
 	case isKindGone(err):
 		// The server works, and has confirmed that the kind is gone. So the sink is
 		// not behind it.
-		l.r.goneSince.CompareAndSwap(nil, new(time.Now()))
+		l.reflector.goneSince.CompareAndSwap(nil, new(time.Now()))
 		l.endStaleness()
-		if _, isCertain := l.r.IsKindGone(); isCertain && l.r.options.OnStale != nil {
-			l.r.options.OnStale()
+		if _, isCertain := l.reflector.IsKindGone(); isCertain && l.reflector.options.OnStale != nil {
+			l.reflector.options.OnStale()
 		}
-	case err == errContradiction, l.endFailure != nil, !l.m.synced:
+	case err == errContradiction, l.stopStaleTimer != nil, !l.machine.synced:
 		// No new timer is needed: the server still answers, or the timer has been
 		// started before, or the sink has no state yet that could be stale.
 	default:
-		expired := make(chan struct{})
-		timer := time.AfterFunc(l.staleAfter(err), func() {
-			defer close(expired)
-			l.r.setStale(true)
-		})
+		l.startStaleTimer(l.staleAfter(err))
+	}
+}
 
-		// If the timer has fired, wait for its function. It could otherwise mark the
-		// sink stale after the recovery.
-		l.endFailure = func() {
-			if !timer.Stop() {
-				<-expired
-			}
+// startStaleTimer marks the sink stale after a delay, unless stopStaleTimer is
+// called first.
+func (l *loop) startStaleTimer(delay time.Duration) {
+	expired := make(chan struct{})
+	timer := time.AfterFunc(delay, func() {
+		defer close(expired)
+		l.reflector.setStale(true)
+	})
+
+	// If the timer has fired, wait for its function. It could otherwise mark the
+	// sink stale after the recovery.
+	l.stopStaleTimer = func() {
+		if !timer.Stop() {
+			<-expired
 		}
 	}
 }
 
-// staleAfter returns the time from a first failure until the sink is stale. If
-// lists take the place of watches, the pause before the next list is no
-// failure.
+// staleAfter returns the time from a first failure until the sink is stale.
 func (l *loop) staleAfter(err *watch.Error) time.Duration {
-	limit := positiveOr(l.r.options.StaleAfter, defaultStaleAfter)
+	limit := positiveOr(l.reflector.options.StaleAfter, defaultStaleAfter)
+
+	// While lists take the place of watches, allow for the pause before the next.
 	if l.followsByLists {
 		return 2 * limit
 	}
 
 	// A silent request has been failing for minutes by the time it is noticed. So
-	// only the next one gets its chance.
+	// leave only enough time for the next watch to prove healthy.
 	if err == errSilent {
 		return min(limit, 2*healthyWatch)
 	}
@@ -73,28 +84,28 @@ func (l *loop) staleAfter(err *watch.Error) time.Duration {
 // noteSuccess records that the sink follows the server.
 func (l *loop) noteSuccess() {
 	l.isServerSilent = false
-	l.r.goneSince.Store(nil)
+	l.reflector.goneSince.Store(nil)
 	l.endStaleness()
 }
 
 // endStaleness stops the timer of noteFailure, and clears the stale flag.
 func (l *loop) endStaleness() {
-	if l.endFailure == nil {
+	if l.stopStaleTimer == nil {
 		return
 	}
 
-	l.endFailure()
-	l.endFailure = nil
-	l.r.setStale(false)
+	l.stopStaleTimer()
+	l.stopStaleTimer = nil
+	l.reflector.setStale(false)
 }
 
 // provesCurrent reports whether the sink follows the server after an input. It
 // must be called before the machine's step.
 func (l *loop) provesCurrent(in input, now time.Time) bool {
-	switch l.m.phase {
+	switch l.machine.phase {
 	case PhaseWatching:
 		if in.kind == closed {
-			return l.m.watchEndIsNormal(now)
+			return l.machine.watchEndIsNormal(now)
 		}
 
 		// A watch that resumes begins with all that it has missed, so the sink is
@@ -102,7 +113,7 @@ func (l *loop) provesCurrent(in input, now time.Time) bool {
 		isEvent := in.kind == received && in.event.Err == nil
 		return isEvent && !in.event.More
 	case PhaseChecking:
-		return in.kind == pageEnded && in.version == l.m.resume
+		return in.kind == pageEnded && in.version == l.machine.resume
 	}
 	return false
 }
@@ -115,13 +126,13 @@ func (r *Reflector) setStale(isStale bool) {
 	}
 }
 
-// noteFollowsByLists sets followsByLists. It must be called before the machine's
-// step.
+// noteFollowsByLists records whether lists or watches keep the sink up to date.
+// It must be called before the machine's step.
 func (l *loop) noteFollowsByLists(in input, now time.Time) {
 	switch {
-	case in.kind == pageEnded && l.endFailure != nil:
+	case in.kind == pageEnded && l.stopStaleTimer != nil:
 		l.followsByLists = true
-	case l.m.watchWasHealthy(now):
+	case l.machine.watchWasHealthy(now):
 		l.followsByLists = false
 	}
 }

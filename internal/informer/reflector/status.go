@@ -15,23 +15,24 @@ type Status struct {
 	Synced bool
 	// ResourceVersion is the version from which a broken watch would resume.
 	ResourceVersion string
+
 	// Reason is the newest failure. It is nil again after the next event, or after
 	// a watch has stayed open for 5 seconds. If the store may have missed a
 	// change, it stays until the next complete list.
 	Reason *watch.Error
 	// Failing is when the current failures began. It is zero without a Reason.
 	Failing time.Time
-	// Stale is set when requests have failed for 40 seconds without a success, or
-	// have been silent for 160, so that the store may be far behind the server.
-	// It is set earlier if they keep
-	// a new leader from catching up. It ends with the next complete list, or when
-	// a watch works again. The empty store of a kind whose CRD is removed is not
-	// stale.
+	// Stale is set when the store may be far behind the server: by default, after
+	// 40 seconds of failures or 160 seconds of silence. The informer sets it
+	// earlier if failures keep a new leader from catching up. It ends with the next
+	// complete list, or when a watch works again. The empty store of a kind whose
+	// CRD was removed is not stale.
 	Stale bool
 	// Retry is the time of the next try, in PhaseWaiting.
 	Retry time.Time
 	// Failures counts the failures since the last event.
 	Failures int
+
 	// LastEvent is when the server last sent anything.
 	LastEvent time.Time
 

@@ -7,18 +7,21 @@ import (
 	"time"
 )
 
-// watchdog cancels a request at its deadline. Every event postpones the
-// deadline, so that does not reset the timer. Instead, a timer that fires too
-// early is started again.
+// watchdog cancels a request that delivers nothing before its deadline. Unlike
+// the deadline of a context, this one can move.
+//
+// Every event postpones the deadline, so that must be cheap, and does not reset
+// the timer. Instead, a timer that fires too early is started again.
 type watchdog struct {
 	cancel context.CancelCauseFunc
 
+	// mu guards the fields below, which the timer uses from its own goroutine.
 	mu       sync.Mutex
 	deadline time.Time
 	fires    time.Time // when the timer fires; zero if it does not run
 	timer    *time.Timer
 	expired  bool // the deadline has canceled the request
-	stopped  bool
+	stopped  bool // stop was called
 	// report is called at the deadline instead of cancel, unless it is nil.
 	report func(*watchdog)
 }
@@ -38,8 +41,15 @@ func startWatchdog(ctx context.Context, deadline time.Time) (context.Context, *w
 	return ctx, d
 }
 
-// setDeadline moves the deadline, and sets what happens there: see the field
-// report.
+// cancelAt moves the deadline, at which the request is canceled.
+func (d *watchdog) cancelAt(deadline time.Time) { d.setDeadline(deadline, nil) }
+
+// reportAt is like cancelAt, but calls report and lets the request go on.
+func (d *watchdog) reportAt(deadline time.Time, report func(*watchdog)) {
+	d.setDeadline(deadline, report)
+}
+
+// setDeadline resets the timer only if it would otherwise fire too late.
 func (d *watchdog) setDeadline(deadline time.Time, report func(*watchdog)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -52,6 +62,7 @@ func (d *watchdog) setDeadline(deadline time.Time, report func(*watchdog)) {
 	}
 }
 
+// fire is the function of the timer.
 func (d *watchdog) fire() {
 	if report := d.handleTimer(); report != nil {
 		report(d)

@@ -8,6 +8,10 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file is the part of the machine that follows a watch: it applies events,
+// remembers the version from which to resume, and notices when the watch ends
+// or falls silent.
+
 // handleEvent handles an event of a watch.
 func (m *machine) handleEvent(in input, now time.Time, out *effects) {
 	e := in.event
@@ -19,43 +23,49 @@ func (m *machine) handleEvent(in input, now time.Time, out *effects) {
 	case m.phase == PhaseStreaming:
 		m.handleInitialEvent(in, now, out)
 	case e.Type == protocol.EventBookmark:
-		m.bookmarks = true
-		m.noBookmarks = false
-
-		version := wire.ParseVersion(e.ResourceVersion)
-		if version.Older(m.resume) && !m.tuning.customSource {
-			m.handleInconsistentEvent(now, out)
-		} else {
-			m.recordProgress(version, now, out)
-		}
+		m.handleBookmark(wire.ParseVersion(e.ResourceVersion), now, out)
 	default:
 		m.handleChange(e, now, out)
 	}
 }
 
+// handleBookmark handles the server's promise that it sent every change up to a
+// version.
+func (m *machine) handleBookmark(version wire.Version, now time.Time, out *effects) {
+	m.sawBookmark = true
+	m.noBookmarks = false
+
+	// Versions never go back, except in a custom source, where they may mean nothing.
+	if version.Older(m.resume) && !m.settings.customSource {
+		m.handleContradiction(now, out)
+		return
+	}
+	m.recordProgress(version, now, out)
+}
+
 // handleChange handles an event with an object. If the sink finds that the
 // event does not fit its content, the input contradicted follows.
 func (m *machine) handleChange(e *protocol.Event, now time.Time, out *effects) {
-	object := e.Object
-	m.size.record(e.Type, object)
+	m.size.record(e.Type, e.Object)
 
 	// After a change that does not raise the version, equal versions no longer
 	// imply equal content.
-	if !m.resume.Older(object.Version()) {
+	version := e.Object.Version()
+	if !m.resume.Older(version) {
 		m.mayHaveDiverged = true
 	}
 
 	out.add(effect{kind: apply})
-	m.recordProgress(object.Version(), now, out)
+	m.recordProgress(version, now, out)
 }
 
 // recordProgress records that the watch has delivered something, up to a version.
 func (m *machine) recordProgress(version wire.Version, now time.Time, out *effects) {
-	m.progress = true
+	m.hasDelivered = true
 	m.silence = 0
 	m.wasUnreachable = false
 	m.resetFailures()
-	m.extendDeadline(now, m.tuning.idle)
+	m.extendDeadline(now, m.settings.idle)
 
 	if m.canResumeFrom(version) {
 		m.resume = version
@@ -71,20 +81,21 @@ func (m *machine) canResumeFrom(version wire.Version) bool {
 		return false
 	case !m.hasVersion():
 		// The watch begins with the existing objects, in any order.
-		return m.tuning.likeClientGo && !m.replaying
+		return m.settings.likeClientGo && !m.replaying
 	}
-	return version.Number() >= m.resume.Number() || m.tuning.customSource
+	return version.Number() >= m.resume.Number() || m.settings.customSource
 }
 
 // openWatch opens a watch that starts at resume.
 func (m *machine) openWatch(now time.Time, out *effects) {
-	m.timeout = m.tuning.watchTimeout()
-	if m.listHadNoVersion() || m.relists > 2 {
+	m.timeout = m.settings.watchTimeout()
+	relistsOften := m.relists > 2
+	if m.listHadNoVersion() || relistsOften {
 		// The end of this watch will probably cost a list, so make it last longer.
 		m.timeout *= 2
 	}
 
-	m.startDeadlines(PhaseWatching, now, m.tuning.idle, m.timeout+m.tuning.grace)
+	m.beginRequest(PhaseWatching, now, m.settings.idle, m.timeout+m.settings.grace)
 	out.add(effect{
 		kind:  openWatch,
 		watch: protocol.WatchOptions{ResourceVersion: m.resume.String(), Timeout: m.timeout},
@@ -94,7 +105,7 @@ func (m *machine) openWatch(now time.Time, out *effects) {
 // listHadNoVersion reports whether a list must precede each watch, because the
 // last one had no version, as in some aggregated APIs. A watch then begins with
 // all objects, and lacks the deletions since the last one.
-func (m *machine) listHadNoVersion() bool { return !m.hasVersion() && !m.tuning.likeClientGo }
+func (m *machine) listHadNoVersion() bool { return !m.hasVersion() && !m.settings.likeClientGo }
 
 // hasVersion reports whether resume names a state of the server. "0" means any.
 func (m *machine) hasVersion() bool { return m.resume != wire.Version{} && m.resume != anyVersion }
@@ -110,7 +121,7 @@ func (m *machine) handleWatchEnd(now time.Time, out *effects) {
 		return
 	}
 
-	if !m.progress && !m.watchEndIsNormal(now) {
+	if !m.hasDelivered && !m.watchEndIsNormal(now) {
 		out.add(effect{kind: reportError, err: errEnded})
 	}
 	m.reopenAfterWatch(errEnded, now, out)
@@ -122,11 +133,13 @@ var errEnded = &watch.Error{
 	Message: "the server ended the watch before the first event",
 }
 
+// isWatchOpen reports whether the request is a watch that the server answered.
+func (m *machine) isWatchOpen() bool { return m.phase == PhaseWatching && !m.answeredAt.IsZero() }
+
 // watchWasHealthy reports whether the running watch has stayed open for long
 // enough that the next one may start at once.
 func (m *machine) watchWasHealthy(now time.Time) bool {
-	isOpen := m.phase == PhaseWatching && !m.answered.IsZero()
-	return isOpen && now.Sub(m.answered) >= healthyWatch
+	return m.isWatchOpen() && now.Sub(m.answeredAt) >= healthyWatch
 }
 
 // healthyWatch is how long a watch must stay open to count as healthy.
@@ -135,8 +148,7 @@ const healthyWatch = 5 * time.Second
 // watchEndIsNormal is like watchWasHealthy for a watch that ends without an
 // error from the server. As in client-go, a second since the request is enough.
 func (m *machine) watchEndIsNormal(now time.Time) bool {
-	isOpen := m.phase == PhaseWatching && !m.answered.IsZero()
-	return isOpen && now.Sub(m.opened) >= time.Second
+	return m.isWatchOpen() && now.Sub(m.openedAt) >= time.Second
 }
 
 // handleTimeout handles a deadline that has passed.
@@ -149,16 +161,25 @@ func (m *machine) handleTimeout(now time.Time, out *effects) {
 	case m.phase == PhaseWatching && m.listDue(now):
 		m.openNextRequest(now, out)
 	case m.phase == PhaseWatching:
-		m.mayHaveDiverged = m.mayHaveDiverged || m.answered.IsZero()
-
-		// In all other cases, openVersionCheck decides whether bookmarks are missing.
-		if m.progress || m.listHadNoVersion() {
-			m.noBookmarks = !m.bookmarks
-		}
-		m.reopenAfterWatch(errSilent, now, out)
+		m.handleSilentWatch(now, out)
 	default:
 		m.handleFailure(errSilent, now, out)
 	}
+}
+
+// handleSilentWatch replaces a watch that delivered nothing before its deadline.
+func (m *machine) handleSilentWatch(now time.Time, out *effects) {
+	// A server that did not even answer may be down for a restore from a backup.
+	if m.answeredAt.IsZero() {
+		m.mayHaveDiverged = true
+	}
+
+	// If no bookmark ever came, this kind probably has none. Other silent watches
+	// lead to a version check, and openVersionCheck then draws that conclusion.
+	if m.hasDelivered || m.listHadNoVersion() {
+		m.noBookmarks = !m.sawBookmark
+	}
+	m.reopenAfterWatch(errSilent, now, out)
 }
 
 // errSilent is the reason for a request that has passed its deadline.
@@ -172,11 +193,11 @@ var errSilent = &watch.Error{
 func (m *machine) isTimeoutExpected(now time.Time) bool {
 	// A watch may well be silent if the server has never sent a bookmark.
 	if m.phase == PhaseWatching && !m.proof.isRunning() {
-		return !m.bookmarks && !m.answered.IsZero() && now.Before(m.limit)
+		return !m.sawBookmark && m.isWatchOpen() && now.Before(m.hardDeadline)
 	}
 
 	// An old server may never end a streaming list, but it does begin one.
-	if m.phase == PhaseStreaming && m.answered.IsZero() {
+	if m.phase == PhaseStreaming && m.answeredAt.IsZero() {
 		return false
 	}
 	return m.hasFallbackRequest(errSilent, now)

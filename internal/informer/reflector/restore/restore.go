@@ -23,7 +23,8 @@ const (
 // is safe for concurrent use.
 type Notifier struct {
 	mu        sync.Mutex
-	listeners map[*func()]bool
+	listeners map[*func()]bool // a set; pointers, because functions are not comparable
+
 	// reported is the time of the last report that was passed on, and pause is how
 	// long further ones are ignored.
 	reported time.Time
