@@ -107,7 +107,7 @@ func pauseBeforeCheck(backoff, failingFor time.Duration, err error) time.Duratio
 // fetchVersion asks for the server's version, and waits no longer than limit.
 func (r *Reflector) fetchVersion(ctx context.Context, limit time.Duration) (wire.Version, error) {
 	ctx, guard := startWatchdog(ctx, time.Now().Add(limit))
-	defer guard.stop(errReplaced)
+	defer guard.stop(errRequestEnded)
 
 	list, err := r.source.List(ctx, protocol.ListOptions{Limit: 1, VersionOnly: true})
 	if err != nil {

@@ -200,7 +200,11 @@ func (m *machine) handleWatchFailure(err *watch.Error, now time.Time, out *effec
 	isMissingOrForbidden := err.Type == watch.ErrorNotFound || err.Type == watch.ErrorForbidden
 	switch {
 	case versionRefused(err.Type):
-		m.consistent = m.consistent || err.Type != watch.ErrorExpired
+		// A list accepts an expired version as its minimum, but not one that is
+		// invalid or too large.
+		if err.Type != watch.ErrorExpired {
+			m.consistent = true
+		}
 		m.scheduleRelist(now, m.settings.backoff)
 		m.openAfter(max(m.nextListAt.Sub(now), capRetryAfter(err.RetryAfter)), now, out)
 	case m.isOptionalFor(err) && isMissingOrForbidden:
@@ -239,6 +243,7 @@ func (m *machine) reopenAfterWatch(err *watch.Error, now time.Time, out *effects
 
 	switch {
 	case healthy:
+		// Silence adds up across watches, until it causes a version check.
 		if !m.hasDelivered {
 			m.silence += now.Sub(m.answeredAt)
 		}

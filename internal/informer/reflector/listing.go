@@ -204,7 +204,7 @@ func (m *machine) finishList(version wire.Version, now time.Time, out *effects) 
 	m.nextListAt = time.Time{}
 	m.listedAt = now
 	m.listDuration = now.Sub(m.openedAt)
-	m.forgetFailuresBeforeList()
+	m.forgetSettledFailures()
 
 	// An incomplete list deletes nothing, so another one must follow.
 	if incomplete {
@@ -215,10 +215,10 @@ func (m *machine) finishList(version wire.Version, now time.Time, out *effects) 
 	out.add(effect{kind: commit, version: version, keep: incomplete})
 }
 
-// forgetFailuresBeforeList clears the failures and doubts that a complete list
+// forgetSettledFailures clears the failures and doubts that a complete list
 // settles. It leaves polling and refusals alone, because a list does not show
 // that watches work.
-func (m *machine) forgetFailuresBeforeList() {
+func (m *machine) forgetSettledFailures() {
 	m.failures = 0
 	m.retries = 0
 	m.refusal = nil

@@ -141,7 +141,7 @@ type loop struct {
 func (l *loop) shutDown() {
 	l.flushAndCloseRequest()
 	l.stopRepeatingCheck()
-	if l.stopStaleTimer != nil {
+	if l.isFailing() {
 		l.stopStaleTimer()
 	}
 
@@ -191,7 +191,7 @@ func (l *loop) nextEvent() input {
 // end. The reason for a planned list is not one: it stays until that list.
 func (l *loop) awaitsRecovery() bool {
 	hasPassingReason := l.reason != nil && !l.machine.relistPending()
-	return l.stopStaleTimer != nil || hasPassingReason
+	return l.isFailing() || hasPassingReason
 }
 
 // step asks the machine what an input means, and carries out its effects. For
@@ -203,7 +203,7 @@ func (l *loop) step(ctx context.Context, in input) {
 	// These calls judge the input by the request that delivered it, so they
 	// must come before the machine moves on to the next one.
 	madeProgress := l.machine.isProgress(in, now)
-	isCurrent := l.stopStaleTimer != nil && l.provesCurrent(in, now)
+	isCurrent := l.isFailing() && l.provesCurrent(in, now)
 	l.noteFollowsByLists(in, now)
 	l.recordInput(in, now)
 

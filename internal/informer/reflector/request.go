@@ -15,8 +15,9 @@ import (
 // This file contains the I/O of the loop. It opens and closes the requests that
 // the machine asks for, one at a time, and turns what they return into inputs.
 
-// errReplaced is the cause in the context of a request that the next one replaces.
-var errReplaced = errors.New("reflector: request ended")
+// errRequestEnded is the cause in the context of a request that is no longer
+// needed.
+var errRequestEnded = errors.New("reflector: request ended")
 
 // listBatch is the number of list items after which handlers are woken.
 const listBatch = 256
@@ -213,7 +214,7 @@ func (l *loop) flushAndCloseRequest() {
 	l.reflector.sink.Flush()
 
 	if l.watchdog != nil {
-		l.watchdog.stop(errReplaced)
+		l.watchdog.stop(errRequestEnded)
 	}
 	if l.list != nil {
 		l.list.Close()

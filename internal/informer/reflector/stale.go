@@ -26,23 +26,33 @@ func (r *Reflector) IsKindGone() (isGone, isCertain bool) {
 	return since != nil, since != nil && time.Since(*since) >= defaultStaleAfter
 }
 
+// isFailing reports whether a failure started the timer, with no success since.
+func (l *loop) isFailing() bool { return l.stopStaleTimer != nil }
+
 // noteFailure starts the timer that marks the sink stale, unless it is running
 // already.
 func (l *loop) noteFailure(err *watch.Error) {
 	switch {
 	case isKindGone(err):
-		// The server works, and has confirmed that the kind is gone. So the sink is
-		// not behind it.
-		l.reflector.goneSince.CompareAndSwap(nil, new(time.Now()))
-		l.endStaleness()
-		if _, isCertain := l.reflector.IsKindGone(); isCertain && l.reflector.options.OnStale != nil {
-			l.reflector.options.OnStale()
-		}
-	case err == errContradiction, l.stopStaleTimer != nil, !l.machine.synced:
+		l.noteKindGone()
+	case err == errContradiction, l.isFailing(), !l.machine.synced:
 		// No new timer is needed: the server still answers, or the timer has been
 		// started before, or the sink has no state yet that could be stale.
 	default:
 		l.startStaleTimer(l.staleAfter(err))
+	}
+}
+
+// noteKindGone records that the server confirmed that the kind is gone. The
+// server works, so the sink is not stale.
+func (l *loop) noteKindGone() {
+	r := l.reflector
+	r.goneSince.CompareAndSwap(nil, new(time.Now()))
+	l.endStaleness()
+
+	// OnStale also announces that IsKindGone has become certain.
+	if _, isCertain := r.IsKindGone(); isCertain && r.options.OnStale != nil {
+		r.options.OnStale()
 	}
 }
 
@@ -90,7 +100,7 @@ func (l *loop) noteSuccess() {
 
 // endStaleness stops the timer of noteFailure, and clears the stale flag.
 func (l *loop) endStaleness() {
-	if l.stopStaleTimer == nil {
+	if !l.isFailing() {
 		return
 	}
 
@@ -130,7 +140,7 @@ func (r *Reflector) setStale(isStale bool) {
 // It must be called before the machine's step.
 func (l *loop) noteFollowsByLists(in input, now time.Time) {
 	switch {
-	case in.kind == pageEnded && l.stopStaleTimer != nil:
+	case in.kind == pageEnded && l.isFailing():
 		l.followsByLists = true
 	case l.machine.watchWasHealthy(now):
 		l.followsByLists = false

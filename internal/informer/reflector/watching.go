@@ -35,7 +35,7 @@ func (m *machine) handleBookmark(version wire.Version, now time.Time, out *effec
 	m.sawBookmark = true
 	m.noBookmarks = false
 
-	// Versions never go back, except in a custom source, where they may mean nothing.
+	// Versions must not go back, but those of a custom source may mean nothing.
 	if version.Older(m.resume) && !m.settings.customSource {
 		m.handleContradiction(now, out)
 		return
