@@ -13,20 +13,26 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// responseBody is the body of a successful response. One goroutine reads it.
-// Close may be called from another one, also during a read.
+// responseBody is the body of a successful list or watch. It makes sure that
+// the connection is freed exactly once, however the request ends.
+//
+// One goroutine reads it, and puts each read between beginRead and either
+// endRead or failRead. Close may be called from another goroutine, also during
+// a read.
 type responseBody struct {
-	source   *Source
-	request  connection.Request
+	source  *Source
+	request connection.Request // names the request in errors
+
 	encoding wire.Encoding
 	stream   io.ReadCloser
-	conn     net.Conn
-	cause    func() error            // why the request's context ended, or nil
-	cancel   context.CancelCauseFunc // ends the request
-	unwatch  func() bool             // prevents closeIfReadHangs at the request's end
+	conn     net.Conn // the connection below stream, or nil if it is unknown
 
-	state atomic.Int32
-	final error // the result of every further read
+	cause         func() error            // why the request's context ended, or nil
+	cancel        context.CancelCauseFunc // ends the request
+	stopHangCheck func() bool             // prevents closeIfReadHangs at the request's end
+
+	state atomic.Int32 // idle, reading, closing or closed
+	final error        // the result of every further read; only the reader uses it
 }
 
 // errClosed is the cause of a request's end after Close.
@@ -84,7 +90,7 @@ func (b *responseBody) failRead(err error) error {
 	}
 
 	b.final = err
-	b.unwatch()
+	b.stopHangCheck()
 	if err != io.EOF {
 		// Cancel first, because closing the body could otherwise wait for the server.
 		b.cancel(errClosed)
@@ -97,7 +103,7 @@ func (b *responseBody) failRead(err error) error {
 // the request, so that the connection can be reused.
 func (b *responseBody) release() {
 	b.state.Store(closed)
-	b.unwatch()
+	b.stopHangCheck()
 	_ = b.stream.Close() // the read has returned its own error
 	b.cancel(errClosed)
 }
@@ -116,7 +122,7 @@ func (b *responseBody) Close() error {
 			}
 		default:
 			if b.state.CompareAndSwap(idle, closed) {
-				b.unwatch()
+				b.stopHangCheck()
 				b.cancel(errClosed)
 				return b.stream.Close()
 			}
@@ -129,7 +135,9 @@ func (b *responseBody) Close() error {
 // not respond.
 func (b *responseBody) closeIfReadHangs() {
 	time.AfterFunc(time.Second, func() {
-		if state := b.state.Load(); b.conn != nil && (state == reading || state == closing) {
+		state := b.state.Load()
+		isReading := state == reading || state == closing
+		if isReading && b.conn != nil {
 			_ = b.conn.Close()
 		}
 	})

@@ -6,6 +6,8 @@ import (
 	"strings"
 )
 
+// This file puts a Selection into words, for errors, logs and the dashboard.
+
 // String returns the selection in words: `pods in namespace "default"`.
 func (s *Selection) String() string {
 	if !s.Namespaced() {
@@ -24,8 +26,9 @@ func (s *Selection) describeNamespaces() string {
 	return "namespaces " + strings.Join(s.namespaces, ", ")
 }
 
-// Name is like String, with version and selectors: `pods in namespace "default"
-// (v1, app=web)`.
+// Name is like String, but adds the version, the selectors and DescribeContent:
+//
+//	pods in namespace "default" (v1, app=web)
 func (s *Selection) Name() string {
 	details := s.Kind().GVR.GroupVersion().String()
 	for _, selector := range []string{s.options.LabelSelector, s.options.FieldSelector} {
@@ -53,8 +56,8 @@ func DescribeContent(o Options) string {
 	return ""
 }
 
-// NameUnder is like Name for an informer with a watch.InformerStatus.Scope,
-// which may be "".
+// NameUnder is like Name, but describes the namespaces by scope, which is the
+// Scope of an informer.Status. If that is "", it returns Name.
 func (s *Selection) NameUnder(scope string) string {
 	if scope == "" {
 		return s.Name()

@@ -3,6 +3,7 @@ package listwatch
 import (
 	"context"
 	"errors"
+	"net/http"
 	"net/url"
 	"strings"
 	"time"
@@ -11,6 +12,10 @@ import (
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
+
+// A kind can disappear while it is watched: its CRD is deleted, or an upgrade
+// stops serving its version. This file asks the server's discovery API whether
+// that is why a request failed.
 
 // openWithVersionFallback opens a request. If the server no longer has the
 // version of the kind, it looks for another one. With AnyVersion it switches to
@@ -35,7 +40,7 @@ func (s *Source) openWithVersionFallback(
 	limited, finish := s.limitDiscovery(ctx)
 	other, found := s.findOtherVersion(limited, kind)
 	if !found {
-		missing = s.markIfGone(limited, r, missing)
+		missing = s.explainIfGone(limited, r, missing)
 	}
 	finish()
 
@@ -47,15 +52,21 @@ func (s *Source) openWithVersionFallback(
 		return s.openWithPlainFallback(ctx, r, other, parameters)
 	}
 
-	why := &kube.NoKindError{
-		Resource: kind.GVR.Resource,
-		Group:    kind.GVR.Group,
-		Version:  kind.GVR.Version,
-		Served:   other.GVR.Version,
-	}
-	missing.Message = r.String() + ": " + why.Error()
-	missing.Err = why
+	blameVersion(missing, r, kind, other)
 	return nil, missing
+}
+
+// blameVersion changes the failure of a request to say that the server serves
+// the kind in another version.
+func blameVersion(failure *watch.Error, r connection.Request, wanted, served kube.Kind) {
+	cause := &kube.NoKindError{
+		Resource: wanted.GVR.Resource,
+		Group:    wanted.GVR.Group,
+		Version:  wanted.GVR.Version,
+		Served:   served.GVR.Version,
+	}
+	failure.Message = r.String() + ": " + cause.Error()
+	failure.Err = cause
 }
 
 // mayBeRemoved reports whether a request may have failed because its kind or
@@ -64,16 +75,22 @@ func (s *Source) openWithVersionFallback(
 func (s *Source) mayBeRemoved(r connection.Request, err *watch.Error) bool {
 	group := s.Kind().GVR.Group
 	if err.Type == watch.ErrorForbidden && r.Verb == "list" {
-		return s.hasWorked() && strings.Contains(group, ".")
+		mayBeAddOn := strings.Contains(group, ".") // the group of a CRD must contain a dot
+		return mayBeAddOn && s.hasWorked()
 	}
+
+	// Every server has the core group, whose name is "".
 	return err.Type == watch.ErrorNotFound && group != ""
 }
 
 // hasWorked reports whether the server has ever served the kind to this Source.
 func (s *Source) hasWorked() bool { return s.lists.worked.Load() || s.watches.worked.Load() }
 
-// minDiscoveryLimit is the first limit of limitDiscovery.
-const minDiscoveryLimit = 5 * time.Second
+// The limit of limitDiscovery grows from 5 to 160 seconds.
+const (
+	minDiscoveryLimit     = 5 * time.Second
+	maxDiscoveryDoublings = 5
+)
 
 // limitDiscovery returns the context for a discovery that only explains a failed
 // request, and so must not hold up the next try for long. The limit doubles each
@@ -85,7 +102,7 @@ func (s *Source) limitDiscovery(ctx context.Context) (limited context.Context, f
 		return ctx, func() {}
 	}
 
-	limit := minDiscoveryLimit << min(s.slowDiscoveries.Load(), 5)
+	limit := minDiscoveryLimit << min(s.slowDiscoveries.Load(), maxDiscoveryDoublings)
 	limited, cancel := context.WithTimeout(ctx, limit)
 	return limited, func() {
 		if errors.Is(limited.Err(), context.DeadlineExceeded) {
@@ -95,9 +112,9 @@ func (s *Source) limitDiscovery(ctx context.Context) (limited context.Context, f
 	}
 }
 
-// markIfGone asks discovery for the kind. It returns the failure of a request
-// as it is, unless the kind is gone.
-func (s *Source) markIfGone(
+// explainIfGone asks discovery for the kind. If it is gone, the result is an
+// error that wraps protocol.ErrKindGone, and otherwise failure itself.
+func (s *Source) explainIfGone(
 	ctx context.Context, r connection.Request, failure *watch.Error,
 ) *watch.Error {
 	_, err := s.client.DiscoverKind(ctx, s.Kind().GVK)
@@ -123,8 +140,9 @@ func (s *Source) findOtherVersion(ctx context.Context, gone kube.Kind) (kube.Kin
 	return kind, err == nil
 }
 
-// IsKindGone reports whether a request has failed because the kind was removed,
-// and with it all its objects.
+// IsKindGone reports whether a request failed because the kind was removed, and
+// with it all its objects. After a 404 it asks discovery.
 func (s *Source) IsKindGone(ctx context.Context, err error) bool {
-	return statusCode(err) == 404 && s.connection.Discovery.IsGone(ctx, s.Kind().GVR, s.Kind().GVK)
+	return statusCode(err) == http.StatusNotFound &&
+		s.connection.Discovery.IsGone(ctx, s.Kind().GVR, s.Kind().GVK)
 }

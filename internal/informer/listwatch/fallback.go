@@ -5,18 +5,27 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"net/http"
 	"net/url"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
-
-	"k8s.io/apimachinery/pkg/api/validate/content"
 
 	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
+
+// Some proxies and aggregated servers refuse optional parameters such as
+// allowWatchBookmarks, with all kinds of errors. This file falls back from such
+// a full request to a plain one, which lacks them. It takes three requests to
+// tell this from an outage:
+//
+//	full request     fails
+//	plain request    works, but perhaps only because an outage has ended
+//	full request     fails again, so the parameters are the cause
+//
+// The plain response is then used, and requests stay plain for a while.
 
 // fallback is the decision to leave out the optional parameters of requests. It
 // expires, because the failure may be temporary.
@@ -26,18 +35,141 @@ type fallback struct {
 	json bool
 }
 
-// plainRequestFallback decides when a Source repeats a failed request without
-// its optional parameters. Proxies and aggregated servers refuse these
-// parameters with all kinds of errors.
-type plainRequestFallback struct {
+func (f *fallback) isActive() bool { return f != nil && time.Now().Before(f.until) }
+
+// fallbackDuration is the time after which a fallback expires.
+const fallbackDuration = time.Minute
+
+// openWithPlainFallback opens a request with its optional parameters, or
+// without them if only that works.
+func (s *Source) openWithPlainFallback(
+	ctx context.Context, r connection.Request, kind kube.Kind, parameters url.Values,
+) (*responseBody, error) {
+	if err := s.validateNamespace(r); err != nil {
+		return nil, err
+	}
+
+	last := s.fallback.Load()
+	full := requestForm{kind: kind, parameters: parameters, accept: s.acceptHeader(kind, r.Verb)}
+	if last.isActive() && full.canBePlain() {
+		return s.openForm(ctx, r, full.plain(last))
+	}
+
+	history := s.historyOf(r)
+	b, err := s.openForm(ctx, r, full)
+	if err == nil {
+		history.recordSuccess()
+		return b, nil
+	}
+	if !full.canBePlain() {
+		return nil, err
+	}
+	if tryPlain := history.recordFailure(err, last); !tryPlain {
+		return nil, err
+	}
+
+	plain := full.plain(last)
+	if s.suspectsEncoding(err) {
+		plain.accept = acceptJSON
+	}
+	return s.tryPlainThenFull(ctx, r, plain, full, err)
+}
+
+// tryPlainThenFull sends the second and third of the three requests, after the
+// first failed with firstErr. It starts a fallback if only the plain one works.
+func (s *Source) tryPlainThenFull(
+	ctx context.Context, r connection.Request, plain, full requestForm, firstErr error,
+) (*responseBody, error) {
+	plainBody, err := s.openForm(ctx, r, plain)
+	if err != nil {
+		return nil, cmp.Or(context.Cause(ctx), firstErr)
+	}
+
+	history := s.historyOf(r)
+	history.failures.Store(0)
+	fullBody, err := s.openForm(ctx, r, full)
+	if err != nil {
+		s.fallback.Store(&fallback{
+			until: time.Now().Add(fallbackDuration),
+			json:  plain.accept == acceptJSON,
+		})
+		return plainBody, nil
+	}
+
+	// Both work, so an outage has just ended.
+	_ = plainBody.Close()
+	history.recordSuccess()
+	return fullBody, nil
+}
+
+// suspectsEncoding reports whether the plain request after err should ask for
+// whole objects in JSON. Until an object has been read, the encoding may be the
+// cause too. But a likely outage is no reason to fetch more than metadata.
+func (s *Source) suspectsEncoding(err error) bool {
+	code := statusCode(err)
+	isLikelyOutage := code == 0 || code > http.StatusInternalServerError
+	if isLikelyOutage && s.options.MetadataOnly {
+		return false
+	}
+	return !s.readable.Load()
+}
+
+// requestForm is one way to send a list or watch.
+type requestForm struct {
+	kind       kube.Kind
+	parameters url.Values
+	accept     string // the Accept header
+}
+
+// canBePlain reports whether the request has a plain form. For a streaming list
+// or a later page, the reflector has its own fallback. A list at an exact
+// version would return another state.
+func (f requestForm) canBePlain() bool {
+	return !f.parameters.Has("sendInitialEvents") &&
+		!f.parameters.Has("continue") &&
+		f.parameters.Get("resourceVersionMatch") != "Exact"
+}
+
+// plain returns the request with only the parameters that every server
+// understands. It asks for JSON if there was a last fallback that did.
+func (f requestForm) plain(last *fallback) requestForm {
+	f.parameters = maps.Clone(f.parameters)
+	for _, name := range []string{"allowWatchBookmarks", "limit", "resourceVersionMatch"} {
+		f.parameters.Del(name)
+	}
+
+	if last != nil && last.json {
+		f.accept = acceptJSON
+	}
+	return f
+}
+
+// requestHistory records how the full requests of one verb fared, and decides
+// when a plain one is worth a try.
+type requestHistory struct {
 	worked   atomic.Bool  // a request with the optional parameters has succeeded
 	failures atomic.Int32 // since the last success
 }
 
+func (s *Source) historyOf(r connection.Request) *requestHistory {
+	if r.Verb == "watch" {
+		return &s.watches
+	}
+	return &s.lists
+}
+
+func (h *requestHistory) recordSuccess() {
+	h.worked.Store(true)
+	h.failures.Store(0)
+}
+
+// failuresPerTry is the number of failures from one try of a plain request to
+// the next. Most failures are outages, in which a try only adds load.
+const failuresPerTry = 8
+
 // recordFailure counts a failure, and returns true if the plain request should
-// be tried. Most failures are outages, so only every eighth leads to a try,
-// beginning with the second, or with the first if a try has helped before.
-func (f *plainRequestFallback) recordFailure(err error, helped bool) (tryPlain bool) {
+// be tried. last is the previous fallback, or nil.
+func (h *requestHistory) recordFailure(err error, last *fallback) (tryPlain bool) {
 	e, ok := err.(*watch.Error)
 	if !ok || e.RetryAfter > 0 || errors.Is(e, syscall.ECONNREFUSED) {
 		return false
@@ -50,20 +182,15 @@ func (f *plainRequestFallback) recordFailure(err error, helped bool) (tryPlain b
 		return false
 	case watch.ErrorInvalid:
 		// The server blames the parameters, so try at the first failure.
-		return f.failures.Add(1)%8 == 1
+		n := h.failures.Add(1)
+		return n%failuresPerTry == 1
 	}
 
-	n := f.failures.Add(1)
-	return (n%8 == 2 || helped && n == 1) && !f.worked.Load()
-}
-
-// withoutOptionalParameters returns the parameters that every server understands.
-func withoutOptionalParameters(parameters url.Values) url.Values {
-	plain := maps.Clone(parameters)
-	for _, name := range []string{"allowWatchBookmarks", "limit", "resourceVersionMatch"} {
-		plain.Del(name)
-	}
-	return plain
+	// Other errors count only if the full request never worked. Try at the second
+	// failure, and also at the first if a fallback helped before.
+	n := h.failures.Add(1)
+	isDue := n%failuresPerTry == 2 || (n == 1 && last != nil)
+	return isDue && !h.worked.Load()
 }
 
 // statusCode returns the HTTP code of a failure, or 0.
@@ -72,91 +199,4 @@ func statusCode(err error) int {
 		return int(e.Code)
 	}
 	return 0
-}
-
-// openWithPlainFallback opens a request with its optional parameters, or
-// without them if only that works.
-//
-// For example, behind a proxy that refuses allowWatchBookmarks:
-//
-//	full request     fails
-//	plain request    works, but perhaps only because an outage has ended
-//	full request     fails again, so the parameters are the cause
-//
-// The plain response is then returned, and requests stay plain for a minute.
-func (s *Source) openWithPlainFallback(
-	ctx context.Context, r connection.Request, kind kube.Kind, parameters url.Values,
-) (*responseBody, error) {
-	if wrong := content.IsPathSegmentName(s.namespace()); len(wrong) > 0 {
-		return nil, &watch.Error{
-			Type:    watch.ErrorInvalid,
-			Message: r.String() + ": the namespace " + strings.Join(wrong, ", "),
-		}
-	}
-
-	// send repeats a request in JSON if the server refuses the media type.
-	send := func(parameters url.Values, accept string) (*responseBody, error) {
-		target := *s.connection.Base
-		target.Path += resourcePath(kind, s.namespace())
-		target.RawQuery = parameters.Encode()
-		b, err := s.getResponseBody(ctx, r, &target, accept)
-		if code := statusCode(err); accept != acceptJSON && (code == 406 || code == 415) {
-			s.jsonOnly.Store(true)
-			b, err = s.getResponseBody(ctx, r, &target, acceptJSON)
-		}
-		if err == nil {
-			b.source = s
-		}
-		return b, err
-	}
-
-	f, accept := &s.lists, s.acceptHeader(kind, r.Verb)
-	if r.Verb == "watch" {
-		f = &s.watches
-	}
-
-	// Some requests have no plain form. For a streaming list or a later page, the
-	// reflector has its own fallback. A list at an exact version would get another
-	// state.
-	hasNoPlainForm := parameters.Has("sendInitialEvents") ||
-		parameters.Has("continue") ||
-		parameters.Get("resourceVersionMatch") == "Exact"
-
-	// Keep to a recent fallback.
-	last, plainAccept := s.fallback.Load(), accept
-	if last != nil && last.json {
-		plainAccept = acceptJSON
-	}
-	if last != nil && time.Now().Before(last.until) && !hasNoPlainForm {
-		return send(withoutOptionalParameters(parameters), plainAccept)
-	}
-
-	b, err := send(parameters, accept)
-	if !hasNoPlainForm && f.recordFailure(err, last != nil) {
-		// Until an object has been read, the encoding may be the cause too. But a
-		// likely outage is no reason to fetch whole objects instead of metadata.
-		outage := statusCode(err) == 0 || statusCode(err) > 500
-		if !s.readable.Load() && !(outage && s.options.MetadataOnly) {
-			plainAccept = acceptJSON
-		}
-		plain, plainErr := send(withoutOptionalParameters(parameters), plainAccept)
-		if plainErr != nil {
-			return nil, cmp.Or(context.Cause(ctx), err)
-		}
-
-		// Try the full request again. If it works now, an outage has just ended.
-		f.failures.Store(0)
-		b, err = send(parameters, accept)
-		if err != nil {
-			s.fallback.Store(&fallback{time.Now().Add(time.Minute), plainAccept == acceptJSON})
-			return plain, nil
-		}
-		_ = plain.Close()
-	}
-
-	if err == nil {
-		f.worked.Store(true)
-		f.failures.Store(0)
-	}
-	return b, err
 }

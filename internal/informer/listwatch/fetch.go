@@ -3,6 +3,7 @@ package listwatch
 import (
 	"context"
 	"io"
+	"net/http"
 	"net/url"
 	"strings"
 	"time"
@@ -15,6 +16,9 @@ import (
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/watch"
 )
+
+// This file contains the one-time reads of a Source, for callers that need the
+// server's current answer instead of a cache's.
 
 // These limit the size and the duration of each page of Fetch.
 const (
@@ -68,41 +72,47 @@ func (s *Source) fetchPage(
 // rate limit. The error is a *watch.Error, or the cause of ctx.
 func (s *Source) Lookup(ctx context.Context, k watch.Key) (uid string, exists bool, err error) {
 	// No object can have a name or namespace that is invalid in a path.
-	if len(content.IsPathSegmentName(k.Name))+len(content.IsPathSegmentName(k.Namespace)) > 0 {
+	if !isPathSegment(k.Name) || !isPathSegment(k.Namespace) {
 		return "", false, nil
 	}
 
-	uid, exists, err = s.lookupOnce(ctx, k, s.jsonOnly.Load())
+	uid, exists, err = s.forLookup(k.Namespace).listUID(ctx, k)
 	switch {
 	case s.IsKindGone(ctx, err):
 		return "", false, nil
-	case err != nil && statusCode(err) != 429:
+	case err != nil && statusCode(err) != http.StatusTooManyRequests:
 		// The server may have refused the request for metadata.
-		const whole = true
-		return s.lookupOnce(ctx, k, whole)
+		whole := s.forLookup(k.Namespace)
+		whole.jsonOnly.Store(true)
+		return whole.listUID(ctx, k)
 	}
 	return uid, exists, err
 }
 
-// lookupOnce asks for the metadata of an object, or for the whole object in JSON.
-func (s *Source) lookupOnce(
-	ctx context.Context, k watch.Key, whole bool,
-) (uid string, exists bool, err error) {
-	one := New(s.client, s.Kind(), Options{
-		Namespace:    k.Namespace,
+func isPathSegment(name string) bool { return len(content.IsPathSegmentName(name)) == 0 }
+
+// forLookup returns a Source without selectors for a namespace. It asks only
+// for metadata, unless s must ask for whole objects in JSON.
+func (s *Source) forLookup(namespace string) *Source {
+	unselected := New(s.client, s.Kind(), Options{
+		Namespace:    namespace,
 		MaxObject:    s.options.MaxObject,
 		MetadataOnly: true,
 	})
-	one.jsonOnly.Store(whole)
+	unselected.jsonOnly.Store(s.jsonOnly.Load())
+	return unselected
+}
 
+// listUID lists the object of a key by its name, and returns its UID.
+func (s *Source) listUID(ctx context.Context, k watch.Key) (uid string, exists bool, err error) {
 	byName := fields.OneTermEqualSelector(nameField, k.Name).String()
 	request := connection.Request{Verb: "look up"}
-	b, err := one.openWithVersionFallback(ctx, request, url.Values{"fieldSelector": {byName}})
+	b, err := s.openWithVersionFallback(ctx, request, url.Values{"fieldSelector": {byName}})
 	if err != nil {
 		return "", false, err
 	}
 
-	list := newListStream(b, one.reading)
+	list := newListStream(b, s.readOptions)
 	defer list.Close()
 	for {
 		object, err := list.Next()

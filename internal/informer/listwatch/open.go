@@ -7,14 +7,52 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
+	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/watch"
 )
+
+// This file sends a single list or watch over HTTP. It does not use client-go's
+// rest.Request, which hides the Content-Type, retries on its own, and applies
+// its timeout to the whole of a watch.
+
+// validateNamespace returns an error if the namespace cannot be part of a path.
+func (s *Source) validateNamespace(r connection.Request) error {
+	problems := content.IsPathSegmentName(s.namespace())
+	if len(problems) == 0 {
+		return nil
+	}
+	return &watch.Error{
+		Type:    watch.ErrorInvalid,
+		Message: r.String() + ": the namespace " + strings.Join(problems, ", "),
+	}
+}
+
+// openForm opens a request in the given form. If the server refuses the media
+// type, it repeats the request in JSON, and later requests ask for JSON too.
+func (s *Source) openForm(
+	ctx context.Context, r connection.Request, form requestForm,
+) (*responseBody, error) {
+	target := *s.connection.Base
+	target.Path += resourcePath(form.kind, s.namespace())
+	target.RawQuery = form.parameters.Encode()
+	b, err := s.getResponseBody(ctx, r, &target, form.accept)
+
+	code := statusCode(err)
+	isTypeRefused := code == http.StatusNotAcceptable || code == http.StatusUnsupportedMediaType
+	if isTypeRefused && form.accept != acceptJSON {
+		s.jsonOnly.Store(true)
+		return s.getResponseBody(ctx, r, &target, acceptJSON)
+	}
+	return b, err
+}
 
 // getResponseBody sends a GET request and returns the body of a successful
 // response. A list first waits for the rate limit. The error is a *watch.Error,
@@ -29,19 +67,19 @@ func (s *Source) getResponseBody(
 	}
 
 	// The timeout covers only the wait for the response, and not its body. So it
-	// is a timer that can be stopped, and no deadline of the context.
+	// is a timer that can be stopped, rather than a deadline of the context.
 	requestCtx, cancel := context.WithCancelCause(ctx)
-	patience := time.AfterFunc(s.connection.ResponseTimeout, func() {
+	timer := time.AfterFunc(s.connection.ResponseTimeout, func() {
 		cancel(connection.ErrNoAnswer)
 	})
 	b, err := s.send(requestCtx, r, target, accept)
 
 	// If the timer has fired, even a successful response is useless, because its
 	// context is about to be canceled.
-	inTime := patience.Stop()
+	inTime := timer.Stop()
 	if err == nil {
 		b.cancel = cancel
-		b.unwatch = context.AfterFunc(requestCtx, b.closeIfReadHangs)
+		b.stopHangCheck = context.AfterFunc(requestCtx, b.closeIfReadHangs)
 		if inTime {
 			return b, nil
 		}
@@ -94,6 +132,7 @@ func (s *Source) send(
 	}
 
 	return &responseBody{
+		source:   s,
 		request:  r,
 		encoding: encoding,
 		stream:   response.Body,
@@ -107,15 +146,16 @@ func (s *Source) send(
 func (s *Source) handleWarnings(ctx context.Context, header http.Header) {
 	// Malformed warnings are left out.
 	warnings, _ := utilnet.ParseWarningHeaders(header["Warning"])
+
 	config := s.connection.Config
+	withContext := config.WarningHandlerWithContext
 	for _, w := range warnings {
-		if config.WarningHandlerWithContext != nil {
-			config.WarningHandlerWithContext.HandleWarningHeaderWithContext(
-				ctx, w.Code, w.Agent, w.Text,
-			)
-		} else if config.WarningHandler != nil {
+		switch {
+		case withContext != nil:
+			withContext.HandleWarningHeaderWithContext(ctx, w.Code, w.Agent, w.Text)
+		case config.WarningHandler != nil:
 			config.WarningHandler.HandleWarningHeader(w.Code, w.Agent, w.Text)
-		} else {
+		default:
 			rest.WarningLogger{}.HandleWarningHeaderWithContext(ctx, w.Code, w.Agent, w.Text)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/http"
 	"net/url"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -16,8 +17,12 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// An optional kind (Options.Optional) is one whose CRD may not be installed.
+// Its Source can start with a guess at the kind, which it replaces when the
+// server's discovery API confirms that the kind exists.
+
 // GuessKind returns a kind that the server has not confirmed. A Source with
-// SelectOptions.Optional replaces it.
+// Options.Optional replaces it.
 func GuessKind(gvk schema.GroupVersionKind) kube.Kind {
 	resource, singular := meta.UnsafeGuessKindToResource(gvk)
 	return kube.Kind{
@@ -78,7 +83,7 @@ func (s *Source) resolveResource(
 		if version.Group == gvr.Group {
 			return kind, &watch.Error{
 				Type:    watch.ErrorUnavailable,
-				Code:    503,
+				Code:    http.StatusServiceUnavailable,
 				Message: "discover " + version.String() + ": " + reason.Error(),
 			}
 		}
@@ -88,7 +93,7 @@ func (s *Source) resolveResource(
 
 // openOptional opens a request for a kind whose CRD may not be installed. It
 // runs discovery before the first request and after each 403 or 404, because
-// without RBAC permission a missing kind gives 403 too.
+// without RBAC permission a missing kind causes a 403 too.
 func (s *Source) openOptional(
 	ctx context.Context, r connection.Request, parameters url.Values,
 ) (*responseBody, error) {
@@ -100,7 +105,7 @@ func (s *Source) openOptional(
 	}
 
 	b, err := s.openWithPlainFallback(ctx, r, s.Kind(), parameters)
-	if code := statusCode(err); code == 403 || code == 404 {
+	if code := statusCode(err); code == http.StatusForbidden || code == http.StatusNotFound {
 		s.confirmed.Store(false)
 
 		// Without discovery, the code does not tell whether the kind is missing.
@@ -112,7 +117,8 @@ func (s *Source) openOptional(
 	return b, err
 }
 
-// confirmKind asks discovery for the optional kind, unless it is confirmed.
+// confirmKind asks discovery for the optional kind, unless it is confirmed
+// already, and makes the answer the Source's kind.
 func (s *Source) confirmKind(ctx context.Context, r connection.Request) error {
 	if s.confirmed.Load() {
 		return nil

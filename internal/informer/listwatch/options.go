@@ -80,7 +80,8 @@ var NamespaceKind = kube.Kind{
 	Singular: "namespace", Protobuf: true, Watchable: true,
 }
 
-// NamespaceOptions returns the options of that informer.
+// NamespaceOptions returns the options for an informer of the Namespaces that
+// match a label selector.
 func NamespaceOptions(selector string) Options {
 	return Options{LabelSelector: selector, MetadataOnly: true, DropManagedFields: true}
 }

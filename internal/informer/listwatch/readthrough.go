@@ -11,14 +11,21 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// Some writes, such as evictions, do not return the new state of their object.
+// This file asks the server for that state, and lets an informer assume it: its
+// store shows the state to readers until the watch delivers it.
+
 // ReadThrough makes a target in an informer's store as new as the server is
 // now, without waiting for the watch. The informer must have this Source. Its
 // handlers get the changes later, from the watch.
 //
 // The target is the object of a key. A key without a name stands for its
-// namespace, and the zero key for all. Objects that the store does not have yet
-// stay hidden only if they are in alsoKeys. ReadThrough takes one consistent
-// list, which does not wait for the rate limit. The errors are those of Fetch.
+// namespace, and the zero key for all. Objects of the target that the server
+// lacks are hidden from readers. alsoKeys names further ones to hide in that
+// case, which a late watch may not have added to the store yet.
+//
+// ReadThrough takes one consistent list, which does not wait for the rate
+// limit. The errors are those of Fetch.
 func (s *Source) ReadThrough(
 	ctx context.Context, i *informer.Informer, target watch.Key, alsoKeys ...watch.Key,
 ) error {
@@ -57,10 +64,7 @@ func (s *Source) ReadCreated(
 // assumeList lists what o selects, and shows each object in the informer's
 // store. It calls listed with each key, which is valid only during the call.
 func (s *Source) assumeList(
-	ctx context.Context,
-	i *informer.Informer,
-	o Options,
-	listed func(watch.Key),
+	ctx context.Context, i *informer.Informer, o Options, listed func(watch.Key),
 ) (version string, err error) {
 	return NewUnlimited(s.client, s.Kind(), o).Fetch(ctx, func(object *wire.Object) {
 		listed(object.Key())
@@ -74,6 +78,7 @@ func keysIn(store *informer.Store, target watch.Key) []watch.Key {
 	if target.Name != "" {
 		return []watch.Key{target}
 	}
+
 	var keys []watch.Key
 	for object := range store.All() {
 		if k := object.Key(); target.Namespace == "" || k.Namespace == target.Namespace {

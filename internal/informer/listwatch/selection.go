@@ -19,8 +19,12 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Selection knows which objects the options of a list select, and what it keeps
+// Selection knows which objects the options of a list select, and what is kept
 // of them. It sends nothing.
+//
+// Normally the server applies the selectors. A Selection applies them locally,
+// to tell whether an object that this process wrote belongs in a cache, and
+// whether an object that a cache lacks may exist all the same.
 type Selection struct {
 	// kind may be replaced if AnyVersion or Optional is set. The Sources that are
 	// derived from one another share it.
@@ -30,17 +34,16 @@ type Selection struct {
 	namespaces []string
 	// view is nil unless only the fields of a view are kept.
 	view      *view.Plan
-	selection parsedSelectors
+	selectors parsedSelectors
 }
 
 // NewSelection returns the Selection of a kind.
 func NewSelection(kind kube.Kind, o Options) *Selection {
 	o.MetadataOnly = o.MetadataOnly || o.IdentityOnly
-	s := &Selection{kind: new(atomic.Pointer[kube.Kind]), options: o, selection: parseSelection(o)}
+	s := &Selection{kind: new(atomic.Pointer[kube.Kind]), options: o, selectors: parseSelectors(o)}
 	s.kind.Store(&kind)
 	if t := o.View; t != nil && !o.IdentityOnly {
-		// The error can be ignored here, because Options.Validate returns
-		// it, and so does each read.
+		// Options.Validate returns this error, and so does each read.
 		s.view, _ = view.New(t)
 	}
 	return s
@@ -60,7 +63,7 @@ func (s *Selection) namespace() string {
 	return s.options.Namespace
 }
 
-// parsedSelectors has the parsed selectors of a Selection.
+// parsedSelectors holds the parsed selectors of a Selection.
 type parsedSelectors struct {
 	labels labels.Selector // nil without one
 	// byKey are the terms of the field selector about name and namespace,
@@ -73,9 +76,9 @@ const (
 	namespaceField = "metadata.namespace"
 )
 
-// parseSelection parses the selectors of o. It ignores invalid ones, because
+// parseSelectors parses the selectors of o. It ignores invalid ones, because
 // the server refuses them anyway.
-func parseSelection(o Options) (s parsedSelectors) {
+func parseSelectors(o Options) (s parsedSelectors) {
 	if parsed, err := labels.Parse(o.LabelSelector); err == nil && !parsed.Empty() {
 		s.labels = parsed
 	}
@@ -97,15 +100,18 @@ func parseSelection(o Options) (s parsedSelectors) {
 // matchesRequirement reports whether a field's value satisfies a term with =,
 // == or !=.
 func matchesRequirement(term fields.Requirement, value string) bool {
-	return (value == term.Value) != (term.Operator == operators.NotEquals)
+	if term.Operator == operators.NotEquals {
+		return value != term.Value
+	}
+	return value == term.Value
 }
 
-// Options returns the options of the Source.
+// Options returns the options of the Selection.
 func (s *Selection) Options() Options { return s.options }
 
-// Covers reports whether the Source can select an object with this key.
+// Covers reports whether the Selection can select an object with this key.
 func (s *Selection) Covers(k watch.Key) bool {
-	for _, term := range s.selection.byKey {
+	for _, term := range s.selectors.byKey {
 		if term.Field == nameField && !matchesRequirement(term, k.Name) {
 			return false
 		}
@@ -113,9 +119,9 @@ func (s *Selection) Covers(k watch.Key) bool {
 	return s.CoversNamespace(k.Namespace)
 }
 
-// CoversNamespace reports whether the Source can select objects of a namespace.
+// CoversNamespace reports whether the Selection can select objects of a namespace.
 func (s *Selection) CoversNamespace(namespace string) bool {
-	for _, term := range s.selection.byKey {
+	for _, term := range s.selectors.byKey {
 		if term.Field == namespaceField && !matchesRequirement(term, namespace) {
 			return false
 		}
@@ -129,9 +135,9 @@ func (s *Selection) CoversNamespace(namespace string) bool {
 }
 
 // SelectsByContent reports whether the selectors may leave out an object whose
-// key the Source covers.
+// key the Selection covers.
 func (s *Selection) SelectsByContent() bool {
-	return s.selection.labels != nil || len(s.selection.byContent) > 0
+	return s.selectors.labels != nil || len(s.selectors.byContent) > 0
 }
 
 // SelectsByMetadata is like Selects, but looks only at the key and the labels.
@@ -141,43 +147,53 @@ func (s *Selection) SelectsByMetadata(object *wire.Object) (selected, certain bo
 		return false, true
 	}
 
-	selector := s.selection.labels
+	selector := s.selectors.labels
 	if selector != nil && !selector.Matches(object.Labels()) {
 		return false, true
 	}
-	return true, len(s.selection.byContent) == 0
+	return true, len(s.selectors.byContent) == 0
 }
 
-// Selects reports whether the Source selects an object. certain is false if the
-// object lacks a field of the field selector: only the server knows its value
-// then.
+// Selects reports whether an object is selected. certain is false if the object
+// lacks a field of the field selector: only the server knows its value then.
 func (s *Selection) Selects(object *wire.Object) (selected, certain bool) {
 	selected, certain = s.SelectsByMetadata(object)
 	if certain {
 		return selected, true
 	}
 
+	// Only the terms on other fields than the key are left, which need decoding.
 	terms := s.termsFor(object)
-	certain = len(terms) == len(s.selection.byContent)
+	certain = len(terms) == len(s.selectors.byContent)
 	var decoded unstructured.Unstructured
 	if len(terms) > 0 && codec.Decode(s.Kind().GVK, object, &decoded) != nil {
 		certain = false
 	}
 
 	for _, term := range terms {
-		path := strings.Split(term.Field, ".")
-		value, found, _ := unstructured.NestedFieldNoCopy(decoded.Object, path...)
-		switch value.(type) {
-		case map[string]any, []any:
-			// The server selects by some part of such a field, as for the source of an Event.
-			found = false
-		}
-		if found && !matchesRequirement(term, fmt.Sprint(value)) {
+		value, found := scalarField(decoded.Object, term.Field)
+		if found && !matchesRequirement(term, value) {
 			return false, true
 		}
 		certain = certain && found
 	}
 	return true, certain
+}
+
+// scalarField returns the value of a field such as "spec.nodeName" as text. A
+// map or list counts as not found, because the server selects by some part of
+// it, as for the source of an Event.
+func scalarField(object map[string]any, field string) (text string, found bool) {
+	value, found, _ := unstructured.NestedFieldNoCopy(object, strings.Split(field, ".")...)
+	if !found {
+		return "", false
+	}
+
+	switch value.(type) {
+	case map[string]any, []any:
+		return "", false
+	}
+	return fmt.Sprint(value), true
 }
 
 // SelectsResponse is Selects for an object in the response to a write.
@@ -188,8 +204,8 @@ func (s *Selection) SelectsResponse(w *writes.Write, object *wire.Object) (selec
 	return s.SelectsByMetadata(object)
 }
 
-// CanStore reports whether an object in the response to a write has all that
-// the readers decode.
+// CanStore reports whether an object in the response to a write is in the
+// encoding and API version that readers decode, and contains all their fields.
 func (s *Selection) CanStore(w *writes.Write, object *wire.Object) bool {
 	kind := s.Kind()
 	readsProtobuf := kind.Protobuf && !s.options.JSON && !s.options.AnyVersion
@@ -208,11 +224,11 @@ func (s *Selection) CanStore(w *writes.Write, object *wire.Object) bool {
 func (s *Selection) termsFor(object *wire.Object) fields.Requirements {
 	lacksFields := s.options.MetadataOnly || object.IsMasked()
 	if !lacksFields || object.Encoding() != wire.Protobuf {
-		return s.selection.byContent
+		return s.selectors.byContent
 	}
 
 	var terms fields.Requirements
-	for _, term := range s.selection.byContent {
+	for _, term := range s.selectors.byContent {
 		if s.view != nil && s.view.Keeps(term.Field) {
 			terms = append(terms, term)
 		}
@@ -229,20 +245,29 @@ func (s *Selection) termsFor(object *wire.Object) fields.Requirements {
 func LabelsExclude(a, b string) bool {
 	both, _ := labels.ParseToRequirements(strings.Trim(a+","+b, ","))
 	return slices.ContainsFunc(both, func(r labels.Requirement) bool {
-		isRejected := func(set labels.Set) bool {
-			return slices.ContainsFunc(both, func(other labels.Requirement) bool {
-				return other.Key() == r.Key() && !other.Matches(set)
-			})
-		}
-
-		switch r.Operator() {
-		case operators.DoesNotExist:
-			return isRejected(nil)
-		case operators.Equals, operators.DoubleEquals, operators.In:
-			return !slices.ContainsFunc(r.ValuesUnsorted(), func(value string) bool {
-				return !isRejected(labels.Set{r.Key(): value})
-			})
-		}
-		return false
+		return isUnsatisfiable(r, both)
 	})
+}
+
+// isUnsatisfiable reports whether each state of its label that r allows is
+// rejected by one of the others. It is false if r allows infinitely many.
+func isUnsatisfiable(r labels.Requirement, others []labels.Requirement) bool {
+	isRejected := func(set labels.Set) bool {
+		return slices.ContainsFunc(others, func(other labels.Requirement) bool {
+			return other.Key() == r.Key() && !other.Matches(set)
+		})
+	}
+
+	switch r.Operator() {
+	case operators.DoesNotExist:
+		return isRejected(nil)
+	case operators.Equals, operators.DoubleEquals, operators.In:
+		for _, value := range r.ValuesUnsorted() {
+			if !isRejected(labels.Set{r.Key(): value}) {
+				return false
+			}
+		}
+		return true
+	}
+	return false
 }

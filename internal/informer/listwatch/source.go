@@ -21,31 +21,44 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Source lists and watches the objects of one kind. It implements protocol.Source.
+// Source lists and watches the objects of one kind. Both are GET requests for
+// the same collection:
+//
+//	/api/v1/namespaces/default/pods?limit=500
+//	/api/v1/namespaces/default/pods?watch=1&resourceVersion=7
+//
+// The reflector decides when to send which, through protocol.Source. The Source
+// only remembers which forms of a request work with this server. It is safe for
+// concurrent use.
 type Source struct {
 	*Selection
 	client *kube.Client
 	// connection is a copy of the client's, so that NewUnlimited can replace its
 	// rate limiter.
 	connection connection.Connection
-	// confirmed is set, for an optional kind, from when the server has shown that
-	// it has the kind until it refuses a request.
-	confirmed  atomic.Bool
-	reading    wire.Options
-	secrets    bool // the objects are Secrets
-	configMaps bool // the objects are ConfigMaps
+
+	// How objects are read. New sets these fields.
+	readOptions wire.Options
+	secrets     bool // the objects are Secrets
+	configMaps  bool // the objects are ConfigMaps
 
 	// jsonOnly makes requests ask for whole objects in JSON, for example because
-	// the server has refused protobuf or metadata.
+	// the server refused protobuf or metadata.
 	jsonOnly atomic.Bool
 	// readable is set once an object has been read, which proves that the encoding
 	// works.
 	readable atomic.Bool
-	// fallback is the last fallback to plain requests, or nil. It may have expired.
-	fallback atomic.Pointer[fallback]
-	// slowDiscoveries counts the discoveries that have exceeded their time limit.
+
+	// fallback is the last decision to leave out optional parameters, or nil. It
+	// may have expired. lists and watches hold the evidence for the next one.
+	fallback       atomic.Pointer[fallback]
+	lists, watches requestHistory
+
+	// confirmed is set, for an optional kind, from when the server shows that it
+	// has the kind until it refuses a request.
+	confirmed atomic.Bool
+	// slowDiscoveries counts the discoveries that exceeded their time limit.
 	slowDiscoveries atomic.Int32
-	lists, watches  plainRequestFallback
 }
 
 var _ protocol.Source = (*Source)(nil)
@@ -53,15 +66,15 @@ var _ protocol.Source = (*Source)(nil)
 // New returns the Source of a kind. It sends nothing.
 func New(c *kube.Client, kind kube.Kind, o Options) *Source {
 	s := &Source{
-		Selection:  NewSelection(kind, o),
-		client:     c,
-		connection: *opaque.Unwrap(c),
-		secrets:    kind.GVK.Group == "" && kind.GVK.Kind == "Secret",
-		configMaps: kind.GVK.Group == "" && kind.GVK.Kind == "ConfigMap",
-		reading:    wire.Options{MaxObject: o.MaxObject, KeepManagedFields: !o.DropManagedFields},
+		Selection:   NewSelection(kind, o),
+		client:      c,
+		connection:  *opaque.Unwrap(c),
+		secrets:     kind.GVK.Group == "" && kind.GVK.Kind == "Secret",
+		configMaps:  kind.GVK.Group == "" && kind.GVK.Kind == "ConfigMap",
+		readOptions: wire.Options{MaxObject: o.MaxObject, KeepManagedFields: !o.DropManagedFields},
 	}
 	if kind.Protobuf && !s.options.MetadataOnly {
-		s.reading.Kind = kind.GVK.Kind
+		s.readOptions.Kind = kind.GVK.Kind
 	}
 
 	// An alpha or beta version may be removed, and only JSON can be decoded across
@@ -87,10 +100,13 @@ func (s *Source) Within(namespaces []string) *Source {
 	return s
 }
 
-// InNamespace implements informer.DivisibleSource.
+// InNamespace returns the same selection in one namespace. It implements
+// informer.DivisibleSource.
 func (s *Source) InNamespace(namespace string) protocol.Source { return s.inNamespace(namespace) }
 
-// Empty implements informer.DivisibleSource.
+// Empty returns a source that needs the same RBAC permissions, but selects only
+// a name that no object is likely to have. It implements
+// informer.DivisibleSource.
 func (s *Source) Empty() protocol.Source {
 	o := Narrow(s.options, watch.Key{Name: "hark-checks-its-rights"}, "")
 	o.Optional = s.options.Optional
@@ -111,7 +127,7 @@ func (s *Source) withOptions(o Options) *Source {
 	return narrowed
 }
 
-// resourcePath is the path of a kind's collection.
+// resourcePath returns the path of a kind's collection.
 func resourcePath(kind kube.Kind, namespace string) string {
 	segments := []string{"", "apis", kind.GVR.Group, kind.GVR.Version}
 	if kind.GVR.Group == "" {
@@ -131,19 +147,21 @@ func (s *Source) List(ctx context.Context, o protocol.ListOptions) (protocol.Lis
 	if err != nil {
 		return nil, err
 	}
-	return newListStream(b, s.reading), nil
+	return newListStream(b, s.readOptions), nil
 }
 
 // Watch opens a watch. It returns a *watch.Error if the request fails, or the
 // cause of ctx.
 func (s *Source) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {
-	b, err := s.openWithVersionFallback(ctx, connection.Request{Verb: "watch"}, s.watchParameters(o))
+	request := connection.Request{Verb: "watch"}
+	b, err := s.openWithVersionFallback(ctx, request, s.watchParameters(o))
 	if err != nil {
 		return nil, err
 	}
-	return newWatchStream(b, s.reading), nil
+	return newWatchStream(b, s.readOptions), nil
 }
 
+// These are the Accept headers for whole objects.
 const (
 	acceptJSON = wire.ContentTypeJSON
 	acceptBoth = wire.ContentTypeProtobuf + "," + wire.ContentTypeJSON
@@ -169,13 +187,15 @@ func (s *Source) acceptHeader(kind kube.Kind, verb string) string {
 	if verb == "watch" {
 		as = metadataKind
 	}
-	return strings.ReplaceAll(whole+",", ",", ";as="+as+";g=meta.k8s.io;v=v1,") + whole
+	conversion := ";as=" + as + ";g=meta.k8s.io;v=v1"
+	metadata := strings.ReplaceAll(whole, ",", conversion+",") + conversion
+	return metadata + "," + whole
 }
 
 // metadataKind is the kind that objects name under MetadataOnly.
 const metadataKind = "PartialObjectMetadata"
 
-// listParameters are the query parameters of a list. The server refuses a
+// listParameters returns the query parameters of a list. The server refuses a
 // resourceVersion beside a continue token.
 func (s *Source) listParameters(o protocol.ListOptions) url.Values {
 	q := s.selectorParameters()
@@ -200,7 +220,7 @@ func (s *Source) listParameters(o protocol.ListOptions) url.Values {
 	return q
 }
 
-// watchParameters are the query parameters of a watch.
+// watchParameters returns the query parameters of a watch.
 func (s *Source) watchParameters(o protocol.WatchOptions) url.Values {
 	q := s.selectorParameters()
 	q.Set("watch", "1")
@@ -232,10 +252,10 @@ func (s *Source) selectorParameters() url.Values {
 	return q
 }
 
-// Client returns the client that has made the Source.
+// Client returns the client that was passed to New.
 func (s *Source) Client() *kube.Client { return s.client }
 
-// Writes returns the hub that has the writes of the Source's client.
+// Writes returns the hub that reports the writes of the Source's client.
 func (s *Source) Writes() *writes.Hub { return s.connection.Writes }
 
 // Restores returns the notifier that the informers of the Source's client share.

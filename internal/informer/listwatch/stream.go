@@ -9,7 +9,15 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// watchStream is an open watch.
+// watchStream is an open watch. The server keeps the response open, and appends
+// an event for each change. In JSON it looks like this:
+//
+//	{"type":"ADDED","object":{"metadata":{"name":"a","resourceVersion":"7"}}}
+//	{"type":"MODIFIED","object":{"metadata":{"name":"a","resourceVersion":"8"}}}
+//	{"type":"DELETED","object":{"metadata":{"name":"a","resourceVersion":"9"}}}
+//
+// The reflector calls Next for one event after the other. Objects stay encoded;
+// only their metadata is read.
 type watchStream struct {
 	*responseBody
 	reader *wire.WatchReader
@@ -19,7 +27,7 @@ func newWatchStream(b *responseBody, reading wire.Options) *watchStream {
 	return &watchStream{responseBody: b, reader: wire.NewWatchReader(b.stream, b.encoding, reading)}
 }
 
-// Next implements protocol.Stream.
+// Next waits for the next event. It implements protocol.Stream.
 func (s *watchStream) Next() (protocol.Event, error) {
 	if err := s.beginRead(); err != nil {
 		return protocol.Event{}, err
@@ -50,17 +58,18 @@ func (s *watchStream) Next() (protocol.Event, error) {
 	return event, nil
 }
 
-// listStream is an open list.
+// listStream is an open list. It returns the objects as they arrive, without
+// waiting for the whole response.
 type listStream struct {
 	*responseBody
 	reader *wire.ListReader
 }
 
 func newListStream(b *responseBody, reading wire.Options) *listStream {
-	return &listStream{b, wire.NewListReader(b.stream, b.encoding, reading)}
+	return &listStream{responseBody: b, reader: wire.NewListReader(b.stream, b.encoding, reading)}
 }
 
-// Next implements protocol.ListStream.
+// Next returns the next object. It implements protocol.ListStream.
 func (l *listStream) Next() (*wire.Object, error) {
 	if err := l.beginRead(); err != nil {
 		return nil, err
@@ -71,8 +80,7 @@ func (l *listStream) Next() (*wire.Object, error) {
 	}
 	l.endRead()
 
-	object, err = l.source.acceptObject(object)
-	return object, err
+	return l.source.acceptObject(object)
 }
 
 // Meta implements protocol.ListStream.
@@ -82,7 +90,6 @@ func (l *listStream) Meta() (resourceVersion, continueToken string) {
 }
 
 // acceptObject notes that an object was read, and returns what is kept of it.
-// It marks Secrets and ConfigMaps.
 func (s *Source) acceptObject(object *wire.Object) (*wire.Object, error) {
 	s.readable.Store(true)
 
@@ -94,6 +101,8 @@ func (s *Source) acceptObject(object *wire.Object) (*wire.Object, error) {
 		object = identity
 	}
 
+	// These marks tell the store how to compact the object. A Secret shares bytes
+	// only within its namespace, and text is compressed.
 	if s.secrets {
 		object.MarkSecret()
 	}
@@ -112,9 +121,9 @@ func (s *Source) ApplyView(object *wire.Object) *wire.Object {
 	return s.view.Apply(object)
 }
 
-// IdentityOf returns the part of an object that Options.IdentityOnly
-// keeps. It shares no memory with the object. The error is a *watch.Error of
-// the type ErrorBadObject.
+// IdentityOf returns the part of an object that Options.IdentityOnly keeps. It
+// shares no memory with the object. The error is a *watch.Error of type
+// ErrorBadObject.
 func IdentityOf(object *wire.Object) (*wire.Object, error) {
 	whole, err := codec.As[metav1.PartialObjectMetadata](object)
 	if err != nil {
