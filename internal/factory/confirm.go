@@ -16,9 +16,10 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// confirmations sends the small lists that end the pending writes of an
-// informer. Writes that need the same list share it, and only one such request
-// is in flight at a time.
+// confirmations asks the server for the results of pending writes: those whose
+// response did not show the new state, so that the readers of an informer wait.
+// It sends a small list for that. Writes that need the same list share it, and
+// only one such request is in flight at a time.
 //
 // Suppose that three writes to one pod have unknown results. The first starts a
 // list of that pod. The other two arrive while it is in flight, so it may not
@@ -40,11 +41,22 @@ type confirmations struct {
 	// holds the writes that this goroutine has not taken yet.
 	pending map[listID][]*informer.PendingWrite
 
-	// retries has the namespaces in which a list is being retried.
+	// retries holds the namespaces in which a list is being retried.
 	retries map[string]*retries
 
 	running sync.WaitGroup // grows only under mu, while ctx is set
 }
+
+func newConfirmations(log *slog.Logger) confirmations {
+	return confirmations{
+		log:     log,
+		pending: map[listID][]*informer.PendingWrite{},
+		retries: map[string]*retries{},
+	}
+}
+
+// listFunc sends a list, and shows its result in the informer's store.
+type listFunc func(context.Context) error
 
 // listID is equal for lists that answer the same writes.
 type listID struct {
@@ -61,26 +73,21 @@ type listID struct {
 
 // retries is shared by the failed lists of one namespace.
 type retries struct {
-	turn  chan struct{} // has a value while one of them pauses or is sent
+	turn  chan struct{} // a semaphore, held while one of them pauses or is sent
 	users int           // confirmations.mu guards it
 }
 
+// confirmationBackoff is the pause before a failed list is sent again.
 var confirmationBackoff = workqueue.Backoff{Base: 100 * time.Millisecond, Max: 30 * time.Second}
 
-const (
-	// maxRetryAfter limits the pause that a server can ask for.
-	maxRetryAfter = 5 * time.Minute
-
-	// quietFailures is the number of failures of a list that are not logged.
-	// Healthy servers refuse single requests.
-	quietFailures = 2
-)
+// maxRetryAfter limits the pause that a server can ask for.
+const maxRetryAfter = 5 * time.Minute
 
 // start confirms a write in the background. It gives the watch the time
 // forWatch to deliver the result, and then calls list until that succeeds or
 // the write ends in another way.
 func (c *confirmations) start(
-	write *informer.PendingWrite, id listID, forWatch time.Duration, list func(context.Context) error,
+	write *informer.PendingWrite, id listID, forWatch time.Duration, list listFunc,
 ) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -90,6 +97,8 @@ func (c *confirmations) start(
 		return
 	}
 
+	// A write without a version may never have been stored. Its readers must not
+	// wait forever if the lists fail too.
 	if write.Version == 0 && !write.IsEvent {
 		c.running.Go(func() { c.expire(ctx, write, informer.WaitLimit) })
 	}
@@ -143,7 +152,7 @@ func (c *confirmations) take(id listID, earlier []*informer.PendingWrite) []*inf
 }
 
 // send lists until no write is left, or ctx ends.
-func (c *confirmations) send(ctx context.Context, id listID, list func(context.Context) error) {
+func (c *confirmations) send(ctx context.Context, id listID, list listFunc) {
 	var waiting []*informer.PendingWrite
 	endTurn := func() {}
 	defer func() { endTurn() }()
@@ -221,6 +230,7 @@ func (c *confirmations) join(namespace string) *retries {
 	return c.retries[namespace]
 }
 
+// leave undoes one join.
 func (c *confirmations) leave(namespace string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -244,8 +254,9 @@ func (c *confirmations) close() {
 	c.ctx = nil
 }
 
-// expire ends a pending write after a limit, unless the watch fails.
-// Without a version the write may never have been stored, so no event may come.
+// expire ends a pending write after a limit. A working watch is trusted to have
+// delivered the result by then, if there is one. While the watch is failing,
+// the wait starts over.
 func (c *confirmations) expire(
 	ctx context.Context, write *informer.PendingWrite, limit time.Duration,
 ) {
@@ -271,12 +282,14 @@ func (c *confirmations) giveUp(write *informer.PendingWrite) {
 	}
 
 	write.Settle()
-	c.log.Warn("the result of a write is still unknown; reads go on, and miss it if the watch is late",
+	c.log.Warn(
+		"the result of a write is still unknown; reads go on, and miss it if the watch is late",
 		"key", write.Key, "hint", "check the load of the API server, and the permission to list")
 }
 
-// ExpectEvent makes readers wait until the informer shows an event that the
-// informer of another form has delivered. It sends a list only if a reader asks.
+// ExpectEvent makes readers wait until the informer shows an event that another
+// informer of the same kind delivered, such as one that keeps only metadata. It
+// sends a list only if a reader asks.
 func (s *Shared) ExpectEvent(event informer.PendingWrite) {
 	event.IsEvent = true
 	p := s.Informer.AddPendingWrite(event)

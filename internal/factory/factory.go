@@ -21,12 +21,13 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// Factory has one informer for each kind and selection that has users. It is
+// Factory holds one informer for each kind and selection that has users. It is
 // safe for concurrent use.
 type Factory struct {
 	client *kube.Client
 	log    *slog.Logger
 
+	// mu guards both maps, and the fields users and stop of their values.
 	mu        sync.Mutex
 	informers map[identity]*Shared  // each has at least one user
 	scopes    map[Rule]*sharedScope // each has at least one user
@@ -63,13 +64,13 @@ func (f *Factory) Acquire(kind kube.Kind, o listwatch.Options, r Rule) *Shared {
 
 // acquire counts one more user of an informer. The caller holds mu.
 func (f *Factory) acquire(id identity) *Shared {
-	i := f.informers[id]
-	if i == nil {
-		i = newShared(f, id)
-		f.informers[id] = i
+	shared := f.informers[id]
+	if shared == nil {
+		shared = newShared(f, id)
+		f.informers[id] = shared
 	}
-	i.users++
-	return i
+	shared.users++
+	return shared
 }
 
 // identityOf normalizes a selection, so that users who spell it differently
@@ -97,8 +98,11 @@ func identityOf(kind kube.Kind, o listwatch.Options, r Rule) identity {
 	if selector, err := labels.Parse(r.Selector); err == nil && !selector.Empty() {
 		r.Selector = selector.String()
 	}
-	return identity{kind, o, r}
+	return identity{kind: kind, options: o, rule: r}
 }
+
+// kindBackoff has the same limits as the default backoff of a failed watch.
+var kindBackoff = workqueue.Backoff{Base: 800 * time.Millisecond, Max: 30 * time.Second}
 
 // WaitKind looks a kind up, and retries until the server has it. It logs each
 // new reason for a failure, and passes every failure to failed, which may be
@@ -106,7 +110,6 @@ func identityOf(kind kube.Kind, o listwatch.Options, r Rule) identity {
 func (f *Factory) WaitKind(
 	ctx context.Context, gvk schema.GroupVersionKind, failed func(error),
 ) (kube.Kind, error) {
-	pauses := workqueue.Backoff{Base: 800 * time.Millisecond, Max: 30 * time.Second}
 	log := failureLog{log: f.log, watch: gvk.GroupKind().String()}
 	find := f.client.KindFor
 
@@ -114,16 +117,17 @@ func (f *Factory) WaitKind(
 	for failures := 1; ; failures++ {
 		kind, err := find(ctx, gvk)
 		if err == nil {
-			log.recovered()
+			log.reportRecovery()
 			return kind, nil
 		}
 
+		// An error that the end of ctx caused must not replace the real reason.
 		if ctx.Err() == nil {
 			reason = err
 			if failed != nil {
 				failed(err)
 			}
-			log.failed(err)
+			log.reportFailure(err)
 		}
 
 		// For the retries it is enough to ask for one API group instead of all.
@@ -131,7 +135,7 @@ func (f *Factory) WaitKind(
 			find = f.client.DiscoverKind
 		}
 
-		if ended := sleep.For(ctx, pauses.Delay(failures)); ended != nil {
+		if ended := sleep.For(ctx, kindBackoff.Delay(failures)); ended != nil {
 			return kind, errors.Join(ended, reason)
 		}
 	}

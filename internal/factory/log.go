@@ -12,6 +12,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file tells the user why an informer does not work. A failing watch is
+// retried forever, so a reason is logged when it is new, and not at every try.
+
 // slowFirstList is the time after which the log mentions a first list that has
 // not ended.
 const slowFirstList = 10 * time.Second
@@ -35,14 +38,14 @@ func (s *Shared) logProblems(ctx context.Context) {
 }
 
 // logWatches logs what is new about each watch. It returns the logs of the
-// watches that have a problem.
+// watches that have a problem, to be passed to the next call.
 func (s *Shared) logWatches(before map[string]*failureLog) map[string]*failureLog {
 	logs := map[string]*failureLog{}
 	for _, w := range s.Informer.Watches() {
 		log := before[w.Namespace]
 		if w.Reason == nil {
 			if log != nil {
-				log.recovered()
+				log.reportRecovery()
 			}
 			continue
 		}
@@ -53,39 +56,46 @@ func (s *Shared) logWatches(before map[string]*failureLog) map[string]*failureLo
 		logs[w.Namespace] = log
 
 		if s.id.options.Optional && w.Reason.Type == watch.ErrorNotFound {
-			log.missing()
+			log.reportMissing()
 		} else if !isExpectedFailure(w.Status) {
-			log.failed(w.Reason)
+			log.reportFailure(w.Reason)
 		}
+
+		// Readers go on without an optional kind that is unavailable, so its cache
+		// needs no warning.
 		isDispensable := w.Unavailable && s.id.options.Optional
 		if w.Stale && !isDispensable {
-			log.stale(w.Reason, s.id.options.AllowStale)
+			log.reportStale(w.Reason, s.id.options.AllowStale)
 		}
 	}
 	return logs
 }
+
+// quietFailures is the number of failures in a row that need not be logged,
+// because healthy servers refuse single requests too.
+const quietFailures = 2
 
 // isExpectedFailure reports whether healthy servers fail in this way too:
 // versions expire, and a watch cache that starts asks for a pause. The status
 // must have a Reason.
 func isExpectedFailure(s reflector.Status) bool {
 	transient := s.Reason.Type == watch.ErrorExpired || s.Reason.Type == watch.ErrorTooManyRequests
-	return transient && s.Failures < 3
+	return transient && s.Failures <= quietFailures
 }
 
 // failureLog logs each new reason why a watch fails, and its recovery.
 type failureLog struct {
 	log    *slog.Logger
-	watch  string
+	watch  string // the name of the watch
 	reason string // the last one in the log; "" while the watch works
 
 	// isStale is set once the log has said that the cache is stale.
 	isStale bool
 }
 
-// stale logs once that a watch has failed for so long that its cache is out of
-// date.
-func (l *failureLog) stale(reason error, isAllowed bool) {
+// reportStale logs once that a watch has failed for so long that its cache is
+// out of date.
+func (l *failureLog) reportStale(reason error, isAllowed bool) {
 	if l.isStale {
 		return
 	}
@@ -100,48 +110,57 @@ func (l *failureLog) stale(reason error, isAllowed bool) {
 		"hint", "fix the reason; no restart is needed")
 }
 
-// failed logs a failure, unless its reason is the same as last time.
-func (l *failureLog) failed(err error) {
-	if err.Error() != l.reason {
-		l.reason = err.Error()
-		attributes := append([]any{"watch", l.watch, "reason", l.reason}, hintFor(err)...)
-		l.log.Warn("watch failed, retrying", attributes...)
+// reportFailure logs a failure, unless its reason is the same as last time.
+func (l *failureLog) reportFailure(err error) {
+	if err.Error() == l.reason {
+		return
 	}
+	l.reason = err.Error()
+
+	attributes := []any{"watch", l.watch, "reason", l.reason}
+	if hint := hintFor(err); hint != "" {
+		attributes = append(attributes, "hint", hint)
+	}
+	l.log.Warn("watch failed, retrying", attributes...)
 }
 
-// hintFor returns an attribute that says what to do about the failure of a
-// watch, or nil if waiting may be enough.
-func hintFor(err error) []any {
+// hintFor says what to do about the failure of a watch. It returns "" if
+// waiting may be enough.
+func hintFor(err error) string {
 	reason, _ := errors.AsType[*watch.Error](err)
 	_, isMissing := errors.AsType[*kube.NoKindError](err)
 	switch {
 	case isMissing, reason != nil && reason.Type == watch.ErrorNotFound:
-		return []any{"hint", "install the CRD of this kind, or mark its Watch as Optional"}
+		return "install the CRD of this kind, or mark its Watch as Optional"
 	case reason == nil:
-		return nil
+		return ""
 	case reason.Type == watch.ErrorForbidden:
-		return []any{"hint", "grant the verbs list and watch on this resource by RBAC"}
+		return "grant the verbs list and watch on this resource by RBAC"
 	case reason.Type == watch.ErrorUnauthorized:
-		return []any{
-			"hint", "the server does not accept the credentials; renew the token or the kubeconfig",
-		}
+		return "the server does not accept the credentials; renew the token or the kubeconfig"
 	}
-	return nil
+	return ""
 }
 
-// missing logs once that the server lacks an optional kind. That is not a
+// reportMissing logs once that the server lacks an optional kind. That is not a
 // failure.
-func (l *failureLog) missing() {
+func (l *failureLog) reportMissing() {
 	if l.reason != informer.ErrKindMissing.Error() {
 		l.reason = informer.ErrKindMissing.Error()
 		l.log.Info("optional kind is missing, going on without it", "watch", l.watch)
 	}
 }
 
-// recovered logs that the watch works again, if a problem was logged before.
-func (l *failureLog) recovered() {
+// reportRecovery logs that the watch works again, if a problem was logged before.
+func (l *failureLog) reportRecovery() {
 	if l.reason != "" {
 		l.reason = ""
 		l.log.Info("watch recovered", "watch", l.watch)
 	}
+}
+
+// logPanic logs the panic of an event handler.
+func (f *Factory) logPanic(p *informer.PanicError) {
+	f.log.Error("handler panicked", "error", p,
+		"hint", "it gets later events, but not this one again", "stack", string(p.Stack))
 }

@@ -13,12 +13,17 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file reads from a shared informer, and explains to the user why a read
+// returns nothing: the object may not exist, may lie outside of what is
+// watched, or the cache may be unable to answer.
+
 // ReadTimeout is the informer.Read.Timeout for readers that, unlike a
 // reconcile, are not retried automatically.
 const ReadTimeout = 5 * time.Second
 
-// BeginRead is informer.Informer.BeginRead, with an error that names the kind.
-// If ctx has ended, it wraps its cause too.
+// BeginRead returns no error if the store can answer a read: see
+// informer.Informer.BeginRead. Its error also names the kind, and wraps the
+// cause of ctx if that has ended.
 func (s *Shared) BeginRead(ctx context.Context, r informer.Read) (end func(), err error) {
 	if !s.Source.Namespaced() {
 		r.Key.Namespace = ""

@@ -15,8 +15,11 @@ import (
 	"github.com/gocampus/hark/internal/scope"
 )
 
-// Rule says which namespaces an informer has. The zero Rule leaves that to its
-// informer.SelectOptions. Informers with equal rules have equal scopes.
+// Rule says which namespaces an informer caches. The zero Rule leaves that to
+// its listwatch.Options.
+//
+// The namespaces that a rule selects at the moment are its scope. Rules are
+// comparable, and informers with equal rules share one scope.
 type Rule struct {
 	// At most one of Names, Selector and Set is used. Selector is a label
 	// selector for Namespaces.
@@ -42,7 +45,7 @@ func NamesOf(namespaces ...string) Names {
 		return Names{}
 	}
 	unique := slices.Compact(slices.Sorted(slices.Values(namespaces)))
-	return Names{strings.Join(unique, nameSeparator)}
+	return Names{joined: strings.Join(unique, nameSeparator)}
 }
 
 // List returns the namespaces, or nil for all.
@@ -76,7 +79,8 @@ func (r Rule) MayOverlap(other Rule) bool {
 	names, isNamed := r.currentNames()
 	otherNames, isOtherNamed := other.currentNames()
 	isSameSet := r.Set != nil && r.Set == other.Set
-	if !isNamed || !isOtherNamed || isSameSet {
+	areBothNamed := isNamed && isOtherNamed
+	if isSameSet || !areBothNamed {
 		return true
 	}
 	return slices.ContainsFunc(names, func(name string) bool {
@@ -102,7 +106,7 @@ type sharedScope struct {
 	// without a selector. The scope is one of its users.
 	selected *Shared
 
-	running sync.WaitGroup
+	running sync.WaitGroup // the goroutine that follows selected
 
 	// Factory.mu guards these fields.
 	users int                // informers
@@ -143,22 +147,15 @@ func (s *sharedScope) start() {
 	}
 
 	s.selected.start()
-	var ctx context.Context
-	ctx, s.stop = context.WithCancel(context.Background())
+	ctx, stop := context.WithCancel(context.Background())
+	s.stop = stop
 	s.running.Go(func() { informer.FollowNamespaces(ctx, s.selected.Informer, s.Namespaces) })
 }
 
 // releaseScope undoes one acquireScope, and stops the scope after its last
 // user.
 func (f *Factory) releaseScope(r Rule) {
-	f.mu.Lock()
-	s := f.scopes[r]
-	s.users--
-	isLast := s.users == 0
-	if isLast {
-		delete(f.scopes, r)
-	}
-	f.mu.Unlock()
+	s, isLast := f.removeScopeUser(r)
 	if !isLast {
 		return
 	}
@@ -172,6 +169,19 @@ func (f *Factory) releaseScope(r Rule) {
 	if s.selected != nil {
 		s.selected.Release()
 	}
+}
+
+// removeScopeUser takes a scope out of the factory along with its last user.
+func (f *Factory) removeScopeUser(r Rule) (s *sharedScope, isLast bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	s = f.scopes[r]
+	s.users--
+	if s.users == 0 {
+		delete(f.scopes, r)
+	}
+	return s, s.users == 0
 }
 
 // Namespaces returns the informer of the Namespaces that Rule.Selector selects,

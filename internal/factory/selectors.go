@@ -10,8 +10,9 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 )
 
-// Candidates iterates over the objects of a namespace that match the terms. The
-// namespace "" means all.
+// Candidates iterates over the objects that a list from the cache must
+// consider: those of a namespace that match the terms, each of which names an
+// index and its wanted values. The namespace "" means all.
 //
 // It uses indexes to leave out most objects that do not match the selectors, or
 // whose controlling owner is not ownerUID (unless that is ""). Some may remain,
@@ -24,15 +25,23 @@ func (s *Shared) Candidates(
 		terms = append(slices.Clip(terms), inNamespace)
 	}
 
+	// Each iteration may append further terms, which must not share memory.
+	terms = slices.Clip(terms)
+
 	return func(yield func(*wire.Object) bool) {
-		narrow := s.selectorIndexes.Narrow(
-			s.Informer, namespace, slices.Clip(terms), ownerUID, selectors...)
+		narrowed := s.selectorIndexes.Narrow(s.Informer, namespace, terms, ownerUID, selectors...)
 		store := s.Informer.Store().ForNamespace(namespace)
-		slices.Values(store.Select(narrow, 0))(yield)
+
+		const noLimit = 0
+		for _, object := range store.Select(narrowed, noLimit) {
+			if !yield(object) {
+				return
+			}
+		}
 	}
 }
 
-// SortByKey gives the result of a read its order: by namespace, and then by name.
+// SortByKey sorts the result of a read by namespace, and then by name.
 func SortByKey(objects []*wire.Object) {
 	slices.SortFunc(objects, func(a, b *wire.Object) int { return a.Key().Compare(b.Key()) })
 }

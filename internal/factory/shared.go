@@ -15,45 +15,48 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Shared is an informer with several users. They call Start and Release instead
-// of Informer.Run.
+// Shared is an informer with several users. Each gets it from Factory.Acquire,
+// and calls Start and Release instead of Informer.Run. While it runs, it also
+// shows the writes of the process to its readers (writes.go), and logs its
+// failures (log.go).
 type Shared struct {
 	Informer *informer.Informer
 	Source   *listwatch.Source
 
-	factory       *Factory
-	id            identity
-	scope         *sharedScope
-	statusChanged chan struct{} // has a value after a change of the status
-	goroutines    sync.WaitGroup
-
-	confirmations  confirmations
-	fullOverlayLog rate.Sometimes
+	factory *Factory
+	id      identity
+	scope   *sharedScope // the namespaces that are cached
 
 	// Factory.mu guards these fields.
 	users int                // calls of Acquire without a Release
 	stop  context.CancelFunc // nil before Start
 
-	selectorIndexes selectors.Indexes
+	goroutines    sync.WaitGroup // Informer.Run and logProblems
+	statusChanged chan struct{}  // wakes logProblems
 
+	confirmations  confirmations  // asks the server for the results of writes
+	fullOverlayLog rate.Sometimes // limits the warnings of warnIfOverlayIsFull
+
+	selectorIndexes selectors.Indexes // the indexes that Candidates uses
+
+	// indexing guards indexUsers. It is held while an index is added or removed.
 	indexing   sync.Mutex
 	indexUsers map[string]int // by the name of the index; see UseIndex
 }
 
 // newShared returns an informer without users. The caller holds Factory.mu.
 func newShared(f *Factory, id identity) *Shared {
+	source := listwatch.New(f.client, id.kind, id.options).Within(id.rule.Names.List())
 	s := &Shared{
-		Source:        listwatch.New(f.client, id.kind, id.options).Within(id.rule.Names.List()),
-		scope:         f.acquireScope(id.rule),
-		factory:       f,
-		id:            id,
-		statusChanged: make(chan struct{}, 1),
-		indexUsers:    map[string]int{},
+		Source:         source,
+		factory:        f,
+		id:             id,
+		scope:          f.acquireScope(id.rule),
+		statusChanged:  make(chan struct{}, 1),
+		confirmations:  newConfirmations(f.log.With("watch", source.Name())),
+		fullOverlayLog: rate.Sometimes{Interval: time.Minute},
+		indexUsers:     map[string]int{},
 	}
-	s.fullOverlayLog.Interval = time.Minute
-	s.confirmations.log = f.log.With("watch", s.Source.Name())
-	s.confirmations.pending = map[listID][]*informer.PendingWrite{}
-	s.confirmations.retries = map[string]*retries{}
 
 	logStatus := func() { chans.TrySignal(s.statusChanged) }
 	s.Informer = informer.New(s.Source, informer.Options{
@@ -61,11 +64,10 @@ func newShared(f *Factory, id identity) *Shared {
 		Optional:   id.options.Optional,
 		AllowStale: id.options.AllowStale,
 		Restores:   s.Source.Restores(),
-		Indexes:    map[string]informer.IndexFunc{informer.NamespaceIndex: informer.IndexByNamespace},
-		OnPanic: func(p *informer.PanicError) {
-			f.log.Error("handler panicked", "error", p,
-				"hint", "it gets later events, but not this one again", "stack", string(p.Stack))
+		Indexes: map[string]informer.IndexFunc{
+			informer.NamespaceIndex: informer.IndexByNamespace,
 		},
+		OnPanic: f.logPanic,
 		Reflector: reflector.Options{
 			OnStatus: func(reflector.Status) { logStatus() },
 			OnStale:  logStatus,
@@ -152,6 +154,7 @@ func (s *Shared) UseIndex(name string, values informer.IndexFunc) (remove func()
 func (s *Shared) releaseIndex(name string) {
 	s.indexing.Lock()
 	defer s.indexing.Unlock()
+
 	s.indexUsers[name]--
 	if s.indexUsers[name] == 0 {
 		delete(s.indexUsers, name)

@@ -20,6 +20,10 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// A view is a struct with only some fields of a kind, which an informer keeps
+// instead of whole objects: see kube.View. This file recognizes the updates
+// that a view does not show, and checks that a view fits its kind.
+
 // KeepsView reports whether an event is an update that leaves the view
 // unchanged, so that its readers cannot see it.
 //
@@ -46,17 +50,27 @@ func (f *Factory) CheckView(ctx context.Context, kind kube.Kind, o listwatch.Opt
 		return err
 	}
 
-	// The view names a Go type, so only its kind is left to check. A view of the
-	// metadata fits every kind.
-	if !plan.NeedsSchema {
-		viewed, err := f.client.GVKFor(reflect.New(o.View).Interface())
-		fitsKind := viewed == kind.GVK || viewed.Kind == "PartialObjectMetadata"
-		if err == nil && !fitsKind {
-			return fmt.Errorf("%s is a view of %s, but is used for %s", o.View, viewed, kind.GVK)
-		}
-		return nil
+	if plan.NeedsSchema {
+		return f.checkViewFields(ctx, kind, o.View, plan)
 	}
+	return f.checkViewKind(kind, o.View)
+}
 
+// checkViewKind checks a view that names the Go type of its kind. A view of the
+// metadata fits every kind.
+func (f *Factory) checkViewKind(kind kube.Kind, viewType reflect.Type) error {
+	viewed, err := f.client.GVKFor(reflect.New(viewType).Interface())
+	fitsKind := viewed == kind.GVK || viewed.Kind == "PartialObjectMetadata"
+	if err == nil && !fitsKind {
+		return fmt.Errorf("%s is a view of %s, but is used for %s", viewType, viewed, kind.GVK)
+	}
+	return nil
+}
+
+// checkViewFields compares the fields of a view with the server's schema.
+func (f *Factory) checkViewFields(
+	ctx context.Context, kind kube.Kind, viewType reflect.Type, plan *view.Plan,
+) error {
 	document, reason := f.fetchSchemas(ctx, kind)
 	if reason == nil {
 		isChecked, err := plan.CheckSchema(document, metav1.GroupVersionKind(kind.GVK))
@@ -68,7 +82,7 @@ func (f *Factory) CheckView(ctx context.Context, kind kube.Kind, o listwatch.Opt
 
 	// The view may well be right, so a missing schema does not stop the program.
 	f.log.Warn("cannot check the fields of a view",
-		"view", o.View.String(), "kind", kind.GVK.GroupKind().String(), "reason", reason,
+		"view", viewType.String(), "kind", kind.GVK.GroupKind().String(), "reason", reason,
 		"hint", "a misspelled field would stay empty; compare the JSON names with the CRD")
 	return nil
 }

@@ -33,7 +33,8 @@ func (s subscriber) Current(k watch.Key) *wire.Object {
 	return object
 }
 
-// Apply implements writes.Subscriber.
+// Apply implements writes.Subscriber. before is the state that the store had
+// before the request, or nil.
 func (s subscriber) Apply(w *writes.Write, before *wire.Object) {
 	if !s.covers(w.Key) {
 		return
@@ -46,7 +47,8 @@ func (s subscriber) Apply(w *writes.Write, before *wire.Object) {
 	case writes.Stored:
 		isHandled = s.applyObject(w, before)
 	case writes.Scaled:
-		isHandled = s.awaitVersion(w, before, !s.Source.SelectsByContent())
+		isSelected := !s.Source.SelectsByContent()
+		isHandled = s.awaitVersion(w, before, isSelected)
 	case writes.DeletedItems:
 		isHandled = s.awaitDeletions(w)
 	}
@@ -110,14 +112,16 @@ func (s subscriber) contradictsDeletion(w *writes.Write) bool {
 	return isLiving && current.Version().Number() >= w.Version
 }
 
-// warnIfOverlayIsFull logs if the store has no room for the result of a write.
+// warnIfOverlayIsFull logs if there is no room in the overlay, where the store
+// keeps the results of writes until the watch delivers them.
 func (s subscriber) warnIfOverlayIsFull(namespace string) (isFull bool) {
 	if !s.Informer.OverlayIsFull(namespace) {
 		return false
 	}
 
 	s.fullOverlayLog.Do(func() {
-		s.factory.log.Warn("too many writes are waiting for the watch, so reads wait for further ones",
+		s.factory.log.Warn(
+			"too many writes are waiting for the watch, so reads wait for further ones",
 			"watch", s.Source.Name(),
 			"hint", "find out why the watch is late; this ends when it has caught up")
 	})
@@ -132,6 +136,9 @@ const (
 
 	// watchGrace is for one that may cause no event.
 	watchGrace = 5 * time.Second
+
+	// listAtOnce is for one that the watch cannot be expected to show.
+	listAtOnce time.Duration = 0
 )
 
 // awaitVersion makes readers wait until the watch has reached the version of a
@@ -152,7 +159,7 @@ func (s subscriber) awaitVersion(
 		// but not certain.
 		s.addPending(w, pending, watchGrace)
 	default:
-		s.addPending(w, pending, 0)
+		s.addPending(w, pending, listAtOnce)
 	}
 	return true
 }
@@ -172,6 +179,7 @@ func (s subscriber) awaitDeletions(w *writes.Write) (isHandled bool) {
 
 		switch {
 		case version == 0, !certain, changesGracePeriod, mayEnterLater:
+			// No state in the store would prove that this deletion has arrived.
 			return false
 		case selected:
 			s.addPending(w, informer.PendingWrite{
@@ -193,6 +201,9 @@ func showsDeletion(w *writes.Write, deleted *wire.Object) func(*wire.Object) boo
 		if o == nil || o.UID() != deleted.UID() {
 			return true
 		}
+
+		// Readers should not see a terminating state that the same request goes on
+		// to remove.
 		removalFollows := !w.IsOfNamespaces() && writes.IsBeingRemoved(o)
 		return o.Deleting() && !removalFollows
 	}
@@ -206,7 +217,8 @@ func (s subscriber) awaitUnknown(w *writes.Write, before *wire.Object) {
 	case w.Key.Name == "":
 		// Without a name, there is no object to look at.
 	case w.Sent != nil && w.Subresource == "":
-		// A late cache may still have an earlier object of the same name.
+		// A creation shows as an object with the labels that were sent. But a late
+		// cache may still hold an earlier object of the same name.
 		pending.IsAmbiguous = true
 		pending.IsShownBy = func(o *wire.Object) bool {
 			return o != nil && hasLabels(o, w.Sent.Labels)
@@ -220,7 +232,7 @@ func (s subscriber) awaitUnknown(w *writes.Write, before *wire.Object) {
 	default:
 		pending.IsShownBy = showsDeletion(w, before)
 	}
-	s.addPending(w, pending, 0)
+	s.addPending(w, pending, listAtOnce)
 }
 
 func hasLabels(o *wire.Object, wanted map[string]string) bool {
@@ -260,6 +272,7 @@ func (s subscriber) addPending(
 		// for a server that is already failing.
 		s.confirmations.leaveToWatch(p, watchGrace)
 	default:
+		// List the whole namespace, as after the deletion of a collection.
 		id := listID{key: k, collection: w}
 		s.confirmations.start(p, id, forWatch, func(ctx context.Context) error {
 			var deleted []watch.Key
