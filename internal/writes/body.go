@@ -13,33 +13,44 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
+// This file reads the bodies of requests and responses, in JSON or protobuf.
+// They belong to the client that makes the write, which must not notice that.
+
+// maxBody limits the bytes of a request or response that are inspected.
+const maxBody = wire.DefaultMaxObject
+
 // peekBody returns the body of a response, and puts it back. ok is false if it
 // is too long, or has failed.
 func peekBody(response *http.Response) (body []byte, ok bool) {
+	// ContentLength is -1 if it is unknown. ReadFrom needs MinRead spare bytes, or
+	// it grows the buffer again.
+	expected := min(max(response.ContentLength, 0), maxBody)
 	var buffer bytes.Buffer
-	buffer.Grow(int(min(max(response.ContentLength, 0), maxBody)) + bytes.MinRead)
+	buffer.Grow(int(expected) + bytes.MinRead)
 	_, err := buffer.ReadFrom(io.LimitReader(response.Body, maxBody))
 
 	// The caller must get exactly what it would have got: the same bytes, and then
 	// the rest of the body or the same error.
 	rest := io.Reader(response.Body)
 	if err != nil {
-		rest = failingReader{err}
+		rest = failingReader{err: err}
 	}
-	response.Body = struct {
-		io.Reader
-		io.Closer
-	}{io.MultiReader(bytes.NewReader(buffer.Bytes()), rest), response.Body}
+	response.Body = readCloser{
+		Reader: io.MultiReader(bytes.NewReader(buffer.Bytes()), rest),
+		Closer: response.Body,
+	}
 	return buffer.Bytes(), err == nil && buffer.Len() < maxBody
+}
+
+type readCloser struct {
+	io.Reader
+	io.Closer
 }
 
 // failingReader returns its error from every Read.
 type failingReader struct{ err error }
 
 func (r failingReader) Read([]byte) (int, error) { return 0, r.err }
-
-// maxBody limits the bytes of a request or response that are inspected.
-const maxBody = wire.DefaultMaxObject
 
 // requestBody returns a copy of the body of a request that has been sent. ok is
 // false if that is not possible.
@@ -69,17 +80,13 @@ func deleteOptions(r *Request, sent *http.Request) (options metav1.DeleteOptions
 	// Either form is decoded into options. All versions of Eviction have the same
 	// fields.
 	eviction := policyv1.Eviction{DeleteOptions: &options}
-	var into interface{ Unmarshal([]byte) error } = eviction.DeleteOptions
+	var into apiType = eviction.DeleteOptions
 	if r.Subresource == "eviction" {
 		into = &eviction
 	}
 
-	var err error
-	if envelope, isProtobuf := openEnvelope(body); isProtobuf {
-		err = into.Unmarshal(envelope.Raw)
-	} else {
-		err = json.Unmarshal(body, into)
-	}
+	encoding, raw := objectIn(body)
+	err := unmarshal(encoding, raw, into)
 	return options, err == nil
 }
 
@@ -108,9 +115,13 @@ func objectIn(body []byte) (wire.Encoding, []byte) {
 	return wire.JSON, body
 }
 
+// protobufMagic begins each body in protobuf. A runtime.Unknown follows, which
+// is the envelope of the object.
+const protobufMagic = "k8s\x00"
+
 // openEnvelope returns the content of a body in protobuf.
 func openEnvelope(body []byte) (envelope runtime.Unknown, ok bool) {
-	message, hasMagic := bytes.CutPrefix(body, []byte("k8s\x00"))
+	message, hasMagic := bytes.CutPrefix(body, []byte(protobufMagic))
 	if !hasMagic {
 		return envelope, false
 	}
@@ -118,8 +129,11 @@ func openEnvelope(body []byte) (envelope runtime.Unknown, ok bool) {
 	return envelope, err == nil
 }
 
+// apiType is a generated API type, which can decode itself from protobuf.
+type apiType interface{ Unmarshal([]byte) error }
+
 // unmarshal decodes the bytes of an object into a generated type.
-func unmarshal(encoding wire.Encoding, raw []byte, into interface{ Unmarshal([]byte) error }) error {
+func unmarshal(encoding wire.Encoding, raw []byte, into apiType) error {
 	if encoding == wire.JSON {
 		return json.Unmarshal(raw, into)
 	}

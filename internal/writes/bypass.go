@@ -7,13 +7,17 @@ import (
 	"sync/atomic"
 )
 
-// bypassDetector notices writes that do not pass a hub. net/http tells it of
-// the headers of every request with its context, whichever client sends it. It
-// may overlook such a write while another request with the context passes the
-// hub.
+// bypassDetector notices writes that do not pass a Hub, because their client
+// was made from another configuration. Caches cannot show such a write before
+// the watch delivers it, so the controller warns of it.
+//
+// The detector travels in a context. net/http tells it of the headers of every
+// request with that context, whichever client sends it. It may overlook a write
+// while another request with the context passes the hub.
 type bypassDetector struct {
 	hub    *Hub
 	report func()
+
 	// passing counts the requests that are in the hub's transport, and those that
 	// have failed there: the headers of these may still be written later.
 	passing atomic.Int32
@@ -21,6 +25,7 @@ type bypassDetector struct {
 	isForServer atomic.Bool
 }
 
+// bypassKey is the context key of a *bypassDetector.
 type bypassKey struct{}
 
 // DetectBypass returns a context that calls report if it is used for a write to

@@ -12,7 +12,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Request is a request that may change objects.
+// Request is a request that may change objects. The Hub sees only HTTP, so it
+// reads these fields from the method and the URL.
 type Request struct {
 	// Method is POST, PUT, PATCH or DELETE.
 	Method   string
@@ -48,7 +49,10 @@ func (h *Hub) parseRequest(sent *http.Request) *Request {
 	}
 
 	r := h.parseURL(sent)
-	if r == nil || slices.Contains(unchanging, r.Subresource) || sent.URL.Query().Has("dryRun") {
+	if r == nil || slices.Contains(unchanging, r.Subresource) {
+		return nil
+	}
+	if sent.URL.Query().Has("dryRun") {
 		return nil
 	}
 	return r
@@ -130,7 +134,8 @@ func hasNamespace(group string, segments []string) bool {
 	if segments[0] != "namespaces" || len(segments) < 3 {
 		return false
 	}
-	return group != "" || !slices.Contains([]string{"status", "finalize"}, segments[2])
+	isNamespaceSubresource := group == "" && (segments[2] == "status" || segments[2] == "finalize")
+	return !isNamespaceSubresource
 }
 
 // Collection is what a list or watch asks for.
@@ -139,6 +144,7 @@ type Collection struct {
 	Namespace, LabelSelector, FieldSelector string
 }
 
+// findKey is the context key of the function of FindHub.
 type findKey struct{}
 
 // FindHub returns a context for a list or watch. Each hub that the request
@@ -159,10 +165,10 @@ func (h *Hub) reportIfSought(sent *http.Request) {
 	if r := h.parseURL(sent); r != nil && r.Key.Name == "" {
 		query := sent.URL.Query()
 		found(h, Collection{
-			r.Resource,
-			r.Key.Namespace,
-			query.Get("labelSelector"),
-			query.Get("fieldSelector"),
+			Resource:      r.Resource,
+			Namespace:     r.Key.Namespace,
+			LabelSelector: query.Get("labelSelector"),
+			FieldSelector: query.Get("fieldSelector"),
 		})
 	}
 }

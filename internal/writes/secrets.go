@@ -9,11 +9,15 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
+// secretsKey is the context key of the function of ReportSecrets.
 type secretsKey struct{}
 
 // ReportSecrets returns a context that calls report with the Secrets in its
-// requests and responses, if they pass a hub. It misses watches, very long
-// lists, and a refused request whose body has no name.
+// requests and responses, if they pass a Hub. The caller can then hide their
+// values in what it displays.
+//
+// It misses watches, very long lists, and a refused request whose body has no
+// name.
 func ReportSecrets(ctx context.Context, report func(*wire.Object)) context.Context {
 	return context.WithValue(ctx, secretsKey{}, report)
 }
@@ -42,6 +46,8 @@ func (h *Hub) reportSecrets(sent *http.Request, response *http.Response) {
 	if response == nil || !isSuccess(response.StatusCode) {
 		return
 	}
+
+	// The response to a read has the same forms as that to a write.
 	read := Write{Request: *r}
 	read.readResponse(sent, response)
 	for _, object := range read.Items {

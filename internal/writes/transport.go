@@ -44,6 +44,7 @@ type Recorder interface {
 	Writer() any
 }
 
+// recorderKey is the context key of a Recorder.
 type recorderKey struct{}
 
 // WithRecorder returns a context whose writes are passed to r.
@@ -92,16 +93,17 @@ func (h *Hub) Subscribe(group string, s Subscriber) (cancel func()) {
 	defer h.mu.Unlock()
 	h.subscribers[group] = append(slices.Clone(h.subscribers[group]), s)
 
-	return func() {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		others := slices.DeleteFunc(slices.Clone(h.subscribers[group]), func(other Subscriber) bool {
-			return other == s
-		})
-		h.subscribers[group] = others
-		if len(others) == 0 {
-			delete(h.subscribers, group)
-		}
+	return func() { h.unsubscribe(group, s) }
+}
+
+func (h *Hub) unsubscribe(group string, s Subscriber) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	isSame := func(other Subscriber) bool { return other == s }
+	h.subscribers[group] = slices.DeleteFunc(slices.Clone(h.subscribers[group]), isSame)
+	if len(h.subscribers[group]) == 0 {
+		delete(h.subscribers, group)
 	}
 }
 
@@ -122,7 +124,9 @@ func (h *Hub) subscribersOf(r *Request) []Subscriber {
 }
 
 // Wrap returns a transport that reports to the hub. It is for rest.Config.Wrap.
-func (h *Hub) Wrap(next http.RoundTripper) http.RoundTripper { return &transport{h, next} }
+func (h *Hub) Wrap(next http.RoundTripper) http.RoundTripper {
+	return &transport{hub: h, next: next}
+}
 
 // WrapLike returns a transport over next that reports to the same hubs as old. It
 // is for a wrapper that replaces the transport below it.
@@ -162,16 +166,20 @@ func (t *transport) RoundTrip(sent *http.Request) (response *http.Response, err 
 
 // send sends a request, and tells the subscribers if it is a write.
 func (t *transport) send(sent *http.Request) (*http.Response, error) {
-	request := t.hub.parseRequest(sent)
-	if request == nil {
-		t.hub.logOtherAddress(sent)
-		t.hub.reportIfSought(sent)
-		return t.next.RoundTrip(sent)
+	if request := t.hub.parseRequest(sent); request != nil {
+		return t.sendWrite(request, sent)
 	}
 
+	t.hub.logOtherAddress(sent)
+	t.hub.reportIfSought(sent)
+	return t.next.RoundTrip(sent)
+}
+
+// sendWrite sends a request that may change objects. The subscribers get the
+// result before it returns, so the writer's next read sees it.
+func (t *transport) sendWrite(request *Request, sent *http.Request) (*http.Response, error) {
 	// Read the caches before the request is sent. Afterwards, the watch may have
 	// delivered the write already, which would then seem to have changed nothing.
-	ctx := sent.Context()
 	subscribers := t.hub.subscribersOf(request)
 	before := make(map[Subscriber]*wire.Object, len(subscribers))
 	for _, s := range subscribers {
@@ -179,7 +187,7 @@ func (t *transport) send(sent *http.Request) (*http.Response, error) {
 	}
 
 	var write *Write
-	recorder, isRecorded := ctx.Value(recorderKey{}).(Recorder)
+	recorder, isRecorded := sent.Context().Value(recorderKey{}).(Recorder)
 	if isRecorded && len(subscribers) > 0 {
 		end := recorder.Begin(request)
 		defer func() { end(write) }()
@@ -199,35 +207,43 @@ func (t *transport) send(sent *http.Request) (*http.Response, error) {
 		write.Writer = recorder.Writer()
 	}
 
+	notifySubscribers(subscribers, write, before)
+	return response, err
+}
+
+// notifySubscribers passes a write to the subscribers. before holds the state
+// of the object that each of them had before the request.
+func notifySubscribers(subscribers []Subscriber, w *Write, before map[Subscriber]*wire.Object) {
 	// Complete the write with what all caches knew, before any of them gets it.
 	for _, s := range subscribers {
-		write.noteEarlierState(before[s])
+		w.noteEarlierState(before[s])
 	}
 	for _, s := range subscribers {
-		s.Apply(write, before[s])
+		s.Apply(w, before[s])
 	}
-	return response, err
 }
 
 // writeOf returns what a request has done, or nil if it is certain to have
 // changed nothing.
 func writeOf(r *Request, sent *http.Request, response *http.Response, err error) *Write {
-	isLost := mayHaveArrived(err) || err == nil && mayHaveBeenStored(response)
+	isLost := mayHaveArrived(err) || (err == nil && mayHaveBeenStored(response))
 	hasSucceeded := err == nil && isSuccess(response.StatusCode)
 	if !isLost && !hasSucceeded {
 		return nil
 	}
 
-	w, isReal := newWrite(r, sent)
+	// The response to a dry run looks like a real one. So a response counts only
+	// if the options are known not to ask for a dry run.
+	w, areOptionsKnown := newWrite(r, sent)
 	switch {
 	case w == nil:
 		return nil
 	case isLost:
 		w.Effect = Lost
-	case isReal:
+	case areOptionsKnown:
 		w.readResponse(sent, response)
 	}
-	w.nameFromRequest(sent)
+	w.setNameFromRequest(sent)
 	return w
 }
 

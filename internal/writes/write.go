@@ -12,7 +12,17 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
-// Write is a request that has succeeded or may have, and what its response says.
+// Write is a request that succeeded or may have, and what its response says. A
+// Subscriber uses it to update its cache ahead of the watch. How much the
+// response says depends on the request:
+//
+//	request                            response              Effect
+//	create, update or patch            the new object        Stored
+//	delete, with finalizers left       a terminating object  Stored
+//	delete                             a Status with a UID   Removed
+//	delete a collection                the old objects       DeletedItems
+//	update the subresource scale       a Scale               Scaled
+//	evict                              a Status              Unclear
 type Write struct {
 	// Request is what was asked for. Its Key also has the name of a created object.
 	Request
@@ -22,8 +32,8 @@ type Write struct {
 	Writer any
 
 	// UID and Version are those of the object in the response, or zero. Version is
-	// an integer. If the object is Removed, it is that of any state that the
-	// response or a cache has.
+	// the resourceVersion as a number. If the object is Removed, it is the highest
+	// that the response or a cache knows for it.
 	UID     string
 	Version uint64
 	// Object is the response if the Effect is Stored.
@@ -33,15 +43,17 @@ type Write struct {
 	Items []*wire.Object
 	// MetadataOnly says that Object and Items lack all other fields.
 	MetadataOnly bool
-	// SetsGracePeriod is set for a deletion with that option. It can also change
-	// an object that is terminating already.
-	SetsGracePeriod bool
+
 	// IsNoOp is set if the write is known to have changed nothing. The response
 	// then has another writer's version.
 	IsNoOp bool
 	// IsChange is set if the write is certain to have made the Version: a
 	// creation, or an update of another version.
 	IsChange bool
+
+	// SetsGracePeriod is set for a deletion with that option. It can also change
+	// an object that is terminating already.
+	SetsGracePeriod bool
 	// Sent is the metadata in the request of a creation whose response does not
 	// name the object, or nil.
 	Sent *metav1.ObjectMeta
@@ -73,9 +85,12 @@ var returningTheObject = []string{
 }
 
 // newWrite returns a write whose result is not known yet, or nil for a dry run.
-// isReal is false if the options cannot be read, so that it may be a dry run.
-func newWrite(r *Request, sent *http.Request) (w *Write, isReal bool) {
-	w = &Write{Request: *r, MetadataOnly: strings.Contains(sent.Header.Get("Accept"), "as=")}
+// If the options of a deletion cannot be read, it may be a dry run all the
+// same.
+func newWrite(r *Request, sent *http.Request) (w *Write, areOptionsKnown bool) {
+	// A client asks for metadata by "as=PartialObjectMetadata".
+	isConverted := strings.Contains(sent.Header.Get("Accept"), "as=")
+	w = &Write{Request: *r, MetadataOnly: isConverted}
 	if !r.Deletes() {
 		return w, true
 	}
@@ -111,13 +126,18 @@ func (w *Write) readResponse(sent *http.Request, response *http.Response) {
 		w.Effect = Unclear
 	}
 
-	// Find out whether this write has made the version. For a patch, the response
-	// does not tell.
-	switch {
-	case w.Version == 0:
-	case w.Method == http.MethodPost:
+	if w.Version != 0 {
+		w.noteWhetherChanged(sent)
+	}
+}
+
+// noteWhetherChanged sets IsChange or IsNoOp, if the request shows whether this
+// write made the Version. A patch does not.
+func (w *Write) noteWhetherChanged(sent *http.Request) {
+	switch w.Method {
+	case http.MethodPost:
 		w.IsChange = w.Subresource == ""
-	case w.Method == http.MethodPut:
+	case http.MethodPut:
 		if precondition := sentVersion(sent); precondition != 0 {
 			w.IsNoOp = precondition == w.Version
 			w.IsChange = !w.IsNoOp
@@ -125,9 +145,9 @@ func (w *Write) readResponse(sent *http.Request, response *http.Response) {
 	}
 }
 
-// nameFromRequest gives a creation or binding without a usable response the
-// name in its request.
-func (w *Write) nameFromRequest(sent *http.Request) {
+// setNameFromRequest sets Key.Name and Sent from the body of the request, for a
+// creation or binding whose response did not name the object.
+func (w *Write) setNameFromRequest(sent *http.Request) {
 	if w.Method != http.MethodPost || w.Key.Name != "" {
 		return
 	}
@@ -174,6 +194,11 @@ func (w *Write) readObjectOrStatus(encoding wire.Encoding, raw []byte) {
 		return
 	}
 
+	w.readObject(object)
+}
+
+// readObject handles the object in a response, if it is the written one.
+func (w *Write) readObject(object *wire.Object) {
 	// The URL of a creation does not name the object.
 	if w.Key.Name == "" {
 		w.Key.Name = strings.Clone(object.Key().Name)
@@ -232,10 +257,13 @@ func (w *Write) effectOf(object *wire.Object) Effect {
 // IsBeingRemoved reports whether an object is terminating, and has neither
 // finalizers nor a grace period. The request that has made this state goes on
 // to remove the object, unless it is a Namespace.
-func IsBeingRemoved(o *wire.Object) bool {
-	object := o
+func IsBeingRemoved(object *wire.Object) bool {
+	if !object.Deleting() {
+		return false
+	}
+
 	var metadata metav1.PartialObjectMetadata
-	if !object.Deleting() || unmarshal(object.Encoding(), object.AppendBytes(nil), &metadata) != nil {
+	if unmarshal(object.Encoding(), object.AppendBytes(nil), &metadata) != nil {
 		return false
 	}
 
@@ -257,7 +285,8 @@ func (w *Write) noteEarlierState(before *wire.Object) {
 		// hide the object.
 		w.Version = max(w.Version, version)
 	case w.Version != 0 && version >= w.Version:
-		// The cache had this version before the request, so the write cannot have made it.
+		// The cache had this version before the request, so the write cannot have
+		// made it.
 		w.IsNoOp = true
 	}
 }
