@@ -10,7 +10,6 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
-	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -210,7 +209,7 @@ func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*wire.Object, e
 	narrowed := listwatch.New(watched.Client(), watched.Kind(), o)
 	version, err := narrowed.Fetch(ctx, func(object *wire.Object) {
 		if _, isWanted := objects[object.Key()]; isWanted {
-			object = protocol.Clone(object)
+			object = object.Clone()
 			objects[object.Key()] = object
 		}
 	})

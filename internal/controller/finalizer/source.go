@@ -277,7 +277,7 @@ func (s *source) fetch(ctx context.Context, known *wire.Object) (*wire.Object, e
 		case err != nil:
 			return nil, err
 		case object.UID() == known.UID():
-			return protocol.Clone(object), nil
+			return object.Clone(), nil
 		}
 	}
 }

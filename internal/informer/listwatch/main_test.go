@@ -105,7 +105,7 @@ func items(t testing.TB, source protocol.Source, o protocol.ListOptions) ([]*wir
 		if err != nil {
 			t.Fatal(err)
 		}
-		all = append(all, protocol.Clone(object))
+		all = append(all, object.Clone())
 	}
 }
 

@@ -89,10 +89,6 @@ const (
 	EventError    watch.EventType = "ERROR"
 )
 
-// Clone returns an object of a stream in a form that stays valid. It returns
-// any other object itself.
-func Clone(o *wire.Object) *wire.Object { return o.Clone() }
-
 // Event is one event of a Stream. Handlers get an informer.Event.
 type Event struct {
 	Type watch.EventType
