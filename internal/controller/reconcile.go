@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/gocampus/hark/internal/election"
@@ -182,64 +180,6 @@ func (r *Reconcile) readObject(ctx context.Context) {
 	}
 }
 
-// ResetTries makes a running reconcile the first try of its key. A layer calls
-// it when other work begins.
-func (c *Controller) ResetTries(r *Reconcile) {
-	c.queue.Forget(r.Key)
-	r.Tries = 1
-}
-
-// IsParked reports whether a key is parked.
-func (c *Controller) IsParked(k Key) bool { return c.pool.IsParked(k) }
-
-// IsRunning reports whether a key is being reconciled.
-func (c *Controller) IsRunning(k Key) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.running[k] != nil
-}
-
-// keysWithState returns the keys that the queue, the pool or a wait has. It may
-// have a key twice.
-func (c *Controller) keysWithState() []Key {
-	var keys []Key
-	waiting := c.queue.Snapshot()
-	for _, entry := range slices.Concat(waiting.Queued, waiting.Delayed, waiting.Processing) {
-		keys = append(keys, entry.Item)
-	}
-	for _, attempt := range c.pool.Parked() {
-		keys = append(keys, attempt.Item)
-	}
-
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	keys = slices.AppendSeq(keys, maps.Keys(c.expected))
-	keys = slices.AppendSeq(keys, maps.Keys(c.refusedSince))
-	return slices.AppendSeq(keys, maps.Keys(c.waits.byKey))
-}
-
-// Forget makes a key idle: it is neither dirty nor failing any more.
-func (c *Controller) Forget(k Key) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.forgetLocked(k)
-}
-
-// forgetLocked is Forget for a caller that holds mu.
-func (c *Controller) forgetLocked(k Key) {
-	if t := c.termOf(k); t != nil {
-		delete(t.deferred, k)
-	}
-
-	c.unfinishedAbsent.Delete(k)
-	c.dropped.Delete(k)
-	delete(c.expected, k)
-	delete(c.refusedSince, k)
-	c.queue.Remove(k)
-	c.observers.forget(k)
-	c.waits.forget(k)
-}
-
 // endReconcile cleans up after a reconcile, and reports it. The pool calls it
 // once it has decided what happens to the key.
 func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
@@ -293,35 +233,6 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 		c.options.AfterEnd(r)
 	}
 	c.observers.ended(r)
-}
-
-// maxParkedAbsent limits the parked keys without an object. They would otherwise
-// pile up, because a change that wakes them may never come.
-const maxParkedAbsent = 1000
-
-// limitParkedAbsent notes that a key without an object is parked. If there are
-// too many such keys, it forgets the oldest.
-func (c *Controller) limitParkedAbsent(k Key) {
-	c.mu.Lock()
-	c.parkedAbsent = slices.DeleteFunc(c.parkedAbsent, func(other Key) bool { return other == k })
-	c.parkedAbsent = append(c.parkedAbsent, k)
-	if len(c.parkedAbsent) <= maxParkedAbsent {
-		c.mu.Unlock()
-		return
-	}
-	oldest := c.parkedAbsent[0]
-	c.parkedAbsent = c.parkedAbsent[1:]
-	c.mu.Unlock()
-
-	// The key may have been woken, or have got an object, since it was noted.
-	if c.pool.IsParked(oldest) && c.Object(oldest) == nil {
-		c.queue.Forget(oldest)
-		c.observers.forget(oldest)
-		c.mu.Lock()
-		c.unfinishedAbsent.Delete(oldest)
-		delete(c.refusedSince, oldest)
-		c.mu.Unlock()
-	}
 }
 
 // withPlainKey returns a copy of an attempt whose item lacks the resource, as

@@ -2,13 +2,11 @@ package controller
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/election"
-	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 )
@@ -114,56 +112,6 @@ func (c *Controller) WorksOn(k Key) bool {
 	defer c.mu.Unlock()
 	t := c.termOf(k)
 	return t != nil && (t.state == open || t.state == closing)
-}
-
-// grant is the Lease of a shard, from its taking or late renewal until its loss
-// or release. Without Options.Replicas there is one grant, which is never lost.
-type grant struct {
-	lease *membership.Term // nil without Options.Replicas
-	ctx   context.Context  // ends when the Lease is lost, or by giveUp
-	done  chan struct{}    // closed when nothing runs under the grant any more
-	// giveUp ends the right to work as if the Lease were lost. It is nil without
-	// a lease.
-	giveUp context.CancelCauseFunc
-}
-
-// whyEnded returns the reason why a grant is no longer valid.
-func (g *grant) whyEnded() error {
-	if cause := context.Cause(g.ctx); errors.Is(cause, election.ErrHandedOver) {
-		return cause
-	}
-	return election.ErrLeaseLost
-}
-
-// valid reports whether reconciles may still run under the grant.
-func (g *grant) valid() bool {
-	if g.lease == nil {
-		return true
-	}
-	return g.lease.Valid() && g.ctx.Err() == nil
-}
-
-// ending returns a channel that is closed when the Elector wants to release the
-// Lease. Without a Lease it returns nil, which blocks for ever.
-func (g *grant) ending() <-chan struct{} {
-	if g.lease == nil {
-		return nil
-	}
-	return g.lease.Ending()
-}
-
-// lead passes a Lease from the Elector to runShard. The Elector releases the
-// Lease when lead returns.
-func (c *Controller) lead(ctx context.Context, lease *membership.Term) {
-	ctx, giveUp := context.WithCancelCause(ctx)
-	defer giveUp(election.ErrHandedOver)
-
-	g := &grant{lease: lease, ctx: ctx, giveUp: giveUp, done: make(chan struct{})}
-	select {
-	case c.grants[lease.Shard] <- g:
-		<-g.done
-	case <-c.stopping:
-	}
 }
 
 // runShard runs the terms of a shard, one after the other, until the controller
@@ -336,40 +284,6 @@ func (t *Term) setState(state termState) {
 	t.controller.mu.Lock()
 	defer t.controller.mu.Unlock()
 	t.state = state
-}
-
-// awaitEndOfGrant waits for a stop, a hand-over or the loss of the Lease. It
-// returns false for the loss.
-func (c *Controller) awaitEndOfGrant(g *grant) (clean bool) {
-	select {
-	case <-g.ending():
-	case <-c.stopping:
-	case <-g.ctx.Done():
-	}
-	return g.ctx.Err() == nil
-}
-
-// awaitNextGrant waits until this process gets a lost Lease back. It returns nil
-// if another process takes the Lease, or if the controller stops.
-func (c *Controller) awaitNextGrant(shard int) *grant {
-	elector := c.options.Replicas
-	for {
-		// Get the channel before the status, so that no change between them is
-		// missed.
-		changed := elector.StatusChanged()
-		status := elector.Status()
-		if holder := status.Leases[shard].Holder; holder != "" && holder != status.Identity {
-			return nil
-		}
-
-		select {
-		case g := <-c.grants[shard]:
-			return g
-		case <-c.stopping:
-			return nil
-		case <-changed:
-		}
-	}
 }
 
 // close lets no further reconcile start, and waits for the running ones. That

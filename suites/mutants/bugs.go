@@ -34,8 +34,8 @@ const (
 
 var bugs = []bug{
 	// The core.
-	{"deletion-ignored", core + "source.go", "e.Cause == watch.CauseInitial", "RIGHT || BUG && s.Primary && e.New == nil"},
-	{"change-in-backoff-dropped", core + "source.go", "e.Cause != watch.CauseResync", never},
+	{"deletion-ignored", core + "events.go", "e.Cause == watch.CauseInitial", "RIGHT || BUG && s.Primary && e.New == nil"},
+	{"change-in-backoff-dropped", core + "events.go", "e.Cause != watch.CauseResync", never},
 	{"handler-left-behind", core + "controller.go", "c.closeHandlers()", omit},
 	{"any-owner-wakes-only-first", "internal/manager/watch.go", "keys = c.appendOwner(keys, raw, owner)", "RIGHT\nif BUG { break }"},
 
@@ -54,8 +54,8 @@ var bugs = []bug{
 	{"assumed-write-replaced", informer + "relist.go", "w.notifyInOrder(changes, skipped)", "if BUG { skipped = nil }\nRIGHT"},
 
 	// The finalizer.
-	{"patch-without-version", finalizer + "source.go", `body, err := json.Marshal(`, "if BUG { delete(metadata, \"resourceVersion\") }\nRIGHT"},
-	{"requeue-completes-cleanup", finalizer + "finalizer.go", "result.RequeueAfter <= 0", always},
+	{"patch-without-version", finalizer + "requests.go", `body, err := json.Marshal(`, "if BUG { delete(metadata, \"resourceVersion\") }\nRIGHT"},
+	{"requeue-completes-cleanup", finalizer + "cleanup.go", "result.RequeueAfter <= 0", always},
 	{"unselected-is-cleaned-up", finalizer + "finalizer.go", "case current.Deleting():", "case current.Deleting(), BUG && r.Object == nil:"},
 	{"vanished-without-cleanup", finalizer + "finalizer.go", "if rec.cleanup != done {", "if !BUG && rec.cleanup != done {"},
 	{"unselected-deletion-missed", finalizer + "source.go", "!concerned", always},
@@ -63,7 +63,7 @@ var bugs = []bug{
 	{"needed-ignored", finalizer + "names.go", "f.options.Needed == nil", always},
 	{"filter-hides-need", finalizer + "names.go", "return isNeeded || err != nil", "if BUG && f.options.Needed != nil { return false }\nRIGHT"},
 	{"selected-only-watches-all", finalizer + "source.go", "!f.options.SelectedOnly", always},
-	{"selected-only-cleans-leaver", finalizer + "finalizer.go", "s.selection.SelectsByContent()", "RIGHT && !(BUG && f.options.SelectedOnly)"},
+	{"selected-only-cleans-leaver", finalizer + "cleanup.go", "s.selection.SelectsByContent()", "RIGHT && !(BUG && f.options.SelectedOnly)"},
 
 	// Tracked reads.
 	{"missing-object-not-tracked", core + "cached/cached.go", "record := k.Reads.RecordGet(r.Run, name)", "if _, err := Newest(ctx, k.Informers, r.readOf(name)); BUG && err != nil { return nil, err }\nRIGHT"},
@@ -99,7 +99,7 @@ var bugs = []bug{
 	{"own-object-waits-for-ever", core + "reconcile.go", "r.readObject(ctx)", "if BUG { r.readObject(context.Background()) } else { RIGHT }"},
 	{"list-waits-for-other-keys", informer + "writes_wait.go", "r.Reader == nil", always},
 	{"list-ignores-its-own-write", informer + "writes_wait.go", "r.Reader == p.Writer", never},
-	{"child-event-keeps-backoff", core + "source.go", "o.Author = workqueue.SelfOnChild", omit},
+	{"child-event-keeps-backoff", core + "enqueue.go", "o.Author = workqueue.SelfOnChild", omit},
 	{"other-form-not-awaited", core + "reconcile.go", "c.awaitOtherForms(r)", omit},
 
 	// Waits, stale caches and restores.
@@ -114,7 +114,7 @@ var bugs = []bug{
 	{"requeue-after-has-jitter", "internal/workqueue/verdict.go", "a.Next = limitDelay(a.Result.RequeueAfter)", "RIGHT\nif BUG { a.Next = q.addJitter(a.Next) }"},
 	{"pace-counts-other-writers", "internal/workqueue/queue.go", "q.request(e, q.prepareRequest(e, &o), now)", "if BUG && o.Class == Change && o.After == 0 && !o.RateLimited && e.failure == nil && !e.processing && !e.isWaiting { q.requestOwnChange(e, Self, now); return }\nRIGHT"},
 	{"parked-key-drops-own-patch", "internal/workqueue/own.go", "case author == Self:", "case author == Self, BUG && e.isParked():"},
-	{"batch-ignored", core + "source.go", "keys <= maxDirectKeys", always},
+	{"batch-ignored", core + "enqueue.go", "keys <= maxDirectKeys", always},
 	{"timer-not-moved", "internal/workqueue/timer.go", "q.timerDue <= due", always},
 	{"add-while-running-lost", "internal/workqueue/queue.go", "case afterDone:\n\t\tq.makeDue(e, now)", "case afterDone:\nif BUG { q.cancel(e) } else { q.makeDue(e, now) }"},
 	{"limit-has-no-timer", "internal/workqueue/timer.go", "due = min(due, max(q.token.due, 1))", omit},
@@ -132,8 +132,8 @@ var bugs = []bug{
 	// The scope.
 	{"reconcile-pins-no-part", core + "reconcile.go", "r.unpin = unpin", "if BUG { unpin(); unpin = func() {} }\nRIGHT"},
 	{"opened-part-queues-nothing", core + "scope.go", "c.enqueueListed(listed, telemetry.ReasonScope)", omit},
-	{"reference-to-part-forgotten", core + "source.go", "c.noteReferences(s, e, keys)", omit},
-	{"shard-kept-after-release", core + "scope.go", "l.Working || l.Holder == status.Identity", "RIGHT || BUG && l.Holder != \"\""},
+	{"reference-to-part-forgotten", core + "events.go", "c.noteReferences(s, e, keys)", omit},
+	{"shard-kept-after-release", core + "shards.go", "l.Working || l.Holder == status.Identity", "RIGHT || BUG && l.Holder != \"\""},
 	{"backlog-of-join-dropped", informer + "sink.go", "w.joins[namespace].keep(t, object)", omit},
 	{"floor-ignored", informer + "scope_step.go", "shared.setFloor(w.name, w.reached)", omit},
 	{"dropped-write-forgotten", informer + "scope_watcher.go", "w.setFloor(p.Key.Namespace, math.MaxUint64)", omit},

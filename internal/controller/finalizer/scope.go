@@ -2,10 +2,8 @@ package finalizer
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/resourcekey"
 )
 
 // PartOpened implements controller.ScopeListener. As at the beginning of a term,
@@ -22,15 +20,6 @@ func (f *Finalizer) PartOpened(p controller.Part) {
 		if f.core.WorksOn(k) && f.isOn(object) {
 			f.addRecord(k, record{object: object})
 		}
-	}
-}
-
-// addRecord is like setRecord, but keeps an earlier record.
-func (f *Finalizer) addRecord(k controller.Key, rec record) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if _, exists := f.records.Get(k); !exists {
-		f.records.Set(k, rec)
 	}
 }
 
@@ -66,28 +55,6 @@ func (f *Finalizer) PartLeft(p controller.Part) {
 	if len(left) > 0 {
 		f.options.OnLeftScope(left)
 	}
-}
-
-// keysIn returns the keys with records of a part, sorted.
-func (f *Finalizer) keysIn(p controller.Part) []controller.Key {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.records.In(p)
-}
-
-// keysWhere returns the keys with records that match, sorted.
-func (f *Finalizer) keysWhere(matches func(controller.Key) bool) []controller.Key {
-	f.mu.Lock()
-	var keys []controller.Key
-	for k := range f.records.All() {
-		keys = append(keys, k)
-	}
-	f.mu.Unlock()
-
-	// matches is called without the lock, because it may take the lock itself.
-	keys = slices.DeleteFunc(keys, func(k controller.Key) bool { return !matches(k) })
-	slices.SortFunc(keys, resourcekey.Compare)
-	return keys
 }
 
 var errLeftScope = errors.New("its namespace is no longer watched")

@@ -1,0 +1,66 @@
+package controller
+
+import (
+	"slices"
+	"time"
+
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/watch"
+)
+
+// CauseWithoutObject returns a cause that does not refer to an object.
+func CauseWithoutObject(reason telemetry.Reason) telemetry.Cause {
+	now := time.Now()
+	return telemetry.Cause{Reason: reason, Received: now, Queued: now}
+}
+
+// AppendCauses appends more to causes. Once there are maxCauses, it merges each
+// further one into the last. For example, updates of one object from version 8
+// to 9 and from 9 to 10 become one update from 8 to 10.
+func AppendCauses(causes []telemetry.Cause, more ...telemetry.Cause) []telemetry.Cause {
+	for _, next := range more {
+		if len(causes) < maxCauses {
+			causes = append(causes, next)
+			continue
+		}
+
+		last := &causes[maxCauses-1]
+		next.Merged += 1 + last.Merged
+		if continues(&next, last) {
+			next.Type = last.Type
+			next.Old = last.Old
+		}
+		*last = next
+	}
+	return causes
+}
+
+// continues reports whether a cause modifies the object of an earlier one.
+func continues(next, earlier *telemetry.Cause) bool {
+	if next.New == nil || earlier.New == nil {
+		return false
+	}
+	sameObject := next.Key == earlier.Key && *next.Kind == *earlier.Kind
+	return sameObject && next.Type == watch.EventModified
+}
+
+// MarkTried returns a copy of causes that says that a reconcile has failed for
+// them.
+func MarkTried(causes []telemetry.Cause) []telemetry.Cause {
+	tried := slices.Clone(causes) // observers may keep the original
+	for i := range tried {
+		tried[i].Tried = true
+	}
+	return tried
+}
+
+// causeBytes returns the total size of the old objects in causes.
+func causeBytes(causes []telemetry.Cause) int {
+	bytes := 0
+	for i := range causes {
+		if old := causes[i].Old; old != nil {
+			bytes += old.Size()
+		}
+	}
+	return bytes
+}

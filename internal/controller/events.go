@@ -1,0 +1,161 @@
+package controller
+
+import (
+	"context"
+	"fmt"
+	"runtime/debug"
+	"slices"
+
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+)
+
+// addHandler passes the events of a source to its Map.
+func (c *Controller) addHandler(s *Source) error {
+	if s.Map == nil {
+		return nil
+	}
+
+	kind := new(s.Selection.Kind())
+	handle := func(e informer.Event) {
+		// The kind changes if the server stops serving its version. Earlier causes
+		// still point to the old value, so it is not overwritten.
+		if current := s.Selection.Kind(); current != *kind {
+			kind = new(current)
+		}
+		c.handleEvent(s, kind, e)
+		if e.New == nil {
+			s.references.set(e.Key, nil)
+		}
+	}
+
+	var err error
+	s.handler, err = s.Informer.Handle(handle, informer.HandlerOptions{
+		Name:            c.options.Name,
+		MaxPending:      c.options.MaxPending,
+		Resync:          s.Resync,
+		OnMissedChanges: c.missedChangesHandler(s.Informer),
+	})
+	return err
+}
+
+// handleEvent makes the keys of an event dirty.
+func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e informer.Event) {
+	// Each term begins by queueing all objects, so initial events add nothing.
+	if e.Cause == watch.CauseInitial {
+		return // each term begins with all objects
+	}
+	if e.Cause == watch.CauseScope {
+		c.handleScopeEvent(s, telemetry.CauseOf(kind, e), e)
+		return
+	}
+
+	keys, err := c.mapEvent(s, kind, e)
+	cause := telemetry.CauseOf(kind, e)
+	if s.Primary && len(keys) == 0 {
+		c.ReportFiltered(cause)
+
+		// The object's part may be about to leave the scope. A deleted object gets
+		// no event then, so its key must be forgotten here.
+		if e.New == nil {
+			c.ForgetIfOutside(Key{s.resource, e.Key})
+		}
+	}
+	if s.reportsChanges {
+		c.ReportChange(cause)
+	}
+
+	cause.Read = s.Read
+	batch := BatchOf(cause, len(keys))
+	for _, k := range keys {
+		switch {
+		case e.Cause != watch.CauseResync:
+			if author, isDecided := c.authorOf(k, cause); isDecided {
+				c.EnqueueChange(k, cause, author, batch)
+			}
+		case !c.mayBeFailing(k):
+			// A resync must neither end a backoff nor wake a parked key.
+			c.enqueue(k, cause, ResyncOptions(s.Resync))
+		}
+	}
+
+	c.handleMappingError(s, e, err)
+}
+
+func (c *Controller) authorOf(
+	k Key, cause telemetry.Cause,
+) (author workqueue.Author, isDecided bool) {
+	if c.options.AuthorOf == nil {
+		return workqueue.Other, true
+	}
+	return c.options.AuthorOf(k, cause)
+}
+
+// mayBeFailing reports whether the last reconcile of a key has failed, or the
+// running one still may.
+func (c *Controller) mayBeFailing(k Key) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_, failed := c.pool.Failure(k)
+	return failed || c.running[k] != nil
+}
+
+// mapEvent returns the keys of an event that the controller covers. After an
+// error they are incomplete.
+func (c *Controller) mapEvent(s *Source, kind *kube.Kind, e informer.Event) ([]Key, error) {
+	var keys []Key
+	err := Protect(kind, e.Key, func() error {
+		var err error
+		keys, err = s.Map(kind, e)
+		return err
+	})
+
+	// Note the references before the keys outside the scope are removed, because
+	// they are needed when the parts of those keys open.
+	c.noteReferences(s, e, keys)
+	keys = slices.DeleteFunc(keys, func(k Key) bool { return !c.Covers(k) })
+	c.expectInOtherForms(s, e, keys...)
+	return keys, err
+}
+
+// Protect calls a function of the user for an object. It returns a panic as an
+// error. The error names the object.
+func Protect(kind *kube.Kind, k watch.Key, f func() error) (err error) {
+	defer func() {
+		if value := recover(); value != nil {
+			err = fmt.Errorf("panic: %v\n%s", value, debug.Stack())
+		}
+		if err != nil {
+			err = fmt.Errorf("%s %s: %w", kind.GVK.Kind, k, err)
+		}
+	}()
+	return f()
+}
+
+// flushHandlers waits until the handlers of some sources have handled the
+// changes that are in the stores.
+func flushHandlers(ctx context.Context, sources []*Source) error {
+	for _, s := range sources {
+		if s.handler == nil {
+			continue
+		}
+		if err := s.handler.Flush(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// closeHandlers removes the handlers, and waits for their last calls.
+func (c *Controller) closeHandlers() {
+	for _, s := range c.allSources() {
+		s.stopNotifying()
+		if s.handler != nil {
+			s.handler.Close()
+			<-s.handler.Done()
+		}
+	}
+}

@@ -1,0 +1,129 @@
+package finalizer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/reflector/protocol"
+	"github.com/gocampus/hark/watch"
+)
+
+// requestTimeout limits each request. It is longer than the API server's own limit.
+const requestTimeout = 2 * time.Minute
+
+// errChanged says that the server has a newer state of an object, or none.
+var errChanged = errors.New("the object has changed")
+
+var errNoEffect = errors.New(
+	"the server has ignored the patch: check for a mutating webhook that changes finalizers")
+
+// patch changes the finalizers of exactly this version of an object. If the
+// server has another version, the error wraps errChanged.
+func (s *source) patch(ctx context.Context, o *wire.Object, change func([]string) []string) error {
+	names, err := finalizersOf(o)
+	if err != nil {
+		return err
+	}
+	names = change(names)
+
+	// A merge patch replaces the whole list. The UID and the resourceVersion keep
+	// it from overwriting finalizers that others have changed meanwhile.
+	metadata := map[string]any{
+		"uid":             o.UID(),
+		"resourceVersion": o.ResourceVersion(),
+		"finalizers":      names,
+	}
+	body, err := json.Marshal(map[string]any{"metadata": metadata})
+	if err != nil {
+		return err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	objects := s.writer.Resource(s.selection.Kind().GVR).Namespace(o.Key().Namespace)
+	options := metav1.PatchOptions{FieldManager: "hark-finalizer"}
+	patched, err := objects.Patch(ctx, o.Key().Name, types.MergePatchType, body, options)
+	switch {
+	case apierrors.IsConflict(err), apierrors.IsNotFound(err):
+		return fmt.Errorf("%w: %w", errChanged, err)
+	case err != nil:
+		return err
+	}
+
+	// A webhook may have undone the patch. It has worked if applying the change
+	// once more would make no difference.
+	stored := patched.GetFinalizers()
+	changedAgain := change(slices.Clone(stored))
+	if sets.New(stored...).Equal(sets.New(changedAgain...)) {
+		return nil
+	}
+
+	// Some servers answer the removal of the last finalizer with the old state.
+	mayBeOld := len(names) == 0 && patched.GetResourceVersion() == o.ResourceVersion()
+	if mayBeOld && s.hasChanged(ctx, o) {
+		return nil // some servers answer the removal of the last finalizer with the old state
+	}
+	return errNoEffect
+}
+
+// hasChanged reports whether the server confirms a newer state of an object, or
+// none. A webhook or a proxy can answer a patch like a conflict too, and then no
+// event follows.
+func (s *source) hasChanged(ctx context.Context, known *wire.Object) bool {
+	current, err := s.fetch(ctx, known)
+	if err != nil {
+		return false
+	}
+	return current == nil || current.ResourceVersion() != known.ResourceVersion()
+}
+
+// fetch returns the server's current state of an object, or nil if no object has
+// its name and UID. It lists by name, so that it needs no permission to get. It
+// fails while the server does not serve the kind, because the object may exist
+// all the same.
+func (s *source) fetch(ctx context.Context, known *wire.Object) (*wire.Object, error) {
+	o := s.selection.Options()
+	o.Namespace = known.Key().Namespace
+	o.LabelSelector = ""
+	o.FieldSelector = selectName(known.Key().Name)
+
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	byName := listwatch.NewUnlimited(s.selection.Client(), s.selection.Kind(), o)
+	list, err := byName.List(ctx, protocol.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	defer list.Close()
+
+	for {
+		object, err := list.Next()
+		switch {
+		case err == io.EOF:
+			return nil, nil
+		case err != nil:
+			return nil, err
+		case object.UID() == known.UID():
+			return object.Clone(), nil
+		}
+	}
+}
+
+// isKindMissing reports whether fetch has failed because the server does not
+// serve the kind.
+func isKindMissing(err error) bool {
+	failure, ok := errors.AsType[*watch.Error](err)
+	return ok && failure.Type == watch.ErrorNotFound
+}

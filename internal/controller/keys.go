@@ -1,0 +1,112 @@
+package controller
+
+import (
+	"iter"
+	"maps"
+	"slices"
+)
+
+// IsParked reports whether a key is parked.
+func (c *Controller) IsParked(k Key) bool { return c.pool.IsParked(k) }
+
+// IsRunning reports whether a key is being reconciled.
+func (c *Controller) IsRunning(k Key) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.running[k] != nil
+}
+
+// ResetTries makes a running reconcile the first try of its key. A layer calls
+// it when other work begins.
+func (c *Controller) ResetTries(r *Reconcile) {
+	c.queue.Forget(r.Key)
+	r.Tries = 1
+}
+
+// keysWithState returns the keys that the queue, the pool or a wait has. It may
+// have a key twice.
+func (c *Controller) keysWithState() []Key {
+	var keys []Key
+	waiting := c.queue.Snapshot()
+	for _, entry := range slices.Concat(waiting.Queued, waiting.Delayed, waiting.Processing) {
+		keys = append(keys, entry.Item)
+	}
+	for _, attempt := range c.pool.Parked() {
+		keys = append(keys, attempt.Item)
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	keys = slices.AppendSeq(keys, maps.Keys(c.expected))
+	keys = slices.AppendSeq(keys, maps.Keys(c.refusedSince))
+	return slices.AppendSeq(keys, maps.Keys(c.waits.byKey))
+}
+
+// Forget makes a key idle: it is neither dirty nor failing any more.
+func (c *Controller) Forget(k Key) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.forgetLocked(k)
+}
+
+// forgetLocked is Forget for a caller that holds mu.
+func (c *Controller) forgetLocked(k Key) {
+	if t := c.termOf(k); t != nil {
+		delete(t.deferred, k)
+	}
+
+	c.unfinishedAbsent.Delete(k)
+	c.dropped.Delete(k)
+	delete(c.expected, k)
+	delete(c.refusedSince, k)
+	c.queue.Remove(k)
+	c.observers.forget(k)
+	c.waits.forget(k)
+}
+
+// maxParkedAbsent limits the parked keys without an object. They would otherwise
+// pile up, because a change that wakes them may never come.
+const maxParkedAbsent = 1000
+
+// limitParkedAbsent notes that a key without an object is parked. If there are
+// too many such keys, it forgets the oldest.
+func (c *Controller) limitParkedAbsent(k Key) {
+	c.mu.Lock()
+	c.parkedAbsent = slices.DeleteFunc(c.parkedAbsent, func(other Key) bool { return other == k })
+	c.parkedAbsent = append(c.parkedAbsent, k)
+	if len(c.parkedAbsent) <= maxParkedAbsent {
+		c.mu.Unlock()
+		return
+	}
+	oldest := c.parkedAbsent[0]
+	c.parkedAbsent = c.parkedAbsent[1:]
+	c.mu.Unlock()
+
+	// The key may have been woken, or have got an object, since it was noted.
+	if c.pool.IsParked(oldest) && c.Object(oldest) == nil {
+		c.queue.Forget(oldest)
+		c.observers.forget(oldest)
+		c.mu.Lock()
+		c.unfinishedAbsent.Delete(oldest)
+		delete(c.refusedSince, oldest)
+		c.mu.Unlock()
+	}
+}
+
+// NamesByNamespace iterates over the namespaces of sorted keys, each with the
+// names of its keys.
+func NamesByNamespace(keys []Key) iter.Seq2[string, []string] {
+	return func(yield func(string, []string) bool) {
+		var names []string
+		for at, k := range keys {
+			names = append(names, k.Name)
+			if at+1 < len(keys) && keys[at+1].Namespace == k.Namespace {
+				continue
+			}
+			if !yield(k.Namespace, names) {
+				return
+			}
+			names = nil
+		}
+	}
+}
