@@ -15,7 +15,7 @@ type Key struct {
 	watch.Key
 }
 
-// String returns pods/default/web, or nodes/node-1.
+// String returns the key in the form "pods/default/web" or "nodes/node-1".
 func (k Key) String() string { return k.Resource + "/" + k.Key.String() }
 
 // Compare orders keys by resource, namespace and name.

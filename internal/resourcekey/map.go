@@ -12,7 +12,7 @@ import (
 // is not safe for concurrent use.
 type Map[V any] struct {
 	byNamespace map[string]map[Key]V // no inner map is empty
-	size        int
+	size        int                  // the total length of the inner maps
 }
 
 // Get returns the value of a key, and whether it has one.
@@ -24,7 +24,7 @@ func (m *Map[V]) Get(k Key) (V, bool) {
 // At returns the value of a key, or the zero value.
 func (m *Map[V]) At(k Key) V { return m.byNamespace[k.Namespace][k] }
 
-// Set gives a key a value.
+// Set adds or replaces the value of a key.
 func (m *Map[V]) Set(k Key, value V) {
 	if m.byNamespace == nil {
 		m.byNamespace = map[string]map[Key]V{}
@@ -43,7 +43,7 @@ func (m *Map[V]) Set(k Key, value V) {
 	m.size += len(values) - before
 }
 
-// Delete removes a key. It may be called while All runs.
+// Delete removes a key. It may be called during an iteration over All.
 func (m *Map[V]) Delete(k Key) {
 	values := m.byNamespace[k.Namespace]
 	before := len(values)
