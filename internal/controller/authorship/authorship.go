@@ -1,5 +1,6 @@
 // Package authorship recognizes the events that a key's own reconciles may have
-// caused. It is a layer above the controller.
+// caused, so that, for example, writing the status after an error does not end
+// the key's backoff. It wraps the controller's Reconcile.
 //
 // The context of a reconcile carries a writes.Recorder, which learns the object
 // and the version of each write from its response. An event with that version is
@@ -37,17 +38,19 @@ import (
 // count as those of others.
 const maxUndecided = 1024
 
-// Tracker has the recent writes of all reconciles. It is safe for concurrent use.
+// Tracker remembers the recent writes of all reconciles. It is safe for
+// concurrent use.
 type Tracker struct {
 	decided func(controller.Key, telemetry.Cause, workqueue.Author)
 	seed    maphash.Seed
-	// expected has the hash of each change that a write has made or may have. An
-	// event that comes after its entry has expired counts as another writer's,
-	// and so wakes the key once.
+
+	// expected holds the author of each change that a write made or may have
+	// made, by the hash of the change. An event that arrives after its entry has
+	// expired counts as another writer's, and so wakes the key once.
 	expected expiring.Map[uint64, workqueue.Author]
 
 	mu sync.Mutex
-	// writing has the running reconciles that wait for a response.
+	// writing holds the running reconciles that wait for a response.
 	writing map[controller.Key]*reconcile
 }
 
@@ -64,6 +67,7 @@ type change struct {
 	uid     string
 }
 
+// deletionStep tells the events of one deletion apart. Zero means no deletion.
 type deletionStep uint8
 
 const (
@@ -79,12 +83,13 @@ type reconcile struct {
 	tracker *Tracker
 	key     controller.Key
 	id      any // controller.Reconcile.ID
+
 	// hasEnded is set when Reconcile has returned. Later writes with its context
 	// are not its own.
 	hasEnded bool
-	// sending has the requests without a response.
+	// sending holds the requests without a response.
 	sending []*writes.Request
-	// undecided has the events that one of these requests may have caused. An
+	// undecided holds the events that one of these requests may have caused. An
 	// event can overtake the response.
 	undecided []telemetry.Cause
 }
@@ -176,6 +181,7 @@ func (t *Tracker) expect(writer controller.Key, w *writes.Write) {
 		t.set(written.atStep(begin, w.UID), workqueue.Self)
 		t.set(written.atStep(removal, w.UID), workqueue.Self)
 	case w.Deletes():
+		// Another writer may have begun the deletion first.
 		t.set(written.atStep(begin, w.UID), workqueue.PerhapsSelf)
 		for _, item := range w.Items {
 			written.object = item.Key()
@@ -199,10 +205,12 @@ func (c change) atStep(step deletionStep, uid string) change {
 	return c
 }
 
+// set records the author of a change.
 func (t *Tracker) set(c change, author workqueue.Author) {
 	t.expected.Set(maphash.Comparable(t.seed, c), author)
 }
 
+// get returns the recorded author of a change, or workqueue.Other.
 func (t *Tracker) get(c change) workqueue.Author {
 	author, _ := t.expected.Get(maphash.Comparable(t.seed, c))
 	return author
@@ -221,7 +229,7 @@ func (t *Tracker) AuthorOf(
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if author := t.lookUp(k, &cause); author != workqueue.Other {
+	if author := t.attribute(k, &cause); author != workqueue.Other {
 		return author, true
 	}
 
@@ -238,9 +246,13 @@ func (t *Tracker) AuthorOf(
 	return workqueue.Other, false
 }
 
-// lookUp returns the author that expect has recorded for an event, or Other.
-// It may also record a removal.
-func (t *Tracker) lookUp(k controller.Key, cause *telemetry.Cause) workqueue.Author {
+// attribute returns the author that expect recorded for an event, or Other. If
+// the event begins a deletion that the server completes by itself, attribute
+// also records the same author for the coming removal.
+//
+// If several records match, the most certain one wins: Other < PerhapsSelf <
+// Self.
+func (t *Tracker) attribute(k controller.Key, cause *telemetry.Cause) workqueue.Author {
 	object := cause.New
 	if object == nil {
 		object = cause.Old
@@ -251,16 +263,13 @@ func (t *Tracker) lookUp(k controller.Key, cause *telemetry.Cause) workqueue.Aut
 
 	seen := change{writer: k, resource: cause.Kind.GVR.GroupResource(), object: cause.Key}
 	author := t.get(seen.atVersion(object.Version().Number()))
-	isRemoval := cause.New == nil
-	if isRemoval {
+	if isRemoval := cause.New == nil; isRemoval {
 		author = max(author, t.get(seen.atStep(removal, object.UID())))
 	}
 
 	// A delete request explains only the first step of a deletion. The removal of
 	// an object that was already terminating is the work of others.
-	becomesTerminating := !isRemoval && cause.Old != nil && !cause.Old.Deleting() && object.Deleting()
-	goesAtOnce := isRemoval && !object.Deleting()
-	if !becomesTerminating && !goesAtOnce {
+	if !beginsDeletion(cause) {
 		return author
 	}
 	deleter := max(t.get(seen.atStep(begin, object.UID())), t.get(seen.atStep(begin, "")))
@@ -272,7 +281,17 @@ func (t *Tracker) lookUp(k controller.Key, cause *telemetry.Cause) workqueue.Aut
 	return max(author, deleter)
 }
 
-// mayCause reports whether a request may write the object of an event.
+// beginsDeletion reports whether an event removes an object that was not
+// terminating, or makes it terminating.
+func beginsDeletion(cause *telemetry.Cause) bool {
+	if cause.Old == nil || cause.Old.Deleting() {
+		return false
+	}
+	return cause.New == nil || cause.New.Deleting()
+}
+
+// mayCause reports whether a request may write the object of an event. A
+// request without a name may write any object of its resource and namespace.
 func mayCause(r *writes.Request, cause *telemetry.Cause) bool {
 	isSameResource := r.Resource.GroupResource() == cause.Kind.GVR.GroupResource()
 	if !isSameResource || r.Key.Namespace != cause.Key.Namespace {
