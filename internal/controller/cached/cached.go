@@ -1,7 +1,11 @@
 // Package cached reads the objects of one kind from its informers, without
-// decoding them. It joins what a read needs: several informers with overlapping
-// selections, the wait for own writes, the tracking of reads, and objects on
-// demand. hark.Cache gives the results a Go type.
+// decoding them. hark.Cache calls it, and gives the results a Go type.
+//
+// A read records itself, so that a later change can requeue the reader, and
+// waits until the cache shows the process's own writes. It then merges the
+// answers of the informers, whose selections may overlap. If the kind is cached
+// on demand, it finally gets the content of the objects, from the server if
+// necessary.
 package cached
 
 import (
@@ -21,34 +25,41 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Kind has the informers of one kind. Its fields do not change, so it is safe
+// Kind holds the informers of one kind. Its fields do not change, so it is safe
 // for concurrent use.
 type Kind struct {
 	Kind      *kube.Kind
 	Informers []*factory.Shared // at least one; their selections may overlap
 	// Reads records the reads. It may be nil, unless OnDemand is set.
 	Reads *reads.Kind
-	// OnDemand says that an informer has only the identities of its objects.
+	// OnDemand says that an informer caches only which objects exist, and that
+	// their content is fetched when it is read.
 	OnDemand bool
 }
 
-// Reader says who reads.
+// Reader describes the caller of a read, which determines how long the read
+// waits and whether it is recorded.
 type Reader struct {
-	// Read has the options of its reads, without a key.
+	// Read holds the options of its reads, without a key.
 	Read informer.Read
 	// Run records the reads of a reconcile.
 	Run reads.Run
 }
 
-// Program and Mapping are the readers outside of a reconcile. Mapping takes the
-// cache as it is, because waiting would hold up the events.
+// The readers outside of a reconcile.
 var (
+	// Program is any goroutine of the program. It holds up no worker, so it can
+	// afford to wait.
 	Program = Reader{
 		Read: informer.Read{Timeout: factory.ReadTimeout, AsksServer: true, Partial: true},
 	}
+
+	// Mapping is a function that maps events to keys. It takes the cache as it
+	// is, because waiting would hold up the events.
 	Mapping = Reader{Read: informer.Read{AsIs: true, Partial: true}}
 )
 
+// readOf returns the options for reading a key.
 func (r Reader) readOf(k watch.Key) informer.Read {
 	r.Read.Key = k
 	return r.Read
@@ -93,7 +104,7 @@ func Newest(
 		case err == nil && isNewer(o, newest):
 			newest = o
 		case err != nil:
-			failure = moreTelling(failure, err)
+			failure = moreInformative(failure, err)
 		}
 	}
 
@@ -111,28 +122,43 @@ func mayHaveNewer(err error) bool {
 	return ok && notYet.Reason != watch.NotSynced
 }
 
-// moreTelling returns the error of Get that says more about an object. a may be
-// nil.
-func moreTelling(a, b error) error {
-	rank := func(err error) int {
-		isNotFound := apierrors.IsNotFound(err)
-		switch isOutside := errors.Is(err, informer.ErrOutsideSelection); {
-		case err == nil:
-			return 0
-		case isOutside && !isNotFound: // the key is not watched
-			return 1
-		case isOutside: // it is absent, or a selector leaves it out
-			return 2
-		case !isNotFound: // the answer will be known later
-			return 3
-		}
-		return 4
-	}
-
-	if rank(b) > rank(a) {
+// moreInformative returns whichever of two errors of Get says more about an
+// object, or a if they say as much. a may be nil.
+func moreInformative(a, b error) error {
+	if knowledgeOf(b) > knowledgeOf(a) {
 		return b
 	}
 	return a
+}
+
+// knowledge is what an informer knows about an object that it did not return.
+// Greater values say more.
+type knowledge int
+
+const (
+	notAsked           knowledge = iota // there is no error yet
+	notWatched                          // the informer does not watch the key
+	absentOrUnselected                  // a selector may leave the object out
+	knownLater                          // the informer cannot answer yet
+	absent                              // the object does not exist
+)
+
+// knowledgeOf classifies an error of Get.
+func knowledgeOf(err error) knowledge {
+	isNotFound := apierrors.IsNotFound(err)
+	isOutside := errors.Is(err, informer.ErrOutsideSelection)
+	switch {
+	case err == nil:
+		return notAsked
+	case isOutside && !isNotFound:
+		return notWatched
+	case isOutside:
+		return absentOrUnselected
+	case !isNotFound:
+		return knownLater
+	default:
+		return absent
+	}
 }
 
 // isNewer reports whether o is newer than another object, which may be nil.
@@ -144,6 +170,8 @@ func isNewer(o, than *wire.Object) bool {
 func (k *Kind) getOnDemand(
 	ctx context.Context, r Reader, record reads.Record, name watch.Key,
 ) (*wire.Object, error) {
+	// Get has already waited for the cache. Read as Mapping, which only keeps the
+	// namespace from leaving the informers.
 	end, err := k.beginRead(ctx, Mapping, name.Namespace)
 	if err != nil {
 		return nil, err
@@ -161,7 +189,7 @@ func (k *Kind) getOnDemand(
 
 	// The object has gone, or has left the selections, since the informer saw it.
 	for _, i := range k.Informers {
-		err = moreTelling(err, i.AbsenceError(name))
+		err = moreInformative(err, i.AbsenceError(name))
 	}
 	return nil, err
 }

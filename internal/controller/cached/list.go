@@ -59,14 +59,14 @@ func (k *Kind) CoversNamespace(namespace string) bool {
 // find returns the objects that match, each once, and the first error of an index.
 func (k *Kind) find(q *reads.Query) (found []*wire.Object, failure error) {
 	// An object can be found twice: in overlapping informers, or as unindexed for
-	// several fields. Only then does places record its position in found.
+	// several fields. Only then does positions record its index in found.
 	mayRepeat := len(k.Informers) > 1 || len(q.Fields) > 1
-	places := map[watch.Key]int{} // in found
+	positions := map[watch.Key]int{}
 	add := func(object *wire.Object) {
-		switch at, known := places[object.Key()]; {
-		case !known:
+		switch at, isDuplicate := positions[object.Key()]; {
+		case !isDuplicate:
 			if mayRepeat {
-				places[object.Key()] = len(found)
+				positions[object.Key()] = len(found)
 			}
 			found = append(found, object)
 		case isNewer(object, found[at]):
@@ -85,7 +85,7 @@ func (k *Kind) find(q *reads.Query) (found []*wire.Object, failure error) {
 		// one by one, which may fail again.
 		for _, f := range q.Fields {
 			for object := range i.Informer.Store().Unindexed(f.Index.ID) {
-				matches, err := q.Matches(object) // the function may fail again
+				matches, err := q.Matches(object)
 				failure = cmp.Or(failure, err)
 				if matches {
 					add(object)
@@ -96,8 +96,8 @@ func (k *Kind) find(q *reads.Query) (found []*wire.Object, failure error) {
 	return found, failure
 }
 
-// listOnDemand returns the content of the objects that a query has found, if
-// that still matches.
+// listOnDemand completes the objects that a query found in an informer that
+// does not cache their content. It returns those that still match.
 func (k *Kind) listOnDemand(
 	ctx context.Context, record reads.Record, q *reads.Query, found []*wire.Object,
 ) ([]*wire.Object, error) {
@@ -126,22 +126,24 @@ func (k *Kind) beginRead(ctx context.Context, r Reader, namespace string) (end f
 
 	var ends []func()
 	end = func() {
-		for _, end := range ends {
-			end()
+		for _, endOne := range ends {
+			endOne()
 		}
 	}
 
+	// A namespace that is outside the scope of one informer is an error only if
+	// no other informer has it.
 	var outside error
 	for _, i := range k.Informers {
 		if namespace != "" && !i.Source.CoversNamespace(namespace) {
 			continue
 		}
-		one, err := r.beginRead(ctx, i, namespace)
+		endOne, err := r.beginRead(ctx, i, namespace)
 		switch {
 		case err == nil:
-			ends = append(ends, one)
+			ends = append(ends, endOne)
 		case errors.As(err, new(*informer.OutsideScopeError)):
-			outside = err // another informer may have the namespace
+			outside = err
 		default:
 			end()
 			return nil, err
@@ -162,8 +164,9 @@ func (r Reader) beginRead(
 ) (end func(), err error) {
 	needsAll := namespace == "" && i.Source.Namespaced() && !r.Read.Partial
 	if needsAll && i.IsSharded() {
-		return nil, fmt.Errorf("%w: this process has only the namespaces of its shards; add hark.InNamespace, or use Watch.InNamespaces",
-			informer.ErrOutsideSelection)
+		const advice = "this process has only the namespaces of its shards; " +
+			"add hark.InNamespace, or use Watch.InNamespaces"
+		return nil, fmt.Errorf("%w: %s", informer.ErrOutsideSelection, advice)
 	}
 	return i.BeginRead(ctx, r.readOf(watch.Key{Namespace: namespace}))
 }
