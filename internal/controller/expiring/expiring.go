@@ -1,5 +1,5 @@
-// Package expiring has a map whose entries expire, for facts that matter only
-// for a short time.
+// Package expiring provides a map whose entries expire, for facts that matter
+// only for a short time.
 package expiring
 
 import (
@@ -12,17 +12,17 @@ import (
 const Lifetime = time.Minute
 
 // Map forgets each entry some time after it was last set. The zero value is
-// ready to use. It is safe for concurrent use, and has a timer only while it has
-// entries.
+// ready to use. It is safe for concurrent use, and needs no closing, because its
+// timer stops when all entries have expired.
 //
 // Entries expire in generations, so that they need no timestamps. If a is set at
 // 0:00 and b at 0:50, both become old at 1:00, and are dropped at 2:00.
 type Map[K comparable, V any] struct {
 	mu sync.Mutex
-	// newer has the entries since the last call of age, and older those of the
-	// period before.
+	// newer holds the entries set since the last call of age, and older those of
+	// the period before. If a key is in both, newer wins.
 	newer, older map[K]V
-	timer        *time.Timer // nil if both are empty
+	timer        *time.Timer // nil if both maps are nil
 }
 
 // Get returns the value of a key, and whether it has one.
