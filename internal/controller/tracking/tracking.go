@@ -24,7 +24,9 @@ func NewTracker(c *controller.Controller) *reads.Tracker {
 	return tracker
 }
 
-// listener implements controller.TermListener and controller.ScopeListener.
+// listener forgets the reads of keys when this process stops leading their
+// shard, or watching their namespace. It implements controller.TermListener and
+// controller.ScopeListener.
 type listener struct{ tracker *reads.Tracker }
 
 func (l listener) TermBegins(context.Context, *controller.Term) {}
@@ -38,7 +40,7 @@ func (l listener) PartLeft(p controller.Part) { l.tracker.ForgetPart(p) }
 // a kind to the keys that have read the object. The filter passes is called
 // only for events that have such keys. form becomes Source.Form.
 func Source(
-	k *reads.Kind, form *kube.Kind, i *factory.Shared,
+	tracked *reads.Kind, form *kube.Kind, shared *factory.Shared,
 	passes func(*kube.Kind, informer.Event) bool,
 ) *controller.Source {
 	mapReaders := func(kind *kube.Kind, e informer.Event) ([]controller.Key, error) {
@@ -46,13 +48,14 @@ func Source(
 		if e.Cause == watch.CauseInitial {
 			return nil, nil
 		}
-		k.DropOutdated(e.Key)
+		tracked.DropOutdated(e.Key)
 
-		// If the fields of a view have not changed, readers see the same object as
-		// before. It may still have entered or left their lists.
-		findKeys := k.Readers
+		// A view caches only some fields of an object. If none of them changed,
+		// readers see the same object as before, but it may still have entered or
+		// left their lists.
+		findKeys := tracked.Readers
 		if factory.KeepsView(e) && e.New.Deleting() == e.Old.Deleting() {
-			findKeys = k.ReadersOfChangedLists
+			findKeys = tracked.ReadersOfChangedLists
 		}
 		keys, err := findKeys(e)
 		if len(keys) == 0 || !passes(kind, e) {
@@ -62,8 +65,13 @@ func Source(
 	}
 
 	return &controller.Source{
-		Informer: i.Informer, Selection: i.Source, Map: mapReaders, Read: true, IsDispensable: true,
-		Form: form, Expect: i.ExpectEvent,
+		Informer:      shared.Informer,
+		Selection:     shared.Source,
+		Map:           mapReaders,
+		Read:          true,
+		IsDispensable: true,
+		Form:          form,
+		Expect:        shared.ExpectEvent,
 	}
 }
 
