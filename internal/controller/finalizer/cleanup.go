@@ -3,7 +3,6 @@ package finalizer
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/gocampus/hark/internal/controller"
@@ -12,61 +11,65 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
-// finalize handles a terminating object. A deletion cannot be undone, so a cache
-// that shows it is right.
+// There are two ways to a clean-up. Usually the object is terminating, and the
+// finalizer keeps it until finalize is done. If it has vanished despite the
+// finalizer, cleanUpVanished works from its record: the last state of it that
+// this process remembers.
+
+// finalize cleans up a terminating object, and then removes the finalizer. It
+// need not ask the server whether the object is really terminating, because a
+// deletion cannot be undone.
 func (f *Finalizer) finalize(
 	ctx context.Context, r *controller.Reconcile, object *wire.Object,
 ) (workqueue.Result, error) {
 	s := f.sourceOf(r.Key)
-	rec, known := f.recordOf(r.Key)
+	rec, isRecorded := f.recordOf(r.Key)
 	hasFinalizer := f.isOn(object)
-	needsCleanup := rec.cleanup != done && (known || hasFinalizer)
-	if !needsCleanup && !hasFinalizer {
+	if !isRecorded && !hasFinalizer {
 		return skip()
 	}
 
-	if needsCleanup {
-		// The object is not selected, so the cache has only its metadata.
-		if r.Object == nil {
-			whole, err := s.fetch(ctx, object)
-			if err != nil {
-				return workqueue.Result{}, &controller.RequestError{
-					Err: fmt.Errorf("read the object for its clean-up: %w", err),
-				}
-			}
-			if whole == nil {
-				// The object has gone, and the event of that will queue the key.
-				return skip()
-			}
-			object = whole
-			hasFinalizer = f.isOn(whole)
-			if !known && !hasFinalizer {
-				return skip()
-			}
+	// The record says when the clean-up is complete, so that after a failed patch
+	// only the patch is repeated.
+	if rec.cleanup == done {
+		if !hasFinalizer {
+			return skip()
 		}
-
-		rec.object = object
-		if !hasFinalizer && rec.unprotected.IsZero() {
-			rec.unprotected = time.Now()
-		}
-		if result, err := f.cleanUp(ctx, r, rec); !isComplete(result, err) {
-			return result, err
-		}
-	}
-
-	// The clean-up is complete. The record says so, and therefore a failure here
-	// repeats only the patch.
-	if hasFinalizer {
 		if err := f.remove(ctx, s, object); err != nil {
-			return workqueue.Result{}, &controller.RequestError{
-				Err: fmt.Errorf("remove finalizer %s: %w", f.options.Name, err),
-			}
+			return workqueue.Result{}, err
 		}
-	}
-	if !needsCleanup {
 		return skip()
 	}
-	return workqueue.Result{}, nil
+
+	// If the object is not selected, the cache holds only its metadata.
+	if r.Object == nil {
+		whole, err := s.fetch(ctx, object)
+		if err != nil {
+			return workqueue.Result{}, requestErrorf("read the object for its clean-up: %w", err)
+		}
+		if whole == nil {
+			// The object is gone, and the event of that will queue the key.
+			return skip()
+		}
+		object = whole
+		hasFinalizer = f.isOn(whole)
+		if !isRecorded && !hasFinalizer {
+			return skip()
+		}
+	}
+
+	rec.object = object
+	if !hasFinalizer {
+		rec.markUnprotected()
+	}
+	if result, err := f.cleanUp(ctx, r, rec); !isComplete(result, err) {
+		return result, err
+	}
+
+	if !hasFinalizer {
+		return workqueue.Result{}, nil
+	}
+	return workqueue.Result{}, f.remove(ctx, s, object)
 }
 
 // cleanUp calls Cleanup for the object of a record, and stores the record.
@@ -82,6 +85,7 @@ func (f *Finalizer) cleanUp(
 
 	// Store the record before the call, so that it survives a failure or a panic.
 	f.setRecord(r.Key, rec)
+
 	r.Object = nil
 	r.Absence = telemetry.Deleted
 	r.Last = rec.object
@@ -101,9 +105,19 @@ func isComplete(result workqueue.Result, err error) bool {
 // maxConflicts limits the patches of one call of remove.
 const maxConflicts = 10
 
-// remove removes the finalizer. The clean-up or other writers may have changed
-// the object, so after a conflict it fetches the object and tries again.
+// remove removes the finalizer from an object. Its error is a
+// controller.RequestError.
 func (f *Finalizer) remove(ctx context.Context, s *source, object *wire.Object) error {
+	if err := f.patchUntilRemoved(ctx, s, object); err != nil {
+		return requestErrorf("remove finalizer %s: %w", f.options.Name, err)
+	}
+	return nil
+}
+
+// patchUntilRemoved sends the patches of remove. The clean-up or other writers
+// may have changed the object, so after a conflict it fetches the object and
+// tries again.
+func (f *Finalizer) patchUntilRemoved(ctx context.Context, s *source, object *wire.Object) error {
 	for tries := 1; ; tries++ {
 		err := f.patch(ctx, s, object, f.withoutNames)
 		if !errors.Is(err, errChanged) || tries == maxConflicts {
@@ -120,9 +134,9 @@ func (f *Finalizer) remove(ctx context.Context, s *source, object *wire.Object) 
 }
 
 const (
-	// patience is how long the clean-up of a vanished object may keep a new
-	// object of its name waiting.
-	patience = time.Minute
+	// maxSuccessorWait is how long the clean-up of a vanished object may keep a
+	// new object of the same name waiting.
+	maxSuccessorWait = time.Minute
 	// recheckPause is the time until the next look at an object that the caches
 	// lack, and the server has.
 	recheckPause = 10 * time.Second
@@ -139,50 +153,57 @@ func (f *Finalizer) cleanUpVanished(
 	// Under a selector, the object may merely have left the selection, and the
 	// watch of unselected objects may be late. Ask the server before cleaning up.
 	mayExist := s.selection.SelectsByContent() && r.Object == nil
-	if mayExist && rec.unprotected.IsZero() {
+	if mayExist && rec.unprotectedSince.IsZero() {
 		existing, err := s.fetch(ctx, rec.object)
 
 		// The watches have reported the object as gone. If its kind is missing
 		// too, that is confirmation enough.
 		if err != nil && !isKindMissing(err) {
-			return workqueue.Result{}, &controller.RequestError{
-				Err: fmt.Errorf("check whether the object exists: %w", err),
-			}
+			return workqueue.Result{}, requestErrorf("check whether the object exists: %w", err)
 		}
 		if existing != nil {
-			f.awaitUnselected(r.Key)
+			f.handleUncached(r.Key)
 			return skip()
 		}
 	}
 
-	if rec.unprotected.IsZero() {
-		rec.unprotected = time.Now()
-	}
+	rec.markUnprotected()
 	result, err := f.cleanUp(ctx, r, rec)
 	switch {
 	case isComplete(result, err):
 		f.dropRecord(r.Key)
 		if successor != nil {
-			f.enqueue(r.Key, 0)
+			f.enqueue(r.Key)
 		}
 	case successor == nil, controller.IsWait(err):
 		// Nothing is held up, or nothing has failed, so there is no deadline.
-	case time.Since(rec.unprotected) >= patience:
-		f.dropRecord(r.Key)
-		reason := errors.New("a new object of the name has waited for a minute")
-		f.options.OnLost([]controller.Key{r.Key}, reason)
-		f.enqueue(r.Key, 0)
 	default:
-		// Come back when patience runs out, however long the backoff is.
-		f.enqueue(r.Key, time.Until(rec.unprotected.Add(patience)))
+		f.limitSuccessorWait(r.Key, rec)
 	}
 	return result, err
 }
 
-// awaitUnselected handles an object that the caches lack, and the server has.
-func (f *Finalizer) awaitUnselected(k controller.Key) {
+// limitSuccessorWait handles an incomplete clean-up that holds up a new object
+// of the same name. It abandons the clean-up after maxSuccessorWait.
+func (f *Finalizer) limitSuccessorWait(k controller.Key, rec record) {
+	if left := maxSuccessorWait - time.Since(rec.unprotectedSince); left > 0 {
+		// Come back at the deadline, however long the backoff is.
+		f.enqueueAfter(k, left)
+		return
+	}
+
+	f.dropRecord(k)
+	reason := errors.New("a new object of the name has waited for a minute")
+	f.options.OnLost([]controller.Key{k}, reason)
+	f.enqueue(k)
+}
+
+// handleUncached handles an object that exists on the server, but in no cache.
+// If unselected objects are watched, that watch is late, and the key is checked
+// again. Otherwise the object has left the selection, and is forgotten.
+func (f *Finalizer) handleUncached(k controller.Key) {
 	if !f.options.SelectedOnly {
-		f.enqueue(k, recheckPause)
+		f.enqueueAfter(k, recheckPause)
 		return
 	}
 	f.dropRecord(k)

@@ -1,9 +1,11 @@
 // Package finalizer wraps the Reconcile of a controller, so that each reconciled
 // object gets a clean-up.
 //
-// What the wrapper does follows from the state of the object:
+// What the wrapper does follows from the state of the object. It is living
+// until it has a deletionTimestamp, and selected if it matches the controller's
+// label and field selectors.
 //
-//	living, selected, no finalizer   add it; the patch brings the key back
+//	living, selected, no finalizer   add it; the event of that queues the key
 //	living, selected, finalizer      Reconcile
 //	living, not selected             nothing, in case the selector is mistyped
 //	terminating, finalizer           Cleanup, then remove it, selected or not
@@ -42,20 +44,23 @@ type Options struct {
 	// Needed reports whether a living object should get the finalizer. Nil means
 	// that all should. A result of false never removes the finalizer.
 	Needed func(*wire.Object) (bool, error)
-	// SelectedOnly says that objects outside of the selectors are those of
-	// others. They are neither watched nor cleaned up.
+
+	// SelectedOnly says that objects outside of the selectors belong to other
+	// controllers. They are neither watched nor cleaned up.
 	SelectedOnly bool
 	// OnLeftSelection is called for an object that has left the selectors with
 	// the finalizer. SelectedOnly requires it.
 	OnLeftSelection func(controller.Key)
+
 	// Reconcile gets living objects that have the finalizer, or need none.
 	Reconcile controller.Func
-	// Cleanup gets the object in Last. A success without RequeueAfter completes
-	// the clean-up.
+	// Cleanup gets the object in Reconcile.Last. A success without RequeueAfter
+	// completes the clean-up.
 	Cleanup controller.Func
 	// Validate is called before the finalizer is added. An error prevents that,
 	// for an object that Cleanup could not handle.
 	Validate func(*controller.Reconcile) error
+
 	// OnLost is called with the keys of objects that are gone, and whose
 	// clean-ups are given up. The reason may be nil.
 	OnLost func(keys []controller.Key, reason error)
@@ -70,14 +75,15 @@ type Options struct {
 	OnReleased func(controller.Key)
 }
 
-// Finalizer is the wrapper. It is safe for concurrent use.
+// Finalizer adds and removes the finalizer, and decides whether a key needs
+// Options.Reconcile or Options.Cleanup. It is safe for concurrent use.
 type Finalizer struct {
 	options Options
 	core    *controller.Controller
 
 	mu      sync.Mutex
 	sources []*source // only appended to
-	// records has the newest object with the finalizer for each key of the
+	// records holds the newest object with the finalizer for each key of the
 	// current terms. A record stays until its object is gone and has had its
 	// clean-up.
 	records resourcekey.Map[record]
@@ -93,7 +99,14 @@ func New(core *controller.Controller, o Options) *Finalizer {
 	return f
 }
 
+// skip returns the result of a reconcile that had no work for the user's code.
 func skip() (workqueue.Result, error) { return workqueue.Result{}, workqueue.ErrSkipped }
+
+// requestErrorf describes a failed request. Its type lets the controller tell an
+// outage of the server from a failure of the user's code.
+func requestErrorf(format string, args ...any) error {
+	return &controller.RequestError{Err: fmt.Errorf(format, args...)}
+}
 
 // Reconcile is the controller.Func that the controller must call. It follows the
 // table in the package comment.
@@ -123,13 +136,23 @@ func (f *Finalizer) Reconcile(
 	case r.Object == nil:
 		// The object is living, but not selected.
 		return skip()
-	case f.IsCurrent(current):
-		f.setRecord(r.Key, record{object: current})
+	default:
+		return f.reconcileLiving(ctx, r)
+	}
+}
+
+// reconcileLiving handles a living, selected object. It adds the finalizer if
+// that is needed, and otherwise calls Options.Reconcile.
+func (f *Finalizer) reconcileLiving(
+	ctx context.Context, r *controller.Reconcile,
+) (workqueue.Result, error) {
+	if f.IsCurrent(r.Object) {
+		f.setRecord(r.Key, record{object: r.Object})
 		return f.options.Reconcile(ctx, r)
 	}
 
 	// The object lacks the finalizer, or has it under a former name.
-	switch isNeeded, err := f.isNeeded(current); {
+	switch isNeeded, err := f.isNeeded(r.Object); {
 	case err != nil:
 		return workqueue.Result{}, err
 	case isNeeded:
@@ -142,6 +165,7 @@ func (f *Finalizer) Reconcile(
 	return f.options.Reconcile(ctx, r)
 }
 
+// isSameObject reports whether a and b have the same UID. b may be nil.
 func isSameObject(a, b *wire.Object) bool { return b != nil && a.UID() == b.UID() }
 
 // add adds the finalizer, and skips the reconcile. The key is queued again by
@@ -160,9 +184,7 @@ func (f *Finalizer) add(ctx context.Context, r *controller.Reconcile) (workqueue
 		return skip()
 	}
 	if err != nil {
-		return workqueue.Result{}, &controller.RequestError{
-			Err: fmt.Errorf("add finalizer %s: %w", f.options.Name, err),
-		}
+		return workqueue.Result{}, requestErrorf("add finalizer %s: %w", f.options.Name, err)
 	}
 	return skip()
 }
@@ -178,7 +200,11 @@ func (f *Finalizer) patch(
 	return s.patch(ctx, o, change)
 }
 
-func (f *Finalizer) enqueue(k controller.Key, after time.Duration) {
+// enqueue queues a key at once.
+func (f *Finalizer) enqueue(k controller.Key) { f.enqueueAfter(k, 0) }
+
+// enqueueAfter queues a key after a delay.
+func (f *Finalizer) enqueueAfter(k controller.Key, delay time.Duration) {
 	// A key without a term is not lost, because the next term queues every key.
-	_ = f.core.Enqueue(k, telemetry.Cause{}, workqueue.AddOptions{After: after})
+	_ = f.core.Enqueue(k, telemetry.Cause{}, workqueue.AddOptions{After: delay})
 }

@@ -13,6 +13,10 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 )
 
+// This file reads the metadata.finalizers of objects, and decides from them
+// which events matter. The finalizer may have been renamed, so an object can
+// have it under its current name, Options.Name, or under one of Options.Former.
+
 // ValidateName returns an error for a name that no server accepts, or that
 // belongs to the garbage collector. Some built-in kinds also require a slash in
 // the name, but that is left to the server to report.
@@ -22,9 +26,8 @@ func ValidateName(name string) error {
 			name, strings.Join(wrong, "; "))
 	}
 	if name == metav1.FinalizerOrphanDependents || name == metav1.FinalizerDeleteDependents {
-		return fmt.Errorf(
-			"the finalizer %q belongs to the garbage collector: take a name such as example.com/cleanup",
-			name)
+		return fmt.Errorf("the finalizer %q belongs to the garbage collector: "+
+			"take a name such as example.com/cleanup", name)
 	}
 	return nil
 }
@@ -71,8 +74,10 @@ func (f *Finalizer) withName(names []string) []string {
 func (f *Finalizer) Needs(e informer.Event) bool {
 	switch {
 	case e.Old == nil, e.New == nil:
+		// The object was added or removed.
 		return true
 	case e.New.Deleting():
+		// Only the start of the deletion and a change of our finalizer matter.
 		return !e.Old.Deleting() || f.isOn(e.Old) != f.isOn(e.New)
 	}
 

@@ -9,23 +9,34 @@ import (
 	"github.com/gocampus/hark/internal/resourcekey"
 )
 
-// record is an object that needs a clean-up, or has had it.
+// A record remembers an object that needs a clean-up, or has had it.
+//
+// Usually the finalizer protects the clean-up: the object stays on the server,
+// where any process can find it. An object that is gone, or is terminating
+// without the finalizer, is unprotected. Its clean-up then depends on the record
+// alone, and is lost with it.
 type record struct {
-	object  *wire.Object
+	object  *wire.Object // never nil in a stored record
 	cleanup progress
-	// unprotected is when the object was found to be gone, or to terminate
-	// without the finalizer. From then on only this record knows of its clean-up.
-	// It is zero before.
-	unprotected time.Time
+	// unprotectedSince is when a reconcile first found the object unprotected,
+	// or zero.
+	unprotectedSince time.Time
+}
+
+// markUnprotected sets unprotectedSince, unless it is already set.
+func (rec *record) markUnprotected() {
+	if rec.unprotectedSince.IsZero() {
+		rec.unprotectedSince = time.Now()
+	}
 }
 
 // progress says how far the clean-up of an object has got.
 type progress uint8
 
 const (
-	notBegun progress = iota
-	begun
-	done
+	notBegun progress = iota // Options.Cleanup has not been called
+	begun                    // it has been called, but has not completed
+	done                     // at most the removal of the finalizer is left
 )
 
 func (f *Finalizer) recordOf(k controller.Key) (record, bool) {
@@ -55,14 +66,14 @@ func (f *Finalizer) addRecord(k controller.Key, rec record) {
 	}
 }
 
-// keysIn returns the keys with records of a part, sorted.
+// keysIn returns the keys of the records in a part of the scope, sorted.
 func (f *Finalizer) keysIn(p controller.Part) []controller.Key {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.records.In(p)
 }
 
-// keysWhere returns the keys with records that match, sorted.
+// keysWhere returns the keys of the records for which matches is true, sorted.
 func (f *Finalizer) keysWhere(matches func(controller.Key) bool) []controller.Key {
 	f.mu.Lock()
 	var keys []controller.Key
@@ -90,7 +101,7 @@ func (f *Finalizer) isUnprotected(k controller.Key) bool {
 	var current *wire.Object
 	isKnown := f.core.WithNamespace(k, func() { current = f.newestObject(k) })
 	if !isKnown {
-		return !rec.unprotected.IsZero()
+		return !rec.unprotectedSince.IsZero()
 	}
 
 	if !isSameObject(rec.object, current) {
@@ -102,7 +113,7 @@ func (f *Finalizer) isUnprotected(k controller.Key) bool {
 // enqueueUnprotected queues the keys whose objects may have gone without an event.
 func (f *Finalizer) enqueueUnprotected() {
 	for _, k := range f.keysWhere(f.isUnprotected) {
-		f.enqueue(k, 0)
+		f.enqueue(k)
 	}
 }
 
@@ -132,8 +143,8 @@ func (f *Finalizer) IsDue(k controller.Key) bool {
 	return !isDone && f.isOn(current)
 }
 
-// TerminatingKeys returns the keys of the objects that terminate and wait for
-// their clean-up, sorted.
+// TerminatingKeys returns the sorted keys of the terminating objects that have
+// the finalizer, and still need their clean-up.
 func (f *Finalizer) TerminatingKeys() []controller.Key {
 	f.mu.Lock()
 	sources := f.sources

@@ -11,6 +11,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 
@@ -20,12 +21,18 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file contains the Finalizer's two requests to the API server: patch
+// changes the finalizers of an object, and fetch reads an object without the
+// cache.
+
 // requestTimeout limits each request. It is longer than the API server's own limit.
 const requestTimeout = 2 * time.Minute
 
-// errChanged says that the server has a newer state of an object, or none.
+// errChanged says that an object was modified or deleted on the server.
 var errChanged = errors.New("the object has changed")
 
+// errNoEffect says that a patch succeeded, but did not change the finalizers as
+// it asked.
 var errNoEffect = errors.New(
 	"the server has ignored the patch: check for a mutating webhook that changes finalizers")
 
@@ -38,27 +45,10 @@ func (s *source) patch(ctx context.Context, o *wire.Object, change func([]string
 	}
 	names = change(names)
 
-	// A merge patch replaces the whole list. The UID and the resourceVersion keep
-	// it from overwriting finalizers that others have changed meanwhile.
-	metadata := map[string]any{
-		"uid":             o.UID(),
-		"resourceVersion": o.ResourceVersion(),
-		"finalizers":      names,
-	}
-	body, err := json.Marshal(map[string]any{"metadata": metadata})
-	if err != nil {
-		return err
-	}
-
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	objects := s.writer.Resource(s.selection.Kind().GVR).Namespace(o.Key().Namespace)
-	options := metav1.PatchOptions{FieldManager: "hark-finalizer"}
-	patched, err := objects.Patch(ctx, o.Key().Name, types.MergePatchType, body, options)
-	switch {
-	case apierrors.IsConflict(err), apierrors.IsNotFound(err):
-		return fmt.Errorf("%w: %w", errChanged, err)
-	case err != nil:
+	patched, err := s.setFinalizers(ctx, o, names)
+	if err != nil {
 		return err
 	}
 
@@ -73,14 +63,39 @@ func (s *source) patch(ctx context.Context, o *wire.Object, change func([]string
 	// Some servers answer the removal of the last finalizer with the old state.
 	mayBeOld := len(names) == 0 && patched.GetResourceVersion() == o.ResourceVersion()
 	if mayBeOld && s.hasChanged(ctx, o) {
-		return nil // some servers answer the removal of the last finalizer with the old state
+		return nil
 	}
 	return errNoEffect
 }
 
-// hasChanged reports whether the server confirms a newer state of an object, or
-// none. A webhook or a proxy can answer a patch like a conflict too, and then no
-// event follows.
+// setFinalizers sends the request for patch, and returns the server's response.
+func (s *source) setFinalizers(
+	ctx context.Context, o *wire.Object, names []string,
+) (*unstructured.Unstructured, error) {
+	// A merge patch replaces the whole list. The UID and the resourceVersion keep
+	// it from overwriting finalizers that others have changed meanwhile.
+	metadata := map[string]any{
+		"uid":             o.UID(),
+		"resourceVersion": o.ResourceVersion(),
+		"finalizers":      names,
+	}
+	body, err := json.Marshal(map[string]any{"metadata": metadata})
+	if err != nil {
+		return nil, err
+	}
+
+	objects := s.writer.Resource(s.selection.Kind().GVR).Namespace(o.Key().Namespace)
+	options := metav1.PatchOptions{FieldManager: "hark-finalizer"}
+	patched, err := objects.Patch(ctx, o.Key().Name, types.MergePatchType, body, options)
+	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
+		return nil, fmt.Errorf("%w: %w", errChanged, err)
+	}
+	return patched, err
+}
+
+// hasChanged reports whether the server confirms that an object was modified or
+// deleted. errChanged alone is no proof: a webhook or a proxy can also answer a
+// patch with a conflict, and then no event follows.
 func (s *source) hasChanged(ctx context.Context, known *wire.Object) bool {
 	current, err := s.fetch(ctx, known)
 	if err != nil {

@@ -6,13 +6,17 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 )
 
+// The namespaces that a controller watches can change while it runs. They enter
+// and leave its scope in parts, each a namespace or a shard. This file keeps
+// the Finalizer's records of objects in step with them.
+
 // PartOpened implements controller.ScopeListener. As at the beginning of a term,
 // it records the objects that may have been reconciled. It also queues the keys
 // with records, because their objects may have gone meanwhile.
 func (f *Finalizer) PartOpened(p controller.Part) {
 	for _, k := range f.keysIn(p) {
 		if f.core.Object(k) == nil {
-			f.enqueue(k, 0)
+			f.enqueue(k)
 		}
 	}
 
@@ -38,9 +42,11 @@ func (f *Finalizer) PartLeft(p controller.Part) {
 		rec, exists := f.recordOf(k)
 		f.dropRecord(k)
 		switch {
-		case !exists, rec.cleanup == done && !f.isOn(rec.object):
+		case !exists:
+		// The record was dropped meanwhile.
+		case rec.cleanup == done && !f.isOn(rec.object):
 			// Nothing is left to do for the object.
-		case rec.cleanup != done && !rec.unprotected.IsZero():
+		case rec.cleanup != done && !rec.unprotectedSince.IsZero():
 			// Only the record knew that a clean-up was due.
 			lost = append(lost, k)
 		case f.core.WorksOn(k):
@@ -57,4 +63,5 @@ func (f *Finalizer) PartLeft(p controller.Part) {
 	}
 }
 
+// errLeftScope is the reason that PartLeft passes to Options.OnLost.
 var errLeftScope = errors.New("its namespace is no longer watched")

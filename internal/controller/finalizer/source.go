@@ -14,11 +14,16 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// source is a primary source of the controller.
+// source is the Finalizer's access to the objects of one primary source of the
+// controller.
+//
+// An object keeps its finalizer when it stops matching the controller's
+// selectors. If nobody saw its deletion, it would be terminating for ever. So
+// under selectors a second informer watches the metadata of the whole kind.
 type source struct {
 	selection *listwatch.Source
-	writer    dynamic.Interface
-	// whole has the metadata of all objects, selected or not. It is nil if the
+	writer    dynamic.Interface // sends the patches
+	// whole caches the metadata of all objects, selected or not. It is nil if the
 	// selection has them all, and with Options.SelectedOnly.
 	whole *informer.Informer
 }
@@ -27,30 +32,21 @@ type source struct {
 // source.
 type Watch func(listwatch.Options) (*listwatch.Source, *informer.Informer)
 
-// AddSource must be called for each primary source of the controller. An object
-// keeps its finalizer when it leaves the selectors. So under selectors AddSource
-// also watches the metadata of the whole kind, unless Options.SelectedOnly is
-// set.
+// AddSource must be called for each primary source of the controller. It calls
+// watchKind if unselected objects need to be watched too.
 func (f *Finalizer) AddSource(selection *listwatch.Source, watchKind Watch) error {
-	client := selection.Client()
-	config := client.Config()
-
-	// The number of workers already limits the requests, so the client needs no
-	// rate limit.
-	config.QPS = -1
-	config.RateLimiter = nil
-	writer, err := dynamic.NewForConfigAndClient(config, client.HTTP())
+	writer, err := newWriter(selection.Client())
 	if err != nil {
 		return err
 	}
 
 	s := &source{selection: selection, writer: writer}
 	if selection.SelectsByContent() && !f.options.SelectedOnly {
-		whole, informer := watchKind(wholeKind(selection.Options()))
-		s.whole = informer
+		wholeSelection, whole := watchKind(wholeKind(selection.Options()))
+		s.whole = whole
 		f.core.AddSource(&controller.Source{
-			Informer:  informer,
-			Selection: whole,
+			Informer:  whole,
+			Selection: wholeSelection,
 			Map:       f.mapUnselected,
 		})
 	}
@@ -61,6 +57,15 @@ func (f *Finalizer) AddSource(selection *listwatch.Source, watchKind Watch) erro
 	return nil
 }
 
+// newWriter returns a client for patches. It has no rate limit, because the
+// number of workers already limits the requests.
+func newWriter(client *kube.Client) (*dynamic.DynamicClient, error) {
+	config := client.Config()
+	config.QPS = -1
+	config.RateLimiter = nil
+	return dynamic.NewForConfigAndClient(config, client.HTTP())
+}
+
 // wholeKind returns options for the metadata of all objects that may ever have
 // been selected.
 func wholeKind(selected listwatch.Options) listwatch.Options {
@@ -69,8 +74,8 @@ func wholeKind(selected listwatch.Options) listwatch.Options {
 		MetadataOnly:      true,
 		DropManagedFields: true,
 		AnyVersion:        selected.AnyVersion,
+		AllowStale:        selected.AllowStale,
 	}
-	whole.AllowStale = selected.AllowStale
 
 	// Keep a selection by name, because RBAC may allow only that name.
 	if selector, err := fields.ParseSelector(selected.FieldSelector); err == nil {
@@ -101,20 +106,21 @@ func (f *Finalizer) sourceOf(k controller.Key) *source {
 func (f *Finalizer) mapUnselected(kind *kube.Kind, e informer.Event) ([]controller.Key, error) {
 	k := controller.Key{Resource: kind.String(), Key: e.Key}
 
-	// The objects of a new part are mapped again, as initial events, when it opens.
+	// When a namespace enters the scope, the controller maps its objects again,
+	// as initial events.
 	if e.Cause == watch.CauseScope {
 		return nil, nil
 	}
-	object := e.Object()
 
 	// If the object is selected, the primary source gets an event too.
+	object := e.Object()
 	if object != nil && isSameObject(object, f.core.Object(k)) {
-		return nil, nil // the primary source gets an event too
+		return nil, nil
 	}
 
-	rec, known := f.recordOf(k)
+	rec, isRecorded := f.recordOf(k)
 	if e.New != nil && !e.New.Deleting() {
-		if known && f.isReleased(k, rec, e) {
+		if isRecorded && f.isReleased(k, rec, e) {
 			// The object is not selected and lacks the finalizer, so the controller
 			// is no longer responsible for it.
 			f.dropRecord(k)
@@ -125,7 +131,8 @@ func (f *Finalizer) mapUnselected(kind *kube.Kind, e informer.Event) ([]controll
 		return nil, nil
 	}
 
-	concerned := known || object != nil && f.isOn(object)
+	// The object is terminating or gone.
+	concerned := isRecorded || (object != nil && f.isOn(object))
 
 	// Any change wakes a parked key, because it may repair what has made the
 	// clean-up fail.

@@ -7,6 +7,11 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 )
 
+// The Finalizer keeps records of objects only during a term, that is, while
+// this process leads their shard. The next leader finds every object that still
+// has the finalizer. It cannot find the unprotected ones, which are gone or are
+// terminating without it, so their clean-ups must run before the term ends.
+
 // TermBegins implements controller.TermListener. It records the objects that
 // earlier terms may have reconciled.
 func (f *Finalizer) TermBegins(_ context.Context, t *controller.Term) {
@@ -37,9 +42,9 @@ func (f *Finalizer) TermEnded(t *controller.Term) {
 		rec, _ := f.recordOf(k)
 
 		// After the loss of a Lease, an object may be gone because the next leader
-		// has cleaned it up. Then only those count that were unprotected before.
-		certain := t.Closed() || !rec.unprotected.IsZero()
-		if certain && f.isUnprotected(k) {
+		// cleaned it up. It then counts as lost only if it was unprotected before.
+		isCertain := t.Closed() || !rec.unprotectedSince.IsZero()
+		if isCertain && f.isUnprotected(k) {
 			lost = append(lost, k)
 		}
 		f.dropRecord(k)
