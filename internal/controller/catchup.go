@@ -8,13 +8,21 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 )
 
-// catchUpTimes has the times of the calls of catchUp. Controller.mu guards it.
+// The watches of a standby may lag behind the server without any failure. A new
+// leader that trusted them could undo its predecessor's work, or take living
+// objects for deleted. So after acquiring a Lease, the controller brings its
+// caches up to date before it reconciles anything.
+
+// catchUpTimes records the timing of catch-ups, so that catchUpIsOverdue can
+// tell a slow one from one that hangs. Controller.mu guards it.
 type catchUpTimes struct {
-	starts []time.Time   // of the running calls, the oldest first
-	last   time.Duration // of the last one that has ended
-	// completed is when a call last finished its work on the informers. At that
-	// time it has yet to wait for the handlers.
-	completed time.Time
+	// starts holds the start of each running catch-up, the oldest first.
+	starts []time.Time
+	// lastDuration is how long the last finished catch-up kept its term waiting.
+	lastDuration time.Duration
+	// informersDone is when a catch-up last finished its work on the informers,
+	// and began to wait for the handlers.
+	informersDone time.Time
 }
 
 // catchUp brings all sources up to date in the background, and returns a channel
@@ -27,38 +35,50 @@ func (c *Controller) catchUp(ctx context.Context) <-chan struct{} {
 	c.catchUps.starts = append(c.catchUps.starts, start)
 	c.mu.Unlock()
 
-	listed := make(chan struct{})
+	ready := make(chan struct{})
 	c.background.Go(func() {
-		catchUp := (*informer.Informer).CatchUp
-
-		// Further shards may follow in a moment, and can share the same requests.
-		if len(c.terms) > 1 {
-			catchUp = (*informer.Informer).CatchUpTogether
-		}
-		err := c.catchUpSources(ctx, c.distinctSources(), catchUp)
-		c.mu.Lock()
-		c.catchUps.completed = time.Now()
-		c.mu.Unlock()
-
-		// Let the handlers queue the missed changes before the term opens. Later
-		// they would cause a second reconcile.
-		if err == nil {
-			c.flushParts(ctx)
-			err = flushHandlers(ctx, c.primarySources())
-		}
+		err := c.catchUpAndFlush(ctx)
 		duration := time.Since(start)
 		if err == nil {
-			close(listed)
+			close(ready)
 			_ = waitCaughtUp(ctx, c.distinctSources()) // it fails only at a stop
 		}
-
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		at := slices.Index(c.catchUps.starts, start)
-		c.catchUps.starts = slices.Delete(c.catchUps.starts, at, at+1)
-		c.catchUps.last = duration
+		c.endCatchUp(start, duration)
 	})
-	return listed
+	return ready
+}
+
+// catchUpAndFlush brings the informers up to date, and waits until the keys of
+// the changed primary objects are queued.
+func (c *Controller) catchUpAndFlush(ctx context.Context) error {
+	catchUp := (*informer.Informer).CatchUp
+	if len(c.terms) > 1 {
+		// Further shards may follow in a moment, and can share the same requests.
+		catchUp = (*informer.Informer).CatchUpTogether
+	}
+	err := c.catchUpSources(ctx, c.distinctSources(), catchUp)
+
+	c.mu.Lock()
+	c.catchUps.informersDone = time.Now()
+	c.mu.Unlock()
+	if err != nil {
+		return err
+	}
+
+	// Let the handlers queue the missed changes before the term opens. Later
+	// they would cause a second reconcile.
+	c.flushParts(ctx)
+	return flushHandlers(ctx, c.primarySources())
+}
+
+// endCatchUp records the end of the catch-up that began at start.
+func (c *Controller) endCatchUp(start time.Time, duration time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	at := slices.Index(c.catchUps.starts, start)
+	c.catchUps.starts = slices.Delete(c.catchUps.starts, at, at+1)
+	c.catchUps.lastDuration = duration
 }
 
 // catchUpSources brings the informers of some sources up to date. An informer
@@ -86,10 +106,10 @@ func (c *Controller) catchUpIsOverdue() bool {
 	defer c.mu.Unlock()
 
 	// After a long list, the handlers need some time too.
-	if time.Since(c.catchUps.completed) < failingLimit {
+	if time.Since(c.catchUps.informersDone) < failingLimit {
 		return false
 	}
 
-	limit := max(failingLimit, 2*c.catchUps.last)
+	limit := max(failingLimit, 2*c.catchUps.lastDuration)
 	return len(c.catchUps.starts) > 0 && time.Since(c.catchUps.starts[0]) >= limit
 }

@@ -8,10 +8,23 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// A cause tells observers why a key was queued. Many events may arrive before
+// the key runs, so its causes form a list, which the functions in this file
+// keep short. The controller and "hark run" both keep such lists.
+
+// maxCauses limits the length of a list of causes.
+const maxCauses = 8
+
 // CauseWithoutObject returns a cause that does not refer to an object.
 func CauseWithoutObject(reason telemetry.Reason) telemetry.Cause {
 	now := time.Now()
 	return telemetry.Cause{Reason: reason, Received: now, Queued: now}
+}
+
+// changedKey returns the key of the object to which a cause refers. cause.Kind
+// must not be nil.
+func changedKey(cause telemetry.Cause) Key {
+	return Key{Resource: cause.Kind.String(), Key: cause.Key}
 }
 
 // AppendCauses appends more to causes. Once there are maxCauses, it merges each
@@ -44,8 +57,8 @@ func continues(next, earlier *telemetry.Cause) bool {
 	return sameObject && next.Type == watch.EventModified
 }
 
-// MarkTried returns a copy of causes that says that a reconcile has failed for
-// them.
+// MarkTried returns a copy of causes with Tried set, for the retry of a
+// reconcile that failed or was interrupted.
 func MarkTried(causes []telemetry.Cause) []telemetry.Cause {
 	tried := slices.Clone(causes) // observers may keep the original
 	for i := range tried {

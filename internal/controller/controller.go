@@ -21,57 +21,69 @@ import (
 // Key identifies an object of any kind. It is the item of the work queue.
 type Key = resourcekey.Key
 
-// Controller reconciles the keys of its sources. It is safe for concurrent use.
+// Controller reconciles the keys of its sources. It owns a work queue and its
+// workers, whereas the informers and the Elector belong to the caller. The
+// package comment describes the states of its keys and terms.
+//
+// A Controller is safe for concurrent use.
 type Controller struct {
+	// These fields do not change during Run.
 	options        Options
 	queue          *workqueue.Queue[Key]
 	pool           *workqueue.Pool[Key]
-	grants         []chan *grant   // by shard; they pass Leases to runShard
-	listeners      []TermListener  // does not change during Run
-	scopeListeners []ScopeListener // does not change during Run
-	parts          partTable
-	observers      observers
-	requeueAll     requeueAll
-	loops          loops
-	fights         fights
-	// waited counts the reconciles in a row of each key that had the outcome
-	// Waiting.
-	waited expiring.Map[Key, int]
+	listeners      []TermListener
+	scopeListeners []ScopeListener
+
+	// These fields do their own synchronization.
+	parts      partTable
+	observers  observers
+	requeueAll requeueAll
+	loops      loops
+	fights     fights
+	waited     expiring.Map[Key, int] // the next Reconcile.Waits of each key
 
 	// stopping is closed when the context of Run ends. If the Elector has the
 	// same context, that happens before the shutdown ends any term. Otherwise a
 	// term may end first, and the last status then lacks its keys.
 	stopping <-chan struct{}
 
-	synced     chan struct{} // closed when the caches are complete, and Enqueue works
-	newTerms   chan struct{} // has a value if a term may be unmapped
-	background sync.WaitGroup
+	grants     []chan *grant  // by shard; they pass Leases to runShard
+	synced     chan struct{}  // closed when the caches are complete, and Enqueue works
+	newTerms   chan struct{}  // signaled when a term sets Term.unmapped
+	background sync.WaitGroup // the goroutines that Run waits for
 
-	mu       sync.Mutex
-	sources  []*Source          // only appended to
-	terms    []*Term            // by shard; nil while this process stands by
-	running  map[Key]*Reconcile // from the choice of a worker until endReconcile
-	catchUps catchUpTimes
-	waits    waits
-	// expected has the events that the next reconcile of each key must see: see
-	// forms.go.
-	expected map[Key]map[formObject]informer.PendingWrite
-	// refusedSince has the keys whose last reconcile had a read refused by a
-	// pending write, and the end of the first such reconcile in a row.
-	refusedSince map[Key]time.Time
+	// mu guards all fields below, and the state of each Term.
+	mu          sync.Mutex
+	sources     []*Source   // only appended to
+	terms       []*Term     // by shard; nil while this process stands by
+	termChanged []time.Time // by shard; when its term was last set or cleared
+	catchUps    catchUpTimes
 	// requestsFailReported is when RequestsFail was last reported, or zero.
 	requestsFailReported time.Time
-	// termChanged is when each element of terms was last set or cleared.
-	termChanged []time.Time
-	// unfinishedAbsent has the keys without an object whose last reconcile has
-	// left them delayed, parked or waiting.
+
+	// running contains each reconcile from beginReconcile until endReconcile.
+	running map[Key]*Reconcile
+	// waits contains the keys that wait until a cache can answer a read.
+	waits waits
+	// expected contains the events that the next reconcile of each key must see.
+	// See forms.go.
+	expected map[Key]map[formObject]informer.PendingWrite
+	// refusedSince contains the keys whose last reconcile was refused a read
+	// because of a pending write, with the end of the first such reconcile in a
+	// row.
+	refusedSince map[Key]time.Time
+
+	// The remaining fields hold keys without an object, which cannot be found
+	// through the stores.
+
+	// unfinishedAbsent contains those that their last reconcile left delayed,
+	// parked or waiting.
 	unfinishedAbsent resourcekey.Map[struct{}]
-	// dropped has the keys whose objects have left the store although their part
-	// is still in the scope. They stay until the part opens again: see
-	// handleDroppedObject.
+	// dropped contains those whose object left the store although its namespace
+	// is still in the scope. See handleDroppedObject.
 	dropped resourcekey.Map[struct{}]
-	// parkedAbsent has the keys that were parked without an object, the oldest
-	// first.
+	// parkedAbsent lists those that were parked, the oldest first. Some may have
+	// been woken since.
 	parkedAbsent []Key
 }
 
@@ -91,15 +103,19 @@ func New(o Options) *Controller {
 
 	c.queue = workqueue.New(o.Queue)
 	c.pool = workqueue.NewPool(c.queue, c.reconcile, workqueue.PoolOptions[Key]{
-		Workers:      o.Workers,
-		Timeout:      o.Timeout,
-		StuckGrace:   o.StuckGrace,
-		MaxTries:     o.MaxTries,
-		DrainTimeout: -1,                            // work applies Options.DrainTimeout
-		Logger:       slog.New(slog.DiscardHandler), // Options.AfterEnd reports
-		OnEnd:        c.endReconcile,
-		OnStuck:      o.OnStuck,
-		OnAllBusy:    o.OnAllBusy,
+		Workers:    o.Workers,
+		Timeout:    o.Timeout,
+		StuckGrace: o.StuckGrace,
+		MaxTries:   o.MaxTries,
+		OnEnd:      c.endReconcile,
+		OnStuck:    o.OnStuck,
+		OnAllBusy:  o.OnAllBusy,
+
+		// The pool interrupts its reconciles at once, because Controller.work
+		// stops it only after the drain.
+		DrainTimeout: -1,
+		// Failures are reported through Options.AfterEnd.
+		Logger: slog.New(slog.DiscardHandler),
 	})
 
 	shards := 1
@@ -123,7 +139,9 @@ func Unfinished(what string, keys []Key) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w: %d %s: %v", ErrUnfinished, len(keys), what, keys[:min(len(keys), 10)])
+	const maxNamed = 10
+	named := keys[:min(len(keys), maxNamed)]
+	return fmt.Errorf("%w: %d %s: %v", ErrUnfinished, len(keys), what, named)
 }
 
 // Run works until ctx ends, and then for at most DrainTimeout and StuckGrace.
@@ -154,14 +172,7 @@ func (c *Controller) Run(ctx context.Context, connect func(context.Context) erro
 
 	var member membership.Member
 	if c.options.Replicas != nil {
-		member = c.options.Replicas.Join(c.lead)
-		c.background.Go(func() {
-			select {
-			case <-c.stopping:
-			case <-background.Done(): // the start has failed
-			}
-			member.Leave()
-		})
+		member = c.joinElector(background)
 	}
 
 	if err := c.start(ctx, connect); err != nil {
@@ -187,6 +198,19 @@ func (c *Controller) Run(ctx context.Context, connect func(context.Context) erro
 	return c.work(ctx, background)
 }
 
+// joinElector makes the controller a member of the Elector until it stops.
+func (c *Controller) joinElector(background context.Context) membership.Member {
+	member := c.options.Replicas.Join(c.lead)
+	c.background.Go(func() {
+		select {
+		case <-c.stopping:
+		case <-background.Done(): // the start failed
+		}
+		member.Leave()
+	})
+	return member
+}
+
 // Discard tells the observers that the controller has ended. Call it instead of
 // Run.
 func (c *Controller) Discard() {
@@ -196,8 +220,8 @@ func (c *Controller) Discard() {
 	c.observers.wait()
 }
 
-// start waits for the sources and their first lists. Then it adds the handlers,
-// because a mapping may read all stores.
+// start calls connect, and waits for the first lists of the sources. Only then
+// does it add the handlers, because a mapping may read any store.
 func (c *Controller) start(ctx context.Context, connect func(context.Context) error) error {
 	err := connect(ctx)
 	sources := c.allSources()
@@ -276,7 +300,13 @@ func (c *Controller) work(ctx, background context.Context) error {
 	shards.Wait()
 	interrupt()
 
-	drain, ok := errors.AsType[*workqueue.DrainError[Key]](<-poolEnded)
+	return describeDrainError(<-poolEnded)
+}
+
+// describeDrainError turns the error of the pool into that of Run. It returns
+// nil if no reconcile was interrupted.
+func describeDrainError(err error) error {
+	drain, ok := errors.AsType[*workqueue.DrainError[Key]](err)
 	if !ok {
 		return nil
 	}

@@ -6,13 +6,14 @@
 // The controller reconciles states, never histories. It knows one fact about a
 // key: that it is dirty. Reconcile gets the newest object, or nil. Finalizers
 // and the tool's mailboxes are layers above it: they wrap Reconcile, and listen
-// to terms.
+// to terms. A term is a period in which this process may reconcile, and its
+// gate is the check that lets no reconcile start at other times.
 //
 // # The states of a key
 //
-// The work queue has the state. It also decides the order of keys and the time
-// of retries: the controller only tells it whether a change has caused the work.
-// First lists, RequeueAll and resyncs are routine.
+// The work queue holds the state. It also decides the order of keys and the
+// time of retries: the controller only tells it whether a change caused the
+// work. First lists, RequeueAll and resyncs are routine.
 //
 //	idle      not dirty. A change, a resync, RequeueAll, Enqueue or a new term
 //	          makes it queued or delayed.
@@ -48,7 +49,7 @@
 //
 // A Term is the right to work on the keys of one shard. Without Options.Replicas
 // there is one term. With them, a term begins with a grant: a Lease that is held
-// without a gap, which package replicas also calls a term. A late renewal is a
+// without a gap, which package election also calls a term. A late renewal is a
 // new grant for the same Term.
 //
 //	catchingUp  The process makes its caches current if it has taken a Lease,
@@ -74,14 +75,18 @@
 //
 // # Files
 //
-//   - controller.go has the life cycle.
-//   - source.go, requeueall.go, scope.go and waits.go make keys dirty.
-//   - term.go and finish.go open and close the gate.
+//   - controller.go and options.go contain the life cycle.
+//   - source.go and events.go turn events into keys, which enqueue.go queues.
+//   - listed.go, requeueall.go, waits.go and outage.go queue keys without an
+//     event.
+//   - scope.go, remap.go, references.go and shards.go follow the namespaces
+//     that enter and leave the caches.
+//   - term.go, grant.go, catchup.go and finish.go open and close the gate.
 //   - reconcile.go runs one key, and forms.go keeps its reads as new as its
-//     events.
+//     events. keys.go inspects and resets the state of a key.
 //   - readiness.go tells the Elector whether this process should have Leases.
-//   - observers.go, loops.go, fights.go, secrets.go and status.go only report.
-//     The controller decides nothing by them.
+//   - observers.go, causes.go, loops.go, fights.go, ongoing.go and status.go
+//     only report. No decision of the controller depends on them.
 //
 // Controller.mu guards the terms. Under it the controller takes only the locks
 // of its queue, its pool, its notes for observers, loops and RequeueAll, a

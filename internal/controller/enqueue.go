@@ -8,12 +8,17 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
+// This file is the way into the work queue. A key is accepted only during a
+// term, that is, while this process leads its shard. Other keys can safely be
+// dropped, because each term begins by queueing every key.
+
 // ErrNotWorking is returned by Enqueue for a key whose shard this process does
 // not lead, or is about to give up.
 var ErrNotWorking = errors.New("this process does not work on the key")
 
-// Enqueue makes a key dirty, now or after a delay. The cause is a note for
-// observers. Enqueue returns ErrNotWorking if the key has no term.
+// Enqueue makes a key dirty, now or after a delay. The cause tells observers
+// why. Enqueue returns ErrNotWorking if the key has no term, or its term is
+// closing.
 func (c *Controller) Enqueue(k Key, cause telemetry.Cause, o workqueue.AddOptions) error {
 	// Options.Lane must be called without the lock.
 	if o.Lane == "" && c.options.Lane != nil {
@@ -34,16 +39,19 @@ func (c *Controller) enqueueLocked(k Key, cause telemetry.Cause, o workqueue.Add
 	c.observers.noteCause(k, cause)
 	if o.Author != workqueue.Other {
 		c.loops.noteCause(k, cause)
-		if cause.Kind != nil && k != (Key{cause.Kind.String(), cause.Key}) {
+
+		// A reconcile that changed another object than its own has made
+		// progress, so the queue lets that change end a backoff.
+		if cause.Kind != nil && k != changedKey(cause) {
 			o.Author = workqueue.SelfOnChild
 		}
 	}
 
 	// While the term is not open, it alone keeps the keys that are due. If the
 	// queue had them too, they might run twice when the term opens.
-	waits := t.state == catchingUp || t.state == suspended
-	if waits && isDueNow(o) {
-		t.deferKey(k, o) // in the queue too, it might run twice when the term opens
+	mayOpenLater := t.state == catchingUp || t.state == suspended
+	if mayOpenLater && isDueNow(o) {
+		t.deferKey(k, o)
 		return nil
 	}
 
@@ -65,8 +73,8 @@ func (c *Controller) enqueue(k Key, cause telemetry.Cause, o workqueue.AddOption
 	_ = c.Enqueue(k, cause, o)
 }
 
-// EnqueueChange makes a key dirty for a change of an object. batch is that of
-// workqueue.AddOptions.
+// EnqueueChange makes a key dirty because an object changed, and checks whether
+// the key is fighting another writer. batch is the result of BatchOf, or "".
 func (c *Controller) EnqueueChange(
 	k Key, cause telemetry.Cause, author workqueue.Author, batch string,
 ) {
@@ -87,10 +95,11 @@ func BatchOf(cause telemetry.Cause, keys int) string {
 	return cause.Kind.String() + "/" + cause.Key.Namespace
 }
 
-// routine has the options for work that no change has caused.
+// routine holds the options for work that no change has caused.
 var routine = workqueue.AddOptions{Class: workqueue.Routine}
 
-// maxResyncSpread limits the time for which the queue has all keys after a resync.
+// maxResyncSpread limits the time over which a resync is spread, because the
+// queue has to hold its keys meanwhile.
 const maxResyncSpread = 10 * time.Minute
 
 // ResyncOptions returns the options for the keys of a resync. The keys are

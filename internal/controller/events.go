@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"runtime/debug"
 	"slices"
+	"time"
 
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/telemetry"
@@ -12,6 +13,10 @@ import (
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
+
+// This file contains the controller's event handlers. Each Source with a Map
+// has one, which runs in a goroutine of its own, maps each event to keys, and
+// queues them.
 
 // addHandler passes the events of a source to its Map.
 func (c *Controller) addHandler(s *Source) error {
@@ -46,7 +51,7 @@ func (c *Controller) addHandler(s *Source) error {
 func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e informer.Event) {
 	// Each term begins by queueing all objects, so initial events add nothing.
 	if e.Cause == watch.CauseInitial {
-		return // each term begins with all objects
+		return
 	}
 	if e.Cause == watch.CauseScope {
 		c.handleScopeEvent(s, telemetry.CauseOf(kind, e), e)
@@ -58,10 +63,10 @@ func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e informer.Event) {
 	if s.Primary && len(keys) == 0 {
 		c.ReportFiltered(cause)
 
-		// The object's part may be about to leave the scope. A deleted object gets
-		// no event then, so its key must be forgotten here.
+		// The namespace may be about to leave the scope. Its keys are then
+		// forgotten by the events of their objects, but a deleted one gets none.
 		if e.New == nil {
-			c.ForgetIfOutside(Key{s.resource, e.Key})
+			c.ForgetIfOutside(s.keyOf(e.Key))
 		}
 	}
 	if s.reportsChanges {
@@ -69,22 +74,36 @@ func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e informer.Event) {
 	}
 
 	cause.Read = s.Read
-	batch := BatchOf(cause, len(keys))
-	for _, k := range keys {
-		switch {
-		case e.Cause != watch.CauseResync:
-			if author, isDecided := c.authorOf(k, cause); isDecided {
-				c.EnqueueChange(k, cause, author, batch)
-			}
-		case !c.mayBeFailing(k):
-			// A resync must neither end a backoff nor wake a parked key.
-			c.enqueue(k, cause, ResyncOptions(s.Resync))
-		}
+	if e.Cause != watch.CauseResync {
+		c.enqueueForChange(keys, cause)
+	} else {
+		c.enqueueForResync(keys, cause, s.Resync)
 	}
-
 	c.handleMappingError(s, e, err)
 }
 
+// enqueueForChange queues the keys of a change. If its author is not known yet
+// for a key, Options.AuthorOf queues that key later.
+func (c *Controller) enqueueForChange(keys []Key, cause telemetry.Cause) {
+	batch := BatchOf(cause, len(keys))
+	for _, k := range keys {
+		if author, isDecided := c.authorOf(k, cause); isDecided {
+			c.EnqueueChange(k, cause, author, batch)
+		}
+	}
+}
+
+// enqueueForResync queues the keys of a resync. It skips those that may be
+// failing, because a resync must neither end a backoff nor wake a parked key.
+func (c *Controller) enqueueForResync(keys []Key, cause telemetry.Cause, interval time.Duration) {
+	for _, k := range keys {
+		if !c.mayBeFailing(k) {
+			c.enqueue(k, cause, ResyncOptions(interval))
+		}
+	}
+}
+
+// authorOf calls Options.AuthorOf, if it is set.
 func (c *Controller) authorOf(
 	k Key, cause telemetry.Cause,
 ) (author workqueue.Author, isDecided bool) {
@@ -103,8 +122,10 @@ func (c *Controller) mayBeFailing(k Key) bool {
 	return failed || c.running[k] != nil
 }
 
-// mapEvent returns the keys of an event that the controller covers. After an
-// error they are incomplete.
+// mapEvent calls Source.Map, and returns those of its keys that the controller
+// covers. After an error they are incomplete. It also records the event for
+// remap and for the next reconciles of the keys, which must not read an older
+// state.
 func (c *Controller) mapEvent(s *Source, kind *kube.Kind, e informer.Event) ([]Key, error) {
 	var keys []Key
 	err := Protect(kind, e.Key, func() error {
@@ -114,15 +135,15 @@ func (c *Controller) mapEvent(s *Source, kind *kube.Kind, e informer.Event) ([]K
 	})
 
 	// Note the references before the keys outside the scope are removed, because
-	// they are needed when the parts of those keys open.
+	// they are needed when the namespaces of those keys enter it.
 	c.noteReferences(s, e, keys)
 	keys = slices.DeleteFunc(keys, func(k Key) bool { return !c.Covers(k) })
 	c.expectInOtherForms(s, e, keys...)
 	return keys, err
 }
 
-// Protect calls a function of the user for an object. It returns a panic as an
-// error. The error names the object.
+// Protect calls f, which runs the user's code for an object, and turns a panic
+// into an error. It adds the kind and key of the object to any error.
 func Protect(kind *kube.Kind, k watch.Key, f func() error) (err error) {
 	defer func() {
 		if value := recover(); value != nil {

@@ -36,6 +36,8 @@ const (
 	uncheckedChanges = 30
 	// fightRepeats is the number of equal changes in a row that make a fight.
 	fightRepeats = 20
+	// fightThreshold is the count of changes at which a fight is reported.
+	fightThreshold = uncheckedChanges + fightRepeats
 )
 
 // Fight describes a fight to Options.OnFight.
@@ -49,22 +51,24 @@ type Fight struct {
 	Writer string
 }
 
-// fights has the objects that keys have changed lately.
+// fights detects fights. It is safe for concurrent use.
 type fights struct {
+	// mu makes each call of record atomic. Both maps are indexed by a hash of the
+	// key and the object that it changes.
 	mu      sync.Mutex
-	objects expiring.Map[uint64, contest]    // by the hash of key and object
-	current ongoing[uint64, telemetry.Fight] // by the same hash; Since is not set
+	objects expiring.Map[uint64, changeHistory]
+	current ongoing[uint64, telemetry.Fight] // status fills in Since
 }
 
-// contest is what is known of the changes that a key makes to one object.
-type contest struct {
+// changeHistory is what is known of the changes that a key makes to one object.
+type changeHistory struct {
 	// changes counts the key's own changes to the object. It is reset when one
 	// differs from the previous one.
 	changes int
-	// last is the hash of the newest own change, and writer is Fight.Writer. Both
-	// are set only after uncheckedChanges.
-	last   uint64
-	writer string
+	// lastHash is the hash of the newest own change, and writer is Fight.Writer.
+	// Both are set only after uncheckedChanges.
+	lastHash uint64
+	writer   string
 }
 
 var fightSeed = maphash.MakeSeed()
@@ -75,21 +79,21 @@ func (c *Controller) DetectFight(k Key, cause telemetry.Cause, author workqueue.
 	if cause.Reason != telemetry.ReasonWatch || cause.Kind == nil {
 		return
 	}
-	if fight, isNew := c.fights.note(k, &cause, author); isNew {
+	if fight, isNew := c.fights.record(k, &cause, author); isNew {
 		c.options.OnFight(k, fight)
 	}
 }
 
-// note records a change. isNew is true for the one that makes a fight certain.
-func (f *fights) note(
+// record counts a change. isNew is true for the one that makes a fight certain.
+func (f *fights) record(
 	k Key, cause *telemetry.Cause, author workqueue.Author,
 ) (fight Fight, isNew bool) {
-	id := maphash.Comparable(fightSeed, [2]Key{k, {cause.Kind.GVR.Resource, cause.Key}})
+	object := Key{Resource: cause.Kind.GVR.Resource, Key: cause.Key}
+	id := maphash.Comparable(fightSeed, [2]Key{k, object})
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	state, _ := f.objects.Get(id)
-	const reported = uncheckedChanges + fightRepeats
 	isChecked := state.changes >= uncheckedChanges
 
 	// Another writer's change leaves the count alone. It only tells who the
@@ -107,21 +111,32 @@ func (f *fights) note(
 		hash := hashOfChange(cause)
 
 		// The first checked change has no predecessor to differ from.
-		differs := state.changes > uncheckedChanges+1 && hash != state.last
-		state.last = hash
-		if hash == 0 || differs {
-			state = contest{}
+		differs := state.changes > uncheckedChanges+1 && hash != state.lastHash
+		state.lastHash = hash
+		if hash == unknownChange || differs {
+			state = changeHistory{}
 			f.current.end(id)
 		}
 	}
 
-	if state.changes >= reported {
+	if state.changes >= fightThreshold {
 		f.current.note(id, telemetry.Fight{Key: k.Key, Change: *cause, Writer: state.writer})
 	}
 	f.objects.Set(id, state)
 
 	fight = Fight{Change: *cause, Repeats: fightRepeats, Writer: state.writer}
-	return fight, state.changes == reported
+	return fight, state.changes == fightThreshold
+}
+
+// status returns the current fights, the oldest first.
+func (f *fights) status() []telemetry.Fight {
+	var all []telemetry.Fight
+	for _, p := range f.current.pruneAndList() {
+		fight := p.value
+		fight.Since = p.firstSeen
+		all = append(all, fight)
+	}
+	return all
 }
 
 // writerOf returns the field manager that has made a change, or "" unless there
@@ -134,16 +149,22 @@ func writerOf(cause *telemetry.Cause) string {
 	return writers[0].Manager
 }
 
-// hashOfChange returns the same number for changes that give the same fields the
-// same values. It returns 0 if the event does not show what has changed.
+// unknownChange is the hash of an event that does not show what changed.
+const unknownChange = 0
+
+// hashOfChange returns the same number for changes that set the same fields to
+// the same values. All creations hash alike, and so do all deletions.
 func hashOfChange(cause *telemetry.Cause) uint64 {
 	if cause.Type != watch.EventModified {
 		return maphash.String(fightSeed, string(cause.Type))
 	}
 
 	var before, after unstructured.Unstructured
-	if codec.Decode(cause.Kind.GVK, cause.Old, &before) != nil || codec.Decode(cause.Kind.GVK, cause.New, &after) != nil {
-		return 0
+	if codec.Decode(cause.Kind.GVK, cause.Old, &before) != nil {
+		return unknownChange
+	}
+	if codec.Decode(cause.Kind.GVK, cause.New, &after) != nil {
+		return unknownChange
 	}
 
 	// The generation is left out, because it grows with each change of the spec,
@@ -155,7 +176,7 @@ func hashOfChange(cause *telemetry.Cause) uint64 {
 		}
 	}
 	if len(text) == 0 {
-		return 0
+		return unknownChange
 	}
 	return maphash.Bytes(fightSeed, text)
 }

@@ -12,36 +12,29 @@ import (
 // Finish delays the next leader of the shard, so it allows only a few retries
 // with a short backoff.
 const (
-	finishTries    = 8
-	finishMaxPause = 2 * time.Second
-	finishInterval = 5 * time.Millisecond
+	finishTries    = 8               // a key is given up after this many failed tries
+	finishMaxPause = 2 * time.Second // or if its next reconcile is further away
 )
 
-// Finish lets a closing term reconcile some keys, without their earlier backoff.
-// A layer needs it for work that the next term could not find. Finish returns
-// when each key is no longer pending or is given up, or when ctx ends. Call it
-// only from TermListener.TermCloses.
+// finishPollInterval is how often Finish checks whether its keys are done.
+const finishPollInterval = 5 * time.Millisecond
+
+// Finish reconciles some keys just before this process gives up their shard,
+// regardless of their earlier backoff. It is for work that the next leader
+// could not find, such as the cleanup of an object that is already gone.
+//
+// Finish returns when every key is either no longer pending or given up, or
+// when ctx ends. Call it only from TermListener.TermCloses.
 func (t *Term) Finish(ctx context.Context, keys []Key, pending func(Key) bool) {
 	c := t.controller
 	keys = slices.DeleteFunc(slices.Clone(keys), t.isGivenUp)
 	if len(keys) == 0 || ctx.Err() != nil {
 		return
 	}
-
-	c.mu.Lock()
-	t.finishing = map[Key]bool{}
-	t.finishingSince = time.Now()
-	for _, k := range keys {
-		t.finishing[k] = true
-
-		// Forget resets the key's backoff, so that its retries come quickly.
-		c.queue.Forget(k)
-		c.queue.AddWith(k, workqueue.AddOptions{Class: workqueue.Urgent})
-	}
-	c.mu.Unlock()
+	t.startFinishing(keys)
 
 	// The workers run the keys. Poll until none is left that is worth waiting for.
-	for len(keys) > 0 && sleep.For(ctx, finishInterval) == nil {
+	for len(keys) > 0 && sleep.For(ctx, finishPollInterval) == nil {
 		keys = slices.DeleteFunc(keys, func(k Key) bool {
 			canRun := c.HasNamespace(k) && !t.isGivenUp(k)
 			return !canRun || !pending(k)
@@ -53,12 +46,31 @@ func (t *Term) Finish(ctx context.Context, keys []Key, pending func(Key) bool) {
 	t.finishing = nil
 }
 
-// giveUpIfSlow ends the wait of Finish for a key that would not run again soon.
+// startFinishing queues keys, and lets them run although the term is closing.
+func (t *Term) startFinishing(keys []Key) {
+	c := t.controller
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	t.finishing = map[Key]bool{}
+	t.finishingSince = time.Now()
+	for _, k := range keys {
+		t.finishing[k] = true
+
+		// Forget resets the key's backoff, so that its retries come quickly.
+		c.queue.Forget(k)
+		c.queue.AddWith(k, workqueue.AddOptions{Class: workqueue.Urgent})
+	}
+}
+
+// giveUpIfSlow is called after each reconcile. It stops Finish from waiting for
+// a key that keeps failing, or that would not run again soon.
 func (t *Term) giveUpIfSlow(last workqueue.Attempt[Key]) {
 	t.controller.mu.Lock()
 	defer t.controller.mu.Unlock()
 
-	// Most waits end within a moment, so they are no reason to give up.
+	// The key waits for a cache or the server. Most such waits are short, so
+	// they are no reason to give up.
 	if last.Outcome == workqueue.Waiting {
 		return
 	}
@@ -69,8 +81,9 @@ func (t *Term) giveUpIfSlow(last workqueue.Attempt[Key]) {
 		return
 	}
 
-	keepsFailing := last.Outcome == workqueue.Parked || last.Err != nil && last.Tries >= finishTries
-	if t.finishing[last.Item] && (keepsFailing || last.Next > finishMaxPause) {
+	isOutOfTries := last.Err != nil && last.Tries >= finishTries
+	isSlow := last.Outcome == workqueue.Parked || isOutOfTries || last.Next > finishMaxPause
+	if t.finishing[last.Item] && isSlow {
 		t.givenUp[last.Item] = true
 	}
 }

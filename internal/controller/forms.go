@@ -39,30 +39,37 @@ func (c *Controller) otherFormsOf(s *Source) []*Source {
 	return others
 }
 
-// expectInOtherForms notes that the next reconciles of some keys must see an event.
+// expectInOtherForms records that the next reconciles of keys must see an event
+// of s, in each other form whose cache does not show it yet.
 func (c *Controller) expectInOtherForms(s *Source, e informer.Event, keys ...Key) {
 	leavesScope := e.Cause == watch.CauseScope && e.New == nil
-	if len(keys) == 0 || e.Object() == nil || leavesScope {
+	hasStateToSee := e.Object() != nil && !leavesScope
+	if len(keys) == 0 || !hasStateToSee {
 		return
 	}
 
 	for _, other := range s.otherForms {
 		write := pendingWriteFor(other, s, e)
-		if !other.Informer.Lacks(&write) {
+		if other.Informer.Lacks(&write) {
+			c.addExpected(keys, other, write)
+		}
+	}
+}
+
+// addExpected records that the next reconciles of keys must see a write in s. It
+// skips the keys that this process does not work on.
+func (c *Controller) addExpected(keys []Key, s *Source, write informer.PendingWrite) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	for _, k := range keys {
+		if c.termOf(k) == nil {
 			continue
 		}
-
-		c.mu.Lock()
-		for _, k := range keys {
-			if c.termOf(k) == nil {
-				continue
-			}
-			if c.expected[k] == nil {
-				c.expected[k] = map[formObject]informer.PendingWrite{}
-			}
-			c.expected[k][formObject{other, write.Key}] = write
+		if c.expected[k] == nil {
+			c.expected[k] = map[formObject]informer.PendingWrite{}
 		}
-		c.mu.Unlock()
+		c.expected[k][formObject{source: s, key: write.Key}] = write
 	}
 }
 
@@ -77,24 +84,27 @@ func pendingWriteFor(s, from *Source, e informer.Event) informer.PendingWrite {
 	if e.FinalStateUnknown {
 		oldestCurrent++
 	}
-	write := informer.PendingWrite{Key: e.Key.Clone(), IsShownBy: func(o *wire.Object) bool {
-		return o == nil || version == 0 || o.Version().Number() >= oldestCurrent
-	}}
+	isCurrent := func(o *wire.Object) bool {
+		isComparable := o != nil && version != 0 // 0 means that it is not a number
+		return !isComparable || o.Version().Number() >= oldestCurrent
+	}
+	write := informer.PendingWrite{Key: e.Key.Clone(), IsShownBy: isCurrent}
 
 	// Wait for the version itself only if s is sure to select the object.
 	// Otherwise no event may ever come, and it is enough that s shows no older
 	// state.
 	isSelected, isCertain := s.Selection.SelectsByMetadata(e.Object())
 	hasSameFields := s.Selection.Options().FieldSelector == from.Selection.Options().FieldSelector
-	if isSelected && (isCertain || hasSameFields) {
+	isSurelySelected := isSelected && (isCertain || hasSameFields)
+	if isSurelySelected {
 		write.Version = version
 	}
 	return write
 }
 
-// awaitOtherForms makes the reads of a reconcile wait for the events that have
-// caused it.
-func (c *Controller) awaitOtherForms(r *Reconcile) {
+// applyExpected passes the events that a reconcile must see to the informers of
+// the other forms, so that its reads wait for them.
+func (c *Controller) applyExpected(r *Reconcile) {
 	c.mu.Lock()
 	expected := c.expected[r.Key]
 	delete(c.expected, r.Key)

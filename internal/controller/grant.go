@@ -8,8 +8,12 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
-// grant is the Lease of a shard, from its taking or late renewal until its loss
-// or release. Without Options.Replicas there is one grant, which is never lost.
+// A grant is the Lease of a shard for as long as this process holds it without
+// a gap: from its acquisition or late renewal until its loss or release. The
+// Elector calls lead with each Lease, and lead passes it as a grant to the
+// shard's goroutine, which begins or resumes a Term under it.
+//
+// Without Options.Replicas there is one grant, which is never lost.
 type grant struct {
 	lease *membership.Term // nil without Options.Replicas
 	ctx   context.Context  // ends when the Lease is lost, or by giveUp
@@ -19,7 +23,8 @@ type grant struct {
 	giveUp context.CancelCauseFunc
 }
 
-// valid reports whether reconciles may still run under the grant.
+// valid reports whether reconciles may still run under the grant. It reads the
+// clock, so it notices an expired Lease even before ctx ends.
 func (g *grant) valid() bool {
 	if g.lease == nil {
 		return true
@@ -60,7 +65,7 @@ func (c *Controller) lead(ctx context.Context, lease *membership.Term) {
 
 // awaitEndOfGrant waits for a stop, a hand-over or the loss of the Lease. It
 // returns false for the loss.
-func (c *Controller) awaitEndOfGrant(g *grant) (clean bool) {
+func (c *Controller) awaitEndOfGrant(g *grant) (isClean bool) {
 	select {
 	case <-g.ending():
 	case <-c.stopping:

@@ -6,7 +6,11 @@ import (
 	"slices"
 )
 
-// IsParked reports whether a key is parked.
+// The state of a key is spread over the queue, the pool and several maps of the
+// Controller. This file inspects and resets it as a whole, for the controller
+// and for the layers that wrap Reconcile. The package comment lists the states.
+
+// IsParked reports whether a key has failed for good, and is not being retried.
 func (c *Controller) IsParked(k Key) bool { return c.pool.IsParked(k) }
 
 // IsRunning reports whether a key is being reconciled.
@@ -17,18 +21,18 @@ func (c *Controller) IsRunning(k Key) bool {
 }
 
 // ResetTries makes a running reconcile the first try of its key. A layer calls
-// it when other work begins.
+// it when the key moves on to different work, such as its cleanup.
 func (c *Controller) ResetTries(r *Reconcile) {
 	c.queue.Forget(r.Key)
 	r.Tries = 1
 }
 
-// keysWithState returns the keys that the queue, the pool or a wait has. It may
-// have a key twice.
+// keysWithState returns the keys that are queued, delayed, running or parked,
+// or whose reads wait for something. The result may contain duplicates.
 func (c *Controller) keysWithState() []Key {
 	var keys []Key
-	waiting := c.queue.Snapshot()
-	for _, entry := range slices.Concat(waiting.Queued, waiting.Delayed, waiting.Processing) {
+	queue := c.queue.Snapshot()
+	for _, entry := range slices.Concat(queue.Queued, queue.Delayed, queue.Processing) {
 		keys = append(keys, entry.Item)
 	}
 	for _, attempt := range c.pool.Parked() {
@@ -68,29 +72,42 @@ func (c *Controller) forgetLocked(k Key) {
 // pile up, because a change that wakes them may never come.
 const maxParkedAbsent = 1000
 
-// limitParkedAbsent notes that a key without an object is parked. If there are
+// addParkedAbsent records that a key without an object is parked. If there are
 // too many such keys, it forgets the oldest.
-func (c *Controller) limitParkedAbsent(k Key) {
+func (c *Controller) addParkedAbsent(k Key) {
+	oldest, isEvicted := c.pushParkedAbsent(k)
+	if !isEvicted {
+		return
+	}
+
+	// The key may have been woken, or its object created, since it was recorded.
+	if !c.pool.IsParked(oldest) || c.Object(oldest) != nil {
+		return
+	}
+	c.queue.Forget(oldest)
+	c.observers.forget(oldest)
+
 	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.unfinishedAbsent.Delete(oldest)
+	delete(c.refusedSince, oldest)
+}
+
+// pushParkedAbsent puts a key at the end of parkedAbsent. If that makes the list
+// too long, it removes and returns the first key.
+func (c *Controller) pushParkedAbsent(k Key) (oldest Key, isEvicted bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
 	c.parkedAbsent = slices.DeleteFunc(c.parkedAbsent, func(other Key) bool { return other == k })
 	c.parkedAbsent = append(c.parkedAbsent, k)
 	if len(c.parkedAbsent) <= maxParkedAbsent {
-		c.mu.Unlock()
-		return
+		return Key{}, false
 	}
-	oldest := c.parkedAbsent[0]
-	c.parkedAbsent = c.parkedAbsent[1:]
-	c.mu.Unlock()
 
-	// The key may have been woken, or have got an object, since it was noted.
-	if c.pool.IsParked(oldest) && c.Object(oldest) == nil {
-		c.queue.Forget(oldest)
-		c.observers.forget(oldest)
-		c.mu.Lock()
-		c.unfinishedAbsent.Delete(oldest)
-		delete(c.refusedSince, oldest)
-		c.mu.Unlock()
-	}
+	oldest = c.parkedAbsent[0]
+	c.parkedAbsent = c.parkedAbsent[1:]
+	return oldest, true
 }
 
 // NamesByNamespace iterates over the namespaces of sorted keys, each with the

@@ -15,6 +15,12 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file queues keys from the contents of the stores rather than from
+// events. That is needed whenever changes may have gone unhandled: when this
+// process begins to lead, when a namespace enters the scope, and for
+// RequeueAll. It takes two passes: enqueueObjects for the keys that have an
+// object, and enqueueMappedKeys for those that only a mapping names.
+
 // listedObject is an object of a primary source.
 type listedObject struct {
 	source *Source
@@ -26,8 +32,8 @@ func (c *Controller) enqueueObjects(wanted func(Key) bool, reason telemetry.Reas
 	var all []listedObject
 	for _, s := range c.primarySources() {
 		for object := range s.Informer.Store().All() {
-			if wanted(Key{s.resource, object.Key()}) {
-				all = append(all, listedObject{s, object})
+			if wanted(s.keyOf(object.Key())) {
+				all = append(all, listedObject{source: s, object: object})
 			}
 		}
 	}
@@ -40,16 +46,20 @@ func (c *Controller) enqueueListed(all []listedObject, reason telemetry.Reason) 
 		return CompareNewestFirst(a.object, b.object)
 	})
 
+	// The causes of one source share one copy of its kind.
 	kinds := map[*Source]*kube.Kind{}
-	for _, l := range all {
-		if kinds[l.source] == nil {
-			kinds[l.source] = new(l.source.Selection.Kind())
+	for _, listed := range all {
+		s := listed.source
+		if kinds[s] == nil {
+			kinds[s] = new(s.Selection.Kind())
 		}
-		cause := telemetry.CauseOf(kinds[l.source], InitialEvent(l.object))
+		e := InitialEvent(listed.object)
+		cause := telemetry.CauseOf(kinds[s], e)
 		cause.Reason = reason
-		k := Key{l.source.resource, l.object.Key()}
-		c.expectInOtherForms(l.source, InitialEvent(l.object), k)
-		c.enqueue(k, cause, ListedOptions(l.object))
+
+		k := s.keyOf(e.Key)
+		c.expectInOtherForms(s, e, k)
+		c.enqueue(k, cause, ListedOptions(listed.object))
 	}
 }
 
@@ -63,26 +73,26 @@ func ListedOptions(object *wire.Object) workqueue.AddOptions {
 	return routine
 }
 
-// CompareNewestFirst orders listed objects by their last change. So an object
-// that has changed while no process worked comes early. Objects that are being
-// deleted come first. Objects with equal versions, or versions that are no
-// numbers, are ordered by key.
+// CompareNewestFirst orders listed objects by descending resourceVersion, so
+// that those which changed while no process was working come early. Terminating
+// objects precede all others. Ties, as between versions that are not numbers,
+// are broken by key.
 func CompareNewestFirst(a, b *wire.Object) int {
 	if a.Deleting() != b.Deleting() {
-		return cmp.Compare(ListedOptions(b).Class, ListedOptions(a).Class)
+		if a.Deleting() {
+			return -1
+		}
+		return 1
 	}
-
-	x := a.Version().Number()
-	y := b.Version().Number()
-	if x != y {
-		return cmp.Compare(y, x)
+	if order := cmp.Compare(b.Version().Number(), a.Version().Number()); order != 0 {
+		return order
 	}
 	return a.Key().Compare(b.Key())
 }
 
-// enqueueMappedKeys maps all objects of the other sources, and queues the keys
-// without an object that wanted selects. Such a key may name an object that
-// Reconcile is to create.
+// enqueueMappedKeys maps all objects of the secondary sources, and queues the
+// wanted keys that have no object. Such a key may name an object that Reconcile
+// is to create.
 func (c *Controller) enqueueMappedKeys(
 	ctx context.Context, wanted func(Key) bool, reason telemetry.Reason,
 ) {
@@ -115,6 +125,8 @@ func (c *Controller) enqueueKeysOf(
 	case !isIncompleteNamespace(e.Key.Namespace, err):
 		c.options.OnProblem("mapping failed", err)
 	case reason == telemetry.ReasonScope:
+		// The mapping could not read the namespace of its object, which is not
+		// its fault, but keys may have been missed.
 		c.handleMappingError(s, e, err)
 	}
 

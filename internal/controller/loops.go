@@ -5,20 +5,27 @@ import (
 	"github.com/gocampus/hark/internal/telemetry"
 )
 
-// loops finds the cause of a hot loop for Options.OnLoop. The queue detects the
-// loop but knows no causes, and the observers' notes exist only if there is an
-// observer.
+// loops reports hot loops: keys whose reconciles keep triggering themselves by
+// their own writes. The queue detects such a loop and slows it down, but does
+// not know which change causes it. So loops records that change, just before
+// the report is due. With a Pace.Burst of 10:
+//
+//	Loop.Runs is 10   followLoop adds an empty entry to causes
+//	the key writes    noteCause stores the change in that entry
+//	Loop.Runs is 11   followLoop passes it to Options.OnLoop
+//
+// The causes that are kept for observers cannot serve here, because they exist
+// only if there is an observer.
 type loops struct {
-	// causes has the keys that are one reconcile short of a hot loop, with their
+	// causes holds the keys that are one reconcile short of a hot loop, with their
 	// newest own change.
 	causes expiring.Map[Key, telemetry.Cause]
-	// slowed has the keys whose last reconcile was slowed down.
+	// slowed holds the keys whose last reconcile was slowed down.
 	slowed ongoing[Key, struct{}]
 }
 
-// followLoop calls Options.OnLoop for the first reconcile of a hot loop. One
-// reconcile earlier it makes noteCause record the key's own changes, so that the
-// report has a cause.
+// followLoop is called before each reconcile. It records whether the key was
+// slowed down, and calls Options.OnLoop at the beginning of a hot loop.
 func (c *Controller) followLoop(r *Reconcile) {
 	if r.Loop.Rest > 0 {
 		c.loops.slowed.note(r.Key, struct{}{})
@@ -40,7 +47,8 @@ func (c *Controller) followLoop(r *Reconcile) {
 	}
 }
 
-// noteCause keeps an own change of a key that is about to be in a hot loop.
+// noteCause records a change that a key made itself, if followLoop asked for
+// it.
 func (l *loops) noteCause(k Key, cause telemetry.Cause) {
 	if _, isExpected := l.causes.Get(k); isExpected && cause.IsChange() {
 		l.causes.Set(k, cause)

@@ -12,25 +12,22 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-const (
-	// maxCauses limits the causes that are kept for a key. Further ones are
-	// merged into the last.
-	maxCauses = 8
+// maxCauseBytes limits the size of the old objects that all notes keep alive.
+// Beyond it, causes are noted without their objects.
+const maxCauseBytes = 16 << 20
 
-	// maxCauseBytes limits the size of the old objects that all notes keep alive.
-	// Beyond it, causes are noted without their objects.
-	maxCauseBytes = 16 << 20
-)
-
-// observers calls the hooks of the observers, and keeps notes for them. Without
-// an observer it keeps nothing. While it holds mu, it takes no other lock and
-// calls no hook.
+// observers connects the controller to the dashboard, metrics and traces. It
+// calls their hooks, and keeps a note for each key with what they need beyond
+// the state of the queue: why the key was queued, and its last error. Without
+// an observer it keeps nothing.
+//
+// While it holds mu, it takes no other lock and calls no hook.
 type observers struct {
 	goroutines sync.WaitGroup
 
 	mu         sync.Mutex
 	hooks      []telemetry.Hooks           // only appended to
-	launch     func(func(context.Context)) // nil before Run
+	launch     func(func(context.Context)) // starts a Hooks.Run; nil outside of Run
 	notes      map[Key]*note
 	causeBytes int // the sum of causeBytes(note.causes)
 }
@@ -89,6 +86,7 @@ func (o *observers) all() []telemetry.Hooks {
 	return o.hooks
 }
 
+// connected calls the observers' Connected hooks.
 func (o *observers) connected(client *kube.Client) {
 	for _, hooks := range o.all() {
 		if hooks.Connected != nil {
@@ -118,8 +116,9 @@ func (c *Controller) ReportFiltered(cause telemetry.Cause) {
 	}
 }
 
-// noteOf returns the note of a key, and makes it if necessary. The caller holds mu.
-func (o *observers) noteOf(k Key) *note {
+// ensureNote returns the note of a key, creating it if necessary. The caller
+// holds mu.
+func (o *observers) ensureNote(k Key) *note {
 	n := o.notes[k]
 	if n == nil {
 		n = &note{}
@@ -154,18 +153,20 @@ func (o *observers) noteCause(k Key, cause telemetry.Cause) {
 		cause.Old = nil
 		cause.New = nil
 	}
-	o.addCauses(o.noteOf(k), cause)
+	o.addCauses(o.ensureNote(k), cause)
 }
 
+// forget drops the note of a key.
 func (o *observers) forget(k Key) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if n := o.notes[k]; n != nil {
-		o.takeCauses(n)
+		o.causeBytes -= causeBytes(n.causes)
 		delete(o.notes, k)
 	}
 }
 
+// forgetAll drops the notes of the keys that match.
 func (o *observers) forgetAll(matches func(Key) bool) {
 	o.mu.Lock()
 	keys := slices.Collect(maps.Keys(o.notes))
@@ -179,23 +180,14 @@ func (o *observers) forgetAll(matches func(Key) bool) {
 	}
 }
 
-// started gives a reconcile its causes, and calls the Started hooks.
+// started sets the causes of a reconcile, and calls the Started hooks.
 func (o *observers) started(ctx context.Context, r *Reconcile) context.Context {
 	hooks := o.all()
 	if len(hooks) == 0 {
 		return ctx
 	}
 
-	o.mu.Lock()
-	n := o.noteOf(r.Key)
-	r.Causes = o.takeCauses(n)
-	if len(r.Causes) == 0 {
-		r.Causes = append(r.Causes, CauseWithoutObject(telemetry.ReasonRequeue))
-	}
-	newest := r.Causes[len(r.Causes)-1]
-	n.current = &newest
-	o.mu.Unlock()
-
+	r.Causes = o.noteStart(r.Key)
 	for _, h := range hooks {
 		if h.Started != nil {
 			ctx = h.Started(ctx, &r.Reconcile)
@@ -208,6 +200,21 @@ func (o *observers) started(ctx context.Context, r *Reconcile) context.Context {
 	return ctx
 }
 
+// noteStart records that a reconcile of a key starts. It removes the causes from
+// the key's note and returns them. There is always at least one.
+func (o *observers) noteStart(k Key) []telemetry.Cause {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	n := o.ensureNote(k)
+	causes := o.takeCauses(n)
+	if len(causes) == 0 {
+		causes = append(causes, CauseWithoutObject(telemetry.ReasonRequeue))
+	}
+	n.current = new(causes[len(causes)-1])
+	return causes
+}
+
 // ended updates the note of a key after a reconcile, and calls the Ended hooks.
 func (o *observers) ended(r *Reconcile) {
 	if len(r.observation.hooks) == 0 {
@@ -216,44 +223,61 @@ func (o *observers) ended(r *Reconcile) {
 
 	// Observers get a copy, whose error does not reveal the values of Secrets.
 	shown := r.Reconcile
-	shown.Err = r.hiddenError()
+	if r.Err != nil && r.Outcome != workqueue.Skipped {
+		r.collectSecrets()
+		shown.Err = r.Secrets.Hide(r.Err)
+	}
 	if r.Absence == telemetry.NotFound && r.followsDeletion() {
 		shown.Absence = telemetry.Deleted
 	}
 
-	o.mu.Lock()
-	n := o.noteOf(r.Key)
-	n.current = nil
-	n.err = nil
-
-	// Causes that this reconcile has not dealt with carry over to the next one,
-	// ahead of those that have arrived meanwhile.
-	var again []telemetry.Cause
-	switch r.Outcome {
-	case workqueue.Retried, workqueue.Interrupted:
-		again = MarkTried(r.Causes)
-	case workqueue.Waiting:
-		again = r.Causes
-	case workqueue.Skipped:
-		if r.Object != nil || r.term == nil {
-			again = r.Causes
-		}
-	}
-	o.addCauses(n, slices.Concat(again, o.takeCauses(n))...)
-
-	if r.Outcome != workqueue.Skipped {
-		n.err = shown.Err
-	}
-	if len(n.causes) == 0 && n.err == nil {
-		delete(o.notes, r.Key)
-	}
-	o.mu.Unlock()
-
+	o.noteEnd(r, shown.Err)
 	for _, h := range r.observation.hooks {
 		if h.Ended != nil {
 			h.Ended(r.observation.ctx, &shown)
 		}
 	}
+}
+
+// noteEnd records that a reconcile has ended with err, in which Secrets are
+// hidden. It drops the key's note if nothing is left in it.
+func (o *observers) noteEnd(r *Reconcile, err error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	n := o.ensureNote(r.Key)
+	n.current = nil
+	n.err = nil
+	if r.Outcome != workqueue.Skipped {
+		n.err = err
+	}
+
+	// Unhandled causes carry over to the next reconcile, ahead of those that
+	// arrived during this one.
+	arrived := o.takeCauses(n)
+	o.addCauses(n, slices.Concat(r.unhandledCauses(), arrived)...)
+
+	if len(n.causes) == 0 && n.err == nil {
+		delete(o.notes, r.Key)
+	}
+}
+
+// unhandledCauses returns the causes that an ended reconcile did not deal with.
+func (r *Reconcile) unhandledCauses() []telemetry.Cause {
+	switch r.Outcome {
+	case workqueue.Retried, workqueue.Interrupted:
+		return MarkTried(r.Causes)
+	case workqueue.Waiting:
+		return r.Causes
+	case workqueue.Skipped:
+		// A skipped key without an object may never run again, unless its term
+		// merely deferred it.
+		wasDeferred := r.term == nil
+		if r.Object != nil || wasDeferred {
+			return r.Causes
+		}
+	}
+	return nil
 }
 
 // followsDeletion reports whether the causes prove that the object was deleted.
@@ -263,7 +287,7 @@ func (r *Reconcile) followsDeletion() bool {
 		return false
 	}
 	return slices.ContainsFunc(r.Causes, func(c telemetry.Cause) bool {
-		return c.Type == watch.EventDeleted && r.Key == Key{c.Kind.String(), c.Key}
+		return c.Type == watch.EventDeleted && r.Key == changedKey(c)
 	})
 }
 
@@ -283,19 +307,15 @@ func (o *observers) describe(k Key, s *telemetry.KeyStatus) {
 	// Error may decode Secrets and search for their values, so it is called
 	// without the lock.
 	if err != nil {
-		s.Error = err.Error() // it may search for Secrets
+		s.Error = err.Error()
 	}
 }
 
-// hiddenError returns the error of a reconcile without the values of the Secrets
-// that it has got or read.
-func (r *Reconcile) hiddenError() error {
-	if r.Err == nil || r.Outcome == workqueue.Skipped {
-		return r.Err
-	}
+// collectSecrets adds the Secrets among the objects and causes of a reconcile to
+// r.Secrets, which already contains those that it read.
+func (r *Reconcile) collectSecrets() {
 	r.Secrets.Add(r.Kind, r.Object, r.Last)
 	for _, cause := range r.Causes {
 		r.Secrets.Add(cause.Kind, cause.Old, cause.New)
 	}
-	return r.Secrets.Hide(r.Err)
 }

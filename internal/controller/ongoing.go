@@ -8,67 +8,71 @@ import (
 )
 
 const (
-	// ongoingLimit is how long a trouble counts as ongoing after it was last seen.
+	// ongoingLimit is how long a problem counts as ongoing after it was last seen.
 	ongoingLimit = time.Minute
-	// maxOngoing bounds the troubles of one sort. Further ones are not counted.
+	// maxOngoing bounds the problems of one sort. Further ones are not counted.
 	maxOngoing = 1000
 )
 
-// ongoing remembers the recent troubles of one sort, such as fights or hot
-// loops, for Status. The zero value is ready to use. It is safe for concurrent
-// use.
+// ongoing remembers the current problems of one sort, such as the keys in a hot
+// loop, for Controller.Status. A key may simply stop running, so a problem also
+// expires if it is not seen again.
+//
+// The zero value is ready to use. It is safe for concurrent use.
 type ongoing[K comparable, V any] struct {
 	mu       sync.Mutex
-	troubles map[K]trouble[V]
+	problems map[K]problem[V]
 }
 
-type trouble[V any] struct {
-	value       V
-	first, last time.Time // when it was seen
+// problem is the latest description of a problem, and when it was seen.
+type problem[V any] struct {
+	value               V
+	firstSeen, lastSeen time.Time
 }
 
-// note says that a trouble has begun, or goes on.
+// note records that a problem has begun, or goes on.
 func (o *ongoing[K, V]) note(k K, value V) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
 	now := time.Now()
-	t, isKnown := o.troubles[k]
+	p, isKnown := o.problems[k]
 	if !isKnown {
 		o.dropOld()
-		if len(o.troubles) == maxOngoing {
+		if len(o.problems) == maxOngoing {
 			return
 		}
-		t.first = now
+		p.firstSeen = now
 	}
 
-	if o.troubles == nil {
-		o.troubles = map[K]trouble[V]{}
+	if o.problems == nil {
+		o.problems = map[K]problem[V]{}
 	}
-	o.troubles[k] = trouble[V]{value: value, first: t.first, last: now}
+	o.problems[k] = problem[V]{value: value, firstSeen: p.firstSeen, lastSeen: now}
 }
 
-// end says that a trouble is over, if there was one.
+// end records that a problem is over, if there was one.
 func (o *ongoing[K, V]) end(k K) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	delete(o.troubles, k)
+	delete(o.problems, k)
 }
 
-// all returns the troubles, the oldest first.
-func (o *ongoing[K, V]) all() []trouble[V] {
+// pruneAndList drops the expired problems, and returns the others, the oldest
+// first.
+func (o *ongoing[K, V]) pruneAndList() []problem[V] {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.dropOld()
-	return slices.SortedFunc(maps.Values(o.troubles), func(a, b trouble[V]) int {
-		return a.first.Compare(b.first)
+	return slices.SortedFunc(maps.Values(o.problems), func(a, b problem[V]) int {
+		return a.firstSeen.Compare(b.firstSeen)
 	})
 }
 
-// dropOld removes the troubles that have not been seen for ongoingLimit. The
+// dropOld removes the problems that have not been seen for ongoingLimit. The
 // caller holds mu.
 func (o *ongoing[K, V]) dropOld() {
-	maps.DeleteFunc(o.troubles, func(_ K, t trouble[V]) bool {
-		return time.Since(t.last) >= ongoingLimit
+	maps.DeleteFunc(o.problems, func(_ K, p problem[V]) bool {
+		return time.Since(p.lastSeen) >= ongoingLimit
 	})
 }

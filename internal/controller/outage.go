@@ -13,9 +13,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// A layer may send requests that the user has not written, such as the patch for
-// a finalizer. If the server cannot serve one, the user's code has not failed.
-// So the key waits, and no try is counted.
+// Hark's wrappers around Reconcile, its layers, send requests of their own,
+// such as the patch for a finalizer. If the server cannot serve one, the user's
+// code is not at fault. So the key waits, and no try is counted.
 
 // RequestsFail is the first argument of Options.OnProblem if such requests keep
 // failing.
@@ -43,8 +43,9 @@ func (e *RequestError) Error() string { return e.Err.Error() }
 // Unwrap returns Err.
 func (e *RequestError) Unwrap() error { return e.Err }
 
-// WaitForServer queues a key for another try of a layer's request, which has
-// failed with err. It returns the error of the reconcile.
+// WaitForServer schedules another try of a layer's request that failed with
+// err. It does not block. It returns the error that the reconcile should
+// return.
 func (c *Controller) WaitForServer(ctx context.Context, r *Reconcile, err error) error {
 	// A request that was cancelled by a shutdown or a lost Lease says nothing
 	// about the server, whereas one that has run out of time does.
@@ -98,15 +99,16 @@ func IsOutage(err error) bool {
 	return apierrors.IsTooManyRequests(err) || apierrors.IsServiceUnavailable(err)
 }
 
-// WaitIfOutage calls WaitForServer if a reconcile has failed only because of an
-// outage, that is, with RequestErrors that satisfy IsOutage. It returns the
-// error that the reconcile should return. err may be nil.
+// WaitIfOutage calls WaitForServer if a reconcile failed only because of an
+// outage: err consists of RequestErrors that satisfy IsOutage, and perhaps of
+// reads that a cache could not answer yet. It returns the error that the
+// reconcile should return. err may be nil.
 func (c *Controller) WaitIfOutage(ctx context.Context, r *Reconcile, err error) error {
-	isNoFailure := func(part error) bool {
+	isTemporary := func(part error) bool {
 		_, isRequest := part.(*RequestError) //nolint:errorlint // consistsOf unwraps
-		return isRequest && IsOutage(part) || isNotYet(part)
+		return (isRequest && IsOutage(part)) || isNotYet(part)
 	}
-	if IsWait(err) || !consistsOf(err, isNoFailure) {
+	if IsWait(err) || !consistsOf(err, isTemporary) {
 		return err
 	}
 	return c.WaitForServer(ctx, r, err)

@@ -15,6 +15,12 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// A process whose caches do not follow the server should leave the work to a
+// healthy replica. So the controller tells the Elector whether it is ready: an
+// unready standby does not take a Lease, and an unready leader offers its
+// Leases to others. If nobody takes a Lease, the process refreshes its failing
+// caches as well as it can, and works all the same.
+
 const (
 	// failingLimit is how long a holder's watch may fail, or its lists may stall,
 	// before it offers its Leases to others.
@@ -24,63 +30,86 @@ const (
 	shutOutMemory = time.Minute
 )
 
-// startRefresh calls catchUpSources in the background. The channel is closed
-// after its success.
-func (c *Controller) startRefresh(ctx context.Context, sources []*Source) <-chan struct{} {
-	listed := make(chan struct{})
-	c.background.Go(func() {
-		if c.catchUpSources(ctx, sources, (*informer.Informer).CatchUp) == nil {
-			close(listed)
-		}
-	})
-	return listed
-}
-
 // reportReadiness tells the Elector each second whether the caches follow the
 // server, until ctx ends.
 func (c *Controller) reportReadiness(ctx context.Context, member membership.Member) {
-	var (
-		wasBlocked bool
-
-		// listed is set while a Lease is vacant. It is closed once the failing
-		// sources have been refreshed.
-		listed  <-chan struct{}
-		shutOut shutOut
-	)
+	r := readiness{controller: c, member: member}
 	for {
-		failing, problem := shutOut.prolong(c.failingSources())
-		if len(failing) > 0 && chans.IsClosed(listed) {
-			// No healthy process has taken the Lease, and some work is better than
-			// none.
-			problem = nil
-		}
-		member.SetReady(problem)
-
-		var blocked, vacant bool
-		if len(failing) > 0 {
-			blocked, vacant = c.leasesNeedingReadiness()
-		}
-
-		// The server answers requests for the Lease, so the watches may work again
-		// too. Do not wait for the end of their backoff.
-		isNewlyBlocked := blocked && !wasBlocked
-		if isNewlyBlocked && !vacant {
-			for _, s := range failing {
-				s.Informer.RetryNow()
-			}
-		}
-		wasBlocked = blocked
-
-		if !vacant {
-			listed = nil
-		} else if listed == nil {
-			listed = c.startRefresh(ctx, failing)
-		}
-
+		failing := r.report()
+		r.tryToRecover(ctx, failing)
 		if sleep.For(ctx, time.Second) != nil {
 			return
 		}
 	}
+}
+
+// readiness is the state of reportReadiness. Only its goroutine uses it.
+type readiness struct {
+	controller *Controller
+	member     membership.Member
+
+	shutOut shutOut
+	// wasBlocked says that the caches kept the controller from a Lease in the
+	// previous round.
+	wasBlocked bool
+	// refreshed is non-nil while sources fail and a Lease is vacant. It is closed
+	// once these sources have been refreshed.
+	refreshed <-chan struct{}
+}
+
+// report tells the Elector whether the controller is ready, and returns the
+// failing sources.
+func (r *readiness) report() []*Source {
+	failing, problem := r.controller.failingSources()
+	r.shutOut.record(failing, problem)
+	if problem == nil && r.shutOut.stillApplies() {
+		failing = []*Source{r.shutOut.source}
+		problem = r.shutOut.problem
+	}
+
+	// If no healthy process has taken the Lease, some work is better than none.
+	if len(failing) > 0 && chans.IsClosed(r.refreshed) {
+		problem = nil
+	}
+	r.member.SetReady(problem)
+	return failing
+}
+
+// tryToRecover retries or refreshes the failing sources if a Lease is waiting
+// for them.
+func (r *readiness) tryToRecover(ctx context.Context, failing []*Source) {
+	var blocked, vacant bool
+	if len(failing) > 0 {
+		blocked, vacant = r.controller.leasesNeedingReadiness()
+	}
+
+	// The server answers requests for the Lease, so the watches may work again
+	// too. Do not wait for the end of their backoff.
+	isNewlyBlocked := blocked && !r.wasBlocked
+	if isNewlyBlocked && !vacant {
+		for _, s := range failing {
+			s.Informer.RetryNow()
+		}
+	}
+	r.wasBlocked = blocked
+
+	if !vacant {
+		r.refreshed = nil
+	} else if r.refreshed == nil {
+		r.refreshed = r.controller.startRefresh(ctx, failing)
+	}
+}
+
+// startRefresh calls catchUpSources in the background. It returns a channel that
+// is closed if that succeeds.
+func (c *Controller) startRefresh(ctx context.Context, sources []*Source) <-chan struct{} {
+	refreshed := make(chan struct{})
+	c.background.Go(func() {
+		if c.catchUpSources(ctx, sources, (*informer.Informer).CatchUp) == nil {
+			close(refreshed)
+		}
+	})
+	return refreshed
 }
 
 // shutOut remembers when a source was last unable to list any of its namespaces.
@@ -94,22 +123,21 @@ type shutOut struct {
 	at      time.Time
 }
 
-// prolong takes the result of failingSources, and usually returns it. But if a
-// recent failure has ended only because its source has nothing left to list, it
-// returns that failure again.
-func (s *shutOut) prolong(failing []*Source, problem error) ([]*Source, error) {
-	isShutOut := func(s *Source) bool {
-		return s.Informer.Scope().Shards != nil && s.Informer.CannotListAnyPart()
+// record remembers the first of the failing sources that is shut out, if any.
+func (s *shutOut) record(failing []*Source, problem error) {
+	for _, source := range failing {
+		if source.Informer.Scope().Shards != nil && source.Informer.CannotListAnyPart() {
+			*s = shutOut{source: source, problem: problem, at: time.Now()}
+			return
+		}
 	}
-	if at := slices.IndexFunc(failing, isShutOut); at >= 0 {
-		*s = shutOut{failing[at], problem, time.Now()}
-	}
+}
 
+// stillApplies reports whether the recorded failure is recent, and ended only
+// because its source has nothing left to list.
+func (s *shutOut) stillApplies() bool {
 	isRecent := s.source != nil && time.Since(s.at) < shutOutMemory
-	if problem == nil && isRecent && len(s.source.Informer.Watches()) == 0 {
-		return []*Source{s.source}, s.problem
-	}
-	return failing, problem
+	return isRecent && len(s.source.Informer.Watches()) == 0
 }
 
 // leasesNeedingReadiness reports what follows from this controller being
@@ -136,8 +164,7 @@ func (c *Controller) leasesNeedingReadiness() (blocked, vacant bool) {
 }
 
 // failingSources returns the sources that keep this process from working, and
-// the reason. A catchUp that stalls counts too. A failing watch does not count
-// if other keys can do without it, unless no namespace can be listed at all.
+// the reason. A catchUp that stalls counts too.
 func (c *Controller) failingSources() (failing []*Source, problem error) {
 	// A leader keeps its Leases through a short failure, but a standby whose
 	// watch fails should not take one.
@@ -149,15 +176,7 @@ func (c *Controller) failingSources() (failing []*Source, problem error) {
 	stalled := c.catchUpIsOverdue()
 	for _, s := range c.distinctSources() {
 		watches := s.Informer.Watches()
-		isShutOut := s.Informer.CannotListAnyPart()
-		anyWorks := slices.ContainsFunc(watches, func(w informer.WatchStatus) bool {
-			return !failsFor(w, tolerance)
-		})
-		blocks := func(w informer.WatchStatus) bool {
-			isDispensable := w.Unavailable || w.Namespace != "" && anyWorks
-			return failsFor(w, tolerance) && (isShutOut || !isDispensable)
-		}
-		if at := slices.IndexFunc(watches, blocks); at >= 0 {
+		if at := s.indexOfBlocking(watches, tolerance); at >= 0 {
 			failing = append(failing, s)
 			problem = fmt.Errorf("%s: %w", s.Selection, watches[at].Reason)
 		}
@@ -172,6 +191,22 @@ func (c *Controller) failingSources() (failing []*Source, problem error) {
 		return c.stalledSources()
 	}
 	return failing, problem
+}
+
+// indexOfBlocking returns the index of the first of a source's watches that
+// keeps this process from working, or -1. A failing watch does not count if
+// other keys can do without it, unless no namespace can be listed at all.
+func (s *Source) indexOfBlocking(watches []informer.WatchStatus, tolerance time.Duration) int {
+	isShutOut := s.Informer.CannotListAnyPart()
+	anyWorks := slices.ContainsFunc(watches, func(w informer.WatchStatus) bool {
+		return !failsFor(w, tolerance)
+	})
+
+	return slices.IndexFunc(watches, func(w informer.WatchStatus) bool {
+		isDispensable := w.Unavailable || (w.Namespace != "" && anyWorks)
+		isNeeded := isShutOut || !isDispensable
+		return isNeeded && failsFor(w, tolerance)
+	})
 }
 
 // stalledSources is the result of failingSources while a catchUp stalls.

@@ -13,64 +13,69 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Func reconciles one key. Its errors are those of the packages workqueue and
-// outcome.
+// Func reconciles one key. It may return the special errors of package
+// workqueue, such as ErrSkipped.
 type Func func(context.Context, *Reconcile) (workqueue.Result, error)
 
-// Reconcile is one call of Options.Reconcile. Object is the newest object, or
-// nil. A layer may change what observers are told: Object, Absence, Last and
-// Causes.
+// Reconcile is one call of Options.Reconcile. A worker takes it through these
+// steps:
+//
+//	beginReconcile     records the key as running
+//	readObject         sets Object to the newest object, or nil
+//	Term.enter         checks that this process still leads
+//	Options.Reconcile  does the work
+//	endReconcile       reports the outcome
+//
+// A layer, which is a wrapper of the user's function, may change what observers
+// are told: Object, Absence, Last and Causes.
 type Reconcile struct {
 	telemetry.Reconcile
 	Key Key
-	// Secrets has the Secrets that the reconcile has read. Observers do not get
-	// their values.
+	// Secrets collects the Secrets that the reconcile reads, so that their values
+	// can be hidden from observers.
 	Secrets telemetry.Secrets
 	// ID is the same for all reconciles of one key in one controller. Their reads
 	// pass it as informer.Read.Reader.
 	ID any
-	// NotYet is a *watch.NotYetError if Object may be out of date. A layer
+	// NotYet wraps a *watch.NotYetError if Object may be out of date. A layer
 	// returns it instead of calling the user's code.
 	NotYet error
 	// Waits counts the reconciles in a row before this one that had the outcome
 	// Waiting.
 	Waits int
 
-	// awaited has the channels of the reads that had no answer. Controller.mu
-	// guards it.
-	awaited []<-chan struct{}
-	// wasRefused is set if a pending write has refused a read. Controller.mu
-	// guards it.
-	wasRefused bool
+	// NoteRead sets these fields, under Controller.mu.
+	awaited    []<-chan struct{} // closed when the unanswered reads can be answered
+	wasRefused bool              // a read was refused because of a pending write
 
-	// source is the primary source that has the object, or would have it.
+	// source is the primary source that selects the key, or nil.
 	source *Source
 	// unpin lets the namespace of the key leave the stores. endReconcile calls it.
 	unpin func()
-	// term is set when the gate has let the reconcile pass. The term waits for it
-	// until leaveTerm is called. Both are set under Controller.mu. leaveTerm may
-	// be called several times.
+	// observation is passed from observers.started to observers.ended.
+	observation observation
+
+	// Term.enter sets term and leaveTerm under Controller.mu, if it admits the
+	// reconcile. The term then waits until leaveTerm is called, which may happen
+	// more than once.
 	term      *Term
 	leaveTerm func()
-	// allowRelease is the result of membership.Term.LetExpire. It is set under
-	// Controller.mu if the reconcile is still in Controller.running when its term
-	// has stopped waiting.
+	// allowRelease is set, under Controller.mu, if the term stops waiting while
+	// the reconcile still runs. See Term.reportStuckReconciles.
 	allowRelease func()
-	observation  observation
 }
 
-// reconcile is the function of the pool. endReconcile follows each call.
+// reconcile is what a worker calls for a key. endReconcile follows each call.
 func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, error) {
 	attempt, _ := workqueue.AttemptOf[Key](ctx)
-	r, t := c.newReconcile(attempt)
+	r, t := c.beginReconcile(attempt)
 	if r == nil {
 		return workqueue.Result{}, workqueue.ErrSkipped
 	}
 
-	ctx = c.markRepetition(ctx, r)
-	c.awaitOtherForms(r)
+	ctx = c.withRepetition(ctx, r)
+	c.applyExpected(r)
 	r.readObject(ctx)
-
 	c.followLoop(r)
 
 	// Observers are called before the reconcile enters the term. The term would
@@ -98,12 +103,18 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 	// The end of the grant may be what has caused the error, so it counts as an
 	// interruption and not as a failure of the key.
 	if err != nil && !g.valid() {
-		if why := g.whyEnded(); !errors.Is(err, why) {
-			err = fmt.Errorf("%w: %w", why, err)
-		}
-		return result, fmt.Errorf("%w: %w", workqueue.ErrInterrupted, err)
+		return result, interruptedError(err, g.whyEnded())
 	}
-	return result, c.awaitReads(r, err)
+	return result, c.requeueAfterReads(r, err)
+}
+
+// interruptedError wraps err in workqueue.ErrInterrupted. It adds the reason for
+// the interruption, unless err already contains it.
+func interruptedError(err, reason error) error {
+	if !errors.Is(err, reason) {
+		err = fmt.Errorf("%w: %w", reason, err)
+	}
+	return fmt.Errorf("%w: %w", workqueue.ErrInterrupted, err)
 }
 
 // MayRunElsewhere reports whether a reconcile was interrupted because another
@@ -129,10 +140,10 @@ func (c *Controller) stopWaitingForReconciles() {
 	}
 }
 
-// newReconcile prepares the reconcile of a key, and records it as running. It
+// beginReconcile prepares the reconcile of a key, and records it as running. It
 // returns nil if the key has no term that admits it, or if the stores lack its
 // namespace.
-func (c *Controller) newReconcile(attempt workqueue.Attempt[Key]) (*Reconcile, *Term) {
+func (c *Controller) beginReconcile(attempt workqueue.Attempt[Key]) (*Reconcile, *Term) {
 	k := attempt.Item
 	r := &Reconcile{Key: k, ID: [2]any{c, k}}
 	r.Attempt = withPlainKey(attempt)
@@ -146,22 +157,31 @@ func (c *Controller) newReconcile(attempt workqueue.Attempt[Key]) (*Reconcile, *
 	}
 	r.unpin = unpin
 
-	c.mu.Lock()
-	t := c.termOf(k)
-	if t == nil || !t.admitOrDefer(r) {
-		c.mu.Unlock()
+	t := c.addRunning(r)
+	if t == nil {
 		unpin()
 		return nil, nil
 	}
-
-	c.running[k] = r
-	c.waits.forget(k)
-	c.mu.Unlock()
 	return r, t
 }
 
+// addRunning records a reconcile as running, and returns its term. It returns
+// nil instead if there is no term, or if the term defers the key.
+func (c *Controller) addRunning(r *Reconcile) *Term {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	t := c.termOf(r.Key)
+	if t == nil || !t.admitOrDefer(r) {
+		return nil
+	}
+	c.running[r.Key] = r
+	c.waits.forget(r.Key)
+	return t
+}
+
 // readObject reads the object of a reconcile from its store. It blocks only if
-// the previous reconcile was refused a read: see markRepetition.
+// the previous reconcile was refused a read: see withRepetition.
 func (r *Reconcile) readObject(ctx context.Context) {
 	if s := r.source; s != nil {
 		r.Kind = new(s.Selection.Kind())
@@ -184,26 +204,9 @@ func (r *Reconcile) readObject(ctx context.Context) {
 // once it has decided what happens to the key.
 func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 	k := attempt.Item
-	isComplete := attempt.Err == nil && attempt.Result.RequeueAfter <= 0
-	isFinished := attempt.Outcome == workqueue.Skipped || isComplete
-	isUnfinishedAbsent := !isFinished && c.Object(k) == nil
-
-	// The key becomes recent before it stops running, so that RequeueAll always
-	// finds it in one of the two places.
-	c.mu.Lock()
-	r := c.running[k]
-	if r != nil {
-		c.requeueAll.addRecent(k)
-		c.unfinishedAbsent.Delete(k)
-		if isUnfinishedAbsent {
-			c.unfinishedAbsent.Set(k, struct{}{})
-		}
-		c.recordRefusal(r, isFinished)
-		delete(c.running, k)
-	}
-	c.mu.Unlock()
+	r, isUnfinishedAbsent := c.removeRunning(attempt)
 	if r == nil {
-		// newReconcile has turned the key away, so there is nothing to report.
+		// beginReconcile turned the key away, so there is nothing to report.
 		return
 	}
 
@@ -219,7 +222,7 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 		c.waited.Delete(k)
 	}
 	if attempt.Outcome == workqueue.Parked && isUnfinishedAbsent {
-		c.limitParkedAbsent(k)
+		c.addParkedAbsent(k)
 	}
 
 	// The term waits for OnEnd, but neither for AfterEnd nor for the observers,
@@ -235,6 +238,37 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 	c.observers.ended(r)
 }
 
+// removeRunning undoes addRunning, and records what the key needs for its next
+// reconcile. It returns nil if the key was not running. isUnfinishedAbsent says
+// that the key has work left, but no object.
+func (c *Controller) removeRunning(
+	attempt workqueue.Attempt[Key],
+) (r *Reconcile, isUnfinishedAbsent bool) {
+	k := attempt.Item
+	isComplete := attempt.Err == nil && attempt.Result.RequeueAfter <= 0
+	isFinished := attempt.Outcome == workqueue.Skipped || isComplete
+	isUnfinishedAbsent = !isFinished && c.Object(k) == nil // Object takes mu
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r = c.running[k]
+	if r == nil {
+		return nil, false
+	}
+
+	// The key becomes recent before it stops running, so that RequeueAll always
+	// finds it in one of the two places.
+	c.requeueAll.addRecent(k)
+	delete(c.running, k)
+
+	c.unfinishedAbsent.Delete(k)
+	if isUnfinishedAbsent {
+		c.unfinishedAbsent.Set(k, struct{}{})
+	}
+	c.recordRefusal(r, isFinished)
+	return r, isUnfinishedAbsent
+}
+
 // withPlainKey returns a copy of an attempt whose item lacks the resource, as
 // observers expect it.
 func withPlainKey(a workqueue.Attempt[Key]) workqueue.Attempt[watch.Key] {
@@ -247,6 +281,10 @@ func withPlainKey(a workqueue.Attempt[Key]) workqueue.Attempt[watch.Key] {
 		Duration: a.Duration,
 		Tries:    a.Tries,
 		Failures: a.Failures,
-		Result:   a.Result, Err: a.Err, Outcome: a.Outcome, Next: a.Next, Loop: a.Loop,
+		Result:   a.Result,
+		Err:      a.Err,
+		Outcome:  a.Outcome,
+		Next:     a.Next,
+		Loop:     a.Loop,
 	}
 }

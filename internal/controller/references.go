@@ -9,9 +9,10 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// references remembers, for each object of a source, the parts of the keys to
-// which it was last mapped. When a part opens, only the objects that refer to it
-// need to be mapped again.
+// references remembers, for each object of a source, the parts (namespaces or
+// shards) of the keys to which it was last mapped. When a part opens, that is,
+// enters the caches, Controller.remap needs to map only the objects that refer
+// to it.
 //
 // For example, if a Node maps to pods in the namespaces a and b, it is mapped
 // again when a or b opens, but not when c does.
@@ -30,7 +31,12 @@ func (r *references) set(object watch.Key, parts []Part) {
 	if slices.Equal(r.byObject[object], parts) {
 		return
 	}
+	r.remove(object)
+	r.add(object, parts)
+}
 
+// remove removes all references of an object. The caller holds mu.
+func (r *references) remove(object watch.Key) {
 	for _, p := range r.byObject[object] {
 		delete(r.byPart[p], object)
 		if len(r.byPart[p]) == 0 {
@@ -38,7 +44,10 @@ func (r *references) set(object watch.Key, parts []Part) {
 		}
 	}
 	delete(r.byObject, object)
+}
 
+// add records that an object refers to parts. The caller holds mu.
+func (r *references) add(object watch.Key, parts []Part) {
 	if r.byPart == nil {
 		r.byPart = map[Part]map[watch.Key]bool{}
 		r.byObject = map[watch.Key][]Part{}
@@ -57,14 +66,14 @@ func (r *references) set(object watch.Key, parts []Part) {
 	}
 }
 
-// has reports whether an object has any part.
+// has reports whether an object refers to any part.
 func (r *references) has(object watch.Key) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(r.byObject[object]) > 0
 }
 
-// to returns the objects that have named keys in a part.
+// to returns the objects that refer to a part.
 func (r *references) to(p Part) []watch.Key {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -10,16 +10,27 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// A mapping may return a key whose Part (its namespace or shard) is not cached
+// at the moment. Such a key is dropped, so the mapping must run again when the
+// part opens, that is, when its keys can be reconciled.
+//
+// Suppose that the namespace "a" opens. Two groups of secondary objects may map
+// to its keys: those in "a" itself, which their store can list, and those
+// elsewhere, such as a Node, which noteReferences has recorded.
+
 // remap runs the mapping of a secondary source again after a part has opened. It
 // queues the mapped keys that have no primary object, which openParts would
 // miss.
 func (c *Controller) remap(ctx context.Context, s *Source, p Part) {
+	// First map the objects outside of the part that refer to it.
 	lacksObject := func(k Key) bool { return p.Has(k) && c.Object(k) == nil }
 	for _, name := range s.references.to(p) {
 		if object, exists := s.Informer.Store().Get(name); exists && ctx.Err() == nil {
 			c.enqueueKeysOf(s, object, telemetry.ReasonScope, lacksObject)
 		}
 	}
+
+	// Only a source with the same scope has objects that open with the part.
 	if s.Informer.Scope() != p.source.Informer.Scope() {
 		return
 	}
@@ -34,8 +45,8 @@ func (c *Controller) remap(ctx context.Context, s *Source, p Part) {
 	}
 }
 
-// opensWithKey reports whether an object of a source enters and leaves together
-// with a key.
+// opensWithKey reports whether an object of s enters and leaves the scope
+// together with the key k.
 func (c *Controller) opensWithKey(s *Source, object watch.Key, k Key) bool {
 	primary := c.primarySourceOf(k)
 	if primary == nil || s.Informer.Scope() != primary.Informer.Scope() {
@@ -44,12 +55,16 @@ func (c *Controller) opensWithKey(s *Source, object watch.Key, k Key) bool {
 	return s.Informer.PartOf(object.Namespace) == primary.Informer.PartOf(k.Namespace)
 }
 
-// noteReferences records the parts in which the mapping of an event has named
-// keys, unless remap finds its object anyway. An update without keys changes
-// nothing, because a filter may have stopped it.
+// noteReferences records the parts of the keys to which an event was mapped,
+// except for the object's own part, in which remap finds it anyway.
 func (c *Controller) noteReferences(s *Source, e informer.Event, keys []Key) {
 	isRemapped := !s.Primary && !s.Read
-	if !isRemapped || e.New == nil || len(keys) == 0 {
+	if !isRemapped || e.New == nil {
+		return
+	}
+
+	// A filter may have stopped the event, so the earlier references remain.
+	if len(keys) == 0 {
 		return
 	}
 
@@ -57,10 +72,11 @@ func (c *Controller) noteReferences(s *Source, e informer.Event, keys []Key) {
 	isNoted := map[Part]bool{}
 	for _, k := range keys {
 		primary := c.primarySourceOf(k)
-		if primary == nil || primary.Informer.Scope().IsAll() || c.opensWithKey(s, e.Key, k) {
+		hasParts := primary != nil && !primary.Informer.Scope().IsAll()
+		if !hasParts || c.opensWithKey(s, e.Key, k) {
 			continue
 		}
-		if p := (Part{primary, primary.Informer.PartOf(k.Namespace)}); !isNoted[p] {
+		if p := primary.partOf(k.Namespace); !isNoted[p] {
 			isNoted[p] = true
 			parts = append(parts, p)
 		}
@@ -82,9 +98,8 @@ func (c *Controller) handleMappingError(s *Source, e informer.Event, err error) 
 	}
 }
 
-// canDoWithoutMapping reports whether no key is lost if the mapping of an object
-// cannot read the object's namespace: remap will repeat it when the part opens,
-// or the part has left with all keys that the object has named.
+// canDoWithoutMapping reports whether it is harmless that the mapping of an
+// object could not read the object's namespace.
 func (c *Controller) canDoWithoutMapping(s *Source, object watch.Key) bool {
 	parts := c.partsNamed(s.Informer.PartOf(object.Namespace))
 	at := slices.IndexFunc(parts, func(p Part) bool {
@@ -92,11 +107,15 @@ func (c *Controller) canDoWithoutMapping(s *Source, object watch.Key) bool {
 	})
 	switch {
 	case at < 0:
+		// No primary source shares the scope, so nothing repeats the mapping.
 		return false
 	case s.Informer.InScope(object.Namespace):
+		// If the part has yet to open, remap repeats the mapping then.
 		return c.serialOf(parts[at]) == 0
+	default:
+		// The part has left with its keys. Only keys in other parts still matter.
+		return !s.references.has(object)
 	}
-	return !s.references.has(object)
 }
 
 // isIncompleteNamespace reports whether an error says that a namespace is not in

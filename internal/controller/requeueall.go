@@ -24,24 +24,24 @@ var requeueAllPauses = workqueue.Backoff{Base: 5 * time.Second, Max: 2 * time.Mi
 
 // requeueAll is the state of these rounds.
 type requeueAll struct {
-	requested chan struct{} // has a value if a round is due
-	skipPause chan struct{} // has a value if that round must begin at once
-	hasRecent chan struct{} // has a value if recent may have keys
+	requested chan struct{} // signaled when a round is due
+	skipPause chan struct{} // signaled when that round must begin at once
+	hasRecent chan struct{} // signaled when recent may contain keys
 
 	listeners []func() // does not change during Run
 
 	mu sync.Mutex
-	// recent has the keys whose reconciles may have read a state that the
-	// handlers have not got yet, with the end of the reconcile. A round would not
-	// find those among them that have no object.
+	// recent contains the keys whose last reconcile may have read a state that
+	// the handlers have not received yet, with the time when it ended. A round
+	// would not find those among them that have no object.
 	recent map[Key]time.Time
 }
 
-func (o *requeueAll) init() {
-	o.requested = make(chan struct{}, 1)
-	o.skipPause = make(chan struct{}, 1)
-	o.hasRecent = make(chan struct{}, 1)
-	o.recent = map[Key]time.Time{}
+func (r *requeueAll) init() {
+	r.requested = make(chan struct{}, 1)
+	r.skipPause = make(chan struct{}, 1)
+	r.hasRecent = make(chan struct{}, 1)
+	r.recent = map[Key]time.Time{}
 }
 
 // ListenToRequeueAll makes each round call f, which queues the keys that only a
@@ -51,33 +51,38 @@ func (c *Controller) ListenToRequeueAll(f func()) {
 }
 
 // addRecent notes that a reconcile has ended.
-func (o *requeueAll) addRecent(k Key) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.recent[k] = time.Now()
-	chans.TrySignal(o.hasRecent)
+func (r *requeueAll) addRecent(k Key) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.recent[k] = time.Now()
+	chans.TrySignal(r.hasRecent)
 }
 
 // RequeueAll queues all keys: at once, or after the pause that follows the
 // previous round.
 func (c *Controller) RequeueAll() {
-	// Read running before recent. A key enters recent before it leaves running,
-	// so in this order it cannot be missed in both.
-	c.mu.Lock()
-	keys := slices.Collect(maps.Keys(c.running)) // a key enters recent before it leaves running
-	c.mu.Unlock()
-	c.requeueAll.mu.Lock()
-	keys = slices.AppendSeq(keys, maps.Keys(c.requeueAll.recent))
-	c.requeueAll.mu.Unlock()
-
 	// The round finds its keys through the stores, and so could miss those
 	// without an object. Queue them here.
-	for _, k := range keys {
+	for _, k := range c.runningAndRecentKeys() {
 		if c.Object(k) == nil {
 			c.enqueue(k, CauseWithoutObject(telemetry.ReasonRequeueAll), routine)
 		}
 	}
 	chans.TrySignal(c.requeueAll.requested)
+}
+
+// runningAndRecentKeys returns the keys whose reconciles may have read a state
+// that the handlers have not received. The result may contain duplicates.
+func (c *Controller) runningAndRecentKeys() []Key {
+	// Read running before recent. A key enters recent before it leaves running,
+	// so in this order it cannot be missed in both.
+	c.mu.Lock()
+	keys := slices.Collect(maps.Keys(c.running))
+	c.mu.Unlock()
+
+	c.requeueAll.mu.Lock()
+	defer c.requeueAll.mu.Unlock()
+	return slices.AppendSeq(keys, maps.Keys(c.requeueAll.recent))
 }
 
 // missedChangesHandler returns the OnMissedChanges function for a handler of i.
@@ -99,8 +104,6 @@ func (c *Controller) missedChangesHandler(i *informer.Informer) func() {
 
 // runRequeueAll runs the rounds until ctx ends.
 func (c *Controller) runRequeueAll(ctx context.Context) {
-	all := func(Key) bool { return true }
-
 	// rounds counts the consecutive rounds. It starts again after a pause during
 	// which no round was requested.
 	rounds := 0
@@ -115,11 +118,7 @@ func (c *Controller) runRequeueAll(ctx context.Context) {
 		}
 
 		rounds++
-		c.enqueueObjects(all, telemetry.ReasonRequeueAll)
-		for _, enqueueOwnKeys := range c.requeueAll.listeners {
-			enqueueOwnKeys()
-		}
-		c.enqueueMappedKeys(ctx, all, telemetry.ReasonRequeueAll)
+		c.enqueueAll(ctx)
 
 		select {
 		case <-time.After(requeueAllPauses.Delay(rounds)):
@@ -130,16 +129,27 @@ func (c *Controller) runRequeueAll(ctx context.Context) {
 	}
 }
 
+// enqueueAll runs one round.
+func (c *Controller) enqueueAll(ctx context.Context) {
+	all := func(Key) bool { return true }
+	c.enqueueObjects(all, telemetry.ReasonRequeueAll)
+	for _, enqueueOwnKeys := range c.requeueAll.listeners {
+		enqueueOwnKeys()
+	}
+	c.enqueueMappedKeys(ctx, all, telemetry.ReasonRequeueAll)
+}
+
 // forgetRecentKeys drops the recent keys that the handlers have caught up with,
 // until ctx ends.
 func (c *Controller) forgetRecentKeys(ctx context.Context) {
-	o := &c.requeueAll
 	for {
 		select {
-		case <-o.hasRecent:
+		case <-c.requeueAll.hasRecent:
 		case <-ctx.Done():
 			return
 		}
+
+		// Pause, so that one flush serves all reconciles that end meanwhile.
 		if sleep.For(ctx, time.Second) != nil {
 			return
 		}
@@ -150,17 +160,22 @@ func (c *Controller) forgetRecentKeys(ctx context.Context) {
 		if flushHandlers(ctx, c.allSources()) != nil {
 			return
 		}
-		o.mu.Lock()
-
-		// Build a new map, because a Go map never shrinks.
-		later := map[Key]time.Time{}
-		for k, ended := range o.recent {
-			if !ended.Before(caughtUp) {
-				later[k] = ended
-				chans.TrySignal(o.hasRecent)
-			}
-		}
-		o.recent = later
-		o.mu.Unlock()
+		c.requeueAll.dropRecentBefore(caughtUp)
 	}
+}
+
+// dropRecentBefore drops the recent keys whose reconciles ended before caughtUp.
+func (r *requeueAll) dropRecentBefore(caughtUp time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	// Build a new map, because a Go map never shrinks.
+	later := map[Key]time.Time{}
+	for k, ended := range r.recent {
+		if !ended.Before(caughtUp) {
+			later[k] = ended
+			chans.TrySignal(r.hasRecent)
+		}
+	}
+	r.recent = later
 }

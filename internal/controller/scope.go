@@ -13,10 +13,11 @@ import (
 	"github.com/gocampus/hark/internal/telemetry"
 )
 
-// Namespaces enter and leave the scope of a primary source in parts: see
-// scope.Scope. A key can be reconciled only while its namespace is in its
-// primary source, and in every other source with the same scope. The reconcile
-// pins the namespace there, so that it cannot leave meanwhile.
+// The scope of an informer is the set of namespaces that it caches at the
+// moment. They enter and leave it in parts, each a single namespace or a shard.
+// A key can be reconciled only while its part is open: cached by its primary
+// source, and by every other source with the same scope. The reconcile pins the
+// namespace there, so that it cannot leave meanwhile.
 //
 // Suppose that the namespace "a" enters the scope of a controller that watches
 // Deployments and their pods:
@@ -33,6 +34,11 @@ type Part struct {
 	name   string
 }
 
+// partOf returns the part of a primary source to which a namespace belongs.
+func (s *Source) partOf(namespace string) Part {
+	return Part{source: s, name: s.Informer.PartOf(namespace)}
+}
+
 // Has reports whether a key belongs to the part.
 func (p Part) Has(k Key) bool {
 	return p.source.selects(k) && p.source.Informer.PartOf(k.Namespace) == p.name
@@ -43,7 +49,7 @@ func (p Part) Has(k Key) bool {
 func (p Part) Objects() iter.Seq2[Key, *wire.Object] {
 	return func(yield func(Key, *wire.Object) bool) {
 		for _, object := range p.source.Informer.Store().InPart(p.name) {
-			if !yield(Key{p.source.resource, object.Key()}, object) {
+			if !yield(p.source.keyOf(object.Key()), object) {
 				return
 			}
 		}
@@ -71,32 +77,33 @@ func (c *Controller) ListenToScope(l ScopeListener) {
 	c.scopeListeners = append(c.scopeListeners, l)
 }
 
-// neededInformers returns the informers in which the keys of a part need their
-// namespace. If the scope leaves nothing out there are none, because no
+// neededInformers returns the informers that must cache a part before its keys
+// can run. It returns none if the scope is all namespaces, because then no
 // namespace can leave.
 func (c *Controller) neededInformers(p Part) []*informer.Informer {
 	primary := p.source
-	scope := primary.Informer.Scope()
-	if scope.IsAll() {
+	primaryScope := primary.Informer.Scope()
+	if primaryScope.IsAll() {
 		return nil
 	}
 
 	needed := []*informer.Informer{primary.Informer}
 	for _, s := range c.allSources() {
-		isAlike := !s.Primary && s.Informer.Scope() == scope
-		if isAlike && !s.isLeftOutOf(p) && !slices.Contains(needed, s.Informer) {
+		isNeeded := !s.Primary && s.Informer.Scope() == primaryScope && !s.isLeftOutOf(p)
+		if isNeeded && !slices.Contains(needed, s.Informer) {
 			needed = append(needed, s.Informer)
 		}
 	}
 	return needed
 }
 
-// isLeftOutOf reports whether the keys of a part run without a source that
-// fails, so that only its readers wait.
+// isLeftOutOf reports whether the keys of a part run without s, because s has
+// not synced or cannot list the part. Only the reconciles that read s then wait.
 func (s *Source) isLeftOutOf(p Part) bool {
-	isReadByReconcile := s.Form != nil
-	return isReadByReconcile &&
-		(!chans.IsClosed(s.Informer.Synced()) || s.Informer.CannotList(p.name))
+	if isReadByReconcile := s.Form != nil; !isReadByReconcile {
+		return false
+	}
+	return !chans.IsClosed(s.Informer.Synced()) || s.Informer.CannotList(p.name)
 }
 
 // pinNamespace keeps the namespace of a key in the informers that it needs. ok
@@ -107,7 +114,7 @@ func (c *Controller) pinNamespace(primary *Source, k Key) (unpin func(), ok bool
 		return unpin, true
 	}
 
-	for _, i := range c.neededInformers(Part{primary, primary.Informer.PartOf(k.Namespace)}) {
+	for _, i := range c.neededInformers(primary.partOf(k.Namespace)) {
 		unpinOthers := unpin
 		unpinThis, ok := i.Pin(k.Namespace)
 		if !ok {
@@ -122,9 +129,9 @@ func (c *Controller) pinNamespace(primary *Source, k Key) (unpin func(), ok bool
 	return unpin, true
 }
 
-// WithNamespace calls f while the stores have the namespace of a key, and
-// reports whether it has done so. At other times the lack of an object means
-// nothing.
+// WithNamespace calls f with the namespace of a key pinned in the stores, so
+// that f can trust the absence of an object. If the stores lack the namespace,
+// it returns false without calling f.
 func (c *Controller) WithNamespace(k Key, f func()) bool {
 	unpin, ok := c.pinNamespace(c.primarySourceOf(k), k)
 	if ok {
@@ -146,8 +153,10 @@ func (c *Controller) serialOf(p Part) (combined uint64) {
 			return 0
 		}
 
-		// A plain sum could repeat an earlier result when a source is left out.
-		combined = combined*1_000_003 + serial
+		// Hash the serials, because a plain sum could repeat an earlier result
+		// when a source is left out.
+		const prime = 1_000_003
+		combined = combined*prime + serial
 	}
 	return combined
 }
@@ -164,17 +173,20 @@ func (c *Controller) partsNamed(names ...string) (parts []Part) {
 			all = slices.Concat(names, s.Informer.Parts())
 		}
 		for _, name := range all {
-			parts = append(parts, Part{s, name})
+			parts = append(parts, Part{source: s, name: name})
 		}
 	}
 	return parts
 }
 
-// partTable has the parts whose keys have been queued.
+// partTable is the state of followScope.
 type partTable struct {
-	changes *scope.Changes
-	flushes chan chan struct{} // of flushParts
-	serials map[Part]uint64    // results of serialOf; only followScope uses it
+	changes *scope.Changes     // the names of the parts that have changed
+	flushes chan chan struct{} // the requests of flushParts
+
+	// serials holds the result of serialOf at the time when the keys of each part
+	// were last queued. After noteOpenParts, only followScope uses it.
+	serials map[Part]uint64
 }
 
 // noteOpenParts records the parts that are open at the start. Term.begin queues
@@ -220,7 +232,9 @@ func (c *Controller) handlePartChanges(ctx context.Context) {
 		if _, exists := p.source.Informer.Serial(p.name); !exists {
 			delete(c.parts.serials, p)
 			c.forgetPart(p)
-		} else if serial := c.serialOf(p); serial != 0 && serial != c.parts.serials[p] {
+			continue
+		}
+		if serial := c.serialOf(p); serial != 0 && serial != c.parts.serials[p] {
 			c.parts.serials[p] = serial
 			opened = append(opened, p)
 		}
@@ -236,7 +250,7 @@ func (c *Controller) openParts(ctx context.Context, opened []Part) {
 			l.PartOpened(p)
 		}
 		for _, object := range p.Objects() {
-			listed = append(listed, listedObject{p.source, object})
+			listed = append(listed, listedObject{source: p.source, object: object})
 		}
 	}
 	c.enqueueListed(listed, telemetry.ReasonScope)
@@ -262,7 +276,7 @@ func (c *Controller) openParts(ctx context.Context, opened []Part) {
 func (c *Controller) handleScopeEvent(s *Source, cause telemetry.Cause, e informer.Event) {
 	if s.Primary {
 		if e.New == nil {
-			c.handleDroppedObject(Key{s.resource, e.Key})
+			c.handleDroppedObject(s.keyOf(e.Key))
 		}
 		return
 	}

@@ -11,12 +11,17 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/resourcekey"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
 )
 
-// Source is an informer, and what its changes mean for the controller.
+// A Source connects an informer to the controller. A primary source supplies
+// the objects that are reconciled, such as Deployments. A secondary one, such
+// as their pods, only makes keys dirty or serves reads. Several sources may
+// share an informer.
 type Source struct {
 	Informer  *informer.Informer
-	Selection *listwatch.Source
+	Selection *listwatch.Source // what Informer lists and watches
+
 	// Primary says that Reconcile gets the objects of this source. Primary
 	// sources of one kind must not overlap.
 	Primary bool
@@ -28,26 +33,31 @@ type Source struct {
 	// IsDispensable lets the controller start while the source keeps failing,
 	// unless another source needs its informer.
 	IsDispensable bool
-	// Form is equal for the sources of a kind that Reconcile reads as one cache:
-	// see forms.go. It is nil for a source that Reconcile does not read.
+
+	// Form identifies the form in which the objects are cached, such as whole or
+	// as metadata. It is equal for the sources of a kind that Reconcile reads as
+	// one cache, and nil for a source that it does not read. See forms.go.
 	Form any
-	// Expect is factory.Shared.ExpectEvent. A source with a Form needs it.
+	// Expect makes reads of the informer wait for an event, as
+	// factory.Shared.ExpectEvent does. It is required if Form is set.
 	Expect func(informer.PendingWrite)
-	// Read is a note for observers: see telemetry.Cause.
+	// Read says that Map returns the keys whose reconciles have read the object.
 	Read bool
 
-	// resource is the Key.Resource of the source's objects.
-	resource string
-	// handler is nil without a Map, and until the sources have synced. It and
-	// otherForms are set before any goroutine reads them.
-	handler    *informer.Handler
-	otherForms []*Source // set with handler
-	// stopNotifying ends the additions to partTable.changes.
-	stopNotifying func()
-	references    references
-	// reportsChanges is set by AddSource for the first source of an informer that
-	// has a Map. So observers get each change once.
+	// AddSource sets these fields.
+	resource      string // the Key.Resource of the source's objects
+	stopNotifying func() // unsubscribes from the changes of the informer's scope
+	// reportsChanges is false if an earlier source already handles the events of
+	// the informer, so that observers get each change once.
 	reportsChanges bool
+
+	// Controller.start sets these fields, before any goroutine reads them.
+	handler    *informer.Handler // nil without a Map
+	otherForms []*Source         // the result of otherFormsOf
+
+	// references records the objects that Map has mapped to keys in other parts
+	// of the scope. It has its own lock.
+	references references
 }
 
 // MapFunc returns the keys for an event. After an error or a panic, all keys are
@@ -71,6 +81,8 @@ func (c *Controller) AddSource(s *Source) {
 	c.observers.connected(s.Selection.Client())
 }
 
+// allSources returns the sources that were added so far. The caller must not
+// modify the slice.
 func (c *Controller) allSources() []*Source {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -83,7 +95,7 @@ func (c *Controller) primarySources() []*Source {
 	})
 }
 
-// primarySourceOf returns the source that would have the object of a key, or nil.
+// primarySourceOf returns the primary source that selects a key, or nil.
 func (c *Controller) primarySourceOf(k Key) *Source { return primaryAmong(c.allSources(), k) }
 
 func primaryAmong(sources []*Source, k Key) *Source {
@@ -95,20 +107,25 @@ func primaryAmong(sources []*Source, k Key) *Source {
 	return nil
 }
 
-// selects reports whether the source would have the object of a key, while its
-// namespace is in the scope.
+// selects reports whether the object of a key belongs to the source. It ignores
+// whether the object exists, and whether its namespace is in the scope now.
 func (s *Source) selects(k Key) bool {
 	return s.resource == k.Resource && s.Selection.Covers(k.Key)
 }
 
-// Covers reports whether a primary source would have the object of a key. Other
-// keys must not be queued: their objects would seem to be absent.
+// keyOf returns the controller's key for an object of the source.
+func (s *Source) keyOf(object watch.Key) Key { return Key{Resource: s.resource, Key: object} }
+
+// Covers reports whether a primary source would contain the object of a key if
+// it existed. Other keys must not be queued, because their objects would seem
+// to be absent.
 func (c *Controller) Covers(k Key) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.coversLocked(k)
 }
 
+// coversLocked is Covers for a caller that holds mu.
 func (c *Controller) coversLocked(k Key) bool {
 	s := primaryAmong(c.sources, k)
 	return s != nil && s.Informer.InScope(k.Namespace)
@@ -129,7 +146,7 @@ func (c *Controller) ObjectKeys() []Key {
 	var keys []Key
 	for _, s := range c.primarySources() {
 		for object := range s.Informer.Store().All() {
-			keys = append(keys, Key{s.resource, object.Key()})
+			keys = append(keys, s.keyOf(object.Key()))
 		}
 	}
 	slices.SortFunc(keys, resourcekey.Compare)
@@ -148,7 +165,7 @@ func (c *Controller) distinctSources() []*Source {
 	return distinct
 }
 
-// forEachSource calls f for all sources at once, and waits for the calls.
+// forEachSource calls f for all sources concurrently, and waits for the calls.
 func forEachSource(sources []*Source, f func(*Source) error) error {
 	errs := make([]error, len(sources))
 	var calls sync.WaitGroup

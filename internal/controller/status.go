@@ -15,7 +15,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Status returns the current state.
+// Status returns a snapshot of the controller for observers and health probes.
+// Its parts are read one after the other, so they may be from slightly
+// different moments.
 func (c *Controller) Status() telemetry.Status {
 	s := telemetry.Status{
 		Name:         c.options.Name,
@@ -26,61 +28,68 @@ func (c *Controller) Status() telemetry.Status {
 	}
 	keystatus.AddPool(&s, c.pool.Stats())
 
-	s.Looping = len(c.loops.slowed.all())
-	for _, fight := range c.fights.current.all() {
-		fight.value.Since = fight.first
-		s.Fights = append(s.Fights, fight.value)
-	}
+	s.Looping = len(c.loops.slowed.pruneAndList())
+	s.Fights = c.fights.status()
 
 	for _, source := range c.distinctSources() {
 		if source.Primary && s.Kind.GVK.Empty() {
 			s.Kind = source.Selection.Kind()
 		}
-		selection := source.Selection
-		status := source.Informer.Status()
-		s.Informers = append(s.Informers, telemetry.Informer{
-			Name:    selection.NameUnder(status.Scope),
-			Kind:    selection.Kind(),
-			Options: selection.Options(),
-			Status:  status,
-			All:     source.Informer.Store().All(),
-		})
+		s.Informers = append(s.Informers, source.status())
 	}
+	s.Waiting = describeWait(&s)
+	return s
+}
 
+// status returns the state of the source's informer.
+func (s *Source) status() telemetry.Informer {
+	status := s.Informer.Status()
+	return telemetry.Informer{
+		Name:    s.Selection.NameUnder(status.Scope),
+		Kind:    s.Selection.Kind(),
+		Options: s.Selection.Options(),
+		Status:  status,
+		All:     s.Informer.Store().All(),
+	}
+}
+
+// describeWait describes what a controller is waiting for: a first list, or
+// else a stale cache. It returns "" if there is nothing to wait for.
+func describeWait(s *telemetry.Status) string {
 	isUnlisted := func(i telemetry.Informer) bool {
 		return !i.Reflector.Synced && !i.Options.Optional
 	}
-	if s.Synced && !slices.ContainsFunc(s.Informers, isUnlisted) {
-		s.Waiting = describeStaleKind(s.Informers)
-	} else {
-		s.Waiting = telemetry.WaitingFor(s.Informers)
+	if !s.Synced || slices.ContainsFunc(s.Informers, isUnlisted) {
+		return telemetry.WaitingFor(s.Informers)
 	}
-	return s
+	return describeStaleKind(s.Informers)
 }
 
 // describeStaleKind describes a required kind none of whose watches is up to
 // date, or returns "" if there is none. One working watch is enough, because the
 // failure of a namespace stops only the keys that need it.
 func describeStaleKind(informers []telemetry.Informer) string {
-	follows := map[schema.GroupKind]bool{}
+	isUsable := map[schema.GroupKind]bool{}
 	for _, i := range informers {
 		isCurrent := func(w informer.WatchStatus) bool { return !w.Stale && !w.Unavailable }
 		isDispensable := i.Options.Optional || i.Options.AllowStale
-		if isDispensable || !i.Reflector.Stale || slices.ContainsFunc(i.Watches, isCurrent) {
-			follows[i.Kind.GVK.GroupKind()] = true
+		isUpToDate := !i.Reflector.Stale || slices.ContainsFunc(i.Watches, isCurrent)
+		if isDispensable || isUpToDate {
+			isUsable[i.Kind.GVK.GroupKind()] = true
 		}
 	}
 
 	for _, i := range informers {
-		if !follows[i.Kind.GVK.GroupKind()] {
+		if !isUsable[i.Kind.GVK.GroupKind()] {
 			return fmt.Sprintf("waiting for the stale cache of %s: %v", i.Name, i.Reflector.Reason)
 		}
 	}
 	return ""
 }
 
-// replicasStatus returns the state of the Leases. A Lease whose term is not open
-// yet is not working.
+// replicasStatus returns the state of the Leases as this controller sees it.
+// The Elector counts a Lease as working once the process leads, but here it
+// counts only when the controller's term has opened.
 func (c *Controller) replicasStatus() membership.Status {
 	if c.options.Replicas == nil {
 		return membership.Status{}
@@ -90,31 +99,38 @@ func (c *Controller) replicasStatus() membership.Status {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for shard, t := range c.terms {
-		l := &status.Leases[shard]
-		began := t != nil && t.state != catchingUp
-		if !l.Working || began {
-			continue
-		}
-
-		l.Working = false
-		l.Vacant = true
-		hasHandedOver := t == nil && c.termChanged[shard].After(l.Changed)
-		if c.termChanged[shard].After(l.Changed) {
-			l.Changed = c.termChanged[shard]
-		}
-
-		// The process still leads, so a failed renewal cannot be the reason why
-		// this controller is not working yet.
-		reasonApplies := l.Reason == membership.ReasonNotSynced || hasHandedOver && l.Reason != ""
-		if !reasonApplies {
-			l.Reason = membership.ReasonCatchingUp
-			l.Message = "this process has the lease, and makes its caches current before it works"
+		hasOpened := t != nil && t.state != catchingUp
+		if status.Leases[shard].Working && !hasOpened {
+			c.markNotWorking(&status, shard)
 		}
 	}
 	return status
 }
 
-// Parked returns the last reconcile of each parked key, the oldest first.
+// markNotWorking corrects the status of a shard that the process leads, but on
+// which this controller does not work. The caller holds mu.
+func (c *Controller) markNotWorking(status *membership.Status, shard int) {
+	lease := &status.Leases[shard]
+	lease.Working = false
+	lease.Vacant = true
+
+	hasHandedOver := false
+	if changed := c.termChanged[shard]; changed.After(lease.Changed) {
+		lease.Changed = changed
+		hasHandedOver = c.terms[shard] == nil
+	}
+
+	// Keep the Elector's reason only if it explains why the controller does not
+	// work. A failed renewal, for example, is not why a term has yet to open.
+	explainsHandOver := hasHandedOver && lease.Reason != ""
+	if lease.Reason != membership.ReasonNotSynced && !explainsHandOver {
+		lease.Reason = membership.ReasonCatchingUp
+		lease.Message = "this process has the lease, and makes its caches current before it works"
+	}
+}
+
+// Parked returns the last reconcile of each key that has failed for good, the
+// oldest first.
 func (c *Controller) Parked() []workqueue.Attempt[watch.Key] {
 	var attempts []workqueue.Attempt[watch.Key]
 	for _, attempt := range c.pool.Parked() {

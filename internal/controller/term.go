@@ -11,9 +11,15 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
-// Term is one period of leadership for a shard. It outlasts a late renewal of
-// the Lease, unless another process may have led meanwhile. The goroutine
-// runShard owns it. doc.go describes its states.
+// A Term is one period in which this process leads a shard, and so may
+// reconcile its keys. Without leader election there is one shard and one term.
+//
+//	catchingUp → open → closing
+//	              ↕
+//	          suspended
+//
+// A term outlasts a late renewal of the Lease, unless another process may have
+// led meanwhile. Only the shard's goroutine changes its state: see runTerm.
 type Term struct {
 	controller *Controller
 	shard      int
@@ -24,31 +30,34 @@ type Term struct {
 	// Controller.mu guards these fields.
 	state termState
 	grant *grant // under which the term was last opened
-	// deferred has the keys that became due while the term admitted no reconcile.
-	// deferredOrder has their order of arrival. It may also have keys that Forget
-	// has removed from deferred.
+
+	// deferred contains the keys that became due while the term admitted no
+	// reconcile. deferredOrder lists them in order of arrival, and may also
+	// contain keys that Forget has removed from deferred.
 	deferred      map[Key]workqueue.AddOptions
 	deferredOrder []Key
-	// finishing has the keys that may still run while the term is closing: see
-	// Finish.
+
+	// finishing contains the keys that may still run while the term is closing.
+	// It is nil outside of Finish.
 	finishing map[Key]bool
 	// finishingSince is when Finish queued these keys. giveUpIfSlow ignores
 	// reconciles that started earlier.
 	finishingSince time.Time
-	// givenUp has the keys that Finish does not wait for any more.
+	// givenUp contains the keys that Finish no longer waits for.
 	givenUp map[Key]bool
-	// unmapped is set by begin, and cleared when enqueueMappedKeysOfNewTerms
-	// picks the term up.
+
+	// unmapped says that the mappings of the secondary sources have yet to run
+	// for this term. begin sets it, and takeUnmappedShards clears it.
 	unmapped bool
 }
 
 type termState uint8
 
 const (
-	catchingUp termState = iota
-	open
-	suspended
-	closing
+	catchingUp termState = iota // the caches are being brought up to date
+	open                        // reconciles may start
+	suspended                   // the Lease was not renewed in time
+	closing                     // a stop or a hand-over waits for the running reconciles
 )
 
 // TermListener is a layer above the controller that keeps state for the keys of
@@ -60,7 +69,7 @@ type TermListener interface {
 	// term has waited for its running reconciles. It may call Term.Finish. The
 	// context ends after DrainTimeout, or with the Lease.
 	TermCloses(context.Context, *Term)
-	// TermEnded is called after the last reconcile of each term, also if
+	// TermEnded is called after the last reconcile of each term, even if
 	// TermBegins was not.
 	TermEnded(*Term)
 }
@@ -162,18 +171,14 @@ func (c *Controller) runTerm(ctx context.Context, shard int, g *grant) (next *gr
 
 		// At a shutdown or a hand-over, done is closed last, because that lets the
 		// Elector release the Lease.
-		if c.awaitEndOfGrant(g) {
+		if isClean := c.awaitEndOfGrant(g); isClean {
 			t.close(g)
 			t.end()
 			close(g.done)
 			return nil
 		}
 
-		// The Lease was not renewed in time, which has cancelled the running
-		// reconciles. The keys keep their states, in case a late renewal succeeds.
-		t.setState(suspended)
-		t.reconciles.Wait()
-		t.reportStuckReconciles(g)
+		t.suspend(g)
 		close(g.done)
 
 		g = c.awaitNextGrant(shard)
@@ -235,20 +240,26 @@ func (c *Controller) enqueueMappedKeysOfNewTerms(ctx context.Context) {
 			return
 		}
 
-		shards := map[int]bool{}
-		c.mu.Lock()
-		for _, t := range c.terms {
-			if t != nil && t.unmapped {
-				t.unmapped = false
-				shards[t.shard] = true
-			}
-		}
-		c.mu.Unlock()
-
-		c.enqueueMappedKeys(ctx, func(k Key) bool {
-			return shards[c.shardOf(k)]
-		}, telemetry.ReasonTakeover)
+		shards := c.takeUnmappedShards()
+		isInShards := func(k Key) bool { return shards[c.shardOf(k)] }
+		c.enqueueMappedKeys(ctx, isInShards, telemetry.ReasonTakeover)
 	}
+}
+
+// takeUnmappedShards clears Term.unmapped in all terms, and returns the shards
+// for which it was set.
+func (c *Controller) takeUnmappedShards() map[int]bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	shards := map[int]bool{}
+	for _, t := range c.terms {
+		if t != nil && t.unmapped {
+			t.unmapped = false
+			shards[t.shard] = true
+		}
+	}
+	return shards
 }
 
 // open lets reconciles start, and queues the deferred keys.
@@ -267,6 +278,15 @@ func (t *Term) open(g *grant) {
 	}
 	t.deferred = map[Key]workqueue.AddOptions{}
 	t.deferredOrder = nil
+}
+
+// suspend handles a Lease that was not renewed in time. That has cancelled the
+// running reconciles, for which suspend waits. The keys keep their states, in
+// case a late renewal succeeds.
+func (t *Term) suspend(g *grant) {
+	t.setState(suspended)
+	t.reconciles.Wait()
+	t.reportStuckReconciles(g)
 }
 
 // deferKey keeps a key until the term opens. A key that is deferred twice keeps
@@ -350,8 +370,9 @@ func (t *Term) end() {
 	c.observers.forgetAll(t.Has)
 }
 
-// enter returns the grant under which a reconcile may start now, or nil. With a
-// grant, the caller must call r.leaveTerm.
+// enter makes the term wait for a reconcile until r.leaveTerm is called, and
+// returns the grant under which it runs. If no reconcile may start now, enter
+// defers the key and returns nil.
 func (t *Term) enter(r *Reconcile) *grant {
 	t.controller.mu.Lock()
 	defer t.controller.mu.Unlock()
@@ -371,7 +392,7 @@ func (t *Term) admitOrDefer(r *Reconcile) bool {
 	// The state alone is not enough: the process may have been paused beyond the
 	// end of its Lease. valid finds that out, because it reads the clock.
 	allowed := t.state == open || t.finishing[r.Key]
-	if allowed && t.grant.valid() { // it reads the clock, because the process may have been paused
+	if allowed && t.grant.valid() {
 		return true
 	}
 	t.deferKey(r.Key, workqueue.AddOptions{Class: r.Class, Lane: r.Lane})

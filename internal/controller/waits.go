@@ -24,18 +24,19 @@ import (
 // same happens if the reconcile has gone on without the answer, or has also
 // failed for another reason.
 //
-// A pending write differs from the other reasons for "not yet", because the
-// repeated reconcile may meet a new one, often its own. To keep that from going
-// on for ever, the repetition asks the server, and informer.WaitLimit counts
-// from the key's first refused read rather than from each write.
+// One reason for "not yet" is a pending write: a write that the cache does not
+// show yet. It differs from the others because the repeated reconcile may meet
+// a new one, often its own. To keep that from going on for ever, the repetition
+// asks the server, and informer.WaitLimit counts from the key's first refused
+// read rather than from each write.
 
-// waits has the keys to queue when the channel of a NotYetError is closed.
+// waits holds the keys to queue when the channel of a NotYetError is closed.
 // Controller.mu guards it.
 type waits struct {
 	// ctx is the background context of Run. It is nil before and after Run.
 	ctx context.Context
-	// byChannel has each channel that a goroutine waits for, with its keys. byKey
-	// has the same pairs.
+	// byChannel contains each channel that a goroutine waits for, with its keys.
+	// byKey contains the same pairs.
 	byChannel map[<-chan struct{}]map[Key]workqueue.AddOptions
 	byKey     map[Key][]<-chan struct{}
 }
@@ -84,9 +85,10 @@ func (c *Controller) recordRefusal(r *Reconcile, isFinished bool) {
 // waiting for pending writes.
 const WriteMissed = "a reconcile has waited too long and goes on, so its reads may miss a write"
 
-// markRepetition returns the context for the reads of a reconcile. See
-// informer.WithRepetition.
-func (c *Controller) markRepetition(ctx context.Context, r *Reconcile) context.Context {
+// withRepetition returns the context for the reads of a reconcile. If the
+// previous reconcile was refused a read because of a pending write, these reads
+// ask the server, and after informer.WaitLimit go on without the write.
+func (c *Controller) withRepetition(ctx context.Context, r *Reconcile) context.Context {
 	c.mu.Lock()
 	since, isRepetition := c.refusedSince[r.Key]
 	c.mu.Unlock()
@@ -106,21 +108,27 @@ func (c *Controller) markRepetition(ctx context.Context, r *Reconcile) context.C
 			const format = "%s: neither the watch nor a list has confirmed the write to %s"
 			c.options.OnProblem(WriteMissed, fmt.Errorf(format, r.Key, missing[0].Key))
 		})
-
-		// The event of another form does not come again, so its change would be
-		// lost without a further reconcile.
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		for _, write := range missing {
-			if write.IsEvent {
-				c.addWait(r.Key, write.Done(), o)
-			}
-		}
+		c.requeueAfterEvents(r.Key, missing, o)
 		return true
 	})
 }
 
-// waitingError marks the error of a reconcile as one that is no failure.
+// requeueAfterEvents queues a key again when the cache shows one of the missing
+// writes that stand for an event of another watch (see forms.go). That event
+// does not come again, so its change would otherwise be lost.
+func (c *Controller) requeueAfterEvents(
+	k Key, missing []*informer.PendingWrite, o workqueue.AddOptions,
+) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, write := range missing {
+		if write.IsEvent {
+			c.addWait(k, write.Done(), o)
+		}
+	}
+}
+
+// waitingError marks the error of a reconcile as a wait rather than a failure.
 type waitingError struct{ error }
 
 func (e waitingError) Unwrap() []error { return []error{e.error, workqueue.ErrWaiting} }
@@ -155,14 +163,18 @@ func consistsOf(err error, matches func(error) bool) bool {
 		parts = []error{wrapper.Unwrap()}
 	}
 
-	return len(parts) > 0 && !slices.ContainsFunc(parts, func(part error) bool {
-		return !consistsOf(part, matches)
-	})
+	for _, part := range parts {
+		if !consistsOf(part, matches) {
+			return false
+		}
+	}
+	return len(parts) > 0
 }
 
-// awaitReads lets the key of a reconcile wait for the reads that had no answer.
-// It returns the error for the pool.
-func (c *Controller) awaitReads(r *Reconcile, err error) error {
+// requeueAfterReads arranges for the key of a reconcile to be queued when its
+// unanswered reads can be answered. It returns the error of the reconcile,
+// marked as a wait if these reads were all that went wrong.
+func (c *Controller) requeueAfterReads(r *Reconcile, err error) error {
 	r.NoteRead(err)
 
 	// The end of a wait counts as a change that may be the key's own, so that a
@@ -170,6 +182,7 @@ func (c *Controller) awaitReads(r *Reconcile, err error) error {
 	o := workqueue.AddOptions{Lane: r.Lane, Author: workqueue.PerhapsSelf}
 	switch {
 	case consistsOf(err, isNotYet):
+		// Nothing failed, so the key returns with its present priority.
 		o = workqueue.AddOptions{Class: r.Class, Lane: r.Lane}
 		err = waitingError{err}
 	case r.Object == nil && r.Last == nil:
@@ -209,7 +222,7 @@ func (c *Controller) addWait(k Key, done <-chan struct{}, o workqueue.AddOptions
 	w.byKey[k] = append(w.byKey[k], done)
 }
 
-// endWait queues the keys of a channel.
+// endWait queues the keys that waited for a channel.
 func (c *Controller) endWait(done <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -26,7 +26,7 @@
 //	worker     workqueue/worker.go           worker.run calls Queue.GetContext, your function, and Queue.Done
 //
 // In a controller, the handler's function is handleEvent in
-// internal/controller/source.go, and the worker's function is reconcile in
+// internal/controller/events.go, and the worker's function is reconcile in
 // internal/controller/reconcile.go.
 //
 // In client-go one DeltaFIFO lies before the Store. Here each handler has one

@@ -100,7 +100,7 @@ var bugs = []bug{
 	{"list-waits-for-other-keys", informer + "writes_wait.go", "r.Reader == nil", always},
 	{"list-ignores-its-own-write", informer + "writes_wait.go", "r.Reader == p.Writer", never},
 	{"child-event-keeps-backoff", core + "enqueue.go", "o.Author = workqueue.SelfOnChild", omit},
-	{"other-form-not-awaited", core + "reconcile.go", "c.awaitOtherForms(r)", omit},
+	{"other-form-not-awaited", core + "reconcile.go", "c.applyExpected(r)", omit},
 
 	// Waits, stale caches and restores.
 	{"waiting-counts-as-try", core + "waits.go", "err = waitingError{err}", omit},
@@ -140,7 +140,7 @@ var bugs = []bug{
 	{"failing-watch-trusted", informer + "read_catchup.go", "chans.IsClosed(caughtUp)", always},
 	{"idle-watcher-runs-on", informer + "watcher.go", "w.cancel != nil", never},
 	{"unreadable-part-is-empty", informer + "read.go", "return nil, err\n\t}\n\ts.eachWatcherOfLocked", "if BUG { return func() {}, nil }\nRIGHT"},
-	{"leaving-taken-for-vanishing", finalizer + "scope.go", "rec.cleanup != done && !rec.unprotected.IsZero()", always},
+	{"leaving-taken-for-vanishing", finalizer + "scope.go", "rec.cleanup != done && !rec.unprotectedSince.IsZero()", always},
 
 	// Own writes behind the interfaces of client-go.
 	{"skipped-state-not-replayed", informer + "writes_replay.go", "ranked = appendHistory(ranked, change, byKey[change.Key])", "if BUG { delete(byKey, change.Key) }\nRIGHT"},
