@@ -1,6 +1,11 @@
 package watch
 
-import "github.com/gocampus/hark/internal/key"
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+)
 
 // Key identifies an object within its kind. Its text form, also in JSON, is
 // "namespace/name", or "name" for a cluster-scoped object.
@@ -13,24 +18,60 @@ type Key struct {
 // ParseKey reads "namespace/name" or "name". It returns an error for an empty
 // part or a second slash.
 func ParseKey(text string) (Key, error) {
-	k, err := key.Parse(text)
-	return Key(k), err
+	namespace, name, namespaced := strings.Cut(text, "/")
+	switch {
+	case text == "":
+		return Key{}, errors.New("invalid key: it is empty; want NAMESPACE/NAME or NAME")
+	case !namespaced:
+		return Key{Name: text}, nil
+	case namespace == "":
+		return Key{}, fmt.Errorf(
+			"invalid key %q: the namespace before the slash is empty; a cluster-scoped object has no slash", text)
+	case name == "":
+		return Key{}, fmt.Errorf("invalid key %q: the name after the slash is empty", text)
+	case strings.Contains(name, "/"):
+		return Key{}, fmt.Errorf(
+			"invalid key %q: it has more than one slash; want NAMESPACE/NAME or NAME", text)
+	}
+	return Key{Namespace: namespace, Name: name}, nil
 }
 
 // String returns the text form.
-func (k Key) String() string { return key.Key(k).String() }
+func (k Key) String() string {
+	if k.Namespace == "" {
+		return k.Name
+	}
+	return k.Namespace + "/" + k.Name
+}
+
+// Clone returns a copy of the key with strings of its own. Use it for a key
+// that you keep for long, because the strings of a key that an informer hands out
+// may be part of a cached object, and keep that in memory.
+func (k Key) Clone() Key {
+	// Both parts share one allocation. The blank forces a copy even if one of
+	// them is empty, in which case Go would return the other as it is.
+	joined := k.Namespace + k.Name + " "
+	return Key{Namespace: joined[:len(k.Namespace)], Name: joined[len(k.Namespace) : len(joined)-1]}
+}
 
 // Compare orders keys by namespace, then by name. It returns -1, 0 or +1, as
 // cmp.Compare does.
-func (k Key) Compare(other Key) int { return key.Key(k).Compare(key.Key(other)) }
+func (k Key) Compare(other Key) int {
+	return cmp.Or(
+		strings.Compare(k.Namespace, other.Namespace),
+		strings.Compare(k.Name, other.Name),
+	)
+}
 
-// Clone returns a copy with strings of its own. Use it for a key that outlives
-// its Object, because the result of Object.Key may keep the object's bytes in
-// memory.
-func (k Key) Clone() Key { return Key(key.Key(k).Clone()) }
-
-// MarshalText implements encoding.TextMarshaler. It never fails.
-func (k Key) MarshalText() ([]byte, error) { return key.Key(k).MarshalText() }
+// MarshalText implements encoding.TextMarshaler: a Key is one string in JSON.
+func (k Key) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 
 // UnmarshalText implements encoding.TextUnmarshaler. It fails as ParseKey does.
-func (k *Key) UnmarshalText(text []byte) error { return (*key.Key)(k).UnmarshalText(text) }
+func (k *Key) UnmarshalText(text []byte) error {
+	parsed, err := ParseKey(string(text))
+	if err != nil {
+		return err
+	}
+	*k = parsed
+	return nil
+}

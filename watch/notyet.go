@@ -28,8 +28,9 @@ type NotYetReason string
 const (
 	// NotSynced means that the kind or namespace is not listed yet.
 	NotSynced NotYetReason = "not synced"
-	// Stale means that the cache may be far behind the server: see Status.Stale.
-	// It is also stale while it lists again after a restore of the server.
+	// Stale means that the cache may be far behind the server, because its
+	// requests have failed for 40 seconds or have been silent for 160. It is also
+	// stale while it lists again after a restore of the server.
 	Stale NotYetReason = "stale"
 	// PendingWrite means that the process knows of a write whose result the cache
 	// does not have yet.

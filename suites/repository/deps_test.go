@@ -15,7 +15,7 @@ const module = "github.com/gocampus/hark"
 // "/..." also stands for the packages below it, which may import each other.
 var layers = [][]string{
 	// Small helpers and pure state machines.
-	{"internal/chans", "internal/key", "internal/logs", "internal/opaque", "internal/probes", "internal/sleep"},
+	{"internal/chans", "internal/logs", "internal/opaque", "internal/probes", "internal/sleep"},
 	{"internal/election/lease", "internal/election/membership", "internal/scope", "internal/scope/placement"},
 	{"internal/controller/expiring", "internal/informer/reflector/restore", "kube/internal/bounded"},
 	{"internal/display/...", "watch"},
@@ -72,7 +72,7 @@ var optional = []string{
 
 // plain are the packages that know neither Kubernetes' libraries, nor the network, files or logs.
 var plain = []string{
-	"internal/key", "internal/encoding/dedup", "internal/encoding/wire", "watch", "internal/informer/reflector/protocol", "internal/informer/delta", "internal/informer/store", "internal/informer/reflector", "internal/informer",
+	"internal/encoding/dedup", "internal/encoding/wire", "watch", "internal/informer/reflector/protocol", "internal/informer/delta", "internal/informer/store", "internal/informer/reflector", "internal/informer",
 	"internal/scope", "internal/scope/placement", "internal/election/lease",
 }
 

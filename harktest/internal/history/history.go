@@ -18,7 +18,7 @@ import (
 
 	"github.com/gocampus/hark/harktest/internal/object"
 	"github.com/gocampus/hark/harktest/internal/service"
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // Change is one change of an object.
@@ -29,7 +29,7 @@ type Change struct {
 	// Resource is a plural with its group, such as "deployments.apps".
 	Resource    string
 	Subresource string
-	Key         key.Key
+	Key         watch.Key
 	// Old is nil for a creation, and New for a removal.
 	Old, New *object.Version
 }

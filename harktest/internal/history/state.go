@@ -6,7 +6,7 @@ import (
 
 	"github.com/gocampus/hark/harktest/internal/object"
 	"github.com/gocampus/hark/harktest/internal/service"
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // A state holds the objects of a run at a checkpoint, which is the end of a
@@ -136,7 +136,7 @@ func (v *view) stateAt(step int) state {
 func (v *view) replay(changes []Change) state {
 	type realName struct {
 		resource string
-		key      key.Key
+		key      watch.Key
 	}
 
 	s := state{}

@@ -11,19 +11,19 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/gocampus/hark/internal/key"
 	"github.com/gocampus/hark/internal/testing/randtest"
+	"github.com/gocampus/hark/watch"
 )
 
 // model is a simple implementation that copies the whole state for each version.
 type model struct {
-	states []map[key.Key]string // by version
-	events []string             // by version, from 1
+	states []map[watch.Key]string // by version
+	events []string               // by version, from 1
 }
 
-func (m *model) newest() map[key.Key]string { return m.states[len(m.states)-1] }
+func (m *model) newest() map[watch.Key]string { return m.states[len(m.states)-1] }
 
-func (m *model) commit(k key.Key, text string, remove bool) {
+func (m *model) commit(k watch.Key, text string, remove bool) {
 	next := maps.Clone(m.newest())
 	_, existed := next[k]
 	kind := "created"
@@ -42,8 +42,8 @@ func (m *model) commit(k key.Key, text string, remove bool) {
 	m.events = append(m.events, fmt.Sprintf("%s %s@%d", kind, k, version))
 }
 
-func (m *model) list(version int, namespace string, after key.Key) []string {
-	var keys []key.Key
+func (m *model) list(version int, namespace string, after watch.Key) []string {
+	var keys []watch.Key
 	for k := range m.states[version] {
 		if (namespace == "" || k.Namespace == namespace) && compareKeys(k, after) > 0 {
 			keys = append(keys, k)
@@ -57,7 +57,7 @@ func (m *model) list(version int, namespace string, after key.Key) []string {
 	return lines
 }
 
-func listed(s Snapshot[*value], namespace string, after key.Key) []string {
+func listed(s Snapshot[*value], namespace string, after watch.Key) []string {
 	lines := []string{}
 	for r := range s.All(namespace, after) {
 		lines = append(lines, fmt.Sprintf("%s=%s@%d", r.Key, r.Value.text, r.Version))
@@ -77,9 +77,9 @@ func TestStore_agreesWithAModel(t *testing.T) {
 func compareWithModel(t *testing.T, random *rand.Rand) {
 	const history = 40
 	s := New[*value](Options{History: history})
-	m := &model{states: []map[key.Key]string{{}}}
-	randomKey := func() key.Key {
-		return key.Key{Namespace: []string{"a", "a-b", "b", ""}[random.IntN(4)], Name: fmt.Sprint(random.IntN(12))}
+	m := &model{states: []map[watch.Key]string{{}}}
+	randomKey := func() watch.Key {
+		return watch.Key{Namespace: []string{"a", "a-b", "b", ""}[random.IntN(4)], Name: fmt.Sprint(random.IntN(12))}
 	}
 	for step := range 400 {
 		k, text := randomKey(), fmt.Sprint(step)
@@ -97,7 +97,7 @@ func compareWithModel(t *testing.T, random *rand.Rand) {
 	}
 }
 
-func compareReads(t *testing.T, s *Store[*value], m *model, random *rand.Rand, after key.Key, history int) {
+func compareReads(t *testing.T, s *Store[*value], m *model, random *rand.Rand, after watch.Key, history int) {
 	t.Helper()
 	version := random.IntN(len(m.states))
 	namespace := []string{"", "a", "a-b", "b"}[random.IntN(4)]
@@ -145,7 +145,7 @@ func TestStore_showsOneOrderToConcurrentWritersAndWatchers(t *testing.T) {
 	for w := range writers {
 		wait.Go(func() {
 			for i := range each {
-				k := key.Key{Name: fmt.Sprint((w + i) % 7)}
+				k := watch.Key{Name: fmt.Sprint((w + i) % 7)}
 				for {
 					record := s.Get("r", k)
 					_, err := s.Commit(Change[*value]{Resource: "r", Key: k, Expect: record.version(), Value: &value{}})

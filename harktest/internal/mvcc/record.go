@@ -3,7 +3,7 @@ package mvcc
 import (
 	"iter"
 
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // This file defines what readers get from a Store: records, the events that
@@ -17,7 +17,7 @@ type Value interface{ SetResourceVersion(version uint64) }
 
 // Record is one version of one object. It is immutable.
 type Record[V any] struct {
-	Key     key.Key
+	Key     watch.Key
 	Version uint64
 	Value   V
 }
@@ -52,7 +52,7 @@ type Snapshot[V any] struct {
 }
 
 // Get returns the record of k, or nil.
-func (s Snapshot[V]) Get(k key.Key) *Record[V] {
+func (s Snapshot[V]) Get(k watch.Key) *Record[V] {
 	record, _ := s.root.Get(&Record[V]{Key: k})
 	return record
 }
@@ -60,10 +60,10 @@ func (s Snapshot[V]) Get(k key.Key) *Record[V] {
 // All iterates over the records of a namespace, or of all namespaces for "". It
 // begins after the key start and follows the order of "namespace/name". The zero
 // start is before all keys.
-func (s Snapshot[V]) All(namespace string, start key.Key) iter.Seq[*Record[V]] {
+func (s Snapshot[V]) All(namespace string, start watch.Key) iter.Seq[*Record[V]] {
 	// A key without a name comes just before all objects of its namespace.
-	if namespace != "" && compareKeys(start, key.Key{Namespace: namespace}) < 0 {
-		start = key.Key{Namespace: namespace}
+	if namespace != "" && compareKeys(start, watch.Key{Namespace: namespace}) < 0 {
+		start = watch.Key{Namespace: namespace}
 	}
 
 	return func(yield func(*Record[V]) bool) {
@@ -81,7 +81,7 @@ func (s Snapshot[V]) All(namespace string, start key.Key) iter.Seq[*Record[V]] {
 }
 
 // CountAfter returns how many records All(namespace, start) yields.
-func (s Snapshot[V]) CountAfter(namespace string, start key.Key) int {
+func (s Snapshot[V]) CountAfter(namespace string, start watch.Key) int {
 	count := 0
 	for range s.All(namespace, start) {
 		count++

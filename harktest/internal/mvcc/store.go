@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // DefaultHistory is how many past events of each resource a store keeps.
@@ -83,7 +83,7 @@ func (s *Store[V]) Version() uint64 {
 // Change is one write.
 type Change[V any] struct {
 	Resource string
-	Key      key.Key
+	Key      watch.Key
 	// Expect is the version that the key must be at; 0 means that it must not
 	// exist. Otherwise Commit returns ErrConflict.
 	Expect uint64
@@ -162,7 +162,7 @@ func (s *Store[V]) ensureTable(resource string) *resourceTable[V] {
 }
 
 // Get returns the newest record of a key, or nil.
-func (s *Store[V]) Get(resource string, k key.Key) *Record[V] {
+func (s *Store[V]) Get(resource string, k watch.Key) *Record[V] {
 	return s.LatestSnapshot(resource).Get(k)
 }
 

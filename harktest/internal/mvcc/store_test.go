@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // value is a stored text with its version.
@@ -20,7 +20,7 @@ func (v *value) SetResourceVersion(version uint64) { v.version = version }
 
 func put(t *testing.T, s *Store[*value], name string, expect uint64, text string) uint64 {
 	t.Helper()
-	r, err := s.Commit(Change[*value]{Resource: "things", Key: key.Key{Name: name}, Expect: expect, Value: &value{text: text}})
+	r, err := s.Commit(Change[*value]{Resource: "things", Key: watch.Key{Name: name}, Expect: expect, Value: &value{text: text}})
 	if err != nil {
 		t.Fatalf("Commit(%s): %v", name, err)
 	}
@@ -29,7 +29,7 @@ func put(t *testing.T, s *Store[*value], name string, expect uint64, text string
 
 func remove(t *testing.T, s *Store[*value], name string, expect uint64) uint64 {
 	t.Helper()
-	r, err := s.Commit(Change[*value]{Resource: "things", Key: key.Key{Name: name}, Expect: expect, Value: &value{}, Delete: true})
+	r, err := s.Commit(Change[*value]{Resource: "things", Key: watch.Key{Name: name}, Expect: expect, Value: &value{}, Delete: true})
 	if err != nil {
 		t.Fatalf("Commit of a deletion of %s: %v", name, err)
 	}
@@ -38,7 +38,7 @@ func remove(t *testing.T, s *Store[*value], name string, expect uint64) uint64 {
 
 func names(s Snapshot[*value]) string {
 	var list []string
-	for r := range s.All("", key.Key{}) {
+	for r := range s.All("", watch.Key{}) {
 		list = append(list, fmt.Sprintf("%s=%s@%d", r.Key, r.Value.text, r.Version))
 	}
 	return strings.Join(list, " ")
@@ -48,10 +48,10 @@ func TestCommit_refusesAnUnexpectedVersion(t *testing.T) {
 	s := New[*value](Options{})
 	first := put(t, s, "a", 0, "1")
 	for _, c := range []Change[*value]{
-		{Resource: "things", Key: key.Key{Name: "a"}, Value: &value{}},
-		{Resource: "things", Key: key.Key{Name: "a"}, Expect: first + 1, Value: &value{}},
-		{Resource: "things", Key: key.Key{Name: "b"}, Expect: first, Value: &value{}},
-		{Resource: "things", Key: key.Key{Name: "b"}, Value: &value{}, Delete: true},
+		{Resource: "things", Key: watch.Key{Name: "a"}, Value: &value{}},
+		{Resource: "things", Key: watch.Key{Name: "a"}, Expect: first + 1, Value: &value{}},
+		{Resource: "things", Key: watch.Key{Name: "b"}, Expect: first, Value: &value{}},
+		{Resource: "things", Key: watch.Key{Name: "b"}, Value: &value{}, Delete: true},
 	} {
 		if _, err := s.Commit(c); !errors.Is(err, ErrConflict) {
 			t.Errorf("Commit(%+v) = %v; want ErrConflict", c, err)
@@ -65,7 +65,7 @@ func TestCommit_refusesAnUnexpectedVersion(t *testing.T) {
 func TestCommit_usesOneSequenceOfVersionsForAllResources(t *testing.T) {
 	s := New[*value](Options{Start: 100})
 	for i, resource := range []string{"pods", "nodes", "pods"} {
-		r, err := s.Commit(Change[*value]{Resource: resource, Key: key.Key{Name: fmt.Sprint(i)}, Value: &value{}})
+		r, err := s.Commit(Change[*value]{Resource: resource, Key: watch.Key{Name: fmt.Sprint(i)}, Value: &value{}})
 		if err != nil || r.Version != 101+uint64(i) || r.Value.version != r.Version {
 			t.Fatalf("Commit %d = %+v, %v; want version %d, stamped", i, r, err, 101+i)
 		}
@@ -151,7 +151,7 @@ func TestCursor_wakesOnlyAtTheNextEventOfItsResource(t *testing.T) {
 	if err != nil || batch.Wake == nil {
 		t.Fatalf("Poll = %+v, %v; want a wake channel", batch, err)
 	}
-	if _, err := s.Commit(Change[*value]{Resource: "others", Key: key.Key{Name: "a"}, Value: &value{}}); err != nil {
+	if _, err := s.Commit(Change[*value]{Resource: "others", Key: watch.Key{Name: "a"}, Value: &value{}}); err != nil {
 		t.Fatal(err)
 	}
 	select {
@@ -185,12 +185,12 @@ func TestRebase_keepsTheOrderOfChanges(t *testing.T) {
 }
 
 func TestCompareKeys_ordersKeysByTheirText(t *testing.T) {
-	keys := []key.Key{
+	keys := []watch.Key{
 		{Namespace: "a", Name: "z"}, {Namespace: "a-b", Name: "a"}, {Namespace: "a0", Name: "a"}, {Namespace: "a", Name: "a"}, {Namespace: "", Name: "n"}, {Namespace: "b", Name: ""},
 	}
 	got, want := slices.Clone(keys), slices.Clone(keys)
 	slices.SortFunc(got, compareKeys)
-	slices.SortFunc(want, func(a, b key.Key) int { return strings.Compare(a.Namespace+"/"+a.Name, b.Namespace+"/"+b.Name) })
+	slices.SortFunc(want, func(a, b watch.Key) int { return strings.Compare(a.Namespace+"/"+a.Name, b.Namespace+"/"+b.Name) })
 	if !slices.Equal(got, want) {
 		t.Errorf("sorted = %v; want %v", got, want)
 	}

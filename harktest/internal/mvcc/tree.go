@@ -5,7 +5,7 @@ import (
 
 	"k8s.io/utils/third_party/forked/golang/btree"
 
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // tree holds the records of a resource in the order of their keys. A tree that
@@ -24,7 +24,7 @@ func newTree[V any]() *tree[V] {
 
 // compareKeys orders keys as an API server's storage does: by the text
 // "namespace/name", in which the namespace "a-b" comes before "a".
-func compareKeys(a, b key.Key) int {
+func compareKeys(a, b watch.Key) int {
 	if a.Namespace == b.Namespace {
 		return strings.Compare(a.Name, b.Name)
 	}

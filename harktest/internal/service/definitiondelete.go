@@ -7,7 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // This file deletes a CRD together with its custom resources. Delete marks the
@@ -84,7 +84,7 @@ func (s *Service) finalizeDefinition(name string) {
 
 // hasObjects reports whether any object of a resource exists.
 func (s *Service) hasObjects(resource string) bool {
-	for range s.store.LatestSnapshot(resource).All("", key.Key{}) {
+	for range s.store.LatestSnapshot(resource).All("", watch.Key{}) {
 		return true
 	}
 	return false
@@ -145,7 +145,7 @@ func (s *Service) endPurge(name string) {
 // for now.
 func (s *Service) deleteAllOfKind(k *kind.Kind) {
 	t := Target{Kind: k}
-	for record := range s.store.LatestSnapshot(k.StorageName()).All("", key.Key{}) {
+	for record := range s.store.LatestSnapshot(k.StorageName()).All("", watch.Key{}) {
 		t.Namespace = record.Key.Namespace
 		t.Name = record.Key.Name
 		// The object may be gone already.

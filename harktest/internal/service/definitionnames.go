@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // This file computes the status of a CRD, which says under which names it is
@@ -118,7 +118,7 @@ func (s *Service) takenNames(group, except string) takenNames {
 // except and those that cannot be parsed.
 func (s *Service) otherDefinitions(group, except string) []*definition {
 	var others []*definition
-	for record := range s.store.LatestSnapshot(crdStorage).All("", key.Key{}) {
+	for record := range s.store.LatestSnapshot(crdStorage).All("", watch.Key{}) {
 		d, err := readDefinition(record.Value.Object())
 		if err != nil {
 			continue

@@ -15,7 +15,7 @@ import (
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/mvcc"
 	"github.com/gocampus/hark/harktest/internal/object"
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // servedDefinition links a stored CRD to the kinds that are registered for it.
@@ -209,7 +209,7 @@ func (s *Service) wouldGainNames(crd *unstructured.Unstructured) bool {
 // Conflicts are retried, and other errors are ignored.
 func (s *Service) editDefinition(name string, edit func(*unstructured.Unstructured) bool) {
 	for {
-		record := s.store.Get(crdStorage, key.Key{Name: name})
+		record := s.store.Get(crdStorage, watch.Key{Name: name})
 		if record == nil {
 			return
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/mvcc"
 	"github.com/gocampus/hark/harktest/internal/object"
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // ListOptions are the API's options of lists and watches.
@@ -51,7 +51,7 @@ func (s *Service) List(t Target, o ListOptions) (*List, error) {
 	}
 
 	var snapshot storeSnapshot
-	var start key.Key
+	var start watch.Key
 	if o.Continue == "" {
 		snapshot, err = s.snapshotForFirstPage(t.Kind, o)
 	} else {
@@ -121,7 +121,7 @@ func (s *Service) exactSnapshot(k *kind.Kind, version uint64) (storeSnapshot, er
 
 // fillPage adds up to limit matching records that follow start. A limit of 0
 // means all of them.
-func (l *List) fillPage(snapshot storeSnapshot, sel objectSelector, start key.Key, limit int64) {
+func (l *List) fillPage(snapshot storeSnapshot, sel objectSelector, start watch.Key, limit int64) {
 	for record := range snapshot.All(sel.namespace, start) {
 		if !sel.matches(record) {
 			continue
@@ -158,7 +158,7 @@ const (
 )
 
 // encodeContinue returns the token for the page that follows the key last.
-func encodeContinue(version int64, last key.Key) string {
+func encodeContinue(version int64, last watch.Key) string {
 	data, err := json.Marshal(continueToken{
 		APIVersion: tokenAPIVersion,
 		Version:    version,
@@ -172,23 +172,23 @@ func encodeContinue(version int64, last key.Key) string {
 
 // decodeContinue parses a continue token, and also returns the key after which
 // the next page begins.
-func decodeContinue(text string) (continueToken, key.Key, error) {
+func decodeContinue(text string) (continueToken, watch.Key, error) {
 	var t continueToken
 	data, err := base64.RawURLEncoding.DecodeString(text)
 	if err == nil {
 		err = json.Unmarshal(data, &t)
 	}
 	if err != nil {
-		return t, key.Key{}, BadRequest("invalid continue token: continue key is not valid: %v", err)
+		return t, watch.Key{}, BadRequest("invalid continue token: continue key is not valid: %v", err)
 	}
 
 	namespace, name, ok := strings.Cut(t.Start, "/")
 	isValid := ok && t.APIVersion == tokenAPIVersion && t.Version != 0
 	if !isValid {
-		return t, key.Key{}, BadRequest("invalid continue token: continue key is not valid: "+
+		return t, watch.Key{}, BadRequest("invalid continue token: continue key is not valid: "+
 			"incorrect encoded start resourceVersion (version %s)", t.APIVersion)
 	}
-	return t, key.Key{Namespace: namespace, Name: name}, nil
+	return t, watch.Key{Namespace: namespace, Name: name}, nil
 }
 
 // expiredContinue is the API's error for a token whose version is no longer
@@ -202,14 +202,14 @@ const expiredContinue = "The provided continue parameter is too old to display a
 
 // snapshotForContinue returns the state that a continue token refers to, and
 // the key after which its page begins.
-func (s *Service) snapshotForContinue(k *kind.Kind, o ListOptions) (storeSnapshot, key.Key, error) {
+func (s *Service) snapshotForContinue(k *kind.Kind, o ListOptions) (storeSnapshot, watch.Key, error) {
 	if o.ResourceVersion != "" && o.ResourceVersion != "0" {
 		err := BadRequest("specifying resource version is not allowed when using continue")
-		return storeSnapshot{}, key.Key{}, err
+		return storeSnapshot{}, watch.Key{}, err
 	}
 	token, start, err := decodeContinue(o.Continue)
 	if err != nil {
-		return storeSnapshot{}, key.Key{}, err
+		return storeSnapshot{}, watch.Key{}, err
 	}
 
 	if token.Version <= newestVersion {
@@ -220,7 +220,7 @@ func (s *Service) snapshotForContinue(k *kind.Kind, o ListOptions) (storeSnapsho
 		// Offer a token that goes on from the same key in the newest state.
 		expired := apierrors.NewResourceExpired(expiredContinue)
 		expired.ErrStatus.ListMeta.Continue = encodeContinue(newestVersion, start)
-		return storeSnapshot{}, key.Key{}, expired
+		return storeSnapshot{}, watch.Key{}, expired
 	}
 	return snapshot, start, nil
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/mvcc"
 	"github.com/gocampus/hark/harktest/internal/object"
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // This file lets tests arrange the store directly, without the rules of the
@@ -101,7 +101,7 @@ func checkAddressable(name string) error {
 
 // ensureNamespace creates the target's namespace if it is needed and missing.
 func (s *Service) ensureNamespace(t Target) error {
-	if !t.Kind.Namespaced || s.store.Get("namespaces", key.Key{Name: t.Namespace}) != nil {
+	if !t.Kind.Namespaced || s.store.Get("namespaces", watch.Key{Name: t.Namespace}) != nil {
 		return nil
 	}
 

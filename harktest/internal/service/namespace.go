@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/harktest/internal/object"
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // This file contains the special rules for namespaces. A namespace must exist
@@ -58,7 +58,7 @@ func (s *Service) setAndAdmitNamespace(t Target, m metav1.Object) error {
 // admitNamespace rejects a new object if the target's namespace is missing or
 // being deleted. name is the object's name, for the error.
 func (s *Service) admitNamespace(t Target, name string) error {
-	record := s.store.Get("namespaces", key.Key{Name: t.Namespace})
+	record := s.store.Get("namespaces", watch.Key{Name: t.Namespace})
 	if record == nil {
 		return apierrors.NewNotFound(namespacesResource, t.Namespace)
 	}

@@ -8,7 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // Target identifies the object or the objects of a request, as the path of its
@@ -26,7 +26,7 @@ type Target struct {
 }
 
 // Key returns the namespace and name of the target.
-func (t Target) Key() key.Key { return key.Key{Namespace: t.Namespace, Name: t.Name} }
+func (t Target) Key() watch.Key { return watch.Key{Namespace: t.Namespace, Name: t.Name} }
 
 // CheckName rejects an object whose name or namespace differs from the target's.
 func CheckName(obj runtime.Object, t Target) error {

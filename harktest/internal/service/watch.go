@@ -1,16 +1,16 @@
 package service
 
 import (
-	"k8s.io/apimachinery/pkg/watch"
+	apiwatch "k8s.io/apimachinery/pkg/watch"
 
 	"github.com/gocampus/hark/harktest/internal/mvcc"
 	"github.com/gocampus/hark/harktest/internal/object"
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // Event is one event of a watch.
 type Event struct {
-	Type    watch.EventType
+	Type    apiwatch.EventType
 	Version *object.Version
 }
 
@@ -77,7 +77,7 @@ func (w *Watch) startWithInitialEvents(s *Service, t Target, version uint64, lag
 		return tooLargeVersionError(version, snapshot.Version)
 	}
 
-	for record := range snapshot.All(w.selector.namespace, key.Key{}) {
+	for record := range snapshot.All(w.selector.namespace, watch.Key{}) {
 		if w.selector.matches(record) {
 			w.initial = append(w.initial, record)
 		}

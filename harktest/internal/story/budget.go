@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // This file simulates the disruption controller, which keeps the status of each
@@ -102,7 +102,7 @@ func (s *Story) replicaSetOfPod(pod *corev1.Pod) *appsv1.ReplicaSet {
 		return nil
 	}
 
-	setKey := key.Key{Namespace: pod.Namespace, Name: owner.Name}
+	setKey := watch.Key{Namespace: pod.Namespace, Name: owner.Name}
 	set := getObject[appsv1.ReplicaSet](s, Ref{Resource: replicaSetResource, Key: setKey})
 	if set == nil || set.UID != owner.UID {
 		return nil

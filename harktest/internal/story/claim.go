@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // This file simulates the life of PersistentVolumeClaims. Every claim is bound
@@ -38,7 +38,7 @@ func (s *Story) reconcileClaim(ref Ref) time.Duration {
 // "data-db-0" for the template "data" and the pod "db-0".
 func claimOf(pod *corev1.Pod, template *corev1.PersistentVolumeClaim) Ref {
 	name := template.Name + "-" + pod.Name
-	return Ref{Resource: claimResource, Key: key.Key{Namespace: pod.Namespace, Name: name}}
+	return Ref{Resource: claimResource, Key: watch.Key{Namespace: pod.Namespace, Name: name}}
 }
 
 // createAndMountClaims creates the missing claims of a new pod, and adds all

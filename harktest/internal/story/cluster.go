@@ -12,11 +12,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/watch"
+	apiwatch "k8s.io/apimachinery/pkg/watch"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/service"
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // cluster is the client of the simulated controllers. It calls the server's
@@ -36,11 +36,11 @@ type cluster struct {
 // Ref names an object.
 type Ref struct {
 	Resource schema.GroupResource
-	Key      key.Key
+	Key      watch.Key
 }
 
 func refTo(resource schema.GroupResource, m metav1.Object) Ref {
-	return Ref{Resource: resource, Key: key.Key{Namespace: m.GetNamespace(), Name: m.GetName()}}
+	return Ref{Resource: resource, Key: watch.Key{Namespace: m.GetNamespace(), Name: m.GetName()}}
 }
 
 // Change is the creation, update or deletion of an object. Object is shared,
@@ -140,7 +140,7 @@ func (c *cluster) pollKind(k *kind.Kind, handle func(Change)) {
 			handle(Change{
 				Resource: k.GVR(),
 				Object:   e.Version.Meta(),
-				Deleted:  e.Type == watch.Deleted,
+				Deleted:  e.Type == apiwatch.Deleted,
 			})
 		}
 		if batch.Wake != nil {
@@ -190,7 +190,7 @@ func (c *cluster) RegisterKind(
 // List returns the objects of a resource in a namespace.
 func (c *cluster) List(resource schema.GroupResource, namespace string) (refs []Ref) {
 	snapshot := c.service.Store().LatestSnapshot(resource.String())
-	for record := range snapshot.All(namespace, key.Key{}) {
+	for record := range snapshot.All(namespace, watch.Key{}) {
 		refs = append(refs, Ref{Resource: resource, Key: record.Key})
 	}
 	return refs

@@ -8,7 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // This file simulates the garbage collector. An object with an owner reference
@@ -65,7 +65,7 @@ func (s *Story) enqueueDependents(owner types.UID) {
 func (s *Story) resolveOwner(ref Ref, ownerRef metav1.OwnerReference) (owner Ref, served bool) {
 	gvk := schema.FromAPIVersionAndKind(ownerRef.APIVersion, ownerRef.Kind)
 	resource, namespaced, served := s.cluster.RegisterKind(gvk)
-	owner = Ref{Resource: resource, Key: key.Key{Name: ownerRef.Name}}
+	owner = Ref{Resource: resource, Key: watch.Key{Name: ownerRef.Name}}
 	if namespaced {
 		owner.Key.Namespace = ref.Key.Namespace
 	}

@@ -6,7 +6,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/gocampus/hark/internal/key"
+	"github.com/gocampus/hark/watch"
 )
 
 // This file simulates the namespace controller. A deleted namespace is kept by
@@ -14,7 +14,7 @@ import (
 
 // enqueueNamespace queues a namespace in which an object was deleted.
 func (s *Story) enqueueNamespace(name string) {
-	s.queue.add(Ref{Resource: namespaceResource, Key: key.Key{Name: name}}, time.Now())
+	s.queue.add(Ref{Resource: namespaceResource, Key: watch.Key{Name: name}}, time.Now())
 }
 
 // reconcileNamespace deletes the contents of a namespace that is being deleted,

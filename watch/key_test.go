@@ -1,4 +1,4 @@
-package key
+package watch
 
 import (
 	"encoding/json"
@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestParse_readsTheTextForm(t *testing.T) {
+func TestParseKey_readsTheTextForm(t *testing.T) {
 	for _, tc := range []struct {
 		text string
 		want Key
@@ -15,20 +15,20 @@ func TestParse_readsTheTextForm(t *testing.T) {
 		{"node-1", Key{"", "node-1"}},
 		{"a/b.c-d", Key{"a", "b.c-d"}},
 	} {
-		got, err := Parse(tc.text)
+		got, err := ParseKey(tc.text)
 		if err != nil || got != tc.want {
-			t.Errorf("Parse(%q) = %+v, %v; want %+v", tc.text, got, err, tc.want)
+			t.Errorf("ParseKey(%q) = %+v, %v; want %+v", tc.text, got, err, tc.want)
 		}
 		if got.String() != tc.text {
-			t.Errorf("Parse(%q).String() = %q", tc.text, got.String())
+			t.Errorf("ParseKey(%q).String() = %q", tc.text, got.String())
 		}
 	}
 }
 
-func TestParse_rejectsInvalidKeys(t *testing.T) {
+func TestParseKey_rejectsInvalidKeys(t *testing.T) {
 	for _, text := range []string{"", "/", "/a", "a/", "a/b/c", "a//b", "//"} {
-		if got, err := Parse(text); err == nil {
-			t.Errorf("Parse(%q) = %+v; want an error", text, got)
+		if got, err := ParseKey(text); err == nil {
+			t.Errorf("ParseKey(%q) = %+v; want an error", text, got)
 		}
 	}
 }
@@ -62,12 +62,12 @@ func FuzzParse(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		k, err := Parse(text)
+		k, err := ParseKey(text)
 		if err != nil {
 			return
 		}
 		if k.String() != text {
-			t.Fatalf("Parse(%q).String() = %q", text, k.String())
+			t.Fatalf("ParseKey(%q).String() = %q", text, k.String())
 		}
 	})
 }
