@@ -2,7 +2,6 @@ package controller_test
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -70,9 +69,7 @@ func (r reader[T]) read(t *testing.T) (object *T, size int) {
 	other := new(T)
 	rig.Must(t, codec.Decode(r.source.Kind().GVK, raw, other))
 	wantEqual(t, other, object)
-	document, err := json.Marshal(object)
-	rig.Must(t, err)
-	return object, len(document)
+	return object, raw.Size()
 }
 
 func wantEqual[T any](t *testing.T, got, want T) {
