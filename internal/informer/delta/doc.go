@@ -1,5 +1,5 @@
-// Package delta has the DeltaFIFO: the events that wait between a store and one
-// handler.
+// Package delta implements the DeltaFIFO: the events that wait between a store
+// and one handler.
 //
 // Each change has the state before and after it. An entry of the queue keeps
 // the state that the handler saw last and the newest one. At the queue's bound
@@ -13,6 +13,6 @@
 //	Delete then Add, the same UID      one Modified
 //	Resync while a change waits        the change
 //
-// A merge hides a state from the handler. So a mark follows, which reports the
-// overflow.
+// A merge hides a state from the handler. So a special event of the type Mark
+// follows, which reports the overflow.
 package delta

@@ -7,7 +7,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// eventList is the queue without lock and signal.
+// eventList is the content of a FIFO. It orders and merges the events, and
+// leaves locking and waiting to the FIFO.
 //
 // The first event of a key always gets an entry, and bound limits the further
 // ones. With a bound of 1, and keys a and b:
@@ -17,86 +18,93 @@ import (
 //	push a 3→4    [a 1→2] [a 2→4] [mark]
 //	push b 5→6    [a 1→2] [a 2→4] [mark] [b 5→6]
 //
-// Invariants: the ring through head has every entry once, in the order of arrival.
-// last[k] is the newest entry of key k. An entry's field seen equals the field now
-// of the previous entry with the same key. Every entry is a mark or an event.
+// Each entry begins with the state at which the previous one of its key ends.
 type eventList struct {
-	bound  int
-	head   entry // sentinel
-	length int   // number of events
-	old    int   // the sum of their outdatedBytes
-	last   map[watch.Key]*entry
-	peak   int // largest len(last) since the map was made
+	bound int
+
+	// head is the sentinel of a ring of all entries, in the order of arrival.
+	head     entry
+	length   int // the number of entries that are not marks
+	outdated int // the sum of their outdatedBytes
+
+	// newest holds the newest entry of each key.
+	newest map[watch.Key]*entry
+	peak   int // the largest len(newest) since the map was made
+
 	// overflow is set if changes were merged or missed since the last mark was
 	// popped. While it is set, the list contains a mark.
 	overflow bool
 }
 
-// entry is a waiting event.
+// entry is a waiting event or mark.
 type entry struct {
-	// prev and next link all entries, in the order of arrival.
-	prev, next *entry
-	// older and newer link the entries of one key.
-	older, newer *entry
+	prev, next   *entry // link all entries, in the order of arrival
+	older, newer *entry // link the entries of one key
 
-	key  watch.Key
-	seen *wire.Object // the state that the handler has seen before this event
-	now  *wire.Object // the state after it
-	last *wire.Object // the last state of the object in seen, if it is deleted
+	// The change leads from before to after. nil means that there is no object.
+	key           watch.Key
+	before, after *wire.Object
+	received      time.Time
+	merged        int // the number of further changes that were merged into it
+	cause         watch.Cause
 
-	mark    bool            // see FIFO.Mark
-	reached chan<- struct{} // of a mark
+	// If the object in before is gone, last is its last known state. isFinal is
+	// set if that comes from a DELETED event.
+	last    *wire.Object
+	isFinal bool
 
-	received time.Time
-	// merged counts the changes that were merged into the entry.
-	merged int
-	// counted is its share of eventList.old, as of the last recount.
+	// A mark uses only these fields and the ring: see FIFO.Mark.
+	isMark  bool
+	reached chan<- struct{}
+
+	// counted is the entry's share of eventList.outdated, as of the last recount.
 	counted int
-	cause   watch.Cause
-	// final is set if last comes from a DELETED event.
-	final bool
 }
 
-// maxOld is the limit of eventList.old. Above it changes are merged.
-const maxOld = 64 << 20
+// maxOutdated is the limit of eventList.outdated, at which changes are merged.
+const maxOutdated = 64 << 20
+
+// shrinkAbove is the peak above which an empty eventList.newest is replaced.
+const shrinkAbove = 256
 
 func newEventList(bound int) *eventList {
-	p := &eventList{bound: bound, last: map[watch.Key]*entry{}}
-	p.head.prev = &p.head
-	p.head.next = &p.head
-	return p
+	l := &eventList{bound: bound, newest: map[watch.Key]*entry{}}
+	l.head.prev = &l.head
+	l.head.next = &l.head
+	return l
 }
 
 // push appends a change, or merges it into the newest entry of its key if the
 // list is full.
-func (p *eventList) push(c Change) {
-	waiting := p.last[c.Key]
-	hasRoom := p.length-len(p.last) < p.bound && p.old < maxOld
+func (l *eventList) push(c Change) {
+	waiting := l.newest[c.Key]
+	furtherEvents := l.length - len(l.newest) // those behind the first of their key
+	hasRoom := furtherEvents < l.bound && l.outdated < maxOutdated
 
 	switch {
-	case waiting == nil, p.bound == Unbounded:
-		p.append(c, waiting)
+	case waiting == nil, l.bound == Unbounded:
+		l.append(c, waiting)
 	case c.Cause == watch.CauseResync:
 		// The waiting event has the newest state.
 	case hasRoom:
-		p.append(c, waiting)
+		l.append(c, waiting)
 	default:
-		p.merge(waiting, c)
+		l.merge(waiting, c)
 	}
 }
 
-func (p *eventList) empty() bool { return p.head.next == &p.head }
+func (l *eventList) empty() bool { return l.head.next == &l.head }
 
 // append adds an entry. older is the newest entry of its key, or nil.
-func (p *eventList) append(c Change, older *entry) {
+func (l *eventList) append(c Change, older *entry) {
 	if c.Old == nil && c.New == nil {
 		return
 	}
 
 	e := &entry{
 		key:      c.Key,
-		seen:     c.Old,
-		now:      c.New,
+		before:   c.Old,
+		after:    c.New,
 		cause:    c.Cause,
 		received: c.Received,
 		older:    older,
@@ -104,62 +112,63 @@ func (p *eventList) append(c Change, older *entry) {
 	e.updateLastState(c)
 	if older != nil {
 		older.newer = e
-		p.recount(older)
+		l.recount(older)
 	}
 
-	p.link(e)
-	p.recount(e)
+	l.link(e)
+	l.recount(e)
 }
 
 // merge adds a change to the waiting entry of its key.
-func (p *eventList) merge(e *entry, c Change) {
-	p.markMissedChanges()
+func (l *eventList) merge(e *entry, c Change) {
+	l.markMissedChanges()
 
-	e.now = c.New
+	e.after = c.New
 	e.cause = c.Cause
 	e.received = c.Received
 	e.merged++
 	e.updateLastState(c)
-	p.recount(e)
+	l.recount(e)
 
 	// The changes may cancel each other out, such as a creation and a deletion.
 	if !e.producesEvent() {
-		p.unlink(e)
+		l.unlink(e)
 	}
 }
 
 // markMissedChanges makes sure that a mark will report an overflow.
-func (p *eventList) markMissedChanges() {
-	if !p.overflow {
-		p.overflow = true
-		p.link(&entry{mark: true})
+func (l *eventList) markMissedChanges() {
+	if !l.overflow {
+		l.overflow = true
+		l.link(&entry{isMark: true})
 	}
 }
 
-// updateLastState updates last, the final state of the object in seen.
+// updateLastState updates last, the final state of the object in before.
 func (e *entry) updateLastState(c Change) {
 	switch {
-	case e.seen == nil:
+	case e.before == nil:
 		// The handler knows no object whose deletion it could be told of.
-	case c.New != nil && !c.New.HasOtherUID(e.seen):
+	case c.New != nil && !c.New.HasOtherUID(e.before):
 		// The object still exists, or has come back.
 		e.last = nil
-		e.final = false
-	case c.Final != nil && !c.Final.HasOtherUID(e.seen):
+		e.isFinal = false
+	case c.Final != nil && !c.Final.HasOtherUID(e.before):
 		e.last = c.Final
-		e.final = true
-	case c.Old != nil && !c.Old.HasOtherUID(e.seen):
+		e.isFinal = true
+	case c.Old != nil && !c.Old.HasOtherUID(e.before):
+		// The object is gone without a DELETED event, as after a relist.
 		e.last = c.Old
-		e.final = false
+		e.isFinal = false
 	}
 }
 
 // producesEvent reports whether the entry causes an event: a change or a resync.
 func (e *entry) producesEvent() bool {
 	if e.cause == watch.CauseResync {
-		return e.now != nil
+		return e.after != nil
 	}
-	return !sameState(e.seen, e.now)
+	return !sameState(e.before, e.after)
 }
 
 // sameState reports whether two states are equal.
@@ -170,15 +179,16 @@ func sameState(a, b *wire.Object) bool {
 	return a.Equal(b)
 }
 
-// recount brings old up to date after a change of an entry or of its neighbours.
-func (p *eventList) recount(e *entry) {
+// recount updates l.outdated after a change of an entry or its neighbors. e may
+// be nil.
+func (l *eventList) recount(e *entry) {
 	if e == nil {
 		return
 	}
 
-	p.old -= e.counted
+	l.outdated -= e.counted
 	e.counted = e.outdatedBytes()
-	p.old += e.counted
+	l.outdated += e.counted
 }
 
 // outdatedBytes returns the memory that an entry keeps only because its key has
@@ -187,10 +197,10 @@ func (p *eventList) recount(e *entry) {
 // there is only one for each key. So a list or relist of any size counts
 // nothing.
 func (e *entry) outdatedBytes() (bytes int) {
-	if e.newer != nil && e.now != e.seen { // they are the same in a resync
-		bytes += objectSize(e.now)
+	if e.newer != nil && e.after != e.before { // they are the same in a resync
+		bytes += objectSize(e.after)
 	}
-	if e.older != nil && e.final {
+	if e.older != nil && e.isFinal {
 		bytes += objectSize(e.last)
 	}
 	return bytes
@@ -208,77 +218,78 @@ func objectSize(o *wire.Object) int {
 }
 
 // pop removes and returns the first event or mark.
-func (p *eventList) pop() (Event, bool) {
-	switch e := p.head.next; {
-	case e == &p.head:
+func (l *eventList) pop() (Event, bool) {
+	switch e := l.head.next; {
+	case e == &l.head:
 		return Event{}, false
-	case e.mark:
-		p.unlink(e)
-		mark := Event{Type: Mark, Reached: e.reached, Overflow: p.overflow}
-		p.overflow = false
+	case e.isMark:
+		l.unlink(e)
+		mark := Event{Type: Mark, Reached: e.reached, Overflow: l.overflow}
+		l.overflow = false
 		return mark, true
 	default:
-		return p.popEvent(e), true
+		return l.popEvent(e), true
 	}
 }
 
 // popEvent returns the event of the first entry. If the UID has changed, it
 // returns Deleted first, and leaves the entry for Added.
-func (p *eventList) popEvent(e *entry) Event {
+func (l *eventList) popEvent(e *entry) Event {
 	event := Event{Key: e.key, Cause: e.cause, Merged: e.merged, Received: e.received}
 	switch {
-	case e.seen == nil:
+	case e.before == nil:
 		event.Type = watch.EventAdded
-		event.New = e.now
-	case e.now == nil:
-		event.setDeleted(e.last, e.final)
-	case e.now.HasOtherUID(e.seen):
-		event.setDeleted(e.last, e.final)
-		event.Merged = 0
-		e.seen = nil
+		event.New = e.after
+	case e.after == nil:
+		event.setDeleted(e)
+	case e.after.HasOtherUID(e.before):
+		event.setDeleted(e)
+		event.Merged = 0 // the Added event reports them
+
+		e.before = nil
 		e.last = nil
-		e.final = false
+		e.isFinal = false
 		return event
 	default:
 		event.Type = watch.EventModified
-		event.Old = e.seen
-		event.New = e.now
+		event.Old = e.before
+		event.New = e.after
 	}
 
-	p.unlink(e)
+	l.unlink(e)
 	return event
 }
 
-// setDeleted makes e a Deleted event.
-func (e *Event) setDeleted(last *wire.Object, final bool) {
+// setDeleted makes e the Deleted event for the object that an entry began with.
+func (e *Event) setDeleted(from *entry) {
 	e.Type = watch.EventDeleted
-	e.Old = last
-	e.FinalStateUnknown = !final
+	e.Old = from.last
+	e.FinalStateUnknown = !from.isFinal
 }
 
 // link puts an entry at the end of the ring. The caller sets older and newer.
-func (p *eventList) link(e *entry) {
-	e.prev = p.head.prev
-	e.next = &p.head
+func (l *eventList) link(e *entry) {
+	e.prev = l.head.prev
+	e.next = &l.head
 	e.prev.next = e
 	e.next.prev = e
 
-	if !e.mark {
-		p.length++
-		p.last[e.key] = e
-		p.peak = max(p.peak, len(p.last))
+	if !e.isMark {
+		l.length++
+		l.newest[e.key] = e
+		l.peak = max(l.peak, len(l.newest))
 	}
 }
 
 // unlink removes an entry from the ring, and from the entries of its key.
-func (p *eventList) unlink(e *entry) {
+func (l *eventList) unlink(e *entry) {
 	e.prev.next = e.next
 	e.next.prev = e.prev
-	if e.mark {
+	if e.isMark {
 		return
 	}
 
-	p.length--
+	l.length--
 	if e.older != nil {
 		e.older.newer = e.newer
 	}
@@ -286,18 +297,18 @@ func (p *eventList) unlink(e *entry) {
 	case e.newer != nil:
 		e.newer.older = e.older
 	case e.older != nil:
-		p.last[e.key] = e.older
+		l.newest[e.key] = e.older
 	default:
-		delete(p.last, e.key)
+		delete(l.newest, e.key)
 	}
 
-	p.old -= e.counted
-	p.recount(e.older)
-	p.recount(e.newer)
+	l.outdated -= e.counted
+	l.recount(e.older)
+	l.recount(e.newer)
 
 	// A Go map never becomes smaller, so replace it after a burst.
-	if len(p.last) == 0 && p.peak > 256 {
-		p.last = map[watch.Key]*entry{}
-		p.peak = 0
+	if len(l.newest) == 0 && l.peak > shrinkAbove {
+		l.newest = map[watch.Key]*entry{}
+		l.peak = 0
 	}
 }

@@ -130,7 +130,7 @@ func TestPending_keepsEachChangeUpToTheBound(t *testing.T) {
 func TestPending_mergesWhenOldVersionsAreLarge(t *testing.T) {
 	const versions = 12
 	p := newEventList(1000)
-	large := strings.Repeat("x", maxOld/8)
+	large := strings.Repeat("x", maxOutdated/8)
 	var old *wire.Object
 	for version := range versions {
 		now, err := wire.NewObject(wire.JSON, []byte(fmt.Sprintf(`{"metadata":{"name":"a","uid":"a","resourceVersion":"%d"},"data":"`, version+1)+large+`"}`))
@@ -156,9 +156,9 @@ func TestPending_mergesWhenOldVersionsAreLarge(t *testing.T) {
 	}
 }
 
-// largeObjects returns a function that makes objects of an eighth of maxOld.
+// largeObjects returns a function that makes objects of an eighth of maxOutdated.
 func largeObjects(t *testing.T) func(name string, version int) *wire.Object {
-	data := strings.Repeat("x", maxOld/8)
+	data := strings.Repeat("x", maxOutdated/8)
 	return func(name string, version int) *wire.Object {
 		raw := fmt.Appendf(nil, `{"metadata":{"name":%q,"uid":"u","resourceVersion":"%d"},"data":"%s"}`, name, version, data)
 		object, err := wire.NewObject(wire.JSON, raw)
@@ -237,7 +237,7 @@ func TestPending_reportsAMergeAtTheNextMark(t *testing.T) {
 	for _, marked := range []bool{false, true} {
 		p.push(change("- > a@1"))
 		if marked {
-			p.link(&entry{mark: true})
+			p.link(&entry{isMark: true})
 		}
 		p.push(change("a@1 > - final a@2"))
 		if e, _ := p.pop(); !e.Overflow {
@@ -250,7 +250,7 @@ func TestEventList_keepsAMarkAfterEarlierChanges(t *testing.T) {
 	p := newEventList(0)
 	p.push(change("- > a@1"))
 	p.push(change("- > b@1"))
-	p.link(&entry{mark: true, reached: make(chan struct{})})
+	p.link(&entry{isMark: true, reached: make(chan struct{})})
 	p.push(change("a@1 > a@2"))
 	p.push(change("- > c@3"))
 	want := []string{"ADDED - > a@2 merged 1", "ADDED - > b@1", "mark", "ADDED - > c@3"}
@@ -377,12 +377,12 @@ func (h *history) check() {
 	last := map[watch.Key]*entry{}
 	old := 0
 	for e := p.head.next; e != &p.head; e = e.next {
-		if e.mark {
+		if e.isMark {
 			continue
 		}
 		n++
 		old += e.outdatedBytes()
-		if before := last[e.key]; before != nil && before.now != e.seen {
+		if before := last[e.key]; before != nil && before.after != e.before {
 			h.t.Fatalf("the state after an entry of %s is not the state before the next one", e.key)
 		}
 		if !e.producesEvent() {
@@ -390,14 +390,14 @@ func (h *history) check() {
 		}
 		last[e.key] = e
 	}
-	if old != p.old {
-		h.t.Fatalf("%d bytes of old versions; old says %d", old, p.old)
+	if old != p.outdated {
+		h.t.Fatalf("%d bytes of old versions; old says %d", old, p.outdated)
 	}
 	if n != p.length || n > p.bound+len(last) {
 		h.t.Fatalf("%d entries, length says %d, bound %d, %d keys", n, p.length, p.bound, len(last))
 	}
-	if !maps.Equal(p.last, last) {
-		h.t.Fatalf("last has %d keys; want the newest entries of %d", len(p.last), len(last))
+	if !maps.Equal(p.newest, last) {
+		h.t.Fatalf("last has %d keys; want the newest entries of %d", len(p.newest), len(last))
 	}
 }
 

@@ -10,8 +10,11 @@ import (
 // ErrClosed is returned by Pop once the queue was closed.
 var ErrClosed = errors.New("delta: queue is closed")
 
-// FIFO is the DeltaFIFO: it has the events that wait for one handler. It is
-// safe for concurrent use, but only one goroutine may call Pop.
+// FIFO is the DeltaFIFO: it holds the events that wait for one handler. It adds
+// a lock and a blocking Pop to an eventList. Push and Wake are separate, so
+// that a batch of changes wakes the handler only once.
+//
+// It is safe for concurrent use, but only one goroutine may call Pop.
 type FIFO struct {
 	// wake holds at most one token, so that a Wake between tryPop and the wait in
 	// Pop is not lost.
@@ -50,7 +53,7 @@ func (f *FIFO) Mark(reached chan<- struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.closed {
-		f.pending.link(&entry{mark: true, reached: reached})
+		f.pending.link(&entry{isMark: true, reached: reached})
 	}
 }
 
@@ -64,10 +67,13 @@ func (f *FIFO) MarkMissedChanges() {
 // Wake wakes a waiting Pop if there is an event, or the queue is closed.
 func (f *FIFO) Wake() {
 	f.mu.Lock()
-	wake := f.asleep && (f.closed || !f.pending.empty())
-	f.asleep = f.asleep && !wake
+	hasWork := f.closed || !f.pending.empty()
+	mustWake := f.asleep && hasWork
+	if mustWake {
+		f.asleep = false
+	}
 	f.mu.Unlock()
-	if !wake {
+	if !mustWake {
 		return
 	}
 
