@@ -4,26 +4,26 @@
 //
 // # The path of an update
 //
-// One goroutine takes an event from the network to the DeltaFIFO of each handler:
+// One goroutine takes an event from the network to each handler's DeltaFIFO:
 //
-//	Watch      listwatch/stream.go     watchStream.Next cuts the next event out of the response
-//	Reflector  reflector/reflector.go  Reflector.Run gets it from loop.nextEvent, and passes it to loop.step
-//	           reflector/watching.go   machine.step leads to handleEvent and handleChange, which asks for "apply"
-//	           reflector/reflector.go  loop.applyEvent calls Sink.Apply
-//	Store      sink.go                 watcher.Apply leads to storeAndNotify, which calls store.Writer.Store,
-//	DeltaFIFO  delta/fifo.go           and then FIFO.Push for each handler; watcher.Flush wakes them
+//	Watch      listwatch/stream.go     watchStream.Next reads the next event
+//	Reflector  reflector/reflector.go  Reflector.Run passes it to the machine,
+//	           reflector/watching.go   whose handleChange asks to apply it,
+//	           reflector/reflector.go  so loop.applyEvent calls Sink.Apply
+//	Store      sink.go                 storeAndNotify calls store.Writer.Store,
+//	DeltaFIFO  delta/fifo.go           and then FIFO.Push for each handler
 //
 // The machine is the part of the Reflector that decides. It has no I/O, and
 // returns "effects" for the loop to carry out.
 //
-// Each handler has a goroutine of its own, and so has each worker. Their paths
-// are from the root of the repository:
+// Each handler has a goroutine of its own, and so does each worker. These paths
+// start at the root of the repository:
 //
-//	handler    internal/informer/handler.go  Handler.run calls FIFO.Pop, and then the handler's function
-//	           informer/handler.go           dispatch calls your OnUpdate or OnKey, which calls Queue.Add
-//	queue      workqueue/queue.go            Queue.AddWith finds the one entry of the key
-//	           workqueue/schedule.go         request, requestNow and makeDue queue it, unless a worker has it
-//	worker     workqueue/worker.go           worker.run calls Queue.GetContext, your function, and Queue.Done
+//	handler  internal/informer/handler.go    Handler.run pops the event, and passes it to
+//	         informer/handler.go             your OnUpdate or OnKey, which calls Queue.Add
+//	queue    internal/workqueue/queue.go     Queue.AddWith finds the entry of the key,
+//	         internal/workqueue/schedule.go  which is queued unless a worker has it
+//	worker   internal/workqueue/worker.go    worker.run takes it and calls your function
 //
 // In a controller, the handler's function is handleEvent in
 // internal/controller/events.go, and the worker's function is reconcile in
@@ -32,21 +32,32 @@
 // In client-go one DeltaFIFO lies before the Store. Here each handler has one
 // behind it, so a slow handler delays neither the Store nor another handler.
 //
-// # What serves the path
+// # Files
 //
-//	read.go, store.go     reads; read.go says when one waits
-//	list.go, resync.go    the first list and relists; resyncs
-//	stale.go, catchup.go  a Store that is behind the server: failures, restores and failovers
-//	writes*.go, writes/   own writes, which readers see before the watch delivers them
-//	scope*.go, scope/     namespaces and shards that come and go
-//	encoding/             the forms of an object: bytes, views and decoded values
-//	unchecked.go          client-go's way to change a Store, for the drop-in
+// The stations have a file each:
+//
+//	informer.go  the Informer, its life cycle and its locks
+//	watcher.go   one Reflector with its store
+//	sink.go      how an event is stored and queued
+//	relist.go    how a relist is stored, and the first list
+//	store.go     the Store and its indexes
+//	handler.go   the handlers and their events
+//	resync.go    resyncs
+//	read.go      when a read must wait
+//	status.go    what the informer reports about itself
+//
+// You can skip the rest at first:
+//
+//	scope_*.go          namespaces and shards that come and go; begin with scope_parts.go
+//	writes_*.go         read-your-writes; begin with writes_assume.go
+//	read_*.go           a Store that is behind, after a failure, restore or failover
+//	store_unchecked.go  client-go's way to change a Store, for the drop-in
 //
 // # Events
 //
 // A handler gets every change of the Store, in order. Only at the bound of its
 // FIFO are several changes merged into one event: see
-// HandlerOptions.MaxPending. An object that was deleted and created again gives
+// HandlerOptions.MaxPending. An object that was deleted and created again causes
 // Deleted and Added, never Modified. A handler gets an older state only after a
 // complete list: when the server was restored from a backup, or when the watch
 // missed a change.

@@ -17,8 +17,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Handler calls a function for the events in its DeltaFIFO. Its methods are
-// safe for concurrent use, also from within the handler.
+// Handler calls a function for the events in its DeltaFIFO. The informer pushes
+// each change into that queue, and the handler's own goroutine pops them one at
+// a time, so a slow handler delays nobody else.
+//
+// Its methods are safe for concurrent use, also from within the function.
 type Handler struct {
 	informer *Informer
 	handle   func(Event)
@@ -27,17 +30,17 @@ type Handler struct {
 
 	closing chan struct{} // closed by Close
 	done    chan struct{} // closed after Close and the last call
-	synced  chan struct{}
+	synced  chan struct{} // see Synced
 
-	delivered atomic.Uint64
-	closed    atomic.Bool // set under mu
+	delivered atomic.Uint64 // counts the calls of handle
 
-	mu sync.Mutex
+	mu     sync.Mutex
+	closed bool
+	panics uint64
 
 	// calling is set from beginCall until endCall. If Close finds it set, it
 	// leaves the closing of done to endCall.
 	calling bool
-	panics  uint64
 }
 
 // Event is a change of one object. A handler may keep Old and New; they keep
@@ -121,8 +124,10 @@ func (e *PanicError) Error() string {
 		e.Handler, e.Event.Type, e.Event.Key, e.Value)
 }
 
+// defaultMaxPending is the default of HandlerOptions.MaxPending.
 const defaultMaxPending = 1 << 16
 
+// errClosed is returned by WaitSync and Flush after Close.
 var errClosed = errors.New("informer: the handler is closed")
 
 // Handle registers a handler, before or during Run. The handler gets an Added
@@ -136,6 +141,7 @@ func (i *Informer) Handle(handle func(Event), o HandlerOptions) (*Handler, error
 		informer: i,
 		handle:   handle,
 		options:  o,
+		fifo:     delta.New(cmp.Or(o.MaxPending, defaultMaxPending)),
 		closing:  make(chan struct{}),
 		done:     make(chan struct{}),
 		synced:   make(chan struct{}),
@@ -149,27 +155,15 @@ func (i *Informer) Handle(handle func(Event), o HandlerOptions) (*Handler, error
 	}
 
 	// No change is stored while mu is held, so the handler gets each one exactly
-	// once: either in this snapshot or as a later event.
+	// once: either among the existing objects or as a later event. Before Run,
+	// objects can only come from Overwrite, which causes no events.
 	i.handlers = append(i.handlers, h)
-	objects := i.store.allStored()
-	synced := chans.IsClosed(i.synced)
-	h.fifo = delta.New(cmp.Or(o.MaxPending, defaultMaxPending))
-
-	// Before Run, objects can only come from Overwrite, which causes no events.
-	if i.state == notStarted {
-		objects = nil
+	if i.state == started {
+		h.pushExisting()
 	}
 
-	now := time.Now()
-	for _, object := range objects {
-		h.fifo.Push(delta.Change{
-			Key:      object.Key(),
-			New:      object,
-			Cause:    watch.CauseInitial,
-			Received: now,
-		})
-	}
-	if synced {
+	// If the informer syncs later, markSyncedIfDue adds this mark.
+	if chans.IsClosed(i.synced) {
 		h.fifo.Mark(h.synced)
 	}
 
@@ -177,6 +171,20 @@ func (i *Informer) Handle(handle func(Event), o HandlerOptions) (*Handler, error
 		i.startHandler(h)
 	}
 	return h, nil
+}
+
+// pushExisting queues an Added event for each stored object. The caller holds
+// Informer.mu.
+func (h *Handler) pushExisting() {
+	now := time.Now()
+	for _, object := range h.informer.store.allStored() {
+		h.fifo.Push(delta.Change{
+			Key:      object.Key(),
+			New:      object,
+			Cause:    watch.CauseInitial,
+			Received: now,
+		})
+	}
 }
 
 // run calls the handler for the events in its FIFO, until ctx ends or the
@@ -264,7 +272,7 @@ func (h *Handler) handleMark(mark delta.Event) {
 func (h *Handler) beginCall() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.calling = !h.closed.Load()
+	h.calling = !h.closed
 	return h.calling
 }
 
@@ -274,12 +282,13 @@ func (h *Handler) endCall() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.calling = false
-	if h.closed.Load() {
+	if h.closed {
 		close(h.done)
 	}
 }
 
-// reportPanic counts and reports a panic.
+// reportPanic counts a panic and passes it to Options.OnPanic. It must run in a
+// deferred function, so that the stack still shows where the panic began.
 func (h *Handler) reportPanic(event Event, value any) {
 	p := &PanicError{Handler: h.options.Name, Event: event, Value: value, Stack: debug.Stack()}
 	h.mu.Lock()
@@ -299,9 +308,10 @@ func (h *Handler) Close() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	if h.closed.Swap(true) {
+	if h.closed {
 		return
 	}
+	h.closed = true
 	close(h.closing)
 	if !h.calling {
 		close(h.done)
@@ -316,9 +326,7 @@ func (h *Handler) Done() <-chan struct{} { return h.done }
 func (i *Informer) removeHandler(h *Handler) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.handlers = slices.DeleteFunc(slices.Clone(i.handlers), func(other *Handler) bool {
-		return other == h
-	})
+	i.handlers = slices.DeleteFunc(i.handlers, func(other *Handler) bool { return other == h })
 	h.fifo.Close()
 }
 
@@ -343,7 +351,7 @@ func (h *Handler) WaitSync(ctx context.Context) error {
 	}
 
 	// select picks at random among the ready cases, but being synced should win.
-	if h.Status().Synced {
+	if chans.IsClosed(h.synced) {
 		return nil
 	}
 	return err
@@ -380,18 +388,13 @@ func (h *Handler) notSyncedError(ctx context.Context) error {
 		return err
 	}
 	return fmt.Errorf("informer: handler %q is still handling initial events, %d wait: %w",
-		h.options.Name, h.pendingEvents(), context.Cause(ctx))
-}
-
-// pendingEvents returns the number of waiting events.
-func (h *Handler) pendingEvents() int {
-	return h.fifo.Len()
+		h.options.Name, h.fifo.Len(), context.Cause(ctx))
 }
 
 // Status returns the current state.
 func (h *Handler) Status() HandlerStatus {
 	synced := chans.IsClosed(h.synced)
-	pending := h.pendingEvents()
+	pending := h.fifo.Len()
 
 	h.mu.Lock()
 	defer h.mu.Unlock()

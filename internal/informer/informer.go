@@ -19,20 +19,19 @@ var ErrStopped = errors.New("informer: the informer is stopped")
 
 // Options configures an Informer. The zero value is ready to use.
 type Options struct {
-	// Scope says which namespaces the informer has. Unless it is the zero value,
-	// the source must be a DivisibleSource.
+	// Scope says which namespaces the informer caches. Unless it is the zero
+	// value, the source must be a DivisibleSource.
 	Scope scope.Scope
 
 	// Reflector says how to list and watch. Its functions are called for all
 	// watches, also concurrently.
 	Reflector reflector.Options
 
-	// Optional says that the server may lack the kind. See informer.SelectOptions and
-	// Informer.BeginRead.
+	// Optional says that the server may lack the kind. The informer then syncs
+	// without it, and BeginRead returns ErrKindMissing.
 	Optional bool
 
-	// AllowStale lets reads succeed although the watch keeps failing. See
-	// informer.SelectOptions and Informer.BeginRead.
+	// AllowStale lets BeginRead succeed although the watch keeps failing.
 	AllowStale bool
 
 	// TrustsWatch stores each event of the watch as it comes, as client-go does.
@@ -55,38 +54,42 @@ type Options struct {
 
 // Informer keeps a Store up to date and calls handlers. It is safe for
 // concurrent use.
+//
+// Locks are taken from left to right. No goroutine holds both mu and waitMu:
+//
+//	writing → mu or waitMu → partSet.mu → the lock of a store
 type Informer struct {
 	options Options
 	store   Store
-	parts   *partSet
-	synced  chan struct{} // closed under mu
+	parts   *partSet // owns the watchers, which run the reflectors
 
-	// waitMu guards what readers wait for. It is taken after writing, and before
-	// partSet.mu.
-	waitMu       sync.Mutex
-	changed      chan struct{}          // closed and replaced by notifyChange
-	waitingReads map[Read]chan struct{} // the open channels of whenCurrent
-
-	// pending has the oldest write first. The slice is replaced, never modified,
-	// so readers take no lock.
-	pending atomic.Pointer[[]*PendingWrite]
-
-	// writing is held for reading by everything that changes a store. AddIndex
-	// and partSet.step hold it exclusively, so no store changes under them. The
-	// lock order is writing, mu, partSet.mu.
+	// writing is shared by the goroutines that store events, lists and own writes.
+	// It is held exclusively to change the indexes or the scope (see
+	// partSet.step), and by anyone else who must keep those goroutines out.
 	writing sync.RWMutex
-	indexes map[string]IndexFunc // changes only while writing is held alone
+	indexes map[string]IndexFunc // changes only while writing is held exclusively
 
 	// mu is held while a change is stored and passed to the handlers. So a new
 	// handler gets each change exactly once: with the store's objects, or as an
 	// event.
 	mu          sync.Mutex
-	handlers    []*Handler     // copied before a removal, so that it can be read without mu
-	nextCatchUp *sharedCatchUp // nil unless a call of CatchUpTogether waits for further ones
+	handlers    []*Handler
 	state       lifeCycle
-	ended       chan struct{}   // closed when state becomes stopped
-	run         context.Context // of Run, while it runs
-	running     sync.WaitGroup  // the goroutines of handlers and of spawn
+	runCtx      context.Context // the context of Run, while state is started
+	nextCatchUp *sharedCatchUp  // nil unless CatchUpTogether is waiting for further calls
+
+	synced  chan struct{}  // see Synced; closed under mu
+	ended   chan struct{}  // closed under mu, when state becomes stopped
+	running sync.WaitGroup // the goroutines of handlers and background work
+
+	// waitMu guards what readers wait for.
+	waitMu       sync.Mutex
+	changed      chan struct{}          // closed and replaced by wakeWaiters
+	waitingReads map[Read]chan struct{} // the open channels of whenCurrent
+
+	// pending holds the oldest write first. The slice is replaced under waitMu and
+	// never modified, so readers take no lock.
+	pending atomic.Pointer[[]*PendingWrite]
 }
 
 // lifeCycle says how far Run has come. It only moves forward.
@@ -98,28 +101,29 @@ const (
 	stopped
 )
 
-// New returns an informer for the objects of a source. kube.Client.Source
-// returns one. The informer does nothing before Run.
+// New returns an informer for the objects of a source, which usually comes from
+// listwatch.New. The informer does nothing before Run.
 func New(source protocol.Source, o Options) *Informer {
 	i := &Informer{
-		options: o,
-		indexes: map[string]IndexFunc{},
-		synced:  make(chan struct{}),
-		ended:   make(chan struct{}),
+		options:      o,
+		indexes:      map[string]IndexFunc{},
+		synced:       make(chan struct{}),
+		ended:        make(chan struct{}),
+		changed:      make(chan struct{}),
+		waitingReads: map[Read]chan struct{}{},
 	}
 	i.store.informer = i
-	i.changed = make(chan struct{})
-	i.waitingReads = map[Read]chan struct{}{}
 	i.pending.Store(new([]*PendingWrite))
 
 	maps.Copy(i.indexes, o.Indexes)
 	if o.Scope.Namespaces != nil {
+		// This index finds the objects of a namespace that enters or leaves.
 		i.indexes[NamespaceIndex] = IndexByNamespace
 	}
 
 	i.options.Reflector.Consistent = !o.AllowStale
 	i.options.Reflector.OnStale = func() {
-		i.notifyChange()
+		i.wakeWaiters()
 		if o.Reflector.OnStale != nil {
 			o.Reflector.OnStale()
 		}
@@ -141,7 +145,8 @@ func (i *Informer) Run(ctx context.Context) error {
 	}
 
 	if i.options.Restores != nil {
-		defer i.options.Restores.Listen(i.listAfterRestore)()
+		stopListening := i.options.Restores.Listen(i.listAfterRestore)
+		defer stopListening()
 	}
 	i.parts.run(ctx)
 
@@ -149,7 +154,7 @@ func (i *Informer) Run(ctx context.Context) error {
 	// handler may be among those readers.
 	i.stop()
 	i.settleDelivered()
-	i.notifyChange()
+	i.wakeWaiters()
 	i.running.Wait()
 	return nil
 }
@@ -172,7 +177,7 @@ func (i *Informer) start(ctx context.Context) error {
 	}
 
 	i.state = started
-	i.run = ctx
+	i.runCtx = ctx
 	for _, h := range i.handlers {
 		i.startHandler(h)
 	}
@@ -185,13 +190,13 @@ func (i *Informer) stop() {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.state = stopped
-	i.run = nil
+	i.runCtx = nil
 	close(i.ended)
 }
 
 // startHandler starts the goroutines of a handler. The caller holds mu.
 func (i *Informer) startHandler(h *Handler) {
-	ctx := i.run
+	ctx := i.runCtx
 	i.running.Go(func() { h.run(ctx) })
 	if h.options.Resync > 0 {
 		i.running.Go(func() { h.resyncLoop(ctx) })
@@ -203,7 +208,7 @@ func (i *Informer) startHandler(h *Handler) {
 func (i *Informer) spawn(f func(context.Context)) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if ctx := i.run; i.state == started {
+	if ctx := i.runCtx; i.state == started {
 		i.running.Go(func() { f(ctx) })
 	}
 }
@@ -213,7 +218,7 @@ func (i *Informer) isStopping() bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if i.state == started {
-		return i.run.Err() != nil
+		return i.runCtx.Err() != nil
 	}
 	return i.state == stopped
 }
@@ -264,10 +269,10 @@ func waitError(err error) error {
 	return fmt.Errorf("informer: %w", err)
 }
 
-// notifyChange lets all waiting readers and calls of await check their
-// conditions again. It is called after each change of the parts, or of the
-// status of a watch.
-func (i *Informer) notifyChange() {
+// wakeWaiters lets all waiting readers and calls of await check their
+// conditions again. It is called after each change of the scope, or of the
+// status of a watch. The caller must hold neither mu nor partSet.mu.
+func (i *Informer) wakeWaiters() {
 	i.waitMu.Lock()
 	defer i.waitMu.Unlock()
 	close(i.changed)
@@ -277,7 +282,7 @@ func (i *Informer) notifyChange() {
 	}
 }
 
-// nextChange returns a channel that notifyChange closes.
+// nextChange returns a channel that wakeWaiters closes.
 func (i *Informer) nextChange() <-chan struct{} {
 	i.waitMu.Lock()
 	defer i.waitMu.Unlock()

@@ -14,11 +14,11 @@ import (
 // There are three reasons why it may not be able to yet:
 //
 //	not synced     the kind or namespace is not listed yet
-//	stale          its watch keeps failing, or must catch up: see stale.go
+//	stale          its watch keeps failing, or must catch up: see read_stale.go
 //	pending write  the Store lacks the result of a write: see writes_pending.go
 //
 // The first two return at once. For a pending write the read first blocks: see
-// PendingWrite.await.
+// writes_wait.go.
 
 // Read is a read of the Store.
 type Read struct {
@@ -37,7 +37,7 @@ type Read struct {
 	Timeout time.Duration
 
 	// AsksServer lets the read ask for the result of a pending write when Timeout
-	// has ended, and block for the answer. It is for readers that nobody repeats.
+	// has ended, and block for the answer. It is for readers that are not retried.
 	AsksServer bool
 
 	// AsIs accepts a Store that is stale, or lacks a write. It is for handlers,
@@ -48,8 +48,8 @@ type Read struct {
 	Partial bool
 }
 
-// These errors say that waiting will not bring an answer. Package informer
-// documents them.
+// These errors say that waiting will not bring an answer. The public package
+// informer documents them.
 var (
 	ErrKindMissing      = errors.New("the server does not have this optional kind")
 	ErrOutsideSelection = errors.New("outside of the watched selection")
@@ -107,8 +107,8 @@ func (i *Informer) pinIfCurrent(r Read) (unpin func(), err error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 
-	// A list of all namespaces needs every part of the scope, unless it accepts a
-	// partial result.
+	// The read needs the part of the scope that contains its namespace. A list of
+	// all namespaces needs every part, unless it accepts a partial result.
 	parts := []string{s.partOf(r.Key.Namespace)}
 	if r.Key.Namespace == "" && s.isDivided.Load() {
 		parts = nil
@@ -136,23 +136,19 @@ func (i *Informer) pinIfCurrent(r Read) (unpin func(), err error) {
 // listed. The caller holds mu.
 func (s *partSet) checkSynced(namespace string, parts []string) error {
 	for _, name := range parts {
-		switch {
-		case s.machine.Part(name).State.IsReadable():
-		case s.machine.IsSynced() && !s.inScope(namespace):
-			return &OutsideScopeError{namespace}
-		case s.hasNamespaceParts():
-			return &watch.NotYetError{
-				Reason:  watch.NotSynced,
-				Key:     watch.Key{Namespace: name},
-				Failure: s.failureOf(name),
-			}
-		default:
-			return &watch.NotYetError{
-				Reason:  watch.NotSynced,
-				Key:     watch.Key{Namespace: namespace},
-				Failure: s.failureOf(name),
-			}
+		if s.machine.Part(name).State.IsReadable() {
+			continue
 		}
+		if s.machine.IsSynced() && !s.inScope(namespace) {
+			return &OutsideScopeError{Namespace: namespace}
+		}
+
+		// Name the missing namespace if possible, even for a list of all of them.
+		missing := watch.Key{Namespace: namespace}
+		if s.hasNamespaceParts() {
+			missing.Namespace = name
+		}
+		return &watch.NotYetError{Reason: watch.NotSynced, Key: missing, Failure: s.failureOf(name)}
 	}
 
 	if !chans.IsClosed(s.informer.synced) {
@@ -173,12 +169,14 @@ func (w *watcher) checkCurrent(r Read) error {
 			Failure: w.reflector.Status().Reason,
 		}
 	case refusesStale && w.hasLeftovers(r.Key):
+		// The kind is gone, so the stored objects no longer exist.
 		return ErrKindMissing
 	case unavailable == nil:
 		return nil
 	case unavailable.Type == watch.ErrorNotFound:
 		return ErrKindMissing
 	default:
+		// The optional kind may exist, but the server does not list it.
 		return &watch.NotYetError{Reason: watch.NotSynced, Failure: unavailable}
 	}
 }
@@ -202,7 +200,7 @@ func (i *Informer) whenCurrent(r Read) <-chan struct{} {
 		r.Key = r.Key.Clone()
 		i.waitingReads[r] = done
 
-		// notifyChange may have run since the caller found the Store not current.
+		// wakeWaiters may have run since the caller found the Store not current.
 		i.endWaitIfCurrent(r)
 	}
 	return done

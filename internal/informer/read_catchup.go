@@ -11,6 +11,10 @@ import (
 	"github.com/gocampus/hark/internal/scope/placement"
 )
 
+// A process that takes over a Lease must see what the previous leader wrote,
+// but its watches may be behind. This file lets it wait until they have caught
+// up. See contributing/decisions/0019-a-term-begins-with-current-caches.md.
+
 // CatchUp makes sure that no later read is older than the server was at the
 // time of the call. Each watch either proves that it is current or lists again:
 // see reflector.Reflector.CatchUp.
@@ -56,7 +60,7 @@ func (i *Informer) WaitSyncUnlessFailing(ctx context.Context) error {
 
 // sharedCatchUp is one catch-up that serves several calls of CatchUpTogether.
 type sharedCatchUp struct {
-	calls     chan struct{}       // has a value after a further call
+	calls     chan struct{}       // signaled by each call
 	nextLists map[*watcher]uint64 // at the newest call; Informer.mu guards it
 	done      chan struct{}       // closed when err is set
 	err       error
@@ -92,7 +96,7 @@ func (i *Informer) joinCatchUp() *sharedCatchUp {
 	if shared == nil {
 		shared = &sharedCatchUp{calls: make(chan struct{}, 1), done: make(chan struct{})}
 		i.nextCatchUp = shared
-		ctx := i.run
+		ctx := i.runCtx
 		i.running.Go(func() { i.runCatchUp(ctx, shared) })
 	}
 
@@ -134,19 +138,7 @@ func (s *partSet) nextLists() map[*watcher]uint64 {
 // nextLists was taken. Watchers that have started since then need nothing,
 // because they begin with a consistent list.
 func (i *Informer) catchUpSince(ctx context.Context, nextLists map[*watcher]uint64) error {
-	s := i.parts
-
-	// Wait for the parts that have just entered the scope. That is unnecessary
-	// before the informer is synced, because nobody can read yet.
-	var pending []string
-	s.step(func() []placement.Effect {
-		effects := s.followScope()
-		if s.machine.IsSynced() {
-			pending = s.machine.Pending()
-		}
-		return effects
-	})
-	if err := i.await(ctx, func() bool { return !s.isAnyPending(pending) }); err != nil {
+	if err := i.awaitEnteringParts(ctx); err != nil {
 		return waitError(err)
 	}
 
@@ -171,6 +163,22 @@ func (i *Informer) catchUpSince(ctx context.Context, nextLists map[*watcher]uint
 		}
 	}
 	return nil
+}
+
+// awaitEnteringParts waits for the lists of the namespaces or shards that have
+// just entered the scope. That is unnecessary before the informer is synced,
+// because nobody can read yet.
+func (i *Informer) awaitEnteringParts(ctx context.Context) error {
+	s := i.parts
+	var pending []string
+	s.step(func() []placement.Effect {
+		effects := s.followScope()
+		if s.machine.IsSynced() {
+			pending = s.machine.Pending()
+		}
+		return effects
+	})
+	return i.await(ctx, func() bool { return !s.isAnyPending(pending) })
 }
 
 // isAnyPending reports whether any of the parts is still waiting for a list
@@ -216,7 +224,9 @@ const (
 
 // waitUnlessFailing returns nil when done is closed, or when the requests of a
 // watch keep failing or hang.
-func waitUnlessFailing(ctx context.Context, done <-chan struct{}, status func() reflector.Status) error {
+func waitUnlessFailing(
+	ctx context.Context, done <-chan struct{}, status func() reflector.Status,
+) error {
 	start := time.Now()
 	for {
 		select {

@@ -8,6 +8,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// A store is stale if it may be far behind the server, and BeginRead then
+// refuses to read it. That is the case while its watch keeps failing, while it
+// is unclear whether its kind still exists, and while it is marked as stale
+// because it waits for a relist or for CatchUp.
+
 // isStale reports whether the store may be far behind the server for a key. A
 // key without a name stands for all objects.
 func (w *watcher) isStale(k watch.Key) bool {
@@ -35,8 +40,9 @@ func (w *watcher) hasLeftovers(k watch.Key) bool {
 	return len(w.writer.AllStored()) > 0
 }
 
-// isAllowedToBeStale reports whether Options.AllowStale applies now. It does so
-// only when waiting has not helped.
+// isAllowedToBeStale reports whether Options.AllowStale applies now. It applies
+// only if the watch cannot follow the server. Readers still wait for the relist
+// of a working watch.
 func (w *watcher) isAllowedToBeStale() bool {
 	isGone, _ := w.reflector.IsKindGone()
 	cannotFollow := isGone || w.reflector.IsStale()
@@ -48,21 +54,22 @@ func (w *watcher) markStale() (unmark func()) {
 	w.staleMarks.Add(1)
 	return func() {
 		w.staleMarks.Add(-1)
-		w.informer.notifyChange()
+		w.informer.wakeWaiters()
 	}
 }
 
-// relist asks for a consistent list, and marks the store as stale until that
-// list is complete. If forget is not nil, relist calls it once the mark is set,
-// so it can safely drop anything that the list will bring.
-func (w *watcher) relist(forget func()) {
+// relist asks for a consistent list in the background, and marks the store as
+// stale until that list is complete.
+func (w *watcher) relist() {
 	unmark := w.markStale()
-	if forget != nil {
-		forget()
-	}
+	w.relistThen(unmark)
+}
 
+// relistThen asks for a consistent list in the background, and calls done
+// afterwards. It does nothing unless the informer is running.
+func (w *watcher) relistThen(done func()) {
 	w.informer.spawn(func(ctx context.Context) {
-		defer unmark()
+		defer done()
 		w.awaitCurrent(ctx, w.reflector.Refresh)
 	})
 }
@@ -82,14 +89,15 @@ func (w *watcher) awaitCurrent(ctx context.Context, catchUp func(context.Context
 func (i *Informer) listAfterRestore() {
 	for _, w := range i.parts.allWatchers() {
 		if chans.IsClosed(w.reflector.Synced()) {
-			w.relist(nil)
+			w.relist()
 		}
 	}
 }
 
-// hasFailed reports whether the informer goes on without the lists of the watcher.
+// hasFailed reports whether the watcher's lists fail, so that the informer goes
+// on without its namespaces.
 func (w *watcher) hasFailed() bool {
-	w.set.mu.RLock()
-	defer w.set.mu.RUnlock()
-	return w.set.watchers[w.name] == w && w.set.machine.FailureOf(w.name) != placement.NoFailure
+	w.parts.mu.RLock()
+	defer w.parts.mu.RUnlock()
+	return w.parts.watchers[w.name] == w && w.parts.machine.FailureOf(w.name) != placement.NoFailure
 }

@@ -12,61 +12,47 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file stores a list. Handlers get the difference to the Store as events.
+// This file stores a list. The reflector calls Begin, then Put for each object,
+// and then Commit. Handlers get the difference from the Store as events:
 //
-// A relist is one step for readers: its changes wait in watcher.deferred, and are
-// stored together when the list is complete. Otherwise a worker might see the old
-// pods gone and the new ones missing. A list that fails changes nothing.
+//	Store   a@1  b@2       c@3
+//	list    a@1  b@7                d@8
+//	events       Modified  Deleted  Added
+//
+// A relist is one step for readers: its changes wait in watcher.deferred, and
+// are stored together when the list is complete. Otherwise a worker might see
+// the old pods gone and the new ones missing. A relist that fails changes
+// nothing.
 //
 // The first list is stored as it arrives. There is no earlier state to mix it
 // with, and its handlers and indexes can use each object while it is decoded.
 
-// deferredChange is the last state that the running list has given for a key.
+// deferredChange is the last state that the running list contains for a key.
 type deferredChange struct {
 	object    *wire.Object
 	isDeleted bool // object is from a DELETED event in a streaming list
 	position  int  // of the key in the list
 }
 
-// Begin implements reflector.Sink.
-func (w *watcher) Begin(newest bool) {
+// Begin implements reflector.Sink. It starts a list. A consistent list shows
+// the server's newest state, whereas another may come from an outdated cache.
+func (w *watcher) Begin(isConsistent bool) {
 	w.step(func(m *placement.Machine) []placement.Effect {
 		w.isListing = true
-
-		// This list replaces the joins that are under way.
-		w.endJoins(slices.Collect(maps.Keys(w.joins)))
-
-		// Waiting parts may use the list only if it cannot be older than what
-		// readers have seen of them (see setFloor). A consistent list never is.
-		w.dropReachedFloors()
-		if newest {
-			clear(w.floors)
-		}
-		isRecent := len(w.floors) == 0
-		effects := m.ListBegan(w.name, isRecent)
-
-		// A process that holds no shard keeps its watch, but needs no objects.
-		w.source = w.all
-		isIdle := m.IsRequired(w.name) && !m.HasStoredParts(w.name) && w.hasSeveralParts()
-		if isIdle {
-			w.source = w.set.divisibleSource().Empty()
-		}
-
-		w.begin(newest)
-		return effects
+		w.resetList(isConsistent)
+		return w.beginListInScope(m)
 	})
 }
 
-// begin resets what the watcher knows about the running list. newest says that
-// the list is a consistent one.
-func (w *watcher) begin(newest bool) {
-	if newest {
+// resetList forgets what the watcher knows about the previous list.
+func (w *watcher) resetList(isConsistent bool) {
+	if isConsistent {
 		w.listsBegun.Add(1)
 	}
-	w.isConsistent = newest
-	w.hasReturned = false
+	w.isConsistent = isConsistent
+	w.hasRemoved = false
 	w.hasOlder = false
-	w.writer.BeginList(newest)
+	w.writer.BeginList(isConsistent)
 
 	// A first list that has broken off may have left objects behind.
 	w.deferred = nil
@@ -82,19 +68,20 @@ func (w *watcher) startDeferring() {
 	}
 }
 
-// Put implements reflector.Sink.
+// Put implements reflector.Sink. It stores or defers a listed object. It
+// returns true once the list has shown any state that is older than what the
+// store knows.
 func (w *watcher) Put(object *wire.Object) (stale bool) {
 	w.informer.writing.RLock()
 	defer w.informer.writing.RUnlock()
 
-	return w.stateOf(object.Key().Namespace).IsStored() && w.put(object)
-}
+	// A watch of all namespaces also lists those outside of the scope.
+	if !w.stateOf(object.Key().Namespace).IsStored() {
+		return false
+	}
 
-// put stores or defers a listed object. It returns true once the list has shown
-// any state that is older than what the store knows.
-func (w *watcher) put(object *wire.Object) (stale bool) {
 	if w.writer.IsRemoved(object) {
-		w.hasReturned = true
+		w.hasRemoved = true
 	}
 
 	// The list may skip states of own writes. Handlers must get those before
@@ -106,10 +93,9 @@ func (w *watcher) put(object *wire.Object) (stale bool) {
 	if w.deferred != nil {
 		w.deferObject(object)
 	} else {
-		const listed = true
-		w.storeAndNotify(w.writer.Prepare(object, listed), w.listCause())
+		w.storeAndNotify(w.writer.PrepareListed(object), w.listCause())
 	}
-	return w.hasReturned || w.hasOlder
+	return w.hasRemoved || w.hasOlder
 }
 
 // deferEvent handles a change that a streaming list delivers before its end. It
@@ -146,19 +132,22 @@ func (w *watcher) deferObject(object *wire.Object) {
 	w.deferChange(deferredChange{object: plan.New})
 }
 
-// hasDeferredNewer reports whether the running list has already given a newer
+// hasDeferredNewer reports whether the running list has already delivered a newer
 // state for the key of object.
 func (w *watcher) hasDeferredNewer(object *wire.Object) bool {
 	change, exists := w.deferred[object.Key()]
 	return exists && object.Version().Older(change.object.Version())
 }
 
+// deferChange keeps a change for the end of the list, in place of any earlier
+// one of its key.
 func (w *watcher) deferChange(change deferredChange) {
 	change.position = len(w.deferred)
 	w.deferred[change.object.Key()] = change
 }
 
-// listCause returns the cause of changes in a list.
+// listCause returns the cause of the changes in a list. The list that finds an
+// optional kind available again counts as a first list.
 func (w *watcher) listCause() watch.Cause {
 	if w.synced && w.unavailable.Load() == nil {
 		return watch.CauseRelist
@@ -166,14 +155,17 @@ func (w *watcher) listCause() watch.Cause {
 	return watch.CauseInitial
 }
 
-// Commit implements reflector.Sink.
-func (w *watcher) Commit(version wire.Version, keep bool) {
+// Commit implements reflector.Sink. It ends a complete list. keepUnlisted is
+// set if the list contained an unreadable object, which may be any of those
+// that seem to be missing.
+func (w *watcher) Commit(version wire.Version, keepUnlisted bool) {
 	// The list may have revealed that an optional kind is cluster-scoped.
-	if w.set.hasLostNamespaces() {
-		w.set.step(w.set.followScope)
+	if w.parts.hasLostNamespaces() {
+		w.parts.step(w.parts.followScope)
 	}
 
-	w.commit(version, keep)
+	w.reportIfRestored(version)
+	w.commit(version, keepUnlisted)
 	w.step(func(m *placement.Machine) []placement.Effect {
 		w.isListing = false
 		w.reached = version.Number()
@@ -182,23 +174,30 @@ func (w *watcher) Commit(version wire.Version, keep bool) {
 	})
 }
 
-// commit stores the deferred changes of a complete list in one step, and passes
-// them to the handlers.
-func (w *watcher) commit(version wire.Version, keep bool) {
-	i := w.informer
-
-	// A consistent list shows the server's current state. If that is older than
-	// the store, the server has been restored, and other informers must list too.
-	wentBack := w.hasReturned || w.hasOlder || version.Older(w.writer.Version())
-	if restores := i.options.Restores; restores != nil && w.isConsistent && wentBack {
-		restores.Report()
+// reportIfRestored tells the informers to list again if the server was restored
+// from a backup. A consistent list shows the server's current state, so that is
+// the case if such a list is older than the store.
+func (w *watcher) reportIfRestored(version wire.Version) {
+	restores := w.informer.options.Restores
+	if restores == nil || !w.isConsistent {
+		return
 	}
 
-	// The index functions are the user's code, so they run before mu is taken.
+	wentBack := w.hasRemoved || w.hasOlder || version.Older(w.writer.Version())
+	if wentBack {
+		restores.Report()
+	}
+}
+
+// commit stores the deferred changes of a complete list in one step, and passes
+// them to the handlers.
+func (w *watcher) commit(version wire.Version, keepUnlisted bool) {
+	i := w.informer
 	i.writing.RLock()
 	defer i.writing.RUnlock()
 
-	deleted := w.deletedKeys(keep)
+	// PrepareAll calls the user's index functions, so it runs before mu is taken.
+	deleted := w.deletedKeys(keepUnlisted)
 	plans := w.writer.PrepareAll(w.changedObjects())
 	changes := w.deletionsOf(deleted)
 	w.deferred = nil
@@ -206,6 +205,8 @@ func (w *watcher) commit(version wire.Version, keep bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 
+	// Deletions go first. A handler may keep pods by their IP address, and a new
+	// pod may have the address of a deleted one.
 	skipped, hasForgotten := w.writer.EndList(version, deleted, plans)
 	for _, p := range plans {
 		changes = append(changes, delta.Change{
@@ -217,9 +218,11 @@ func (w *watcher) commit(version wire.Version, keep bool) {
 	}
 	w.notifyInOrder(changes, skipped)
 
-	// In these cases reads have changed in a way that no event describes.
+	// No event describes own writes that were too many to keep, a kind that has
+	// become available, or a removed object that is back.
 	wasUnavailable := w.unavailable.Swap(nil) != nil
-	if hasForgotten || wasUnavailable || w.hasReturned {
+	lacksEvents := hasForgotten || wasUnavailable || w.hasRemoved
+	if lacksEvents {
 		i.markMissedChanges()
 	}
 
@@ -230,7 +233,7 @@ func (w *watcher) commit(version wire.Version, keep bool) {
 }
 
 // deletedKeys returns the sorted keys that a complete list removes from the
-// store. keepUnlisted is set if the list had an object that could not be read.
+// store.
 func (w *watcher) deletedKeys(keepUnlisted bool) (deleted []watch.Key) {
 	for _, k := range w.writer.Unlisted() {
 		if _, isDeferred := w.deferred[k]; !isDeferred && !keepUnlisted {
@@ -264,24 +267,27 @@ func (w *watcher) changedObjects() (objects []*wire.Object) {
 func (w *watcher) deletionsOf(deleted []watch.Key) (changes []delta.Change) {
 	for _, k := range deleted {
 		changes = append(changes, delta.Change{
-			Key: k, Old: w.writer.GetStored(k), Final: w.deferred[k].object, Cause: w.listCause(),
+			Key:   k,
+			Old:   w.writer.GetStored(k),
+			Final: w.deferred[k].object,
+			Cause: w.listCause(),
 		})
 	}
 	return changes
 }
 
 // suspend handles a list that has found an optional kind unavailable. It is
-// called in a step.
+// called from partSet.step.
 func (w *watcher) suspend(reason *watch.Error) {
 	before := w.unavailable.Swap(reason)
-	isNews := before == nil || before.Type != reason.Type
+	hasChanged := before == nil || before.Type != reason.Type
 
 	// Nobody reads the assumed writes now, and the next list is consistent.
 	w.writer.DropOverlay()
 	w.listsEnded.Store(w.listsBegun.Load())
 
 	// Reads get a different answer from now on, but no event says so.
-	if isNews && w.synced {
+	if hasChanged && w.synced {
 		w.informer.markMissedChanges()
 	}
 	w.synced = true

@@ -2,11 +2,16 @@ package informer
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/gocampus/hark/internal/informer/delta"
 	"github.com/gocampus/hark/watch"
 )
+
+// A resync passes the stored objects to a handler again, as Modified events
+// whose old and new states are the same. Unlike a relist, it sends no request.
+// Each handler has its own interval: see HandlerOptions.Resync.
 
 // resyncLoop calls Resync at each interval, until ctx ends or the handler is
 // closed.
@@ -36,10 +41,8 @@ func (h *Handler) Resync() {
 		keys = append(keys, object.Key())
 	}
 
-	for len(keys) > 0 {
-		n := min(len(keys), resyncBatch)
-		h.resyncKeys(keys[:n])
-		keys = keys[n:]
+	for batch := range slices.Chunk(keys, resyncBatch) {
+		h.resyncKeys(batch)
 	}
 }
 

@@ -15,9 +15,10 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// A namespace joins the shared watch through a list of its own, taken at
-// exactly the version that the watch has reached. The watch need not restart,
-// because its later events apply to that list.
+// A namespace that enters the scope may join the shared watch of all
+// namespaces, which has ignored its events so far. It gets a list of its own,
+// taken at exactly the version that the watch has reached. The watch need not
+// restart, because its later events apply to that list.
 //
 // Suppose that the namespace "shop" enters while the watch is at version 100:
 //
@@ -34,6 +35,7 @@ type join struct {
 	cancel  context.CancelFunc
 }
 
+// backlogEvent is an event that waits for the list of its namespace.
 type backlogEvent struct {
 	eventType watch.EventType
 	object    *wire.Object
@@ -41,7 +43,7 @@ type backlogEvent struct {
 
 // keep saves a copy of an event until the list has been stored.
 func (j *join) keep(t watch.EventType, object *wire.Object) {
-	j.backlog = append(j.backlog, backlogEvent{t, object.Clone()})
+	j.backlog = append(j.backlog, backlogEvent{eventType: t, object: object.Clone()})
 }
 
 // joinBatch is the number of listed objects that are stored at a time. The
@@ -51,13 +53,13 @@ const joinBatch = 256
 // joinTimeout limits the list of one namespace, and so the length of its backlog.
 const joinTimeout = 30 * time.Second
 
-// startJoin lists a namespace in the background. It is called in a step.
+// startJoin lists a namespace in the background. It is called from partSet.step.
 func (w *watcher) startJoin(namespace string) {
 	// The join fails without a request if the watch has no version, or is behind
 	// what readers have already seen of the namespace.
 	version := w.reached
 	isUsable := version != 0 && version >= w.floors[namespace]
-	source := w.set.divisibleSource().InNamespace(namespace)
+	source := w.parts.divisibleSource().InNamespace(namespace)
 
 	listing, cancel := context.WithTimeout(w.ctx, joinTimeout)
 	j := &join{cancel: cancel}
@@ -72,27 +74,28 @@ func (w *watcher) startJoin(namespace string) {
 		for batch := range slices.Chunk(objects, joinBatch) {
 			w.storeJoined(namespace, j, batch)
 		}
-		w.finishJoin(namespace, j, err == nil)
+		w.finishJoin(namespace, j, err)
 	})
 }
 
-// storeJoined stores listed objects, unless the part has left or the watcher
-// lists. Nobody sees them before finishJoin.
+// storeJoined stores listed objects, unless the join has been canceled. Nobody
+// sees them before finishJoin.
 func (w *watcher) storeJoined(namespace string, j *join, objects []*wire.Object) {
+	// A store allows only one writer at a time, so keep the reflector out.
 	w.informer.writing.Lock()
 	defer w.informer.writing.Unlock()
+
 	if w.joins[namespace] == j {
-		const listed = false
 		for _, object := range objects {
-			w.writer.Put(object, listed)
+			w.writer.Put(object)
 		}
 	}
 }
 
 // finishJoin applies the backlog to the stored list of a namespace, and reports
 // the outcome to the machine.
-func (w *watcher) finishJoin(namespace string, j *join, isListed bool) {
-	s := w.set
+func (w *watcher) finishJoin(namespace string, j *join, listErr error) {
+	s := w.parts
 	s.informer.writing.Lock()
 	defer s.informer.writing.Unlock()
 
@@ -106,13 +109,13 @@ func (w *watcher) finishJoin(namespace string, j *join, isListed bool) {
 	for _, e := range j.backlog {
 		switch e.eventType {
 		case watch.EventAdded, watch.EventModified:
-			const listed = false
-			w.writer.Put(e.object, listed)
+			w.writer.Put(e.object)
 		case watch.EventDeleted:
 			w.writer.Delete(e.object.Key())
 		}
 	}
 
+	isListed := listErr == nil
 	s.stepLocked(func() []placement.Effect { return s.machine.JoinEnded(namespace, isListed) })
 }
 
@@ -167,4 +170,5 @@ func listAt(ctx context.Context, source protocol.Source, version uint64) ([]*wir
 	return objects, nil
 }
 
+// errNoVersion ends a join whose list would not fit the events of the watch.
 var errNoVersion = errors.New("the namespace cannot be listed at the version of the watch")

@@ -14,14 +14,19 @@ import (
 	"github.com/gocampus/hark/internal/scope/placement"
 )
 
-// This file passes the changes of the scope to the state machine of package
-// placement, and carries out its effects. The machine's other inputs are in
-// scope_watcher.go, and the queries of readers in scope_pins.go.
+// An informer's scope consists of parts, which enter and leave as a whole. A
+// part is a namespace, a shard, or all objects: see scope.Scope. It is stored
+// either by a watcher of its own namespace, or by the shared watcher of all
+// namespaces. A state machine, placement.Machine, decides which.
+//
+// This file passes the changes of the scope to that machine. Its other inputs
+// are in scope_watcher.go. scope_step.go carries out its decisions, and
+// scope_read.go answers the questions of readers.
 
 // wholeKind is the name of the only part if the objects are not divided.
 const wholeKind = ""
 
-// partSet has the parts of an informer, and their watchers.
+// partSet holds the parts of an informer and their watchers.
 type partSet struct {
 	informer *Informer
 	source   protocol.Source
@@ -31,7 +36,7 @@ type partSet struct {
 	// see DivisibleSource.Namespaced.
 	isDivided atomic.Bool
 
-	// shards has the shards that this process held at the last followShards. It
+	// shards holds the shards that this process held at the last followShards. It
 	// is nil before the first call, and without Scope.Shards.
 	shards atomic.Pointer[[]int]
 
@@ -56,6 +61,7 @@ type partSet struct {
 	endedCounts reflector.Counts // of the watchers that have stopped
 }
 
+// newPartSet returns a set without parts. It chooses when parts share a watch.
 func newPartSet(i *Informer, source protocol.Source) *partSet {
 	s := &partSet{
 		informer:     i,
@@ -69,8 +75,10 @@ func newPartSet(i *Informer, source protocol.Source) *partSet {
 	s.isDivided.Store(!s.scope.IsAll() && s.divisibleSource().Namespaced())
 	switch {
 	case !s.hasNamespaceParts():
+		// There is one part, or the parts are shards, which no request can select.
 		s.machine = placement.New(placement.Always)
 	case s.scope.Namespaces.IsFixed():
+		// RBAC may allow only these namespaces.
 		s.machine = placement.New(placement.Never)
 	default:
 		s.machine = placement.New(placement.WhenMany)
@@ -83,9 +91,11 @@ func newPartSet(i *Informer, source protocol.Source) *partSet {
 func (s *partSet) divisibleSource() DivisibleSource { return s.source.(DivisibleSource) }
 
 // hasNamespaceParts reports whether each part is a namespace.
-func (s *partSet) hasNamespaceParts() bool { return s.isDivided.Load() && s.scope.Namespaces != nil }
+func (s *partSet) hasNamespaceParts() bool {
+	return s.isDivided.Load() && s.scope.Namespaces != nil
+}
 
-// partOf returns the name of the part that has a namespace.
+// partOf returns the name of the part that contains a namespace.
 func (s *partSet) partOf(namespace string) string {
 	switch {
 	case !s.isDivided.Load(), namespace == "":
@@ -104,10 +114,13 @@ func (s *partSet) inScope(namespace string) bool {
 		return true
 	case s.scope.Namespaces != nil && !s.scope.Namespaces.Contains(namespace):
 		return false
+	case s.scope.Shards == nil:
+		return true
 	}
-	return s.scope.Shards == nil || slices.Contains(s.heldShards(), s.scope.Shards.ShardOf(namespace))
+	return slices.Contains(s.heldShards(), s.scope.Shards.ShardOf(namespace))
 }
 
+// heldShards returns the shards of this process as of the last followShards.
 func (s *partSet) heldShards() []int {
 	if held := s.shards.Load(); held != nil {
 		return *held
@@ -180,6 +193,7 @@ func (s *partSet) startWatchers(ctx context.Context) {
 // It is an input for step.
 func (s *partSet) followScope() []placement.Effect {
 	changed := s.scopeChanges.Take()
+
 	switch {
 	case s.hasLostNamespaces():
 		// Namespaces mean nothing for this kind, so one part replaces all others.
@@ -188,6 +202,7 @@ func (s *partSet) followScope() []placement.Effect {
 		s.machine.ShareAlways()
 		return s.machine.Update(s.machine.Parts(), []string{wholeKind}, time.Now())
 	case s.isScopeKnown && !s.isDivided.Load():
+		// The only part never leaves.
 		return nil
 	}
 
@@ -243,7 +258,12 @@ func (s *partSet) followShards() (parts []string) {
 		return slices.Contains(before, shard) == slices.Contains(held, shard)
 	}
 	moved := slices.DeleteFunc(slices.Concat(before, held), isUnchanged)
-	if s.scope.Namespaces == nil || len(moved) == 0 {
+	if len(moved) == 0 {
+		return nil
+	}
+
+	// Without a set of namespaces, the shards themselves are the parts.
+	if s.scope.Namespaces == nil {
 		for _, shard := range moved {
 			parts = append(parts, strconv.Itoa(shard))
 		}

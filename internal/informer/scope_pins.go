@@ -7,15 +7,16 @@ import (
 	"github.com/gocampus/hark/internal/scope/placement"
 )
 
-// This file answers the questions of readers about parts. It also has the pins,
-// which keep a part in the Store while it is being read, even if it leaves the
-// scope.
+// A namespace or shard may leave the scope while a reconcile is reading it. If
+// its objects vanished then, the reconcile would take them for deleted. So each
+// read and reconcile pins the parts that it uses, and a part that is leaving
+// stays in the Store until its last pin is gone.
 
 // pins counts the reads and reconciles that use a part.
 type pins struct {
 	count atomic.Int64 // grows only under partSet.mu
 
-	// isAwaited is set while the part is Leaving. The last call of unpin then
+	// isAwaited is set when the part is leaving. The last call of unpin then
 	// wakes partSet.run.
 	isAwaited atomic.Bool
 
@@ -24,16 +25,21 @@ type pins struct {
 	unpin func()
 }
 
+// newPins returns a count of zero. wake is what partSet.run waits for.
 func newPins(wake *scope.Changes) *pins {
 	p := new(pins)
 	p.unpin = func() {
-		if p.count.Add(-1) == 0 && p.isAwaited.Swap(false) {
+		if left := p.count.Add(-1); left != 0 {
+			return
+		}
+		if wasAwaited := p.isAwaited.Swap(false); wasAwaited {
 			wake.Signal()
 		}
 	}
 	return p
 }
 
+// add adds one pin. The caller holds partSet.mu, at least for reading.
 func (p *pins) add() (unpin func()) {
 	p.count.Add(1)
 	return p.unpin
@@ -65,12 +71,14 @@ func (s *partSet) pin(names []string) (unpin func()) {
 	}
 }
 
-// Pin keeps a namespace readable until unpin is called once, also if it leaves
+// Pin keeps a namespace readable until unpin is called once, even if it leaves
 // the scope. Pin fails if the namespace has left already, or is not readable.
 func (i *Informer) Pin(namespace string) (unpin func(), ok bool) {
 	s := i.parts
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+
+	// inScope knows that a namespace has left before the machine does.
 	name := s.partOf(namespace)
 	if s.machine.Part(name).State != placement.Ready || !s.inScope(namespace) {
 		return nil, false

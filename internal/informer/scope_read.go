@@ -10,14 +10,23 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file answers questions about an informer's scope, and changes nothing in
+// it. The exported methods tell a controller which parts (namespaces or shards)
+// it can work on. The others lead a read or write to the watchers of its
+// namespace.
+//
+// A watcher's store may contain a part that is still being listed for the
+// scope. Such a part is not visible: neither readers nor handlers get its
+// objects. Package placement describes the states of a part.
+
 // Scope returns Options.Scope.
 func (i *Informer) Scope() scope.Scope { return i.parts.scope }
 
-// InScope reports whether the informer has a namespace, or is about to. It is
-// true for "".
+// InScope reports whether the informer caches a namespace, or is about to. It
+// is true for "".
 func (i *Informer) InScope(namespace string) bool { return i.parts.inScope(namespace) }
 
-// PartOf returns the name of the part that has a namespace.
+// PartOf returns the name of the part that contains a namespace.
 func (i *Informer) PartOf(namespace string) string { return i.parts.partOf(namespace) }
 
 // Parts returns the names of all parts, including those that are not listed yet
@@ -148,6 +157,8 @@ func (s *partSet) eachWatcherOfLocked(namespace string, f func(*watcher)) {
 		return
 	}
 
+	// The shared watcher may have both visible and hidden parts. keepVisible
+	// separates them.
 	for name, w := range s.watchers {
 		if w.hasSeveralParts() || s.watcherOf(name) == w {
 			f(w)
@@ -157,11 +168,12 @@ func (s *partSet) eachWatcherOfLocked(namespace string, f func(*watcher)) {
 
 // collect returns the visible objects among those that read returns for each
 // watcher of a namespace.
-func (s *partSet) collect(namespace string, read func(*watcher) []*wire.Object) (all []*wire.Object) {
+func (s *partSet) collect(namespace string, read func(*watcher) []*wire.Object) []*wire.Object {
+	var all []*wire.Object
 	s.eachWatcherOf(namespace, func(w *watcher) {
 		objects := s.keepVisible(w, read(w))
 		if all == nil {
-			all = objects
+			all = objects // saves a copy in the usual case of one watcher
 		} else {
 			all = append(all, objects...)
 		}

@@ -12,8 +12,17 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// step calls a function that gives the machine an input, and carries out the
-// effects. No store changes meanwhile.
+// This file carries out the decisions of the placement.Machine, which assigns
+// the parts of the scope (namespaces or shards) to watchers. A step passes one
+// input to the machine, such as "this list has ended", and performs the effects
+// that it returns, such as "show these objects to the handlers".
+//
+// A step holds Informer.writing exclusively, and Informer.mu, so no event is
+// stored and no handler is added meanwhile. The input also runs under
+// partSet.mu.
+
+// step calls a function that passes an input to the machine, and carries out
+// the effects.
 func (s *partSet) step(input func() []placement.Effect) {
 	s.informer.writing.Lock()
 	defer s.informer.writing.Unlock()
@@ -23,8 +32,11 @@ func (s *partSet) step(input func() []placement.Effect) {
 // stepLocked is step for a caller that holds Informer.writing exclusively.
 func (s *partSet) stepLocked(input func() []placement.Effect) {
 	i := s.informer
-	defer i.notifyChange()
+
+	// A step may end what readers wait for. These calls run after mu is released.
+	defer i.wakeWaiters()
 	defer i.settleDelivered()
+
 	i.mu.Lock()
 	defer i.mu.Unlock()
 
@@ -83,7 +95,7 @@ func (s *partSet) perform(e placement.Effect, w *watcher) {
 	case placement.Start:
 		w.start()
 	case placement.Stop:
-		s.stop(w)
+		s.stopWatcher(w)
 	case placement.Relist:
 		w.requestList()
 	case placement.Join:
@@ -91,26 +103,20 @@ func (s *partSet) perform(e placement.Effect, w *watcher) {
 			w.startJoin(name)
 		}
 	case placement.Show:
-		s.show(w.objectsOf(e.Parts))
+		s.showToHandlers(w.objectsOf(e.Parts))
 	case placement.Close:
 		// Wake run, which releases the part once it has no pins.
 		s.scopeChanges.Signal()
 	case placement.Hide:
-		for _, object := range w.objectsOf(e.Parts) {
-			s.informer.pushChange(delta.Change{
-				Key:   object.Key(),
-				Old:   object,
-				Cause: watch.CauseScope,
-			})
-		}
+		s.hideFromHandlers(w.objectsOf(e.Parts))
 	case placement.Drop:
 		w.drop(e.Parts)
 	}
 }
 
-// show passes objects to the handlers: the newest first, as for the keys of a
-// first list.
-func (s *partSet) show(objects []*wire.Object) {
+// showToHandlers queues Added events for objects that have entered the scope.
+// The newest goes first, as with the keys of a first list.
+func (s *partSet) showToHandlers(objects []*wire.Object) {
 	slices.SortFunc(objects, func(a, b *wire.Object) int {
 		newestFirst := cmp.Compare(b.Version().Number(), a.Version().Number())
 		return cmp.Or(newestFirst, a.Key().Compare(b.Key()))
@@ -125,8 +131,15 @@ func (s *partSet) show(objects []*wire.Object) {
 	}
 }
 
-// stop ends a watcher that the machine no longer needs.
-func (s *partSet) stop(w *watcher) {
+// hideFromHandlers queues Deleted events for objects that have left the scope.
+func (s *partSet) hideFromHandlers(objects []*wire.Object) {
+	for _, object := range objects {
+		s.informer.pushChange(delta.Change{Key: object.Key(), Old: object, Cause: watch.CauseScope})
+	}
+}
+
+// stopWatcher ends a watcher that the machine no longer needs.
+func (s *partSet) stopWatcher(w *watcher) {
 	w.stop()
 
 	// The namespace may return on the shared watch, which may be behind this one.
@@ -157,7 +170,9 @@ func (s *partSet) updateSynced() {
 }
 
 // markSyncedIfDue closes Informer.synced when the machine is synced, and the
-// status of each watch says so too.
+// status of each watch says so too. Each handler is then synced when it has
+// handled the events queued so far. The caller holds Informer.writing and
+// Informer.mu.
 func (s *partSet) markSyncedIfDue() {
 	i := s.informer
 	if chans.IsClosed(i.synced) || !s.machine.IsSynced() {
@@ -165,8 +180,8 @@ func (s *partSet) markSyncedIfDue() {
 	}
 
 	for name, w := range s.watchers {
-		hasListed := s.machine.IsRequired(name) || s.machine.HasReadableParts(name)
-		if hasListed && !chans.IsClosed(w.reflector.Synced()) {
+		mustBeSynced := s.machine.IsRequired(name) || s.machine.HasReadableParts(name)
+		if mustBeSynced && !chans.IsClosed(w.reflector.Synced()) {
 			return
 		}
 	}

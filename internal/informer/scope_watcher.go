@@ -14,6 +14,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file connects a watcher to its informer's scope. It reports the
+// watcher's lists and failures to the placement.Machine, and carries out what
+// that asks of one watcher, such as dropping a part (a namespace or shard) or
+// listing again. scope_parts.go introduces these terms.
+
 const (
 	// maxPartBackoff limits the pause after a failure in one namespace, so that a
 	// Role that comes late is noticed soon.
@@ -32,36 +37,60 @@ const (
 // step gives the machine an input from this watcher. It drops the input if the
 // watcher has stopped, because the machine no longer knows it.
 func (w *watcher) step(input func(*placement.Machine) []placement.Effect) {
-	w.set.step(func() []placement.Effect {
+	w.parts.step(func() []placement.Effect {
 		if w.isStopped {
 			return nil
 		}
-		return input(w.set.machine)
+		return input(w.parts.machine)
 	})
 }
 
 // hasSeveralParts reports whether this is the shared watcher of a divided
 // scope. Any other watcher has a single part, which has the watcher's name.
 func (w *watcher) hasSeveralParts() bool {
-	return w.name == placement.Shared && w.set.isDivided.Load()
+	return w.name == placement.Shared && w.parts.isDivided.Load()
 }
 
 // stateOf returns the state of a namespace's part, or Absent if this watcher
 // does not have it. The caller holds Informer.writing.
 func (w *watcher) stateOf(namespace string) placement.State {
-	p := w.set.machine.Part(w.set.partOf(namespace))
+	p := w.parts.machine.Part(w.parts.partOf(namespace))
 	if p.Watch != w.name || w.isStopped {
 		return placement.Absent
 	}
 	return p.State
 }
 
+// beginListInScope tells the machine that a list begins, and chooses the source
+// for that list. It is called in a step, after resetList.
+func (w *watcher) beginListInScope(m *placement.Machine) []placement.Effect {
+	// This list replaces the joins that are under way.
+	w.endJoins(slices.Collect(maps.Keys(w.joins)))
+
+	// Waiting parts may use the list only if it cannot be older than what readers
+	// have seen of them (see setFloor). A consistent list never is.
+	w.dropReachedFloors()
+	if w.isConsistent {
+		clear(w.floors)
+	}
+	isRecent := len(w.floors) == 0
+	effects := m.ListBegan(w.name, isRecent)
+
+	// A process that holds no shard keeps its watch, but needs no objects.
+	w.source = w.fullSource
+	isIdle := m.IsRequired(w.name) && !m.HasStoredParts(w.name) && w.hasSeveralParts()
+	if isIdle {
+		w.source = w.parts.divisibleSource().Empty()
+	}
+	return effects
+}
+
 // handleUnavailable handles a list that is forbidden, a failed first list of a
 // namespace, and an optional kind that is unavailable.
 func (w *watcher) handleUnavailable(reason *watch.Error) {
 	// The request may have revealed that an optional kind is cluster-scoped.
-	if w.set.hasLostNamespaces() {
-		w.set.step(w.set.followScope)
+	if w.parts.hasLostNamespaces() {
+		w.parts.step(w.parts.followScope)
 	}
 
 	w.step(func(m *placement.Machine) []placement.Effect {
@@ -82,7 +111,7 @@ func (w *watcher) handleUnavailable(reason *watch.Error) {
 // its own watch.
 func (w *watcher) needsOwnWatches(reason *watch.Error) bool {
 	isForbidden := reason != nil && reason.Type == watch.ErrorForbidden
-	return isForbidden && w.name == placement.Shared && w.set.hasNamespaceParts()
+	return isForbidden && w.name == placement.Shared && w.parts.hasNamespaceParts()
 }
 
 // isReplaced reports whether watches per namespace replace this forbidden one.
@@ -91,25 +120,27 @@ func (w *watcher) isReplaced(status reflector.Status) bool {
 	return w.needsOwnWatches(status.Reason) && (!status.Synced || w.isRetired.Load())
 }
 
-// handleStatus is the reflector's OnStatus.
+// handleStatus is the reflector's OnStatus. It passes a new status on to the
+// machine, to those who wait, and to the user.
 func (w *watcher) handleStatus(status reflector.Status) {
 	i := w.informer
+	cannotListNamespace := !status.Synced && keepsFailing(status) && w.name != placement.Shared
 
 	// Every case wakes those who wait for a change, because a step does that too.
 	switch {
-	case !status.Synced && keepsFailing(status) && w.name != placement.Shared:
+	case cannotListNamespace:
 		w.step(func(m *placement.Machine) []placement.Effect {
 			return m.ListFailed(w.name, placement.Failing, time.Now())
 		})
 	case status.Synced && !chans.IsClosed(i.synced):
-		w.set.updateSynced()
+		w.parts.updateSynced()
 	default:
-		i.notifyChange()
+		i.wakeWaiters()
 	}
 
 	// The result of CannotList may have changed.
 	if keepsFailing(status) {
-		w.set.listeners.Announce(w.name)
+		w.parts.listeners.Announce(w.name)
 	}
 
 	if onStatus := i.options.Reflector.OnStatus; onStatus != nil && !w.isReplaced(status) {
@@ -120,24 +151,27 @@ func (w *watcher) handleStatus(status reflector.Status) {
 // objectsOf returns the stored objects of some parts of the watcher. parts must
 // be sorted.
 func (w *watcher) objectsOf(parts []string) []*wire.Object {
-	if w.hasSeveralParts() && w.set.hasNamespaceParts() {
+	if w.hasSeveralParts() && w.parts.hasNamespaceParts() {
 		return w.writer.IndexedStored(NamespaceIndex, parts...)
 	}
 
 	return slices.DeleteFunc(w.writer.AllStored(), func(object *wire.Object) bool {
-		_, isInParts := slices.BinarySearch(parts, w.set.partOf(object.Key().Namespace))
+		_, isInParts := slices.BinarySearch(parts, w.parts.partOf(object.Key().Namespace))
 		return !isInParts
 	})
 }
 
-// drop frees the objects of some parts.
+// drop frees the objects of some parts, which must be sorted. It is called in a
+// step.
 func (w *watcher) drop(parts []string) {
 	w.endJoins(parts)
 
+	// A write that is recognized by its content has no known version, so no later
+	// state of this watch is certain to include it. If its namespace returns, only
+	// a consistent list will do.
 	for _, p := range w.informer.pendingWrites() {
-		// The write has no known version, so no later state of this watch is
-		// certain to have it.
-		if p.watcher == w && p.IsShownBy != nil && slices.Contains(parts, p.Key.Namespace) {
+		awaitsContent := p.watcher == w && p.IsShownBy != nil
+		if awaitsContent && slices.Contains(parts, p.Key.Namespace) {
 			w.setFloor(p.Key.Namespace, math.MaxUint64)
 		}
 	}
@@ -149,12 +183,12 @@ func (w *watcher) drop(parts []string) {
 
 	// Otherwise the end of the running list would bring the objects back.
 	maps.DeleteFunc(w.deferred, func(k watch.Key, _ deferredChange) bool {
-		return slices.Contains(parts, w.set.partOf(k.Namespace))
+		return slices.Contains(parts, w.parts.partOf(k.Namespace))
 	})
 }
 
 // requestList asks for a consistent relist in the background. It is skipped if
-// no part needs it by then.
+// no part needs it by then. requestList is called in a step.
 func (w *watcher) requestList() {
 	if w.listRequests == nil {
 		w.listRequests = make(chan struct{}, 1)
@@ -173,7 +207,7 @@ func (w *watcher) serveListRequests(ctx context.Context) {
 		}
 
 		// Shards arrive one by one, so wait a moment to let them share a relist.
-		if w.set.scope.Shards != nil {
+		if w.parts.scope.Shards != nil {
 			debounce(ctx, w.listRequests)
 		}
 
@@ -186,7 +220,7 @@ func (w *watcher) serveListRequests(ctx context.Context) {
 // wantsList reports whether the watcher is still running and has parts that
 // need a relist.
 func (w *watcher) wantsList() bool {
-	w.set.mu.RLock()
-	defer w.set.mu.RUnlock()
-	return w.set.watchers[w.name] == w && w.set.machine.WantsList(w.name)
+	w.parts.mu.RLock()
+	defer w.parts.mu.RUnlock()
+	return w.parts.watchers[w.name] == w && w.parts.machine.WantsList(w.name)
 }

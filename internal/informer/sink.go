@@ -11,10 +11,15 @@ import (
 )
 
 // This file takes an event from the Reflector to the Store and the DeltaFIFOs.
-// A watcher is one Reflector with its Store.
+// A watcher is one Reflector with its store, and is that Reflector's Sink.
+//
+// The reflector's goroutine calls Apply to store and queue a change, Advance to
+// record how far the watch has come, and Flush to wake the handlers. The
+// methods for lists are in relist.go.
 
-// Apply implements reflector.Sink. It gets each event of the watch. follows is
-// false if the event contradicts the Store.
+// Apply implements reflector.Sink. It receives each event of the watch. follows
+// is false if the event contradicts the Store, and the reflector then lists
+// again.
 func (w *watcher) Apply(t watch.EventType, object *wire.Object) (follows bool) {
 	w.informer.writing.RLock()
 	defer w.informer.writing.RUnlock()
@@ -31,12 +36,13 @@ func (w *watcher) Apply(t watch.EventType, object *wire.Object) (follows bool) {
 		// This is always the case unless the informer has a Scope.
 		return w.apply(t, object)
 	case state == placement.Joining:
+		// The namespace is being listed, and the event must wait for that list.
 		w.joins[namespace].keep(t, object)
 	}
 	return true
 }
 
-// apply handles an event of a part that this watcher stores.
+// apply handles an event of a namespace that this watcher stores.
 func (w *watcher) apply(t watch.EventType, object *wire.Object) (follows bool) {
 	switch {
 	case w.isListing:
@@ -53,17 +59,17 @@ func (w *watcher) apply(t watch.EventType, object *wire.Object) (follows bool) {
 
 // applyAddOrUpdate handles an ADDED or MODIFIED event.
 func (w *watcher) applyAddOrUpdate(t watch.EventType, object *wire.Object) (follows bool) {
-	const listed = false
-	plan := w.writer.Prepare(object, listed)
+	// A watch never repeats a version or goes back, unless something is wrong.
+	plan := w.writer.Prepare(object)
 	if plan.Outcome != store.Stored {
 		return false
 	}
 
 	// An unknown object that is older than the Store may have been deleted since.
-	// Only a list can tell.
+	// Only a list can tell. This does not apply if all objects have one version.
 	isNew := plan.Old == nil
-	isOld := object.Version().Older(w.writer.Version())
-	if isNew && isOld && !w.writer.HasFixedVersion(object) {
+	mayBeDeleted := isNew && object.Version().Older(w.writer.Version())
+	if mayBeDeleted && !w.writer.HasFixedVersion(object) {
 		return false
 	}
 
@@ -72,6 +78,34 @@ func (w *watcher) applyAddOrUpdate(t watch.EventType, object *wire.Object) (foll
 	// An ADDED for a known object or a MODIFIED for an unknown one means that the
 	// watch has missed an event.
 	return isNew == (t == watch.EventAdded)
+}
+
+// applyDelete handles a DELETED event. It ignores an event for an earlier
+// object of the same key.
+func (w *watcher) applyDelete(final *wire.Object) (follows bool) {
+	i := w.informer
+	i.mu.Lock()
+	defer i.mu.Unlock()
+
+	current := w.writer.GetStored(final.Key())
+	if current == nil {
+		return false
+	}
+	isOfEarlierObject := current.UID() != final.UID() && final.Version().Older(current.Version())
+	if isOfEarlierObject {
+		return false
+	}
+
+	_, skipped := w.writer.DeleteAt(current.Key(), final.Version())
+	w.notify(delta.Change{
+		Key:   current.Key(),
+		Old:   current,
+		Final: final.Clone(),
+		Cause: watch.CauseWatch,
+	}, skipped)
+
+	// Another UID means that the watch has missed a deletion and a creation.
+	return current.UID() == final.UID()
 }
 
 // storeAndNotify puts an object into the Store, and its change into the
@@ -120,46 +154,24 @@ func (i *Informer) pushChange(change delta.Change) {
 // Flush implements reflector.Sink. It wakes the handlers once for all changes
 // that have arrived together.
 func (w *watcher) Flush() {
+	// Release the readers whose writes have arrived with these changes.
 	w.informer.settleDelivered()
+
 	w.informer.mu.Lock()
 	defer w.informer.mu.Unlock()
 	w.informer.wakeHandlers()
 }
 
-// wakeHandlers delivers the changes that wait. The caller holds mu.
+// wakeHandlers wakes each handler that has waiting events. The caller holds mu.
 func (i *Informer) wakeHandlers() {
 	for _, h := range i.handlers {
 		h.fifo.Wake()
 	}
 }
 
-// applyDelete handles a DELETED event. It ignores an event for an earlier
-// object of the same key.
-func (w *watcher) applyDelete(final *wire.Object) (follows bool) {
-	i := w.informer
-	i.mu.Lock()
-	defer i.mu.Unlock()
-
-	current := w.writer.GetStored(final.Key())
-	if current == nil {
-		return false
-	}
-	isOfEarlierObject := current.UID() != final.UID() && final.Version().Older(current.Version())
-	if isOfEarlierObject {
-		return false
-	}
-
-	_, skipped := w.writer.DeleteAt(current.Key(), final.Version())
-	w.notify(delta.Change{
-		Key:   current.Key(),
-		Old:   current,
-		Final: final.Clone(),
-		Cause: watch.CauseWatch,
-	}, skipped)
-	return current.UID() == final.UID()
-}
-
-// Advance implements reflector.Sink.
+// Advance implements reflector.Sink. It records that the store has every change
+// up to version. Handlers get the own writes that the watch has passed without
+// an event.
 func (w *watcher) Advance(version wire.Version) {
 	w.informer.writing.RLock()
 	defer w.informer.writing.RUnlock()
@@ -173,8 +185,9 @@ func (w *watcher) Advance(version wire.Version) {
 
 	// If a working watch has not confirmed a write for minutes, a list must check
 	// it. A proxy may have sent the write to another cluster.
-	if w.writer.NoteProgress(time.Now()) {
-		w.relist(nil)
+	hasOverdue := w.writer.NoteProgress(time.Now())
+	if hasOverdue {
+		w.relist()
 	}
 }
 

@@ -10,7 +10,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Status is the state of an informer.
+// Status is a snapshot of an informer's state, for the dashboard, metrics and
+// logs. Its fields are read one after the other, so they may be from slightly
+// different moments.
 type Status struct {
 	// Reflector is the state of its watch. If it has several watches, Reflector
 	// describes the one with the worst problem, and has the sums of their counts.
@@ -18,7 +20,7 @@ type Status struct {
 	// Scope describes the namespaces of an informer, such as "namespaces with
 	// team=web". It is "" for all, and for a single named one.
 	Scope string
-	// Watches has each watch of the informer.
+	// Watches is sorted by namespace.
 	Watches  []WatchStatus
 	Handlers []HandlerStatus
 
@@ -114,7 +116,7 @@ func (i *Informer) CannotListAnyPart() bool {
 // status returns a summary and the state of each watch. The summary is the
 // state of the watch with the worst problem, with the counts of all watches,
 // including those that have ended.
-func (s *partSet) status() (all reflector.Status, watches []WatchStatus) {
+func (s *partSet) status() (summary reflector.Status, watches []WatchStatus) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 
@@ -122,38 +124,49 @@ func (s *partSet) status() (all reflector.Status, watches []WatchStatus) {
 	for _, w := range s.watchers {
 		status := w.reflector.Status()
 		counts = addCounts(counts, status.Counts)
-		if w.isReplaced(status) {
-			continue
+		if !w.isReplaced(status) {
+			watches = append(watches, w.watchStatus(status))
 		}
-
-		status.Stale = status.Reason != nil && w.isStale(watch.Key{})
-		isUnavailable := s.machine.FailureOf(w.name) != placement.NoFailure ||
-			w.unavailable.Load() != nil
-		watches = append(watches, WatchStatus{
-			Namespace:   w.name,
-			Unavailable: isUnavailable,
-			Status:      status,
-		})
 	}
 	slices.SortFunc(watches, func(a, b WatchStatus) int {
 		return cmp.Compare(a.Namespace, b.Namespace)
 	})
 
-	isSynced := chans.IsClosed(s.informer.synced)
+	summary = s.informer.summarize(watches)
+	summary.Counts = counts
+	return summary, watches
+}
+
+// watchStatus adds what the informer knows to the status of the watcher's
+// reflector. The caller holds partSet.mu.
+func (w *watcher) watchStatus(status reflector.Status) WatchStatus {
+	status.Stale = status.Reason != nil && w.isStale(watch.Key{})
+	hasFailed := w.parts.machine.FailureOf(w.name) != placement.NoFailure
+	return WatchStatus{
+		Namespace:   w.name,
+		Unavailable: hasFailed || w.unavailable.Load() != nil,
+		Status:      status,
+	}
+}
+
+// summarize returns the status of the worst watch, with Synced and Stale set
+// for the whole informer.
+func (i *Informer) summarize(watches []WatchStatus) (summary reflector.Status) {
+	isSynced := chans.IsClosed(i.synced)
 	switch {
 	case len(watches) > 0:
 		bySeverity := func(a, b WatchStatus) int { return cmp.Compare(severity(a), severity(b)) }
-		all = slices.MaxFunc(watches, bySeverity).Status
-	case chans.IsClosed(s.informer.ended):
-		all.Phase = reflector.PhaseStopped
+		summary = slices.MaxFunc(watches, bySeverity).Status
+	case chans.IsClosed(i.ended):
+		summary.Phase = reflector.PhaseStopped
 	case isSynced:
-		all.Phase = reflector.PhaseWatching
+		// An empty scope needs no watch, and that is no problem.
+		summary.Phase = reflector.PhaseWatching
 	}
 
-	all.Synced = isSynced
-	all.Stale = slices.ContainsFunc(watches, func(w WatchStatus) bool { return w.Stale })
-	all.Counts = counts
-	return all, watches
+	summary.Synced = isSynced
+	summary.Stale = slices.ContainsFunc(watches, func(w WatchStatus) bool { return w.Stale })
+	return summary
 }
 
 // severity ranks a watch for the summary; higher is worse. A failure that the
@@ -186,9 +199,13 @@ func addCounts(a, b reflector.Counts) reflector.Counts {
 	return a
 }
 
-// Availability says which answers the watches of an optional kind have got.
-// There may be several watches.
-type Availability struct{ Listed, Missing, Refused bool }
+// Availability says which answers the watches of an optional kind have
+// received. With several watches, more than one field may be set.
+type Availability struct {
+	Listed  bool // a watch has not found the kind unavailable
+	Missing bool // the server does not have the kind
+	Refused bool // the kind is forbidden, or its aggregated server is unreachable
+}
 
 // Availability returns the zero value unless the kind is optional.
 func (i *Informer) Availability() (a Availability) {

@@ -9,9 +9,13 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Store is an informer's local copy of the objects. Reads never wait for the
-// network or for handlers. It is safe for concurrent use. It may lack a
-// namespace, or have it partly: see Informer.BeginRead.
+// Store is an informer's local copy of the objects. It combines the stores of
+// the informer's watchers, of which there is usually one, and hides the
+// namespaces that are still entering the scope.
+//
+// Reads never wait for the network or for handlers, so the result may be
+// incomplete or stale. Call Informer.BeginRead first to rule that out. A Store
+// is safe for concurrent use.
 type Store struct {
 	informer  *Informer
 	namespace string // the argument of ForNamespace
@@ -20,67 +24,8 @@ type Store struct {
 // ForNamespace returns a Store that reads only from the watch that serves a
 // namespace, or from all watches for "". That watch may serve other namespaces
 // too, so the caller must still filter.
-func (s *Store) ForNamespace(namespace string) Store { return Store{s.informer, namespace} }
-
-// Term selects the objects that an index has under any of some values.
-type Term = store.Term
-
-// Count returns the number of objects that Select looks at.
-func (s *Store) Count(terms []Term) (count int) {
-	s.informer.parts.eachWatcherOf(s.namespace, func(w *watcher) { count += w.store.Count(terms) })
-	return count
-}
-
-// Select returns the objects that match all terms: see store.Store.Select. The
-// limit applies to each watch separately.
-func (s *Store) Select(terms []Term, limit int) []*wire.Object {
-	found := s.informer.parts.collect(s.namespace, func(w *watcher) []*wire.Object {
-		return w.store.Select(terms, limit)
-	})
-
-	objects := make([]*wire.Object, len(found))
-	for at, object := range found {
-		objects[at] = object
-	}
-	return objects
-}
-
-// IndexValues returns the values under which an index has objects, once for
-// each watch.
-func (s *Store) IndexValues(index string) (values []string) {
-	s.informer.parts.eachWatcherOf(s.namespace, func(w *watcher) {
-		values = append(values, w.store.IndexValues(index)...)
-	})
-	return values
-}
-
-// IndexFunc appends to dst the values under which an index keeps the object,
-// and returns the result. It is called once for each version, and must be safe
-// for concurrent use. When it fails or panics the object is missing in that
-// index, and Status counts the failure.
-type IndexFunc func(dst []string, object *wire.Object) ([]string, error)
-
-// NamespaceIndex is the name of the index of IndexByNamespace. An informer with
-// Scope.Namespaces always has it.
-const NamespaceIndex = "hark namespace"
-
-// IndexByNamespace is an IndexFunc that keeps each object under its namespace.
-func IndexByNamespace(dst []string, o *wire.Object) ([]string, error) {
-	return append(dst, o.Key().Namespace), nil
-}
-
-func (f IndexFunc) indexWireObject(dst []string, object *wire.Object) ([]string, error) {
-	return f(dst, object)
-}
-
-// storeOptions returns the options for the store of a new watcher, with all
-// indexes added so far. The caller holds writing.
-func (i *Informer) storeOptions() store.Options {
-	indexes := make(map[string]store.IndexFunc, len(i.indexes))
-	for name, values := range i.indexes {
-		indexes[name] = values.indexWireObject
-	}
-	return store.Options{Indexes: indexes}
+func (s *Store) ForNamespace(namespace string) Store {
+	return Store{informer: s.informer, namespace: namespace}
 }
 
 // Get returns the newest version of an object, and whether it exists.
@@ -93,7 +38,7 @@ func (s *Store) Get(k watch.Key) (*wire.Object, bool) {
 }
 
 // lookUp returns the result of read for the watcher of a key, or nil if its
-// part is not visible.
+// namespace is not visible.
 func (s *Store) lookUp(k watch.Key, read func(*watcher) *wire.Object) *wire.Object {
 	parts := s.informer.parts
 	parts.mu.RLock()
@@ -124,7 +69,8 @@ func (s *Store) InPart(name string) (objects []*wire.Object) {
 	parts := s.informer.parts
 	candidates := s.All()
 	if parts.hasNamespaceParts() {
-		candidates = new(s.ForNamespace(name)).Indexed(NamespaceIndex, name)
+		inNamespace := s.ForNamespace(name)
+		candidates = inNamespace.Indexed(NamespaceIndex, name)
 	}
 
 	for object := range candidates {
@@ -167,6 +113,32 @@ func (s *Store) iterate(read func(*watcher) []*wire.Object) iter.Seq[*wire.Objec
 	}
 }
 
+// Term selects the objects that an index has under any of some values.
+type Term = store.Term
+
+// Count returns the number of objects that Select looks at.
+func (s *Store) Count(terms []Term) (count int) {
+	s.informer.parts.eachWatcherOf(s.namespace, func(w *watcher) { count += w.store.Count(terms) })
+	return count
+}
+
+// Select returns the objects that match all terms: see store.Store.Select. The
+// limit applies to each watch separately.
+func (s *Store) Select(terms []Term, limit int) []*wire.Object {
+	return s.informer.parts.collect(s.namespace, func(w *watcher) []*wire.Object {
+		return w.store.Select(terms, limit)
+	})
+}
+
+// IndexValues returns the values under which an index has objects, once for
+// each watch.
+func (s *Store) IndexValues(index string) (values []string) {
+	s.informer.parts.eachWatcherOf(s.namespace, func(w *watcher) {
+		values = append(values, w.store.IndexValues(index)...)
+	})
+	return values
+}
+
 // allStored returns the objects that handlers know: those from the watch,
 // without the states of Assume.
 func (s *Store) allStored() []*wire.Object {
@@ -178,6 +150,21 @@ func (s *Store) allStored() []*wire.Object {
 // GetStored returns the state of a key that handlers know, or nil.
 func (s *Store) GetStored(k watch.Key) *wire.Object {
 	return s.lookUp(k, func(w *watcher) *wire.Object { return w.writer.GetStored(k) })
+}
+
+// IndexFunc appends to dst the values under which an index keeps the object,
+// and returns the result. It is called for each new version, and must be safe
+// for concurrent use. When it fails or panics the object is missing in that
+// index, and Status counts the failure.
+type IndexFunc = store.IndexFunc
+
+// NamespaceIndex is the name of the index of IndexByNamespace. An informer with
+// Scope.Namespaces always has it.
+const NamespaceIndex = "hark namespace"
+
+// IndexByNamespace is an IndexFunc that keeps each object under its namespace.
+func IndexByNamespace(dst []string, o *wire.Object) ([]string, error) {
+	return append(dst, o.Key().Namespace), nil
 }
 
 // AddIndex adds an index to the Store, before or during Run. Changes wait until
@@ -207,7 +194,7 @@ func (i *Informer) addIndex(name string, values IndexFunc) error {
 	}
 
 	for _, w := range i.parts.allWatchers() {
-		if err := w.writer.AddIndex(name, values.indexWireObject); err != nil {
+		if err := w.writer.AddIndex(name, values); err != nil {
 			return err
 		}
 	}

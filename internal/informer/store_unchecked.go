@@ -10,46 +10,56 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file changes the Store without comparing versions, as client-go does. It
-// is for informers without a Scope.
+// This file changes the Store without comparing versions, as client-go does.
+// Package dropin needs that for fake clientsets, whose versions may mean
+// nothing, and for callers that write to an informer's store themselves. It
+// works only for informers without a Scope.
 
 // applyUnchecked handles an event under Options.TrustsWatch.
 func (w *watcher) applyUnchecked(t watch.EventType, object *wire.Object) {
-	i := w.informer
-	object = object.Clone()
-	change := delta.Change{Key: object.Key(), Cause: watch.CauseWatch}
-	var skipped []store.Skipped
-
 	switch t {
 	case watch.EventAdded, watch.EventModified:
-		// The index functions are the user's code, so they run before mu is taken.
-		plan := w.writer.PrepareOverwrite(object)
-		i.mu.Lock()
-		defer i.mu.Unlock()
-		w.writer.Store(&plan)
-		skipped = w.writer.Confirm(change.Key, object.Version())
-		change.Old = plan.Old
-		change.New = plan.New
-
+		w.storeUnchecked(object.Clone())
 	case watch.EventDeleted:
-		i.mu.Lock()
-		defer i.mu.Unlock()
-		change.Old, skipped = w.writer.DeleteAt(change.Key, object.Version())
-		change.Final = object
-
-		// client-go also reports the deletion of an object that it does not know.
-		if change.Old == nil && len(skipped) == 0 {
-			change.Old = object
-		}
-
-	default:
-		return
+		w.deleteUnchecked(object.Clone())
 	}
+}
 
-	// The handler of this event may ask for the Version, so it cannot wait for the
-	// reflector's call of Advance.
-	if w.writer.Version().Older(object.Version()) {
-		skipped = append(skipped, w.writer.Advance(object.Version())...)
+// storeUnchecked stores an object, even if the Store has a newer version.
+func (w *watcher) storeUnchecked(object *wire.Object) {
+	// The index functions are the user's code, so they run before mu is taken.
+	plan := w.writer.PrepareOverwrite(object)
+
+	w.informer.mu.Lock()
+	defer w.informer.mu.Unlock()
+
+	w.writer.Store(&plan)
+	skipped := w.writer.Confirm(object.Key(), object.Version())
+	change := delta.Change{Key: object.Key(), Old: plan.Old, New: plan.New, Cause: watch.CauseWatch}
+	w.advanceAndNotify(object.Version(), change, skipped)
+}
+
+// deleteUnchecked deletes whichever object has the key of final.
+func (w *watcher) deleteUnchecked(final *wire.Object) {
+	w.informer.mu.Lock()
+	defer w.informer.mu.Unlock()
+
+	old, skipped := w.writer.DeleteAt(final.Key(), final.Version())
+
+	// client-go also reports the deletion of an object that it does not know.
+	if old == nil && len(skipped) == 0 {
+		old = final
+	}
+	change := delta.Change{Key: final.Key(), Old: old, Final: final, Cause: watch.CauseWatch}
+	w.advanceAndNotify(final.Version(), change, skipped)
+}
+
+// advanceAndNotify is like notify, but first raises the version of the store.
+// The handler of the change may ask for Version, so this cannot wait for the
+// reflector's call of Advance. The caller holds Informer.mu.
+func (w *watcher) advanceAndNotify(to wire.Version, change delta.Change, skipped []store.Skipped) {
+	if w.writer.Version().Older(to) {
+		skipped = append(skipped, w.writer.Advance(to)...)
 	}
 	w.notify(change, skipped)
 }
@@ -63,24 +73,31 @@ func (i *Informer) Overwrite(objects []*wire.Object, deleted []watch.Key) {
 	i.writing.Lock()
 	defer i.writing.Unlock()
 
-	// Before Run there is no store yet.
-	s := i.parts
 	if !i.isVisible(watch.Key{}) {
-		s.stepLocked(s.followScope)
-		const isRecent = true
-		s.stepLocked(func() []placement.Effect {
-			return s.machine.ListBegan(placement.Shared, isRecent)
-		})
+		i.parts.openStoreEarly()
 	}
 
 	isStored := map[watch.Key]bool{}
 	for _, object := range objects {
 		isStored[object.Key()] = true
 	}
-	deleted = slices.DeleteFunc(slices.Clone(deleted), func(k watch.Key) bool { return isStored[k] })
+	deleted = slices.DeleteFunc(slices.Clone(deleted), func(k watch.Key) bool {
+		return isStored[k]
+	})
 
-	writer := s.watchers[placement.Shared].writer
+	writer := i.parts.watchers[placement.Shared].writer
 	writer.Overwrite(deleted, writer.PrepareAll(objects))
+}
+
+// openStoreEarly creates the watcher and shows its store to readers, which
+// otherwise happens when the first list begins. The caller holds
+// Informer.writing exclusively.
+func (s *partSet) openStoreEarly() {
+	s.stepLocked(s.followScope)
+	s.stepLocked(func() []placement.Effect {
+		// Readers have seen nothing yet, so any list is recent enough.
+		return s.machine.ListBegan(placement.Shared, true /* isRecent */)
+	})
 }
 
 // Version returns the resourceVersion up to which the Store has every change,

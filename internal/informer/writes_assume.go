@@ -8,8 +8,14 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file shows the writes of the process to readers before the watch
-// delivers them.
+// This file lets the process read its own writes. The response to a write
+// usually contains the new object, so the Store can show it before the watch
+// delivers it. As in the scheduler's cache, such a state is called assumed. The
+// assumed states of a store make up its overlay.
+//
+// writes_pending.go and writes_wait.go deal with responses that lack the
+// object, and writes_replay.go with assumed states that the watch never
+// delivers.
 
 // Assume adds a state that the server has sent, such as the response to a
 // write, to the Store. So reads see it before the watch delivers it. Assume
@@ -38,16 +44,17 @@ func (i *Informer) AssumeRemoval(k watch.Key, uid string, version uint64) {
 
 // assume calls add for each watcher that receives the events of a key. It
 // returns true if any of the calls did.
-func (i *Informer) assume(k watch.Key, add func(*store.Writer) bool) (isNews bool) {
+func (i *Informer) assume(k watch.Key, add func(*store.Writer) bool) (isAdded bool) {
+	// The lock keeps the indexes and the watchers from changing meanwhile.
 	i.writing.RLock()
 	defer i.writing.RUnlock()
 
 	for _, w := range i.parts.watchersFor(k.Namespace) {
-		if add(w.writer) {
-			isNews = true
+		if added := add(w.writer); added {
+			isAdded = true
 		}
 	}
-	return isNews
+	return isAdded
 }
 
 // OverlayIsFull reports whether so many writes are waiting for the watch of a
@@ -58,4 +65,6 @@ func (i *Informer) OverlayIsFull(namespace string) bool {
 }
 
 // CanAssume reports whether Assume can have an effect in a namespace.
-func (i *Informer) CanAssume(namespace string) bool { return len(i.parts.watchersFor(namespace)) > 0 }
+func (i *Informer) CanAssume(namespace string) bool {
+	return len(i.parts.watchersFor(namespace)) > 0
+}

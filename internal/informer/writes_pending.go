@@ -44,12 +44,12 @@ type PendingWrite struct {
 	IsEvent bool
 
 	// AddPendingWrite sets these fields.
-	watcher *watcher
-	since   time.Time
+	watcher *watcher  // is expected to deliver the result
+	since   time.Time // when the write was added
 
-	// list is the number of the first consistent list that is certain to have the
-	// result: see watcher.listsBegun.
-	list uint64
+	// nextList is the number of the first consistent list that is certain to have
+	// the result: see watcher.listsBegun.
+	nextList uint64
 
 	done    chan struct{} // closed when the write has left Informer.pending
 	delayed chan struct{} // closed by Delay
@@ -71,7 +71,8 @@ const maxPendingWrites = 4096
 // Store has the result already.
 func (i *Informer) AddPendingWrite(write PendingWrite) *PendingWrite {
 	p := &write
-	if !i.Lacks(p) {
+	p.bindTo(i)
+	if p.watcher == nil || p.isOver() {
 		return nil
 	}
 
@@ -84,6 +85,7 @@ func (i *Informer) AddPendingWrite(write PendingWrite) *PendingWrite {
 		return time.Now()
 	})
 
+	// Clip makes append copy the slice, which readers use without the lock.
 	i.waitMu.Lock()
 	all := append(slices.Clip(i.pendingWrites()), p)
 	i.pending.Store(&all)
@@ -95,28 +97,38 @@ func (i *Informer) AddPendingWrite(write PendingWrite) *PendingWrite {
 		p.Settle()
 	}
 
-	// At the bound, one relist replaces all the writes of the watcher that has
-	// the oldest one. Their readers still wait, because it is stale until then.
+	// The watcher of the oldest write is the one that is furthest behind.
 	if len(all) > maxPendingWrites {
-		slowest := all[0].watcher
-		slowest.relist(func() {
-			i.settle(func(other *PendingWrite) bool { return other.watcher == slowest })
-		})
+		all[0].watcher.replaceWritesByRelist()
 	}
 	return p
 }
 
 // Lacks reports whether the Store lacks the result of a write that has not been
-// added. It sets the write's watcher.
-func (i *Informer) Lacks(p *PendingWrite) bool {
-	watchers := i.parts.watchersFor(p.Key.Namespace)
-	if len(watchers) == 0 {
-		return false
-	}
+// added.
+func (i *Informer) Lacks(write *PendingWrite) bool {
+	probe := *write
+	probe.bindTo(i)
+	return probe.watcher != nil && !probe.isOver()
+}
 
-	p.watcher = watchers[0]
-	p.list = p.watcher.listsBegun.Load() + 1
-	return !p.isOver()
+// bindTo records which watcher and which list will deliver the result. The
+// watcher is nil if the informer does not watch the namespace.
+func (p *PendingWrite) bindTo(i *Informer) {
+	p.watcher = nil
+	if watchers := i.parts.watchersFor(p.Key.Namespace); len(watchers) > 0 {
+		p.watcher = watchers[0]
+		p.nextList = p.watcher.listsBegun.Load() + 1
+	}
+}
+
+// replaceWritesByRelist ends all pending writes of the watcher, and lists
+// again. It marks the store as stale first, so that their readers keep waiting
+// until the list is complete.
+func (w *watcher) replaceWritesByRelist() {
+	unmark := w.markStale()
+	w.informer.settle(func(p *PendingWrite) bool { return p.watcher == w })
+	w.relistThen(unmark)
 }
 
 // pendingWrites returns a snapshot, oldest first. The caller must not modify
@@ -153,10 +165,14 @@ func (i *Informer) settleDelivered() {
 func (p *PendingWrite) isOver() bool {
 	w := p.watcher
 	switch {
-	case w.listsEnded.Load() >= p.list, w.isRetired.Load(), chans.IsClosed(w.informer.ended):
+	case w.listsEnded.Load() >= p.nextList:
 		return true
-	case p.Version == 0 && p.IsShownBy == nil, p.IsAmbiguous && !chans.IsClosed(p.delayed):
+	case w.isRetired.Load(), chans.IsClosed(w.informer.ended):
+		return true
+	case p.Version == 0 && p.IsShownBy == nil:
 		// Nothing in the store can prove that the result has arrived.
+		return false
+	case p.IsAmbiguous && !chans.IsClosed(p.delayed):
 		return false
 	}
 
@@ -171,11 +187,13 @@ func (p *PendingWrite) isOver() bool {
 	return hasReached || isAsNew
 }
 
+// hasEnded reports whether the write is settled, or is about to be.
 func (p *PendingWrite) hasEnded() bool { return chans.IsClosed(p.done) || p.isOver() }
 
-// AwaitWatch gives the watch some time to deliver the result. It returns
-// earlier when the write or ctx has ended, a reader asks for the server's answer,
-// or the watch fails. The last does not apply to events, which are too many.
+// AwaitWatch gives the watch some time to deliver the result, before the caller
+// asks the server. It returns early when the write or ctx has ended, or a
+// reader wants the server's answer. It also does so when the watch fails,
+// unless IsEvent is set: events are too many to send a request for each.
 func (p *PendingWrite) AwaitWatch(ctx context.Context, limit time.Duration) {
 	timeout := time.After(limit)
 	for {
@@ -209,7 +227,8 @@ func (p *PendingWrite) Settle() {
 // Done is closed when the wait has ended.
 func (p *PendingWrite) Done() <-chan struct{} { return p.done }
 
-// Delay says that the result will not come soon. Calls must not overlap.
+// Delay records that the result will not come soon, so that reconciles stop
+// blocking for it. Calls must not overlap.
 func (p *PendingWrite) Delay() {
 	if !chans.IsClosed(p.delayed) {
 		close(p.delayed)

@@ -22,7 +22,7 @@ import (
 //	delete old   first, the deletions of objects that they know
 //	add a        then the skipped states, in the order of their versions,
 //	delete a     each followed by its deletion, if it was its object's last
-//	add b        at last, the current objects, in the order of the list
+//	add b        finally, the current objects, in the order of the list
 //
 // A list does not say when an object was deleted, so each deletion comes as early
 // as it can. A handler that keeps pods by their address then never removes a
@@ -38,8 +38,8 @@ type rankedChange struct {
 }
 
 const (
-	rankKnown   = 0
-	rankCurrent = math.MaxUint64
+	rankKnown   = 0              // a state that handlers already know
+	rankCurrent = math.MaxUint64 // the state that is now stored
 )
 
 // notifyInOrder passes the changes that were just stored to the handlers, along
@@ -51,6 +51,15 @@ func (w *watcher) notifyInOrder(changes []delta.Change, skipped []store.Skipped)
 	skipped = slices.DeleteFunc(skipped, func(s store.Skipped) bool {
 		return !w.stateOf(s.Key.Namespace).IsStored()
 	})
+
+	for _, r := range w.orderChanges(changes, skipped) {
+		w.informer.notifyHandlers(r.Change)
+	}
+}
+
+// orderChanges merges changes and skipped states into the order shown above. It
+// sorts skipped in place.
+func (w *watcher) orderChanges(changes []delta.Change, skipped []store.Skipped) []rankedChange {
 	slices.SortFunc(skipped, func(a, b store.Skipped) int {
 		return cmp.Or(cmp.Compare(a.Version, b.Version), a.Key.Compare(b.Key))
 	})
@@ -75,10 +84,11 @@ func (w *watcher) notifyInOrder(changes []delta.Change, skipped []store.Skipped)
 		}
 	}
 
-	slices.SortStableFunc(ranked, func(a, b rankedChange) int { return cmp.Compare(a.rank, b.rank) })
-	for _, r := range ranked {
-		w.informer.notifyHandlers(r.Change)
-	}
+	// A stable sort keeps the order of the list, and keeps each deletion behind the
+	// state that it ends.
+	byRank := func(a, b rankedChange) int { return cmp.Compare(a.rank, b.rank) }
+	slices.SortStableFunc(ranked, byRank)
+	return ranked
 }
 
 // appendHistory divides the change of one key into the steps that lead through
@@ -86,9 +96,11 @@ func (w *watcher) notifyInOrder(changes []delta.Change, skipped []store.Skipped)
 func appendHistory(
 	ranked []rankedChange, whole delta.Change, skipped []store.Skipped,
 ) []rankedChange {
+	// known is the state that handlers have after the steps so far.
 	known := whole.Old
 	rankOfKnown := uint64(rankKnown)
 
+	// moveTo appends the steps from known to next, which is nil for an absence.
 	moveTo := func(next *wire.Object, rank uint64) {
 		hasEnded := known != nil && (next == nil || next.HasOtherUID(known))
 		if hasEnded {
@@ -96,13 +108,13 @@ func appendHistory(
 			if rank == rankCurrent {
 				deletion.Final = whole.Final
 			}
-			ranked = append(ranked, rankedChange{deletion, rankOfKnown})
+			ranked = append(ranked, rankedChange{Change: deletion, rank: rankOfKnown})
 			known = nil
 		}
 
 		if next != nil {
 			step := delta.Change{Key: whole.Key, Old: known, New: next, Cause: whole.Cause}
-			ranked = append(ranked, rankedChange{step, rank})
+			ranked = append(ranked, rankedChange{Change: step, rank: rank})
 			known = next
 			rankOfKnown = rank
 		}

@@ -8,6 +8,13 @@ import (
 	"github.com/gocampus/hark/internal/chans"
 )
 
+// This file decides how long BeginRead blocks for a PendingWrite, which is a
+// write whose result the Store lacks.
+//
+// A reconcile blocks only briefly. Its read is then refused, and it is repeated
+// later. The repetition asks the server instead of waiting for the watch again.
+// Any other reader blocks until its Read.Timeout ends.
+
 // repetitionKey is the context key of WithRepetition.
 var repetitionKey = new(byte)
 
@@ -42,21 +49,34 @@ func (i *Informer) awaitPendingWrites(ctx context.Context, r Read) *PendingWrite
 	}
 
 	goOnWithout, isRepetition := ctx.Value(repetitionKey).(func([]*PendingWrite) bool)
+	if isRepetition {
+		return awaitInRepetition(ctx, awaited, goOnWithout)
+	}
 	for _, p := range awaited {
-		if p.await(ctx, r, isRepetition) {
-			continue
-		}
-		if !isRepetition {
+		if hasEnded := p.await(ctx, r); !hasEnded {
 			return p
+		}
+	}
+	return nil
+}
+
+// awaitInRepetition is awaitPendingWrites under WithRepetition. It may modify
+// writes.
+func awaitInRepetition(
+	ctx context.Context, writes []*PendingWrite, goOnWithout func([]*PendingWrite) bool,
+) *PendingWrite {
+	for _, p := range writes {
+		if hasEnded := p.awaitAgain(ctx); hasEnded {
+			continue
 		}
 
 		// The server has not answered either. The caller of WithRepetition decides
 		// once for all the writes that are still missing.
-		missing := slices.DeleteFunc(awaited, (*PendingWrite).hasEnded)
-		if len(missing) > 0 && !goOnWithout(missing) {
-			return missing[0]
+		missing := slices.DeleteFunc(writes, (*PendingWrite).hasEnded)
+		if len(missing) == 0 || goOnWithout(missing) {
+			return nil
 		}
-		break
+		return missing[0]
 	}
 	return nil
 }
@@ -71,45 +91,49 @@ func (p *PendingWrite) concerns(r Read) bool {
 	case p.Key.Name != "" && r.Key.Name != "":
 		return p.Key.Name == r.Key.Name
 	}
+
+	// The read or the write is of many objects: see Read.Reader.
 	return r.Reader == nil || r.Reader == p.Writer
 }
 
-// await blocks a read for a limited time, and returns true if the write has ended.
-//
-// A blocked reconcile occupies a worker that other keys need. So it does not
-// block for a list that has failed, or for a watch that is already late with an
-// earlier write.
-func (p *PendingWrite) await(ctx context.Context, r Read, isRepetition bool) bool {
-	switch {
-	case p.hasEnded():
+// await blocks a read for a limited time. It returns true if the write has
+// ended.
+func (p *PendingWrite) await(ctx context.Context, r Read) bool {
+	if p.hasEnded() {
 		return true
-
-	case isRepetition:
-		if p.askServer(ctx) {
-			return true
-		}
-
-		// Only a write with a version is certain to have been stored, so that
-		// the watch may still bring it.
-		deadline := p.oldestOfSameWatch().since.Add(answerTimeout)
-		return p.Version != 0 && p.block(ctx, deadline, nil)
-
-	case r.Reader != nil:
-		return p.block(ctx, p.oldestOfSameWatch().since.Add(r.Timeout), p.delayed)
-
-	default:
-		if p.block(ctx, p.since.Add(r.Timeout), nil) {
-			return true
-		}
-		return r.AsksServer && p.askServer(ctx)
 	}
+
+	// A blocked reconcile occupies a worker that other keys need. So it does not
+	// block after Delay, or for a watch that is already late with an earlier write.
+	if r.Reader != nil {
+		return p.block(ctx, p.oldestOfSameWatch().since.Add(r.Timeout), p.delayed)
+	}
+
+	if p.block(ctx, p.since.Add(r.Timeout), nil) {
+		return true
+	}
+	return r.AsksServer && p.askServer(ctx)
+}
+
+// awaitAgain is await for a repetition. It asks the server first.
+func (p *PendingWrite) awaitAgain(ctx context.Context) bool {
+	if p.hasEnded() || p.askServer(ctx) {
+		return true
+	}
+
+	// Only a write with a version is certain to have been stored, so that the
+	// watch may still bring it.
+	if p.Version == 0 {
+		return false
+	}
+	return p.block(ctx, p.oldestOfSameWatch().since.Add(answerTimeout), nil)
 }
 
 // answerTimeout is how long a read blocks after it has asked the server.
 const answerTimeout = 5 * time.Second
 
-// askServer has the result of the write listed now, and blocks for the answer.
-// It returns true if the write has ended.
+// askServer wakes the caller of AwaitWatch, which then lists the written
+// object, and blocks for the answer. It returns true if the write has ended.
 func (p *PendingWrite) askServer(ctx context.Context) bool {
 	since := p.ask()
 
@@ -118,7 +142,7 @@ func (p *PendingWrite) askServer(ctx context.Context) bool {
 	for _, other := range p.watcher.informer.pendingWrites() {
 		isUnanswered := chans.IsClosed(other.asked) && !chans.IsClosed(other.delayed)
 		if isUnanswered && other.Key.Namespace == p.Key.Namespace {
-			since = other.ask()
+			since = other.ask() // only returns the time, as it was asked before
 			break
 		}
 	}

@@ -108,7 +108,7 @@ var bugs = []bug{
 	{"stale-ignored", "internal/informer/reflector/stale.go", "l.reflector.setStale(true)", omit},
 	{"allow-stale-ignored", factory + "shared.go", "AllowStale: id.options.AllowStale,", "AllowStale: !BUG && id.options.AllowStale,"},
 	{"restore-not-reported", informer + "relist.go", "restores.Report()", omit},
-	{"tombstone-outlives-restore", informer + "store/list.go", "(isListed || t.version > version)", never},
+	{"tombstone-outlives-restore", informer + "store/list.go", "isListed || t.version > version", "!BUG && (RIGHT)"},
 
 	// The work queue.
 	{"requeue-after-has-jitter", "internal/workqueue/verdict.go", "a.Next = limitDelay(a.Result.RequeueAfter)", "RIGHT\nif BUG { a.Next = q.addJitter(a.Next) }"},

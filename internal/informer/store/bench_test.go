@@ -30,7 +30,7 @@ func forms(b *testing.B, bench func(b *testing.B, s *Store, w *Writer, pods podg
 func fill(b *testing.B, w *Writer, o podgen.Options, encoding wire.Encoding) {
 	b.Helper()
 	for i := range benchPods {
-		w.Put(readPod(i, o, encoding), false)
+		w.Put(readPod(i, o, encoding))
 	}
 }
 
@@ -63,7 +63,7 @@ func BenchmarkUpdate(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			w.Put(object, true)
+			putObject(w, object, true)
 		}
 	})
 }
@@ -74,7 +74,7 @@ func BenchmarkRead(b *testing.B) {
 		fill(b, w, o, encoding)
 		var buffer []byte
 		for {
-			for object := range s.All() {
+			for _, object := range s.Snapshot() {
 				if !b.Loop() {
 					return
 				}
@@ -89,7 +89,7 @@ func BenchmarkLabel(b *testing.B) {
 	forms(b, func(b *testing.B, s *Store, w *Writer, o podgen.Options, encoding wire.Encoding) {
 		fill(b, w, o, encoding)
 		for {
-			for object := range s.All() {
+			for _, object := range s.Snapshot() {
 				if !b.Loop() {
 					return
 				}

@@ -34,7 +34,7 @@ func TestStore_keepsHeldVersionsReadableAfterItIsDropped(t *testing.T) {
 	for generation := range 6 {
 		for i := range 60 {
 			o := podObject(i, generation)
-			plan := w.Put(o, false)
+			plan := w.Put(o)
 			held, want = append(held, plan.New), append(want, o)
 			if plan.Old != nil {
 				held, want = append(held, plan.Old), append(want, podObject(i, generation-1))
@@ -56,10 +56,10 @@ func TestStore_keepsHeldVersionsReadableAfterItIsDropped(t *testing.T) {
 func TestStore_keepsOneKeyForAllVersions(t *testing.T) {
 	_, w := New(Options{})
 	for i := range 10 {
-		w.Put(podObject(i, 0), false)
+		w.Put(podObject(i, 0))
 	}
 	old := w.GetStored(podObject(1, 0).Key()).Key()
-	if got := w.Put(podObject(1, 1), false).New.Key(); got != old || unsafe.StringData(got.Name) != unsafe.StringData(old.Name) {
+	if got := w.Put(podObject(1, 1)).New.Key(); got != old || unsafe.StringData(got.Name) != unsafe.StringData(old.Name) {
 		t.Errorf("the new version has its own copy of the key %s", got)
 	}
 }
@@ -87,7 +87,7 @@ func TestStore_isReadWhileItIsWritten(t *testing.T) {
 					last = true
 				default:
 				}
-				for o := range s.All() {
+				for _, o := range s.Snapshot() {
 					if !bytes.Equal(o.AppendBytes(nil), versions[o.String()]) {
 						t.Errorf("%s differs from the stored object", o)
 					}
@@ -100,7 +100,7 @@ func TestStore_isReadWhileItIsWritten(t *testing.T) {
 		})
 	}
 	for _, o := range all {
-		w.Put(o, false)
+		w.Put(o)
 	}
 	for i := range pods / 2 {
 		w.Delete(all[i].Key())
@@ -118,7 +118,7 @@ func TestStore_isReadWhileItIsWritten(t *testing.T) {
 // TestStore_returnsAssumedStatesOfCompactedObjects calls Assume, whose objects are not compacted.
 func TestStore_returnsAssumedStatesOfCompactedObjects(t *testing.T) {
 	s, w := New(Options{})
-	w.Put(podObject(1, 0), false)
+	w.Put(podObject(1, 0))
 	w.Advance(podObject(1, 0).Version())
 	response := podObject(1, 1)
 	if !w.Assume(response) {
@@ -127,7 +127,7 @@ func TestStore_returnsAssumedStatesOfCompactedObjects(t *testing.T) {
 	if got, _ := s.Get(response.Key()); !got.Equal(response) {
 		t.Errorf("reads see %s; want %s", got, response)
 	}
-	plan := w.Put(podObject(1, 1), false)
+	plan := w.Put(podObject(1, 1))
 	w.Advance(response.Version())
 	if got, _ := s.Get(response.Key()); got != plan.New || plan.Outcome != Stored || fmt.Sprint(plan.Old) == fmt.Sprint(plan.New) {
 		t.Errorf("reads see %s after %v", got, plan)

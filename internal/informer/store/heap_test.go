@@ -30,7 +30,7 @@ func heapOf(n int, o podgen.Options, encoding wire.Encoding) int64 {
 	before := heap()
 	s, w := New(Options{Indexes: map[string]IndexFunc{NamespaceIndex: Namespace()}})
 	for i := range n {
-		w.Put(readPod(i, o, encoding), false)
+		w.Put(readPod(i, o, encoding))
 	}
 	held := heap() - before
 	runtime.KeepAlive(s)

@@ -11,22 +11,30 @@ import (
 )
 
 // IndexFunc appends to dst the values under which an index keeps the object,
-// and returns the result. It is called without a lock. If it fails or panics,
-// the object is kept under Unindexed, and Stats counts the failure.
+// and returns the result. It is called without the store's lock. If it fails or
+// panics, the object is kept under Unindexed, and Stats counts the failure.
 type IndexFunc func(dst []string, object *wire.Object) ([]string, error)
 
 // Unindexed is the value of the objects for which an IndexFunc has failed.
 const Unindexed = "\x00unindexed"
 
-// index maps each value of an IndexFunc to the records that have it. It has no
-// empty buckets.
+// index maps each value of an IndexFunc to a bucket of the records that have
+// it. An index of pods by node, for example, has a bucket for each node. No
+// bucket is empty.
+//
+// Each record also lists its buckets. So an update or deletion finds them
+// without calling the function for the old object again.
 type index struct {
-	name   string
-	values IndexFunc
-	sets   map[string]*indexBucket
+	name    string
+	values  IndexFunc
+	buckets map[string]*indexBucket
 }
 
-// indexBucket has the records under one value of an index.
+func newIndex(name string, values IndexFunc) *index {
+	return &index{name: name, values: values, buckets: map[string]*indexBucket{}}
+}
+
+// indexBucket holds the records under one value of an index.
 type indexBucket struct {
 	index *index
 	// value is a copy, because a part of an object's bytes would keep all of them
@@ -64,7 +72,7 @@ func (l *bucketList) without(x *index) *bucketList {
 	case previous == l.previous:
 		return l
 	}
-	return &bucketList{l.bucket, previous}
+	return &bucketList{bucket: l.bucket, previous: previous}
 }
 
 // computeValues calls the index function. It returns sorted values without
@@ -80,9 +88,8 @@ func (x *index) computeValues(dst []string, object *wire.Object) (values []strin
 
 	values, err = x.values(dst[:0], object)
 	if err != nil {
-		return []string{Unindexed}, fmt.Errorf(
-			"store: index %q at %s: %w", x.name, object.Key(), err,
-		)
+		err = fmt.Errorf("store: index %q at %s: %w", x.name, object.Key(), err)
+		return []string{Unindexed}, err
 	}
 
 	slices.Sort(values)
@@ -91,42 +98,42 @@ func (x *index) computeValues(dst []string, object *wire.Object) (values []strin
 
 // addTo puts r under a value of an index.
 func (r *record) addTo(x *index, value string) {
-	under, ok := x.sets[value]
+	bucket, ok := x.buckets[value]
 	if !ok {
 		value = strings.Clone(value)
-		under = &indexBucket{index: x, value: value}
-		x.sets[value] = under
-		under.alone.bucket = under
+		bucket = &indexBucket{index: x, value: value}
+		x.buckets[value] = bucket
+		bucket.alone.bucket = bucket
 	}
 
-	under.members.add(r)
+	bucket.members.add(r)
 	if r.buckets == nil {
-		r.buckets = &under.alone
+		r.buckets = &bucket.alone
 	} else {
-		r.buckets = &bucketList{under, r.buckets}
+		r.buckets = &bucketList{bucket: bucket, previous: r.buckets}
 	}
 }
 
 // remove takes r out of the bucket, and drops the bucket if it is then empty.
-func (s *indexBucket) remove(r *record) {
-	s.members.remove(r)
-	if s.members.len() == 0 {
-		delete(s.index.sets, s.value)
+func (b *indexBucket) remove(r *record) {
+	b.members.remove(r)
+	if b.members.len() == 0 {
+		delete(b.index.buckets, b.value)
 	}
 }
 
 // shrink copies the maps, because a Go map never becomes smaller.
 func (x *index) shrink() {
-	sets := make(map[string]*indexBucket, len(x.sets))
-	for value, under := range x.sets {
+	buckets := make(map[string]*indexBucket, len(x.buckets))
+	for value, bucket := range x.buckets {
 		var smaller recordSet
-		for r := range under.members.all {
+		for r := range bucket.members.all {
 			smaller.add(r)
 		}
-		under.members = smaller
-		sets[value] = under
+		bucket.members = smaller
+		buckets[value] = bucket
 	}
-	x.sets = sets
+	x.buckets = buckets
 }
 
 // hasIndexValues reports whether r already has these values. values has one
@@ -136,7 +143,8 @@ func (r *record) hasIndexValues(indexes []*index, values [][]string) bool {
 	rest := r.buckets
 	for i, x := range slices.Backward(indexes) {
 		for _, value := range slices.Backward(values[i]) {
-			if rest == nil || rest.bucket.index != x || rest.bucket.value != value {
+			isNext := rest != nil && rest.bucket.index == x && rest.bucket.value == value
+			if !isNext {
 				return false
 			}
 			rest = rest.previous
@@ -147,8 +155,8 @@ func (r *record) hasIndexValues(indexes []*index, values [][]string) bool {
 
 // setIndexValues moves r from its present buckets to those of values.
 func (r *record) setIndexValues(indexes []*index, values [][]string) {
-	for under := range r.buckets.all {
-		under.remove(r)
+	for bucket := range r.buckets.all {
+		bucket.remove(r)
 	}
 	r.buckets = nil
 
@@ -160,15 +168,15 @@ func (r *record) setIndexValues(indexes []*index, values [][]string) {
 }
 
 // AddIndex adds an index of the present and all later objects. It fails if the
-// name is taken. No other method of the Writer may run meanwhile, and no Plan
-// may wait.
+// name is taken. Nothing else may change the store meanwhile, and a Plan from
+// before the call must not be stored after it.
 func (w *Writer) AddIndex(name string, values IndexFunc) error {
 	s := w.store
 	if s.indexPosition(name) >= 0 {
 		return fmt.Errorf("there is an index %q already", name)
 	}
 
-	x := &index{name: name, values: values, sets: map[string]*indexBucket{}}
+	x := newIndex(name, values)
 	var failures []error
 	compute := func(object *wire.Object) []string {
 		values, err := x.computeValues(nil, object)

@@ -8,6 +8,15 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file replaces the content of a store with a list, by mark and sweep.
+// BeginList starts a new round. NoteListed marks the record of an unchanged
+// object with that round, and leaves a new or changed object for the caller to
+// collect. Unlisted returns the unmarked keys. EndList then applies all
+// deletions and changes, so readers see the whole relist at once.
+//
+// A list also settles the assumptions, which are the results of own writes that
+// the watch has not delivered: see overlay.
+
 // BeginList starts a list. The store keeps its content until EndList. A
 // consistent list shows the server's state after this call.
 func (w *Writer) BeginList(consistent bool) {
@@ -20,19 +29,19 @@ func (w *Writer) BeginList(consistent bool) {
 	}
 }
 
-// NoteListed is the first half of Prepare, for an object of a list that will be
-// stored later. If the Outcome is Stored, keep the plan's New for PrepareAll.
+// NoteListed is the first half of PrepareListed, for an object that will be
+// stored by EndList. If the Outcome is Stored, the caller keeps the plan's New
+// for PrepareAll. Otherwise the record is marked as listed.
 func (w *Writer) NoteListed(object *wire.Object) Plan {
-	const listed = true
-	p := w.compare(object, listed)
+	p := w.compareAndMark(object, fromList)
 	if p.Outcome == Stored {
 		p.New = w.compactor.Compact(p.New, p.Old)
 	}
 	return p
 }
 
-// Unlisted returns the keys that have not been stored or confirmed since
-// BeginList.
+// Unlisted returns the keys that have been neither stored nor marked since
+// BeginList. That includes those whose changes the caller is still holding.
 func (w *Writer) Unlisted() []watch.Key {
 	var keys []watch.Key
 	for k, r := range w.store.records {
@@ -52,6 +61,9 @@ func (w *Writer) EndList(
 	s := w.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	// A forgotten state matters only if the watch had not reached it, so compare
+	// with the version from before the list.
 	hasForgotten = s.overlay.forgotten > s.version.Number()
 
 	for _, k := range deleted {
@@ -96,16 +108,21 @@ func (w *Writer) IsRemoved(object *wire.Object) bool {
 func (w *Writer) dropContradicted(version uint64) (skipped []Skipped) {
 	s := w.store
 	o := &s.overlay
+
+	// An earlier write cannot be newer than the list.
 	for k, e := range o.entries {
 		if e.lists < o.lists && e.version > version {
 			skipped = append(skipped, o.takeUpTo(k, math.MaxUint64)...)
 		}
 	}
 
+	// Nor can an earlier removal. And if the list contains the key, that object
+	// exists, and must not be hidden.
 	for k, t := range o.tombstones {
 		r := s.records[k]
 		isListed := r != nil && r.round == w.round
-		if t.lists < o.lists && (isListed || t.version > version) {
+		isObsolete := isListed || t.version > version
+		if t.lists < o.lists && isObsolete {
 			skipped = append(skipped, s.withdrawTombstone(t)...)
 		}
 	}

@@ -22,7 +22,7 @@ func TestDelete_freesTheMemoryOfRemovedObjects(t *testing.T) {
 	s, w := New(o)
 	before := heap()
 	for i := range n {
-		w.Put(watchtest.Object(fmt.Sprintf("k%d@1", i), "filler", strings.Repeat("x", 1000)), false)
+		w.Put(watchtest.Object(fmt.Sprintf("k%d@1", i), "filler", strings.Repeat("x", 1000)))
 	}
 	full := heap() - before
 	for i := range n - 1 {
@@ -39,7 +39,7 @@ func TestShrink_freesTheMapsAfterHalfOfTheObjectsHaveGone(t *testing.T) {
 	const n = 20_000
 	s, w := New(Options{})
 	for i := range n {
-		w.Put(watchtest.Object(fmt.Sprintf("k%d@1", i)), false)
+		w.Put(watchtest.Object(fmt.Sprintf("k%d@1", i)))
 	}
 	for i := range n / 2 {
 		w.Delete(watchtest.Key(fmt.Sprintf("k%d", i)))
@@ -87,10 +87,10 @@ func TestStore_survivorsKeepLittleOfDeletedObjects(t *testing.T) {
 		for round := range rounds {
 			data := randomBytes(round, large)
 			for i := range 4 {
-				w.Put(secret(t, fmt.Sprint(round, "-", i), 1, data), false)
+				w.Put(secret(t, fmt.Sprint(round, "-", i), 1, data))
 			}
-			w.Put(secret(t, fmt.Sprint(round), 1, data[:part], randomBytes(1000+round, part/10)), false)
-			w.Put(secret(t, fmt.Sprint(round, "-0"), 2, data[:20]), false)
+			w.Put(secret(t, fmt.Sprint(round), 1, data[:part], randomBytes(1000+round, part/10)))
+			w.Put(secret(t, fmt.Sprint(round, "-0"), 2, data[:20]))
 			for i := range 3 {
 				w.Delete(watch.Key{Name: fmt.Sprint(round, "-", i+1)})
 			}
@@ -109,7 +109,7 @@ func TestStore_addsLittleToDataThatDoesNotCompress(t *testing.T) {
 		s, w := New(Options{})
 		for version, changed := range []int{0, 10, size / 20, size / 3, size} {
 			for i := range 4 << 20 / size {
-				w.Put(secret(t, fmt.Sprint(i), version+1, randomBytes(i, size-changed), randomBytes(1000*version+i, changed)), false)
+				w.Put(secret(t, fmt.Sprint(i), version+1, randomBytes(i, size-changed), randomBytes(1000*version+i, changed)))
 			}
 			if held, want := heap()-before, int64(s.Stats().Bytes); held > want+want/20 {
 				t.Errorf("%d bytes each, %d of them changed: %d bytes take %d", size, changed, want, held)
@@ -125,8 +125,8 @@ func TestStore_keepsNoBaseThatIsNotUsed(t *testing.T) {
 	before := heap()
 	_, w := New(Options{})
 	for round := range rounds {
-		w.Put(secret(t, "deleted", 1, randomBytes(round, size)), false)
-		w.Put(secret(t, fmt.Sprint(round), 1, bytes.Repeat(randomBytes(1000+round, 50), size/50)), false)
+		w.Put(secret(t, "deleted", 1, randomBytes(round, size)))
+		w.Put(secret(t, fmt.Sprint(round), 1, bytes.Repeat(randomBytes(1000+round, 50), size/50)))
 		w.Delete(watch.Key{Name: "deleted"})
 	}
 	if held := heap() - before; held > rounds*size/20 {
@@ -140,8 +140,8 @@ func TestStore_sharesOneVersionOfABusyBase(t *testing.T) {
 	before, common := heap(), randomBytes(0, size)
 	_, w := New(Options{})
 	for round := range rounds {
-		w.Put(secret(t, "busy", round+1, common, randomBytes(1000+round, size/20)), false)
-		w.Put(secret(t, fmt.Sprint(round), 1, common), false)
+		w.Put(secret(t, "busy", round+1, common, randomBytes(1000+round, size/20)))
+		w.Put(secret(t, fmt.Sprint(round), 1, common))
 	}
 	if held := heap() - before; held > rounds*size/5 {
 		t.Errorf("%d bytes are kept", held)

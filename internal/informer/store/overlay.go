@@ -36,15 +36,15 @@ type overlay struct {
 	// forgotten is the highest version that limitHistory has dropped, or 0.
 	forgotten uint64
 
-	// entries has the newest assumption of each key. An entry is dropped when the
+	// entries holds the newest assumption of each key. An entry is dropped when the
 	// records reach its version: they then have that state, or a later one.
 	entries map[watch.Key]*assumption
-	// byVersion has the entries and their older states, the lowest version first.
+	// byVersion holds the entries and their older states, the lowest version first.
 	byVersion []*assumption
 	// bytes is the size of the objects in byVersion.
 	bytes int
 
-	// tombstones has the newest removal of each key, and byAge has them too, the
+	// tombstones holds the newest removal of each key, and byAge has them too, the
 	// oldest first. The response to a deletion has no version, so nothing says
 	// when the records have reached it. But a UID returns only by a restore from a
 	// backup, so a tombstone may stay. Beyond maxTombstones, those that the
@@ -58,13 +58,13 @@ type assumption struct {
 	key     watch.Key
 	object  *wire.Object // nil if the key has no object in the selection
 	version uint64
-	lists   uint64 // overlay.lists at that time
-	period  uint64 // Store.period at that time
+	lists   uint64 // overlay.lists when it was added
+	period  uint64 // Store.period when it was added
 
 	// older and newer link the assumptions of one key. Readers see only the
 	// newest. The others are kept for the handlers, in case the watch skips them.
 	older, newer *assumption
-	// indexed has the values of object in each index. It is nil once newer is set.
+	// indexed holds the values of object in each index. It is nil once newer is set.
 	indexed [][]string
 }
 
@@ -85,7 +85,8 @@ func (o *overlay) add(e *assumption) {
 
 	// No event confirms the writes to an object outside the selection, so they
 	// would pile up. To handlers, two absences in a row are one.
-	if e.object == nil && e.older != nil && e.older.object == nil {
+	repeatsAbsence := e.object == nil && e.older != nil && e.older.object == nil
+	if repeatsAbsence {
 		o.remove(e.older)
 	}
 }
@@ -121,7 +122,10 @@ func (o *overlay) remove(e *assumption) {
 func (o *overlay) reuse(object *wire.Object) *wire.Object {
 	for e := o.entries[object.Key()]; e != nil; e = e.older {
 		canBeStored := e.object != nil && e.object.IsCompact()
-		if canBeStored && e.object.Equal(object) && reflect.DeepEqual(e.object.View(), object.View()) {
+		if !canBeStored {
+			continue
+		}
+		if e.object.Equal(object) && reflect.DeepEqual(e.object.View(), object.View()) {
 			return e.object
 		}
 	}
@@ -135,6 +139,7 @@ func (o *overlay) positionOf(version uint64) int {
 	})
 }
 
+// sizeOf returns the size of an object, or 0 for nil.
 func sizeOf(object *wire.Object) int {
 	if object == nil {
 		return 0
@@ -174,7 +179,7 @@ func (w *Writer) DropOverlay() {
 // Assume adds a state that the server has sent, such as the response to a
 // write. Reads see it until the store reaches its version. Assume returns false
 // if it ignores the state: if the store is as new, or if the version is not an
-// integer. It calls the index functions without a lock.
+// integer. It calls the index functions without the store's lock.
 func (w *Writer) Assume(object *wire.Object) bool {
 	s := w.store
 
@@ -204,6 +209,7 @@ func (w *Writer) AssumeAbsence(k watch.Key, version uint64) bool {
 	return w.store.addAssumption(&assumption{key: k.Clone(), version: version}, nil)
 }
 
+// isNewer is isNewerLocked for a caller that does not hold mu.
 func (s *Store) isNewer(k watch.Key, version uint64) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -225,7 +231,7 @@ func (s *Store) isNewerLocked(k watch.Key, version uint64) bool {
 	return version > versionOf(s.recordedObject(k))
 }
 
-// addAssumption adds a state, unless the store has got a newer one while the
+// addAssumption adds a state, unless the store has received a newer one while the
 // index functions were running.
 func (s *Store) addAssumption(e *assumption, indexFailures []error) (isAdded bool) {
 	s.mu.Lock()
@@ -247,7 +253,7 @@ func (s *Store) advance(to wire.Version) (skipped []Skipped) {
 	o := &s.overlay
 	version := to.Number()
 
-	// If the server was restored from a backup, or its versions are no integers,
+	// If the server was restored from a backup, or its versions are not integers,
 	// the watch will never confirm what has been assumed.
 	if version < o.reached || version == 0 {
 		skipped = o.takeAllUpTo(math.MaxUint64)

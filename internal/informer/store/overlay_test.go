@@ -20,7 +20,7 @@ import (
 // reachedStore returns a store at version 5 with o@5.
 func reachedStore() (*Store, *Writer) {
 	s, w := New(Options{Indexes: map[string]IndexFunc{"color": Label("color")}})
-	w.Put(watchtest.Object("o@5", "color", "red"), false)
+	w.Put(watchtest.Object("o@5", "color", "red"))
 	w.Advance(wire.ParseVersion("5"))
 	return s, w
 }
@@ -82,7 +82,7 @@ func do(w *Writer, word string) {
 	text := word[1:]
 	switch word[0] {
 	case '+':
-		w.Put(watchtest.Object(text), false)
+		w.Put(watchtest.Object(text))
 		w.Advance(watchtest.Object(text).Version())
 	case '-':
 		final := watchtest.Object(text)
@@ -103,7 +103,7 @@ func TestCase25_AResponseOutlivesAnOlderFirstList(t *testing.T) {
 	for version, want := range map[string]string{"5": "o@6", "opaque": "o@5"} {
 		s, w := New(Options{})
 		w.Assume(watchtest.Object("o@6"))
-		w.Put(watchtest.Object("o@5"), false)
+		w.Put(watchtest.Object("o@5"))
 		w.Advance(wire.ParseVersion(version))
 		w.Assume(watchtest.Object("o@6"))
 		if got := visible(s); got != want {
@@ -117,7 +117,7 @@ func TestAssumeRemoval_keepsABoundedNumberOfTombstones(t *testing.T) {
 	s, w := New(Options{})
 	for i := range objects {
 		object := watchtest.Object(fmt.Sprintf("o%d@%d", i, i+1))
-		w.Put(object, false)
+		w.Put(object)
 		w.Advance(object.Version())
 		observeRemoval(w, object)
 	}
@@ -134,7 +134,7 @@ func TestAssumeRemoval_keepsABoundedNumberOfTombstones(t *testing.T) {
 
 func TestAssume_showsTheObjectInEveryRead(t *testing.T) {
 	s, w := reachedStore()
-	w.Put(watchtest.Object("other@4", "color", "red"), false)
+	w.Put(watchtest.Object("other@4", "color", "red"))
 	if !w.Assume(watchtest.Object("o@7", "color", "blue")) || !w.Assume(watchtest.Object("new@8", "color", "blue")) {
 		t.Fatal("Assume = false")
 	}
@@ -161,7 +161,7 @@ func TestAssume_showsTheObjectInEveryRead(t *testing.T) {
 	}
 }
 
-func content(s *Store) []string { return texts(slices.Collect(s.All())) }
+func content(s *Store) []string { return texts(s.Snapshot()) }
 
 func texts(objects []*wire.Object) []string {
 	var out []string
@@ -271,7 +271,7 @@ func (m *assuming) deliver() {
 	p := m.history[m.watched]
 	m.watched++
 	if p.object != nil {
-		m.writer.Put(p.object, false)
+		m.writer.Put(p.object)
 	} else {
 		m.writer.DeleteAt(p.key, wire.ParseVersion(fmt.Sprint(p.version)))
 	}
@@ -291,7 +291,7 @@ func (m *assuming) relist() {
 		m.assume()
 	}
 	for _, object := range state(m.history[:version]) {
-		m.writer.Put(object, consistent)
+		putObject(m.writer, object, consistent)
 	}
 	m.writer.EndList(wire.ParseVersion(fmt.Sprint(version)), m.writer.Unlisted(), nil)
 	m.watched = version
@@ -327,7 +327,7 @@ func (m *assuming) diff() string {
 		o, _ := m.store.Get(k)
 		got[k.Name] = watchtest.Text(o)
 	}
-	for o := range m.store.All() {
+	for _, o := range m.store.Snapshot() {
 		got["all "+o.Key().Name] = watchtest.Text(o)
 	}
 	for _, value := range values(m.store, "parity") {
@@ -373,7 +373,7 @@ func TestAssume_neverLetsReadsGoBackInARaceWithEvents(t *testing.T) {
 	}
 	writing.Go(func() {
 		for version := 6; version <= last; version++ {
-			w.Put(watchtest.Object(fmt.Sprintf("o@%d", version)), false)
+			w.Put(watchtest.Object(fmt.Sprintf("o@%d", version)))
 			w.Advance(wire.ParseVersion(fmt.Sprint(version)))
 		}
 	})
@@ -413,7 +413,7 @@ func TestAssumeRemoval_yieldsToALaterConsistentList(t *testing.T) {
 	s, w := reachedStore()
 	do(w, "~o@5")
 	w.BeginList(true)
-	w.Put(watchtest.Object("o@5"), true)
+	putObject(w, watchtest.Object("o@5"), true)
 	w.EndList(wire.ParseVersion("9"), nil, nil)
 	if got := visible(s); got != "o@5" {
 		t.Errorf("reads see %s; want the listed object", got)
@@ -445,7 +445,7 @@ func TestStore_listsAReusedObjectOnceBeforeItIsConfirmed(t *testing.T) {
 	written := new(wire.Compactor).Compact(watchtest.Object("o@7"), nil)
 	w.Assume(written)
 
-	if plan := w.Put(watchtest.Object("o@7"), false); plan.New != written {
+	if plan := w.Put(watchtest.Object("o@7")); plan.New != written {
 		t.Error("the event has replaced the equal object of the write")
 	}
 	if got := content(s); !slices.Equal(got, []string{"o@7"}) {

@@ -7,6 +7,10 @@ import (
 )
 
 // Plan is a prepared change of one object.
+//
+// An object is stored in two phases. Prepare does the slow work without a lock:
+// it compares versions, compacts the object and calls the index functions.
+// Writer.Store then only updates the maps, so readers hardly wait.
 type Plan struct {
 	Outcome Outcome
 	// Old is the version in the store, or nil.
@@ -14,6 +18,7 @@ type Plan struct {
 	// New is the object, or the copy that Store will keep.
 	New *wire.Object
 
+	// record is the entry that holds Old, or nil.
 	record *record
 	// indexed and indexFailures are the results of the index functions. They are
 	// the Writer's scratch memory, except in the plans of PrepareAll.
@@ -40,21 +45,25 @@ const (
 // Versions are compared as integers. Other versions count as newer if they
 // differ. The same version with other content counts as newer: some servers use
 // versions again.
-//
-// listed says that the object comes from a list. It then also replaces a newer
-// version, unless the key has changed since BeginList.
-func (w *Writer) Prepare(object *wire.Object, listed bool) Plan {
-	p := w.compare(object, listed)
-	if p.Outcome != Stored {
-		return p
-	}
-	return w.complete(p)
+func (w *Writer) Prepare(object *wire.Object) Plan {
+	return w.complete(w.compareAndMark(object, fromWatch))
+}
+
+// PrepareListed is like Prepare for an object of a list. It also replaces a
+// newer version, unless the key has changed since BeginList.
+func (w *Writer) PrepareListed(object *wire.Object) Plan {
+	return w.complete(w.compareAndMark(object, fromList))
 }
 
 // PrepareOverwrite is like Prepare, but stores the object whatever its version.
 func (w *Writer) PrepareOverwrite(object *wire.Object) Plan {
 	k := object.Key()
-	return w.complete(Plan{Old: w.store.recordedObject(k), New: object, record: w.store.records[k]})
+	return w.complete(Plan{
+		Outcome: Stored,
+		Old:     w.store.recordedObject(k),
+		New:     object,
+		record:  w.store.records[k],
+	})
 }
 
 // PrepareAll is PrepareOverwrite for objects that are stored in one step. Their
@@ -71,33 +80,47 @@ func (w *Writer) PrepareAll(objects []*wire.Object) []Plan {
 	return plans
 }
 
-// compare sets the Outcome of a plan, and marks a record that stays as listed.
-func (w *Writer) compare(object *wire.Object, listed bool) Plan {
-	// Only this goroutine changes the records, so it reads them without the lock.
-	p := Plan{New: object, record: w.store.records[object.Key()]}
-	if p.record != nil {
-		p.Old = p.record.object
+// origin says how an object has arrived.
+type origin uint8
 
-		// A list may take an object back to an older version, as after a restore, but
-		// must not undo a change that has arrived since it began.
-		mayGoBack := listed && p.record.round != w.round
-		switch order := compareVersions(p.Old, object); {
-		case order == 0 && sameContent(p.Old, object):
-			p.Outcome = Known
-		case order > 0 && !mayGoBack:
-			p.Outcome = Stale
-		}
+const (
+	fromWatch origin = iota
+	fromList
+)
 
-		// The record stays, so Unlisted must not report it.
-		if p.Outcome != Stored {
-			p.record.round = w.round
-		}
+// compareAndMark returns a plan with its Outcome. If the stored version stays,
+// it marks the record as seen, so that Unlisted does not report it.
+func (w *Writer) compareAndMark(object *wire.Object, from origin) Plan {
+	// Only the Writer changes the records, so it reads them without the lock.
+	p := Plan{Outcome: Stored, New: object, record: w.store.records[object.Key()]}
+	if p.record == nil {
+		return p
+	}
+	p.Old = p.record.object
+
+	// A list may take an object back to an older version, as after a restore, but
+	// must not undo a change that has arrived since it began.
+	mayGoBack := from == fromList && p.record.round != w.round
+	switch order := compareVersions(p.Old, object); {
+	case order == 0 && sameContent(p.Old, object):
+		p.Outcome = Known
+	case order > 0 && !mayGoBack:
+		p.Outcome = Stale
+	}
+
+	if p.Outcome != Stored {
+		p.record.round = w.round
 	}
 	return p
 }
 
-// complete compacts the new object of a plan, and computes its index values.
+// complete compacts the new object of a plan, and computes its index values. It
+// does nothing unless the Outcome is Stored.
 func (w *Writer) complete(p Plan) Plan {
+	if p.Outcome != Stored {
+		return p
+	}
+
 	p.New = w.compactor.Compact(p.New, p.Old)
 	w.computeIndexes(p.New)
 	p.indexed = w.scratch
@@ -149,8 +172,8 @@ func sameContent(a, b *wire.Object) bool {
 	//	{"kind":"Pod","apiVersion":"v1","metadata":{...}}
 	//	                               {"metadata":{...}}
 	long, short := a.AppendBytes(nil), b.AppendBytes(nil)
-	more, ok := bytes.CutSuffix(long, short[1:])
-	beginsWithType := bytes.HasPrefix(more, []byte(`{"kind":`)) ||
-		bytes.HasPrefix(more, []byte(`{"apiVersion":`))
+	prefix, ok := bytes.CutSuffix(long, short[1:])
+	beginsWithType := bytes.HasPrefix(prefix, []byte(`{"kind":`)) ||
+		bytes.HasPrefix(prefix, []byte(`{"apiVersion":`))
 	return ok && beginsWithType
 }

@@ -44,11 +44,11 @@ func pods(n int, o podgen.Options) []*corev1.Pod {
 func TestPut_copiesOnlyNewVersions(t *testing.T) {
 	var o Options
 	s, w := New(o)
-	eachPod(t, 50, 0, func(o *wire.Object) { w.Put(o, false) })
+	eachPod(t, 50, 0, func(o *wire.Object) { w.Put(o) })
 	if s.Len() != 50 {
 		t.Fatalf("%d objects; want 50", s.Len())
 	}
-	for object := range s.All() {
+	for _, object := range s.Snapshot() {
 		if i := slices.IndexFunc(pods(50, podgen.Options{Siblings: 10}), func(p *corev1.Pod) bool { return p.Name == object.Key().Name }); i < 0 {
 			t.Errorf("%s was never put", object)
 		} else if want := readPod(i, podgen.Options{Siblings: 10}, wire.Protobuf); !object.Equal(want) {
@@ -57,7 +57,7 @@ func TestPut_copiesOnlyNewVersions(t *testing.T) {
 	}
 	eachPod(t, 50, 0, func(o *wire.Object) {
 		there, _ := s.Get(o.Key())
-		if plan := w.Put(o, false); plan.Outcome != Known || plan.Old != there {
+		if plan := w.Put(o); plan.Outcome != Known || plan.Old != there {
 			t.Errorf("%s: %v; want Known", o, plan.Outcome)
 		}
 	})
@@ -66,10 +66,10 @@ func TestPut_copiesOnlyNewVersions(t *testing.T) {
 func TestPut_reusesTheKeyOfTheOldVersion(t *testing.T) {
 	var o Options
 	s, w := New(o)
-	eachPod(t, 50, 0, func(o *wire.Object) { w.Put(o, false) })
+	eachPod(t, 50, 0, func(o *wire.Object) { w.Put(o) })
 	eachPod(t, 50, 1, func(o *wire.Object) {
 		there, _ := s.Get(o.Key())
-		plan := w.Put(o, false)
+		plan := w.Put(o)
 		now, _ := s.Get(o.Key())
 		if plan.Outcome != Stored || plan.New != now || plan.Old != there || !now.Equal(o) {
 			t.Errorf("%s: %v, the store has %s", o, plan.Outcome, now)
@@ -78,4 +78,14 @@ func TestPut_reusesTheKeyOfTheOldVersion(t *testing.T) {
 			t.Errorf("%s has a key of its own", o)
 		}
 	})
+}
+
+// putObject is Writer.Put for an object that may come from a list.
+func putObject(w *Writer, object *wire.Object, isListed bool) Plan {
+	if !isListed {
+		return w.Put(object)
+	}
+	plan := w.PrepareListed(object)
+	w.Store(&plan)
+	return plan
 }

@@ -9,6 +9,12 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
+// This file answers queries by index. To find the pods with app=web on the node
+// n1, Select walks through the smaller of those two buckets, and keeps the
+// records that are also in the other. It adds the matching assumptions (see
+// overlay), and leaves out the records that the overlay hides. The unexported
+// methods need Store.mu.
+
 // Term selects the objects that an index has under any of some values.
 type Term struct {
 	Index  string
@@ -39,7 +45,7 @@ func (s *Store) Select(terms []Term, limit int) []*wire.Object {
 	// tested before the visibility, because they need no lookup of the key.
 	for _, e := range s.overlay.byVersion {
 		if e.newer != nil {
-			continue
+			continue // readers see only the newest state of a key
 		}
 		isMatch := e.object != nil && s.assumptionMatches(e, terms) && s.showsInsteadOfRecord(e)
 		if isMatch && !add(e.object) {
@@ -77,7 +83,7 @@ func (s *Store) IndexValues(name string) (values []string) {
 	}
 
 	// A value counts only if readers see at least one of its records.
-	for value, bucket := range s.indexes[position].sets {
+	for value, bucket := range s.indexes[position].buckets {
 		for r := range bucket.members.all {
 			if !s.isOverlaid(r) {
 				values = append(values, value)
@@ -116,7 +122,7 @@ func (s *Store) rarestTerm(terms []Term) (rarest *Term, fewest int) {
 // members returns the records that an index has under a value.
 func (s *Store) members(index, value string) recordSet {
 	if position := s.indexPosition(index); position >= 0 {
-		if bucket := s.indexes[position].sets[value]; bucket != nil {
+		if bucket := s.indexes[position].buckets[value]; bucket != nil {
 			return bucket.members
 		}
 	}
@@ -138,10 +144,15 @@ func (s *Store) eachRecord(t *Term, yield func(*record) bool) {
 	}
 }
 
+// recordMatches reports whether a record matches all terms.
 func (s *Store) recordMatches(r *record, terms []Term) bool {
-	return matchesAll(terms, func(index, value string) bool { return s.members(index, value).has(r) })
+	return matchesAll(terms, func(index, value string) bool {
+		return s.members(index, value).has(r)
+	})
 }
 
+// assumptionMatches reports whether an assumed object matches all terms. Their
+// indexes must exist.
 func (s *Store) assumptionMatches(e *assumption, terms []Term) bool {
 	return matchesAll(terms, func(index, value string) bool {
 		return slices.Contains(e.indexed[s.indexPosition(index)], value)

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"iter"
 	"maps"
 	"slices"
 	"sync"
@@ -13,12 +12,16 @@ import (
 
 // Store is the read side of the cache; Writer is the write side. It is safe for
 // concurrent use.
+//
+// It has two layers. The records are what lists and watches have delivered. The
+// overlay holds the results of own writes until the watch delivers them too.
+// Reads combine both: see visible.go.
 type Store struct {
 	mu sync.RWMutex
 	// version is the resourceVersion up to which records has every change.
 	version wire.Version
-	// records is the state that lists and watches have delivered. Only the
-	// Writer's goroutine changes it, so that one may read it without mu.
+	// records changes only through the Writer, which may therefore read it
+	// without mu.
 	records map[watch.Key]*record
 	// overlay has newer states, which readers see instead of the records.
 	overlay overlay
@@ -26,9 +29,10 @@ type Store struct {
 	peak  int // largest len(records) since the map was made
 	bytes int // of all objects in records
 
-	indexes []*index
-	failed  uint64 // failed calls of index functions
-	lastErr error
+	// indexes also sets the order of Plan.indexed and assumption.indexed.
+	indexes        []*index
+	indexFailures  uint64 // failed calls of index functions
+	lastIndexError error  // of the newest such call
 
 	// period counts the periods in which the watch has made progress: see
 	// Writer.NoteProgress.
@@ -56,11 +60,7 @@ type Options struct {
 func New(o Options) (*Store, *Writer) {
 	s := &Store{records: map[watch.Key]*record{}}
 	for _, name := range slices.Sorted(maps.Keys(o.Indexes)) {
-		s.indexes = append(s.indexes, &index{
-			name:   name,
-			values: o.Indexes[name],
-			sets:   map[string]*indexBucket{},
-		})
+		s.indexes = append(s.indexes, newIndex(name, o.Indexes[name]))
 	}
 
 	w := &Writer{store: s, scratch: make([][]string, len(s.indexes))}
@@ -82,17 +82,10 @@ func (s *Store) Len() int {
 	return s.visibleCount()
 }
 
-// All iterates over a snapshot of all objects, in no particular order.
-func (s *Store) All() iter.Seq[*wire.Object] {
-	return func(yield func(*wire.Object) bool) {
-		slices.Values(s.Snapshot())(yield)
-	}
-}
-
 // Snapshot returns all objects of one moment, in no particular order.
 func (s *Store) Snapshot() []*wire.Object { return s.Select(nil, 0) }
 
-// indexPosition returns the number of an index, or -1.
+// indexPosition returns the position of an index in s.indexes, or -1.
 func (s *Store) indexPosition(name string) int {
 	return slices.IndexFunc(s.indexes, func(x *index) bool { return x.name == name })
 }
@@ -102,7 +95,7 @@ type Stats struct {
 	Objects int
 	// Bytes is the size of the objects as the server sent them.
 	Bytes int
-	// Assumed is the number of assumed states that the watch has not reached yet.
+	// Assumed is the number of keys with a state that the watch has not reached.
 	Assumed int
 	// IndexFailures counts calls of index functions that failed or panicked.
 	IndexFailures uint64
@@ -118,8 +111,8 @@ func (s *Store) Stats() Stats {
 		Objects:        s.visibleCount(),
 		Bytes:          s.bytes,
 		Assumed:        len(s.overlay.entries),
-		IndexFailures:  s.failed,
-		LastIndexError: s.lastErr,
+		IndexFailures:  s.indexFailures,
+		LastIndexError: s.lastIndexError,
 	}
 }
 

@@ -36,10 +36,10 @@ func TestPut_keepsTheNewestVersion(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			s, w := New(Options{})
 			if tc.have != "" {
-				w.Put(watchtest.Object(tc.have), false)
+				w.Put(watchtest.Object(tc.have))
 			}
 			w.BeginList(tc.force)
-			plan := w.Put(watchtest.Object(tc.put), tc.force)
+			plan := putObject(w, watchtest.Object(tc.put), tc.force)
 			got, _ := s.Get(watchtest.Key("a"))
 			if plan.Outcome != tc.outcome || watchtest.Text(got) != tc.want {
 				t.Errorf("outcome %v, have %s; want %v, %s", plan.Outcome, watchtest.Text(got), tc.outcome, tc.want)
@@ -50,14 +50,14 @@ func TestPut_keepsTheNewestVersion(t *testing.T) {
 
 func TestStats_haveTheSizeOfAllObjects(t *testing.T) {
 	s, w := New(Options{})
-	put := func(text string) { w.Put(watchtest.Object(text, "filling", text), false) }
+	put := func(text string) { w.Put(watchtest.Object(text, "filling", text)) }
 	for _, text := range []string{"a@1", "b@2", "a@1", "a@333333", "c@4", "b@5555", "b@1"} {
 		put(text)
 	}
 	w.Delete(watchtest.Key("c"))
 	w.Delete(watchtest.Key("d"))
 	want := 0
-	for o := range s.All() {
+	for _, o := range s.Snapshot() {
 		want += o.Size()
 	}
 	if got := s.Stats(); got.Bytes != want || got.Objects != 2 {
@@ -68,12 +68,12 @@ func TestStats_haveTheSizeOfAllObjects(t *testing.T) {
 func TestUnlisted_returnsObjectsMissingInAList(t *testing.T) {
 	s, w := New(Options{})
 	for _, text := range []string{"a@1", "b@2", "c@3"} {
-		w.Put(watchtest.Object(text), false)
+		w.Put(watchtest.Object(text))
 	}
 	w.BeginList(false)
-	w.Put(watchtest.Object("a@1"), false) // unchanged
-	w.Put(watchtest.Object("c@5"), false) // changed
-	w.Put(watchtest.Object("d@4"), false) // new
+	w.Put(watchtest.Object("a@1")) // unchanged
+	w.Put(watchtest.Object("c@5")) // changed
+	w.Put(watchtest.Object("d@4")) // new
 	if got := w.Unlisted(); !slices.Equal(got, []watch.Key{watchtest.Key("b")}) {
 		t.Errorf("Unlisted = %v; want b", got)
 	}
@@ -82,13 +82,13 @@ func TestUnlisted_returnsObjectsMissingInAList(t *testing.T) {
 	}
 }
 
-func TestAll_isASnapshot(t *testing.T) {
+func TestSnapshot_survivesDeletions(t *testing.T) {
 	s, w := New(Options{})
 	for i := range 10 {
-		w.Put(watchtest.Object(fmt.Sprintf("k%d@1", i)), false)
+		w.Put(watchtest.Object(fmt.Sprintf("k%d@1", i)))
 	}
 	n := 0
-	for o := range s.All() {
+	for _, o := range s.Snapshot() {
 		w.Delete(o.Key()) // during the iteration
 		n++
 	}
@@ -111,7 +111,7 @@ func byVersionDigit(dst []string, o *wire.Object) ([]string, error) {
 func TestPut_storesAnObjectWhoseIndexFunctionFails(t *testing.T) {
 	s, w := New(Options{Indexes: map[string]IndexFunc{"digit": byVersionDigit}})
 	for _, text := range []string{"a@1", "b@8", "c@9"} {
-		w.Put(watchtest.Object(text), false)
+		w.Put(watchtest.Object(text))
 	}
 	stats := s.Stats()
 	if stats.Objects != 3 || stats.IndexFailures != 2 || stats.LastIndexError == nil {
@@ -120,7 +120,7 @@ func TestPut_storesAnObjectWhoseIndexFunctionFails(t *testing.T) {
 	if got := names(s, "digit", "all"); !slices.Equal(got, []string{"a@1"}) {
 		t.Errorf("index has %v; want a@1", got)
 	}
-	w.Put(watchtest.Object("b@11"), false) // the next version is indexed
+	w.Put(watchtest.Object("b@11")) // the next version is indexed
 	if got := names(s, "digit", "1"); !slices.Equal(got, []string{"a@1", "b@11"}) {
 		t.Errorf("index has %v after b was repaired", got)
 	}
@@ -138,7 +138,7 @@ func names(s *Store, index, value string) []string {
 // values returns the values under which an index has objects.
 func values(s *Store, index string) []string {
 	i := s.indexPosition(index)
-	all := slices.Collect(maps.Keys(s.indexes[i].sets))
+	all := slices.Collect(maps.Keys(s.indexes[i].buckets))
 	for _, e := range s.overlay.entries {
 		if e.object != nil {
 			all = append(all, e.indexed[i]...)
@@ -152,13 +152,13 @@ func values(s *Store, index string) []string {
 // consistent list.
 func TestPut_acceptsOtherContentOfTheSameVersion(t *testing.T) {
 	s, w := New(Options{})
-	w.Put(watchtest.Object("a@7", "color", "red"), false)
+	w.Put(watchtest.Object("a@7", "color", "red"))
 	w.BeginList(true)
-	if got := w.Put(watchtest.Object("a@7", "color", "red"), true).Outcome; got != Known {
+	if got := putObject(w, watchtest.Object("a@7", "color", "red"), true).Outcome; got != Known {
 		t.Errorf("the same bytes: %v; want Known", got)
 	}
 	w.BeginList(true)
-	if got := w.Put(watchtest.Object("a@7", "color", "blue"), true).Outcome; got != Stored {
+	if got := putObject(w, watchtest.Object("a@7", "color", "blue"), true).Outcome; got != Stored {
 		t.Errorf("other bytes: %v; want Stored", got)
 	}
 	o, _ := s.Get(watchtest.Key("a"))
@@ -170,11 +170,11 @@ func TestPut_acceptsOtherContentOfTheSameVersion(t *testing.T) {
 // The list has an older version of a key after a newer one.
 func TestPut_keepsTheNewestVersionInOneList(t *testing.T) {
 	s, w := New(Options{})
-	w.Put(watchtest.Object("a@7"), false)
+	w.Put(watchtest.Object("a@7"))
 	w.BeginList(true)
 	var got []Outcome
 	for _, text := range []string{"a@5", "a@3", "a@6", "a@5"} {
-		got = append(got, w.Put(watchtest.Object(text), true).Outcome)
+		got = append(got, putObject(w, watchtest.Object(text), true).Outcome)
 	}
 	o, _ := s.Get(watchtest.Key("a"))
 	if want := []Outcome{Stored, Stale, Stored, Stale}; !slices.Equal(got, want) || watchtest.Text(o) != "a@6" {
@@ -202,7 +202,7 @@ func TestStore_agreesWithAMapUnderRandomWrites(t *testing.T) {
 		} else {
 			color := []string{"red", "green", "blue"}[rng.IntN(3)]
 			object := watchtest.Object(fmt.Sprintf("%s@%d", name, version), "color", color)
-			if plan := w.Put(object, false); !equal(plan.Old, model[k]) || !plan.New.Equal(object) {
+			if plan := w.Put(object); !equal(plan.Old, model[k]) || !plan.New.Equal(object) {
 				t.Fatalf("Put(%s) = %s > %s; model has %s", watchtest.Text(object), watchtest.Text(plan.Old), watchtest.Text(plan.New), watchtest.Text(model[k]))
 			}
 			model[k], colors[k] = object, color
@@ -232,7 +232,7 @@ func compare(t *testing.T, s *Store, model map[watch.Key]*wire.Object, colors ma
 		}
 	}
 	got := map[string][]string{}
-	for o := range s.All() {
+	for _, o := range s.Snapshot() {
 		got["all"] = append(got["all"], watchtest.Text(o))
 	}
 	for _, index := range []string{"namespace", "color", "digit"} {
@@ -252,8 +252,8 @@ func compare(t *testing.T, s *Store, model map[watch.Key]*wire.Object, colors ma
 
 func TestIndexed_findsAValueThatMovesToAnotherIndex(t *testing.T) {
 	s, w := New(Options{Indexes: map[string]IndexFunc{"first": Label("first"), "second": Label("second")}})
-	w.Put(watchtest.Object("a@1", "first", "x"), false)
-	w.Put(watchtest.Object("a@2", "second", "x"), false)
+	w.Put(watchtest.Object("a@1", "first", "x"))
+	w.Put(watchtest.Object("a@2", "second", "x"))
 	if got := names(s, "first", "x"); len(got) != 0 {
 		t.Errorf("the old index has %v", got)
 	}

@@ -8,20 +8,29 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// tombstone hides an object that is gone, and all earlier objects of its key.
+// tombstone hides an object that this process has deleted, so that readers do
+// not see it while the DELETED event is on its way. It also hides all earlier
+// objects of its key.
+//
+// An assumption cannot do that, because the response to a deletion may not say
+// at which version it happened. So a tombstone goes by the UID. For example,
+// one for the UID A at version 7 hides A at 9 and a predecessor at 5, but not a
+// successor at 12.
 type tombstone struct {
 	key     watch.Key
 	uid     string
 	version uint64 // of a state of the object
-	lists   uint64 // overlay.lists at that time
-	period  uint64 // Store.period at that time
+	lists   uint64 // overlay.lists when it was added
+	period  uint64 // Store.period when it was added
 }
 
-// maxTombstones is enough for an object that leaves a selector and returns,
-// while a watch is late.
+// maxTombstones is the number of tombstones that are kept even if they hide
+// nothing now. A late watch may still bring their objects back, for example if
+// one had left a selector and returned before it was deleted.
 const maxTombstones = 1024
 
-// hides reports whether object is the removed one or a predecessor. It may be nil.
+// hides reports whether object, which may be nil, is the removed one or a
+// predecessor.
 func (t *tombstone) hides(object *wire.Object) bool {
 	return object != nil && (object.UID() == t.uid || versionOf(object) <= t.version)
 }
@@ -30,15 +39,17 @@ func (t *tombstone) hides(object *wire.Object) bool {
 // any of its states. AssumeRemoval does nothing if the version is 0, or the UID
 // is "".
 func (w *Writer) AssumeRemoval(k watch.Key, uid string, version uint64) {
+	if version == 0 || uid == "" {
+		return
+	}
 	t := &tombstone{key: k.Clone(), uid: strings.Clone(uid), version: version}
 
 	s := w.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	o := &s.overlay
-	if t.version == 0 || t.uid == "" {
-		return
-	}
+
+	// The tombstone of a successor hides this object too.
 	if later := o.tombstones[t.key]; later != nil && later.version >= t.version {
 		return
 	}
@@ -61,9 +72,10 @@ func (s *Store) pruneTombstones() {
 	for len(o.byAge) > maxTombstones {
 		t := o.byAge[0]
 
-		// byAge also has tombstones that were replaced or withdrawn. Those can always go.
+		// byAge also holds replaced and withdrawn tombstones, which can always go.
 		if o.tombstones[t.key] == t {
-			if s.version.Number() < t.version || t.hides(s.newestObject(t.key)) {
+			isNeeded := s.version.Number() < t.version || t.hides(s.newestObject(t.key))
+			if isNeeded {
 				return
 			}
 			delete(o.tombstones, t.key)

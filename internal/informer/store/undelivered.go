@@ -7,9 +7,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file is about assumptions that the watch does not deliver. A relist may
-// skip them. Or they are wrong, for example because a proxy has sent the write
-// to another cluster.
+// An assumption is the result of an own write, which readers see ahead of the
+// watch: see overlay. Usually an event confirms it soon. This file finds those
+// that the watch does not deliver. A relist may skip them, and handlers must
+// then get them in another way. Or they are wrong, for example because a proxy
+// has sent the write to another cluster.
 
 // Skipped is an assumed state that has left the overlay without an event of the
 // watch. Readers may have seen it.
@@ -103,9 +105,10 @@ const (
 	overduePeriods = 10
 )
 
-// NoteProgress notes an event or a bookmark of the watch. Once in each period,
-// it reports whether an overdue assumption changes what readers see. Only a
-// consistent list can tell whether it is wrong, or the watch is slow.
+// NoteProgress records an event or a bookmark of the watch, and begins a new
+// period if minPeriod has passed. In that case it returns true if an overdue
+// assumption changes what readers see. Only a consistent list can tell whether
+// the assumption is wrong or the watch is slow.
 func (w *Writer) NoteProgress(now time.Time) (hasOverdue bool) {
 	s := w.store
 	if now.Sub(s.periodBegan) < minPeriod {
@@ -116,7 +119,12 @@ func (w *Writer) NoteProgress(now time.Time) (hasOverdue bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.period++
+	return s.hasOverdue()
+}
 
+// hasOverdue reports whether an overdue assumption or tombstone changes what
+// readers see. The caller holds mu.
+func (s *Store) hasOverdue() bool {
 	for k, e := range s.overlay.entries {
 		if s.period-e.period > overduePeriods && s.newestObject(k) != s.recordedObject(k) {
 			return true

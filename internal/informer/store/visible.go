@@ -5,6 +5,14 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file decides what readers see of a key. There may be a record from the
+// watch, an assumption from the response to a write, and a tombstone from a
+// deletion. The newer of the record and the assumption wins, unless the
+// tombstone hides it.
+//
+// The callers hold Store.mu. Only the Writer may call recordedObject without
+// it.
+
 // recordedObject returns the object of a key without regard to the overlay, or
 // nil.
 func (s *Store) recordedObject(k watch.Key) *wire.Object {

@@ -7,16 +7,22 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Writer is the write side of a Store. Only one goroutine may use it, but any
-// may call Assume, AssumeAbsence, AssumeRemoval, GetStored and AllStored.
+// Writer is the write side of a Store. It stores the events of a watch and the
+// objects of a list: see Plan and BeginList.
+//
+// Only one goroutine at a time may use it, usually the reflector's. But any may
+// call Assume, AssumeAbsence, AssumeRemoval, OverlayIsFull, GetStored and
+// AllStored.
 type Writer struct {
 	store     *Store
 	compactor wire.Compactor
+
 	// round counts the calls of BeginList. A record with a lower round has not
 	// been seen since the last list began.
 	round uint64
 	// consistent says whether that list is a consistent read.
 	consistent bool
+
 	// scratch and errs hold the results of the index functions for the current
 	// object. scratch has one element for each index.
 	scratch [][]string
@@ -28,14 +34,17 @@ type Writer struct {
 func (w *Writer) HasFixedVersion(object *wire.Object) bool {
 	const sampleSize = 8
 
-	n := 0
+	sampled := 0
 	for _, r := range w.store.records {
-		n++
-		if n > sampleSize || r.object.Version() != object.Version() {
-			return n > sampleSize
+		if r.object.Version() != object.Version() {
+			return false
+		}
+		sampled++
+		if sampled == sampleSize {
+			break
 		}
 	}
-	return n > 0
+	return sampled > 0
 }
 
 // Store carries out a plan. It changes nothing unless the Outcome is Stored.
@@ -93,17 +102,17 @@ func (w *Writer) Overwrite(deleted []watch.Key, plans []Plan) {
 }
 
 // Put calls Prepare and Store.
-func (w *Writer) Put(object *wire.Object, listed bool) Plan {
-	p := w.Prepare(object, listed)
+func (w *Writer) Put(object *wire.Object) Plan {
+	p := w.Prepare(object)
 	w.Store(&p)
 	return p
 }
 
 // countIndexFailures counts failures of index functions. The caller holds mu.
 func (s *Store) countIndexFailures(errs []error) {
-	s.failed += uint64(len(errs))
+	s.indexFailures += uint64(len(errs))
 	if len(errs) > 0 {
-		s.lastErr = errs[len(errs)-1]
+		s.lastIndexError = errs[len(errs)-1]
 	}
 }
 
@@ -113,10 +122,7 @@ func (w *Writer) GetStored(k watch.Key) *wire.Object {
 	s := w.store
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if r := s.records[k]; r != nil {
-		return r.object
-	}
-	return nil
+	return s.recordedObject(k)
 }
 
 // AllStored returns all stored versions, without responses from Assume.
@@ -133,7 +139,7 @@ func (w *Writer) AllStored() []*wire.Object {
 }
 
 // IndexedStored is like AllStored for the objects that an index has under some
-// values. The index must exist.
+// values.
 func (w *Writer) IndexedStored(name string, values ...string) (objects []*wire.Object) {
 	s := w.store
 	s.mu.RLock()
@@ -163,9 +169,13 @@ func (w *Writer) DeleteAt(k watch.Key, version wire.Version) (old *wire.Object, 
 	// No record is left to compare a late response with, and that response must
 	// not bring the object back before the caller gets to Advance.
 	s.overlay.reached = max(s.overlay.reached, version.Number())
-	return s.deleteLocked(k), s.overlay.confirm(k, version.Number())
+
+	old = s.deleteLocked(k)
+	skipped = s.overlay.confirm(k, version.Number())
+	return old, skipped
 }
 
+// deleteLocked implements Delete. The caller holds mu.
 func (s *Store) deleteLocked(k watch.Key) *wire.Object {
 	r := s.records[k]
 	if r == nil {
@@ -174,15 +184,18 @@ func (s *Store) deleteLocked(k watch.Key) *wire.Object {
 
 	delete(s.records, k)
 	s.bytes -= r.object.Size()
-	for under := range r.buckets.all {
-		under.remove(r)
+	for bucket := range r.buckets.all {
+		bucket.remove(r)
 	}
+
+	// Waiting until three quarters are gone spreads the cost of the copy over many
+	// deletions.
 	s.shrink(s.peak / 4)
 	return r.object
 }
 
-// Shrink frees memory sooner than Delete does. It is for objects that are not
-// expected to return.
+// Shrink frees memory as soon as an eighth of the objects are gone, which is
+// sooner than Delete does. It is for objects that are not expected to return.
 func (w *Writer) Shrink() {
 	s := w.store
 	s.mu.Lock()

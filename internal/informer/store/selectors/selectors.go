@@ -1,5 +1,6 @@
-// Package selectors indexes a label, and the controlling owner, when a read
-// first selects by it. See
+// Package selectors speeds up reads that select by label or by controlling
+// owner. The first such read of many objects adds an index to the informer, so
+// users need not declare one. See
 // contributing/decisions/0028-selectors-use-indexes.md.
 package selectors
 
@@ -32,8 +33,8 @@ const (
 	labelIndexPrefix = "hark label "
 )
 
-// Indexes has the indexes that reads have added to one informer. They stay
-// until that ends. The zero value is ready to use.
+// Indexes holds the indexes that reads have added to one informer. They stay
+// until it stops. The zero value is ready to use.
 type Indexes struct {
 	// Limit takes the place of MaxLabels, unless it is 0. Lowering it removes no
 	// index.
@@ -42,7 +43,7 @@ type Indexes struct {
 	// adding is held while an index is built. Reads of existing indexes do not
 	// take it.
 	adding sync.Mutex
-	// complete has the names of the fully built indexes. It is replaced, never
+	// complete holds the names of the fully built indexes. It is replaced, never
 	// modified, and may be nil.
 	complete atomic.Pointer[map[string]bool]
 }
@@ -82,7 +83,7 @@ func termsOf(ownerUID string, selectors []labels.Selector) (terms []term) {
 					Index:  labelIndexPrefix + r.Key(),
 					Values: slices.Compact(values),
 				}
-				terms = append(terms, term{byLabel, r.Key()})
+				terms = append(terms, term{Term: byLabel, label: r.Key()})
 			}
 		}
 	}
@@ -120,22 +121,27 @@ func (s *Indexes) Narrow(
 	selectors ...labels.Selector,
 ) []informer.Term {
 	store := i.Store().ForNamespace(namespace)
-	further := termsOf(ownerUID, selectors)
 
-	// The first pass uses only existing indexes, which may make a new one unnecessary.
-	for _, mayAdd := range []bool{false, true} {
-		var unused []term
-		for _, t := range further {
-			switch {
-			case store.Count(terms) <= fewCandidates:
-				return terms
-			case s.ensureIndex(i, t, mayAdd):
-				terms = append(terms, t.Term)
-			default:
-				unused = append(unused, t)
-			}
+	// Use the existing indexes first, because they may make a new one unnecessary.
+	var unindexed []term
+	for _, t := range termsOf(ownerUID, selectors) {
+		switch {
+		case store.Count(terms) <= fewCandidates:
+			return terms
+		case s.names()[t.Index]:
+			terms = append(terms, t.Term)
+		default:
+			unindexed = append(unindexed, t)
 		}
-		further = unused
+	}
+
+	for _, t := range unindexed {
+		if store.Count(terms) <= fewCandidates {
+			break
+		}
+		if exists := s.ensureIndex(i, t); exists {
+			terms = append(terms, t.Term)
+		}
 	}
 	return terms
 }
@@ -143,11 +149,11 @@ func (s *Indexes) Narrow(
 // Len returns the number of indexes.
 func (s *Indexes) Len() int { return len(s.names()) }
 
-// ensureIndex returns true if the index of a term can be used. With mayAdd it
-// first builds a missing one, unless the limit is reached.
-func (s *Indexes) ensureIndex(i *informer.Informer, t term, mayAdd bool) bool {
-	if exists := s.names()[t.Index]; exists || !mayAdd {
-		return exists
+// ensureIndex builds the index of a term unless it exists. It returns false if
+// the limit is reached, or if the informer is busy storing a change.
+func (s *Indexes) ensureIndex(i *informer.Informer, t term) bool {
+	if s.names()[t.Index] {
+		return true
 	}
 
 	// Another read may build the index while this one waits for the lock.
@@ -158,12 +164,10 @@ func (s *Indexes) ensureIndex(i *informer.Informer, t term, mayAdd bool) bool {
 		return true
 	}
 
-	indexedLabels := len(names)
-	if names[ownerIndex] {
-		indexedLabels--
+	if t.Index != ownerIndex && s.isAtLabelLimit() {
+		return false
 	}
-	isFull := t.Index != ownerIndex && indexedLabels >= cmp.Or(int(s.Limit.Load()), MaxLabels)
-	if isFull || !i.TryAddIndex(t.Index, t.indexFunc()) {
+	if isAdded := i.TryAddIndex(t.Index, t.indexFunc()); !isAdded {
 		return false
 	}
 
@@ -172,4 +176,15 @@ func (s *Indexes) ensureIndex(i *informer.Informer, t term, mayAdd bool) bool {
 	maps.Copy(more, names)
 	s.complete.Store(&more)
 	return true
+}
+
+// isAtLabelLimit reports whether no further label may be indexed. The index of
+// owners does not count.
+func (s *Indexes) isAtLabelLimit() bool {
+	names := s.names()
+	indexedLabels := len(names)
+	if names[ownerIndex] {
+		indexedLabels--
+	}
+	return indexedLabels >= cmp.Or(int(s.Limit.Load()), MaxLabels)
 }
