@@ -112,11 +112,19 @@ type AddOptions struct {
 
 	// After is the delay; 0 or less means none.
 	After time.Duration
+
+	// Replace lets After postpone an item that is already waiting. Without it,
+	// the earlier time wins.
+	Replace bool
 }
 
 // AddWith is like Add, with a priority and a delay.
 func (q *Queue[T]) AddWith(item T, o AddOptions) {
-	q.core.AddWith(item, core.AddOptions{Class: core.Class(o.Class), After: o.After})
+	q.core.AddWith(item, core.AddOptions{
+		Class:   core.Class(o.Class),
+		After:   o.After,
+		Replace: o.Replace,
+	})
 }
 
 // Get blocks until it can hand out an item. shutdown is true once the queue is
@@ -156,5 +164,10 @@ func (q *Queue[T]) ShutDown() { q.core.ShutDown() }
 // being processed, or until ShutDown is called.
 func (q *Queue[T]) ShutDownWithDrain() { q.core.ShutDownWithDrain() }
 
-// ShuttingDown reports whether ShutDown or ShutDownWithDrain was called.
+// Drain is like ShutDownWithDrain, but also returns when ctx ends. It then returns
+// the items that are not done, and the cause of ctx. If ShutDown ends the wait,
+// the error is ErrShutDown.
+func (q *Queue[T]) Drain(ctx context.Context) (left []T, err error) { return q.core.Drain(ctx) }
+
+// ShuttingDown reports whether ShutDown, ShutDownWithDrain or Drain was called.
 func (q *Queue[T]) ShuttingDown() bool { return q.core.ShuttingDown() }

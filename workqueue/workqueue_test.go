@@ -47,7 +47,8 @@ func TestQueue_followsItsOptions(t *testing.T) {
 		"Fair": {
 			options{Fair: true},
 			func(q queue) {
-				q.AddWith("late", workqueue.AddOptions{After: time.Minute})
+				q.AddAfter("late", time.Second)
+				q.AddWith("late", workqueue.AddOptions{After: time.Minute, Replace: true})
 				q.AddWith("routine", workqueue.AddOptions{Class: workqueue.Routine})
 				q.AddWith("change", workqueue.AddOptions{Class: workqueue.Change})
 				q.AddWith("urgent", workqueue.AddOptions{Class: workqueue.Urgent})
