@@ -63,7 +63,7 @@ oracle-real: ## the same for 20 seeds on a real API server
 
 soak: ## informers under random faults; SOAK=10m
 	$(GO) test ./suites/soak -count=1 -v -timeout 0 -args -last $(SOAK)
-	$(GO) test ./controllerruntime/internal/scripted -count=1 -run Random -args -seeds 2000
+	$(GO) test ./controllerruntime/harkctrl/internal/scripted -count=1 -run Random -args -seeds 2000
 
 fuzz: ## each fuzz target; FUZZTIME=20s
 	@for package in $$($(GO) list $(PACKAGES)); do \

@@ -4,5 +4,5 @@
 //
 // cases_test.go lists the bugs. To read the report of one:
 //
-//	go test ./suites/planted -v -run TestCheck/rabbitmq-782/buggy
+//	go test ./harktest/internal/planted -v -run TestCheck/rabbitmq-782/buggy
 package planted
