@@ -9,11 +9,12 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // onListFaults runs a test with each way in which lists can fail.
-func onListFaults(t *testing.T, test func(*world, harktest.Fault)) {
+func onListFaults(t *testing.T, test func(*contract.World, harktest.Fault)) {
 	for name, fault := range map[string]harktest.Fault{
 		"one 503": {Code: 503, Times: 1},
 		"503":     {Code: 503},
@@ -24,78 +25,78 @@ func onListFaults(t *testing.T, test func(*world, harktest.Fault)) {
 	} {
 		fault.Verb = "list"
 		t.Run(name, func(t *testing.T) {
-			onBoth(t, wrapped, func(w *world) { test(w, fault) })
+			contract.OnBoth(t, contract.Wrapped, func(w *contract.World) { test(w, fault) })
 		})
 	}
 }
 
 func TestInformer_watchesWhileListsFail(t *testing.T) {
-	onListFaults(t, func(w *world, fault harktest.Fault) {
-		w.put("a=0")
-		w.start()
+	onListFaults(t, func(w *contract.World, fault harktest.Fault) {
+		w.Put("a=0")
+		w.Start()
 		time.Sleep(time.Minute)
 
-		up := w.server.GoDown()
+		up := w.Server.GoDown()
 		time.Sleep(100 * time.Millisecond)
-		w.server.Inject(fault)
+		w.Server.Inject(fault)
 		rig.Must(w, up())
 		time.Sleep(3 * time.Second)
 
 		for n := range 20 {
-			rig.Must(w, w.server.Update(w.Context(), object(fmt.Sprint("a=", n+1))))
+			rig.Must(w, w.Server.Update(w.Context(), contract.Object(fmt.Sprint("a=", n+1))))
 			rig.Settle(time.Millisecond)
-			expect(w, fmt.Sprintf("[a=%d]", n+1), w.cached())
+			contract.Expect(w, fmt.Sprintf("[a=%d]", n+1), w.Cached())
 			time.Sleep(10 * time.Second)
 		}
 	})
 }
 
 func TestInformer_noticesARestoreAlthoughListsFailAtFirst(t *testing.T) {
-	onListFaults(t, func(w *world, fault harktest.Fault) {
-		if !w.isHark {
+	onListFaults(t, func(w *contract.World, fault harktest.Fault) {
+		if !w.IsHark {
 			return // client-go does not look for restores.
 		}
-		w.build("default", nil)
-		w.start()
+		w.Build("default", nil)
+		w.Start()
 		for n := range 40 {
-			w.put(fmt.Sprint("lost=", n))
+			w.Put(fmt.Sprint("lost=", n))
 		}
 		time.Sleep(time.Minute)
 
-		up := w.server.GoDown()
-		rig.Must(w, w.server.Delete(w.Context(), object("lost")))
-		w.server.Restart(harktest.RestartOptions{Renumber: true})
+		up := w.Server.GoDown()
+		rig.Must(w, w.Server.Delete(w.Context(), contract.Object("lost")))
+		w.Server.Restart(harktest.RestartOptions{Renumber: true})
 		time.Sleep(5 * time.Second)
-		lift := w.server.Inject(fault)
+		lift := w.Server.Inject(fault)
 		rig.Must(w, up())
 
 		// Other writes raise the server's version above the informer's.
 		for n := range 60 {
-			w.put(fmt.Sprint("kube-system/busy=", n))
+			w.Put(fmt.Sprint("kube-system/busy=", n))
 			time.Sleep(time.Second)
 		}
 		lift()
 		rig.Settle(time.Minute)
-		expect(w, "[]", w.cached())
+		contract.Expect(w, "[]", w.Cached())
 	})
 }
 
 func TestInformer_followsBySlowListsIfItMayNotWatch(t *testing.T) {
 	for delay, want := range map[time.Duration]int{15 * time.Second: 10, 50 * time.Second: 5} {
-		onBoth(t, wrapped, func(w *world) {
-			w.put("a=0")
-			w.server.Inject(harktest.Fault{Verb: "watch", Code: 403})
-			w.server.Inject(harktest.Fault{Verb: "list", Delay: delay})
-			events := w.handle()
-			w.start()
+		contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+			w.Put("a=0")
+			w.Server.Inject(harktest.Fault{Verb: "watch", Code: 403})
+			w.Server.Inject(harktest.Fault{Verb: "list", Delay: delay})
+			events := w.Handle()
+			w.Start()
 
 			for n := range 60 {
-				rig.Must(w, w.server.Update(w.Context(), object(fmt.Sprint("a=", n+1))))
+				rig.Must(w, w.Server.Update(w.Context(), contract.Object(fmt.Sprint("a=", n+1))))
 				time.Sleep(5 * time.Second)
 			}
-			versions := len(events.take())
+			versions := len(events.Take())
 			w.Logf("lists of %s have shown %d versions", delay, versions)
-			expect(w, "true", versions >= want)
+			contract.Expect(w, "true", versions >= want)
 		})
 	}
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
@@ -30,55 +31,55 @@ func selecting(labels, fields string) func(*metav1.ListOptions) {
 }
 
 func TestUse_showsOwnWritesThroughListersBeforeTheWatch(t *testing.T) {
-	onBoth(t, wrapped, func(w *world) {
-		w.build("default", selecting("v!=out", "metadata.name!=out"), informers.WithTransform(appendT))
-		events := w.handle()
-		w.start()
-		w.put("changed=1", "gone=1", "leaves=1", "enters=out")
-		events.take()
-		w.server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
-		w.put("new=2", "changed=2", "enters=2", "leaves=out", "out=2", "kube-system/other=2")
-		w.delete("gone")
+	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+		w.Build("default", selecting("v!=out", "metadata.name!=out"), informers.WithTransform(contract.AppendT))
+		events := w.Handle()
+		w.Start()
+		w.Put("changed=1", "gone=1", "leaves=1", "enters=out")
+		events.Take()
+		w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
+		w.Put("new=2", "changed=2", "enters=2", "leaves=out", "out=2", "kube-system/other=2")
+		w.Delete("gone")
 		const after = "[changed=2t enters=2t new=2t]"
-		expect(w, w.differs("[changed=1t gone=1t leaves=1t]", after), showAll(w.lister.List(labels.Everything())))
-		expect(w, "[]", events.take())
+		contract.Expect(w, w.Differs("[changed=1t gone=1t leaves=1t]", after), contract.ShowAll(w.Lister.List(labels.Everything())))
+		contract.Expect(w, "[]", events.Take())
 		time.Sleep(time.Minute)
-		expect(w, "[add:new=2t changed=1t>changed=2t add:enters=2t delete:leaves=1t delete:gone=1t] "+after, events.take(), w.cached())
+		contract.Expect(w, "[add:new=2t changed=1t>changed=2t add:enters=2t delete:leaves=1t delete:gone=1t] "+after, events.Take(), w.Cached())
 	})
 }
 
 func TestUse_neverGoesBackToAnOlderState(t *testing.T) {
-	onBoth(t, wrapped, func(w *world) {
-		w.start()
-		w.server.Inject(harktest.Fault{Verb: "watch", EventDelay: 2 * time.Second})
+	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+		w.Start()
+		w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: 2 * time.Second})
 		var seen []any
 		for i := range 4 {
-			w.put(fmt.Sprint("a=", i))
+			w.Put(fmt.Sprint("a=", i))
 			rig.Settle(time.Second)
-			seen = append(seen, w.cached())
+			seen = append(seen, w.Cached())
 		}
-		expect(w, w.differs("[] [a=0] [a=1] [a=2]", "[a=0] [a=1] [a=2] [a=3]"), seen...)
+		contract.Expect(w, w.Differs("[] [a=0] [a=1] [a=2]", "[a=0] [a=1] [a=2] [a=3]"), seen...)
 	})
 }
 
 func TestUse_refusesMistakes(t *testing.T) {
-	for _, b := range []backend{wrapped[0], fakes[0]} {
-		runInBubble(t, b.name, func(t *testing.T) {
-			w := newWorld(t, b, false)
+	for _, b := range []contract.Backend{contract.Wrapped[0], contract.Fakes[0]} {
+		contract.RunInBubble(t, b.Title, func(t *testing.T) {
+			w := contract.NewWorld(t, b, false)
 			tweak := selecting("a=b", "")
-			w.build("default", tweak)
-			api := w.client.CoreV1()
+			w.Build("default", tweak)
+			api := w.Client.CoreV1()
 			for i, c := range []struct {
 				err  error
 				want string
 			}{
-				{clientgo.Use(w.factory, api.ConfigMaps("default"), tweak), "has an informer for *v1.ConfigMap already"},
-				{clientgo.Use(w.factory, api.Pods("other"), tweak), `"other", and the factory for "default"`},
-				{clientgo.Use(informers.NewSharedInformerFactory(w.client, 0), api.Pods("other"), nil), `"other", and the factory for ""`},
-				{clientgo.Use(w.factory, api.Pods("default"), nil), "pass the same function"},
-				{clientgo.Use(w.factory, api.Pods("default"), selecting("a=c", "")), "pass the same function"},
-				{clientgo.Use(w.factory, api.Pods("default"), selecting("a=b", "c=d")), "pass the same function"},
-				{clientgo.Use(w.factory, api.Pods("default"), selecting("a=b", "")), "<nil>"},
+				{clientgo.Use(w.Factory, api.ConfigMaps("default"), tweak), "has an informer for *v1.ConfigMap already"},
+				{clientgo.Use(w.Factory, api.Pods("other"), tweak), `"other", and the factory for "default"`},
+				{clientgo.Use(informers.NewSharedInformerFactory(w.Client, 0), api.Pods("other"), nil), `"other", and the factory for ""`},
+				{clientgo.Use(w.Factory, api.Pods("default"), nil), "pass the same function"},
+				{clientgo.Use(w.Factory, api.Pods("default"), selecting("a=c", "")), "pass the same function"},
+				{clientgo.Use(w.Factory, api.Pods("default"), selecting("a=b", "c=d")), "pass the same function"},
+				{clientgo.Use(w.Factory, api.Pods("default"), selecting("a=b", "")), "<nil>"},
 			} {
 				if !strings.Contains(fmt.Sprint(c.err), c.want) {
 					t.Errorf("case %d: %v; want %s", i, c.err, c.want)
@@ -89,21 +90,21 @@ func TestUse_refusesMistakes(t *testing.T) {
 }
 
 func TestUse_neverLeavesTheNamespaceOfTheFactory(t *testing.T) {
-	for _, b := range backends {
-		runInBubble(t, b.name, func(t *testing.T) {
-			w := newWorld(t, b, true)
-			api := w.client.CoreV1()
-			w.factory = informers.NewSharedInformerFactoryWithOptions(w.client, 0, informers.WithNamespace("default"))
-			rig.Must(t, clientgo.Use(w.factory, api.ConfigMaps(""), nil))
-			rig.Must(t, clientgo.Use(w.factory, api.Nodes(), nil))
-			w.put("kube-system/a=1")
+	for _, b := range contract.Backends {
+		contract.RunInBubble(t, b.Title, func(t *testing.T) {
+			w := contract.NewWorld(t, b, true)
+			api := w.Client.CoreV1()
+			w.Factory = informers.NewSharedInformerFactoryWithOptions(w.Client, 0, informers.WithNamespace("default"))
+			rig.Must(t, clientgo.Use(w.Factory, api.ConfigMaps(""), nil))
+			rig.Must(t, clientgo.Use(w.Factory, api.Nodes(), nil))
+			w.Put("kube-system/a=1")
 			_, err := api.Nodes().Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node"}}, metav1.CreateOptions{})
 			rig.Must(t, err)
-			w.start()
+			w.Start()
 			rig.Settle(10 * time.Second)
-			kinds := w.factory.Core().V1()
-			expect(t, "[] [node]", kinds.ConfigMaps().Informer().GetStore().ListKeys(), kinds.Nodes().Informer().GetStore().ListKeys())
-			expect(t, "false true", kinds.ConfigMaps().Informer().HasSynced(), logged.takeCount("a client for that namespace") > 0)
+			kinds := w.Factory.Core().V1()
+			contract.Expect(t, "[] [node]", kinds.ConfigMaps().Informer().GetStore().ListKeys(), kinds.Nodes().Informer().GetStore().ListKeys())
+			contract.Expect(t, "false true", kinds.ConfigMaps().Informer().HasSynced(), contract.Logged.TakeCount("a client for that namespace") > 0)
 		})
 	}
 }
@@ -122,42 +123,42 @@ func (f shardedFactory) InformerFor(example runtime.Object, newInformer internal
 
 func TestUse_refusesAShardSelector(t *testing.T) {
 	half := sharding.NewSelector(sharding.ShardRangeRequirement{Key: "object.metadata.uid", Start: "0x0000000000000000", End: "0x8000000000000000"})
-	for _, b := range backends {
-		runInBubble(t, b.name, func(t *testing.T) {
+	for _, b := range contract.Backends {
+		contract.RunInBubble(t, b.Title, func(t *testing.T) {
 			const text = "shard selectors are not supported"
-			w := newWorld(t, b, true)
-			api := w.client.CoreV1()
-			w.factory = informers.NewSharedInformerFactory(w.client, 0)
-			rig.Must(t, clientgo.Use(shardedFactory{w.factory, sharding.Everything()}, api.Pods(""), nil))
-			err := clientgo.Use(shardedFactory{w.factory, half}, api.ConfigMaps(""), nil)
+			w := contract.NewWorld(t, b, true)
+			api := w.Client.CoreV1()
+			w.Factory = informers.NewSharedInformerFactory(w.Client, 0)
+			rig.Must(t, clientgo.Use(shardedFactory{w.Factory, sharding.Everything()}, api.Pods(""), nil))
+			err := clientgo.Use(shardedFactory{w.Factory, half}, api.ConfigMaps(""), nil)
 			if !strings.Contains(fmt.Sprint(err), text) {
 				t.Errorf("got %v; want %s", err, text)
 			}
-			w.put("a=1")
-			w.start()
+			w.Put("a=1")
+			w.Start()
 			rig.Settle(10 * time.Second)
-			informer := w.factory.Core().V1().ConfigMaps().Informer()
-			expect(t, "[] false true", informer.GetStore().ListKeys(), informer.HasSynced(), logged.takeCount(text) > 0)
+			informer := w.Factory.Core().V1().ConfigMaps().Informer()
+			contract.Expect(t, "[] false true", informer.GetStore().ListKeys(), informer.HasSynced(), contract.Logged.TakeCount(text) > 0)
 		})
 	}
 }
 
 func TestUse_logsOnceIfItCannotShowOwnWrites(t *testing.T) {
 	const text = "only when the watch brings them"
-	onBoth(t, backends, func(w *world) {
-		w.start()
+	contract.OnBoth(t, contract.Backends, func(w *contract.World) {
+		w.Start()
 		time.Sleep(time.Hour)
 		want := "0"
-		if w.isUnwrapped {
+		if w.IsUnwrapped {
 			want = "1"
 		}
-		expect(w, want, logged.takeCount(text))
+		contract.Expect(w, want, contract.Logged.TakeCount(text))
 	})
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, wrapped[0], true)
+		w := contract.NewWorld(t, contract.Wrapped[0], true)
 		type wrapper struct{ typedcorev1.PodInterface }
-		rig.Must(t, clientgo.Use(w.factory, wrapper{w.client.CoreV1().Pods("")}, nil))
-		w.start()
-		expect(t, "1 true", logged.takeCount(text), w.factory.Core().V1().Pods().Informer().HasSynced())
+		rig.Must(t, clientgo.Use(w.Factory, wrapper{w.Client.CoreV1().Pods("")}, nil))
+		w.Start()
+		contract.Expect(t, "1 true", contract.Logged.TakeCount(text), w.Factory.Core().V1().Pods().Informer().HasSynced())
 	})
 }

@@ -26,134 +26,135 @@ import (
 
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 func TestInformer_runsOnce(t *testing.T) {
-	onEachClient(t, backends, func(w *world) {
-		w.put("a=1")
-		i := w.informer
+	contract.OnEachClient(t, contract.Backends, func(w *contract.World) {
+		w.Put("a=1")
+		i := w.Informer
 		i.GetController().RunWithContext(w.Context()) // does nothing
-		expect(w, "[] false false false", w.cached(), i.HasSynced(), cache.IsDone(i.HasSyncedChecker()), i.IsStopped(), i.LastSyncResourceVersion())
-		stop := w.start()
+		contract.Expect(w, "[] false false false", w.Cached(), i.HasSynced(), cache.IsDone(i.HasSyncedChecker()), i.IsStopped(), i.LastSyncResourceVersion())
+		stop := w.Start()
 		i.RunWithContext(w.Context()) // returns at once
-		expect(w, "[a=1] true true false", w.cached(), i.HasSynced(), cache.IsDone(i.HasSyncedChecker()), i.IsStopped())
-		expect(w, "informer has already started", i.SetTransform(nil))
-		expect(w, "informer has already started", i.SetWatchErrorHandler(nil))
+		contract.Expect(w, "[a=1] true true false", w.Cached(), i.HasSynced(), cache.IsDone(i.HasSyncedChecker()), i.IsStopped())
+		contract.Expect(w, "informer has already started", i.SetTransform(nil))
+		contract.Expect(w, "informer has already started", i.SetWatchErrorHandler(nil))
 		stop()
-		w.put("b=1")
+		w.Put("b=1")
 		i.RunWithContext(w.Context())
-		_, err := i.AddEventHandler(new(record))
-		expect(w, "[a=1] true true true", w.cached(), i.HasSynced(), i.IsStopped(), err != nil)
-		expect(w, "indexer was not added because it has stopped already", i.AddIndexers(byLetter))
+		_, err := i.AddEventHandler(new(contract.Record))
+		contract.Expect(w, "[a=1] true true true", w.Cached(), i.HasSynced(), i.IsStopped(), err != nil)
+		contract.Expect(w, "indexer was not added because it has stopped already", i.AddIndexers(byLetter))
 	})
 }
 
 func TestInformer_holdsAnExactCopy(t *testing.T) {
-	onBoth(t, backends, func(w *world) {
-		w.put("listed=1")
-		w.start()
-		w.put("watched=1")
+	contract.OnBoth(t, contract.Backends, func(w *contract.World) {
+		w.Put("listed=1")
+		w.Start()
+		w.Put("watched=1")
 		rig.Settle(5 * time.Minute) // nothing stays decoded
 		for _, name := range []string{"listed", "watched"} {
-			want, _ := w.client.CoreV1().ConfigMaps("default").Get(w.Context(), name, metav1.GetOptions{})
-			got, err := w.lister.ConfigMaps("default").Get(name)
-			expect(w, "<nil>", err, cmp.Diff(want, got))
+			want, _ := w.Client.CoreV1().ConfigMaps("default").Get(w.Context(), name, metav1.GetOptions{})
+			got, err := w.Lister.ConfigMaps("default").Get(name)
+			contract.Expect(w, "<nil>", err, cmp.Diff(want, got))
 		}
 	})
 }
 
 func TestInformer_reportsTheVersionOfADeletion(t *testing.T) {
-	onEachClient(t, servers, func(w *world) {
-		var versions record
-		w.add(cache.ResourceEventHandlerFuncs{DeleteFunc: func(obj any) { versions.add("%s", obj.(metav1.Object).GetResourceVersion()) }})
-		w.put("a=1")
-		w.start()
-		w.delete("a")
-		expect(w, fmt.Sprintf("[%d] %[1]d %[1]d", w.server.Version()), versions.take(), w.informer.LastSyncResourceVersion(), w.store.LastStoreSyncResourceVersion())
+	contract.OnEachClient(t, contract.Servers, func(w *contract.World) {
+		var versions contract.Record
+		w.Add(cache.ResourceEventHandlerFuncs{DeleteFunc: func(obj any) { versions.Add("%s", obj.(metav1.Object).GetResourceVersion()) }})
+		w.Put("a=1")
+		w.Start()
+		w.Delete("a")
+		contract.Expect(w, fmt.Sprintf("[%d] %[1]d %[1]d", w.Server.Version()), versions.Take(), w.Informer.LastSyncResourceVersion(), w.Store.LastStoreSyncResourceVersion())
 	})
 }
 
 func TestInformer_catchesUpAfterAnOutage(t *testing.T) {
-	onEachClient(t, servers, func(w *world) {
-		w.put("changed=1", "gone=1", "recreated=1", "same=1")
-		events := w.handle()
-		w.start()
-		events.take()
-		lift := w.server.Inject(harktest.Fault{Code: 503})
-		w.server.CloseWatches()
-		rig.Must(w, w.server.Drop(object("gone"), object("recreated")))
-		rig.Must(w, w.server.Update(w.Context(), object("changed=2")))
-		rig.Must(w, w.server.Put(object("new=2"), object("recreated=2")))
-		w.server.Compact()
+	contract.OnEachClient(t, contract.Servers, func(w *contract.World) {
+		w.Put("changed=1", "gone=1", "recreated=1", "same=1")
+		events := w.Handle()
+		w.Start()
+		events.Take()
+		lift := w.Server.Inject(harktest.Fault{Code: 503})
+		w.Server.CloseWatches()
+		rig.Must(w, w.Server.Drop(contract.Object("gone"), contract.Object("recreated")))
+		rig.Must(w, w.Server.Update(w.Context(), contract.Object("changed=2")))
+		rig.Must(w, w.Server.Put(contract.Object("new=2"), contract.Object("recreated=2")))
+		w.Server.Compact()
 		rig.Settle(5 * time.Minute)
-		expect(w, "true [changed=1 gone=1 recreated=1 same=1]", w.informer.HasSynced(), w.cached())
+		contract.Expect(w, "true [changed=1 gone=1 recreated=1 same=1]", w.Informer.HasSynced(), w.Cached())
 		lift()
 		rig.Settle(2 * time.Minute)
-		expect(w, "[changed=2 new=2 recreated=2 same=1]", w.cached())
-		expect(w, w.differs(
+		contract.Expect(w, "[changed=2 new=2 recreated=2 same=1]", w.Cached())
+		contract.Expect(w, w.Differs(
 			"[add:new=2 changed=1>changed=2 delete:tombstone(default/gone,gone=1) recreated=1>recreated=2 same=1>same=1]",
 			"[add:new=2 add:recreated=2 changed=1>changed=2 delete:tombstone(default/gone,gone=1) delete:tombstone(default/recreated,recreated=1)]",
-		), sorted(events.take()))
+		), contract.Sorted(events.Take()))
 	})
 }
 
 func TestInformer_callsTheLastHandlerOfWatchErrorsAndRetries(t *testing.T) {
 	for _, verb := range []string{"", "watch"} {
-		onEachClient(t, servers, func(w *world) {
-			var calls record
-			rig.Must(w, w.informer.SetWatchErrorHandler(func(*cache.Reflector, error) { calls.add("replaced") }))
-			rig.Must(w, w.informer.SetWatchErrorHandlerWithContext(func(_ context.Context, r *cache.Reflector, err error) {
-				calls.add("%s %s", r.TypeDescription(), apierrors.ReasonForError(err))
+		contract.OnEachClient(t, contract.Servers, func(w *contract.World) {
+			var calls contract.Record
+			rig.Must(w, w.Informer.SetWatchErrorHandler(func(*cache.Reflector, error) { calls.Add("replaced") }))
+			rig.Must(w, w.Informer.SetWatchErrorHandlerWithContext(func(_ context.Context, r *cache.Reflector, err error) {
+				calls.Add("%s %s", r.TypeDescription(), apierrors.ReasonForError(err))
 			}))
-			lift := w.server.Inject(harktest.Fault{Verb: verb, Code: 403})
-			stop := w.start()
-			description := fmt.Sprintf("%T", w.convert(object("a")))
-			if w.clientType == dynamicClient {
-				description = w.differs(configMaps.String(), description)
+			lift := w.Server.Inject(harktest.Fault{Verb: verb, Code: 403})
+			stop := w.Start()
+			description := fmt.Sprintf("%T", w.Convert(contract.Object("a")))
+			if w.ClientType == contract.DynamicClient {
+				description = w.Differs(contract.ConfigMaps.String(), description)
 			}
-			expect(w, fmt.Sprintf("[%s Forbidden] %t", description, verb == "watch"), calls.take(), w.informer.HasSynced())
+			contract.Expect(w, fmt.Sprintf("[%s Forbidden] %t", description, verb == "watch"), calls.Take(), w.Informer.HasSynced())
 			lift()
 			rig.Settle(time.Minute)
-			w.server.CloseWatches()
+			w.Server.CloseWatches()
 			rig.Settle(time.Minute)
 			stop()
-			expect(w, "[] true", calls.take(), w.informer.HasSynced())
+			contract.Expect(w, "[] true", calls.Take(), w.Informer.HasSynced())
 		})
 	}
 }
 
 func TestInformer_asksAFakeOnlyForOneListAndOneWatch(t *testing.T) {
-	onEachClient(t, fakes[:1], func(w *world) {
-		logged.take() // ListWatch cannot tell a fake from a wrapper, so it logs a line.
-		w.start()
+	contract.OnEachClient(t, contract.Fakes[:1], func(w *contract.World) {
+		contract.Logged.Take() // ListWatch cannot tell a fake from a wrapper, so it logs a line.
+		w.Start()
 		rig.Settle(24 * time.Hour)
-		expect(w, "2 []", len(w.fake.Actions()), logged.take())
+		contract.Expect(w, "2 []", len(w.Fake.Actions()), contract.Logged.Take())
 	})
 }
 
 func TestInformer_believesAFakeWatcher(t *testing.T) {
-	onEachClient(t, fakes[:1], func(w *world) {
+	contract.OnEachClient(t, contract.Fakes[:1], func(w *contract.World) {
 		watcher := watch.NewFake()
-		w.fake.PrependWatchReactor("*", clienttesting.DefaultWatchReactor(watcher, nil))
-		events := w.handle()
-		stop := w.start()
-		watcher.Modify(w.convert(object("a=1")))
-		watcher.Add(w.convert(object("a=2")))
-		watcher.Modify(w.convert(object("a=2")))
+		w.Fake.PrependWatchReactor("*", clienttesting.DefaultWatchReactor(watcher, nil))
+		events := w.Handle()
+		stop := w.Start()
+		watcher.Modify(w.Convert(contract.Object("a=1")))
+		watcher.Add(w.Convert(contract.Object("a=2")))
+		watcher.Modify(w.Convert(contract.Object("a=2")))
 		watcher.Add(&corev1.Secret{})
-		watcher.Delete(w.convert(object("a=3")))
-		expect(w, "[add:a=1 a=1>a=2 a=2>a=2 delete:a=3]", events.take())
-		watcher.Delete(w.convert(object("unknown=1")))
-		expect(w, "[delete:unknown=1]", events.take())
+		watcher.Delete(w.Convert(contract.Object("a=3")))
+		contract.Expect(w, "[add:a=1 a=1>a=2 a=2>a=2 delete:a=3]", events.Take())
+		watcher.Delete(w.Convert(contract.Object("unknown=1")))
+		contract.Expect(w, "[delete:unknown=1]", events.Take())
 		stop()
-		expect(w, "true", watcher.IsStopped())
+		contract.Expect(w, "true", watcher.IsStopped())
 	})
 }
 
 func TestNewSharedIndexInformer_storesWhatTheListerWatcherReturns(t *testing.T) {
-	onBoth(t, backends, func(w *world) {
-		api := w.client.CoreV1().ConfigMaps("")
+	contract.OnBoth(t, contract.Backends, func(w *contract.World) {
+		api := w.Client.CoreV1().ConfigMaps("")
 		lw := cache.ToListWatcherWithWatchListSemantics(&cache.ListWatch{
 			ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return api.List(ctx, o) },
 			WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
@@ -162,97 +163,97 @@ func TestNewSharedIndexInformer_storesWhatTheListerWatcherReturns(t *testing.T) 
 					return nil, err
 				}
 				return watch.Filter(all, func(e watch.Event) (watch.Event, bool) {
-					return e, e.Type != watch.Error && show(e.Object) != "hidden=1"
+					return e, e.Type != watch.Error && contract.Show(e.Object) != "hidden=1"
 				}), nil
 			},
-		}, w.client)
+		}, w.Client)
 		newInformer := cache.NewSharedIndexInformer
-		if w.isHark {
+		if w.IsHark {
 			newInformer = clientgo.NewSharedIndexInformer
 		}
 		informer := newInformer(lw, &corev1.ConfigMap{}, 0, byLetter)
-		w.put("a=1")
+		w.Put("a=1")
 		go informer.Run(w.Context().Done())
 		synctest.Wait()
-		w.put("hidden=1", "b=1")
+		w.Put("hidden=1", "b=1")
 		synctest.Wait()
-		expect(w, "[a=1 b=1]", showAll(informer.GetIndexer().ByIndex("letter", "1")))
+		contract.Expect(w, "[a=1 b=1]", contract.ShowAll(informer.GetIndexer().ByIndex("letter", "1")))
 	})
 }
 
 func TestHandler_getsEachChangeInOrderAtItsOwnPace(t *testing.T) {
-	onEachClient(t, backends, func(w *world) {
-		w.put("a=1")
-		slow := &record{pause: time.Second}
-		w.add(slow)
-		quick := w.handle()
-		w.start()
-		w.put("a=2", "a=3")
-		w.delete("a")
-		w.put("a=4")
-		expect(w, "[initial:a=1 a=1>a=2 a=2>a=3 delete:a=3 add:a=4] [a=4]", quick.take(), w.cached())
+	contract.OnEachClient(t, contract.Backends, func(w *contract.World) {
+		w.Put("a=1")
+		slow := &contract.Record{Pause: time.Second}
+		w.Add(slow)
+		quick := w.Handle()
+		w.Start()
+		w.Put("a=2", "a=3")
+		w.Delete("a")
+		w.Put("a=4")
+		contract.Expect(w, "[initial:a=1 a=1>a=2 a=2>a=3 delete:a=3 add:a=4] [a=4]", quick.Take(), w.Cached())
 		time.Sleep(2 * time.Second)
-		expect(w, "[initial:a=1 a=1>a=2]", slow.take())
+		contract.Expect(w, "[initial:a=1 a=1>a=2]", slow.Take())
 		time.Sleep(3 * time.Second)
-		expect(w, "[a=2>a=3 delete:a=3 add:a=4]", slow.take())
+		contract.Expect(w, "[a=2>a=3 delete:a=3 add:a=4]", slow.Take())
 	})
 }
 
 func TestHandler_runsAfterTheIndexesHaveChanged(t *testing.T) {
-	onEachClient(t, backends, func(w *world) {
-		var seen record
-		read := func(any) { seen.add("%v", showAll(w.genericLister().List(labels.Everything()))) }
-		w.add(cache.ResourceEventHandlerFuncs{AddFunc: read, DeleteFunc: read})
-		w.start()
-		w.put("a=1")
-		expect(w, "[[a=1]]", seen.take())
-		w.delete("a")
-		expect(w, "[[]]", seen.take())
+	contract.OnEachClient(t, contract.Backends, func(w *contract.World) {
+		var seen contract.Record
+		read := func(any) { seen.Add("%v", contract.ShowAll(w.GenericLister().List(labels.Everything()))) }
+		w.Add(cache.ResourceEventHandlerFuncs{AddFunc: read, DeleteFunc: read})
+		w.Start()
+		w.Put("a=1")
+		contract.Expect(w, "[[a=1]]", seen.Take())
+		w.Delete("a")
+		contract.Expect(w, "[[]]", seen.Take())
 	})
 }
 
 func TestHandler_isSyncedAfterItsInitialList(t *testing.T) {
-	onEachClient(t, backends, func(w *world) {
-		w.put("a=1", "b=1")
-		early := w.add(&record{pause: time.Second})
-		expect(w, "false", early.HasSynced())
-		w.start()
-		events := &record{pause: time.Second}
-		late := w.add(events)
-		w.put("c=1")
+	contract.OnEachClient(t, contract.Backends, func(w *contract.World) {
+		w.Put("a=1", "b=1")
+		early := w.Add(&contract.Record{Pause: time.Second})
+		contract.Expect(w, "false", early.HasSynced())
+		w.Start()
+		events := &contract.Record{Pause: time.Second}
+		late := w.Add(events)
+		w.Put("c=1")
 		rig.Settle(time.Second)
-		expect(w, "true false false false", w.informer.HasSynced(), early.HasSynced(), late.HasSynced(), cache.IsDone(late.HasSyncedChecker()))
+		contract.Expect(w, "true false false false", w.Informer.HasSynced(), early.HasSynced(), late.HasSynced(), cache.IsDone(late.HasSyncedChecker()))
 		rig.Settle(time.Second)
-		expect(w, "true true true", early.HasSynced(), late.HasSynced(), cache.IsDone(late.HasSyncedChecker()))
+		contract.Expect(w, "true true true", early.HasSynced(), late.HasSynced(), cache.IsDone(late.HasSyncedChecker()))
 		time.Sleep(time.Second)
-		expect(w, "[add:c=1 initial:a=1 initial:b=1]", sorted(events.take()))
+		contract.Expect(w, "[add:c=1 initial:a=1 initial:b=1]", contract.Sorted(events.Take()))
 	})
 }
 
 func TestHandler_canRemoveItselfAndAddAnother(t *testing.T) {
-	onEachClient(t, backends, func(w *world) {
-		var events record
+	contract.OnEachClient(t, contract.Backends, func(w *contract.World) {
+		var events contract.Record
 		var own cache.ResourceEventHandlerRegistration
-		own = w.add(cache.ResourceEventHandlerFuncs{AddFunc: func(any) {
-			expect(w, "<nil> <nil>", w.informer.RemoveEventHandler(own), w.informer.RemoveEventHandler(own))
-			w.add(&events)
+		own = w.Add(cache.ResourceEventHandlerFuncs{AddFunc: func(any) {
+			contract.Expect(w, "<nil> <nil>", w.Informer.RemoveEventHandler(own), w.Informer.RemoveEventHandler(own))
+			w.Add(&events)
 		}})
-		w.start()
-		w.put("a=1")
-		expect(w, "[initial:a=1]", events.take())
-		w.put("b=1")
-		expect(w, "[add:b=1] true", events.take(), w.informer.RemoveEventHandler(nil) != nil)
+		w.Start()
+		w.Put("a=1")
+		contract.Expect(w, "[initial:a=1]", events.Take())
+		w.Put("b=1")
+		contract.Expect(w, "[add:b=1] true", events.Take(), w.Informer.RemoveEventHandler(nil) != nil)
 	})
 }
 
 func TestHandler_endsBeforeRunReturns(t *testing.T) {
-	onEachClient(t, backends, func(w *world) {
-		w.put("a=1")
-		events := &record{pause: time.Minute}
-		w.add(events)
-		stop := w.start()
+	contract.OnEachClient(t, contract.Backends, func(w *contract.World) {
+		w.Put("a=1")
+		events := &contract.Record{Pause: time.Minute}
+		w.Add(events)
+		stop := w.Start()
 		stop()
-		expect(w, "[initial:a=1]", events.take())
+		contract.Expect(w, "[initial:a=1]", events.Take())
 	})
 }
 
@@ -268,16 +269,16 @@ func TestHandler_getsResyncsAtItsPeriod(t *testing.T) {
 		{3 * time.Second, new(time.Millisecond), "13"},
 		{0, new(time.Second), "0"},
 	} {
-		onEachClient(t, wrapped, func(w *world) {
-			w.build("", nil, informers.WithCustomResyncConfig(map[metav1.Object]time.Duration{&corev1.ConfigMap{}: c.informer}))
-			var events record
-			_, err := w.informer.AddEventHandlerWithOptions(&events, cache.HandlerOptions{ResyncPeriod: c.handler})
+		contract.OnEachClient(t, contract.Wrapped, func(w *contract.World) {
+			w.Build("", nil, informers.WithCustomResyncConfig(map[metav1.Object]time.Duration{&corev1.ConfigMap{}: c.informer}))
+			var events contract.Record
+			_, err := w.Informer.AddEventHandlerWithOptions(&events, cache.HandlerOptions{ResyncPeriod: c.handler})
 			rig.Must(w, err)
-			w.put("a=1")
-			w.start()
-			w.server.ForgetRequests()
+			w.Put("a=1")
+			w.Start()
+			w.Server.ForgetRequests()
 			time.Sleep(13 * time.Second)
-			expect(w, c.want+" []", events.takeCount("a=1>a=1"), w.server.Requests())
+			contract.Expect(w, c.want+" []", events.TakeCount("a=1>a=1"), w.Server.Requests())
 		})
 	}
 }
@@ -287,232 +288,225 @@ var byLetter = cache.Indexers{"letter": func(obj any) ([]string, error) {
 }}
 
 func TestIndexer_findsObjects(t *testing.T) {
-	onEachClient(t, backends, func(w *world) {
-		w.put("a=xyx", "b=q", "gone=r", "none=")
-		w.start()
-		s := w.store
-		rig.Must(w, w.informer.AddIndexers(byLetter))
-		w.put("b=y", "kube-system/c=z")
-		w.delete("gone")
+	contract.OnEachClient(t, contract.Backends, func(w *contract.World) {
+		w.Put("a=xyx", "b=q", "gone=r", "none=")
+		w.Start()
+		s := w.Store
+		rig.Must(w, w.Informer.AddIndexers(byLetter))
+		w.Put("b=y", "kube-system/c=z")
+		w.Delete("gone")
 		synctest.Wait()
-		expect(w, "[default/a default/b default/none kube-system/c]", sorted(s.ListKeys()))
-		expect(w, "[a=xyx] []", showAll(s.ByIndex("letter", "x")), showAll(s.ByIndex("letter", "q")))
-		expect(w, "[a=xyx b=y] []", showAll(s.Index("letter", object("o=xy"))), showAll(s.Index("letter", object("o="))))
-		expect(w, "[default/a default/b] <nil>", fmt.Sprint(s.IndexKeys("letter", "y")))
-		expect(w, "[x y z] []", sorted(s.ListIndexFuncValues("letter")), s.ListIndexFuncValues("other"))
-		expect(w, "indexer conflict: map[letter:{}] 2", s.AddIndexers(byLetter), len(s.GetIndexers()))
-		expect(w, "Index with name other does not exist", showAll(s.ByIndex("other", "x")))
-		expect(w, "Index with name other does not exist", showAll(s.Index("other", object("o"))))
-		for _, key := range []any{object("b"), cache.ExplicitKey("default/b"), cache.DeletedFinalStateUnknown{Key: "default/b"}} {
-			found, exists, err := w.informer.GetStore().Get(key)
-			expect(w, "b=y true <nil>", show(found), exists, err)
+		contract.Expect(w, "[default/a default/b default/none kube-system/c]", contract.Sorted(s.ListKeys()))
+		contract.Expect(w, "[a=xyx] []", contract.ShowAll(s.ByIndex("letter", "x")), contract.ShowAll(s.ByIndex("letter", "q")))
+		contract.Expect(w, "[a=xyx b=y] []", contract.ShowAll(s.Index("letter", contract.Object("o=xy"))), contract.ShowAll(s.Index("letter", contract.Object("o="))))
+		contract.Expect(w, "[default/a default/b] <nil>", fmt.Sprint(s.IndexKeys("letter", "y")))
+		contract.Expect(w, "[x y z] []", contract.Sorted(s.ListIndexFuncValues("letter")), s.ListIndexFuncValues("other"))
+		contract.Expect(w, "indexer conflict: map[letter:{}] 2", s.AddIndexers(byLetter), len(s.GetIndexers()))
+		contract.Expect(w, "Index with name other does not exist", contract.ShowAll(s.ByIndex("other", "x")))
+		contract.Expect(w, "Index with name other does not exist", contract.ShowAll(s.Index("other", contract.Object("o"))))
+		for _, key := range []any{contract.Object("b"), cache.ExplicitKey("default/b"), cache.DeletedFinalStateUnknown{Key: "default/b"}} {
+			found, exists, err := w.Informer.GetStore().Get(key)
+			contract.Expect(w, "b=y true <nil>", contract.Show(found), exists, err)
 		}
 		for _, key := range []string{"", "b", "/b", "default/", "default/b/"} {
-			expect(w, "<nil> false <nil>", fmt.Sprint(s.GetByKey(key)))
+			contract.Expect(w, "<nil> false <nil>", fmt.Sprint(s.GetByKey(key)))
 		}
 		_, _, err := s.Get(7)
-		expect(w, "true", errors.As(err, new(cache.KeyError)))
+		contract.Expect(w, "true", errors.As(err, new(cache.KeyError)))
 	})
 }
 
 func TestIndexer_canBeFilledByATest(t *testing.T) {
 	for _, isRunning := range []bool{false, true} {
-		onEachClient(t, fakes[:1], func(w *world) {
-			s := w.store
-			events := w.handle()
+		contract.OnEachClient(t, contract.Fakes[:1], func(w *contract.World) {
+			s := w.Store
+			events := w.Handle()
 			if isRunning {
-				w.start()
+				w.Start()
 			}
-			a := object("a=x")
-			rig.Must(w, errors.Join(s.AddIndexers(byLetter), s.Add(a), s.Update(object("b=y")), s.Add(object("b=x")), s.Resync()))
-			found, _ := w.genericLister().Get("a")
-			expect(w, "true [a=x b=x]", found == a, showAll(s.ByIndex("letter", "x")))
-			rig.Must(w, errors.Join(s.Update(object("a=y")), s.Delete(object("b")), s.Delete(object("unknown"))))
-			expect(w, "[a=y] [a=y]", w.cached(), showAll(s.ByIndex("letter", "y")))
-			rig.Must(w, s.Replace([]any{object("/c=z")}, "7"))
-			expect(w, "[c] [z] 7", s.ListKeys(), s.ListIndexFuncValues("letter"), s.LastStoreSyncResourceVersion())
+			a := contract.Object("a=x")
+			rig.Must(w, errors.Join(s.AddIndexers(byLetter), s.Add(a), s.Update(contract.Object("b=y")), s.Add(contract.Object("b=x")), s.Resync()))
+			found, _ := w.GenericLister().Get("a")
+			contract.Expect(w, "true [a=x b=x]", found == a, contract.ShowAll(s.ByIndex("letter", "x")))
+			rig.Must(w, errors.Join(s.Update(contract.Object("a=y")), s.Delete(contract.Object("b")), s.Delete(contract.Object("unknown"))))
+			contract.Expect(w, "[a=y] [a=y]", w.Cached(), contract.ShowAll(s.ByIndex("letter", "y")))
+			rig.Must(w, s.Replace([]any{contract.Object("/c=z")}, "7"))
+			contract.Expect(w, "[c] [z] 7", s.ListKeys(), s.ListIndexFuncValues("letter"), s.LastStoreSyncResourceVersion())
 			s.Bookmark("8")
-			expect(w, "8 [] true", s.LastStoreSyncResourceVersion(), events.take(), errors.As(s.Add(7), new(cache.KeyError)))
+			contract.Expect(w, "8 [] true", s.LastStoreSyncResourceVersion(), events.Take(), errors.As(s.Add(7), new(cache.KeyError)))
 		})
 	}
 }
 
 // The tests of sample-controller put their objects into both the fake and the indexer, and then start the factory.
 func TestIndexer_isReplacedByTheFirstList(t *testing.T) {
-	onEachClient(t, fakes, func(w *world) {
-		w.put("a=2")
-		rig.Must(w, errors.Join(w.store.Add(object("a=1")), w.store.Add(object("b=1"))))
-		events := new(record)
-		registration := w.add(events)
-		w.start()
-		expect(w, "[a=2] true", w.cached(), registration.HasSynced())
-		expect(w, "[a=1>a=2 delete:tombstone(default/b,b=1)]", sorted(events.take()))
+	contract.OnEachClient(t, contract.Fakes, func(w *contract.World) {
+		w.Put("a=2")
+		rig.Must(w, errors.Join(w.Store.Add(contract.Object("a=1")), w.Store.Add(contract.Object("b=1"))))
+		events := new(contract.Record)
+		registration := w.Add(events)
+		w.Start()
+		contract.Expect(w, "[a=2] true", w.Cached(), registration.HasSynced())
+		contract.Expect(w, "[a=1>a=2 delete:tombstone(default/b,b=1)]", contract.Sorted(events.Take()))
 	})
 }
 
-// appendT is a transform in place that is not idempotent.
-func appendT(obj any) (any, error) {
-	o := obj.(metav1.Object)
-	o.SetLabels(map[string]string{"v": o.GetLabels()["v"] + "t"})
-	return obj, nil
-}
-
 func TestTransform_seesEachObjectFirstAndOnce(t *testing.T) {
-	onEachClient(t, backends, func(w *world) {
-		w.build("", nil, informers.WithTransform(appendT))
-		rig.Must(w, w.informer.AddIndexers(byLetter))
-		events := w.handle()
-		w.start()
-		w.put("a=1", "a=2")
-		rig.Settle(resync)
-		expect(w, "[add:a=1t a=1t>a=2t a=2t>a=2t] [a=2t]", events.take(), showAll(w.store.ByIndex("letter", "t")))
+	contract.OnEachClient(t, contract.Backends, func(w *contract.World) {
+		w.Build("", nil, informers.WithTransform(contract.AppendT))
+		rig.Must(w, w.Informer.AddIndexers(byLetter))
+		events := w.Handle()
+		w.Start()
+		w.Put("a=1", "a=2")
+		rig.Settle(contract.ResyncPeriod)
+		contract.Expect(w, "[add:a=1t a=1t>a=2t a=2t>a=2t] [a=2t]", events.Take(), contract.ShowAll(w.Store.ByIndex("letter", "t")))
 	})
 }
 
 func TestTransform_mayReturnAnotherTypeWithoutAVersion(t *testing.T) {
-	onEachClient(t, backends, func(w *world) {
-		rig.Must(w, w.informer.SetTransform(func(obj any) (any, error) {
+	contract.OnEachClient(t, contract.Backends, func(w *contract.World) {
+		rig.Must(w, w.Informer.SetTransform(func(obj any) (any, error) {
 			o := obj.(metav1.Object)
 			return &metav1.ObjectMeta{Namespace: o.GetNamespace(), Name: o.GetName(), Labels: map[string]string{"v": "t"}}, nil
 		}))
-		events := w.handle()
-		w.put("a=1")
-		w.start()
-		expect(w, "*v1.ObjectMeta", fmt.Sprintf("%T", w.store.List()...))
-		w.put("a=2")
-		w.delete("a")
-		expect(w, "[initial:a=t a=t>a=t delete:a=t] []", events.take(), w.cached())
+		events := w.Handle()
+		w.Put("a=1")
+		w.Start()
+		contract.Expect(w, "*v1.ObjectMeta", fmt.Sprintf("%T", w.Store.List()...))
+		w.Put("a=2")
+		w.Delete("a")
+		contract.Expect(w, "[initial:a=t a=t>a=t delete:a=t] []", events.Take(), w.Cached())
 	})
 }
 
 func TestTransform_failsAListButOnlyOneEventOfAWatch(t *testing.T) {
-	onEachClient(t, backends, func(w *world) {
-		rig.Must(w, w.informer.SetTransform(func(obj any) (any, error) {
-			if show(obj) == "a=bad" {
+	contract.OnEachClient(t, contract.Backends, func(w *contract.World) {
+		rig.Must(w, w.Informer.SetTransform(func(obj any) (any, error) {
+			if contract.Show(obj) == "a=bad" {
 				return nil, errors.New("a bad value")
 			}
 			return obj, nil
 		}))
-		w.put("a=bad")
-		w.start()
+		w.Put("a=bad")
+		w.Start()
 		rig.Settle(10 * time.Second)
-		isStreamed := w.server != nil && !w.isOld
-		expect(w, fmt.Sprint(isStreamed, true), w.informer.HasSynced(), logged.takeCount("a bad value") > 0)
-		w.put("a=1")
+		isStreamed := w.Server != nil && !w.IsOld
+		contract.Expect(w, fmt.Sprint(isStreamed, true), w.Informer.HasSynced(), contract.Logged.TakeCount("a bad value") > 0)
+		w.Put("a=1")
 		rig.Settle(time.Minute)
-		logged.take()
-		w.put("a=bad", "b=1")
-		expect(w, "true [a=1 b=1]", logged.takeCount("a bad value") > 0, w.cached())
+		contract.Logged.Take()
+		w.Put("a=bad", "b=1")
+		contract.Expect(w, "true [a=1 b=1]", contract.Logged.TakeCount("a bad value") > 0, w.Cached())
 	})
 }
 
 // missEvents makes changes that the informer learns only from a relist.
-func (w *world) missEvents(change func()) {
-	lift := w.server.Inject(harktest.Fault{Verb: "watch", Code: 429})
-	w.server.CloseWatches()
+func missEvents(w *contract.World, change func()) {
+	lift := w.Server.Inject(harktest.Fault{Verb: "watch", Code: 429})
+	w.Server.CloseWatches()
 	synctest.Wait()
 	change()
-	w.server.Compact()
+	w.Server.Compact()
 	lift()
 	time.Sleep(3 * time.Minute)
 }
 
 func TestRelist_deliversDeletionsFirst(t *testing.T) {
-	onEachClient(t, servers, func(w *world) {
-		w.put("old=1")
-		events := w.handle()
-		w.start()
-		events.take()
-		w.missEvents(func() {
-			rig.Must(w, w.server.Delete(w.Context(), object("old")))
-			w.put("new=1")
+	contract.OnEachClient(t, contract.Servers, func(w *contract.World) {
+		w.Put("old=1")
+		events := w.Handle()
+		w.Start()
+		events.Take()
+		missEvents(w, func() {
+			rig.Must(w, w.Server.Delete(w.Context(), contract.Object("old")))
+			w.Put("new=1")
 		})
-		expect(w, "[delete:tombstone(default/old,old=1) add:new=1]", events.take())
+		contract.Expect(w, "[delete:tombstone(default/old,old=1) add:new=1]", events.Take())
 	})
 }
 
 func TestRelist_deliversADeadObjectBeforeItsSuccessor(t *testing.T) {
-	onEachClient(t, wrapped, func(w *world) {
-		events := w.handle()
-		w.start()
-		w.missEvents(func() {
-			w.put("z=1")
-			w.delete("z")
-			w.put("a=1")
+	contract.OnEachClient(t, contract.Wrapped, func(w *contract.World) {
+		events := w.Handle()
+		w.Start()
+		missEvents(w, func() {
+			w.Put("z=1")
+			w.Delete("z")
+			w.Put("a=1")
 		})
-		expect(w, w.differs("[add:a=1]", "[add:z=1 delete:tombstone(default/z,z=1) add:a=1]"), events.take())
+		contract.Expect(w, w.Differs("[add:a=1]", "[add:z=1 delete:tombstone(default/z,z=1) add:a=1]"), events.Take())
 	})
 }
 
 func TestRelist_hidesAWrittenObjectFromTheHandlerOfItsDeletion(t *testing.T) {
-	onEachClient(t, wrapped, func(w *world) {
-		w.put("a=1", "unwritten=1")
-		var found record
-		w.add(cache.ResourceEventHandlerFuncs{DeleteFunc: func(any) { found.add("%v", w.cached()) }})
-		w.start()
-		w.missEvents(func() {
-			w.put("a=2")
-			rig.Must(w, w.server.Delete(w.Context(), object("a")))
-			rig.Must(w, w.server.Delete(w.Context(), object("unwritten")))
-			rig.Must(w, w.server.Create(w.Context(), object("b=1")))
+	contract.OnEachClient(t, contract.Wrapped, func(w *contract.World) {
+		w.Put("a=1", "unwritten=1")
+		var found contract.Record
+		w.Add(cache.ResourceEventHandlerFuncs{DeleteFunc: func(any) { found.Add("%v", w.Cached()) }})
+		w.Start()
+		missEvents(w, func() {
+			w.Put("a=2")
+			rig.Must(w, w.Server.Delete(w.Context(), contract.Object("a")))
+			rig.Must(w, w.Server.Delete(w.Context(), contract.Object("unwritten")))
+			rig.Must(w, w.Server.Create(w.Context(), contract.Object("b=1")))
 		})
-		expect(w, "[[b=1] [b=1]]", found.take())
+		contract.Expect(w, "[[b=1] [b=1]]", found.Take())
 	})
 }
 
 func TestIndexer_takesWritesThatFollowAWriteToTheServer(t *testing.T) {
-	onEachClient(t, wrapped, func(w *world) {
-		w.put("a=1", "b=1", "c=1")
-		w.start()
-		deleted, err := w.genericLister().Get("c")
+	contract.OnEachClient(t, contract.Wrapped, func(w *contract.World) {
+		w.Put("a=1", "b=1", "c=1")
+		w.Start()
+		deleted, err := w.GenericLister().Get("c")
 		rig.Must(w, err)
-		w.server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
+		w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
 
-		w.put("a=2", "b=2")
-		w.delete("c")
-		rig.Must(w, errors.Join(w.store.Delete(object("a")), w.store.Update(object("b=mine")), w.store.Add(deleted)))
-		expect(w, "[b=mine c=1]", w.cached())
+		w.Put("a=2", "b=2")
+		w.Delete("c")
+		rig.Must(w, errors.Join(w.Store.Delete(contract.Object("a")), w.Store.Update(contract.Object("b=mine")), w.Store.Add(deleted)))
+		contract.Expect(w, "[b=mine c=1]", w.Cached())
 
-		w.put("d=2")
-		rig.Must(w, w.store.Replace([]any{object("b=only")}, ""))
-		expect(w, "[b=only]", w.cached())
+		w.Put("d=2")
+		rig.Must(w, w.Store.Replace([]any{contract.Object("b=only")}, ""))
+		contract.Expect(w, "[b=only]", w.Cached())
 
 		rig.Settle(2 * time.Minute)
-		expect(w, "[a=2 b=2 d=2]", w.cached())
+		contract.Expect(w, "[a=2 b=2 d=2]", w.Cached())
 	})
 }
 
 func TestIndex_doesNotWaitForATransform(t *testing.T) {
-	onEachClient(t, wrapped, func(w *world) {
+	contract.OnEachClient(t, contract.Wrapped, func(w *contract.World) {
 		returned := make(chan struct{})
 		defer close(returned)
-		rig.Must(w, w.informer.AddIndexers(cache.Indexers{"none": func(any) ([]string, error) { return nil, nil }}))
-		rig.Must(w, w.informer.SetTransform(func(obj any) (any, error) {
+		rig.Must(w, w.Informer.AddIndexers(cache.Indexers{"none": func(any) ([]string, error) { return nil, nil }}))
+		rig.Must(w, w.Informer.SetTransform(func(obj any) (any, error) {
 			<-returned
 			return obj, nil
 		}))
-		w.start()
-		w.put("a=1")
+		w.Start()
+		w.Put("a=1")
 		synctest.Wait()
-		expect(w, "[]", showAll(w.store.Index("none", object("a"))))
+		contract.Expect(w, "[]", contract.ShowAll(w.Store.Index("none", contract.Object("a"))))
 	})
 }
 
 func TestTransform_maySpendMoreThanTheTimeoutOfAList(t *testing.T) {
-	onEachClient(t, []backend{{name: "old server", isOld: true, timeout: 10 * time.Second}}, func(w *world) {
+	contract.OnEachClient(t, []contract.Backend{{Title: "old server", IsOld: true, Timeout: 10 * time.Second}}, func(w *contract.World) {
 		for n := range 30 {
-			o := object(fmt.Sprint("o", n))
+			o := contract.Object(fmt.Sprint("o", n))
 			o.BinaryData = map[string][]byte{"noise": make([]byte, 50_000)} // no buffer holds the list
 			rand.Read(o.BinaryData["noise"])
-			rig.Must(w, w.server.Create(w.Context(), o))
+			rig.Must(w, w.Server.Create(w.Context(), o))
 		}
-		rig.Must(w, w.informer.SetTransform(func(obj any) (any, error) {
+		rig.Must(w, w.Informer.SetTransform(func(obj any) (any, error) {
 			time.Sleep(time.Second)
 			return obj, nil
 		}))
-		w.start()
+		w.Start()
 		select {
-		case <-w.informer.HasSyncedChecker().Done():
+		case <-w.Informer.HasSyncedChecker().Done():
 		case <-time.After(5 * time.Minute):
 			w.Error("the informer has not synced")
 		}
@@ -520,19 +514,19 @@ func TestTransform_maySpendMoreThanTheTimeoutOfAList(t *testing.T) {
 }
 
 func TestInformer_pollsASourceThatCannotWatch(t *testing.T) {
-	onBoth(t, fakes[:2], func(w *world) {
-		client := w.client.(*fakeClientset)
+	contract.OnBoth(t, contract.Fakes[:2], func(w *contract.World) {
+		client := w.Client.(*contract.FakeClientset)
 		client.PrependWatchReactor("*", clienttesting.DefaultWatchReactor(nil, errors.New("no watch")))
 		began := time.Now()
 		client.PrependReactor("list", "*", func(clienttesting.Action) (bool, runtime.Object, error) {
-			list := &corev1.ConfigMapList{ListMeta: metav1.ListMeta{ResourceVersion: w.versions[0]}}
+			list := &corev1.ConfigMapList{ListMeta: metav1.ListMeta{ResourceVersion: w.Versions[0]}}
 			if time.Since(began) > time.Minute {
-				list.Items = append(list.Items, *object("a=1"))
+				list.Items = append(list.Items, *contract.Object("a=1"))
 			}
 			return true, list, nil
 		})
-		w.start()
+		w.Start()
 		time.Sleep(5 * time.Minute)
-		expect(w, "[a=1]", w.cached())
+		contract.Expect(w, "[a=1]", w.Cached())
 	})
 }

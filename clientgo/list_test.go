@@ -3,7 +3,6 @@ package clientgo_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
@@ -39,13 +39,13 @@ func randomSelector(t testing.TB, random *rand.Rand) labels.Selector {
 }
 
 // writeAtRandom creates, relabels or deletes one of 200 objects.
-func (w *world) writeAtRandom(random *rand.Rand) {
-	o := object(fmt.Sprint(oneOf(random, "default", "kube-system"), "/o", random.IntN(100)))
+func writeAtRandom(w *contract.World, random *rand.Rand) {
+	o := contract.Object(fmt.Sprint(oneOf(random, "default", "kube-system"), "/o", random.IntN(100)))
 	for range 3 {
 		o.Labels[oneOf(random, "a", "b", "c")] = oneOf(random, "", "1", "2", "3")
 	}
 
-	api := w.client.CoreV1().ConfigMaps(o.Namespace)
+	api := w.Client.CoreV1().ConfigMaps(o.Namespace)
 	_, err := api.Create(w.Context(), o, metav1.CreateOptions{})
 	switch {
 	case err == nil:
@@ -59,28 +59,28 @@ func (w *world) writeAtRandom(random *rand.Rand) {
 
 func TestList_returnsThePointersOfTheLister(t *testing.T) {
 	randtest.Run(t, 3, func(t *testing.T, seed uint64) {
-		onBoth(t, []backend{wrapped[0], fakes[0]}, func(w *world) {
+		contract.OnBoth(t, []contract.Backend{contract.Wrapped[0], contract.Fakes[0]}, func(w *contract.World) {
 			random := rand.New(rand.NewPCG(seed, 0))
-			w.start()
-			if w.server != nil {
-				w.server.Inject(harktest.Fault{Verb: "watch", EventDelay: 10 * time.Second})
+			w.Start()
+			if w.Server != nil {
+				w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: 10 * time.Second})
 			}
 
 			for range 400 {
 				rig.Settle(time.Second)
-				w.writeAtRandom(random)
-				if w.server == nil {
+				writeAtRandom(w, random)
+				if w.Server == nil {
 					synctest.Wait() // otherwise the event might come between the two lists
 				}
 
 				namespace := oneOf(random, "", "default", "kube-system", "empty")
 				selector := randomSelector(w, random)
-				got, err := clientgo.List[corev1.ConfigMap](w.store, namespace, selector)
+				got, err := clientgo.List[corev1.ConfigMap](w.Store, namespace, selector)
 				rig.Must(w, err)
-				want, err := w.lister.ConfigMaps(namespace).List(selector)
+				want, err := w.Lister.ConfigMaps(namespace).List(selector)
 				rig.Must(w, err)
 				if len(got) != len(want) || !sets.New(got...).HasAll(want...) {
-					w.Fatalf("%q in %q: got %v; want %v", selector, namespace, showAll(got, nil), showAll(want, nil))
+					w.Fatalf("%q in %q: got %v; want %v", selector, namespace, contract.ShowAll(got, nil), contract.ShowAll(want, nil))
 				}
 			}
 		})
@@ -88,54 +88,16 @@ func TestList_returnsThePointersOfTheLister(t *testing.T) {
 }
 
 func TestList_refusesAWrongType(t *testing.T) {
-	onBoth(t, fakes[:1], func(w *world) {
-		w.put("a=1")
-		w.start()
-		expect(w, "clientgo: the indexer has a *v1.ConfigMap, but List was called for a *v1.Pod",
-			showAll(clientgo.List[corev1.Pod](w.store, "", nil)))
+	contract.OnBoth(t, contract.Fakes[:1], func(w *contract.World) {
+		w.Put("a=1")
+		w.Start()
+		contract.Expect(w, "clientgo: the indexer has a *v1.ConfigMap, but List was called for a *v1.Pod",
+			contract.ShowAll(clientgo.List[corev1.Pod](w.Store, "", nil)))
 	})
 }
 
 func TestList_needsNoIndexOfNamespaces(t *testing.T) {
 	indexer := clientgo.NewSharedIndexInformer(&cache.ListWatch{}, &corev1.ConfigMap{}, 0, nil).GetIndexer()
-	rig.Must(t, indexer.Replace([]any{object("a=1"), object("other/b=1")}, ""))
-	expect(t, "[b=1]", showAll(clientgo.List[corev1.ConfigMap](indexer, "other", nil)))
-}
-
-func TestInformer_hasOnePointerForOneVersion(t *testing.T) {
-	onBoth(t, wrapped, func(w *world) {
-		seen := make(chan any, 100)
-		keeper := cache.ResourceEventHandlerFuncs{
-			AddFunc: func(obj any) { seen <- obj },
-			UpdateFunc: func(old, obj any) {
-				seen <- old
-				seen <- obj
-			},
-		}
-		read := func() {
-			runtime.GC()
-			for _, obj := range w.store.List() {
-				seen <- obj
-			}
-		}
-		w.add(keeper)
-		w.start()
-
-		// On Hark, the first read gets the response to the write, and not its event.
-		w.server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Second})
-		w.put("a=1")
-		read()
-		rig.Settle(time.Minute)
-		read()
-		w.add(keeper)
-		rig.Settle(2 * resync)
-		read()
-
-		pointers := sets.New[any]()
-		count := len(seen)
-		for range count {
-			pointers.Insert(<-seen)
-		}
-		expect(w, "1 true", len(pointers), count >= 8)
-	})
+	rig.Must(t, indexer.Replace([]any{contract.Object("a=1"), contract.Object("other/b=1")}, ""))
+	contract.Expect(t, "[b=1]", contract.ShowAll(clientgo.List[corev1.ConfigMap](indexer, "other", nil)))
 }

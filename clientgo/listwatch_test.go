@@ -25,6 +25,7 @@ import (
 
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
@@ -50,7 +51,7 @@ func (s subject) resource() schema.GroupVersionResource {
 	return s.kind.GroupVersion().WithResource(strings.ToLower(s.kind.Kind) + "s")
 }
 
-func (s subject) create(w *world, names ...string) {
+func (s subject) create(w *contract.World, names ...string) {
 	for _, name := range names {
 		o := new(unstructured.Unstructured)
 		o.SetGroupVersionKind(s.kind)
@@ -58,7 +59,7 @@ func (s subject) create(w *world, names ...string) {
 		if s.isCustom() {
 			o.Object["spec"] = map[string]any{"int": int64(1 << 60), "float": 0.5, "list": []any{nil}}
 		}
-		client := w.dynamic.Resource(s.resource()).Namespace(s.namespace)
+		client := w.Dynamic.Resource(s.resource()).Namespace(s.namespace)
 		_, err := client.Create(w.Context(), o, metav1.CreateOptions{})
 		rig.Must(w, err)
 	}
@@ -81,13 +82,13 @@ type customList struct {
 func (*customList) DeepCopyObject() runtime.Object { panic("no informer copies a list") }
 
 // customClient returns what client-gen would generate for a custom kind.
-func (s subject) customClient(w *world) *gentype.ClientWithList[*custom, *customList] {
+func (s subject) customClient(w *contract.World) *gentype.ClientWithList[*custom, *customList] {
 	scheme := runtime.NewScheme()
 	scheme.AddKnownTypeWithName(s.kind, &custom{})
 	scheme.AddKnownTypeWithName(customGroup.WithKind(s.kind.Kind+"List"), &customList{})
 	metav1.AddToGroupVersion(scheme, customGroup)
 
-	config := rest.CopyConfig(w.config)
+	config := rest.CopyConfig(w.Config)
 	config.APIPath = "/apis"
 	config.GroupVersion = &customGroup
 	config.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
@@ -110,7 +111,7 @@ type patchingClient[T, List runtime.Object] interface {
 	Patch(context.Context, string, types.PatchType, []byte, metav1.PatchOptions, ...string) (T, error)
 }
 
-func newAnyClient[T, List runtime.Object](w *world, example T, client patchingClient[T, List]) anyClient {
+func newAnyClient[T, List runtime.Object](w *contract.World, example T, client patchingClient[T, List]) anyClient {
 	label := func(name, value string) {
 		patch := fmt.Appendf(nil, `{"metadata":{"labels":{"v":%q}}}`, value)
 		_, err := client.Patch(w.Context(), name, types.MergePatchType, patch, metav1.PatchOptions{})
@@ -119,23 +120,23 @@ func newAnyClient[T, List runtime.Object](w *world, example T, client patchingCl
 	return anyClient{example, clientgo.ListWatch(client, selecting("v!=out", "metadata.name!=out")), label}
 }
 
-func (s subject) client(w *world, clientType string) anyClient {
+func (s subject) client(w *contract.World, clientType string) anyClient {
 	switch {
-	case clientType == dynamicClient:
-		client := w.dynamic.Resource(s.resource()).Namespace(s.namespace)
+	case clientType == contract.DynamicClient:
+		client := w.Dynamic.Resource(s.resource()).Namespace(s.namespace)
 		return newAnyClient(w, &unstructured.Unstructured{}, client)
-	case clientType == metadataClient:
-		client := w.metadata.Resource(s.resource()).Namespace(s.namespace)
+	case clientType == contract.MetadataClient:
+		client := w.Metadata.Resource(s.resource()).Namespace(s.namespace)
 		return newAnyClient(w, &metav1.PartialObjectMetadata{}, client)
 	case s.isCustom():
 		return newAnyClient(w, &custom{}, s.customClient(w))
 	case s.namespace == "":
-		return newAnyClient(w, &corev1.Node{}, w.client.CoreV1().Nodes())
+		return newAnyClient(w, &corev1.Node{}, w.Client.CoreV1().Nodes())
 	}
-	return newAnyClient(w, &corev1.Secret{}, w.client.CoreV1().Secrets(s.namespace))
+	return newAnyClient(w, &corev1.Secret{}, w.Client.CoreV1().Secrets(s.namespace))
 }
 
-func (w *world) run(informer cache.SharedIndexInformer) cache.SharedIndexInformer {
+func runInformer(w *contract.World, informer cache.SharedIndexInformer) cache.SharedIndexInformer {
 	go informer.RunWithContext(w.Context())
 	synctest.Wait()
 	return informer
@@ -144,62 +145,62 @@ func (w *world) run(informer cache.SharedIndexInformer) cache.SharedIndexInforme
 func contentOf(informer cache.SharedIndexInformer) map[string]any {
 	content := map[string]any{}
 	for _, o := range informer.GetStore().List() {
-		content[show(o)] = o
+		content[contract.Show(o)] = o
 	}
 	return content
 }
 
 func TestListWatch_holdsWhatClientGoWillHold(t *testing.T) {
-	for _, b := range wrapped {
+	for _, b := range contract.Wrapped {
 		for _, s := range subjects {
-			for _, reader := range clientTypes {
-				runInBubble(t, b.name+"/"+s.kind.Kind+"/"+reader, func(t *testing.T) {
-					compareWithClientGo(newWorld(t, b, true), s, reader)
+			for _, reader := range contract.ClientTypes {
+				contract.RunInBubble(t, b.Title+"/"+s.kind.Kind+"/"+reader, func(t *testing.T) {
+					compareWithClientGo(contract.NewWorld(t, b, true), s, reader)
 				})
 			}
 		}
 	}
 }
 
-func compareWithClientGo(w *world, s subject, reader string) {
+func compareWithClientGo(w *contract.World, s subject, reader string) {
 	if s.isCustom() {
 		kind := harktest.Kind{GroupVersionKind: s.kind, ClusterScoped: s.namespace == ""}
-		rig.Must(w, w.server.Register(kind))
+		rig.Must(w, w.Server.Register(kind))
 	}
 	s.create(w, "listed", "patched", "leaves", "out")
 
 	c := s.client(w, reader)
-	stock := w.run(cache.NewSharedIndexInformer(c.lw, c.example, 0, nil))
-	hark := w.run(clientgo.NewSharedIndexInformer(c.lw, c.example, 0, nil))
-	expect(w, "3", len(contentOf(hark)), cmp.Diff(contentOf(stock), contentOf(hark)))
+	stock := runInformer(w, cache.NewSharedIndexInformer(c.lw, c.example, 0, nil))
+	hark := runInformer(w, clientgo.NewSharedIndexInformer(c.lw, c.example, 0, nil))
+	contract.Expect(w, "3", len(contentOf(hark)), cmp.Diff(contentOf(stock), contentOf(hark)))
 
-	w.server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
+	w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
 	s.create(w, "created")
 	c.label("leaves", "out")
-	for _, writer := range clientTypes {
+	for _, writer := range contract.ClientTypes {
 		s.client(w, writer).label("patched", writer)
 		s.client(w, writer).label("out", writer)
 		early := contentOf(hark)
 		rig.Settle(2 * time.Minute)
-		expect(w, "", cmp.Diff(contentOf(stock), contentOf(hark)))
+		contract.Expect(w, "", cmp.Diff(contentOf(stock), contentOf(hark)))
 
-		isProtobuf := writer == typedClient && !s.isCustom()
-		lacksContent := writer == metadataClient && reader != metadataClient
-		if lacksContent || isProtobuf && reader == dynamicClient {
-			expect(w, "<nil>", early["patched="+writer])
+		isProtobuf := writer == contract.TypedClient && !s.isCustom()
+		lacksContent := writer == contract.MetadataClient && reader != contract.MetadataClient
+		if lacksContent || isProtobuf && reader == contract.DynamicClient {
+			contract.Expect(w, "<nil>", early["patched="+writer])
 		} else {
-			expect(w, "", cmp.Diff(contentOf(stock), early))
+			contract.Expect(w, "", cmp.Diff(contentOf(stock), early))
 		}
 	}
 }
 
 func TestListWatch_appliesAFieldSelectorToOwnWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, wrapped[0], true)
-		client := w.dynamic.Resource(subjects[0].resource()).Namespace("default")
+		w := contract.NewWorld(t, contract.Wrapped[0], true)
+		client := w.Dynamic.Resource(subjects[0].resource()).Namespace("default")
 		lw := clientgo.ListWatch(client, selecting("", "type=in"))
-		informer := w.run(clientgo.NewSharedIndexInformer(lw, nil, 0, nil))
-		w.server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
+		informer := runInformer(w, clientgo.NewSharedIndexInformer(lw, nil, 0, nil))
+		w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
 
 		for _, name := range []string{"in", "out"} {
 			o := &unstructured.Unstructured{Object: map[string]any{"type": name}}
@@ -208,7 +209,7 @@ func TestListWatch_appliesAFieldSelectorToOwnWrites(t *testing.T) {
 			_, err := client.Create(t.Context(), o, metav1.CreateOptions{})
 			rig.Must(t, err)
 		}
-		expect(t, "[default/in]", informer.GetStore().ListKeys())
+		contract.Expect(t, "[default/in]", informer.GetStore().ListKeys())
 	})
 }
 
@@ -234,13 +235,13 @@ func TestListWatch_givesItemsTheKindOfTheirList(t *testing.T) {
 	for _, list := range []listServer{"{" + header + "," + items + "}", "{" + items + "," + header + "}"} {
 		synctest.Test(t, func(t *testing.T) {
 			config := clientgo.WrapConfig(&rest.Config{Host: "example.com", Transport: list})
-			lw := clientgo.ListWatch(dynamic.NewForConfigOrDie(config).Resource(configMaps), nil)
+			lw := clientgo.ListWatch(dynamic.NewForConfigOrDie(config).Resource(contract.ConfigMaps), nil)
 			informer := clientgo.NewSharedIndexInformer(lw, &unstructured.Unstructured{}, 0, nil)
 			go informer.RunWithContext(t.Context())
 			rig.Settle(10 * time.Second)
 
 			const want = "&{map[apiVersion:v1 kind:ConfigMap metadata:map[name:a resourceVersion:1]]}"
-			expect(t, want, informer.GetStore().List()...)
+			contract.Expect(t, want, informer.GetStore().List()...)
 		})
 	}
 }
@@ -252,14 +253,14 @@ func TestListWatch_refusesAnExampleThatDoesNotFit(t *testing.T) {
 		"the example is a *v1.Pod, but the client returns *unstructured.Unstructured": &corev1.Pod{},
 		"the example has the kind": secret,
 	} {
-		for _, b := range wrapped {
-			runInBubble(t, b.name, func(t *testing.T) {
-				w := newWorld(t, b, true)
-				w.put("a=1")
-				lw := clientgo.ListWatch(w.dynamic.Resource(configMaps), nil)
-				informer := w.run(clientgo.NewSharedIndexInformer(lw, example, 0, nil))
+		for _, b := range contract.Wrapped {
+			contract.RunInBubble(t, b.Title, func(t *testing.T) {
+				w := contract.NewWorld(t, b, true)
+				w.Put("a=1")
+				lw := clientgo.ListWatch(w.Dynamic.Resource(contract.ConfigMaps), nil)
+				informer := runInformer(w, clientgo.NewSharedIndexInformer(lw, example, 0, nil))
 				rig.Settle(10 * time.Second)
-				expect(t, "false true", informer.HasSynced(), logged.takeCount(want) > 0)
+				contract.Expect(t, "false true", informer.HasSynced(), contract.Logged.TakeCount(want) > 0)
 			})
 		}
 	}
@@ -267,11 +268,11 @@ func TestListWatch_refusesAnExampleThatDoesNotFit(t *testing.T) {
 
 func TestListWatch_logsThatAWrapperHasNoReadYourWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, wrapped[0], true)
+		w := contract.NewWorld(t, contract.Wrapped[0], true)
 		type wrapper struct{ dynamic.ResourceInterface }
-		lw := clientgo.ListWatch(wrapper{w.dynamic.Resource(configMaps)}, nil)
-		informer := w.run(clientgo.NewSharedIndexInformer(lw, &unstructured.Unstructured{}, 0, nil))
-		w.put("a=1")
-		expect(t, "1 [default/a]", logged.takeCount("without a wrapper"), informer.GetStore().ListKeys())
+		lw := clientgo.ListWatch(wrapper{w.Dynamic.Resource(contract.ConfigMaps)}, nil)
+		informer := runInformer(w, clientgo.NewSharedIndexInformer(lw, &unstructured.Unstructured{}, 0, nil))
+		w.Put("a=1")
+		contract.Expect(t, "1 [default/a]", contract.Logged.TakeCount("without a wrapper"), informer.GetStore().ListKeys())
 	})
 }

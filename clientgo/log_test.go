@@ -13,25 +13,26 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/gocampus/hark/clientgo"
+	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 func TestInformer_logsThatItIsHarksAndWhetherItShowsWrites(t *testing.T) {
-	for want, b := range map[string]backend{
+	for want, b := range map[string]contract.Backend{
 		`"yes`:            {},
-		`"no: its client`: {isUnwrapped: true},
-		`"no: it needs`:   fakes[0],
+		`"no: its client`: {IsUnwrapped: true},
+		`"no: it needs`:   contract.Fakes[0],
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			const isHark = true
-			w := newWorld(t, b, isHark)
-			var lines record
-			log := funcr.New(func(_, line string) { lines.add("%s", line) }, funcr.Options{Verbosity: 2})
-			go w.informer.RunWithContext(klog.NewContext(w.Context(), log))
+			w := contract.NewWorld(t, b, isHark)
+			var lines contract.Record
+			log := funcr.New(func(_, line string) { lines.Add("%s", line) }, funcr.Options{Verbosity: 2})
+			go w.Informer.RunWithContext(klog.NewContext(w.Context(), log))
 			rig.Settle(time.Hour)
 
-			text := fmt.Sprint(lines.take())
-			expect(w, "1 1", strings.Count(text, "populated by Hark's informer"), strings.Count(text, `"readYourWrites"=`+want))
+			text := fmt.Sprint(lines.Take())
+			contract.Expect(w, "1 1", strings.Count(text, "populated by Hark's informer"), strings.Count(text, `"readYourWrites"=`+want))
 		})
 	}
 }
@@ -39,23 +40,23 @@ func TestInformer_logsThatItIsHarksAndWhetherItShowsWrites(t *testing.T) {
 func TestInformer_logsOnceIfAListerKeepsMostObjectsDecoded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const isHark = true
-		w := newWorld(t, fakes[0], isHark)
+		w := contract.NewWorld(t, contract.Fakes[0], isHark)
 		for n := range 300 {
-			w.put(fmt.Sprint("o", n, "=", n))
+			w.Put(fmt.Sprint("o", n, "=", n))
 		}
-		w.start()
+		w.Start()
 		selector := labels.SelectorFromSet(labels.Set{"v": "7"})
 
 		for range 20 {
-			expect(w, "[o7=7]", showAll(clientgo.List[corev1.ConfigMap](w.store, "default", selector)))
+			contract.Expect(w, "[o7=7]", contract.ShowAll(clientgo.List[corev1.ConfigMap](w.Store, "default", selector)))
 			time.Sleep(20 * time.Second)
 		}
-		expect(w, "[]", logged.take())
+		contract.Expect(w, "[]", contract.Logged.Take())
 
 		for range 20 {
-			expect(w, "[o7=7]", showAll(w.lister.ConfigMaps("default").List(selector)))
+			contract.Expect(w, "[o7=7]", contract.ShowAll(w.Lister.ConfigMaps("default").List(selector)))
 			time.Sleep(20 * time.Second)
 		}
-		expect(w, "1", logged.takeCount("clientgo.List"))
+		contract.Expect(w, "1", contract.Logged.TakeCount("clientgo.List"))
 	})
 }

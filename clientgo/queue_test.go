@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/gocampus/hark/clientgo"
+	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
@@ -39,22 +40,22 @@ func TestNewQueue_keepsTheContractOfClientGo(t *testing.T) {
 			for _, item := range []string{"a", "c", "b", "c"} {
 				q.Add(item)
 			}
-			expect(t, "[c b]", runReady(q, 0))
+			contract.Expect(t, "[c b]", runReady(q, 0))
 			q.Done("a")
-			expect(t, "[a]", runReady(q, 0))
+			contract.Expect(t, "[a]", runReady(q, 0))
 		},
 		"AddAfter survives an earlier run": func(t *testing.T, q queue) {
 			q.AddAfter("a", time.Minute)
 			q.Add("a")
-			expect(t, "[a] [] [a]", runReady(q, 0), runReady(q, 59*time.Second), runReady(q, time.Second))
+			contract.Expect(t, "[a] [] [a]", runReady(q, 0), runReady(q, 59*time.Second), runReady(q, time.Second))
 		},
 		"the limiter counts each call, and decides the pause": func(t *testing.T, q queue) {
 			q.AddRateLimited("a")
 			q.AddRateLimited("a")
-			expect(t, "2 [a]", q.NumRequeues("a"), runReady(q, time.Second))
+			contract.Expect(t, "2 [a]", q.NumRequeues("a"), runReady(q, time.Second))
 			q.AddRateLimited("a")
 			q.Forget("a")
-			expect(t, "0 [] [a]", q.NumRequeues("a"), runReady(q, 3*time.Second), runReady(q, time.Second))
+			contract.Expect(t, "0 [] [a]", q.NumRequeues("a"), runReady(q, 3*time.Second), runReady(q, time.Second))
 		},
 		"ShutDownWithDrain waits only for running items": func(t *testing.T, q queue) {
 			q.Add("a")
@@ -64,19 +65,19 @@ func TestNewQueue_keepsTheContractOfClientGo(t *testing.T) {
 			time.AfterFunc(time.Second, func() { q.Done("a") })
 			q.ShutDownWithDrain()
 			q.Add("c")
-			expect(t, "1s true [b]", time.Since(began), q.ShuttingDown(), runReady(q, 0))
+			contract.Expect(t, "1s true [b]", time.Since(began), q.ShuttingDown(), runReady(q, 0))
 			_, shutdown := q.Get()
-			expect(t, "true", shutdown)
+			contract.Expect(t, "true", shutdown)
 		},
 		"a named queue has metrics": func(t *testing.T, q queue) {
-			metrics.take()
+			metrics.Take()
 			q.AddRateLimited("a")
 			runReady(q, 3*time.Second)
-			expect(t, "[pods retries+ pods adds+ pods depth+ pods depth- pods latency=2 pods work=0]", metrics.take())
+			contract.Expect(t, "[pods retries+ pods adds+ pods depth+ pods depth- pods latency=2 pods work=0]", metrics.Take())
 		},
 	} {
 		for side, newQueue := range map[string]func(string, workqueue.TypedRateLimiter[string]) queue{"client-go": newStockQueue, "Hark": clientgo.NewQueue[string]} {
-			runInBubble(t, name+"/"+side, func(t *testing.T) {
+			contract.RunInBubble(t, name+"/"+side, func(t *testing.T) {
 				q := newQueue("pods", workqueue.NewTypedItemExponentialFailureRateLimiter[string](time.Second, time.Hour))
 				defer q.ShutDown()
 				test(t, q)
@@ -87,10 +88,10 @@ func TestNewQueue_keepsTheContractOfClientGo(t *testing.T) {
 
 func TestNewQueue_sharesWorkerTimeBetweenNamespaces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		expect(t, "1m40.5s", timeBehindBacklog(newStockQueue, cache.ObjectName.String))
-		expect(t, "1.5s", timeBehindBacklog(clientgo.NewQueue[string], cache.ObjectName.String))
-		expect(t, "1.5s", timeBehindBacklog(clientgo.NewQueue[types.NamespacedName], cache.ObjectName.AsNamespacedName))
-		expect(t, "1.5s", timeBehindBacklog(clientgo.NewQueue[any], func(name cache.ObjectName) any { return name }))
+		contract.Expect(t, "1m40.5s", timeBehindBacklog(newStockQueue, cache.ObjectName.String))
+		contract.Expect(t, "1.5s", timeBehindBacklog(clientgo.NewQueue[string], cache.ObjectName.String))
+		contract.Expect(t, "1.5s", timeBehindBacklog(clientgo.NewQueue[types.NamespacedName], cache.ObjectName.AsNamespacedName))
+		contract.Expect(t, "1.5s", timeBehindBacklog(clientgo.NewQueue[any], func(name cache.ObjectName) any { return name }))
 	})
 }
 
@@ -124,13 +125,13 @@ func timeBehindBacklog[T comparable](
 }
 
 // metrics has the changes of each metric of the provider, except for those that a timer sets.
-var metrics record
+var metrics contract.Record
 
 type metric string
 
-func (m metric) Inc()              { metrics.add("%s+", m) }
-func (m metric) Dec()              { metrics.add("%s-", m) }
-func (m metric) Observe(v float64) { metrics.add("%s=%v", m, v) }
+func (m metric) Inc()              { metrics.Add("%s+", m) }
+func (m metric) Dec()              { metrics.Add("%s-", m) }
+func (m metric) Observe(v float64) { metrics.Add("%s=%v", m, v) }
 func (m metric) Set(float64)       {}
 
 type provider struct{}
@@ -143,6 +144,7 @@ func (provider) NewWorkDurationMetric(q string) workqueue.HistogramMetric { retu
 func (provider) NewUnfinishedWorkSecondsMetric(q string) workqueue.SettableGaugeMetric {
 	return metric(q)
 }
+
 func (provider) NewLongestRunningProcessorSecondsMetric(q string) workqueue.SettableGaugeMetric {
 	return metric(q)
 }

@@ -10,21 +10,22 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // resyncEvery builds an informer with one object. The result adds a handler,
 // which records the times of its resyncs.
-func (w *world) resyncEvery(period time.Duration) (addHandler func(time.Duration) *record) {
+func resyncEvery(w *contract.World, period time.Duration) (addHandler func(time.Duration) *contract.Record) {
 	periods := map[metav1.Object]time.Duration{&corev1.ConfigMap{}: period}
-	w.build("", nil, informers.WithCustomResyncConfig(periods))
-	w.put("a=1")
+	w.Build("", nil, informers.WithCustomResyncConfig(periods))
+	w.Put("a=1")
 
 	began := time.Now()
-	return func(period time.Duration) *record {
-		times := new(record)
-		_, err := w.informer.AddEventHandlerWithResyncPeriod(cache.ResourceEventHandlerFuncs{
-			UpdateFunc: func(_, _ any) { times.add("%s", time.Since(began)) },
+	return func(period time.Duration) *contract.Record {
+		times := new(contract.Record)
+		_, err := w.Informer.AddEventHandlerWithResyncPeriod(cache.ResourceEventHandlerFuncs{
+			UpdateFunc: func(_, _ any) { times.Add("%s", time.Since(began)) },
 		}, period)
 		rig.Must(w, err)
 		return times
@@ -32,42 +33,42 @@ func (w *world) resyncEvery(period time.Duration) (addHandler func(time.Duration
 }
 
 func TestResync_comesAtMultiplesOfTheShortestPeriodBeforeTheStart(t *testing.T) {
-	onBoth(t, wrapped, func(w *world) {
-		addHandler := w.resyncEvery(10 * time.Second)
+	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+		addHandler := resyncEvery(w, 10*time.Second)
 		long := addHandler(10 * time.Second)
 		short := addHandler(4 * time.Second)
-		w.start()
+		w.Start()
 		time.Sleep(9 * time.Second)
 		late := addHandler(time.Second)
 
 		time.Sleep(16 * time.Second)
-		expect(w, "[12s 24s]", long.take())
-		expect(w, "[4s 8s 12s 16s 20s 24s]", short.take())
-		expect(w, "[16s 20s 24s]", late.take())
+		contract.Expect(w, "[12s 24s]", long.Take())
+		contract.Expect(w, "[4s 8s 12s 16s 20s 24s]", short.Take())
+		contract.Expect(w, "[16s 20s 24s]", late.Take())
 	})
 }
 
 func TestResync_countsFromTheEndOfTheFirstList(t *testing.T) {
-	onBoth(t, wrapped[1:], func(w *world) {
-		times := w.resyncEvery(10 * time.Second)(10 * time.Second)
-		w.server.Inject(harktest.Fault{Verb: "list", Delay: 7 * time.Second})
-		w.start()
+	contract.OnBoth(t, contract.Wrapped[1:], func(w *contract.World) {
+		times := resyncEvery(w, 10*time.Second)(10 * time.Second)
+		w.Server.Inject(harktest.Fault{Verb: "list", Delay: 7 * time.Second})
+		w.Start()
 		time.Sleep(30 * time.Second)
-		expect(w, "[17s 27s]", times.take())
+		contract.Expect(w, "[17s 27s]", times.Take())
 	})
 }
 
 func TestResync_queuesUpForASlowHandler(t *testing.T) {
-	onBoth(t, wrapped, func(w *world) {
-		w.put("a=1")
-		var events record
-		w.add(cache.ResourceEventHandlerFuncs{
-			AddFunc:    func(any) { time.Sleep(3*resync + time.Minute) },
+	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+		w.Put("a=1")
+		var events contract.Record
+		w.Add(cache.ResourceEventHandlerFuncs{
+			AddFunc:    func(any) { time.Sleep(3*contract.ResyncPeriod + time.Minute) },
 			UpdateFunc: events.OnUpdate,
 		})
-		w.start()
-		w.put("a=2")
-		time.Sleep(3*resync + time.Minute)
-		expect(w, "[a=1>a=2 a=2>a=2 a=2>a=2 a=2>a=2]", events.take())
+		w.Start()
+		w.Put("a=2")
+		time.Sleep(3*contract.ResyncPeriod + time.Minute)
+		contract.Expect(w, "[a=1>a=2 a=2>a=2 a=2>a=2 a=2>a=2]", events.Take())
 	})
 }

@@ -11,97 +11,98 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // withLateWatch runs a test on Hark, with a watch that is a minute late and a
 // transform that calls onTransform.
-func withLateWatch(t *testing.T, onTransform func(w *world, obj any), test func(*world)) {
+func withLateWatch(t *testing.T, onTransform func(w *contract.World, obj any), test func(*contract.World)) {
 	synctest.Test(t, func(t *testing.T) {
 		const isHark = true
-		w := newWorld(t, wrapped[0], isHark)
-		rig.Must(w, w.informer.SetTransform(func(obj any) (any, error) {
+		w := contract.NewWorld(t, contract.Wrapped[0], isHark)
+		rig.Must(w, w.Informer.SetTransform(func(obj any) (any, error) {
 			onTransform(w, obj)
 			return obj, nil
 		}))
-		w.start()
-		w.server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
+		w.Start()
+		w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
 		test(w)
 	})
 }
 
 func TestOwnWrites_areShownDespiteASlowTransform(t *testing.T) {
-	withLateWatch(t, func(*world, any) { time.Sleep(3 * time.Second) }, func(w *world) {
-		w.put("a=1", "b=1", "c=1", "a=2")
-		expect(w, "[a=2 b=1 c=1] []", w.cached(), logged.take())
+	withLateWatch(t, func(*contract.World, any) { time.Sleep(3 * time.Second) }, func(w *contract.World) {
+		w.Put("a=1", "b=1", "c=1", "a=2")
+		contract.Expect(w, "[a=2 b=1 c=1] []", w.Cached(), contract.Logged.Take())
 	})
 }
 
 func TestOwnWrites_delayOnlyTheirOwnReaders(t *testing.T) {
-	withLateWatch(t, func(*world, any) { time.Sleep(time.Second) }, func(w *world) {
-		w.put("a=1", "b=1", "c=1", "d=1", "e=1")
+	withLateWatch(t, func(*contract.World, any) { time.Sleep(time.Second) }, func(w *contract.World) {
+		w.Put("a=1", "b=1", "c=1", "d=1", "e=1")
 		synctest.Wait()
 		began := time.Now()
 
-		others := showAll(w.lister.ConfigMaps("kube-system").List(labels.Everything()))
-		expect(w, "[] 0s", others, time.Since(began))
+		others := contract.ShowAll(w.Lister.ConfigMaps("kube-system").List(labels.Everything()))
+		contract.Expect(w, "[] 0s", others, time.Since(began))
 
 		// It waits for the call that is running, and for its own.
-		_, err := w.lister.ConfigMaps("default").Get("e")
-		expect(w, "<nil> 2s", err, time.Since(began))
+		_, err := w.Lister.ConfigMaps("default").Get("e")
+		contract.Expect(w, "<nil> 2s", err, time.Since(began))
 	})
 }
 
 func TestOwnWrites_costOnePauseIfATransformReadsItsStore(t *testing.T) {
-	withLateWatch(t, func(w *world, obj any) { _, _, _ = w.store.Get(obj) }, func(w *world) {
+	withLateWatch(t, func(w *contract.World, obj any) { _, _, _ = w.Store.Get(obj) }, func(w *contract.World) {
 		began := time.Now()
 		for n := range 20 {
-			w.put(fmt.Sprint("a=", n))
-			w.cached()
+			w.Put(fmt.Sprint("a=", n))
+			w.Cached()
 		}
-		expect(w, "5s 1", time.Since(began).Truncate(time.Second), logged.takeCount("read-your-writes has ended"))
+		contract.Expect(w, "5s 1", time.Since(began).Truncate(time.Second), contract.Logged.TakeCount("read-your-writes has ended"))
 
 		rig.Settle(time.Minute)
-		expect(w, "[a=19]", w.cached())
+		contract.Expect(w, "[a=19]", w.Cached())
 	})
 }
 
 func TestOwnWrites_logWhenTooManyWaitForTheWatch(t *testing.T) {
 	randtest.SkipIfShort(t)
-	withLateWatch(t, func(*world, any) {}, func(w *world) {
+	withLateWatch(t, func(*contract.World, any) {}, func(w *contract.World) {
 		for n := range 70 {
-			o := object(fmt.Sprint("o", n))
+			o := contract.Object(fmt.Sprint("o", n))
 			o.Data = map[string]string{"text": strings.Repeat("x", 1_000_000)}
-			_, err := w.client.CoreV1().ConfigMaps("default").Create(w.Context(), o, metav1.CreateOptions{})
+			_, err := w.Client.CoreV1().ConfigMaps("default").Create(w.Context(), o, metav1.CreateOptions{})
 			rig.Must(w, err)
 		}
-		expect(w, "68 1", len(w.store.ListKeys()), logged.takeCount("read-your-writes is suspended"))
+		contract.Expect(w, "68 1", len(w.Store.ListKeys()), contract.Logged.TakeCount("read-your-writes is suspended"))
 
 		rig.Settle(time.Minute)
-		w.put("after=1")
-		expect(w, "71", len(w.store.ListKeys()))
+		w.Put("after=1")
+		contract.Expect(w, "71", len(w.Store.ListKeys()))
 	})
 }
 
 func TestTransform_blocksNeitherNewIndexesNorWritesToTheStore(t *testing.T) {
-	onBoth(t, wrapped, func(w *world) {
+	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
 		returned := make(chan struct{})
 		defer close(returned)
-		rig.Must(w, w.informer.SetTransform(func(obj any) (any, error) {
-			if show(obj) == "slow=1" {
+		rig.Must(w, w.Informer.SetTransform(func(obj any) (any, error) {
+			if contract.Show(obj) == "slow=1" {
 				<-returned
 			}
 			return obj, nil
 		}))
-		w.put("a=1")
-		w.start()
-		w.put("slow=1")
+		w.Put("a=1")
+		w.Start()
+		w.Put("slow=1")
 		synctest.Wait()
 
 		began := time.Now()
-		rig.Must(w, w.informer.AddIndexers(byLetter))
-		rig.Must(w, w.store.Add(object("b=1")))
-		expect(w, "0s", time.Since(began))
+		rig.Must(w, w.Informer.AddIndexers(byLetter))
+		rig.Must(w, w.Store.Add(contract.Object("b=1")))
+		contract.Expect(w, "0s", time.Since(began))
 	})
 }

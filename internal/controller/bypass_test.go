@@ -29,11 +29,12 @@ func TestController_warnsOnceOfWritesThatItCannotSee(t *testing.T) {
 	}
 	create := func(ctx context.Context, config *rest.Config) error {
 		s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{GenerateName: "s-"}}
-		return errorOf(apiOf(config).Create(ctx, s, metav1.CreateOptions{}))
+		return rig.ErrorOf(apiOf(config).Create(ctx, s, metav1.CreateOptions{}))
 	}
 	read := func(ctx context.Context, config *rest.Config) error {
-		untyped := dynamic.NewForConfigOrDie(config).Resource(configMapGVR).Namespace("default")
-		return errors.Join(errorOf(apiOf(config).List(ctx, metav1.ListOptions{})), errorOf(untyped.Get(ctx, "m0", metav1.GetOptions{})))
+		resource := corev1.SchemeGroupVersion.WithResource("configmaps")
+		untyped := dynamic.NewForConfigOrDie(config).Resource(resource).Namespace("default")
+		return errors.Join(rig.ErrorOf(apiOf(config).List(ctx, metav1.ListOptions{})), rig.ErrorOf(untyped.Get(ctx, "m0", metav1.GetOptions{})))
 	}
 	for name, test := range map[string]struct {
 		send     sendFunc
@@ -58,7 +59,7 @@ func TestController_warnsOnceOfWritesThatItCannotSee(t *testing.T) {
 	} {
 		for _, protocol := range []string{"HTTP/1.1", "HTTP/2.0"} {
 			t.Run(name+" by "+protocol, func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) { wantEqual(t, countWarnings(t, protocol, test.send), test.warnings) })
+				synctest.Test(t, func(t *testing.T) { rig.WantEqual(t, countWarnings(t, protocol, test.send), test.warnings) })
 			})
 		}
 	}
@@ -71,11 +72,11 @@ func countWarnings(t *testing.T, protocol string, send sendFunc) int {
 	response, err := w.Client.HTTP().Get(w.URL() + "/version")
 	rig.Must(t, err)
 	rig.Must(t, response.Body.Close())
-	wantEqual(t, response.Proto, protocol)
+	rig.WantEqual(t, response.Proto, protocol)
 
-	createMany(t, w, "default", "m", 5)
-	var log starts
-	c := hark.New(loggingManager(w, log.logger()), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+	rig.CreateMany(t, w, "default", "m", 5)
+	var log rig.Starts
+	c := hark.New(rig.LoggingManager(w, log.Logger()), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
 		Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 			if err := send(ctx, w, other); err != nil {
 				t.Error(err)
@@ -84,5 +85,5 @@ func countWarnings(t *testing.T, protocol string, send sendFunc) int {
 		}})
 	rig.Start(t, c)
 	rig.Settle(time.Minute)
-	return len(log.logged("not made from kube.Client.Config"))
+	return len(log.Logged("not made from kube.Client.Config"))
 }

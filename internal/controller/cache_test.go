@@ -15,19 +15,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
-
-func secret(namespace, name, team string) *corev1.Secret {
-	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: map[string]string{"team": team}},
-		StringData: map[string]string{"for": team}}
-}
 
 func TestList_selects(t *testing.T) {
 	for _, watch := range []hark.Watch{hark.Reads[corev1.Secret](), hark.Owns[corev1.Secret]()} {
@@ -40,7 +33,7 @@ func selects(t *testing.T, watch hark.Watch) {
 	owner := rig.ConfigMap("owner")
 	rig.Must(t, w.Create(t.Context(), owner))
 	rig.Must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "other"}}))
-	for _, s := range []*corev1.Secret{secret("default", "a", "red"), secret("default", "b", "blue"), secret("other", "a", "red"), secret("default", "c", "green")} {
+	for _, s := range []*corev1.Secret{rig.Secret("default", "a", "red"), rig.Secret("default", "b", "blue"), rig.Secret("other", "a", "red"), rig.Secret("default", "c", "green")} {
 		if s.Name == "c" {
 			s.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap"))}
 		}
@@ -66,13 +59,13 @@ func selects(t *testing.T, watch hark.Watch) {
 		"an index":              {[]hark.ListOption{hark.MatchingField("initial", "g")}, "default/c"},
 		"an index, a namespace": {[]hark.ListOption{hark.MatchingField("initial", "r"), hark.InNamespace("other")}, "other/a"},
 	}
-	c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{watch},
+	c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: []hark.Watch{watch},
 		Indexes: []hark.Index{hark.IndexField("initial", func(s *corev1.Secret) []string { return []string{string(s.Data["for"][:1])} })}})
 	rig.Start(t, c)
 	<-c.Synced()
 	for what, input := range inputs {
 		var got []string
-		for _, s := range list[corev1.Secret](t, c.Cache(), input.options...) {
+		for _, s := range rig.List[corev1.Secret](t, c.Cache(), input.options...) {
 			got = append(got, s.Namespace+"/"+s.Name)
 		}
 		slices.Sort(got)
@@ -88,24 +81,6 @@ func selects(t *testing.T, watch hark.Watch) {
 	}
 }
 
-// widget is a custom resource whose Go type the client's scheme does not have.
-type widget struct {
-	metav1.ObjectMeta `json:"metadata"`
-	Spec              struct {
-		Size int `json:"size"`
-	} `json:"spec"`
-}
-
-var widgetGVK = schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"}
-
-func newWidget(name string, size any) *unstructured.Unstructured {
-	u := &unstructured.Unstructured{Object: map[string]any{"spec": map[string]any{"size": size}}}
-	u.SetGroupVersionKind(widgetGVK)
-	u.SetNamespace("default")
-	u.SetName(name)
-	return u
-}
-
 // The server is down at first. The CustomResourceDefinition is created later.
 func TestWatches_waitsForTheKind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -113,13 +88,13 @@ func TestWatches_waitsForTheKind(t *testing.T) {
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		up := w.GoDown()
 		var log strings.Builder
-		var seen lines
-		widgets := watches(func(_ *hark.Cache, o *widget) []hark.Key { return []hark.Key{{Namespace: o.Namespace, Name: "a"}} }).OfKind(widgetGVK)
-		rig.Start(t, hark.New(loggingManager(w, logTo(&log)), hark.Options[corev1.ConfigMap]{
+		var seen rig.Lines
+		widgets := rig.Watches(func(_ *hark.Cache, o *rig.Widget) []hark.Key { return []hark.Key{{Namespace: o.Namespace, Name: "a"}} }).OfKind(rig.WidgetGVK)
+		rig.Start(t, hark.New(rig.LoggingManager(w, rig.LogTo(&log)), hark.Options[corev1.ConfigMap]{
 			Watches: []hark.Watch{widgets},
 			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-				for _, o := range list[widget](t, c) {
-					seen.add(fmt.Sprintf("%s %s %d", k.Name, o.Name, o.Spec.Size))
+				for _, o := range rig.List[rig.Widget](t, c) {
+					seen.Add(fmt.Sprintf("%s %s %d", k.Name, o.Name, o.Spec.Size))
 				}
 				return hark.Result{}, nil
 			}}))
@@ -129,14 +104,14 @@ func TestWatches_waitsForTheKind(t *testing.T) {
 		if text := log.String(); !strings.Contains(text, `watch=Widget.example.com reason="the server doesn't have a resource type`) || strings.Contains(text, "controller started") {
 			t.Errorf("log before the definition:\n%s", text)
 		}
-		rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
+		rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: rig.WidgetGVK}))
 		rig.Settle(time.Minute)
 		if !strings.Contains(log.String(), "controller started") {
 			t.Errorf("log after the definition:\n%s", log.String())
 		}
-		rig.Must(t, w.Create(t.Context(), newWidget("one", int64(1))))
+		rig.Must(t, w.Create(t.Context(), rig.NewWidget("one", int64(1))))
 		rig.Settle(time.Second)
-		seen.want(t, "a one 1")
+		seen.Want(t, "a one 1")
 	})
 }
 
@@ -146,29 +121,29 @@ func TestOwns_runsAClusterScopedOwner(t *testing.T) {
 		w := rig.New(t)
 		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n"}}
 		rig.Must(t, w.Create(t.Context(), node))
-		var seen lines
+		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.Node]{Watches: []hark.Watch{hark.Owns[corev1.ConfigMap]()},
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, n *corev1.Node) (hark.Result, error) {
-				seen.add(fmt.Sprintf("%s %t", k, n != nil))
+				seen.Add(fmt.Sprintf("%s %t", k, n != nil))
 				return hark.Result{}, nil
 			}}))
 		synctest.Wait()
-		seen.want(t, "n true")
+		seen.Want(t, "n true")
 		m := rig.ConfigMap("owned")
 		m.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(node, corev1.SchemeGroupVersion.WithKind("Node"))}
 		rig.Must(t, w.Create(t.Context(), m))
 		synctest.Wait()
-		seen.want(t, "n true")
+		seen.Want(t, "n true")
 	})
 }
 
 func TestGenerationChanged_ignoresStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		var seen lines
+		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager(), hark.Options[appsv1.Deployment]{Filter: hark.GenerationChanged[appsv1.Deployment],
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, d *appsv1.Deployment) (hark.Result, error) {
-				seen.add(fmt.Sprint(d != nil && d.DeletionTimestamp == nil))
+				seen.Add(fmt.Sprint(d != nil && d.DeletionTimestamp == nil))
 				return hark.Result{}, nil
 			}}))
 		d := &appsv1.Deployment{
@@ -196,7 +171,7 @@ func TestGenerationChanged_ignoresStatus(t *testing.T) {
 			rig.Must(t, step.do())
 			synctest.Wait()
 			t.Log(step.what)
-			seen.want(t, step.want)
+			seen.Want(t, step.want)
 		}
 		if !hark.GenerationChanged(rig.ConfigMap("a"), rig.ConfigMap("a")) {
 			t.Error("an update of a kind without generations is ignored")
@@ -211,21 +186,21 @@ func TestFilter_doesNotDropDeletions(t *testing.T) {
 		m := rig.ConfigMap("a")
 		m.Finalizers = []string{"example.com/wait"}
 		rig.Must(t, w.Create(t.Context(), m))
-		var seen lines
+		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
 			Filter: func(_, _ *corev1.ConfigMap) bool { return false },
 			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-				seen.add(fmt.Sprint(m != nil && m.DeletionTimestamp == nil))
+				seen.Add(fmt.Sprint(m != nil && m.DeletionTimestamp == nil))
 				return hark.Result{}, nil
 			}}))
 		synctest.Wait()
-		seen.want(t, "true")
+		seen.Want(t, "true")
 		rig.Must(t, w.Change(t.Context(), m, func() { m.Data = map[string]string{"a": "b"} }))
 		synctest.Wait()
-		seen.want(t, "")
+		seen.Want(t, "")
 		rig.Must(t, w.Delete(t.Context(), m.DeepCopy()))
 		synctest.Wait()
-		seen.want(t, "false")
+		seen.Want(t, "false")
 	})
 }
 
@@ -238,11 +213,11 @@ func TestWatches_filterUpdates(t *testing.T) {
 		}
 		relabelled := func(old, new *corev1.Secret) bool { return !maps.Equal(old.Labels, new.Labels) }
 		filled := func(_, new *corev1.Secret) bool { return len(new.Data) > 0 }
-		var seen lines
+		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
-			Watches: []hark.Watch{watches(to("all")), watches(to("some"), relabelled, filled), hark.Owns(relabelled)},
+			Watches: []hark.Watch{rig.Watches(to("all")), rig.Watches(to("some"), relabelled, filled), hark.Owns(relabelled)},
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-				seen.add(k.Name)
+				seen.Add(k.Name)
 				return hark.Result{}, nil
 			}}))
 		s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s", Finalizers: []string{"example.com/wait"}}}
@@ -263,7 +238,7 @@ func TestWatches_filterUpdates(t *testing.T) {
 			rig.Must(t, step.do())
 			synctest.Wait()
 			t.Log(step.what)
-			seen.want(t, step.want)
+			seen.Want(t, step.want)
 		}
 	})
 }
@@ -275,21 +250,21 @@ func TestFilter_doesNotStopAResync(t *testing.T) {
 		m := rig.ConfigMap("a")
 		rig.Must(t, w.Create(t.Context(), m))
 		var log strings.Builder
-		var seen lines
-		rig.Start(t, hark.New(loggingManager(w, logTo(&log)), hark.Options[corev1.ConfigMap]{
+		var seen rig.Lines
+		rig.Start(t, hark.New(rig.LoggingManager(w, rig.LogTo(&log)), hark.Options[corev1.ConfigMap]{
 			Resync: time.Minute,
 			Filter: func(_, new *corev1.ConfigMap) bool { return new.Data["panic"] == "" || panicsWith("no filter today") },
 			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-				seen.add("run")
+				seen.Add("run")
 				return hark.Result{}, nil
 			}}))
 		rig.Settle(time.Second)
-		seen.want(t, "run")
+		seen.Want(t, "run")
 		rig.Settle(90 * time.Second)
-		seen.want(t, "run")
+		seen.Want(t, "run")
 		rig.Must(t, w.Change(t.Context(), m, func() { m.Data = map[string]string{"panic": "yes"} }))
 		synctest.Wait()
-		seen.want(t, "run")
+		seen.Want(t, "run")
 		if !strings.Contains(log.String(), "no filter today") || !strings.Contains(log.String(), "panicsWith") {
 			t.Errorf("want the panic and its stack in:\n%s", log.String())
 		}
@@ -302,9 +277,9 @@ func panicsWith(text string) bool { panic(errors.New(text)) }
 func TestNew_panicsAtMistakes(t *testing.T) {
 	inputs := map[string]hark.Options[corev1.ConfigMap]{
 		"Reconcile is missing":                {},
-		"Owns, Reads or Watches":              {Reconcile: nothing, Watches: []hark.Watch{{}}},
-		"with and without a GVK":              {Reconcile: nothing, GVK: widgetGVK, Watches: []hark.Watch{hark.Owns[corev1.ConfigMap]()}},
-		"add hark.Reads[corev1.Pod]() to Opt": {Reconcile: nothing, Indexes: []hark.Index{hark.IndexField("node", func(*corev1.Pod) []string { return nil })}},
+		"Owns, Reads or Watches":              {Reconcile: rig.DoNothing, Watches: []hark.Watch{{}}},
+		"with and without a GVK":              {Reconcile: rig.DoNothing, GVK: rig.WidgetGVK, Watches: []hark.Watch{hark.Owns[corev1.ConfigMap]()}},
+		"add hark.Reads[corev1.Pod]() to Opt": {Reconcile: rig.DoNothing, Indexes: []hark.Index{hark.IndexField("node", func(*corev1.Pod) []string { return nil })}},
 	}
 	manager := rig.New(t).Manager()
 	for want, o := range inputs {
@@ -322,18 +297,18 @@ func TestNew_panicsAtMistakes(t *testing.T) {
 func TestCache_tellsUnknownFromAbsent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
-		rig.Must(t, w.Create(t.Context(), newWidget("one", int64(1))))
-		rig.Must(t, w.Create(t.Context(), newWidget("a", "big")))
-		widgets := hark.Reads[widget]().OfKind(widgetGVK)
+		rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: rig.WidgetGVK}))
+		rig.Must(t, w.Create(t.Context(), rig.NewWidget("one", int64(1))))
+		rig.Must(t, w.Create(t.Context(), rig.NewWidget("a", "big")))
+		widgets := hark.Reads[rig.Widget]().OfKind(rig.WidgetGVK)
 		controller := hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{
-			Reconcile: nothing, Watches: []hark.Watch{widgets},
-			Indexes: []hark.Index{hark.IndexField("size", func(o *widget) []string { return []string{fmt.Sprint(o.Spec.Size)} })}})
+			Reconcile: rig.DoNothing, Watches: []hark.Watch{widgets},
+			Indexes: []hark.Index{hark.IndexField("size", func(o *rig.Widget) []string { return []string{fmt.Sprint(o.Spec.Size)} })}})
 		c := controller.Cache()
-		early := errorOf(hark.Get[corev1.ConfigMap](t.Context(), c, keyA))
+		early := rig.ErrorOf(hark.Get[corev1.ConfigMap](t.Context(), c, rig.KeyA))
 		rig.Start(t, controller)
 		<-controller.Synced()
-		if err := errorOf(hark.Get[corev1.ConfigMap](t.Context(), c, keyA)); !apierrors.IsNotFound(err) {
+		if err := rig.ErrorOf(hark.Get[corev1.ConfigMap](t.Context(), c, rig.KeyA)); !apierrors.IsNotFound(err) {
 			t.Errorf("Get of a missing object: %v", err)
 		}
 		for i, tc := range []struct {
@@ -341,15 +316,15 @@ func TestCache_tellsUnknownFromAbsent(t *testing.T) {
 			want string
 		}{
 			{early, "not synced"},
-			{errorOf(hark.Get[corev1.Pod](t.Context(), c, keyA)), "add hark.Reads[corev1.Pod]"},
-			{errorOf(hark.List[corev1.Pod](t.Context(), c)), "add hark.Reads[corev1.Pod]"},
-			{errorOf(hark.Get[corev1.ConfigMap](t.Context(), c, hark.Key{Namespace: "other", Name: "a"})), "outside"},
-			{errorOf(hark.Get[corev1.ConfigMap](t.Context(), c, hark.Key{Name: "a"})), "no namespace"},
-			{errorOf(hark.List[corev1.ConfigMap](t.Context(), c, hark.InNamespace("other"))), "outside"},
-			{errorOf(hark.Get[widget](t.Context(), c, keyA)), "decode default/a"},
-			{errorOf(hark.List[widget](t.Context(), c)), "decode default/a"},
-			{errorOf(hark.List[widget](t.Context(), c, hark.MatchingField("size", "1"))), "decode default/a"},
-			{errorOf(hark.List[widget](t.Context(), c, hark.MatchingField("color", "red"))), "no index"},
+			{rig.ErrorOf(hark.Get[corev1.Pod](t.Context(), c, rig.KeyA)), "add hark.Reads[corev1.Pod]"},
+			{rig.ErrorOf(hark.List[corev1.Pod](t.Context(), c)), "add hark.Reads[corev1.Pod]"},
+			{rig.ErrorOf(hark.Get[corev1.ConfigMap](t.Context(), c, hark.Key{Namespace: "other", Name: "a"})), "outside"},
+			{rig.ErrorOf(hark.Get[corev1.ConfigMap](t.Context(), c, hark.Key{Name: "a"})), "no namespace"},
+			{rig.ErrorOf(hark.List[corev1.ConfigMap](t.Context(), c, hark.InNamespace("other"))), "outside"},
+			{rig.ErrorOf(hark.Get[rig.Widget](t.Context(), c, rig.KeyA)), "decode default/a"},
+			{rig.ErrorOf(hark.List[rig.Widget](t.Context(), c)), "decode default/a"},
+			{rig.ErrorOf(hark.List[rig.Widget](t.Context(), c, hark.MatchingField("size", "1"))), "decode default/a"},
+			{rig.ErrorOf(hark.List[rig.Widget](t.Context(), c, hark.MatchingField("color", "red"))), "no index"},
 			{controller.Enqueue(hark.Key{Namespace: "other", Name: "a"}, 0), "outside"},
 		} {
 			if !strings.Contains(fmt.Sprint(tc.err), tc.want) || apierrors.IsNotFound(tc.err) {
@@ -365,18 +340,18 @@ func TestNamespaces_needNoRequestForAllOfThem(t *testing.T) {
 		w := rig.New(t)
 		for _, namespace := range []string{"a", "b", "c", "d"} {
 			rig.Must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}))
-			rig.Must(t, w.Create(t.Context(), secret(namespace, "s", "red")))
+			rig.Must(t, w.Create(t.Context(), rig.Secret(namespace, "s", "red")))
 		}
 		shared := hark.Reads[corev1.Secret]().InNamespaces("b", "c").WithLabelSelector("team=red")
-		var seen lines
+		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager("a", "b", "a"), hark.Options[corev1.Secret]{Watches: []hark.Watch{shared},
 			Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.Secret) (hark.Result, error) {
 				_, err := hark.Get[corev1.Secret](ctx, c, hark.Key{Namespace: "c", Name: "s"})
-				seen.add(fmt.Sprint(k, len(list[corev1.Secret](t, c)), err))
+				seen.Add(fmt.Sprint(k, len(rig.List[corev1.Secret](t, c)), err))
 				return hark.Result{}, nil
 			}}))
 		rig.Settle(time.Second)
-		seen.want(t, "a/s 3 <nil>, b/s 3 <nil>")
+		seen.Want(t, "a/s 3 <nil>, b/s 3 <nil>")
 		for _, r := range w.Requests() {
 			if r.Resource == "secrets" && r.Namespace == "" {
 				t.Errorf("a request needs a ClusterRole: %s", r.Path)

@@ -24,8 +24,6 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-var keyA = hark.Key{Namespace: "default", Name: "a"}
-
 // The filter is busy while a value goes from 1 to 2 and back. A reconcile reads the 2.
 func TestFilter_getsEveryStateThatReconcileMayHaveRead(t *testing.T) {
 	belowAndAtTheBound(t, func(t *testing.T, maxPending int) {
@@ -45,7 +43,7 @@ func TestFilter_getsEveryStateThatReconcileMayHaveRead(t *testing.T) {
 		rig.Start(t, c)
 		for i, n := range []string{"1", "2", "1"} {
 			rig.Settle(time.Second)
-			rig.Must(t, c.Enqueue(keyA, 0))
+			rig.Must(t, c.Enqueue(rig.KeyA, 0))
 			rig.Settle(time.Second)
 			rig.Must(t, w.Update(t.Context(), rig.ConfigMap("a", "n", n, "other", fmt.Sprint(i))))
 		}
@@ -92,20 +90,20 @@ func TestWatches_getsEveryStateThatReconcileMayHaveRead(t *testing.T) {
 		var counts sync.Map
 		manager := w.ManagerWith(hark.ManagerOptions{Cache: hark.CacheOptions{MaxPending: maxPending}})
 		c := hark.New(manager, hark.Options[corev1.ConfigMap]{Reconcile: countSecrets(&counts),
-			Watches: []hark.Watch{watches(func(c *hark.Cache, s *corev1.Secret) []hark.Key {
+			Watches: []hark.Watch{rig.Watches(func(c *hark.Cache, s *corev1.Secret) []hark.Key {
 				time.Sleep(time.Minute)
 				return toTeam(c, s)
 			})}})
 		rig.Start(t, c)
 		<-c.Synced()
-		rig.Must(t, w.Create(t.Context(), secret("default", "busy", "other")))
+		rig.Must(t, w.Create(t.Context(), rig.Secret("default", "busy", "other")))
 		for _, name := range []string{"a", "b"} {
-			rig.Must(t, w.Create(t.Context(), secret("default", name, name)))
+			rig.Must(t, w.Create(t.Context(), rig.Secret("default", name, name)))
 			rig.Settle(time.Second)
 			rig.Must(t, c.Enqueue(hark.Key{Namespace: "default", Name: name}, 0))
 			rig.Settle(10 * time.Second)
 			wantCount(t, &counts, name, 1)
-			rig.Must(t, w.Delete(t.Context(), secret("default", name, name)))
+			rig.Must(t, w.Delete(t.Context(), rig.Secret("default", name, name)))
 		}
 		rig.Settle(time.Hour)
 		wantCount(t, &counts, "a", 0)
@@ -121,7 +119,7 @@ func TestWatches_reconcilesAllKeysIfAMappingFails(t *testing.T) {
 		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: countSecrets(&counts),
 			Watches: []hark.Watch{hark.Watches(func(context.Context, *hark.Cache, *corev1.Secret) ([]hark.Key, error) { return nil, errors.New("no") })}}))
 		rig.Settle(time.Second)
-		rig.Must(t, w.Create(t.Context(), secret("default", "s", "a")))
+		rig.Must(t, w.Create(t.Context(), rig.Secret("default", "s", "a")))
 		rig.Settle(time.Second)
 		wantCount(t, &counts, "a", 1)
 	})
@@ -133,17 +131,17 @@ func TestOwnWrite_isUndoneByAReconcileAfterARelist(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var counts sync.Map
-		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: countSecrets(&counts), Watches: []hark.Watch{watches(toTeam)}})
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: countSecrets(&counts), Watches: []hark.Watch{rig.Watches(toTeam)}})
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
 		lift := w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", Code: 410})
 		liftLists := w.Inject(harktest.Fault{Verb: "list", Resource: "secrets", Code: 410})
 		w.CloseWatches()
 		rig.Settle(time.Second)
-		s := secret("default", "s", "a")
+		s := rig.Secret("default", "s", "a")
 		_, err := w.Clientset().CoreV1().Secrets("default").Create(t.Context(), s, metav1.CreateOptions{})
 		rig.Must(t, err)
-		rig.Must(t, c.Enqueue(keyA, 0))
+		rig.Must(t, c.Enqueue(rig.KeyA, 0))
 		rig.Settle(time.Second)
 		wantCount(t, &counts, "a", 1)
 		rig.Must(t, w.Delete(t.Context(), s))
@@ -166,10 +164,10 @@ func TestReconcile_getsANewObjectDespiteAFailingDeletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a", "v", "old")))
-		var seen lines
+		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{Backoff: workqueue.Backoff{Base: 10 * time.Minute}},
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-				seen.add(describe(k, m))
+				seen.Add(describe(k, m))
 				if m == nil {
 					return hark.Result{}, errors.New("no")
 				}
@@ -178,10 +176,10 @@ func TestReconcile_getsANewObjectDespiteAFailingDeletion(t *testing.T) {
 		rig.Settle(time.Second)
 		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("a")))
 		rig.Settle(time.Second)
-		seen.want(t, "a absent, a present old")
+		seen.Want(t, "a absent, a present old")
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a", "v", "new")))
 		rig.Settle(time.Hour)
-		seen.want(t, "a present new")
+		seen.Want(t, "a present new")
 	})
 }
 
@@ -193,19 +191,19 @@ func TestReconcile_getsNilUnderASelectorWithoutARequest(t *testing.T) {
 			m.Labels = map[string]string{"team": "red"}
 			rig.Must(t, w.Create(t.Context(), m))
 		}
-		var seen lines
+		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{LabelSelector: "team=red",
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-				seen.add(describe(k, m))
+				seen.Add(describe(k, m))
 				return hark.Result{}, nil
 			}}))
 		rig.Settle(time.Second)
-		seen.want(t, "a present, b present")
+		seen.Want(t, "a present, b present")
 		w.ForgetRequests()
 		rig.Must(t, w.Update(t.Context(), rig.ConfigMap("a")))
 		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("b")))
 		rig.Settle(time.Second)
-		seen.want(t, "a absent, b absent")
+		seen.Want(t, "a absent, b absent")
 		if requests := w.Requests(); len(requests) > 0 {
 			t.Errorf("requests: %v", requests)
 		}
@@ -222,7 +220,7 @@ func TestWatches_pausesBetweenRoundsForAFailingMapping(t *testing.T) {
 		rig.Settle(time.Minute)
 		calls.Store(0)
 		for i := range 20 {
-			rig.Must(t, w.Create(t.Context(), secret("default", fmt.Sprint("s", i), "a")))
+			rig.Must(t, w.Create(t.Context(), rig.Secret("default", fmt.Sprint("s", i), "a")))
 			rig.Settle(time.Second)
 		}
 		during := calls.Load()
@@ -241,7 +239,7 @@ func TestEnqueue_withADelayLeavesResyncOn(t *testing.T) {
 		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls), Resync: time.Minute})
 		rig.Start(t, c)
 		rig.Settle(time.Second)
-		rig.Must(t, c.Enqueue(keyA, 24*time.Hour))
+		rig.Must(t, c.Enqueue(rig.KeyA, 24*time.Hour))
 		rig.Settle(time.Hour + 30*time.Second)
 		if calls.Load() != 61 {
 			t.Errorf("%d reconciles; want 61", calls.Load())
@@ -296,13 +294,13 @@ func TestController_searchesAnErrorOnlyForAReaderAndForFewSecrets(t *testing.T) 
 			password := strings.Repeat("fish", 1<<10)
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 			for i := range secrets {
-				s := secret("default", fmt.Sprint("s", i), "a")
+				s := rig.Secret("default", fmt.Sprint("s", i), "a")
 				s.Data = map[string][]byte{"password": []byte(password)}
 				rig.Must(t, w.Create(t.Context(), s))
 			}
 			failure := &countedError{text: "cannot log in with " + password}
 			observed := make(chan error, 1)
-			ended := hooks{Ended: func(_ context.Context, r *telemetry.Reconcile) { observed <- r.Err }}
+			ended := rig.Hooks{Ended: func(_ context.Context, r *telemetry.Reconcile) { observed <- r.Err }}
 			manager := w.ManagerWith(hark.ManagerOptions{Logger: rig.Quiet, Observers: []observe.Observer{telemetry.Public(ended)}})
 			rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1},
 				Watches: []hark.Watch{hark.Reads[corev1.Secret]()},
@@ -337,15 +335,15 @@ func TestController_hidesSecretsOnlyFromObservers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-		rig.Must(t, w.Create(t.Context(), secret("default", "a", "swordfish-1234")))
+		rig.Must(t, w.Create(t.Context(), rig.Secret("default", "a", "swordfish-1234")))
 		leak := func(ctx context.Context, c *hark.Cache) error {
-			s, _ := hark.Get[corev1.Secret](ctx, c, keyA)
+			s, _ := hark.Get[corev1.Secret](ctx, c, rig.KeyA)
 			panic(fmt.Errorf("cannot log in with %s", s.Data["for"]))
 		}
 		var log strings.Builder
-		var observed lines
-		ended := hooks{Ended: func(_ context.Context, r *telemetry.Reconcile) { observed.add(r.Err.Error()) }}
-		manager := w.ManagerWith(hark.ManagerOptions{Logger: logTo(&log), Observers: []observe.Observer{telemetry.Public(ended)}})
+		var observed rig.Lines
+		ended := rig.Hooks{Ended: func(_ context.Context, r *telemetry.Reconcile) { observed.Add(r.Err.Error()) }}
+		manager := w.ManagerWith(hark.ManagerOptions{Logger: rig.LogTo(&log), Observers: []observe.Observer{telemetry.Public(ended)}})
 		c := hark.New(manager, hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1},
 			Watches: []hark.Watch{hark.Reads[corev1.Secret]()},
 			Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
@@ -356,6 +354,6 @@ func TestController_hidesSecretsOnlyFromObservers(t *testing.T) {
 		if text := log.String() + c.Parked()[0].Err.Error(); strings.Count(text, "cannot log in with swordfish-1234") != 2 {
 			t.Errorf("want the error unchanged, twice, in:\n%s", text)
 		}
-		observed.want(t, "workqueue: the run panicked: cannot log in with REDACTED")
+		observed.Want(t, "workqueue: the run panicked: cannot log in with REDACTED")
 	})
 }

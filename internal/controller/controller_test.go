@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"reflect"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -21,33 +19,10 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
-
-// loggingManager is like manager, with a logger.
-func loggingManager(w rig.Rig, logger *slog.Logger, namespaces ...string) *hark.Manager {
-	return w.ManagerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces(namespaces...), Logger: logger})
-}
-
-func logTo(log *strings.Builder) *slog.Logger { return slog.New(slog.NewTextHandler(log, nil)) }
-
-// list is hark.List where no error is expected.
-func list[T any](t *testing.T, c *hark.Cache, options ...hark.ListOption) []*T {
-	t.Helper()
-	objects, err := hark.List[T](t.Context(), c, options...)
-	if err != nil {
-		t.Error(err)
-	}
-	return objects
-}
-
-// watches is hark.Watches for a mapping that does not fail.
-func watches[T any](keys func(*hark.Cache, *T) []hark.Key, filters ...func(old, new *T) bool) hark.Watch {
-	return hark.Watches(func(_ context.Context, c *hark.Cache, object *T) ([]hark.Key, error) { return keys(c, object), nil }, filters...)
-}
 
 // TestController_reconcilesEveryKeyAfterItsLastChange changes objects at random, breaks watches, and lets runs fail.
 // In the end each key must have run successfully with its last version. No two runs of a key may
@@ -154,14 +129,14 @@ func TestRun_sharesAWatch(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a", "color", "red")))
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("b", "color", "blue")))
-		var seen lines
+		var seen rig.Lines
 		manager := w.Manager()
 		addController := func(name string, value func(m *corev1.ConfigMap) []string) {
 			hark.New(manager, hark.Options[corev1.ConfigMap]{
 				Name: name, Indexes: []hark.Index{hark.IndexField("value", value)},
 				Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-					for _, m := range list[corev1.ConfigMap](t, c, hark.MatchingField("value", k.Name)) {
-						seen.add(name + " " + k.Name + " " + m.Data["color"])
+					for _, m := range rig.List[corev1.ConfigMap](t, c, hark.MatchingField("value", k.Name)) {
+						seen.Add(name + " " + k.Name + " " + m.Data["color"])
 					}
 					return hark.Result{}, nil
 				}})
@@ -181,7 +156,7 @@ func TestRun_sharesAWatch(t *testing.T) {
 		if watches != 1 {
 			t.Errorf("%d watches; want 1", watches)
 		}
-		seen.want(t, "one a red, one b blue, two a blue, two a red, two b blue, two b red")
+		seen.Want(t, "one a red, one b blue, two a blue, two a red, two b blue, two b red")
 	})
 }
 
@@ -204,7 +179,7 @@ func TestRun_namesTheControllerThatFailed(t *testing.T) {
 				<-ctx.Done()
 				return hark.Result{}, ctx.Err()
 			}})
-		other := hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "other", Reconcile: nothing})
+		other := hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "other", Reconcile: rig.DoNothing})
 		err := manager.Run(ctx)
 		if !errors.Is(err, hark.ErrUnfinished) || !strings.Contains(err.Error(), "controller stuck") || strings.Contains(err.Error(), "other") {
 			t.Errorf("Run = %v; want the run that did not end, and nothing of the other controller", err)
@@ -221,20 +196,20 @@ func TestOwns_runsTheOwner(t *testing.T) {
 		first, second := rig.ConfigMap("first"), rig.ConfigMap("second")
 		rig.Must(t, w.Create(t.Context(), first))
 		rig.Must(t, w.Create(t.Context(), second))
-		var seen lines
+		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
 			Watches: []hark.Watch{hark.Owns[corev1.Secret]()}, Workers: 1,
 			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 				owned := 0
-				for range list[corev1.Secret](t, c, hark.ControlledBy(m)) {
+				for range rig.List[corev1.Secret](t, c, hark.ControlledBy(m)) {
 					owned++
 				}
-				seen.add(fmt.Sprintf("%s %d", k.Name, owned))
+				seen.Add(fmt.Sprintf("%s %d", k.Name, owned))
 				return hark.Result{}, nil
 			},
 		}))
 		synctest.Wait()
-		seen.want(t, "first 0, second 0")
+		seen.Want(t, "first 0, second 0")
 		ownedBy := func(owners ...metav1.OwnerReference) *corev1.Secret {
 			return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "owned", OwnerReferences: owners}}
 		}
@@ -243,16 +218,16 @@ func TestOwns_runsTheOwner(t *testing.T) {
 		}
 		rig.Must(t, w.Create(t.Context(), ownedBy(reference(first, ""))))
 		synctest.Wait()
-		seen.want(t, "first 1")
+		seen.Want(t, "first 1")
 		rig.Must(t, w.Update(t.Context(), ownedBy(reference(second, "")))) // the former owner is run too
 		synctest.Wait()
-		seen.want(t, "first 0, second 1")
+		seen.Want(t, "first 0, second 1")
 		rig.Must(t, w.Update(t.Context(), ownedBy(reference(first, "example.com")))) // another kind of that name
 		synctest.Wait()
-		seen.want(t, "second 0")
+		seen.Want(t, "second 0")
 		rig.Must(t, w.Delete(t.Context(), ownedBy()))
 		synctest.Wait()
-		seen.want(t, "")
+		seen.Want(t, "")
 	})
 }
 
@@ -265,7 +240,7 @@ func TestWatches_ofOneKindAddUp(t *testing.T) {
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("user", "needs", "base", "secret", "token")))
 		users := func(field string) func(*hark.Cache, metav1.Object) []hark.Key {
 			return func(c *hark.Cache, o metav1.Object) (keys []hark.Key) {
-				for _, m := range list[corev1.ConfigMap](t, c, hark.MatchingField(field, o.GetName())) {
+				for _, m := range rig.List[corev1.ConfigMap](t, c, hark.MatchingField(field, o.GetName())) {
 					keys = append(keys, hark.Key{Namespace: m.Namespace, Name: m.Name})
 				}
 				return keys
@@ -274,66 +249,35 @@ func TestWatches_ofOneKindAddUp(t *testing.T) {
 		index := func(field string) hark.Index {
 			return hark.IndexField(field, func(m *corev1.ConfigMap) []string { return []string{m.Data[field]} })
 		}
-		var seen lines
+		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
 			Resync:  time.Hour,
 			Filter:  func(_, new *corev1.ConfigMap) bool { return new.Name != "base" },
 			Indexes: []hark.Index{index("needs"), index("secret")},
 			Watches: []hark.Watch{
-				watches(func(c *hark.Cache, m *corev1.ConfigMap) []hark.Key { return users("needs")(c, m) }),
+				rig.Watches(func(c *hark.Cache, m *corev1.ConfigMap) []hark.Key { return users("needs")(c, m) }),
 				hark.Owns[corev1.Secret](),
-				watches(func(c *hark.Cache, s *corev1.Secret) []hark.Key { return users("secret")(c, s) }),
+				rig.Watches(func(c *hark.Cache, s *corev1.Secret) []hark.Key { return users("secret")(c, s) }),
 			},
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-				seen.add(k.Name)
+				seen.Add(k.Name)
 				return hark.Result{}, nil
 			},
 		}))
 		rig.Settle(time.Second)
-		seen.want(t, "base, user")
+		seen.Want(t, "base, user")
 		rig.Must(t, w.Change(t.Context(), base, func() { base.Data = map[string]string{"a": "b"} }))
 		synctest.Wait()
-		seen.want(t, "user") // the filter is for the changed object's own key
+		seen.Want(t, "user") // the filter is for the changed object's own key
 
 		token := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "token", OwnerReferences: []metav1.OwnerReference{
 			*metav1.NewControllerRef(base, corev1.SchemeGroupVersion.WithKind("ConfigMap"))}}}
 		rig.Must(t, w.Create(t.Context(), token))
 		synctest.Wait()
-		seen.want(t, "base, user")
+		seen.Want(t, "base, user")
 		rig.Settle(70 * time.Minute)
-		seen.want(t, "base, user")
+		seen.Want(t, "base, user")
 	})
-}
-
-// lines is a list for several goroutines.
-type lines struct {
-	mu  sync.Mutex
-	all []string
-}
-
-func (l *lines) add(line string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.all = append(l.all, line)
-}
-
-func (l *lines) dropRepeats() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	slices.Sort(l.all)
-	l.all = slices.Compact(l.all)
-}
-
-// want takes the lines and compares them, sorted and joined by ", ".
-func (l *lines) want(t *testing.T, want string) {
-	t.Helper()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	slices.Sort(l.all)
-	if got := strings.Join(l.all, ", "); got != want {
-		t.Errorf("got  %s\nwant %s", got, want)
-	}
-	l.all = nil
 }
 
 func TestPermanent_parksTheKeyUntilItChanges(t *testing.T) {
@@ -408,7 +352,7 @@ func TestReadOnly_sharesADecodedObject(t *testing.T) {
 				}})
 			rig.Start(t, c)
 			synctest.Wait()
-			rig.Must(t, c.Enqueue(keyA, 0))
+			rig.Must(t, c.Enqueue(rig.KeyA, 0))
 			synctest.Wait()
 			if len(seen) != 2 || (seen[0] == seen[1]) != readOnly {
 				t.Fatalf("read only %t: %d runs saw %p", readOnly, len(seen), seen)
@@ -427,7 +371,7 @@ func TestRun_returnsTheReasonIfCachesAreNotSynced(t *testing.T) {
 		w := rig.New(t)
 		w.Inject(harktest.Fault{Resource: "configmaps", Code: 403, Message: `configmaps is forbidden: User "x" cannot list resource "configmaps"`})
 		var log strings.Builder
-		c := hark.New(loggingManager(w, logTo(&log)), hark.Options[corev1.ConfigMap]{
+		c := hark.New(rig.LoggingManager(w, rig.LogTo(&log)), hark.Options[corev1.ConfigMap]{
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				return hark.Result{}, errors.New("ran before the caches were synced")
 			}})
@@ -465,8 +409,8 @@ func TestRun_rejectsInvalidSelections(t *testing.T) {
 		w := rig.New(t)
 		pods := hark.Reads[corev1.Pod]().WithFieldSelector("spec.nodeName")
 		for want, c := range map[string]*hark.Controller[corev1.ConfigMap]{
-			`v1.ConfigMap: label selector "a in (b"`: hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, LabelSelector: "a in (b"}),
-			`v1.Pod: field selector "spec.nodeName"`: hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{pods}}),
+			`v1.ConfigMap: label selector "a in (b"`: hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, LabelSelector: "a in (b"}),
+			`v1.Pod: field selector "spec.nodeName"`: hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: []hark.Watch{pods}}),
 			`namespace "shop,team": a lower`:         hark.New(w.Manager("shop,team"), idle),
 		} {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -483,7 +427,7 @@ func TestRun_keepsTheReasonAtTheEnd(t *testing.T) {
 		w := rig.New(t)
 		var log strings.Builder
 		lift := w.Inject(harktest.Fault{Code: 503})
-		stop := rig.Start(t, hark.New(loggingManager(w, logTo(&log)), hark.Options[corev1.ConfigMap]{Reconcile: nothing}))
+		stop := rig.Start(t, hark.New(rig.LoggingManager(w, rig.LogTo(&log)), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing}))
 		synctest.Wait()
 		lift()
 		w.Inject(harktest.Fault{Silent: true})
@@ -504,7 +448,7 @@ func TestRun_isQuietAtTheEnd(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() {
-			ended <- hark.New(loggingManager(w, logTo(&log)), hark.Options[corev1.ConfigMap]{
+			ended <- hark.New(rig.LoggingManager(w, rig.LogTo(&log)), hark.Options[corev1.ConfigMap]{
 				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 					<-end
 					return hark.Result{}, nil
@@ -519,10 +463,6 @@ func TestRun_isQuietAtTheEnd(t *testing.T) {
 			t.Errorf("Run = %v, and the log is:\n%s", err, log.String())
 		}
 	})
-}
-
-func nothing(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
-	return hark.Result{}, nil
 }
 
 func TestResync_runsKeysThatAreNotParked(t *testing.T) {
@@ -551,8 +491,8 @@ func TestWatches_logsAPanic(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"}}))
 		var log strings.Builder
-		rig.Start(t, hark.New(loggingManager(w, logTo(&log)), hark.Options[corev1.ConfigMap]{Reconcile: nothing,
-			Watches: []hark.Watch{watches(func(*hark.Cache, *corev1.Secret) []hark.Key { panic("no keys today") })}}))
+		rig.Start(t, hark.New(rig.LoggingManager(w, rig.LogTo(&log)), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing,
+			Watches: []hark.Watch{rig.Watches(func(*hark.Cache, *corev1.Secret) []hark.Key { panic("no keys today") })}}))
 		synctest.Wait()
 		if !strings.Contains(log.String(), "no keys today") {
 			t.Errorf("log: %s", log.String())
@@ -566,7 +506,7 @@ func TestController_waitsUntilTheServerIsUp(t *testing.T) {
 		up := w.GoDown()
 		var log strings.Builder
 		runs := 0
-		rig.Start(t, hark.New(loggingManager(w, logTo(&log), "default"), hark.Options[corev1.ConfigMap]{
+		rig.Start(t, hark.New(rig.LoggingManager(w, rig.LogTo(&log), "default"), hark.Options[corev1.ConfigMap]{
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				runs++
 				return hark.Result{}, nil
@@ -597,11 +537,11 @@ func logsFailures(t *testing.T, resource string, shared bool) {
 	w := rig.New(t)
 	allow := w.Inject(harktest.Fault{Resource: resource, Code: 403, Message: "no permission for " + resource})
 	var log strings.Builder
-	manager := loggingManager(w, logTo(&log))
+	manager := rig.LoggingManager(w, rig.LogTo(&log))
 	hark.New(manager, hark.Options[corev1.ConfigMap]{
-		Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})
+		Reconcile: rig.DoNothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})
 	if shared {
-		hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "other", Reconcile: nothing})
+		hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "other", Reconcile: rig.DoNothing})
 	}
 	stop := rig.Start(t, manager)
 	rig.Settle(8 * time.Second)
@@ -623,7 +563,7 @@ func TestController_logsTheStackOfAPanic(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var log strings.Builder
-		rig.Start(t, hark.New(loggingManager(w, logTo(&log), "default"), hark.Options[corev1.ConfigMap]{
+		rig.Start(t, hark.New(rig.LoggingManager(w, rig.LogTo(&log), "default"), hark.Options[corev1.ConfigMap]{
 			Queue: hark.QueueOptions{MaxTries: 1}, Reconcile: writesToANilMap}))
 		synctest.Wait()
 		if !strings.Contains(log.String(), "assignment to entry in nil map") || !strings.Contains(log.String(), "controller_test.writesToANilMap") {

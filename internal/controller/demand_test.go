@@ -51,10 +51,10 @@ func valueOf(ctx context.Context, c *hark.Cache, name string) string {
 }
 
 // readNamed returns a reconcile that reads the Secrets that its ConfigMap names.
-func readNamed(values *lines) func(context.Context, *hark.Cache, *corev1.ConfigMap) error {
+func readNamed(values *rig.Lines) func(context.Context, *hark.Cache, *corev1.ConfigMap) error {
 	return func(ctx context.Context, c *hark.Cache, m *corev1.ConfigMap) error {
 		for name := range strings.FieldsSeq(m.Data["read"]) {
-			values.add(valueOf(ctx, c, name))
+			values.Add(valueOf(ctx, c, name))
 		}
 		return nil
 	}
@@ -63,27 +63,27 @@ func readNamed(values *lines) func(context.Context, *hark.Cache, *corev1.ConfigM
 func TestOnDemand_keepsAnObjectWhileAKeyDependsOnIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		large := secret("default", "x", "red")
+		large := rig.Secret("default", "x", "red")
 		large.Annotations = map[string]string{"applied": strings.Repeat("secret ", 5000)}
 		rig.Must(t, w.Create(t.Context(), large))
-		var values lines
+		var values rig.Lines
 		r := startReading(t, w, secretsOnDemand(), readNamed(&values))
 		for object := range opaque.Unwrap(r).Status().Informers[1].All {
 			if _, kept := object.Annotation("applied"); kept {
 				t.Error("the informer has the annotation")
 			}
 		}
-		values.add(valueOf(t.Context(), r.Cache(), "x"))
-		values.add(valueOf(t.Context(), r.Cache(), "x"))
+		values.Add(valueOf(t.Context(), r.Cache(), "x"))
+		values.Add(valueOf(t.Context(), r.Cache(), "x"))
 		wantFetches(t, w, 2) // nothing is kept outside of a reconcile
 		r.after(w.Update(t.Context(), rig.ConfigMap("a", "read", "x x missing")), "a")
 		r.after(w.Update(t.Context(), rig.ConfigMap("a", "read", "x")), "a")
-		values.add(valueOf(t.Context(), r.Cache(), "x"))
-		values.want(t, "not found, red, red, red, red, red, red")
+		values.Add(valueOf(t.Context(), r.Cache(), "x"))
+		values.Want(t, "not found, red, red, red, red, red, red")
 		wantFetches(t, w, 1)
 
-		r.after(w.Update(t.Context(), secret("default", "x", "blue")), "a")
-		values.want(t, "blue")
+		r.after(w.Update(t.Context(), rig.Secret("default", "x", "blue")), "a")
+		values.Want(t, "blue")
 		wantFetches(t, w, 1)
 		r.after(w.Update(t.Context(), rig.ConfigMap("a")), "a")
 		r.after(w.Update(t.Context(), rig.ConfigMap("a", "read", "x")), "a")
@@ -94,8 +94,8 @@ func TestOnDemand_keepsAnObjectWhileAKeyDependsOnIt(t *testing.T) {
 func TestOnDemand_sharesARequestThatOutlivesItsFirstReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		rig.Must(t, w.Create(t.Context(), secret("default", "x", "red")))
-		var values lines
+		rig.Must(t, w.Create(t.Context(), rig.Secret("default", "x", "red")))
+		var values rig.Lines
 		o := secretsOnDemand()
 		o.Workers = 3
 		o.Timeout = 3 * time.Second
@@ -105,8 +105,10 @@ func TestOnDemand_sharesARequestThatOutlivesItsFirstReader(t *testing.T) {
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("b", "read", "x")))
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("c", "read", "x")))
 		rig.Settle(time.Minute)
-		if len(values.all) != 3 || !strings.HasPrefix(values.all[0], "hark: get secrets default/x") || values.all[1]+values.all[2] != "redred" {
-			t.Errorf("got %q, want a timeout and two values", values.all)
+		all := values.All()
+		if len(all) != 3 || !strings.HasPrefix(all[0], "hark: get secrets default/x") ||
+			all[1]+all[2] != "redred" {
+			t.Errorf("got %q, want a timeout and two values", all)
 		}
 		wantFetches(t, w, 1)
 	})
@@ -116,7 +118,7 @@ func TestOnDemand_neverTakesAFailureForAbsence(t *testing.T) {
 	for _, fault := range []harktest.Fault{{Code: 404}, {Code: 403}, {Code: 500}, {Refuse: true}, {Silent: true}, {CutAfterBytes: 20}} {
 		synctest.Test(t, func(t *testing.T) {
 			w := rig.New(t)
-			rig.Must(t, w.Create(t.Context(), secret("default", "x", "red")))
+			rig.Must(t, w.Create(t.Context(), rig.Secret("default", "x", "red")))
 			r := startReading(t, w, secretsOnDemand(), readNamed(nil))
 			fault.Verb = "list"
 			lift := w.Inject(fault)
@@ -138,26 +140,26 @@ func TestOnDemand_neverTakesAFailureForAbsence(t *testing.T) {
 func TestOnDemand_doesNotGoBackToALateWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		rig.Must(t, w.Create(t.Context(), secret("default", "x", "red")))
-		rig.Must(t, w.Create(t.Context(), secret("default", "y", "red")))
-		var values lines
+		rig.Must(t, w.Create(t.Context(), rig.Secret("default", "x", "red")))
+		rig.Must(t, w.Create(t.Context(), rig.Secret("default", "y", "red")))
+		var values rig.Lines
 		r := startReading(t, w, secretsOnDemand(), readNamed(&values))
 		lift := w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", Silent: true})
 		w.CloseWatches()
 		rig.Settle(2 * time.Second)
-		rig.Must(t, w.Update(t.Context(), secret("default", "x", "blue")))
-		rig.Must(t, w.Update(t.Context(), secret("default", "x", "green")))
-		rig.Must(t, w.Delete(t.Context(), secret("default", "y", "")))
+		rig.Must(t, w.Update(t.Context(), rig.Secret("default", "x", "blue")))
+		rig.Must(t, w.Update(t.Context(), rig.Secret("default", "x", "green")))
+		rig.Must(t, w.Delete(t.Context(), rig.Secret("default", "y", "")))
 		r.after(w.Update(t.Context(), rig.ConfigMap("a", "read", "x y x y")), "a")
-		values.want(t, "green, green, not found, not found")
+		values.Want(t, "green, green, not found, not found")
 		for team, want := range map[string]int{"red": 0, "green": 1} {
-			if got := list[corev1.Secret](t, r.Cache(), hark.MatchingLabels(map[string]string{"team": team})); len(got) != want {
+			if got := rig.List[corev1.Secret](t, r.Cache(), hark.MatchingLabels(map[string]string{"team": team})); len(got) != want {
 				t.Errorf("got %d %s Secrets, want %d", len(got), team, want)
 			}
 		}
 		lift()
 		rig.Settle(time.Minute)
-		for _, value := range values.all {
+		for _, value := range values.All() {
 			if value != "green" && value != "not found" {
 				t.Errorf("read %s while the watch caught up", value)
 			}
@@ -170,23 +172,23 @@ func TestOnDemand_listsManyObjectsWithOneRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		for n := range 30 {
-			rig.Must(t, w.Create(t.Context(), secret("default", fmt.Sprint("s", n), []string{"red", "red", "blue"}[n%3])))
+			rig.Must(t, w.Create(t.Context(), rig.Secret("default", fmt.Sprint("s", n), []string{"red", "red", "blue"}[n%3])))
 		}
-		var counts lines
+		var counts rig.Lines
 		r := startReading(t, w, secretsOnDemand(), func(_ context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
 			count := 0
-			for _, s := range list[corev1.Secret](t, c, hark.MatchingLabels(map[string]string{"team": "red"})) {
+			for _, s := range rig.List[corev1.Secret](t, c, hark.MatchingLabels(map[string]string{"team": "red"})) {
 				count += strings.Count(string(s.Data["for"]), "red")
 			}
-			counts.add(fmt.Sprint(count))
+			counts.Add(fmt.Sprint(count))
 			return nil
 		})
 		wantFetches(t, w, 1)
-		r.after(w.Update(t.Context(), secret("default", "s2", "red")), "a")
+		r.after(w.Update(t.Context(), rig.Secret("default", "s2", "red")), "a")
 		wantFetches(t, w, 1)
-		r.after(w.Update(t.Context(), secret("default", "s0", "blue")), "a")
+		r.after(w.Update(t.Context(), rig.Secret("default", "s0", "blue")), "a")
 		wantFetches(t, w, 0)
-		counts.want(t, "20, 20, 21")
+		counts.Want(t, "20, 20, 21")
 	})
 }
 
@@ -195,25 +197,25 @@ func TestOnDemand_worksForOwnsAndBesideAWholeWatch(t *testing.T) {
 		w := rig.New(t)
 		red := hark.Owns[corev1.Secret]().WithLabelSelector("team=red")
 		metadata := hark.Reads[metav1.PartialObjectMetadata]().OfKind(corev1.SchemeGroupVersion.WithKind("Secret"))
-		var values lines
+		var values rig.Lines
 		o := hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Secret]().OnDemand(), red, metadata}}
 		r := startReading(t, w, o, func(_ context.Context, c *hark.Cache, m *corev1.ConfigMap) error {
-			for _, s := range list[corev1.Secret](t, c, hark.ControlledBy(m)) {
-				values.add(string(s.Data["for"]))
+			for _, s := range rig.List[corev1.Secret](t, c, hark.ControlledBy(m)) {
+				values.Add(string(s.Data["for"]))
 			}
 			return nil
 		})
 		owner := rig.ConfigMap("a")
 		rig.Must(t, w.Get(t.Context(), owner))
-		child := secret("default", "x", "blue")
+		child := rig.Secret("default", "x", "blue")
 		child.Annotations = map[string]string{"note": "kept"}
 		child.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap"))}
 		r.after(w.Create(t.Context(), child), "a")
-		r.after(r.Enqueue(keyA, 0), "a")
-		values.want(t, "blue, blue")
+		r.after(r.Enqueue(rig.KeyA, 0), "a")
+		values.Want(t, "blue, blue")
 		wantFetches(t, w, 1)
 
-		r.after(w.Create(t.Context(), secret("default", "y", "red")))
+		r.after(w.Create(t.Context(), rig.Secret("default", "y", "red")))
 		if got := valueOf(t.Context(), r.Cache(), "y"); got != "red" {
 			t.Errorf("got %s", got)
 		}
@@ -226,7 +228,7 @@ func TestOnDemand_worksForOwnsAndBesideAWholeWatch(t *testing.T) {
 
 func TestOnDemand_refusesWhatNeedsWholeObjects(t *testing.T) {
 	onDemand := hark.Reads[corev1.Secret]().OnDemand()
-	mapping := watches(func(*hark.Cache, *corev1.Secret) []hark.Key { return nil })
+	mapping := rig.Watches(func(*hark.Cache, *corev1.Secret) []hark.Key { return nil })
 	for _, c := range []struct {
 		want    string
 		watches []hark.Watch
@@ -249,4 +251,25 @@ func TestOnDemand_refusesWhatNeedsWholeObjects(t *testing.T) {
 				}})
 		}()
 	}
+}
+
+func TestOnDemand_countsNoTryForARefusedRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+		rig.Must(t, w.Create(t.Context(), rig.Secret("default", "a", "")))
+		w.Inject(harktest.Fault{Verb: "list", Resource: "secrets", Code: 429, RetryAfter: 5 * time.Second, Times: 1})
+		var s rig.Starts
+		var seen rig.Lines
+		o := rig.ReadingSecret(&seen)
+		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]().OnDemand()}
+		rig.Start(t, hark.New(rig.LoggingManager(w, s.Logger()), o))
+		rig.Settle(4 * time.Second)
+		seen.Want(t, "")
+		rig.Settle(time.Second)
+		seen.Want(t, "default/a found true")
+		if lines := s.Logged("ERROR"); len(lines) > 0 {
+			t.Errorf("the log has %q", lines)
+		}
+	})
 }

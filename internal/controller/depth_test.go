@@ -44,9 +44,9 @@ func TestController_reconcilesObjectsOfTheGreatestDepth(t *testing.T) {
 // also come as the responses to the patches of the finalizer.
 func reconcileDeepWidgets[T any](t *testing.T, o harktest.Options) {
 	w := rig.NewWith(t, o)
-	rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
+	rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: rig.WidgetGVK}))
 	create := func(name string) {
-		object := newWidget(name, nil)
+		object := rig.NewWidget(name, nil)
 		object.Object["spec"] = "innermost"
 		for range 9999 {
 			object.Object["spec"] = []any{object.Object["spec"]}
@@ -61,7 +61,7 @@ func reconcileDeepWidgets[T any](t *testing.T, o harktest.Options) {
 		}
 		return hark.Result{}, nil
 	}
-	rig.Start(t, hark.New(w.Manager(), hark.Options[T]{GVK: widgetGVK, Finalizer: hark.Finalizer[T]{Name: ours, Cleanup: record}, Reconcile: record}))
+	rig.Start(t, hark.New(w.Manager(), hark.Options[T]{GVK: rig.WidgetGVK, Finalizer: hark.Finalizer[T]{Name: rig.Finalizer, Cleanup: record}, Reconcile: record}))
 	time.Sleep(time.Second)
 	create("watched")
 	time.Sleep(time.Second)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -43,13 +42,13 @@ func TestScope_mapsOnlyTheObjectsThatHaveNamedANamespaceWhichEnters(t *testing.T
 			nodeFor(t, w, fmt.Sprint("node-", n), "elsewhere")
 		}
 		var mappings atomic.Int32
-		var seen lines
+		var seen rig.Lines
 		o := notingValues(&seen)
 		o.Watches = []hark.Watch{hark.Watches(func(_ context.Context, _ *hark.Cache, node *corev1.Node) ([]hark.Key, error) {
 			mappings.Add(1)
 			return keysOfNode(node), nil
 		})}
-		rig.Start(t, hark.New(managerIn(w, webTeam), o))
+		rig.Start(t, hark.New(rig.ManagerIn(w, webTeam), o))
 		rig.Settle(time.Minute)
 		nodeFor(t, w, "late", "comes")
 		rig.Must(t, w.Delete(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "deleted"}}))
@@ -58,10 +57,10 @@ func TestScope_mapsOnlyTheObjectsThatHaveNamedANamespaceWhichEnters(t *testing.T
 		mappings.Store(0)
 		labelTenant(t, w, "unnamed", true)
 		rig.Settle(time.Minute)
-		seen.want(t, "unnamed")
+		seen.Want(t, "unnamed")
 		labelTenant(t, w, "comes", true)
 		rig.Settle(time.Minute)
-		if got := strings.Join(seen.all, ", "); !strings.Contains(got, "comes gone") || mappings.Load() != 2 {
+		if got := strings.Join(seen.All(), ", "); !strings.Contains(got, "comes gone") || mappings.Load() != 2 {
 			t.Errorf("reconciled %q after %d mappings; want the key without an object, after those of its 2 Nodes", got, mappings.Load())
 		}
 	})
@@ -74,7 +73,7 @@ func TestScope_forgetsTheFailingKeysOfANamespaceThatLeaves(t *testing.T) {
 			createTenant(t, w, name, true)
 			nodeFor(t, w, name, name)
 		}
-		c := hark.New(managerIn(w, webTeam), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 2},
+		c := hark.New(rig.ManagerIn(w, webTeam), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 2},
 			Watches: []hark.Watch{hark.Watches(func(_ context.Context, _ *hark.Cache, node *corev1.Node) ([]hark.Key, error) {
 				return keysOfNode(node), nil
 			})},
@@ -90,22 +89,6 @@ func TestScope_forgetsTheFailingKeysOfANamespaceThatLeaves(t *testing.T) {
 			t.Errorf("%d keys are parked before, and %d after; want 2 in each namespace that is watched", before, after)
 		}
 	})
-}
-
-func TestFinalizer_isSharedOnlyUnderSelectorsThatExcludeEachOther(t *testing.T) {
-	for selector, isRefused := range map[string]bool{"team=db": false, "!team": false, "tier=gold": true, "team in (db, web)": true, "": true} {
-		synctest.Test(t, func(t *testing.T) {
-			w := rig.New(t)
-			o := hark.Options[corev1.ConfigMap]{Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/test", Cleanup: nothing}, Reconcile: nothing}
-			rig.Start(t, hark.New(managerIn(w, webTeam), o))
-			rig.Settle(time.Second)
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			defer cancel()
-			if err := hark.New(managerIn(w, informer.LabeledNamespaces(selector)), o).Run(ctx); (err != nil) != isRefused {
-				t.Errorf("beside %s, Run with the selector %q returns %v; want an error: %t", teamWeb, selector, err, isRefused)
-			}
-		})
-	}
 }
 
 // twoTenants has the namespaces shop and blog, each with its ConfigMap.
@@ -138,7 +121,7 @@ func TestScope_losesNoKeyOfAMappingThatCannotReadItsNamespace(t *testing.T) {
 			nodeFor(t, w, "node", "none")
 			rig.Must(t, w.Create(t.Context(), secret()))
 			var runs atomic.Int32
-			rig.Start(t, hark.New(managerIn(w, set.Namespaces()), hark.Options[corev1.Node]{
+			rig.Start(t, hark.New(rig.ManagerIn(w, set.Namespaces()), hark.Options[corev1.Node]{
 				Watches: []hark.Watch{hark.Reads[corev1.ConfigMap](), afterRead(hark.Key{Name: "node"})},
 				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Node) (hark.Result, error) {
 					runs.Add(1)
@@ -157,15 +140,15 @@ func TestScope_losesNoKeyOfAMappingThatCannotReadItsNamespace(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w, set := twoTenants(t)
 			rig.Must(t, w.Create(t.Context(), secret()))
-			var seen lines
+			var seen rig.Lines
 			o := notingValues(&seen)
 			o.Watches = []hark.Watch{afterRead(hark.Key{Namespace: "shop", Name: "a"})}
-			rig.Start(t, hark.New(managerIn(w, set.Namespaces()), o))
+			rig.Start(t, hark.New(rig.ManagerIn(w, set.Namespaces()), o))
 			rig.Settle(time.Minute)
-			seen.all = nil
+			seen.Clear()
 			rig.Must(t, set.Set("shop"))
 			rig.Settle(time.Minute)
-			seen.want(t, "shop")
+			seen.Want(t, "shop")
 		})
 	})
 }
@@ -174,15 +157,15 @@ func TestScope_runsNoOtherKeyWhenANamespaceWithAForbiddenOptionalKindLeaves(t *t
 	synctest.Test(t, func(t *testing.T) {
 		w, set := twoTenants(t)
 		w.Inject(harktest.Fault{Resource: "secrets", Namespace: "blog", Code: http.StatusForbidden})
-		var seen lines
+		var seen rig.Lines
 		o := notingValues(&seen)
 		o.Watches = []hark.Watch{hark.Owns[corev1.Secret]().Optional()}
-		rig.Start(t, hark.New(managerIn(w, set.Namespaces()), o))
+		rig.Start(t, hark.New(rig.ManagerIn(w, set.Namespaces()), o))
 		rig.Settle(time.Minute)
-		seen.all = nil
+		seen.Clear()
 		rig.Must(t, set.Set("shop"))
 		rig.Settle(time.Minute)
-		seen.want(t, "")
+		seen.Want(t, "")
 	})
 }
 
@@ -193,16 +176,16 @@ func TestScope_losesNoDeletionWhileANamespaceMovesFromAForbiddenSharedWatch(t *t
 		for n := range 20 {
 			createTenant(t, w, fmt.Sprint("ns-", n), true)
 		}
-		var seen lines
-		rig.Start(t, hark.New(managerIn(w, webTeam), notingValues(&seen)))
+		var seen rig.Lines
+		rig.Start(t, hark.New(rig.ManagerIn(w, webTeam), notingValues(&seen)))
 		rig.Settle(time.Minute)
-		seen.all = nil
+		seen.Clear()
 		isRevoked.Store(true)
 		w.CloseWatches()
 		rig.Settle(time.Second)
 		rig.Must(t, w.Delete(t.Context(), mapIn("ns-7")))
 		rig.Settle(time.Minute)
-		if got := strings.Join(seen.all, ", "); !strings.Contains(got, "ns-7 gone") || strings.Count(got, "gone") != 1 {
+		if got := strings.Join(seen.All(), ", "); !strings.Contains(got, "ns-7 gone") || strings.Count(got, "gone") != 1 {
 			t.Errorf("reconciled %s; want the one deletion", got)
 		}
 	})
@@ -212,13 +195,13 @@ func TestTerm_beginsWithoutABrokenNamespaceAndNeverReadsItsOldState(t *testing.T
 	for _, code := range []int{http.StatusForbidden, http.StatusInternalServerError, http.StatusTooManyRequests} {
 		synctest.Test(t, func(t *testing.T) {
 			w, _ := twoTenants(t)
-			startReplica := func(seen *lines) func() error {
+			startReplica := func(seen *rig.Lines) func() error {
 				manager := electedManager(t, w, informer.NamedNamespaces("shop", "blog"))
 				defer rig.Settle(5 * time.Second)
 				return rig.Start(t, hark.New(manager, notingValues(seen)))
 			}
-			var seen lines
-			stopLeader := startReplica(new(lines))
+			var seen rig.Lines
+			stopLeader := startReplica(new(rig.Lines))
 			startReplica(&seen)
 			mend := w.Inject(harktest.Fault{Resource: "configmaps", Namespace: "blog", Code: code})
 			w.CloseWatches()
@@ -226,16 +209,16 @@ func TestTerm_beginsWithoutABrokenNamespaceAndNeverReadsItsOldState(t *testing.T
 			setValue(t, w, "blog", " changed")
 			rig.Must(t, stopLeader())
 			rig.Settle(10 * time.Second)
-			seen.want(t, "shop")
+			seen.Want(t, "shop")
 			w.ForgetRequests()
 			rig.Settle(time.Minute)
-			if n := countMapRequests(w, func(harktest.Request) bool { return true }); n > 100 {
+			if n := rig.CountMapRequests(w, func(harktest.Request) bool { return true }); n > 100 {
 				t.Errorf("%d: %d requests in a minute; want retries with pauses", code, n)
 			}
 			mend()
 			rig.Settle(time.Minute)
-			seen.all = slices.Compact(seen.all) // its event and the end of its wait may each run it
-			seen.want(t, "blog changed")
+			seen.DropRepeats() // its event and the end of its wait may each run it
+			seen.Want(t, "blog changed")
 		})
 	}
 }

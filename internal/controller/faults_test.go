@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -13,7 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -29,142 +27,15 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// These tests check that a small fault stays small: it delays only the keys that need what has failed.
-
-func listPods(ctx context.Context, c *hark.Cache) error {
-	return errorOf(hark.List[corev1.Pod](ctx, c))
-}
-
-type keyFunc func(context.Context, *hark.Cache, hark.Key) error
-
-// calling returns the options of a controller that adds the names of its successful reconciles to done.
-func calling(done *lines, f keyFunc, watches ...hark.Watch) hark.Options[corev1.ConfigMap] {
-	return hark.Options[corev1.ConfigMap]{Watches: watches,
-		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-			err := f(ctx, c, k)
-			if err == nil {
-				done.add(k.Name)
-			}
-			return hark.Result{}, err
-		}}
-}
-
-func startCalling(t *testing.T, w rig.Rig, f keyFunc, watches ...hark.Watch) (done *lines) {
-	done = new(lines)
-	rig.Start(t, hark.New(w.Manager(), calling(done, f, watches...)))
-	rig.Settle(time.Minute)
-	return done
-}
-
-func TestList_waitsOnlyForThePendingWritesOfItsKey(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := rig.New(t)
-		createPod(t, w, "default", "a")
-		done := startCalling(t, w, func(ctx context.Context, c *hark.Cache, k hark.Key) error {
-			if k.Name == "writer" {
-				rig.Must(t, evict(ctx, w, "default", "a"))
-			}
-			return listPods(ctx, c)
-		}, hark.Owns[corev1.Pod]())
-		w.Inject(harktest.Fault{Verb: "watch", Resource: "pods", EventDelay: time.Hour})
-		w.Inject(harktest.Fault{Verb: "list", Resource: "pods", Code: 429})
-		for _, name := range []string{"writer", "other"} {
-			rig.Must(t, w.Create(t.Context(), rig.ConfigMap(name)))
-			rig.Settle(time.Second)
-		}
-		done.want(t, "other")
-	})
-}
-
-func TestPendingWrite_endsByTheWatchWhileListsFail(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := rig.New(t)
-		createPod(t, w, "default", "a")
-		done := startCalling(t, w, func(ctx context.Context, c *hark.Cache, k hark.Key) error {
-			return errorOf(hark.Get[corev1.Pod](ctx, c, k))
-		}, hark.Owns[corev1.Pod]())
-		w.Inject(harktest.Fault{Verb: "watch", Resource: "pods", EventDelay: time.Second})
-		w.Inject(harktest.Fault{Verb: "list", Resource: "pods", Code: 429})
-		rig.Must(t, evict(t.Context(), w, "default", "a"))
-		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-		rig.Settle(time.Second - time.Millisecond)
-		done.want(t, "")
-		rig.Settle(time.Millisecond)
-		done.want(t, "a")
-	})
-}
-
-// The patch was never stored, so the watch has nothing to deliver.
-func TestPendingWrite_endsIfNoEvidenceCanCome(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := rig.New(t)
-		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
-		rig.Start(t, c)
-		rig.Settle(time.Minute)
-		w.Inject(harktest.Fault{Verb: "patch", Code: 504})
-		w.Inject(harktest.Fault{Verb: "list", Code: 429, RetryAfter: 5 * time.Minute})
-		_ = setData(t.Context(), w.Clientset().CoreV1(), "", "n", 1) // it fails
-		rig.Settle(time.Minute)
-		rig.Must(t, errorOf(hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), keyA)))
-	})
-}
-
-func TestPendingWrite_doesNotWaitForAWatchThatFails(t *testing.T) {
-	for _, failsFirst := range []bool{true, false} {
-		synctest.Test(t, func(t *testing.T) {
-			w := rig.New(t)
-			api := w.Clientset().AppsV1().Deployments("default")
-			d := createDeployment(t, api)
-			c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{hark.Owns[appsv1.Deployment]()}})
-			rig.Start(t, c)
-			rig.Settle(time.Minute)
-			w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Hour})
-			w.Inject(harktest.Fault{Verb: "watch", Code: 403})
-			if failsFirst {
-				w.CloseWatches()
-				rig.Settle(10 * time.Minute)
-			}
-			rig.Must(t, updateScale(t.Context(), api, d, 7))
-			w.CloseWatches()
-			start := time.Now()
-			read, err := hark.Get[appsv1.Deployment](t.Context(), c.Cache(), keyA)
-			if err != nil || *read.Spec.Replicas != 7 || time.Since(start) > 0 {
-				t.Errorf("Get returned %v after %v; want the new scale at once", err, time.Since(start))
-			}
-		})
-	}
-}
-
-func TestFailedWrite_causesNoListOfANamespace(t *testing.T) {
-	for _, fault := range []harktest.Fault{{Code: 500, Message: "denied"}, {Code: 503}, {Code: 504}, {Refuse: true}} {
-		synctest.Test(t, func(t *testing.T) {
-			w := rig.New(t)
-			rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing}))
-			rig.Settle(time.Minute)
-			for _, fault.Verb = range []string{"create", "deletecollection"} {
-				w.Inject(fault)
-			}
-			api := w.Clientset().CoreV1().ConfigMaps("default")
-			_, _ = api.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "a-"}}, metav1.CreateOptions{})
-			_ = api.DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{})
-			rig.Settle(time.Minute)
-			if lists := countRequests(w, isSmallList); lists > 0 {
-				t.Errorf("code %d: %d lists", fault.Code, lists)
-			}
-		})
-	}
-}
-
 // startWithWidgets installs the CRD, and runs a controller that owns its kind.
 func startWithWidgets(t *testing.T, w rig.Rig) (getWidget func(name string) error) {
 	rig.Must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
-	rig.Must(t, w.Create(t.Context(), newWidget("a", int64(1))))
-	c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{hark.Owns[widget]().OfKind(widgetGVK)}})
+	rig.Must(t, w.Create(t.Context(), rig.NewWidget("a", int64(1))))
+	c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: []hark.Watch{hark.Owns[rig.Widget]().OfKind(rig.WidgetGVK)}})
 	rig.Start(t, c)
 	rig.Settle(time.Minute)
 	return func(name string) error {
-		return errorOf(hark.Get[widget](t.Context(), c.Cache(), hark.Key{Namespace: "default", Name: name}))
+		return rig.ErrorOf(hark.Get[rig.Widget](t.Context(), c.Cache(), hark.Key{Namespace: "default", Name: name}))
 	}
 }
 
@@ -181,7 +52,7 @@ func TestRemovedKind_hasNoObjectsAndIsSeenAgainWithinTheBackoff(t *testing.T) {
 			}
 			lift()
 			rig.Must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
-			rig.Must(t, w.Create(t.Context(), newWidget("b", int64(1))))
+			rig.Must(t, w.Create(t.Context(), rig.NewWidget("b", int64(1))))
 			rig.Settle(longestBackoff)
 			rig.Must(t, get("b"))
 		})
@@ -195,13 +66,13 @@ func TestRemovedKind_showsNoObjectWhoseDeletionWasMissed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		get := startWithWidgets(t, w)
-		lists := startCalling(t, w, func(ctx context.Context, c *hark.Cache, _ hark.Key) error {
-			widgets, err := hark.List[widget](ctx, c)
+		lists := rig.StartCalling(t, w, func(ctx context.Context, c *hark.Cache, _ hark.Key) error {
+			widgets, err := hark.List[rig.Widget](ctx, c)
 			if len(widgets) > 0 {
 				t.Error("the list has a deleted object")
 			}
 			return err
-		}, hark.Owns[widget]().OfKind(widgetGVK))
+		}, hark.Owns[rig.Widget]().OfKind(rig.WidgetGVK))
 		breakWatches(w, harktest.Fault{Resource: "widgetry", Code: 403})
 		rig.Must(t, w.Delete(t.Context(), widgetDefinition("Namespaced")))
 		rig.Settle(10 * time.Second) // a server that starts may lack the kind for a moment
@@ -210,7 +81,7 @@ func TestRemovedKind_showsNoObjectWhoseDeletionWasMissed(t *testing.T) {
 		}
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		rig.Settle(2 * longestBackoff)
-		lists.want(t, "a")
+		lists.Want(t, "a")
 		if err := get("a"); !apierrors.IsNotFound(err) {
 			t.Errorf("Get returned %v; want not found", err)
 		}
@@ -239,7 +110,7 @@ func readSecretIfNamedSo(ctx context.Context, c *hark.Cache, k hark.Key) error {
 	if k.Name != "reader" {
 		return nil
 	}
-	return errorOf(hark.List[corev1.Secret](ctx, c, hark.InNamespace(k.Namespace)))
+	return rig.ErrorOf(hark.List[corev1.Secret](ctx, c, hark.InNamespace(k.Namespace)))
 }
 
 var lastingFaults = []harktest.Fault{{Code: 403}, {Code: 404}, {Code: 429}, {Code: 500}, {Code: 503}, {Silent: true}}
@@ -252,11 +123,11 @@ func TestStart_doesNotWaitForAFailingKindThatIsOnlyRead(t *testing.T) {
 				rig.Must(t, w.Put(rig.ConfigMap("reader"), rig.ConfigMap("other")))
 				fault.Resource = "secrets"
 				lift := w.Inject(fault)
-				done := startCalling(t, w, readSecretIfNamedSo, watch)
-				done.want(t, "other")
+				done := rig.StartCalling(t, w, readSecretIfNamedSo, watch)
+				done.Want(t, "other")
 				lift()
 				rig.Settle(longestBackoff)
-				if !slices.Contains(done.all, "reader") {
+				if !slices.Contains(done.All(), "reader") {
 					t.Errorf("code %d: the reader has not run", fault.Code)
 				}
 			})
@@ -268,10 +139,10 @@ func TestFailover_stopsOnlyTheReadersOfAFailingKind(t *testing.T) {
 	for _, fault := range lastingFaults {
 		synctest.Test(t, func(t *testing.T) {
 			w := rig.New(t)
-			var done lines
+			var done rig.Lines
 			start := func() (stop func() error) {
 				defer rig.Settle(time.Minute)
-				return rig.Start(t, hark.New(electedManager(t, w, informer.Namespaces{}), calling(&done, readSecretIfNamedSo, hark.Owns[corev1.Secret]())))
+				return rig.Start(t, hark.New(electedManager(t, w, informer.Namespaces{}), rig.Calling(&done, readSecretIfNamedSo, hark.Owns[corev1.Secret]())))
 			}
 			stopLeader := start()
 			start()
@@ -280,10 +151,10 @@ func TestFailover_stopsOnlyTheReadersOfAFailingKind(t *testing.T) {
 			rig.Must(t, stopLeader())
 			rig.Must(t, w.Put(rig.ConfigMap("reader"), rig.ConfigMap("other")))
 			rig.Settle(6 * time.Second)
-			done.want(t, "other")
+			done.Want(t, "other")
 			lift()
 			rig.Settle(longestBackoff)
-			done.want(t, "reader")
+			done.Want(t, "reader")
 		})
 	}
 }
@@ -297,7 +168,7 @@ func TestChildEvent_runsAFailingOwnerAtOnceUntilItIsALoop(t *testing.T) {
 		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
 			Queue: hark.QueueOptions{Pace: &hark.Pace{Burst: 50, Rest: time.Second}},
 			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-				err := errorOf(api.Create(ctx, childOf(m, fmt.Sprint("child-", runs.Add(1))), metav1.CreateOptions{}))
+				err := rig.ErrorOf(api.Create(ctx, rig.ChildOf(m, fmt.Sprint("child-", runs.Add(1))), metav1.CreateOptions{}))
 				return hark.Result{}, errors.Join(err, errors.New("not ready yet"))
 			}}))
 		rig.Settle(time.Millisecond)
@@ -307,40 +178,6 @@ func TestChildEvent_runsAFailingOwnerAtOnceUntilItIsALoop(t *testing.T) {
 			t.Errorf("%d reconciles at once, and %d in a minute; want 51, and then one a second beside the retries", atOnce, later)
 		}
 	})
-}
-
-// A mutating webhook undoes each patch of the finalizers, and sets an annotation.
-func TestFinalizer_backsOffWhileItsPatchHasNoEffect(t *testing.T) {
-	for _, isRemoval := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			var patches atomic.Int32
-			w := rig.New(t).Through(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
-				if r.Method == http.MethodPatch {
-					time.Sleep(50 * time.Millisecond)
-					body := fmt.Sprintf(`{"metadata":{"annotations":{"n":"%d"}}}`, patches.Add(1))
-					r = r.Clone(r.Context())
-					r.Body = io.NopCloser(strings.NewReader(body))
-					r.ContentLength = int64(len(body))
-				}
-				return next.RoundTrip(r)
-			})
-			m := rig.ConfigMap("a")
-			if isRemoval {
-				m.Finalizers = []string{"example.com/x"}
-			}
-			rig.Must(t, w.Create(t.Context(), m))
-			if isRemoval {
-				rig.Must(t, w.Delete(t.Context(), m))
-			}
-			var s starts
-			rig.Start(t, hark.New(loggingManager(w, s.logger()), hark.Options[corev1.ConfigMap]{
-				Reconcile: nothing, Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: nothing}}))
-			rig.Settle(time.Minute)
-			if patches.Load() > 30 || len(s.logged("webhook")) == 0 {
-				t.Errorf("%d patches in a minute, log %.200q; want a backoff, and a hint", patches.Load(), s.logged(""))
-			}
-		})
-	}
 }
 
 func TestNotYet_hidesNoFailureBesideIt(t *testing.T) {
@@ -358,7 +195,7 @@ func TestNotYet_hidesNoFailureBesideIt(t *testing.T) {
 		for _, watch := range []hark.Watch{hark.Owns[corev1.Secret](), hark.Reads[corev1.Secret]().OnDemand()} {
 			synctest.Test(t, func(t *testing.T) {
 				w := rig.New(t)
-				rig.Must(t, w.Create(t.Context(), secret("default", "a", "")))
+				rig.Must(t, w.Create(t.Context(), rig.Secret("default", "a", "")))
 				controller := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{watch},
 					Reconcile: func(ctx context.Context, cache *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 						if _, err := hark.Get[corev1.Secret](ctx, cache, k); err != nil {
@@ -395,31 +232,31 @@ func readAnotherForm(t *testing.T, fields string) {
 			}
 			return response, err
 		})
-		toA := func(*hark.Cache, *metav1.PartialObjectMetadata) []hark.Key { return []hark.Key{keyA} }
-		var seen lines
-		startCalling(t, w, func(ctx context.Context, c *hark.Cache, _ hark.Key) error {
+		toA := func(*hark.Cache, *metav1.PartialObjectMetadata) []hark.Key { return []hark.Key{rig.KeyA} }
+		var seen rig.Lines
+		rig.StartCalling(t, w, func(ctx context.Context, c *hark.Cache, _ hark.Key) error {
 			secrets, err := hark.List[corev1.Secret](ctx, c)
 			switch {
 			case err != nil:
 			case len(secrets) == 0:
-				seen.add("none")
+				seen.Add("none")
 			default:
-				seen.add(secrets[0].Labels["team"])
+				seen.Add(secrets[0].Labels["team"])
 			}
 			return err
-		}, watches(toA).OfKind(corev1.SchemeGroupVersion.WithKind("Secret")).WithFieldSelector(fields), hark.Owns[corev1.Secret]().WithFieldSelector(fields))
+		}, rig.Watches(toA).OfKind(corev1.SchemeGroupVersion.WithKind("Secret")).WithFieldSelector(fields), hark.Owns[corev1.Secret]().WithFieldSelector(fields))
 
 		for _, team := range []string{"created", "changed"} {
-			changed := secret("default", "s", team)
+			changed := rig.Secret("default", "s", team)
 			changed.UID = "s" // a new UID would give two events
 			rig.Must(t, w.Put(changed))
 			rig.Settle(time.Minute)
-			seen.want(t, team)
+			seen.Want(t, team)
 		}
-		rig.Must(t, w.Delete(t.Context(), secret("default", "s", "")))
+		rig.Must(t, w.Delete(t.Context(), rig.Secret("default", "s", "")))
 		rig.Settle(time.Minute)
-		seen.want(t, "none")
-		if lists := countRequests(w, isSmallList); lists > 0 {
+		seen.Want(t, "none")
+		if lists := rig.CountRequests(w, rig.IsSmallList); lists > 0 {
 			t.Errorf("%d lists", lists)
 		}
 	})
@@ -442,14 +279,14 @@ func TestScope_opensAPartWithoutAKindThatFails(t *testing.T) {
 					return !isMended.Load() && mayHaveDefault && strings.HasSuffix(r.URL.Path, "/secrets")
 				})
 				rig.Must(t, w.Put(rig.ConfigMap("reader"), rig.ConfigMap("other")))
-				var done lines
-				rig.Start(t, hark.New(w.ManagerWith(options(t, w)), calling(&done, readSecretIfNamedSo, hark.Owns[corev1.Secret]())))
+				var done rig.Lines
+				rig.Start(t, hark.New(w.ManagerWith(options(t, w)), rig.Calling(&done, readSecretIfNamedSo, hark.Owns[corev1.Secret]())))
 				rig.Settle(10 * time.Second)
-				done.dropRepeats()
-				done.want(t, "other")
+				done.DropRepeats()
+				done.Want(t, "other")
 				isMended.Store(true)
 				rig.Settle(longestBackoff)
-				if !slices.Contains(done.all, "reader") {
+				if !slices.Contains(done.All(), "reader") {
 					t.Error("the reader has not run")
 				}
 			})
@@ -464,36 +301,6 @@ func TestStandby_staysReadableDuringAShortFailure(t *testing.T) {
 		standby := startReplica(t, w, 1, "", idle)
 		breakWatches(w, harktest.Fault{Resource: "secrets", Code: 500})
 		rig.Settle(30 * time.Second)
-		list[corev1.Secret](t, standby.Cache())
+		rig.List[corev1.Secret](t, standby.Cache())
 	})
-}
-
-// The late cache still has an earlier object of the name, which is no sign of the creation.
-func TestPendingWrite_ofALostCreationIsNotEndedByItsPredecessor(t *testing.T) {
-	for _, listsFail := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			w := rig.New(t).Through(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
-				response, err := next.RoundTrip(r)
-				if err != nil || r.Method != http.MethodPost {
-					return response, err
-				}
-				return nil, errors.Join(errors.New("connection lost"), response.Body.Close())
-			})
-			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-			c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
-			rig.Start(t, c)
-			rig.Settle(time.Minute)
-			w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Second})
-			rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("a")))
-			next := rig.ConfigMap("a", "v", "new")
-			if listsFail {
-				w.Inject(harktest.Fault{Verb: "list", Code: 429})
-				next.Labels = map[string]string{"v": "new"}
-			}
-			_, _ = w.Clientset().CoreV1().ConfigMaps("default").Create(t.Context(), next, metav1.CreateOptions{}) // it fails
-			if read, err := hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), keyA); err != nil || read.Data["v"] != "new" {
-				t.Errorf("lists fail: %v: Get returned %v, %v; want the new object", listsFail, read, err)
-			}
-		})
-	}
 }

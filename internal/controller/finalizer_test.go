@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -20,10 +21,11 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-const ours, theirs = "example.com/ours", "example.com/theirs"
+const theirs = "example.com/theirs"
 
 // finalized has a selected ConfigMap, and the options of a controller that records its calls.
 type finalized struct {
@@ -32,7 +34,7 @@ type finalized struct {
 	object  *corev1.ConfigMap
 	logger  *slog.Logger // nil means none
 	options hark.Options[corev1.ConfigMap]
-	calls   lines
+	calls   rig.Lines
 	cleanup func() (hark.Result, error)
 }
 
@@ -43,15 +45,15 @@ func testFinalizer(t *testing.T, test func(*testing.T, *finalized)) {
 		rig.Must(t, f.Create(t.Context(), f.object))
 		f.options = hark.Options[corev1.ConfigMap]{
 			Finalizer: hark.Finalizer[corev1.ConfigMap]{
-				Name: ours,
+				Name: rig.Finalizer,
 				Cleanup: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-					f.calls.add(m.Name + " deleted")
+					f.calls.Add(m.Name + " deleted")
 					return f.cleanup()
 				},
 			},
 			LabelSelector: "on=yes",
 			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-				f.calls.add(fmt.Sprint("reconcile ", m != nil && strings.Contains(fmt.Sprint(m.Finalizers), ours)))
+				f.calls.Add(fmt.Sprint("reconcile ", m != nil && strings.Contains(fmt.Sprint(m.Finalizers), rig.Finalizer)))
 				return hark.Result{}, nil
 			},
 		}
@@ -60,7 +62,7 @@ func testFinalizer(t *testing.T, test func(*testing.T, *finalized)) {
 }
 
 func (f *finalized) start() (stop func() error) {
-	return rig.Start(f.t, hark.New(loggingManager(f.Rig, f.logger), f.options))
+	return rig.Start(f.t, hark.New(rig.LoggingManager(f.Rig, f.logger), f.options))
 }
 
 func (f *finalized) delete() { rig.Must(f.t, f.Delete(f.t.Context(), rig.ConfigMap("a"))) }
@@ -78,7 +80,7 @@ func (f *finalized) setFinalizers(names ...string) {
 func (f *finalized) want(calls, finalizers string) {
 	f.t.Helper()
 	rig.Settle(2 * time.Minute)
-	f.calls.want(f.t, calls)
+	f.calls.Want(f.t, calls)
 	got := "gone"
 	if m := rig.ConfigMap("a"); !apierrors.IsNotFound(f.Get(f.t.Context(), m)) {
 		got = strings.Join(m.Finalizers, " ")
@@ -101,15 +103,15 @@ func TestFinalizer_staysUntilTheCleanupHasSucceeded(t *testing.T) {
 			return hark.Result{}, nil
 		}
 		stop := f.start()
-		f.want("reconcile true", ours)
+		f.want("reconcile true", rig.Finalizer)
 		rig.Must(t, stop())
 		f.delete()
 		f.options.Queue.MaxTries = 2
 		c := hark.New(f.Manager(), f.options)
 		rig.Start(t, c)
-		f.want("a deleted, a deleted", ours)
+		f.want("a deleted, a deleted", rig.Finalizer)
 		c.Unpark(c.Parked()[0].Key)
-		f.want("a deleted", ours)
+		f.want("a deleted", rig.Finalizer)
 		f.want("a deleted", "gone")
 	})
 }
@@ -119,14 +121,14 @@ func rejectAll(_, _ *corev1.ConfigMap) bool { return false }
 func TestFinalizer_keepsOtherFinalizers(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
 		f.options.Filter = rejectAll
-		f.cleanup = func() (hark.Result, error) { f.setFinalizers(ours, theirs); return hark.Result{}, nil }
+		f.cleanup = func() (hark.Result, error) { f.setFinalizers(rig.Finalizer, theirs); return hark.Result{}, nil }
 		f.Inject(harktest.Fault{Verb: "patch", Times: 1, Delay: 2 * time.Second})
 		stop := f.start()
 		rig.Settle(time.Second)
 		f.setFinalizers(theirs) // while the patch is on its way
-		f.want("reconcile true", theirs+" "+ours)
+		f.want("reconcile true", theirs+" "+rig.Finalizer)
 		f.setFinalizers(theirs, "example.com/third")
-		f.want("reconcile true", theirs+" example.com/third "+ours)
+		f.want("reconcile true", theirs+" example.com/third "+rig.Finalizer)
 		f.delete()
 		f.want("a deleted", theirs)
 		rig.Must(t, stop())
@@ -140,13 +142,13 @@ func TestFinalizer_staysOnANewObjectOfTheName(t *testing.T) {
 		f.cleanup = func() (hark.Result, error) {
 			f.setFinalizers()
 			next := rig.ConfigMap("a")
-			next.Finalizers = []string{ours}
+			next.Finalizers = []string{rig.Finalizer}
 			return hark.Result{}, f.Create(t.Context(), next)
 		}
 		f.start()
-		f.want("reconcile true", ours)
+		f.want("reconcile true", rig.Finalizer)
 		f.delete()
-		f.want("a deleted", ours)
+		f.want("a deleted", rig.Finalizer)
 	})
 }
 
@@ -157,7 +159,7 @@ func TestFinalizer_needsTheRightToPatch(t *testing.T) {
 		c := hark.New(f.Manager(), f.options)
 		rig.Start(t, c)
 		f.want("", "")
-		if err := c.Parked()[0].Err; err.Error() != "add finalizer "+ours+": cannot patch" {
+		if err := c.Parked()[0].Err; err.Error() != "add finalizer "+rig.Finalizer+": cannot patch" {
 			t.Error(err)
 		}
 	})
@@ -165,7 +167,7 @@ func TestFinalizer_needsTheRightToPatch(t *testing.T) {
 
 func TestFinalizer_needsAValidNameOfItsOwn(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
-		for name, want := range map[string]string{"orphan": "garbage collector", "a b/c": "such as", ours: "give each its own"} {
+		for name, want := range map[string]string{"orphan": "garbage collector", "a b/c": "such as", rig.Finalizer: "give each its own"} {
 			other := f.options
 			other.Name = "other"
 			other.Finalizer.Name = name
@@ -183,7 +185,7 @@ func TestFinalizer_needsAValidNameOfItsOwn(t *testing.T) {
 }
 
 func TestFinalizer_needsDecodableObjects(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { finalizeWidgets[widget](t, "broken, good, good", "broken") })
+	synctest.Test(t, func(t *testing.T) { finalizeWidgets[rig.Widget](t, "broken, good, good", "broken") })
 	synctest.Test(t, func(t *testing.T) {
 		finalizeWidgets[metav1.PartialObjectMetadata](t, "bad, bad, broken, broken, good, good", "")
 	})
@@ -191,34 +193,34 @@ func TestFinalizer_needsDecodableObjects(t *testing.T) {
 
 func finalizeWidgets[T any](t *testing.T, wantCalls, wantLeft string) {
 	w := rig.New(t)
-	rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
-	rig.Must(t, w.Preload(newWidget("good", int64(1)), newWidget("bad", "x"), newWidget("broken", int64(1))))
-	var calls, left lines
+	rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: rig.WidgetGVK}))
+	rig.Must(t, w.Preload(rig.NewWidget("good", int64(1)), rig.NewWidget("bad", "x"), rig.NewWidget("broken", int64(1))))
+	var calls, left rig.Lines
 	record := func(_ context.Context, _ *hark.Cache, k hark.Key, _ *T) (hark.Result, error) {
-		calls.add(k.Name)
+		calls.Add(k.Name)
 		return hark.Result{}, nil
 	}
 	rig.Start(t, hark.New(w.Manager(), hark.Options[T]{
-		GVK: widgetGVK, Finalizer: hark.Finalizer[T]{Name: ours, Cleanup: record}, Reconcile: record, Filter: func(_, _ *T) bool { return false },
+		GVK: rig.WidgetGVK, Finalizer: hark.Finalizer[T]{Name: rig.Finalizer, Cleanup: record}, Reconcile: record, Filter: func(_, _ *T) bool { return false },
 	}))
 	rig.Settle(time.Minute)
-	broken := newWidget("broken", "x")
+	broken := rig.NewWidget("broken", "x")
 	rig.Must(t, w.Change(t.Context(), broken, func() { broken.Object["spec"] = map[string]any{"size": "x"} }))
 	for _, name := range []string{"good", "bad", "broken"} {
-		rig.Must(t, w.Delete(t.Context(), newWidget(name, nil)))
+		rig.Must(t, w.Delete(t.Context(), rig.NewWidget(name, nil)))
 		rig.Settle(time.Minute)
-		if w.Get(t.Context(), newWidget(name, nil)) == nil {
-			left.add(name)
+		if w.Get(t.Context(), rig.NewWidget(name, nil)) == nil {
+			left.Add(name)
 		}
 	}
-	calls.want(t, wantCalls)
-	left.want(t, wantLeft)
+	calls.Want(t, wantCalls)
+	left.Want(t, wantLeft)
 }
 
 func TestLogger_namesControllerAndKey(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
 		var log strings.Builder
-		f.logger = logTo(&log)
+		f.logger = rig.LogTo(&log)
 		f.options.Reconcile = func(_ context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 			c.Logger().Info("hello")
 			return hark.Result{}, nil
@@ -236,7 +238,7 @@ func TestLogger_namesControllerAndKey(t *testing.T) {
 func TestFinalizer_listsOnlyTheSelectedName(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
 		f.options.FieldSelector = "metadata.name=a"
-		f.setFinalizers(ours)
+		f.setFinalizers(rig.Finalizer)
 		f.label("no")
 		f.delete()
 		f.start()
@@ -252,16 +254,16 @@ func TestFinalizer_listsOnlyTheSelectedName(t *testing.T) {
 func TestFinalizer_harmsNoUnselectedObjectBeforeItsDeletion(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
 		stop := f.start()
-		f.want("reconcile true", ours)
+		f.want("reconcile true", rig.Finalizer)
 		f.label("no")
-		f.want("", ours)
+		f.want("", rig.Finalizer)
 		rig.Must(t, stop())
 		stop = f.start()
-		f.want("", ours)
+		f.want("", rig.Finalizer)
 
 		f.cleanup = func() (hark.Result, error) { return hark.Result{RequeueAfter: time.Hour}, nil }
 		f.delete()
-		f.want("a deleted", ours)
+		f.want("a deleted", rig.Finalizer)
 		rig.Must(t, stop())
 		f.cleanup = func() (hark.Result, error) { return hark.Result{}, nil }
 		f.start()
@@ -299,9 +301,9 @@ func TestFinalizer_cleansUpAtAStopAfterItWasRemovedByHand(t *testing.T) {
 			f.options.Queue.Backoff.Base = time.Hour
 			f.options.LabelSelector = ""
 			stop := f.start()
-			f.want("reconcile true", ours)
+			f.want("reconcile true", rig.Finalizer)
 			f.delete()
-			f.want("a deleted", ours)
+			f.want("a deleted", rig.Finalizer)
 			f.setFinalizers()
 			f.want("a deleted", "gone")
 			f.cleanup = func() (hark.Result, error) { return hark.Result{}, second }
@@ -317,13 +319,13 @@ func TestFinalizer_letsANewObjectWaitForAMinuteAtMost(t *testing.T) {
 		f.cleanup = func() (hark.Result, error) { return hark.Result{}, hark.Permanent(errors.New("no")) }
 		f.options.LabelSelector = ""
 		stop := f.start()
-		f.want("reconcile true", ours)
+		f.want("reconcile true", rig.Finalizer)
 		rig.Must(t, f.Drop(rig.ConfigMap("a")))
 		rig.Settle(time.Second)
 		rig.Must(t, f.Create(t.Context(), rig.ConfigMap("a")))
 		rig.Settle(time.Second)
-		f.calls.want(t, "a deleted, a deleted")
-		f.want("a deleted, reconcile true", ours)
+		f.calls.Want(t, "a deleted, a deleted")
+		f.want("a deleted, reconcile true", rig.Finalizer)
 		if err := stop(); !errors.Is(err, hark.ErrUnfinished) {
 			t.Errorf("Run = %v; want ErrUnfinished", err)
 		}
@@ -334,25 +336,25 @@ func TestFinalizer_takesOverFormerNames(t *testing.T) {
 	const former, current = "widget.example.com", "widgets"
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
+		rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: rig.WidgetGVK}))
 		for _, name := range []string{"living", "terminating"} {
-			object := newWidget(name, int64(1))
+			object := rig.NewWidget(name, int64(1))
 			object.SetFinalizers([]string{former, theirs})
 			rig.Must(t, w.Create(t.Context(), object))
 		}
-		rig.Must(t, w.Delete(t.Context(), newWidget("terminating", nil)))
-		var calls lines
-		record := func(_ context.Context, _ *hark.Cache, k hark.Key, _ *widget) (hark.Result, error) {
-			calls.add(k.Name)
+		rig.Must(t, w.Delete(t.Context(), rig.NewWidget("terminating", nil)))
+		var calls rig.Lines
+		record := func(_ context.Context, _ *hark.Cache, k hark.Key, _ *rig.Widget) (hark.Result, error) {
+			calls.Add(k.Name)
 			return hark.Result{}, nil
 		}
-		rig.Start(t, hark.New(w.Manager(), hark.Options[widget]{
-			GVK: widgetGVK, Finalizer: hark.Finalizer[widget]{Name: current, FormerNames: []string{former}, Cleanup: record}, Reconcile: record,
+		rig.Start(t, hark.New(w.Manager(), hark.Options[rig.Widget]{
+			GVK: rig.WidgetGVK, Finalizer: hark.Finalizer[rig.Widget]{Name: current, FormerNames: []string{former}, Cleanup: record}, Reconcile: record,
 		}))
 		rig.Settle(time.Minute)
-		calls.want(t, "living, terminating")
+		calls.Want(t, "living, terminating")
 		for name, want := range map[string]string{"living": theirs + " " + current, "terminating": theirs} {
-			object := newWidget(name, nil)
+			object := rig.NewWidget(name, nil)
 			rig.Must(t, w.Get(t.Context(), object))
 			if got := strings.Join(object.GetFinalizers(), " "); got != want {
 				t.Errorf("%s has %q; want %q", name, got, want)
@@ -364,9 +366,9 @@ func TestFinalizer_takesOverFormerNames(t *testing.T) {
 func TestFinalizer_forgetsAnUnselectedObjectThatWasReleased(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
 		f.start()
-		f.want("reconcile true", ours)
+		f.want("reconcile true", rig.Finalizer)
 		f.label("no")
-		f.want("", ours)
+		f.want("", rig.Finalizer)
 		f.setFinalizers()
 		f.want("", "")
 		f.delete()
@@ -378,7 +380,7 @@ func TestFinalizer_retriesAConflictThatNoChangeExplains(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
 		f.Inject(harktest.Fault{Verb: "patch", Code: 409, Times: 2})
 		f.start()
-		f.want("reconcile true", ours)
+		f.want("reconcile true", rig.Finalizer)
 	})
 }
 
@@ -387,14 +389,14 @@ func TestFinalizer_doesNotDelayAStopForALongRequeueAfter(t *testing.T) {
 		f.cleanup = func() (hark.Result, error) { return hark.Result{RequeueAfter: time.Hour}, nil }
 		f.options.LabelSelector = ""
 		stop := f.start()
-		f.want("reconcile true", ours)
+		f.want("reconcile true", rig.Finalizer)
 		rig.Must(t, f.Drop(rig.ConfigMap("a")))
 		f.want("a deleted", "gone")
 		began := time.Now()
 		if err := stop(); !errors.Is(err, hark.ErrUnfinished) || time.Since(began) > time.Second {
 			t.Errorf("Run = %v after %v; want ErrUnfinished at once", err, time.Since(began))
 		}
-		f.calls.want(t, "a deleted")
+		f.calls.Want(t, "a deleted")
 	})
 }
 
@@ -403,7 +405,7 @@ func TestFinalizer_cleansUpASelectedObjectThatWasReleased(t *testing.T) {
 	for late := range 8 { // the two watches begin in any order
 		testFinalizer(t, func(t *testing.T, f *finalized) {
 			f.start()
-			f.want("reconcile true", ours)
+			f.want("reconcile true", rig.Finalizer)
 			f.Inject(harktest.Fault{Verb: "watch", Skip: late % 2, Times: 1, Delay: 10 * time.Second})
 			f.Inject(harktest.Fault{Verb: "patch", Delay: time.Second})
 			f.CloseWatches()
@@ -422,7 +424,7 @@ func TestFinalizer_isRemovedWhenTheKindIsServedAgain(t *testing.T) {
 			return hark.Result{}, nil
 		}
 		f.start()
-		f.want("reconcile true", ours)
+		f.want("reconcile true", rig.Finalizer)
 		f.delete()
 		f.want("a deleted", "gone")
 	})
@@ -432,10 +434,10 @@ func TestFinalizer_wakesTheParkedCleanupOfAnUnselectedObject(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
 		f.cleanup = func() (hark.Result, error) { return hark.Result{}, hark.Permanent(errors.New("no")) }
 		f.label("no")
-		f.setFinalizers(ours)
+		f.setFinalizers(rig.Finalizer)
 		f.delete()
 		f.start()
-		f.want("a deleted", ours)
+		f.want("a deleted", rig.Finalizer)
 		f.cleanup = func() (hark.Result, error) { return hark.Result{}, nil }
 		m := rig.ConfigMap("a")
 		rig.Must(t, f.Change(t.Context(), m, func() { m.Data = map[string]string{"repaired": "yes"} }))
@@ -444,7 +446,7 @@ func TestFinalizer_wakesTheParkedCleanupOfAnUnselectedObject(t *testing.T) {
 }
 
 // cutSecondWatch starts a controller with a finalizer and a selector, and then cuts off its watch of the whole kind.
-func cutSecondWatch(t *testing.T, w rig.Rig, cleanups *lines) (restore func()) {
+func cutSecondWatch(t *testing.T, w rig.Rig, cleanups *rig.Lines) (restore func()) {
 	var isCut atomic.Bool
 	w = w.Through(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 		isOfWholeKind := r.Method == http.MethodGet && !strings.Contains(r.URL.RawQuery, "Selector")
@@ -459,11 +461,11 @@ func cutSecondWatch(t *testing.T, w rig.Rig, cleanups *lines) (restore func()) {
 		Finalizer: hark.Finalizer[corev1.ConfigMap]{
 			Name: "example.com/dns",
 			Cleanup: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-				cleanups.add(k.Name)
+				cleanups.Add(k.Name)
 				return hark.Result{}, nil
 			},
 		},
-		Reconcile: nothing,
+		Reconcile: rig.DoNothing,
 	}))
 	rig.Settle(time.Minute)
 	isCut.Store(true)
@@ -475,25 +477,25 @@ func cutSecondWatch(t *testing.T, w rig.Rig, cleanups *lines) (restore func()) {
 func TestFinalizer_cleansUpAVanishedObjectThatTheSecondWatchNeverHad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		var cleanups lines
+		var cleanups rig.Lines
 		restore := cutSecondWatch(t, w, &cleanups)
 		m := rig.ConfigMap("a")
 		rig.Must(t, w.Create(t.Context(), m))
 		rig.Settle(time.Minute)
 		rig.Must(t, w.Drop(m))
 		rig.Settle(time.Minute)
-		rig.Must(t, w.Create(t.Context(), secret("default", "later", "")))
+		rig.Must(t, w.Create(t.Context(), rig.Secret("default", "later", "")))
 		w.Compact()
 		restore()
 		rig.Settle(time.Minute)
-		cleanups.want(t, "a")
+		cleanups.Want(t, "a")
 	})
 }
 
 func TestFinalizer_sparesAnUnselectedObjectThatTheSecondWatchLacks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		var cleanups lines
+		var cleanups rig.Lines
 		cutSecondWatch(t, w, &cleanups)
 		m := rig.ConfigMap("a")
 		m.Finalizers = []string{"example.com/dns"}
@@ -501,6 +503,74 @@ func TestFinalizer_sparesAnUnselectedObjectThatTheSecondWatchLacks(t *testing.T)
 		rig.Settle(time.Minute)
 		rig.Must(t, w.Change(t.Context(), m, func() { m.Labels = map[string]string{"other": "yes"} }))
 		rig.Settle(time.Minute)
-		cleanups.want(t, "")
+		cleanups.Want(t, "")
+	})
+}
+
+func TestFinalizer_isSharedOnlyUnderSelectorsThatExcludeEachOther(t *testing.T) {
+	for selector, isRefused := range map[string]bool{"team=db": false, "!team": false, "tier=gold": true, "team in (db, web)": true, "": true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := rig.New(t)
+			o := hark.Options[corev1.ConfigMap]{Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/test", Cleanup: rig.DoNothing}, Reconcile: rig.DoNothing}
+			rig.Start(t, hark.New(rig.ManagerIn(w, informer.LabeledNamespaces("team=web")), o))
+			rig.Settle(time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			if err := hark.New(rig.ManagerIn(w, informer.LabeledNamespaces(selector)), o).Run(ctx); (err != nil) != isRefused {
+				t.Errorf("beside %s, Run with the selector %q returns %v; want an error: %t", "team=web", selector, err, isRefused)
+			}
+		})
+	}
+}
+
+// A mutating webhook undoes each patch of the finalizers, and sets an annotation.
+func TestFinalizer_backsOffWhileItsPatchHasNoEffect(t *testing.T) {
+	for _, isRemoval := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			var patches atomic.Int32
+			w := rig.New(t).Through(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+				if r.Method == http.MethodPatch {
+					time.Sleep(50 * time.Millisecond)
+					body := fmt.Sprintf(`{"metadata":{"annotations":{"n":"%d"}}}`, patches.Add(1))
+					r = r.Clone(r.Context())
+					r.Body = io.NopCloser(strings.NewReader(body))
+					r.ContentLength = int64(len(body))
+				}
+				return next.RoundTrip(r)
+			})
+			m := rig.ConfigMap("a")
+			if isRemoval {
+				m.Finalizers = []string{"example.com/x"}
+			}
+			rig.Must(t, w.Create(t.Context(), m))
+			if isRemoval {
+				rig.Must(t, w.Delete(t.Context(), m))
+			}
+			var s rig.Starts
+			rig.Start(t, hark.New(rig.LoggingManager(w, s.Logger()), hark.Options[corev1.ConfigMap]{
+				Reconcile: rig.DoNothing, Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: rig.DoNothing}}))
+			rig.Settle(time.Minute)
+			if patches.Load() > 30 || len(s.Logged("webhook")) == 0 {
+				t.Errorf("%d patches in a minute, log %.200q; want a backoff, and a hint", patches.Load(), s.Logged(""))
+			}
+		})
+	}
+}
+
+func TestFinalizer_countsNoTryWhileTheServerIsOverloaded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := rig.New(t)
+		rig.CreateMany(t, w, "default", "m", 3)
+		lift := w.Inject(harktest.Fault{Verb: "patch", Code: 429})
+		var s rig.Starts
+		c := hark.New(rig.LoggingManager(w, s.Logger()), hark.Options[corev1.ConfigMap]{
+			Queue: hark.QueueOptions{MaxTries: 1}, Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: rig.DoNothing}, Reconcile: s.Taking(0, nil)})
+		rig.Start(t, c)
+		rig.Settle(5 * time.Minute)
+		lift()
+		rig.Settle(30 * time.Second)
+		if names, _ := s.Take(); len(names) != 3 || len(s.Logged("ERROR")) > 0 || len(s.Logged("WARN")) != 1 {
+			t.Errorf("reconciles %v, log %q; want all three, and one warning", names, s.Logged(""))
+		}
 	})
 }

@@ -25,7 +25,7 @@ func TestFinalizer_retriesACleanupAtAStopAfterAnEarlierReconcileIsParked(t *test
 				return hark.Result{}, hark.Permanent(errors.New("no"))
 			},
 			Finalizer: hark.Finalizer[corev1.ConfigMap]{
-				Name: ours,
+				Name: rig.Finalizer,
 				Cleanup: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 					cleanups++
 					if cleanups == 1 {

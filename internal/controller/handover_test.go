@@ -31,7 +31,7 @@ import (
 type replica struct {
 	*hark.Controller[corev1.ConfigMap]
 	stop func() error
-	seen lines // see describe
+	seen rig.Lines // see describe
 	// cut is a resource or group whose new requests fail, or with "hang " before it get no answer.
 	cut atomic.Value
 }
@@ -60,7 +60,7 @@ func startReplicaWith(t *testing.T, w rig.Rig, shards int, cut string, shared ha
 	rig.Must(t, err)
 	work := o.Reconcile
 	o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-		r.seen.add(describe(k, m))
+		r.seen.Add(describe(k, m))
 		return work(ctx, c, k, m)
 	}
 	r.Controller = hark.New(hark.NewManager(w.Client, shared), o)
@@ -69,7 +69,7 @@ func startReplicaWith(t *testing.T, w rig.Rig, shards int, cut string, shared ha
 	return r
 }
 
-var idle = hark.Options[corev1.ConfigMap]{Reconcile: nothing}
+var idle = hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing}
 
 // The standby's watches deliver nothing, and report no failure.
 func TestTerm_beginsWithCurrentCaches(t *testing.T) {
@@ -80,7 +80,7 @@ func TestTerm_beginsWithCurrentCaches(t *testing.T) {
 		}
 		leader := startReplica(t, w, 1, "", idle)
 		w.Inject(harktest.Fault{Resource: "configmaps", Verb: "watch", Times: 1, AfterEvents: 4, DropEvents: 100})
-		rig.Must(t, w.Create(t.Context(), secret("default", "first", "changed")))
+		rig.Must(t, w.Create(t.Context(), rig.Secret("default", "first", "changed")))
 		w.Inject(harktest.Fault{Resource: "secrets", Verb: "watch", Times: 1, AfterEvents: 1, DropEvents: 100})
 		var counts sync.Map
 		standby := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: countSecrets(&counts)})
@@ -88,15 +88,15 @@ func TestTerm_beginsWithCurrentCaches(t *testing.T) {
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("again", "v", "new")))
 		rig.Must(t, w.Update(t.Context(), rig.ConfigMap("changed", "v", "new")))
 		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("gone")))
-		rig.Must(t, w.Create(t.Context(), secret("default", "second", "changed")))
+		rig.Must(t, w.Create(t.Context(), rig.Secret("default", "second", "changed")))
 		rig.Settle(time.Second)
-		if len(list[corev1.Secret](t, standby.Cache())) != 1 {
+		if len(rig.List[corev1.Secret](t, standby.Cache())) != 1 {
 			t.Fatal("the standby is not behind")
 		}
 		rig.Must(t, leader.stop())
 		rig.Settle(time.Second)
-		standby.seen.dropRepeats() // the term does not wait for the mapping of the second Secret
-		standby.seen.want(t, "again present new, changed present new, gone absent")
+		standby.seen.DropRepeats() // the term does not wait for the mapping of the second Secret
+		standby.seen.Want(t, "again present new, changed present new, gone absent")
 		wantCount(t, &counts, "changed", 2)
 	})
 }
@@ -121,7 +121,7 @@ func TestTerm_listsALargeKindOnlyIfNoBookmarkProvesItsCache(t *testing.T) {
 			rig.Must(t, w.Create(t.Context(), large))
 			leader := startReplica(t, w, 1, "", idle)
 			rig.Settle(time.Second)
-			leader.seen.want(t, "large present old")
+			leader.seen.Want(t, "large present old")
 			wantLists(1)
 
 			w.Inject(harktest.Fault{Resource: "configmaps", Verb: "watch", Times: 1, AfterEvents: 1, DropEvents: 100})
@@ -134,7 +134,7 @@ func TestTerm_listsALargeKindOnlyIfNoBookmarkProvesItsCache(t *testing.T) {
 			}
 			rig.Must(t, leader.stop())
 			rig.Settle(7 * time.Second)
-			standby.seen.want(t, "large present new")
+			standby.seen.Want(t, "large present new")
 			wantLists(lists)
 		})
 	}
@@ -158,7 +158,7 @@ func TestTerm_goesToAReplicaThatCanSync(t *testing.T) {
 					rig.Must(t, w.Create(t.Context(), rig.ConfigMap(name)))
 				}
 				rig.Settle(time.Second)
-				healthy.seen.want(t, "a present, b present, c present, d present")
+				healthy.seen.Want(t, "a present, b present, c present, d present")
 			})
 		}
 	}
@@ -173,7 +173,7 @@ func TestTerm_beginsIfNoReplicaMayWatch(t *testing.T) {
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 			first := startReplica(t, w, shards, "", idle)
 			rig.Settle(30 * time.Second)
-			first.seen.want(t, "a present")
+			first.seen.Want(t, "a present")
 			second := startReplica(t, w, shards, "", idle)
 			rig.Settle(time.Minute) // it may ask for Leases before its first watch has failed
 			before := opaque.Unwrap(second).Status().Replicas.Leases
@@ -183,7 +183,7 @@ func TestTerm_beginsIfNoReplicaMayWatch(t *testing.T) {
 			}
 			first.cut.Store("coordination")
 			rig.Settle(30 * time.Second)
-			second.seen.want(t, "a present")
+			second.seen.Want(t, "a present")
 		})
 	}
 }
@@ -207,8 +207,8 @@ func TestHandOver_waitsOnlyForRunningReconciles(t *testing.T) {
 				t.Errorf("Run = %v; want %v", err, want)
 			}
 			rig.Settle(time.Second)
-			first.seen.want(t, "a present")
-			second.seen.want(t, "a present, b present")
+			first.seen.Want(t, "a present")
+			second.seen.Want(t, "a present, b present")
 		})
 	}
 }
@@ -218,10 +218,10 @@ func TestTerm_reconcilesKeysWithoutObjects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-		rig.Must(t, w.Create(t.Context(), secret("default", "s", "s")))
+		rig.Must(t, w.Create(t.Context(), rig.Secret("default", "s", "s")))
 		lift := w.Inject(harktest.Fault{Resource: "leases", Code: 403})
-		r := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{watches(toTeam)}})
-		if err := r.Enqueue(keyA, 0); !errors.Is(err, hark.ErrNotWorking) {
+		r := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: []hark.Watch{rig.Watches(toTeam)}})
+		if err := r.Enqueue(rig.KeyA, 0); !errors.Is(err, hark.ErrNotWorking) {
 			t.Errorf("Enqueue on a standby = %v", err)
 		}
 		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("a")))
@@ -231,13 +231,9 @@ func TestTerm_reconcilesKeysWithoutObjects(t *testing.T) {
 		}
 		lift()
 		rig.Settle(time.Minute)
-		r.seen.want(t, "s absent")
+		r.seen.Want(t, "s absent")
 	})
 }
-
-type hooks telemetry.Hooks
-
-func (h hooks) Attach(telemetry.Controller) telemetry.Hooks { return telemetry.Hooks(h) }
 
 func TestHandOver_doesNotWaitForAnObserver(t *testing.T) {
 	randtest.SkipIfShort(t)
@@ -245,18 +241,18 @@ func TestHandOver_doesNotWaitForAnObserver(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := rig.New(t)
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-			blocked := hooks{Ended: func(context.Context, *telemetry.Reconcile) { time.Sleep(time.Hour) }}
+			blocked := rig.Hooks{Ended: func(context.Context, *telemetry.Reconcile) { time.Sleep(time.Hour) }}
 			want := "a present"
 			if hook == "Started" {
-				blocked, want = hooks{Started: func(ctx context.Context, _ *telemetry.Reconcile) context.Context { time.Sleep(time.Hour); return ctx }}, ""
+				blocked, want = rig.Hooks{Started: func(ctx context.Context, _ *telemetry.Reconcile) context.Context { time.Sleep(time.Hour); return ctx }}, ""
 			}
 			leader := startReplicaWith(t, w, 1, "", hark.ManagerOptions{Observers: []observe.Observer{telemetry.Public(blocked)}}, idle)
 			standby := startReplica(t, w, 1, "", idle)
 			go func() { _ = leader.stop() }()
 			rig.Settle(time.Second)
-			standby.seen.want(t, "a present")
+			standby.seen.Want(t, "a present")
 			rig.Settle(2 * time.Hour)
-			leader.seen.want(t, want)
+			leader.seen.Want(t, want)
 		})
 	}
 }
@@ -271,8 +267,8 @@ func TestTerm_goesToAnotherReplicaIfItsListsHang(t *testing.T) {
 		rig.Settle(time.Second)
 		healthy := startReplica(t, w, 1, "", idle)
 		rig.Settle(25 * time.Second)
-		stuck.seen.want(t, "a present") // it reads no Secret
-		healthy.seen.want(t, "a present")
+		stuck.seen.Want(t, "a present") // it reads no Secret
+		healthy.seen.Want(t, "a present")
 	})
 }
 
@@ -282,16 +278,16 @@ func TestTerm_resumesAfterALateRenewal(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("gone")))
 		r := startReplica(t, w, 1, "", idle)
-		r.seen.want(t, "gone present")
+		r.seen.Want(t, "gone present")
 		r.cut.Store("secrets")
 		lift := w.Inject(harktest.Fault{Resource: "leases", Code: 503})
 		rig.Settle(time.Minute)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("gone")))
 		rig.Settle(time.Second)
-		r.seen.want(t, "")
+		r.seen.Want(t, "")
 		lift()
 		rig.Settle(10 * time.Second)
-		r.seen.want(t, "a present, gone absent")
+		r.seen.Want(t, "a present, gone absent")
 	})
 }

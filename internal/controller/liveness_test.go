@@ -22,9 +22,6 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// These tests check that no wait renews itself. Their faults never end, and
-// each of their reconciles would finish with a cache that never waits.
-
 // missedWrite is a part of the warning about a read that goes on without a write.
 const missedWrite = "may miss a write"
 
@@ -46,7 +43,7 @@ func stamp(ctx context.Context, w rig.Rig, resource, name string, value any) err
 
 	api := client.Resource(corev1.SchemeGroupVersion.WithResource(resource)).Namespace("default")
 	patch := fmt.Appendf(nil, `{"metadata":{"labels":{"stamp":"%v"}}}`, value)
-	return errorOf(api.Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{}))
+	return rig.ErrorOf(api.Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{}))
 }
 
 func TestPendingWrite_letsAReconcileFinishThatWritesAndReads(t *testing.T) {
@@ -79,7 +76,7 @@ func TestPendingWrite_letsAReconcileFinishThatWritesAndReads(t *testing.T) {
 				}
 				return next.RoundTrip(r)
 			})
-			createPod(t, w, "default", "a")
+			rig.CreatePod(t, w, "default", "a")
 
 			var writes atomic.Int32
 			writeAndRead := func(ctx context.Context, c *hark.Cache, k hark.Key) error {
@@ -94,10 +91,10 @@ func TestPendingWrite_letsAReconcileFinishThatWritesAndReads(t *testing.T) {
 				}
 				return err
 			}
-			var s starts
-			var done lines
-			options := calling(&done, writeAndRead, hark.Owns[corev1.Pod]())
-			rig.Start(t, hark.New(loggingManager(w, s.logger()), options))
+			var s rig.Starts
+			var done rig.Lines
+			options := rig.Calling(&done, writeAndRead, hark.Owns[corev1.Pod]())
+			rig.Start(t, hark.New(rig.LoggingManager(w, s.Logger()), options))
 			rig.Settle(time.Second)
 
 			if test.lag > 0 {
@@ -108,14 +105,14 @@ func TestPendingWrite_letsAReconcileFinishThatWritesAndReads(t *testing.T) {
 			}
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 			rig.Settle(test.within)
-			done.want(t, "a")
+			done.Want(t, "a")
 
 			rig.Settle(2 * time.Minute)
 			if n := writes.Load(); n > test.maxWrites {
 				t.Errorf("%d writes; want at most %d", n, test.maxWrites)
 			}
-			if hasWarned := len(s.logged(missedWrite)) > 0; hasWarned != test.mayMiss {
-				t.Errorf("the log has %q; want a warning: %t", s.logged("WARN"), test.mayMiss)
+			if hasWarned := len(s.Logged(missedWrite)) > 0; hasWarned != test.mayMiss {
+				t.Errorf("the log has %q; want a warning: %t", s.Logged("WARN"), test.mayMiss)
 			}
 		}
 		t.Run(name, func(t *testing.T) { synctest.Test(t, run) })
@@ -129,39 +126,39 @@ func TestPendingWrite_letsManyDrainersFinishBesideHealthyKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		var drained atomic.Int32
-		var healthy lines
+		var healthy rig.Lines
 		var controller *hark.Controller[corev1.ConfigMap]
 		drain := func(ctx context.Context, c *hark.Cache, k hark.Key) error {
 			if k.Name == "healthy" {
-				healthy.add(k.Name)
+				healthy.Add(k.Name)
 				return nil
 			}
 			if k.Name == "p0" {
 				c = controller.Cache()
 			}
 
-			err := errors.Join(evict(ctx, w, k.Namespace, k.Name), listPods(ctx, c))
+			err := errors.Join(rig.Evict(ctx, w, k.Namespace, k.Name), rig.ListPods(ctx, c))
 			if err == nil {
 				drained.Add(1)
 			}
 			return err
 		}
 		for i := range drainers {
-			createPod(t, w, "default", fmt.Sprint("p", i))
-			rig.Must(t, evict(t.Context(), w, "default", fmt.Sprint("p", i)))
+			rig.CreatePod(t, w, "default", fmt.Sprint("p", i))
+			rig.Must(t, rig.Evict(t.Context(), w, "default", fmt.Sprint("p", i)))
 		}
-		controller = hark.New(w.Manager(), calling(new(lines), drain, hark.Owns[corev1.Pod]()))
+		controller = hark.New(w.Manager(), rig.Calling(new(rig.Lines), drain, hark.Owns[corev1.Pod]()))
 		rig.Start(t, controller)
 		rig.Settle(time.Second)
 
 		w.Inject(refusedLists)
-		createMany(t, w, "default", "p", drainers)
+		rig.CreateMany(t, w, "default", "p", drainers)
 		for i := range 20 {
 			changed := rig.ConfigMap("healthy", "round", fmt.Sprint(i))
 			changed.UID = "healthy" // a new UID would give two events
 			rig.Must(t, w.Put(changed))
 			rig.Settle(10 * time.Second)
-			healthy.want(t, "healthy")
+			healthy.Want(t, "healthy")
 		}
 		if n := drained.Load(); n != drainers {
 			t.Errorf("%d of %d drainers have finished", n, drainers)
@@ -181,15 +178,15 @@ func TestPendingWrite_ofAnotherGoroutineStarvesNoReader(t *testing.T) {
 
 func readBesideHeartbeat(t *testing.T, lag time.Duration, refusesLists bool) {
 	w := rig.New(t)
-	var done lines
-	options := calling(&done, func(context.Context, *hark.Cache, hark.Key) error { return nil })
-	options.Finalizer = hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: nothing}
+	var done rig.Lines
+	options := rig.Calling(&done, func(context.Context, *hark.Cache, hark.Key) error { return nil })
+	options.Finalizer = hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: rig.DoNothing}
 	rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 	c := hark.New(w.Manager(), options)
 	rig.Start(t, c)
 	rig.Settle(time.Second)
-	done.dropRepeats()
-	done.want(t, "a")
+	done.DropRepeats()
+	done.Want(t, "a")
 
 	w.Inject(lateWatch("configmaps", lag))
 	if refusesLists {
@@ -199,12 +196,12 @@ func readBesideHeartbeat(t *testing.T, lag time.Duration, refusesLists bool) {
 		rig.Must(t, stamp(t.Context(), w, "configmaps", "a", beat))
 		rig.Settle(time.Second)
 	}
-	done.dropRepeats()
-	done.want(t, "a")
+	done.DropRepeats()
+	done.Want(t, "a")
 
 	if !refusesLists {
 		rig.Must(t, stamp(t.Context(), w, "configmaps", "a", "last"))
-		read, err := hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), keyA)
+		read, err := hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), rig.KeyA)
 		if err != nil || read.Labels["stamp"] != "last" {
 			t.Errorf("Get = %v, %v; want the last write", read, err)
 		}
@@ -233,9 +230,9 @@ func TestPendingWrite_ofAnotherFormStarvesNoReader(t *testing.T) {
 				}
 				return err
 			}
-			toA := func(*hark.Cache, *metav1.PartialObjectMetadata) []hark.Key { return []hark.Key{keyA} }
-			ofMetadata := watches(toA).OfKind(corev1.SchemeGroupVersion.WithKind("Secret"))
-			startCalling(t, w, read, ofMetadata, hark.Owns[corev1.Secret]())
+			toA := func(*hark.Cache, *metav1.PartialObjectMetadata) []hark.Key { return []hark.Key{rig.KeyA} }
+			ofMetadata := rig.Watches(toA).OfKind(corev1.SchemeGroupVersion.WithKind("Secret"))
+			rig.StartCalling(t, w, read, ofMetadata, hark.Owns[corev1.Secret]())
 			if refusesLists {
 				w.Inject(refusedLists)
 			}
@@ -246,7 +243,7 @@ func TestPendingWrite_ofAnotherFormStarvesNoReader(t *testing.T) {
 					t.Fatal("no reconcile has finished in a minute")
 				}
 				last = fmt.Sprint(i)
-				rig.Must(t, w.Put(secret("default", "s", last)))
+				rig.Must(t, w.Put(rig.Secret("default", "s", last)))
 				rig.Settle(time.Second)
 			}
 

@@ -2,7 +2,6 @@ package controller_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -22,7 +21,7 @@ import (
 
 // sink is a logr.LogSink that notes each line.
 type sink struct {
-	seen   *lines
+	seen   *rig.Lines
 	values []any
 }
 
@@ -35,21 +34,19 @@ func (s sink) WithValues(values ...any) logr.LogSink {
 }
 
 func (s sink) Info(_ int, message string, _ ...any) {
-	s.seen.add(fmt.Sprint("info ", message, s.values))
+	s.seen.Add(fmt.Sprint("info ", message, s.values))
 }
 
 func (s sink) Error(err error, message string, _ ...any) {
-	s.seen.add(fmt.Sprint("error ", message, s.values, err))
+	s.seen.Add(fmt.Sprint("error ", message, s.values, err))
 }
-
-var errBroken = errors.New("broken")
 
 func logAndFail(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 	klog.FromContext(ctx).Info("by klog")
 	klog.FromContext(ctx).V(1).Info("hidden")
-	logr.FromContextOrDiscard(ctx).Error(errBroken, "by logr")
+	logr.FromContextOrDiscard(ctx).Error(rig.ErrBroken, "by logr")
 	c.Logger().Info("by slog")
-	return hark.Result{}, hark.Permanent(errBroken)
+	return hark.Result{}, hark.Permanent(rig.ErrBroken)
 }
 
 func TestLogr_getsTheKeyAndErrorsAsErrors(t *testing.T) {
@@ -59,7 +56,7 @@ func TestLogr_getsTheKeyAndErrorsAsErrors(t *testing.T) {
 				w := rig.New(t)
 				rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 				w.Inject(harktest.Fault{Resource: "configmaps", Code: 403, Times: 2})
-				var seen lines
+				var seen rig.Lines
 				logger := logr.New(sink{seen: &seen})
 				var o hark.ManagerOptions
 				if way == "option" {
@@ -71,7 +68,7 @@ func TestLogr_getsTheKeyAndErrorsAsErrors(t *testing.T) {
 				defer cancel()
 				rig.Must(t, c.Run(klog.NewContext(ctx, logger)))
 				const key = "[controller configmap key default/a]"
-				log := strings.Join(seen.all, "\n")
+				log := strings.Join(seen.All(), "\n")
 				for _, want := range []string{
 					"info by klog" + key, "error by logr" + key + " broken", "info by slog" + key,
 					"error reconcile failed" + key + " ", "error watch failed, retrying[] ",
@@ -90,7 +87,7 @@ func TestLogr_writesToTheSlogLoggerOfTheOptions(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var log strings.Builder
-		stop := rig.Start(t, hark.New(loggingManager(w, logTo(&log)), hark.Options[corev1.ConfigMap]{Reconcile: logAndFail}))
+		stop := rig.Start(t, hark.New(rig.LoggingManager(w, rig.LogTo(&log)), hark.Options[corev1.ConfigMap]{Reconcile: logAndFail}))
 		rig.Settle(time.Minute)
 		rig.Must(t, stop())
 		for _, want := range []string{`INFO msg="by klog"`, `ERROR msg="by logr"`, `ERROR msg="reconcile failed"`} {

@@ -26,13 +26,13 @@ func TestManager_electsForAllControllersButThoseOfEveryReplica(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-		var seen lines
+		var seen rig.Lines
 		startProcess := func(process string) (stop func() error) {
 			manager := electedManager(t, w, informer.Namespaces{})
 			add := func(name string, everyReplica bool) *hark.Controller[corev1.ConfigMap] {
 				return hark.New(manager, hark.Options[corev1.ConfigMap]{Name: name, EveryReplica: everyReplica,
 					Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
-						seen.add(process + " " + name)
+						seen.Add(process + " " + name)
 						return hark.Result{}, nil
 					}})
 			}
@@ -46,12 +46,12 @@ func TestManager_electsForAllControllersButThoseOfEveryReplica(t *testing.T) {
 			return func() error { return errors.Join(stopEarly(), stopLate()) }
 		}
 		stopLeader := startProcess("leader")
-		seen.want(t, "leader first, leader late, leader local, leader second")
+		seen.Want(t, "leader first, leader late, leader local, leader second")
 		startProcess("standby")
-		seen.want(t, "standby local")
+		seen.Want(t, "standby local")
 		rig.Must(t, stopLeader())
 		rig.Settle(time.Minute)
-		seen.want(t, "standby first, standby late, standby second")
+		seen.Want(t, "standby first, standby late, standby second")
 	})
 }
 
@@ -62,7 +62,7 @@ func TestEveryReplica_takesNoLease(t *testing.T) {
 		var calls atomic.Int32
 		rig.Start(t, hark.New(electedManager(t, w, informer.Namespaces{}), hark.Options[corev1.ConfigMap]{EveryReplica: true, Reconcile: counting(&calls)}))
 		rig.Settle(time.Minute)
-		if n := countRequests(w, func(r harktest.Request) bool { return r.Resource == "leases" }); n > 0 || calls.Load() != 1 {
+		if n := rig.CountRequests(w, func(r harktest.Request) bool { return r.Resource == "leases" }); n > 0 || calls.Load() != 1 {
 			t.Errorf("%d requests for Leases and %d reconciles; want 0 and 1", n, calls.Load())
 		}
 	})
@@ -76,7 +76,7 @@ func TestManager_refusesToRunWithoutANewController(t *testing.T) {
 		stop := rig.Start(t, manager)
 		rig.Settle(time.Second)
 		wantError(t, manager.Run(t.Context()), "call hark.New before Run")
-		wantEqual(t, readyz(manager), http.StatusOK)
+		rig.WantEqual(t, readyz(manager), http.StatusOK)
 		rig.Must(t, stop())
 	})
 }
@@ -93,7 +93,7 @@ func TestManager_sharesAWatchAmongCallsOfRun(t *testing.T) {
 		rig.Must(t, stopFirst())
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		rig.Settle(time.Second)
-		if watches := countMapRequests(w, isWatch); watches != 1 || calls.Load() != 1 {
+		if watches := rig.CountMapRequests(w, rig.IsWatch); watches != 1 || calls.Load() != 1 {
 			t.Errorf("%d watches and %d reconciles; want 1 of each", watches, calls.Load())
 		}
 	})
@@ -111,15 +111,15 @@ func TestProbes_areReadyOnlyWhileAllControllersRun(t *testing.T) {
 		want := func(readiness string) {
 			t.Helper()
 			rig.Settle(time.Second)
-			wantEqual(t, get("/readyz"), readiness)
-			wantEqual(t, get("/healthz"), "200 ok")
+			rig.WantEqual(t, get("/readyz"), readiness)
+			rig.WantEqual(t, get("/healthz"), "200 ok")
 		}
 		want("503 there is no controller yet")
 		hark.New(manager, idle)
 		want("503 configmap: waiting for the call of Run")
 		stop := rig.Start(t, manager)
 		want("200 ok")
-		late := hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "late", Reconcile: nothing})
+		late := hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "late", Reconcile: rig.DoNothing})
 		want("503 late: waiting for the call of Run")
 		stopLate := rig.Start(t, late)
 		want("200 ok")

@@ -47,7 +47,7 @@ func TestNeeded_sparesOtherObjectsTheFinalizerAndTheCleanup(t *testing.T) {
 		f.delete()
 		f.want("", "gone")
 		rig.Must(t, stop())
-		wantEqual(t, countMapRequests(f.Rig, func(r harktest.Request) bool { return r.Verb == "patch" }), 0)
+		rig.WantEqual(t, rig.CountMapRequests(f.Rig, func(r harktest.Request) bool { return r.Verb == "patch" }), 0)
 	})
 }
 
@@ -69,9 +69,9 @@ func TestNeeded_passesTheFilterOnlyToAddTheFinalizer(t *testing.T) {
 		f.setNeeded("no")
 		f.want("", "")
 		f.setNeeded("yes")
-		f.want("reconcile true", ours)
+		f.want("reconcile true", rig.Finalizer)
 		f.setNeeded("no")
-		f.want("", ours)
+		f.want("", rig.Finalizer)
 		f.delete()
 		f.want("a deleted", "gone")
 	})
@@ -83,10 +83,10 @@ func TestNeeded_keepsTheBackoffOfOtherObjects(t *testing.T) {
 		var tries atomic.Int32
 		f.options.Queue.Backoff.Base = 10 * time.Minute
 		f.options.Reconcile = func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-			f.calls.add("failed")
+			f.calls.Add("failed")
 			time.Sleep(time.Second) // so that time passes if the key runs again and again
 			m.Data = map[string]string{"tries": fmt.Sprint(tries.Add(1))}
-			return hark.Result{}, errors.Join(errBroken, errorOf(api.ConfigMaps("default").Update(ctx, m, metav1.UpdateOptions{})))
+			return hark.Result{}, errors.Join(rig.ErrBroken, rig.ErrorOf(api.ConfigMaps("default").Update(ctx, m, metav1.UpdateOptions{})))
 		}
 		f.start()
 		f.want("failed", "")

@@ -51,30 +51,30 @@ func TestNewCache_answersLikeTheCacheOfAController(t *testing.T) {
 	owner.UID = "1"
 	team := func(s *corev1.Secret) any { return s.Labels["team"] }
 	c, err := hark.NewCache([]runtime.Object{
-		owner, secret("other", "a", "red"), childOf(owner, "child"), secret("default", "b", "blue"), secret("default", "a", "red"),
+		owner, rig.Secret("other", "a", "red"), rig.ChildOf(owner, "child"), rig.Secret("default", "b", "blue"), rig.Secret("default", "a", "red"),
 		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a"}},
 		&gadget{ObjectMeta: rig.ConfigMap("a").ObjectMeta, Size: 3},
-		newWidget("a", int64(4)),
+		rig.NewWidget("a", int64(4)),
 	}, hark.IndexField("team", func(s *corev1.Secret) []string { return []string{s.Labels["team"]} }))
 	rig.Must(t, err)
 	const allSecrets = "default/a default/b default/child other/a"
 	for name, test := range map[string]struct{ got, want string }{
-		"an object":              {got(t, c, keyA, team), "red"},
+		"an object":              {got(t, c, rig.KeyA, team), "red"},
 		"a missing object":       {got(t, c, hark.Key{Namespace: "other", Name: "b"}, team), "not found"},
-		"a kind that is absent":  {got(t, c, keyA, func(p *corev1.Pod) any { return p.Name }), "not found"},
+		"a kind that is absent":  {got(t, c, rig.KeyA, func(p *corev1.Pod) any { return p.Name }), "not found"},
 		"a kind without objects": {listed[corev1.Pod](t, c), ""},
 		"all":                    {listed[corev1.Secret](t, c), allSecrets},
 		"a namespace":            {listed[corev1.Secret](t, c, hark.InNamespace("other")), "other/a"},
 		"labels":                 {listed[corev1.Secret](t, c, hark.MatchingLabels(map[string]string{"team": "red"})), "default/a other/a"},
 		"an owner":               {listed[corev1.Secret](t, c, hark.ControlledBy(owner)), "default/child"},
 		"an index":               {listed[corev1.Secret](t, c, hark.MatchingField("team", "blue")), "default/b"},
-		"a view":                 {got(t, c, keyA, func(v *labeled) any { return v.Metadata.Labels["team"] }), "red"},
+		"a view":                 {got(t, c, rig.KeyA, func(v *labeled) any { return v.Metadata.Labels["team"] }), "red"},
 		"as unstructured":        {listed[unstructured.Unstructured](t, c.OfKind(secretGVK)), allSecrets},
 		"as metadata":            {listed[metav1.PartialObjectMetadata](t, c.OfKind(secretGVK)), allSecrets},
-		"given as unstructured":  {got(t, c, keyA, func(u *unstructured.Unstructured) any { return u.GetKind() }), "Widget"},
-		"that as a Go type":      {got(t, c.OfKind(widgetGVK), keyA, func(w *widget) any { return w.Spec.Size }), "4"},
-		"a custom type":          {got(t, c, keyA, func(g *gadget) any { return g.Size }), "3"},
-		"cluster-scoped":         {got(t, c, keyA, func(n *corev1.Node) any { return n.Name }), "a"},
+		"given as unstructured":  {got(t, c, rig.KeyA, func(u *unstructured.Unstructured) any { return u.GetKind() }), "Widget"},
+		"that as a Go type":      {got(t, c.OfKind(rig.WidgetGVK), rig.KeyA, func(w *rig.Widget) any { return w.Spec.Size }), "4"},
+		"a custom type":          {got(t, c, rig.KeyA, func(g *gadget) any { return g.Size }), "3"},
+		"cluster-scoped":         {got(t, c, rig.KeyA, func(n *corev1.Node) any { return n.Name }), "a"},
 		"that in a namespace":    {listed[corev1.Node](t, c, hark.InNamespace("default")), "a"},
 	} {
 		if test.got != test.want {
@@ -83,21 +83,21 @@ func TestNewCache_answersLikeTheCacheOfAController(t *testing.T) {
 	}
 	for _, form := range secretForms() {
 		rig.Must(t, c.List(t.Context(), form.list, hark.InNamespace("other")))
-		wantEqual(t, teamsIn(t, form.list), "a=red")
+		rig.WantEqual(t, teamsIn(t, form.list), "a=red")
 	}
-	wantError(t, errorOf(hark.List[corev1.Secret](t.Context(), c, hark.MatchingField("color", "red"))), "no index")
+	wantError(t, rig.ErrorOf(hark.List[corev1.Secret](t.Context(), c, hark.MatchingField("color", "red"))), "no index")
 }
 
 func TestNewCache_keepsKindsApart(t *testing.T) {
 	c, err := hark.NewCache([]runtime.Object{
-		secret("default", "a", "red"), rig.ConfigMap("a"), newWidget("a", int64(1)), &gadget{ObjectMeta: rig.ConfigMap("g").ObjectMeta},
-		ofKind(newWidget("b", int64(1)), podGVK),
+		rig.Secret("default", "a", "red"), rig.ConfigMap("a"), rig.NewWidget("a", int64(1)), &gadget{ObjectMeta: rig.ConfigMap("g").ObjectMeta},
+		ofKind(rig.NewWidget("b", int64(1)), podGVK),
 	})
 	rig.Must(t, err)
-	wantEqual(t, listed[corev1.Pod](t, c), "default/b")
-	wantEqual(t, listed[gadget](t, c), "default/g")
-	wantEqual(t, listed[unstructured.Unstructured](t, c.OfKind(widgetGVK)), "default/a")
-	wantError(t, errorOf(hark.List[unstructured.Unstructured](t.Context(), c)), "choose one with Cache.OfKind")
+	rig.WantEqual(t, listed[corev1.Pod](t, c), "default/b")
+	rig.WantEqual(t, listed[gadget](t, c), "default/g")
+	rig.WantEqual(t, listed[unstructured.Unstructured](t, c.OfKind(rig.WidgetGVK)), "default/a")
+	wantError(t, rig.ErrorOf(hark.List[unstructured.Unstructured](t.Context(), c)), "choose one with Cache.OfKind")
 }
 
 func TestNewCache_sharesNothingWithItsCaller(t *testing.T) {
@@ -106,17 +106,17 @@ func TestNewCache_sharesNothingWithItsCaller(t *testing.T) {
 	rig.Must(t, err)
 	given.Data["color"] = "modified"
 	for range 3 {
-		m, err := hark.Get[corev1.ConfigMap](t.Context(), c, keyA)
+		m, err := hark.Get[corev1.ConfigMap](t.Context(), c, rig.KeyA)
 		rig.Must(t, err)
-		wantEqual(t, m.Data["color"], "red")
+		rig.WantEqual(t, m.Data["color"], "red")
 		m.Data["color"] = "modified"
 	}
 }
 
 func TestNewCache_refusesDuplicatesAndObjectsWithoutAName(t *testing.T) {
-	wantError(t, errorOf(hark.NewCache([]runtime.Object{rig.ConfigMap("a"), rig.ConfigMap("a")})), "default/a is given twice")
-	wantError(t, errorOf(hark.NewCache([]runtime.Object{rig.ConfigMap("a"), ofKind(newWidget("a", nil), configMapGVK)})), "default/a is given twice")
-	wantError(t, errorOf(hark.NewCache([]runtime.Object{rig.ConfigMap("")})), "name")
+	wantError(t, rig.ErrorOf(hark.NewCache([]runtime.Object{rig.ConfigMap("a"), rig.ConfigMap("a")})), "default/a is given twice")
+	wantError(t, rig.ErrorOf(hark.NewCache([]runtime.Object{rig.ConfigMap("a"), ofKind(rig.NewWidget("a", nil), configMapGVK)})), "default/a is given twice")
+	wantError(t, rig.ErrorOf(hark.NewCache([]runtime.Object{rig.ConfigMap("")})), "name")
 }
 
 func TestCache_zeroValueRefersToNewCache(t *testing.T) {

@@ -32,7 +32,7 @@ func TestGet_reportsAMissingObjectUnderASelector(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := rig.New(t)
 			w.Inject(harktest.Fault{Resource: "secrets", Namespace: "shop", Code: http.StatusForbidden})
-			c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Watches: test.watches, Reconcile: nothing})
+			c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Watches: test.watches, Reconcile: rig.DoNothing})
 			rig.Start(t, c)
 			rig.Settle(time.Second)
 			_, err := hark.Get[corev1.Secret](t.Context(), c.Cache(), hark.Key{Namespace: "shop", Name: "child"})

@@ -56,24 +56,24 @@ func TestCache_replacesTheObjectOrListThatItGets(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w, ctx := rig.New(t), t.Context()
-				rig.Must(t, w.Put(secret("default", "b", "blue"), secret("default", "a", "red"), rig.ConfigMap("a")))
-				controller := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{
+				rig.Must(t, w.Put(rig.Secret("default", "b", "blue"), rig.Secret("default", "a", "red"), rig.ConfigMap("a")))
+				controller := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: []hark.Watch{
 					hark.ReadsObject(form.object),
 					hark.ReadsObject(ofKind(&unstructured.Unstructured{}, configMapGVK)),
 					hark.ReadsObject(ofKind(&metav1.PartialObjectMetadata{}, configMapGVK)),
 				}})
 				c := controller.Cache()
-				if err := c.Get(ctx, keyA, form.object); !errors.Is(err, hark.ErrNotSynced) {
+				if err := c.Get(ctx, rig.KeyA, form.object); !errors.Is(err, hark.ErrNotSynced) {
 					t.Errorf("Get before Run: %v; want ErrNotSynced", err)
 				}
 				rig.Start(t, controller)
 				<-controller.Synced()
 
 				for range 3 {
-					rig.Must(t, c.Get(ctx, keyA, form.object))
+					rig.Must(t, c.Get(ctx, rig.KeyA, form.object))
 					o := form.object.(metav1.Object)
-					wantEqual(t, o.GetLabels(), map[string]string{"team": "red"})
-					wantEqual(t, form.object.GetObjectKind().GroupVersionKind(), secretGVK)
+					rig.WantEqual(t, o.GetLabels(), map[string]string{"team": "red"})
+					rig.WantEqual(t, form.object.GetObjectKind().GroupVersionKind(), secretGVK)
 					modified := o.GetLabels()
 					modified["modified"] = "yes"
 					o.SetLabels(modified)
@@ -82,10 +82,10 @@ func TestCache_replacesTheObjectOrListThatItGets(t *testing.T) {
 					t.Errorf("Get: %v; want not found", err)
 				}
 				rig.Must(t, c.List(ctx, form.list))
-				wantEqual(t, teamsIn(t, form.list), "a=red b=blue")
+				rig.WantEqual(t, teamsIn(t, form.list), "a=red b=blue")
 				rig.Must(t, c.List(ctx, form.list, hark.MatchingLabels(map[string]string{"team": "blue"})))
 				wantError(t, c.List(ctx, form.list, hark.MatchingField("color", "red")), "no index")
-				wantEqual(t, teamsIn(t, form.list), "b=blue")
+				rig.WantEqual(t, teamsIn(t, form.list), "b=blue")
 			})
 		})
 	}
@@ -98,12 +98,12 @@ func TestCache_refusesWhatItCannotFill(t *testing.T) {
 		<-controller.Synced()
 		c, ctx := controller.Cache(), t.Context()
 		for name, form := range secretForms() {
-			if get, list := c.Get(ctx, keyA, form.object), c.List(ctx, form.list); !errors.Is(get, hark.ErrNotWatched) || !errors.Is(list, hark.ErrNotWatched) {
+			if get, list := c.Get(ctx, rig.KeyA, form.object), c.List(ctx, form.list); !errors.Is(get, hark.ErrNotWatched) || !errors.Is(list, hark.ErrNotWatched) {
 				t.Errorf("%s: Get = %v, List = %v; want ErrNotWatched", name, get, list)
 			}
 		}
-		wantError(t, c.Get(ctx, keyA, nil), "a pointer to an object")
-		wantError(t, c.Get(ctx, keyA, (*corev1.ConfigMap)(nil)), "a pointer to an object")
+		wantError(t, c.Get(ctx, rig.KeyA, nil), "a pointer to an object")
+		wantError(t, c.Get(ctx, rig.KeyA, (*corev1.ConfigMap)(nil)), "a pointer to an object")
 		wantError(t, c.List(ctx, &corev1.ConfigMap{}), "hark: list")
 		wantError(t, c.List(ctx, nil), "hark: list")
 	})
@@ -115,24 +115,24 @@ func TestOwnsObjectAndReadsObject_runTheOwnerAndTheReader(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w, owner := rig.New(t), rig.ConfigMap("owner")
 				rig.Must(t, errors.Join(w.Create(t.Context(), owner), w.Create(t.Context(), rig.ConfigMap("reader"))))
-				var seen lines
+				var seen rig.Lines
 				rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
 					Watches: []hark.Watch{hark.OwnsObject(form.object), hark.ReadsObject(form.object)},
 					Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 						if k.Name == "reader" {
-							k.Name += fmt.Sprint(" found ", c.Get(ctx, keyA, form.object.DeepCopyObject()) == nil)
+							k.Name += fmt.Sprint(" found ", c.Get(ctx, rig.KeyA, form.object.DeepCopyObject()) == nil)
 						}
-						seen.add(k.Name)
+						seen.Add(k.Name)
 						return hark.Result{}, nil
 					}}))
 				rig.Settle(time.Second)
-				seen.want(t, "owner, reader found false")
-				rig.Must(t, w.Create(t.Context(), childOf(owner, "child")))
+				seen.Want(t, "owner, reader found false")
+				rig.Must(t, w.Create(t.Context(), rig.ChildOf(owner, "child")))
 				rig.Settle(time.Second)
-				seen.want(t, "owner")
-				rig.Must(t, w.Create(t.Context(), secret("default", "a", "red")))
+				seen.Want(t, "owner")
+				rig.Must(t, w.Create(t.Context(), rig.Secret("default", "a", "red")))
 				rig.Settle(time.Second)
-				seen.want(t, "reader found true")
+				seen.Want(t, "reader found true")
 			})
 		})
 	}
@@ -143,24 +143,24 @@ func TestAnyOwner_runsEveryOwnerOfTheKind(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := rig.New(t)
-				var all, controlling starts
+				var all, controlling rig.Starts
 				manager := w.Manager()
 				owns := hark.OwnsObject(form.object)
-				hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "all", Watches: []hark.Watch{owns.AnyOwner()}, Reconcile: all.taking(0, nil)})
-				hark.New(manager, hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{owns}, Reconcile: controlling.taking(0, nil)})
+				hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "all", Watches: []hark.Watch{owns.AnyOwner()}, Reconcile: all.Taking(0, nil)})
+				hark.New(manager, hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{owns}, Reconcile: controlling.Taking(0, nil)})
 				rig.Start(t, manager)
 				after := func(err error, wantAll, wantControlling string) {
 					t.Helper()
 					rig.Must(t, err)
 					rig.Settle(time.Second)
-					for s, want := range map[*starts]string{&all: wantAll, &controlling: wantControlling} {
-						names, _ := s.take()
+					for s, want := range map[*rig.Starts]string{&all: wantAll, &controlling: wantControlling} {
+						names, _ := s.Take()
 						slices.Sort(names)
-						wantEqual(t, strings.Join(names, " "), want)
+						rig.WantEqual(t, strings.Join(names, " "), want)
 					}
 				}
 				after(nil, "", "")
-				s := secret("default", "s", "red")
+				s := rig.Secret("default", "s", "red")
 				s.OwnerReferences = []metav1.OwnerReference{
 					{APIVersion: "v1", Kind: "ConfigMap", Name: "a", UID: "1", Controller: new(true)},
 					{APIVersion: "v1", Kind: "Pod", Name: "other-kind", UID: "2"},
@@ -184,7 +184,7 @@ func TestAnyOwner_panicsWhereItCannotWork(t *testing.T) {
 		want    string
 	}{
 		"Reads":                    {[]hark.Watch{hark.Reads[corev1.Secret]().AnyOwner()}, "not made by Owns"},
-		"Watches":                  {[]hark.Watch{watches(toTeam).AnyOwner()}, "not made by Owns"},
+		"Watches":                  {[]hark.Watch{rig.Watches(toTeam).AnyOwner()}, "not made by Owns"},
 		"a view":                   {[]hark.Watch{hark.Owns[address]().AnyOwner()}, "needs all owners"},
 		"on demand":                {[]hark.Watch{owns.AnyOwner().OnDemand()}, "needs all owners"},
 		"beside a Watch on demand": {[]hark.Watch{owns.AnyOwner(), hark.Reads[corev1.Secret]().OnDemand()}, "needs all owners"},
@@ -195,7 +195,7 @@ func TestAnyOwner_panicsWhereItCannotWork(t *testing.T) {
 					t.Errorf("New panics with %s; want %s", got, test.want)
 				}
 			}()
-			hark.New(manager, hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: test.watches})
+			hark.New(manager, hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: test.watches})
 		})
 	}
 }

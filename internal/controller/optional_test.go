@@ -33,22 +33,22 @@ func widgetDefinition(scope string) *unstructured.Unstructured {
 }
 
 // readingWidgets returns options for a controller that says what it reads of an optional kind, and then parks the key.
-func readingWidgets(seen *lines) hark.Options[corev1.ConfigMap] {
-	widgets := hark.Reads[widget]().Optional().OfKind(widgetGVK)
+func readingWidgets(seen *rig.Lines) hark.Options[corev1.ConfigMap] {
+	widgets := hark.Reads[rig.Widget]().Optional().OfKind(rig.WidgetGVK)
 	return hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{widgets},
 		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-			found, err := hark.Get[widget](ctx, c, k)
+			found, err := hark.Get[rig.Widget](ctx, c, k)
 			switch {
 			case apierrors.IsNotFound(err):
-				seen.add("not found")
+				seen.Add("not found")
 			case errors.Is(err, hark.ErrKindMissing):
-				seen.add("missing")
+				seen.Add("missing")
 			case errors.Is(err, hark.ErrNotSynced):
-				seen.add("unknown")
+				seen.Add("unknown")
 			case err != nil:
-				seen.add(err.Error())
+				seen.Add(err.Error())
 			default:
-				seen.add(fmt.Sprint("size ", found.Spec.Size))
+				seen.Add(fmt.Sprint("size ", found.Spec.Size))
 			}
 			return hark.Result{}, hark.Permanent(errors.New("parked"))
 		}}
@@ -59,29 +59,29 @@ func TestOptional_followsAKindThatComesAndGoes(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := rig.New(t)
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-			var seen lines
+			var seen rig.Lines
 			rig.Start(t, hark.New(w.Manager("default"), readingWidgets(&seen)))
 			rig.Settle(time.Second)
-			seen.want(t, "missing")
+			seen.Want(t, "missing")
 			for range 2 {
 				rig.Settle(time.Hour)
-				seen.want(t, "")
+				seen.Want(t, "")
 				definition := widgetDefinition(scope)
 				rig.Must(t, w.Create(t.Context(), definition))
 				rig.Settle(longestBackoff)
-				seen.want(t, "not found")
+				seen.Want(t, "not found")
 
-				object := newWidget("a", int64(1))
+				object := rig.NewWidget("a", int64(1))
 				object.SetNamespace(namespace)
 				rig.Must(t, w.Create(t.Context(), object))
 				rig.Settle(time.Minute)
-				seen.want(t, "size 1")
+				seen.Want(t, "size 1")
 				rig.Must(t, w.Delete(t.Context(), object))
 				rig.Settle(time.Minute)
-				seen.want(t, "not found")
+				seen.Want(t, "not found")
 				rig.Must(t, w.Delete(t.Context(), definition))
 				rig.Settle(2 * time.Second)
-				seen.want(t, "missing")
+				seen.Want(t, "missing")
 			}
 		})
 	}
@@ -93,19 +93,19 @@ func TestOptional_followsAKindThatReturnsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-		var seen lines
+		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager("default"), readingWidgets(&seen)))
 		rig.Settle(time.Second)
-		seen.want(t, "missing")
+		seen.Want(t, "missing")
 		for range 4 {
 			definition := widgetDefinition("Namespaced")
 			rig.Must(t, w.Create(t.Context(), definition))
 			rig.Settle(2 * time.Second)
-			seen.want(t, "not found")
+			seen.Want(t, "not found")
 			rig.Settle(8 * time.Second) // the longest pause before a fourth relist
 			rig.Must(t, w.Delete(t.Context(), definition))
 			rig.Settle(time.Second)
-			seen.want(t, "missing")
+			seen.Want(t, "missing")
 		}
 	})
 }
@@ -115,24 +115,24 @@ func TestOptional_tellsAForbiddenKindFromAMissingOne(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		grant := w.Inject(harktest.Fault{Resource: "widgetry", Code: 403})
-		var seen lines
+		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager("default"), readingWidgets(&seen)))
 		rig.Settle(time.Hour)
-		seen.want(t, "missing")
+		seen.Want(t, "missing")
 
 		rig.Must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
-		rig.Must(t, w.Create(t.Context(), newWidget("a", int64(1))))
+		rig.Must(t, w.Create(t.Context(), rig.NewWidget("a", int64(1))))
 		rig.Settle(longestBackoff)
-		seen.want(t, "unknown")
+		seen.Want(t, "unknown")
 		grant()
 		rig.Settle(time.Minute)
-		seen.dropRepeats() // the key has waited for the kind, and all keys run when it comes
-		seen.want(t, "size 1")
+		seen.DropRepeats() // the key has waited for the kind, and all keys run when it comes
+		seen.Want(t, "size 1")
 
 		w.Inject(harktest.Fault{Resource: "widgetry", Code: 403})
 		w.CloseWatches()
 		rig.Settle(time.Minute)
-		seen.want(t, "unknown")
+		seen.Want(t, "unknown")
 	})
 }
 
@@ -141,20 +141,20 @@ func TestOptional_isCompleteForTheFirstReconcileAndShowsOwnWrites(t *testing.T) 
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		rig.Must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
-		rig.Must(t, w.Create(t.Context(), newWidget("a", int64(1))))
+		rig.Must(t, w.Create(t.Context(), rig.NewWidget("a", int64(1))))
 		w.Inject(harktest.Fault{Resource: "widgetry", Delay: 3 * time.Second})
-		var seen lines
+		var seen rig.Lines
 		c := hark.New(w.Manager("default"), readingWidgets(&seen))
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
-		seen.want(t, "size 1")
+		seen.Want(t, "size 1")
 
 		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
 		api, err := dynamic.NewForConfigAndClient(w.Client.Config(), w.Client.HTTP())
 		rig.Must(t, err)
 		resource := schema.GroupVersionResource{Group: "example.com", Version: "v1", Resource: "widgetry"}
 		rig.Must(t, api.Resource(resource).Namespace("default").Delete(t.Context(), "a", metav1.DeleteOptions{}))
-		if _, err := hark.Get[widget](t.Context(), c.Cache(), keyA); !apierrors.IsNotFound(err) {
+		if _, err := hark.Get[rig.Widget](t.Context(), c.Cache(), rig.KeyA); !apierrors.IsNotFound(err) {
 			t.Errorf("Get after the deletion: %v", err)
 		}
 	})
@@ -164,14 +164,14 @@ func TestOptional_keepsNoReplicaFromItsTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-		var seen lines
+		var seen rig.Lines
 		first := startReplica(t, w, 1, "", readingWidgets(&seen))
 		startReplica(t, w, 1, "", readingWidgets(&seen))
 		rig.Settle(time.Hour)
-		seen.want(t, "missing")
+		seen.Want(t, "missing")
 		rig.Must(t, first.stop())
 		rig.Settle(time.Second)
-		seen.want(t, "missing")
+		seen.Want(t, "missing")
 	})
 }
 
@@ -179,14 +179,14 @@ func TestWatches_beginsSoonAfterTheDefinitionOfARequiredKind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-		var seen lines
+		var seen rig.Lines
 		o := readingWidgets(&seen)
-		o.Watches[0] = hark.Reads[widget]().OfKind(widgetGVK)
+		o.Watches[0] = hark.Reads[rig.Widget]().OfKind(rig.WidgetGVK)
 		rig.Start(t, hark.New(w.Manager("default"), o))
 		rig.Settle(time.Hour)
-		seen.want(t, "")
+		seen.Want(t, "")
 		rig.Must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
 		rig.Settle(longestBackoff)
-		seen.want(t, "not found")
+		seen.Want(t, "not found")
 	})
 }

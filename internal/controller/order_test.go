@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,64 +19,6 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// starts records the reconciles of a controller. It is also its log.
-type starts struct {
-	mu    sync.Mutex
-	names []string
-	times []time.Time
-	log   strings.Builder
-}
-
-func (s *starts) add(k hark.Key) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.names = append(s.names, k.Name)
-	s.times = append(s.times, time.Now())
-}
-
-// taking returns a Reconcile that takes some time, and then returns err.
-func (s *starts) taking(d time.Duration, err error) hark.Reconcile[corev1.ConfigMap] {
-	return func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-		s.add(k)
-		time.Sleep(d)
-		return hark.Result{}, err
-	}
-}
-
-// take returns the names and times since its last call.
-func (s *starts) take() ([]string, []time.Time) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	names, times := s.names, s.times
-	s.names, s.times = nil, nil
-	return names, times
-}
-
-func (s *starts) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.log.Write(p)
-}
-
-func (s *starts) logger() *slog.Logger { return slog.New(slog.NewTextHandler(s, nil)) }
-
-// logged returns the lines of the log that contain a text.
-func (s *starts) logged(text string) []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.DeleteFunc(strings.Split(s.log.String(), "\n"), func(line string) bool { return !strings.Contains(line, text) })
-}
-
-// createMany creates the objects PREFIX0, PREFIX1 and so on, with the label tenant=PREFIX.
-func createMany(t *testing.T, w rig.Rig, namespace, prefix string, n int) {
-	for i := range n {
-		m := rig.ConfigMap(fmt.Sprint(prefix, i))
-		m.Namespace = namespace
-		m.Labels = map[string]string{"tenant": prefix}
-		rig.Must(t, w.Create(t.Context(), m))
-	}
-}
-
 func TestOrder_changesGoBeforeTheFirstList(t *testing.T) {
 	for _, shards := range []int{0, 1} {
 		synctest.Test(t, func(t *testing.T) {
@@ -87,11 +27,11 @@ func TestOrder_changesGoBeforeTheFirstList(t *testing.T) {
 			terminating.Finalizers = []string{"example.com/other"}
 			rig.Must(t, w.Create(t.Context(), terminating))
 			rig.Must(t, w.Delete(t.Context(), terminating))
-			createMany(t, w, "default", "o", 100)
+			rig.CreateMany(t, w, "default", "o", 100)
 			rig.Must(t, w.Update(t.Context(), rig.ConfigMap("o50", "changed", "while down")))
 
-			var s starts
-			o := hark.Options[corev1.ConfigMap]{Workers: 1, Reconcile: s.taking(2*time.Second, nil)}
+			var s rig.Starts
+			o := hark.Options[corev1.ConfigMap]{Workers: 1, Reconcile: s.Taking(2*time.Second, nil)}
 			if shards == 0 {
 				rig.Start(t, hark.New(w.Manager("default"), o))
 				rig.Settle(time.Second)
@@ -102,7 +42,7 @@ func TestOrder_changesGoBeforeTheFirstList(t *testing.T) {
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("new")))
 			rig.Must(t, w.Update(t.Context(), rig.ConfigMap("o7", "lifted", "yes")))
 			rig.Settle(time.Hour)
-			names, _ := s.take()
+			names, _ := s.Take()
 			if want := []string{"terminating", "o50", "o99", "new", "o7", "o98"}; !slices.Equal(names[:6], want) || len(names) != 102 {
 				t.Errorf("%d shards: %d reconciles, beginning with %v; want 102, and %v", shards, len(names), names[:6], want)
 			}
@@ -121,10 +61,10 @@ func TestOrder_changesGoBeforeOtherRoutineWork(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := rig.New(t)
-			var s starts
+			var s rig.Starts
 			o.Workers = 1
 			o.Reconcile = func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-				s.add(k)
+				s.Add(k)
 				time.Sleep(time.Second)
 				if name == "polling" {
 					return hark.Result{RequeueAfter: time.Second}, nil
@@ -134,16 +74,16 @@ func TestOrder_changesGoBeforeOtherRoutineWork(t *testing.T) {
 			c := hark.New(w.Manager(), o)
 			rig.Start(t, c)
 			rig.Settle(time.Second)
-			createMany(t, w, "default", "o", 100) // each is a change once
+			rig.CreateMany(t, w, "default", "o", 100) // each is a change once
 			rig.Settle(10 * time.Minute)
 			rig.Must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: rig.ConfigMap("s").ObjectMeta}))
 			rig.Settle(1500 * time.Millisecond)
 
-			s.take()
+			s.Take()
 			backlog := opaque.Unwrap(c).Status().Queue.QueuedRoutine
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("new")))
 			rig.Settle(time.Second)
-			if names, _ := s.take(); backlog < 20 || !slices.Equal(names, []string{"new"}) {
+			if names, _ := s.Take(); backlog < 20 || !slices.Equal(names, []string{"new"}) {
 				t.Errorf("%s: %v ran next, with a backlog of %d", name, names, backlog)
 			}
 		})
@@ -168,23 +108,23 @@ func TestOrder_lanesShareTheWorkers(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := rig.New(t)
-			var quick starts
+			var quick rig.Starts
 			rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{Lane: c.lane},
 				Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 					if strings.HasPrefix(k.Name, "slow") {
 						time.Sleep(10 * time.Second)
 					} else {
-						quick.add(k)
+						quick.Add(k)
 						time.Sleep(10 * time.Millisecond)
 					}
 					return hark.Result{}, nil
 				}}))
 			rig.Settle(time.Second)
-			createMany(t, w, "default", "slow", 100)
+			rig.CreateMany(t, w, "default", "slow", 100)
 			rig.Settle(5 * time.Second)
-			createMany(t, w, c.namespace, "quick", 100)
+			rig.CreateMany(t, w, c.namespace, "quick", 100)
 			rig.Settle(7 * time.Second)
-			if names, _ := quick.take(); len(names) != 100 {
+			if names, _ := quick.Take(); len(names) != 100 {
 				t.Errorf("%s: %d quick keys have run 2 s after the first slow ones; want all", name, len(names))
 			}
 		})
@@ -194,11 +134,11 @@ func TestOrder_lanesShareTheWorkers(t *testing.T) {
 func TestResync_keepsTheIntervalOfEachKeyAtItsOwnPhase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		createMany(t, w, "default", "o", 300)
-		var s starts
-		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Resync: time.Minute, Reconcile: s.taking(0, nil)}))
+		rig.CreateMany(t, w, "default", "o", 300)
+		var s rig.Starts
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Resync: time.Minute, Reconcile: s.Taking(0, nil)}))
 		rig.Settle(5 * time.Minute)
-		names, times := s.take()
+		names, times := s.Take()
 		last, perSecond := map[string]time.Time{}, map[int64]int{}
 		for i, name := range names {
 			if earlier, ran := last[name]; ran {
@@ -218,19 +158,19 @@ func TestResync_keepsTheIntervalOfEachKeyAtItsOwnPhase(t *testing.T) {
 func TestRetryLimit_boundsRetriesAndDelaysNoChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		createMany(t, w, "default", "o", 300)
-		var s starts
+		rig.CreateMany(t, w, "default", "o", 300)
+		var s rig.Starts
 		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{RetryLimit: rate.NewLimiter(10, 1)},
-			Reconcile: s.taking(0, errors.New("throttled"))})
+			Reconcile: s.Taking(0, errors.New("throttled"))})
 		rig.Start(t, c)
 		rig.Settle(20 * time.Second)
-		if names, _ := s.take(); len(names) < 490 || len(names) > 501 || opaque.Unwrap(c).Status().Queue.Failing != 300 {
+		if names, _ := s.Take(); len(names) < 490 || len(names) > 501 || opaque.Unwrap(c).Status().Queue.Failing != 300 {
 			t.Errorf("%d reconciles in 20 s, %+v; want 300, 10 retries a second, and all keys failing", len(names), opaque.Unwrap(c).Status().Queue)
 		}
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("new")))
 		rig.Must(t, w.Update(t.Context(), rig.ConfigMap("o1", "v", "2")))
 		rig.Settle(200 * time.Millisecond)
-		names, _ := s.take()
+		names, _ := s.Take()
 		if len(names) < 3 || !slices.Contains(names, "new") || !slices.Contains(names, "o1") {
 			t.Errorf("%v ran within 200 ms; want new and o1 among them", names)
 		}
@@ -241,10 +181,10 @@ func TestRetryAfter_setsThePauseOfOneFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-		var s starts
-		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: s.taking(0, hark.RetryAfter(errors.New("429"), time.Minute))}))
+		var s rig.Starts
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: s.Taking(0, hark.RetryAfter(errors.New("429"), time.Minute))}))
 		rig.Settle(90 * time.Second)
-		if _, times := s.take(); len(times) != 2 || times[1].Sub(times[0]) < time.Minute {
+		if _, times := s.Take(); len(times) != 2 || times[1].Sub(times[0]) < time.Minute {
 			t.Errorf("reconciles at %v; want a second one after a minute", times)
 		}
 	})
@@ -254,30 +194,19 @@ func TestDebounce_mergesABurstOfChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-		var s starts
-		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{Debounce: time.Second}, Reconcile: s.taking(0, nil)}))
+		var s rig.Starts
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{Debounce: time.Second}, Reconcile: s.Taking(0, nil)}))
 		rig.Settle(time.Millisecond)
-		first, _ := s.take()
+		first, _ := s.Take()
 		for i := range 100 {
 			rig.Must(t, w.Update(t.Context(), rig.ConfigMap("a", "v", fmt.Sprint(i))))
 			rig.Settle(50 * time.Millisecond)
 		}
 		rig.Settle(time.Second)
-		if later, _ := s.take(); len(first) != 1 || len(later) != 1 {
+		if later, _ := s.Take(); len(first) != 1 || len(later) != 1 {
 			t.Errorf("%d reconciles at once, and %d for 100 changes; want one each", len(first), len(later))
 		}
 	})
-}
-
-// hangUntil returns a Reconcile that ignores its context for the object "stuck".
-func (s *starts) hangUntil(release <-chan struct{}) hark.Reconcile[corev1.ConfigMap] {
-	return func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-		s.add(k)
-		if k.Name == "stuck" {
-			<-release
-		}
-		return hark.Result{}, nil
-	}
 }
 
 func TestStuckReconcile_isLoggedAndEndsRunWithoutReleasingTheLease(t *testing.T) {
@@ -286,12 +215,12 @@ func TestStuckReconcile_isLoggedAndEndsRunWithoutReleasingTheLease(t *testing.T)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("stuck")))
 		release := make(chan struct{})
 		defer close(release)
-		var s, standby starts
-		first := startReplicaWith(t, w, 1, "", hark.ManagerOptions{Logger: s.logger(), DrainTimeout: 3 * time.Second},
-			hark.Options[corev1.ConfigMap]{Timeout: 2 * time.Second, Reconcile: s.hangUntil(release)})
-		startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: standby.taking(0, nil)})
+		var s, standby rig.Starts
+		first := startReplicaWith(t, w, 1, "", hark.ManagerOptions{Logger: s.Logger(), DrainTimeout: 3 * time.Second},
+			hark.Options[corev1.ConfigMap]{Timeout: 2 * time.Second, Reconcile: s.HangUntil(release)})
+		startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: standby.Taking(0, nil)})
 		rig.Settle(5 * time.Second)
-		lines := s.logged("reconcile is stuck")
+		lines := s.Logged("reconcile is stuck")
 		if len(lines) != 1 || !strings.Contains(lines[0], "key=default/stuck") || !strings.Contains(lines[0], "hangUntil") {
 			t.Errorf("the log has %q; want one line with key and stack", lines)
 		}
@@ -309,7 +238,7 @@ func TestStuckReconcile_isLoggedAndEndsRunWithoutReleasingTheLease(t *testing.T)
 			t.Errorf("Run returned after %v; want 4 s", took)
 		}
 		rig.Settle(time.Minute)
-		if _, times := standby.take(); len(times) != 1 || times[0].Sub(returned) < 10*time.Second || times[0].Sub(returned) > 16*time.Second {
+		if _, times := standby.Take(); len(times) != 1 || times[0].Sub(returned) < 10*time.Second || times[0].Sub(returned) > 16*time.Second {
 			t.Errorf("Run returned at %v, and the standby has worked at %v; want it after the Lease has expired", returned, times)
 		}
 	})
@@ -321,15 +250,15 @@ func TestStuckReconcile_doesNotStopTheOtherKeysAfterALateRenewal(t *testing.T) {
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("stuck")))
 		release := make(chan struct{})
 		defer close(release)
-		var s starts
-		r := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: s.hangUntil(release)})
+		var s rig.Starts
+		r := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: s.HangUntil(release)})
 		r.cut.Store("leases")
 		rig.Settle(12 * time.Second)
 		r.cut.Store("")
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("other")))
 		rig.Must(t, w.Update(t.Context(), rig.ConfigMap("stuck", "v", "2")))
 		rig.Settle(20 * time.Second)
-		if names, _ := s.take(); !slices.Equal(names, []string{"stuck", "other"}) {
+		if names, _ := s.Take(); !slices.Equal(names, []string{"stuck", "other"}) {
 			t.Errorf("reconciles of %v; want stuck once, and other", names)
 		}
 	})
@@ -338,27 +267,27 @@ func TestStuckReconcile_doesNotStopTheOtherKeysAfterALateRenewal(t *testing.T) {
 func TestStuckReconcile_doesNotStopItsShardAtAHandOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		createMany(t, w, "default", "o", 10)
+		rig.CreateMany(t, w, "default", "o", 10)
 		release := make(chan struct{})
 		defer close(release)
-		var s, second starts
+		var s, second rig.Starts
 		startReplicaWith(t, w, 2, "", hark.ManagerOptions{DrainTimeout: 5 * time.Second}, hark.Options[corev1.ConfigMap]{Workers: 20,
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-				s.add(k)
+				s.Add(k)
 				if strings.HasPrefix(k.Name, "o") { // both shards have such keys
 					<-release
 				}
 				return hark.Result{}, nil
 			}})
 		rig.Settle(10 * time.Second)
-		startReplica(t, w, 2, "", hark.Options[corev1.ConfigMap]{Reconcile: second.taking(0, nil)})
+		startReplica(t, w, 2, "", hark.Options[corev1.ConfigMap]{Reconcile: second.Taking(0, nil)})
 		rig.Settle(time.Minute)
-		s.take()
-		second.take()
-		createMany(t, w, "default", "new", 10)
+		s.Take()
+		second.Take()
+		rig.CreateMany(t, w, "default", "new", 10)
 		rig.Settle(time.Second)
-		here, _ := s.take()
-		there, _ := second.take()
+		here, _ := s.Take()
+		there, _ := second.Take()
 		if len(here)+len(there) != 10 || len(there) == 0 {
 			t.Errorf("the first process has reconciled %v, and the second %v; want 10 keys, and some on each", here, there)
 		}
@@ -368,7 +297,7 @@ func TestStuckReconcile_doesNotStopItsShardAtAHandOver(t *testing.T) {
 func TestHandOver_waitsForAReconcileWithinItsTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		createMany(t, w, "default", "o", 10)
+		rig.CreateMany(t, w, "default", "o", 10)
 		startReplicaWith(t, w, 2, "", hark.ManagerOptions{DrainTimeout: 5 * time.Second}, hark.Options[corev1.ConfigMap]{Workers: 10, Timeout: 2 * time.Minute,
 			Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 				select {
@@ -379,10 +308,10 @@ func TestHandOver_waitsForAReconcileWithinItsTimeout(t *testing.T) {
 				return hark.Result{}, nil
 			}})
 		rig.Settle(10 * time.Second)
-		var second starts
-		startReplica(t, w, 2, "", hark.Options[corev1.ConfigMap]{Reconcile: second.taking(0, nil)})
+		var second rig.Starts
+		startReplica(t, w, 2, "", hark.Options[corev1.ConfigMap]{Reconcile: second.Taking(0, nil)})
 		rig.Settle(2 * time.Minute)
-		if names, _ := second.take(); len(names) == 0 {
+		if names, _ := second.Take(); len(names) == 0 {
 			t.Error("no shard was handed over")
 		}
 	})

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
-	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -28,7 +27,7 @@ type deploymentWrite func(ctx context.Context, api appsv1client.DeploymentInterf
 
 func patchDeployment(patchType types.PatchType, format string, subresources ...string) deploymentWrite {
 	return func(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32) error {
-		return errorOf(api.Patch(ctx, d.Name, patchType, fmt.Appendf(nil, format, n), metav1.PatchOptions{FieldManager: "test"}, subresources...))
+		return rig.ErrorOf(api.Patch(ctx, d.Name, patchType, fmt.Appendf(nil, format, n), metav1.PatchOptions{FieldManager: "test"}, subresources...))
 	}
 }
 
@@ -52,17 +51,12 @@ func unconditionally(write deploymentWrite) deploymentWrite {
 
 func updateSpec(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32) error {
 	d.Spec.Replicas = &n
-	return errorOf(api.Update(ctx, d, metav1.UpdateOptions{}))
+	return rig.ErrorOf(api.Update(ctx, d, metav1.UpdateOptions{}))
 }
 
 func updateStatus(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32) error {
 	d.Status.Replicas = n
-	return errorOf(api.UpdateStatus(ctx, d, metav1.UpdateOptions{}))
-}
-
-func updateScale(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32) error {
-	scale := &autoscalingv1.Scale{ObjectMeta: metav1.ObjectMeta{Name: d.Name}, Spec: autoscalingv1.ScaleSpec{Replicas: n}}
-	return errorOf(api.UpdateScale(ctx, d.Name, scale, metav1.UpdateOptions{}))
+	return rig.ErrorOf(api.UpdateStatus(ctx, d, metav1.UpdateOptions{}))
 }
 
 func patchWithLock(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32) error {
@@ -83,7 +77,7 @@ func TestOwnChanges_loseNoChangeBehindAWriteThatChangesNothing(t *testing.T) {
 		"update of the status":           {afterGet(updateStatus), otherCondition},
 		"unconditional update":           {unconditionally(updateSpec), otherCondition},
 		"unconditional update of status": {unconditionally(updateStatus), otherSpec},
-		"update of the scale":            {updateScale, otherSpec},
+		"update of the scale":            {rig.UpdateScale, otherSpec},
 		"patch of the scale":             {patchDeployment(types.MergePatchType, `{"spec":{"replicas":%d}}`, "scale"), otherSpec},
 		"patch with a lock":              {afterGet(patchWithLock), otherSpec},
 		"patch of a list element":        {patchDeployment(types.StrategicMergePatchType, `{"status":{`+conditions+`}}`, "status"), otherCondition},
@@ -115,33 +109,20 @@ func TestOwnChanges_loseNoChangeBehindAWriteThatChangesNothing(t *testing.T) {
 	}
 }
 
-func createDeployment(t *testing.T, api appsv1client.DeploymentInterface) *appsv1.Deployment {
-	labels := map[string]string{"app": "a"}
-	d, err := api.Create(t.Context(), &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Name: "a", Finalizers: []string{"example.com/x"}},
-		Spec: appsv1.DeploymentSpec{
-			Selector: &metav1.LabelSelector{MatchLabels: labels},
-			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: onePodContainer},
-		},
-	}, metav1.CreateOptions{})
-	rig.Must(t, err)
-	return d
-}
-
 // The first reconcile changes nothing, after a change of another writer. Nor does the second one, which that change must cause.
 func testWriteThatChangesNothing[T any](t *testing.T, w rig.Rig, own, other deploymentWrite) {
 	api := w.Clientset().AppsV1().Deployments("default")
 	foreign := appsv1client.NewForConfigOrDie(w.Config()).Deployments("default")
-	d := createDeployment(t, api)
+	d := rig.CreateDeployment(t, api)
 	rig.Must(t, own(t.Context(), api, d, 1))
-	var seen lines
+	var seen rig.Lines
 	var n int32
 	rig.Start(t, hark.New(w.Manager(), hark.Options[T]{GVK: appsv1.SchemeGroupVersion.WithKind("Deployment"),
 		Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *T) (hark.Result, error) {
 			d, err := foreign.Get(ctx, k.Name, metav1.GetOptions{})
 			rig.Must(t, err)
 			n++
-			seen.add(fmt.Sprint(n))
+			seen.Add(fmt.Sprint(n))
 			if n == 1 {
 				rig.Must(t, other(ctx, foreign, d, 7))
 			}
@@ -149,9 +130,9 @@ func testWriteThatChangesNothing[T any](t *testing.T, w rig.Rig, own, other depl
 			return hark.Result{}, hark.Permanent(errors.New("no"))
 		}}))
 	rig.Settle(5 * time.Second)
-	seen.want(t, "1, 2")
+	seen.Want(t, "1, 2")
 	rig.Settle(time.Hour)
-	seen.want(t, "")
+	seen.Want(t, "")
 }
 
 type replicasView struct {
@@ -172,13 +153,13 @@ func TestOwnChanges_keepTheBackoffWithoutARequest(t *testing.T) {
 	patchStatus := ofDeployment(patchDeployment(types.MergePatchType, `{"status":{"replicas":%d}}`, "status"))
 	patchChild := func(ctx context.Context, api *kubernetes.Clientset, _ *appsv1.Deployment, n int32) error {
 		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{"try":"%d"}}}`, n)
-		return errorOf(api.CoreV1().Pods("default").Patch(ctx, "child", types.MergePatchType, patch, metav1.PatchOptions{}))
+		return rig.ErrorOf(api.CoreV1().Pods("default").Patch(ctx, "child", types.MergePatchType, patch, metav1.PatchOptions{}))
 	}
 	// The server removes a Pod without a node in two steps, and the response for a collection does not say so.
 	replacePods := func(ctx context.Context, api *kubernetes.Clientset, owner *appsv1.Deployment, n int32) error {
 		pods := api.CoreV1().Pods("default")
 		return errors.Join(
-			errorOf(pods.Create(ctx, podOf(owner, fmt.Sprint("child-", n)), metav1.CreateOptions{})),
+			rig.ErrorOf(pods.Create(ctx, podOf(owner, fmt.Sprint("child-", n)), metav1.CreateOptions{})),
 			pods.DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{}))
 	}
 	pods := hark.Owns[corev1.Pod]()
@@ -191,7 +172,7 @@ func TestOwnChanges_keepTheBackoffWithoutARequest(t *testing.T) {
 		"a view":                {runDeployments[replicasView], nil, patchStatus},
 		"metadata":              {runDeployments[metav1.PartialObjectMetadata], nil, patchStatus},
 		"unconditional updates": {runDeployments[appsv1.Deployment], nil, ofDeployment(unconditionally(updateStatus))},
-		"scale":                 {runDeployments[appsv1.Deployment], nil, ofDeployment(updateScale)},
+		"scale":                 {runDeployments[appsv1.Deployment], nil, ofDeployment(rig.UpdateScale)},
 		"a child":               {runDeployments[appsv1.Deployment], []hark.Watch{pods}, patchChild},
 		"a child on demand":     {runDeployments[appsv1.Deployment], []hark.Watch{pods.OnDemand()}, patchChild},
 		"a collection":          {runDeployments[appsv1.Deployment], []hark.Watch{pods}, replacePods},
@@ -207,7 +188,7 @@ func TestOwnChanges_keepTheBackoffWithoutARequest(t *testing.T) {
 						w := newSlowRig(t, lateEvents)
 						api, err := kubernetes.NewForConfigAndClient(w.Client.Config(), w.Client.HTTP())
 						rig.Must(t, err)
-						owner := createDeployment(t, api.AppsV1().Deployments("default"))
+						owner := rig.CreateDeployment(t, api.AppsV1().Deployments("default"))
 						rig.Must(t, w.Create(t.Context(), podOf(owner, "child")))
 						var runs atomic.Int32
 						c.run(t, w, c.watches, func(ctx context.Context) error {
@@ -218,7 +199,7 @@ func TestOwnChanges_keepTheBackoffWithoutARequest(t *testing.T) {
 						if n := runs.Load(); n > 2*byBackoff {
 							t.Errorf("%d reconciles in an hour; the backoff allows %d", n, byBackoff)
 						}
-						if lists := countRequests(w, isSmallList); lists > 0 {
+						if lists := rig.CountRequests(w, rig.IsSmallList); lists > 0 {
 							t.Errorf("%d lists", lists)
 						}
 					})
@@ -238,10 +219,8 @@ func runDeployments[T any](t *testing.T, w rig.Rig, watches []hark.Watch, reconc
 func podOf(owner *appsv1.Deployment, name string) *corev1.Pod {
 	reference := metav1.NewControllerRef(owner, appsv1.SchemeGroupVersion.WithKind("Deployment"))
 	meta := metav1.ObjectMeta{Namespace: "default", Name: name, OwnerReferences: []metav1.OwnerReference{*reference}}
-	return &corev1.Pod{ObjectMeta: meta, Spec: onePodContainer}
+	return &corev1.Pod{ObjectMeta: meta, Spec: rig.PodSpec}
 }
-
-var onePodContainer = corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "image"}}}
 
 type dataView struct {
 	kube.View[corev1.ConfigMap]
@@ -265,7 +244,7 @@ func parkKeysThatPatch[T any](resource string, watches ...hark.Watch) func(*test
 		for n := range keys {
 			owner := rig.ConfigMap(fmt.Sprint("m", n))
 			rig.Must(t, w.Create(t.Context(), owner))
-			rig.Must(t, w.Create(t.Context(), childOf(owner, owner.Name)))
+			rig.Must(t, w.Create(t.Context(), rig.ChildOf(owner, owner.Name)))
 		}
 		config := w.Client.Config()
 		config.QPS = 5

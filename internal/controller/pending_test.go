@@ -13,7 +13,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark"
@@ -24,53 +23,30 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-func countRequests(w rig.Rig, matches func(harktest.Request) bool) (n int) {
-	for _, r := range w.Requests() {
-		if matches(r) {
-			n++
-		}
-	}
-	return n
-}
-
-// isSmallList reports whether a request is a list that follows a write. Informers stream their lists.
-func isSmallList(r harktest.Request) bool { return r.Verb == "list" && r.Namespace != "" }
-
-func isWatch(r harktest.Request) bool { return r.Verb == "watch" }
-
-// createPod creates a Pod on a node, so that it is terminating after an eviction. It has its name as the label app.
-func createPod(t *testing.T, w rig.Rig, namespace, name string) {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: map[string]string{"app": name}}, Spec: onePodContainer}
-	pod.Spec.NodeName = "node"
-	rig.Must(t, w.Create(t.Context(), pod))
-}
-
-func evict(ctx context.Context, w rig.Rig, namespace, name string) error {
-	return w.Clientset().CoreV1().Pods(namespace).EvictV1(ctx, &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}})
-}
-
 // The watch is very late, and the server refuses the list that follows an eviction for 20 s.
 func TestPendingWrite_delaysOnlyItsReadersAndIsNoFailure(t *testing.T) {
 	reads := map[string]func(context.Context, *hark.Cache) error{
-		"waits-for-get": func(ctx context.Context, c *hark.Cache) error { return errorOf(hark.Get[corev1.Pod](ctx, c, keyA)) },
-		"list":          listPods,
+		"waits-for-get": func(ctx context.Context, c *hark.Cache) error {
+			return rig.ErrorOf(hark.Get[corev1.Pod](ctx, c, rig.KeyA))
+		},
+		"list": rig.ListPods,
 		"other-name": func(ctx context.Context, c *hark.Cache) error {
-			return errorOf(hark.Get[corev1.Pod](ctx, c, hark.Key{Namespace: "default", Name: "b"}))
+			return rig.ErrorOf(hark.Get[corev1.Pod](ctx, c, hark.Key{Namespace: "default", Name: "b"}))
 		},
 	}
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		createPod(t, w, "default", "a")
-		createPod(t, w, "default", "b")
-		var s starts
-		var done lines
-		c := hark.New(loggingManager(w, s.logger()), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1},
+		rig.CreatePod(t, w, "default", "a")
+		rig.CreatePod(t, w, "default", "b")
+		var s rig.Starts
+		var done rig.Lines
+		c := hark.New(rig.LoggingManager(w, s.Logger()), hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1},
 			Watches: []hark.Watch{hark.Owns[corev1.Pod]()},
 			Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-				s.add(k)
+				s.Add(k)
 				err := reads[k.Name](ctx, c)
 				if err == nil {
-					done.add(k.Name)
+					done.Add(k.Name)
 				}
 				return hark.Result{}, err
 			}})
@@ -80,25 +56,25 @@ func TestPendingWrite_delaysOnlyItsReadersAndIsNoFailure(t *testing.T) {
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "pods", EventDelay: time.Hour})
 		w.Inject(harktest.Fault{Verb: "list", Resource: "pods", Code: 429, RetryAfter: 5 * time.Second, Times: 4})
 		ctx, cancel := context.WithCancel(t.Context())
-		rig.Must(t, evict(ctx, w, "default", "a"))
+		rig.Must(t, rig.Evict(ctx, w, "default", "a"))
 		cancel()
 		for name := range reads {
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap(name)))
 		}
 		rig.Settle(time.Millisecond)
-		done.want(t, "list, other-name")
+		done.Want(t, "list, other-name")
 
 		rig.Settle(20*time.Second - 2*time.Millisecond)
-		done.want(t, "")
+		done.Want(t, "")
 		rig.Settle(time.Millisecond)
-		done.want(t, "waits-for-get")
-		if pod, err := hark.Get[corev1.Pod](t.Context(), c.Cache(), keyA); err != nil || pod.DeletionTimestamp == nil {
+		done.Want(t, "waits-for-get")
+		if pod, err := hark.Get[corev1.Pod](t.Context(), c.Cache(), rig.KeyA); err != nil || pod.DeletionTimestamp == nil {
 			t.Errorf("Get = %v, %v; want a terminating Pod", pod, err)
 		}
-		if names, _ := s.take(); len(names) != 4 || opaque.Unwrap(c).Status().Counts.Failures > 0 || len(s.logged("ERROR")) > 0 || len(s.logged("WARN")) != 1 {
-			t.Errorf("reconciles %v, counts %+v, log %q; want 4, no failure, and one warning", names, opaque.Unwrap(c).Status().Counts, s.logged(""))
+		if names, _ := s.Take(); len(names) != 4 || opaque.Unwrap(c).Status().Counts.Failures > 0 || len(s.Logged("ERROR")) > 0 || len(s.Logged("WARN")) != 1 {
+			t.Errorf("reconciles %v, counts %+v, log %q; want 4, no failure, and one warning", names, opaque.Unwrap(c).Status().Counts, s.Logged(""))
 		}
-		if lists, watches := countRequests(w, isSmallList), countRequests(w, isWatch); lists != 5 || watches > 0 {
+		if lists, watches := rig.CountRequests(w, rig.IsSmallList), rig.CountRequests(w, rig.IsWatch); lists != 5 || watches > 0 {
 			t.Errorf("%d lists and %d new watches; want 5 and none", lists, watches)
 		}
 	})
@@ -107,40 +83,40 @@ func TestPendingWrite_delaysOnlyItsReadersAndIsNoFailure(t *testing.T) {
 func TestPendingWrite_letsAReconcileReadItsOwnEviction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		createPod(t, w, "default", "a")
+		rig.CreatePod(t, w, "default", "a")
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("drain")))
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "pods", EventDelay: time.Hour})
 		w.Inject(harktest.Fault{Verb: "list", Resource: "pods", Delay: 100 * time.Millisecond})
-		var seen lines
+		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Pod]()},
 			Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-				rig.Must(t, evict(ctx, w, "default", "a"))
-				pod, err := hark.Get[corev1.Pod](ctx, c, keyA)
-				seen.add(fmt.Sprint(err, " terminating ", err == nil && pod.DeletionTimestamp != nil))
+				rig.Must(t, rig.Evict(ctx, w, "default", "a"))
+				pod, err := hark.Get[corev1.Pod](ctx, c, rig.KeyA)
+				seen.Add(fmt.Sprint(err, " terminating ", err == nil && pod.DeletionTimestamp != nil))
 				return hark.Result{}, err
 			}}))
 		rig.Settle(time.Minute)
-		seen.want(t, "<nil> terminating true")
+		seen.Want(t, "<nil> terminating true")
 	})
 }
 
 func TestPendingWrite_runsAKeyAgainThatHasIgnoredIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		createPod(t, w, "default", "a")
-		var seen lines
+		rig.CreatePod(t, w, "default", "a")
+		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Pod]()},
 			Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-				seen.add(fmt.Sprint("known ", errorOf(hark.Get[corev1.Pod](ctx, c, keyA)) == nil))
+				seen.Add(fmt.Sprint("known ", rig.ErrorOf(hark.Get[corev1.Pod](ctx, c, rig.KeyA)) == nil))
 				return hark.Result{}, nil
 			}}))
 		rig.Settle(time.Minute)
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "pods", EventDelay: time.Hour})
 		w.Inject(harktest.Fault{Verb: "list", Resource: "pods", Code: 429, RetryAfter: 5 * time.Second, Times: 1})
-		rig.Must(t, evict(t.Context(), w, "default", "a"))
+		rig.Must(t, rig.Evict(t.Context(), w, "default", "a"))
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		rig.Settle(5 * time.Second)
-		seen.want(t, "known false, known true")
+		seen.Want(t, "known false, known true")
 	})
 }
 
@@ -148,26 +124,26 @@ func TestPendingWrite_runsAKeyAgainThatHasIgnoredIt(t *testing.T) {
 func TestPendingWrite_ofOneNamespaceDelaysNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		createPod(t, w, "default", "a")
+		rig.CreatePod(t, w, "default", "a")
 		for i := range 20 {
-			createPod(t, w, "kube-system", fmt.Sprint("p", i))
+			rig.CreatePod(t, w, "kube-system", fmt.Sprint("p", i))
 		}
-		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
 		w.ForgetRequests()
 		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Hour})
 		w.Inject(harktest.Fault{Verb: "list", Namespace: "kube-system", Code: 403})
 		for i := range 20 {
-			rig.Must(t, evict(t.Context(), w, "kube-system", fmt.Sprint("p", i)))
+			rig.Must(t, rig.Evict(t.Context(), w, "kube-system", fmt.Sprint("p", i)))
 		}
 		rig.Settle(time.Minute)
-		if lists := countRequests(w, isSmallList); lists > 30 {
+		if lists := rig.CountRequests(w, rig.IsSmallList); lists > 30 {
 			t.Errorf("%d lists in a minute; want one for each write, and the retries of one", lists)
 		}
 		w.Inject(harktest.Fault{Verb: "list", Namespace: "default", Code: 429, RetryAfter: time.Second, Times: 1})
-		rig.Must(t, evict(t.Context(), w, "default", "a"))
-		rig.Must(t, errorOf(hark.List[corev1.Pod](t.Context(), c.Cache(), hark.InNamespace("default"))))
+		rig.Must(t, rig.Evict(t.Context(), w, "default", "a"))
+		rig.Must(t, rig.ErrorOf(hark.List[corev1.Pod](t.Context(), c.Cache(), hark.InNamespace("default"))))
 	})
 }
 
@@ -175,25 +151,25 @@ func TestPendingWrite_waitsForTheWatchWithoutARequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		api := w.Clientset().AppsV1().Deployments("default")
-		d := createDeployment(t, api)
-		var seen lines
+		d := rig.CreateDeployment(t, api)
+		var seen rig.Lines
 		c := hark.New(w.Manager(), hark.Options[appsv1.Deployment]{Queue: hark.QueueOptions{MaxTries: 1},
 			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, d *appsv1.Deployment) (hark.Result, error) {
-				seen.add(fmt.Sprint(*d.Spec.Replicas))
+				seen.Add(fmt.Sprint(*d.Spec.Replicas))
 				return hark.Result{}, nil
 			}})
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
-		seen.want(t, "1")
+		seen.Want(t, "1")
 		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
-		rig.Must(t, updateScale(t.Context(), api, d, 7))
-		rig.Must(t, c.Enqueue(keyA, 0))
+		rig.Must(t, rig.UpdateScale(t.Context(), api, d, 7))
+		rig.Must(t, c.Enqueue(rig.KeyA, 0))
 		rig.Settle(5 * time.Second)
-		seen.want(t, "")
+		seen.Want(t, "")
 		rig.Settle(time.Minute)
-		seen.dropRepeats()
-		seen.want(t, "7")
-		if lists := countRequests(w, isSmallList); lists > 0 {
+		seen.DropRepeats()
+		seen.Want(t, "7")
+		if lists := rig.CountRequests(w, rig.IsSmallList); lists > 0 {
 			t.Errorf("%d lists", lists)
 		}
 	})
@@ -203,10 +179,10 @@ func TestPendingWrite_waitsForTheWatchWithoutARequest(t *testing.T) {
 func TestOwnWrites_ofDeletionsCauseNoList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		createMany(t, w, "default", "t0", 10)
+		rig.CreateMany(t, w, "default", "t0", 10)
 		var first *hark.Controller[corev1.ConfigMap]
 		for i := 4; i >= 0; i-- {
-			first = hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{LabelSelector: fmt.Sprint("tenant=t", i), Reconcile: nothing})
+			first = hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{LabelSelector: fmt.Sprint("tenant=t", i), Reconcile: rig.DoNothing})
 			rig.Start(t, first)
 		}
 		rig.Settle(time.Minute)
@@ -214,15 +190,15 @@ func TestOwnWrites_ofDeletionsCauseNoList(t *testing.T) {
 		api := w.Clientset().CoreV1().ConfigMaps("default")
 		rig.Must(t, api.Delete(t.Context(), "t00", metav1.DeleteOptions{}))
 		rig.Must(t, api.DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "tenant=none"}))
-		if n := len(list[corev1.ConfigMap](t, first.Cache())); n != 9 {
+		if n := len(rig.List[corev1.ConfigMap](t, first.Cache())); n != 9 {
 			t.Errorf("%d objects are left; want 9", n)
 		}
 		rig.Must(t, api.DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{}))
-		if n := len(list[corev1.ConfigMap](t, first.Cache())); n > 0 {
+		if n := len(rig.List[corev1.ConfigMap](t, first.Cache())); n > 0 {
 			t.Errorf("%d objects are left", n)
 		}
 		rig.Settle(time.Minute)
-		if lists := countRequests(w, isSmallList); lists > 0 {
+		if lists := rig.CountRequests(w, rig.IsSmallList); lists > 0 {
 			t.Errorf("%d lists", lists)
 		}
 	})
@@ -255,15 +231,15 @@ func TestPendingWrite_coversAWriteWithALostResponse(t *testing.T) {
 					Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 						children, err := hark.List[corev1.Secret](ctx, c, hark.ControlledBy(m))
 						for n := len(children); err == nil && n < 3; n++ {
-							child := childOf(m, "")
+							child := rig.ChildOf(m, "")
 							child.GenerateName = "child-"
 							child.Labels = labels
-							err = errorOf(api.Create(ctx, child, metav1.CreateOptions{}))
+							err = rig.ErrorOf(api.Create(ctx, child, metav1.CreateOptions{}))
 						}
 						return hark.Result{}, err
 					}}))
 				rig.Settle(time.Minute)
-				if n, lists := creations.Load(), countRequests(w, isSmallList); n != 3 || lists != wantLists {
+				if n, lists := creations.Load(), rig.CountRequests(w, rig.IsSmallList); n != 3 || lists != wantLists {
 					t.Errorf("%s: %d creations and %d lists; want 3 and %d", name, n, lists, wantLists)
 				}
 			})
@@ -277,10 +253,10 @@ func TestOwnWrites_ofAnUnavailableKindAreNotKept(t *testing.T) {
 		w := rig.New(t)
 		w.Inject(harktest.Fault{Verb: "list", Resource: "secrets", Code: 403})
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", Code: 403})
-		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Secret]().Optional()}})
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: []hark.Watch{hark.Owns[corev1.Secret]().Optional()}})
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
-		rig.Must(t, errorOf(w.Clientset().CoreV1().Secrets("default").Create(t.Context(), secret("default", "a", ""), metav1.CreateOptions{})))
+		rig.Must(t, rig.ErrorOf(w.Clientset().CoreV1().Secrets("default").Create(t.Context(), rig.Secret("default", "a", ""), metav1.CreateOptions{})))
 		rig.Settle(time.Minute)
 		if kept := opaque.Unwrap(c).Status().Informers[1].Assumed; kept > 0 {
 			t.Errorf("the store keeps %d objects", kept)
@@ -293,8 +269,8 @@ func TestOwnWrites_haveABoundAndStayVisibleBeyondIt(t *testing.T) {
 	const megabytes = 80
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		var log starts
-		c := hark.New(loggingManager(w, log.logger()), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
+		var log rig.Starts
+		c := hark.New(rig.LoggingManager(w, log.Logger()), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing})
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
 		w.Inject(harktest.Fault{Verb: "watch", EventDelay: 20 * time.Second})
@@ -302,9 +278,9 @@ func TestOwnWrites_haveABoundAndStayVisibleBeyondIt(t *testing.T) {
 		content := strings.Repeat("x", 1_000_000)
 		for i := range megabytes {
 			m := rig.ConfigMap(fmt.Sprint("m", i), "content", content)
-			rig.Must(t, errorOf(api.Create(t.Context(), m, metav1.CreateOptions{})))
+			rig.Must(t, rig.ErrorOf(api.Create(t.Context(), m, metav1.CreateOptions{})))
 			get := func() error {
-				return errorOf(hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), hark.Key{Namespace: "default", Name: m.Name}))
+				return rig.ErrorOf(hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), hark.Key{Namespace: "default", Name: m.Name}))
 			}
 			if notYet, ok := errors.AsType[*watch.NotYetError](get()); ok {
 				<-notYet.Done
@@ -314,47 +290,8 @@ func TestOwnWrites_haveABoundAndStayVisibleBeyondIt(t *testing.T) {
 		if s := opaque.Unwrap(c).Status().Informers[0]; s.Objects != megabytes || s.Assumed > megabytes/2 {
 			t.Errorf("%d objects, and %d of them beside the store", s.Objects, s.Assumed)
 		}
-		if lines := log.logged("too many writes"); len(lines) != 1 {
+		if lines := log.Logged("too many writes"); len(lines) != 1 {
 			t.Errorf("logged %q; want one warning", lines)
-		}
-	})
-}
-
-func TestFinalizer_countsNoTryWhileTheServerIsOverloaded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := rig.New(t)
-		createMany(t, w, "default", "m", 3)
-		lift := w.Inject(harktest.Fault{Verb: "patch", Code: 429})
-		var s starts
-		c := hark.New(loggingManager(w, s.logger()), hark.Options[corev1.ConfigMap]{
-			Queue: hark.QueueOptions{MaxTries: 1}, Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: nothing}, Reconcile: s.taking(0, nil)})
-		rig.Start(t, c)
-		rig.Settle(5 * time.Minute)
-		lift()
-		rig.Settle(30 * time.Second)
-		if names, _ := s.take(); len(names) != 3 || len(s.logged("ERROR")) > 0 || len(s.logged("WARN")) != 1 {
-			t.Errorf("reconciles %v, log %q; want all three, and one warning", names, s.logged(""))
-		}
-	})
-}
-
-func TestOnDemand_countsNoTryForARefusedRequest(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := rig.New(t)
-		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-		rig.Must(t, w.Create(t.Context(), secret("default", "a", "")))
-		w.Inject(harktest.Fault{Verb: "list", Resource: "secrets", Code: 429, RetryAfter: 5 * time.Second, Times: 1})
-		var s starts
-		var seen lines
-		o := readingSecret(&seen)
-		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]().OnDemand()}
-		rig.Start(t, hark.New(loggingManager(w, s.logger()), o))
-		rig.Settle(4 * time.Second)
-		seen.want(t, "")
-		rig.Settle(time.Second)
-		seen.want(t, "default/a found true")
-		if lines := s.logged("ERROR"); len(lines) > 0 {
-			t.Errorf("the log has %q", lines)
 		}
 	})
 }
@@ -362,7 +299,7 @@ func TestOnDemand_countsNoTryForARefusedRequest(t *testing.T) {
 func TestPendingWrite_doesNotFollowAWriteThatIsCertainToHaveFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing}))
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing}))
 		rig.Settle(time.Minute)
 		api := w.Clientset().CoreV1().ConfigMaps("default")
 		for _, refusal := range []harktest.Fault{{Code: 409}, {Code: 429}, {Code: 500, Message: "denied"}, {Code: 503}} {
@@ -374,7 +311,7 @@ func TestPendingWrite_doesNotFollowAWriteThatIsCertainToHaveFailed(t *testing.T)
 			lift()
 		}
 		rig.Settle(time.Minute)
-		if lists := countRequests(w, isSmallList); lists > 0 {
+		if lists := rig.CountRequests(w, rig.IsSmallList); lists > 0 {
 			t.Errorf("%d lists", lists)
 		}
 	})
@@ -384,14 +321,14 @@ func TestPendingWrite_letsAReconcileFinishThatReadsItsOwnScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		api := w.Clientset().AppsV1().Deployments("default")
-		d := createDeployment(t, api)
+		d := rig.CreateDeployment(t, api)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Second})
 		var runs atomic.Int32
 		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[appsv1.Deployment]()},
 			Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-				rig.Must(t, updateScale(ctx, api, d, runs.Add(1)+1))
-				return hark.Result{}, errorOf(hark.Get[appsv1.Deployment](ctx, c, keyA))
+				rig.Must(t, rig.UpdateScale(ctx, api, d, runs.Add(1)+1))
+				return hark.Result{}, rig.ErrorOf(hark.Get[appsv1.Deployment](ctx, c, rig.KeyA))
 			}}))
 		rig.Settle(time.Minute)
 		if runs.Load() != 2 {
@@ -407,16 +344,16 @@ func TestPendingWrite_hidesNoFailureThatIsJoinedWithIt(t *testing.T) {
 		w.Inject(harktest.Fault{Verb: "create", Resource: "secrets", Code: 504})
 		w.Inject(harktest.Fault{Verb: "list", Resource: "secrets", Delay: 6 * time.Second})
 		api := w.Clientset().CoreV1().Secrets("default")
-		var s starts
-		rig.Start(t, hark.New(loggingManager(w, s.logger()), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+		var s rig.Starts
+		rig.Start(t, hark.New(rig.LoggingManager(w, s.Logger()), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
 			Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-				s.add(k)
-				failure := errorOf(api.Create(ctx, childOf(m, "child"), metav1.CreateOptions{}))
-				return hark.Result{}, errors.Join(failure, errorOf(hark.List[corev1.Secret](ctx, c)))
+				s.Add(k)
+				failure := rig.ErrorOf(api.Create(ctx, rig.ChildOf(m, "child"), metav1.CreateOptions{}))
+				return hark.Result{}, errors.Join(failure, rig.ErrorOf(hark.List[corev1.Secret](ctx, c)))
 			}}))
 		rig.Settle(time.Hour)
-		if names, _ := s.take(); len(names) > 40 || len(s.logged("reconcile failed")) != len(names) {
-			t.Errorf("%d reconciles, %d in the log; want at most twice the 20 of the backoff, and all", len(names), len(s.logged("reconcile failed")))
+		if names, _ := s.Take(); len(names) > 40 || len(s.Logged("reconcile failed")) != len(names) {
+			t.Errorf("%d reconciles, %d in the log; want at most twice the 20 of the backoff, and all", len(names), len(s.Logged("reconcile failed")))
 		}
 	})
 }
@@ -425,19 +362,19 @@ func TestPendingWrite_sharesOneListAmongTheWritesToAName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing})
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
 		lift := w.Inject(harktest.Fault{Resource: "configmaps", Code: 504})
 		api := w.Clientset().CoreV1()
 		for i := range 100 {
-			_ = setData(t.Context(), api, "", "n", i) // it fails
+			_ = rig.SetData(t.Context(), api, "", "n", i) // it fails
 			rig.Settle(50 * time.Millisecond)
 		}
 		lift()
 		rig.Settle(30 * time.Second) // the longest pause
-		rig.Must(t, errorOf(hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), keyA)))
-		if lists := countRequests(w, isSmallList); lists > 20 {
+		rig.Must(t, rig.ErrorOf(hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), rig.KeyA)))
+		if lists := rig.CountRequests(w, rig.IsSmallList); lists > 20 {
 			t.Errorf("%d lists for 100 writes", lists)
 		}
 	})

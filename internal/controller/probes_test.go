@@ -75,7 +75,7 @@ func TestProbes_showThatExistingObjectsAreHandled(t *testing.T) {
 			return nil
 		}
 		manager := w.Manager()
-		controller := hark.New(manager, hark.Options[corev1.Pod]{Name: "example", Watches: []hark.Watch{watches(slow)},
+		controller := hark.New(manager, hark.Options[corev1.Pod]{Name: "example", Watches: []hark.Watch{rig.Watches(slow)},
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Pod) (hark.Result, error) {
 				return hark.Result{}, nil
 			}})

@@ -12,7 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -68,15 +67,8 @@ func (r reader[T]) read(t *testing.T) (object *T, size int) {
 	raw, _ := r.plain.Store().Get(defaultA)
 	other := new(T)
 	rig.Must(t, codec.Decode(r.source.Kind().GVK, raw, other))
-	wantEqual(t, other, object)
+	rig.WantEqual(t, other, object)
 	return object, raw.Size()
-}
-
-func wantEqual[T any](t *testing.T, got, want T) {
-	t.Helper()
-	if diff := cmp.Diff(got, want); diff != "" {
-		t.Errorf("-got +want:\n%s", diff)
-	}
 }
 
 func TestGet_allowsExtractAndApply(t *testing.T) {
@@ -88,12 +80,12 @@ func TestGet_allowsExtractAndApply(t *testing.T) {
 		r := startReader[corev1.ConfigMap](t, server.Config(), informer.Options{})
 		for n := range 20 {
 			got, _ := r.read(t)
-			wantEqual(t, got.ObjectMeta, want.ObjectMeta)
+			rig.WantEqual(t, got.ObjectMeta, want.ObjectMeta)
 			own, err := applycorev1.ExtractConfigMap(got, "me")
 			rig.Must(t, err)
 			want, err = api.Apply(t.Context(), own.WithLabels(map[string]string{"n": fmt.Sprint(n)}), me)
 			rig.Must(t, err)
-			wantEqual(t, want.Data["x"], "1")
+			rig.WantEqual(t, want.Data["x"], "1")
 		}
 	})
 }
@@ -130,10 +122,10 @@ func TestGet_hasFieldsThatClientGoDoesNotKnow(t *testing.T) {
 		rig.Must(t, err)
 		r := startReader[unstructured.Unstructured](t, config, informer.Options{})
 		tree, _ := r.read(t)
-		wantEqual(t, tree, want)
+		rig.WantEqual(t, tree, want)
 		small, _ := startReader[withMetadata](t, config, informer.Options{}).read(t)
 		large, _ := startReader[withAPIType](t, config, informer.Options{}).read(t)
-		wantEqual(t, small.Name+small.Soon["x"]+large.Name+large.Soon["x"], "a1a1")
+		rig.WantEqual(t, small.Name+small.Soon["x"]+large.Name+large.Soon["x"], "a1a1")
 	})
 }
 
@@ -165,8 +157,8 @@ func TestGet_asksForMetadataOnlyIfTheServerCan(t *testing.T) {
 					want, err := metadata.NewForConfigOrDie(w.Config()).Resource(configMapGVR).Namespace("default").Get(t.Context(), "a", metav1.GetOptions{})
 					rig.Must(t, err)
 					got, size := r.read(t)
-					wantEqual(t, got.ObjectMeta, want.ObjectMeta)
-					wantEqual(t, size < 5000, server == serves)
+					rig.WantEqual(t, got.ObjectMeta, want.ObjectMeta)
+					rig.WantEqual(t, size < 5000, server == serves)
 					rig.Must(t, w.Change(t.Context(), m, func() { m.Data["x"] += "x" }))
 				}
 				whole := listwatch.New(r.source.Client(), r.source.Kind(), listwatch.Options{})
@@ -175,7 +167,7 @@ func TestGet_asksForMetadataOnlyIfTheServerCan(t *testing.T) {
 					uid, _, err = whole.Lookup(t.Context(), defaultA)
 				}
 				rig.Must(t, err)
-				wantEqual(t, uid, string(m.UID))
+				rig.WantEqual(t, uid, string(m.UID))
 			})
 		}
 	}
@@ -184,13 +176,13 @@ func TestGet_asksForMetadataOnlyIfTheServerCan(t *testing.T) {
 func TestOfKind_readsOneTypeAsSeveralKinds(t *testing.T) {
 	type partial = metav1.PartialObjectMetadata
 	synctest.Test(t, func(t *testing.T) {
-		w, s := rig.New(t), secret("default", "a", "red")
-		rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: widgetGVK}))
-		rig.Must(t, errors.Join(w.Create(t.Context(), s), w.Create(t.Context(), rig.ConfigMap("a", "x", "1")), w.Create(t.Context(), newWidget("a", "large"))))
-		kinds := []schema.GroupVersionKind{corev1.SchemeGroupVersion.WithKind("Secret"), configMapGVK, widgetGVK}
-		o := hark.Options[corev1.ConfigMap]{Reconcile: nothing, Indexes: []hark.Index{
+		w, s := rig.New(t), rig.Secret("default", "a", "red")
+		rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: rig.WidgetGVK}))
+		rig.Must(t, errors.Join(w.Create(t.Context(), s), w.Create(t.Context(), rig.ConfigMap("a", "x", "1")), w.Create(t.Context(), rig.NewWidget("a", "large"))))
+		kinds := []schema.GroupVersionKind{corev1.SchemeGroupVersion.WithKind("Secret"), configMapGVK, rig.WidgetGVK}
+		o := hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Indexes: []hark.Index{
 			hark.IndexField("name", func(m *partial) []string { return []string{m.Name} }),
-			hark.IndexField("x", func(m *corev1.ConfigMap) []string { wantEqual(t, m.Data["x"], "1"); return nil }),
+			hark.IndexField("x", func(m *corev1.ConfigMap) []string { rig.WantEqual(t, m.Data["x"], "1"); return nil }),
 		}}
 		for _, gvk := range kinds {
 			o.Watches = append(o.Watches, hark.Reads[partial]().OfKind(gvk))
@@ -199,7 +191,7 @@ func TestOfKind_readsOneTypeAsSeveralKinds(t *testing.T) {
 		rig.Start(t, c)
 		<-c.Synced()
 		for _, gvk := range kinds {
-			if got := list[partial](t, c.Cache().OfKind(gvk), hark.MatchingField("name", "a")); len(got) != 1 || got[0].GroupVersionKind() != gvk {
+			if got := rig.List[partial](t, c.Cache().OfKind(gvk), hark.MatchingField("name", "a")); len(got) != 1 || got[0].GroupVersionKind() != gvk {
 				t.Errorf("%s: %v", gvk, got)
 			}
 		}
@@ -207,7 +199,7 @@ func TestOfKind_readsOneTypeAsSeveralKinds(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "OfKind") {
 			t.Errorf("without a kind: %v", err)
 		}
-		if _, err := hark.Get[corev1.ConfigMap](t.Context(), c.Cache().OfKind(widgetGVK), defaultA); !errors.Is(err, hark.ErrNotWatched) {
+		if _, err := hark.Get[corev1.ConfigMap](t.Context(), c.Cache().OfKind(rig.WidgetGVK), defaultA); !errors.Is(err, hark.ErrNotWatched) {
 			t.Errorf("with another kind: %v", err)
 		}
 	})

@@ -143,14 +143,14 @@ func TestReplicas_workOnlyWhereTheLeaseIs(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("b")))
-		var seen lines
+		var seen rig.Lines
 		launch := func(name string) (stop func() error) {
 			elector, err := replicas.New(w.Client, replicas.Options{Namespace: "default", Name: "x", Identity: name, Logger: rig.Quiet})
 			rig.Must(t, err)
 			manager := w.ManagerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector})
 			return rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
 				Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-					seen.add(fmt.Sprintf("%s %s %t", name, k.Name, m != nil))
+					seen.Add(fmt.Sprintf("%s %s %t", name, k.Name, m != nil))
 					return hark.Result{}, nil
 				}}))
 		}
@@ -158,18 +158,18 @@ func TestReplicas_workOnlyWhereTheLeaseIs(t *testing.T) {
 		rig.Settle(time.Second)
 		launch("two")
 		rig.Settle(time.Minute)
-		seen.want(t, "one a true, one b true")
+		seen.Want(t, "one a true, one b true")
 		lift := w.Inject(harktest.Fault{Resource: "leases", Code: 503})
 		rig.Settle(11 * time.Second) // nobody may work
 		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("b")))
 		rig.Settle(time.Second)
-		seen.want(t, "")
+		seen.Want(t, "")
 		if stop() == nil {
 			t.Error("the Lease could not be released, and Run does not say so")
 		}
 		lift()
 		rig.Settle(20 * time.Second)
-		seen.want(t, "two a true")
+		seen.Want(t, "two a true")
 	})
 }
 
@@ -179,8 +179,8 @@ func TestReplicas_serveSeveralControllers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("m")))
-		rig.Must(t, w.Create(t.Context(), secret("default", "s", "red")))
-		var seen lines
+		rig.Must(t, w.Create(t.Context(), rig.Secret("default", "s", "red")))
+		var seen rig.Lines
 		launch := func(name string) (stop context.CancelFunc) {
 			elector, err := replicas.New(w.Client, replicas.Options{Name: "x", Identity: name, Logger: rig.Quiet})
 			rig.Must(t, err)
@@ -188,13 +188,13 @@ func TestReplicas_serveSeveralControllers(t *testing.T) {
 			hark.New(manager, hark.Options[corev1.ConfigMap]{
 				FieldSelector: "metadata.name=m",
 				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
-					seen.add(name + " ConfigMap")
+					seen.Add(name + " ConfigMap")
 					return hark.Result{}, nil
 				}})
 			hark.New(manager, hark.Options[corev1.Secret]{
 				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Secret) (hark.Result, error) {
 					time.Sleep(10 * time.Second)
-					seen.add(name + " Secret")
+					seen.Add(name + " Secret")
 					return hark.Result{}, nil
 				}})
 			ctx, cancel := context.WithCancel(context.Background())
@@ -212,14 +212,14 @@ func TestReplicas_serveSeveralControllers(t *testing.T) {
 		rig.Settle(time.Second)
 		launch("two")
 		rig.Settle(time.Second)
-		seen.want(t, "one ConfigMap")
+		seen.Want(t, "one ConfigMap")
 		stop()
 		rig.Settle(5 * time.Second)
-		seen.want(t, "")
+		seen.Want(t, "")
 		rig.Settle(5 * time.Second)
-		seen.want(t, "one Secret, two ConfigMap")
+		seen.Want(t, "one Secret, two ConfigMap")
 		rig.Settle(10 * time.Second)
-		seen.want(t, "two Secret")
+		seen.Want(t, "two Secret")
 	})
 }
 
@@ -231,12 +231,12 @@ func TestReplicas_keepWhatWaitsWhileSuspended(t *testing.T) {
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("gone")))
 		elector, err := replicas.New(w.Client, replicas.Options{Namespace: "default", Name: "x", Logger: rig.Quiet})
 		rig.Must(t, err)
-		var seen lines
+		var seen rig.Lines
 		manager := w.ManagerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector})
 		rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
 			Workers: 1,
 			Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-				seen.add(fmt.Sprintf("%s %t", k.Name, m != nil))
+				seen.Add(fmt.Sprintf("%s %t", k.Name, m != nil))
 				if k.Name == "slow" && len(m.Data) == 0 {
 					<-ctx.Done()
 				}
@@ -245,16 +245,16 @@ func TestReplicas_keepWhatWaitsWhileSuspended(t *testing.T) {
 		rig.Settle(time.Second)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("slow")))
 		rig.Settle(time.Second)
-		seen.want(t, "gone true, slow true")
+		seen.Want(t, "gone true, slow true")
 		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("gone")))
 		rig.Settle(time.Second)
 		lift := w.Inject(harktest.Fault{Resource: "leases", Code: 503})
 		rig.Settle(20 * time.Second)
-		seen.want(t, "")
+		seen.Want(t, "")
 		rig.Must(t, w.Update(t.Context(), rig.ConfigMap("slow", "is", "quick")))
 		lift()
 		rig.Settle(10 * time.Second)
-		seen.want(t, "gone false, slow true")
+		seen.Want(t, "gone false, slow true")
 	})
 }
 

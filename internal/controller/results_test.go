@@ -45,9 +45,9 @@ func wantEndWithContext(t *testing.T, want error, reads map[string]func(context.
 
 func readsOfPods(c *hark.Cache) map[string]func(context.Context) error {
 	return map[string]func(context.Context) error{
-		"Get":        func(ctx context.Context) error { return errorOf(hark.Get[corev1.Pod](ctx, c, keyA)) },
-		"List":       func(ctx context.Context) error { return errorOf(hark.List[corev1.Pod](ctx, c)) },
-		"Cache.Get":  func(ctx context.Context) error { return c.Get(ctx, keyA, &corev1.Pod{}) },
+		"Get":        func(ctx context.Context) error { return rig.ErrorOf(hark.Get[corev1.Pod](ctx, c, rig.KeyA)) },
+		"List":       func(ctx context.Context) error { return rig.ErrorOf(hark.List[corev1.Pod](ctx, c)) },
+		"Cache.Get":  func(ctx context.Context) error { return c.Get(ctx, rig.KeyA, &corev1.Pod{}) },
 		"Cache.List": func(ctx context.Context) error { return c.List(ctx, &corev1.PodList{}) },
 	}
 }
@@ -55,34 +55,34 @@ func readsOfPods(c *hark.Cache) map[string]func(context.Context) error {
 func TestRead_onDemandEndsWithItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		createPod(t, w, "default", "a")
-		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{hark.Reads[corev1.Pod]().OnDemand()}})
+		rig.CreatePod(t, w, "default", "a")
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: []hark.Watch{hark.Reads[corev1.Pod]().OnDemand()}})
 		rig.Start(t, c)
 		rig.Settle(time.Second)
 		lift := w.Inject(harktest.Fault{Resource: "pods", Delay: time.Minute})
 		wantEndWithContext(t, context.DeadlineExceeded, readsOfPods(c.Cache()))
 		lift()
-		rig.Must(t, errorOf(hark.Get[corev1.Pod](t.Context(), c.Cache(), keyA)))
+		rig.Must(t, rig.ErrorOf(hark.Get[corev1.Pod](t.Context(), c.Cache(), rig.KeyA)))
 	})
 }
 
 func TestRead_afterAnEvictionEndsWithItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		createPod(t, w, "default", "a")
+		rig.CreatePod(t, w, "default", "a")
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "pods", EventDelay: time.Hour})
 		f := informer.NewFactory(w.Client, informer.Options{Logger: rig.Quiet})
 		pods, err := informer.For[corev1.Pod](t.Context(), f)
 		rig.Must(t, err)
 		rig.Start(t, f)
-		c := hark.New(managerSharing(w, f), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})
+		c := hark.New(managerSharing(w, f), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})
 		rig.Start(t, c)
 		<-c.Synced()
 		w.Inject(harktest.Fault{Verb: "list", Resource: "pods", Delay: time.Minute})
-		rig.Must(t, evict(t.Context(), w, "default", "a"))
+		rig.Must(t, rig.Evict(t.Context(), w, "default", "a"))
 		reads := readsOfPods(c.Cache())
-		reads["Informer.Get"] = func(ctx context.Context) error { return errorOf(pods.Get(ctx, keyA)) }
-		reads["Informer.List"] = func(ctx context.Context) error { return errorOf(pods.List(ctx, "default", nil)) }
+		reads["Informer.Get"] = func(ctx context.Context) error { return rig.ErrorOf(pods.Get(ctx, rig.KeyA)) }
+		reads["Informer.List"] = func(ctx context.Context) error { return rig.ErrorOf(pods.List(ctx, "default", nil)) }
 		wantEndWithContext(t, hark.ErrNotSynced, reads)
 		wantEndWithContext(t, context.DeadlineExceeded, reads)
 	})
@@ -96,13 +96,13 @@ func TestList_sortsByNamespaceAndName(t *testing.T) {
 		namespaces := []string{"b", "a-b", "a"}
 		for _, name := range []string{"x", "2", "10", "1"} {
 			for _, namespace := range namespaces {
-				rig.Must(t, w.Put(secret(namespace, name, "red")))
+				rig.Must(t, w.Put(rig.Secret(namespace, name, "red")))
 			}
 		}
 		check := func(objects []*corev1.Secret, err error) {
 			t.Helper()
 			rig.Must(t, err)
-			wantEqual(t, keysOf(objects), want)
+			rig.WantEqual(t, keysOf(objects), want)
 		}
 		ctx, secrets, red := t.Context(), hark.Reads[corev1.Secret](), labels.Set{"team": "red"}
 		for _, watches := range [][]hark.Watch{
@@ -112,7 +112,7 @@ func TestList_sortsByNamespaceAndName(t *testing.T) {
 			{secrets.OnDemand()},
 			{secrets.InNamespaces(namespaces...).OnDemand()},
 		} {
-			c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: watches})
+			c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: watches})
 			rig.Start(t, c)
 			<-c.Synced()
 			check(hark.List[corev1.Secret](ctx, c.Cache()))
@@ -144,7 +144,7 @@ type labeled struct {
 func TestView_isCopiedUnlessTheReadIsReadOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, ctx := rig.New(t), t.Context()
-		rig.Must(t, w.Create(ctx, secret("default", "a", "red")))
+		rig.Must(t, w.Create(ctx, rig.Secret("default", "a", "red")))
 		f := informer.NewFactory(w.Client, informer.Options{Logger: rig.Quiet})
 		i, err := informer.For[labeled](ctx, f)
 		rig.Must(t, err)
@@ -152,7 +152,7 @@ func TestView_isCopiedUnlessTheReadIsReadOnly(t *testing.T) {
 		modify := func(v *labeled, err error) {
 			t.Helper()
 			rig.Must(t, err)
-			wantEqual(t, v.Metadata.Labels["team"], "red")
+			rig.WantEqual(t, v.Metadata.Labels["team"], "red")
 			v.Metadata.Labels["team"] = "modified"
 		}
 		c := hark.New(managerSharing(w, f), hark.Options[labeled]{
@@ -163,12 +163,12 @@ func TestView_isCopiedUnlessTheReadIsReadOnly(t *testing.T) {
 		rig.Start(t, c)
 		rig.Settle(time.Second)
 
-		shared, err := hark.GetReadOnly[labeled](ctx, c.Cache(), keyA)
+		shared, err := hark.GetReadOnly[labeled](ctx, c.Cache(), rig.KeyA)
 		rig.Must(t, err)
 		only := func(all []*labeled, err error) (*labeled, error) { return all[0], err }
-		modify(hark.Get[labeled](ctx, c.Cache(), keyA))
+		modify(hark.Get[labeled](ctx, c.Cache(), rig.KeyA))
 		modify(only(hark.List[labeled](ctx, c.Cache())))
-		modify(i.Get(ctx, keyA))
+		modify(i.Get(ctx, rig.KeyA))
 		modify(only(i.List(ctx, "", nil)))
 
 		wantShared := func(v *labeled, err error) {
@@ -177,9 +177,9 @@ func TestView_isCopiedUnlessTheReadIsReadOnly(t *testing.T) {
 				t.Errorf("got %p %v, %v; want the unmodified value %p", v, v, err, shared)
 			}
 		}
-		wantShared(hark.GetReadOnly[labeled](ctx, c.Cache(), keyA))
+		wantShared(hark.GetReadOnly[labeled](ctx, c.Cache(), rig.KeyA))
 		wantShared(only(hark.ListReadOnly[labeled](ctx, c.Cache())))
-		wantShared(i.GetReadOnly(ctx, keyA))
+		wantShared(i.GetReadOnly(ctx, rig.KeyA))
 		wantShared(only(i.ListReadOnly(ctx, "", nil)))
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -29,10 +28,6 @@ import (
 const teamWeb = "team=web"
 
 var webTeam = informer.LabeledNamespaces(teamWeb)
-
-func managerIn(w rig.Rig, namespaces informer.Namespaces) *hark.Manager {
-	return w.ManagerWith(hark.ManagerOptions{Namespaces: namespaces})
-}
 
 // electedManager returns the Manager of one of several replicas, which have one Lease.
 func electedManager(t *testing.T, w rig.Rig, namespaces informer.Namespaces) *hark.Manager {
@@ -77,16 +72,6 @@ func setValue(t *testing.T, w rig.Rig, namespace, value string) {
 	rig.Must(t, w.Change(t.Context(), m, func() { m.Data = map[string]string{"v": value} }))
 }
 
-// countMapRequests counts the requests for ConfigMaps that match.
-func countMapRequests(w rig.Rig, matches func(harktest.Request) bool) (n int) {
-	for _, r := range w.Requests() {
-		if r.Resource == "configmaps" && matches(r) {
-			n++
-		}
-	}
-	return n
-}
-
 func isOpenWatch(r harktest.Request) bool { return r.Verb == "watch" && !r.Ended }
 
 func isListOfAll(r harktest.Request) bool {
@@ -110,13 +95,13 @@ func forbidding(w rig.Rig, isForbidden func(*http.Request) bool) rig.Rig {
 }
 
 // notingValues returns options for a controller that notes the namespace and the value of each reconcile.
-func notingValues(seen *lines) hark.Options[corev1.ConfigMap] {
+func notingValues(seen *rig.Lines) hark.Options[corev1.ConfigMap] {
 	return hark.Options[corev1.ConfigMap]{
 		Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 			if m == nil {
-				seen.add(k.Namespace + " gone")
+				seen.Add(k.Namespace + " gone")
 			} else {
-				seen.add(k.Namespace + m.Data["v"])
+				seen.Add(k.Namespace + m.Data["v"])
 			}
 			return hark.Result{}, nil
 		}}
@@ -149,25 +134,25 @@ func TestScope_followsLabelsWithoutADeletion(t *testing.T) {
 	inEachPlacement(t, func(t *testing.T, w rig.Rig) {
 		createTenant(t, w, "stays", true)
 		createTenant(t, w, "comes", false)
-		var seen lines
-		c := hark.New(managerIn(w, webTeam), notingValues(&seen))
+		var seen rig.Lines
+		c := hark.New(rig.ManagerIn(w, webTeam), notingValues(&seen))
 		rig.Start(t, c)
 		rig.Settle(time.Second)
-		seen.want(t, "stays")
-		watches, lists := countMapRequests(w, isOpenWatch), countMapRequests(w, isListOfAll)
+		seen.Want(t, "stays")
+		watches, lists := rig.CountMapRequests(w, isOpenWatch), rig.CountMapRequests(w, isListOfAll)
 		for range 2 {
 			labelTenant(t, w, "comes", true)
 			rig.Settle(time.Second)
-			seen.want(t, "comes")
+			seen.Want(t, "comes")
 			setValue(t, w, "comes", "1")
 			rig.Settle(time.Second)
-			seen.want(t, "comes1")
+			seen.Want(t, "comes1")
 
 			labelTenant(t, w, "comes", false)
 			rig.Settle(time.Second)
 			setValue(t, w, "comes", "")
 			rig.Settle(time.Minute)
-			seen.want(t, "")
+			seen.Want(t, "")
 			_, err := hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), hark.Key{Namespace: "comes", Name: "a"})
 			_, listErr := hark.List[corev1.ConfigMap](t.Context(), c.Cache(), hark.InNamespace("comes"))
 			for _, err := range []error{err, listErr, c.Enqueue(hark.Key{Namespace: "comes", Name: "a"}, 0)} {
@@ -175,9 +160,9 @@ func TestScope_followsLabelsWithoutADeletion(t *testing.T) {
 					t.Errorf("outside of the scope: %v; want only ErrOutsideSelection", err)
 				}
 			}
-			if objectsOf(c) != 1 || countMapRequests(w, isOpenWatch) != watches || countMapRequests(w, isListOfAll) != lists {
+			if objectsOf(c) != 1 || rig.CountMapRequests(w, isOpenWatch) != watches || rig.CountMapRequests(w, isListOfAll) != lists {
 				t.Errorf("%d objects, %d watches, %d lists of all; want 1, %d and %d",
-					objectsOf(c), countMapRequests(w, isOpenWatch), countMapRequests(w, isListOfAll), watches, lists)
+					objectsOf(c), rig.CountMapRequests(w, isOpenWatch), rig.CountMapRequests(w, isListOfAll), watches, lists)
 			}
 		}
 	})
@@ -186,20 +171,20 @@ func TestScope_followsLabelsWithoutADeletion(t *testing.T) {
 func TestScope_keepsANamespaceForItsRunningReconcile(t *testing.T) {
 	inEachPlacement(t, func(t *testing.T, w rig.Rig) {
 		createTenant(t, w, "goes", true)
-		var seen lines
+		var seen rig.Lines
 		o := notingValues(&seen)
 		o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 			time.Sleep(time.Minute)
 			_, err := hark.Get[corev1.ConfigMap](ctx, c, k)
-			seen.add(fmt.Sprint(err, " ", len(list[corev1.ConfigMap](t, c, hark.InNamespace(k.Namespace)))))
+			seen.Add(fmt.Sprint(err, " ", len(rig.List[corev1.ConfigMap](t, c, hark.InNamespace(k.Namespace)))))
 			return hark.Result{}, hark.Permanent(errors.New("no"))
 		}
-		c := hark.New(managerIn(w, webTeam), o)
+		c := hark.New(rig.ManagerIn(w, webTeam), o)
 		rig.Start(t, c)
 		rig.Settle(time.Second)
 		labelTenant(t, w, "goes", false)
 		rig.Settle(time.Hour)
-		seen.want(t, "<nil> 1")
+		seen.Want(t, "<nil> 1")
 		if objectsOf(c) != 0 || len(c.Parked()) != 0 {
 			t.Errorf("%d objects and %d parked keys are left", objectsOf(c), len(c.Parked()))
 		}
@@ -209,14 +194,14 @@ func TestScope_keepsANamespaceForItsRunningReconcile(t *testing.T) {
 func TestScope_losesNoChangeOfANamespaceThatLeavesAndReturnsDuringAReconcile(t *testing.T) {
 	inEachPlacement(t, func(t *testing.T, w rig.Rig) {
 		createTenant(t, w, "flaps", true)
-		var seen lines
+		var seen rig.Lines
 		o := notingValues(&seen)
 		note := o.Reconcile
 		o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 			time.Sleep(time.Minute)
 			return note(ctx, c, k, m)
 		}
-		rig.Start(t, hark.New(managerIn(w, webTeam), o))
+		rig.Start(t, hark.New(rig.ManagerIn(w, webTeam), o))
 		rig.Settle(time.Second)
 		labelTenant(t, w, "flaps", false)
 		rig.Settle(time.Second)
@@ -224,7 +209,7 @@ func TestScope_losesNoChangeOfANamespaceThatLeavesAndReturnsDuringAReconcile(t *
 		rig.Settle(time.Second)
 		labelTenant(t, w, "flaps", true)
 		rig.Settle(time.Hour)
-		seen.want(t, "flaps, flaps1")
+		seen.Want(t, "flaps, flaps1")
 	})
 }
 
@@ -237,7 +222,7 @@ func TestScope_aForbiddenNamespaceStopsOnlyItsKeys(t *testing.T) {
 			return w.Inject(harktest.Fault{Resource: "secrets", Namespace: "late", Code: http.StatusForbidden})
 		}
 		grant := forbid()
-		var seen lines
+		var seen rig.Lines
 		o := notingValues(&seen)
 		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]()}
 		note := o.Reconcile
@@ -251,11 +236,11 @@ func TestScope_aForbiddenNamespaceStopsOnlyItsKeys(t *testing.T) {
 		rig.Start(t, c)
 		for round, want := range []string{"allowed", ""} {
 			rig.Settle(time.Minute)
-			seen.want(t, want)
+			seen.Want(t, want)
 			setValue(t, w, "late", fmt.Sprint(round))
 			setValue(t, w, "allowed", fmt.Sprint(round))
 			rig.Settle(time.Minute)
-			seen.want(t, fmt.Sprint("allowed", round))
+			seen.Want(t, fmt.Sprint("allowed", round))
 			if reason := opaque.Unwrap(c).Status().Informers[1].Reflector.Reason; reason == nil || !strings.Contains(reason.Message, `"late"`) {
 				t.Errorf("the status has the reason %v; want the namespace", reason)
 			}
@@ -264,8 +249,8 @@ func TestScope_aForbiddenNamespaceStopsOnlyItsKeys(t *testing.T) {
 			}
 			grant()
 			rig.Settle(13 * time.Second)
-			seen.dropRepeats() // its wait ends, and its namespace opens
-			seen.want(t, fmt.Sprint("late", round))
+			seen.DropRepeats() // its wait ends, and its namespace opens
+			seen.Want(t, fmt.Sprint("late", round))
 
 			grant = forbid() // the Role goes first
 			w.CloseWatches()
@@ -279,7 +264,7 @@ func TestScope_aThousandNamespacesShareAWatch(t *testing.T) {
 		w := rig.New(t)
 		var reconciles atomic.Int32
 		set := informer.NewNamespaceSet()
-		rig.Start(t, hark.New(managerIn(w, set.Namespaces()), hark.Options[corev1.ConfigMap]{
+		rig.Start(t, hark.New(rig.ManagerIn(w, set.Namespaces()), hark.Options[corev1.ConfigMap]{
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				reconciles.Add(1)
 				return hark.Result{}, nil
@@ -292,12 +277,12 @@ func TestScope_aThousandNamespacesShareAWatch(t *testing.T) {
 			rig.Must(t, set.Set(append(set.Names(), name)...))
 			rig.Settle(time.Second)
 		}
-		if watches, lists := countMapRequests(w, isOpenWatch), countMapRequests(w, isListOfAll); reconciles.Load() != 1000 || watches > 17 || lists > 1 {
+		if watches, lists := rig.CountMapRequests(w, isOpenWatch), rig.CountMapRequests(w, isListOfAll); reconciles.Load() != 1000 || watches > 17 || lists > 1 {
 			t.Errorf("%d reconciles, %d watches, %d lists of all; want 1000, 17 and 1", reconciles.Load(), watches, lists)
 		}
 		rig.Must(t, set.Set())
 		rig.Settle(time.Second)
-		if watches := countMapRequests(w, isOpenWatch); watches > 0 {
+		if watches := rig.CountMapRequests(w, isOpenWatch); watches > 0 {
 			t.Errorf("%d watches are left", watches)
 		}
 	})
@@ -310,8 +295,8 @@ func TestScope_losesNoChangeDuringTheListOfANamespace(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := rig.New(t)
 				set := informer.NewNamespaceSet()
-				var seen lines
-				rig.Start(t, hark.New(managerIn(w, set.Namespaces()), notingValues(&seen)))
+				var seen rig.Lines
+				rig.Start(t, hark.New(rig.ManagerIn(w, set.Namespaces()), notingValues(&seen)))
 				for _, name := range []string{"changed", "deleted", "others"} {
 					createTenant(t, w, name, false)
 				}
@@ -321,7 +306,7 @@ func TestScope_losesNoChangeDuringTheListOfANamespace(t *testing.T) {
 				}
 				rig.Must(t, set.Set(append(set.Names(), "others")...))
 				rig.Settle(time.Second)
-				seen.want(t, "others")
+				seen.Want(t, "others")
 
 				fault.Verb, fault.Resource, fault.Times = "list", "configmaps", 2
 				w.Inject(fault)
@@ -331,9 +316,9 @@ func TestScope_losesNoChangeDuringTheListOfANamespace(t *testing.T) {
 				setValue(t, w, "others", "1")
 				rig.Must(t, w.Delete(t.Context(), mapIn("deleted")))
 				rig.Settle(time.Second)
-				seen.want(t, "others1")
+				seen.Want(t, "others1")
 				rig.Settle(time.Minute)
-				seen.want(t, "changed1")
+				seen.Want(t, "changed1")
 			})
 		})
 	}
@@ -344,21 +329,21 @@ func TestScope_runsTheReadersInOtherNamespaces(t *testing.T) {
 		createTenant(t, w, "reader", true)
 		rig.Must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "read"}}))
 		rig.Must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "read", Name: "s"}}))
-		var seen lines
+		var seen rig.Lines
 		o := notingValues(&seen)
 		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]()}
 		o.Reconcile = func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 			secrets, err := hark.List[corev1.Secret](ctx, c)
 			if err == nil {
-				seen.add(fmt.Sprint(len(secrets)))
+				seen.Add(fmt.Sprint(len(secrets)))
 			}
 			return hark.Result{}, err
 		}
-		rig.Start(t, hark.New(managerIn(w, webTeam), o))
+		rig.Start(t, hark.New(rig.ManagerIn(w, webTeam), o))
 		for _, want := range []string{"0", "1", "0"} {
 			labelTenant(t, w, "read", want == "1")
 			rig.Settle(time.Minute)
-			seen.want(t, want)
+			seen.Want(t, want)
 		}
 	})
 }
@@ -368,67 +353,47 @@ func TestScope_worksWithAnOptionalKind(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := rig.New(t)
 			createTenant(t, w, "a", true)
-			var seen lines
-			c := hark.New(managerIn(w, webTeam), readingWidgets(&seen))
+			var seen rig.Lines
+			c := hark.New(rig.ManagerIn(w, webTeam), readingWidgets(&seen))
 			rig.Start(t, c)
 			rig.Settle(time.Second)
-			seen.want(t, "missing")
+			seen.Want(t, "missing")
 			rig.Must(t, w.Create(t.Context(), widgetDefinition(scope)))
 			rig.Settle(time.Minute)
-			if _, err := hark.Get[widget](t.Context(), c.Cache(), hark.Key{Namespace: namespace, Name: "a"}); !apierrors.IsNotFound(err) {
+			if _, err := hark.Get[rig.Widget](t.Context(), c.Cache(), hark.Key{Namespace: namespace, Name: "a"}); !apierrors.IsNotFound(err) {
 				t.Errorf("%s: %v; want not found", scope, err)
 			}
-			seen.mu.Lock()
-			defer seen.mu.Unlock()
-			if len(seen.all) == 0 || seen.all[len(seen.all)-1] != "not found" {
-				t.Errorf("%s: the key has read %q; want not found at the end", scope, seen.all)
+			if all := seen.All(); len(all) == 0 || all[len(all)-1] != "not found" {
+				t.Errorf("%s: the key has read %q; want not found at the end", scope, all)
 			}
 		})
 	}
 }
 
-// warnings adds the warnings of a log to lines.
-type warnings struct {
-	slog.Handler
-	*lines
-}
-
-func (w warnings) Enabled(_ context.Context, level slog.Level) bool { return level >= slog.LevelWarn }
-func (w warnings) WithAttrs([]slog.Attr) slog.Handler               { return w }
-func (w warnings) Handle(_ context.Context, r slog.Record) error {
-	line, _, _ := strings.Cut(r.Message, ",")
-	r.Attrs(func(a slog.Attr) bool {
-		line += " " + a.String()
-		return true
-	})
-	w.add(line)
-	return nil
-}
-
 func TestScope_namesTheFinalizersThatItLeavesAndCleansUpAtTheReturn(t *testing.T) {
 	inEachPlacement(t, func(t *testing.T, w rig.Rig) {
 		createTenant(t, w, "goes", true)
-		var seen, logged lines
+		var seen, logged rig.Lines
 		o := notingValues(&seen)
 		o.Finalizer.Name = "example.com/dns"
 		o.Finalizer.Cleanup = func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
-			seen.add("clean-up")
+			seen.Add("clean-up")
 			return hark.Result{}, nil
 		}
-		manager := w.ManagerWith(hark.ManagerOptions{Namespaces: webTeam, Logger: slog.New(warnings{slog.DiscardHandler, &logged})})
+		manager := w.ManagerWith(hark.ManagerOptions{Namespaces: webTeam, Logger: rig.LogWarningsTo(&logged)})
 		stop := rig.Start(t, hark.New(manager, o))
 		rig.Settle(time.Second)
-		seen.want(t, "goes")
+		seen.Want(t, "goes")
 		labelTenant(t, w, "goes", false)
 		rig.Settle(time.Second)
 		rig.Must(t, w.Delete(t.Context(), mapIn("goes")))
 		rig.Settle(time.Hour)
-		seen.want(t, "")
-		logged.want(t, "namespace is no longer watched namespace=goes finalizer=example.com/dns count=1 names=a")
+		seen.Want(t, "")
+		logged.Want(t, "namespace is no longer watched namespace=goes finalizer=example.com/dns count=1 names=a")
 
 		labelTenant(t, w, "goes", true)
 		rig.Settle(time.Second)
-		seen.want(t, "clean-up")
+		seen.Want(t, "clean-up")
 		if err := w.Get(t.Context(), mapIn("goes")); !apierrors.IsNotFound(err) {
 			t.Errorf("Get: %v; want that the object is gone", err)
 		}
@@ -438,7 +403,7 @@ func TestScope_namesTheFinalizersThatItLeavesAndCleansUpAtTheReturn(t *testing.T
 
 func TestScope_refusesAnInvalidSelector(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := hark.New(managerIn(rig.New(t), informer.LabeledNamespaces("a b")), idle)
+		c := hark.New(rig.ManagerIn(rig.New(t), informer.LabeledNamespaces("a b")), idle)
 		if err := c.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "namespace selector") {
 			t.Errorf("Run: %v; want an error about the namespace selector", err)
 		}
@@ -492,7 +457,7 @@ func TestDivideCache_movesObjectsWithTheirShardsInFewLists(t *testing.T) {
 							t.Errorf("%d processes have %d objects; want %d", len(live), total, tenants)
 						}
 					}
-					if lists := countMapRequests(w, isListOfAll); lists > 15 {
+					if lists := rig.CountMapRequests(w, isListOfAll); lists > 15 {
 						t.Errorf("the rollout took %d lists; want at most 15", lists)
 					}
 				})
@@ -507,12 +472,12 @@ func TestDivideCache_syncsIfAShardComesDuringTheFirstList(t *testing.T) {
 		w := rig.New(t)
 		createTenant(t, w, "a", false)
 		w.Inject(harktest.Fault{Resource: "configmaps", Times: 1, Delay: 10 * time.Second})
-		var seen lines
+		var seen rig.Lines
 		elector := dividingElector(t, w, 2)
 		rig.Start(t, hark.New(w.ManagerWith(hark.ManagerOptions{Replicas: elector}), notingValues(&seen)))
 		opaque.Unwrap(elector).Join(func(_ context.Context, term *membership.Term) { <-term.Ending() }).SetReady(nil)
 		rig.Settle(time.Minute)
-		seen.want(t, "a")
+		seen.Want(t, "a")
 	})
 }
 
@@ -520,12 +485,12 @@ func TestScope_aReplicaWithoutAnyRoleLeavesTheLeaseToAnother(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		createTenant(t, w, "a", true)
-		var seen lines
+		var seen rig.Lines
 		for _, account := range []rig.Rig{forbidding(w, isForConfigMaps), w} {
 			rig.Start(t, hark.New(electedManager(t, account, webTeam), notingValues(&seen)))
 			rig.Settle(time.Minute)
 		}
-		seen.want(t, "a")
+		seen.Want(t, "a")
 	})
 }
 
@@ -537,13 +502,13 @@ func TestScope_aFailingNamespaceDoesNotKeepAReplicaFromWork(t *testing.T) {
 		createTenant(t, w, "broken", true)
 		createTenant(t, w, "sound", true)
 		repair := w.Inject(harktest.Fault{Resource: "configmaps", Namespace: "broken", Code: http.StatusInternalServerError})
-		var seen lines
+		var seen rig.Lines
 		rig.Start(t, hark.New(electedManager(t, w, webTeam), notingValues(&seen)))
 		rig.Settle(time.Minute)
-		seen.want(t, "sound")
+		seen.Want(t, "sound")
 		repair()
 		rig.Settle(time.Minute)
-		seen.want(t, "broken")
+		seen.Want(t, "broken")
 	})
 }
 
@@ -551,14 +516,14 @@ func TestScope_aFailingNamespaceDoesNotKeepAReplicaFromWork(t *testing.T) {
 func TestScope_listsALateNamespaceConsistentlyAfterAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		var seen lines
-		rig.Start(t, hark.New(managerIn(w, webTeam), notingValues(&seen)))
+		var seen rig.Lines
+		rig.Start(t, hark.New(rig.ManagerIn(w, webTeam), notingValues(&seen)))
 		rig.Settle(time.Second)
 		w.Inject(harktest.Fault{Resource: "configmaps", Code: http.StatusInternalServerError, Times: 2})
 		createTenant(t, w, "late", true)
 		rig.Settle(time.Minute)
-		seen.want(t, "late")
-		if n := countMapRequests(w, func(r harktest.Request) bool { return r.Query.Get("resourceVersion") == "0" }); n > 0 {
+		seen.Want(t, "late")
+		if n := rig.CountMapRequests(w, func(r harktest.Request) bool { return r.Query.Get("resourceVersion") == "0" }); n > 0 {
 			t.Errorf("%d requests accept any version", n)
 		}
 	})
@@ -571,7 +536,7 @@ func TestDivideCache_replicasWithoutARoleDoNotPassAShardBackAndForth(t *testing.
 		var controllers []*hark.Controller[corev1.ConfigMap]
 		for _, account := range []rig.Rig{w, forbidding(w, isForConfigMaps), forbidding(w, isForConfigMaps)} {
 			manager := account.ManagerWith(hark.ManagerOptions{Namespaces: webTeam, Replicas: dividingElector(t, account, 2)})
-			controllers = append(controllers, hark.New(manager, notingValues(new(lines))))
+			controllers = append(controllers, hark.New(manager, notingValues(new(rig.Lines))))
 			rig.Start(t, controllers[len(controllers)-1])
 			rig.Settle(10 * time.Second)
 		}
@@ -594,7 +559,7 @@ func TestDivideCache_takesOneListForTheOnlyShard(t *testing.T) {
 				return hark.Result{}, nil
 			}})
 		rig.Settle(10 * time.Second)
-		if lists, objects := countMapRequests(w, isListOfAll), objectsOf(c); lists != 1 || objects != 1 {
+		if lists, objects := rig.CountMapRequests(w, isListOfAll), objectsOf(c); lists != 1 || objects != 1 {
 			t.Errorf("%d lists and %d objects; want one of each", lists, objects)
 		}
 		rig.Must(t, stop())
@@ -661,33 +626,22 @@ func TestScope_followsAnOptionalKindInEachNamespaceAtOnce(t *testing.T) {
 			return strings.HasSuffix(r.URL.Path, "/forbidden/widgetry")
 		})
 
-		var seen lines
+		var seen rig.Lines
 		o := readingWidgets(&seen)
 		o.FieldSelector = "metadata.namespace=slow"
-		rig.Start(t, hark.New(managerIn(w, webTeam), o))
+		rig.Start(t, hark.New(rig.ManagerIn(w, webTeam), o))
 		rig.Settle(time.Second)
-		seen.want(t, "missing")
+		seen.Want(t, "missing")
 
 		definition := widgetDefinition("Namespaced")
 		rig.Must(t, w.Create(t.Context(), definition))
 		rig.Settle(2 * time.Second)
-		seen.wantLast(t, "not found")
+		seen.WantLast(t, "not found")
 		rig.Settle(time.Hour)
 		rig.Must(t, w.Delete(t.Context(), definition))
 		rig.Settle(2 * time.Second)
-		seen.wantLast(t, "missing")
+		seen.WantLast(t, "missing")
 	})
-}
-
-// wantLast takes the lines, and compares the newest one.
-func (l *lines) wantLast(t *testing.T, want string) {
-	t.Helper()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.all) == 0 || l.all[len(l.all)-1] != want {
-		t.Errorf("got %q; want %q at the end", l.all, want)
-	}
-	l.all = nil
 }
 
 func TestDivideCache_listsOnlyTheNamespaceThatGetsTheLabel(t *testing.T) {
@@ -696,19 +650,19 @@ func TestDivideCache_listsOnlyTheNamespaceThatGetsTheLabel(t *testing.T) {
 		for n := range 20 {
 			createTenant(t, w, fmt.Sprint("early-", n), true)
 		}
-		var seen lines
+		var seen rig.Lines
 		startShardedReplica(t, w, 4, webTeam, notingValues(&seen))
 		rig.Settle(time.Minute)
-		seen = lines{}
+		seen = rig.Lines{}
 		w.ForgetRequests()
 		for n := range 3 {
 			name := fmt.Sprint("late-", n)
 			createTenant(t, w, name, true)
 			rig.Settle(100 * time.Millisecond)
-			seen.want(t, name)
+			seen.Want(t, name)
 		}
 		rig.Settle(time.Minute)
-		if lists := countMapRequests(w, isListOfAll); lists > 0 {
+		if lists := rig.CountMapRequests(w, isListOfAll); lists > 0 {
 			t.Errorf("the labels took %d lists of all namespaces; want none", lists)
 		}
 	})
@@ -718,19 +672,19 @@ func TestDivideCache_listsOnlyTheNamespaceThatGetsTheLabel(t *testing.T) {
 func TestScope_keepsItsNamespacesAndWatchesIfTheServerForbidsAllForAMoment(t *testing.T) {
 	inEachPlacement(t, func(t *testing.T, w rig.Rig) {
 		createTenant(t, w, "a", true)
-		var seen lines
-		rig.Start(t, hark.New(managerIn(w, webTeam), notingValues(&seen)))
+		var seen rig.Lines
+		rig.Start(t, hark.New(rig.ManagerIn(w, webTeam), notingValues(&seen)))
 		rig.Settle(time.Minute)
-		seen.want(t, "a")
-		before := countMapRequests(w, isOpenWatch)
+		seen.Want(t, "a")
+		before := rig.CountMapRequests(w, isOpenWatch)
 		for range 2 {
 			lift := w.Inject(harktest.Fault{Code: http.StatusForbidden})
 			w.CloseWatches()
 			rig.Settle(3 * time.Second)
 			lift()
 			rig.Settle(time.Hour)
-			seen.want(t, "")
-			if after := countMapRequests(w, isOpenWatch); after != before {
+			seen.Want(t, "")
+			if after := rig.CountMapRequests(w, isOpenWatch); after != before {
 				t.Errorf("%d watches are open; want %d as before", after, before)
 			}
 		}
@@ -748,21 +702,21 @@ func TestScope_tellsAStartingServerFromAnOptionalKindWithRolesOnly(t *testing.T)
 			return isStarting.Load() || r.URL.Path == "/apis/example.com/v1/widgetry"
 		})
 
-		var seen lines
+		var seen rig.Lines
 		o := readingWidgets(&seen)
 		o.FieldSelector = "metadata.namespace=ns-0"
-		rig.Start(t, hark.New(managerIn(w, webTeam), o))
+		rig.Start(t, hark.New(rig.ManagerIn(w, webTeam), o))
 		rig.Settle(100 * time.Millisecond)
-		seen.want(t, "missing")
+		seen.Want(t, "missing")
 
 		isStarting.Store(true)
 		rig.Settle(2 * time.Second)
 		isStarting.Store(false)
 		rig.Settle(time.Hour)
-		seen.want(t, "")
+		seen.Want(t, "")
 
 		rig.Must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
 		rig.Settle(longestBackoff)
-		seen.wantLast(t, "not found")
+		seen.WantLast(t, "not found")
 	})
 }

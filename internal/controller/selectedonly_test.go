@@ -2,7 +2,6 @@ package controller_test
 
 import (
 	"context"
-	"log/slog"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -18,24 +17,24 @@ import (
 )
 
 // startNodeAgent starts a controller of the pods of one node. It notes its calls and warnings.
-func startNodeAgent(t *testing.T, w rig.Rig, node string, seen *lines) {
+func startNodeAgent(t *testing.T, w rig.Rig, node string, seen *rig.Lines) {
 	note := func(what string) hark.Reconcile[corev1.Pod] {
 		return func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.Pod) (hark.Result, error) {
-			seen.add(node + " " + what + " " + k.Name)
+			seen.Add(node + " " + what + " " + k.Name)
 			return hark.Result{}, nil
 		}
 	}
-	c := hark.New(loggingManager(w, slog.New(warnings{slog.DiscardHandler, seen})), hark.Options[corev1.Pod]{
+	c := hark.New(rig.LoggingManager(w, rig.LogWarningsTo(seen)), hark.Options[corev1.Pod]{
 		FieldSelector: "spec.nodeName=" + node,
 		Reconcile:     note("reconciles"),
-		Finalizer:     hark.Finalizer[corev1.Pod]{Name: ours, Cleanup: note("cleans"), SelectedOnly: true},
+		Finalizer:     hark.Finalizer[corev1.Pod]{Name: rig.Finalizer, Cleanup: note("cleans"), SelectedOnly: true},
 	})
 	rig.Start(t, c)
 	rig.Settle(time.Second)
 }
 
 func createPodOn(t *testing.T, w rig.Rig, node, name string) *corev1.Pod {
-	pod := podNamed(name)
+	pod := rig.LargePod(name)
 	pod.Spec.NodeName = node
 	rig.Must(t, w.Create(t.Context(), pod))
 	rig.Settle(time.Second)
@@ -53,15 +52,15 @@ func TestSelectedOnly_receivesNothingOfOtherNodes(t *testing.T) {
 			}
 			return response, err
 		})
-		var seen lines
+		var seen rig.Lines
 		startNodeAgent(t, w, "here", &seen)
 		createPodOn(t, w, "here", "a")
-		seen.want(t, "here reconciles a")
+		seen.Want(t, "here reconciles a")
 
 		received.Store(0)
 		rig.Must(t, w.Delete(t.Context(), createPodOn(t, w, "there", "b")))
 		rig.Settle(time.Second)
-		if watches := countRequests(w, isWatch); watches != 1 || received.Load() != 0 {
+		if watches := rig.CountRequests(w, rig.IsWatch); watches != 1 || received.Load() != 0 {
 			t.Errorf("%d watches have received %d bytes; want one watch, and no byte", watches, received.Load())
 		}
 	})
@@ -70,35 +69,35 @@ func TestSelectedOnly_receivesNothingOfOtherNodes(t *testing.T) {
 func TestSelectedOnly_letsTheAgentsOfAllNodesUseOneName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		var seen lines
+		var seen rig.Lines
 		startNodeAgent(t, w, "here", &seen)
 		startNodeAgent(t, w, "there", &seen)
 		a, b, c := createPodOn(t, w, "here", "a"), createPodOn(t, w, "there", "b"), createPodOn(t, w, "down", "c")
-		rig.Must(t, w.Change(t.Context(), c, func() { c.Finalizers = []string{ours} }))
-		seen.want(t, "here reconciles a, there reconciles b")
+		rig.Must(t, w.Change(t.Context(), c, func() { c.Finalizers = []string{rig.Finalizer} }))
+		seen.Want(t, "here reconciles a, there reconciles b")
 		for pod, want := range map[*corev1.Pod]int{a: 0, b: 0, c: 1} {
 			rig.Must(t, w.Delete(t.Context(), pod))
 			rig.Settle(time.Second)
-			left := podNamed(pod.Name)
+			left := rig.LargePod(pod.Name)
 			_ = w.Get(t.Context(), left) // a pod that is gone has no finalizer
-			wantEqual(t, len(left.Finalizers), want)
+			rig.WantEqual(t, len(left.Finalizers), want)
 		}
-		seen.want(t, "here cleans a, there cleans b")
+		seen.Want(t, "here cleans a, there cleans b")
 	})
 }
 
 func TestSelectedOnly_warnsOfAnObjectThatLeavesAndDoesNotCleanItUp(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
-		var log starts
-		f.logger = log.logger()
+		var log rig.Starts
+		f.logger = log.Logger()
 		f.options.Finalizer.SelectedOnly = true
 		f.start()
-		f.want("reconcile true", ours)
+		f.want("reconcile true", rig.Finalizer)
 		f.label("no")
-		f.want("", ours)
+		f.want("", rig.Finalizer)
 		f.delete()
-		f.want("", ours)
-		if warned := log.logged("WARN"); len(warned) != 1 || !strings.Contains(warned[0], "key=default/a finalizer="+ours) {
+		f.want("", rig.Finalizer)
+		if warned := log.Logged("WARN"); len(warned) != 1 || !strings.Contains(warned[0], "key=default/a finalizer="+rig.Finalizer) {
 			t.Errorf("the warnings are %q; want one with the key and the finalizer", warned)
 		}
 		f.label("yes")
@@ -109,10 +108,10 @@ func TestSelectedOnly_warnsOfAnObjectThatLeavesAndDoesNotCleanItUp(t *testing.T)
 func TestSelectedOnly_cleansUpAnObjectThatHasVanished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		var seen lines
+		var seen rig.Lines
 		startNodeAgent(t, w, "here", &seen)
 		rig.Must(t, w.Drop(createPodOn(t, w, "here", "a")))
 		rig.Settle(time.Minute)
-		seen.want(t, "here cleans a, here reconciles a")
+		seen.Want(t, "here cleans a, here reconciles a")
 	})
 }

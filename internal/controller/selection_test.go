@@ -35,23 +35,23 @@ func TestController_runsOnlyKeysOfItsNamespace(t *testing.T) {
 					m.Namespace = namespace
 					rig.Must(t, w.Create(t.Context(), m))
 				}
-				var seen lines
+				var seen rig.Lines
 				manager := w.ManagerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("shop"), Replicas: elector})
 				c := hark.New(manager, hark.Options[corev1.ConfigMap]{
-					Watches: []hark.Watch{watches(func(_ *hark.Cache, n *corev1.Namespace) []hark.Key {
+					Watches: []hark.Watch{rig.Watches(func(_ *hark.Cache, n *corev1.Namespace) []hark.Key {
 						return []hark.Key{{Namespace: n.Name, Name: "m"}}
 					})},
 					Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-						seen.add(fmt.Sprintf("%s %t", k, m != nil))
+						seen.Add(fmt.Sprintf("%s %t", k, m != nil))
 						return hark.Result{}, nil
 					}})
 				rig.Start(t, c)
 				rig.Settle(time.Minute)
-				seen.want(t, "shop/m true")
+				seen.Want(t, "shop/m true")
 				c.Enqueue(hark.Key{Namespace: "web", Name: "m"}, 0)
 				c.Enqueue(hark.Key{Namespace: "shop", Name: "m"}, 0)
 				rig.Settle(time.Second)
-				seen.want(t, "shop/m true")
+				seen.Want(t, "shop/m true")
 			})
 		})
 	}
@@ -66,27 +66,27 @@ func TestOwns_runsOnlySelectedOwners(t *testing.T) {
 			m := rig.ConfigMap(team)
 			m.Labels = map[string]string{"team": team}
 			rig.Must(t, w.Create(t.Context(), m))
-			s := secret("default", team, "new")
+			s := rig.Secret("default", team, "new")
 			s.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(m, corev1.SchemeGroupVersion.WithKind("ConfigMap"))}
 			rig.Must(t, w.Create(t.Context(), s))
 			secrets = append(secrets, s)
 		}
-		var seen lines
+		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{
 			LabelSelector: "team=red", Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-				seen.add(fmt.Sprintf("%s %t", k.Name, m != nil))
+				seen.Add(fmt.Sprintf("%s %t", k.Name, m != nil))
 				return hark.Result{}, nil
 			}}))
 		rig.Settle(time.Second)
-		seen.want(t, "red true")
+		seen.Want(t, "red true")
 		for _, s := range secrets {
 			rig.Must(t, w.Change(t.Context(), s, func() { s.Data = map[string][]byte{"new": nil} }))
 		}
 		rig.Settle(time.Second)
-		seen.want(t, "red true")
+		seen.Want(t, "red true")
 		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("red")))
 		rig.Settle(time.Second)
-		seen.want(t, "red false")
+		seen.Want(t, "red false")
 	})
 }

@@ -53,7 +53,7 @@ func TestFactory_outlivesItsFirstController(t *testing.T) {
 		f := informer.NewFactory(w.Client, informer.Options{Logger: rig.Quiet})
 		var calls atomic.Int32
 		firstManager := managerSharing(w, f)
-		first := hark.New(firstManager, hark.Options[corev1.ConfigMap]{Reconcile: nothing})
+		first := hark.New(firstManager, hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing})
 		secondManager := managerSharing(w, f)
 		second := hark.New(secondManager, hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls)})
 		stopFirst := rig.Start(t, first)
@@ -64,10 +64,10 @@ func TestFactory_outlivesItsFirstController(t *testing.T) {
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		rig.Settle(time.Second)
 
-		if _, err := hark.Get[corev1.ConfigMap](t.Context(), second.Cache(), keyA); err != nil || calls.Load() != 1 || readyz(secondManager) != http.StatusOK {
+		if _, err := hark.Get[corev1.ConfigMap](t.Context(), second.Cache(), rig.KeyA); err != nil || calls.Load() != 1 || readyz(secondManager) != http.StatusOK {
 			t.Errorf("the second controller: Get = %v, %d reconciles, /readyz %d", err, calls.Load(), readyz(secondManager))
 		}
-		if _, err := hark.Get[corev1.ConfigMap](t.Context(), first.Cache(), keyA); !errors.Is(err, hark.ErrStopped) || readyz(firstManager) == http.StatusOK {
+		if _, err := hark.Get[corev1.ConfigMap](t.Context(), first.Cache(), rig.KeyA); !errors.Is(err, hark.ErrStopped) || readyz(firstManager) == http.StatusOK {
 			t.Errorf("the stopped controller: Get = %v, /readyz %d", err, readyz(firstManager))
 		}
 	})
@@ -85,7 +85,7 @@ func TestFactory_endsBeforeItsController(t *testing.T) {
 		rig.Must(t, stopFactory())
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		rig.Settle(time.Second)
-		if _, err := maps.Get(t.Context(), keyA); !errors.Is(err, informer.ErrStopped) || calls.Load() != 1 || events.Load() != 0 {
+		if _, err := maps.Get(t.Context(), rig.KeyA); !errors.Is(err, informer.ErrStopped) || calls.Load() != 1 || events.Load() != 0 {
 			t.Errorf("Get = %v, %d reconciles, %d events; want ErrStopped, 1 and 0", err, calls.Load(), events.Load())
 		}
 	})
@@ -98,7 +98,7 @@ func TestRun_leavesNothingInAFactory(t *testing.T) {
 		f, maps, _ := startFactory(t, w)
 		var calls atomic.Int32
 		options := hark.Options[corev1.ConfigMap]{
-			Reconcile: nothing,
+			Reconcile: rig.DoNothing,
 			Filter:    func(_, _ *corev1.ConfigMap) bool { return calls.Add(1) > 0 },
 			Indexes:   []hark.Index{hark.IndexField("v", func(*corev1.ConfigMap) []string { calls.Add(1); return nil })},
 		}
@@ -119,11 +119,11 @@ func TestRun_leavesNothingInAFactory(t *testing.T) {
 func TestRun_endsAllControllersIfOneCannotWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		options := hark.Options[corev1.ConfigMap]{Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: nothing}, Reconcile: nothing}
+		options := hark.Options[corev1.ConfigMap]{Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: rig.DoNothing}, Reconcile: rig.DoNothing}
 		rig.Start(t, hark.New(w.Manager(), options))
 		rig.Settle(time.Second)
 		manager := w.Manager()
-		hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "healthy", Reconcile: nothing})
+		hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "healthy", Reconcile: rig.DoNothing})
 		hark.New(manager, options)
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
@@ -138,7 +138,7 @@ func TestRun_rejectsAFactoryOfAnotherClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := informer.NewFactory(rig.New(t).Client, informer.Options{})
 		manager := hark.NewManager(rig.New(t).Client, hark.ManagerOptions{Cache: hark.CacheOptions{Factory: f}})
-		c := hark.New(manager, hark.Options[corev1.ConfigMap]{Reconcile: nothing})
+		c := hark.New(manager, hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing})
 		if err := c.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "another client") {
 			t.Errorf("Run = %v", err)
 		}

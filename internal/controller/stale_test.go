@@ -12,7 +12,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark"
@@ -36,19 +35,6 @@ func breakWatches(w rig.Rig, f harktest.Fault) (mend func()) {
 	}
 }
 
-// readingSecret returns options whose Reconcile reads the Secret with its key, and reports the answer.
-func readingSecret(seen *lines) hark.Options[corev1.ConfigMap] {
-	return hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1}, Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
-		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-			_, err := hark.Get[corev1.Secret](ctx, c, k)
-			if err != nil && !apierrors.IsNotFound(err) {
-				return hark.Result{}, err
-			}
-			seen.add(fmt.Sprint(k, " found ", err == nil))
-			return hark.Result{}, nil
-		}}
-}
-
 func TestStaleCache_neverSaysNotFoundAndLetsItsKeysWait(t *testing.T) {
 	inSet := func() informer.Namespaces {
 		set := informer.NewNamespaceSet()
@@ -64,18 +50,18 @@ func TestStaleCache_neverSaysNotFoundAndLetsItsKeysWait(t *testing.T) {
 			t.Run(fmt.Sprint(name, ", ", code), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					w := rig.New(t)
-					var s starts
-					var seen lines
-					manager := w.ManagerWith(hark.ManagerOptions{Namespaces: namespaces(), Logger: s.logger()})
-					c := hark.New(manager, readingSecret(&seen))
+					var s rig.Starts
+					var seen rig.Lines
+					manager := w.ManagerWith(hark.ManagerOptions{Namespaces: namespaces(), Logger: s.Logger()})
+					c := hark.New(manager, rig.ReadingSecret(&seen))
 					rig.Start(t, c)
 					rig.Settle(time.Minute)
 					mend := breakWatches(w, harktest.Fault{Resource: "secrets", Code: code})
 					rig.Settle(45 * time.Second)
-					rig.Must(t, w.Create(t.Context(), secret("default", "a", "")))
+					rig.Must(t, w.Create(t.Context(), rig.Secret("default", "a", "")))
 					rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 					rig.Settle(time.Minute)
-					seen.want(t, "")
+					seen.Want(t, "")
 					if _, err := hark.List[corev1.Secret](t.Context(), c.Cache(), hark.InNamespace("default")); !errors.Is(err, hark.ErrNotSynced) {
 						t.Errorf("List returned %v; want ErrNotSynced", err)
 					}
@@ -85,10 +71,10 @@ func TestStaleCache_neverSaysNotFoundAndLetsItsKeysWait(t *testing.T) {
 					}
 					mend()
 					rig.Settle(40 * time.Second) // the longest pause of a watch
-					seen.dropRepeats()
-					seen.want(t, "default/a found true")
-					if len(s.logged("ERROR")) > 0 || opaque.Unwrap(c).Status().Counts.Failures > 0 || readyz(manager) != http.StatusOK {
-						t.Errorf("counts %+v, /readyz %d, log %q; want no failure", opaque.Unwrap(c).Status().Counts, readyz(manager), s.logged(""))
+					seen.DropRepeats()
+					seen.Want(t, "default/a found true")
+					if len(s.Logged("ERROR")) > 0 || opaque.Unwrap(c).Status().Counts.Failures > 0 || readyz(manager) != http.StatusOK {
+						t.Errorf("counts %+v, /readyz %d, log %q; want no failure", opaque.Unwrap(c).Status().Counts, readyz(manager), s.Logged(""))
 					}
 				})
 			})
@@ -99,20 +85,20 @@ func TestStaleCache_neverSaysNotFoundAndLetsItsKeysWait(t *testing.T) {
 func TestStaleCache_ofOneNamespaceStopsNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		var s starts
-		var seen lines
-		manager := loggingManager(w, s.logger(), "default", "kube-system")
-		c := hark.New(manager, readingSecret(&seen))
+		var s rig.Starts
+		var seen rig.Lines
+		manager := rig.LoggingManager(w, s.Logger(), "default", "kube-system")
+		c := hark.New(manager, rig.ReadingSecret(&seen))
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
 		breakWatches(w, harktest.Fault{Resource: "secrets", Namespace: "kube-system", Code: 403})
 		rig.Settle(time.Minute)
-		createMany(t, w, "default", "m", 1)
-		createMany(t, w, "kube-system", "m", 1)
+		rig.CreateMany(t, w, "default", "m", 1)
+		rig.CreateMany(t, w, "kube-system", "m", 1)
 		rig.Settle(time.Second)
-		seen.want(t, "default/m0 found false")
-		if readyz(manager) != http.StatusOK || len(s.logged("cache is stale")) != 1 {
-			t.Errorf("/readyz says %d, and the log %q; want 200, and one line", readyz(manager), s.logged(""))
+		seen.Want(t, "default/m0 found false")
+		if readyz(manager) != http.StatusOK || len(s.Logged("cache is stale")) != 1 {
+			t.Errorf("/readyz says %d, and the log %q; want 200, and one line", readyz(manager), s.Logged(""))
 		}
 	})
 }
@@ -127,7 +113,7 @@ func TestStaleCache_ofTheOwnKindKeepsItsKeysFromRunning(t *testing.T) {
 		rig.Settle(time.Minute)
 		mend := breakWatches(w, harktest.Fault{Code: 503})
 		rig.Settle(time.Minute)
-		rig.Must(t, c.Enqueue(keyA, 0))
+		rig.Must(t, c.Enqueue(rig.KeyA, 0))
 		rig.Settle(time.Minute)
 		during := calls.Load()
 		mend()
@@ -143,7 +129,7 @@ func TestStaleCache_isNotOneThatFollowsByLists(t *testing.T) {
 		t.Run(fmt.Sprint(fault.Code), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := rig.New(t)
-				c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
+				c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing})
 				rig.Start(t, c)
 				rig.Settle(time.Minute)
 				fault.Verb = "watch"
@@ -151,7 +137,7 @@ func TestStaleCache_isNotOneThatFollowsByLists(t *testing.T) {
 				w.CloseWatches()
 				for i := range 600 {
 					rig.Settle(time.Second)
-					rig.Must(t, errorOf(hark.List[corev1.ConfigMap](t.Context(), c.Cache())))
+					rig.Must(t, rig.ErrorOf(hark.List[corev1.ConfigMap](t.Context(), c.Cache())))
 					if i == 200 {
 						w.Inject(harktest.Fault{Verb: "list", Delay: 10 * time.Second})
 					}
@@ -176,7 +162,7 @@ func newRigWithoutEtcd(t *testing.T) rig.Rig {
 
 func TestController_neverStartsFromAListThatMayBeOld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := hark.New(newRigWithoutEtcd(t).Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
+		c := hark.New(newRigWithoutEtcd(t).Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing})
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer cancel()
 		if err := c.Run(ctx); err == nil || chans.IsClosed(c.Synced()) {
@@ -203,7 +189,7 @@ func TestRestore_hidesNoObjectThatTheProcessHadDeleted(t *testing.T) {
 		mend := breakWatches(w, harktest.Fault{Code: 503})
 		rig.Settle(time.Second)
 		rig.Must(t, w.Put(m)) // with its old UID
-		rig.Must(t, w.Create(t.Context(), secret("default", "later", "")))
+		rig.Must(t, w.Create(t.Context(), rig.Secret("default", "later", "")))
 		w.Compact()
 		mend()
 		rig.Settle(30 * time.Second)
@@ -220,9 +206,9 @@ func TestRestore_thatOneInformerFindsMakesTheOthersList(t *testing.T) {
 		for i := range 50 {
 			rig.Must(t, w.Put(rig.ConfigMap("a", "n", fmt.Sprint(i))))
 		}
-		phantom := secret("default", "phantom", "")
+		phantom := rig.Secret("default", "phantom", "")
 		rig.Must(t, w.Create(t.Context(), phantom))
-		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Secret]()}})
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: []hark.Watch{hark.Owns[corev1.Secret]()}})
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", Silent: true, Times: 1})
@@ -233,7 +219,7 @@ func TestRestore_thatOneInformerFindsMakesTheOthersList(t *testing.T) {
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "configmaps", Code: 410, Times: 1})
 		w.Restart(harktest.RestartOptions{Renumber: true, StartVersion: 1})
 		rig.Settle(30 * time.Second)
-		if secrets := list[corev1.Secret](t, c.Cache()); len(secrets) > 0 {
+		if secrets := rig.List[corev1.Secret](t, c.Cache()); len(secrets) > 0 {
 			t.Errorf("the cache still has %s", secrets[0].Name)
 		}
 	})
@@ -246,7 +232,7 @@ func TestRestore_isFoundWhenTheServerReturns(t *testing.T) {
 		for i := range 50 {
 			rig.Must(t, w.Put(rig.ConfigMap("phantom", "n", fmt.Sprint(i))))
 		}
-		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing})
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
 		up := w.GoDown()
@@ -256,10 +242,10 @@ func TestRestore_isFoundWhenTheServerReturns(t *testing.T) {
 		rig.Must(t, up())
 		rig.Settle(10 * time.Second)
 		for i := range 100 {
-			rig.Must(t, w.Put(secret("default", "other", fmt.Sprint(i))))
+			rig.Must(t, w.Put(rig.Secret("default", "other", fmt.Sprint(i))))
 		}
 		rig.Settle(10 * time.Minute)
-		if maps := list[corev1.ConfigMap](t, c.Cache()); len(maps) > 0 {
+		if maps := rig.List[corev1.ConfigMap](t, c.Cache()); len(maps) > 0 {
 			t.Errorf("the cache still has %s", maps[0].Name)
 		}
 	})
@@ -268,16 +254,16 @@ func TestRestore_isFoundWhenTheServerReturns(t *testing.T) {
 func TestAllowStale_goesOnWithAnOldCache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newRigWithoutEtcd(t)
-		var seen lines
+		var seen rig.Lines
 		manager := w.ManagerWith(hark.ManagerOptions{Cache: hark.CacheOptions{AllowStale: true}})
-		c := hark.New(manager, readingSecret(&seen))
+		c := hark.New(manager, rig.ReadingSecret(&seen))
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
 		breakWatches(w, harktest.Fault{Resource: "secrets", Code: 403})
 		rig.Settle(time.Minute)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		rig.Settle(time.Second)
-		seen.want(t, "default/a found false")
+		seen.Want(t, "default/a found false")
 		if readyz(manager) != http.StatusOK || !opaque.Unwrap(c).Status().Informers[1].Reflector.Stale {
 			t.Errorf("/readyz says %d, and the status %+v; want 200, and a stale cache", readyz(manager), opaque.Unwrap(c).Status().Informers[1].Reflector)
 		}

@@ -25,7 +25,7 @@ type reading struct {
 	rig.Rig
 	*hark.Controller[corev1.ConfigMap]
 	t       *testing.T
-	runs    lines // the names of the keys
+	runs    rig.Lines // the names of the keys
 	tracker telemetry.ReadTracker
 	stop    func() error
 }
@@ -50,7 +50,7 @@ func startReadingWith(t *testing.T, w rig.Rig, shared hark.ManagerOptions, o har
 	}
 	shared.Observers = append(shared.Observers, telemetry.Public(r))
 	o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-		r.runs.add(k.Name)
+		r.runs.Add(k.Name)
 		return hark.Result{}, read(ctx, c, m)
 	}
 	rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
@@ -65,13 +65,13 @@ func (r *reading) after(err error, runs ...string) {
 	r.t.Helper()
 	rig.Must(r.t, err)
 	rig.Settle(2 * time.Second)
-	r.runs.want(r.t, strings.Join(runs, ", "))
+	r.runs.Want(r.t, strings.Join(runs, ", "))
 }
 
 func (r *reading) wantReads(want string) {
 	r.t.Helper()
 	var got []string
-	for _, read := range r.tracker.Reads(keyA) {
+	for _, read := range r.tracker.Reads(rig.KeyA) {
 		got = append(got, strings.TrimSpace(fmt.Sprint(read.Kind.GVK.Kind, " ", read.Key, " ", read.Selector)))
 	}
 	if text := strings.Join(got, "; "); text != want {
@@ -85,9 +85,9 @@ func getSecret(ctx context.Context, c *hark.Cache, name string) (*corev1.Secret,
 
 func TestReads_followsAnObjectFromBeforeItsCreation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var causes lines
-		started := hooks{Started: func(ctx context.Context, r *telemetry.Reconcile) context.Context {
-			causes.add(fmt.Sprint(r.Causes[0].Key.Name, " ", r.Causes[0].Read))
+		var causes rig.Lines
+		started := rig.Hooks{Started: func(ctx context.Context, r *telemetry.Reconcile) context.Context {
+			causes.Add(fmt.Sprint(r.Causes[0].Key.Name, " ", r.Causes[0].Read))
 			return ctx
 		}}
 		shared := hark.ManagerOptions{Observers: []observe.Observer{telemetry.Public(started)}}
@@ -96,14 +96,14 @@ func TestReads_followsAnObjectFromBeforeItsCreation(t *testing.T) {
 			return nil
 		})
 		r.wantReads("Secret default/x")
-		r.after(r.Create(t.Context(), secret("default", "other", "red")))
-		r.after(r.Create(t.Context(), secret("default", "x", "red")), "a")
-		r.after(r.Update(t.Context(), secret("default", "x", "blue")), "a")
-		r.after(r.Delete(t.Context(), secret("default", "x", "")), "a")
-		causes.want(t, "a false, x true, x true, x true")
+		r.after(r.Create(t.Context(), rig.Secret("default", "other", "red")))
+		r.after(r.Create(t.Context(), rig.Secret("default", "x", "red")), "a")
+		r.after(r.Update(t.Context(), rig.Secret("default", "x", "blue")), "a")
+		r.after(r.Delete(t.Context(), rig.Secret("default", "x", "")), "a")
+		causes.Want(t, "a false, x true, x true, x true")
 		r.after(r.Delete(t.Context(), rig.ConfigMap("a")), "a")
 		r.wantReads("")
-		r.after(r.Create(t.Context(), secret("default", "x", "red")))
+		r.after(r.Create(t.Context(), rig.Secret("default", "x", "red")))
 	})
 }
 
@@ -133,7 +133,7 @@ func TestReads_followsObjectsThatEnterAndLeaveAList(t *testing.T) {
 					return err
 				})
 				of := func(team string) *corev1.Secret {
-					s := secret("default", "x", team)
+					s := rig.Secret("default", "x", team)
 					s.Labels["all"] = "yes"
 					if team == "red" {
 						s.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("Node"))}
@@ -159,7 +159,7 @@ func TestReads_losesNoChangeDuringTheReconcile(t *testing.T) {
 				return nil
 			}
 			if _, missing := getSecret(ctx, c, "x"); missing != nil {
-				err = w.Create(t.Context(), secret("default", "x", "red"))
+				err = w.Create(t.Context(), rig.Secret("default", "x", "red"))
 				time.Sleep(time.Second) // the handler gets the event before the reconcile ends
 			}
 			return err
@@ -190,9 +190,9 @@ func TestReads_areReplacedByASuccessAndKeptByAFailure(t *testing.T) {
 		r.wantReads("Secret default/x; Secret default/y")
 		r.after(r.Update(t.Context(), rig.ConfigMap("a", "read", "y z", "fail", "yes")), "a")
 		r.wantReads("Secret default/x; Secret default/y; Secret default/z")
-		r.after(r.Create(t.Context(), secret("default", "x", "red")), "a") // it wakes the parked key
+		r.after(r.Create(t.Context(), rig.Secret("default", "x", "red")), "a") // it wakes the parked key
 		r.after(r.Update(t.Context(), rig.ConfigMap("a", "read", "z")), "a")
-		r.after(r.Delete(t.Context(), secret("default", "x", "red")))
+		r.after(r.Delete(t.Context(), rig.Secret("default", "x", "red")))
 		for len(caches) > 0 {
 			_, _ = getSecret(t.Context(), <-caches, "late")
 		}
@@ -213,9 +213,9 @@ func TestReads_wakeAParkedCleanupAndGoWithTheObject(t *testing.T) {
 		r := startReading(t, rig.New(t), o, func(context.Context, *hark.Cache, *corev1.ConfigMap) error { return nil })
 		r.after(r.Delete(t.Context(), rig.ConfigMap("a")))
 		r.wantReads("Secret default/x")
-		r.after(r.Create(t.Context(), secret("default", "x", "red")))
+		r.after(r.Create(t.Context(), rig.Secret("default", "x", "red")))
 		r.wantReads("")
-		if left := list[corev1.ConfigMap](t, r.Cache(), hark.InNamespace("default")); len(left) > 0 {
+		if left := rig.List[corev1.ConfigMap](t, r.Cache(), hark.InNamespace("default")); len(left) > 0 {
 			t.Errorf("%s is still there", left[0].Name)
 		}
 	})
@@ -223,10 +223,10 @@ func TestReads_wakeAParkedCleanupAndGoWithTheObject(t *testing.T) {
 
 func TestReads_ofTheOwnKindWithAFilter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var changes lines
+		var changes rig.Lines
 		watch := hark.Reads(func(old, new *corev1.ConfigMap) bool { return old.Data["x"] != new.Data["x"] })
 		shared := hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"),
-			Observers: []observe.Observer{telemetry.Public(hooks{Changed: func(c telemetry.Cause) { changes.add(c.Key.Name) }})}}
+			Observers: []observe.Observer{telemetry.Public(rig.Hooks{Changed: func(c telemetry.Cause) { changes.Add(c.Key.Name) }})}}
 		o := hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{watch}, Filter: func(_, _ *corev1.ConfigMap) bool { return false }}
 		r := startReadingWith(t, rig.New(t), shared, o, func(ctx context.Context, c *hark.Cache, m *corev1.ConfigMap) error {
 			if m.Name == "a" {
@@ -236,10 +236,10 @@ func TestReads_ofTheOwnKindWithAFilter(t *testing.T) {
 		})
 		rig.Must(t, r.Create(t.Context(), rig.ConfigMap("b")))
 		rig.Settle(time.Second)
-		r.runs.want(t, "a, b")
+		r.runs.Want(t, "a, b")
 		r.after(r.Update(t.Context(), rig.ConfigMap("b", "y", "1")))
 		r.after(r.Update(t.Context(), rig.ConfigMap("b", "x", "1")), "a")
-		changes.want(t, "b, b, b")
+		changes.Want(t, "b, b, b")
 	})
 }
 

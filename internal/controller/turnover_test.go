@@ -84,7 +84,7 @@ func TestRun_leavesNothingAfterAThousandControllers(t *testing.T) {
 				o := hark.Options[corev1.ConfigMap]{Name: name, Reconcile: counting(&calls), Watches: []hark.Watch{hark.Owns[corev1.Secret]().InNamespaces(name)}}
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 				rig.Must(t, hark.New(manager, o).Run(ctx))
-				if hark.New(manager, hark.Options[corev1.ConfigMap]{Reconcile: nothing, LabelSelector: "!!"}).Run(ctx) == nil {
+				if hark.New(manager, hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, LabelSelector: "!!"}).Run(ctx) == nil {
 					t.Fatal("Run accepts an invalid selector")
 				}
 				cancel()
@@ -147,7 +147,7 @@ func TestRun_addsAControllerWithoutRightsAndTheOthersWorkOn(t *testing.T) {
 		if first.Load() != 2 || second.Load() != 2 {
 			t.Errorf("%d and %d reconciles; want 2 each", first.Load(), second.Load())
 		}
-		standby.seen.want(t, "")
+		standby.seen.Want(t, "")
 	})
 }
 
@@ -186,8 +186,8 @@ func TestStuckReconcile_keepsTheLeaseAfterItsControllerHasLeft(t *testing.T) {
 			o := idle
 			stopLast := rig.Start(t, hark.New(manager, o))
 			release := make(chan struct{})
-			var s starts
-			o.Reconcile = s.hangUntil(release)
+			var s rig.Starts
+			o.Reconcile = s.HangUntil(release)
 			stopStuck := rig.Start(t, hark.New(manager, o))
 			rig.Settle(time.Second)
 			if err := stopStuck(); !errors.Is(err, hark.ErrUnfinished) {
@@ -212,11 +212,11 @@ func TestRun_letsOneControllerAtATimeUseAFinalizerOnAnObject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-		var s starts
+		var s rig.Starts
 		release := make(chan struct{})
 		in := func(namespaces ...string) *hark.Controller[corev1.ConfigMap] {
 			return hark.New(w.Manager(namespaces...), hark.Options[corev1.ConfigMap]{
-				Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: nothing}, Reconcile: s.hangUntil(release)})
+				Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: rig.DoNothing}, Reconcile: s.HangUntil(release)})
 		}
 		synced := func(c *hark.Controller[corev1.ConfigMap]) bool {
 			rig.Settle(time.Second)

@@ -42,17 +42,10 @@ type address = placed[corev1.Pod]
 
 var podGVK = corev1.SchemeGroupVersion.WithKind("Pod")
 
-func podNamed(name string) *corev1.Pod {
-	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: strings.Repeat("large", 1000)}}},
-	}
-}
-
 // changePod changes a pod, with its status, and waits for the reconciles.
 func changePod(t *testing.T, w rig.Rig, name string, change func(*corev1.Pod)) {
 	t.Helper()
-	pod := podNamed(name)
+	pod := rig.LargePod(name)
 	rig.Must(t, w.Change(t.Context(), pod, func() { change(pod) }))
 	rig.Must(t, w.ChangeStatus(t.Context(), pod, func() { change(pod) }))
 	rig.Settle(time.Second)
@@ -72,16 +65,16 @@ func TestView_wakesAKeyOnlyIfItChanges(t *testing.T) {
 func checkPrimaryView[K any](t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		rig.Must(t, w.Create(t.Context(), podNamed("a")))
-		var seen lines
+		rig.Must(t, w.Create(t.Context(), rig.LargePod("a")))
+		var seen rig.Lines
 		c := hark.New(w.Manager(), hark.Options[placed[K]]{GVK: podGVK,
 			Indexes: []hark.Index{hark.IndexField("ip", func(p *placed[K]) []string { return []string{p.Status.PodIP} })},
 			Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, p *placed[K]) (hark.Result, error) {
 				if p == nil {
-					seen.add("gone")
+					seen.Add("gone")
 					return hark.Result{}, nil
 				}
-				seen.add(p.Metadata.Name + p.Status.PodIP)
+				seen.Add(p.Metadata.Name + p.Status.PodIP)
 				shared, _ := hark.GetReadOnly[placed[K]](ctx, c, k)
 				if found, err := hark.ListReadOnly[placed[K]](ctx, c, hark.MatchingField("ip", p.Status.PodIP)); len(found) != 1 || found[0] != shared {
 					t.Errorf("the index finds %v, %v; want the shared value", found, err)
@@ -90,20 +83,20 @@ func checkPrimaryView[K any](t *testing.T) {
 			}})
 		rig.Start(t, c)
 		rig.Settle(time.Second)
-		seen.want(t, "a")
+		seen.Want(t, "a")
 		changePod(t, w, "a", setApp("web"))
-		seen.want(t, "")
-		if found := list[placed[K]](t, c.Cache(), hark.MatchingLabels(map[string]string{"app": "web"})); len(found) != 1 {
+		seen.Want(t, "")
+		if found := rig.List[placed[K]](t, c.Cache(), hark.MatchingLabels(map[string]string{"app": "web"})); len(found) != 1 {
 			t.Errorf("the label finds %d pods; want one", len(found))
 		}
 		changePod(t, w, "a", setIP("10.0.0.1"))
-		seen.want(t, "a10.0.0.1")
+		seen.Want(t, "a10.0.0.1")
 		if status := opaque.Unwrap(c).Status().Informers[0]; status.Bytes > 500 || !strings.Contains(status.Name, "view") {
 			t.Errorf("%s keeps %d bytes; want only the view", status.Name, status.Bytes)
 		}
-		rig.Must(t, w.Drop(podNamed("a")))
+		rig.Must(t, w.Drop(rig.LargePod("a")))
 		rig.Settle(time.Second)
-		seen.want(t, "gone")
+		seen.Want(t, "gone")
 	})
 }
 
@@ -112,29 +105,29 @@ func TestView_wakesTheReadersOfAListThatAnObjectEntersOrLeaves(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := rig.New(t)
-				rig.Must(t, errors.Join(w.Create(t.Context(), podNamed("p")), w.Create(t.Context(), rig.ConfigMap("web"))))
-				var seen lines
+				rig.Must(t, errors.Join(w.Create(t.Context(), rig.LargePod("p")), w.Create(t.Context(), rig.ConfigMap("web"))))
+				var seen rig.Lines
 				rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{watch},
 					Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 						line := k.Name
-						for _, p := range list[address](t, c, hark.MatchingLabels(map[string]string{"app": k.Name})) {
+						for _, p := range rig.List[address](t, c, hark.MatchingLabels(map[string]string{"app": k.Name})) {
 							line += "+" + p.Metadata.Name + p.Status.PodIP
 						}
-						seen.add(line)
+						seen.Add(line)
 						return hark.Result{}, nil
 					}}))
 				rig.Settle(time.Second)
-				seen.want(t, "web")
+				seen.Want(t, "web")
 				changePod(t, w, "p", setApp("web"))
-				seen.want(t, "web+p")
+				seen.Want(t, "web+p")
 				if name == "kept" { // on demand, the watch cannot compare views
 					changePod(t, w, "p", func(p *corev1.Pod) { p.Labels["other"] = "x" })
-					seen.want(t, "")
+					seen.Want(t, "")
 				}
 				changePod(t, w, "p", setIP("10.0.0.1"))
-				seen.want(t, "web+p10.0.0.1")
+				seen.Want(t, "web+p10.0.0.1")
 				changePod(t, w, "p", setApp("db"))
-				seen.want(t, "web")
+				seen.Want(t, "web")
 			})
 		})
 	}
@@ -144,26 +137,26 @@ func TestView_wakesBothOwnersOfAnObjectThatIsAdopted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		a, b := rig.ConfigMap("a"), rig.ConfigMap("b")
-		rig.Must(t, errors.Join(w.Create(t.Context(), a), w.Create(t.Context(), b), w.Create(t.Context(), podNamed("p"))))
-		var seen lines
+		rig.Must(t, errors.Join(w.Create(t.Context(), a), w.Create(t.Context(), b), w.Create(t.Context(), rig.LargePod("p"))))
+		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Workers: 1, Watches: []hark.Watch{hark.Owns[address]()},
 			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-				seen.add(fmt.Sprint(k.Name, len(list[address](t, c, hark.ControlledBy(m)))))
+				seen.Add(fmt.Sprint(k.Name, len(rig.List[address](t, c, hark.ControlledBy(m)))))
 				return hark.Result{}, nil
 			}}))
 		rig.Settle(time.Second)
-		seen = lines{}
+		seen = rig.Lines{}
 		giveTo := func(owner *corev1.ConfigMap) func(*corev1.Pod) {
 			return func(p *corev1.Pod) {
 				p.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, configMapGVK)}
 			}
 		}
 		changePod(t, w, "p", giveTo(a))
-		seen.want(t, "a1")
+		seen.Want(t, "a1")
 		changePod(t, w, "p", setApp("web"))
-		seen.want(t, "")
+		seen.Want(t, "")
 		changePod(t, w, "p", giveTo(b))
-		seen.want(t, "a0, b1")
+		seen.Want(t, "a0, b1")
 	})
 }
 
@@ -173,15 +166,15 @@ func TestView_showsOwnWritesAtOnce(t *testing.T) {
 		f := informer.NewFactory(w.Client, informer.Options{Logger: rig.Quiet})
 		pods, err := informer.For[address](t.Context(), f)
 		rig.Must(t, err)
-		var seen lines
-		_, err = pods.AddHandler(informer.Handler[address]{OnUpdate: func(old, new *address) { seen.add(old.Status.PodIP + ">" + new.Status.PodIP) }})
+		var seen rig.Lines
+		_, err = pods.AddHandler(informer.Handler[address]{OnUpdate: func(old, new *address) { seen.Add(old.Status.PodIP + ">" + new.Status.PodIP) }})
 		rig.Must(t, err)
 		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
 		rig.Start(t, f)
 		rig.Must(t, f.WaitSync(t.Context()))
 
 		api := w.Clientset().CoreV1().Pods("default")
-		_, err = api.Create(t.Context(), podNamed("a"), metav1.CreateOptions{})
+		_, err = api.Create(t.Context(), rig.LargePod("a"), metav1.CreateOptions{})
 		rig.Must(t, err)
 		for _, patch := range []string{`{"status":{"podIP":"10.0.0.1"}}`, `{"status":{"message":"unseen"}}`} {
 			_, err = api.Patch(t.Context(), "a", types.MergePatchType, []byte(patch), metav1.PatchOptions{}, "status")
@@ -193,17 +186,17 @@ func TestView_showsOwnWritesAtOnce(t *testing.T) {
 			t.Errorf("GetReadOnly returns %+v, and then %+v; want the written address, shared", first, second)
 		}
 		rig.Settle(5 * time.Minute)
-		seen.want(t, ">10.0.0.1")
+		seen.Want(t, ">10.0.0.1")
 	})
 }
 
 func TestView_getsItsFinalizerAndItsCleanUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		var seen lines
+		var seen rig.Lines
 		note := func(what string) hark.Reconcile[address] {
 			return func(_ context.Context, _ *hark.Cache, _ hark.Key, p *address) (hark.Result, error) {
-				seen.add(what + ":" + p.Metadata.Name)
+				seen.Add(what + ":" + p.Metadata.Name)
 				return hark.Result{}, nil
 			}
 		}
@@ -211,16 +204,16 @@ func TestView_getsItsFinalizerAndItsCleanUp(t *testing.T) {
 			LabelSelector: "app=web", Finalizer: hark.Finalizer[address]{Name: "example.com/dns", Cleanup: note("cleanup")}, Reconcile: note("reconcile"),
 		}))
 		for _, name := range []string{"stays", "leaves"} {
-			rig.Must(t, w.Create(t.Context(), podNamed(name)))
+			rig.Must(t, w.Create(t.Context(), rig.LargePod(name)))
 			changePod(t, w, name, setApp("web"))
-			seen.dropRepeats()
-			seen.want(t, "reconcile:"+name)
+			seen.DropRepeats()
+			seen.Want(t, "reconcile:"+name)
 		}
 		changePod(t, w, "leaves", setApp("db"))
 		for _, name := range []string{"stays", "leaves"} {
-			rig.Must(t, w.Delete(t.Context(), podNamed(name)))
+			rig.Must(t, w.Delete(t.Context(), rig.LargePod(name)))
 			rig.Settle(time.Second)
-			seen.want(t, "cleanup:"+name)
+			seen.Want(t, "cleanup:"+name)
 		}
 	})
 }
@@ -241,7 +234,7 @@ func checkWrongView[K any](t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		watch := hark.Reads[misspelled[K]]().OfKind(podGVK)
-		controllerErr := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing, Watches: []hark.Watch{watch}}).Run(t.Context())
+		controllerErr := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: []hark.Watch{watch}}).Run(t.Context())
 		_, informerErr := informer.Select[misspelled[K]](t.Context(), informer.NewFactory(w.Client, informer.Options{}), podGVK, informer.SelectOptions{})
 		for _, err := range []error{controllerErr, informerErr} {
 			if err == nil || !strings.Contains(err.Error(), `there is no field status.podIp: give it the tag `+"`json:\"podIP\"`") {
@@ -268,15 +261,15 @@ func TestView_failsAtTheStartIfItsInformerCannotFillIt(t *testing.T) {
 func TestView_wakesAKeyIfAListMayHideAChangeAndItsUndoing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		rig.Must(t, errors.Join(w.Create(t.Context(), podNamed("changed")), w.Create(t.Context(), podNamed("untouched"))))
-		var seen lines
+		rig.Must(t, errors.Join(w.Create(t.Context(), rig.LargePod("changed")), w.Create(t.Context(), rig.LargePod("untouched"))))
+		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager(), hark.Options[address]{
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *address) (hark.Result, error) {
-				seen.add(k.Name)
+				seen.Add(k.Name)
 				return hark.Result{}, nil
 			}}))
 		rig.Settle(time.Minute)
-		seen.want(t, "changed, untouched")
+		seen.Want(t, "changed, untouched")
 		lift := w.Inject(harktest.Fault{Resource: "pods", Refuse: true})
 		w.CloseWatches()
 		changePod(t, w, "changed", setIP("10.0.0.1"))
@@ -284,7 +277,7 @@ func TestView_wakesAKeyIfAListMayHideAChangeAndItsUndoing(t *testing.T) {
 		w.Compact()
 		lift()
 		rig.Settle(time.Minute)
-		seen.want(t, "changed")
+		seen.Want(t, "changed")
 	})
 }
 
@@ -359,27 +352,27 @@ func checkOwnsBesideReads[K any](t *testing.T) {
 		owner := rig.ConfigMap("a")
 		rig.Must(t, w.Create(t.Context(), owner))
 		for _, node := range []string{"here", "there"} {
-			pod := podNamed(node)
+			pod := rig.LargePod(node)
 			pod.Spec.NodeName = node
 			pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, configMapGVK)}
 			rig.Must(t, w.Create(t.Context(), pod))
 		}
 		owns := hark.Owns[scheduled[K]]().OfKind(podGVK).WithFieldSelector("spec.nodeName=here")
 		reads := hark.Reads[scheduled[K]]().OfKind(podGVK)
-		var seen lines
+		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{owns, reads},
 			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-				seen.add(k.Name)
+				seen.Add(k.Name)
 				return hark.Result{}, nil
 			}}))
 		rig.Settle(time.Second)
-		seen.dropRepeats()
-		seen.want(t, "a")
+		seen.DropRepeats()
+		seen.Want(t, "a")
 		changePod(t, w, "there", setIP("10.0.0.1"))
-		seen.want(t, "")
+		seen.Want(t, "")
 		changePod(t, w, "here", setIP("10.0.0.2"))
-		seen.dropRepeats()
-		seen.want(t, "a")
+		seen.DropRepeats()
+		seen.Want(t, "a")
 	})
 }
 
@@ -414,23 +407,23 @@ func TestReconcile_getsTheObjectThatIndexFilterAndMappingHaveDecoded(t *testing.
 			rig.Must(t, w.Put(object))
 			rig.Settle(time.Minute)
 		}
-		others := watches(func(*hark.Cache, *counted) []hark.Key { return nil }).OfKind(gvk)
-		var seen lines
+		others := rig.Watches(func(*hark.Cache, *counted) []hark.Key { return nil }).OfKind(gvk)
+		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager(), hark.Options[counted]{GVK: gvk, Queue: hark.QueueOptions{Debounce: time.Second},
 			Watches: []hark.Watch{others},
 			Indexes: []hark.Index{hark.IndexField("size", func(c *counted) []string { return []string{fmt.Sprint(c.Size)} })},
 			Filter: func(old, new *counted) bool {
-				seen.add(fmt.Sprint(old.Size, ">", new.Size))
+				seen.Add(fmt.Sprint(old.Size, ">", new.Size))
 				return true
 			},
 			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, object *counted) (hark.Result, error) {
-				seen.add(fmt.Sprint("decodes:", decodesBySize[object.Size].Load()))
+				seen.Add(fmt.Sprint("decodes:", decodesBySize[object.Size].Load()))
 				object.Size = -1 // no other reader may see this
 				return hark.Result{}, nil
 			}}))
 		put(1)
-		seen.want(t, "decodes:1")
+		seen.Want(t, "decodes:1")
 		put(2)
-		seen.want(t, "1>2, decodes:1")
+		seen.Want(t, "1>2, decodes:1")
 	})
 }

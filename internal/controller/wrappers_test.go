@@ -32,13 +32,13 @@ func TestOwnWrites_areSeenBelowTheWrappersOfTheConfig(t *testing.T) {
 		}))
 		w.Client = rig.Connect(t, config)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: nothing})
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing})
 		rig.Start(t, c)
 		rig.Settle(time.Second)
 
 		api := w.Clientset().CoreV1().ConfigMaps("default")
 		rig.Must(t, api.Delete(t.Context(), "a", metav1.DeleteOptions{}))
-		rig.Must(t, errorOf(hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), keyA)))
+		rig.Must(t, rig.ErrorOf(hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), rig.KeyA)))
 	})
 }
 
@@ -61,12 +61,12 @@ func TestOwnWrites_logOnceThatAWrapperChangesTheAddress(t *testing.T) {
 			}))
 			w.Client = rig.Connect(t, config)
 
-			var s starts
-			ctx := logr.NewContextWithSlogLogger(t.Context(), s.logger())
+			var s rig.Starts
+			ctx := logr.NewContextWithSlogLogger(t.Context(), s.Logger())
 			for range 2 {
 				_, _ = w.Clientset().CoreV1().Pods("").List(ctx, metav1.ListOptions{}) // It may fail.
 			}
-			if lines := s.logged("another address"); len(lines) != test.want {
+			if lines := s.Logged("another address"); len(lines) != test.want {
 				t.Errorf("%s: the log has %q; want %d lines", name, lines, test.want)
 			}
 		})
@@ -78,7 +78,7 @@ func TestOwnWrites_logOnceThatAWrapperChangesTheAddress(t *testing.T) {
 func TestOwnWrites_showADeletionThatHasLostARace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		other := rig.New(t)
-		createPod(t, other, "default", "a")
+		rig.CreatePod(t, other, "default", "a")
 		pods := other.Clientset().CoreV1().Pods("default")
 		answer, err := pods.Get(t.Context(), "a", metav1.GetOptions{})
 		rig.Must(t, err)
@@ -94,14 +94,14 @@ func TestOwnWrites_showADeletionThatHasLostARace(t *testing.T) {
 			return next.RoundTrip(r)
 		})
 		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
-			Reconcile: nothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})
+			Reconcile: rig.DoNothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})
 		rig.Start(t, c)
 		rig.Settle(time.Second)
 		w.Inject(lateWatch("pods", time.Hour))
 
 		rig.Must(t, pods.Delete(t.Context(), "a", metav1.DeleteOptions{}))
 		rig.Must(t, w.Clientset().CoreV1().Pods("default").Delete(t.Context(), "a", metav1.DeleteOptions{}))
-		pod, err := hark.Get[corev1.Pod](t.Context(), c.Cache(), keyA)
+		pod, err := hark.Get[corev1.Pod](t.Context(), c.Cache(), rig.KeyA)
 		if err != nil || pod.DeletionTimestamp == nil {
 			t.Errorf("Get returned no terminating Pod, and the error %v", err)
 		}

@@ -1,0 +1,170 @@
+package rig
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/gocampus/hark"
+)
+
+// Lines is a list of texts that is safe for concurrent use. The zero value is
+// empty.
+type Lines struct {
+	mu  sync.Mutex
+	all []string
+}
+
+// Add appends a line.
+func (l *Lines) Add(line string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.all = append(l.all, line)
+}
+
+// All returns a copy of the lines.
+func (l *Lines) All() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.all)
+}
+
+// Clear removes all lines.
+func (l *Lines) Clear() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.all = nil
+}
+
+// DropRepeats sorts the lines, and keeps one of each.
+func (l *Lines) DropRepeats() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	slices.Sort(l.all)
+	l.all = slices.Compact(l.all)
+}
+
+// Want takes the lines and compares them, sorted and joined by ", ".
+func (l *Lines) Want(t *testing.T, want string) {
+	t.Helper()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	slices.Sort(l.all)
+	if got := strings.Join(l.all, ", "); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+	l.all = nil
+}
+
+// WantLast takes the lines, and compares the newest one.
+func (l *Lines) WantLast(t *testing.T, want string) {
+	t.Helper()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.all) == 0 || l.all[len(l.all)-1] != want {
+		t.Errorf("got %q; want %q at the end", l.all, want)
+	}
+	l.all = nil
+}
+
+// Starts records the reconciles of a controller. It is also its log.
+type Starts struct {
+	mu    sync.Mutex
+	names []string
+	times []time.Time
+	log   strings.Builder
+}
+
+// Add records that a reconcile of k starts now.
+func (s *Starts) Add(k hark.Key) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.names = append(s.names, k.Name)
+	s.times = append(s.times, time.Now())
+}
+
+// Taking returns a Reconcile that takes some time, and then returns err.
+func (s *Starts) Taking(d time.Duration, err error) hark.Reconcile[corev1.ConfigMap] {
+	return func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+		s.Add(k)
+		time.Sleep(d)
+		return hark.Result{}, err
+	}
+}
+
+// HangUntil returns a Reconcile that ignores its context for the object "stuck".
+func (s *Starts) HangUntil(release <-chan struct{}) hark.Reconcile[corev1.ConfigMap] {
+	return func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+		s.Add(k)
+		if k.Name == "stuck" {
+			<-release
+		}
+		return hark.Result{}, nil
+	}
+}
+
+// Take returns the names and times since its last call.
+func (s *Starts) Take() ([]string, []time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	names, times := s.names, s.times
+	s.names, s.times = nil, nil
+	return names, times
+}
+
+// Write appends to the log.
+func (s *Starts) Write(p []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.log.Write(p)
+}
+
+// Logger returns a logger whose output Logged searches.
+func (s *Starts) Logger() *slog.Logger { return slog.New(slog.NewTextHandler(s, nil)) }
+
+// Logged returns the lines of the log that contain a text.
+func (s *Starts) Logged(text string) []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.DeleteFunc(strings.Split(s.log.String(), "\n"), func(line string) bool { return !strings.Contains(line, text) })
+}
+
+// LogTo returns a logger that writes text to log.
+func LogTo(log *strings.Builder) *slog.Logger { return slog.New(slog.NewTextHandler(log, nil)) }
+
+// LogWarningsTo returns a logger that adds a line for each warning or error. The
+// line has the message up to its first comma, and the attributes.
+func LogWarningsTo(l *Lines) *slog.Logger { return slog.New(warnings{slog.DiscardHandler, l}) }
+
+// warnings adds the warnings of a log to lines.
+type warnings struct {
+	slog.Handler
+	to *Lines
+}
+
+func (w warnings) Enabled(_ context.Context, level slog.Level) bool { return level >= slog.LevelWarn }
+func (w warnings) WithAttrs([]slog.Attr) slog.Handler               { return w }
+func (w warnings) Handle(_ context.Context, r slog.Record) error {
+	line, _, _ := strings.Cut(r.Message, ",")
+	r.Attrs(func(a slog.Attr) bool {
+		line += " " + a.String()
+		return true
+	})
+	w.to.Add(line)
+	return nil
+}
+
+// WantEqual fails the test with a diff if two values differ.
+func WantEqual[T any](t *testing.T, got, want T) {
+	t.Helper()
+	if diff := cmp.Diff(got, want); diff != "" {
+		t.Errorf("-got +want:\n%s", diff)
+	}
+}

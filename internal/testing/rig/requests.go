@@ -1,0 +1,98 @@
+package rig
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	autoscalingv1 "k8s.io/api/autoscaling/v1"
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	appsv1client "k8s.io/client-go/kubernetes/typed/apps/v1"
+	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
+
+	"github.com/gocampus/hark/harktest"
+)
+
+// CreateMany creates the objects PREFIX0, PREFIX1 and so on, with the label
+// tenant=PREFIX.
+func CreateMany(t *testing.T, w Rig, namespace, prefix string, n int) {
+	for i := range n {
+		m := ConfigMap(fmt.Sprint(prefix, i))
+		m.Namespace = namespace
+		m.Labels = map[string]string{"tenant": prefix}
+		Must(t, w.Create(t.Context(), m))
+	}
+}
+
+// CreatePod creates a Pod on a node, so that it is terminating after an eviction.
+// It has its name as the label app.
+func CreatePod(t *testing.T, w Rig, namespace, name string) {
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: map[string]string{"app": name}}, Spec: PodSpec}
+	pod.Spec.NodeName = "node"
+	Must(t, w.Create(t.Context(), pod))
+}
+
+// Evict evicts a Pod with the process's own client.
+func Evict(ctx context.Context, w Rig, namespace, name string) error {
+	return w.Clientset().CoreV1().Pods(namespace).EvictV1(ctx, &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}})
+}
+
+// CreateDeployment creates the Deployment "a", which has a finalizer.
+func CreateDeployment(t *testing.T, api appsv1client.DeploymentInterface) *appsv1.Deployment {
+	labels := map[string]string{"app": "a"}
+	d, err := api.Create(t.Context(), &appsv1.Deployment{
+		ObjectMeta: metav1.ObjectMeta{Name: "a", Finalizers: []string{"example.com/x"}},
+		Spec: appsv1.DeploymentSpec{
+			Selector: &metav1.LabelSelector{MatchLabels: labels},
+			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: PodSpec},
+		},
+	}, metav1.CreateOptions{})
+	Must(t, err)
+	return d
+}
+
+// UpdateScale sets the replicas of a Deployment through its scale subresource.
+func UpdateScale(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32) error {
+	scale := &autoscalingv1.Scale{ObjectMeta: metav1.ObjectMeta{Name: d.Name}, Spec: autoscalingv1.ScaleSpec{Replicas: n}}
+	return ErrorOf(api.UpdateScale(ctx, d.Name, scale, metav1.UpdateOptions{}))
+}
+
+// SetData patches one value of the ConfigMap a.
+func SetData(ctx context.Context, api corev1client.CoreV1Interface, manager, name string, value any) error {
+	patch := fmt.Appendf(nil, `{"data":{%q:"%v"}}`, name, value)
+	return ErrorOf(api.ConfigMaps("default").Patch(ctx, "a", types.MergePatchType, patch, metav1.PatchOptions{FieldManager: manager}))
+}
+
+// ErrorOf returns only the error of a call with two results.
+func ErrorOf[T any](_ T, err error) error { return err }
+
+// CountRequests returns how many of the server's requests so far match.
+func CountRequests(w Rig, matches func(harktest.Request) bool) (n int) {
+	for _, r := range w.Requests() {
+		if matches(r) {
+			n++
+		}
+	}
+	return n
+}
+
+// CountMapRequests counts the requests for ConfigMaps that match.
+func CountMapRequests(w Rig, matches func(harktest.Request) bool) (n int) {
+	for _, r := range w.Requests() {
+		if r.Resource == "configmaps" && matches(r) {
+			n++
+		}
+	}
+	return n
+}
+
+// IsSmallList reports whether a request is a list that follows a write. Informers
+// stream their lists.
+func IsSmallList(r harktest.Request) bool { return r.Verb == "list" && r.Namespace != "" }
+
+// IsWatch reports whether a request is a watch.
+func IsWatch(r harktest.Request) bool { return r.Verb == "watch" }
