@@ -1,4 +1,4 @@
-package controller_test
+package authorship_test
 
 import (
 	"context"

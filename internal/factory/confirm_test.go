@@ -1,4 +1,4 @@
-package controller_test
+package factory_test
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package clientgo_test
+package dropin_test
 
 // These tests follow the branches of client-go's reflector.
 

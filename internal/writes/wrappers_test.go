@@ -1,4 +1,4 @@
-package controller_test
+package writes_test
 
 import (
 	"encoding/json"

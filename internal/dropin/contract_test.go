@@ -1,4 +1,4 @@
-package clientgo_test
+package dropin_test
 
 // These tests follow the documentation of client-go's SharedIndexInformer, ResourceEventHandler, Indexer and
 // TransformFunc. Each runs on client-go too, so client-go decides what is right.

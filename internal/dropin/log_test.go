@@ -1,4 +1,4 @@
-package clientgo_test
+package dropin_test
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package clientgo_test
+package dropin_test
 
 // Hark asks for the server's version where client-go does not. These tests let
 // that request fail.
