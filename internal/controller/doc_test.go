@@ -1,3 +1,4 @@
-// Package controller_test tests the library's controller as a whole, through its public API, on harktest in virtual time.
-// Each file has one subject.
+// Package controller_test tests the library's controller as a whole, through its
+// public API, on harktest in virtual time. Each file has one subject. The tests of
+// finalizers, authorship, tracked reads and own writes are beside their packages.
 package controller_test

@@ -35,6 +35,17 @@ const (
 	allSeeds   = 2000
 )
 
+// controllerSuites are the ordinary tests that run whole controllers. Each is
+// beside its subject, but can catch a bug in any package that a controller uses.
+var controllerSuites = []suite{
+	{dir: "internal/controller"},
+	{dir: "internal/controller/authorship"},
+	{dir: "internal/controller/finalizer"},
+	{dir: "internal/factory"},
+	{dir: "internal/reads"},
+	{dir: "internal/writes"},
+}
+
 // suites returns the tests that may catch a bug, in the order in which they are
 // tried.
 func (b bug) suites() []suite {
@@ -53,16 +64,26 @@ func (b bug) suites() []suite {
 		}}
 	}
 	if dir, isBeyond := beyondSimulation[b.name]; isBeyond {
-		return slices.Compact([]suite{{dir: path.Clean(dir)}, own})
+		return appendMissing(slices.Compact([]suite{{dir: path.Clean(dir)}, own}), controllerSuites)
 	}
 
-	return slices.Compact([]suite{
+	suites := []suite{
 		{dir: "suites/simulation", simulation: true, seeds: firstSeeds},
 		own,
 		{dir: "e2e/forms"},
-		{dir: "internal/controller"},
-		{dir: "suites/simulation", simulation: true, seeds: allSeeds},
-	})
+	}
+	suites = appendMissing(suites, controllerSuites)
+	return append(suites, suite{dir: "suites/simulation", simulation: true, seeds: allSeeds})
+}
+
+// appendMissing appends those of more that suites does not have yet.
+func appendMissing(suites, more []suite) []suite {
+	for _, s := range more {
+		if !slices.Contains(suites, s) {
+			suites = append(suites, s)
+		}
+	}
+	return suites
 }
 
 // These match the lines of a test's output that say what has failed.

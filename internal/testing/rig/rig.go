@@ -1,5 +1,6 @@
-// Package rig has what the tests of controllers share: a server in memory, its clients, and controllers that
-// run until the test ends. It is meant for a testing/synctest bubble.
+// Package rig has what the tests of controllers share: a server in memory, its
+// clients, sample objects, controllers that run until the test ends, and records
+// of what they do. It is meant for a testing/synctest bubble.
 package rig
 
 import (
