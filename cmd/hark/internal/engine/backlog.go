@@ -26,6 +26,11 @@ const maxBacklogBytes = 64 << 20
 
 var errBacklogFull = errors.New("objects of this namespace are created and deleted faster than the program runs")
 
+// maxRemovals bounds the removed objects of one name that wait for their runs.
+const maxRemovals = 1024
+
+var errTooManyRemovals = errors.New("too many earlier objects of this name wait for their run")
+
 // admitRemoval decides whether the removal of an object gets a run. If so, it
 // sets inst.backlogBytes and returns nil. Otherwise it returns the reason. The
 // caller holds mu.

@@ -98,6 +98,14 @@ func (e *Engine) uncount(k controller.Key) {
 	e.dropAbandoned(k, counted.uid)
 }
 
+// keepCount makes the provisional result of a key final, because its object
+// gets no clean-up.
+func (e *Engine) keepCount(k controller.Key) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	delete(e.provisional, k)
+}
+
 // lookup is a failed object that has left the selectors. A watch does not say
 // whether it was deleted.
 type lookup struct {
@@ -156,12 +164,4 @@ func (e *Engine) isDeleted(ctx context.Context, l lookup) bool {
 		return false
 	}
 	return !exists || uid != l.uid
-}
-
-// keepCount makes the provisional result of a key final, because its object
-// gets no clean-up.
-func (e *Engine) keepCount(k controller.Key) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	delete(e.provisional, k)
 }

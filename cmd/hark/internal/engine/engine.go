@@ -19,107 +19,14 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/finalizer"
-	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/informer/listwatch"
-	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/resourcekey"
-	"github.com/gocampus/hark/internal/scope"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/workqueue"
-	"github.com/gocampus/hark/watch"
 )
-
-// Program handles one object. It must be safe for concurrent use, and end soon
-// after ctx.
-type Program interface {
-	// Run returns hook.ErrAgain to be run again without a failure, and a
-	// *hook.ParkError to park the key. Any other error is a failure.
-	Run(ctx context.Context, r *hook.Request) (hook.Result, error)
-}
-
-// Options of an Engine. Program and the functions whose names begin with On are
-// required.
-type Options struct {
-	// Options of the controller. The engine sets Reconcile, OnEnd and Lane, and
-	// calls AfterEnd only for runs.
-	controller.Options
-
-	Program Program
-
-	// On has the types of changes that cause runs.
-	On map[watch.EventType]bool
-
-	// When selects the changes that cause runs, by the states after and before.
-	// A state is nil if the object does not exist. A nil When selects all.
-	When func(object, old map[string]any) (bool, error)
-
-	// EdgeTriggered says that On and When select changes which a list of the
-	// objects does not show.
-	EdgeTriggered bool
-
-	// Relations has the relations of all calls of AddRelated and AddOptional.
-	Relations []Relation
-
-	// Finalizer and FormerFinalizers are the names of finalizer.Options; ""
-	// means none.
-	Finalizer        string
-	FormerFinalizers []string
-
-	// LaneLabel is the label whose value is the lane of an object. Objects
-	// without it get the lane of Queue.Lane.
-	LaneLabel string
-
-	// Resync is passed on as informer.HandlerOptions.Resync.
-	Resync time.Duration
-
-	// ManagerNamed says that the program certainly writes under FieldManager.
-	ManagerNamed bool
-
-	// Once ends Run when the objects of the first lists are done or parked.
-	// RequeueAfter is then ignored, or fails a clean-up. Every try counts for
-	// MaxTries, so that no program can keep the engine running.
-	Once bool
-
-	// WaitsForNamespaces makes Once wait for the namespaces whose lists are
-	// forbidden.
-	WaitsForNamespaces bool
-
-	// ManagedFields keeps metadata.managedFields in requests.
-	ManagedFields bool
-
-	// State is the state that an earlier engine saved, or nil.
-	State *State
-
-	// Save is called with the changed state, at most once a second and at the
-	// end. It may be nil.
-	Save func(*State) error
-
-	// OnCheck is called before the input of a run is checked with the server.
-	// The function that it returns is called after the check. OnCheck may be
-	// nil.
-	OnCheck func() (done func())
-
-	// OnPatch is passed on as finalizer.Options.OnPatch.
-	OnPatch func() (done func())
-
-	// OnLeft is called with keys whose changes were not run, and which no other
-	// process may see.
-	OnLeft func([]controller.Key)
-
-	// OnFinalizersLeft is passed on as finalizer.Options.OnLeftScope.
-	OnFinalizersLeft func([]controller.Key)
-
-	// OnWhenError is called with each error of When.
-	OnWhenError func(controller.Key, error)
-
-	// OnSaveError is called when a periodic Save fails.
-	OnSaveError func(error)
-}
 
 // Engine runs a program for the changes of its sources.
 type Engine struct {
@@ -175,22 +82,6 @@ type Engine struct {
 
 	// unlisted has the namespaces that were not listed when the work ended.
 	unlisted []string
-}
-
-// source is an informer with the engine's handler.
-type source struct {
-	selection *listwatch.Source
-	informer  *informer.Informer
-	handler   *informer.Handler // nil for a related source
-	sorter    *listSorter       // nil for a related source
-
-	// optional is the name of an optional type in a request, or "".
-	optional string
-
-	// groupOf returns the same value for all objects that a run gets together.
-	// It reads only metadata.
-	groupOf   func(*wire.Object) string
-	snapshots snapshots
 }
 
 // errPanicked is wrapped by the error of Run after a panic, which is a bug of
@@ -332,138 +223,6 @@ func (e *Engine) awaitSources(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-}
-
-// AddPrimary adds an informer for whose objects the program runs. Call it
-// before Sync.
-func (e *Engine) AddPrimary(selection *listwatch.Source, i *informer.Informer) error {
-	for _, r := range e.options.Relations {
-		if err := r.addIndex(i, r.primaryValue); err != nil {
-			return err
-		}
-	}
-
-	e.core.AddSource(&controller.Source{Informer: i, Selection: selection, Primary: true})
-	e.requireNamespaces(i)
-
-	options := informer.HandlerOptions{Name: e.options.Name, Resync: e.options.Resync}
-	if e.finalizer != nil {
-		options.OnMissedChanges = e.core.RequeueAll
-		startInformer := func(o listwatch.Options) (*listwatch.Source, *informer.Informer) {
-			return e.startFinalizerInformer(listwatch.New(selection.Client(), selection.Kind(), o),
-				i.Scope())
-		}
-		err := e.finalizer.AddSource(selection, startInformer)
-		if err != nil {
-			return err
-		}
-	}
-
-	sorter := &listSorter{
-		deliver: func(event informer.Event) { e.deliver(new(selection.Kind()), selection, event) },
-	}
-	handler, err := i.Handle(sorter.handle, options)
-	if err != nil {
-		return err
-	}
-
-	s := &source{selection: selection, informer: i, handler: handler, sorter: sorter}
-	s.groupOf = func(o *wire.Object) string { return o.Key().String() }
-
-	// The first list is released as soon as it is complete, without waiting for
-	// the other sources. Sync reports the error.
-	e.watches.Go(func() { _ = s.waitSync(e.following) })
-
-	e.adding.Lock()
-	defer e.adding.Unlock()
-	e.primary = append(e.primary, s)
-	return nil
-}
-
-// waitSync waits until the mailboxes have the first list of a primary source.
-func (s *source) waitSync(ctx context.Context) error {
-	if err := s.handler.WaitSync(ctx); err != nil {
-		return err
-	}
-	s.sorter.release()
-	return nil
-}
-
-// FinalizerFailed is the first argument of Options.OnProblem if the finalizer's
-// own watch fails.
-const FinalizerFailed = "a request for the finalizer failed, retrying"
-
-// startFinalizerInformer runs an informer for the finalizer until the last run
-// has ended.
-func (e *Engine) startFinalizerInformer(
-	selection *listwatch.Source, scope scope.Scope,
-) (*listwatch.Source, *informer.Informer) {
-	onStatus := func(status reflector.Status) {
-		if status.Reason == nil || status.Reason.Type == watch.ErrorExpired {
-			return
-		}
-		e.options.OnProblem(FinalizerFailed, status.Reason)
-
-		// One forbidden namespace does not stop the others.
-		if scope.Namespaces != nil && status.Reason.Type == watch.ErrorForbidden {
-			return
-		}
-		hasUsedAllTries := e.options.MaxTries > 0 && status.Failures >= e.options.MaxTries
-		if e.options.Once && hasUsedAllTries {
-			e.fail(nil) // the summary is incomplete
-		}
-	}
-
-	i := informer.New(selection, informer.Options{
-		Scope:      scope,
-		AllowStale: selection.Options().AllowStale,
-		Restores:   selection.Restores(),
-		Reflector:  reflector.Options{OnStatus: onStatus},
-	})
-	e.requireNamespaces(i)
-	e.watches.Go(func() { _ = i.Run(e.following) }) // it ends only with its context
-	return selection, i
-}
-
-func (e *Engine) primarySources() []*source {
-	e.adding.Lock()
-	defer e.adding.Unlock()
-	return e.primary
-}
-
-// Sync waits until the mailboxes have all objects. Call it once, after the last
-// source was added. If ctx ends first, the error says what is missing.
-func (e *Engine) Sync(ctx context.Context) error {
-	for _, s := range e.primarySources() {
-		if err := s.waitSync(ctx); err != nil {
-			return err
-		}
-	}
-	if err := e.followRelated(ctx); err != nil {
-		return err
-	}
-
-	close(e.synced)
-	select {
-	case <-e.core.Synced():
-		// Without replicas the term is open by now, so no later change is missed.
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
-// Synced reports whether the engine has seen all objects.
-func (e *Engine) Synced() bool { return chans.IsClosed(e.synced) && chans.IsClosed(e.core.Synced()) }
-
-// flush waits until the mailboxes have the changes that are in the stores.
-func (e *Engine) flush(ctx context.Context) error {
-	for _, s := range e.primarySources() {
-		if err := s.handler.Flush(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // doneInterval is the time between two checks of stopWhenDone.

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -272,11 +271,6 @@ func (e *Engine) laneOf(object *wire.Object) string {
 	// The "=" keeps the lane apart from those of namespaces.
 	return name + "=" + value
 }
-
-// maxRemovals bounds the removed objects of one name that wait for their runs.
-const maxRemovals = 1024
-
-var errTooManyRemovals = errors.New("too many earlier objects of this name wait for their run")
 
 // postRemoval handles an object that has left the cache. If the program does
 // not run for that, the object's other work is dropped too. The results say

@@ -3,12 +3,16 @@ package engine
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/gocampus/hark/cmd/hark/internal/follow"
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/display/diff"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -135,4 +139,54 @@ func requestKey(kind *kube.Kind, k watch.Key) hook.Key {
 		Namespace:  k.Namespace,
 		Name:       k.Name,
 	}
+}
+
+// addRelatedTo adds the related objects to a request. It fails if one cannot be
+// decoded, because the program would take it as absent.
+func (e *Engine) addRelatedTo(request *hook.Request, groups []relatedGroup) error {
+	request.Related = map[string][]map[string]any{}
+	request.Optional = map[string]map[string][]map[string]any{}
+
+	for _, g := range groups {
+		lists := request.Related
+		name := string(g.relation)
+		if g.optional != "" {
+			if request.Optional[name] == nil {
+				request.Optional[name] = map[string][]map[string]any{}
+			}
+			lists = request.Optional[name]
+			name = g.optional
+		}
+
+		// The list is nil if any source has found the type to be missing.
+		// Otherwise it is not nil, even if it is empty.
+		list, exists := lists[name]
+		isKnownMissing := exists && list == nil
+		if g.isMissing || isKnownMissing {
+			lists[name] = nil
+			continue
+		}
+
+		if !exists {
+			list = []map[string]any{}
+		}
+		for _, o := range g.objects {
+			object, err := e.decode(g.kind, o)
+			if err != nil {
+				return fmt.Errorf("related %s %s: %w", g.kind, o.Key(), err)
+			}
+			list = append(list, object)
+		}
+		lists[name] = list
+	}
+	return nil
+}
+
+// decode returns an object as the program gets it.
+func (e *Engine) decode(kind kube.Kind, o *wire.Object) (map[string]any, error) {
+	object, err := follow.Decode(kind, o)
+	if !e.options.ManagedFields {
+		unstructured.RemoveNestedField(object, "metadata", "managedFields")
+	}
+	return object, err
 }

@@ -2,15 +2,12 @@ package engine
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
-	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
@@ -193,50 +190,4 @@ func (e *Engine) recordUnlisted(unlisted []*watch.NotYetError) {
 	}
 	slices.Sort(e.unlisted)
 	e.unlisted = slices.Compact(e.unlisted)
-}
-
-// beginRead is informer.Informer.BeginRead for a namespace, or for all if that
-// is "". It waits for a list that is running.
-func (s *source) beginRead(ctx context.Context, namespace string) (end func(), err error) {
-	for {
-		end, err := s.informer.BeginRead(ctx, informer.Read{Key: watch.Key{Namespace: namespace}})
-		notYet, ok := errors.AsType[*watch.NotYetError](err)
-		isBeingListed := ok && notYet.Reason == watch.NotSynced && notYet.Failure == nil
-		if !isBeingListed || sleep.For(ctx, listedInterval) != nil {
-			return end, err
-		}
-	}
-}
-
-// listedInterval is the time between two checks of beginRead.
-const listedInterval = 20 * time.Millisecond
-
-// listTargets returns what the barrier lists for a namespace, or for all if
-// that is "". Unless a cluster-wide watch works, a scope is listed namespace by
-// namespace, because the process may have no permission for more.
-func (s *source) listTargets(namespace string) []watch.Key {
-	watchesAll := func(w informer.WatchStatus) bool { return w.Namespace == "" && w.Reason == nil }
-	if namespace != "" || s.informer.Scope().IsAll() {
-		return []watch.Key{{Namespace: namespace}}
-	}
-	if slices.ContainsFunc(s.informer.Watches(), watchesAll) {
-		return []watch.Key{{}}
-	}
-
-	var targets []watch.Key
-	for _, name := range s.informer.Parts() {
-		if s.informer.InScope(name) {
-			targets = append(targets, watch.Key{Namespace: name})
-		}
-	}
-	return targets
-}
-
-// isInTarget reports whether a namespace belongs to the target of a list. A
-// list may also have other namespaces.
-func (s *source) isInTarget(target watch.Key, namespace string) bool {
-	if target.Namespace == "" {
-		return s.informer.InScope(namespace)
-	}
-	return namespace == target.Namespace
 }

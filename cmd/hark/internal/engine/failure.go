@@ -1,0 +1,123 @@
+package engine
+
+import (
+	"slices"
+	"time"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/resourcekey"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
+)
+
+// Failure is a key whose last run has failed.
+type Failure struct {
+	Key controller.Key
+
+	// UID and ResourceVersion are those of the key's object.
+	UID, ResourceVersion string
+
+	// Tries and Failures are those of workqueue.Attempt.
+	Tries, Failures int
+	Error           string
+
+	// Parked is when the key was parked, or zero if it is retried.
+	Parked time.Time
+}
+
+func failureOf(r *controller.Reconcile) Failure {
+	f := Failure{Key: r.Key, Tries: r.Tries, Failures: r.Failures, Error: r.Err.Error()}
+	if r.Outcome == workqueue.Parked {
+		f.Parked = r.Started.Add(r.Duration)
+	}
+	return f
+}
+
+func compareFailures(a, b Failure) int { return resourcekey.Compare(a.Key, b.Key) }
+
+// Failures returns the failures of existing objects, sorted by key, for
+// Options.State of a later process.
+func (e *Engine) Failures() []Failure {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	var all []Failure
+	for k, saved := range e.restored {
+		// Keep a saved failure as long as its object may still arrive.
+		if !e.Synced() || e.awaitsNamespace(k) {
+			all = append(all, saved)
+		}
+	}
+
+	for k, box := range e.mailboxes.All() {
+		inst := box.present
+		if inst == nil || !inst.hasFailed() {
+			continue
+		}
+
+		isFinalizerWork := inst.requestFailed || inst.object.Deleting()
+		if e.finalizer != nil && isFinalizerWork {
+			// The finalizer finds this work again by itself, and it must not
+			// turn into a run for a living object.
+			continue
+		}
+
+		// A parked object that has changed deserves a run. Saved as parked with
+		// its new version, it would not get one from the next process.
+		f := inst.failure
+		hasChangedSince := inst.hasChanges() || box.isRunning(inst)
+		if inst.result == parked && hasChangedSince {
+			f = Failure{Key: k}
+		}
+		f.UID = inst.object.UID()
+		f.ResourceVersion = inst.object.ResourceVersion()
+		all = append(all, f)
+	}
+
+	slices.SortFunc(all, compareFailures)
+	return all
+}
+
+// restore applies Options.State to an object that is new to this process, and
+// returns whether the program should run for it. wanted is the answer for an
+// object without a saved failure. The caller holds mu.
+func (e *Engine) restore(k controller.Key, box *mailbox, wanted bool) bool {
+	saved, exists := e.restored[k]
+	if !exists {
+		return wanted
+	}
+	delete(e.restored, k)
+
+	inst := box.present
+	isAnotherObject := saved.UID != "" && saved.UID != inst.object.UID()
+	if isAnotherObject && !wanted {
+		return false
+	}
+
+	// A key that was being retried goes on with its tries.
+	if saved.Parked.IsZero() {
+		inst.result = failing
+		inst.failure = saved
+		inst.restoring = true
+		return true
+	}
+
+	// A parked key runs again if its object has changed in the meantime.
+	mayRun := wanted || e.options.EdgeTriggered
+	if mayRun && inst.object.ResourceVersion() != saved.ResourceVersion {
+		return true
+	}
+	finalizerHasWork := e.finalizer != nil &&
+		(inst.object.Deleting() || !e.finalizer.IsCurrent(inst.object))
+	if finalizerHasWork {
+		// If the key stayed parked, it would get neither its patch nor its cleanup.
+		return mayRun
+	}
+
+	// The key stays parked. It is queued only to let the controller know.
+	inst.result = parked
+	inst.failure = saved
+	inst.restoring = true
+	e.enqueue(k, telemetry.Cause{}, controller.ListedOptions(inst.object))
+	return false
+}

@@ -1,0 +1,172 @@
+package engine
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
+)
+
+// endReconcile records the result of a reconcile.
+func (e *Engine) endReconcile(r *controller.Reconcile) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	box := e.mailboxOf(r.Key)
+	ended := box.running
+	box.running = nil
+	if ended != nil {
+		box.lastRun.ended = time.Now()
+		e.recordRun(r, box, ended)
+	} else if e.finalizer != nil {
+		e.recordFinalizerStep(r, box)
+	}
+
+	e.dropFinished(r.Key, box)
+	if ended != nil {
+		e.enqueueNextWork(r, box, ended)
+	}
+}
+
+// report passes a reconcile on, unless the mailbox had no work.
+func (e *Engine) report(r *controller.Reconcile) {
+	if r.IsCounted() {
+		e.failAfterPanic(r.Err)
+		e.options.AfterEnd(r)
+	}
+}
+
+// setResult stores how a reconcile has ended.
+func (inst *instance) setResult(r *controller.Reconcile) {
+	switch r.Outcome {
+	case workqueue.Succeeded, workqueue.Requeued:
+		inst.result = done
+	case workqueue.Retried:
+		inst.result = failing
+		inst.failure = failureOf(r)
+	case workqueue.Parked:
+		inst.result = parked
+		inst.failure = failureOf(r)
+	case workqueue.Interrupted:
+		if !r.MayRunElsewhere() {
+			inst.result = interrupted
+		}
+	}
+}
+
+// recordRun updates the instance of a run that has ended. The caller holds mu.
+func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
+	inst := ended.instance
+	inst.setResult(r)
+	inst.requestFailed = false
+
+	isDropped := inst != box.present && inst.removal == ignored
+	switch r.Outcome {
+	case workqueue.Retried, workqueue.Interrupted:
+		// The next try gets the same causes, followed by those that have
+		// arrived since.
+		if !isDropped {
+			inst.causes = controller.AppendCauses(controller.MarkTried(ended.causes), inst.causes...)
+			inst.requeue = len(inst.causes) == 0
+		}
+	case workqueue.Waiting:
+		// The program has not started, so undo what the beginning of the run
+		// has changed.
+		box.lastRun = ended.before.lastRun
+		if !isDropped {
+			inst.causes = controller.AppendCauses(ended.causes, inst.causes...)
+			inst.requeue = len(inst.causes) == 0
+			inst.changedBy = max(inst.changedBy, ended.before.changedBy)
+		}
+		if ended.removal && !isDropped {
+			inst.removal = ended.before.removal
+		}
+	case workqueue.Requeued:
+		inst.requeue = !isDropped
+		if ended.removal {
+			inst.removal = repeated
+		}
+	case workqueue.Parked:
+		if ended.removal {
+			e.abandonRemoved(r.Key, inst)
+			inst.removal = ignored
+
+			// abandonRemoved has counted the failure, and count must not do so
+			// again.
+			inst.result = notRun
+		}
+	default:
+		if ended.removal {
+			inst.removal = ignored
+		}
+	}
+}
+
+// recordFinalizerStep records a reconcile in which the finalizer has not run
+// the program. The caller holds mu.
+func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
+	inst := box.present
+	_, restored := errors.AsType[*workqueue.Restored](r.Err)
+	if restored || r.Outcome == workqueue.Waiting {
+		return
+	}
+
+	// Any outcome but a skip means that a request of the finalizer has failed.
+	if r.Outcome != workqueue.Skipped {
+		if inst == nil {
+			e.uncount(r.Key)
+			inst = box.instanceWithoutObject()
+		}
+		inst.setResult(r)
+		inst.requestFailed = true
+		inst.changedBy = changedByNobody
+		return
+	}
+
+	// The step has succeeded, which ends the failures of earlier requests.
+	box.removed = slices.DeleteFunc(box.removed, func(inst *instance) bool {
+		return inst.object == nil
+	})
+
+	if inst == nil {
+		return
+	}
+	if inst.object.Deleting() {
+		// The program gets no changes of a terminating object.
+		inst.causes = nil
+	}
+	if inst.requestFailed {
+		inst.requestFailed = false
+		inst.result = notRun
+	}
+}
+
+// enqueueNextWork makes a key dirty for the work that has waited behind a run.
+// The caller holds mu.
+func (e *Engine) enqueueNextWork(r *controller.Reconcile, box *mailbox, ended *run) {
+	isRetried := r.Outcome == workqueue.Retried || r.Outcome == workqueue.Interrupted
+	hasOnlyRepeats := box.present == nil && !box.hasRemovals()
+	mayHaveWork := box.hasWork() || e.finalizer != nil
+	switch {
+	case r.Outcome == workqueue.Waiting:
+		// The end of the wait queues the key.
+	case isRetried && ended.removal:
+		// The backoff must not keep a new object waiting beyond newObjectPatience.
+		if waited, ok := box.newObjectWaited(); ok {
+			e.enqueue(r.Key, telemetry.Cause{}, workqueue.AddOptions{After: newObjectPatience - waited})
+		}
+	case isRetried:
+		if box.isEmpty() && e.finalizer == nil {
+			// The object is gone and a filter has dropped its removal, so there
+			// is nothing to retry.
+			e.core.Forget(r.Key)
+		}
+	case ended.instance.removal == repeated && hasOnlyRepeats:
+		// RequeueAfter has already set the time of the next run.
+	case ended.removal && mayHaveWork:
+		e.enqueue(r.Key, telemetry.Cause{}, workqueue.AddOptions{})
+	}
+}

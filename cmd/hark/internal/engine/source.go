@@ -1,0 +1,162 @@
+package engine
+
+import (
+	"context"
+
+	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/scope"
+	"github.com/gocampus/hark/watch"
+)
+
+// source is an informer with the engine's handler.
+type source struct {
+	selection *listwatch.Source
+	informer  *informer.Informer
+	handler   *informer.Handler // nil for a related source
+	sorter    *listSorter       // nil for a related source
+
+	// optional is the name of an optional type in a request, or "".
+	optional string
+
+	// groupOf returns the same value for all objects that a run gets together.
+	// It reads only metadata.
+	groupOf   func(*wire.Object) string
+	snapshots snapshots
+}
+
+// AddPrimary adds an informer for whose objects the program runs. Call it
+// before Sync.
+func (e *Engine) AddPrimary(selection *listwatch.Source, i *informer.Informer) error {
+	for _, r := range e.options.Relations {
+		if err := r.addIndex(i, r.primaryValue); err != nil {
+			return err
+		}
+	}
+
+	e.core.AddSource(&controller.Source{Informer: i, Selection: selection, Primary: true})
+	e.requireNamespaces(i)
+
+	options := informer.HandlerOptions{Name: e.options.Name, Resync: e.options.Resync}
+	if e.finalizer != nil {
+		options.OnMissedChanges = e.core.RequeueAll
+		startInformer := func(o listwatch.Options) (*listwatch.Source, *informer.Informer) {
+			return e.startFinalizerInformer(listwatch.New(selection.Client(), selection.Kind(), o),
+				i.Scope())
+		}
+		err := e.finalizer.AddSource(selection, startInformer)
+		if err != nil {
+			return err
+		}
+	}
+
+	sorter := &listSorter{
+		deliver: func(event informer.Event) { e.deliver(new(selection.Kind()), selection, event) },
+	}
+	handler, err := i.Handle(sorter.handle, options)
+	if err != nil {
+		return err
+	}
+
+	s := &source{selection: selection, informer: i, handler: handler, sorter: sorter}
+	s.groupOf = func(o *wire.Object) string { return o.Key().String() }
+
+	// The first list is released as soon as it is complete, without waiting for
+	// the other sources. Sync reports the error.
+	e.watches.Go(func() { _ = s.waitSync(e.following) })
+
+	e.adding.Lock()
+	defer e.adding.Unlock()
+	e.primary = append(e.primary, s)
+	return nil
+}
+
+// waitSync waits until the mailboxes have the first list of a primary source.
+func (s *source) waitSync(ctx context.Context) error {
+	if err := s.handler.WaitSync(ctx); err != nil {
+		return err
+	}
+	s.sorter.release()
+	return nil
+}
+
+// FinalizerFailed is the first argument of Options.OnProblem if the finalizer's
+// own watch fails.
+const FinalizerFailed = "a request for the finalizer failed, retrying"
+
+// startFinalizerInformer runs an informer for the finalizer until the last run
+// has ended.
+func (e *Engine) startFinalizerInformer(
+	selection *listwatch.Source, scope scope.Scope,
+) (*listwatch.Source, *informer.Informer) {
+	onStatus := func(status reflector.Status) {
+		if status.Reason == nil || status.Reason.Type == watch.ErrorExpired {
+			return
+		}
+		e.options.OnProblem(FinalizerFailed, status.Reason)
+
+		// One forbidden namespace does not stop the others.
+		if scope.Namespaces != nil && status.Reason.Type == watch.ErrorForbidden {
+			return
+		}
+		hasUsedAllTries := e.options.MaxTries > 0 && status.Failures >= e.options.MaxTries
+		if e.options.Once && hasUsedAllTries {
+			e.fail(nil) // the summary is incomplete
+		}
+	}
+
+	i := informer.New(selection, informer.Options{
+		Scope:      scope,
+		AllowStale: selection.Options().AllowStale,
+		Restores:   selection.Restores(),
+		Reflector:  reflector.Options{OnStatus: onStatus},
+	})
+	e.requireNamespaces(i)
+	e.watches.Go(func() { _ = i.Run(e.following) }) // it ends only with its context
+	return selection, i
+}
+
+func (e *Engine) primarySources() []*source {
+	e.adding.Lock()
+	defer e.adding.Unlock()
+	return e.primary
+}
+
+// Sync waits until the mailboxes have all objects. Call it once, after the last
+// source was added. If ctx ends first, the error says what is missing.
+func (e *Engine) Sync(ctx context.Context) error {
+	for _, s := range e.primarySources() {
+		if err := s.waitSync(ctx); err != nil {
+			return err
+		}
+	}
+	if err := e.followRelated(ctx); err != nil {
+		return err
+	}
+
+	close(e.synced)
+	select {
+	case <-e.core.Synced():
+		// Without replicas the term is open by now, so no later change is missed.
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// Synced reports whether the engine has seen all objects.
+func (e *Engine) Synced() bool { return chans.IsClosed(e.synced) && chans.IsClosed(e.core.Synced()) }
+
+// flush waits until the mailboxes have the changes that are in the stores.
+func (e *Engine) flush(ctx context.Context) error {
+	for _, s := range e.primarySources() {
+		if err := s.handler.Flush(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
