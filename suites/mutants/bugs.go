@@ -167,7 +167,7 @@ var bugs = []bug{
 	{"change-replaces-causes", engine + "post.go", "inst.selected = true", "RIGHT\nif BUG { inst.causes = nil }"},
 	{"removal-wakes-nothing", engine + "post.go", "e.enqueue(k, cause, workqueue.AddOptions{Lane: e.laneOf(inst.object)})", omit},
 	{"failed-removal-dropped", engine + "mailbox.go", "inst.removal == awaited || inst.removal == tried", "inst.removal == awaited || !BUG && inst.removal == tried"},
-	{"leaving-runs-as-deletion", engine + "post.go", "isOfScope && event.New == nil", never},
+	{"leaving-runs-as-deletion", engine + "post.go", "d.isOfScope() && event.New == nil", never},
 	{"failed-run-needs-no-barrier", engine + "run.go", "e.logRun(r.Key)", "if !BUG || err == nil { RIGHT }"},
 	{"old-snapshot-serves", engine + "snapshot.go", "snap.after >= b.previous", "(BUG || RIGHT)"},
 }

@@ -8,14 +8,16 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
-// Author says who made a change. It is a guess from managedFields.
+// Author says who made a change. The queue needs that to slow down a program
+// that keeps triggering itself. The engine does not see the program's requests,
+// so it guesses the author from managedFields and from the time of the change.
 type Author uint8
 
 // The authors of a change.
 const (
-	Unknown Author = iota
-	Foreign
-	Own
+	Unknown Author = iota // perhaps the program
+	Foreign               // somebody else
+	Own                   // the program
 )
 
 // fieldManager is the name under which the program writes. It is safe for
@@ -28,10 +30,10 @@ type fieldManager struct {
 	confirmed atomic.Bool
 }
 
-// authorOf returns the author of a cause, for which it decodes the metadata of
-// the change. The first change that only the program has written sets
+// learnAuthor returns the author of a change, for which it decodes the
+// metadata. If only the program's manager wrote the change, it also sets
 // confirmed.
-func (m *fieldManager) authorOf(cause *telemetry.Cause) Author {
+func (m *fieldManager) learnAuthor(cause *telemetry.Cause) Author {
 	if !cause.IsChange() {
 		return Foreign
 	}
@@ -68,7 +70,8 @@ const ownWriteWindow = 250 * time.Millisecond
 // certain that a change is a key's own, because all runs and all replicas share
 // the field manager.
 func (b *mailbox) queueAuthor(cause *telemetry.Cause, author Author) workqueue.Author {
-	if author == Own || author == Unknown && b.lastRun.mayHaveCaused(cause) {
+	mayBeOwn := author == Unknown && b.lastRun.mayHaveCaused(cause)
+	if author == Own || mayBeOwn {
 		return workqueue.PerhapsSelf
 	}
 	return workqueue.Other

@@ -11,10 +11,10 @@ import (
 // run. It lasts from the first such object until none is left.
 //
 // Objects that are older than the backlog take no more memory than they did in
-// the cache, so even the deletion of a whole cache loses no run. But objects
-// that come and go faster than the program runs could take all memory. So their
-// bytes have a bound. It is for each namespace, so that one tenant cannot use
-// up that of another.
+// the cache, so even the deletion of a whole cache loses no run. Objects that
+// come and go faster than the program runs could take all memory, however, so
+// their bytes are limited. Each namespace has its own limit, so that one tenant
+// cannot use up that of another.
 type backlog struct {
 	removals int
 	bytes    int // the sum of their instance.backlogBytes
@@ -24,7 +24,8 @@ type backlog struct {
 // is younger than the backlog gets no run.
 const maxBacklogBytes = 64 << 20
 
-var errBacklogFull = errors.New("objects of this namespace are created and deleted faster than the program runs")
+var errBacklogFull = errors.New(
+	"objects of this namespace are created and deleted faster than the program runs")
 
 // maxRemovals bounds the removed objects of one name that wait for their runs.
 const maxRemovals = 1024

@@ -30,7 +30,7 @@ import (
 // would create a second pod. The barrier lists the metadata of the pods, finds
 // one that the cache lacks, and fetches it for this run.
 //
-// snapshot.go has that comparison. It changes neither the stores nor the
+// snapshot.go makes that comparison. It changes neither the stores nor the
 // mailboxes, so events still come from the watch alone.
 
 // runNumber counts the runs of the program in the order of their ends. 0 stands
@@ -92,7 +92,7 @@ var errOutdated = errors.New("the mailbox lacks the removal of the object")
 // missing before the informer has noticed.
 var errKindGone = errors.New("the optional type has just been removed")
 
-// relatedGroup has the related objects of one source, in a fixed order.
+// relatedGroup holds the related objects of one source, in a fixed order.
 type relatedGroup struct {
 	relation  Relation
 	kind      kube.Kind
@@ -101,8 +101,9 @@ type relatedGroup struct {
 	isMissing bool   // the server lacks the optional kind
 }
 
-// repeats reports whether two groups have the same objects. A missing kind gets
-// a source for each namespace, and may then turn out to have no namespaces.
+// repeats reports whether two groups of an optional kind hold the same objects.
+// That happens if the kind was missing at the start, got a source for each
+// namespace, and then turned out to be cluster-scoped.
 func (g relatedGroup) repeats(other relatedGroup) bool {
 	if g.optional == "" || len(g.objects) == 0 {
 		return false
@@ -127,7 +128,13 @@ func (e *Engine) passBarrier(ctx context.Context, r *controller.Reconcile) ([]re
 	if err := e.updateObject(ctx, b, r); err != nil {
 		return nil, err
 	}
+	return e.relatedGroups(ctx, b, r)
+}
 
+// relatedGroups returns the related objects of a reconcile from all sources.
+func (e *Engine) relatedGroups(
+	ctx context.Context, b barrier, r *controller.Reconcile,
+) ([]relatedGroup, error) {
 	primary := cmp.Or(r.Object, r.Last)
 	var groups []relatedGroup
 	for _, relation := range e.options.Relations {
@@ -180,7 +187,8 @@ func (e *Engine) updateObject(ctx context.Context, b barrier, r *controller.Reco
 		last, err := s.currentObject(ctx, b, r.Last)
 
 		// An object that has left the selectors still needs its cleanup.
-		if err == nil && last == nil && s.selection.SelectsByContent() {
+		isMissing := err == nil && last == nil
+		if isMissing && s.selection.SelectsByContent() {
 			last, err = s.fetchUnselected(ctx, r.Last)
 		}
 
@@ -310,11 +318,10 @@ func (e *Engine) stopAtBarrier(
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
-	box := e.mailboxOf(r.Key)
+	box := e.ensureMailbox(r.Key)
 	inst := box.running.instance
 	if inst == box.present || inst.awaitsRemovalRun() {
-		inst.causes = controller.AppendCauses(box.running.causes, inst.causes...)
-		inst.requeue = len(inst.causes) == 0
+		inst.returnCauses(box.running.causes)
 		inst.changedBy = max(inst.changedBy, changedByUnknown)
 
 		// The object may return without an event, so look again after a while.

@@ -10,8 +10,17 @@ import (
 	"github.com/gocampus/hark/internal/telemetry"
 )
 
-// count adds the result of a removed object to the summary. The caller holds mu.
-func (e *Engine) count(k controller.Key, box *mailbox, inst *instance) {
+// The summary finds the results of existing objects in their mailboxes. When an
+// object leaves its mailbox, its result is therefore counted separately: a
+// success in Engine.finished, and a failure in Engine.abandoned.
+//
+// Such a count is not always final. The finalizer may still run a cleanup,
+// whose result replaces it. And a lookup on the server may show that a failed
+// object was deleted, so that its failure no longer matters.
+
+// countRemoved adds the result of a removed object to the summary. The caller
+// holds mu.
+func (e *Engine) countRemoved(k controller.Key, box *mailbox, inst *instance) {
 	if inst.result == done {
 		e.finished++
 		e.markProvisional(k, inst)
@@ -63,7 +72,7 @@ func (e *Engine) dropAbandoned(k controller.Key, uid string) {
 }
 
 // provisionalCount is the counted result of an object that has left the cache
-// before its clean-up.
+// before its cleanup.
 type provisionalCount struct {
 	uid string
 
@@ -99,15 +108,16 @@ func (e *Engine) uncount(k controller.Key) {
 }
 
 // keepCount makes the provisional result of a key final, because its object
-// gets no clean-up.
+// gets no cleanup.
 func (e *Engine) keepCount(k controller.Key) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	delete(e.provisional, k)
 }
 
-// lookup is a failed object that has left the selectors. A watch does not say
-// whether it was deleted.
+// lookup is a request to find out whether a failed object that left the cache
+// still exists. A watch does not say whether it was deleted or only left the
+// selectors.
 type lookup struct {
 	key       controller.Key
 	uid       string
@@ -129,6 +139,7 @@ func (e *Engine) requestLookup(l lookup) {
 // not say whether a failed object exists.
 const LookupFailed = "cannot tell whether a failed object was deleted, so it counts as parked"
 
+// lookupTimeout limits one lookup, because the others wait behind it.
 const lookupTimeout = 10 * time.Second
 
 // runLookups takes the failures of deleted objects out of the summary, until
@@ -139,7 +150,7 @@ func (e *Engine) runLookups(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case l := <-e.lookups:
-			deleted := e.isDeleted(ctx, l)
+			deleted := e.confirmDeletion(ctx, l)
 
 			e.mu.Lock()
 			if deleted {
@@ -151,8 +162,9 @@ func (e *Engine) runLookups(ctx context.Context) {
 	}
 }
 
-// isDeleted reports whether the server confirms that an object is gone.
-func (e *Engine) isDeleted(ctx context.Context, l lookup) bool {
+// confirmDeletion asks the server whether an object is gone. If the request
+// fails, it reports the problem and returns false.
+func (e *Engine) confirmDeletion(ctx context.Context, l lookup) bool {
 	request, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 

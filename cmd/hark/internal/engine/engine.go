@@ -1,14 +1,19 @@
-// Package engine runs a program as a controller. It is a client of package
-// controller.
+// Package engine is the core of "hark run". It runs an external program as the
+// reconcile function of a controller.
 //
 // The controller knows only that a key is dirty, but a program wants to know
-// what has happened. So each key has a mailbox. Events pass --on and --when
-// into the mailbox, and make the key dirty: see post.go. A reconcile takes the
-// next work from the mailbox, and runs the program: see run.go. The queue alone
-// decides when: order, debounce, pace and retries are its options. Between two
-// runs of a key stands a barrier: see barrier.go. A key whose input is not
-// known waits: see wait.go. Namespaces may enter and leave the sources: see
-// scope.go.
+// what happened. The engine therefore keeps a mailbox for each key, which holds
+// the changes since its last run. A change takes this path:
+//
+//	source.go   an informer reports the change
+//	post.go     if it passes --on and --when, it enters the mailbox
+//	run.go      a reconcile takes the oldest work from the mailbox
+//	barrier.go  the input is checked for the writes of the previous run
+//	request.go  the input is converted for the program, which then runs
+//	record.go   the result is stored in the mailbox
+//
+// The controller's queue alone decides when a key runs. Order, debouncing,
+// pacing and retries are its options.
 package engine
 
 import (
@@ -30,6 +35,7 @@ import (
 
 // Engine runs a program for the changes of its sources.
 type Engine struct {
+	// Set by New.
 	options   Options
 	core      *controller.Controller
 	finalizer *finalizer.Finalizer // nil without Options.Finalizer
@@ -38,17 +44,18 @@ type Engine struct {
 	lookups   chan lookup   // from requestLookup to runLookups
 
 	// Set by Run.
-	fail      context.CancelCauseFunc
-	stopped   <-chan struct{} // Done of the caller's context
-	ended     <-chan struct{} // closed a moment after stopped, or by fail
-	following context.Context // ends after the last run
-	watches   sync.WaitGroup  // of the goroutines that AddPrimary starts
+	cancel    context.CancelCauseFunc // ends Run; nil is no error
+	stopped   <-chan struct{}         // Done of the caller's context
+	ended     <-chan struct{}         // closed a moment after stopped, or by cancel
+	following context.Context         // of the informers; ends after the last run
+	watches   sync.WaitGroup          // of the goroutines that AddPrimary starts
 
-	adding  sync.Mutex // guards the fields below
-	primary []*source
-	related map[Relation][]*source
+	// sourcesMu guards the next three fields while sources are added.
+	sourcesMu sync.Mutex
+	primary   []*source
+	related   map[Relation][]*source
 
-	// required has the informers that were passed to requireNamespaces,
+	// required holds the informers that were passed to requireNamespaces,
 	// including those of the finalizer.
 	required []*informer.Informer
 
@@ -59,28 +66,30 @@ type Engine struct {
 	backlogs  map[string]*backlog        // by namespace
 	terms     []*controller.Term         // that have begun and not ended
 	restored  map[controller.Key]Failure // of Options.State, until their objects arrive
-	finished  int                        // objects that are gone, and whose last run has succeeded
+	runLog    runLog                     // tells the barrier which run a key must wait for
 
-	// waitingCleanups has the terminating objects that were not cleaned up when
+	// The remaining fields hold what the summary cannot find in the mailboxes.
+
+	// finished counts the objects that are gone, and whose last run succeeded.
+	finished int
+
+	// waitingCleanups holds the terminating objects that were not cleaned up when
 	// the engine stopped. It is only set without replicas.
 	waitingCleanups map[controller.Key]bool
 
-	// abandoned has the newest maxAbandoned pieces of work that were given up.
+	// abandoned holds the newest maxAbandoned pieces of work that were given up.
 	abandoned []Failure
 
-	// provisional has the counted results of objects whose clean-ups the
-	// finalizer owes. An entry ends with the beginning of that clean-up, or
-	// with the finalizer's record.
+	// provisional holds the results that are already counted, but which a
+	// cleanup may still replace. An entry is deleted when that cleanup begins,
+	// or when the finalizer forgets the object.
 	provisional map[controller.Key]provisionalCount
 
-	// pendingLookups is the number of look-ups that are requested and have not
+	// pendingLookups is the number of lookups that are requested and have not
 	// ended.
 	pendingLookups int
 
-	// runLog tells the barrier which run a key must wait for.
-	runLog runLog
-
-	// unlisted has the namespaces that were not listed when the work ended.
+	// unlisted holds the namespaces that were not listed when the work ended.
 	unlisted []string
 }
 
@@ -134,39 +143,22 @@ func New(o Options) *Engine {
 
 // Run works until ctx ends, or with Options.Once until all is done. feed adds
 // the sources, calls Sync, and runs the informers until its context ends. Run
-// returns the errors of feed and of the last Save. The summary has the
+// returns the errors of feed and of the last Save. The summary lists the
 // unfinished work.
 func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (Summary, error) {
 	// The informers outlive ctx, because the last runs still need them.
 	following, stopFollowing := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopFollowing()
 
-	caller := ctx
-	ctx, e.fail = context.WithCancelCause(ctx)
-	defer e.fail(nil)
-	e.stopped = caller.Done()
+	e.stopped = ctx.Done()
+	ctx, e.cancel = context.WithCancelCause(ctx)
+	defer e.cancel(nil)
 	e.ended = ctx.Done()
 	e.following = following
 
 	var goroutines sync.WaitGroup
 	var feedErr error
-	goroutines.Go(func() {
-		// The controller waits for all sources that it has at its start. Let it
-		// start without any, so that a missing type does not hold up the
-		// others.
-		if e.sourcesAreIndependent() {
-			select {
-			case <-e.core.Synced():
-			case <-following.Done():
-			}
-		}
-
-		err := feed(following)
-		if caller.Err() == nil && following.Err() == nil {
-			feedErr = err
-			e.fail(nil)
-		}
-	})
+	goroutines.Go(func() { feedErr = e.runFeed(following, feed) })
 	goroutines.Go(func() { e.runLookups(following) })
 	if e.options.Save != nil {
 		restored := e.Failures()
@@ -185,7 +177,7 @@ func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (Sum
 	}
 
 	// The last run has ended, so the informers can stop too.
-	e.fail(nil)
+	e.cancel(nil)
 	e.recordUnlisted(e.unlistedNamespaces())
 	stopFollowing()
 	goroutines.Wait()
@@ -199,6 +191,26 @@ func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (Sum
 		err = errors.Join(err, e.options.Save(stateOf(e.Failures())))
 	}
 	return e.Summary(), err
+}
+
+// runFeed calls feed. If that returns before it was asked to stop, runFeed ends
+// Run and returns the error of feed.
+func (e *Engine) runFeed(ctx context.Context, feed func(context.Context) error) error {
+	// The controller waits for all sources that it has at its start. Let it
+	// start without any, so that a missing type does not hold up the others.
+	if e.sourcesAreIndependent() {
+		select {
+		case <-e.core.Synced():
+		case <-ctx.Done():
+		}
+	}
+
+	err := feed(ctx)
+	if chans.IsClosed(e.stopped) || ctx.Err() != nil {
+		return nil
+	}
+	e.cancel(nil)
+	return err
 }
 
 // isStopping reports whether Run has begun to end. The Elector follows the
@@ -238,13 +250,16 @@ func (e *Engine) stopWhenDone(ctx context.Context) {
 		// Look at the namespaces before the flush. The objects of a list that
 		// ends after it may not be in the mailboxes yet.
 		unlisted := e.unlistedNamespaces()
-		if slices.ContainsFunc(unlisted, e.isAwaited) || e.flushScoped(ctx) != nil {
+		if slices.ContainsFunc(unlisted, e.isAwaited) {
+			continue
+		}
+		if err := e.flushScoped(ctx); err != nil {
 			continue
 		}
 
 		if e.isIdle() {
 			e.recordUnlisted(unlisted)
-			e.fail(nil)
+			e.cancel(nil)
 		}
 	}
 }
@@ -272,6 +287,6 @@ func (e *Engine) isIdle() bool {
 // failAfterPanic ends Run if a run has panicked.
 func (e *Engine) failAfterPanic(err error) {
 	if p, ok := errors.AsType[*workqueue.PanicError](err); ok {
-		e.fail(fmt.Errorf("%w: %v\n%s", errPanicked, err, p.Stack))
+		e.cancel(fmt.Errorf("%w: %v\n%s", errPanicked, err, p.Stack))
 	}
 }

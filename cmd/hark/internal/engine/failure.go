@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -10,7 +11,12 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
-// Failure is a key whose last run has failed.
+// Failure describes a key whose last run failed. The key is either retried, or
+// parked: it then gets no further run until its object changes.
+//
+// With --state, failures outlive the process. Engine.Failures collects them for
+// saving, and Engine.restore applies them when the next process sees their
+// objects.
 type Failure struct {
 	Key controller.Key
 
@@ -31,6 +37,17 @@ func failureOf(r *controller.Reconcile) Failure {
 		f.Parked = r.Started.Add(r.Duration)
 	}
 	return f
+}
+
+// asRestored returns the error with which a reconcile tells the controller of a
+// failure that happened earlier.
+func (f Failure) asRestored() error {
+	return &workqueue.Restored{
+		Tries:    f.Tries,
+		Failures: f.Failures,
+		Err:      errors.New(f.Error),
+		Parked:   f.Parked,
+	}
 }
 
 func compareFailures(a, b Failure) int { return resourcekey.Compare(a.Key, b.Key) }

@@ -11,8 +11,8 @@ import (
 
 // listSorter passes on the events of a source. It buffers those of the first
 // list, and delivers them with the newest object first. That is needed because
-// the controller only sorts the objects that it has when a term begins. It is
-// safe for concurrent use.
+// the controller only sorts the objects that it has when it begins to work.
+// It is safe for concurrent use.
 type listSorter struct {
 	deliver func(informer.Event)
 
@@ -20,15 +20,17 @@ type listSorter struct {
 	// later event overtakes the list.
 	mu sync.Mutex
 
-	// listed has the initial events. It is nil once released is set.
+	// listed holds the initial events. It is nil once released is set.
 	listed   []informer.Event
 	released bool
 }
 
 // handle is the handler of the source.
 func (s *listSorter) handle(event informer.Event) {
-	if event.Cause == watch.CauseInitial && s.buffer(event) {
-		return
+	if event.Cause == watch.CauseInitial {
+		if buffered := s.buffer(event); buffered {
+			return
+		}
 	}
 
 	// Any other event means that the first list is complete.

@@ -21,7 +21,7 @@ type mailbox struct {
 	kind      *kube.Kind
 	selection *listwatch.Source // nil if only the finalizer knows the key
 
-	// removed has the objects of this name that have left the cache and still
+	// removed holds the objects of this name that have left the cache and still
 	// matter, the oldest first. Their runs come before those of present.
 	removed []*instance
 
@@ -31,6 +31,7 @@ type mailbox struct {
 	// running is the run that has taken causes from this mailbox, or nil.
 	running *run
 
+	// lastRun is the time of the current or the latest run.
 	lastRun span
 
 	// backlogShare is what the backlog of the namespace has counted for
@@ -38,13 +39,14 @@ type mailbox struct {
 	backlogShare backlog
 }
 
-// instance is one object, from its first event until its last run.
+// instance is one object, identified by its UID, from its first event until
+// its last run.
 type instance struct {
 	// object is the newest state, or the last one of a removed object. It is
 	// nil if only the finalizer knows the object.
 	object *wire.Object
 
-	// causes has the changes since the last run that succeeded or parked the
+	// causes holds the changes since the last run that succeeded or parked the
 	// key. A run takes them, and puts them back if it is to be retried.
 	causes []telemetry.Cause
 
@@ -72,6 +74,7 @@ type instance struct {
 	// created during the same backlog.
 	backlogBytes int
 
+	// result says how the last run ended.
 	result  result
 	failure Failure // if result is failing or parked
 
@@ -89,30 +92,30 @@ type instance struct {
 type changeAuthor uint8
 
 const (
-	changedByNobody  changeAuthor = iota // nobody
-	changedByUnknown                     // somebody who may be the program
-	changedByOther
+	changedByNobody  changeAuthor = iota
+	changedByUnknown              // somebody who may be the program
+	changedByOther                // somebody who is not the program
 )
 
 // removalState says how far the program has got with the removal of an object.
 type removalState uint8
 
 const (
-	ignored  removalState = iota
-	awaited               // no run has begun for it
-	tried                 // a run has begun, and none has succeeded
-	repeated              // a run has succeeded with RequeueAfter
+	ignored  removalState = iota // no run is needed, or no further one
+	awaited                      // no run has begun for it
+	tried                        // a run has begun, and none has succeeded
+	repeated                     // a run has succeeded with RequeueAfter
 )
 
 // result is the result of the last run of an instance.
 type result uint8
 
 const (
-	notRun result = iota
-	done
-	failing
-	parked
-	interrupted
+	notRun      result = iota
+	done               // the run succeeded
+	failing            // the run is to be retried
+	parked             // the run failed, and is not retried until the object changes
+	interrupted        // the run was canceled
 )
 
 // run is a run of the program that has not ended.
@@ -121,7 +124,7 @@ type run struct {
 	causes   []telemetry.Cause
 	removal  bool // the run is for the removal of the object
 
-	// before has the values that the start of the run has overwritten. They are
+	// before holds the values that the start of the run has overwritten. They are
 	// restored if the key has to wait and the program does not start.
 	before struct {
 		lastRun   span
@@ -137,6 +140,17 @@ func (inst *instance) is(object *wire.Object) bool {
 		return false
 	}
 	return object != nil && inst.object.UID() == object.UID()
+}
+
+// isFinalizerOnly reports whether the instance stands for an object that only
+// the finalizer knows.
+func (inst *instance) isFinalizerOnly() bool { return inst.object == nil }
+
+// returnCauses takes back the causes that a run did not handle. They go before
+// those that arrived since. A run without causes was a requeue, which stays due.
+func (inst *instance) returnCauses(causes []telemetry.Cause) {
+	inst.causes = controller.AppendCauses(causes, inst.causes...)
+	inst.requeue = len(inst.causes) == 0
 }
 
 func (inst *instance) hasFailed() bool { return inst.result == failing || inst.result == parked }
@@ -193,6 +207,7 @@ func (b *mailbox) instances() []*instance {
 
 func (b *mailbox) hasWork() bool { return b.hasRemovals() || b.hasChanges() }
 
+// hasRemovals reports whether a removed object waits for its run.
 func (b *mailbox) hasRemovals() bool {
 	return slices.ContainsFunc(b.removed, (*instance).awaitsRemovalRun)
 }
@@ -201,13 +216,31 @@ func (b *mailbox) isRunning(inst *instance) bool {
 	return b.running != nil && b.running.instance == inst
 }
 
+// selectsByContent reports whether an update can take the object out of the
+// cache, for example by changing a label.
 func (b *mailbox) selectsByContent() bool {
 	return b.selection != nil && b.selection.SelectsByContent()
 }
 
-// mailboxOf returns the mailbox of a key, and creates it if necessary. The
+// ensureFinalizerOnly returns the instance that holds the results for an object
+// which only the finalizer knows. It adds one if necessary.
+func (b *mailbox) ensureFinalizerOnly() *instance {
+	if at := slices.IndexFunc(b.removed, (*instance).isFinalizerOnly); at >= 0 {
+		return b.removed[at]
+	}
+	inst := &instance{absence: telemetry.Deleted}
+	b.removed = append(b.removed, inst)
+	return inst
+}
+
+// dropFinalizerOnly drops the instance of ensureFinalizerOnly, if there is one.
+func (b *mailbox) dropFinalizerOnly() {
+	b.removed = slices.DeleteFunc(b.removed, (*instance).isFinalizerOnly)
+}
+
+// ensureMailbox returns the mailbox of a key, and creates it if necessary. The
 // caller holds mu.
-func (e *Engine) mailboxOf(k controller.Key) *mailbox {
+func (e *Engine) ensureMailbox(k controller.Key) *mailbox {
 	box := e.mailboxes.At(k)
 	if box == nil {
 		box = &mailbox{}
@@ -224,7 +257,7 @@ func (e *Engine) dropFinished(k controller.Key, box *mailbox) {
 		if box.isRunning(inst) || e.needsRun(inst, isLast) {
 			continue
 		}
-		e.count(k, box, inst)
+		e.countRemoved(k, box, inst)
 		box.removed = slices.Delete(box.removed, i, i+1)
 	}
 
@@ -241,7 +274,7 @@ func (e *Engine) needsRun(inst *instance, isLast bool) bool {
 	case inst.removal == repeated:
 		// A new object does not wait for the RequeueAfter of its predecessor.
 		return isLast
-	case inst.object == nil:
+	case inst.isFinalizerOnly():
 		finalizerHasWork := inst.result != done && inst.result != notRun
 		return isLast && finalizerHasWork
 	}

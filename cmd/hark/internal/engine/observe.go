@@ -15,8 +15,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// view shows the engine, or one of its kinds, to an observer. It implements
-// telemetry.Controller.
+// view shows the engine to an observer, such as the dashboard. It implements
+// telemetry.Controller. An engine may run several kinds, while observers expect
+// a controller to have one, so a view can be limited to a kind.
 type view struct {
 	engine   *Engine
 	resource string // "" means all
@@ -28,10 +29,13 @@ func (v view) includes(resource string) bool { return v.resource == "" || v.reso
 // that kind, as a controller of that name. Without one it gets no keys. The
 // counts in its status are always those of all kinds.
 func (e *Engine) Attach(observer telemetry.Observer, resource string) {
-	v := view{e, resource}
-	own := observer.Attach(v)
+	v := view{engine: e, resource: resource}
+	e.core.Observe(v.filterHooks(observer.Attach(v)))
+}
 
-	// Wrap each hook, so that it skips the other primary kinds.
+// filterHooks wraps an observer's hooks, so that they skip the other primary
+// kinds. Changes of related kinds pass.
+func (v view) filterHooks(own telemetry.Hooks) telemetry.Hooks {
 	hooks := own
 	if own.Started != nil {
 		hooks.Started = func(ctx context.Context, r *telemetry.Reconcile) context.Context {
@@ -50,7 +54,7 @@ func (e *Engine) Attach(observer telemetry.Observer, resource string) {
 	}
 	if own.Changed != nil {
 		hooks.Changed = func(cause telemetry.Cause) {
-			if v.includes(cause.Kind.String()) || !e.isPrimaryKind(cause.Kind) {
+			if v.includes(cause.Kind.String()) || !v.engine.isPrimaryKind(cause.Kind) {
 				own.Changed(cause)
 			}
 		}
@@ -62,8 +66,7 @@ func (e *Engine) Attach(observer telemetry.Observer, resource string) {
 			}
 		}
 	}
-
-	e.core.Observe(hooks)
+	return hooks
 }
 
 func (e *Engine) isPrimaryKind(kind *kube.Kind) bool {
@@ -81,33 +84,38 @@ func (v view) Status() telemetry.Status {
 	s.Synced = v.engine.Synced()
 
 	if v.resource != "" {
-		s.Name = v.resource
-		for _, p := range v.engine.primarySources() {
-			kind := p.selection.Kind()
-			if v.includes(kind.String()) {
-				s.Kind = kind
-				continue
-			}
-			s.Informers = slices.DeleteFunc(s.Informers, func(i telemetry.Informer) bool {
-				return i.Name == p.selection.Name()
-			})
-		}
-
-		// One kind is synced as soon as its own informers are, whatever the
-		// other kinds do.
-		isListing := slices.ContainsFunc(s.Informers, func(i telemetry.Informer) bool {
-			return !i.Reflector.Synced
-		})
-		hasListed := len(s.Informers) > 0 && !isListing
-		if hasListed && chans.IsClosed(v.engine.core.Synced()) {
-			s.Synced = true
-		}
+		v.narrowStatus(&s)
 	}
 
 	if !s.Synced {
 		s.Waiting = telemetry.WaitingFor(s.Informers)
 	}
 	return s
+}
+
+// narrowStatus limits the status of the engine to the view's kind.
+func (v view) narrowStatus(s *telemetry.Status) {
+	s.Name = v.resource
+	for _, p := range v.engine.primarySources() {
+		kind := p.selection.Kind()
+		if v.includes(kind.String()) {
+			s.Kind = kind
+			continue
+		}
+		s.Informers = slices.DeleteFunc(s.Informers, func(i telemetry.Informer) bool {
+			return i.Name == p.selection.Name()
+		})
+	}
+
+	// One kind is synced as soon as its own informers are, whatever the
+	// other kinds do.
+	isListing := slices.ContainsFunc(s.Informers, func(i telemetry.Informer) bool {
+		return !i.Reflector.Synced
+	})
+	hasListed := len(s.Informers) > 0 && !isListing
+	if hasListed && chans.IsClosed(v.engine.core.Synced()) {
+		s.Synced = true
+	}
 }
 
 // showAbandoned is how long the dashboard shows work that was given up.
@@ -137,11 +145,19 @@ func (v view) Keys() []telemetry.KeyStatus {
 		}
 	}
 
-	// Add the keys that the controller does not list. Work that was given up
-	// comes first, with the newest failure of each key.
-	isMissing := func(k controller.Key) bool { return k.Resource == v.resource && !listed[k.Key] }
-	for _, f := range slices.Backward(e.abandoned) {
-		if isMissing(f.Key) && time.Since(f.Parked) < showAbandoned {
+	keys = v.appendAbandoned(keys, listed)
+	return v.appendFiltered(keys, listed)
+}
+
+// appendAbandoned appends the keys whose work was recently given up, each with
+// its newest failure. It skips the keys in listed, and adds the others to it.
+// The caller holds Engine.mu.
+func (v view) appendAbandoned(
+	keys []telemetry.KeyStatus, listed map[watch.Key]bool,
+) []telemetry.KeyStatus {
+	for _, f := range slices.Backward(v.engine.abandoned) {
+		isMissing := f.Key.Resource == v.resource && !listed[f.Key.Key]
+		if isMissing && time.Since(f.Parked) < showAbandoned {
 			listed[f.Key.Key] = true
 			keys = append(keys, telemetry.KeyStatus{
 				Key:   f.Key.Key,
@@ -152,11 +168,18 @@ func (v view) Keys() []telemetry.KeyStatus {
 			})
 		}
 	}
+	return keys
+}
 
-	// Then come the objects of which the filters have selected no change.
-	for k, box := range e.mailboxes.All() {
+// appendFiltered appends the objects of which no change passed --on and --when.
+// It skips the keys in listed. The caller holds Engine.mu.
+func (v view) appendFiltered(
+	keys []telemetry.KeyStatus, listed map[watch.Key]bool,
+) []telemetry.KeyStatus {
+	for k, box := range v.engine.mailboxes.All() {
+		isMissing := k.Resource == v.resource && !listed[k.Key]
 		isFiltered := box.present != nil && !box.present.selected
-		if isMissing(k) && isFiltered {
+		if isMissing && isFiltered {
 			keys = append(keys, telemetry.KeyStatus{Key: k.Key, State: telemetry.Skipped})
 		}
 	}

@@ -9,24 +9,27 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Program handles one object. It must be safe for concurrent use, and end soon
-// after ctx.
+// Program is what an Engine runs for an object. Package hook implements it with
+// external processes. It must be safe for concurrent use, and return soon after
+// ctx ends.
 type Program interface {
 	// Run returns hook.ErrAgain to be run again without a failure, and a
 	// *hook.ParkError to park the key. Any other error is a failure.
 	Run(ctx context.Context, r *hook.Request) (hook.Result, error)
 }
 
-// Options of an Engine. Program and the functions whose names begin with On are
-// required.
+// Options configures an Engine. Package runner derives it from the flags of
+// "hark run". Program is required, and so are the callbacks whose names begin
+// with On, unless they say otherwise.
 type Options struct {
 	// Options of the controller. The engine sets Reconcile, OnEnd and Lane, and
 	// calls AfterEnd only for runs.
 	controller.Options
 
+	// Program is run for the changes that On and When select.
 	Program Program
 
-	// On has the types of changes that cause runs.
+	// On holds the types of changes that cause runs.
 	On map[watch.EventType]bool
 
 	// When selects the changes that cause runs, by the states after and before.
@@ -34,10 +37,10 @@ type Options struct {
 	When func(object, old map[string]any) (bool, error)
 
 	// EdgeTriggered says that On and When select changes which a list of the
-	// objects does not show.
+	// objects does not show, so a later process cannot make up for them.
 	EdgeTriggered bool
 
-	// Relations has the relations of all calls of AddRelated and AddOptional.
+	// Relations holds the relations of all calls of AddRelated and AddOptional.
 	Relations []Relation
 
 	// Finalizer and FormerFinalizers are the names of finalizer.Options; ""
@@ -45,19 +48,22 @@ type Options struct {
 	Finalizer        string
 	FormerFinalizers []string
 
-	// LaneLabel is the label whose value is the lane of an object. Objects
-	// without it get the lane of Queue.Lane.
+	// LaneLabel is the label whose value is the lane of an object. Lanes get equal
+	// shares of the workers' time. Objects without the label get the lane of
+	// Queue.Lane.
 	LaneLabel string
 
 	// Resync is passed on as informer.HandlerOptions.Resync.
 	Resync time.Duration
 
-	// ManagerNamed says that the program certainly writes under FieldManager.
+	// ManagerNamed says that the user chose FieldManager, so the program is
+	// taken to write under that name.
 	ManagerNamed bool
 
-	// Once ends Run when the objects of the first lists are done or parked.
-	// RequeueAfter is then ignored, or fails a clean-up. Every try counts for
-	// MaxTries, so that no program can keep the engine running.
+	// Once ends Run when each object of the first lists is done or parked,
+	// that is, no longer retried. So that no program can keep the engine
+	// running, every try counts for MaxTries, and RequeueAfter is ignored. A
+	// cleanup that returns it fails.
 	Once bool
 
 	// WaitsForNamespaces makes Once wait for the namespaces whose lists are

@@ -19,86 +19,128 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// delivery is an event of a primary source on its way into the mailbox of its
+// key. Posting it there records it as a cause of the next run, and queues the
+// key.
+//
+// Engine.deliver works in three steps, because neither Options.When nor output
+// may run under Engine.mu. It classifies the event, updates the mailbox under
+// the lock, and then reports what happened.
+type delivery struct {
+	key   controller.Key
+	event informer.Event
+	cause telemetry.Cause
+
+	// Set by classify.
+	author           Author
+	forFinalizer     bool // the finalizer needs to look at the object
+	isFinalizerPatch bool // and nothing but the finalizers changed
+	passes           bool // the event is no such patch, and passes --on and --when
+
+	// Set by postEvent.
+	wanted        bool // the program should run for the event
+	isQueued      bool // the key was queued, and waits for no backoff
+	backlogIsFull bool // a removal gets no run, because too many are waiting
+}
+
+// isOfScope reports whether the event only says that the object's namespace
+// entered or left the set of watched namespaces.
+func (d *delivery) isOfScope() bool { return d.event.Cause == watch.CauseScope }
+
 // deliver handles an event of a primary source. The events of one key come in
 // order.
 func (e *Engine) deliver(kind *kube.Kind, selection *listwatch.Source, event informer.Event) {
 	k := controller.Key{Resource: kind.String(), Key: event.Key}
-	isOfScope := event.Cause == watch.CauseScope
-	if isOfScope && event.New == nil {
+	d := &delivery{key: k, event: event}
+	if d.isOfScope() && event.New == nil {
 		e.dropLeavingObject(k)
 		return
 	}
 
-	cause := telemetry.CauseOf(kind, event)
-	if !isOfScope {
-		e.core.ReportChange(cause)
+	d.cause = telemetry.CauseOf(kind, event)
+	if !d.isOfScope() {
+		e.core.ReportChange(d.cause)
 	}
-
-	// Decoding and Options.When may be slow, so they come before the lock.
-	forFinalizer := e.finalizer != nil && e.finalizer.Needs(event)
-	isPatch := forFinalizer && changesOnlyFinalizers(kind, event)
-	passes := !isPatch && e.causesRun(kind, event)
-	author := e.authorOf(k, &cause)
+	e.classify(kind, d)
 
 	e.mu.Lock()
-	box := e.mailboxOf(k)
+	box := e.ensureMailbox(k)
 	box.kind = kind
 	box.selection = selection
+	e.postEvent(box, d)
+	queueAuthor := box.queueAuthor(&d.cause, d.author)
+	e.dropFinished(k, box)
+	e.mu.Unlock()
 
-	works := e.worksOn(k)
-	isFirstList := isOfScope || event.Cause == watch.CauseInitial
-	isLate := e.options.Once && chans.IsClosed(e.synced) && !isOfScope
-	wanted := passes && works && !isLate
+	if d.wanted {
+		e.core.DetectFight(k, d.cause, queueAuthor)
+	}
+	if d.backlogIsFull {
+		e.options.OnLeft([]controller.Key{k})
+	}
+	if !d.passes && !d.isFinalizerPatch {
+		e.core.ReportFiltered(d.cause)
+	}
+}
 
-	var isQueued, backlogIsFull bool
-	if event.New == nil {
-		isQueued, backlogIsFull = e.postRemoval(k, box, cause, wanted)
+// classify sets the fields of d for which objects may have to be decoded.
+func (e *Engine) classify(kind *kube.Kind, d *delivery) {
+	d.forFinalizer = e.finalizer != nil && e.finalizer.Needs(d.event)
+	d.isFinalizerPatch = d.forFinalizer && changesOnlyFinalizers(kind, d.event)
+	d.passes = !d.isFinalizerPatch && e.causesRun(kind, d.event)
+	d.author = e.authorOf(d.key, &d.cause)
+}
+
+// postEvent applies an event to its mailbox, and queues the key if the program
+// or the finalizer has work. The caller holds mu.
+func (e *Engine) postEvent(box *mailbox, d *delivery) {
+	works := e.worksOn(d.key)
+	isLate := e.options.Once && chans.IsClosed(e.synced) && !d.isOfScope()
+	d.wanted = d.passes && works && !isLate
+
+	if d.event.New == nil {
+		d.isQueued, d.backlogIsFull = e.postRemoval(d.key, box, d.cause, d.wanted)
 	} else {
-		box.setObject(event.New)
-		if event.Old == nil && !isFirstList {
-			box.present.createdDuring = e.backlogs[k.Namespace]
-		}
-
-		// The namespace has entered the scope, so a failure from an earlier
-		// time in the scope no longer counts.
-		if isOfScope {
-			e.dropAbandoned(k, event.New.UID())
-		}
-		if works && isFirstList {
-			wanted = e.restore(k, box, wanted)
-		}
-		if wanted {
-			isQueued = e.post(k, box, cause, author, "")
-		}
+		e.postObject(box, d)
 	}
 
 	// With Options.Once, an object that is created after the first list gets no
 	// run, so it needs no finalizer.
-	isLateObject := isLate && event.Old == nil
-	wakesFinalizer := forFinalizer && works && !isLateObject
+	isLateObject := isLate && d.event.Old == nil
+	wakesFinalizer := d.forFinalizer && works && !isLateObject
+
 	// A worker may have taken a queued key already. Queueing it again would end
 	// the backoff of that run.
-	if wakesFinalizer && !isQueued {
-		e.wakeFinalizer(k, box, &cause)
-	}
-
-	queueAuthor := box.queueAuthor(&cause, author)
-	e.dropFinished(k, box)
-	e.mu.Unlock()
-
-	// These calls may print, so they wait until the lock is released.
-	if wanted {
-		e.core.DetectFight(k, cause, queueAuthor)
-	}
-	if backlogIsFull {
-		e.options.OnLeft([]controller.Key{k})
-	}
-	if !passes && !isPatch {
-		e.core.ReportFiltered(cause)
+	if wakesFinalizer && !d.isQueued {
+		e.wakeFinalizer(d.key, box, &d.cause)
 	}
 }
 
-// causesRun reports whether a change passes --on and --when.
+// postObject handles the addition or update of an object. A failure in
+// Options.State may overrule d.wanted. The caller holds mu.
+func (e *Engine) postObject(box *mailbox, d *delivery) {
+	isFirstList := d.isOfScope() || d.event.Cause == watch.CauseInitial
+	box.setObject(d.event.New)
+	if d.event.Old == nil && !isFirstList {
+		box.present.createdDuring = e.backlogs[d.key.Namespace]
+	}
+
+	// When a namespace enters the scope, the failures from an earlier time in
+	// the scope no longer count.
+	if d.isOfScope() {
+		e.dropAbandoned(d.key, d.event.New.UID())
+	}
+
+	if isFirstList && e.worksOn(d.key) {
+		d.wanted = e.restore(d.key, box, d.wanted)
+	}
+	if d.wanted {
+		d.isQueued = e.post(d.key, box, d.cause, d.author, "")
+	}
+}
+
+// causesRun returns whether a change passes --on and --when. It passes errors
+// of the latter to Options.OnWhenError.
 func (e *Engine) causesRun(kind *kube.Kind, event informer.Event) bool {
 	on := e.options.On
 
@@ -153,7 +195,7 @@ func (e *Engine) authorOf(k controller.Key, cause *telemetry.Cause) Author {
 	if !hasRun || cause.Old == nil {
 		return Foreign
 	}
-	return e.manager.authorOf(cause)
+	return e.manager.learnAuthor(cause)
 }
 
 // setObject stores the newest state. An object that returns into the selection
@@ -215,6 +257,8 @@ func (e *Engine) post(
 		inst.changedBy = changedByOther
 	}
 	inst.changedBy = max(inst.changedBy, changedByUnknown)
+
+	// A key that was saved as parked now gets a run instead.
 	if inst.result == parked {
 		inst.restoring = false
 	}

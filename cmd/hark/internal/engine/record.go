@@ -2,7 +2,6 @@ package engine
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/gocampus/hark/internal/controller"
@@ -10,12 +9,18 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
+// When a reconcile ends, the controller passes its outcome to endReconcile,
+// which updates the mailbox of the key. A run took its causes out of the
+// mailbox when it began, so they are put back if it is to be repeated. A
+// reconcile does only one piece of work, so the key is queued again if more is
+// waiting.
+
 // endReconcile records the result of a reconcile.
 func (e *Engine) endReconcile(r *controller.Reconcile) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
-	box := e.mailboxOf(r.Key)
+	box := e.ensureMailbox(r.Key)
 	ended := box.running
 	box.running = nil
 	if ended != nil {
@@ -31,7 +36,8 @@ func (e *Engine) endReconcile(r *controller.Reconcile) {
 	}
 }
 
-// report passes a reconcile on, unless the mailbox had no work.
+// report passes a reconcile to Options.AfterEnd if it counts as a run. It ends
+// Run after a panic.
 func (e *Engine) report(r *controller.Reconcile) {
 	if r.IsCounted() {
 		e.failAfterPanic(r.Err)
@@ -63,26 +69,24 @@ func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 	inst.setResult(r)
 	inst.requestFailed = false
 
+	// An object that left the cache without needing a run for that gets no
+	// retry or requeue either.
 	isDropped := inst != box.present && inst.removal == ignored
+
 	switch r.Outcome {
 	case workqueue.Retried, workqueue.Interrupted:
-		// The next try gets the same causes, followed by those that have
-		// arrived since.
 		if !isDropped {
-			inst.causes = controller.AppendCauses(controller.MarkTried(ended.causes), inst.causes...)
-			inst.requeue = len(inst.causes) == 0
+			inst.returnCauses(controller.MarkTried(ended.causes))
 		}
 	case workqueue.Waiting:
-		// The program has not started, so undo what the beginning of the run
-		// has changed.
+		// The program did not start, so undo beginRun.
 		box.lastRun = ended.before.lastRun
 		if !isDropped {
-			inst.causes = controller.AppendCauses(ended.causes, inst.causes...)
-			inst.requeue = len(inst.causes) == 0
+			inst.returnCauses(ended.causes)
 			inst.changedBy = max(inst.changedBy, ended.before.changedBy)
-		}
-		if ended.removal && !isDropped {
-			inst.removal = ended.before.removal
+			if ended.removal {
+				inst.removal = ended.before.removal
+			}
 		}
 	case workqueue.Requeued:
 		inst.requeue = !isDropped
@@ -94,8 +98,8 @@ func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 			e.abandonRemoved(r.Key, inst)
 			inst.removal = ignored
 
-			// abandonRemoved has counted the failure, and count must not do so
-			// again.
+			// abandonRemoved has counted the failure, and countRemoved must
+			// not do so again.
 			inst.result = notRun
 		}
 	default:
@@ -118,7 +122,7 @@ func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 	if r.Outcome != workqueue.Skipped {
 		if inst == nil {
 			e.uncount(r.Key)
-			inst = box.instanceWithoutObject()
+			inst = box.ensureFinalizerOnly()
 		}
 		inst.setResult(r)
 		inst.requestFailed = true
@@ -127,10 +131,7 @@ func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 	}
 
 	// The step has succeeded, which ends the failures of earlier requests.
-	box.removed = slices.DeleteFunc(box.removed, func(inst *instance) bool {
-		return inst.object == nil
-	})
-
+	box.dropFinalizerOnly()
 	if inst == nil {
 		return
 	}
@@ -156,7 +157,8 @@ func (e *Engine) enqueueNextWork(r *controller.Reconcile, box *mailbox, ended *r
 	case isRetried && ended.removal:
 		// The backoff must not keep a new object waiting beyond newObjectPatience.
 		if waited, ok := box.newObjectWaited(); ok {
-			e.enqueue(r.Key, telemetry.Cause{}, workqueue.AddOptions{After: newObjectPatience - waited})
+			remaining := newObjectPatience - waited
+			e.enqueue(r.Key, telemetry.Cause{}, workqueue.AddOptions{After: remaining})
 		}
 	case isRetried:
 		if box.isEmpty() && e.finalizer == nil {

@@ -17,6 +17,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// A related source holds objects that the program receives along with the
+// object of a run, such as the pods that it owns. They have no mailboxes or
+// runs of their own. Instead, a change of one is posted to the mailboxes of all
+// primary objects that it belongs to.
+
 // AddRelated adds an informer for one of Options.Relations. Call it before Sync.
 func (e *Engine) AddRelated(r Relation, selection *listwatch.Source, i *informer.Informer) error {
 	return e.addRelated(r, &source{selection: selection, informer: i, groupOf: r.relatedValue})
@@ -43,8 +48,8 @@ func (e *Engine) addRelated(r Relation, s *source) error {
 	e.core.AddSource(&controller.Source{Informer: s.informer, Selection: s.selection})
 	e.requireNamespaces(s.informer)
 
-	e.adding.Lock()
-	defer e.adding.Unlock()
+	e.sourcesMu.Lock()
+	defer e.sourcesMu.Unlock()
 
 	e.related[r] = append(e.related[r], s)
 
@@ -52,8 +57,11 @@ func (e *Engine) addRelated(r Relation, s *source) error {
 	// fixed one.
 	slices.SortFunc(e.related[r], func(a, b *source) int {
 		x, y := a.selection.Options(), b.selection.Options()
-		return cmp.Or(cmp.Compare(a.selection.Kind().String(), b.selection.Kind().String()),
-			cmp.Compare(x.Namespace, y.Namespace), cmp.Compare(x.FieldSelector, y.FieldSelector))
+		return cmp.Or(
+			cmp.Compare(a.selection.Kind().String(), b.selection.Kind().String()),
+			cmp.Compare(x.Namespace, y.Namespace),
+			cmp.Compare(x.FieldSelector, y.FieldSelector),
+		)
 	})
 	return nil
 }
@@ -61,41 +69,45 @@ func (e *Engine) addRelated(r Relation, s *source) error {
 // followRelated waits for the related sources, and passes their changes to the
 // mailboxes from then on.
 func (e *Engine) followRelated(ctx context.Context) error {
+	options := informer.HandlerOptions{Name: e.options.Name, OnMissedChanges: e.postToAll}
 	for r, sources := range e.related {
 		for _, s := range sources {
 			if err := s.informer.WaitSync(ctx); err != nil {
 				return err
 			}
 
-			onMissedChanges := func() {
-				e.postRelated(e.core.ObjectKeys(),
-					controller.CauseWithoutObject(telemetry.ReasonRequeueAll))
-			}
-			handle := func(event informer.Event) {
-				switch event.Cause {
-				case watch.CauseInitial:
-					// Either no work has begun yet, or an optional kind has appeared and
-					// onMissedChanges follows.
-				case watch.CauseScope:
-					// The object was neither created nor deleted, so the cause does not
-					// name it.
-					cause := controller.CauseWithoutObject(telemetry.ReasonScope)
-					cause.Received = event.Received
-					e.postRelated(e.keysRelatedTo(r, event), cause)
-				default:
-					cause := telemetry.CauseOf(new(s.selection.Kind()), event)
-					e.core.ReportChange(cause)
-					e.postRelated(e.keysRelatedTo(r, event), cause)
-				}
-			}
-
-			options := informer.HandlerOptions{Name: e.options.Name, OnMissedChanges: onMissedChanges}
+			handle := func(event informer.Event) { e.deliverRelated(r, s, event) }
 			if _, err := s.informer.Handle(handle, options); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// postToAll requests a run for every primary object, because a related source
+// may have missed changes.
+func (e *Engine) postToAll() {
+	e.postRelated(e.core.ObjectKeys(), controller.CauseWithoutObject(telemetry.ReasonRequeueAll))
+}
+
+// deliverRelated handles an event of a related source.
+func (e *Engine) deliverRelated(r Relation, s *source, event informer.Event) {
+	switch event.Cause {
+	case watch.CauseInitial:
+		// Either no work has begun yet, or an optional kind has appeared and
+		// postToAll follows.
+	case watch.CauseScope:
+		// The object was neither created nor deleted, so the cause does not
+		// name it.
+		cause := controller.CauseWithoutObject(telemetry.ReasonScope)
+		cause.Received = event.Received
+		e.postRelated(e.keysRelatedTo(r, event), cause)
+	default:
+		cause := telemetry.CauseOf(new(s.selection.Kind()), event)
+		e.core.ReportChange(cause)
+		e.postRelated(e.keysRelatedTo(r, event), cause)
+	}
 }
 
 // keysRelatedTo returns the keys of the primary objects that either state of an
@@ -116,15 +128,7 @@ func (e *Engine) keysRelatedTo(r Relation, event informer.Event) []controller.Ke
 		for _, p := range e.primarySources() {
 			resource := p.selection.Kind().String()
 			for o := range p.informer.Store().Indexed(string(r), r.relatedValue(related)) {
-				// An object is not related to itself: its primary source has an
-				// event for the change too.
-				if !r.allows(o, related) || o.UID() == related.UID() {
-					continue
-				}
-				if r == Referenced && !mayContain(o, event.Key.Name) {
-					continue
-				}
-				if hasName := r.namesIn(p.selection.Kind(), o); hasName(event.Key.Name) {
+				if r.joins(p.selection.Kind(), o, related) {
 					keys = append(keys, controller.Key{Resource: resource, Key: o.Key()})
 				}
 			}
@@ -135,14 +139,30 @@ func (e *Engine) keysRelatedTo(r Relation, event informer.Event) []controller.Ke
 	return slices.Compact(keys)
 }
 
+// joins reports whether two objects with the same index value really belong
+// together. kind is that of the primary object.
+func (r Relation) joins(kind kube.Kind, primary, related *wire.Object) bool {
+	// An object is not related to itself: its primary source has an event for
+	// the change too.
+	if !r.allows(primary, related) || primary.UID() == related.UID() {
+		return false
+	}
+
+	name := related.Key().Name
+	if r == Referenced && !mayContain(primary, name) {
+		return false
+	}
+	hasName := r.namesIn(kind, primary)
+	return hasName(name)
+}
+
 // plainName matches the names that JSON and protobuf both write as they are.
 var plainName = regexp.MustCompile(`^[\w.:-]+$`)
 
 // mayContain reports whether an object may have a name as a value. It is far
 // quicker than decoding the object.
 func mayContain(o *wire.Object, name string) bool {
-	return !plainName.MatchString(name) ||
-		bytes.Contains(o.AppendBytes(nil), []byte(name))
+	return !plainName.MatchString(name) || bytes.Contains(o.AppendBytes(nil), []byte(name))
 }
 
 // postRelated adds a cause for those keys whose objects exist, and would pass
@@ -152,7 +172,7 @@ func (e *Engine) postRelated(keys []controller.Key, cause telemetry.Cause) {
 		return
 	}
 
-	author := e.manager.authorOf(&cause)
+	author := e.manager.learnAuthor(&cause)
 	batch := controller.BatchOf(cause, len(keys))
 	for _, k := range keys {
 		kind, object := e.presentObject(k)
@@ -164,7 +184,8 @@ func (e *Engine) postRelated(keys []controller.Key, cause telemetry.Cause) {
 		e.mu.Lock()
 		box := e.mailboxes.At(k)
 		exists := box != nil && box.present.is(object)
-		if !exists || !e.worksOn(k) || !box.mayHaveMissed(&cause) {
+		needsRun := exists && e.worksOn(k) && box.mayHaveMissed(&cause)
+		if !needsRun {
 			e.mu.Unlock()
 			continue
 		}

@@ -11,7 +11,12 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// Relation says which objects of a second kind belong to a primary object.
+// Relation says which objects of a second kind belong to a primary object,
+// which is one that the program runs for. The user chooses it with --related.
+//
+// Both kinds are indexed by a value that is equal for objects that belong
+// together. For Owned, a ReplicaSet is indexed by its UID, and a pod by the UID
+// of its owner. Either can thus be found from the other.
 type Relation string
 
 // The relations.
@@ -28,6 +33,7 @@ const (
 	// it.
 	Referenced Relation = "referenced"
 
+	// All relates every object to each primary object.
 	All Relation = "all"
 )
 
@@ -35,7 +41,7 @@ const (
 // whoever owns them.
 func (r Relation) IsByNamespace() bool { return r == Namespace || r == Referenced }
 
-// primaryValue and relatedValue are equal for objects that belong together.
+// primaryValue returns the index value of a primary object.
 func (r Relation) primaryValue(o *wire.Object) string {
 	switch r {
 	case Owned:
@@ -46,6 +52,7 @@ func (r Relation) primaryValue(o *wire.Object) string {
 	return string(All)
 }
 
+// relatedValue returns the index value of a related object.
 func (r Relation) relatedValue(o *wire.Object) string {
 	if r == Owned {
 		return o.Owner().UID
@@ -109,6 +116,8 @@ func collectStrings(value any, set map[string]bool) {
 	}
 }
 
+// addIndex adds the index of the relation to an informer. value is primaryValue
+// or relatedValue.
 func (r Relation) addIndex(i *informer.Informer, value func(*wire.Object) string) error {
 	return i.AddIndex(string(r), func(dst []string, o *wire.Object) ([]string, error) {
 		return append(dst, value(o)), nil

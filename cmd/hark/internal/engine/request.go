@@ -18,7 +18,10 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// buildRequest makes the program's input.
+// buildRequest converts a reconcile and its related objects to the JSON
+// document that the program reads. runProgram calls it once the objects are
+// known to be up to date. It fails if one that the program needs cannot be
+// decoded.
 func (e *Engine) buildRequest(
 	ctx context.Context, r *controller.Reconcile, groups []relatedGroup,
 ) (*hook.Request, error) {
@@ -35,20 +38,28 @@ func (e *Engine) buildRequest(
 		return nil, err
 	}
 
-	// Merged is the number of changes minus one, so it starts at -1.
 	request := &hook.Request{
 		Schema:  hook.Schema,
 		Type:    TypeOf(r),
 		Object:  object,
 		Last:    last,
 		Attempt: r.Tries,
-		Merged:  -1,
 		Key:     requestKey(r.Kind, r.Item),
 	}
 	if err := e.addRelatedTo(request, groups); err != nil {
 		return nil, err
 	}
+	e.addCausesTo(request, r)
 
+	if deadline, ok := ctx.Deadline(); ok {
+		request.Deadline = new(deadline.UTC())
+	}
+	return request, nil
+}
+
+// addCausesTo sets the Causes and Merged of a request.
+func (e *Engine) addCausesTo(request *hook.Request, r *controller.Reconcile) {
+	changes := 0
 	for _, c := range r.Causes {
 		// A cause without a change, such as a requeue, is shown as a
 		// modification that changes nothing.
@@ -64,13 +75,9 @@ func (e *Engine) buildRequest(
 			c.Type = request.Type
 		}
 		request.Causes = append(request.Causes, e.describeCause(&c, r))
-		request.Merged += 1 + c.Merged
+		changes += 1 + c.Merged
 	}
-
-	if deadline, ok := ctx.Deadline(); ok {
-		request.Deadline = new(deadline.UTC())
-	}
-	return request, nil
+	request.Merged = changes - 1
 }
 
 // isCleanup reports whether a success removes the finalizer.
@@ -101,7 +108,7 @@ func (e *Engine) describeCause(c *telemetry.Cause, r *controller.Reconcile) hook
 		Type:  c.Type,
 		Cause: string(c.Reason),
 		Time:  c.Received.UTC(),
-		Own:   e.manager.authorOf(c) == Own,
+		Own:   e.manager.learnAuthor(c) == Own,
 	}
 	if c.Reason == telemetry.ReasonProgram {
 		described.Cause = string(telemetry.ReasonRequeue)
@@ -121,6 +128,7 @@ func (e *Engine) describeCause(c *telemetry.Cause, r *controller.Reconcile) hook
 	old, _ := follow.Decode(*r.Kind, c.Old)
 	object, _ := follow.Decode(*r.Kind, c.New)
 	if object != nil && old != nil {
+		// The copy is never nil, so an empty diff is written as [].
 		described.Diff = new(append([]diff.Change{}, diff.Compare(old, object)...))
 	}
 	return described

@@ -15,6 +15,16 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// A reconcile takes one piece of work from the mailbox of its key, and runs the
+// program at most once. There are three kinds of work:
+//
+//   - runRemoval handles an object that left the cache.
+//   - runChanges handles the changes of an existing object.
+//   - runCleanup handles a deletion on behalf of the finalizer.
+//
+// Each calls runProgram. Afterwards the controller calls endReconcile, which
+// stores the result.
+
 // skip returns the result of a reconcile in which the program did not run.
 func skip() (workqueue.Result, error) { return workqueue.Result{}, workqueue.ErrSkipped }
 
@@ -27,7 +37,7 @@ func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqu
 
 	cleanupIsDue := e.finalizer != nil && e.finalizer.IsDue(r.Key)
 	e.mu.Lock()
-	box := e.mailboxOf(r.Key)
+	box := e.ensureMailbox(r.Key)
 
 	// A cleanup takes the place of the run for leaving the selection, which
 	// could otherwise delay it forever.
@@ -64,12 +74,7 @@ func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqu
 		inst.restoring = false
 		saved := inst.failure
 		e.mu.Unlock()
-		return workqueue.Result{}, &workqueue.Restored{
-			Tries:    saved.Tries,
-			Failures: saved.Failures,
-			Err:      errors.New(saved.Error),
-			Parked:   saved.Parked,
-		}
+		return workqueue.Result{}, saved.asRestored()
 	}
 	e.mu.Unlock()
 
@@ -100,7 +105,7 @@ func (e *Engine) beginRun(box *mailbox, inst *instance, r *controller.Reconcile)
 // runChanges runs the program for the present object, if that has work.
 func (e *Engine) runChanges(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
 	e.mu.Lock()
-	box := e.mailboxOf(r.Key)
+	box := e.ensureMailbox(r.Key)
 	inst := box.present
 	if !inst.is(r.Object) {
 		e.mu.Unlock()
@@ -112,12 +117,7 @@ func (e *Engine) runChanges(ctx context.Context, r *controller.Reconcile) (workq
 
 		// The key was dirty for another reason, and stays parked.
 		if inst.result == parked {
-			return workqueue.Result{}, &workqueue.Restored{
-				Tries:    inst.failure.Tries,
-				Failures: inst.failure.Failures,
-				Err:      errors.New(inst.failure.Error),
-				Parked:   inst.failure.Parked,
-			}
+			return workqueue.Result{}, inst.failure.asRestored()
 		}
 		return skip()
 	}
@@ -136,20 +136,38 @@ func (e *Engine) runChanges(ctx context.Context, r *controller.Reconcile) (workq
 // runCleanup runs the program for the finalizer.
 func (e *Engine) runCleanup(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
 	e.mu.Lock()
-	box := e.mailboxOf(r.Key)
+	box := e.ensureMailbox(r.Key)
 	inst := box.present
 	if !inst.is(r.Last) {
 		// Drop the removed instance, so that the object counts only once.
 		box.removed = slices.DeleteFunc(box.removed, func(inst *instance) bool {
 			return inst.is(r.Last)
 		})
-		inst = box.instanceWithoutObject()
+		inst = box.ensureFinalizerOnly()
 	}
 
 	e.uncount(r.Key)
 	e.beginRun(box, inst, r)
+	r.Causes = []telemetry.Cause{cleanupCause(r)}
+	e.mu.Unlock()
+
+	result, err := e.runProgram(ctx, r)
+	if e.options.Once && result.RequeueAfter > 0 {
+		return workqueue.Result{}, errCleanupUnfinished
+	}
+	return result, err
+}
+
+// errCleanupUnfinished fails a cleanup that asks for a later run, for which
+// Options.Once does not wait.
+var errCleanupUnfinished = errors.New(
+	"the clean-up is unfinished: the program has answered with requeueAfter")
+
+// cleanupCause returns the cause of a cleanup, which the program sees as a
+// deletion.
+func cleanupCause(r *controller.Reconcile) telemetry.Cause {
 	now := time.Now()
-	r.Causes = []telemetry.Cause{{
+	return telemetry.Cause{
 		Reason:   telemetry.ReasonWatch,
 		Received: now,
 		Queued:   now,
@@ -157,26 +175,7 @@ func (e *Engine) runCleanup(ctx context.Context, r *controller.Reconcile) (workq
 		Key:      r.Item,
 		Type:     watch.EventDeleted,
 		Old:      r.Last,
-	}}
-	e.mu.Unlock()
-
-	result, err := e.runProgram(ctx, r)
-	if e.options.Once && result.RequeueAfter > 0 {
-		return workqueue.Result{}, errors.New("the clean-up is unfinished: the program has answered with requeueAfter")
 	}
-	return result, err
-}
-
-// instanceWithoutObject returns the instance that has the results for an object
-// which only the finalizer knows.
-func (b *mailbox) instanceWithoutObject() *instance {
-	at := slices.IndexFunc(b.removed, func(inst *instance) bool { return inst.object == nil })
-	if at >= 0 {
-		return b.removed[at]
-	}
-	inst := &instance{absence: telemetry.Deleted}
-	b.removed = append(b.removed, inst)
-	return inst
 }
 
 // newObjectPatience is how long a failing removal may keep a new object of its
@@ -188,37 +187,36 @@ func (e *Engine) runRemoval(
 	ctx context.Context, r *controller.Reconcile, box *mailbox, inst *instance,
 ) (workqueue.Result, error) {
 	e.mu.Lock()
-	isFirstTry := inst.removal == awaited
 	r.Object = nil
 	r.Last = inst.object
 	r.Absence = inst.absence
-	waited, _ := box.newObjectWaited()
-	lastTry := !isFirstTry && waited >= newObjectPatience
 	selection := box.selection
-	byContent := box.selectsByContent()
+	mayExist := inst.absence != telemetry.Deleted && box.selectsByContent()
+
+	waited, _ := box.newObjectWaited()
+	isFirstTry := inst.removal == awaited
+	isLastTry := !isFirstTry && waited >= newObjectPatience
 	if isFirstTry {
 		inst.removal = tried
 	}
 	e.mu.Unlock()
 
+	// The failures of earlier runs do not count against the removal.
 	if isFirstTry {
 		e.core.ResetTries(r)
 	}
 
-	if r.Absence != telemetry.Deleted {
-		r.Absence = telemetry.Deleted
-
-		// A watch reports an object that leaves its selectors as deleted, so
-		// ask the server whether it still exists.
-		if byContent {
-			uid, exists, err := selection.Lookup(ctx, r.Item)
-			if err != nil {
-				err = fmt.Errorf("cannot tell whether the object was deleted: %w", err)
-				return workqueue.Result{}, e.waitForServer(ctx, r, err)
-			}
-			if exists && uid == r.Last.UID() {
-				r.Absence = telemetry.Unselected
-			}
+	// A watch reports an object that leaves its selectors as deleted, so ask
+	// the server whether it still exists.
+	r.Absence = telemetry.Deleted
+	if mayExist {
+		uid, exists, err := selection.Lookup(ctx, r.Item)
+		if err != nil {
+			err = fmt.Errorf("cannot tell whether the object was deleted: %w", err)
+			return workqueue.Result{}, e.waitForServer(ctx, r, err)
+		}
+		if exists && uid == r.Last.UID() {
+			r.Absence = telemetry.Unselected
 		}
 	}
 
@@ -231,7 +229,8 @@ func (e *Engine) runRemoval(
 	}
 
 	result, err := e.runProgram(ctx, r)
-	if err != nil && lastTry && !controller.IsWait(err) {
+	hasFailed := err != nil && !controller.IsWait(err)
+	if hasFailed && isLastTry {
 		err = fmt.Errorf("given up, because a new object of this name waits: %w", err)
 		err = workqueue.Permanent(err)
 	}
@@ -239,7 +238,7 @@ func (e *Engine) runRemoval(
 }
 
 // runsFor reports whether the program runs for a removal. With a finalizer, the
-// clean-up is the run for a deletion.
+// cleanup is the run for a deletion.
 func (e *Engine) runsFor(absence telemetry.Absence) bool {
 	if absence == telemetry.Unselected {
 		return e.options.On[hook.Unselected]
@@ -259,8 +258,7 @@ func (b *mailbox) newObjectWaited() (waited time.Duration, ok bool) {
 	return 0, false
 }
 
-// runProgram runs the program, and gives its errors the meanings of package
-// workqueue.
+// runProgram brings the input of a run up to date, and runs the program on it.
 func (e *Engine) runProgram(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
 	related, err := e.passBarrier(ctx, r)
 	if err != nil {
@@ -276,29 +274,38 @@ func (e *Engine) runProgram(ctx context.Context, r *controller.Reconcile) (workq
 	// A run that fails may have written too, so the barrier is told of every run.
 	answer, err := e.options.Program.Run(ctx, request)
 	e.logRun(r.Key)
+	if err != nil {
+		err = e.queueError(ctx, err)
 
-	switch _, parks := errors.AsType[*hook.ParkError](err); {
-	case err == nil:
-		if e.options.Once && !e.isCleanup(r) {
-			return workqueue.Result{}, nil
-		}
-		return workqueue.Result{RequeueAfter: answer.RequeueAfter}, nil
+		// The text of the error goes into the summary and the state file, so it
+		// must not contain the values of a Secret.
+		r.Secrets.Add(r.Kind, r.Object, r.Last)
+		return workqueue.Result{}, r.Secrets.Hide(err)
+	}
+
+	// Options.Once ignores RequeueAfter, except that runCleanup must see it.
+	if e.options.Once && !e.isCleanup(r) {
+		return workqueue.Result{}, nil
+	}
+	return workqueue.Result{RequeueAfter: answer.RequeueAfter}, nil
+}
+
+// queueError translates an error of the program for package workqueue.
+func (e *Engine) queueError(ctx context.Context, err error) error {
+	_, parks := errors.AsType[*hook.ParkError](err)
+	switch {
 	case errors.Is(context.Cause(ctx), workqueue.ErrTimeout):
 		text := "timed out after " + e.options.Timeout.String()
 		if errors.Is(err, hook.ErrSilent) {
 			text += ": " + hook.ErrSilent.Error()
 		}
-		err = &markedError{errors.New(text), workqueue.ErrTimeout}
+		return &markedError{error: errors.New(text), mark: workqueue.ErrTimeout}
 	case parks && ctx.Err() == nil:
-		err = workqueue.Permanent(err)
+		return workqueue.Permanent(err)
 	case errors.Is(err, hook.ErrAgain) && !e.options.Once:
-		err = &markedError{err, workqueue.ErrAgain}
+		return &markedError{error: err, mark: workqueue.ErrAgain}
 	}
-
-	// The text of the error goes into the summary and the state file, so it
-	// must not contain the values of a Secret.
-	r.Secrets.Add(r.Kind, r.Object, r.Last)
-	return workqueue.Result{}, r.Secrets.Hide(err)
+	return err
 }
 
 // markedError is an error that also matches mark in errors.Is, without a change

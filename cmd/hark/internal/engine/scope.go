@@ -13,9 +13,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Namespaces may enter and leave the sources: see scope.Scope. The objects
-// of a namespace that enters are treated like those of a first list. The
-// objects of a namespace that leaves are dropped without a run.
+// The scope is the set of namespaces that the sources watch, and it may change
+// while the engine runs. The objects of a namespace that enters are treated
+// like those of a first list. The objects of a namespace that leaves are
+// dropped without a run. A part is one namespace or shard of one primary
+// source.
 //
 // Only events change mailbox.present, because a namespace can leave and return
 // without causing any. If a key is due while a source lacks its namespace, the
@@ -30,8 +32,8 @@ func (e *Engine) AddNamespaces(selection *listwatch.Source, i *informer.Informer
 
 // requireNamespaces makes Options.Once wait for all namespaces of an informer.
 func (e *Engine) requireNamespaces(i *informer.Informer) {
-	e.adding.Lock()
-	defer e.adding.Unlock()
+	e.sourcesMu.Lock()
+	defer e.sourcesMu.Unlock()
 	e.required = append(e.required, i)
 }
 
@@ -67,15 +69,25 @@ func (e *Engine) PartOpened(p controller.Part) {
 const notRunBeforeLeaving = "not run, and its namespace is no longer watched"
 
 // PartLeft implements controller.ScopeListener. It gives up the removed objects
-// of the part, and names them.
+// of the part, and passes their keys to Options.OnLeft.
 func (e *Engine) PartLeft(p controller.Part) {
 	if e.flushScoped(e.following) != nil {
 		// The engine is stopping, and the summary needs the mailboxes.
 		return
 	}
 
-	var left []controller.Key
+	left := e.abandonRemovals(p)
+	if len(left) > 0 {
+		e.options.OnLeft(left)
+	}
+}
+
+// abandonRemovals drops the removed objects of a part that left the scope. It
+// returns the keys that were still waiting for a run.
+func (e *Engine) abandonRemovals(p controller.Part) (left []controller.Key) {
 	e.mu.Lock()
+	defer e.mu.Unlock()
+
 	maps.DeleteFunc(e.provisional, func(k controller.Key, _ provisionalCount) bool {
 		return !e.core.Covers(k)
 	})
@@ -96,11 +108,7 @@ func (e *Engine) PartLeft(p controller.Part) {
 		box.removed = nil
 		e.dropFinished(k, box)
 	}
-	e.mu.Unlock()
-
-	if len(left) > 0 {
-		e.options.OnLeft(left)
-	}
+	return left
 }
 
 // dropLeavingObject handles an object whose namespace is no longer in its
@@ -155,9 +163,9 @@ func (e *Engine) unlistedNamespaces() (unlisted []*watch.NotYetError) {
 		return nil
 	}
 
-	e.adding.Lock()
+	e.sourcesMu.Lock()
 	informers := e.required
-	e.adding.Unlock()
+	e.sourcesMu.Unlock()
 
 	for _, i := range informers {
 		for namespace, failure := range i.Unlisted() {

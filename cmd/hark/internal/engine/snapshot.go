@@ -14,8 +14,10 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// snapshot has the resourceVersions from a consistent list of metadata. It
-// serves all keys whose runs ended before the list began.
+// snapshot holds the resourceVersions from a consistent list of metadata.
+// Before a run, the barrier compares the cache with a snapshot, so that the
+// program sees what its previous run wrote. One snapshot serves all keys whose
+// runs ended before the list began.
 //
 // For example, a list at version 20 compares with the cache like this:
 //
@@ -39,15 +41,16 @@ type objectVersion struct {
 	version string
 }
 
-// snapshots has the newest snapshots of a source.
+// snapshots holds the newest snapshots of a source.
 type snapshots struct {
-	mu sync.Mutex
+	mu sync.Mutex // guards the fields below
 
-	// byNamespace has the snapshot of the whole source under "". A new one of
+	// byNamespace holds the snapshot of the whole source under "". A new one of
 	// those replaces all others.
 	byNamespace map[string]*snapshot
 
-	// targetLists is the number of lists since the last one of the whole source.
+	// targetLists is the number of lists since a list was last widened, or
+	// covered the whole source.
 	targetLists int
 }
 
@@ -66,8 +69,10 @@ const (
 // demands. A cached object is used if a snapshot confirms it, and all others
 // are fetched from the server.
 //
-// target is a part of the source that contains the group, as for
-// listwatch.Narrow. cached returns the group's objects in the cache.
+// A group is the objects that a run gets together: see source.groupOf. target
+// is a part of the source that contains it: one object, one namespace if it has
+// no name, or everything if it is zero. cached returns the group's objects in
+// the cache.
 func (s *source) currentGroup(
 	ctx context.Context,
 	b barrier,
@@ -215,34 +220,51 @@ func (all *snapshots) findOrAdd(
 		}
 	}
 
-	snap = &snapshot{after: b.newest, done: make(chan struct{}), groups: map[string][]objectVersion{}}
+	snap = &snapshot{
+		after:  b.newest,
+		done:   make(chan struct{}),
+		groups: map[string][]objectVersion{},
+	}
+	toList = all.planList(target, i)
+	all.store(snap, toList)
+	return snap, toList, true
+}
+
+// planList counts a new list, and returns what it should cover: the target, or
+// more if narrow lists have become too costly. The caller holds mu.
+func (all *snapshots) planList(target watch.Key, i *informer.Informer) watch.Key {
 	all.targetLists++
-	needsLargerList := all.targetLists*objectsPerList >= i.Store().Len()
-	if needsLargerList && !i.Scope().IsAll() {
-		// A list of all namespaces may be forbidden, or be much larger than the
-		// scope, so widen the list only to the target's namespace.
-		needsLargerList = false
-		all.targetLists = 0
-		target.Name = ""
-		maps.DeleteFunc(all.byNamespace, func(namespace string, _ *snapshot) bool {
-			return !i.InScope(namespace)
-		})
+	if all.targetLists*objectsPerList < i.Store().Len() {
+		return target
 	}
 
-	if target == (watch.Key{}) || needsLargerList {
+	all.targetLists = 0
+	if i.Scope().IsAll() {
+		return watch.Key{}
+	}
+
+	// A list of all namespaces may be forbidden, or be much larger than the
+	// scope, so widen the list only to the target's namespace. It replaces no
+	// other snapshots, so those of former namespaces are dropped here.
+	maps.DeleteFunc(all.byNamespace, func(namespace string, _ *snapshot) bool {
+		return !i.InScope(namespace)
+	})
+	return watch.Key{Namespace: target.Namespace}
+}
+
+// store keeps a snapshot for other keys, unless it lists only a single name.
+// The caller holds mu.
+func (all *snapshots) store(snap *snapshot, listed watch.Key) {
+	switch {
+	case listed == (watch.Key{}):
 		all.targetLists = 0
 		all.byNamespace = map[string]*snapshot{"": snap}
-		return snap, watch.Key{}, true
+	case listed.Name == "":
+		if all.byNamespace == nil {
+			all.byNamespace = map[string]*snapshot{}
+		}
+		all.byNamespace[strings.Clone(listed.Namespace)] = snap
 	}
-
-	// The list of a namespace can serve other keys. That of one name is not kept.
-	if all.byNamespace == nil {
-		all.byNamespace = map[string]*snapshot{}
-	}
-	if target.Name == "" {
-		all.byNamespace[strings.Clone(target.Namespace)] = snap
-	}
-	return snap, target, true
 }
 
 // serves reports whether a snapshot is new enough for a barrier, and has not
@@ -252,6 +274,8 @@ func (snap *snapshot) serves(b barrier) bool {
 	return snap.after >= b.previous && !hasFailed
 }
 
+// fillSnapshot lists the metadata of a target, and wakes the runs that wait for
+// the snapshot.
 func (s *source) fillSnapshot(ctx context.Context, snap *snapshot, target watch.Key) {
 	defer close(snap.done)
 
@@ -261,8 +285,10 @@ func (s *source) fillSnapshot(ctx context.Context, snap *snapshot, target watch.
 
 	version, err := s.list(ctx, o, func(object *wire.Object) {
 		group := strings.Clone(s.groupOf(object))
-		listed := objectVersion{object.Key().Clone(), strings.Clone(object.ResourceVersion())}
-		snap.groups[group] = append(snap.groups[group], listed)
+		snap.groups[group] = append(snap.groups[group], objectVersion{
+			key:     object.Key().Clone(),
+			version: strings.Clone(object.ResourceVersion()),
+		})
 	})
 	snap.version = wire.ParseVersion(version).Number()
 	snap.err = err

@@ -13,19 +13,27 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// source is an informer with the engine's handler.
+// source is an informer that the engine reads. The program runs for the objects
+// of a primary source, and receives those of a related source as further input.
+// The feed of Engine.Run adds all sources, and then calls Engine.Sync.
 type source struct {
-	selection *listwatch.Source
+	selection *listwatch.Source // what the informer lists and watches
 	informer  *informer.Informer
-	handler   *informer.Handler // nil for a related source
-	sorter    *listSorter       // nil for a related source
 
-	// optional is the name of an optional type in a request, or "".
+	// handler and sorter carry the events of a primary source to the mailboxes.
+	// They are nil for a related source.
+	handler *informer.Handler
+	sorter  *listSorter
+
+	// optional is the name under which the program receives a related type
+	// that the server may lack. It is "" for all other sources.
 	optional string
 
 	// groupOf returns the same value for all objects that a run gets together.
 	// It reads only metadata.
-	groupOf   func(*wire.Object) string
+	groupOf func(*wire.Object) string
+
+	// snapshots holds the recent lists with which the barrier checks the cache.
 	snapshots snapshots
 }
 
@@ -45,11 +53,10 @@ func (e *Engine) AddPrimary(selection *listwatch.Source, i *informer.Informer) e
 	if e.finalizer != nil {
 		options.OnMissedChanges = e.core.RequeueAll
 		startInformer := func(o listwatch.Options) (*listwatch.Source, *informer.Informer) {
-			return e.startFinalizerInformer(listwatch.New(selection.Client(), selection.Kind(), o),
-				i.Scope())
+			own := listwatch.New(selection.Client(), selection.Kind(), o)
+			return own, e.startFinalizerInformer(own, i.Scope())
 		}
-		err := e.finalizer.AddSource(selection, startInformer)
-		if err != nil {
+		if err := e.finalizer.AddSource(selection, startInformer); err != nil {
 			return err
 		}
 	}
@@ -67,16 +74,17 @@ func (e *Engine) AddPrimary(selection *listwatch.Source, i *informer.Informer) e
 
 	// The first list is released as soon as it is complete, without waiting for
 	// the other sources. Sync reports the error.
-	e.watches.Go(func() { _ = s.waitSync(e.following) })
+	e.watches.Go(func() { _ = s.deliverFirstList(e.following) })
 
-	e.adding.Lock()
-	defer e.adding.Unlock()
+	e.sourcesMu.Lock()
+	defer e.sourcesMu.Unlock()
 	e.primary = append(e.primary, s)
 	return nil
 }
 
-// waitSync waits until the mailboxes have the first list of a primary source.
-func (s *source) waitSync(ctx context.Context) error {
+// deliverFirstList waits for the first list of a primary source, and passes it
+// to the mailboxes. It may be called more than once.
+func (s *source) deliverFirstList(ctx context.Context) error {
 	if err := s.handler.WaitSync(ctx); err != nil {
 		return err
 	}
@@ -92,23 +100,8 @@ const FinalizerFailed = "a request for the finalizer failed, retrying"
 // has ended.
 func (e *Engine) startFinalizerInformer(
 	selection *listwatch.Source, scope scope.Scope,
-) (*listwatch.Source, *informer.Informer) {
-	onStatus := func(status reflector.Status) {
-		if status.Reason == nil || status.Reason.Type == watch.ErrorExpired {
-			return
-		}
-		e.options.OnProblem(FinalizerFailed, status.Reason)
-
-		// One forbidden namespace does not stop the others.
-		if scope.Namespaces != nil && status.Reason.Type == watch.ErrorForbidden {
-			return
-		}
-		hasUsedAllTries := e.options.MaxTries > 0 && status.Failures >= e.options.MaxTries
-		if e.options.Once && hasUsedAllTries {
-			e.fail(nil) // the summary is incomplete
-		}
-	}
-
+) *informer.Informer {
+	onStatus := func(status reflector.Status) { e.handleFinalizerStatus(status, scope) }
 	i := informer.New(selection, informer.Options{
 		Scope:      scope,
 		AllowStale: selection.Options().AllowStale,
@@ -117,12 +110,30 @@ func (e *Engine) startFinalizerInformer(
 	})
 	e.requireNamespaces(i)
 	e.watches.Go(func() { _ = i.Run(e.following) }) // it ends only with its context
-	return selection, i
+	return i
+}
+
+// handleFinalizerStatus reports a failure of the finalizer's informer. With
+// Options.Once, it ends Run after MaxTries failures.
+func (e *Engine) handleFinalizerStatus(status reflector.Status, scope scope.Scope) {
+	if status.Reason == nil || status.Reason.Type == watch.ErrorExpired {
+		return
+	}
+	e.options.OnProblem(FinalizerFailed, status.Reason)
+
+	// One forbidden namespace does not stop the others.
+	if scope.Namespaces != nil && status.Reason.Type == watch.ErrorForbidden {
+		return
+	}
+	hasUsedAllTries := e.options.MaxTries > 0 && status.Failures >= e.options.MaxTries
+	if e.options.Once && hasUsedAllTries {
+		e.cancel(nil) // the summary is incomplete
+	}
 }
 
 func (e *Engine) primarySources() []*source {
-	e.adding.Lock()
-	defer e.adding.Unlock()
+	e.sourcesMu.Lock()
+	defer e.sourcesMu.Unlock()
 	return e.primary
 }
 
@@ -130,7 +141,7 @@ func (e *Engine) primarySources() []*source {
 // source was added. If ctx ends first, the error says what is missing.
 func (e *Engine) Sync(ctx context.Context) error {
 	for _, s := range e.primarySources() {
-		if err := s.waitSync(ctx); err != nil {
+		if err := s.deliverFirstList(ctx); err != nil {
 			return err
 		}
 	}
@@ -141,7 +152,8 @@ func (e *Engine) Sync(ctx context.Context) error {
 	close(e.synced)
 	select {
 	case <-e.core.Synced():
-		// Without replicas the term is open by now, so no later change is missed.
+		// Without replicas the controller is working by now, so no later
+		// change is missed.
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -149,7 +161,9 @@ func (e *Engine) Sync(ctx context.Context) error {
 }
 
 // Synced reports whether the engine has seen all objects.
-func (e *Engine) Synced() bool { return chans.IsClosed(e.synced) && chans.IsClosed(e.core.Synced()) }
+func (e *Engine) Synced() bool {
+	return chans.IsClosed(e.synced) && chans.IsClosed(e.core.Synced())
+}
 
 // flush waits until the mailboxes have the changes that are in the stores.
 func (e *Engine) flush(ctx context.Context) error {

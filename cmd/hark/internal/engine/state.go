@@ -11,14 +11,16 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// State is what an engine saves: the keys whose last run did not succeed.
+// State is what "hark run --state" keeps from one process to the next: the keys
+// whose last run did not succeed. With it, retries go on counting, and a parked
+// key, which is not retried until its object changes, stays parked.
 type State struct {
 	Scope *Scope // nil when it is not known
 	Keys  []SavedKey
 }
 
-// Scope describes the objects that a state covers. Keys outside it would look
-// deleted.
+// Scope describes the objects that a state covers. A state must not be used
+// with another scope, because the keys outside of that would look deleted.
 type Scope struct {
 	Cluster           string `json:"cluster"`
 	Types             string `json:"types"`
@@ -135,17 +137,17 @@ func stateOf(failures []Failure) *State {
 // until ctx ends.
 func (e *Engine) saveStatePeriodically(ctx context.Context, saved []Failure) {
 	for sleep.For(ctx, time.Second) == nil {
-		now := e.Failures()
-		if slices.Equal(now, saved) {
+		current := e.Failures()
+		if slices.Equal(current, saved) {
 			continue
 		}
 
 		// After an error saved stays as it is, so the next round tries again.
-		if err := e.options.Save(stateOf(now)); err != nil {
+		if err := e.options.Save(stateOf(current)); err != nil {
 			e.options.OnSaveError(err)
 			continue
 		}
-		saved = now
+		saved = current
 	}
 }
 
@@ -153,4 +155,6 @@ func (e *Engine) saveStatePeriodically(ctx context.Context, saved []Failure) {
 const maxError = 512
 
 // truncate cuts a text to maxError bytes, without leaving half a character.
-func truncate(text string) string { return strings.ToValidUTF8(text[:min(len(text), maxError)], "") }
+func truncate(text string) string {
+	return strings.ToValidUTF8(text[:min(len(text), maxError)], "")
+}

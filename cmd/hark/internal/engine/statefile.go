@@ -15,7 +15,9 @@ import (
 // stateSchema names the format of a state file.
 const stateSchema = "hark.run.state/v1"
 
-// stateFile is the content of a state file.
+// stateFile is the JSON form of a State, in the file that --state names.
+// Package runner reads it at the start, and rewrites it when the failures
+// change.
 type stateFile struct {
 	Schema string     `json:"schema"`
 	Scope  *Scope     `json:"scope,omitempty"`

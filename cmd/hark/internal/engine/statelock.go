@@ -21,8 +21,11 @@ type InUseError struct {
 // Error implements error.
 func (e *InUseError) Error() string { return e.Path + ": in use by process " + e.Process }
 
-// LockState locks a state file until unlock is called or the process ends. The
-// lock is the file PATH.lock, which is not removed.
+// LockState keeps other processes from using a state file, until unlock is
+// called or this process ends. It does not wait, but returns an *InUseError.
+//
+// Each save replaces the state file, so the lock is on a separate file,
+// PATH.lock, which is never removed.
 func LockState(path string) (unlock func(), err error) {
 	target, err := atomicfile.Target(path)
 	if err != nil {
@@ -35,7 +38,7 @@ func LockState(path string) (unlock func(), err error) {
 		return nil, err
 	}
 
-	// The lock file has the id of its owner. That only improves the message, so
+	// The lock file holds the id of its owner. That only improves the message, so
 	// errors in reading and writing it are ignored.
 	if !locked {
 		owner, _ := os.ReadFile(lock.Path())

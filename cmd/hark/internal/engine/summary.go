@@ -9,9 +9,11 @@ import (
 	"github.com/gocampus/hark/internal/telemetry"
 )
 
-// Summary counts the objects by their result. Each object counts once.
+// Summary counts the objects by the result of their last run. Each object
+// counts once. "hark run" prints it at its end, and derives its exit code from
+// it.
 type Summary struct {
-	// Runs is the number of runs.
+	// Runs is the number of runs, including retries.
 	Runs int
 
 	// Done counts objects whose last run succeeded, Interrupted those whose
@@ -23,13 +25,13 @@ type Summary struct {
 	// sorted.
 	ParkedKeys, FailingKeys []Failure
 
-	// WaitingCleanups has the keys among NotRun whose finalizers stay, sorted.
+	// WaitingCleanups holds the keys among NotRun whose finalizers stay, sorted.
 	WaitingCleanups []controller.Key
 
 	// ParkedRemovals is the number of ParkedKeys that have no object.
 	ParkedRemovals int
 
-	// UnlistedNamespaces has the namespaces of the scope whose objects could
+	// UnlistedNamespaces holds the namespaces of the scope whose objects could
 	// not run at the end, sorted.
 	UnlistedNamespaces []string
 
@@ -68,30 +70,36 @@ func (e *Engine) Summary() Summary {
 		UnlistedNamespaces: slices.Clone(e.unlisted),
 	}
 
+	e.summarizeMailboxes(&s)
+	slices.SortFunc(s.ParkedKeys, compareFailures)
+	slices.SortFunc(s.FailingKeys, compareFailures)
+	return s
+}
+
+// summarizeMailboxes adds the objects in the mailboxes and the waiting cleanups
+// to a summary. The caller holds mu.
+func (e *Engine) summarizeMailboxes(s *Summary) {
+	// A key leaves this set if it is counted under another result.
 	waiting := maps.Clone(e.waitingCleanups)
 	for k, box := range e.mailboxes.All() {
 		for _, inst := range box.instances() {
-			// A run that has not ended by now is stuck.
-			if box.isRunning(inst) && e.isStopping() {
+			switch {
+			case box.isRunning(inst) && e.isStopping():
+				// A run that has not ended by now is stuck.
 				delete(waiting, k)
 				s.Interrupted++
-				continue
-			}
-			if inst.hasFailed() || inst.result == interrupted {
+			case inst.hasFailed() || inst.result == interrupted:
 				// The failure says more than that the cleanup is waiting.
 				delete(waiting, k)
-			} else if e.waitingCleanups[k] {
-				continue
+				s.add(box, inst)
+			case !e.waitingCleanups[k]:
+				s.add(box, inst)
 			}
-			s.add(box, inst)
 		}
 	}
 
 	s.WaitingCleanups = slices.SortedFunc(maps.Keys(waiting), resourcekey.Compare)
 	s.NotRun += len(waiting)
-	slices.SortFunc(s.ParkedKeys, compareFailures)
-	slices.SortFunc(s.FailingKeys, compareFailures)
-	return s
 }
 
 // add counts an instance under at most one result.

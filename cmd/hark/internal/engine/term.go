@@ -12,39 +12,32 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// worksOn reports whether the mailbox of a key takes changes. Otherwise it only
-// follows the object. The caller holds mu.
+// A term is a period in which this process is responsible for a set of keys,
+// for example while it holds a Lease. The controller tells the engine when a
+// term begins, is about to close, and has ended. Mailboxes collect work only
+// during a term. Outside of one they merely track their objects, so that the
+// next term can begin with a run for each.
+
+// worksOn reports whether a key belongs to a current term. The caller holds mu.
 func (e *Engine) worksOn(k controller.Key) bool {
 	return slices.ContainsFunc(e.terms, func(t *controller.Term) bool { return t.Has(k) })
 }
 
-// TermBegins implements controller.TermListener. Each object is new to a term.
+// TermBegins implements controller.TermListener. It treats each object of the
+// term as if it had just been listed.
 func (e *Engine) TermBegins(ctx context.Context, t *controller.Term) {
 	// Flush before the term is added, because the changes from before it were
 	// another process's work.
-	if e.flush(ctx) != nil {
+	if err := e.flush(ctx); err != nil {
 		return
 	}
 
-	type existing struct {
-		key    controller.Key
-		kind   *kube.Kind
-		object *wire.Object
-	}
-	var objects []existing
-	e.mu.Lock()
-	e.terms = append(e.terms, t)
-	for k, box := range e.mailboxes.All() {
-		if t.Has(k) && box.present != nil {
-			objects = append(objects, existing{k, box.kind, box.object()})
-		}
-	}
-	e.mu.Unlock()
-
-	// causesRun calls Options.When, which must not run under the lock.
-	slices.SortFunc(objects, func(a, b existing) int {
+	objects := e.addTerm(t)
+	slices.SortFunc(objects, func(a, b existingObject) int {
 		return controller.CompareNewestFirst(a.object, b.object)
 	})
+
+	// causesRun calls Options.When, which must not run under the lock.
 	for _, o := range objects {
 		event := controller.InitialEvent(o.object)
 		cause := telemetry.CauseOf(o.kind, event)
@@ -53,8 +46,29 @@ func (e *Engine) TermBegins(ctx context.Context, t *controller.Term) {
 	}
 }
 
-// postExisting posts an object that has existed at the beginning of a term,
-// unless it has gone since.
+// existingObject is an object that existed when a term began.
+type existingObject struct {
+	key    controller.Key
+	kind   *kube.Kind
+	object *wire.Object
+}
+
+// addTerm lets the mailboxes of a term collect work, and returns their objects.
+func (e *Engine) addTerm(t *controller.Term) (objects []existingObject) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	e.terms = append(e.terms, t)
+	for k, box := range e.mailboxes.All() {
+		if t.Has(k) && box.present != nil {
+			objects = append(objects, existingObject{key: k, kind: box.kind, object: box.object()})
+		}
+	}
+	return objects
+}
+
+// postExisting requests a run for an object that existed when a term began,
+// unless it is gone by now. passes says whether it passes --on and --when.
 func (e *Engine) postExisting(k controller.Key, cause telemetry.Cause, passes bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -64,7 +78,8 @@ func (e *Engine) postExisting(k controller.Key, cause telemetry.Cause, passes bo
 		return
 	}
 
-	if e.restore(k, box, passes) {
+	needsRun := e.restore(k, box, passes)
+	if needsRun {
 		// Changes may have arrived since the term began. The cause for the
 		// existing object goes before them.
 		later := box.present.causes
@@ -91,7 +106,7 @@ func (e *Engine) TermCloses(ctx context.Context, t *controller.Term) {
 	}
 }
 
-// finishCleanups runs the clean-ups that wait at a stop, because no other
+// finishCleanups runs the cleanups that wait at a stop, because no other
 // process is there for them.
 func (e *Engine) finishCleanups(ctx context.Context, t *controller.Term) {
 	notParked := slices.DeleteFunc(e.finalizer.TerminatingKeys(), e.core.IsParked)
@@ -167,7 +182,8 @@ func (e *Engine) TermEnded(t *controller.Term) {
 	}
 }
 
-// dropWork drops all work of a mailbox. The caller holds mu.
+// dropWork empties a mailbox, except for its object and for a success, which
+// the summary still counts. The caller holds mu.
 func (e *Engine) dropWork(k controller.Key, box *mailbox) {
 	box.removed = nil
 	if inst := box.present; inst != nil {
@@ -186,9 +202,7 @@ func (e *Engine) reportLostCleanups(keys []controller.Key) {
 		// Drop what has been recorded so far, so that the summary lists the key
 		// once.
 		if box := e.mailboxes.At(k); box != nil {
-			box.removed = slices.DeleteFunc(box.removed, func(inst *instance) bool {
-				return inst.object == nil
-			})
+			box.dropFinalizerOnly()
 		}
 		e.uncount(k)
 		e.abandon(Failure{Key: k, Error: "the object is gone, and its clean-up is given up"})

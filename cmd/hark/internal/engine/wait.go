@@ -16,13 +16,15 @@ import (
 // controller queues it again. With Options.Once both count as failures, because
 // Run must end.
 
-// waitAtBarrier returns the error of a reconcile whose input is not known.
+// waitAtBarrier makes a key wait because its input could not be brought up to
+// date. It returns the error of the reconcile.
 func (e *Engine) waitAtBarrier(ctx context.Context, r *controller.Reconcile, reason error) error {
-	isOfCache := errors.Is(reason, watch.ErrNotSynced) ||
+	isCacheError := errors.Is(reason, watch.ErrNotSynced) ||
 		errors.Is(reason, informer.ErrOutsideSelection)
-	if !isOfCache {
-		return e.waitForServer(ctx, r,
-			fmt.Errorf("not started: cannot check that the input has the writes of the previous run: %w", reason))
+	if !isCacheError {
+		err := fmt.Errorf("not started: "+
+			"cannot check that the input has the writes of the previous run: %w", reason)
+		return e.waitForServer(ctx, r, err)
 	}
 
 	if e.options.Once {
@@ -55,7 +57,7 @@ func (e *Engine) runFinalizer(
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
-	hasCleanedUp := e.mailboxOf(r.Key).running != nil
+	hasCleanedUp := e.ensureMailbox(r.Key).running != nil
 	if hasCleanedUp && errors.Is(err, workqueue.ErrWaiting) {
 		// The cleanup has succeeded and counts as a run. Only the patch is
 		// repeated.

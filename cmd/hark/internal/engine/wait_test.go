@@ -248,7 +248,7 @@ func TestRelated_fanOutDoesNotDelayANewObject(t *testing.T) {
 			}
 			time.Sleep(time.Minute)
 			shared := telemetry.Cause{Reason: telemetry.ReasonWatch, Received: time.Now(), Kind: &widgets, Key: keyOf("shared"), Type: "ADDED", New: w.states[keys[0]]}
-			if got := w.engine.manager.authorOf(&shared); (got == Own) != (author == Own) {
+			if got := w.engine.manager.learnAuthor(&shared); (got == Own) != (author == Own) {
 				t.Fatalf("the author is %d; want %d", got, author)
 			}
 			w.engine.postRelated(keys, shared)
