@@ -14,6 +14,11 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
+// A program reports its result with an answer, a JSON object such as
+// {"requeueAfter":"30s"}. parseAnswer reads it, and toResult turns it into a
+// Result or an error. The parser is strict, and its errors tell the author of
+// the program what to change.
+
 // Result is the result of a successful run.
 type Result struct {
 	// RequeueAfter is the time until another run; 0 means none.
@@ -24,7 +29,8 @@ type Result struct {
 // count as a failure.
 var ErrAgain = errors.New("the program asked for a retry")
 
-// ParkError is returned when the program parks its object.
+// ParkError is returned when the program parks its object, which is then not
+// retried until it changes.
 type ParkError struct {
 	Reason string
 	Err    error // the program's exit error if the exit code was the answer, else nil
@@ -82,8 +88,8 @@ func parseAnswer(text []byte, hide redactor) (answer, error) {
 
 		target, want := a.field(name)
 		if target == nil {
-			return answer{}, badAnswer(
-				"unknown field %q; the fields are requeueAfter, park, retry, error, retryAfter and id",
+			return answer{}, badAnswer("unknown field %q; "+
+				"the fields are requeueAfter, park, retry, error, retryAfter and id",
 				truncate(hide(name)))
 		}
 		if seen[name] {
@@ -132,7 +138,8 @@ func checkSyntax(text []byte) error {
 	var object json.RawMessage
 	err := json.NewDecoder(bytes.NewReader(text)).Decode(&object)
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return badAnswer("JSON syntax error near byte %d; check the quotes, or build the answer with jq", syntax.Offset)
+		return badAnswer("JSON syntax error near byte %d; "+
+			"check the quotes, or build the answer with jq", syntax.Offset)
 	}
 	if err != nil {
 		return badAnswer("a closing quote or brace is missing")
@@ -251,8 +258,8 @@ func (a answer) withRetryAfter(err error) error {
 func parsePause(field, text string) (time.Duration, error) {
 	after, err := time.ParseDuration(text)
 	if err != nil || after <= 0 {
-		return 0, fmt.Errorf("%s is %q; want a positive time in ms, s, m or h, such as 30s", field,
-			truncate(text))
+		return 0, fmt.Errorf("%s is %q; want a positive time in ms, s, m or h, such as 30s",
+			field, truncate(text))
 	}
 	return after, nil
 }

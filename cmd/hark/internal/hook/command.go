@@ -9,7 +9,10 @@ import (
 	"strings"
 )
 
-// Command is a program and its arguments, with placeholders.
+// Command is the program that the user gave after "--". Its arguments may
+// contain placeholders, which ArgsFor fills in for each object. Whoever creates
+// an object chooses its name, so much of this file keeps a name from being run
+// as code.
 type Command struct {
 	// Path of the program.
 	Path string
@@ -32,9 +35,15 @@ func hasKeyPlaceholder(arg string) bool {
 	return strings.Contains(arg, "{namespace}") || strings.Contains(arg, "{name}")
 }
 
-// interpreters are programs that take code as an argument. code lists the short
-// options that are followed by code, and value the other options that take a value.
-var interpreters = map[string]struct{ code, value string }{
+// interpreter describes the short options of a program that takes code as an
+// argument. Each letter is one option.
+type interpreter struct {
+	code  string // options that are followed by code
+	value string // other options that take a value
+}
+
+// interpreters holds the known interpreters by name.
+var interpreters = map[string]interpreter{
 	"sh":     shell,
 	"bash":   shell,
 	"dash":   shell,
@@ -43,17 +52,17 @@ var interpreters = map[string]struct{ code, value string }{
 	"mksh":   shell,
 	"zsh":    shell,
 	"fish":   shell,
-	"python": {"c", "WX"},
-	"perl":   {"eE", "I"},
-	"ruby":   {"e", "rIC"},
-	"node":   {"ep", "rC"},
-	"php":    {"r", "dc"},
+	"python": {code: "c", value: "WX"},
+	"perl":   {code: "eE", value: "I"},
+	"ruby":   {code: "e", value: "rIC"},
+	"node":   {code: "ep", value: "rC"},
+	"php":    {code: "r", value: "dc"},
 }
 
-var shell = struct{ code, value string }{"c", "oO"}
+var shell = interpreter{code: "c", value: "oO"}
 
-// longCode are the long options for code.
-var longCode = []string{"--eval", "--print", "--command"}
+// longOptions are the long options that are followed by code.
+var longOptions = []string{"--eval", "--print", "--command"}
 
 // CodeWithName returns an argument that an interpreter runs as code and that
 // contains {name} or {namespace}, as in sh -c 'echo {name}'. Otherwise it
@@ -67,7 +76,7 @@ func (c Command) CodeWithName() string {
 	// or timeout.
 	for i, word := range words {
 		if options, ok := interpreters[unversionedProgramName(word)]; ok {
-			code := inlineScriptArg(words[i+1:], options.code, options.value)
+			code := inlineScriptArg(words[i+1:], options)
 			if hasKeyPlaceholder(code) {
 				return code
 			}
@@ -77,14 +86,13 @@ func (c Command) CodeWithName() string {
 }
 
 // inlineScriptArg returns the code among the arguments of an interpreter, or
-// "". letters has the short options that introduce code, and valued those that
-// take another value. The code is either within such an option, or is the first
-// argument after it that is not an option. For a shell:
+// "". That is the first argument after a code option that is not an option, or
+// the code option itself if it contains {name} or {namespace}. For a shell:
 //
 //	-c 'echo hi'                echo hi
 //	-euo pipefail -c 'echo hi'  echo hi
 //	script.sh -c 'echo hi'      none, because -c belongs to the script
-func inlineScriptArg(args []string, letters, valued string) string {
+func inlineScriptArg(args []string, options interpreter) string {
 	takesCode := false
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
@@ -97,14 +105,14 @@ func inlineScriptArg(args []string, letters, valued string) string {
 			// This is a script, and the remaining arguments belong to it.
 			return ""
 		case strings.HasPrefix(arg, "--"):
-			if option, _, _ := strings.Cut(arg, "="); slices.Contains(longCode, option) {
+			if option, _, _ := strings.Cut(arg, "="); slices.Contains(longOptions, option) {
 				takesCode = true
 				if hasKeyPlaceholder(arg) {
 					return arg
 				}
 			}
 			continue
-		case strings.ContainsAny(arg, letters):
+		case strings.ContainsAny(arg, options.code):
 			takesCode = true
 			if hasKeyPlaceholder(arg) {
 				return arg
@@ -112,7 +120,7 @@ func inlineScriptArg(args []string, letters, valued string) string {
 		}
 
 		// Skip the value of an option, as in -euo pipefail.
-		if strings.ContainsAny(arg[len(arg)-1:], valued) {
+		if strings.ContainsAny(arg[len(arg)-1:], options.value) {
 			i++
 		}
 	}
@@ -142,7 +150,7 @@ func (c Command) ProgramName() (name string, named bool) {
 		return name, !slices.Contains(clients, program)
 	}
 
-	if inlineScriptArg(c.Args, options.code, options.value) != "" {
+	if inlineScriptArg(c.Args, options) != "" {
 		return name, false
 	}
 
@@ -150,7 +158,8 @@ func (c Command) ProgramName() (name string, named bool) {
 	for i, arg := range c.Args {
 		_, interprets := interpreters[unversionedProgramName(arg)]
 		isScript := !strings.HasPrefix(arg, "-") && scriptPath.MatchString(arg)
-		if interprets || slices.Contains(clients, arg) || isScript {
+		isKnownProgram := interprets || slices.Contains(clients, arg)
+		if isKnownProgram || isScript {
 			return Command{Path: arg, Args: c.Args[i+1:]}.ProgramName()
 		}
 	}
@@ -199,6 +208,7 @@ func (c Command) ArgsFor(k Key) ([]string, error) {
 func unsafeValueError(placeholder, value string) error {
 	variable := "HARK_" + strings.ToUpper(strings.Trim(placeholder, "{}"))
 	return &ParkError{Reason: fmt.Sprintf(
-		`%.100q is not safe for %s: want letters, digits and ._:@-, and a letter or digit first; read "$%s" in the program, or write -- directly before a lone %[2]s`,
+		`%.100q is not safe for %s: want letters, digits and ._:@-, and a letter or digit first; `+
+			`read "$%s" in the program, or write -- directly before a lone %[2]s`,
 		value, placeholder, variable)}
 }

@@ -1,9 +1,9 @@
 // Package hook defines how "hark run" talks to a program: the requests, the
 // answers, and two ways to run the program.
 //
-// A program writes its answers to the path in HARK_RESULT. Its stdout and stderr
-// may contain text of anybody who can write an object. They are passed on line by
-// line, and never decide a result. An answer is one JSON object:
+// A program writes its answers to the path in HARK_RESULT. Its stdout and
+// stderr may contain text of anybody who can write an object. They are passed
+// on line by line, and never decide a result. An answer is one JSON object:
 //
 //	{}                      done
 //	{"requeueAfter":"30s"}  done, run again after that time

@@ -17,25 +17,27 @@ type lineWriter struct {
 	// inspect is called with each line, if it is not nil.
 	inspect func(line []byte)
 
-	begun []byte   // the beginning of an incomplete line
-	block []byte   // complete lines that are not passed on yet
-	last  []string // the last lines that are not empty
+	partial []byte   // the beginning of an incomplete line
+	block   []byte   // complete lines that are not passed on yet
+	last    []string // the last maxQuotedLines lines that are not empty
 }
 
 // Write implements io.Writer. It never fails.
 func (l *lineWriter) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0; {
 		line, after, ended := bytes.Cut(rest, []byte("\n"))
-		if room := maxLine - len(l.begun); len(line) > room {
+
+		// A line that exceeds maxLine is treated as if it ended there.
+		if room := maxLine - len(l.partial); len(line) > room {
 			line = rest[:room]
 			after = rest[room:]
 			ended = true
 		}
 
-		l.begun = append(l.begun, line...)
+		l.partial = append(l.partial, line...)
 		if ended {
-			l.add(l.begun)
-			l.begun = l.begun[:0]
+			l.add(l.partial)
+			l.partial = l.partial[:0]
 		}
 		rest = after
 	}
@@ -71,11 +73,11 @@ func (l *lineWriter) flush() {
 	}
 }
 
-// close passes on an incomplete last line.
+// close passes on an incomplete last line. The writer remains usable.
 func (l *lineWriter) close() {
-	if len(l.begun) > 0 {
-		l.add(l.begun)
-		l.begun = nil
+	if len(l.partial) > 0 {
+		l.add(l.partial)
+		l.partial = nil
 		l.flush()
 	}
 }

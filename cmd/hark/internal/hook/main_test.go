@@ -46,7 +46,7 @@ type collected struct {
 	warnings    []Warning
 }
 
-func (c *collected) Pass(r *Request, stderr bool, lines []byte) {
+func (c *collected) Pass(r *Request, from Channel, lines []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.bytes += len(lines)
@@ -55,7 +55,7 @@ func (c *collected) Pass(r *Request, stderr bool, lines []byte) {
 	}
 	switch {
 	case c.forget:
-	case stderr:
+	case from == Stderr:
 		c.err.Write(lines)
 	default:
 		c.out.Write(lines)

@@ -17,40 +17,10 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/process"
 )
 
-// Exit codes with a special meaning.
-const (
-	exitAgain = 75
-	exitPark  = 100
-)
-
-// ExitError is returned when the program failed.
-type ExitError struct {
-	// Code is the exit code, or -1 if a signal ended the program. Err then
-	// names the signal.
-	Code int
-
-	// LastOutput has the error of the program's answer, or else its last lines
-	// on stderr, or else on stdout. It lacks the values of the run's Secret.
-	LastOutput string
-	Err        error
-}
-
-// Error implements error.
-func (e *ExitError) Error() string {
-	how := e.Err.Error()
-	if e.Code >= 0 {
-		how = fmt.Sprintf("exit code %d", e.Code)
-	}
-	if e.LastOutput != "" {
-		how += ": " + e.LastOutput
-	}
-	return how
-}
-
-// Unwrap returns the system's error.
-func (e *ExitError) Unwrap() error { return e.Err }
-
-// Once starts a program for each request. It is safe for concurrent use.
+// Once starts a new process for each request, which is the default of "hark
+// run". The process reads the request from stdin, and reports its result with
+// its exit code and an optional answer in a file. Once is safe for concurrent
+// use.
 type Once struct {
 	Command Command
 	Output  Output
@@ -60,9 +30,9 @@ type Once struct {
 	KillAfter time.Duration
 }
 
-// Run implements engine.Program. It starts the program and waits for its end. When
-// ctx ends, it ends the program with all its processes, and returns the cause of
-// ctx.
+// Run implements engine.Program. It starts the program and waits for its end.
+// When ctx ends, it ends the program with all its processes, and returns the
+// cause of ctx.
 func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 	request, err := r.jsonLine()
 	if err != nil {
@@ -83,15 +53,16 @@ func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 	resultFile := filepath.Join(dir, "result")
 
 	hide := r.newRedactor()
-	stdout := &lineWriter{pass: func(block []byte) { o.Output.Pass(r, fromStdout, block) }}
+	stdout := &lineWriter{pass: func(block []byte) { o.Output.Pass(r, Stdout, block) }}
 	stderr := &lineWriter{
-		pass: func(block []byte) { o.Output.Pass(r, fromStderr, []byte(hide(string(block)))) },
+		pass: func(block []byte) { o.Output.Pass(r, Stderr, []byte(hide(string(block)))) },
 	}
-	env := slices.Concat(o.Command.Env, r.environment(), []string{resultVariable + "=" + resultFile})
+
+	resultEnv := []string{resultVariable + "=" + resultFile}
 	p, err := process.Start(process.Spec{
 		Path:   o.Command.Path,
 		Args:   args,
-		Env:    env,
+		Env:    slices.Concat(o.Command.Env, r.environment(), resultEnv),
 		Stdin:  bytes.NewReader(request),
 		Stdout: stdout,
 		Stderr: stderr,
@@ -104,27 +75,38 @@ func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 	stderr.close()
 	stdout.close()
 
-	// The answer is optional, and decides the result only after exit code 0.
 	a, answerErr := readAnswer(resultFile, hide)
 	if errors.Is(answerErr, fs.ErrNotExist) {
+		// The answer is optional, but the program may have printed it instead.
 		o.warnOfAnswerOnStdout(stdout.last, hide)
-	} else if answerErr != nil && exitErr == nil {
-		return Result{}, answerErr
+		answerErr = nil
 	}
 	hide.redactAnswer(&a)
-	if exitErr == nil {
-		return a.toResult()
-	}
 
+	// The answer decides the result only after exit code 0.
+	switch {
+	case exitErr != nil:
+		lastOutput := hide.lastOutput(stderr.last, stdout.last)
+		return Result{}, errorOfRun(exitErr, a, answerErr, lastOutput)
+	case answerErr != nil:
+		return Result{}, answerErr
+	}
+	return a.toResult()
+}
+
+// errorOfRun returns the error of a run whose process failed or was stopped. a
+// and answerErr are the results of readAnswer.
+func errorOfRun(exitErr error, a answer, answerErr error, lastOutput string) error {
 	exit, exited := errors.AsType[*exec.ExitError](exitErr)
 	if !exited {
-		return Result{}, exitErr
+		return exitErr
 	}
-	err = errorOfExit(exit, a, hide.lastOutput(stderr.last, stdout.last))
+
+	err := errorOfExit(exit, a, lastOutput)
 	if errors.Is(answerErr, errBadAnswer) {
-		err = withAnswerError(err, answerErr)
+		return withAnswerError(err, answerErr)
 	}
-	return Result{}, err
+	return err
 }
 
 // readAnswer reads the answer of a program that has ended. An empty file means
@@ -141,6 +123,7 @@ func readAnswer(path string, hide redactor) (answer, error) {
 	}
 	defer func() { _ = file.Close() }()
 
+	// Read beyond maxAnswer, so that parseAnswer can tell if it is exceeded.
 	text, err := io.ReadAll(io.LimitReader(file, 2*maxAnswer))
 	if err != nil || len(bytes.TrimSpace(text)) == 0 {
 		return answer{}, err
@@ -148,7 +131,8 @@ func readAnswer(path string, hide redactor) (answer, error) {
 	return parseAnswer(text, hide)
 }
 
-// warnOfAnswerOnStdout warns if the last line of stdout asks for more than success.
+// warnOfAnswerOnStdout warns if the last line of stdout is an answer with
+// requeueAfter, retryAfter or park.
 func (o *Once) warnOfAnswerOnStdout(last []string, hide redactor) {
 	if len(last) == 0 {
 		return
@@ -168,6 +152,39 @@ func killAfterOrDefault(d time.Duration) time.Duration {
 	}
 	return d
 }
+
+// Exit codes with a special meaning.
+const (
+	exitAgain = 75  // try again later; EX_TEMPFAIL of sysexits.h
+	exitPark  = 100 // do not retry until the object changes
+)
+
+// ExitError is returned when the program failed.
+type ExitError struct {
+	// Code is the exit code, or -1 if a signal ended the program. Err then
+	// names the signal.
+	Code int
+
+	// LastOutput holds the error of the program's answer, or else its last lines
+	// on stderr, or else on stdout. It lacks the values of the run's Secret.
+	LastOutput string
+	Err        error
+}
+
+// Error implements error.
+func (e *ExitError) Error() string {
+	how := e.Err.Error()
+	if e.Code >= 0 {
+		how = fmt.Sprintf("exit code %d", e.Code)
+	}
+	if e.LastOutput != "" {
+		how += ": " + e.LastOutput
+	}
+	return how
+}
+
+// Unwrap returns the system's error.
+func (e *ExitError) Unwrap() error { return e.Err }
 
 // errorOfExit returns the error of a program that did not end with exit code 0.
 // a is its answer, if any.

@@ -8,21 +8,24 @@ import (
 	"time"
 )
 
-// Output receives the output of programs in whole lines. Its methods must be safe
-// for concurrent use. A slow one slows the program down.
+// Output receives the output of programs in whole lines. Its methods must be
+// safe for concurrent use. A slow one slows the program down.
 type Output interface {
 	// Pass receives complete lines that the program wrote to stdout or stderr while
 	// it handled r. r is nil before the first request.
-	Pass(r *Request, stderr bool, lines []byte)
+	Pass(r *Request, from Channel, lines []byte)
 
 	// Warn reports a mistake of the program. The mistake changes no result.
 	Warn(Warning)
 }
 
-// The values of the argument stderr of Output.Pass.
+// Channel says where a program wrote its output.
+type Channel uint8
+
+// The channels of a program.
 const (
-	fromStdout = false
-	fromStderr = true
+	Stdout Channel = iota
+	Stderr
 )
 
 // Warning is a way in which a program breaks the protocol.
@@ -47,13 +50,19 @@ const linger = time.Second
 // lines before it. This process therefore writes a mark into the program's
 // output between two requests: the lines before it belong to the first one.
 type outputReader struct {
+	// The ends of the pipe. Both the program and flush write to it.
 	read, write *os.File
-	mark        []byte        // a zero byte and random text
-	marks       chan struct{} // gets a value for each mark that was read; room for one
-	ended       chan struct{}
-	lines       lineWriter // for the reading goroutine until ended
+
+	mark  []byte        // a zero byte and random text
+	marks chan struct{} // gets a value for each mark that was read; room for one
+
+	// lines belongs to forwardLines, until that returns and closes ended.
+	lines lineWriter
+	ended chan struct{}
 }
 
+// newOutputReader creates a pipe, and starts a goroutine that copies it to
+// lines until close is called.
 func newOutputReader(lines lineWriter) (*outputReader, error) {
 	read, write, err := os.Pipe()
 	if err != nil {
@@ -77,42 +86,50 @@ func (o *outputReader) forwardLines() {
 	defer close(o.ended)
 	defer o.lines.close()
 
-	// begun is the number of bytes at the front of the buffer that are left
-	// from the last read.
-	buffer, begun := make([]byte, 32<<10), 0
+	buffer := make([]byte, 32<<10)
+	held := 0 // bytes at the front of buffer that are left from the last read
 	for {
-		n, err := o.read.Read(buffer[begun:])
-		rest := buffer[:begun+n]
-
-		for {
-			before, after, marked := bytes.Cut(rest, o.mark)
-			if !marked {
-				break
-			}
-
-			// A mark ends the output of a request, even in the middle of a line.
-			// Writing to lines never fails.
-			_, _ = o.lines.Write(before)
-			o.lines.close()
-			o.lines.last = nil
-			o.marks <- struct{}{}
-			rest = after
+		n, err := o.read.Read(buffer[held:])
+		rest := o.forwardMarked(buffer[:held+n])
+		if err != nil {
+			_, _ = o.lines.Write(rest) // it never fails
+			return
 		}
 
 		// A mark may be split between two reads, so hold back what could be its
-		// beginning. Only the first byte of a mark is zero.
-		begun = 0
-		at := bytes.LastIndexByte(rest, 0)
-		mayEndInMark := at >= 0 && bytes.HasPrefix(o.mark, rest[at:])
-		if err == nil && mayEndInMark {
-			begun = len(rest) - at
-		}
-		_, _ = o.lines.Write(rest[:len(rest)-begun])
-		if err != nil {
-			return
-		}
-		copy(buffer, rest[len(rest)-begun:])
+		// beginning.
+		output, partialMark := o.cutPartialMark(rest)
+		_, _ = o.lines.Write(output)
+		held = copy(buffer, partialMark)
 	}
+}
+
+// forwardMarked passes on the output before each mark in data, and tells flush
+// of the mark. It returns what follows the last one.
+func (o *outputReader) forwardMarked(data []byte) (rest []byte) {
+	for {
+		before, after, found := bytes.Cut(data, o.mark)
+		if !found {
+			return data
+		}
+
+		// A mark ends the output of a request, even in the middle of a line.
+		_, _ = o.lines.Write(before)
+		o.lines.close()
+		o.lines.last = nil
+		o.marks <- struct{}{}
+		data = after
+	}
+}
+
+// cutPartialMark splits off the end of data if a mark begins that way.
+func (o *outputReader) cutPartialMark(data []byte) (output, partialMark []byte) {
+	// Only the first byte of a mark is zero.
+	at := bytes.LastIndexByte(data, 0)
+	if at < 0 || !bytes.HasPrefix(o.mark, data[at:]) {
+		return data, nil
+	}
+	return data[:at], data[at:]
 }
 
 // flush returns when all output that the program has written so far has been

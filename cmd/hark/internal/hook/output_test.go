@@ -29,7 +29,7 @@ type labelled struct {
 	lines []string
 }
 
-func (l *labelled) Pass(r *Request, _ bool, block []byte) {
+func (l *labelled) Pass(r *Request, _ Channel, block []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for line := range bytes.Lines(block) {

@@ -13,8 +13,9 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/process"
 )
 
-// resultPipe is a FIFO in a private directory. A program may keep it open, or
-// open it for each answer.
+// resultPipe carries the answers of a program that Stream keeps running. On
+// Unix it is a FIFO in a private directory. The program finds its path in
+// HARK_RESULT, and may keep it open, or open it for each answer.
 type resultPipe struct {
 	path   string
 	reader *os.File
@@ -66,6 +67,8 @@ func (p *resultPipe) openEnds() (err error) {
 
 // close waits until the answers of an ended program are read, and removes the pipe.
 func (p *resultPipe) close() {
+	// The reader sees the end once all writers are closed, but a process that
+	// the program left behind may keep its own open.
 	_ = p.writer.Close()
 	select {
 	case <-p.ended:

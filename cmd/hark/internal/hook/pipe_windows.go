@@ -11,8 +11,10 @@ import (
 	"github.com/Microsoft/go-winio"
 )
 
-// resultPipe is a named pipe that only this user and administrators can write.
-// A program may keep it open, or open it for each answer.
+// resultPipe carries the answers of a program that Stream keeps running. On
+// Windows it is a named pipe that only this user and administrators can write.
+// The program finds its path in HARK_RESULT, and may keep it open, or open it
+// for each answer.
 type resultPipe struct {
 	path       string
 	listener   net.Listener

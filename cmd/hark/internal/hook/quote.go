@@ -8,6 +8,12 @@ import (
 	"github.com/gocampus/hark/internal/display/redact"
 )
 
+// redactor returns a text without the values of Secrets. The error of a run
+// quotes the program's answer or its last output, and ends up in the log and
+// the state file. A program may well print the Secret that it was given, so
+// each such text is redacted first, and then shortened.
+type redactor func(text string) string
+
 // Limits of the output that an error quotes.
 const (
 	maxQuoted      = 512 // bytes
@@ -37,9 +43,6 @@ func truncate(text string) string {
 	}
 	return text
 }
-
-// redactor returns a text without the values of Secrets.
-type redactor func(text string) string
 
 // newRedactor returns a redactor for the old and new values of the request's
 // Secret, and for those of related Secrets. All texts of a run share it,
@@ -76,17 +79,19 @@ func (r *Request) secretVersions() []map[string]any {
 			continue
 		}
 		for _, d := range *c.Diff {
-			if d.Path == "data" {
-				versions = append(versions, map[string]any{"data": d.Old},
-					map[string]any{"data": d.New})
-			} else if strings.HasPrefix(d.Path, "data") {
-				versions = append(versions,
-					map[string]any{"data": map[string]any{"old": d.Old, "new": d.New}})
+			switch {
+			case d.Path == "data": // all values at once
+				versions = append(versions, secretWithData(d.Old), secretWithData(d.New))
+			case strings.HasPrefix(d.Path, "data"): // a single value
+				values := map[string]any{"old": d.Old, "new": d.New}
+				versions = append(versions, secretWithData(values))
 			}
 		}
 	}
 	return versions
 }
+
+func secretWithData(data any) map[string]any { return map[string]any{"data": data} }
 
 // redactAnswer replaces the values of the request's Secret in the texts of an
 // answer.

@@ -12,7 +12,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Schema names the format of a request.
+// Schema names the format of a Request, the JSON document that a program reads
+// for each run. Users' scripts depend on the JSON names in this file.
 const Schema = "hark.run/v1"
 
 // Unselected is the type of a request for an object that exists, but has left
@@ -83,10 +84,10 @@ type Request struct {
 	// known, and for existing objects.
 	Last map[string]any `json:"last"`
 
-	// Related has the objects of each relation of --related. No list is null.
+	// Related holds the objects of each relation of --related. No list is null.
 	Related map[string][]map[string]any `json:"related,omitempty"`
 
-	// Optional has the objects of --related-optional, by relation and type. A
+	// Optional holds the objects of --related-optional, by relation and type. A
 	// list is null while the server lacks its type.
 	Optional map[string]map[string][]map[string]any `json:"optional,omitempty"`
 
@@ -119,6 +120,11 @@ func (r *Request) jsonLine() ([]byte, error) {
 
 // environment returns the main fields of the request as environment variables.
 func (r *Request) environment() []string {
+	deadline := ""
+	if r.Deadline != nil {
+		deadline = r.Deadline.Format(time.RFC3339Nano)
+	}
+
 	env := []string{
 		"HARK_SCHEMA=" + r.Schema,
 		"HARK_KEY=" + r.Key.String(),
@@ -132,11 +138,7 @@ func (r *Request) environment() []string {
 		"HARK_CAUSE=" + r.joinCauses(),
 		"HARK_MERGED=" + strconv.Itoa(r.Merged),
 		"HARK_ATTEMPT=" + strconv.Itoa(r.Attempt),
-		"HARK_DEADLINE=",
-	}
-
-	if r.Deadline != nil {
-		env[len(env)-1] += r.Deadline.Format(time.RFC3339Nano)
+		"HARK_DEADLINE=" + deadline,
 	}
 	if r.TraceParent != "" {
 		env = append(env, "TRACEPARENT="+r.TraceParent)

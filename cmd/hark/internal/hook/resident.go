@@ -16,8 +16,12 @@ import (
 	"github.com/gocampus/hark/internal/display/redact"
 )
 
-// residentProgram is a running program that answers requests, one at a time.
+// residentProgram is one process of a Stream. It stays alive between requests,
+// and answers them one at a time. roundTrip writes a request to its stdin,
+// while three goroutines read its stdout, its stderr, and the pipe for its
+// answers.
 type residentProgram struct {
+	// Set by startResident.
 	output         Output
 	process        *process.Process
 	stdin          *os.File
@@ -32,7 +36,7 @@ type residentProgram struct {
 	// been read.
 	ended chan struct{}
 
-	// lastOutput has the last lines that were printed for the last request. It
+	// lastOutput holds the last lines that were printed for the last request. It
 	// is set before ended is closed.
 	lastOutput string
 
@@ -145,12 +149,12 @@ func (r *residentProgram) currentRequest() (*Request, redactor) {
 
 func (r *residentProgram) passStdout(block []byte) {
 	request, _ := r.currentRequest()
-	r.output.Pass(request, fromStdout, block)
+	r.output.Pass(request, Stdout, block)
 }
 
 func (r *residentProgram) passStderr(block []byte) {
 	request, hide := r.currentRequest()
-	r.output.Pass(request, fromStderr, []byte(hide(string(block))))
+	r.output.Pass(request, Stderr, []byte(hide(string(block))))
 }
 
 // warnOfAnswerOnStdout warns once if a program that has never answered prints
@@ -165,12 +169,14 @@ func (r *residentProgram) warnOfAnswerOnStdout(line []byte) {
 
 // readAnswers reads the result pipe to its end.
 func (r *residentProgram) readAnswers(pipe io.Reader) {
+	// The buffer has room beyond maxAnswer, so that a longer answer is
+	// rejected without stopping the scanner.
 	scanner := bufio.NewScanner(pipe)
 	scanner.Buffer(nil, 2*maxAnswer)
 	scanner.Split(splitAnswers)
 
 	for scanner.Scan() {
-		if !r.closeRequest(scanner.Bytes()) {
+		if closed := r.closeRequest(scanner.Bytes()); !closed {
 			r.output.Warn(StrayAnswer)
 			continue
 		}
@@ -230,7 +236,9 @@ func (r *residentProgram) flushOutput(ctx context.Context) error {
 
 // send writes a request with a new id. It returns soon after ctx ends, even if
 // the program does not read.
-func (r *residentProgram) send(ctx context.Context, request *Request, killAfter time.Duration) error {
+func (r *residentProgram) send(
+	ctx context.Context, request *Request, killAfter time.Duration,
+) error {
 	identified := *request
 	identified.ID = rand.Text()
 	line, err := identified.jsonLine()
@@ -246,16 +254,23 @@ func (r *residentProgram) send(ctx context.Context, request *Request, killAfter 
 	r.latest = request
 	r.mu.Unlock()
 
+	return r.writeStdin(ctx, line, killAfter)
+}
+
+// writeStdin writes a line to the program, and gives up when ctx ends.
+func (r *residentProgram) writeStdin(
+	ctx context.Context, line []byte, killAfter time.Duration,
+) error {
 	// A deadline in the past interrupts a blocked write. On a system without
 	// deadlines for pipes, ending the program does.
 	woken := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		defer close(woken)
-		if r.stdin.SetWriteDeadline(time.Unix(1, 0)) != nil {
+		if err := r.stdin.SetWriteDeadline(time.Unix(1, 0)); err != nil {
 			r.process.Terminate(killAfter)
 		}
 	})
-	_, err = r.stdin.Write(line)
+	_, err := r.stdin.Write(line)
 	if !stop() {
 		<-woken
 	}

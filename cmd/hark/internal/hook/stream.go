@@ -10,17 +10,19 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
-// restarts is the backoff for programs that end without an answer. The first
-// restart has no pause.
-var restarts = workqueue.Backoff{Base: 100 * time.Millisecond, Max: 30 * time.Second}
+// restartBackoff is the backoff for programs that end without an answer. The
+// first restart has no pause.
+var restartBackoff = workqueue.Backoff{Base: 100 * time.Millisecond, Max: 30 * time.Second}
 
-// Stream keeps one program running for each concurrent run, and sends it one
-// request after the other. Run is safe for concurrent use. Call Close after all
-// runs have ended.
+// Stream implements --stream, which saves the cost of starting a process for
+// each request. It keeps one program running for each concurrent run, and sends
+// it one request after the other. Run is safe for concurrent use. Call Close
+// after all runs have ended.
 type Stream struct {
 	Command Command
 	Output  Output
@@ -29,24 +31,24 @@ type Stream struct {
 	// less means process.DefaultKillAfter.
 	KillAfter time.Duration
 
-	mu    sync.Mutex // guards the fields below
-	idle  []*streamSlot
-	slots int
+	mu    sync.Mutex    // guards the fields below
+	idle  []*streamSlot // not in use by a run
+	slots int           // the number of slots, idle or not
 }
 
 // streamSlot holds one program at a time, and its replacement after a crash.
 // Only one run uses a slot at a time.
 type streamSlot struct {
-	number  int
+	number  int              // from 1; the program gets it in HARK_WORKER
 	program *residentProgram // nil when there is none
 	crashes int              // since the last answer
-	crashed time.Time        // the last time
+	crashed time.Time        // when the last crash was noticed
 }
 
-// Run implements engine.Program. It sends the request and waits for the answer. If
-// the program ends without an answer, Run returns an error, and the next request
-// starts a new program. When ctx ends, Run ends the program, and its error wraps
-// the cause and ErrSilent.
+// Run implements engine.Program. It sends the request and waits for the answer.
+// If the program ends without an answer, Run returns an error, and the next
+// request starts a new program. When ctx ends, Run ends the program, and its
+// error wraps the cause and ErrSilent.
 func (s *Stream) Run(ctx context.Context, r *Request) (Result, error) {
 	slot := s.acquireSlot()
 	defer s.releaseSlot(slot)
@@ -67,7 +69,7 @@ func (s *Stream) Run(ctx context.Context, r *Request) (Result, error) {
 		return Result{}, fmt.Errorf("%w: %w", context.Cause(ctx), ErrSilent)
 	}
 
-	slot.recordCrash(killAfterOrDefault(s.KillAfter))
+	slot.dropCrashed(killAfterOrDefault(s.KillAfter))
 	return Result{}, err
 }
 
@@ -97,8 +99,8 @@ func (s *Stream) acquireSlot() *streamSlot {
 	// crashes, whose backoff is the shortest.
 	best := 0
 	for i, candidate := range s.idle {
-		hasFewerCrashes := candidate.crashes < s.idle[best].crashes
-		if candidate.isRunning() || hasFewerCrashes && !s.idle[best].isRunning() {
+		restartsSooner := candidate.crashes < s.idle[best].crashes && !s.idle[best].isRunning()
+		if candidate.isRunning() || restartsSooner {
 			best = i
 		}
 	}
@@ -116,20 +118,12 @@ func (s *Stream) releaseSlot(slot *streamSlot) {
 
 // isRunning reports whether the slot has a program that has not ended.
 func (s *streamSlot) isRunning() bool {
-	if s.program == nil {
-		return false
-	}
-	select {
-	case <-s.program.ended:
-		return false
-	default:
-		return true
-	}
+	return s.program != nil && !chans.IsClosed(s.program.ended)
 }
 
-// recordCrash removes a program that has ended or closed its stdin, and counts the
-// crash.
-func (s *streamSlot) recordCrash(killAfter time.Duration) {
+// dropCrashed removes a program that has ended or closed its stdin, and counts
+// the crash.
+func (s *streamSlot) dropCrashed(killAfter time.Duration) {
 	s.program.terminate(killAfter)
 	s.program = nil
 	s.crashes++
@@ -145,11 +139,11 @@ func (s *Stream) ensureRunning(ctx context.Context, slot *streamSlot) error {
 
 	// The program has ended between two requests.
 	if slot.program != nil {
-		slot.recordCrash(killAfterOrDefault(s.KillAfter))
+		slot.dropCrashed(killAfterOrDefault(s.KillAfter))
 	}
 
 	if slot.crashes > 1 {
-		restartAt := slot.crashed.Add(restarts.Delay(slot.crashes - 1))
+		restartAt := slot.crashed.Add(restartBackoff.Delay(slot.crashes - 1))
 		if err := sleep.For(ctx, time.Until(restartAt)); err != nil {
 			return err
 		}
@@ -170,8 +164,8 @@ func (s *Stream) ensureRunning(ctx context.Context, slot *streamSlot) error {
 	return nil
 }
 
-// Close closes the stdin of all programs, and returns when all have ended. It ends
-// those that are still running after KillAfter. No run may be in progress.
+// Close closes the stdin of all programs, and returns when all have ended. It
+// ends those that are still running after KillAfter. No run may be in progress.
 func (s *Stream) Close() {
 	s.mu.Lock()
 	idle := s.idle
@@ -198,8 +192,9 @@ func endedError(err error, lastOutput string) error {
 	return errNoAnswer
 }
 
-// ErrSilent is wrapped by the error of Stream.Run if the program did not answer in
-// time. Many languages buffer what they write to a pipe.
-var ErrSilent = errors.New("no answer with the request's id came in $HARK_RESULT; does the program flush it, and is its JSON complete?")
+// ErrSilent is wrapped by the error of Stream.Run if the program did not answer
+// in time. Many languages buffer what they write to a pipe.
+var ErrSilent = errors.New("no answer with the request's id came in $HARK_RESULT; " +
+	"does the program flush it, and is its JSON complete?")
 
 var errNoAnswer = errors.New("the program ended without an answer")

@@ -133,7 +133,7 @@ func TestStream_waitsLongerAfterEachCrash(t *testing.T) {
 	}
 	streamSlot := s.acquireSlot()
 	defer s.releaseSlot(streamSlot)
-	if next := restarts.Delay(streamSlot.crashes - 1); streamSlot.crashes != 3 || next != 200*time.Millisecond {
+	if next := restartBackoff.Delay(streamSlot.crashes - 1); streamSlot.crashes != 3 || next != 200*time.Millisecond {
 		t.Errorf("%d crashes, the next start after %s; want 3 and 200ms", streamSlot.crashes, next)
 	}
 }

@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/console"
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
@@ -16,7 +14,8 @@ import (
 	"github.com/gocampus/hark/internal/display/redact"
 )
 
-// dryRun is a program that only prints what would be run, and why.
+// dryRun takes the place of the user's program with --dry-run. It prints the
+// command that would run, and the changes that cause the run.
 type dryRun struct {
 	command hook.Command
 	output  *reporter
@@ -28,6 +27,8 @@ func (d *dryRun) Run(_ context.Context, r *hook.Request) (hook.Result, error) {
 	if err != nil {
 		return hook.Result{}, err
 	}
+
+	// The output below replaces the usual line about a successful run.
 	d.output.markPrinted(r.Key.String())
 
 	words := []string{console.Quote(d.command.Path)}
@@ -42,7 +43,7 @@ func (d *dryRun) Run(_ context.Context, r *hook.Request) (hook.Result, error) {
 	env := d.output.env
 	line := env.Say(text.WouldRun,
 		"key", r.Key.String(), "command", strings.Join(words, " "), "causes", env.Lang.List(causes))
-	block := []byte("[" + time.Now().Format(cmdutil.ClockFormat) + "] " + text.Printable(line) + "\n")
+	block := []byte(timePrefix() + text.Printable(line) + "\n")
 	if _, err := env.Stdout.Write(appendChanges(block, r)); err != nil {
 		d.output.abort(fmt.Errorf("standard output: %w", err))
 	}

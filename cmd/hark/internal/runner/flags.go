@@ -22,20 +22,41 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Flags say when and how a program runs.
+// Flags holds the command-line flags that say when and how a program runs. AddTo
+// declares them, with their help in English and Chinese. EngineOptions validates
+// and converts their values.
 type Flags struct {
-	workers, maxTries                     int
-	timeout, resync, debounce, Grace      time.Duration
-	backoff, fairBy, when, State, hotLoop string
-	fieldManager, retryLimit              string
-	on                                    []string
-	Once, DryRun, stream, retryParked     bool
+	// Which changes cause runs.
+	on     []string
+	when   string
+	resync time.Duration
+	Once   bool
+
+	// When a run begins.
+	workers  int
+	debounce time.Duration
+	fairBy   string
+	hotLoop  string
+
+	// How the program runs.
+	timeout      time.Duration
+	Grace        time.Duration
+	fieldManager string
+	stream       bool
+	DryRun       bool
+
+	// What follows a failure.
+	maxTries    int
+	backoff     string
+	retryLimit  string
+	State       string // the path of the state file
+	retryParked bool
 }
 
 // FiniteTries is the default of --max-tries for a command that ends by itself.
 const FiniteTries = 5
 
-// The values of --on, and their event types.
+// The values of --on, and their event types in the same order.
 var (
 	onWords = []string{"add", "update", "delete", "unselect"}
 	onTypes = []watch.EventType{
@@ -71,7 +92,7 @@ func (f *Flags) AddTo(env *cmdutil.Env, cmd *cobra.Command) {
 		"Group objects by this `key`, and give each group an equal share of the workers' time: namespace, label:NAME or none",
 		"按此`字段`给对象分组，各组平分 worker 的时间：namespace、label:NAME 或 none"))
 
-	flags.StringSliceVar(&f.on, "on", onWords[:3:3], env.Pick(
+	flags.StringSliceVar(&f.on, "on", []string{"add", "update", "delete"}, env.Pick(
 		"`Types` of changes that cause runs: add,update,delete,unselect; by default all but unselect",
 		"引起运行的变化`类型`：add,update,delete,unselect；默认为 unselect 以外的全部"))
 
@@ -170,29 +191,38 @@ func (f *Flags) EngineOptions(cmd *cobra.Command) (engine.Options, error) {
 	// A list shows each object as added and without an old state. Filters that
 	// skip additions or read old thus select changes that a list does not show.
 	o.EdgeTriggered = !o.On[watch.EventAdded]
-	if f.Once && !o.On[watch.EventAdded] && f.State == "" {
-		return o, errors.New("--once sees existing objects as added, so nothing would run: put add into --on, or leave out --once")
+	startsWithoutWork := !o.On[watch.EventAdded] && f.State == ""
+	if f.Once && startsWithoutWork {
+		return o, errors.New("--once sees existing objects as added, so nothing would run: " +
+			"put add into --on, or leave out --once")
 	}
 
 	if f.when == "" {
 		return o, nil
 	}
 	expression, err := when.Compile(f.when)
-	if wrong, ok := errors.AsType[*when.Error](err); ok {
-		refused := cmdutil.UsageError("--when: "+wrong.Message, "")
-		refused.Excerpt = wrong.Excerpt
-		if wrong.Corrected != "" {
-			refused.Try = "--when " + console.Quote(wrong.Corrected)
-		}
-		return o, refused
-	}
 	if err != nil {
-		return o, fmt.Errorf("--when: %w", err)
+		return o, whenError(err)
 	}
 
 	o.When = expression.Match
 	o.EdgeTriggered = o.EdgeTriggered || expression.UsesOld()
 	return o, nil
+}
+
+// whenError presents an error of when.Compile to the user.
+func whenError(err error) error {
+	invalid, ok := errors.AsType[*when.Error](err)
+	if !ok {
+		return fmt.Errorf("--when: %w", err)
+	}
+
+	usage := cmdutil.UsageError("--when: "+invalid.Message, "")
+	usage.Excerpt = invalid.Excerpt
+	if invalid.Corrected != "" {
+		usage.Try = "--when " + console.Quote(invalid.Corrected)
+	}
+	return usage
 }
 
 // queueOptions returns the controller's default, as the flags change it.
@@ -220,7 +250,8 @@ func (f *Flags) queueOptions() (workqueue.Options[controller.Key], error) {
 	return o, err
 }
 
-// checkRanges rejects numbers that are out of range.
+// checkRanges rejects numbers that are out of range, and --retry-parked without
+// --state.
 func (f *Flags) checkRanges() error {
 	switch {
 	case f.workers < 1 || f.workers > 1000:
@@ -252,7 +283,8 @@ func parseBackoff(value string) (workqueue.Backoff, error) {
 	top, topErr := time.ParseDuration(high)
 	isWellFormed := both && err == nil && topErr == nil
 	if !isWellFormed || base <= 0 || top < base {
-		return workqueue.Backoff{}, fmt.Errorf("--backoff must be two times such as 1s..10m, not %q", value)
+		return workqueue.Backoff{}, fmt.Errorf(
+			"--backoff must be two times such as 1s..10m, not %q", value)
 	}
 	return workqueue.Backoff{Base: base, Max: top}, nil
 }
@@ -268,8 +300,8 @@ func parseRunsAndTime(flag, value string) (int, time.Duration, error) {
 	d, timeErr := time.ParseDuration(right)
 	isPositive := runs > 0 && d > 0
 	if errors.Join(runsErr, timeErr) != nil || !isPositive {
-		return 0, 0, fmt.Errorf("--%s must be runs and a time such as 10/1s, or 0, not %q", flag,
-			value)
+		return 0, 0, fmt.Errorf("--%s must be runs and a time such as 10/1s, or 0, not %q",
+			flag, value)
 	}
 	return runs, d, nil
 }

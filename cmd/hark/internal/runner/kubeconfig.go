@@ -16,8 +16,10 @@ import (
 	"github.com/gocampus/hark/internal/sleep"
 )
 
-// ShareConnection gives the program a kubeconfig that has hark's connection and
-// nothing else. The file gets renewed credentials until stop is called.
+// ShareConnection gives the program a kubeconfig that contains hark's
+// connection and nothing else, so that a kubectl in the program talks to the
+// cluster that hark watches. The credentials in the file are renewed until stop
+// is called.
 func (r *Runner) ShareConnection(c *connect.Flags, namespace string) (stop func(), err error) {
 	if r.flags.DryRun {
 		return func() {}, nil
@@ -40,7 +42,10 @@ func (r *Runner) ShareConnection(c *connect.Flags, namespace string) (stop func(
 	ctx, cancel := context.WithCancel(context.Background())
 	var renewing sync.WaitGroup
 	renewing.Go(func() { r.syncKubeconfigCredentials(ctx, c, namespace, path) })
-	return func() { cancel(); renewing.Wait() }, nil
+	return func() {
+		cancel()
+		renewing.Wait()
+	}, nil
 }
 
 // writeProgramKubeconfig writes a temporary file, and names it in the program's
@@ -54,9 +59,9 @@ func (r *Runner) writeProgramKubeconfig(content []byte) (path string, err error)
 
 	// KUBECONFIG is a list of paths, so it cannot hold one with the separator.
 	if strings.ContainsRune(path, filepath.ListSeparator) {
-		return "", cmdutil.NewFailure(env.Say(text.PathIsList, "file", path),
-			env.Say(text.TryOtherTempDir,
-				"command", env.CommandPath, "separator", string(filepath.ListSeparator)), nil)
+		try := env.Say(text.TryOtherTempDir,
+			"command", env.CommandPath, "separator", string(filepath.ListSeparator))
+		return "", cmdutil.NewFailure(env.Say(text.PathIsList, "file", path), try, nil)
 	}
 
 	r.Command.Env = append(r.Command.Env, "KUBECONFIG="+path)
@@ -73,13 +78,7 @@ func (r *Runner) syncKubeconfigCredentials(
 	config := c.Resolved
 	seen := ""
 	for sleep.For(ctx, r.env.PollInterval()) == nil {
-		// The version changes with each of the user's files, and with the hour.
-		version := fmt.Sprint(time.Now().Hour())
-		for _, file := range c.Loader().ConfigAccess().GetLoadingPrecedence() {
-			if info, err := os.Stat(file); err == nil {
-				version += fmt.Sprintln(file, info.ModTime(), info.Size())
-			}
-		}
+		version := kubeconfigVersion(c)
 		if version == seen {
 			continue
 		}
@@ -100,4 +99,16 @@ func (r *Runner) syncKubeconfigCredentials(
 				text.TryMendKubeconfig)
 		}
 	}
+}
+
+// kubeconfigVersion returns a text that changes with each of the user's
+// kubeconfig files, and with the hour.
+func kubeconfigVersion(c *connect.Flags) string {
+	version := fmt.Sprint(time.Now().Hour())
+	for _, file := range c.Loader().ConfigAccess().GetLoadingPrecedence() {
+		if info, err := os.Stat(file); err == nil {
+			version += fmt.Sprintln(file, info.ModTime(), info.Size())
+		}
+	}
+	return version
 }

@@ -19,13 +19,16 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// reporter prints the results of runs, and passes on the programs' output: stdout
-// to stdout, stderr to stderr.
+// reporter prints the result of each run and the final summary. It also passes
+// on the programs' output: stdout to stdout, and stderr to stderr. The workers
+// of the engine call it concurrently.
 type reporter struct {
 	env *cmdutil.Env
 
 	// abort ends the command when standard output cannot be written.
-	abort      context.CancelCauseFunc
+	abort context.CancelCauseFunc
+
+	// hasTimeout says that runs have a time limit.
 	hasTimeout bool
 
 	// leftChanges is set once changes were reported that have not been run.
@@ -34,13 +37,13 @@ type reporter struct {
 	// whenErrors counts the errors of --when, including those that are not printed.
 	whenErrors atomic.Int64
 
-	mu       sync.Mutex // guards the fields below
-	reported map[string]bool
+	mu       sync.Mutex      // guards the fields below
+	reported map[string]bool // the problems that recordProblem has seen
 	printed  map[string]bool // keys whose run has printed something
 }
 
-// label identifies a run in each line about it: the object, the type of its change
-// and, from the second try on, the number of the try.
+// label identifies a run in each line about it: the object, the type of its
+// change and, from the second try on, the number of the try.
 func (o *reporter) label(key string, change watch.EventType, attempt int) string {
 	label := text.Printable(key) + " " + string(change)
 	if attempt > 1 {
@@ -49,9 +52,12 @@ func (o *reporter) label(key string, change watch.EventType, attempt int) string
 	return label
 }
 
+// timePrefix returns the current time as the beginning of a line.
+func timePrefix() string { return "[" + time.Now().Format(cmdutil.ClockFormat) + "] " }
+
 // Pass implements hook.Output. Each line gets the time and the label of its run.
-func (o *reporter) Pass(r *hook.Request, stderr bool, lines []byte) {
-	prefix := "[" + time.Now().Format(cmdutil.ClockFormat) + "] "
+func (o *reporter) Pass(r *hook.Request, from hook.Channel, lines []byte) {
+	prefix := timePrefix()
 	if r != nil {
 		key := r.Key.String()
 		prefix += o.label(key, r.Type, r.Attempt) + " "
@@ -59,7 +65,7 @@ func (o *reporter) Pass(r *hook.Request, stderr bool, lines []byte) {
 	}
 	prefix += "| "
 
-	if !stderr {
+	if from == hook.Stdout {
 		block := WithPrefix(prefix, lines, cmdutil.IsTerminal(o.env.Out))
 		if _, err := o.env.Stdout.Write(block); err != nil {
 			o.abort(err)
@@ -74,6 +80,16 @@ func (o *reporter) markPrinted(key string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.printed[key] = true
+}
+
+// takePrinted clears the mark of markPrinted, and returns whether it was set.
+func (o *reporter) takePrinted(key string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	printed := o.printed[key]
+	delete(o.printed, key)
+	return printed
 }
 
 // WithPrefix puts a prefix before each line. For a terminal it replaces control
@@ -91,7 +107,7 @@ func WithPrefix(prefix string, lines []byte, onTerminal bool) []byte {
 	return out
 }
 
-// outcomes has the message for each result of a run.
+// outcomes holds the message for each result of a run.
 var outcomes = map[workqueue.Outcome]text.Message{
 	workqueue.Succeeded:   text.RunDone,
 	workqueue.Requeued:    text.RunRequeued,
@@ -104,10 +120,7 @@ var outcomes = map[workqueue.Outcome]text.Message{
 // something gets no further line.
 func (o *reporter) printResult(r *controller.Reconcile) {
 	key := r.Key.String()
-	o.mu.Lock()
-	printed := o.printed[key]
-	delete(o.printed, key)
-	o.mu.Unlock()
+	printed := o.takePrinted(key)
 
 	outcome := outcomes[r.Outcome]
 	switch {
@@ -134,7 +147,8 @@ func (o *reporter) printResult(r *controller.Reconcile) {
 	}
 }
 
-// roundDuration rounds a duration to two or three digits.
+// roundDuration rounds to milliseconds, or from one second on to tenths of a
+// second.
 func roundDuration(d time.Duration) time.Duration {
 	if d < time.Second {
 		return d.Round(time.Millisecond)
@@ -154,7 +168,7 @@ func failureReason(err error) string {
 	return err.Error()
 }
 
-// maxListed limits the number of keys that the summary lists for each result.
+// maxListed limits the number of items in a list within a message.
 const maxListed = 20
 
 // printSummary prints how many objects had which result.
@@ -165,8 +179,10 @@ func (o *reporter) printSummary(s *engine.Summary, dry bool) {
 		message text.Message
 		number  int
 	}{
-		{text.CountParked, len(s.ParkedKeys)}, {text.CountFailing, len(s.FailingKeys)},
-		{text.CountBroken, s.Interrupted}, {text.CountNotRun, s.NotRun},
+		{text.CountParked, len(s.ParkedKeys)},
+		{text.CountFailing, len(s.FailingKeys)},
+		{text.CountBroken, s.Interrupted},
+		{text.CountNotRun, s.NotRun},
 	} {
 		if c.number > 0 {
 			counts = append(counts, say(c.message, "number", strconv.Itoa(c.number)))

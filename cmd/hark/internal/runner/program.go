@@ -19,6 +19,10 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
+// A program that cannot be started would fail for every object, with a system
+// error that explains little. The checks in this file find the common mistakes
+// before the first run, and say how to correct them.
+
 // NoProgramError is the error of a command line without "-- CMD".
 func NoProgramError(env *cmdutil.Env, cmd *cobra.Command) error {
 	try, _ := SuggestDashes(env, cmd)
@@ -36,7 +40,8 @@ func SuggestDashes(env *cmdutil.Env, cmd *cobra.Command) (line string, found boo
 
 	words := cmd.Flags().Args()
 	if len(words) == 0 {
-		typed = append(typed[:len(typed):len(typed)], "pods")
+		// The type is missing too, so suggest one.
+		typed = append(slices.Clip(typed), "pods")
 	}
 
 	// The first word is the type, even if a program has the same name.
@@ -55,8 +60,8 @@ func SuggestDashes(env *cmdutil.Env, cmd *cobra.Command) (line string, found boo
 // isProgram reports whether a word can only be a program or a path, and no
 // object's name.
 func isProgram(word string) bool {
-	return IsExecutable(word) || strings.HasPrefix(word, "./") || strings.HasPrefix(word, "../") ||
-		filepath.IsAbs(word)
+	isRelativePath := strings.HasPrefix(word, "./") || strings.HasPrefix(word, "../")
+	return IsExecutable(word) || isRelativePath || filepath.IsAbs(word)
 }
 
 // IsExecutable reports whether a word names an executable file, directly or in
@@ -81,8 +86,11 @@ func checkProgram(
 	}
 	command.Path = path
 
-	if err := checkScript(env, path); err != nil || f.DryRun {
+	if err := checkScript(env, path); err != nil {
 		return command, err
+	}
+	if f.DryRun {
+		return command, nil
 	}
 	return command, checkTempDir(env)
 }
@@ -147,21 +155,15 @@ func checkScript(env *cmdutil.Env, path string) error {
 		// Windows does not use "#!" lines.
 		return nil
 	}
-	file, err := os.Open(path)
-	if err != nil {
-		// A program need not be readable.
-		return nil
-	}
-	defer func() { _ = file.Close() }()
 
-	// A zero byte near the beginning means that the file is a binary.
-	begin, err := io.ReadAll(io.LimitReader(file, 512))
-	if err != nil || bytes.IndexByte(begin, 0) >= 0 {
+	// A program may be a binary, and need not be readable.
+	begin, isText := readTextStart(path)
+	if !isText {
 		return nil
 	}
 
 	name := console.Quote(path)
-	begin, marked := bytes.CutPrefix(begin, []byte("\ufeff"))
+	begin, hasByteOrderMark := bytes.CutPrefix(begin, []byte("\ufeff"))
 	first, _, _ := strings.Cut(string(begin), "\n")
 	interpreter, isScript := strings.CutPrefix(first, "#!")
 	words := strings.Fields(interpreter)
@@ -172,13 +174,35 @@ func checkScript(env *cmdutil.Env, path string) error {
 	case strings.HasSuffix(first, "\r"):
 		return cmdutil.NewFailure(env.Say(text.WindowsLineEnds, "file", name),
 			env.Say(text.TryUnixLineEnds, "file", name), nil)
-	case marked:
+	case hasByteOrderMark:
 		return cmdutil.NewFailure(env.Say(text.ByteOrderMark, "file", name),
 			env.Say(text.TryNoByteOrderMark, "file", name), nil)
 	}
+	return checkInterpreter(env, name, words)
+}
 
+// sniffLen is the number of bytes that readTextStart reads.
+const sniffLen = 512
+
+// readTextStart returns the beginning of a file. isText is false if that cannot
+// be read, or contains a zero byte.
+func readTextStart(path string) (begin []byte, isText bool) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, false
+	}
+	defer func() { _ = file.Close() }()
+
+	begin, err = io.ReadAll(io.LimitReader(file, sniffLen))
+	return begin, err == nil && bytes.IndexByte(begin, 0) < 0
+}
+
+// checkInterpreter fails if the interpreter of the named script does not exist.
+// words are those that follow its "#!".
+func checkInterpreter(env *cmdutil.Env, name string, words []string) error {
 	if _, err := os.Stat(words[0]); err != nil {
-		return cmdutil.NewFailure(env.Say(text.MissingInterpreter, "file", name, "program", words[0]),
+		message := env.Say(text.MissingInterpreter, "file", name, "program", words[0])
+		return cmdutil.NewFailure(message,
 			env.Say(text.TryOtherInterpreter, "program", filepath.Base(words[0])), nil)
 	}
 

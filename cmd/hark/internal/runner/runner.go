@@ -1,5 +1,6 @@
-// Package runner runs a program for the changes of a cluster, and reports the
-// results.
+// Package runner connects the command line of "hark run" to package engine. It
+// turns flags into options, checks the program before it first runs, and prints
+// results, warnings and the summary.
 package runner
 
 import (
@@ -24,6 +25,7 @@ import (
 
 // Runner runs a program for the changes of a Source.
 type Runner struct {
+	// New sets these fields, and its caller may adjust them before Run.
 	Command   hook.Command
 	Options   engine.Options
 	KillAfter time.Duration // from TERM to KILL; 0 means process.DefaultKillAfter
@@ -31,7 +33,7 @@ type Runner struct {
 
 	env    *cmdutil.Env
 	flags  *Flags
-	output *reporter
+	output *reporter // set by Run
 }
 
 // Source delivers the changes of a cluster.
@@ -96,30 +98,15 @@ func (r *Runner) Run(ctx context.Context, source Source) error {
 		endTraces()
 	}()
 
-	r.Options.Program = program
-	r.Options.Name = strings.ToValidUTF8(filepath.Base(r.Command.Path), "\uFFFD")
-	r.Options.AfterEnd = r.output.printResult
-	r.Options.OnLoop = r.output.printHotLoop
-	r.Options.OnFight = r.output.printFight
-	r.Options.OnStuck = r.output.printStuck
-	r.Options.OnAllBusy = r.output.printAllBusy
-	r.Options.StuckGrace = cmp.Or(r.KillAfter, process.DefaultKillAfter) + endAfterKill
-	r.Options.OnCheck = func() func() { return r.env.SayIfSlow(text.WaitingForCheck) }
-	r.Options.OnPatch = func() func() { return r.env.SayIfSlow(text.WaitingForPatch) }
-	r.Options.OnProblem = r.output.printProblem
-	r.Options.OnLeft = r.output.printLeft
-	r.Options.OnFinalizersLeft = r.output.printLeftFinalizers
-	r.Options.OnWhenError = r.output.printWhenError
-	r.Options.OnSaveError = r.output.printSaveError
-
+	r.completeOptions(program)
 	awaitNotice := r.logShutdown(ctx)
-	runs := engine.New(r.Options)
+	e := engine.New(r.Options)
 	if traces != nil {
-		runs.Attach(traces, "")
+		e.Attach(traces, "")
 	}
 
-	stop := source.Start(ctx, runs)
-	summary, err := runs.Run(ctx, func(ctx context.Context) error { return source.Feed(ctx, runs) })
+	stop := source.Start(ctx, e)
+	summary, err := e.Run(ctx, func(ctx context.Context) error { return source.Feed(ctx, e) })
 	stopErr := stop()
 	closeProgram()
 
@@ -129,10 +116,32 @@ func (r *Runner) Run(ctx context.Context, source Source) error {
 		r.output.printSummary(&summary, r.flags.DryRun)
 	}
 
+	// It is no failure if the reader of stdout has gone, as with "| head".
 	if failed := r.env.Stdout.Err(); err == nil && !console.ReaderGone(failed) {
 		err = failed
 	}
 	return cmp.Or(err, source.CheckSummary(&summary), r.checkWhenErrors(), stopErr)
+}
+
+// completeOptions sets the engine's program, and directs its callbacks to the
+// output.
+func (r *Runner) completeOptions(program engine.Program) {
+	r.Options.Program = program
+	r.Options.Name = strings.ToValidUTF8(filepath.Base(r.Command.Path), "\uFFFD")
+	r.Options.StuckGrace = cmp.Or(r.KillAfter, process.DefaultKillAfter) + endAfterKill
+
+	r.Options.AfterEnd = r.output.printResult
+	r.Options.OnLoop = r.output.printHotLoop
+	r.Options.OnFight = r.output.printFight
+	r.Options.OnStuck = r.output.printStuck
+	r.Options.OnAllBusy = r.output.printAllBusy
+	r.Options.OnCheck = func() func() { return r.env.SayIfSlow(text.WaitingForCheck) }
+	r.Options.OnPatch = func() func() { return r.env.SayIfSlow(text.WaitingForPatch) }
+	r.Options.OnProblem = r.output.printProblem
+	r.Options.OnLeft = r.output.printLeft
+	r.Options.OnFinalizersLeft = r.output.printLeftFinalizers
+	r.Options.OnWhenError = r.output.printWhenError
+	r.Options.OnSaveError = r.output.printSaveError
 }
 
 // checkWhenErrors fails a command that ends by itself if an error of --when has
@@ -166,7 +175,8 @@ func (r *Runner) logShutdown(ctx context.Context) (stop func()) {
 	}
 }
 
-// newProgram returns the program for each key, and a function that closes it.
+// newProgram returns the kind of program that the flags ask for, and a function
+// to call after its last run.
 func (r *Runner) newProgram() (engine.Program, func()) {
 	switch {
 	case r.flags.DryRun:
@@ -174,7 +184,8 @@ func (r *Runner) newProgram() (engine.Program, func()) {
 	case r.flags.stream:
 		stream := &hook.Stream{Command: r.Command, Output: r.output, KillAfter: r.KillAfter}
 		return stream, func() {
-			defer r.env.SayIfSlow(text.WaitingForProgram, "command", filepath.Base(r.Command.Path))()
+			name := filepath.Base(r.Command.Path)
+			defer r.env.SayIfSlow(text.WaitingForProgram, "command", name)()
 			stream.Close()
 		}
 	}
@@ -192,8 +203,8 @@ func (r *Runner) RequireAllDone(s *engine.Summary, try string) error {
 	return f
 }
 
-// LeftChanges reports, after Run, whether a hand-over has left changes that the
-// next process may not see.
+// LeftChanges reports, after Run, whether changes were not run that the next
+// process may not see.
 func (r *Runner) LeftChanges() bool { return r.output.leftChanges.Load() }
 
 // UndoneError returns a failure about work that was not done.

@@ -11,6 +11,10 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
+// The file of --state keeps failures from one process to the next. It is opened
+// in two steps. New locks and reads it. Later, when the cluster and the
+// selected types are known, the command calls ClaimState.
+
 // lockAndReadState locks and reads the state file.
 func (r *Runner) lockAndReadState() error {
 	path := r.flags.State
@@ -39,8 +43,8 @@ func (r *Runner) lockAndReadState() error {
 	return nil
 }
 
-// ClaimState rejects a state file that was saved for other objects. It also writes
-// the file, so that a write error appears before the first run.
+// ClaimState rejects a state file that was saved for other objects. It also
+// writes the file, so that a write error appears before the first run.
 func (r *Runner) ClaimState(scope engine.Scope) error {
 	path := r.flags.State
 	state := r.Options.State

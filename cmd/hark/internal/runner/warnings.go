@@ -1,8 +1,8 @@
 package runner
 
 import (
-	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
@@ -14,19 +14,23 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
-// maxProblems limits the number of different complaints that are printed.
+// This file contains the reporter's warnings, which the engine and package hook
+// trigger through callbacks. A warning says what happened, and what to try.
+// Those that go through recordProblem are printed only once.
+
+// maxProblems limits the number of different problems that are printed.
 const maxProblems = 100
 
-// recordProblem records a complaint, and returns true if it should be printed:
+// recordProblem records a problem, and returns true if it should be printed:
 // it is new, and fewer than maxProblems came before it.
-func (o *reporter) recordProblem(complaint string) bool {
+func (o *reporter) recordProblem(problem string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
-	if o.reported[complaint] || len(o.reported) >= maxProblems {
+	if o.reported[problem] || len(o.reported) >= maxProblems {
 		return false
 	}
-	o.reported[complaint] = true
+	o.reported[problem] = true
 	return true
 }
 
@@ -130,9 +134,13 @@ func (o *reporter) printProblem(what string, err error) {
 // may not see.
 func (o *reporter) printLeft(left []controller.Key) {
 	o.leftChanges.Store(true)
-	keys := fmt.Sprint(left[:min(len(left), maxListed)])
+
+	var keys []string
+	for _, k := range left[:min(len(left), maxListed)] {
+		keys = append(keys, k.String())
+	}
 	line := o.env.Say(text.ChangesLeft,
-		"keys", keys[1:len(keys)-1], "number", strconv.Itoa(len(left)))
+		"keys", strings.Join(keys, " "), "number", strconv.Itoa(len(left)))
 	o.env.Warn(line, text.TryCleanUpByHand)
 }
 

@@ -11,19 +11,23 @@ import (
 	"github.com/google/cel-go/interpreter"
 )
 
-// maxProducts has the functions whose cost grows with the product of two sizes,
-// and the limit of that product. The time limit cannot interrupt them.
+// maxProducts holds the CEL functions whose cost grows with the product of two
+// sizes, and the limit of that product. The time limit cannot interrupt them.
 //
 // For example, sets.contains(object.a, object.b) may compare each element of
 // one list with each of the other. With 5,000 elements in both, the product is
 // 2.5e7, so the call fails before it begins.
 var maxProducts = map[string]float64{
+	// Functions that compare the elements of lists.
 	"sets.contains": 1e7, "sets.equivalent": 1e7, "sets.intersects": 1e7, "distinct": 1e7,
+
+	// Functions on strings.
 	"matches": 1e8, "indexOf": 1e8, "lastIndexOf": 1e8, "replace": 1e8, "join": 1e8,
 }
 
-// limitProducts makes the functions of maxProducts fail before they begin too
-// much work. Only sizes that come from an object count.
+// limitProducts returns a decorator for Compile, which makes the functions of
+// maxProducts fail before they begin too much work. The sizes of constants do
+// not count.
 func limitProducts(env *cel.Env) interpreter.InterpretableDecoratorV2 {
 	return func(step interpreter.InterpretableV2) (interpreter.InterpretableV2, error) {
 		call, ok := step.(interpreter.InterpretableCall)

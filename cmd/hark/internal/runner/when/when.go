@@ -1,10 +1,11 @@
-// Package when selects changes by an expression.
+// Package when implements the flag --when of "hark run", which selects changes
+// by an expression.
 //
 // The language is CEL, as in ValidatingAdmissionPolicy
-// (https://kubernetes.io/docs/reference/using-api/cel/). There are two variables.
-// object is the new state, or null after a deletion. old is the previous state, or
-// null for a new object. Optional fields (object.?spec) and the string, list, set,
-// math and encoder libraries of cel-go are available.
+// (https://kubernetes.io/docs/reference/using-api/cel/). There are two
+// variables. object is the new state, or null after a deletion. old is the
+// previous state, or null for a new object. Optional fields (object.?spec) and
+// the string, list, set, math and encoder libraries of cel-go are available.
 package when
 
 import (
@@ -63,19 +64,28 @@ func newError(expression string, first *cel.Error) *Error {
 	e := &Error{}
 	message := first.ToDisplayString(common.NewTextSource(expression))
 	e.Message, e.Excerpt, _ = strings.Cut(strings.TrimPrefix(message, "ERROR: <input>:"), "\n")
-
-	// If the compiler points at a "=", the user has probably meant "==".
-	lines := strings.SplitAfter(expression, "\n")
-	at := first.Location
-	if at.Line() < 1 || at.Line() > len(lines) {
-		return e
-	}
-	line := []rune(lines[at.Line()-1])
-	if column := at.Column(); column >= 0 && column < len(line) && line[column] == '=' {
-		lines[at.Line()-1] = string(line[:column]) + "=" + string(line[column:])
-		e.Corrected = strings.Join(lines, "")
-	}
+	e.Corrected = doubleEqualsSign(expression, first.Location)
 	return e
+}
+
+// doubleEqualsSign returns the expression with "==" in place of the "=" at a
+// location, which the user probably meant. It returns "" if there is no "=".
+func doubleEqualsSign(expression string, at common.Location) string {
+	lines := strings.SplitAfter(expression, "\n")
+	row := at.Line() - 1
+	if row < 0 || row >= len(lines) {
+		return ""
+	}
+
+	line := []rune(lines[row])
+	column := at.Column()
+	isInLine := column >= 0 && column < len(line)
+	if !isInLine || line[column] != '=' {
+		return ""
+	}
+
+	lines[row] = string(line[:column]) + "=" + string(line[column:])
+	return strings.Join(lines, "")
 }
 
 // Compile compiles an expression. It returns an *Error if the expression is
@@ -98,12 +108,15 @@ func Compile(text string) (*Expr, error) {
 		return nil, fmt.Errorf("the expression is of type %s; want bool", t)
 	}
 
-	program, err := env.Program(ast, cel.InterruptCheckFrequency(1),
-		cel.CustomDecoratorV2(limitProducts(env)), cel.EvalOptions(cel.OptOptimize))
+	program, err := env.Program(ast,
+		cel.InterruptCheckFrequency(1), // check maxTime in each turn of a loop
+		cel.CustomDecoratorV2(limitProducts(env)),
+		cel.EvalOptions(cel.OptOptimize),
+	)
 	if err != nil {
 		return nil, err
 	}
-	return &Expr{program, ast}, nil
+	return &Expr{program: program, ast: ast}, nil
 }
 
 // Match evaluates the expression; nil stands for null. It returns an error if a
@@ -125,7 +138,7 @@ func (e *Expr) Match(object, old map[string]any) (bool, error) {
 
 	matched, ok := value.(types.Bool)
 	if !ok {
-		return false, errors.New("the expression gives a " + value.Type().TypeName() + "; want bool")
+		return false, fmt.Errorf("the expression gives a %s; want bool", value.Type().TypeName())
 	}
 	return bool(matched), nil
 }
@@ -148,8 +161,9 @@ func isSecret(object map[string]any) bool {
 	return object["kind"] == "Secret" && object["apiVersion"] == "v1"
 }
 
-// withoutValues removes the parts of an error that may quote values. CEL's errors
-// mostly share one type, so it goes by their texts, and hides any unknown text.
+// withoutValues removes the parts of an error that may quote values. CEL's
+// errors mostly share one type, so it goes by their texts, and hides any
+// unknown text.
 func withoutValues(err error) error {
 	for _, known := range []string{"no such key", "no such overload", "operation cancelled"} {
 		if strings.HasPrefix(err.Error(), known) {
