@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -85,14 +84,6 @@ func (p *player) writeChangeNumber(ctx context.Context, name string, number int)
 	patch := fmt.Appendf(nil, `{"data":{%q:"%d"}}`, burstData, number)
 	_, err := p.core.ConfigMaps(namespace).Patch(
 		ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-patch"})
-	return err
-}
-
-func (p *player) createConfigMap(ctx context.Context, name string, data map[string]string) error {
-	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data}
-	_, err := p.core.ConfigMaps(namespace).Create(ctx, object, metav1.CreateOptions{
-		FieldManager: "kubectl-create",
-	})
 	return err
 }
 

@@ -2,12 +2,17 @@ package tour
 
 import (
 	"context"
+	"log/slog"
 	"strconv"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/observe"
 )
 
 // simulate simulates a scheduler, a kubelet and the controllers of Deployments,
@@ -27,5 +32,23 @@ func (p *player) simulate(ctx context.Context) error {
 				p.printed.wait(ctx, resource, version)
 			}
 		},
+	})
+}
+
+func (p *player) createConfigMap(ctx context.Context, name string, data map[string]string) error {
+	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data}
+	_, err := p.core.ConfigMaps(namespace).Create(ctx, object, metav1.CreateOptions{
+		FieldManager: "kubectl-create",
+	})
+	return err
+}
+
+// newManager returns a manager without a log, because the screen and the
+// dashboard show the reconciles and their errors.
+func (p *player) newManager(namespace string, observers ...observe.Observer) *hark.Manager {
+	return hark.NewManager(p.client, hark.ManagerOptions{
+		Namespaces: informer.NamedNamespaces(namespace),
+		Observers:  observers,
+		Logger:     slog.New(slog.DiscardHandler),
 	})
 }

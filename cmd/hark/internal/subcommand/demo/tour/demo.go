@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"strconv"
-	"sync"
 	"time"
 
 	appsclient "k8s.io/client-go/kubernetes/typed/apps/v1"
@@ -221,36 +220,6 @@ func (p *player) await(ctx context.Context, happened <-chan struct{}) error {
 			"part", strconv.Itoa(p.part), "time", stepTimeout.String(), "reason", err.Error())
 		return cmdutil.NewFailure(message, "", err)
 	}
-}
-
-// taskGroup runs goroutines beside the parts. The first error ends the demo.
-type taskGroup struct {
-	running sync.WaitGroup
-	cancel  context.CancelCauseFunc
-
-	mu  sync.Mutex
-	err error
-}
-
-// start runs a task until ctx ends.
-func (tasks *taskGroup) start(ctx context.Context, run func(context.Context) error) {
-	tasks.running.Go(func() {
-		err := run(ctx)
-		if cmdutil.IgnoreEnd(ctx, err) == nil {
-			return
-		}
-
-		tasks.mu.Lock()
-		tasks.err = cmp.Or(tasks.err, err)
-		tasks.mu.Unlock()
-		tasks.cancel(err)
-	})
-}
-
-func (tasks *taskGroup) firstError() error {
-	tasks.mu.Lock()
-	defer tasks.mu.Unlock()
-	return tasks.err
 }
 
 // printChanges prints the changes of all objects of a kind, as "hark watch" does. It

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"hash/fnv"
 	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/rand"
@@ -44,14 +46,6 @@ func (c *clusterSource) commandHashSuffix() string {
 	return "_" + hashWords(append([]string{c.runner.Command.Path}, c.runner.Command.Args...))
 }
 
-// hashWords returns a hash of eight hex digits. The words are quoted, so that
-// their boundaries count.
-func hashWords(words []string) string {
-	hash := fnv.New32a()
-	_, _ = fmt.Fprintf(hash, "%q", words) // never fails
-	return fmt.Sprintf("%08x", hash.Sum32())
-}
-
 // warnOfOtherCommand prints a warning if a process with another command holds a
 // Lease of the default name. It reports whether it did.
 func (c *clusterSource) warnOfOtherCommand(status membership.Status) bool {
@@ -67,4 +61,42 @@ func (c *clusterSource) warnOfOtherCommand(status membership.Status) bool {
 		}
 	}
 	return false
+}
+
+// defaultFieldManager returns a name that the processes of one job share, and
+// other jobs do not.
+//
+// Two jobs with the same name would take each other's writes for their own.
+// Unlike the default name of the Lease, this one therefore depends on the
+// filters and on all arguments of the program. If the user has named the Lease,
+// that name is used instead, because it identifies the job even when those
+// change.
+func (c *clusterSource) defaultFieldManager() string {
+	if lease := c.flags.Replicas.Options; lease.Name != "" {
+		namespace := cmp.Or(lease.Namespace, c.cluster.DefaultNamespace)
+		return "hark-" + Slug(lease.Name) + "-" + hashWords([]string{namespace, lease.Name})
+	}
+
+	scope := c.stateScope()
+	command := c.runner.Command
+	words := append(scope.Words(), c.flags.Program.Filters(), filepath.Base(command.Path))
+	job, _ := command.ProgramName()
+	return "hark-" + cmp.Or(Slug(job), "run") + "-" + hashWords(append(words, command.Args...))
+}
+
+// hashWords returns a hash of eight hex digits. The words are quoted, so that
+// their boundaries count.
+func hashWords(words []string) string {
+	hash := fnv.New32a()
+	_, _ = fmt.Fprintf(hash, "%q", words) // never fails
+	return fmt.Sprintf("%08x", hash.Sum32())
+}
+
+// invalidInName matches characters that the name of a Lease cannot contain.
+var invalidInName = regexp.MustCompile(`[^a-z0-9]+`)
+
+// Slug converts a text to a valid part of an object's name.
+func Slug(words string) string {
+	slug := strings.Trim(invalidInName.ReplaceAllString(strings.ToLower(words), "-"), "-")
+	return strings.TrimSuffix(slug[:min(len(slug), 40)], "-")
 }

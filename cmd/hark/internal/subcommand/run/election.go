@@ -1,0 +1,116 @@
+package run
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/process"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/election/membership"
+)
+
+// createElector prepares the leader election.
+func (c *clusterSource) createElector() error {
+	f := &c.flags.Replicas
+	if !f.Elect {
+		return nil
+	}
+
+	o := f.Options
+
+	// logLeases prints the state of the election instead.
+	o.Logger = slog.New(slog.DiscardHandler)
+	if o.Name == "" {
+		o.Name, o.Identity = c.defaultLease()
+	}
+	if o.Namespace == "" && !c.flags.Selection.Connection.InPod() {
+		o.Namespace = c.cluster.DefaultNamespace
+	}
+
+	elector, err := election.New(c.cluster.Client, o)
+	if err != nil {
+		return cmdutil.UsageError(err.Error(), "")
+	}
+	c.elector = elector
+	c.runner.Options.Replicas = elector
+	return nil
+}
+
+// joinElection takes part in the leader election until ctx ends or stop is
+// called. stop waits for the release of the Leases, and returns its error.
+func (c *clusterSource) joinElection(ctx context.Context) (stop func() error) {
+	if c.elector == nil {
+		return func() error { return nil }
+	}
+
+	c.unworked = map[string]string{}
+	for _, l := range c.elector.Status().Leases {
+		c.unworked[l.Lease] = l.Reason
+	}
+
+	electionCtx, leave := context.WithCancel(ctx)
+	ended := make(chan struct{})
+	var unreleased error
+	var running sync.WaitGroup
+	changed := c.elector.StatusChanged()
+	running.Go(func() {
+		defer close(ended)
+		unreleased = c.elector.Run(electionCtx)
+	})
+	running.Go(func() { c.logLeases(electionCtx, changed, ended) })
+
+	// If this process is frozen, its programs must die before another process
+	// may take over. The watchdog outlives ctx, because the last runs do.
+	working, finish := context.WithCancel(context.WithoutCancel(ctx))
+	running.Go(func() { process.Watchdog(working, c.flags.Replicas.safetyMargin()*4/5) })
+
+	return func() error {
+		defer c.env.SayIfSlow(text.WaitingForRelease, "lease", c.leaseNames())()
+		finish()
+		leave()
+		running.Wait()
+		return unreleased
+	}
+}
+
+// updateUnworkedLeases takes the Leases under which some process works out of
+// c.unworked, and notes the current reason for the others.
+func (c *clusterSource) updateUnworkedLeases(status membership.Status) {
+	for _, l := range status.Leases {
+		hasHealthyHolder := l.Reason == "" && l.Holder != ""
+		if l.Working || hasHealthyHolder {
+			delete(c.unworked, l.Lease)
+		} else if _, ok := c.unworked[l.Lease]; ok {
+			c.unworked[l.Lease] = l.Reason
+		}
+	}
+}
+
+// checkLeasesWereHeld returns an error if no process was seen to work at all,
+// or if the Lease of a shard was never usable. Other shards may only have
+// waited for their turn.
+func (c *clusterSource) checkLeasesWereHeld(runs int) error {
+	leases := c.elector.Status().Leases
+	nobodyWorked := runs == 0 && len(c.unworked) == len(leases)
+	for _, l := range leases {
+		reason := c.unworked[l.Lease]
+		wasUnusable := reason == membership.ReasonForbidden || reason == membership.ReasonRequestFailed
+		if nobodyWorked || wasUnusable {
+			return cmdutil.NewFailure(c.env.Say(text.NoWorker, "lease", l.Lease),
+				c.env.Say(text.TryLease), nil)
+		}
+	}
+	return nil
+}
+
+// holdsLease reports whether a Lease names this process.
+func (c *clusterSource) holdsLease() bool {
+	status := c.elector.Status()
+	return slices.ContainsFunc(status.Leases, func(l membership.LeaseStatus) bool {
+		return l.Holder == status.Identity
+	})
+}
