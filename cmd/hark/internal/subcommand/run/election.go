@@ -13,7 +13,12 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
-// createElector prepares the leader election.
+// This file runs the leader election of --leader-elect and --shards. There is
+// one Lease for each shard, or a single one without --shards. A process "works"
+// under a Lease while it may run the program for the objects of that Lease.
+
+// createElector sets c.elector and passes it to the runner. Without
+// --leader-elect it does nothing.
 func (c *clusterSource) createElector() error {
 	f := &c.flags.Replicas
 	if !f.Elect {
@@ -21,12 +26,12 @@ func (c *clusterSource) createElector() error {
 	}
 
 	o := f.Options
-
-	// logLeases prints the state of the election instead.
-	o.Logger = slog.New(slog.DiscardHandler)
+	o.Logger = slog.New(slog.DiscardHandler) // logLeases prints the state instead
 	if o.Name == "" {
 		o.Name, o.Identity = c.defaultLease()
 	}
+
+	// In a pod, the elector defaults to the namespace of the pod.
 	if o.Namespace == "" && !c.flags.Selection.Connection.InPod() {
 		o.Namespace = c.cluster.DefaultNamespace
 	}
@@ -47,45 +52,47 @@ func (c *clusterSource) joinElection(ctx context.Context) (stop func() error) {
 		return func() error { return nil }
 	}
 
-	c.unworked = map[string]string{}
+	c.leaderless = map[string]string{}
 	for _, l := range c.elector.Status().Leases {
-		c.unworked[l.Lease] = l.Reason
+		c.leaderless[l.Lease] = l.Reason
 	}
 
 	electionCtx, leave := context.WithCancel(ctx)
 	ended := make(chan struct{})
-	var unreleased error
+	var releaseErr error
 	var running sync.WaitGroup
+
+	// Take the channel before the elector runs, so that no change is missed.
 	changed := c.elector.StatusChanged()
 	running.Go(func() {
 		defer close(ended)
-		unreleased = c.elector.Run(electionCtx)
+		releaseErr = c.elector.Run(electionCtx)
 	})
 	running.Go(func() { c.logLeases(electionCtx, changed, ended) })
 
 	// If this process is frozen, its programs must die before another process
 	// may take over. The watchdog outlives ctx, because the last runs do.
-	working, finish := context.WithCancel(context.WithoutCancel(ctx))
-	running.Go(func() { process.Watchdog(working, c.flags.Replicas.safetyMargin()*4/5) })
+	watchdogCtx, stopWatchdog := context.WithCancel(context.WithoutCancel(ctx))
+	running.Go(func() { process.Watchdog(watchdogCtx, c.flags.Replicas.freezeLimit()) })
 
 	return func() error {
 		defer c.env.SayIfSlow(text.WaitingForRelease, "lease", c.leaseNames())()
-		finish()
+		stopWatchdog()
 		leave()
 		running.Wait()
-		return unreleased
+		return releaseErr
 	}
 }
 
-// updateUnworkedLeases takes the Leases under which some process works out of
-// c.unworked, and notes the current reason for the others.
-func (c *clusterSource) updateUnworkedLeases(status membership.Status) {
+// updateLeaderless takes the Leases under which some process works out of
+// c.leaderless, and notes the current reason for the others.
+func (c *clusterSource) updateLeaderless(status membership.Status) {
 	for _, l := range status.Leases {
 		hasHealthyHolder := l.Reason == "" && l.Holder != ""
 		if l.Working || hasHealthyHolder {
-			delete(c.unworked, l.Lease)
-		} else if _, ok := c.unworked[l.Lease]; ok {
-			c.unworked[l.Lease] = l.Reason
+			delete(c.leaderless, l.Lease)
+		} else if _, ok := c.leaderless[l.Lease]; ok {
+			c.leaderless[l.Lease] = l.Reason
 		}
 	}
 }
@@ -95,9 +102,9 @@ func (c *clusterSource) updateUnworkedLeases(status membership.Status) {
 // waited for their turn.
 func (c *clusterSource) checkLeasesWereHeld(runs int) error {
 	leases := c.elector.Status().Leases
-	nobodyWorked := runs == 0 && len(c.unworked) == len(leases)
+	nobodyWorked := runs == 0 && len(c.leaderless) == len(leases)
 	for _, l := range leases {
-		reason := c.unworked[l.Lease]
+		reason := c.leaderless[l.Lease]
 		wasUnusable := reason == membership.ReasonForbidden || reason == membership.ReasonRequestFailed
 		if nobodyWorked || wasUnusable {
 			return cmdutil.NewFailure(c.env.Say(text.NoWorker, "lease", l.Lease),

@@ -19,24 +19,61 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Feed implements runner.Source.
+// Feed implements runner.Source. It runs the informers of the primary and the
+// related targets, and attaches each to the engine. It returns when ctx ends or
+// a target fails for good.
 func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 
-	// left counts the targets whose existing objects have not all arrived. The
-	// last one to become ready calls Sync.
-	var left atomic.Int64
-	targets := c.cluster.FollowTargets(c.found, c.reportMissing)
-	left.Store(int64(len(targets)))
-	for _, found := range c.related {
-		left.Add(int64(len(c.cluster.FollowTargets(found, nil))))
+	targets := c.cluster.FollowTargets(c.primary, c.reportMissing)
+	options := c.followOptions()
+	if source, i, ok := options.Scopes.Namespaces(); ok {
+		runs.AddNamespaces(source, i)
+	}
+	options.Attach = c.primaryAttacher(runs)
+
+	var seenKinds sync.Map // a set of kube.Kind
+	options.Handle = func(kind kube.Kind, _ informer.Event) { seenKinds.Store(kind, true) }
+
+	// unready counts the targets whose existing objects have not all arrived.
+	// The last one to become ready calls Sync.
+	var unready atomic.Int64
+	unready.Store(int64(len(targets) + c.countRelatedTargets()))
+	options.Ready = func() {
+		if unready.Add(-1) == 0 {
+			c.warnOfEmptySelections(&seenKinds)
+
+			// If an informer has stopped, its Follower reports why.
+			if err := runs.Sync(ctx); err != nil && !errors.Is(err, informer.ErrStopped) {
+				cancel(err)
+			}
+		}
+		if c.env.Hooks.Ready != nil {
+			c.env.Hooks.Ready()
+		}
 	}
 
-	// kinds has the kinds of which an object has been seen.
-	var kinds sync.Map
+	// The first follower to end stops all others.
+	var following sync.WaitGroup
+	following.Go(func() { cancel(options.Scopes.Run(ctx)) })
+	for r := range c.related {
+		following.Go(func() { cancel(c.followRelated(ctx, runs, r, options)) })
+	}
+	err := follow.New(options).Run(ctx, targets)
+	cancel(err)
+	following.Wait()
+
+	return c.explainUnavailable(err)
+}
+
+// followOptions returns the options that result from the flags.
+func (c *clusterSource) followOptions() follow.Options {
 	options := c.cluster.FollowOptions()
-	options.Say = func(line string) { c.health.recordConnectionNotice(line); c.env.Log(line) }
+	options.Say = func(line string) {
+		c.health.recordConnectionNotice(line)
+		c.env.Log(line)
+	}
 	if c.flags.Program.Once {
 		options.Tries = runner.FiniteTries
 
@@ -53,50 +90,41 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 		Once:     c.flags.Program.Once,
 		Shards:   controller.ShardsOf(c.elector),
 	})
-	if source, i, ok := options.Scopes.Namespaces(); ok {
-		runs.AddNamespaces(source, i)
-	}
 
 	// Ask for JSON. Protobuf would lose the fields that hark's client-go does
 	// not know, and a program may write its input back.
 	options.JSON = true
+	return options
+}
 
-	options.Handle = func(kind kube.Kind, _ informer.Event) { kinds.Store(kind, true) }
-	options.Ready = func() {
-		if left.Add(-1) == 0 {
-			c.warnOfEmptySelections(&kinds)
-			err := runs.Sync(ctx)
-
-			// If an informer has stopped, its Follower reports why.
-			if err != nil && !errors.Is(err, informer.ErrStopped) {
-				cancel(err)
-			}
-		}
-		if c.env.Hooks.Ready != nil {
-			c.env.Hooks.Ready()
-		}
-	}
-
+// primaryAttacher returns a function that adds the informer of a primary target
+// to the engine and the dashboard.
+func (c *clusterSource) primaryAttacher(
+	runs *engine.Engine,
+) func(*listwatch.Source, *informer.Informer) error {
 	// A resource may have several sources, but appears on the dashboard once.
 	var shown sync.Map
-	options.Attach = func(source *listwatch.Source, i *informer.Informer) error {
+	return func(source *listwatch.Source, i *informer.Informer) error {
 		resource := source.Kind().String()
 		if _, known := shown.LoadOrStore(resource, true); !known && c.board.Dashboard != nil {
 			runs.Attach(c.board.Dashboard, resource)
 		}
 		return runs.AddPrimary(source, i)
 	}
+}
 
-	// The first follower to end stops all others.
-	var following sync.WaitGroup
-	following.Go(func() { cancel(options.Scopes.Run(ctx)) })
-	for r := range c.related {
-		following.Go(func() { cancel(c.followRelated(ctx, runs, r, options)) })
+// countRelatedTargets returns the number of targets in all related lists.
+func (c *clusterSource) countRelatedTargets() int {
+	count := 0
+	for _, targets := range c.related {
+		count += len(c.cluster.FollowTargets(targets, nil))
 	}
-	err := follow.New(options).Run(ctx, targets)
-	cancel(err)
-	following.Wait()
+	return count
+}
 
+// explainUnavailable converts the error for an unavailable server to one that
+// names the server. It returns other errors unchanged.
+func (c *clusterSource) explainUnavailable(err error) error {
 	refused, ok := errors.AsType[*follow.RefusedError](err)
 	if ok && refused.Err.Type == watch.ErrorUnavailable {
 		return &connect.ServerError{Host: c.cluster.Client.Config().Host, Err: refused.Err}
@@ -116,20 +144,23 @@ func (c *clusterSource) printStale(kind string) {
 }
 
 // warnOfEmptySelections names the types for which a selector matches nothing.
-// The selector may be meant for another type.
-func (c *clusterSource) warnOfEmptySelections(kinds *sync.Map) {
+// The selector may be meant for another type. It adds the kinds that it checks
+// to seenKinds, so that each is named only once.
+func (c *clusterSource) warnOfEmptySelections(seenKinds *sync.Map) {
 	selector := cmp.Or(c.flags.Selection.Selector, c.flags.Selection.FieldSelector)
 	if selector == "" || len(c.cluster.Targets) < 2 {
 		return
 	}
 
-	for _, found := range c.found {
+	for _, found := range c.primary {
 		if selector != cmp.Or(found.LabelSelector, found.FieldSelector) {
 			continue
 		}
-		if _, has := kinds.LoadOrStore(found.Kind, true); !has && found.Missing == nil {
-			c.env.Log(c.env.Say(text.NoneSelected, "kind", found.Kind.GVK.Kind,
-				"selector", selector) + "\ntry: " + c.env.Say(text.TryOneType))
+		_, seen := seenKinds.LoadOrStore(found.Kind, true)
+		if !seen && found.Missing == nil {
+			kind := found.Kind.GVK.Kind
+			warning := c.env.Say(text.NoneSelected, "kind", kind, "selector", selector)
+			c.env.Log(warning + "\ntry: " + c.env.Say(text.TryOneType))
 		}
 	}
 }

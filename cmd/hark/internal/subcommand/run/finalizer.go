@@ -11,11 +11,27 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/connect"
+	"github.com/gocampus/hark/cmd/hark/internal/selection"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/controller/finalizer"
 )
 
-// checkFinalizer returns a usage error for a bad name.
+// This file defines and checks --finalizer, which keeps a deleted object until
+// the program has cleaned up after it. The engine adds and removes the
+// finalizer.
+
+// addFinalizerFlags adds --finalizer and --former-finalizer to a command.
+func (f *Options) addFinalizerFlags(env *cmdutil.Env, cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.Finalizer, "finalizer", "", env.Pick(
+		"Keep each object until CMD has handled its deletion, with a finalizer of this `name`",
+		"给对象加上此`名字`的 finalizer，CMD 清理成功后对象才会被删除"))
+	cmd.Flags().StringArrayVar(&f.formerFinalizers, "former-finalizer", nil, env.Pick(
+		"Earlier `name` of --finalizer: hark replaces it, and cleans up its objects too; can be repeated",
+		"--finalizer 以前用过的`名字`；hark 会替换它，并照常清理带有它的对象；可重复指定"))
+}
+
+// checkFinalizer returns a usage error if a name is invalid, or if
+// --former-finalizer is given without --finalizer.
 func (f *Options) checkFinalizer(env *cmdutil.Env, cmd *cobra.Command) error {
 	if cmd.Flags().Changed("finalizer") && finalizer.ValidateName(f.Finalizer) != nil {
 		return cmdutil.UsageError(env.Say(text.BadFinalizer, "value", f.Finalizer), env.TryHelp(cmd))
@@ -23,15 +39,16 @@ func (f *Options) checkFinalizer(env *cmdutil.Env, cmd *cobra.Command) error {
 
 	for _, name := range f.formerFinalizers {
 		if f.Finalizer == "" || finalizer.ValidateName(name) != nil {
-			return cmdutil.UsageError(env.Say(text.BadFormerFinalizer, "value", name),
-				env.TryHelp(cmd))
+			message := env.Say(text.BadFormerFinalizer, "value", name)
+			return cmdutil.UsageError(message, env.TryHelp(cmd))
 		}
 	}
 	return nil
 }
 
-// checkFinalizerRights fails if the server denies a verb that the finalizer needs.
-func (c *clusterSource) checkFinalizerRights(ctx context.Context) error {
+// checkFinalizerPermissions returns an error if the server denies a verb that
+// the finalizer needs.
+func (c *clusterSource) checkFinalizerPermissions(ctx context.Context) error {
 	if c.runner.Options.Finalizer == "" {
 		return nil
 	}
@@ -41,43 +58,56 @@ func (c *clusterSource) checkFinalizerRights(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	reviews := authorization.SelfSubjectAccessReviews()
 
-	for _, f := range c.found {
-		// Each namespace may grant other permissions, and a failed request
-		// names the missing one.
-		if f.Scope.BySelector {
+	for _, target := range c.primary {
+		// With --namespace-selector, each namespace may grant different
+		// permissions. A request that fails later names the missing one.
+		if target.Scope.BySelector {
 			continue
 		}
-
 		for _, verb := range []string{"list", "watch", "patch"} {
-			question := &authorizationv1.SelfSubjectAccessReview{}
-			question.Spec.ResourceAttributes = &authorizationv1.ResourceAttributes{
-				Verb:      verb,
-				Group:     f.Kind.GVR.Group,
-				Resource:  f.Kind.GVR.Resource,
-				Namespace: f.Namespace,
-				Name:      f.Name,
+			if c.isDenied(ctx, reviews, verb, target) {
+				return c.deniedError(verb, target)
 			}
-			ask := func(ctx context.Context) (*authorizationv1.SelfSubjectAccessReview, error) {
-				reviews := authorization.SelfSubjectAccessReviews()
-				return reviews.Create(ctx, question, metav1.CreateOptions{})
-			}
-			timeout := c.flags.Selection.Connection.Timeout()
-			answer, err := connect.WithTimeout(ctx, c.env, client, timeout, ask)
-
-			// If the review itself fails, the first real request reports a denial.
-			if err != nil || answer.Status.Allowed {
-				continue
-			}
-
-			scope := " -A"
-			if f.Namespace != "" {
-				scope = " -n " + f.Namespace
-			}
-			right := verb + " " + path.Join(f.Kind.String(), f.Name) + scope
-			return cmdutil.NewFailure(c.env.Say(text.FinalizerForbidden, "right", right),
-				"kubectl auth can-i "+right, nil)
 		}
 	}
 	return nil
+}
+
+// isDenied asks the server whether this process may use a verb on a target. If
+// the review itself fails, isDenied returns false, and leaves it to the first
+// real request to report a denial.
+func (c *clusterSource) isDenied(
+	ctx context.Context, reviews authorizationclient.SelfSubjectAccessReviewInterface,
+	verb string, target selection.ResolvedTarget,
+) bool {
+	question := &authorizationv1.SelfSubjectAccessReview{}
+	question.Spec.ResourceAttributes = &authorizationv1.ResourceAttributes{
+		Verb:      verb,
+		Group:     target.Kind.GVR.Group,
+		Resource:  target.Kind.GVR.Resource,
+		Namespace: target.Namespace,
+		Name:      target.Name,
+	}
+	ask := func(ctx context.Context) (*authorizationv1.SelfSubjectAccessReview, error) {
+		return reviews.Create(ctx, question, metav1.CreateOptions{})
+	}
+
+	timeout := c.flags.Selection.Connection.Timeout()
+	answer, err := connect.WithTimeout(ctx, c.env, c.cluster.Client, timeout, ask)
+	return err == nil && !answer.Status.Allowed
+}
+
+// deniedError returns an error that names a missing permission in the syntax of
+// "kubectl auth can-i".
+func (c *clusterSource) deniedError(verb string, target selection.ResolvedTarget) error {
+	scope := " -A"
+	if target.Namespace != "" {
+		scope = " -n " + target.Namespace
+	}
+	permission := verb + " " + path.Join(target.Kind.String(), target.Name) + scope
+
+	message := c.env.Say(text.FinalizerForbidden, "right", permission)
+	return cmdutil.NewFailure(message, "kubectl auth can-i "+permission, nil)
 }

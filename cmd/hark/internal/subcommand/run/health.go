@@ -19,10 +19,11 @@ import (
 	"github.com/gocampus/hark/observe/metrics"
 )
 
-// health has the state of the process for probes and Prometheus. Without
-// --health it is nil, and setEngine and recordConnectionNotice do nothing.
+// health holds what --health serves to the kubelet's probes and to Prometheus.
+// Without that flag it is nil, and setEngine and recordConnectionNotice do
+// nothing.
 type health struct {
-	initialReason string // the reason before the first line
+	initialReason string // why hark is not ready, while recentLines is empty
 	collector     *metrics.Collector
 
 	mu          sync.Mutex     // guards what follows
@@ -30,7 +31,8 @@ type health struct {
 	recentLines []string       // the last lines about connections
 }
 
-// serveHealth answers at --health until stop is called.
+// serveHealth sets c.health, and serves /healthz, /readyz and /metrics until
+// stop is called. Without --health it does nothing.
 func (c *clusterSource) serveHealth() (stop func(), err error) {
 	if c.flags.health == "" {
 		return func() {}, nil
@@ -49,8 +51,8 @@ func (c *clusterSource) serveHealth() (stop func(), err error) {
 
 	listener, err := net.Listen("tcp", c.flags.health)
 	if err != nil {
-		return nil, cmdutil.UsageError(c.env.Say(text.BadHealth, "reason", err.Error()),
-			c.env.Say(text.TryHealth))
+		message := c.env.Say(text.BadHealth, "reason", err.Error())
+		return nil, cmdutil.UsageError(message, c.env.Say(text.TryHealth))
 	}
 	c.health = &health{initialReason: c.env.Say(text.NoAnswerYet), collector: collector}
 	c.flags.Selection.Connection.Metrics = registry

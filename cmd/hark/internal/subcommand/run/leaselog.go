@@ -11,65 +11,94 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
-// logLeases prints which process works, or why none does, until ended is
-// closed. It prints problems only if they last for a second, and the shares and
-// moves of several shards once a second at most.
+// leaseLog tells the user which process is the leader, or why there is none.
+//
+// A single Lease without a problem is printed at once. Any other status waits
+// for settleTime, so that a brief problem is not printed at all, and shards that
+// move together cause one line.
+type leaseLog struct {
+	source *clusterSource
+	moves  moveLog
+
+	lastLine string // the last status that was printed
+	working  bool   // whether this process led any Lease in the last status
+	warned   bool   // whether warnOfOtherCommand printed its warning
+}
+
+const settleTime = time.Second
+
+// logLeases prints the status of the election until ended is closed. changed
+// signals the first change of the status.
 func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-chan struct{}) {
-	printed := ""
-	worked := false
-	warned := false
-	var pause <-chan time.Time
-	moves := moveLog{env: c.env}
+	log := leaseLog{source: c, moves: moveLog{env: c.env}}
+	var settleTimer <-chan time.Time // nil unless a status waits to be printed
 
 	for {
-		pauseIsOver := false
+		settled := false
 		select {
 		case <-changed:
-		case <-pause:
-			pauseIsOver = true
-			pause = nil
+		case <-settleTimer:
+			settled = true
+			settleTimer = nil
 		case <-ended:
-			moves.flush()
-			if worked && !c.holdsLease() {
-				c.env.LogMessage(text.LeaseReleased, "lease", c.leaseNames())
-			}
+			log.finish()
 			return
 		}
 
 		// Take the channel before reading the status, so that no change is missed.
 		changed = c.elector.StatusChanged()
 		if electionCtx.Err() != nil {
-			continue
+			continue // this process is leaving, and finish prints the outcome
 		}
 
 		status := c.elector.Status()
-		c.updateUnworkedLeases(status)
-		moves.add(status.Moves)
-		if pauseIsOver || len(status.Leases) == 1 {
-			moves.flush()
+		c.updateLeaderless(status)
+		log.record(status)
+
+		isSingle := len(status.Leases) == 1
+		if settled || isSingle {
+			log.moves.flush()
+		}
+		if !log.warned {
+			log.warned = c.warnOfOtherCommand(status)
 		}
 
-		warned = warned || c.warnOfOtherCommand(status)
-		worked = slices.ContainsFunc(status.Leases, func(l membership.LeaseStatus) bool {
-			return l.Working
-		})
-
-		// Only a single Lease without a problem is printed at once.
-		if !pauseIsOver && (len(status.Leases) > 1 || status.Leases[0].Reason != "") {
-			if pause == nil {
-				pause = time.After(time.Second)
-			}
-			continue
-		}
-		if line := c.describeOwnedWork(status); line != "" && line != printed {
-			printed = line
-			c.printOwnedWork(line, status)
+		printsAtOnce := isSingle && status.Leases[0].Reason == ""
+		if settled || printsAtOnce {
+			log.printIfChanged(status)
+		} else if settleTimer == nil {
+			settleTimer = time.After(settleTime)
 		}
 	}
 }
 
-// describeOwnedWork describes what this process works on.
-func (c *clusterSource) describeOwnedWork(status membership.Status) string {
+// record remembers what later lines need to know of a status.
+func (log *leaseLog) record(status membership.Status) {
+	log.moves.add(status.Moves)
+	log.working = slices.ContainsFunc(status.Leases, func(l membership.LeaseStatus) bool {
+		return l.Working
+	})
+}
+
+// printIfChanged prints a status, unless that would repeat the last line.
+func (log *leaseLog) printIfChanged(status membership.Status) {
+	if line := log.source.describeLeadership(status); line != "" && line != log.lastLine {
+		log.lastLine = line
+		log.source.printLeadership(line, status)
+	}
+}
+
+// finish prints the remaining moves, and the release of this process's Leases.
+func (log *leaseLog) finish() {
+	log.moves.flush()
+	if c := log.source; log.working && !c.holdsLease() {
+		c.env.LogMessage(text.LeaseReleased, "lease", c.leaseNames())
+	}
+}
+
+// describeLeadership returns a line about the single Lease, or about the number
+// of shards that this process leads.
+func (c *clusterSource) describeLeadership(status membership.Status) string {
 	if len(status.Leases) == 1 {
 		return c.leaseLine(status.Identity, status.Leases[0])
 	}
@@ -95,7 +124,8 @@ func (c *clusterSource) describeOwnedWork(status membership.Status) string {
 		"lease", c.leaseNames(), "identity", status.Identity, "count", count, "all", all)
 }
 
-// leaseLine describes the state of a Lease for this process.
+// leaseLine describes the state of a Lease for this process. It returns "" if
+// the Lease has neither a holder nor a problem.
 func (c *clusterSource) leaseLine(identity string, l membership.LeaseStatus) string {
 	say := c.env.Say
 	since := l.Since.Local().Format(time.DateTime)
@@ -112,9 +142,9 @@ func (c *clusterSource) leaseLine(identity string, l membership.LeaseStatus) str
 	return ""
 }
 
-// printOwnedWork prints a line of describeOwnedWork, with a hint for the first
+// printLeadership prints a line of describeLeadership, with a hint for the first
 // Lease that has a problem.
-func (c *clusterSource) printOwnedWork(line string, status membership.Status) {
+func (c *clusterSource) printLeadership(line string, status membership.Status) {
 	for _, l := range status.Leases {
 		if l.Reason != "" {
 			c.env.Warn(line, leaseHint(l.Reason))

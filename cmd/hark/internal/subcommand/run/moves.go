@@ -9,7 +9,7 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
-// moveLog says why Leases have gone from one process to another. A process that
+// moveLog prints why Leases moved from one process to another. A process that
 // stops gives up all its shards at once, so moves that differ only in their
 // Lease share a line.
 type moveLog struct {
@@ -25,6 +25,7 @@ type moveGroup struct {
 	count int
 }
 
+// includes reports whether a move belongs to the group.
 func (g moveGroup) includes(m membership.Move) bool {
 	isSameSecond := g.first.Time.Truncate(time.Second).Equal(m.Time.Truncate(time.Second))
 	return isSameSecond && g.first.From == m.From && g.first.To == m.To && g.first.Reason == m.Reason
@@ -34,7 +35,8 @@ func (g moveGroup) includes(m membership.Move) bool {
 // leaves out Leases that had no holder, and moves that only balance the shards.
 func (l *moveLog) add(moves []membership.Move) {
 	for _, m := range moves {
-		if m.From == "" || m.Reason == membership.MoveBalanced || slices.Contains(l.known, m) {
+		isRoutine := m.From == "" || m.Reason == membership.MoveBalanced
+		if isRoutine || slices.Contains(l.known, m) {
 			continue
 		}
 

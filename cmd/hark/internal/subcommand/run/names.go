@@ -15,12 +15,16 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
+// This file derives the names that the user did not choose: those of the Lease
+// and of the field manager. The replicas of one job must arrive at the same
+// names, so they are computed from the selection and the command.
+
 // defaultLease returns the name of the Lease, and this process's identity in it.
 //
 // A process with different arguments may be a new version of the same job, or
 // another job, and hark cannot know which. Two leaders do more harm than a job
 // that stands by, so the name leaves out the arguments of a program or script.
-// The identity has a hash of them, for warnOfOtherCommand.
+// The identity contains a hash of them, for warnOfOtherCommand.
 //
 // For a command such as kubectl, only the arguments say what the job is. They
 // are then part of the name, and defaultLease prints a notice about that.
@@ -92,11 +96,15 @@ func hashWords(words []string) string {
 	return fmt.Sprintf("%08x", hash.Sum32())
 }
 
-// invalidInName matches characters that the name of a Lease cannot contain.
+// invalidInName matches the characters that Slug replaces with a dash.
 var invalidInName = regexp.MustCompile(`[^a-z0-9]+`)
 
-// Slug converts a text to a valid part of an object's name.
+// maxSlugLength leaves room for the other parts of a name.
+const maxSlugLength = 40
+
+// Slug converts a text to a valid part of an object's name. For example,
+// "Sync_v2.sh" becomes "sync-v2-sh".
 func Slug(words string) string {
 	slug := strings.Trim(invalidInName.ReplaceAllString(strings.ToLower(words), "-"), "-")
-	return strings.TrimSuffix(slug[:min(len(slug), 40)], "-")
+	return strings.TrimSuffix(slug[:min(len(slug), maxSlugLength)], "-")
 }

@@ -19,7 +19,13 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// Related names one list of related objects in the input of the program.
+// Related names one list of related objects in the input of the program. In
+//
+//	hark run deployments --related owned=replicasets -- ./sync.sh
+//
+// the Deployments are the primary targets, for which the program runs. Its input
+// also lists the ReplicaSets that a Deployment owns, and it runs again when one
+// of them changes.
 type Related struct {
 	Relation engine.Relation
 
@@ -28,7 +34,22 @@ type Related struct {
 	Optional string
 }
 
-// parseRelated reads the values of --related and --related-optional, or returns
+// addRelatedFlags adds --related and --related-optional to a command.
+func (f *Options) addRelatedFlags(env *cmdutil.Env, cmd *cobra.Command) {
+	cmd.Flags().StringArrayVar(&f.relatedArgs, "related", nil, env.Pick(
+		"Give CMD further objects, and run it when they change: `RELATION=TYPE`; RELATION is owned, referenced, namespace or all; can be repeated",
+		"把关联对象一并传给 CMD，它们变化时也会运行：`RELATION=TYPE`；RELATION 为 owned、referenced、namespace 或 all；可重复指定"))
+	cmd.Flags().StringArrayVar(&f.optionalArgs, "related-optional", nil, env.Pick(
+		"Like --related for a type that the server may lack: `RELATION=PLURAL.GROUP`; its list is then null; can be repeated",
+		"同 --related，但 API server 可以没有该类型：`RELATION=PLURAL.GROUP`；没有时其列表为 null；可重复指定"))
+
+	relations := cobra.FixedCompletions([]string{"owned=", "referenced=", "namespace=", "all="},
+		cobra.ShellCompDirectiveNoSpace|cobra.ShellCompDirectiveNoFileComp)
+	cmdutil.CompleteFlag(cmd, "related", relations)
+	cmdutil.CompleteFlag(cmd, "related-optional", relations)
+}
+
+// parseRelated sets f.related from --related and --related-optional, or returns
 // a usage error.
 func (f *Options) parseRelated(env *cmdutil.Env, cmd *cobra.Command) error {
 	f.related = map[Related][]selection.Target{}
@@ -50,8 +71,8 @@ func (f *Options) parseRelated(env *cmdutil.Env, cmd *cobra.Command) error {
 			// Require the full name, because a mistyped short name would look
 			// like a type that is missing forever.
 			if _, ok := t.Resource(); !ok {
-				return cmdutil.UsageError(env.Say(text.OptionalNeedsGroup, "type", t.Kind),
-					env.TryHelp(cmd))
+				message := env.Say(text.OptionalNeedsGroup, "type", t.Kind)
+				return cmdutil.UsageError(message, env.TryHelp(cmd))
 			}
 			list := Related{Relation: relation, Optional: t.Kind}
 			f.related[list] = append(f.related[list], t)
@@ -71,19 +92,20 @@ func (f *Options) parseRelation(
 	isRelation := slices.Contains(known, relation)
 	targets, err := selection.ParseTargets([]string{arg})
 
+	var problem string
 	switch {
 	case arg == "" || !isRelation:
-		return "", nil, cmdutil.UsageError(env.Say(text.BadRelated, "flag", flag, "value", value),
-			env.TryHelp(cmd))
+		problem = env.Say(text.BadRelated, "flag", flag, "value", value)
 	case err != nil:
-		return "", nil, cmdutil.UsageError("--"+flag+": "+err.Error(), env.TryHelp(cmd))
+		problem = "--" + flag + ": " + err.Error()
 	case !slices.Contains(on, "add"):
-		return "", nil, cmdutil.UsageError(env.Say(text.RelatedNeedsAdd), env.TryHelp(cmd))
+		problem = env.Say(text.RelatedNeedsAdd)
 	case relation == engine.Referenced && f.Program.SkipsUpdates():
-		return "", nil, cmdutil.UsageError(env.Say(text.ReferencedNeedsUpdates, "flag", flag),
-			env.TryHelp(cmd))
+		problem = env.Say(text.ReferencedNeedsUpdates, "flag", flag)
+	default:
+		return relation, targets, nil
 	}
-	return relation, targets, nil
+	return "", nil, cmdutil.UsageError(problem, env.TryHelp(cmd))
 }
 
 // Related returns the lists of related objects, sorted. Call it after ParseArgs.
@@ -111,10 +133,13 @@ func (f *Options) RelatedCluster(
 	related := c.WithTargets(f.related[list])
 	related.Optional = list.Optional != ""
 	if list.Relation == engine.All {
+		// Every primary object needs the whole list, whatever its shard.
 		related.Scope.ByShards = false
 		return related
 	}
 
+	// The namespace selector and the shards may narrow the related objects only
+	// if they narrow every primary target too.
 	namespaces := map[string]bool{}
 	for _, p := range primary {
 		namespaces[p.Namespace] = true
@@ -142,43 +167,50 @@ func CheckScopes(
 	env *cmdutil.Env, r engine.Relation, primary, related []selection.ResolvedTarget,
 ) error {
 	for _, p := range primary {
-		for _, s := range related {
-			hasNamespace := p.Kind.Namespaced || p.Kind.String() == "namespaces"
-			lacksNamespace := r.IsByNamespace() && !(hasNamespace && s.Kind.Namespaced)
-			cannotOwn := r == engine.Owned && p.Kind.Namespaced && !s.Kind.Namespaced
-			if lacksNamespace || cannotOwn {
-				return cmdutil.UsageError(env.Say(text.RelatedScope,
-					"relation", string(r), "kind", p.Kind.String(), "other", s.Kind.String()),
-					"--related all="+s.Kind.String())
+		for _, other := range related {
+			if !canRelate(r, p.Kind, other.Kind) {
+				message := env.Say(text.RelatedScope,
+					"relation", string(r), "kind", p.Kind.String(), "other", other.Kind.String())
+				return cmdutil.UsageError(message, "--related all="+other.Kind.String())
 			}
 		}
 	}
 	return nil
 }
 
-// resolveTargets looks up the primary and the related targets. With --related
-// or --finalizer it waits for all kinds, because their scopes decide what is
-// watched and checked.
+// canRelate reports whether the scopes of two kinds allow a relation. A
+// Namespace counts as being in itself, and Kubernetes does not let a namespaced
+// object own a cluster-scoped one.
+func canRelate(r engine.Relation, primary, related kube.Kind) bool {
+	hasNamespace := primary.Namespaced || primary.String() == "namespaces"
+	lacksNamespace := r.IsByNamespace() && !(hasNamespace && related.Namespaced)
+	cannotOwn := r == engine.Owned && primary.Namespaced && !related.Namespaced
+	return !lacksNamespace && !cannotOwn
+}
+
+// resolveTargets looks up the targets, and sets c.primary and c.related. With
+// --related or --finalizer it waits for all kinds, because their scopes decide
+// what is watched and checked.
 func (c *clusterSource) resolveTargets(ctx context.Context) (err error) {
 	forever := !c.flags.Program.Once
 	if len(c.flags.related) == 0 && c.flags.Finalizer == "" {
-		c.found, err = c.cluster.AwaitTargets(ctx, forever)
+		c.primary, err = c.cluster.AwaitTargets(ctx, forever)
 		return err
 	}
 
-	c.found, err = c.cluster.AwaitKinds(ctx, forever, c.reportMissing)
+	c.primary, err = c.cluster.AwaitKinds(ctx, forever, c.reportMissing)
 	if err != nil {
 		return err
 	}
 
 	c.related = map[Related][]selection.ResolvedTarget{}
 	for _, r := range c.flags.Related() {
-		cluster := c.flags.RelatedCluster(c.cluster, r, c.found)
+		cluster := c.flags.RelatedCluster(c.cluster, r, c.primary)
 		c.related[r], err = cluster.AwaitKinds(ctx, forever, c.reportMissing)
 		if err != nil {
 			return err
 		}
-		if err := CheckScopes(c.env, r.Relation, c.found, c.related[r]); err != nil {
+		if err := CheckScopes(c.env, r.Relation, c.primary, c.related[r]); err != nil {
 			return err
 		}
 	}

@@ -17,14 +17,16 @@ import (
 	"github.com/gocampus/hark/internal/election"
 )
 
-// ReplicaFlags are the flags of "hark run" for several processes with one
-// command. They have the names of component-base.
+// ReplicaFlags are the flags with which several replicas of "hark run" elect a
+// leader, or divide the objects into shards. The --leader-elect flags have the
+// same names as in Kubernetes' own components (k8s.io/component-base).
 type ReplicaFlags struct {
-	Elect   bool
+	Elect   bool // --leader-elect, which --shards implies
 	Options election.Options
 }
 
-func (f *ReplicaFlags) add(env *cmdutil.Env, cmd *cobra.Command) {
+// addTo adds the flags to a command.
+func (f *ReplicaFlags) addTo(env *cmdutil.Env, cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.BoolVar(&f.Elect, "leader-elect", false, env.Pick(
 		"Use leader election: only one replica of this command runs CMD, and the others stand by",
@@ -65,67 +67,63 @@ var conflictsWithElection = map[string]text.Message{
 // maxShards is the limit of election.Options.Shards.
 const maxShards = 100
 
-// check rejects flags that are invalid or cannot be combined. It also sets the
-// options that other flags imply.
-func (f *ReplicaFlags) check(env *cmdutil.Env, cmd *cobra.Command) error {
+// parse sets the options that other flags imply. It returns a usage error for
+// flags that are invalid or cannot be combined.
+func (f *ReplicaFlags) parse(env *cmdutil.Env, cmd *cobra.Command) error {
 	f.Elect = f.Elect || f.Options.Shards != 0
-	if f.Options.DivideCache && f.Options.Shards < 2 {
-		return cmdutil.UsageError(env.Say(text.DivideNeedsShards), env.TryHelp(cmd))
-	}
 	f.Options.ByNamespace = f.Options.DivideCache
 
-	var refused error
-	cmd.Flags().Visit(func(flag *pflag.Flag) {
-		why, conflicts := conflictsWithElection[flag.Name]
-		if conflicts && f.Elect && flag.Value.String() != "false" {
-			refused = cmdutil.UsageError(env.Say(why), env.TryHelp(cmd))
-		}
-		if strings.HasPrefix(flag.Name, "leader-elect-") && !f.Elect {
-			refused = cmdutil.UsageError(env.Say(text.OnlyElected, "flag", flag.Name),
-				env.TryHelp(cmd))
-		}
-	})
-	if refused != nil || !f.Elect {
-		return refused
+	if conflict := f.describeConflict(env, cmd.Flags()); conflict != "" {
+		return cmdutil.UsageError(conflict, env.TryHelp(cmd))
 	}
-
-	if f.Options.Shards < 0 || f.Options.Shards > maxShards {
-		message := fmt.Sprintf("--shards must be from 1 to %d, not %d", maxShards, f.Options.Shards)
-		return cmdutil.UsageError(message, env.TryHelp(cmd))
+	if !f.Elect {
+		return nil
 	}
-	if err := checkLeaseTimes(f.Options); err != nil {
+	if err := checkElectionOptions(f.Options); err != nil {
 		return cmdutil.UsageError(err.Error(), env.TryHelp(cmd))
-	}
-
-	wrong := validation.IsDNS1123Subdomain(f.Options.Name)
-	if f.Options.Name != "" && len(wrong) > 0 {
-		message := fmt.Sprintf("--leader-elect-resource-name %q: %s",
-			f.Options.Name, strings.Join(wrong, ", "))
-		return cmdutil.UsageError(message, env.TryHelp(cmd))
-	}
-	wrong = validation.IsDNS1123Label(f.Options.Namespace)
-	if f.Options.Namespace != "" && len(wrong) > 0 {
-		message := fmt.Sprintf("--leader-elect-resource-namespace %q: %s",
-			f.Options.Namespace, strings.Join(wrong, ", "))
-		return cmdutil.UsageError(message, env.TryHelp(cmd))
 	}
 	return nil
 }
 
-// killAfter returns the time between asking a program to end and killing it.
-// With --leader-elect the program is killed before another process may take
-// over.
-func (f *ReplicaFlags) killAfter(usual time.Duration) time.Duration {
-	if !f.Elect {
-		return usual
+// describeConflict returns why the flags cannot be combined, or "" if they can.
+func (f *ReplicaFlags) describeConflict(env *cmdutil.Env, flags *pflag.FlagSet) (conflict string) {
+	if f.Options.DivideCache && f.Options.Shards < 2 {
+		return env.Say(text.DivideNeedsShards)
 	}
-	return min(cmp.Or(usual, process.DefaultKillAfter), f.safetyMargin()*3/5)
+
+	// Visit sees the flags on the command line, even one such as --once=false.
+	flags.Visit(func(flag *pflag.Flag) {
+		why, listed := conflictsWithElection[flag.Name]
+		excludesElection := listed && flag.Value.String() != "false"
+		needsElection := strings.HasPrefix(flag.Name, "leader-elect-")
+		switch {
+		case f.Elect && excludesElection:
+			conflict = env.Say(why)
+		case !f.Elect && needsElection:
+			conflict = env.Say(text.OnlyElected, "flag", flag.Name)
+		}
+	})
+	return conflict
 }
 
-// safetyMargin is the time from the last moment at which this process may work
-// without a renewal to the first moment at which another process may.
-func (f *ReplicaFlags) safetyMargin() time.Duration {
-	return f.Options.LeaseDuration - f.Options.RenewDeadline
+// checkElectionOptions returns an error that names the first invalid flag.
+func checkElectionOptions(o election.Options) error {
+	if o.Shards < 0 || o.Shards > maxShards {
+		return fmt.Errorf("--shards must be from 1 to %d, not %d", maxShards, o.Shards)
+	}
+	return cmp.Or(
+		checkLeaseTimes(o),
+		checkName("--leader-elect-resource-name", o.Name, validation.IsDNS1123Subdomain),
+		checkName("--leader-elect-resource-namespace", o.Namespace, validation.IsDNS1123Label),
+	)
+}
+
+// checkName validates the value of a flag, unless it is empty.
+func checkName(flag, name string, validate func(string) []string) error {
+	if problems := validate(name); name != "" && len(problems) > 0 {
+		return fmt.Errorf("%s %q: %s", flag, name, strings.Join(problems, ", "))
+	}
+	return nil
 }
 
 // leaseTimeFlags replaces the names of the times in election.Options with the
@@ -140,15 +138,15 @@ var leaseTimeFlags = strings.NewReplacer(
 // checkLeaseTimes returns an error unless the three times fit together. The
 // error names the flags.
 func checkLeaseTimes(o election.Options) error {
-	var problem string
 	times := election.Options{
-		Name:          "any",
+		Name:          "any", // only the times are checked here
 		LeaseDuration: o.LeaseDuration,
 		RenewDeadline: o.RenewDeadline,
 		RetryPeriod:   o.RetryPeriod,
 	}
 
 	// Validate accepts a zero, which the library would replace with its default.
+	var problem string
 	switch err := times.Validate(); {
 	case o.RetryPeriod == 0:
 		problem = "RetryPeriod must be positive, not 0s"
@@ -162,4 +160,28 @@ func checkLeaseTimes(o election.Options) error {
 		return nil
 	}
 	return errors.New(leaseTimeFlags.Replace(problem))
+}
+
+// safetyMargin is the time from the last moment at which this process may work
+// without a renewal to the first moment at which another process may. killAfter
+// and freezeLimit use only a part of it, so that the programs are gone before it
+// ends: with the default flags, 3 s and 4 s of 5 s.
+func (f *ReplicaFlags) safetyMargin() time.Duration {
+	return f.Options.LeaseDuration - f.Options.RenewDeadline
+}
+
+// killAfter returns the time between asking a program to end and killing it.
+// With --leader-elect the program is killed before another process may take
+// over.
+func (f *ReplicaFlags) killAfter(usual time.Duration) time.Duration {
+	if !f.Elect {
+		return usual
+	}
+	return min(cmp.Or(usual, process.DefaultKillAfter), f.safetyMargin()*3/5)
+}
+
+// freezeLimit returns how long this process may be frozen before
+// process.Watchdog has its programs killed.
+func (f *ReplicaFlags) freezeLimit() time.Duration {
+	return f.safetyMargin() * 4 / 5
 }

@@ -1,4 +1,7 @@
-// Package run implements "hark run".
+// Package run implements "hark run", which runs a program for each object that
+// changes. It parses the command line, connects to the cluster, takes part in
+// the leader election, and sets up the informers. Packages runner and engine
+// decide when the program runs, and report its results.
 package run
 
 import (
@@ -15,25 +18,29 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// Options are the flags of "hark run".
+// Options are the flags of "hark run". They are exported for "hark manifest",
+// which passes many of them on to the pods that it describes.
 type Options struct {
-	Selection *selection.Flags
-	Program   *runner.Flags
+	Selection *selection.Flags // which objects are watched
+	Program   *runner.Flags    // when and how the program runs
 	Dash      *dashserver.Flags
 	Replicas  ReplicaFlags
-	Finalizer string
-	health    string
 
-	formerFinalizers []string
-	allowStale       bool
+	Finalizer        string   // --finalizer
+	formerFinalizers []string // --former-finalizer
+	health           string   // --health
+	allowStale       bool     // --allow-stale
+	relatedArgs      []string // --related
+	optionalArgs     []string // --related-optional
 
-	relatedArgs  []string
-	optionalArgs []string
-	related      map[Related][]selection.Target // set by ParseArgs
+	// related is the parsed form of relatedArgs and optionalArgs. ParseArgs
+	// sets it.
+	related map[Related][]selection.Target
 }
 
 // NewCommand returns the command "hark run".
 func NewCommand(env *cmdutil.Env) *cobra.Command {
+	// The help shows the placeholders of ARGS, such as {name}, literally.
 	cmd := &cobra.Command{
 		Use:   "run TYPE[,TYPE...] [flags] -- CMD [ARGS...]",
 		Short: env.Say(text.RunShort),
@@ -59,44 +66,33 @@ func AddFlags(env *cmdutil.Env, cmd *cobra.Command) *Options {
 	cmd.Flags().StringVar(&f.health, "health", "", env.Pick(
 		"Serve /healthz, /readyz and /metrics at this `address`, such as :8080; hark is ready when all objects are known",
 		"在此`地址`（如 :8080）提供 /healthz、/readyz 和 /metrics；列出全部对象后即为就绪"))
-
-	cmd.Flags().StringArrayVar(&f.relatedArgs, "related", nil, env.Pick(
-		"Give CMD further objects, and run it when they change: `RELATION=TYPE`; RELATION is owned, referenced, namespace or all; can be repeated",
-		"把关联对象一并传给 CMD，它们变化时也会运行：`RELATION=TYPE`；RELATION 为 owned、referenced、namespace 或 all；可重复指定"))
-	cmd.Flags().StringArrayVar(&f.optionalArgs, "related-optional", nil, env.Pick(
-		"Like --related for a type that the server may lack: `RELATION=PLURAL.GROUP`; its list is then null; can be repeated",
-		"同 --related，但 API server 可以没有该类型：`RELATION=PLURAL.GROUP`；没有时其列表为 null；可重复指定"))
-	relations := cobra.FixedCompletions([]string{"owned=", "referenced=", "namespace=", "all="},
-		cobra.ShellCompDirectiveNoSpace|cobra.ShellCompDirectiveNoFileComp)
-	cmdutil.CompleteFlag(cmd, "related", relations)
-	cmdutil.CompleteFlag(cmd, "related-optional", relations)
-
-	cmd.Flags().StringVar(&f.Finalizer, "finalizer", "", env.Pick(
-		"Keep each object until CMD has handled its deletion, with a finalizer of this `name`",
-		"给对象加上此`名字`的 finalizer，CMD 清理成功后对象才会被删除"))
-	cmd.Flags().StringArrayVar(&f.formerFinalizers, "former-finalizer", nil, env.Pick(
-		"Earlier `name` of --finalizer: hark replaces it, and cleans up its objects too; can be repeated",
-		"--finalizer 以前用过的`名字`；hark 会替换它，并照常清理带有它的对象；可重复指定"))
+	f.addRelatedFlags(env, cmd)
+	f.addFinalizerFlags(env, cmd)
 	cmd.Flags().BoolVar(&f.allowStale, "allow-stale", false, env.Pick(
 		"Go on running CMD with old objects while a watch keeps failing; by default runs wait after 40s",
 		"监听持续失败时，继续用旧数据运行 CMD；默认在失败 40s 后暂缓运行"))
 
 	f.Selection.ByKey = true
 	f.Program.AddTo(env, cmd)
-	f.Replicas.add(env, cmd)
+	f.Replicas.addTo(env, cmd)
 
-	types := cmd.ValidArgsFunction
+	addProgramCompletion(env, cmd)
+	return f
+}
+
+// addProgramCompletion makes the shell complete commands and files after "--",
+// instead of resource types.
+func addProgramCompletion(env *cmdutil.Env, cmd *cobra.Command) {
+	completeTypes := cmd.ValidArgsFunction
 	cmd.ValidArgsFunction = func(
 		cmd *cobra.Command, args []string, typed string,
 	) ([]string, cobra.ShellCompDirective) {
-		// After "--" the shell completes commands and files. cobra removes it
-		// from args.
+		// cobra removes "--" from args, so look at the original arguments.
 		if slices.Contains(env.Arguments, "--") && typed != "--" {
 			return nil, cobra.ShellCompDirectiveDefault
 		}
-		return types(cmd, args, typed)
+		return completeTypes(cmd, args, typed)
 	}
-	return f
 }
 
 // ParseArgs checks the arguments and the flags about the cluster. It returns
@@ -113,8 +109,9 @@ func (f *Options) ParseArgs(
 	if err != nil {
 		return nil, nil, cmdutil.UsageError(err.Error(), env.TryHelp(cmd))
 	}
-	return targets, args[dash:], cmp.Or(f.checkFinalizer(env, cmd), f.parseRelated(env, cmd),
-		f.Replicas.check(env, cmd))
+
+	err = cmp.Or(f.checkFinalizer(env, cmd), f.parseRelated(env, cmd), f.Replicas.parse(env, cmd))
+	return targets, args[dash:], err
 }
 
 // run checks the flags and arguments, then runs the program until the command's
@@ -138,17 +135,7 @@ func (f *Options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 		return err
 	}
 	defer c.runner.Unlock()
-
-	c.runner.Options.ManagedFields = f.Selection.ManagedFields
-	c.runner.Options.Relations = f.relations()
-	c.runner.Options.WaitsForNamespaces = f.Selection.Wait
-
-	// A dry run must not patch objects, so it gets no finalizer.
-	if !f.Program.DryRun {
-		c.runner.Options.Finalizer = f.Finalizer
-		c.runner.Options.FormerFinalizers = f.formerFinalizers
-	}
-	c.runner.KillAfter = f.Replicas.killAfter(c.runner.KillAfter)
+	f.configureRunner(c.runner)
 
 	ctx, cancel, err := env.CommandContext(cmd, *f.Selection.Limit)
 	if err != nil {
@@ -163,11 +150,11 @@ func (f *Options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 	}
 	defer c.board.Close()
 
-	stop, err := c.serveHealth()
+	stopHealth, err := c.serveHealth()
 	if err != nil {
 		return err
 	}
-	defer stop()
+	defer stopHealth()
 
 	c.cluster, err = selection.Connect(env, f.Selection, targets)
 	if err != nil {
@@ -177,4 +164,18 @@ func (f *Options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 	c.cluster.Scope.ByShards = f.Replicas.Options.DivideCache
 
 	return cmdutil.IgnoreEnd(ctx, c.run(ctx))
+}
+
+// configureRunner applies the flags that package runner does not define itself.
+func (f *Options) configureRunner(r *runner.Runner) {
+	r.Options.ManagedFields = f.Selection.ManagedFields
+	r.Options.Relations = f.relations()
+	r.Options.WaitsForNamespaces = f.Selection.Wait
+
+	// A dry run must not patch objects, so it gets no finalizer.
+	if !f.Program.DryRun {
+		r.Options.Finalizer = f.Finalizer
+		r.Options.FormerFinalizers = f.formerFinalizers
+	}
+	r.KillAfter = f.Replicas.killAfter(r.KillAfter)
 }

@@ -3,7 +3,6 @@ package run
 import (
 	"cmp"
 	"context"
-	"maps"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -18,31 +17,36 @@ import (
 	"github.com/gocampus/hark/internal/election"
 )
 
-// clusterSource is the runner.Source of a cluster.
+// clusterSource connects one "hark run" to its cluster. It implements
+// runner.Source: the runner calls Start to join the leader election, Feed to run
+// the informers, and CheckSummary to learn whether the command failed.
 type clusterSource struct {
+	// These are set before run is called.
 	env     *cmdutil.Env
 	flags   *Options
 	runner  *runner.Runner
 	cluster *selection.Cluster
-	found   []selection.ResolvedTarget
-	related map[Related][]selection.ResolvedTarget
 	board   *dashserver.Server
-	health  *health           // nil without --health
-	elector *election.Elector // nil without --leader-elect
+	health  *health // nil without --health
 
 	// skipsForbiddenNamespaces is set unless the user has given --no-wait. The
 	// --no-wait that --once implies does not count.
 	skipsForbiddenNamespaces bool
 
-	// unworked has the Leases under which no process was seen to work, each
-	// with its last reason. logLeases owns it until the election ends.
-	unworked map[string]string
+	// run sets these before it starts the runner.
+	primary []selection.ResolvedTarget // the objects for which the program runs
+	related map[Related][]selection.ResolvedTarget
+	elector *election.Elector // nil without --leader-elect
+
+	// leaderless maps each Lease for which no leader has been seen to the last
+	// reason for that. logLeases owns it until the election ends.
+	leaderless map[string]string
 }
 
 // run looks up the targets, prints what is run, and runs it.
 func (c *clusterSource) run(ctx context.Context) error {
-	stopSharing, err := c.runner.ShareConnection(c.flags.Selection.Connection,
-		c.cluster.DefaultNamespace)
+	connection := c.flags.Selection.Connection
+	stopSharing, err := c.runner.ShareConnection(connection, c.cluster.DefaultNamespace)
 	if err != nil {
 		return err
 	}
@@ -52,17 +56,21 @@ func (c *clusterSource) run(ctx context.Context) error {
 	}
 
 	if err := c.resolveTargets(ctx); err != nil {
+		// Ctrl+C is normally no error, but --once promises to run every object.
 		if c.flags.Program.Once && cmdutil.IgnoreEnd(ctx, err) == nil {
 			return c.runner.UndoneError(c.env.Say(text.RunIncomplete))
 		}
 		return err
 	}
 
-	watched := slices.Concat(c.found, slices.Concat(slices.Collect(maps.Values(c.related))...))
+	watched := slices.Clone(c.primary)
+	for _, targets := range c.related {
+		watched = append(watched, targets...)
+	}
 	if err := c.cluster.CheckSelectorIsUsed(watched); err != nil {
 		return err
 	}
-	if err := cmp.Or(c.checkFinalizerRights(ctx), c.createElector()); err != nil {
+	if err := cmp.Or(c.checkFinalizerPermissions(ctx), c.createElector()); err != nil {
 		return err
 	}
 
@@ -82,7 +90,6 @@ func (c *clusterSource) Start(ctx context.Context, runs *engine.Engine) (stop fu
 // CheckSummary implements runner.Source. With replicas, unfinished work is only
 // an error if the next process may not see it.
 func (c *clusterSource) CheckSummary(s *engine.Summary) error {
-	try := ""
 	switch {
 	case len(s.UnlistedNamespaces) > 0:
 		return c.unlistedError(s.UnlistedNamespaces)
@@ -92,25 +99,34 @@ func (c *clusterSource) CheckSummary(s *engine.Summary) error {
 		return cmdutil.NewFailure(c.env.Say(text.HandOverFailed), c.env.Say(text.TryLongerGrace), nil)
 	case c.elector != nil:
 		return c.checkLeasesWereHeld(s.Runs)
-	case len(s.WaitingCleanups) > 0, s.NotRun > 0 && c.runner.LeftChanges():
-		try = c.env.Say(text.TryMoreGrace)
-	case s.NotRun > 0:
-		try = c.env.Say(text.TryMoreTime)
-	case len(s.ParkedKeys) > 0 && c.flags.Program.State != "":
-		try = c.env.Say(text.TryRetryParked)
-	case s.HasFailures():
-		try = c.env.Say(text.TryMend)
-	case s.Interrupted > 0:
-		try = c.env.Say(text.TryMoreGrace)
 	}
-	return c.runner.RequireAllDone(s, try)
+	return c.runner.RequireAllDone(s, c.unfinishedHint(s))
 }
 
-// maxNamed bounds the namespaces that an error names.
-const maxNamed = 20
+// unfinishedHint returns advice about the objects that are not done, or "" if
+// there is none to give.
+func (c *clusterSource) unfinishedHint(s *engine.Summary) string {
+	switch {
+	case len(s.WaitingCleanups) > 0, s.NotRun > 0 && c.runner.LeftChanges():
+		return c.env.Say(text.TryMoreGrace)
+	case s.NotRun > 0:
+		return c.env.Say(text.TryMoreTime)
+	case len(s.ParkedKeys) > 0 && c.flags.Program.State != "":
+		return c.env.Say(text.TryRetryParked)
+	case s.HasFailures():
+		return c.env.Say(text.TryMend)
+	case s.Interrupted > 0:
+		return c.env.Say(text.TryMoreGrace)
+	}
+	return ""
+}
 
+// maxNamespacesInError keeps the message of unlistedError short.
+const maxNamespacesInError = 20
+
+// unlistedError returns the error for namespaces that could not be listed.
 func (c *clusterSource) unlistedError(namespaces []string) error {
-	names := c.env.Lang.List(namespaces[:min(len(namespaces), maxNamed)])
+	names := c.env.Lang.List(namespaces[:min(len(namespaces), maxNamespacesInError)])
 	failure := c.runner.UndoneError(c.env.Say(text.NamespacesUnlisted,
 		"number", strconv.Itoa(len(namespaces)), "namespaces", names))
 	failure.Try = c.env.Say(text.TryNamespaceRights)
@@ -127,7 +143,7 @@ func (c *clusterSource) reportMissing(ctx context.Context, resource, namespace s
 
 // printBanner prints the program and its targets.
 func (c *clusterSource) printBanner() {
-	kinds, namespaced := c.cluster.Describe(c.found)
+	kinds, namespaced := c.cluster.Describe(c.primary)
 	command := filepath.Base(c.runner.Command.Path)
 	switch {
 	case !namespaced:
@@ -143,8 +159,9 @@ func (c *clusterSource) printBanner() {
 	}
 }
 
-// stateScope returns the objects that the state covers. It uses the types as
-// the user wrote them, because the server may not have them yet.
+// stateScope describes the selected objects, for the file of --state and for
+// the default names of the Lease and the field manager. It uses the types as the
+// user wrote them, because the server may not have them yet.
 func (c *clusterSource) stateScope() engine.Scope {
 	var types []string
 	for _, t := range c.cluster.Targets {
