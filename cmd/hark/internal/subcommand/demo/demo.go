@@ -1,4 +1,5 @@
-// Package demo implements "hark demo".
+// Package demo implements "hark demo". It handles the flags, the temporary
+// directory and the dashboard, and leaves the demo itself to package tour.
 package demo
 
 import (
@@ -37,7 +38,7 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 
 // demoOptions are the flags of "hark demo".
 type demoOptions struct {
-	limit *time.Duration
+	limit *time.Duration // --for
 	color *string
 	dash  *dashserver.Flags
 }

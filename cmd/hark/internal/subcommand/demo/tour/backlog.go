@@ -17,13 +17,15 @@ const (
 	// backlogNamespace keeps the objects away from the other controllers of the
 	// demo.
 	backlogNamespace = "backlog"
-	backlogObjects   = 200
+	// backlogObjects is the number of old objects.
+	backlogObjects = 200
 	// backlogWork is the duration of one reconcile.
 	backlogWork = 50 * time.Millisecond
 	// backlogHeadStart is the number of old objects that are reconciled before
 	// the new one is created.
 	backlogHeadStart = 10
-	newObject        = "new"
+	// newObject is the name of the object that overtakes them.
+	newObject = "new"
 )
 
 // playBacklog starts a controller that finds many old objects, and then creates
@@ -83,6 +85,7 @@ func (p *player) createBacklog(ctx context.Context) error {
 	return nil
 }
 
+// createInBacklog creates an empty ConfigMap in backlogNamespace.
 func (p *player) createInBacklog(ctx context.Context, name string) error {
 	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}
 	_, err := p.core.ConfigMaps(backlogNamespace).Create(ctx, object, metav1.CreateOptions{
@@ -91,17 +94,22 @@ func (p *player) createInBacklog(ctx context.Context, name string) error {
 	return err
 }
 
-// backlogWorker counts reconciles. Only one worker calls it.
+// backlogWorker counts the reconciles until it reaches the new object. It needs
+// no lock, because the controller has only one worker.
 type backlogWorker struct {
-	oldRuns   int
-	busy      chan struct{} // closed after the head start
-	reached   chan struct{} // closed at the first reconcile of the new object
+	oldRuns int           // reconciles of old objects
+	busy    chan struct{} // closed when oldRuns reaches backlogHeadStart
+
+	// The first reconcile of the new object sets isReached and closes reached.
 	isReached bool
+	reached   chan struct{}
+
 	// overtaken is the number of old objects that were still waiting when the
 	// new one was reconciled. It is set once, before reached is closed.
 	overtaken int
 }
 
+// reconcile spends backlogWork on each old object that precedes the new one.
 func (w *backlogWorker) reconcile(
 	ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap,
 ) (hark.Result, error) {

@@ -26,8 +26,8 @@ const (
 	burstData = "change"
 )
 
-// playBurst changes one object 1,000 times. It counts the events, the added keys and
-// the runs.
+// playBurst shows that a workqueue merges the changes of one key. It changes an
+// object burstChanges times, and counts the events, the added keys and the runs.
 func (p *player) playBurst(ctx context.Context, tasks *taskGroup) error {
 	object := watch.Key{Namespace: namespace, Name: "burst"}
 	p.screen.printTitle(text.DemoBurstTitle,
@@ -91,11 +91,12 @@ func (p *player) writeChangeNumber(ctx context.Context, name string, number int)
 type burstWorker struct {
 	pipeline pipeline
 	runs     atomic.Uint64
-	read     string        // the last value
+	read     string        // the value that the previous run read
 	first    chan struct{} // closed when the first value was read
 	last     chan struct{} // closed when the last value was read
 }
 
+// work reads the newest change from the cache, and spends burstWork on it.
 func (b *burstWorker) work(ctx context.Context, k watch.Key) error {
 	b.runs.Add(1)
 	configMap, err := b.pipeline.informer.Get(ctx, k)
@@ -111,7 +112,7 @@ func (b *burstWorker) work(ctx context.Context, k watch.Key) error {
 	b.read = configMap.Data[burstData]
 	switch {
 	case b.read == before:
-	// A value may be read twice, but a channel can be closed only once.
+		// A value may be read twice, but a channel can be closed only once.
 	case b.read == "0":
 		close(b.first)
 	case b.read == strconv.Itoa(burstChanges):
@@ -123,5 +124,6 @@ func (b *burstWorker) work(ctx context.Context, k watch.Key) error {
 // counts returns the number of watch events, of keys that the handler added, and
 // of runs of the worker.
 func (b *burstWorker) counts() (events, adds, runs uint64) {
-	return opaque.Unwrap(b.pipeline.informer).Informer.Status().Reflector.Counts.Events, b.pipeline.adds.Load(), b.runs.Load()
+	status := opaque.Unwrap(b.pipeline.informer).Informer.Status()
+	return status.Reflector.Counts.Events, b.pipeline.adds.Load(), b.runs.Load()
 }

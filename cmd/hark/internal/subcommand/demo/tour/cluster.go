@@ -15,7 +15,10 @@ import (
 	"github.com/gocampus/hark/observe"
 )
 
-// simulate simulates a scheduler, a kubelet and the controllers of Deployments,
+// This file brings the demo's API server to life, and holds the helpers with
+// which several parts use it.
+
+// simulate acts as a scheduler, a kubelet and the controllers of Deployments,
 // slowly enough for people to follow.
 func (p *player) simulate(ctx context.Context) error {
 	return p.server.RunStory(ctx, harktest.StoryOptions{
@@ -35,6 +38,7 @@ func (p *player) simulate(ctx context.Context) error {
 	})
 }
 
+// createConfigMap creates a ConfigMap as "kubectl create" would.
 func (p *player) createConfigMap(ctx context.Context, name string, data map[string]string) error {
 	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data}
 	_, err := p.core.ConfigMaps(namespace).Create(ctx, object, metav1.CreateOptions{

@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	wantedReplicas = 3
-	firstReplicas  = 1
+	wantedReplicas = 3 // what the controller scales to
+	firstReplicas  = 1 // what the Deployment is created with
 )
 
 // playController creates a Deployment with one replica. When that is ready, it
@@ -43,7 +43,7 @@ func (p *player) playController(ctx context.Context, tasks *taskGroup) error {
 		return err
 	}
 
-	haveReady := func(replicas int32) <-chan struct{} {
+	expectReady := func(replicas int32) <-chan struct{} {
 		return p.events.expect(func(e informer.Event) bool {
 			return e.Key == web && readyReplicas(e) == replicas
 		})
@@ -51,7 +51,7 @@ func (p *player) playController(ctx context.Context, tasks *taskGroup) error {
 
 	// The expectation comes before the write, so that its event cannot be
 	// missed.
-	ready := haveReady(firstReplicas)
+	ready := expectReady(firstReplicas)
 	p.screen.printCommand("kubectl create deployment web --image=nginx:1.27")
 	options := metav1.CreateOptions{FieldManager: "kubectl-create"}
 	_, err = p.apps.Deployments(namespace).Create(ctx, newDeployment(web.Name), options)
@@ -63,8 +63,14 @@ func (p *player) playController(ctx context.Context, tasks *taskGroup) error {
 	}
 	p.pause(ctx)
 
-	ready = haveReady(wantedReplicas)
+	ready = expectReady(wantedReplicas)
 	p.screen.printExplanationWithTime(text.DemoControllerStarts)
+	p.startScaler(ctx, tasks, kind)
+	return p.await(ctx, ready)
+}
+
+// startScaler starts the controller, which runs until ctx ends.
+func (p *player) startScaler(ctx context.Context, tasks *taskGroup, kind kube.Kind) {
 	s := &scaler{player: p, kind: kind}
 	manager := p.newManager(namespace, telemetry.Public(p.options.Dash))
 	hark.New(manager, hark.Options[appsv1.Deployment]{
@@ -72,9 +78,9 @@ func (p *player) playController(ctx context.Context, tasks *taskGroup) error {
 		Reconcile: s.reconcile,
 	})
 	tasks.start(ctx, manager.Run)
-	return p.await(ctx, ready)
 }
 
+// newDeployment returns a Deployment of nginx with firstReplicas replicas.
 func newDeployment(name string) *appsv1.Deployment {
 	labels := map[string]string{"app": name}
 	return &appsv1.Deployment{
@@ -92,8 +98,8 @@ func newDeployment(name string) *appsv1.Deployment {
 	}
 }
 
-// readyReplicas decodes the newest state of a Deployment's event. It returns -1 if
-// there is none.
+// readyReplicas returns the ready replicas of the Deployment after an event, or
+// -1 if the event has no new state.
 func readyReplicas(e informer.Event) int32 {
 	d, err := codec.As[appsv1.Deployment](e.New)
 	if err != nil {
@@ -112,6 +118,7 @@ type scaler struct {
 	scaled sync.Map
 }
 
+// reconcile scales a Deployment up if necessary, and prints what it does.
 func (s *scaler) reconcile(
 	ctx context.Context, _ *hark.Cache, k hark.Key, d *appsv1.Deployment,
 ) (hark.Result, error) {
@@ -138,6 +145,11 @@ func (s *scaler) reconcile(
 
 	s.player.screen.printExplanationWithTime(text.DemoScaling,
 		"key", k.String(), "replicas", fmt.Sprint(replicas), "wanted", strconv.Itoa(wantedReplicas))
+	return hark.Result{}, s.scaleUp(ctx, k, d)
+}
+
+// scaleUp updates a Deployment to wantedReplicas.
+func (s *scaler) scaleUp(ctx context.Context, k hark.Key, d *appsv1.Deployment) error {
 	// Each reconcile gets its own copy of the object, and may change it.
 	d.Spec.Replicas = new(int32(wantedReplicas))
 	_, err := s.player.apps.Deployments(k.Namespace).Update(ctx, d, metav1.UpdateOptions{})
@@ -145,8 +157,9 @@ func (s *scaler) reconcile(
 		// Probably a conflict with a status update. The queue retries the key.
 		s.player.screen.printExplanationWithTime(text.DemoRejected,
 			"key", k.String(), "error", err.Error())
-		return hark.Result{}, err
+		return err
 	}
+
 	s.scaled.Store(k, nil)
-	return hark.Result{}, nil
+	return nil
 }

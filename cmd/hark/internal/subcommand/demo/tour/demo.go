@@ -45,6 +45,7 @@ type Options struct {
 }
 
 const (
+	// namespace is the one whose pods and Deployments appear on the screen.
 	namespace = "default"
 	// stepTimeout limits the time of each step.
 	stepTimeout = 30 * time.Second
@@ -52,7 +53,7 @@ const (
 	playSeconds = "17"
 )
 
-// errFinished is the cause that ends the tasks when the demo is over.
+// errFinished is the cause that ends the tasks of a part, or of the whole demo.
 var errFinished = errors.New("demo: finished")
 
 // Run plays all parts, and then keeps the server running until ctx ends. The end
@@ -82,39 +83,50 @@ func Run(ctx context.Context, o Options) error {
 		return err
 	}
 	defer p.client.CloseIdle()
-	p.core, err = coreclient.NewForConfigAndClient(p.client.Config(), p.client.HTTP())
-	if err != nil {
-		return err
-	}
-	p.apps, err = appsclient.NewForConfigAndClient(p.client.Config(), p.client.HTTP())
-	if err != nil {
+	if err := p.createTypedClients(); err != nil {
 		return err
 	}
 
 	return p.run(ctx)
 }
 
-// player holds the state of one demo.
+// player plays the five parts of the demo, one after the other. Each part has a
+// file of its own. It writes to the server as a user would, and waits until the
+// effect is on the screen.
 type player struct {
 	options Options
 	started time.Time
-	server  *harktest.Server
+
+	// The cluster and its clients. These are the clients of single groups,
+	// because a whole clientset would make the first build much longer.
+	server *harktest.Server
+	client *kube.Client
+	core   coreclient.CoreV1Interface
+	apps   appsclient.AppsV1Interface
+
+	// The output, and two ways to wait for it: controllers wait for a
+	// resourceVersion to be printed, and parts for an event.
+	screen  *screen
 	printed printedVersions
-	client  *kube.Client
-
-	// These are the clients of single groups, because a whole clientset would
-	// make the first build much longer.
-	core coreclient.CoreV1Interface
-	apps appsclient.AppsV1Interface
-
-	screen *screen
-	events eventWaiter
+	events  eventWaiter
 
 	// part is the number of the part that is being played, counted from 1.
 	part int
 }
 
-// run plays the parts while the tasks run.
+// createTypedClients sets p.core and p.apps, which share the connections of
+// p.client.
+func (p *player) createTypedClients() (err error) {
+	p.core, err = coreclient.NewForConfigAndClient(p.client.Config(), p.client.HTTP())
+	if err != nil {
+		return err
+	}
+	p.apps, err = appsclient.NewForConfigAndClient(p.client.Config(), p.client.HTTP())
+	return err
+}
+
+// run starts the simulated cluster, plays the parts, and waits until ctx ends.
+// It returns when all background tasks have ended.
 func (p *player) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	tasks := &taskGroup{cancel: cancel}
@@ -135,7 +147,8 @@ func (p *player) run(ctx context.Context) error {
 		return p.screen.Err()
 	case ctx.Err() == nil && err == nil:
 		// All parts have been played.
-		p.suggestCommands(ctx)
+		p.printEpilogue()
+		<-ctx.Done()
 		p.printIfTimeIsUp(ctx, text.DemoTimeUp)
 	case ctx.Err() != nil && tasks.firstError() == nil:
 		// The demo was ended from outside, which is not an error.
@@ -176,8 +189,8 @@ func (p *player) playParts(ctx context.Context, tasks *taskGroup) error {
 	return nil
 }
 
-// suggestCommands suggests commands to the user, and waits until ctx ends.
-func (p *player) suggestCommands(ctx context.Context) {
+// printEpilogue suggests commands to try, and says how long the demo goes on.
+func (p *player) printEpilogue() {
 	p.screen.printLine("")
 	p.screen.printExplanation(text.DemoYourTurn)
 	for _, command := range []string{
@@ -199,7 +212,6 @@ func (p *player) suggestCommands(ctx context.Context) {
 		p.screen.printExplanation(text.DemoGoesOnFor,
 			"time", left.String(), "limit", p.options.For.String())
 	}
-	<-ctx.Done()
 }
 
 // pause lets people read.

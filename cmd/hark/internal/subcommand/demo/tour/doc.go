@@ -1,4 +1,4 @@
-// Package tour implements "hark demo". It shows live how a controller handles
+// Package tour plays "hark demo". It shows live how a controller handles
 // changes, on an API server inside the process.
 //
 // All parts are real: HTTP requests, package kube, informers, work queues and

@@ -13,31 +13,32 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// pipeline is the chapter's pattern. An informer's handler only adds the key to a
-// queue. Workers then read the newest object of the key.
+// pipeline is the classic pattern of client-go, for the parts about bursts and
+// retries. An informer's handler only adds the key to a queue. Workers then read
+// the newest object of the key.
 type pipeline struct {
-	// adds counts the keys that the handler has added to the queue.
 	informer *informer.Informer[corev1.ConfigMap]
-	adds     atomic.Uint64 // by the handler
+	adds     atomic.Uint64 // how often the handler added a key to the queue
 }
 
 // startPipeline starts an informer for the named ConfigMap, which it stores in
 // line, and workers that call work with its key. They run until ctx ends.
-func (p *player) startPipeline(ctx context.Context, tasks *taskGroup, line *pipeline, name string,
+func (p *player) startPipeline(
+	ctx context.Context, tasks *taskGroup, line *pipeline, name string,
 	work func(context.Context, watch.Key) error, o workqueue.PoolOptions[watch.Key],
 ) (err error) {
-	f := informer.NewFactory(p.client, informer.Options{})
+	factory := informer.NewFactory(p.client, informer.Options{})
 	selection := informer.SelectOptions{Namespace: namespace, FieldSelector: "metadata.name=" + name}
 	line.informer, err = informer.Select[corev1.ConfigMap](
-		ctx, f, schema.GroupVersionKind{}, selection)
+		ctx, factory, schema.GroupVersionKind{}, selection)
 	if err != nil {
 		return err
 	}
+	tasks.start(ctx, factory.Run)
 
 	// The demo prints the failures itself.
 	o.Logger = slog.New(slog.DiscardHandler)
 	queue := workqueue.New(workqueue.Options[watch.Key]{})
-	tasks.start(ctx, f.Run)
 	handle := func(ctx context.Context, k watch.Key) (workqueue.Result, error) {
 		return workqueue.Result{}, work(ctx, k)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// showPods prints the changes of pods until the end.
+// showPods starts a task that prints the changes of pods until the demo ends.
 func (p *player) showPods(ctx context.Context, tasks *taskGroup) error {
 	kind, err := kube.KindOf[corev1.Pod](ctx, p.client)
 	if err != nil {
@@ -24,8 +24,8 @@ func (p *player) showPods(ctx context.Context, tasks *taskGroup) error {
 	return p.printChanges(ctx, tasks, kind, printer.Options{Status: changedPodPhase})
 }
 
-// changedPodPhase returns a pod's phase once it has changed, as the chapter's
-// program prints it.
+// changedPodPhase returns the end of an event's line: the phase of a modified
+// pod, and nothing for other events.
 func changedPodPhase(e printer.Event) string {
 	if e.Type != watch.EventModified {
 		return ""
@@ -34,8 +34,8 @@ func changedPodPhase(e printer.Event) string {
 	return "phase=" + phase
 }
 
-// playPodLifecycle is the chapter's section 4: a pod is created, becomes Pending and
-// Running, and is deleted.
+// playPodLifecycle is the first part of the demo: a pod is created, becomes
+// Pending and Running, and is deleted.
 func (p *player) playPodLifecycle(ctx context.Context, _ *taskGroup) error {
 	const image = "nginx:1.27"
 	tmp := watch.Key{Namespace: namespace, Name: "tmp"}
@@ -75,8 +75,8 @@ func (p *player) playPodLifecycle(ctx context.Context, _ *taskGroup) error {
 	return nil
 }
 
-// podPhase decodes the newest state of a pod's event. It returns "" if there is
-// none.
+// podPhase returns the phase of the pod after an event, or "" if the event has
+// no new state.
 func podPhase(e informer.Event) corev1.PodPhase {
 	pod, err := codec.As[corev1.Pod](e.New)
 	if err != nil {

@@ -23,7 +23,7 @@ func (p *player) playRetry(ctx context.Context, tasks *taskGroup) error {
 	defer cancel(errFinished)
 
 	tries := &attemptPrinter{screen: p.screen, succeeded: make(chan struct{})}
-	tries.afterSecond = func() {
+	tries.onSecondFailure = func() {
 		if err := p.printAndCreateConfigMap(ctx, missing); err != nil {
 			cancel(err)
 		}
@@ -56,38 +56,39 @@ func (p *player) printAndCreateConfigMap(ctx context.Context, name string) error
 type attemptPrinter struct {
 	// screen receives a line for each attempt.
 	screen *screen
-	// afterSecond is called when the second attempt has failed.
-	afterSecond func()
-	// last is when the previous attempt ended.
-	last time.Time
+	// onSecondFailure is called when the second attempt has failed.
+	onSecondFailure func()
+
+	// lastEnd is when the previous attempt ended.
+	lastEnd time.Time
 	// done is set, and succeeded is closed, at the first success.
 	done      bool
 	succeeded chan struct{}
 }
 
 // print prints the result of an attempt, and the backoff that preceded it.
-func (t *attemptPrinter) print(run workqueue.Attempt[watch.Key]) {
-	if t.done {
+func (a *attemptPrinter) print(run workqueue.Attempt[watch.Key]) {
+	if a.done {
 		return
 	}
 
 	number := strconv.Itoa(run.Tries)
-	gap := run.Started.Sub(t.last).Round(100 * time.Microsecond).String()
+	gap := run.Started.Sub(a.lastEnd).Round(100 * time.Microsecond).String()
 	switch {
 	case run.Err == nil:
-		t.screen.printExplanationWithTime(text.DemoTryDone, "try", number, "gap", gap)
-		t.done = true
-		close(t.succeeded)
+		a.screen.printExplanationWithTime(text.DemoTryDone, "try", number, "gap", gap)
+		a.done = true
+		close(a.succeeded)
 	case run.Tries == 1:
-		t.screen.printExplanationWithTime(text.DemoTryFailed,
+		a.screen.printExplanationWithTime(text.DemoTryFailed,
 			"try", number, "error", run.Err.Error())
 	default:
-		t.screen.printExplanationWithTime(text.DemoTryAgain,
+		a.screen.printExplanationWithTime(text.DemoTryAgain,
 			"try", number, "gap", gap, "error", run.Err.Error())
 	}
 
-	t.last = run.Started.Add(run.Duration)
+	a.lastEnd = run.Started.Add(run.Duration)
 	if run.Tries == 2 && run.Err != nil {
-		t.afterSecond()
+		a.onSecondFailure()
 	}
 }

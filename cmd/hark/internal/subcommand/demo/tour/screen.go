@@ -7,7 +7,8 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// screen writes events and explanations, one line at a time.
+// screen is the output of the demo, in which the events of informers alternate
+// with the narration. Each line is written in a single call.
 type screen struct {
 	*cmdutil.Output
 	lang text.Lang
@@ -19,7 +20,7 @@ func (s *screen) printLine(line string) {
 	_, _ = s.Write([]byte(line + "\n"))
 }
 
-// printExplanation writes an explanation.
+// printExplanation writes a message in the user's language.
 func (s *screen) printExplanation(m text.Message, pairs ...string) {
 	s.printLine(s.lang.Say(m, pairs...))
 }

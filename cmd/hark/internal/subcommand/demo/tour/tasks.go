@@ -8,16 +8,18 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 )
 
-// taskGroup runs goroutines beside the parts. The first error ends the demo.
+// taskGroup runs the background tasks of the demo, such as informers and
+// controllers. The first task that fails ends the demo.
 type taskGroup struct {
 	running sync.WaitGroup
-	cancel  context.CancelCauseFunc
+	cancel  context.CancelCauseFunc // ends the demo
 
 	mu  sync.Mutex
-	err error
+	err error // of the first task that failed
 }
 
-// start runs a task until ctx ends.
+// start runs a task in a new goroutine. An error that only reports the end of
+// ctx is not a failure.
 func (tasks *taskGroup) start(ctx context.Context, run func(context.Context) error) {
 	tasks.running.Go(func() {
 		err := run(ctx)
@@ -32,6 +34,7 @@ func (tasks *taskGroup) start(ctx context.Context, run func(context.Context) err
 	})
 }
 
+// firstError returns the error that ended the demo, or nil.
 func (tasks *taskGroup) firstError() error {
 	tasks.mu.Lock()
 	defer tasks.mu.Unlock()

@@ -22,8 +22,8 @@ type printedVersions struct {
 // order, must not stop the cluster.
 const printTimeout = 5 * time.Second
 
-// advance reports that the changes of a resource up to version have been shown. The
-// first call, with version 0, registers the resource.
+// advance records that the changes of a resource up to version are on the
+// screen. Any call registers the resource as shown, even one with version 0.
 func (s *printedVersions) advance(resource schema.GroupVersionResource, version uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

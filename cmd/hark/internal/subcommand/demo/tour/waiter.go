@@ -6,8 +6,9 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 )
 
-// eventWaiter lets a step wait until an event is printed. The zero value is
-// ready to use.
+// eventWaiter lets a step of the demo wait until an event is printed, so that
+// the narration does not run ahead of the events. The zero value is ready to
+// use.
 type eventWaiter struct {
 	expected atomic.Pointer[expectation]
 }
@@ -15,7 +16,7 @@ type eventWaiter struct {
 // expectation is an event for which a step waits.
 type expectation struct {
 	match func(informer.Event) bool
-	met   chan struct{}
+	met   chan struct{} // closed when a matching event is printed
 }
 
 // expect returns a channel that is closed when a matching event is shown after
