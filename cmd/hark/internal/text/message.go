@@ -16,6 +16,8 @@ func message(en, zh string) Message { return Message{en: en, zh: zh} }
 
 // Say returns m in the language l, with its placeholders replaced. The arguments
 // are pairs of name and value. Braces in values have no meaning.
+//
+//	English.Say(CountDone, "number", "3") // "3 done"
 func (l Lang) Say(m Message, pairs ...string) string {
 	sentence := m.en
 	if l == Chinese {
@@ -28,10 +30,10 @@ func (l Lang) Say(m Message, pairs ...string) string {
 	sentence = applyPlurals(sentence, pairs)
 	replacements := make([]string, len(pairs))
 	for i, part := range pairs {
-		replacements[i] = part
-		if i%2 == 0 {
-			replacements[i] = "{" + part + "}"
+		if isName := i%2 == 0; isName {
+			part = "{" + part + "}"
 		}
+		replacements[i] = part
 	}
 	return strings.NewReplacer(replacements...).Replace(sentence)
 }
@@ -43,12 +45,13 @@ var counted = regexp.MustCompile(`\{([a-z]+):([^{}|]*)\|([^{}|]*)\}`)
 func applyPlurals(sentence string, pairs []string) string {
 	return counted.ReplaceAllStringFunc(sentence, func(word string) string {
 		forms := counted.FindStringSubmatch(word)
+		name, singular, plural := forms[1], forms[2], forms[3]
 		for i := 0; i+1 < len(pairs); i += 2 {
-			if pairs[i] == forms[1] && pairs[i+1] == "1" {
-				return forms[2]
+			if pairs[i] == name && pairs[i+1] == "1" {
+				return singular
 			}
 		}
-		return forms[3]
+		return plural
 	})
 }
 
@@ -60,7 +63,7 @@ func (l Lang) List(things []string) string {
 	return strings.Join(things, ", ")
 }
 
-// Colon introduces an explanation.
+// Colon returns the colon that introduces an explanation.
 func (l Lang) Colon() string {
 	if l == Chinese {
 		return "："

@@ -8,6 +8,9 @@ import (
 	"unicode/utf16"
 )
 
+// The values in a cluster come from other users. The functions in this file keep
+// them from moving the cursor, or otherwise controlling the reader's terminal.
+
 // IsPrintable reports whether a character may reach a terminal: a letter, mark,
 // number, punctuation, symbol or space, or one of the two joiners that Persian
 // and emoji need.
@@ -15,9 +18,8 @@ func IsPrintable(r rune) bool {
 	return unicode.IsGraphic(r) || unicode.Is(unicode.Join_Control, r)
 }
 
-// Printable replaces all characters that IsPrintable rejects, and
-// bytes that are not UTF-8. Values in a cluster come
-// from other users and must not move the cursor.
+// Printable replaces invalid UTF-8, and all characters that IsPrintable rejects,
+// with U+FFFD.
 func Printable(s string) string {
 	return strings.Map(func(r rune) rune {
 		if !IsPrintable(r) {
@@ -39,6 +41,8 @@ func PrintableLines(s string) string {
 // PrintableJSON escapes the characters that are not printable and that JSON
 // allows in strings. The document keeps its meaning.
 func PrintableJSON(document []byte) []byte {
+	// JSON already escapes the control characters below '~' in strings. Outside
+	// of strings they are white space, which must stay.
 	needsEscape := func(r rune) bool { return r > '~' && !IsPrintable(r) }
 	if !bytes.ContainsFunc(document, needsEscape) {
 		return document

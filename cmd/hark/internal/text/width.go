@@ -7,6 +7,9 @@ import (
 	"golang.org/x/text/width"
 )
 
+// This file aligns text on a terminal. Package fmt cannot do that, because it
+// counts runes, and a Chinese character takes two cells.
+
 // Width returns the number of terminal cells of s: two for a wide or fullwidth
 // character (https://www.unicode.org/reports/tr11/), none for a combining or
 // invisible one, and one for all others.
