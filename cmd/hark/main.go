@@ -13,8 +13,14 @@ import (
 func main() {
 	ctx, stop := cmdutil.Interruptible(context.Background())
 	code := root.Main(ctx, cmdutil.Process{
-		Args: os.Args, In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Getenv: os.Getenv,
+		Args:   os.Args,
+		In:     os.Stdin,
+		Out:    os.Stdout,
+		Err:    os.Stderr,
+		Getenv: os.Getenv,
 	})
+
+	// os.Exit would skip a deferred call.
 	stop()
 	os.Exit(code)
 }

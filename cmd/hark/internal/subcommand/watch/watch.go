@@ -1,4 +1,6 @@
-// Package watch implements "hark watch".
+// Package watch implements "hark watch", which prints a line for each change of
+// an object. It joins package selection, which finds the objects, to package
+// follow, which watches them, and package printer, which formats the events.
 package watch
 
 import (
@@ -27,7 +29,7 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 		Long:    env.Say(text.WatchLong),
 		Example: env.Say(text.WatchExamples, "command", env.ProgramName),
 
-		SuggestFor: []string{"get", "events"}, // of kubectl
+		SuggestFor: []string{"get", "events"}, // what a user of kubectl may try
 	}
 
 	const dashActions = false
@@ -93,12 +95,17 @@ func (o *options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 	following.HideManagedFields = !o.selection.ManagedFields
 	following.SkipExisting = o.watchOnly
 	following.Dash = board.Dashboard
-	// Protobuf would lose the fields that this program's client-go does not know.
-	following.JSON = printing.Diff || printing.Format == printer.JSON ||
-		printing.Format == printer.YAML
+	following.JSON = printsAllFields(printing)
 
-	return cmdutil.IgnoreEnd(
-		ctx, cluster.Follow(ctx, following, cluster.FollowTargets(found, board.ShowMissing)))
+	err = cluster.Follow(ctx, following, cluster.FollowTargets(found, board.ShowMissing))
+	return cmdutil.IgnoreEnd(ctx, err)
+}
+
+// printsAllFields reports whether the output shows whole objects or their
+// differences. These must be requested as JSON, because protobuf would lose the
+// fields that this program's client-go does not know.
+func printsAllFields(o printer.Options) bool {
+	return o.Diff || o.Format == printer.JSON || o.Format == printer.YAML
 }
 
 // newPrinter returns a printer for the targets. Its lines include the kind if
@@ -113,7 +120,7 @@ func newPrinter(o printer.Options, found []selection.ResolvedTarget) *printer.Pr
 	return printer.New(o)
 }
 
-// printBanner prints what is watched, in the chapter's wording.
+// printBanner prints what is watched, and in which namespaces.
 func printBanner(
 	env *cmdutil.Env, cluster *selection.Cluster, found []selection.ResolvedTarget,
 	namespaceSelector string,
