@@ -1,20 +1,46 @@
 package text
 
-// Errors, with advice. Errors for which kubectl has words are not here.
+// This file holds the errors that several commands share, and their hints.
+// Where kubectl has words for an error, hark uses them, and only the hint is
+// here.
+
+// Usage errors, from packages root and cmdutil. TryHelp follows most usage
+// errors of all commands.
 var (
+	BadLang = message(
+		"--lang must be en or zh, not {value}",
+		"--lang 只能是 en 或 zh，不能是 {value}")
+	BadColor = message(
+		"--color must be auto, always or never, not {value}",
+		"--color 只能是 auto、always 或 never，不能是 {value}")
+	BadFor = message("--for must not be negative: {value}", "--for 不能是负数：{value}")
+
+	BadShell = message(
+		"completion needs one shell: bash, zsh, fish or powershell",
+		"completion 需要指定一种 shell：bash、zsh、fish 或 powershell")
+	TooMany = message("{command} takes no arguments, got {value}", "{command} 不接受参数：{value}")
 	TryHelp = message("{command} --help", "{command} --help")
-	TryDemo = message(
-		"{command} --kubeconfig PATH, or without a cluster: {demo} demo",
-		"{command} --kubeconfig PATH；没有集群时：{demo} demo")
-	TryServer = message(
-		"kubectl cluster-info, to see whether the cluster runs and where; without a cluster: {demo} demo",
-		"用 kubectl cluster-info 查看集群是否在运行、地址是什么；没有集群时：{demo} demo")
-	TryContexts = message("kubectl config get-contexts", "kubectl config get-contexts")
-	TryKinds    = message(
+)
+
+// Hints for a file that cannot be used, and for a temporary directory that
+// cannot be created.
+var (
+	TryFile = message("ls -l {file}", "ls -l {file}")
+
+	TryFolder = message(
+		"TMPDIR=DIR {command}, with a writable directory; {folder} is not writable",
+		"TMPDIR=DIR {command}，换一个可写的目录；{folder} 不可写")
+)
+
+// Hints for a type, field or namespace that cannot be watched, from packages
+// connect and selection.
+var (
+	TryKinds = message(
 		"kubectl api-resources, or --wait to wait until the server has it",
 		"kubectl api-resources；或加 --wait 一直等到它出现")
 	TryNoVersion = message("{kind}, without a version", "{kind}，不写版本")
-	TryTypes     = message(
+
+	TryTypes = message(
 		"{command} watch pods,services,deployments,replicasets,statefulsets,daemonsets,jobs,cronjobs; only kubectl get knows the type all",
 		"{command} watch pods,services,deployments,replicasets,statefulsets,daemonsets,jobs,cronjobs；只有 kubectl get 支持类型 all")
 	TryWatchable = message(
@@ -26,24 +52,30 @@ var (
 	TryNamespaces = message(
 		"kubectl get namespaces, or --wait to wait until it exists",
 		"kubectl get namespaces；或加 --wait 一直等到它出现")
-	TryLogin = message(
-		"kubectl auth whoami, then log in again or renew the token",
-		"kubectl auth whoami，然后重新登录或更新令牌")
-	TryCertificate = message(
-		"--certificate-authority PATH, or the kubeconfig that belongs to this cluster",
-		"--certificate-authority PATH，或换用这个集群的 kubeconfig")
-	TryFile = message("ls -l {file}", "ls -l {file}")
+)
 
-	NoConfig = message("no kubeconfig was found: {looked}", "找不到 kubeconfig：{looked}")
-	BadLang  = message(
-		"--lang must be en or zh, not {value}",
-		"--lang 只能是 en 或 zh，不能是 {value}")
-	BadColor = message(
-		"--color must be auto, always or never, not {value}",
-		"--color 只能是 auto、always 或 never，不能是 {value}")
-	BadFor   = message("--for must not be negative: {value}", "--for 不能是负数：{value}")
-	BadShell = message(
-		"completion needs one shell: bash, zsh, fish or powershell",
-		"completion 需要指定一种 shell：bash、zsh、fish 或 powershell")
-	TooMany = message("{command} takes no arguments, got {value}", "{command} 不接受参数：{value}")
+// Usage errors of --namespace-selector, from package selection.
+var (
+	SelectorAndNamespaces = message(
+		"--namespace-selector and {flag} exclude each other: choose the namespaces in one way",
+		"--namespace-selector 不能与 {flag} 合用：只能用一种方式选择命名空间")
+	EmptyNamespaceSelector = message(
+		"--namespace-selector must not be empty: -A selects all namespaces",
+		"--namespace-selector 不能为空：选择所有命名空间请用 -A")
+	UnusedNamespaceSelector = message(
+		"--namespace-selector applies to no type: each is cluster-scoped or has its own :n=",
+		"--namespace-selector 对所有类型都无效：它们不属于命名空间，或者自带 :n=")
+	TryLabelSelector = message(
+		"-l selects objects, also Namespaces, by their own labels",
+		"用 -l 按对象自身的标签选择，Namespace 也一样")
+)
+
+// The error of a command whose time ended before it could show anything.
+var (
+	NeverSynced = message(
+		"the time given by --for ended before the first list was complete",
+		"--for 的时间已到，首次 list 仍未完成")
+	TryLonger = message(
+		"a longer --for, or fix the cause if one is shown above",
+		"延长 --for；如果上面给出了原因，请先解决")
 )

@@ -1,27 +1,43 @@
 package text
 
-// Help of commands and headings.
+// This file holds the output of --help. Each command has a Short text for the
+// list of commands, and most have a Long text and Examples for their own page.
+// {command} is the name by which hark was called. The help of run, inspect and
+// manifest is with their other messages.
+
+// The headings and fixed phrases of every page.
 var (
 	HelpUsage    = message("Usage:", "用法：")
 	HelpCommands = message("Commands:", "命令：")
 	HelpExamples = message("Examples:", "示例：")
 	HelpFlags    = message("Flags:", "选项：")
 	HelpConnect  = message("Connection flags:", "连接选项：")
-	HelpMore     = message(`Use "{command} COMMAND --help" for more about a command.`, `用 "{command} COMMAND --help" 查看某个命令的详细说明。`)
-	HelpDefault  = message(" (default {value})", "（默认 {value}）")
 
+	HelpMore = message(
+		`Use "{command} COMMAND --help" for more about a command.`,
+		`用 "{command} COMMAND --help" 查看某个命令的详细说明。`)
+	HelpDefault = message(" (default {value})", "（默认 {value}）")
+)
+
+// The help of hark itself.
+var (
 	RootShort = message(
 		"Show changes of Kubernetes objects, and run programs for them",
 		"显示 Kubernetes 对象的变化，并为它们运行程序")
+
 	RootLong = message(`hark shows changes of Kubernetes objects, and runs programs for them.
 
 Exit codes: 0 success, also after Ctrl+C; 1 error; 2 wrong usage; 130 second Ctrl+C.`,
 		`hark 显示 Kubernetes 对象的变化，并为变化的对象运行程序。
 
 退出码：0 成功，包括按 Ctrl+C 结束；1 出错；2 用法错误；130 第二次按 Ctrl+C。`)
+)
 
+// The help of "hark watch".
+var (
 	WatchShort = message("Show changes of objects as they happen", "实时显示对象发生的变化")
-	WatchLong  = message(`Print a line for each change of an object.
+
+	WatchLong = message(`Print a line for each change of an object.
 
 Existing objects come first, as Added; --watch-only leaves them out. After a lost
 connection hark reconnects and prints the changes that it missed. No change is printed
@@ -63,6 +79,7 @@ TYPE[/NAME][:n=NS,...][:l=SEL][:f=SEL]，例如 "pods:l=app=web secrets/tls:n=in
 上没有的类型会报错；但写全组名（widgets.example.com）或加上 --wait 时，会一直等到它出现。
 NAME 还不存在或没有权限时也会等待；在脚本中可用 --no-wait，让这些情况立即报错。
 Secret 的值一律隐去；对象中不含 managedFields，除非加上 --show-managed-fields。`)
+
 	WatchExamples = message(`# Pods of the current namespace
 {command} watch pods
 # One pod, with its changed fields
@@ -75,10 +92,14 @@ Secret 的值一律隐去；对象中不含 managedFields，除非加上 --show-
 {command} watch pod/tmp --diff
 # 所有命名空间的两种类型，每行一个 JSON 文档
 {command} watch pods,deployments -A -o json`)
+)
 
+// The help of "hark demo".
+var (
 	DemoShort = message(
 		"Show events, retries and a controller, without a cluster",
 		"无需集群，演示事件、重试和控制器")
+
 	DemoLong = message(`Start an API server in this process and show five things live: the events of a pod; a
 burst of changes that causes few runs; a key that fails and is retried; a controller
 that scales a Deployment; a new object that overtakes a backlog. After that the demo goes
@@ -86,6 +107,7 @@ on, and reacts to your changes with kubectl from another terminal.`,
 		`在本进程内启动一个 API server，实时演示五件事：一个 Pod 的事件；大量变化只引起几次运行；
 一个 key 失败后重试；一个控制器为 Deployment 扩容；新对象越过积压。演示之后程序继续运行：
 在另一个终端用 kubectl 修改对象，这里会显示变化。`)
+
 	DemoExamples = message(`# Until Ctrl+C
 {command} demo
 # End after the last part
@@ -94,11 +116,13 @@ on, and reacts to your changes with kubectl from another terminal.`,
 {command} demo
 # 演示结束后退出
 {command} demo --for 25s`)
+)
 
-	VersionShort = message("Print the version", "显示版本")
-
+// The help of "hark completion".
+var (
 	CompletionShort = message("Print the completion script of a shell", "输出 shell 补全脚本")
-	CompletionLong  = message(`Print a script that completes commands, flags, types, names, namespaces and contexts.
+
+	CompletionLong = message(`Print a script that completes commands, flags, types, names, namespaces and contexts.
 The script for bash needs the package bash-completion, as that of kubectl does.
 
 The plugin "kubectl hark" needs no script. Create a link to this program with the name
@@ -109,6 +133,7 @@ kubectl_complete-hark in a directory of PATH.`,
 
 作为 kubectl 插件时不需要脚本：在 PATH 的某个目录里
 放一个指向本程序、名为 kubectl_complete-hark 的链接即可。`)
+
 	CompletionExamples = message(`# This shell
 source <({command} completion bash)
 # fish, permanently
@@ -117,6 +142,10 @@ source <({command} completion bash)
 source <({command} completion bash)
 # fish，长期生效
 {command} completion fish > ~/.config/fish/completions/hark.fish`)
+)
 
-	HelpShort = message("Help about a command", "查看命令的帮助")
+// The commands that need only one line.
+var (
+	VersionShort = message("Print the version", "显示版本")
+	HelpShort    = message("Help about a command", "查看命令的帮助")
 )

@@ -1,10 +1,14 @@
 package text
 
-// Messages of "hark manifest".
+// This file holds the messages of "hark manifest", which prints the YAML that
+// deploys "hark run" to a cluster.
+
+// The help of the command.
 var (
 	ManifestShort = message(
 		"Print a Deployment that runs a program as a controller",
 		"生成部署清单，以 Deployment 方式运行控制器")
+
 	ManifestLong = message(`Print the manifest of a Deployment that runs "hark run TYPE -- CMD" in the cluster. It
 includes a service account with the permissions that hark needs for these types, Leases
 for the leader election, and a disruption budget.
@@ -25,6 +29,7 @@ service account 和 hark 处理这些类型所需的权限、选主用的 Lease�
 要么已由清单设置（如 --leader-elect）。
 命名空间由 --namespace 或 context 决定。资源类型从集群中查询。CMD 需要的权限用 --allow 指定。
 凭据用 --from 或 --mount 传给 CMD：清单里只有 Secret 的名字，没有它的内容。`)
+
 	ManifestExamples = message(`# Two replicas: one works, the other stands by
 {command} manifest deployments --image example.com/sync:1 -- ./sync.sh | kubectl apply -f -
 # Ship a script, with the keys of a Secret as its variables
@@ -37,10 +42,15 @@ service account 和 hark 处理这些类型所需的权限、选主用的 Lease�
 {command} manifest deployments --image example.com/hark:1 --script sync.sh --from secret/token -- ./sync.sh
 # 三个副本同时工作，分担所有命名空间的 ConfigMap
 {command} manifest configmaps -A --replicas 3 --shards 8 --image example.com/sync:1 -- ./sync.sh`)
+)
 
+// Notes that accompany the manifest: what it permits, and how to reach its
+// pods.
+var (
 	ManifestRights = message(
 		"The roles grant the permissions that hark needs, and those of --allow for the program.",
 		"这些角色包含 hark 需要的权限，以及 --allow 授予程序的权限。")
+
 	ManifestSelected = message(`The ClusterRoleBinding {role} grants its permissions in ALL namespaces, not only in the selected ones.
 To limit them, leave it out, and bind the role in each selected namespace:
   kubectl create rolebinding {role} --clusterrole={role} --serviceaccount={account} -n NAMESPACE`,
@@ -52,7 +62,19 @@ To limit them, leave it out, and bind the role in each selected namespace:
 		"Pod 运行后，用这条命令转发 leader 的端口：")
 	ManifestMetrics   = message("Metrics: {url}", "指标：{url}")
 	ManifestDashboard = message("Dashboard: {url}", "仪表盘：{url}")
+)
 
+// Usage errors for a missing flag.
+var (
+	NoImage = message("--image IMAGE is missing", "缺少 --image IMAGE")
+
+	NoName = message(
+		"--name NAME is missing: {program} does not tell this job from others",
+		"缺少 --name NAME：仅凭 {program} 无法区分不同的任务")
+)
+
+// Usage errors of the flags that configure the container.
+var (
 	BadPodDashAddr = message(
 		"--dash must be off, or an address with a fixed port such as 127.0.0.1:8088, not {addr}",
 		"--dash 应为 off，或端口固定的地址（如 127.0.0.1:8088），而不是 {addr}")
@@ -74,13 +96,20 @@ To limit them, leave it out, and bind the role in each selected namespace:
 	RequestAboveLimit = message(
 		"--requests has more {resource} than --limits: lower the request, or raise the limit",
 		"--requests 中的 {resource} 超过了 --limits：请调低请求量，或调高上限")
+)
 
-	NoName = message(
-		"--name NAME is missing: {program} does not tell this job from others",
-		"缺少 --name NAME：仅凭 {program} 无法区分不同的任务")
+// Usage errors of --allow, which grants permissions to the program.
+var (
 	BadAllow = message(
 		"--allow must be VERBS=TYPE[/NAME][:n=NAMESPACES][:sub=SUBRESOURCE], not {value}; the verbs are {verbs}",
 		"--allow 应写成 VERBS=TYPE[/NAME][:n=NAMESPACES][:sub=SUBRESOURCE]，而不是 {value}；可用的动词：{verbs}")
+	SubresourceAsName = message(
+		"--allow {value} names an object; for the subresource write :sub={name}",
+		"--allow {value} 指的是对象的名字；子资源请写成 :sub={name}")
+)
+
+// Errors of --script, which ships a file with the manifest.
+var (
 	BadScriptName = message(
 		"--script {file}: file names must differ, and have only ASCII letters, digits and -_.",
 		"--script {file}：文件名不能重复，且只能包含英文字母、数字和 -_.")
@@ -93,8 +122,4 @@ To limit them, leave it out, and bind the role in each selected namespace:
 	ScriptNotShipped = message(
 		"no --script ships {file}; for a program of the image write its absolute path",
 		"--script 中没有 {file}；镜像里的程序请写绝对路径")
-	SubresourceAsName = message(
-		"--allow {value} names an object; for the subresource write :sub={name}",
-		"--allow {value} 指的是对象的名字；子资源请写成 :sub={name}")
-	NoImage = message("--image IMAGE is missing", "缺少 --image IMAGE")
 )

@@ -1,27 +1,48 @@
 package text
 
-// Errors of hark run about a program that cannot be started.
+// This file holds what package runner prints about a program that "hark run"
+// cannot start, or that answers in the wrong way. Hints follow their error.
+
+// Mistakes in the words after "--".
+var (
+	NoProgram = message(
+		"a program to run is missing: it comes after --",
+		"缺少要运行的程序：写在 -- 之后")
+	StreamPlaceholders = message(
+		"--stream starts the program before there is an object: its arguments can have no placeholders",
+		"--stream 启动程序时还没有对象：参数里不能有占位符")
+	NameInCode = message(
+		"an object's name cannot be put into code, where it could be a command: {code}",
+		"不能把对象的名字写进代码，它可能就是一条命令：{code}")
+	TryVariable = message(
+		`"$HARK_NAME" and "$HARK_NAMESPACE" in its place`,
+		`改用 "$HARK_NAME" 和 "$HARK_NAMESPACE"`)
+)
+
+// Hints for a program that is not found, or is not executable.
 var (
 	TryProgramPath = message(
 		"install {file}, or write its path, such as ./{file}",
 		"安装 {file}；或写出它的路径，如 ./{file}")
-	TryExecutable  = message("chmod +x {file}", "chmod +x {file}")
+	TryExecutable = message("chmod +x {file}", "chmod +x {file}")
+
 	TryProgramHere = message(
 		"{file}, because it is in the current directory",
 		"{file}：程序在当前目录时要这样写")
 	TryUnquoted = message("{words}, without the quotes", "{words}，不加引号")
-	TryShell    = message(
+
+	TryShell = message(
 		"{words}, without the quotes, or bash -c {quoted}",
 		"{words}，不加引号；或 bash -c {quoted}")
+)
 
-	NameInCode = message(
-		"an object's name cannot be put into code, where it could be a command: {code}",
-		"不能把对象的名字写进代码，它可能就是一条命令：{code}")
-	TryVariable   = message(`"$HARK_NAME" and "$HARK_NAMESPACE" in its place`, `改用 "$HARK_NAME" 和 "$HARK_NAMESPACE"`)
+// A script's first line names no interpreter, or one that is not installed.
+var (
 	NoInterpreter = message(
 		"{file} has no interpreter: the first line must be #!/bin/bash, or another one",
 		"{file} 没有指定解释器：第一行须为 #!/bin/bash，或其他解释器")
-	TryInterpreter     = message("bash {file}", "bash {file}")
+	TryInterpreter = message("bash {file}", "bash {file}")
+
 	MissingInterpreter = message(
 		"{file} needs {program}, which does not exist",
 		"{file} 需要 {program}，但这个程序不存在")
@@ -31,21 +52,49 @@ var (
 	TryInstall = message(
 		"another program in the first line, or install {program}",
 		"在第一行换用其他程序，或安装 {program}")
+)
+
+// A script was saved in a Windows format, which breaks its first line.
+var (
 	ByteOrderMark = message(
 		"{file} begins with a byte order mark, as some editors of Windows write it",
 		"{file} 以字节顺序标记（BOM）开头，Windows 的某些编辑器会写入它")
-	TryNoByteOrderMark = message(`sed -i '1s/^\xef\xbb\xbf//' {file}`, `sed -i '1s/^\xef\xbb\xbf//' {file}`)
-	WindowsLineEnds    = message("{file} has Windows line ends", "{file} 使用的是 Windows 换行符")
-	TryUnixLineEnds    = message(`sed -i 's/\r$//' {file}`, `sed -i 's/\r$//' {file}`)
+	TryNoByteOrderMark = message(
+		`sed -i '1s/^\xef\xbb\xbf//' {file}`,
+		`sed -i '1s/^\xef\xbb\xbf//' {file}`)
+	WindowsLineEnds = message("{file} has Windows line ends", "{file} 使用的是 Windows 换行符")
+	TryUnixLineEnds = message(`sed -i 's/\r$//' {file}`, `sed -i 's/\r$//' {file}`)
 )
 
-// Warnings of hark run about the answers of a program.
+// The kubeconfig that hark writes for the program cannot be passed on or
+// renewed.
+var (
+	PathIsList = message(
+		"the kubeconfig {file} cannot be passed to programs: KUBECONFIG would read it as several paths",
+		"无法把 kubeconfig {file} 传给程序：KUBECONFIG 会把它当作多个路径")
+	TryOtherTempDir = message(
+		"TMPDIR=DIR {command}, where DIR has no {separator}",
+		"TMPDIR=DIR {command}，DIR 中不能含有 {separator}")
+	KubeconfigFailed = message(
+		"the program's kubeconfig cannot be renewed: {reason}",
+		"无法更新程序使用的 kubeconfig：{reason}")
+	TryMendKubeconfig = message(
+		"check your kubeconfig and the free space in TMPDIR, before the program's credentials expire",
+		"在程序的凭据过期之前，检查 kubeconfig 和 TMPDIR 的剩余空间")
+)
+
+// Warnings about an answer, the JSON with which a program reports its result.
 var (
 	AnswerOnStdout = message(
 		"warning: a line on the program's stdout looks like an answer, but hark reads answers only from $HARK_RESULT",
 		"警告：程序的 stdout 中有一行像是应答，但 hark 只从 $HARK_RESULT 读取应答")
-	TryResultPath = message(`write the answer to the path in $HARK_RESULT; with --stream it must repeat the "id" of the request`,
+	TryResultPath = message(
+		`write the answer to the path in $HARK_RESULT; with --stream it must repeat the "id" of the request`,
 		`把应答写入 $HARK_RESULT 所指的路径；使用 --stream 时，应答须带上请求的 "id"`)
-	StrayAnswer = message(`warning: ignored an answer in $HARK_RESULT: it lacks the "id" of the current request, or that request has its answer already`,
+	StrayAnswer = message(
+		`warning: ignored an answer in $HARK_RESULT: it lacks the "id" of the current request, or that request has its answer already`,
 		`警告：已忽略 $HARK_RESULT 中的一条应答：它没有带上当前请求的 "id"，或者该请求已经应答过`)
+	TryOneAnswer = message(
+		`write exactly one answer for each request, and copy the request's "id" into it`,
+		`每个请求只应答一次，并带上该请求的 "id"`)
 )

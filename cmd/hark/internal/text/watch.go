@@ -1,6 +1,9 @@
 package text
 
-// Messages of hark watch on stderr.
+// This file holds what hark prints on stderr about its watches. Except for the
+// banner, "hark watch" and "hark run" share these messages.
+
+// The banner of "hark watch", in one form for each way to choose namespaces.
 var (
 	WatchingNamespace = message(
 		"Watching {kinds} events in namespace={namespace}, Ctrl+C to quit",
@@ -14,63 +17,39 @@ var (
 	WatchingCluster = message(
 		"Watching {kinds} events, Ctrl+C to quit",
 		"监听 {kinds} 事件，Ctrl+C 退出")
+)
 
-	ReasonCut     = message("the response ended too early", "响应意外中断")
-	ReasonRefused = message("connection refused by {server}", "{server} 拒绝连接")
-	ReasonNoHost  = message("no such host {host}", "找不到主机 {host}")
-	ReasonProxy   = message("the proxy does not answer: {reason}", "代理没有响应：{reason}")
-	ReasonSilent  = message("the server does not answer", "API server 没有响应")
-
-	Try  = message("try: {command}", "try: {command}")
-	CanI = message(
-		"kubectl auth can-i {verb} {resource}{scope}",
-		"kubectl auth can-i {verb} {resource}{scope}")
-	TryClusterInfo = message(
-		"kubectl cluster-info, to see whether the cluster runs",
-		"用 kubectl cluster-info 查看集群是否在运行")
-
-	NeverSynced = message(
-		"the time given by --for ended before the first list was complete",
-		"--for 的时间已到，首次 list 仍未完成")
-	TryLonger = message(
-		"a longer --for, or fix the cause if one is shown above",
-		"延长 --for；如果上面给出了原因，请先解决")
-
-	TryFolder = message(
-		"TMPDIR=DIR {command}, with a writable directory; {folder} is not writable",
-		"TMPDIR=DIR {command}，换一个可写的目录；{folder} 不可写")
-
+// Packages selection and follow print these while a watch cannot begin, and
+// when the wait is over.
+var (
 	WaitingForServer = message("waiting for the server", "等待 API server 响应")
-	WaitingForKind   = message(
+
+	WaitingForKind = message(
 		"waiting for the resource type {kind}: {reason}",
 		"等待资源类型 {kind} 出现：{reason}")
-	WaitingForNamespace = message(
-		"waiting for the namespace {namespace}: it does not exist yet",
-		"等待命名空间 {namespace} 出现：它还不存在")
-	WaitingForName = message(
-		"waiting for {name}: it does not exist yet",
-		"等待 {name} 出现：它还不存在")
-	OptionalMissing = message(
-		"the server lacks the optional resource type {kind}; going on without it",
-		"API server 没有可选的资源类型 {kind}；不等待它，继续运行")
 	KindAppeared = message(
 		"the server has the resource type {kind} now",
 		"资源类型 {kind} 已出现")
+	OptionalMissing = message(
+		"the server lacks the optional resource type {kind}; going on without it",
+		"API server 没有可选的资源类型 {kind}；不等待它，继续运行")
+	WaitingForNamespace = message(
+		"waiting for the namespace {namespace}: it does not exist yet",
+		"等待命名空间 {namespace} 出现：它还不存在")
 	NamespaceAppeared = message(
 		"the namespace {namespace} exists now",
 		"命名空间 {namespace} 已出现")
-
-	WaitingForAnswer = message("waiting for an answer from {server}", "等待 {server} 响应")
-	WaitingForPlugin = message(
-		"waiting for the credential plugin {command}; it may need a login",
-		"等待凭据插件 {command} 返回；它可能需要你登录")
-	WaitingForPipe = message(
-		"waiting for the end of the input from {file}",
-		"等待 {file} 的输入结束")
+	WaitingForName = message(
+		"waiting for {name}: it does not exist yet",
+		"等待 {name} 出现：它还不存在")
 	WaitingForList = message(
 		"{kind}: waiting for the first list from the server",
 		"{kind}：等待 API server 返回首次 list 的结果")
+)
 
+// Package follow prints one of these when a watch fails, and the last one when
+// it recovers.
+var (
 	ConnectionLost = message(
 		"{kind}: connection lost, reconnecting: {reason}",
 		"{kind}：连接断开，正在重连：{reason}")
@@ -92,12 +71,42 @@ var (
 	Expired = message(
 		"{kind}: the resourceVersion has expired, listing again: {reason}",
 		"{kind}：resourceVersion 已过期，重新列出：{reason}")
-	OtherFailure = message(
-		"{kind}: failed, retrying: {reason}",
-		"{kind}：出错，正在重试：{reason}")
+	OtherFailure = message("{kind}: failed, retrying: {reason}", "{kind}：出错，正在重试：{reason}")
+
 	Connected = message(
 		"{kind}: reconnected; missed changes follow",
 		"{kind}：已重新连接，随后显示错过的变化")
+)
+
+// Plain words for network errors, which fill the {reason} of a failed watch.
+var (
+	ReasonCut     = message("the response ended too early", "响应意外中断")
+	ReasonRefused = message("connection refused by {server}", "{server} 拒绝连接")
+	ReasonNoHost  = message("no such host {host}", "找不到主机 {host}")
+	ReasonProxy   = message("the proxy does not answer: {reason}", "代理没有响应：{reason}")
+	ReasonSilent  = message("the server does not answer", "API server 没有响应")
+)
+
+// The line below a failed watch, and the hints that fill its {command}.
+var (
+	Try = message("try: {command}", "try: {command}")
+
+	CanI = message(
+		"kubectl auth can-i {verb} {resource}{scope}",
+		"kubectl auth can-i {verb} {resource}{scope}")
+	TryClusterInfo = message(
+		"kubectl cluster-info, to see whether the cluster runs",
+		"用 kubectl cluster-info 查看集群是否在运行")
+	TryServerHealth = message(
+		"if this keeps happening, check the API server and any proxy in front of it",
+		"如果反复出现，请检查 API server 及其前面的代理")
+	TryInstallCRD = message(
+		"install the CRD, or find the type's name and version with kubectl api-resources",
+		"安装 CRD，或用 kubectl api-resources 核对类型的名字和版本")
+)
+
+// Package follow prints these when it cannot show every change.
+var (
 	BadObject = message(
 		"{kind}: skipped an object that cannot be read: {reason}",
 		"{kind}：有一个对象无法读取，已跳过：{reason}")
@@ -109,7 +118,8 @@ var (
 		"输出比集群的变化慢：同一对象的若干变化会合并显示")
 )
 
-// Messages of --namespace-selector.
+// With --namespace-selector, package follow names the namespace of a failing
+// watch, and reports the namespaces that come and go.
 var (
 	KindInNamespace = message(
 		"{kind} in namespace={namespace}",
@@ -123,17 +133,4 @@ var (
 	NamespaceLeft = message(
 		"the namespace {namespace} no longer matches {selector}, and is not watched; its objects do not count as deleted",
 		"命名空间 {namespace} 不再匹配 {selector}，停止监听；其中的对象不算被删除")
-
-	SelectorAndNamespaces = message(
-		"--namespace-selector and {flag} exclude each other: choose the namespaces in one way",
-		"--namespace-selector 不能与 {flag} 合用：只能用一种方式选择命名空间")
-	EmptyNamespaceSelector = message(
-		"--namespace-selector must not be empty: -A selects all namespaces",
-		"--namespace-selector 不能为空：选择所有命名空间请用 -A")
-	UnusedNamespaceSelector = message(
-		"--namespace-selector applies to no type: each is cluster-scoped or has its own :n=",
-		"--namespace-selector 对所有类型都无效：它们不属于命名空间，或者自带 :n=")
-	TryLabelSelector = message(
-		"-l selects objects, also Namespaces, by their own labels",
-		"用 -l 按对象自身的标签选择，Namespace 也一样")
 )

@@ -1,0 +1,74 @@
+package text
+
+// This file holds what package connect prints while it loads the kubeconfig and
+// makes the first requests to the API server.
+
+// Notices that say what a slow start is waiting for.
+var (
+	WaitingForAnswer = message("waiting for an answer from {server}", "等待 {server} 响应")
+
+	WaitingForPlugin = message(
+		"waiting for the credential plugin {command}; it may need a login",
+		"等待凭据插件 {command} 返回；它可能需要你登录")
+	WaitingForPipe = message(
+		"waiting for the end of the input from {file}",
+		"等待 {file} 的输入结束")
+)
+
+// Errors and hints for a kubeconfig that is missing or unusable.
+var (
+	NoConfig = message("no kubeconfig was found: {looked}", "找不到 kubeconfig：{looked}")
+
+	TryDemo = message(
+		"{command} --kubeconfig PATH, or without a cluster: {demo} demo",
+		"{command} --kubeconfig PATH；没有集群时：{demo} demo")
+	LargeKubeconfig = message(
+		"the kubeconfig {file} has more than 16 MiB",
+		"kubeconfig {file} 超过 16 MiB")
+	TryKubeconfig = message("{command} --kubeconfig PATH", "{command} --kubeconfig PATH")
+
+	LargeCertificate = message(
+		"{file} is too large for a certificate or key",
+		"{file} 太大，不是证书或私钥")
+	TryContexts = message("kubectl config get-contexts", "kubectl config get-contexts")
+
+	TryFiles = message(
+		"paths of files that exist, for --certificate-authority, --client-certificate and --client-key and for those in the kubeconfig",
+		"检查 --certificate-authority、--client-certificate、--client-key 以及 kubeconfig 中的路径，文件必须存在")
+)
+
+// Hints for an invalid connection flag.
+var (
+	TryAs = message(
+		"add --as USER: a group, UID or extra belongs to a user",
+		"同时指定 --as USER：组、UID 和附加信息都属于某个用户")
+	TryTimeout   = message("--request-timeout 5s", "--request-timeout 5s")
+	TryProxy     = message("--proxy-url http://HOST:PORT", "--proxy-url http://HOST:PORT")
+	TryServerURL = message("--server https://HOST:PORT", "--server https://HOST:PORT")
+)
+
+// Errors and hints for a server that does not answer, is not trusted, or
+// rejects the credentials.
+var (
+	NoAnswer = message("no answer within {time}", "{time} 内没有响应")
+
+	TryServer = message(
+		"kubectl cluster-info, to see whether the cluster runs and where; without a cluster: {demo} demo",
+		"用 kubectl cluster-info 查看集群是否在运行、地址是什么；没有集群时：{demo} demo")
+	TryCertificate = message(
+		"--certificate-authority PATH, or the kubeconfig that belongs to this cluster",
+		"--certificate-authority PATH，或换用这个集群的 kubeconfig")
+	TryLogin = message(
+		"kubectl auth whoami, then log in again or renew the token",
+		"kubectl auth whoami，然后重新登录或更新令牌")
+)
+
+// ConfigPlaces has translations for the texts in kube.NoConfigError.Looked.
+var ConfigPlaces = []Message{
+	message(" (not set)", "（未设置）"),
+	message(" (does not exist)", "（不存在）"),
+	message(" (cannot be read)", "（无法读取）"),
+	message(" (names no cluster)", "（没有写明集群）"),
+	message("default file ", "默认文件 "),
+	message("in-cluster service account (not in a pod)", "集群内的 service account（不在 Pod 中）"),
+}

@@ -1,0 +1,106 @@
+package text
+
+// This file holds what "hark run" prints about the leader election of
+// --leader-elect and --shards.
+
+// Usage errors for flags that exclude or need each other.
+var (
+	NotElectedOnce = message(
+		"--once cannot be used with --leader-elect, whose processes do not end by themselves: leave out one of them",
+		"--once 用于单个进程，--leader-elect 用于多个持续运行的进程：请去掉其中一个")
+	NotElectedState = message(
+		"--state cannot be used with --leader-elect, because the next leader does not have the file: leave out --state. The next leader tries parked objects once more",
+		"--state 不能与 --leader-elect 合用，因为接替的进程没有这个文件：请去掉 --state；接替的进程会再次运行已搁置的对象")
+	NotElectedDryRun = message(
+		"--dry-run runs nothing, and with --leader-elect it would keep others from working: leave out --leader-elect",
+		"--dry-run 不运行任何程序，加上 --leader-elect 还会妨碍其他进程工作：请去掉 --leader-elect")
+	OnlyElected = message(
+		"--{flag} needs --leader-elect",
+		"--{flag} 需要与 --leader-elect 一起使用")
+	DivideNeedsShards = message(
+		"--divide-cache needs --shards 2 or more",
+		"--divide-cache 需要与 --shards 一起使用，且分片数至少为 2")
+)
+
+// Warnings that the default name of the Lease may not identify the job.
+var (
+	LeaseByArguments = message(
+		"warning: the name of the Lease depends on the arguments of {command}. If a rollout changes them, old and new processes both work. --leader-elect-resource-name prevents that",
+		"警告：Lease 的名字取决于 {command} 的参数。滚动更新时如果改了参数，新旧进程会同时工作。用 --leader-elect-resource-name 指定名字即可避免")
+	LeaseOfOtherCommand = message(
+		"warning: {holder} holds the Lease {lease} with another command line. That is normal in a rollout. If it is another job, give each job its own --leader-elect-resource-name",
+		"警告：持有 Lease {lease} 的 {holder} 使用了不同的命令行。滚动更新期间这是正常的；如果它是另一个任务，请用 --leader-elect-resource-name 为每个任务单独命名")
+)
+
+// The status of a single Lease, printed when it changes.
+var (
+	LeaseWorking = message(
+		"Lease {lease}: held by this process since {since}, as {identity}",
+		"Lease {lease}：自 {since} 起由本进程持有，标识为 {identity}")
+	LeaseStandby = message(
+		"Lease {lease}: held by {holder} since {since}, standing by",
+		"Lease {lease}：自 {since} 起由 {holder} 持有，本进程待命")
+	LeaseUnused = message(
+		"Lease {lease}: this process runs nothing: {reason}",
+		"Lease {lease}：本进程没有工作：{reason}")
+	LeaseFailing = message(
+		"Lease {lease}: this process may have to stop: {reason}",
+		"Lease {lease}：本进程可能要停止工作：{reason}")
+)
+
+// The status with --shards, where each shard has a Lease. SeveralLeases fills a
+// {lease} that stands for more than one.
+var (
+	ShardsWorking = message(
+		"Lease {lease}: this process works on {count} of {all} shards, as {identity}",
+		"Lease {lease}：本进程处理 {all} 个分片中的 {count} 个，标识为 {identity}")
+	ShardsFailing = message(
+		"Lease {lease}: {reason}; this process works on {count} of {all} shards",
+		"Lease {lease}：{reason}；本进程处理 {all} 个分片中的 {count} 个")
+	SeveralLeases = message("{lease} and {more} more", "{lease} 及另外 {more} 个")
+)
+
+// Hints below a status that reports a problem.
+var (
+	TryLeaseRights = message(
+		"check the credentials, and grant get, list, watch, create and update on leases in the Lease's namespace",
+		"检查凭据，并在 Lease 所在的命名空间授予 leases 的 get、list、watch、create 和 update 权限")
+	TryLeaseTimes = message(
+		"after a crash, wait for the Lease to expire; if the API server is slow, raise --leader-elect-renew-deadline and --leader-elect-lease-duration",
+		"如果持有者已崩溃，等 Lease 过期即可；如果是 API server 慢，请加大 --leader-elect-renew-deadline 和 --leader-elect-lease-duration")
+	TrySameShards = message(
+		"finish the rollout, so that all replicas have the same --shards",
+		"完成滚动更新，让所有副本的 --shards 一致")
+	TryReplicaLogs = message(
+		"if this lasts, look for a long run or a failing watch in the logs of all replicas",
+		"如果迟迟不恢复，请查看各副本的日志，找出耗时过长的运行或失败的监听")
+)
+
+// A Lease changes hands, or this process gives it up.
+var (
+	LeaseMoved = message(
+		"Lease {lease}: went from {from} to {to} at {time}, because {why}",
+		"Lease {lease}：于 {time} 从 {from} 转到 {to}，因为{why}")
+	WaitingForRelease = message(
+		"Lease {lease}: waiting for the server to release it",
+		"Lease {lease}：等待 API server 确认释放")
+	LeaseReleased = message(
+		"Lease {lease}: released, another process may work",
+		"Lease {lease}：已释放，其他进程可以接替")
+)
+
+// The errors with which a replica may end, each with its hint.
+var (
+	NoWorker = message(
+		"no leader was ever seen for the Lease {lease}",
+		"没有发现任何进程持有 Lease {lease} 并工作")
+	TryLease = message(
+		"see the lines about the Lease above; hark needs get, create and update on leases",
+		"查看上面关于 Lease 的输出；hark 需要 leases 的 get、create 和 update 权限")
+	HandOverFailed = message(
+		"some changes were not handled before this process gave up its Lease",
+		"交接之前有些变化没有处理")
+	TryLongerGrace = message(
+		"fix failing runs, or give a longer --grace; only a finalizer guarantees cleanup",
+		"修好失败的运行，或加大 --grace；只有 finalizer 能保证完成清理")
+)
