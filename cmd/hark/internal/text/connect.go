@@ -63,7 +63,9 @@ var (
 		"kubectl auth whoami，然后重新登录或更新令牌")
 )
 
-// ConfigPlaces has translations for the texts in kube.NoConfigError.Looked.
+// ConfigPlaces translates the places in which hark looked for a kubeconfig. Each
+// English text is searched for in kube.NoConfigError.Looked and replaced, so it
+// must match the words of package kube exactly.
 var ConfigPlaces = []Message{
 	message(" (not set)", "（未设置）"),
 	message(" (does not exist)", "（不存在）"),

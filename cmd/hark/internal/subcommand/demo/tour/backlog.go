@@ -24,7 +24,7 @@ const (
 	// backlogHeadStart is the number of old objects that are reconciled before
 	// the new one is created.
 	backlogHeadStart = 10
-	// newObject is the name of the object that overtakes them.
+	// newObject is the name of the object that overtakes the backlog.
 	newObject = "new"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/gocampus/hark/observe"
 )
 
-// This file brings the demo's API server to life, and holds the helpers with
-// which several parts use it.
+// This file simulates the cluster behind the demo's API server, and holds the
+// helpers with which several parts use it.
 
 // simulate acts as a scheduler, a kubelet and the controllers of Deployments,
 // slowly enough for people to follow.
