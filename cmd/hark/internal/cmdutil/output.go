@@ -40,15 +40,20 @@ func (o *Output) Err() error {
 // ClockFormat is the time format of a line, as in "hark watch".
 const ClockFormat = "15:04:05"
 
-// LogMessage is Log for a text of the catalogue.
-func (env *Env) LogMessage(m text.Message, pairs ...string) { env.Log(env.Say(m, pairs...)) }
-
 // Log writes lines about the progress of a command to standard error.
 func (env *Env) Log(lines string) {
 	if env.Timestamps {
 		lines = "[" + time.Now().Format(ClockFormat) + "] " + lines
 	}
 	env.WriteStderr([]byte(text.PrintableLines(lines) + "\n"))
+}
+
+// LogMessage is Log for a text of the catalogue.
+func (env *Env) LogMessage(m text.Message, pairs ...string) { env.Log(env.Say(m, pairs...)) }
+
+// Warn logs a warning as one line, and below it a hint that says what to do.
+func (env *Env) Warn(warning string, hint text.Message) {
+	env.Log(text.Printable(OneLine(warning)) + "\ntry: " + env.Say(hint))
 }
 
 // WriteStderr writes to standard error and ignores errors. It is safe for
@@ -67,9 +72,4 @@ func WriteJSON(w io.Writer, document any) error {
 	}
 	_, err = w.Write(append(text.PrintableJSON(line), '\n'))
 	return err
-}
-
-// Warn logs a warning as one line, and below it a hint that says what to do.
-func (env *Env) Warn(warning string, hint text.Message) {
-	env.Log(text.Printable(OneLine(warning)) + "\ntry: " + env.Say(hint))
 }

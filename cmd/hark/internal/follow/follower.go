@@ -243,17 +243,6 @@ func (f *Follower) claim(kind kube.Kind, target Target) (names []string, err err
 	return names, nil
 }
 
-// fieldSelector adds the target's name to the user's selector.
-func fieldSelector(selector, name string) string {
-	switch {
-	case name == "":
-		return selector
-	case selector == "":
-		return "metadata.name=" + name
-	}
-	return "metadata.name=" + name + "," + selector
-}
-
 // printNotice writes a line about a connection.
 func (f *Follower) printNotice(m text.Message, pairs ...string) {
 	f.options.Say(text.Printable(f.options.Lang.Say(m, pairs...)))

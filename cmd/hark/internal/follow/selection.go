@@ -93,3 +93,14 @@ func fieldsExclude(a, b string) bool {
 		return required && (value == r.Value) == (r.Operator == selection.NotEquals)
 	})
 }
+
+// fieldSelector adds the target's name to the user's selector.
+func fieldSelector(selector, name string) string {
+	switch {
+	case name == "":
+		return selector
+	case selector == "":
+		return "metadata.name=" + name
+	}
+	return "metadata.name=" + name + "," + selector
+}

@@ -2,8 +2,6 @@ package printer
 
 import (
 	"cmp"
-	"fmt"
-	"strings"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
@@ -43,11 +41,4 @@ func (c kindColumn) append(dst []byte, kind Kind) []byte {
 	}
 	label := cmp.Or(c.labels[kind], kind.Kind)
 	return append(append(dst, text.Pad(text.Printable(label), c.width)...), ' ')
-}
-
-// appendName writes the name as kubectl -o name does: pod/tmp,
-// deployment.apps/web.
-func appendName(dst []byte, event Event) []byte {
-	name := strings.ToLower(event.Kind.GroupKind().String()) + "/" + event.Key.Name
-	return fmt.Appendln(dst, text.Printable(name))
 }

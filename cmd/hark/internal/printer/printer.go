@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -166,4 +167,11 @@ func (p *Printer) redactAndDiff(event Event) []diff.Change {
 		redact.Secret(event.Object)
 	}
 	return changes
+}
+
+// appendName writes the name as kubectl -o name does: pod/tmp,
+// deployment.apps/web.
+func appendName(dst []byte, event Event) []byte {
+	name := strings.ToLower(event.Kind.GroupKind().String()) + "/" + event.Key.Name
+	return fmt.Appendln(dst, text.Printable(name))
 }

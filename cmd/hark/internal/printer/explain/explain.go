@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/display/diff"
@@ -140,136 +140,6 @@ func (s *explanation) consumeMapChanges(path string) []diff.Change {
 	return out
 }
 
-// describeMetadata describes changes of deletion, finalizers, labels and
-// annotations.
-func (s *explanation) describeMetadata() {
-	s.consumeChanges("metadata.generation")
-	had, _, _ := unstructured.NestedStringSlice(s.old, "metadata", "finalizers")
-	has, _, _ := unstructured.NestedStringSlice(s.new, "metadata", "finalizers")
-
-	marked := s.consumeChanges("metadata.deletionTimestamp")
-	grace := s.consumeChanges("metadata.deletionGracePeriodSeconds")
-	switch {
-	case len(marked) > 0 && marked[0].Op == diff.Added && len(has) > 0:
-		s.addSentence(text.MarkedAndWaits, "finalizers", s.lang.List(has))
-	case len(marked) > 0 && marked[0].Op == diff.Added:
-		s.addSentence(text.Marked)
-	case len(grace) > 0 && fmt.Sprint(grace[0].New) == "0":
-		s.addSentence(text.GraceOver)
-	}
-
-	if len(s.consumeChanges("metadata.finalizers")) > 0 {
-		before, after := sets.New(had...), sets.New(has...)
-		for _, name := range had {
-			if !after.Has(name) {
-				s.addSentence(text.FinalizerRemoved, "name", name)
-			}
-		}
-		for _, name := range has {
-			if !before.Has(name) {
-				s.addSentence(text.FinalizerAdded, "name", name)
-			}
-		}
-	}
-
-	for _, c := range s.consumeMapChanges("metadata.labels") {
-		if value, _ := shortValueText(c.New); c.Op != diff.Removed {
-			s.addSentence(text.LabelSet, "name", c.Path, "value", value)
-		} else {
-			s.addSentence(text.LabelRemoved, "name", c.Path)
-		}
-	}
-
-	for _, c := range s.consumeMapChanges("metadata.annotations") {
-		value, isShort := shortValueText(c.New)
-		switch {
-		case quiet[c.Path]:
-		case c.Op == diff.Removed:
-			s.addSentence(text.AnnotationRemoved, "name", c.Path)
-		case isShort:
-			s.addSentence(text.AnnotationSet, "name", c.Path, "value", value)
-		default:
-			s.addSentence(text.AnnotationChanged, "name", c.Path)
-		}
-	}
-}
-
-// quiet lists annotations that programs write together with other changes.
-var quiet = map[string]bool{
-	"kubectl.kubernetes.io/last-applied-configuration": true,
-	"deployment.kubernetes.io/revision":                true,
-	"deployment.kubernetes.io/desired-replicas":        true,
-	"deployment.kubernetes.io/max-replicas":            true,
-}
-
-// describeConditions describes conditions with a new status or reason. Minor
-// conditions are mentioned only if there is nothing else to say.
-func (s *explanation) describeConditions() {
-	s.consumeChanges("status.conditions")
-	var minor []condition
-	for _, c := range s.changedConditions() {
-		if slices.Contains(s.minor, c.kind) {
-			minor = append(minor, c)
-		} else {
-			s.describeCondition(c)
-		}
-	}
-
-	if len(s.sentences) == 0 {
-		for _, c := range minor {
-			s.describeCondition(c)
-		}
-	}
-}
-
-func (s *explanation) describeCondition(c condition) {
-	switch reason := cmp.Or(c.message, c.reason); {
-	case reason != "":
-		s.addSentence(text.ConditionBecause,
-			"type", c.kind, "status", c.status, "reason", shortenMessage(reason))
-	case c.status == "True" || c.before != "":
-		s.addSentence(text.ConditionIs, "type", c.kind, "status", c.status)
-	}
-}
-
-// condition is an entry of status.conditions with its previous status.
-type condition struct{ kind, status, reason, message, before string }
-
-// changedConditions returns the conditions that are new or have a new status or
-// reason.
-func (s *explanation) changedConditions() []condition {
-	before := map[string]condition{}
-	for _, c := range conditionsOf(s.old) {
-		before[c.kind] = c
-	}
-
-	var out []condition
-	for _, c := range conditionsOf(s.new) {
-		if was := before[c.kind]; was.status != c.status || was.reason != c.reason {
-			c.before = was.status
-			out = append(out, c)
-		}
-	}
-	return out
-}
-
-func conditionsOf(object map[string]any) []condition {
-	list, _, _ := unstructured.NestedFieldNoCopy(object, "status", "conditions")
-	elements, _ := list.([]any)
-	var out []condition
-	for _, element := range elements {
-		c, _ := element.(map[string]any)
-		field := func(name string) string { value, _ := c[name].(string); return value }
-		out = append(out, condition{
-			kind:    field("type"),
-			status:  field("status"),
-			reason:  field("reason"),
-			message: field("message"),
-		})
-	}
-	return out
-}
-
 // shownFields is the maximum number of fields to name.
 const shownFields = 3
 
@@ -351,3 +221,10 @@ func shortValueText(value any) (string, bool) {
 
 // shortenMessage shortens a message of the cluster.
 func shortenMessage(message string) string { return text.Truncate(message, 200) }
+
+// decode converts to a typed object and reports whether that succeeded. A nil
+// object, such as the old state of a new pod, leaves into as it is.
+func decode(object map[string]any, into any) bool {
+	return object == nil ||
+		runtime.DefaultUnstructuredConverter.FromUnstructured(object, into) == nil
+}

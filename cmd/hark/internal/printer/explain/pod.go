@@ -5,7 +5,6 @@ import (
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
@@ -138,11 +137,4 @@ func (s *explanation) ordinal(n int) string {
 		return number + "rd"
 	}
 	return number + "th"
-}
-
-// decode converts to a typed object and reports whether that succeeded. A nil
-// object, such as the old state of a new pod, leaves into as it is.
-func decode(object map[string]any, into any) bool {
-	return object == nil ||
-		runtime.DefaultUnstructuredConverter.FromUnstructured(object, into) == nil
 }

@@ -1,0 +1,140 @@
+package connect
+
+import (
+	"context"
+	"errors"
+	"net/http/httptrace"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/kube"
+)
+
+// DefaultTimeout limits each of the first requests to a server, so that a wrong
+// address is reported within 10 seconds.
+const DefaultTimeout = 8 * time.Second
+
+// ErrNoAnswer is the cause of a step that took too long.
+var ErrNoAnswer = errors.New("no answer within " + DefaultTimeout.String())
+
+// ServerError is an error of a request to a server.
+type ServerError struct {
+	Host  string
+	limit time.Duration // for ErrNoAnswer
+	Err   error
+}
+
+func (e *ServerError) Error() string { return e.Host + ": " + e.Err.Error() }
+
+func (e *ServerError) Unwrap() error { return e.Err }
+
+// Timeout returns the limit of WithTimeout: DefaultTimeout, or a longer
+// --request-timeout.
+func (c *Flags) Timeout() time.Duration {
+	// Config reports an invalid value.
+	timeout, _ := clientcmd.ParseTimeout(c.Overrides.Timeout)
+	return max(timeout, DefaultTimeout)
+}
+
+// WithTimeout runs step, which sends one of the first requests to the server,
+// with a time limit. The time that a credential plugin takes does not count,
+// because it may wait for a login in a browser. If the server or the plugin is
+// slow, the user is told what the command is waiting for.
+//
+// The error is a *ServerError, or the cause of ctx.
+func WithTimeout[T any](
+	ctx context.Context, env *cmdutil.Env, client *kube.Client, limit time.Duration,
+	step func(context.Context) (T, error),
+) (T, error) {
+	limited, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	timer := time.AfterFunc(limit, func() { cancel(ErrNoAnswer) })
+	defer timer.Stop()
+
+	var loggingIn atomic.Bool
+	wait := &namedWait{env: env}
+	defer wait.end()
+	server := hostOf(client.Config().Host)
+	if plugin := client.Config().ExecProvider; plugin == nil {
+		wait.begin(text.WaitingForAnswer, "server", server)
+	} else {
+		// A request asks for a connection only once it has its credentials, so
+		// GetConn marks the end of the login and starts the clock.
+		timer.Stop()
+		loggingIn.Store(true)
+		wait.begin(text.WaitingForPlugin, "command", filepath.Base(plugin.Command))
+		limited = httptrace.WithClientTrace(limited, &httptrace.ClientTrace{
+			GetConn: func(string) {
+				loggingIn.Store(false)
+				timer.Reset(limit)
+				wait.begin(text.WaitingForAnswer, "server", server)
+			},
+			// The plugin may run again after a response.
+			GotFirstResponseByte: func() { timer.Stop() },
+		})
+	}
+
+	// A request that times out during the login has not reached the server yet,
+	// so it is repeated.
+	result, err := step(limited)
+	for loggingIn.Load() && errors.Is(err, os.ErrDeadlineExceeded) {
+		result, err = step(limited)
+	}
+
+	switch {
+	case err == nil:
+		return result, nil
+	case ctx.Err() != nil:
+		return result, context.Cause(ctx)
+	case limited.Err() != nil:
+		err = ErrNoAnswer
+	}
+	return result, &ServerError{Host: client.Config().Host, limit: limit, Err: err}
+}
+
+// namedWait tells the user what a slow step is waiting for. It is safe for
+// concurrent use, because discovery sends requests in parallel.
+type namedWait struct {
+	env *cmdutil.Env
+
+	mu sync.Mutex
+	// stop cancels the notice of the current wait. It is nil before the first
+	// call of begin.
+	stop func()
+	// ended makes begin do nothing, because a request may outlive its step.
+	ended bool
+}
+
+// begin replaces the current wait.
+func (w *namedWait) begin(m text.Message, pairs ...string) {
+	w.mu.Lock()
+	if w.ended {
+		w.mu.Unlock()
+		return
+	}
+	stopPrevious := w.stop
+	w.stop = w.env.SayIfSlow(m, pairs...)
+	w.mu.Unlock()
+
+	// Stopping may wait for a write to standard error, so the lock is not held.
+	if stopPrevious != nil {
+		stopPrevious()
+	}
+}
+
+// end ends the current wait, and prevents further ones. It must follow a call of
+// begin.
+func (w *namedWait) end() {
+	w.mu.Lock()
+	w.ended = true
+	stop := w.stop
+	w.mu.Unlock()
+	stop()
+}
