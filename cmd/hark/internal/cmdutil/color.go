@@ -18,9 +18,11 @@ func IsTerminal(stream io.Writer) bool {
 	return ok && term.IsTerminal(int(file.Fd()))
 }
 
+// colorModes lists the values of --color.
 var colorModes = []string{"auto", "always", "never"}
 
-// AddColorFlag adds --color to a command.
+// AddColorFlag adds --color to a command, and returns the variable that
+// receives its value. Pass that value to Env.UseColor.
 func AddColorFlag(env *Env, cmd *cobra.Command) *string {
 	mode := cmd.Flags().String("color", "auto", env.Pick(
 		"`When` to use colour: auto (on a terminal), always or never",
@@ -29,8 +31,8 @@ func AddColorFlag(env *Env, cmd *cobra.Command) *string {
 	return mode
 }
 
-// UseColor reports whether to colour standard output. Without --color it does so on
-// a terminal, unless NO_COLOR (https://no-color.org) or TERM=dumb is set.
+// UseColor reports whether to colour standard output, given the value of
+// --color. It returns a usage error if the value is invalid.
 func (env *Env) UseColor(cmd *cobra.Command, mode string) (bool, error) {
 	if !slices.Contains(colorModes, mode) {
 		return false, UsageError(
@@ -40,7 +42,8 @@ func (env *Env) UseColor(cmd *cobra.Command, mode string) (bool, error) {
 }
 
 // WantsColor reports whether to colour a stream. The mode must be a valid value
-// of --color.
+// of --color. In the mode "auto", only a terminal is coloured, and only if
+// neither NO_COLOR (https://no-color.org) nor TERM=dumb is set.
 func WantsColor(mode string, terminal bool, getenv func(string) string) bool {
 	if mode != "auto" {
 		return mode == "always"

@@ -1,5 +1,5 @@
-// Package cmdutil has what all commands share: streams and language, failures
-// and exit codes, and common flags.
+// Package cmdutil provides what all commands share: streams and language,
+// failures and exit codes, and common flags.
 package cmdutil
 
 import (
@@ -24,19 +24,19 @@ import (
 type Process struct {
 	// Args is the program's name and its arguments, as os.Args.
 	Args []string
-	// In, Out and Err are the standard streams. Colour and progress need a
-	// terminal: an *os.File that is one.
+	// In, Out and Err are the standard streams. Only an *os.File can be
+	// recognized as a terminal.
 	In       io.Reader
 	Out, Err io.Writer
-	// Getenv reads the environment for the language and colours. (The rules of
-	// kubeconfig files are client-go's, which reads the process's own.)
+	// Getenv reads an environment variable. It has no effect on client-go,
+	// which reads KUBECONFIG from the real environment of the process.
 	Getenv func(string) string
 
 	Hooks Hooks
 }
 
-// Hooks lets tests change settings and observe events. Users get
-// the zero value.
+// Hooks lets tests shorten waits and observe events. Outside of tests, it is
+// always the zero value.
 type Hooks struct {
 	// Reflector tunes lists and watches.
 	Reflector reflector.Options
@@ -57,31 +57,40 @@ type Hooks struct {
 	Ready func()
 }
 
-// Env is one invocation: the process, and the settings from its arguments and
-// environment that are needed before flags are parsed.
+// Env is the environment of one invocation. Commands use it instead of the
+// global state of the process, so that tests can run them without starting a
+// new process.
 type Env struct {
 	Process
-	// Stdout is Out, and remembers the first error; see Output.
+
+	// These fields are set by NewEnv.
+
+	// Stdout writes to Out, and remembers the first error.
 	Stdout *Output
 	// Arguments are the arguments to parse, without the program's name.
 	Arguments []string
 	// ProgramName is the name to show to users: "hark" or "kubectl hark".
 	ProgramName string
-	// CommandPath is the full command, such as "hark watch". It is set when the
-	// flags are parsed.
-	CommandPath string
-	// CanWait is set with CommandPath if the command has the flag --wait.
-	CanWait bool
-	// Lang is needed for the help of flags, before they are parsed.
+	// Lang is the user's language. It is determined before the flags are
+	// parsed, because their help is translated when they are defined.
 	Lang text.Lang
-	// TempDir has files with credentials, and is removed at the end. It is ""
-	// until one is written.
-	TempDir string
+
+	// These fields are set once the flags are parsed.
+
+	// CommandPath is the full command, such as "hark watch".
+	CommandPath string
+	// CanWait is true if the command has the flag --wait.
+	CanWait bool
 	// Timestamps makes Log begin each line with the time.
 	Timestamps bool
 
-	namedWaits sync.Map // the lines that SayIfSlow has printed
+	// These fields change while the command runs.
 
+	// TempDir holds the files of WritePrivate, and is "" until its first call.
+	// It is removed when the command ends.
+	TempDir string
+	// loggedWaits is the set of lines that SayIfSlow has printed.
+	loggedWaits sync.Map
 	// stderrMu keeps concurrent writes to Err from interleaving.
 	stderrMu sync.Mutex
 }
@@ -123,6 +132,7 @@ func flagValue(args []string, name string) string {
 			// The remaining arguments are not hark's flags.
 			return value
 		case given != "--"+name:
+			continue
 		case hasInline:
 			value = inline
 		case i+1 < len(args):
@@ -132,11 +142,21 @@ func flagValue(args []string, name string) string {
 	return value
 }
 
-// Say returns a text in the user's language.
+// Say returns a message in the user's language. The pairs are the names and
+// values of its placeholders.
 func (env *Env) Say(m text.Message, pairs ...string) string { return env.Lang.Say(m, pairs...) }
 
-// PollInterval is the first pause between checks for something that does not
-// exist yet.
+// Pick returns the text in the user's language. It is for the help of flags, in
+// which a word in back quotes names the value; see pflag.UnquoteUsage.
+func (env *Env) Pick(english, chinese string) string {
+	if env.Lang == text.Chinese {
+		return chinese
+	}
+	return english
+}
+
+// PollInterval returns the first pause between checks for something that does
+// not exist yet.
 func (env *Env) PollInterval() time.Duration { return cmp.Or(env.Hooks.Poll, time.Second) }
 
 // WritePrivate writes a temporary file that only the user can read, and returns
@@ -150,30 +170,20 @@ func (env *Env) WritePrivate(content []byte) (path string, err error) {
 		err = os.WriteFile(path, content, 0o600)
 	}
 	if err != nil {
-		return "", NewFailure(
-			err.Error(),
-			env.Say(text.TryFolder, "folder", os.TempDir(), "command", env.CommandPath),
-			err)
+		try := env.Say(text.TryFolder, "folder", os.TempDir(), "command", env.CommandPath)
+		return "", NewFailure(err.Error(), try, err)
 	}
 	return path, nil
 }
 
-// CommandLine returns a command line with these arguments, for a shell.
+// CommandLine returns the command that calls hark with args, quoted for a
+// shell.
 func (env *Env) CommandLine(args []string) string {
 	line := env.ProgramName
 	for _, word := range args {
 		line += " " + console.Quote(word)
 	}
 	return line
-}
-
-// Pick returns the text in the user's language. It is for the help of flags, in
-// which a word in back quotes names the value; see pflag.UnquoteUsage.
-func (env *Env) Pick(english, chinese string) string {
-	if env.Lang == text.Chinese {
-		return chinese
-	}
-	return english
 }
 
 // Serve serves HTTP in the background until stop is called. It drops clients

@@ -10,15 +10,20 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// The exit codes.
+// The exit codes of hark.
 const (
-	ExitDone        = 0
-	ExitError       = 1
-	ExitUsage       = 2
-	ExitInterrupted = 130
+	ExitDone        = 0   // success, or the user ended the command
+	ExitError       = 1   // the command failed
+	ExitUsage       = 2   // the command line is invalid
+	ExitInterrupted = 130 // a second Ctrl+C; 128 + SIGINT, as in a shell
 )
 
-// Failure is an error that is ready to be shown to the user.
+// Failure is an error that is ready to be shown to the user. When a command
+// returns one, it is printed to standard error in this form:
+//
+//	MESSAGE
+//	EXCERPT
+//	try: TRY
 type Failure struct {
 	// Code is the exit code.
 	Code int
@@ -31,8 +36,8 @@ type Failure struct {
 	Try string
 	// Err is the cause, or nil.
 	Err error
-	// Undone makes the command fail even if standard output has lost its reader,
-	// which otherwise counts as a normal end.
+	// Undone says that the command left work undone. It then fails even if
+	// standard output was closed, which otherwise counts as a normal end.
 	Undone bool
 }
 
@@ -45,7 +50,7 @@ func NewFailure(message, try string, err error) *Failure {
 	return &Failure{Code: ExitError, Message: "error: " + message, Try: try, Err: err}
 }
 
-// UsageError is an error of the command line, with exit code 2.
+// UsageError returns an error about the command line, with exit code 2.
 func UsageError(message, try string) *Failure {
 	return &Failure{Code: ExitUsage, Message: "error: " + message, Try: try}
 }
@@ -55,14 +60,15 @@ func (env *Env) TryHelp(cmd *cobra.Command) string {
 	return env.Say(text.TryHelp, "command", cmd.CommandPath())
 }
 
-// OneLine joins the lines of a message.
+// OneLine joins the non-empty lines of a message with semicolons.
 func OneLine(message string) string {
 	isLineEnd := func(r rune) bool { return r == '\n' || r == '\r' }
 	return strings.Join(strings.FieldsFunc(message, isLineEnd), "; ")
 }
 
-// AsUsageError makes err a usage error, with advice to read the help unless it
-// has other advice.
+// AsUsageError converts err to a usage error that advises reading the help. If
+// err already contains a Failure, that Failure is returned with its exit code
+// unchanged, and the advice is added only if it has none.
 func AsUsageError(env *Env, cmd *cobra.Command, err error) error {
 	if f, ok := errors.AsType[*Failure](err); ok {
 		f.Try = cmp.Or(f.Try, env.TryHelp(cmd))

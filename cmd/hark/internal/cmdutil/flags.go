@@ -15,22 +15,23 @@ func CompleteWords(cmd *cobra.Command, flag string, words ...string) {
 	CompleteFlag(cmd, flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// CompleteFlag registers the completion of a flag. It panics if the flag is not
-// defined.
+// CompleteFlag registers the shell completion of a flag. It panics if the flag
+// is not defined, or already has a completion.
 func CompleteFlag(cmd *cobra.Command, flag string, complete cobra.CompletionFunc) {
 	if err := cmd.RegisterFlagCompletionFunc(flag, complete); err != nil {
-		panic(err) // the flag is defined a line above
+		panic(err)
 	}
 }
 
-// CompletePaths completes paths for the flags that take one.
+// CompletePaths lets the shell complete the values of the flags as file names.
 func CompletePaths(cmd *cobra.Command, flags ...string) {
 	for _, flag := range flags {
 		CompleteFlag(cmd, flag, cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault))
 	}
 }
 
-// NoArguments rejects all arguments.
+// NoArguments returns a usage error if there are any arguments. It is meant for
+// the field Args of a cobra.Command.
 func (env *Env) NoArguments(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -48,14 +49,14 @@ func AddFormatFlag(env *Env, cmd *cobra.Command) *string {
 	return format
 }
 
-// CheckFormat rejects other formats than text and json.
+// CheckFormat returns a usage error unless format is a valid value for the flag
+// of AddFormatFlag.
 func (env *Env) CheckFormat(cmd *cobra.Command, format string) error {
 	if format == "text" || format == "json" {
 		return nil
 	}
-	message := fmt.Sprintf(
-		"unable to match a printer suitable for the output format %q, allowed formats are: text,json",
-		format)
+	message := fmt.Sprintf("unable to match a printer suitable for the output format %q, "+
+		"allowed formats are: text,json", format)
 	return UsageError(message, env.TryHelp(cmd))
 }
 

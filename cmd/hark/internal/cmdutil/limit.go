@@ -12,7 +12,8 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// AddForFlag adds --for to a command.
+// AddForFlag adds --for, which limits how long a command runs. Pass its value
+// to Env.CommandContext.
 func AddForFlag(env *Env, cmd *cobra.Command) *time.Duration {
 	return cmd.Flags().Duration("for", 0, env.Pick(
 		"End after this time, such as 25s or 10m; 0 means never",
@@ -22,8 +23,10 @@ func AddForFlag(env *Env, cmd *cobra.Command) *time.Duration {
 // ErrTimeUp is the cause of a context that --for ended.
 var ErrTimeUp = fmt.Errorf("the time given by --for is up: %w", context.DeadlineExceeded)
 
-// CommandContext returns a context that ends with the command's, after the time
-// of --for, or when standard output loses its reader.
+// CommandContext returns the context in which a command does its work. It ends
+// when the context of cmd does, when the limit is reached, or when the reader
+// of standard output goes away. A limit of 0 means no limit, and a negative one
+// is a usage error.
 func (env *Env) CommandContext(
 	cmd *cobra.Command, limit time.Duration,
 ) (context.Context, context.CancelFunc, error) {
@@ -44,10 +47,10 @@ func (env *Env) CommandContext(
 	}, nil
 }
 
-// EndsAfter returns a context that ends after a time with the cause. Unlike
-// context.WithTimeout it sets no deadline. With a deadline client-go's rate
-// limiter would fail at once, with an error of its own, if the wait would exceed
-// it.
+// EndsAfter returns a context that is canceled with cause once limit has
+// elapsed. Unlike context.WithTimeout, it sets no deadline, because client-go's
+// rate limiter fails at once, with an error of its own, if it would have to
+// wait beyond a deadline.
 func EndsAfter(
 	parent context.Context, limit time.Duration, cause error,
 ) (context.Context, context.CancelFunc) {
@@ -62,8 +65,10 @@ func EndsAfter(
 // IgnoreEnd returns nil if err only says that ctx has ended, which is the normal
 // end of a command that runs forever. Otherwise it returns err.
 func IgnoreEnd(ctx context.Context, err error) error {
-	if ctx.Err() != nil &&
-		(err == nil || errors.Is(err, context.Cause(ctx)) || errors.Is(err, ctx.Err())) {
+	if ctx.Err() == nil {
+		return err
+	}
+	if errors.Is(err, context.Cause(ctx)) || errors.Is(err, ctx.Err()) {
 		return nil
 	}
 	return err

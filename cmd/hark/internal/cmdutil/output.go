@@ -9,10 +9,11 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// Output is standard output. It remembers the first error, so that a closed pipe
-// can be distinguished from other errors.
+// Output wraps standard output, and remembers the first error of a write. When
+// the command ends, that error tells whether output was lost, or whether the
+// reader merely closed the pipe. It is safe for concurrent use.
 type Output struct {
-	mu       sync.Mutex
+	mu       sync.Mutex // held during a write
 	w        io.Writer
 	firstErr error
 }
@@ -37,7 +38,7 @@ func (o *Output) Err() error {
 	return o.firstErr
 }
 
-// ClockFormat is the time format of a line, as in "hark watch".
+// ClockFormat is the layout of the time at the beginning of a line.
 const ClockFormat = "15:04:05"
 
 // Log writes lines about the progress of a command to standard error.
@@ -48,7 +49,7 @@ func (env *Env) Log(lines string) {
 	env.WriteStderr([]byte(text.PrintableLines(lines) + "\n"))
 }
 
-// LogMessage is Log for a text of the catalogue.
+// LogMessage logs a message in the user's language; see Say and Log.
 func (env *Env) LogMessage(m text.Message, pairs ...string) { env.Log(env.Say(m, pairs...)) }
 
 // Warn logs a warning as one line, and below it a hint that says what to do.

@@ -13,24 +13,27 @@ import (
 // ErrInterrupted is the cause of a context that a signal ended.
 var ErrInterrupted = errors.New("interrupted")
 
-// Interruptible returns a context that ends with the first Ctrl+C, SIGTERM or
-// SIGHUP. Ctrl+C after that ends the process at once, with code 130, and the
-// programs of "hark run" with it. Further SIGTERMs do not, because timeout(1) sends
-// two. stop restores the default handling.
+// Interruptible returns a context that ends at the first Ctrl+C, SIGTERM or
+// SIGHUP, so that the command can shut down cleanly. A Ctrl+C after that ends
+// the process at once, with code 130, together with the programs that
+// "hark run" started. A second SIGTERM does not, because timeout(1) sends two.
 //
-// SIGHUP stays ignored if the parent process ignored it, as nohup does. SIGINT
-// does not: shells ignore it for background jobs of scripts, and a later kill -INT
-// must end them. A write to a closed pipe returns an error instead of a signal, so
-// that temporary files are removed.
+// Calling stop restores the previous handling of these three signals.
 func Interruptible(parent context.Context) (ctx context.Context, stop func()) {
+	// A write to a closed pipe must return an error rather than kill the
+	// process, so that temporary files are still removed.
 	signal.Ignore(syscall.SIGPIPE)
-	ctx, cancel := context.WithCancelCause(parent)
-	received := make(chan os.Signal, 2)
+
+	// SIGHUP stays ignored if the parent process ignored it, as nohup does.
+	// SIGINT does not: shells ignore it for the background jobs of a script,
+	// but a later "kill -INT" must still end them.
+	received := make(chan os.Signal, 2) // room for Ctrl+C twice
 	signal.Notify(received, os.Interrupt, syscall.SIGTERM)
 	if !signal.Ignored(syscall.SIGHUP) {
 		signal.Notify(received, syscall.SIGHUP)
 	}
 
+	ctx, cancel := context.WithCancelCause(parent)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)

@@ -23,7 +23,8 @@ func (env *Env) SayIfSlow(m text.Message, pairs ...string) (stop func()) {
 	printed := make(chan struct{})
 	timer := time.AfterFunc(env.SlowAfter(), func() {
 		defer close(printed)
-		if _, isRepeated := env.namedWaits.LoadOrStore(line, true); !isRepeated {
+		_, isRepeated := env.loggedWaits.LoadOrStore(line, struct{}{})
+		if !isRepeated {
 			env.Log(line)
 		}
 	})
