@@ -19,78 +19,98 @@ import (
 	"github.com/gocampus/hark/observe/metrics"
 )
 
-// Flags holds the flags that select a cluster.
+// Flags holds the flags that select a cluster and the credentials for it. A
+// command creates it with AddFlags, and calls Client once the flags are parsed.
 type Flags struct {
-	Env        *cmdutil.Env
+	Env *cmdutil.Env
+
+	// Kubeconfig is the value of --kubeconfig.
 	Kubeconfig string
 	// Namespaces holds the values of --namespace, sorted and without duplicates.
 	// The first is also the namespace in Overrides.
 	Namespaces []string
-
+	// Overrides holds the other flags, such as --context and --server.
 	Overrides clientcmd.ConfigOverrides
-	// Metrics, if not nil, counts the requests of the result of Client.
+
+	// Metrics may be set before Client is called, to count the client's
+	// requests.
 	Metrics prometheus.Registerer
-	// Resolved is the last result of Config, without hark's own settings such as
-	// the rate limit.
+
+	// Resolved is set by Config to a copy of its result that lacks hark's own
+	// settings, such as the rate limit.
 	Resolved *rest.Config
 }
 
-// Loader reads the kubeconfig and applies the flags to it.
-func (c *Flags) Loader() clientcmd.ClientConfig {
-	rules := clientcmd.NewDefaultClientConfigLoadingRules()
-	rules.DefaultClientConfig = &clientcmd.DefaultClientConfig
-	rules.ExplicitPath = c.Kubeconfig
-	return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &c.Overrides)
+// newFlags returns the Flags of an empty command line.
+func newFlags(env *cmdutil.Env) *Flags {
+	return &Flags{
+		Env:       env,
+		Overrides: clientcmd.ConfigOverrides{ClusterDefaults: clientcmd.ClusterDefaults},
+	}
 }
 
-// Config returns the cluster's configuration and the namespace.
-func (c *Flags) Config() (*rest.Config, string, error) {
-	loader := c.Loader()
+// Client returns a client and the namespace. It sends no request.
+func (f *Flags) Client() (*kube.Client, string, error) {
+	config, namespace, err := f.Config()
+	if err != nil {
+		return nil, "", err
+	}
+
+	if f.Metrics != nil {
+		config, err = metrics.CountRequests(config, f.Metrics)
+		if err != nil {
+			return nil, "", err
+		}
+	}
+
+	client, err := kube.New(config, kube.Options{RediscoverInterval: f.Env.PollInterval()})
+	if err != nil {
+		return nil, "", &ConfigError{Err: err}
+	}
+	return client, namespace, nil
+}
+
+// Loader returns a loader that reads the kubeconfig and applies the flags to
+// it.
+func (f *Flags) Loader() clientcmd.ClientConfig {
+	rules := clientcmd.NewDefaultClientConfigLoadingRules()
+	rules.DefaultClientConfig = &clientcmd.DefaultClientConfig
+	rules.ExplicitPath = f.Kubeconfig
+	return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &f.Overrides)
+}
+
+// Config loads and checks the configuration, and returns it with the default
+// namespace. It also sets f.Resolved, and records the current context in
+// f.Overrides.
+func (f *Flags) Config() (*rest.Config, string, error) {
+	loader := f.Loader()
 	config, err := loader.ClientConfig()
 	if err != nil {
 		return nil, "", &ConfigError{Err: err}
 	}
-
-	for _, path := range []string{config.CAFile, config.CertFile, config.KeyFile} {
-		if isTooLargeOrDevice(path) {
-			return nil, "", cmdutil.NewFailure(
-				c.Env.Say(text.LargeCertificate, "file", path),
-				c.Env.Say(text.TryFile, "file", console.Quote(path)),
-				nil)
-		}
+	if err := f.checkTLSFiles(config); err != nil {
+		return nil, "", err
 	}
-
-	// Without any configuration, client-go tries localhost:8080. It is more
-	// helpful to say where a kubeconfig was looked for.
-	if c.isLocalhostFallback(config) {
-		_, _, err := kube.LoadConfig(kube.ConfigOptions{
-			Kubeconfig: c.Kubeconfig,
-			Context:    c.Overrides.CurrentContext,
-		})
-		if missing, ok := errors.AsType[*kube.NoConfigError](err); ok {
-			return nil, "", missing
-		}
+	if err := f.checkConfigExists(config); err != nil {
+		return nil, "", err
 	}
 
 	namespace, _, err := loader.Namespace()
 	if err != nil {
 		return nil, "", &ConfigError{Err: err}
 	}
-	for _, namespace := range append([]string{namespace}, c.Namespaces...) {
-		if wrong := content.IsPathSegmentName(namespace); len(wrong) > 0 {
-			return nil, "", cmdutil.UsageError(
-				fmt.Sprintf("invalid namespace %q: %v", namespace, wrong), "kubectl get namespaces")
-		}
+	if err := checkNamespaceNames(append([]string{namespace}, f.Namespaces...)); err != nil {
+		return nil, "", err
 	}
 
 	// Pin the context. The kubeconfig is read again to renew credentials, and by
 	// then the user may have switched to another context.
-	if raw, err := loader.RawConfig(); err == nil && c.Overrides.CurrentContext == "" {
-		c.Overrides.CurrentContext = raw.CurrentContext
+	if raw, err := loader.RawConfig(); err == nil && f.Overrides.CurrentContext == "" {
+		f.Overrides.CurrentContext = raw.CurrentContext
 	}
 
-	c.Resolved = rest.CopyConfig(config)
-	renew.Credentials(config, func() (*rest.Config, error) { return c.Loader().ClientConfig() })
+	f.Resolved = rest.CopyConfig(config)
+	renew.Credentials(config, func() (*rest.Config, error) { return f.Loader().ClientConfig() })
 
 	// These limits are kubectl's. The burst is large because discovery may send
 	// a request for each API group.
@@ -100,42 +120,69 @@ func (c *Flags) Config() (*rest.Config, string, error) {
 	return config, namespace, nil
 }
 
-// isLocalhostFallback reports whether the configuration is client-go's fallback, an
-// insecure server on this machine.
-func (c *Flags) isLocalhostFallback(config *rest.Config) bool {
-	raw, err := c.Loader().RawConfig()
-	return err == nil && len(raw.Clusters) == 0 && c.Overrides.ClusterInfo.Server == "" &&
-		config.Host == fallbackServer && c.Env.Getenv("KUBERNETES_MASTER") == ""
+// checkTLSFiles rejects a certificate or key that is too large for client-go to
+// read into memory, such as /dev/zero.
+func (f *Flags) checkTLSFiles(config *rest.Config) error {
+	for _, path := range []string{config.CAFile, config.CertFile, config.KeyFile} {
+		if isTooLargeOrDevice(path) {
+			message := f.Env.Say(text.LargeCertificate, "file", path)
+			try := f.Env.Say(text.TryFile, "file", console.Quote(path))
+			return cmdutil.NewFailure(message, try, nil)
+		}
+	}
+	return nil
+}
+
+// checkConfigExists returns a *kube.NoConfigError if there is no configuration
+// at all. client-go would try localhost:8080, but it is more helpful to say
+// where a kubeconfig was looked for.
+func (f *Flags) checkConfigExists(config *rest.Config) error {
+	if !f.isLocalhostFallback(config) {
+		return nil
+	}
+
+	_, _, err := kube.LoadConfig(kube.ConfigOptions{
+		Kubeconfig: f.Kubeconfig,
+		Context:    f.Overrides.CurrentContext,
+	})
+	if missing, ok := errors.AsType[*kube.NoConfigError](err); ok {
+		return missing
+	}
+	return nil
+}
+
+// checkNamespaceNames rejects a name that cannot be part of a request's path.
+func checkNamespaceNames(names []string) error {
+	for _, name := range names {
+		if problems := content.IsPathSegmentName(name); len(problems) > 0 {
+			message := fmt.Sprintf("invalid namespace %q: %v", name, problems)
+			return cmdutil.UsageError(message, "kubectl get namespaces")
+		}
+	}
+	return nil
+}
+
+// fallbackServer is the server that client-go uses if none is configured, not
+// even by KUBERNETES_MASTER.
+const fallbackServer = "http://localhost:8080"
+
+// isLocalhostFallback reports whether config names fallbackServer although the
+// user did not ask for it.
+func (f *Flags) isLocalhostFallback(config *rest.Config) bool {
+	isUnconfigured := f.namesNoServer() && f.Env.Getenv("KUBERNETES_MASTER") == ""
+	return isUnconfigured && config.Host == fallbackServer
 }
 
 // InPod reports whether the configuration is that of the pod that hark runs in.
-func (c *Flags) InPod() bool {
-	raw, err := c.Loader().RawConfig()
-	return err == nil && len(raw.Clusters) == 0 && c.Overrides.ClusterInfo.Server == "" &&
-		c.Env.Getenv("KUBERNETES_SERVICE_HOST") != ""
+func (f *Flags) InPod() bool {
+	return f.namesNoServer() && f.Env.Getenv("KUBERNETES_SERVICE_HOST") != ""
 }
 
-const fallbackServer = "http://localhost:8080"
-
-// Client returns a client and the namespace. It sends no request.
-func (c *Flags) Client() (*kube.Client, string, error) {
-	config, namespace, err := c.Config()
-	if err != nil {
-		return nil, "", err
-	}
-
-	if c.Metrics != nil {
-		config, err = metrics.CountRequests(config, c.Metrics)
-		if err != nil {
-			return nil, "", err
-		}
-	}
-
-	client, err := kube.New(config, kube.Options{RediscoverInterval: c.Env.PollInterval()})
-	if err != nil {
-		return nil, "", &ConfigError{Err: err}
-	}
-	return client, namespace, nil
+// namesNoServer reports whether neither the kubeconfig nor --server names a
+// server. It returns false if the kubeconfig cannot be read.
+func (f *Flags) namesNoServer() bool {
+	raw, err := f.Loader().RawConfig()
+	return err == nil && len(raw.Clusters) == 0 && f.Overrides.ClusterInfo.Server == ""
 }
 
 // ConfigError is the error of an invalid configuration.

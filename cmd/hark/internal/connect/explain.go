@@ -22,7 +22,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Explain converts an error to kubectl's words and adds advice.
+// Explain turns the error of a command into the Failure that the user sees.
+// Errors of the configuration, the connection and the server are worded as
+// kubectl words them, and come with advice. Other errors keep their text.
 func Explain(env *cmdutil.Env, err error) *cmdutil.Failure {
 	if f, ok := errors.AsType[*cmdutil.Failure](err); ok {
 		return f
@@ -37,19 +39,12 @@ func Explain(env *cmdutil.Env, err error) *cmdutil.Failure {
 	}
 
 	if unknown, ok := errors.AsType[*kube.NoKindError](err); ok {
-		f.Message = "error: " + unknown.Error()
-		f.Try = "kubectl api-resources"
-		switch {
-		case unknown.Served != "":
-			f.Try = env.Say(text.TryNoVersion, "kind", kindWithoutVersion(unknown))
-		case env.CanWait:
-			f.Try = env.Say(text.TryKinds)
-		}
+		explainUnknownKind(env, f, unknown)
 		return f
 	}
 
-	if wrong, ok := errors.AsType[*ConfigError](err); ok {
-		explainConfigError(env, f, wrong)
+	if invalid, ok := errors.AsType[*ConfigError](err); ok {
+		explainConfigError(env, f, invalid)
 		return f
 	}
 
@@ -65,6 +60,18 @@ func Explain(env *cmdutil.Env, err error) *cmdutil.Failure {
 	return f
 }
 
+// explainUnknownKind fills in f for a resource type that the server lacks.
+func explainUnknownKind(env *cmdutil.Env, f *cmdutil.Failure, unknown *kube.NoKindError) {
+	f.Message = "error: " + unknown.Error()
+	f.Try = "kubectl api-resources"
+	switch {
+	case unknown.Served != "":
+		f.Try = env.Say(text.TryNoVersion, "kind", kindWithoutVersion(unknown))
+	case env.CanWait:
+		f.Try = env.Say(text.TryKinds)
+	}
+}
+
 // kindWithoutVersion returns the name of a type that the server has in another
 // version.
 func kindWithoutVersion(e *kube.NoKindError) string {
@@ -74,19 +81,28 @@ func kindWithoutVersion(e *kube.NoKindError) string {
 	return e.Resource + "." + e.Group
 }
 
-// explainServerError describes the error of a request or a connection.
+// explainServerError fills in f for a request that failed.
 func explainServerError(env *cmdutil.Env, f *cmdutil.Failure, e *ServerError) {
-	if answer, ok := statusOf(e.Err); ok {
-		explainStatus(env, f, answer)
-		mayLackTLS := e.Host != "" && !strings.HasPrefix(e.Host, "https://")
-		if answer.Code == http.StatusBadRequest && f.Try == "" && mayLackTLS {
-			f.Try = env.Say(text.TryServerURL)
-		}
+	answer, answered := statusOf(e.Err)
+	if !answered {
+		explainConnectionError(env, f, e)
 		return
 	}
+	explainStatus(env, f, answer)
 
-	// The server has sent no status. Strip the wrappers that describe the
-	// request, to get at what went wrong with the connection.
+	// An HTTPS server answers a plain HTTP request with 400 Bad Request.
+	mayLackTLS := e.Host != "" && !strings.HasPrefix(e.Host, "https://")
+	isUnexplainedBadRequest := answer.Code == http.StatusBadRequest && f.Try == ""
+	if mayLackTLS && isUnexplainedBadRequest {
+		f.Try = env.Say(text.TryServerURL)
+	}
+}
+
+// explainConnectionError fills in f for a request to which the server sent no
+// status.
+func explainConnectionError(env *cmdutil.Env, f *cmdutil.Failure, e *ServerError) {
+	// Strip the wrappers that describe the request, to get at what went wrong
+	// with the connection.
 	cause := e.Err
 	if inner, ok := errors.AsType[*watch.Error](cause); ok && inner.Err != nil {
 		cause = inner.Err
@@ -145,7 +161,8 @@ var reasons = map[watch.ErrorType]metav1.StatusReason{
 	watch.ErrorTooManyRequests: metav1.StatusReasonTooManyRequests,
 }
 
-// explainStatus formats the server's error as kubectl does.
+// explainStatus fills in f with the server's error response, in kubectl's
+// format.
 func explainStatus(env *cmdutil.Env, f *cmdutil.Failure, answer metav1.Status) {
 	if answer.Reason == metav1.StatusReasonUnauthorized {
 		f.Message = "error: You must be logged in to the server (Unauthorized)"
@@ -172,7 +189,8 @@ func explainStatus(env *cmdutil.Env, f *cmdutil.Failure, answer metav1.Status) {
 	}
 }
 
-// IsUnreachable reports whether an error may disappear when the server has started.
+// IsUnreachable reports whether err means that the server is down, starting or
+// overloaded, so that waiting for it may help.
 func IsUnreachable(err error) bool {
 	server, ok := errors.AsType[*ServerError](err)
 	if !ok || isCertificateError(server.Err) {
@@ -186,7 +204,10 @@ func IsUnreachable(err error) bool {
 	}
 
 	answer, answered := statusOf(server.Err)
-	return !answered || answer.Code >= http.StatusInternalServerError ||
+	if !answered {
+		return true
+	}
+	return answer.Code >= http.StatusInternalServerError ||
 		answer.Code == http.StatusTooManyRequests
 }
 

@@ -9,45 +9,49 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// flagMistakes maps parts of client-go's configuration errors to advice about the
-// flag that causes them. These errors have no type.
+// flagMistakes lists the configuration errors that are caused by a flag, with
+// advice for each. These errors have no type of their own, so they are
+// recognized by a part of their text.
 var flagMistakes = []struct {
 	part string
 	try  text.Message
 }{
-	{"without impersonating a user", text.TryAs},
-	{"Invalid timeout value", text.TryTimeout},
-	{"invalid 'proxy-url'", text.TryProxy},
-	{"kube: server address", text.TryServerURL},
+	{part: "without impersonating a user", try: text.TryAs},
+	{part: "Invalid timeout value", try: text.TryTimeout},
+	{part: "invalid 'proxy-url'", try: text.TryProxy},
+	{part: "kube: server address", try: text.TryServerURL},
 }
 
-// explainConfigError describes an invalid configuration.
-func explainConfigError(env *cmdutil.Env, f *cmdutil.Failure, wrong *ConfigError) {
-	f.Message = "error: " + wrong.Error()
+// explainConfigError fills in f for an invalid configuration. Unless the cause
+// is a flag or a missing file, the advice is to check the kubeconfig's
+// contexts.
+func explainConfigError(env *cmdutil.Env, f *cmdutil.Failure, err *ConfigError) {
+	f.Message = "error: " + err.Error()
 	f.Try = env.Say(text.TryContexts)
 
 	for _, mistake := range flagMistakes {
-		if strings.Contains(wrong.Error(), mistake.part) {
+		if strings.Contains(err.Error(), mistake.part) {
 			f.Code = cmdutil.ExitUsage
 			f.Try = env.Say(mistake.try)
 			return
 		}
 	}
 
-	switch {
-	case !errors.Is(wrong, os.ErrNotExist):
-	case strings.Contains(wrong.Error(), "invalid configuration"):
+	if !errors.Is(err, os.ErrNotExist) {
+		return
+	}
+	if strings.Contains(err.Error(), "invalid configuration") {
 		// The kubeconfig exists, but refers to a file that does not.
 		f.Try = env.Say(text.TryFiles)
-	default:
+	} else {
 		// The kubeconfig itself is missing.
 		f.Try = env.Say(text.TryDemo, "command", env.CommandPath, "demo", env.ProgramName)
 	}
 }
 
-// translateSearchedLocations lists where a configuration was searched, in the
-// user's language. kube returns English phrases, and the catalogue has their
-// translations.
+// translateSearchedLocations lists the places where a configuration was looked
+// for, in the user's language. Package kube describes them in English, so each
+// phrase in text.ConfigPlaces is replaced by its translation.
 func translateSearchedLocations(env *cmdutil.Env, looked []string) string {
 	translated := make([]string, len(looked))
 	for i, place := range looked {

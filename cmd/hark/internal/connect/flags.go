@@ -12,15 +12,17 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 )
 
-// FlagAnnotation is the annotation of the flags that help lists apart.
+// FlagAnnotation marks the connection flags, which the help lists in a section
+// of their own.
 const FlagAnnotation = "hark_connection"
 
-// AddFlags adds client-go's flags to a command.
+// AddFlags adds kubectl's connection flags to a command, such as --kubeconfig,
+// --context and --namespace. The result receives their values.
 func AddFlags(env *cmdutil.Env, cmd *cobra.Command) *Flags {
-	c := &Flags{
-		Env:       env,
-		Overrides: clientcmd.ConfigOverrides{ClusterDefaults: clientcmd.ClusterDefaults},
-	}
+	f := newFlags(env)
+	cmd.Flags().FuncP("namespace", "n", env.Pick(
+		"`Namespaces`, repeated or joined by commas; by default that of the context",
+		"`命名空间`，可重复指定或用逗号分隔；默认用 context 中的"), f.addNamespaces)
 
 	names := clientcmd.RecommendedConfigOverrideFlags("")
 	names.ClusterOverrideFlags.APIServer.ShortName = "s"
@@ -29,28 +31,26 @@ func AddFlags(env *cmdutil.Env, cmd *cobra.Command) *Flags {
 	names.AuthOverrideFlags.Username.LongName = ""
 	names.AuthOverrideFlags.Password.LongName = ""
 	names.ContextOverrideFlags.Namespace.LongName = ""
-	cmd.Flags().FuncP("namespace", "n", env.Pick(
-		"`Namespaces`, repeated or joined by commas; by default that of the context",
-		"`命名空间`，可重复指定或用逗号分隔；默认用 context 中的"), c.addNamespaces)
 	localizeOverrideFlags(env, &names)
 
 	// A separate set collects the flags that the help lists in their own
 	// section.
 	set := pflag.NewFlagSet("connection", pflag.ContinueOnError)
-	clientcmd.BindOverrideFlags(&c.Overrides, set, names)
-	set.StringVar(&c.Kubeconfig, "kubeconfig", "", env.Pick(
+	clientcmd.BindOverrideFlags(&f.Overrides, set, names)
+	set.StringVar(&f.Kubeconfig, "kubeconfig", "", env.Pick(
 		"`Path` of the kubeconfig file",
 		"kubeconfig 文件的`路径`"))
 	set.VisitAll(func(flag *pflag.Flag) {
 		flag.Annotations = map[string][]string{FlagAnnotation: {}}
 		cmd.Flags().AddFlag(flag)
 	})
-	return c
+	return f
 }
 
-// addNamespaces takes one value of --namespace. The order of the names has no
-// effect, so processes with the same set find the same Lease.
-func (c *Flags) addNamespaces(list string) error {
+// addNamespaces adds the comma-separated names of one --namespace flag. It
+// keeps the names sorted, so that replicas that are given them in different
+// orders still use the same Lease for leader election.
+func (f *Flags) addNamespaces(list string) error {
 	// kubectl ignores an empty value too.
 	if list == "" {
 		return nil
@@ -61,12 +61,12 @@ func (c *Flags) addNamespaces(list string) error {
 		if err != nil || name == "" {
 			return errors.New("a namespace may not be empty")
 		}
-		c.Namespaces = append(c.Namespaces, name)
+		f.Namespaces = append(f.Namespaces, name)
 	}
 
-	slices.Sort(c.Namespaces)
-	c.Namespaces = slices.Compact(c.Namespaces)
-	c.Overrides.Context.Namespace = c.Namespaces[0]
+	slices.Sort(f.Namespaces)
+	f.Namespaces = slices.Compact(f.Namespaces)
+	f.Overrides.Context.Namespace = f.Namespaces[0]
 	return nil
 }
 
@@ -107,7 +107,8 @@ func localizeOverrideFlags(env *cmdutil.Env, names *clientcmd.ConfigOverrideFlag
 	server.CertificateAuthority.Description = env.Pick(
 		"`Path` of the CA certificate",
 		"CA 证书的`路径`")
-	server.TLSServerName.Description = env.Pick("`Name` to expect in the server's certificate",
+	server.TLSServerName.Description = env.Pick(
+		"`Name` to expect in the server's certificate",
 		"校验服务器证书时使用的`名字`")
 	server.ProxyURL.Description = env.Pick(
 		"`Proxy` for requests to the API server",

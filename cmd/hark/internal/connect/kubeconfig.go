@@ -15,74 +15,29 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 )
 
-// KubeconfigFor returns a kubeconfig with one context. It refers to files of
-// tokens and certificates by their paths, because their content may be rotated.
-func KubeconfigFor(c *rest.Config, name, namespace string) ([]byte, error) {
-	cluster := &api.Cluster{
-		Server:                   c.Host,
-		TLSServerName:            c.ServerName,
-		InsecureSkipTLSVerify:    c.Insecure,
-		CertificateAuthority:     c.CAFile,
-		CertificateAuthorityData: c.CAData,
-		DisableCompression:       c.DisableCompression,
+// KubeconfigFor returns a kubeconfig with a single context that connects as
+// config does. "hark run" passes it to the programs that it starts. The name of
+// the context defaults to "hark".
+//
+// The result refers to files of tokens and certificates by their paths, because
+// their content may be rotated.
+func KubeconfigFor(config *rest.Config, name, namespace string) ([]byte, error) {
+	cluster, err := clusterEntry(config)
+	if err != nil {
+		return nil, err
 	}
-	user := &api.AuthInfo{
-		ClientCertificate:     c.CertFile,
-		ClientCertificateData: c.CertData,
-		ClientKey:             c.KeyFile,
-		ClientKeyData:         c.KeyData,
-		Token:                 c.BearerToken,
-		TokenFile:             c.BearerTokenFile,
-		Username:              c.Username,
-		Password:              c.Password,
-		Impersonate:           c.Impersonate.UserName,
-		ImpersonateUID:        c.Impersonate.UID,
-		ImpersonateGroups:     c.Impersonate.Groups,
-		ImpersonateUserExtra:  c.Impersonate.Extra,
-		// The loader has already made the plugin's path absolute.
-		AuthProvider: c.AuthProvider,
-		Exec:         c.ExecProvider,
-	}
-
-	if _, err := os.Stat(user.TokenFile); err == nil {
-		// client-go prefers the file to the token, but other clients do not.
-		user.Token = ""
-	}
-	if user.Exec != nil && user.Exec.Config != nil {
-		cluster.Extensions = map[string]runtime.Object{
-			"client.authentication.k8s.io/exec": user.Exec.Config,
-		}
-	}
-	if c.Proxy != nil {
-		// A kubeconfig has one proxy for all requests, so any request will do.
-		proxy, err := c.Proxy(&http.Request{})
-		if err != nil {
-			return nil, err
-		}
-		cluster.ProxyURL = proxy.String()
-	}
+	user := userEntry(config)
 
 	// A relative path would be resolved against the directory of the new
 	// kubeconfig, so all paths must be absolute.
-	for _, path := range []*string{
-		&cluster.CertificateAuthority,
-		&user.ClientCertificate,
-		&user.ClientKey,
-		&user.TokenFile,
-	} {
-		if *path == "" || filepath.IsAbs(*path) {
-			continue
-		}
-		dir, err := os.Getwd()
-		if err == nil {
-			// The path may begin with "..", which Join removes without regard to
-			// symbolic links.
-			dir, err = filepath.EvalSymlinks(dir)
-		}
+	paths := []*string{
+		&cluster.CertificateAuthority, &user.ClientCertificate, &user.ClientKey, &user.TokenFile,
+	}
+	for _, path := range paths {
+		*path, err = absolutePath(*path)
 		if err != nil {
 			return nil, err
 		}
-		*path = filepath.Join(dir, *path)
 	}
 
 	name = cmp.Or(name, "hark")
@@ -96,14 +51,87 @@ func KubeconfigFor(c *rest.Config, name, namespace string) ([]byte, error) {
 	})
 }
 
+// clusterEntry returns the part of a kubeconfig that says how to reach the
+// server.
+func clusterEntry(config *rest.Config) (*api.Cluster, error) {
+	cluster := &api.Cluster{
+		Server:                   config.Host,
+		TLSServerName:            config.ServerName,
+		InsecureSkipTLSVerify:    config.Insecure,
+		CertificateAuthority:     config.CAFile,
+		CertificateAuthorityData: config.CAData,
+		DisableCompression:       config.DisableCompression,
+	}
+
+	// client-go reads a credential plugin's settings for this cluster from an
+	// extension with this name.
+	if config.ExecProvider != nil && config.ExecProvider.Config != nil {
+		cluster.Extensions = map[string]runtime.Object{
+			"client.authentication.k8s.io/exec": config.ExecProvider.Config,
+		}
+	}
+	if config.Proxy != nil {
+		// A kubeconfig has one proxy for all requests, so any request will do.
+		proxy, err := config.Proxy(&http.Request{})
+		if err != nil {
+			return nil, err
+		}
+		cluster.ProxyURL = proxy.String()
+	}
+	return cluster, nil
+}
+
+// userEntry returns the part of a kubeconfig that holds the credentials.
+func userEntry(config *rest.Config) *api.AuthInfo {
+	user := &api.AuthInfo{
+		ClientCertificate:     config.CertFile,
+		ClientCertificateData: config.CertData,
+		ClientKey:             config.KeyFile,
+		ClientKeyData:         config.KeyData,
+		Token:                 config.BearerToken,
+		TokenFile:             config.BearerTokenFile,
+		Username:              config.Username,
+		Password:              config.Password,
+		Impersonate:           config.Impersonate.UserName,
+		ImpersonateUID:        config.Impersonate.UID,
+		ImpersonateGroups:     config.Impersonate.Groups,
+		ImpersonateUserExtra:  config.Impersonate.Extra,
+		// The loader has already made the plugin's path absolute.
+		AuthProvider: config.AuthProvider,
+		Exec:         config.ExecProvider,
+	}
+
+	if _, err := os.Stat(user.TokenFile); err == nil {
+		// client-go prefers the file to the token, but other clients do not.
+		user.Token = ""
+	}
+	return user
+}
+
+// absolutePath resolves a path against the working directory. An empty path
+// stays empty.
+func absolutePath(path string) (string, error) {
+	if path == "" || filepath.IsAbs(path) {
+		return path, nil
+	}
+
+	dir, err := os.Getwd()
+	if err != nil {
+		return "", err
+	}
+	// The path may begin with "..", which Join removes without regard to
+	// symbolic links.
+	dir, err = filepath.EvalSymlinks(dir)
+	if err != nil {
+		return "", err
+	}
+	return filepath.Join(dir, path), nil
+}
+
 // IsDefaultConnection reports whether a client without any flags would connect
 // as content says. The content is a result of KubeconfigFor.
 func IsDefaultConnection(env *cmdutil.Env, content []byte) bool {
-	c := &Flags{
-		Env:       env,
-		Overrides: clientcmd.ConfigOverrides{ClusterDefaults: clientcmd.ClusterDefaults},
-	}
-	config, namespace, err := c.Config()
+	config, namespace, err := newFlags(env).Config()
 	if err != nil {
 		return false
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
@@ -20,8 +21,13 @@ import (
 // clusters.
 const maxKubeconfig = 16 << 20
 
-// CopyPipedFiles makes sure that kubeconfigs can be read more than once, by hark
-// and by the programs that it runs.
+// CopyPipedFiles makes sure that kubeconfigs and certificates can be read more
+// than once, by hark and by the programs that it runs. A pipe, as in
+// --kubeconfig <(cmd), can be read only once. Its content is therefore copied
+// to a temporary file, and the flag or the variable KUBECONFIG is changed to
+// name that file.
+//
+// It does nothing for a command without connection flags.
 func CopyPipedFiles(env *cmdutil.Env, cmd *cobra.Command) error {
 	flag := cmd.Flags().Lookup("kubeconfig")
 	if flag == nil {
@@ -30,17 +36,22 @@ func CopyPipedFiles(env *cmdutil.Env, cmd *cobra.Command) error {
 	if err := copyPipedCertificates(env, cmd); err != nil {
 		return err
 	}
+	return copyPipedKubeconfigs(cmd.Context(), env, flag)
+}
 
+// copyPipedKubeconfigs replaces a pipe in --kubeconfig by a temporary file. If
+// the flag is empty, it does so for each pipe in KUBECONFIG.
+func copyPipedKubeconfigs(ctx context.Context, env *cmdutil.Env, flag *pflag.Flag) error {
 	given := flag.Value.String()
 	paths := []string{given}
 	if given == "" {
 		paths = filepath.SplitList(os.Getenv(clientcmd.RecommendedConfigPathEnvVar))
 	}
 
-	settled := slices.Clone(paths)
+	rereadable := slices.Clone(paths)
 	for i, path := range paths {
 		var err error
-		settled[i], err = copyIfPipe(cmd.Context(), env, path)
+		rereadable[i], err = copyIfPipe(ctx, env, path)
 		if err != nil {
 			return err
 		}
@@ -48,14 +59,13 @@ func CopyPipedFiles(env *cmdutil.Env, cmd *cobra.Command) error {
 
 	// Put the paths of the copies where the original paths came from.
 	switch {
-	case slices.Equal(settled, paths):
+	case slices.Equal(rereadable, paths):
 		return nil
 	case given != "":
-		return flag.Value.Set(settled[0])
+		return flag.Value.Set(rereadable[0])
 	}
-	return os.Setenv(
-		clientcmd.RecommendedConfigPathEnvVar,
-		strings.Join(settled, string(filepath.ListSeparator)))
+	list := strings.Join(rereadable, string(filepath.ListSeparator))
+	return os.Setenv(clientcmd.RecommendedConfigPathEnvVar, list)
 }
 
 // copyPipedCertificates replaces pipes in the TLS flags by temporary files.
@@ -78,10 +88,10 @@ func copyPipedCertificates(env *cmdutil.Env, cmd *cobra.Command) error {
 	return nil
 }
 
-// copyIfPipe copies a file that can be read only once, such as <(cmd), to a
-// temporary file, and returns the path of the copy. For a regular file it
-// returns path. It does the same for one that is missing or empty, and leaves it
-// to client-go to report that.
+// copyIfPipe copies a file that can be read only once to a temporary file, and
+// returns the path of the copy. For a regular file it returns path. It does the
+// same for a file that is empty or cannot be opened, and leaves it to client-go
+// to report that. A file larger than maxKubeconfig is an error.
 func copyIfPipe(ctx context.Context, env *cmdutil.Env, path string) (string, error) {
 	info, err := os.Stat(path)
 	switch {
@@ -93,13 +103,16 @@ func copyIfPipe(ctx context.Context, env *cmdutil.Env, path string) (string, err
 		return path, nil
 	}
 
-	defer env.SayIfSlow(text.WaitingForPipe, "file", path)()
+	stopNotice := env.SayIfSlow(text.WaitingForPipe, "file", path)
+	defer stopNotice()
+
 	file, err := os.Open(path)
 	if err != nil {
 		return path, nil
 	}
 	// Closing the file interrupts a read that is waiting for the writer.
-	defer context.AfterFunc(ctx, func() { _ = file.Close() })()
+	stopInterrupt := context.AfterFunc(ctx, func() { _ = file.Close() })
+	defer stopInterrupt()
 	defer file.Close()
 
 	// One byte more than the limit is enough to tell that it is exceeded.
@@ -125,8 +138,7 @@ func isTooLargeOrDevice(path string) bool {
 }
 
 func largeKubeconfigError(env *cmdutil.Env, path string) error {
-	return cmdutil.NewFailure(
-		env.Say(text.LargeKubeconfig, "file", path),
-		env.Say(text.TryKubeconfig, "command", env.CommandPath),
-		nil)
+	message := env.Say(text.LargeKubeconfig, "file", path)
+	try := env.Say(text.TryKubeconfig, "command", env.CommandPath)
+	return cmdutil.NewFailure(message, try, nil)
 }

@@ -21,14 +21,16 @@ import (
 // address is reported within 10 seconds.
 const DefaultTimeout = 8 * time.Second
 
-// ErrNoAnswer is the cause of a step that took too long.
+// ErrNoAnswer is the error in the ServerError of a request that exceeded the
+// limit of WithTimeout.
 var ErrNoAnswer = errors.New("no answer within " + DefaultTimeout.String())
 
-// ServerError is an error of a request to a server.
+// ServerError is a failed request, together with the server that it was sent to.
 type ServerError struct {
-	Host  string
-	limit time.Duration // for ErrNoAnswer
-	Err   error
+	Host string
+	Err  error
+
+	limit time.Duration // the time limit to report if Err is ErrNoAnswer
 }
 
 func (e *ServerError) Error() string { return e.Host + ": " + e.Err.Error() }
@@ -37,9 +39,9 @@ func (e *ServerError) Unwrap() error { return e.Err }
 
 // Timeout returns the limit of WithTimeout: DefaultTimeout, or a longer
 // --request-timeout.
-func (c *Flags) Timeout() time.Duration {
+func (f *Flags) Timeout() time.Duration {
 	// Config reports an invalid value.
-	timeout, _ := clientcmd.ParseTimeout(c.Overrides.Timeout)
+	timeout, _ := clientcmd.ParseTimeout(f.Overrides.Timeout)
 	return max(timeout, DefaultTimeout)
 }
 
@@ -58,25 +60,28 @@ func WithTimeout[T any](
 	timer := time.AfterFunc(limit, func() { cancel(ErrNoAnswer) })
 	defer timer.Stop()
 
-	var loggingIn atomic.Bool
-	wait := &namedWait{env: env}
-	defer wait.end()
+	notice := &waitNotice{env: env}
+	defer notice.end()
 	server := hostOf(client.Config().Host)
+
+	var loggingIn atomic.Bool
 	if plugin := client.Config().ExecProvider; plugin == nil {
-		wait.begin(text.WaitingForAnswer, "server", server)
+		notice.begin(text.WaitingForAnswer, "server", server)
 	} else {
-		// A request asks for a connection only once it has its credentials, so
-		// GetConn marks the end of the login and starts the clock.
 		timer.Stop()
 		loggingIn.Store(true)
-		wait.begin(text.WaitingForPlugin, "command", filepath.Base(plugin.Command))
+		notice.begin(text.WaitingForPlugin, "command", filepath.Base(plugin.Command))
+
 		limited = httptrace.WithClientTrace(limited, &httptrace.ClientTrace{
+			// A request asks for a connection only once it has its credentials,
+			// so this marks the end of the login and starts the clock.
 			GetConn: func(string) {
 				loggingIn.Store(false)
 				timer.Reset(limit)
-				wait.begin(text.WaitingForAnswer, "server", server)
+				notice.begin(text.WaitingForAnswer, "server", server)
 			},
-			// The plugin may run again after a response.
+			// The clock stops at the response, because the plugin may then run
+			// again.
 			GotFirstResponseByte: func() { timer.Stop() },
 		})
 	}
@@ -99,9 +104,9 @@ func WithTimeout[T any](
 	return result, &ServerError{Host: client.Config().Host, limit: limit, Err: err}
 }
 
-// namedWait tells the user what a slow step is waiting for. It is safe for
+// waitNotice tells the user what a slow step is waiting for. It is safe for
 // concurrent use, because discovery sends requests in parallel.
-type namedWait struct {
+type waitNotice struct {
 	env *cmdutil.Env
 
 	mu sync.Mutex
@@ -112,8 +117,9 @@ type namedWait struct {
 	ended bool
 }
 
-// begin replaces the current wait.
-func (w *namedWait) begin(m text.Message, pairs ...string) {
+// begin ends the current wait, if any, and begins a new one. The message is
+// logged only if the new wait turns out to be slow.
+func (w *waitNotice) begin(m text.Message, pairs ...string) {
 	w.mu.Lock()
 	if w.ended {
 		w.mu.Unlock()
@@ -131,7 +137,7 @@ func (w *namedWait) begin(m text.Message, pairs ...string) {
 
 // end ends the current wait, and prevents further ones. It must follow a call of
 // begin.
-func (w *namedWait) end() {
+func (w *waitNotice) end() {
 	w.mu.Lock()
 	w.ended = true
 	stop := w.stop
