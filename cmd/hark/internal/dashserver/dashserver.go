@@ -1,10 +1,12 @@
-// Package dashserver serves the dashboard of a command.
+// Package dashserver serves the dashboard of a command: a web page that shows
+// the state of its informers and queues.
 package dashserver
 
 import (
 	"context"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -23,11 +25,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Flags are the flags of commands that can show themselves in a browser.
+// Flags holds the flags that configure the dashboard.
 type Flags struct {
-	Addr    string
-	actions bool
-	hosts   []string
+	Addr    string   // --dash: HOST:PORT, or "" or "off" for no dashboard
+	actions bool     // --dash-actions
+	hosts   []string // --dash-host
 }
 
 // AddFlags adds --dash, --dash-actions and --dash-host to a command. The
@@ -60,65 +62,97 @@ type Server struct {
 // Dashboard is nil and whose Close does nothing.
 func Start(env *cmdutil.Env, cmd *cobra.Command, f *Flags, program string) (*Server, error) {
 	if f.Addr == "" || f.Addr == "off" {
-		switch {
-		case f.actions && cmd.Flags().Changed("dash-actions"):
-			return nil, cmdutil.UsageError(
-				env.Say(text.DashFlagAlone, "flag", "--dash-actions"), env.TryHelp(cmd))
-		case len(f.hosts) > 0:
-			return nil, cmdutil.UsageError(
-				env.Say(text.DashFlagAlone, "flag", "--dash-host"), env.TryHelp(cmd))
+		if flag := f.dependentFlag(cmd); flag != "" {
+			message := env.Say(text.DashFlagAlone, "flag", flag)
+			return nil, cmdutil.UsageError(message, env.TryHelp(cmd))
 		}
 		return &Server{Close: func() {}}, nil
 	}
 
+	if err := f.checkHosts(env, cmd); err != nil {
+		return nil, err
+	}
+	host, port, err := f.splitAddr(env, cmd)
+	if err != nil {
+		return nil, err
+	}
+	listener, err := net.Listen("tcp", net.JoinHostPort(host, port))
+	if err != nil {
+		message := env.Say(text.NoDashAddr, "reason", err.Error())
+		return nil, cmdutil.NewFailure(message, env.Say(text.TryDashPort), err)
+	}
+
+	options := dash.Options{Program: program, Actions: f.actions, Hosts: f.allowedHosts(host)}
+	s := &Server{Dashboard: dash.New(options), Url: browserURL(listener)}
+	if f.actions {
+		s.Url += "#token=" + s.Token()
+	}
+	s.Close = env.Serve(listener, s)
+	return s, nil
+}
+
+// dependentFlag returns a flag on the command line that makes no sense without
+// a dashboard, or "" if there is none.
+func (f *Flags) dependentFlag(cmd *cobra.Command) string {
+	switch {
+	case f.actions && cmd.Flags().Changed("dash-actions"):
+		return "--dash-actions"
+	case len(f.hosts) > 0:
+		return "--dash-host"
+	}
+	return ""
+}
+
+// checkHosts returns a usage error unless each --dash-host is a plain host name,
+// without a scheme, port or path.
+func (f *Flags) checkHosts(env *cmdutil.Env, cmd *cobra.Command) error {
 	for _, name := range f.hosts {
 		if name == "" || strings.ContainsAny(name, ":/") {
-			return nil, cmdutil.UsageError(
-				env.Say(text.BadDashHost, "host", strconv.Quote(name)),
-				cmd.CommandPath()+" --dash-host dash.example.com")
+			message := env.Say(text.BadDashHost, "host", strconv.Quote(name))
+			return cmdutil.UsageError(message, cmd.CommandPath()+" --dash-host dash.example.com")
 		}
 	}
-	host, port, err := net.SplitHostPort(f.Addr)
+	return nil
+}
+
+// splitAddr returns the host and the port to listen on, or a usage error.
+func (f *Flags) splitAddr(env *cmdutil.Env, cmd *cobra.Command) (host, port string, err error) {
+	host, port, err = net.SplitHostPort(f.Addr)
 	if err != nil {
-		return nil, cmdutil.UsageError(
-			env.Say(text.BadDashAddr, "addr", f.Addr), cmd.CommandPath()+" --dash 127.0.0.1:8088")
+		message := env.Say(text.BadDashAddr, "addr", f.Addr)
+		return "", "", cmdutil.UsageError(message, cmd.CommandPath()+" --dash 127.0.0.1:8088")
 	}
 	if host == "" {
 		// Other machines get access only if the user gives an explicit address.
 		host = "127.0.0.1"
 	}
+	return host, port, nil
+}
 
-	listener, err := net.Listen("tcp", net.JoinHostPort(host, port))
-	if err != nil {
-		return nil, cmdutil.NewFailure(
-			env.Say(text.NoDashAddr, "reason", err.Error()), env.Say(text.TryDashPort), err)
-	}
-
-	// Besides the names of --dash-host, the dashboard answers to the address on
-	// which it listens and to the name of the machine.
-	names := append(f.hosts, host)
+// allowedHosts returns the names that the dashboard answers to: those of
+// --dash-host, the host on which it listens, and the name of the machine.
+func (f *Flags) allowedHosts(listenHost string) []string {
+	names := append(slices.Clone(f.hosts), listenHost)
 	if name, err := os.Hostname(); err == nil {
 		names = append(names, name)
 	}
-	b := &Server{
-		Dashboard: dash.New(dash.Options{Program: program, Actions: f.actions, Hosts: names}),
-	}
-
-	address := listener.Addr().(*net.TCPAddr)
-	b.Url = "http://" + address.String() + "/"
-	if address.IP.IsUnspecified() {
-		b.Url = "http://localhost:" + strconv.Itoa(address.Port) + "/"
-	}
-	if f.actions {
-		b.Url += "#token=" + b.Token()
-	}
-
-	b.Close = env.Serve(listener, b)
-	return b, nil
+	return names
 }
 
-// ShowMissing shows a resource type that the server does not have, until ctx ends.
-func (b *Server) ShowMissing(ctx context.Context, resource, namespace string, reason error) {
+// browserURL returns the URL at which a browser on this machine reaches a TCP
+// listener.
+func browserURL(listener net.Listener) string {
+	address := listener.Addr().(*net.TCPAddr)
+	if address.IP.IsUnspecified() {
+		return "http://localhost:" + strconv.Itoa(address.Port) + "/"
+	}
+	return "http://" + address.String() + "/"
+}
+
+// ShowMissing shows a resource type that the API server does not have, until
+// ctx ends. There is no informer for it yet, so it reports the status that a
+// waiting informer would have.
+func (s *Server) ShowMissing(ctx context.Context, resource, namespace string, reason error) {
 	missing := telemetry.Informer{
 		Kind: kube.Kind{
 			GVR:        schema.ParseGroupResource(resource).WithVersion(""),
@@ -131,14 +165,14 @@ func (b *Server) ShowMissing(ctx context.Context, resource, namespace string, re
 			Reason:  &watch.Error{Type: watch.ErrorNotFound, Message: reason.Error()},
 		}},
 	}
-	b.ShowInformer(ctx, func() telemetry.Informer { return missing })
+	s.ShowInformer(ctx, func() telemetry.Informer { return missing })
 }
 
-// Announce prints the address of the dashboard, and shows the version of the
-// server on it.
-func (b *Server) Announce(ctx context.Context, env *cmdutil.Env, client *kube.Client) {
-	if b.Dashboard != nil {
-		go b.AskServer(ctx, client)
-		env.LogMessage(text.Dashboard, "url", b.Url)
+// Announce prints the address of the dashboard, and fetches the version of the
+// API server for it in the background. It does nothing if the dashboard is off.
+func (s *Server) Announce(ctx context.Context, env *cmdutil.Env, client *kube.Client) {
+	if s.Dashboard != nil {
+		go s.AskServer(ctx, client)
+		env.LogMessage(text.Dashboard, "url", s.Url)
 	}
 }
