@@ -16,70 +16,77 @@ import (
 type connectionReporter struct {
 	kind      kube.Kind
 	namespace string
-	isPart    bool // the namespace is one of a scope
 	lang      text.Lang
+	// isOneOfMany is true if the informer watches its namespaces one by one.
+	// Notices then name the namespace.
+	isOneOfMany bool
 
-	// troubles holds each failureReason.kind that has been printed since the
-	// first failure. It is nil while the connection works.
-	troubles map[string]bool
+	// reported holds the categories of the failures that were printed during
+	// the current outage. It is nil while the connection works.
+	reported map[string]bool
 }
 
-// nextNotice records a new state of the watch, and returns the lines to print
+// update records a new state of the watch, and returns the lines to print
 // for it, if any.
-func (l *connectionReporter) nextNotice(status reflector.Status) []string {
+func (r *connectionReporter) update(status reflector.Status) []string {
 	switch {
 	case status.Reason == nil:
-		if l.troubles == nil || status.Phase == reflector.PhaseStopped {
+		if r.reported == nil || status.Phase == reflector.PhaseStopped {
 			return nil
 		}
-		l.troubles = nil
-		return []string{l.lang.Say(text.Connected, "kind", l.name())}
-	case !interruptsEvents(status), status.Reason.Type == watch.ErrorBadObject:
+		r.reported = nil
+		return []string{r.lang.Say(text.Connected, "kind", r.name())}
+	case !interruptsEvents(status):
+		return nil
+	case status.Reason.Type == watch.ErrorBadObject:
 		// Bad objects have their own notice; see stream.reportBadObject.
 		return nil
-	case status.Reason.Type == watch.ErrorExpired && l.kind.GVK.Kind == "Event":
+	case status.Reason.Type == watch.ErrorExpired && r.kind.GVK.Kind == "Event":
 		// Watches of Events get no bookmarks, so it is normal that a quiet one
 		// expires.
 		return nil
 	}
 
-	why := reasonOf(status.Reason, l.lang)
-	if l.troubles[why.kind] {
+	why := reasonOf(status.Reason, r.lang)
+	if r.reported[why.category] {
 		return nil
 	}
-	if l.troubles == nil {
-		l.troubles = map[string]bool{}
+	if r.reported == nil {
+		r.reported = map[string]bool{}
 	}
-	l.troubles[why.kind] = true
+	r.reported[why.category] = true
 
-	line := l.lang.Say(troubles[status.Reason.Type], "kind", l.name(), "reason", why.message)
-	return []string{line, l.lang.Say(text.Try, "command", l.hint(status.Reason, why))}
+	line := r.lang.Say(failureMessages[status.Reason.Type], "kind", r.name(), "reason", why.message)
+	return []string{line, r.lang.Say(text.Try, "command", r.hint(status.Reason, why))}
 }
 
-// hint says what to do about a failure.
-func (l *connectionReporter) hint(err *watch.Error, why failureReason) string {
+// hint returns advice about a failure.
+func (r *connectionReporter) hint(err *watch.Error, why failureReason) string {
 	switch {
 	case err.Type == watch.ErrorForbidden:
-		return l.permissionCheckCommand(err)
+		return r.permissionCheckCommand(err)
 	case err.Type == watch.ErrorUnauthorized:
-		return l.lang.Say(text.TryLogin)
+		return r.lang.Say(text.TryLogin)
 	case err.Type == watch.ErrorNotFound:
-		return l.lang.Say(text.TryInstallCRD)
+		return r.lang.Say(text.TryInstallCRD)
 	case why.unreachable:
-		return l.lang.Say(text.TryClusterInfo)
+		return r.lang.Say(text.TryClusterInfo)
 	}
-	return l.lang.Say(text.TryServerHealth)
+	return r.lang.Say(text.TryServerHealth)
 }
 
-// name returns the name of the watch in a line.
-func (l *connectionReporter) name() string {
-	// Of an optional kind, only the resource may be known.
-	name := cmp.Or(l.kind.GVK.Kind, l.kind.String())
-	if l.isPart {
-		return l.lang.Say(text.KindInNamespace, "kind", name, "namespace", l.namespace)
+// name returns what notices call the watch.
+func (r *connectionReporter) name() string {
+	name := displayName(r.kind)
+	if r.isOneOfMany {
+		return r.lang.Say(text.KindInNamespace, "kind", name, "namespace", r.namespace)
 	}
 	return name
 }
+
+// displayName returns what notices call a kind, such as "Pod". For an optional
+// kind that the server lacks, only the name of the resource may be known.
+func displayName(kind kube.Kind) string { return cmp.Or(kind.GVK.Kind, kind.String()) }
 
 // interruptsEvents reports whether a failure interrupts events or makes
 // everything be listed again. Other failures are handled at once, such as a
@@ -89,8 +96,8 @@ func interruptsEvents(status reflector.Status) bool {
 		status.Reason.Type == watch.ErrorExpired
 }
 
-// troubles holds the message for each type of error.
-var troubles = map[watch.ErrorType]text.Message{
+// failureMessages holds the message for each type of error.
+var failureMessages = map[watch.ErrorType]text.Message{
 	watch.ErrorUnavailable:     text.ConnectionLost,
 	watch.ErrorExpired:         text.Expired,
 	watch.ErrorTooLargeVersion: text.Expired,
@@ -105,13 +112,13 @@ var troubles = map[watch.ErrorType]text.Message{
 // permissionCheckCommand returns the command that checks the missing permission.
 // Listing and watching are separate permissions, and the server's message names
 // the missing one.
-func (l *connectionReporter) permissionCheckCommand(reason *watch.Error) string {
+func (r *connectionReporter) permissionCheckCommand(reason *watch.Error) string {
 	verb := "list"
 	if isAboutWatch(reason) {
 		verb = "watch"
 	}
-	return l.lang.Say(text.CanI,
-		"verb", verb, "resource", l.kind.String(), "scope", l.namespaceFlags())
+	return r.lang.Say(text.CanI,
+		"verb", verb, "resource", r.kind.String(), "scope", r.namespaceFlags())
 }
 
 // isAboutWatch reports whether the server's refusal names the verb watch.
@@ -120,12 +127,12 @@ func isAboutWatch(reason *watch.Error) bool {
 }
 
 // namespaceFlags returns kubectl's flags for the namespace.
-func (l *connectionReporter) namespaceFlags() string {
+func (r *connectionReporter) namespaceFlags() string {
 	switch {
-	case !l.kind.Namespaced:
+	case !r.kind.Namespaced:
 		return ""
-	case l.namespace == "":
+	case r.namespace == "":
 		return " -A"
 	}
-	return " -n " + l.namespace
+	return " -n " + r.namespace
 }

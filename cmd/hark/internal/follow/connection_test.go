@@ -29,7 +29,7 @@ func messages(l *connectionReporter, lang text.Lang, states ...reflector.Status)
 	l.lang = lang
 	var lines []string
 	for _, state := range states {
-		lines = append(lines, l.nextNotice(state)...)
+		lines = append(lines, l.update(state)...)
 	}
 	return lines
 }

@@ -1,7 +1,9 @@
-// Package follow implements "hark watch". It runs an informer for each target,
-// prints the events, and reports the state of the connections on a second stream.
+// Package follow watches objects on behalf of a command. A Follower runs an
+// informer for each target, and either prints the events, as in "hark watch", or
+// passes them to a function. Apart from the events, it prints notices about its
+// connections, for example when one is lost or restored.
 //
 // Every change is printed once. If the output is slower than the cluster, events
-// wait. Beyond a limit of events or bytes (informer.HandlerOptions.MaxPending)
-// changes of one object are merged, and the output has their number.
+// are queued. When the queue is full (see informer.HandlerOptions.MaxPending),
+// changes to the same object are merged, and the user is told so.
 package follow

@@ -22,7 +22,8 @@ import (
 // DefaultWaiting is the default of Options.Waiting.
 const DefaultWaiting = 1 << 14
 
-// Target is one thing to watch.
+// Target describes the objects that one informer watches: a kind, and a
+// selection of its objects.
 type Target struct {
 	// Resolve returns the kind. It may wait for it, and is called once.
 	Resolve func(context.Context) (kube.Kind, error)
@@ -37,30 +38,53 @@ type Target struct {
 // Options configures a Follower. It needs a Client, and either Printer and Out or
 // Handle.
 type Options struct {
-	Client  *kube.Client
+	// How to list and watch.
+
+	Client *kube.Client
+	// Scopes is required for targets with a ScopeRule or OtherNamespaces. The
+	// caller runs it.
+	Scopes *Scopes
+	// Reflector tunes lists and watches. The Follower sets its callbacks.
+	Reflector reflector.Options
+	// JSON requests JSON from the server instead of protobuf.
+	JSON bool
+	// AllowStale lets reads of a cache succeed although its watch keeps failing.
+	AllowStale bool
+	// ByKey rejects targets that differ only in their selectors; see
+	// Selections.Add.
+	ByKey bool
+
+	// What to do with events.
+
 	Printer *printer.Printer
 	// Out receives one Write for each event.
 	Out io.Writer
-	// Say is called with each line about a connection. It must be safe for
-	// concurrent use and return quickly. It may be nil.
-	Say func(string)
-	// SlowAfter is how long a first list may take before the wait is reported to
-	// Say; 0 means that it is never reported.
-	SlowAfter time.Duration
-	// Handle receives the events instead of Printer and Out, one at a time for each
-	// target.
+	// Handle receives the events instead of Printer and Out, one at a time for
+	// each target.
 	Handle func(kube.Kind, informer.Event)
 	// SkipExisting leaves the objects of the first list out of Out.
 	SkipExisting bool
-	// JSON asks for JSON; see listwatch.Options.
-	JSON bool
-	// Printed is called after each written event. It may be nil.
-	Printed func(informer.Event)
-	// Ready is called for each target after its existing objects have been printed.
-	// It may be nil.
-	Ready func()
-	// Lang is the language of the lines for Say. Default English.
+	// HideManagedFields leaves metadata.managedFields out of the output. Without
+	// Dash they are not stored.
+	HideManagedFields bool
+	// Waiting is the number of events of a target that may wait for Out before
+	// changes of one object are merged; 0 means DefaultWaiting.
+	Waiting int
+
+	// How to report on connections.
+
+	// Say is called with each notice. It must be safe for concurrent use and
+	// return quickly. It may be nil.
+	Say func(string)
+	// Lang is the language of the notices. The default is English.
 	Lang text.Lang
+	// SlowAfter is how long a first list may take before the wait is reported to
+	// Say; 0 means that it is never reported.
+	SlowAfter time.Duration
+	// Dash is the dashboard that shows the informers. It may be nil.
+	Dash *dash.Dashboard
+
+	// When to give up.
 
 	// NoWait ends the Follower instead of waiting for a missing object, permission
 	// or resource, or for new credentials. Lost connections are still
@@ -72,14 +96,6 @@ type Options struct {
 	// SkipForbiddenNamespaces continues without a forbidden namespace as long as
 	// there are others, regardless of NoWait and Tries.
 	SkipForbiddenNamespaces bool
-	// Scopes is required for targets with a ScopeRule or OtherNamespaces. The
-	// caller runs it.
-	Scopes *Scopes
-	// AllowStale is passed on to listwatch.Options.
-	AllowStale bool
-	// OnStale is called with the name of a kind when its cache becomes stale. It
-	// must return quickly. It may be nil.
-	OnStale func(kind string)
 	// OptionalNames suppresses the notice that a named object does not exist,
 	// and with NoWait the error.
 	OptionalNames bool
@@ -87,32 +103,29 @@ type Options struct {
 	// *RefusedError; 0 means no limit.
 	Tries int
 
-	// HideManagedFields leaves metadata.managedFields out of the output. Without
-	// Dash they are not stored.
-	HideManagedFields bool
-	// Waiting is the number of events of a target that may wait for Out before
-	// changes of one object are merged; 0 means DefaultWaiting.
-	Waiting int
-	// Attach is called for each informer before that runs. It may be nil.
+	// Callbacks, each of which may be nil.
+
+	// Attach is called for each informer before it runs.
 	Attach func(*listwatch.Source, *informer.Informer) error
-	// Dash shows the informers. It may be nil.
-	Dash *dash.Dashboard
-	// ByKey is passed to Selections.Add.
-	ByKey bool
-	// Reflector configures lists and watches. Its callbacks are set by the Follower.
-	Reflector reflector.Options
+	// Ready is called for each target once its existing objects are printed.
+	Ready func()
+	// Printed is called after each event that was written to Out.
+	Printed func(informer.Event)
+	// OnStale is called with the name of a kind when its cache becomes stale. It
+	// must return quickly.
+	OnStale func(kind string)
 }
 
 // Follower watches targets and prints their events.
 type Follower struct {
 	options     Options
-	synced      atomic.Int32
-	mergeNotice sync.Once
+	synced      atomic.Int32 // the result of Synced
+	mergeNotice sync.Once    // the user is told only once that events are merged
 
 	// mu guards taken and the Printer. It is held while Out writes, so that the
 	// events of different targets do not interleave.
 	mu    sync.Mutex
-	taken Selections
+	taken Selections // what the targets have claimed so far
 }
 
 // New returns a Follower. It does nothing before Run.
@@ -161,7 +174,8 @@ func (e *RefusedError) Error() string { return e.Err.Error() }
 // Unwrap returns the server's response.
 func (e *RefusedError) Unwrap() error { return e.Err }
 
-// runInformer runs one target's informer.
+// runInformer runs the informer of one target until ctx ends. Calling cancel
+// ends the whole Follower.
 func (f *Follower) runInformer(
 	ctx context.Context, cancel context.CancelCauseFunc, target Target,
 ) error {
@@ -170,62 +184,70 @@ func (f *Follower) runInformer(
 		return err
 	}
 
-	names, err := f.claim(kind, target)
+	namespaces, err := f.claim(kind, target)
 	if err != nil {
 		return err
 	}
-	if len(names) == 0 {
+	if len(namespaces) == 0 {
 		// Another target has turned out to select the same objects.
 		f.synced.Add(1)
 		return nil
 	}
 
-	// A single namespace is watched directly. Only several need a scope.
-	choice := target.SourceOptions()
-	choice.Namespace = ""
-	if len(names) == 1 {
-		choice.Namespace = names[0]
-		names = nil
-	}
-	choice.JSON = f.options.JSON
-	choice.DropManagedFields = f.options.HideManagedFields && f.options.Dash == nil
-	choice.AllowStale = f.options.AllowStale
-	choice.AnyVersion = target.AnyVersion
-	source := listwatch.New(f.options.Client, kind, choice).Within(names)
-
-	var scope scope.Scope
-	if kind.Namespaced {
-		scope = f.options.Scopes.scopeOf(target.Scope, names)
-	}
-	stream := f.newStream(source, scope)
-	stream.name = target.Name
+	stream := f.streamFor(kind, target, namespaces)
 	stream.cancel = cancel
-	i := stream.informer
-	registration, err := i.Handle(stream.handleEvent, informer.HandlerOptions{
+	handler, err := stream.informer.Handle(stream.handleEvent, informer.HandlerOptions{
 		Name:       kind.String(),
 		MaxPending: f.options.Waiting,
 	})
-	if err == nil && f.options.Attach != nil {
-		err = f.options.Attach(source, i)
-	}
 	if err != nil {
 		return err
 	}
+	if f.options.Attach != nil {
+		if err := f.options.Attach(stream.source, stream.informer); err != nil {
+			return err
+		}
+	}
 
 	var waiting sync.WaitGroup
-	waiting.Go(func() { stream.waitInitialPrinted(ctx, i, registration) })
+	waiting.Go(func() { stream.reportReady(ctx, handler) })
 	err = stream.run(ctx)
 	waiting.Wait()
 
-	if i.Status().Reflector.Synced && len(i.Unlisted()) == 0 {
+	if stream.isFullyListed() {
 		f.synced.Add(1)
 	}
 	return err
 }
 
+// streamFor returns a stream that watches a target in the given namespaces.
+func (f *Follower) streamFor(kind kube.Kind, target Target, namespaces []string) *stream {
+	options := target.SourceOptions()
+	options.JSON = f.options.JSON
+	options.DropManagedFields = f.options.HideManagedFields && f.options.Dash == nil
+	options.AllowStale = f.options.AllowStale
+	options.AnyVersion = target.AnyVersion
+
+	// A single namespace is watched directly. Only several need a scope.
+	options.Namespace = ""
+	if len(namespaces) == 1 {
+		options.Namespace = namespaces[0]
+		namespaces = nil
+	}
+	source := listwatch.New(f.options.Client, kind, options).Within(namespaces)
+	var within scope.Scope
+	if kind.Namespaced {
+		within = f.options.Scopes.scopeOf(target.Scope, namespaces)
+	}
+
+	s := f.newStream(source, within)
+	s.name = target.Name
+	return s
+}
+
 // claim reserves the namespaces of a target that no earlier target watches with
 // the same selection, and returns them. "" stands for all namespaces.
-func (f *Follower) claim(kind kube.Kind, target Target) (names []string, err error) {
+func (f *Follower) claim(kind kube.Kind, target Target) (namespaces []string, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
@@ -237,10 +259,10 @@ func (f *Follower) claim(kind kube.Kind, target Target) (names []string, err err
 			return nil, err
 		}
 		if added {
-			names = append(names, namespace)
+			namespaces = append(namespaces, namespace)
 		}
 	}
-	return names, nil
+	return namespaces, nil
 }
 
 // printNotice writes a line about a connection.

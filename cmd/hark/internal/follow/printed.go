@@ -12,8 +12,10 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// toPrinterEvent converts an informer's event for a printer. Only the states
-// that the printer needs are decoded.
+// toPrinterEvent converts an informer's event, which holds encoded objects, to
+// the event that a printer takes. It decodes only the states of the object that
+// p needs. If the new state cannot be decoded, the error is in the result's
+// Err.
 func toPrinterEvent(
 	p *printer.Printer, kind kube.Kind, e informer.Event, at time.Time,
 ) printer.Event {

@@ -12,58 +12,75 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// failureReason says in plain words why a connection failed.
+// failureReason says in plain words why a list or watch failed.
 type failureReason struct {
 	message string
-	// kind distinguishes reasons. A reason of the same kind is reported once.
-	kind        string
-	unreachable bool // the server does not answer at all
+	// category is equal for failures that differ only in details. It is not
+	// shown; connectionReporter uses it to avoid repeating a notice.
+	category string
+	// unreachable is true if the server does not answer at all.
+	unreachable bool
 }
 
-// reasonOf describes an error. Messages of the server stay as they are.
+// reasonOf returns the reason for an error. Common network errors are described
+// in the user's language. All others keep their text.
 func reasonOf(e *watch.Error, lang text.Lang) failureReason {
-	kind := e.Type.String()
+	category := e.Type.String()
 	if other, ok := errors.AsType[*kube.NoKindError](e.Err); ok {
-		kind += ", served in " + other.Served
+		category += ", served in " + other.Served
 	}
 	if e.Type != watch.ErrorUnavailable || e.Code != 0 {
-		return failureReason{message: e.Error(), kind: kind}
+		return failureReason{message: e.Error(), category: category}
 	}
 
 	// The server has sent no status, so look for the cause in the network.
 	lookup, unknownHost := errors.AsType[*net.DNSError](e.Err)
-	timeout, _ := errors.AsType[net.Error](e.Err)
 	proxy, _ := errors.AsType[*net.OpError](e.Err)
 	switch {
 	case proxy != nil && proxy.Op == "proxyconnect":
 		return failureReason{
-			message: lang.Say(text.ReasonProxy, "reason", proxy.Err.Error()),
-			kind:    kind + ", proxy",
+			message:  lang.Say(text.ReasonProxy, "reason", proxy.Err.Error()),
+			category: category + ", proxy",
 		}
 	case errors.Is(e.Err, syscall.ECONNREFUSED):
 		return failureReason{
 			message:     lang.Say(text.ReasonRefused, "server", serverOf(e.Err)),
-			kind:        kind + ", refused",
+			category:    category + ", refused",
 			unreachable: true,
 		}
 	case unknownHost:
 		return failureReason{
 			message:     lang.Say(text.ReasonNoHost, "host", lookup.Name),
-			kind:        kind + ", no host",
+			category:    category + ", no host",
 			unreachable: true,
 		}
-	case timeout != nil && timeout.Timeout() || strings.Contains(e.Message, ": no answer within "):
+	case isTimeout(e):
 		return failureReason{
 			message:     lang.Say(text.ReasonSilent),
-			kind:        kind + ", silent",
+			category:    category + ", silent",
 			unreachable: true,
 		}
-	case errors.Is(e.Err, io.EOF), errors.Is(e.Err, io.ErrUnexpectedEOF),
-		errors.Is(e.Err, syscall.ECONNRESET),
-		strings.Contains(e.Message, ": the connection was lost: "):
-		return failureReason{message: lang.Say(text.ReasonCut), kind: kind + ", cut"}
+	case isConnectionCut(e):
+		return failureReason{message: lang.Say(text.ReasonCut), category: category + ", cut"}
 	}
-	return failureReason{message: e.Error(), kind: kind}
+	return failureReason{message: e.Error(), category: category}
+}
+
+// isTimeout reports whether the network or Hark's own client gave up waiting.
+// The client's error is recognized by its text.
+func isTimeout(e *watch.Error) bool {
+	if netErr, ok := errors.AsType[net.Error](e.Err); ok && netErr.Timeout() {
+		return true
+	}
+	return strings.Contains(e.Message, ": no answer within ")
+}
+
+// isConnectionCut reports whether an established connection was closed or reset.
+func isConnectionCut(e *watch.Error) bool {
+	return errors.Is(e.Err, io.EOF) ||
+		errors.Is(e.Err, io.ErrUnexpectedEOF) ||
+		errors.Is(e.Err, syscall.ECONNRESET) ||
+		strings.Contains(e.Message, ": the connection was lost: ")
 }
 
 // serverOf returns the address in a dial error, or "".

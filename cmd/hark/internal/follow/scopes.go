@@ -25,13 +25,17 @@ type ScopeRule struct {
 type ScopeOptions struct {
 	// Selector is a label selector for Namespaces.
 	Selector string
-	// Once keeps the namespaces that Selector selects at the start. It excludes
-	// Shards.
-	Once   bool
+	// Once keeps the namespaces that Selector selects at the start, and ignores
+	// later changes. It cannot be combined with Shards.
+	Once bool
+	// Shards is the share of the namespaces that belongs to this replica.
 	Shards scope.Shards
 }
 
-// Scopes has the sets of namespaces that the Followers of a command share.
+// Scopes holds the sets of namespaces that a command's informers are limited
+// to. A set is either a fixed list of names, or the namespaces that currently
+// match --namespace-selector. To keep the latter up to date, Scopes runs an
+// informer for Namespaces.
 type Scopes struct {
 	options ScopeOptions
 	// selected holds the namespaces that match the selector, and namespaces is
@@ -40,7 +44,7 @@ type Scopes struct {
 	namespaces *stream
 
 	mu    sync.Mutex
-	named map[string]*scope.NamespaceSet // by their sorted names
+	named map[string]*scope.NamespaceSet // the results of internSet, by sorted names
 }
 
 // NewScopes returns the scopes of a command. It is not known which namespaces
@@ -52,9 +56,9 @@ func NewScopes(o Options, rules ScopeOptions) *Scopes {
 		return s
 	}
 
-	choice := listwatch.NamespaceOptions(rules.Selector)
-	choice.AllowStale = o.AllowStale
-	source := listwatch.New(o.Client, listwatch.NamespaceKind, choice)
+	options := listwatch.NamespaceOptions(rules.Selector)
+	options.AllowStale = o.AllowStale
+	source := listwatch.New(o.Client, listwatch.NamespaceKind, options)
 	s.namespaces = New(o).newStream(source, scope.Scope{})
 	s.selected = scope.NewNamespaceSet("with " + rules.Selector)
 	return s
@@ -69,24 +73,27 @@ func (s *Scopes) Namespaces() (source *listwatch.Source, i *informer.Informer, o
 	return s.namespaces.source, s.namespaces.informer, true
 }
 
-// scopeOf returns the scope of a rule and some named namespaces. s may be nil if
-// there is neither.
-func (s *Scopes) scopeOf(rule ScopeRule, names []string) (scope scope.Scope) {
+// scopeOf returns the scope for an informer that is limited by a rule and a
+// list of namespaces. The list takes precedence over the selector. s may be nil
+// if both are empty.
+func (s *Scopes) scopeOf(rule ScopeRule, names []string) scope.Scope {
+	var result scope.Scope
 	if rule.ByShards {
-		scope.Shards = s.options.Shards
+		result.Shards = s.options.Shards
 	}
 	switch {
 	case len(names) > 0:
-		scope.Namespaces = s.setOf(names)
+		result.Namespaces = s.internSet(names)
 	case rule.BySelector:
-		scope.Namespaces = s.selected
+		result.Namespaces = s.selected
 	}
-	return scope
+	return result
 }
 
-// setOf returns the same set whenever it gets the same names, so that the engine
-// can tell which informers share a scope.
-func (s *Scopes) setOf(names []string) *scope.NamespaceSet {
+// internSet returns the set of the named namespaces, and creates it on first
+// use. The same names always yield the same pointer, so that "hark run" can
+// tell which informers share a scope.
+func (s *Scopes) internSet(names []string) *scope.NamespaceSet {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -97,7 +104,9 @@ func (s *Scopes) setOf(names []string) *scope.NamespaceSet {
 	return s.named[id]
 }
 
-// Run keeps the scopes up to date. It ends like Follower.Run.
+// Run keeps the scopes up to date until ctx ends, and returns its cause. It
+// ends earlier, with a *RefusedError, if the server refuses for good to list or
+// watch Namespaces.
 func (s *Scopes) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

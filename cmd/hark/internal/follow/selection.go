@@ -16,13 +16,15 @@ import (
 // Selection is the part of a kind that one informer watches. The zero value
 // selects all.
 type Selection struct {
-	// Namespace is ignored for cluster-scoped kinds.
-	Namespace, Name string
+	// Namespace is "" for all namespaces. It is ignored for cluster-scoped kinds.
+	Namespace string
+	// Name, if set, selects only objects with this name.
+	Name string
 	// LabelSelector and FieldSelector use the server's syntax.
 	LabelSelector, FieldSelector string
 	// Scope limits the namespaces further. It is ignored for cluster-scoped kinds.
 	Scope ScopeRule
-	// Optional is passed on to listwatch.Options.
+	// Optional says that it is no error if the server lacks the kind.
 	Optional bool
 }
 
@@ -34,6 +36,18 @@ func (s Selection) SourceOptions() listwatch.Options {
 		FieldSelector: fieldSelector(s.FieldSelector, s.Name),
 		Optional:      s.Optional,
 	}
+}
+
+// fieldSelector returns selector with a requirement for the object's name
+// added. Either may be empty.
+func fieldSelector(selector, name string) string {
+	switch {
+	case name == "":
+		return selector
+	case selector == "":
+		return "metadata.name=" + name
+	}
+	return "metadata.name=" + name + "," + selector
 }
 
 // Selections holds the selections of each kind. No two of them match the same
@@ -52,33 +66,44 @@ func (all Selections) Add(kind kube.Kind, s Selection, byKey bool) (added bool, 
 		s.Scope = ScopeRule{}
 	}
 
-	overlap := func(a, b string) bool { return a == b || a == "" || b == "" }
 	for _, other := range all[kind.String()] {
 		if other == s {
 			return false, nil
 		}
-		if !overlap(s.Namespace, other.Namespace) || !overlap(s.Name, other.Name) {
-			continue
-		}
-
-		what := path.Join(kind.String(), cmp.Or(s.Name, other.Name))
-		const advice = "give them different namespaces or names, or use one selector such as -l 'v in (1,2)'"
-		areDisjoint := listwatch.LabelsExclude(s.LabelSelector, other.LabelSelector) ||
-			fieldsExclude(s.SourceOptions().FieldSelector, other.SourceOptions().FieldSelector)
-		if !areDisjoint {
-			return false, fmt.Errorf("two arguments can select the same %s: %s", what, advice)
-		}
-		if byKey {
-			return false, fmt.Errorf(
-				"two arguments for %s differ only in their selectors, and a program needs one watch for each object: %s",
-				what,
-				advice)
+		if err := checkDisjoint(kind, s, other, byKey); err != nil {
+			return false, err
 		}
 	}
 
 	all[kind.String()] = append(all[kind.String()], s)
 	return true, nil
 }
+
+// checkDisjoint returns an error for the user if two selections of a kind may
+// match the same object. See Selections.Add for byKey.
+func checkDisjoint(kind kube.Kind, a, b Selection, byKey bool) error {
+	if !namesOverlap(a.Namespace, b.Namespace) || !namesOverlap(a.Name, b.Name) {
+		return nil
+	}
+
+	const advice = "give them different namespaces or names, " +
+		"or use one selector such as -l 'v in (1,2)'"
+	what := path.Join(kind.String(), cmp.Or(a.Name, b.Name))
+	selectorsExclude := listwatch.LabelsExclude(a.LabelSelector, b.LabelSelector) ||
+		fieldsExclude(a.SourceOptions().FieldSelector, b.SourceOptions().FieldSelector)
+	switch {
+	case !selectorsExclude:
+		return fmt.Errorf("two arguments can select the same %s: %s", what, advice)
+	case byKey:
+		return fmt.Errorf("two arguments for %s differ only in their selectors, "+
+			"and a program needs one watch for each object: %s", what, advice)
+	}
+	return nil
+}
+
+// namesOverlap reports whether some name matches both a and b, where "" matches
+// any name.
+func namesOverlap(a, b string) bool { return a == b || a == "" || b == "" }
 
 // fieldsExclude reports whether no object can match both field selectors. That
 // is so if a field must have a value that another requirement rules out:
@@ -88,19 +113,18 @@ func (all Selections) Add(kind kube.Kind, s Selection, byKey bool) (added bool, 
 //	x=1   x!=2   both match if x is 1
 func fieldsExclude(a, b string) bool {
 	both, err := fields.ParseSelector(a + "," + b)
-	return err == nil && slices.ContainsFunc(both.Requirements(), func(r fields.Requirement) bool {
-		value, required := both.RequiresExactMatch(r.Field)
-		return required && (value == r.Value) == (r.Operator == selection.NotEquals)
-	})
-}
-
-// fieldSelector adds the target's name to the user's selector.
-func fieldSelector(selector, name string) string {
-	switch {
-	case name == "":
-		return selector
-	case selector == "":
-		return "metadata.name=" + name
+	if err != nil {
+		return false
 	}
-	return "metadata.name=" + name + "," + selector
+
+	return slices.ContainsFunc(both.Requirements(), func(r fields.Requirement) bool {
+		required, ok := both.RequiresExactMatch(r.Field)
+		if !ok {
+			return false
+		}
+		if r.Operator == selection.NotEquals {
+			return r.Value == required
+		}
+		return r.Value != required
+	})
 }

@@ -11,7 +11,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// handleStatus handles a new state of any watch.
+// handleStatus is called whenever one of the stream's watches changes its
+// state. It looks at all of them, and for each either does nothing, prints a
+// notice, or ends the Follower because a retry cannot help.
 func (s *stream) handleStatus(reflector.Status) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -22,21 +24,21 @@ func (s *stream) handleStatus(reflector.Status) {
 	}
 
 	// Building a new map drops the reporters of watches that have ended.
-	links := make(map[string]*connectionReporter, len(watches))
+	reporters := make(map[string]*connectionReporter, len(watches))
 	for _, w := range watches {
-		link := s.links[w.Namespace]
-		if link == nil {
-			link = &connectionReporter{
-				kind:      s.source.Kind(),
-				namespace: cmp.Or(w.Namespace, s.source.Options().Namespace),
-				isPart:    w.Namespace != "",
-				lang:      s.follower.options.Lang,
+		reporter := s.reporters[w.Namespace]
+		if reporter == nil {
+			reporter = &connectionReporter{
+				kind:        s.source.Kind(),
+				namespace:   cmp.Or(w.Namespace, s.source.Options().Namespace),
+				isOneOfMany: w.Namespace != "",
+				lang:        s.follower.options.Lang,
 			}
 		}
-		links[w.Namespace] = link
-		s.reportWatch(link, w.Status)
+		reporters[w.Namespace] = reporter
+		s.reportWatch(reporter, w.Status)
 	}
-	s.links = links
+	s.reporters = reporters
 }
 
 // handleStale calls Options.OnStale when the first of the watches becomes stale.
@@ -48,14 +50,15 @@ func (s *stream) handleStale() {
 	s.isStale = slices.ContainsFunc(s.informer.Watches(), func(w informer.WatchStatus) bool {
 		return w.Stale
 	})
-	if onStale := s.follower.options.OnStale; s.isStale && !wasStale && onStale != nil {
-		onStale(cmp.Or(s.kind.GVK.Kind, s.kind.String()))
+	becameStale := s.isStale && !wasStale
+	if onStale := s.follower.options.OnStale; becameStale && onStale != nil {
+		onStale(displayName(s.kind))
 	}
 }
 
 // reportPresence prints one notice for all watches when an optional kind is
 // missing or has appeared. A missing optional kind is not a failure, so the
-// watches that report it are left out of the result.
+// watches that report it are left out of the result. s.mu must be held.
 func (s *stream) reportPresence(watches []informer.WatchStatus) []informer.WatchStatus {
 	missesKind := func(w informer.WatchStatus) bool {
 		return w.Reason != nil && w.Reason.Type == watch.ErrorNotFound
@@ -65,11 +68,12 @@ func (s *stream) reportPresence(watches []informer.WatchStatus) []informer.Watch
 	}
 
 	isMissing := slices.ContainsFunc(watches, missesKind)
+	isServed := !isMissing && slices.ContainsFunc(watches, isWatching)
 	switch {
 	case isMissing && !s.isMissing:
 		s.isMissing = true
 		s.follower.printNotice(text.OptionalMissing, "kind", s.kind.String())
-	case !isMissing && s.isMissing && slices.ContainsFunc(watches, isWatching):
+	case isServed && s.isMissing:
 		s.isMissing = false
 		s.follower.printNotice(text.KindAppeared, "kind", s.kind.String())
 	}
@@ -77,8 +81,8 @@ func (s *stream) reportPresence(watches []informer.WatchStatus) []informer.Watch
 }
 
 // reportWatch reports the state of one watch, and ends the Follower if the server
-// refuses a request and a retry cannot help.
-func (s *stream) reportWatch(link *connectionReporter, status reflector.Status) {
+// refuses a request and a retry cannot help. s.mu must be held.
+func (s *stream) reportWatch(reporter *connectionReporter, status reflector.Status) {
 	if status.Synced && !s.kind.Watchable {
 		return // the list is all that this kind offers
 	}
@@ -89,39 +93,44 @@ func (s *stream) reportWatch(link *connectionReporter, status reflector.Status) 
 		return
 	}
 
-	isSkipped := isForbidden && link.isPart && s.follower.options.SkipForbiddenNamespaces &&
-		s.mayListAnything()
+	isSkipped := isForbidden && reporter.isOneOfMany && s.maySkipNamespace()
 	isFinal := isPermanent(status, s.follower.options.NoWait) || s.shouldGiveUp(status)
 	if isFinal && !isSkipped {
 		refused := &RefusedError{Err: status.Reason}
 		if isForbidden {
-			refused.Check = link.permissionCheckCommand(status.Reason)
+			refused.Check = reporter.permissionCheckCommand(status.Reason)
 		}
 		s.cancel(refused)
 		return
 	}
 
-	for _, line := range link.nextNotice(status) {
+	for _, line := range reporter.update(status) {
 		s.follower.options.Say(text.Printable(line))
 	}
 }
 
-// mayListAnything reports whether the informer is synced, or may still become so
-// without the server changing its answers.
-func (s *stream) mayListAnything() bool {
+// maySkipNamespace reports whether the stream may go on without a forbidden
+// namespace. The options must allow that, and the informer must be synced or
+// have another namespace that it may still be able to list.
+func (s *stream) maySkipNamespace() bool {
+	if !s.follower.options.SkipForbiddenNamespaces {
+		return false
+	}
 	return chans.IsClosed(s.informer.Synced()) || !s.informer.CannotListAnyPart()
 }
 
 // shouldGiveUp reports whether the first list has failed too often.
 func (s *stream) shouldGiveUp(status reflector.Status) bool {
 	limit := s.follower.options.Tries
-	return limit > 0 && !status.Synced && status.Reason != nil && status.Failures >= limit
+	isFirstListFailing := !status.Synced && status.Reason != nil
+	isAtLimit := limit > 0 && status.Failures >= limit
+	return isFirstListFailing && isAtLimit
 }
 
-// isPermanent reports whether a retry cannot help after this error of a first
-// request: the request itself is invalid, or the credentials are. Credentials of
-// a watch that has worked may be renewed. With NoWait a missing permission or
-// resource is final too.
+// isPermanent reports whether a watch waits after an error that is not worth a
+// retry. An invalid request or invalid credentials are permanent only before
+// the first list; credentials that worked once may be renewed. With noWait, a
+// missing permission or resource and invalid credentials are always permanent.
 func isPermanent(status reflector.Status, noWait bool) bool {
 	if status.Phase != reflector.PhaseWaiting || status.Reason == nil {
 		return false
@@ -137,6 +146,7 @@ func isPermanent(status reflector.Status, noWait bool) bool {
 	return false
 }
 
+// reportBadObject prints a notice about an object that could not be read.
 func (s *stream) reportBadObject(bad *watch.Error) {
 	s.follower.printNotice(text.BadObject, "kind", s.kind.GVK.Kind, "reason", bad.Error())
 }

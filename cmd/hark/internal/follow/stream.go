@@ -1,7 +1,6 @@
 package follow
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -23,13 +22,15 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// stream is one followed target.
+// stream connects one informer to its Follower. It passes on the informer's
+// events, and turns the states of its watches into notices (see status.go). An
+// informer has several watches if it watches several namespaces one by one.
 type stream struct {
 	follower *Follower
 	kind     kube.Kind // in the version that was found first
 	source   *listwatch.Source
 	informer *informer.Informer
-	// name is that of the only selected object, or "".
+	// name is set if the target selects a single object by its name.
 	name string
 	// cancel ends the whole Follower. It is set before run is called.
 	cancel context.CancelCauseFunc
@@ -37,8 +38,8 @@ type stream struct {
 	// mu guards the fields below, because several watches report their states
 	// concurrently.
 	mu sync.Mutex
-	// links has a reporter for each watch, by its watch.PartStatus.Namespace.
-	links map[string]*connectionReporter
+	// reporters holds a reporter for each watch, by informer.WatchStatus.Namespace.
+	reporters map[string]*connectionReporter
 	// isMissing is true between the notice that an optional kind is missing and
 	// the notice that it has appeared.
 	isMissing bool
@@ -46,7 +47,7 @@ type stream struct {
 	isStale bool
 }
 
-// newStream returns the stream of a source.
+// newStream returns a stream with a new informer for source. It starts nothing.
 func (f *Follower) newStream(source *listwatch.Source, scope scope.Scope) *stream {
 	s := &stream{follower: f, kind: source.Kind(), source: source}
 	tuning := f.options.Reflector
@@ -66,21 +67,20 @@ func (f *Follower) newStream(source *listwatch.Source, scope scope.Scope) *strea
 
 // run runs the informer and shows it on the dashboard, until ctx ends.
 func (s *stream) run(ctx context.Context) error {
-	i := s.informer
-	var showing sync.WaitGroup
-	defer showing.Wait()
-	showing.Go(func() {
+	var reporting sync.WaitGroup
+	defer reporting.Wait()
+	reporting.Go(func() {
 		s.follower.options.Dash.ShowInformer(ctx, func() telemetry.Informer {
 			return telemetry.Informer{
 				Kind:    s.kind,
 				Options: s.source.Options(),
-				Status:  i.Status(),
-				All:     i.Store().All(),
+				Status:  s.informer.Status(),
+				All:     s.informer.Store().All(),
 			}
 		})
 	})
-	showing.Go(func() { s.reportSlowList(ctx) })
-	return i.Run(ctx)
+	reporting.Go(func() { s.reportSlowList(ctx) })
+	return s.informer.Run(ctx)
 }
 
 // reportSlowList prints a notice if the first list is still under way after
@@ -91,13 +91,16 @@ func (s *stream) reportSlowList(ctx context.Context) {
 	if limit == 0 || sleep.For(ctx, limit) != nil {
 		return
 	}
-	isListing := func(w informer.WatchStatus) bool { return !w.Synced && w.Phase != reflector.PhaseWaiting }
+	isListing := func(w informer.WatchStatus) bool {
+		return !w.Synced && w.Phase != reflector.PhaseWaiting
+	}
 	if slices.ContainsFunc(s.informer.Watches(), isListing) {
-		s.follower.printNotice(text.WaitingForList, "kind", cmp.Or(s.kind.GVK.Kind, s.kind.String()))
+		s.follower.printNotice(text.WaitingForList, "kind", displayName(s.kind))
 	}
 }
 
-// handleEvent handles one event. Calls do not overlap.
+// handleEvent passes an event to Options.Handle, or else prints it. Calls do
+// not overlap.
 func (s *stream) handleEvent(e informer.Event) {
 	f := s.follower
 	if f.options.Handle != nil {
@@ -110,6 +113,9 @@ func (s *stream) handleEvent(e informer.Event) {
 		// longer watched.
 		return
 	}
+
+	// An initial event into which later changes were merged is printed even
+	// with SkipExisting, or those changes would be lost.
 	isUnchanged := e.Cause == watch.CauseInitial && e.Merged == 0
 	if isUnchanged && f.options.SkipExisting {
 		return
@@ -149,17 +155,16 @@ func (f *Follower) print(event printer.Event) error {
 	return err
 }
 
-// waitInitialPrinted waits until the existing objects have been printed. If a
-// single named object does not exist, it prints a message, or ends the Follower
-// with NoWait.
-func (s *stream) waitInitialPrinted(
-	ctx context.Context, i *informer.Informer, handler *informer.Handler,
-) {
+// reportReady waits until handler has seen the existing objects, and then calls
+// Options.Ready. If the target names an object that does not exist, it prints a
+// notice first. With NoWait, it ends the Follower instead.
+func (s *stream) reportReady(ctx context.Context, handler *informer.Handler) {
 	if handler.WaitSync(ctx) != nil {
 		return // ctx has ended
 	}
 
-	if s.name != "" && i.Store().Len() == 0 && !s.follower.options.OptionalNames {
+	lacksNamedObject := s.name != "" && s.informer.Store().Len() == 0
+	if lacksNamedObject && !s.follower.options.OptionalNames {
 		if s.follower.options.NoWait {
 			s.cancel(&RefusedError{Err: &watch.Error{
 				Type:    watch.ErrorNotFound,
@@ -174,4 +179,9 @@ func (s *stream) waitInitialPrinted(
 	if s.follower.options.Ready != nil {
 		s.follower.options.Ready()
 	}
+}
+
+// isFullyListed reports whether the first list is complete in all namespaces.
+func (s *stream) isFullyListed() bool {
+	return s.informer.Status().Reflector.Synced && len(s.informer.Unlisted()) == 0
 }
