@@ -10,7 +10,9 @@ import (
 	"github.com/gocampus/hark/internal/display/diff"
 )
 
-// eventJSON is the JSON form of an event. Its fields are written in this order.
+// eventJSON is the document that -o json and -o yaml print for an event, with
+// the fields in this order. Scripts depend on it; see Schema before changing
+// it.
 type eventJSON struct {
 	Schema          string         `json:"schema"`
 	Time            string         `json:"time"` // RFC 3339 with nanoseconds, in UTC
@@ -28,8 +30,9 @@ type eventJSON struct {
 	Changes         *[]diff.Change `json:"changes,omitempty"` // with --diff, for MODIFIED
 }
 
+// toEventJSON returns the document for an event that is already redacted.
 func (p *Printer) toEventJSON(event Event, changes []diff.Change) eventJSON {
-	d := eventJSON{
+	document := eventJSON{
 		Schema:          Schema,
 		Time:            event.Time.UTC().Format(time.RFC3339Nano),
 		Type:            string(event.Type),
@@ -44,15 +47,15 @@ func (p *Printer) toEventJSON(event Event, changes []diff.Change) eventJSON {
 		Merged:          event.Merged,
 	}
 	if event.Err != nil {
-		d.Error = event.Err.Error()
+		document.Error = event.Err.Error()
 	}
 
 	// Changes points to a slice that is never nil, so that a modification
 	// without changed fields has "changes":[] rather than null.
-	if p.options.Diff && event.Old != nil && event.Object != nil {
-		d.Changes = new(append([]diff.Change{}, changes...))
+	if p.options.Diff && event.hasBothStates() {
+		document.Changes = new(append([]diff.Change{}, changes...))
 	}
-	return d
+	return document
 }
 
 // appendJSON appends the event as one line of JSON.

@@ -6,15 +6,19 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// kindColumn is the column with the kind in a text line.
+// kindColumn is the column of a text line that shows the object's kind. It is
+// padded to the longest kind, so that the keys after it are aligned:
+//
+//	[15:04:05] Deleted  Pod        default/web-1
+//	[15:04:05] Deleted  Deployment default/web
 type kindColumn struct {
-	shown  bool
-	labels map[Kind]string
-	width  int
+	shown  bool            // Options.ShowKind
+	labels map[Kind]string // the text for each of Options.Kinds
+	width  int             // of the longest label, in terminal cells
 }
 
-// newKindColumn computes the column's width. Two kinds of the same name, such as
-// the Event of two groups, are shown with their group.
+// newKindColumn returns the column for o.Kinds. Two kinds of the same name,
+// such as the Event of two groups, are shown with their group.
 func newKindColumn(o Options) kindColumn {
 	c := kindColumn{shown: o.ShowKind, labels: make(map[Kind]string, len(o.Kinds))}
 	sameName := make(map[string]int, len(o.Kinds))
@@ -40,5 +44,6 @@ func (c kindColumn) append(dst []byte, kind Kind) []byte {
 		return dst
 	}
 	label := cmp.Or(c.labels[kind], kind.Kind)
-	return append(append(dst, text.Pad(text.Printable(label), c.width)...), ' ')
+	dst = append(dst, text.Pad(text.Printable(label), c.width)...)
+	return append(dst, ' ')
 }

@@ -12,18 +12,31 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// clock is the time format of a line: local time, in seconds.
-const clock = "15:04:05"
+// timeLayout is the format of the time at the beginning of a line.
+const timeLayout = "15:04:05"
+
+// These limits, in terminal cells, keep lines readable. The JSON and YAML formats
+// print values in full.
+const (
+	maxStatusWidth = 240 // the status of an Event includes its message
+	maxValueWidth  = 120 // the old or new value of a changed field
+)
+
+// The ANSI escape sequences for colours.
+const (
+	red        = "\x1b[31m"
+	green      = "\x1b[32m"
+	yellow     = "\x1b[33m"
+	resetColor = "\x1b[0m"
+)
 
 // verbs are the words for the event types, with their colours. They are the same
 // in all languages and equally long, so that the keys are aligned.
 var verbs = map[watch.EventType]struct{ word, color string }{
-	watch.EventAdded:    {"Added   ", "\x1b[32m"},
-	watch.EventModified: {"Modified", "\x1b[33m"},
-	watch.EventDeleted:  {"Deleted ", "\x1b[31m"},
+	watch.EventAdded:    {word: "Added   ", color: green},
+	watch.EventModified: {word: "Modified", color: yellow},
+	watch.EventDeleted:  {word: "Deleted ", color: red},
 }
-
-const plainColor = "\x1b[0m"
 
 // appendText appends the line of an event, followed by its changed fields if
 // Options.Diff is set. The line looks like this:
@@ -31,7 +44,7 @@ const plainColor = "\x1b[0m"
 //	[15:04:05] Modified default/tmp 1/1 Running
 func (p *Printer) appendText(dst []byte, event Event, changes []diff.Change) []byte {
 	dst = append(dst, '[')
-	dst = event.Time.AppendFormat(dst, clock)
+	dst = event.Time.AppendFormat(dst, timeLayout)
 	dst = append(dst, "] "...)
 	dst = p.appendEventType(dst, event.Type)
 	dst = append(dst, ' ')
@@ -53,7 +66,21 @@ func (p *Printer) appendText(dst []byte, event Event, changes []diff.Change) []b
 	return dst
 }
 
-// appendStatus writes the status of the object, and "deleting" if the object is
+// appendEventType appends the word for an event type, padded to a fixed width.
+func (p *Printer) appendEventType(dst []byte, t watch.EventType) []byte {
+	verb, known := verbs[t]
+	switch {
+	case !known:
+		return append(dst, text.Pad(text.Printable(string(t)), len("Modified"))...)
+	case p.options.Color:
+		dst = append(dst, verb.color...)
+		dst = append(dst, verb.word...)
+		return append(dst, resetColor...)
+	}
+	return append(dst, verb.word...)
+}
+
+// appendStatus appends the status of the object, and "deleting" if the object is
 // marked for deletion and the status does not show it.
 func (p *Printer) appendStatus(dst []byte, event Event) []byte {
 	summary := ""
@@ -62,7 +89,7 @@ func (p *Printer) appendStatus(dst []byte, event Event) []byte {
 	}
 	if summary != "" {
 		dst = append(dst, ' ')
-		dst = append(dst, text.Truncate(text.Printable(summary), statusCells)...)
+		dst = append(dst, text.Truncate(text.Printable(summary), maxStatusWidth)...)
 	}
 
 	if isDeleting(event) && !strings.Contains(summary, "Terminating") {
@@ -71,12 +98,10 @@ func (p *Printer) appendStatus(dst []byte, event Event) []byte {
 	return dst
 }
 
-// statusCells limits the status on a line. The message of an Event can be long.
-const statusCells = 240
-
 // showsStatus reports whether a line shows the object's status.
 func showsStatus(event Event) bool { return event.Type != watch.EventDeleted }
 
+// statusOf is the default of Options.Status.
 func statusOf(event Event) string {
 	return status.Of(event.Kind.Group, event.Kind.Kind, event.Object)
 }
@@ -87,9 +112,12 @@ func isDeleting(event Event) bool { return event.Deleting && event.Type != watch
 // explainChanges returns sentences about the change. It returns "" unless
 // Options.Explain is set and there is more to say than the event type.
 func (p *Printer) explainChanges(event Event, changes []diff.Change) string {
+	if !p.options.Explain || event.Object == nil {
+		return ""
+	}
+
 	var sentences []string
 	switch kind := event.Kind; {
-	case !p.options.Explain || event.Object == nil:
 	case event.Type == watch.EventAdded:
 		sentences = explain.Added(p.options.Lang, kind.Group, kind.Kind, event.Object)
 	case event.Type == watch.EventModified && event.Old != nil:
@@ -99,22 +127,7 @@ func (p *Printer) explainChanges(event Event, changes []diff.Change) string {
 	return p.options.Lang.Sentences(sentences)
 }
 
-func (p *Printer) appendEventType(dst []byte, t watch.EventType) []byte {
-	verb, known := verbs[t]
-	switch {
-	case !known:
-		return append(dst, text.Pad(text.Printable(string(t)), len("Modified"))...)
-	case p.options.Color:
-		return append(append(append(dst, verb.color...), verb.word...), plainColor...)
-	}
-	return append(dst, verb.word...)
-}
-
-// valueCells limits a changed value on a line. JSON documents have the whole
-// value.
-const valueCells = 120
-
-// AppendChange writes one indented line for a changed field. Its sign is ~ for
+// AppendChange appends one indented line for a changed field. Its sign is ~ for
 // changed, + for added, - for removed.
 func AppendChange(dst []byte, change diff.Change) []byte {
 	path := text.Printable(change.Path)
@@ -128,7 +141,7 @@ func AppendChange(dst []byte, change diff.Change) []byte {
 		dst, "    ~ %s: %s → %s\n", path, formatValue(change.Old), formatValue(change.New))
 }
 
-// formatValue formats a value as compact JSON of at most valueCells.
+// formatValue formats a value as compact JSON of at most maxValueWidth.
 func formatValue(v any) string {
 	var b strings.Builder
 	encoder := json.NewEncoder(&b)
@@ -136,5 +149,5 @@ func formatValue(v any) string {
 	if err := encoder.Encode(v); err != nil {
 		return "?" // cannot happen: v was decoded from JSON
 	}
-	return text.Truncate(text.Printable(strings.TrimSuffix(b.String(), "\n")), valueCells)
+	return text.Truncate(text.Printable(strings.TrimSuffix(b.String(), "\n")), maxValueWidth)
 }

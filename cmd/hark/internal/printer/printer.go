@@ -43,9 +43,8 @@ func ParseFormat(value string) (Format, error) {
 	if slices.Contains(Formats(), Format(value)) {
 		return Format(value), nil
 	}
-	return "", fmt.Errorf(
-		"unable to match a printer suitable for the output format %q, allowed formats are: text,json,yaml,name",
-		value)
+	return "", fmt.Errorf("unable to match a printer suitable for the output format %q, "+
+		"allowed formats are: text,json,yaml,name", value)
 }
 
 // Kind is the kind of an event's object. The object may lack it, because items of
@@ -57,8 +56,8 @@ type Event struct {
 	// Time is when the change was seen.
 	Time time.Time
 	Type watch.EventType
-	// Cause says whether the object existed before, or a watch or a list reported
-	// the change.
+	// Cause says how the change was found, for example by the first list or by
+	// a watch.
 	Cause watch.Cause
 	Kind  Kind
 	Key   watch.Key
@@ -75,6 +74,9 @@ type Event struct {
 	// because they came faster than they could be printed.
 	Merged int
 }
+
+// hasBothStates reports whether there are two decoded states to compare.
+func (e *Event) hasBothStates() bool { return e.Old != nil && e.Object != nil }
 
 // Options configures a Printer. The zero value writes plain English text.
 type Options struct {
@@ -116,8 +118,9 @@ func New(options Options) *Printer {
 	return &Printer{options: options, kinds: newKindColumn(options)}
 }
 
-// NeededStates reports which decoded states Append needs for an event. It looks
-// at the event's type, cause and kind.
+// NeededStates reports whether Append needs the Object and the Old of an event,
+// so that the caller can avoid decoding them. It looks only at the event's
+// type.
 func (p *Printer) NeededStates(event Event) (object, old bool) {
 	old = event.Type == watch.EventModified && (p.options.Diff || p.options.Explain)
 	switch p.options.Format {
@@ -129,7 +132,8 @@ func (p *Printer) NeededStates(event Event) (object, old bool) {
 	return false, false
 }
 
-// Append appends the formatted event with its line ends.
+// Append appends the formatted event, including its final newline, to dst. For
+// a Secret, it may redact event.Object and event.Old in place.
 func (p *Printer) Append(dst []byte, event Event) ([]byte, error) {
 	first := p.written == 0
 	p.written++
@@ -155,7 +159,7 @@ func (p *Printer) Append(dst []byte, event Event) ([]byte, error) {
 func (p *Printer) redactAndDiff(event Event) []diff.Change {
 	secret := redact.Applies(event.Kind.Group, event.Kind.Kind)
 	var changes []diff.Change
-	if event.Type == watch.EventModified && event.Object != nil && event.Old != nil {
+	if event.Type == watch.EventModified && event.hasBothStates() {
 		// Redact first, or the changes would contain the secret values.
 		if secret {
 			redact.Pair(event.Old, event.Object)
@@ -169,7 +173,7 @@ func (p *Printer) redactAndDiff(event Event) []diff.Change {
 	return changes
 }
 
-// appendName writes the name as kubectl -o name does: pod/tmp,
+// appendName appends the name as kubectl -o name does: pod/tmp,
 // deployment.apps/web.
 func appendName(dst []byte, event Event) []byte {
 	name := strings.ToLower(event.Kind.GroupKind().String()) + "/" + event.Key.Name

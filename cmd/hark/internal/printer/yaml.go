@@ -15,16 +15,17 @@ import (
 	"github.com/gocampus/hark/internal/display/diff"
 )
 
-// appendYAML converts the document of appendJSON to YAML. It keeps the order of
-// the fields, which the converter would sort.
+// appendYAML appends an event as a YAML document with the same fields, in the
+// same order, as that of appendJSON. An event that is nested too deeply is
+// appended as JSON instead, which is valid YAML too.
 func (p *Printer) appendYAML(dst []byte, event Event, changes []diff.Change) ([]byte, error) {
 	line, err := p.appendJSON(nil, event, changes)
 	if err != nil {
 		return dst, err
 	}
 
-	// The levels around the object can make the document too deep for the
-	// decoder. It is then printed as JSON, which is valid YAML.
+	// The line is well-formed, but the levels around the object can take it
+	// beyond the nesting that the JSON decoder accepts.
 	if !json.Valid(line) {
 		return append(dst, line...), nil
 	}
@@ -36,7 +37,7 @@ func (p *Printer) appendYAML(dst []byte, event Event, changes []diff.Change) ([]
 	q := quoter{mark: rand.Text()}
 	marked := q.markStrings(fields, 0)
 	if q.tooDeep {
-		return append(dst, line...), nil // JSON is YAML too
+		return append(dst, line...), nil
 	}
 
 	out, err := yaml.Marshal(marked)
@@ -60,9 +61,11 @@ const maxDepth = 64
 //	"a\u200B"           after appendEscaped
 type quoter struct {
 	mark    string // random, so that no object contains it
-	tooDeep bool   // markStrings has met a value below maxDepth
+	tooDeep bool   // markStrings found a value deeper than maxDepth
 }
 
+// needsEscape reports whether r is unprintable and may be left as it is by the
+// encoder, which itself escapes the control characters below the space.
 func needsEscape(r rune) bool { return r > '~' && !text.IsPrintable(r) }
 
 // markStrings returns a value with marks at the strings that need escapes. It
@@ -111,9 +114,10 @@ func (q *quoter) appendEscaped(dst []byte, document string) []byte {
 	return dst
 }
 
-// orderedFields decodes a valid JSON object, and keeps the order of its fields
-// and of those of each change. A YAML parser would refuse some JSON, such as
-// U+0080 and long keys.
+// orderedFields decodes a valid JSON object, and keeps the order of its
+// top-level fields. It does the same for each element of the field "changes". A
+// YAML parser would keep the order too, but rejects some JSON, such as U+0080
+// and long keys.
 func orderedFields(object []byte) (fields yaml.MapSlice, err error) {
 	var values map[string]any
 	if err := utiljson.Unmarshal(object, &values); err != nil {

@@ -9,64 +9,80 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// condition is an entry of status.conditions with its previous status.
-type condition struct{ kind, status, reason, message, before string }
+// condition is an entry of status.conditions. Conditions are compared by their
+// type, and a new message or timestamp alone does not count as a change.
+type condition struct {
+	kind            string // the field "type", such as "Ready"
+	status          string // "True", "False" or "Unknown"
+	reason, message string
 
-// describeConditions describes conditions with a new status or reason. Minor
-// conditions are mentioned only if there is nothing else to say.
-func (s *explanation) describeConditions() {
-	s.consumeChanges("status.conditions")
+	// oldStatus is the status in the old object, or "" if the condition is new.
+	// It is set by changedConditions.
+	oldStatus string
+}
+
+// describeConditions describes the conditions that changed. The types in
+// e.minorConditions are mentioned only if there is nothing else to say.
+func (e *explanation) describeConditions() {
+	e.consumeChanges("status.conditions")
 	var minor []condition
-	for _, c := range s.changedConditions() {
-		if slices.Contains(s.minor, c.kind) {
+	for _, c := range e.changedConditions() {
+		if slices.Contains(e.minorConditions, c.kind) {
 			minor = append(minor, c)
 		} else {
-			s.describeCondition(c)
+			e.describeCondition(c)
 		}
 	}
 
-	if len(s.sentences) == 0 {
+	if len(e.sentences) == 0 {
 		for _, c := range minor {
-			s.describeCondition(c)
+			e.describeCondition(c)
 		}
 	}
 }
 
-func (s *explanation) describeCondition(c condition) {
+// describeCondition adds the sentence for a changed condition. There is none
+// for a new condition that is not true and has neither a reason nor a message.
+func (e *explanation) describeCondition(c condition) {
 	switch reason := cmp.Or(c.message, c.reason); {
 	case reason != "":
-		s.addSentence(text.ConditionBecause,
+		e.addSentence(text.ConditionBecause,
 			"type", c.kind, "status", c.status, "reason", shortenMessage(reason))
-	case c.status == "True" || c.before != "":
-		s.addSentence(text.ConditionIs, "type", c.kind, "status", c.status)
+	case c.status == "True" || c.oldStatus != "":
+		e.addSentence(text.ConditionIs, "type", c.kind, "status", c.status)
 	}
 }
 
 // changedConditions returns the conditions that are new or have a new status or
 // reason.
-func (s *explanation) changedConditions() []condition {
+func (e *explanation) changedConditions() []condition {
 	before := map[string]condition{}
-	for _, c := range conditionsOf(s.old) {
+	for _, c := range conditionsOf(e.old) {
 		before[c.kind] = c
 	}
 
 	var out []condition
-	for _, c := range conditionsOf(s.new) {
+	for _, c := range conditionsOf(e.new) {
 		if was := before[c.kind]; was.status != c.status || was.reason != c.reason {
-			c.before = was.status
+			c.oldStatus = was.status
 			out = append(out, c)
 		}
 	}
 	return out
 }
 
+// conditionsOf returns the conditions of an object. Fields that are missing or
+// not strings are left empty.
 func conditionsOf(object map[string]any) []condition {
 	list, _, _ := unstructured.NestedFieldNoCopy(object, "status", "conditions")
 	elements, _ := list.([]any)
 	var out []condition
 	for _, element := range elements {
 		c, _ := element.(map[string]any)
-		field := func(name string) string { value, _ := c[name].(string); return value }
+		field := func(name string) string {
+			value, _ := c[name].(string)
+			return value
+		}
 		out = append(out, condition{
 			kind:    field("type"),
 			status:  field("status"),

@@ -27,35 +27,35 @@ func Modified(
 
 	// The steps go from the specific to the general. Each consumes the changes
 	// that it describes, and the last one names what is left.
-	s := &explanation{lang: lang, old: old, new: new, changes: changes}
-	if say := byKind[group+"/"+kind]; say != nil {
-		say(s)
+	e := &explanation{lang: lang, old: old, new: new, changes: changes}
+	if describe := byKind[group+"/"+kind]; describe != nil {
+		describe(e)
 	}
-	s.describeMetadata()
-	s.describeConditions()
-	s.describeOtherFields()
-	return s.sentences
+	e.describeMetadata()
+	e.describeConditions()
+	e.describeOtherFields()
+	return e.sentences
 }
 
 // Added returns sentences about a new object: its owner, and for a pod its
 // progress. There may be none.
 func Added(lang text.Lang, group, kind string, object map[string]any) []string {
-	s := &explanation{lang: lang, new: object}
+	e := &explanation{lang: lang, new: object}
 	references, _, _ := unstructured.NestedSlice(object, "metadata", "ownerReferences")
 	for _, r := range references {
 		if owner, _ := r.(map[string]any); owner["controller"] == true {
-			s.addSentence(text.BelongsTo,
+			e.addSentence(text.BelongsTo,
 				"owner", fmt.Sprintf("%v/%v", owner["kind"], owner["name"]))
 		}
 	}
 
 	if group == "" && kind == "Pod" {
-		s.describePod()
+		e.describePod()
 	}
-	return s.sentences
+	return e.sentences
 }
 
-// byKind holds the functions for single kinds.
+// byKind holds the methods that describe particular kinds, by "group/Kind".
 var byKind = map[string]func(*explanation){
 	"/Pod":             (*explanation).describePod,
 	"/Node":            (*explanation).describeNode,
@@ -77,43 +77,62 @@ var byKind = map[string]func(*explanation){
 // leaves spec.paused, which describeOtherFields names by its path.
 type explanation struct {
 	lang     text.Lang
-	old, new map[string]any
+	old, new map[string]any // old is nil for an added object
 
 	// changes holds the changes that have not been consumed yet.
 	changes []diff.Change
-	// minor lists the condition types that are mentioned only if there is
-	// nothing else to say.
-	minor []string
+	// minorConditions lists the condition types that are mentioned only if
+	// there is nothing else to say. The method in byKind sets it.
+	minorConditions []string
 
+	// sentences is the result so far.
 	sentences []string
 }
 
-func (s *explanation) addSentence(m text.Message, pairs ...string) {
-	s.sentences = append(s.sentences, s.lang.Say(m, pairs...))
+func (e *explanation) addSentence(m text.Message, pairs ...string) {
+	e.sentences = append(e.sentences, e.lang.Say(m, pairs...))
 }
 
 // consumeChanges returns the changes at and below the path, and marks them as
 // described.
-func (s *explanation) consumeChanges(path string) []diff.Change {
-	var taken []diff.Change
-	// The slice is cloned because the caller of Modified still uses it.
-	s.changes = slices.DeleteFunc(slices.Clone(s.changes), func(c diff.Change) bool {
-		rest, below := strings.CutPrefix(c.Path, path)
-		below = below && (rest == "" || rest[0] == '.' || rest[0] == '[')
-		if below {
-			taken = append(taken, c)
+func (e *explanation) consumeChanges(path string) []diff.Change {
+	return e.consumeChangesFunc(func(c diff.Change) bool { return isAtOrBelow(c.Path, path) })
+}
+
+// consumeChangesFunc returns the changes that match, and marks them as described.
+func (e *explanation) consumeChangesFunc(matches func(diff.Change) bool) []diff.Change {
+	// The rest goes into a new slice, because the caller of Modified still uses
+	// the original.
+	rest := make([]diff.Change, 0, len(e.changes))
+	var consumed []diff.Change
+	for _, c := range e.changes {
+		if matches(c) {
+			consumed = append(consumed, c)
+		} else {
+			rest = append(rest, c)
 		}
-		return below
-	})
-	return taken
+	}
+	e.changes = rest
+	return consumed
+}
+
+// isAtOrBelow reports whether path is parent itself, or leads to one of its
+// fields or elements. For example, "data.a" is below "data", but "database" is
+// not.
+func isAtOrBelow(path, parent string) bool {
+	rest, ok := strings.CutPrefix(path, parent)
+	if !ok {
+		return false
+	}
+	return rest == "" || rest[0] == '.' || rest[0] == '['
 }
 
 // consumeMapChanges consumes the changes of the map at the path, and returns one
 // for each changed entry. Their Path is the name of the entry, by which they are
 // sorted.
-func (s *explanation) consumeMapChanges(path string) []diff.Change {
+func (e *explanation) consumeMapChanges(path string) []diff.Change {
 	var out []diff.Change
-	for _, c := range s.consumeChanges(path) {
+	for _, c := range e.consumeChanges(path) {
 		rest := strings.TrimPrefix(c.Path, path)
 		if rest != "" {
 			// One entry has changed, and rest is .name or ["name"].
@@ -140,66 +159,73 @@ func (s *explanation) consumeMapChanges(path string) []diff.Change {
 	return out
 }
 
-// shownFields is the maximum number of fields to name.
-const shownFields = 3
+// These limits keep an explanation short.
+const (
+	maxFields       = 3   // the fields that are named by their path
+	maxValueWidth   = 63  // enough for the value of any label
+	maxMessageWidth = 200 // a message that is quoted from the object
+)
 
-// describeOtherFields names the changed fields that no sentence describes.
-// Fields of the status are named only if there is nothing else to say.
-func (s *explanation) describeOtherFields() {
-	inStatus := func(c diff.Change) bool {
-		return c.Path == "status" || strings.HasPrefix(c.Path, "status.")
+// describeOtherFields names the changed fields that no sentence describes. It
+// is the last step, and makes sure that there is at least one sentence.
+func (e *explanation) describeOtherFields() {
+	fields := e.fieldsWorthNaming()
+	for _, c := range fields[:min(len(fields), maxFields)] {
+		e.describeField(c)
 	}
-	var fields []diff.Change
-	observed := false
-	for _, c := range s.changes {
+	if left := len(fields) - maxFields; left > 0 {
+		e.addSentence(text.FieldsMore, "count", strconv.Itoa(left))
+	}
+
+	if len(e.sentences) > 0 {
+		return
+	}
+	if slices.ContainsFunc(e.changes, isObservedGeneration) {
+		e.addSentence(text.Observed)
+	} else {
+		e.addSentence(text.NothingToTell)
+	}
+}
+
+// fieldsWorthNaming returns the remaining changes, without timestamps and the
+// observed generation. Those of the status come last, and only if there is no
+// sentence yet.
+func (e *explanation) fieldsWorthNaming() []diff.Change {
+	var fields, statusFields []diff.Change
+	for _, c := range e.changes {
 		switch {
-		case c.Path == "status.observedGeneration":
-			observed = true
-		case strings.HasSuffix(c.Path, "Time"), len(s.sentences) > 0 && inStatus(c):
+		case strings.HasSuffix(c.Path, "Time"), isObservedGeneration(c):
+			continue
+		case c.Path == "status" || strings.HasPrefix(c.Path, "status."):
+			statusFields = append(statusFields, c)
 		default:
 			fields = append(fields, c)
 		}
 	}
 
-	// Only a few fields are named, so those of the status go last.
-	slices.SortStableFunc(fields, func(a, b diff.Change) int {
-		switch {
-		case inStatus(a) == inStatus(b):
-			return 0
-		case inStatus(b):
-			return -1
-		}
-		return 1
-	})
-	for _, c := range fields[:min(len(fields), shownFields)] {
-		s.describeField(c)
+	if len(e.sentences) > 0 {
+		return fields
 	}
-
-	switch left := len(fields) - shownFields; {
-	case left > 0:
-		s.addSentence(text.FieldsMore, "count", strconv.Itoa(left))
-	case len(s.sentences) > 0:
-	case observed:
-		s.addSentence(text.Observed)
-	default:
-		s.addSentence(text.NothingToTell)
-	}
+	return append(fields, statusFields...)
 }
 
-func (s *explanation) describeField(c diff.Change) {
+func isObservedGeneration(c diff.Change) bool { return c.Path == "status.observedGeneration" }
+
+// describeField names a changed field, with its values if they are short.
+func (e *explanation) describeField(c diff.Change) {
 	old, oldShort := shortValueText(c.Old)
 	value, newShort := shortValueText(c.New)
 	switch {
 	case c.Op == diff.Removed:
-		s.addSentence(text.FieldRemoved, "path", c.Path)
+		e.addSentence(text.FieldRemoved, "path", c.Path)
 	case c.Op == diff.Changed && oldShort && newShort:
-		s.addSentence(text.FieldChanged, "path", c.Path, "old", old, "new", value)
+		e.addSentence(text.FieldChanged, "path", c.Path, "old", old, "new", value)
 	case newShort:
-		s.addSentence(text.FieldSet, "path", c.Path, "new", value)
+		e.addSentence(text.FieldSet, "path", c.Path, "new", value)
 	case c.Op == diff.Added:
-		s.addSentence(text.FieldAdded, "path", c.Path)
+		e.addSentence(text.FieldAdded, "path", c.Path)
 	default:
-		s.addSentence(text.FieldTouched, "path", c.Path)
+		e.addSentence(text.FieldTouched, "path", c.Path)
 	}
 }
 
@@ -213,14 +239,13 @@ func shortValueText(value any) (string, bool) {
 		if value == "" {
 			return `""`, true
 		}
-		// 63 is the maximum length of a label's value.
-		return value, text.Width(value) <= 63 && !strings.Contains(value, "\n")
+		return value, text.Width(value) <= maxValueWidth && !strings.Contains(value, "\n")
 	}
 	return fmt.Sprint(value), true
 }
 
-// shortenMessage shortens a message of the cluster.
-func shortenMessage(message string) string { return text.Truncate(message, 200) }
+// shortenMessage truncates a message, such as that of a condition.
+func shortenMessage(message string) string { return text.Truncate(message, maxMessageWidth) }
 
 // decode converts to a typed object and reports whether that succeeded. A nil
 // object, such as the old state of a new pod, leaves into as it is.

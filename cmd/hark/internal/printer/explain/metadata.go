@@ -2,6 +2,7 @@ package explain
 
 import (
 	"fmt"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -10,62 +11,97 @@ import (
 	"github.com/gocampus/hark/internal/display/diff"
 )
 
-// describeMetadata describes changes of deletion, finalizers, labels and
-// annotations.
-func (s *explanation) describeMetadata() {
-	s.consumeChanges("metadata.generation")
-	had, _, _ := unstructured.NestedStringSlice(s.old, "metadata", "finalizers")
-	has, _, _ := unstructured.NestedStringSlice(s.new, "metadata", "finalizers")
+// describeMetadata adds the sentences about an object's metadata, which are the
+// same for all kinds. Like every step of Modified, it consumes the changes that
+// it covers, so that no later step mentions them again.
+func (e *explanation) describeMetadata() {
+	// A new generation only accompanies another change.
+	e.consumeChanges("metadata.generation")
 
-	marked := s.consumeChanges("metadata.deletionTimestamp")
-	grace := s.consumeChanges("metadata.deletionGracePeriodSeconds")
+	e.describeDeletion()
+	e.describeFinalizers()
+	e.describeLabels()
+	e.describeAnnotations()
+}
+
+// describeDeletion says that the object was marked for deletion, and which
+// finalizers it waits for, or that its grace period is over.
+func (e *explanation) describeDeletion() {
+	timestamp := e.consumeChanges("metadata.deletionTimestamp")
+	grace := e.consumeChanges("metadata.deletionGracePeriodSeconds")
+	isNewlyMarked := len(timestamp) > 0 && timestamp[0].Op == diff.Added
+	finalizers := finalizersOf(e.new)
+
 	switch {
-	case len(marked) > 0 && marked[0].Op == diff.Added && len(has) > 0:
-		s.addSentence(text.MarkedAndWaits, "finalizers", s.lang.List(has))
-	case len(marked) > 0 && marked[0].Op == diff.Added:
-		s.addSentence(text.Marked)
+	case isNewlyMarked && len(finalizers) > 0:
+		e.addSentence(text.MarkedAndWaits, "finalizers", e.lang.List(finalizers))
+	case isNewlyMarked:
+		e.addSentence(text.Marked)
 	case len(grace) > 0 && fmt.Sprint(grace[0].New) == "0":
-		s.addSentence(text.GraceOver)
+		e.addSentence(text.GraceOver)
+	}
+}
+
+// describeFinalizers names the finalizers that were removed or added.
+func (e *explanation) describeFinalizers() {
+	changes := e.consumeChanges("metadata.finalizers")
+	if len(changes) == 0 {
+		return
 	}
 
-	if len(s.consumeChanges("metadata.finalizers")) > 0 {
-		before, after := sets.New(had...), sets.New(has...)
-		for _, name := range had {
-			if !after.Has(name) {
-				s.addSentence(text.FinalizerRemoved, "name", name)
-			}
-		}
-		for _, name := range has {
-			if !before.Has(name) {
-				s.addSentence(text.FinalizerAdded, "name", name)
-			}
-		}
+	before := finalizersOf(e.old)
+	after := finalizersOf(e.new)
+	for _, name := range without(before, after) {
+		e.addSentence(text.FinalizerRemoved, "name", name)
 	}
+	for _, name := range without(after, before) {
+		e.addSentence(text.FinalizerAdded, "name", name)
+	}
+}
 
-	for _, c := range s.consumeMapChanges("metadata.labels") {
-		if value, _ := shortValueText(c.New); c.Op != diff.Removed {
-			s.addSentence(text.LabelSet, "name", c.Path, "value", value)
+func finalizersOf(object map[string]any) []string {
+	names, _, _ := unstructured.NestedStringSlice(object, "metadata", "finalizers")
+	return names
+}
+
+// without returns the names that are not excluded, in their original order.
+func without(names, excluded []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), sets.New(excluded...).Has)
+}
+
+// describeLabels names the labels that were set or removed.
+func (e *explanation) describeLabels() {
+	for _, c := range e.consumeMapChanges("metadata.labels") {
+		if c.Op != diff.Removed {
+			value, _ := shortValueText(c.New)
+			e.addSentence(text.LabelSet, "name", c.Path, "value", value)
 		} else {
-			s.addSentence(text.LabelRemoved, "name", c.Path)
-		}
-	}
-
-	for _, c := range s.consumeMapChanges("metadata.annotations") {
-		value, isShort := shortValueText(c.New)
-		switch {
-		case quiet[c.Path]:
-		case c.Op == diff.Removed:
-			s.addSentence(text.AnnotationRemoved, "name", c.Path)
-		case isShort:
-			s.addSentence(text.AnnotationSet, "name", c.Path, "value", value)
-		default:
-			s.addSentence(text.AnnotationChanged, "name", c.Path)
+			e.addSentence(text.LabelRemoved, "name", c.Path)
 		}
 	}
 }
 
-// quiet lists annotations that programs write together with other changes.
-var quiet = map[string]bool{
+// describeAnnotations names the annotations that were set or removed. It shows
+// only short values.
+func (e *explanation) describeAnnotations() {
+	for _, c := range e.consumeMapChanges("metadata.annotations") {
+		value, isShort := shortValueText(c.New)
+		switch {
+		case ignoredAnnotations[c.Path]:
+			continue
+		case c.Op == diff.Removed:
+			e.addSentence(text.AnnotationRemoved, "name", c.Path)
+		case isShort:
+			e.addSentence(text.AnnotationSet, "name", c.Path, "value", value)
+		default:
+			e.addSentence(text.AnnotationChanged, "name", c.Path)
+		}
+	}
+}
+
+// ignoredAnnotations are never mentioned, because kubectl and the Deployment
+// controller write them as a side effect of other changes.
+var ignoredAnnotations = map[string]bool{
 	"kubectl.kubernetes.io/last-applied-configuration": true,
 	"deployment.kubernetes.io/revision":                true,
 	"deployment.kubernetes.io/desired-replicas":        true,

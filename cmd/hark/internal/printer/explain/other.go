@@ -10,79 +10,110 @@ import (
 	"github.com/gocampus/hark/internal/display/diff"
 )
 
+// This file holds the entries of byKind for Nodes, Services, ConfigMaps and
+// Secrets. Each adds sentences to an explanation, and consumes the changes that
+// they cover.
+
 // describeNode describes changes of a node's readiness, cordon and taints.
-func (s *explanation) describeNode() {
-	for _, c := range s.changedConditions() {
+func (e *explanation) describeNode() {
+	e.describeNodeReadiness()
+
+	var old, now corev1.Node
+	if !decode(e.old, &old) || !decode(e.new, &now) {
+		return
+	}
+	e.describeCordon(&now)
+	e.describeTaints(&old, &now)
+}
+
+// describeNodeReadiness says that a node became ready, or why it is not.
+func (e *explanation) describeNodeReadiness() {
+	for _, c := range e.changedConditions() {
 		switch {
 		case c.kind != "Ready":
+			continue
 		case c.status == "True":
-			s.addSentence(text.NodeReady)
+			e.addSentence(text.NodeReady)
 		default:
-			s.addSentence(text.NodeNotReady,
+			e.addSentence(text.NodeNotReady,
 				"reason", shortenMessage(cmp.Or(c.message, c.reason, c.status)))
 		}
 	}
-	s.minor = []string{"Ready"}
 
-	var old, now corev1.Node
-	if !decode(s.old, &old) || !decode(s.new, &now) {
+	// Keep describeConditions from repeating the sentence.
+	e.minorConditions = []string{"Ready"}
+}
+
+// describeCordon says that a node was cordoned or uncordoned.
+func (e *explanation) describeCordon(now *corev1.Node) {
+	changes := e.consumeChanges("spec.unschedulable")
+	if len(changes) == 0 {
 		return
 	}
-	switch changed := len(s.consumeChanges("spec.unschedulable")) > 0; {
-	case changed && now.Spec.Unschedulable:
-		s.addSentence(text.Cordoned)
-	case changed:
-		s.addSentence(text.Uncordoned)
+	if now.Spec.Unschedulable {
+		e.addSentence(text.Cordoned)
+	} else {
+		e.addSentence(text.Uncordoned)
 	}
+}
 
-	// A taint is identified by its key and effect. If only its value changes, it
-	// is reported as added, and not also as removed.
-	s.consumeChanges("spec.taints")
-	before, kept := sets.New[string](), sets.New[corev1.Taint]()
+// describeTaints names the taints that were added or removed. A taint is
+// identified by its key and effect. If only its value changes, it is reported as
+// added, and not also as removed.
+func (e *explanation) describeTaints(old, now *corev1.Node) {
+	e.consumeChanges("spec.taints")
+
+	before := sets.New[string]()
 	for _, t := range old.Spec.Taints {
 		before.Insert(t.ToString())
 	}
+	kept := sets.New[corev1.Taint]()
 	for _, t := range now.Spec.Taints {
 		kept.Insert(corev1.Taint{Key: t.Key, Effect: t.Effect})
 		if !before.Has(t.ToString()) {
-			s.addSentence(text.TaintAdded, "taint", t.ToString())
+			e.addSentence(text.TaintAdded, "taint", t.ToString())
 		}
 	}
+
 	for _, t := range old.Spec.Taints {
 		if !kept.Has(corev1.Taint{Key: t.Key, Effect: t.Effect}) {
-			s.addSentence(text.TaintRemoved, "taint", t.ToString())
+			e.addSentence(text.TaintRemoved, "taint", t.ToString())
 		}
 	}
 }
 
 // describeService describes a change of the load balancer's addresses.
-func (s *explanation) describeService() {
+func (e *explanation) describeService() {
+	changes := e.consumeChanges("status.loadBalancer")
 	var now corev1.Service
-	if len(s.consumeChanges("status.loadBalancer")) == 0 || !decode(s.new, &now) {
+	if len(changes) == 0 || !decode(e.new, &now) {
 		return
 	}
 
 	var addresses []string
-	for _, i := range now.Status.LoadBalancer.Ingress {
-		addresses = append(addresses, cmp.Or(i.IP, i.Hostname))
+	for _, ingress := range now.Status.LoadBalancer.Ingress {
+		addresses = append(addresses, cmp.Or(ingress.IP, ingress.Hostname))
 	}
 	if len(addresses) > 0 {
-		s.addSentence(text.Reachable, "address", s.lang.List(addresses))
+		e.addSentence(text.Reachable, "address", e.lang.List(addresses))
 	} else {
-		s.addSentence(text.Unreachable)
+		e.addSentence(text.Unreachable)
 	}
 }
 
-// describeData names the keys of a ConfigMap or Secret.
-func (s *explanation) describeData() {
-	for _, c := range append(s.consumeMapChanges("data"), s.consumeMapChanges("binaryData")...) {
+// describeData names the changed keys of a ConfigMap or Secret, but never their
+// values.
+func (e *explanation) describeData() {
+	data := e.consumeMapChanges("data")
+	binaryData := e.consumeMapChanges("binaryData")
+	for _, c := range append(data, binaryData...) {
 		switch c.Op {
 		case diff.Added:
-			s.addSentence(text.KeyAdded, "name", c.Path)
+			e.addSentence(text.KeyAdded, "name", c.Path)
 		case diff.Removed:
-			s.addSentence(text.KeyRemoved, "name", c.Path)
+			e.addSentence(text.KeyRemoved, "name", c.Path)
 		default:
-			s.addSentence(text.KeyChanged, "name", c.Path)
+			e.addSentence(text.KeyChanged, "name", c.Path)
 		}
 	}
 }

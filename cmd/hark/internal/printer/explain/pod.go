@@ -9,53 +9,28 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// describePod describes scheduling and the containers' states.
-func (s *explanation) describePod() {
+// describePod describes what happened to a pod, in the order of its life:
+// scheduling, containers, readiness, and its end. An added pod is compared with
+// an empty one.
+func (e *explanation) describePod() {
 	var old, now corev1.Pod
-	if !decode(s.old, &old) || !decode(s.new, &now) {
+	if !decode(e.old, &old) || !decode(e.new, &now) {
 		return
 	}
 
 	if now.Spec.NodeName != old.Spec.NodeName {
-		s.consumeChanges("spec.nodeName")
-		s.addSentence(text.Scheduled, "node", now.Spec.NodeName)
+		e.consumeChanges("spec.nodeName")
+		e.addSentence(text.Scheduled, "node", now.Spec.NodeName)
 	}
-
-	for _, containers := range []struct{ old, now []corev1.ContainerStatus }{
-		{old.Status.InitContainerStatuses, now.Status.InitContainerStatuses},
-		{old.Status.ContainerStatuses, now.Status.ContainerStatuses},
-	} {
-		before := map[string]corev1.ContainerStatus{}
-		for _, c := range containers.old {
-			before[c.Name] = c
-		}
-		for _, c := range containers.now {
-			s.describeContainer(before[c.Name], c)
-		}
-	}
-
-	for _, c := range s.changedConditions() {
-		switch kind := corev1.PodConditionType(c.kind); {
-		case kind == corev1.PodScheduled && c.status == "False":
-			s.addSentence(text.Unschedulable, "reason", shortenMessage(cmp.Or(c.message, c.reason)))
-		case kind == corev1.PodReady && c.status == "True":
-			s.addSentence(text.PodReady)
-		case kind == corev1.PodReady && c.before == "True":
-			s.addSentence(text.PodNotReady)
-		}
-	}
-
+	e.describeContainers(old.Status.InitContainerStatuses, now.Status.InitContainerStatuses)
+	e.describeContainers(old.Status.ContainerStatuses, now.Status.ContainerStatuses)
+	e.describePodConditions()
 	if now.Status.Phase != old.Status.Phase {
-		switch reason := cmp.Or(now.Status.Message, now.Status.Reason); {
-		case now.Status.Phase == corev1.PodSucceeded:
-			s.addSentence(text.PodSucceeded)
-		case now.Status.Phase == corev1.PodFailed && reason != "":
-			s.addSentence(text.PodFailed, "reason", shortenMessage(reason))
-		}
+		e.describePodEnd(&now.Status)
 	}
 
 	// These conditions mostly repeat what the sentences above have said.
-	s.minor = []string{
+	e.minorConditions = []string{
 		string(corev1.PodScheduled),
 		string(corev1.PodReady),
 		string(corev1.ContainersReady),
@@ -64,37 +39,81 @@ func (s *explanation) describePod() {
 	}
 }
 
-// describeContainer describes a container: how it ended, that it was started, or
-// why it waits.
-func (s *explanation) describeContainer(old, now corev1.ContainerStatus) {
+// describePodConditions says that a pod cannot be scheduled, became ready, or
+// is no longer ready.
+func (e *explanation) describePodConditions() {
+	for _, c := range e.changedConditions() {
+		switch kind := corev1.PodConditionType(c.kind); {
+		case kind == corev1.PodScheduled && c.status == "False":
+			e.addSentence(text.Unschedulable, "reason", shortenMessage(cmp.Or(c.message, c.reason)))
+		case kind == corev1.PodReady && c.status == "True":
+			e.addSentence(text.PodReady)
+		case kind == corev1.PodReady && c.oldStatus == "True":
+			e.addSentence(text.PodNotReady)
+		}
+	}
+}
+
+// describePodEnd says that a pod succeeded, or why it failed.
+func (e *explanation) describePodEnd(status *corev1.PodStatus) {
+	switch reason := cmp.Or(status.Message, status.Reason); {
+	case status.Phase == corev1.PodSucceeded:
+		e.addSentence(text.PodSucceeded)
+	case status.Phase == corev1.PodFailed && reason != "":
+		e.addSentence(text.PodFailed, "reason", shortenMessage(reason))
+	}
+}
+
+// describeContainers compares each container with the old one of the same name.
+func (e *explanation) describeContainers(old, now []corev1.ContainerStatus) {
+	before := map[string]corev1.ContainerStatus{}
+	for _, c := range old {
+		before[c.Name] = c
+	}
+	for _, c := range now {
+		e.describeStartOrEnd(before[c.Name], c)
+		e.describeWaiting(before[c.Name], c)
+	}
+}
+
+// describeStartOrEnd says that a container started, ended or restarted.
+func (e *explanation) describeStartOrEnd(old, now corev1.ContainerStatus) {
 	// A termination and the restart after it share one sentence.
 	sentence := ""
 	if end := lastTermination(now); end != nil && !showsTermination(old, end) {
-		sentence = s.describeTermination(now.Name, end)
+		sentence = e.terminationSentence(now.Name, end)
 	}
 	switch restarts := int(now.RestartCount); {
 	case restarts > int(old.RestartCount) && sentence != "":
-		sentence += s.lang.Say(text.AndRestarted, "count", s.ordinal(restarts))
+		sentence += e.lang.Say(text.AndRestarted, "count", e.ordinal(restarts))
 	case restarts > int(old.RestartCount):
-		sentence = s.lang.Say(text.Restarted, "name", now.Name, "count", s.ordinal(restarts))
+		sentence = e.lang.Say(text.Restarted, "name", now.Name, "count", e.ordinal(restarts))
 	case now.State.Running != nil && old.State.Running == nil:
-		sentence = s.lang.Say(text.Started, "name", now.Name)
+		sentence = e.lang.Say(text.Started, "name", now.Name)
 	}
 	if sentence != "" {
-		s.sentences = append(s.sentences, sentence)
+		e.sentences = append(e.sentences, sentence)
 	}
+}
 
-	// A wait is described only when it begins or its reason changes.
+// describeWaiting says why a container waits, but only when the wait begins or
+// its reason changes.
+func (e *explanation) describeWaiting(old, now corev1.ContainerStatus) {
 	waiting := now.State.Waiting
-	if waiting == nil || old.State.Waiting != nil && old.State.Waiting.Reason == waiting.Reason {
+	if waiting == nil {
 		return
 	}
+	if was := old.State.Waiting; was != nil && was.Reason == waiting.Reason {
+		return
+	}
+
 	switch waiting.Reason {
 	case "", "PodInitializing":
+		// The init containers have sentences of their own.
 	case "ContainerCreating":
-		s.addSentence(text.Creating, "name", now.Name)
+		e.addSentence(text.Creating, "name", now.Name)
 	default:
-		s.addSentence(text.Waits,
+		e.addSentence(text.Waits,
 			"name", now.Name, "reason", shortenMessage(cmp.Or(waiting.Message, waiting.Reason)))
 	}
 }
@@ -110,25 +129,27 @@ func showsTermination(c corev1.ContainerStatus, end *corev1.ContainerStateTermin
 	return was != nil && was.ContainerID == end.ContainerID && was.FinishedAt.Equal(&end.FinishedAt)
 }
 
-// describeTermination returns the sentence about how a container has ended.
-func (s *explanation) describeTermination(name string, end *corev1.ContainerStateTerminated) string {
+// terminationSentence returns the sentence about how a container ended.
+func (e *explanation) terminationSentence(name string, end *corev1.ContainerStateTerminated) string {
 	code := strconv.Itoa(int(end.ExitCode))
 	switch end.Reason {
 	case "OOMKilled":
-		return s.lang.Say(text.OOMKilled, "name", name, "code", code)
+		return e.lang.Say(text.OOMKilled, "name", name, "code", code)
 	case "", "Error", "Completed":
-		return s.lang.Say(text.Ended, "name", name, "code", code)
+		// These reasons add nothing to the exit code.
+		return e.lang.Say(text.Ended, "name", name, "code", code)
 	}
-	return s.lang.Say(text.EndedBecause, "name", name, "code", code, "reason", end.Reason)
+	return e.lang.Say(text.EndedBecause, "name", name, "code", code, "reason", end.Reason)
 }
 
 // ordinal returns 5th in English and 5 in Chinese.
-func (s *explanation) ordinal(n int) string {
+func (e *explanation) ordinal(n int) string {
 	number := strconv.Itoa(n)
 	switch {
-	case s.lang == text.Chinese:
+	case e.lang == text.Chinese:
 		return number
 	case n%100 >= 11 && n%100 <= 13:
+		return number + "th"
 	case n%10 == 1:
 		return number + "st"
 	case n%10 == 2:

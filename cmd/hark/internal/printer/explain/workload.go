@@ -12,137 +12,150 @@ import (
 	"github.com/gocampus/hark/internal/display/diff"
 )
 
-func (s *explanation) describeDeployment() {
-	s.describeScaling()
-	s.describeRollout()
-	s.describeReplicaCounts("spec.replicas", "status.updatedReplicas", text.ReplicasUpdated)
-	s.describeReplicaCounts("spec.replicas", "status.readyReplicas", text.ReplicasReady)
+// This file holds the entries of byKind for the kinds that run pods. Most first
+// say what the user changed, such as the scale or an image, and then how far
+// the controller has got.
+
+func (e *explanation) describeDeployment() {
+	e.describeScaling()
+	e.describeRollout()
+	e.describeReplicaCounts("spec.replicas", "status.updatedReplicas", text.ReplicasUpdated)
+	e.describeReplicaCounts("spec.replicas", "status.readyReplicas", text.ReplicasReady)
 
 	// Progressing=True is the normal state. Only the end of a rollout gets a
 	// sentence of its own.
-	for _, c := range s.changedConditions() {
+	for _, c := range e.changedConditions() {
 		if c.kind != "Progressing" || c.status != "True" {
 			continue
 		}
-		s.minor = []string{c.kind}
+		e.minorConditions = []string{c.kind}
 		if c.reason == "NewReplicaSetAvailable" {
-			s.addSentence(text.RolloutDone)
+			e.addSentence(text.RolloutDone)
 		}
 	}
 }
 
-func (s *explanation) describeReplicaSet() {
-	s.describeScaling()
-	s.describeReplicaCounts("spec.replicas", "status.replicas", text.PodsExist)
-	s.describeReplicaCounts("spec.replicas", "status.readyReplicas", text.ReplicasReady)
+func (e *explanation) describeReplicaSet() {
+	e.describeScaling()
+	e.describeReplicaCounts("spec.replicas", "status.replicas", text.PodsExist)
+	e.describeReplicaCounts("spec.replicas", "status.readyReplicas", text.ReplicasReady)
 }
 
-func (s *explanation) describeStatefulSet() {
-	s.describeScaling()
-	s.describeRollout()
-	s.describeReplicaCounts("spec.replicas", "status.updatedReplicas", text.ReplicasUpdated)
-	s.describeReplicaCounts("spec.replicas", "status.readyReplicas", text.ReplicasReady)
+func (e *explanation) describeStatefulSet() {
+	e.describeScaling()
+	e.describeRollout()
+	e.describeReplicaCounts("spec.replicas", "status.updatedReplicas", text.ReplicasUpdated)
+	e.describeReplicaCounts("spec.replicas", "status.readyReplicas", text.ReplicasReady)
 
 	// A StatefulSet has no condition for its rollout, which is over when the two
 	// revisions are equal.
 	rolling := func(o map[string]any) bool {
 		return valueText(o, "status.currentRevision") != valueText(o, "status.updateRevision")
 	}
-	if rolling(s.old) && !rolling(s.new) {
-		s.addSentence(text.RolloutDone)
+	if rolling(e.old) && !rolling(e.new) {
+		e.addSentence(text.RolloutDone)
 	}
 }
 
-func (s *explanation) describeDaemonSet() {
-	s.describeRollout()
-	s.describeReplicaCounts(
+func (e *explanation) describeDaemonSet() {
+	e.describeRollout()
+	e.describeReplicaCounts(
 		"status.desiredNumberScheduled", "status.updatedNumberScheduled", text.PodsUpdated)
-	s.describeReplicaCounts("status.desiredNumberScheduled", "status.numberReady", text.PodsReady)
+	e.describeReplicaCounts("status.desiredNumberScheduled", "status.numberReady", text.PodsReady)
 }
 
-func (s *explanation) describeJob() {
-	s.describeReplicaCounts("spec.completions", "status.succeeded", text.JobSucceeded)
-	s.describeReplicaCounts("spec.completions", "status.failed", text.JobFailures)
+func (e *explanation) describeJob() {
+	e.describeReplicaCounts("spec.completions", "status.succeeded", text.JobSucceeded)
+	e.describeReplicaCounts("spec.completions", "status.failed", text.JobFailures)
 
-	for _, c := range s.changedConditions() {
+	for _, c := range e.changedConditions() {
 		switch {
 		case c.kind == "Complete" && c.status == "True":
-			s.addSentence(text.JobComplete)
+			e.addSentence(text.JobComplete)
 		case c.kind == "Failed" && c.status == "True":
-			s.addSentence(text.JobFailed, "reason", shortenMessage(cmp.Or(c.message, c.reason)))
+			e.addSentence(text.JobFailed, "reason", shortenMessage(cmp.Or(c.message, c.reason)))
 		}
 	}
-	s.minor = []string{"Complete", "Failed"}
+	e.minorConditions = []string{"Complete", "Failed"}
 }
 
-func (s *explanation) describeScaling() {
-	if len(s.consumeChanges("spec.replicas")) > 0 {
-		s.addSentence(text.Scaled,
-			"old", valueText(s.old, "spec.replicas"), "new", valueText(s.new, "spec.replicas"))
+// describeScaling describes a change of spec.replicas.
+func (e *explanation) describeScaling() {
+	changes := e.consumeChanges("spec.replicas")
+	if len(changes) > 0 {
+		e.addSentence(text.Scaled,
+			"old", valueText(e.old, "spec.replicas"), "new", valueText(e.new, "spec.replicas"))
 	}
 }
 
-// describeReplicaCounts describes a change of the number at path, in relation to
-// the number at the path wanted. If they are missing, the first counts as 0 and
-// the second as 1.
-func (s *explanation) describeReplicaCounts(wanted, path string, m text.Message) {
-	if len(s.consumeChanges(path)) == 0 {
+// describeReplicaCounts adds the message m, such as "2 of 3 ready", if the
+// number at countPath changed. A missing count means 0, and a missing number at
+// wantPath means 1.
+func (e *explanation) describeReplicaCounts(wantPath, countPath string, m text.Message) {
+	changes := e.consumeChanges(countPath)
+	if len(changes) == 0 {
 		return
 	}
 
-	count, _ := strconv.Atoi(valueText(s.new, path))
-	want, err := strconv.Atoi(valueText(s.new, wanted))
+	count, _ := strconv.Atoi(valueText(e.new, countPath))
+	want, err := strconv.Atoi(valueText(e.new, wantPath))
 	if err != nil {
 		want = 1
 	}
 
 	// While a workload scales down, "3 of 1 ready" would make no sense.
-	if m == text.ReplicasReady && (count > want || want == 0) {
+	isScalingDown := count > want || want == 0
+	if m == text.ReplicasReady && isScalingDown {
 		m = text.MoreReady
 	}
-	s.addSentence(m, "count", strconv.Itoa(count), "wanted", strconv.Itoa(want))
+	e.addSentence(m, "count", strconv.Itoa(count), "wanted", strconv.Itoa(want))
 }
 
 // describeRollout describes a change of the pod template.
-func (s *explanation) describeRollout() {
+func (e *explanation) describeRollout() {
 	// With OnDelete, a new template does not start a rollout.
-	if valueText(s.new, "spec.updateStrategy.type") == "OnDelete" {
+	if valueText(e.new, "spec.updateStrategy.type") == "OnDelete" {
 		return
 	}
 
-	// "kubectl rollout restart" works by setting this annotation.
-	restarted := func(o map[string]any) string {
-		at, _, _ := unstructured.NestedString(
-			o, "spec", "template", "metadata", "annotations", "kubectl.kubernetes.io/restartedAt")
-		return at
-	}
-	if restarted(s.old) != restarted(s.new) {
-		s.consumeChanges("spec.template.metadata")
-		s.addSentence(text.RolloutRestart)
+	if restartedAt(e.old) != restartedAt(e.new) {
+		e.consumeChanges("spec.template.metadata")
+		e.addSentence(text.RolloutRestart)
 		return
 	}
 
 	var images []string
-	s.changes = slices.DeleteFunc(slices.Clone(s.changes), func(c diff.Change) bool {
-		image, isText := c.New.(string)
-		found := isText && strings.HasPrefix(c.Path, "spec.template.spec.") &&
-			strings.HasSuffix(c.Path, "].image")
-		if found {
-			images = append(images, image)
-		}
-		return found
-	})
+	for _, c := range e.consumeChangesFunc(setsImage) {
+		images = append(images, c.New.(string))
+	}
 
 	inTemplate := func(c diff.Change) bool { return strings.HasPrefix(c.Path, "spec.template.") }
 	switch {
 	case len(images) > 0:
-		s.addSentence(text.Rollout, "images", s.lang.List(images))
-	case slices.ContainsFunc(s.changes, inTemplate):
-		s.addSentence(text.RolloutTemplate)
+		e.addSentence(text.Rollout, "images", e.lang.List(images))
+	case slices.ContainsFunc(e.changes, inTemplate):
+		e.addSentence(text.RolloutTemplate)
 	}
 }
 
-// valueText returns a text or number of an object, or "".
+// restartedAt returns the annotation that "kubectl rollout restart" sets on the
+// pod template, or "".
+func restartedAt(object map[string]any) string {
+	const name = "kubectl.kubernetes.io/restartedAt"
+	at, _, _ := unstructured.NestedString(object, "spec", "template", "metadata", "annotations", name)
+	return at
+}
+
+// setsImage reports whether c sets the image of a container in the pod template.
+// If so, c.New is a string.
+func setsImage(c diff.Change) bool {
+	if _, ok := c.New.(string); !ok {
+		return false
+	}
+	return strings.HasPrefix(c.Path, "spec.template.spec.") && strings.HasSuffix(c.Path, "].image")
+}
+
+// valueText returns the string or integer at a dotted path as text, or "".
 func valueText(object map[string]any, path string) string {
 	found, _, _ := unstructured.NestedFieldNoCopy(object, strings.Split(path, ".")...)
 	switch found := found.(type) {

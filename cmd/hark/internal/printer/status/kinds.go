@@ -6,6 +6,13 @@ import (
 	"strconv"
 )
 
+// This file holds the functions that Of chooses from. Each takes a decoded
+// object of its kind, in which any field may be missing or of the wrong type. A
+// missing count means 0 unless noted, because the API omits most zeros.
+
+// phaseStatus returns the phase, such as "Active" or "Bound".
+func phaseStatus(o map[string]any) string { return textAt(o, "status", "phase") }
+
 // nodeStatus returns the STATUS that kubectl shows, such as "Ready" or
 // "NotReady,SchedulingDisabled".
 func nodeStatus(o map[string]any) string {
@@ -37,17 +44,19 @@ func wantedReplicas(o map[string]any) int64 {
 	return 1
 }
 
-func readyReplicas(o map[string]any) string {
+// replicaStatus returns the ready and the wanted replicas: "ready=1/3".
+func replicaStatus(o map[string]any) string {
 	have, _ := intAt(o, "status", "readyReplicas")
 	return formatRatio("ready", have, wantedReplicas(o))
 }
 
-// rolloutStatus compares the number of updated replicas, and the generation that the
-// controller has seen, with the wanted ones.
+// rolloutStatus returns the ready replicas of a Deployment or StatefulSet, and
+// the progress of its rollout: "ready=1/3 updated=2".
 func rolloutStatus(o map[string]any) string {
-	return rolloutProgressSuffix(o, "updatedReplicas", wantedReplicas(o))
+	return replicaStatus(o) + rolloutProgressSuffix(o, "updatedReplicas", wantedReplicas(o))
 }
 
+// daemonSetStatus is like rolloutStatus, with the fields of a DaemonSet.
 func daemonSetStatus(o map[string]any) string {
 	have, _ := intAt(o, "status", "numberReady")
 	want, _ := intAt(o, "status", "desiredNumberScheduled")
@@ -56,15 +65,17 @@ func daemonSetStatus(o map[string]any) string {
 }
 
 // rolloutProgressSuffix returns the unfinished parts of a rollout, each after a
-// blank. It returns "" until a controller has seen the object.
-func rolloutProgressSuffix(o map[string]any, updated string, want int64) string {
+// space: " updated=2 observed=1/2". It returns "" until a controller has seen
+// the object. updatedField is the field of the status that counts the updated
+// pods.
+func rolloutProgressSuffix(o map[string]any, updatedField string, want int64) string {
 	observed, seen := intAt(o, "status", "observedGeneration")
 	if !seen {
 		return ""
 	}
 
 	line := ""
-	if n, _ := intAt(o, "status", updated); n != want { // an absent number means 0
+	if n, _ := intAt(o, "status", updatedField); n != want {
 		line = fmt.Sprintf(" updated=%d", n)
 	}
 	if generation, _ := intAt(o, "metadata", "generation"); observed < generation {
@@ -88,6 +99,7 @@ func jobStatus(o map[string]any) string {
 	return formatRatio("succeeded", have, want)
 }
 
+// cronJobStatus returns the number of active jobs, or "suspend=true".
 func cronJobStatus(o map[string]any) string {
 	if valueAt(o, "spec", "suspend") == true {
 		return "suspend=true"
@@ -118,9 +130,9 @@ func addressStatus(o map[string]any) string {
 	return "address=<pending>"
 }
 
-// endpointsStatus counts the ready endpoints. An unknown condition counts as
+// endpointSliceStatus counts the ready endpoints. An unknown condition counts as
 // ready, as the API defines it for EndpointConditions.
-func endpointsStatus(o map[string]any) string {
+func endpointSliceStatus(o map[string]any) string {
 	list, _ := o["endpoints"].([]any)
 	var have int64
 	for _, element := range list {
@@ -132,18 +144,24 @@ func endpointsStatus(o map[string]any) string {
 	return formatRatio("ready", have, int64(len(list)))
 }
 
+// disruptionBudgetStatus returns the healthy pods and their minimum:
+// "healthy=3/2".
 func disruptionBudgetStatus(o map[string]any) string {
 	have, _ := intAt(o, "status", "currentHealthy")
 	want, _ := intAt(o, "status", "desiredHealthy")
 	return formatRatio("healthy", have, want)
 }
 
+// autoscalerStatus returns the current and the desired replicas:
+// "replicas=2/4".
 func autoscalerStatus(o map[string]any) string {
 	have, _ := intAt(o, "status", "currentReplicas")
 	want, _ := intAt(o, "status", "desiredReplicas")
 	return formatRatio("replicas", have, want)
 }
 
+// attachmentStatus returns whether a volume is attached, or "" if that is
+// unknown.
 func attachmentStatus(o map[string]any) string {
 	if value, ok := valueAt(o, "status", "attached").(bool); ok {
 		return "attached=" + strconv.FormatBool(value)
@@ -151,14 +169,33 @@ func attachmentStatus(o map[string]any) string {
 	return ""
 }
 
+// leaseStatus returns the holder of a Lease, or "" if it is free.
+func leaseStatus(o map[string]any) string {
+	return formatKeyValue("holder", textAt(o, "spec", "holderIdentity"))
+}
+
+// crdStatus returns the condition Established of a CustomResourceDefinition.
+func crdStatus(o map[string]any) string {
+	return formatKeyValue("established", textAt(findCondition(o, "Established"), "status"))
+}
+
+// summaryConditions lists conditions that commonly sum up the state of a custom
+// resource. The first one that an object has is shown.
+var summaryConditions = []struct{ conditionType, label string }{
+	{conditionType: "Ready", label: "ready"},
+	{conditionType: "Available", label: "available"},
+	{conditionType: "Succeeded", label: "succeeded"},
+	{conditionType: "Established", label: "established"},
+	{conditionType: "Healthy", label: "healthy"},
+	{conditionType: "Synced", label: "synced"},
+	{conditionType: "Accepted", label: "accepted"},
+	{conditionType: "Programmed", label: "programmed"},
+}
+
 // genericStatus returns the status of all other kinds: a common condition, a
 // phase or state, or the number of ready replicas.
 func genericStatus(o map[string]any) string {
-	for _, c := range [...]struct{ conditionType, label string }{
-		{"Ready", "ready"}, {"Available", "available"}, {"Succeeded", "succeeded"},
-		{"Established", "established"}, {"Healthy", "healthy"}, {"Synced", "synced"},
-		{"Accepted", "accepted"}, {"Programmed", "programmed"},
-	} {
+	for _, c := range summaryConditions {
 		if status := textAt(findCondition(o, c.conditionType), "status"); status != "" {
 			return formatKeyValue(c.label, status)
 		}
@@ -182,7 +219,8 @@ func genericStatus(o map[string]any) string {
 // "BackOff: Back-off restarting … (x3)". In events.k8s.io the message is called
 // note.
 func eventStatus(o map[string]any) string {
-	summary, message := textAt(o, "reason"), cmp.Or(textAt(o, "message"), textAt(o, "note"))
+	summary := textAt(o, "reason")
+	message := cmp.Or(textAt(o, "message"), textAt(o, "note"))
 	if summary != "" && message != "" {
 		summary += ": "
 	}

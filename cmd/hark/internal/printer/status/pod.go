@@ -13,19 +13,20 @@ import (
 // podStatus returns the status that "kubectl get pods" shows, and why a
 // container last ended: 0/1 CrashLoopBackOff restarts=5 (OOMKilled).
 func podStatus(o map[string]any) string {
-	var p corev1.Pod
-	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(o, &p); err != nil {
+	var pod corev1.Pod
+	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(o, &pod); err != nil {
 		return textAt(o, "status", "phase")
 	}
 
-	s := podstatus.Of(&p)
-	line := strings.TrimSpace(fmt.Sprintf("%d/%d %s", s.Ready, s.Containers, s.Status))
-	if s.Restarts == 0 {
+	summary := podstatus.Of(&pod)
+	line := fmt.Sprintf("%d/%d %s", summary.Ready, summary.Containers, summary.Status)
+	line = strings.TrimSpace(line)
+	if summary.Restarts == 0 {
 		return line
 	}
 
-	line += fmt.Sprintf(" restarts=%d", s.Restarts)
-	if why := lastTerminationReason(&p); why != "" {
+	line += fmt.Sprintf(" restarts=%d", summary.Restarts)
+	if why := lastTerminationReason(&pod); why != "" {
 		line += " (" + why + ")"
 	}
 	return line
@@ -34,13 +35,16 @@ func podStatus(o map[string]any) string {
 // lastTerminationReason returns the reason of the latest termination, such as
 // OOMKilled or ExitCode:1. It prefers the exit code to the reason Error, which
 // says less.
-func lastTerminationReason(p *corev1.Pod) string {
+func lastTerminationReason(pod *corev1.Pod) string {
 	var last *corev1.ContainerStateTerminated
-	all := [][]corev1.ContainerStatus{p.Status.ContainerStatuses, p.Status.InitContainerStatuses}
+	all := [][]corev1.ContainerStatus{pod.Status.ContainerStatuses, pod.Status.InitContainerStatuses}
 	for _, containers := range all {
 		for _, c := range containers {
 			end := c.LastTerminationState.Terminated
-			if end != nil && (last == nil || last.FinishedAt.Before(&end.FinishedAt)) {
+			if end == nil {
+				continue
+			}
+			if last == nil || last.FinishedAt.Before(&end.FinishedAt) {
 				last = end
 			}
 		}

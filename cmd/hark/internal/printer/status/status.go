@@ -15,8 +15,8 @@ import (
 // seen the newest generation. The words are those of the API and are not
 // translated. Of returns "" if there is nothing to say.
 func Of(group, kind string, object map[string]any) string {
-	if say, known := byKind[group+"/"+kind]; known {
-		return say(object)
+	if statusOf, known := byKind[group+"/"+kind]; known {
+		return statusOf(object)
 	}
 	return genericStatus(object)
 }
@@ -33,32 +33,25 @@ var byKind = map[string]func(map[string]any) string{
 	"/ConfigMap":             dataCountStatus,
 	"/Secret":                dataCountStatus,
 	"/Endpoints":             func(map[string]any) string { return "" },
-	"/ReplicationController": readyReplicas,
+	"/ReplicationController": replicaStatus,
 
-	"apps/Deployment":  func(o map[string]any) string { return readyReplicas(o) + rolloutStatus(o) },
-	"apps/StatefulSet": func(o map[string]any) string { return readyReplicas(o) + rolloutStatus(o) },
-	"apps/ReplicaSet":  readyReplicas,
+	"apps/Deployment":  rolloutStatus,
+	"apps/StatefulSet": rolloutStatus,
+	"apps/ReplicaSet":  replicaStatus,
 	"apps/DaemonSet":   daemonSetStatus,
 
 	"batch/Job":     jobStatus,
 	"batch/CronJob": cronJobStatus,
 
-	"networking.k8s.io/Ingress":      addressStatus,
-	"discovery.k8s.io/EndpointSlice": endpointsStatus,
-	"coordination.k8s.io/Lease": func(o map[string]any) string {
-		return formatKeyValue("holder", textAt(o, "spec", "holderIdentity"))
-	},
-	"policy/PodDisruptionBudget":          disruptionBudgetStatus,
-	"autoscaling/HorizontalPodAutoscaler": autoscalerStatus,
-	"events.k8s.io/Event":                 eventStatus,
-
-	"apiextensions.k8s.io/CustomResourceDefinition": func(o map[string]any) string {
-		return formatKeyValue("established", textAt(findCondition(o, "Established"), "status"))
-	},
-	"storage.k8s.io/VolumeAttachment": attachmentStatus,
+	"apiextensions.k8s.io/CustomResourceDefinition": crdStatus,
+	"autoscaling/HorizontalPodAutoscaler":           autoscalerStatus,
+	"coordination.k8s.io/Lease":                     leaseStatus,
+	"discovery.k8s.io/EndpointSlice":                endpointSliceStatus,
+	"events.k8s.io/Event":                           eventStatus,
+	"networking.k8s.io/Ingress":                     addressStatus,
+	"policy/PodDisruptionBudget":                    disruptionBudgetStatus,
+	"storage.k8s.io/VolumeAttachment":               attachmentStatus,
 }
-
-func phaseStatus(o map[string]any) string { return textAt(o, "status", "phase") }
 
 // formatKeyValue returns name=value, or "" without a value.
 func formatKeyValue(name, value string) string {
@@ -68,7 +61,7 @@ func formatKeyValue(name, value string) string {
 	return name + "=" + value
 }
 
-// formatRatio returns name=1/3.
+// formatRatio returns "name=have/want", such as "ready=1/3".
 func formatRatio(name string, have, want int64) string {
 	return fmt.Sprintf("%s=%d/%d", name, have, want)
 }
@@ -80,10 +73,10 @@ func textAt(o map[string]any, path ...string) string {
 }
 
 // findCondition returns the condition of the type, or nil.
-func findCondition(o map[string]any, kind string) map[string]any {
+func findCondition(o map[string]any, conditionType string) map[string]any {
 	conditions, _ := valueAt(o, "status", "conditions").([]any)
 	for _, element := range conditions {
-		if c, _ := element.(map[string]any); c["type"] == kind {
+		if c, _ := element.(map[string]any); c["type"] == conditionType {
 			return c
 		}
 	}
