@@ -39,16 +39,14 @@ func requireShell(env *cmdutil.Env, cmd *cobra.Command, args []string) error {
 
 // writeCompletion prints the script for a shell that requireShell has accepted.
 func writeCompletion(root *cobra.Command, shell string) error {
-	const withDescriptions = true
-
 	out := root.OutOrStdout()
 	switch shell {
 	case "bash":
-		return root.GenBashCompletionV2(out, withDescriptions)
+		return root.GenBashCompletionV2(out, true /* includeDesc */)
 	case "zsh":
 		return root.GenZshCompletion(out)
 	case "fish":
-		return root.GenFishCompletion(out, withDescriptions)
+		return root.GenFishCompletion(out, true /* includeDesc */)
 	}
 	return root.GenPowerShellCompletionWithDesc(out)
 }

@@ -1,10 +1,15 @@
 // Package root implements the hark command: flags, help, errors and exit codes.
 //
-// Main runs one command inside the process, so that tests can call it like a
-// shell. Exit codes: 0 for success, also if Ctrl+C ended a command that would go
-// on forever; 1 for an error; 2 for wrong usage; 130 when a second Ctrl+C ends the
-// program at once. An error is one line in kubectl's words. A second line,
-// beginning with "try:", gives advice.
+// Main runs one command within the calling process, so that tests can use it as
+// a shell would. The exit codes are:
+//
+//	0    success, or Ctrl+C ended a command that would run forever
+//	1    an error
+//	2    an invalid command line
+//	130  a second Ctrl+C ended the program at once
+//
+// An error is printed on one line, worded as kubectl words it. A further line
+// that begins with "try:" may offer advice.
 //
 // The larger commands have their own packages below ../subcommand, and share the
 // packages beside this one. The tests of all commands are here, and call Main.

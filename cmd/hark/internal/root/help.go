@@ -3,6 +3,7 @@ package root
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -52,7 +53,8 @@ func commandNames(root *cobra.Command, chosen []string) []string {
 	return names
 }
 
-// printHelp prints the help of a command to standard output.
+// printHelp prints the help of a command to standard output. It replaces
+// cobra's template, whose headings are only in English.
 func printHelp(env *cmdutil.Env, cmd *cobra.Command) {
 	var page strings.Builder
 	about := cmp.Or(cmd.Long, cmd.Short)
@@ -70,6 +72,7 @@ func printHelp(env *cmdutil.Env, cmd *cobra.Command) {
 	_, _ = fmt.Fprint(cmd.OutOrStdout(), page.String())
 }
 
+// useLine returns the synopsis of a command.
 func useLine(cmd *cobra.Command) string {
 	if !cmd.HasAvailableSubCommands() {
 		return cmd.UseLine()
@@ -81,6 +84,7 @@ func indent(block string) string {
 	return "  " + strings.ReplaceAll(block, "\n", "\n  ")
 }
 
+// writeCommands lists the subcommands of cmd, if it has any.
 func writeCommands(env *cmdutil.Env, page *strings.Builder, cmd *cobra.Command) {
 	if !cmd.HasAvailableSubCommands() {
 		return
@@ -89,6 +93,7 @@ func writeCommands(env *cmdutil.Env, page *strings.Builder, cmd *cobra.Command) 
 	fmt.Fprintf(page, "\n%s\n", env.Say(text.HelpCommands))
 	var rows [][]string
 	for _, sub := range cmd.Commands() {
+		// cobra does not count the help command as available.
 		if sub.IsAvailableCommand() || sub.Name() == "help" {
 			rows = append(rows, []string{sub.Name(), sub.Short})
 		}
@@ -102,6 +107,7 @@ func writeFlags(env *cmdutil.Env, page *strings.Builder, cmd *cobra.Command) {
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
 		switch {
 		case flag.Hidden:
+			return
 		case flag.Annotations[connect.FlagAnnotation] != nil:
 			connection = append(connection, flagRow(env, flag))
 		default:
@@ -130,14 +136,14 @@ func flagRow(env *cmdutil.Env, flag *pflag.Flag) []string {
 		left += " " + strings.ToUpper(value)
 	}
 
-	// A default that is a zero value goes without saying.
-	switch flag.DefValue {
-	case "", "false", "0", "0s", "[]":
-	default:
+	if !slices.Contains(zeroDefaults, flag.DefValue) {
 		about += env.Say(text.HelpDefault, "value", flag.DefValue)
 	}
 	return []string{left, about}
 }
+
+// zeroDefaults lists how pflag formats zero values. The help omits such defaults.
+var zeroDefaults = []string{"", "false", "0", "0s", "[]"}
 
 // writeTable writes rows of two columns.
 func writeTable(page *strings.Builder, rows [][]string) {

@@ -19,8 +19,8 @@ import (
 )
 
 // Main runs one invocation and returns its exit code. It returns when the command
-// is done or ctx ends. The end of ctx is no error. When Main returns, everything
-// that it started has ended.
+// is done or ctx ends. The end of ctx is not an error. When Main returns,
+// everything that it started has ended.
 func Main(ctx context.Context, p cmdutil.Process) int {
 	discardLogs()
 
@@ -42,28 +42,35 @@ func Main(ctx context.Context, p cmdutil.Process) int {
 // every error itself.
 var discardLogs = sync.OnceFunc(func() { klog.SetSlogLogger(slog.New(slog.DiscardHandler)) })
 
-// reportResult reports the result of the command and returns the exit code.
+// reportResult prints the error of a command, if it counts as a failure, and
+// returns the exit code.
 func reportResult(env *cmdutil.Env, err error) int {
-	failed, isFailure := errors.AsType[*cmdutil.Failure](err)
-	switch {
-	case isFailure && failed.Undone:
-	// This is a failure even if nobody reads the output.
-	case console.ReaderGone(env.Stdout.Err()) || console.ReaderGone(err):
-		// The reader has seen enough, as in "hark watch pods | head -1".
+	if wasEndedByUser(env, err) {
 		return cmdutil.ExitDone
-	case err == nil:
+	}
+	if err == nil {
 		// Not every write is checked, but Stdout remembers the first error.
 		err = env.Stdout.Err()
-	case errors.Is(err, context.Canceled) || errors.Is(err, cmdutil.ErrInterrupted):
-		return cmdutil.ExitDone
 	}
 	if err == nil {
 		return cmdutil.ExitDone
 	}
 
-	f := connect.Explain(env, err)
-	printFailure(env.Err, f)
-	return f.Code
+	failure := connect.Explain(env, err)
+	printFailure(env.Err, failure)
+	return failure.Code
+}
+
+// wasEndedByUser reports whether the command was interrupted, or its reader had
+// seen enough, as in "hark watch pods | head -1". It returns false if the command
+// left work undone, because that is a failure whatever the reason.
+func wasEndedByUser(env *cmdutil.Env, err error) bool {
+	if failure, ok := errors.AsType[*cmdutil.Failure](err); ok && failure.Undone {
+		return false
+	}
+	isReaderGone := console.ReaderGone(env.Stdout.Err()) || console.ReaderGone(err)
+	isInterrupted := errors.Is(err, context.Canceled) || errors.Is(err, cmdutil.ErrInterrupted)
+	return isReaderGone || isInterrupted
 }
 
 // printFailure prints a failure to standard error and ignores errors of writing.

@@ -7,8 +7,9 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 )
 
-// CommandForManual returns the command hark with the English description of each
-// flag, for programs that write manuals.
+// CommandForManual returns the tree of all commands, with their help in
+// English. It is meant for generating manual pages, and must not be executed,
+// because it has no streams.
 func CommandForManual() *cobra.Command {
 	env := cmdutil.NewEnv(cmdutil.Process{
 		Args:   []string{"hark"},
@@ -25,9 +26,9 @@ func prepareForManual(cmd *cobra.Command) {
 	cmd.DisableAutoGenTag = true
 
 	// Remove the back quotes that mark the name of a flag's value.
-	describe := func(flag *pflag.Flag) { _, flag.Usage = pflag.UnquoteUsage(flag) }
-	cmd.Flags().VisitAll(describe)
-	cmd.PersistentFlags().VisitAll(describe)
+	unquote := func(flag *pflag.Flag) { _, flag.Usage = pflag.UnquoteUsage(flag) }
+	cmd.Flags().VisitAll(unquote)
+	cmd.PersistentFlags().VisitAll(unquote)
 
 	for _, sub := range cmd.Commands() {
 		prepareForManual(sub)

@@ -20,6 +20,10 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
+// maxTypos is the largest edit distance at which a command or flag is suggested
+// for a mistyped one.
+const maxTypos = 2
+
 // newRoot builds the tree of commands for one invocation.
 func newRoot(env *cmdutil.Env) *cobra.Command {
 	root := &cobra.Command{
@@ -39,40 +43,19 @@ func newRoot(env *cmdutil.Env) *cobra.Command {
 			return cmd.Help()
 		},
 
-		SuggestionsMinimumDistance: 2,
+		SuggestionsMinimumDistance: maxTypos,
 	}
+	addRootFlags(env, root)
 
 	root.CompletionOptions.DisableDefaultCmd = true // completion.go has our own
-	root.Flags().Bool("version", false, env.Pick("Show the version", "显示版本"))
-	root.PersistentFlags().BoolP("help", "h", false, env.Pick("Show this help", "显示帮助"))
-	root.PersistentFlags().String("lang", "", env.Pick(
-		"`Language`: en or zh; by default from LC_ALL, LC_MESSAGES or LANG",
-		"`语言`：en 或 zh；默认由 LC_ALL、LC_MESSAGES 或 LANG 决定"))
-	cmdutil.CompleteWords(root, "lang", string(text.English), string(text.Chinese))
 	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
 
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
-		env.CommandPath = cmd.CommandPath()
-		env.CanWait = cmd.Flags().Lookup("wait") != nil
-		if err := checkLang(env, cmd); err != nil {
-			return err
-		}
-		return connect.CopyPipedFiles(env, cmd)
+		return prepareCommand(env, cmd)
 	}
 
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		// If the user has forgotten "--", the flag may be meant for the program.
-		if strings.Contains(cmd.Use, "-- CMD") && !slices.Contains(env.Arguments, "--") {
-			if try, found := runner.SuggestDashes(env, cmd); found {
-				return cmdutil.UsageError(err.Error(), try)
-			}
-		}
-		if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
-			if flag := similarFlag(cmd.Flags(), unknown.GetSpecifiedName()); flag != "" {
-				return cmdutil.UsageError(err.Error(), "--"+flag)
-			}
-		}
-		return cmdutil.UsageError(err.Error(), env.TryHelp(cmd))
+		return cmdutil.UsageError(err.Error(), flagAdvice(env, cmd, err))
 	})
 
 	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) { printHelp(env, cmd) })
@@ -86,6 +69,42 @@ func newRoot(env *cmdutil.Env) *cobra.Command {
 		newCompletionCommand(env))
 	root.SetHelpCommand(newHelpCommand(env))
 	return root
+}
+
+// addRootFlags adds --version, and the flags that all commands inherit.
+func addRootFlags(env *cmdutil.Env, root *cobra.Command) {
+	root.Flags().Bool("version", false, env.Pick("Show the version", "显示版本"))
+	root.PersistentFlags().BoolP("help", "h", false, env.Pick("Show this help", "显示帮助"))
+	root.PersistentFlags().String("lang", "", env.Pick(
+		"`Language`: en or zh; by default from LC_ALL, LC_MESSAGES or LANG",
+		"`语言`：en 或 zh；默认由 LC_ALL、LC_MESSAGES 或 LANG 决定"))
+	cmdutil.CompleteWords(root, "lang", string(text.English), string(text.Chinese))
+}
+
+// prepareCommand runs before every command, once its flags are parsed.
+func prepareCommand(env *cmdutil.Env, cmd *cobra.Command) error {
+	env.CommandPath = cmd.CommandPath()
+	env.CanWait = cmd.Flags().Lookup("wait") != nil
+	if err := checkLang(env, cmd); err != nil {
+		return err
+	}
+	return connect.CopyPipedFiles(env, cmd)
+}
+
+// flagAdvice returns what to try after the flags of cmd failed to parse.
+func flagAdvice(env *cmdutil.Env, cmd *cobra.Command, err error) string {
+	// If the user has forgotten "--", the flag may be meant for the program.
+	if strings.Contains(cmd.Use, "-- CMD") && !slices.Contains(env.Arguments, "--") {
+		if try, found := runner.SuggestDashes(env, cmd); found {
+			return try
+		}
+	}
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		if flag := similarFlag(cmd.Flags(), unknown.GetSpecifiedName()); flag != "" {
+			return "--" + flag
+		}
+	}
+	return env.TryHelp(cmd)
 }
 
 // rejectUnknownCommand rejects arguments of a command with subcommands: such an
@@ -106,13 +125,15 @@ func rejectUnknownCommand(env *cmdutil.Env, parent *cobra.Command, args []string
 	return cmdutil.UsageError(message, env.TryHelp(parent))
 }
 
-// similarFlag returns the flag whose name is most similar to a mistyped one, or
-// "". cobra compares the names as if they were commands.
+// similarFlag returns the name of the flag that is most similar to a mistyped
+// one, or "".
 func similarFlag(flags *pflag.FlagSet, typed string) string {
 	if len(typed) == 1 {
 		return "" // any flag with this letter would do
 	}
 
+	// cobra has suggestions only for commands that can run, so each flag is
+	// presented to it as one.
 	names := &cobra.Command{}
 	flags.VisitAll(func(flag *pflag.Flag) {
 		names.AddCommand(&cobra.Command{
@@ -124,8 +145,9 @@ func similarFlag(flags *pflag.FlagSet, typed string) string {
 
 	// Look for the closest names first. A word of up to three letters may be one
 	// edit away, and a longer one two.
-	for distance := range min(2, (len(typed)+2)/3) {
-		names.SuggestionsMinimumDistance = distance + 1
+	maxDistance := min(maxTypos, (len(typed)+2)/3)
+	for distance := 1; distance <= maxDistance; distance++ {
+		names.SuggestionsMinimumDistance = distance
 		if alike := names.SuggestionsFor(typed); len(alike) > 0 {
 			// Prefer the longest name: for --onec, suggest --once rather than
 			// --on.

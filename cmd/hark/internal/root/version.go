@@ -15,6 +15,9 @@ import (
 // versionSchema names the format of version -o json.
 const versionSchema = "hark.version/v1"
 
+// shortCommitLength is the number of digits of a commit hash in the text format.
+const shortCommitLength = 12
+
 // released is the version of a release, set by the linker.
 var released string
 
@@ -30,6 +33,7 @@ type buildDescription struct {
 	ClientGo string `json:"clientGo,omitempty"`
 }
 
+// newVersionCommand returns the command "hark version".
 func newVersionCommand(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "version [flags]",
@@ -59,8 +63,8 @@ func printVersion(env *cmdutil.Env, cmd *cobra.Command, format string) error {
 // String describes the build on one line.
 func (b buildDescription) String() string {
 	line := fmt.Sprintf("hark %s (%s, %s", b.Version, b.Go, b.Platform)
-	if len(b.Commit) >= 12 {
-		line += ", commit " + b.Commit[:12]
+	if len(b.Commit) >= shortCommitLength {
+		line += ", commit " + b.Commit[:shortCommitLength]
 		if b.Modified {
 			line += "+changes"
 		}
