@@ -17,10 +17,12 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/connect"
 )
 
-// Target is a resource type from the command line, with the name and the options
-// that its argument gives.
+// Target is a resource type from the command line, with the name and the
+// options from its argument. ParseTargets describes the syntax.
 type Target struct {
-	Kind, Name string
+	Kind string // as the user wrote it, such as "po" or "widgets.example.com"
+	Name string // "" for all objects
+
 	// These options override the flags unless they are empty. The namespaces are
 	// sorted and joined by commas.
 	namespaces, selector, fieldSelector string
@@ -34,10 +36,10 @@ const everyNamespace = "ALL"
 func (t Target) String() string {
 	arg := t.Kind
 	parts := []struct{ prefix, value string }{
-		{"/", t.Name},
-		{":n=", t.namespaces},
-		{":l=", t.selector},
-		{":f=", t.fieldSelector},
+		{prefix: "/", value: t.Name},
+		{prefix: ":n=", value: t.namespaces},
+		{prefix: ":l=", value: t.selector},
+		{prefix: ":f=", value: t.fieldSelector},
 	}
 	for _, part := range parts {
 		if part.value != "" {
@@ -67,27 +69,40 @@ func ParseTargets(args []string) ([]Target, error) {
 
 	var out []Target
 	for _, arg := range args {
-		head, options, err := cutOptions(arg)
-		if err != nil {
-			return nil, fmt.Errorf("%q: %w", arg, err)
-		}
-
-		some, err := parseTypesAndNames(head, nil)
-		if strings.Contains(head, "/") {
-			some = make([]Target, 1)
-			some[0], err = parseTypeAndName(head)
-		}
+		targets, err := parseStandalone(arg)
 		if err != nil {
 			return nil, err
 		}
-
-		for _, t := range some {
-			options.Kind = t.Kind
-			options.Name = t.Name
-			out = append(out, options)
-		}
+		out = append(out, targets...)
 	}
 	return uniqueTargets(out), nil
+}
+
+// parseStandalone parses an argument of the form TYPE/NAME or TYPE[,TYPE…],
+// followed by options that apply to each of its targets.
+func parseStandalone(arg string) ([]Target, error) {
+	head, options, err := cutOptions(arg)
+	if err != nil {
+		return nil, fmt.Errorf("%q: %w", arg, err)
+	}
+
+	var targets []Target
+	if strings.Contains(head, "/") {
+		targets = make([]Target, 1)
+		targets[0], err = parseSlashForm(head)
+	} else {
+		targets, err = parseTypesAndNames(head, nil)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	for i := range targets {
+		targets[i].namespaces = options.namespaces
+		targets[i].selector = options.selector
+		targets[i].fieldSelector = options.fieldSelector
+	}
+	return targets, nil
 }
 
 // optionStart matches the beginning of an option. It includes the equals sign,
@@ -97,6 +112,7 @@ var optionStart = regexp.MustCompile(`:[a-zA-Z-]+=`)
 // cutOptions returns an argument without its options, and a target that has only
 // these.
 func cutOptions(arg string) (head string, t Target, err error) {
+	// parts[0] precedes the options, and parts[i+1] is the value of option i.
 	parts := optionStart.Split(arg, -1)
 	options := map[string]*string{":n=": &t.namespaces, ":l=": &t.selector, ":f=": &t.fieldSelector}
 	for i, name := range optionStart.FindAllString(arg, -1) {
@@ -111,22 +127,31 @@ func cutOptions(arg string) (head string, t Target, err error) {
 		}
 	}
 
-	// The namespaces are sorted, so that targets with the same set are equal.
-	if t.namespaces != "" && t.namespaces != everyNamespace {
-		names := strings.Split(t.namespaces, ",")
-		for _, name := range names {
-			if len(validation.IsDNS1123Label(name)) > 0 {
-				return "", t, fmt.Errorf("invalid namespace %q", name)
-			}
-		}
-		t.namespaces = strings.Join(sets.List(sets.New(names...)), ",")
+	t.namespaces, err = normalizeNamespaces(t.namespaces)
+	if err != nil {
+		return "", t, err
 	}
-
 	_, err = labels.Parse(t.selector)
 	if err == nil {
 		_, err = fields.ParseSelector(t.fieldSelector)
 	}
 	return parts[0], t, err
+}
+
+// normalizeNamespaces checks the value of :n=. It sorts the names and removes
+// duplicates, so that targets with the same set of namespaces are equal.
+func normalizeNamespaces(list string) (string, error) {
+	if list == "" || list == everyNamespace {
+		return list, nil
+	}
+
+	names := strings.Split(list, ",")
+	for _, name := range names {
+		if len(validation.IsDNS1123Label(name)) > 0 {
+			return "", fmt.Errorf("invalid namespace %q", name)
+		}
+	}
+	return strings.Join(sets.List(sets.New(names...)), ","), nil
 }
 
 // parseTypesAndNames returns a target for each combination of a type in the
@@ -156,8 +181,8 @@ func parseTypesAndNames(list string, names []string) ([]Target, error) {
 	return uniqueTargets(out), nil
 }
 
-// parseTypeAndName reads TYPE/NAME.
-func parseTypeAndName(arg string) (Target, error) {
+// parseSlashForm reads TYPE/NAME.
+func parseSlashForm(arg string) (Target, error) {
 	kind, name, _ := strings.Cut(arg, "/")
 	switch {
 	case kind == "" || name == "" || strings.ContainsAny(name, "/,"):
@@ -210,7 +235,7 @@ func hasVersion(kind string) bool {
 }
 
 // hasCustomGroup reports whether a type's name contains the group of a custom
-// resource, such as widgets.example.com. Its definition may not exist yet.
+// resource, such as widgets.example.com. Its CRD may not exist yet.
 // Built-in types exist from the start.
 func hasCustomGroup(kind string) bool {
 	group := groupOf(kind)

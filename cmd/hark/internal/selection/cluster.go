@@ -1,5 +1,9 @@
 // Package selection turns arguments and flags into the objects that a command
 // watches.
+//
+// A command parses its arguments with Flags.ParseArgs, and passes the resulting
+// targets to Connect. Cluster.AwaitTargets looks them up on the server, and
+// Cluster.FollowTargets and Cluster.Follow hand them to package follow.
 package selection
 
 import (
@@ -18,10 +22,12 @@ import (
 
 // Cluster is a connection to a cluster, and the targets of a command in it.
 type Cluster struct {
-	env     *cmdutil.Env
-	flags   *Flags
-	Targets []Target
+	env   *cmdutil.Env
+	flags *Flags
+
 	Client  *kube.Client
+	Targets []Target
+
 	// Namespaces holds the namespaces of the flags or the context, joined by
 	// commas. It is "" for all namespaces.
 	Namespaces string
@@ -36,7 +42,7 @@ type Cluster struct {
 	Optional bool
 }
 
-// Connect reads the kubeconfig and sends no request. The caller calls
+// Connect reads the kubeconfig and sends no request. The caller must call
 // Client.CloseIdle.
 func Connect(env *cmdutil.Env, flags *Flags, targets []Target) (*Cluster, error) {
 	client, home, err := flags.Connection.Client()
@@ -86,8 +92,8 @@ func (c *Cluster) FailIfTimeUp(err error) error {
 
 // CheckSelectorIsUsed returns a usage error if --namespace-selector applies to
 // no target. The command would work on more objects than the user expects.
-func (c *Cluster) CheckSelectorIsUsed(found []ResolvedTarget) error {
-	isUsed := slices.ContainsFunc(found, func(f ResolvedTarget) bool { return f.Scope.BySelector })
+func (c *Cluster) CheckSelectorIsUsed(resolved []ResolvedTarget) error {
+	isUsed := slices.ContainsFunc(resolved, func(r ResolvedTarget) bool { return r.Scope.BySelector })
 	if c.Scope.BySelector && !isUsed {
 		return cmdutil.UsageError(
 			c.env.Say(text.UnusedNamespaceSelector), c.env.Say(text.TryLabelSelector))
@@ -121,39 +127,47 @@ func (c *Cluster) FollowOptions() follow.Options {
 	}
 }
 
-// FollowTargets converts the targets for package follow. The namespaces of one
-// argument become one target. onMissing may be nil.
-func (c *Cluster) FollowTargets(found []ResolvedTarget, onMissing MissingFunc) []follow.Target {
+// FollowTargets converts the targets for package follow. The entries for the
+// namespaces of one argument, which ResolveTargets returns next to each other,
+// become one target. onMissing may be nil.
+func (c *Cluster) FollowTargets(resolved []ResolvedTarget, onMissing MissingFunc) []follow.Target {
 	var targets []follow.Target
-	for at, f := range found {
-		if at > 0 && f.Target == found[at-1].Target {
+	for i, r := range resolved {
+		if i > 0 && r.Target == resolved[i-1].Target {
 			last := &targets[len(targets)-1]
-			last.OtherNamespaces = append(last.OtherNamespaces, f.Namespace)
+			last.OtherNamespaces = append(last.OtherNamespaces, r.Namespace)
 			continue
 		}
+
+		resolve := func(ctx context.Context) (kube.Kind, error) {
+			return c.awaitKind(ctx, r, onMissing)
+		}
 		targets = append(targets, follow.Target{
-			Selection:  f.Selection,
-			Resolve:    c.kindResolver(f, onMissing),
-			AnyVersion: !hasVersion(f.Target.Kind),
+			Selection:  r.Selection,
+			Resolve:    resolve,
+			AnyVersion: !hasVersion(r.Target.Kind),
 		})
 	}
 	return targets
 }
 
-// Describe lists the targets, and reports whether any of them uses the
-// namespaces of the flags.
-func (c *Cluster) Describe(found []ResolvedTarget) (list string, namespaced bool) {
+// Describe lists the targets for a message to the user, and reports whether any
+// of them uses the namespaces of the flags.
+func (c *Cluster) Describe(resolved []ResolvedTarget) (list string, namespaced bool) {
 	var kinds []string
-	for _, f := range found {
-		t := f.Target
-		if f.Missing == nil {
-			t.Kind = f.Kind.GVK.Kind
+	for _, r := range resolved {
+		t := r.Target
+		if r.Missing == nil {
+			t.Kind = r.Kind.GVK.Kind
 		}
 		if !slices.Contains(kinds, t.String()) {
 			kinds = append(kinds, t.String())
 		}
-		usesFlags := t.namespaces == "" && (f.Missing != nil || f.Kind.Namespaced)
-		namespaced = namespaced || usesFlags
+
+		mayBeNamespaced := r.Missing != nil || r.Kind.Namespaced
+		if mayBeNamespaced && t.namespaces == "" {
+			namespaced = true
+		}
 	}
 	return text.Printable(c.env.Lang.List(kinds)), namespaced
 }

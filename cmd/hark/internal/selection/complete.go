@@ -12,7 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/metadata"
-	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
@@ -25,41 +24,51 @@ const (
 	completionNames = 500
 )
 
-// addCompletions completes kinds, names, namespaces and contexts.
+// addCompletions sets up shell completion for the arguments and the connection
+// flags of a command. Types and names are requested from the cluster. After an
+// error, such as an unreachable server, a completion simply offers nothing.
 func (f *Flags) addCompletions(cmd *cobra.Command) {
 	cmd.ValidArgsFunction = func(
 		cmd *cobra.Command, args []string, typed string,
 	) ([]string, cobra.ShellCompDirective) {
-		return f.completeArgument(cmd.Context(), args, typed)
+		return f.completeArgument(cmd.Context(), args, typed), cobra.ShellCompDirectiveNoFileComp
 	}
 
-	completeNamespace := func(
-		cmd *cobra.Command, _ []string, typed string,
-	) ([]string, cobra.ShellCompDirective) {
-		return f.completeNamespaceList(cmd.Context(), typed), cobra.ShellCompDirectiveNoFileComp
+	completeFlag(cmd, "namespace", f.completeNamespaceList)
+	for _, flag := range []string{"context", "cluster", "user"} {
+		completeFlag(cmd, flag, func(_ context.Context, typed string) []string {
+			return filterByPrefix(typed, f.kubeconfigNames(flag))
+		})
 	}
-	cmdutil.CompleteFlag(cmd, "namespace", completeNamespace)
+	cmdutil.CompletePaths(cmd,
+		"kubeconfig", "client-certificate", "client-key", "certificate-authority")
+}
 
-	cmdutil.CompletePaths(
-		cmd, "kubeconfig", "client-certificate", "client-key", "certificate-authority")
+// completeFlag registers the completion of a flag whose value is not a file.
+func completeFlag(
+	cmd *cobra.Command, flag string, complete func(ctx context.Context, typed string) []string,
+) {
+	cmdutil.CompleteFlag(cmd, flag,
+		func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
+			return complete(cmd.Context(), typed), cobra.ShellCompDirectiveNoFileComp
+		})
+}
 
-	// The values of these flags come from the kubeconfig.
-	for flag, choices := range map[string]func(*api.Config) []string{
-		"context": func(c *api.Config) []string { return slices.Collect(maps.Keys(c.Contexts)) },
-		"cluster": func(c *api.Config) []string { return slices.Collect(maps.Keys(c.Clusters)) },
-		"user":    func(c *api.Config) []string { return slices.Collect(maps.Keys(c.AuthInfos)) },
-	} {
-		complete := func(
-			_ *cobra.Command, _ []string, typed string,
-		) ([]string, cobra.ShellCompDirective) {
-			raw, err := f.Connection.Loader().RawConfig()
-			if err != nil {
-				return nil, cobra.ShellCompDirectiveNoFileComp
-			}
-			return filterByPrefix(typed, choices(&raw)), cobra.ShellCompDirectiveNoFileComp
-		}
-		cmdutil.CompleteFlag(cmd, flag, complete)
+// kubeconfigNames returns the values that the kubeconfig offers for the flag
+// "context", "cluster" or "user".
+func (f *Flags) kubeconfigNames(flag string) []string {
+	config, err := f.Connection.Loader().RawConfig()
+	if err != nil {
+		return nil
 	}
+
+	switch flag {
+	case "context":
+		return slices.Collect(maps.Keys(config.Contexts))
+	case "cluster":
+		return slices.Collect(maps.Keys(config.Clusters))
+	}
+	return slices.Collect(maps.Keys(config.AuthInfos))
 }
 
 var namespacesResource = schema.GroupVersionResource{Version: "v1", Resource: "namespaces"}
@@ -70,26 +79,29 @@ func (f *Flags) completeNamespaceList(ctx context.Context, typed string) []strin
 	return addPrefix(typed[:last], f.objectNames(ctx, namespacesResource, "", typed[last:]))
 }
 
-// completeArgument completes TYPE, TYPE,TYPE, TYPE NAME, TYPE/NAME and :n=NS.
-// After an error, such as an unreachable server, it offers nothing.
-func (f *Flags) completeArgument(
-	ctx context.Context, args []string, typed string,
-) ([]string, cobra.ShellCompDirective) {
-	kind, name, slashed := strings.Cut(typed, "/")
-	switch options := optionStart.FindAllString(typed, -1); {
+// completeArgument completes the argument that follows args. In the examples
+// below, the cursor is at the end.
+func (f *Flags) completeArgument(ctx context.Context, args []string, typed string) []string {
+	kind, name, hasSlash := strings.Cut(typed, "/")
+	options := optionStart.FindAllString(typed, -1)
+
+	switch {
 	case len(options) > 0 && options[len(options)-1] == ":n=":
-		return f.completeNamespaceList(ctx, typed), cobra.ShellCompDirectiveNoFileComp
-	case slashed:
-		names := f.completeObjectNames(ctx, kind, name)
-		return addPrefix(kind+"/", names), cobra.ShellCompDirectiveNoFileComp
+		// "pods:n=kube-"
+		return f.completeNamespaceList(ctx, typed)
+	case hasSlash:
+		// "pods/we"
+		return addPrefix(kind+"/", f.completeObjectNames(ctx, kind, name))
 	case len(args) == 0 || strings.ContainsAny(args[0], "/="):
-		comma := strings.LastIndexByte(typed, ',') + 1
-		kinds := f.matchingKinds(typed[comma:])
-		return addPrefix(typed[:comma], kinds), cobra.ShellCompDirectiveNoFileComp
+		// "pods,ser" or "pods/web ser"
+		last := strings.LastIndexByte(typed, ',') + 1
+		return addPrefix(typed[:last], f.matchingKinds(typed[last:]))
 	case strings.Contains(args[0], ","):
-		return nil, cobra.ShellCompDirectiveNoFileComp
+		// "pods,services we": names are completed only for a single type.
+		return nil
 	}
-	return f.completeObjectNames(ctx, args[0], typed), cobra.ShellCompDirectiveNoFileComp
+	// "pods we"
+	return f.completeObjectNames(ctx, args[0], typed)
 }
 
 // matchingKinds returns the types that can be watched and begin with the typed text.

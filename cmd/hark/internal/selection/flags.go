@@ -16,25 +16,30 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// Flags select objects of a cluster.
+// Flags holds the flags that select objects of a cluster. A command creates it
+// with AddFlags, checks it with ParseArgs, and then passes it to Connect.
 type Flags struct {
-	env           *cmdutil.Env
-	Connection    *connect.Flags
-	allNamespaces bool
-	Selector      string
-	FieldSelector string
-	Wait, NoWait  bool
-	Limit         *time.Duration
-	ManagedFields bool
+	env *cmdutil.Env
 
-	namespaceSelector *pflag.Flag
+	// Connection holds --kubeconfig, --namespace and the like.
+	Connection *connect.Flags
+
+	allNamespaces     bool        // --all-namespaces
+	namespaceSelector *pflag.Flag // --namespace-selector, and whether it was given
+	Selector          string      // --selector
+	FieldSelector     string      // --field-selector
+
+	Wait, NoWait  bool           // --wait, --no-wait
+	Limit         *time.Duration // --for
+	ManagedFields bool           // --show-managed-fields
 
 	// The remaining fields are set by the command, and not by flags.
 
 	// NamespaceIsHome allows one --namespace beside --namespace-selector. That
-	// namespace then selects no objects.
+	// namespace then selects no objects; "hark manifest" runs its pods there.
 	NamespaceIsHome bool
-	// ByKey is passed to follow.Selections.Add.
+	// ByKey rejects arguments that differ only in their selectors; see
+	// follow.Selections.Add.
 	ByKey bool
 	// ListOnly accepts kinds that can be listed but not watched.
 	ListOnly bool

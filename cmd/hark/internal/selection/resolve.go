@@ -21,11 +21,15 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// ResolvedTarget is a target in one namespace, and its kind, or the error if the
-// server does not have the kind yet.
+// ResolvedTarget is a Target whose type was looked up on the server. A Target
+// with several namespaces yields one for each.
 type ResolvedTarget struct {
+	// Selection combines the target's name and options with the flags.
 	follow.Selection
-	Target  Target
+	Target Target
+
+	// Kind is valid only if Missing is nil. Otherwise the server does not have
+	// the type yet, and the command is to wait for it.
 	Kind    kube.Kind
 	Missing *kube.NoKindError
 }
@@ -62,11 +66,11 @@ func (c *Cluster) AwaitKinds(
 ) ([]ResolvedTarget, error) {
 	for {
 		found, err := c.AwaitTargets(ctx, forever)
-		i := slices.IndexFunc(found, func(f ResolvedTarget) bool { return f.Missing != nil })
+		i := slices.IndexFunc(found, func(r ResolvedTarget) bool { return r.Missing != nil })
 		if err != nil || i < 0 {
 			return found, err
 		}
-		if _, err := c.kindResolver(found[i], onMissing)(ctx); err != nil {
+		if _, err := c.awaitKind(ctx, found[i], onMissing); err != nil {
 			return nil, err
 		}
 	}
@@ -81,13 +85,16 @@ func (c *Cluster) resolveAndCheck(ctx context.Context) ([]ResolvedTarget, error)
 
 	// "" is not a namespace, and the default namespace cannot be deleted.
 	checked := map[string]bool{"": true, metav1.NamespaceDefault: true}
-	for _, f := range found {
-		if !checked[f.Namespace] && err == nil {
-			checked[f.Namespace] = true
-			err = c.checkNamespace(ctx, f.Namespace)
+	for _, r := range found {
+		if checked[r.Namespace] {
+			continue
+		}
+		checked[r.Namespace] = true
+		if err := c.checkNamespace(ctx, r.Namespace); err != nil {
+			return found, err
 		}
 	}
-	return found, err
+	return found, nil
 }
 
 // ResolveTargets looks up the kind of each target. If two arguments name the
@@ -96,37 +103,20 @@ func (c *Cluster) ResolveTargets(ctx context.Context) ([]ResolvedTarget, error) 
 	var out []ResolvedTarget
 	taken := follow.Selections{}
 	for _, t := range c.Targets {
-		kind, err := c.resolveKind(ctx, t.Kind)
-		missing, isMissing := errors.AsType[*kube.NoKindError](err)
-		switch {
-		case isMissing && c.Optional:
-			resource, _ := t.Resource()
-			kind = listwatch.GuessResource(resource)
-		case isMissing && t.Kind == "all": // kubectl get has this word for several types
-			return nil, cmdutil.NewFailure(
-				missing.Error(), c.env.Say(text.TryTypes, "command", c.env.ProgramName), err)
-		case isMissing && c.shouldWaitForKind(t.Kind, missing):
-			// The scope of the kind is not known yet. If it turns out to be
-			// cluster-scoped, package follow ignores the namespaces.
-			const namespaced = true
-			for _, s := range c.selections(t, namespaced) {
-				out = append(out, ResolvedTarget{Selection: s, Target: t, Missing: missing})
-			}
-			continue
-		case err != nil:
+		kind, missing, err := c.kindOfTarget(ctx, t)
+		if err != nil {
 			return nil, err
-		case !kind.Watchable && !c.flags.ListOnly:
-			message := fmt.Sprintf(
-				"Error from server (MethodNotAllowed): the server does not allow this method on the requested resource: watch %s",
-				kind)
-			return nil, &cmdutil.Failure{
-				Code:    cmdutil.ExitError,
-				Try:     c.env.Say(text.TryWatchable),
-				Message: message,
-			}
 		}
 
-		for _, s := range c.selections(t, kind.Namespaced) {
+		// A missing kind is assumed to be namespaced. If it turns out to be
+		// cluster-scoped, package follow ignores the namespaces.
+		mayBeNamespaced := missing != nil || kind.Namespaced
+		for _, s := range c.selections(t, mayBeNamespaced) {
+			if missing != nil {
+				out = append(out, ResolvedTarget{Selection: s, Target: t, Missing: missing})
+				continue
+			}
+
 			added, err := taken.Add(kind, s, c.flags.ByKey)
 			if err != nil {
 				return nil, cmdutil.UsageError(err.Error(), c.env.ProgramName+" watch --help")
@@ -138,6 +128,41 @@ func (c *Cluster) ResolveTargets(ctx context.Context) ([]ResolvedTarget, error) 
 	}
 	return out, nil
 }
+
+// kindOfTarget looks up the kind of a target, and checks that it can be watched.
+// If the server lacks the kind and the command is to wait for it, the reason is
+// returned as missing, and err is nil.
+func (c *Cluster) kindOfTarget(
+	ctx context.Context, t Target,
+) (kind kube.Kind, missing *kube.NoKindError, err error) {
+	kind, err = c.resolveKind(ctx, t.Kind)
+	missing, isMissing := errors.AsType[*kube.NoKindError](err)
+
+	switch {
+	case isMissing && c.Optional:
+		resource, _ := t.Resource()
+		return listwatch.GuessResource(resource), nil, nil
+	case isMissing && t.Kind == "all":
+		// "kubectl get" accepts this word for a group of types, but hark does not.
+		try := c.env.Say(text.TryTypes, "command", c.env.ProgramName)
+		return kube.Kind{}, nil, cmdutil.NewFailure(missing.Error(), try, err)
+	case isMissing && c.shouldWaitForKind(t.Kind, missing):
+		return kube.Kind{}, missing, nil
+	case err != nil:
+		return kube.Kind{}, nil, err
+	case !c.canFollow(kind):
+		return kube.Kind{}, nil, &cmdutil.Failure{
+			Code: cmdutil.ExitError,
+			Message: fmt.Sprintf("Error from server (MethodNotAllowed): the server does not allow "+
+				"this method on the requested resource: watch %s", kind),
+			Try: c.env.Say(text.TryWatchable),
+		}
+	}
+	return kind, nil, nil
+}
+
+// canFollow reports whether a kind supports the requests that the command needs.
+func (c *Cluster) canFollow(kind kube.Kind) bool { return kind.Watchable || c.flags.ListOnly }
 
 // selections applies the flags to a target, and returns one selection for each
 // namespace.
@@ -170,46 +195,49 @@ func (c *Cluster) selections(t Target, namespaced bool) (all []follow.Selection)
 // types need --wait, and must not be served in another version, because only a
 // custom resource can gain a version.
 func (c *Cluster) shouldWaitForKind(kind string, missing *kube.NoKindError) bool {
-	return c.flags.Wait && missing.Served == "" || hasCustomGroup(kind) && !c.flags.NoWait
+	if hasCustomGroup(kind) && !c.flags.NoWait {
+		return true
+	}
+	return c.flags.Wait && missing.Served == ""
 }
 
+// resolveKind asks the server's discovery for a type, within the time limit.
 func (c *Cluster) resolveKind(ctx context.Context, kind string) (kube.Kind, error) {
 	resolve := func(ctx context.Context) (kube.Kind, error) { return c.Client.Resolve(ctx, kind) }
 	return connect.WithTimeout(ctx, c.env, c.Client, c.flags.Connection.Timeout(), resolve)
 }
 
-// kindResolver returns a function that returns the kind of a target. If the kind
-// is missing, that function waits until it appears.
-func (c *Cluster) kindResolver(
-	f ResolvedTarget, onMissing MissingFunc,
-) func(context.Context) (kube.Kind, error) {
-	return func(ctx context.Context) (kube.Kind, error) {
-		if f.Missing == nil {
-			return f.Kind, nil
-		}
-
-		c.env.LogMessage(text.WaitingForKind, "kind", f.Target.Kind, "reason", f.Missing.Error())
-		whileMissing, cancel := context.WithCancel(ctx)
-		defer cancel()
-		if onMissing != nil {
-			go onMissing(whileMissing, f.Target.Kind, f.Namespace, f.Missing)
-		}
-
-		var kind kube.Kind
-		err := c.poll(ctx, func() bool {
-			var err error
-			kind, err = c.resolveKind(ctx, f.Target.Kind)
-			return err == nil && (kind.Watchable || c.flags.ListOnly)
-		})
-		if err == nil {
-			c.env.LogMessage(text.KindAppeared, "kind", f.Target.Kind)
-		}
-		return kind, err
+// awaitKind returns the kind of a target. If the kind is missing, it waits until
+// the kind appears or ctx ends.
+func (c *Cluster) awaitKind(
+	ctx context.Context, r ResolvedTarget, onMissing MissingFunc,
+) (kube.Kind, error) {
+	if r.Missing == nil {
+		return r.Kind, nil
 	}
+
+	c.env.LogMessage(text.WaitingForKind, "kind", r.Target.Kind, "reason", r.Missing.Error())
+	whileMissing, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if onMissing != nil {
+		go onMissing(whileMissing, r.Target.Kind, r.Namespace, r.Missing)
+	}
+
+	var kind kube.Kind
+	err := c.poll(ctx, func() bool {
+		var err error
+		kind, err = c.resolveKind(ctx, r.Target.Kind)
+		return err == nil && c.canFollow(kind)
+	})
+	if err == nil {
+		c.env.LogMessage(text.KindAppeared, "kind", r.Target.Kind)
+	}
+	return kind, err
 }
 
 // checkNamespace rejects a namespace that does not exist, or waits for it with
-// --wait. Without permission to read the namespace it reports nothing.
+// --wait. The check is skipped inside a pod, and without permission to read the
+// namespace.
 func (c *Cluster) checkNamespace(ctx context.Context, namespace string) error {
 	if c.flags.Connection.InPod() {
 		return nil
@@ -246,7 +274,8 @@ func (c *Cluster) getNamespace(ctx context.Context, namespace string) error {
 	return err
 }
 
-// poll calls done until it returns true: every second at first, then less often.
+// poll calls done until it returns true or ctx ends. The pause before each call
+// begins at Env.PollInterval, and doubles up to five times that.
 func (c *Cluster) poll(ctx context.Context, done func() bool) error {
 	first := c.env.PollInterval()
 	for pause := first; ; pause = min(2*pause, 5*first) {
