@@ -28,53 +28,68 @@ const flushTimeout = 5 * time.Second
 // OTEL_EXPORTER_OTLP_TRACES_ENDPOINT. The SDK reads the other OTEL_ variables
 // from the environment of the process.
 //
-// The function stop sends the remaining spans. Only the first error is passed to
-// failed.
-func Observer(getenv func(string) string, failed func(error)) (o telemetry.Observer, stop func()) {
-	to := getenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT")
-	if base := getenv("OTEL_EXPORTER_OTLP_ENDPOINT"); to == "" && base != "" {
-		to = strings.TrimSuffix(base, "/") + "/v1/traces"
-	}
-	if to == "" {
-		return nil, func() {}
-	}
-	if u, err := url.Parse(to); err != nil || u.Host == "" {
-		failed(fmt.Errorf("the endpoint must be a URL such as http://localhost:4318, not %q", to))
+// Calling stop sends the remaining spans. The first error of tracing is passed
+// to onError, and later ones are dropped.
+func Observer(getenv func(string) string, onError func(error)) (o telemetry.Observer, stop func()) {
+	endpoint := tracesEndpoint(getenv)
+	if endpoint == "" {
 		return nil, func() {}
 	}
 
 	ctx := context.Background()
-	sender, err := otlptracehttp.New(ctx, otlptracehttp.WithEndpointURL(to))
+	sender, err := newHTTPExporter(ctx, endpoint)
 	if err != nil {
-		failed(err)
+		onError(err)
 		return nil, func() {}
 	}
-	e := &errorReportingExporter{SpanExporter: sender, failed: failed}
+	exporter := &errorReportingExporter{SpanExporter: sender, onError: onError}
 
 	// The environment comes last, so that it can override the service's name.
-	from, err := resource.New(
-		ctx,
-		resource.WithAttributes(attribute.String("service.name", "hark")),
-		resource.WithFromEnv())
 	// After an error, the rest of the resource is still usable.
-	e.report(err)
-	provider := sdk.NewTracerProvider(sdk.WithResource(from), sdk.WithBatcher(e))
+	defaultName := resource.WithAttributes(attribute.String("service.name", "hark"))
+	service, err := resource.New(ctx, defaultName, resource.WithFromEnv())
+	exporter.report(err)
 
-	return opaque.Unwrap(spans.New(provider)), func() {
+	provider := sdk.NewTracerProvider(sdk.WithResource(service), sdk.WithBatcher(exporter))
+	stop = func() {
 		ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 		defer cancel()
-		e.report(provider.Shutdown(ctx))
+		exporter.report(provider.Shutdown(ctx))
 	}
+	return opaque.Unwrap(spans.New(provider)), stop
+}
+
+// tracesEndpoint returns the URL to send spans to, or "" if none is configured.
+// As OpenTelemetry specifies, the variable for traces is used as it is, whereas
+// the general one is a base URL.
+func tracesEndpoint(getenv func(string) string) string {
+	if endpoint := getenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"); endpoint != "" {
+		return endpoint
+	}
+	if base := getenv("OTEL_EXPORTER_OTLP_ENDPOINT"); base != "" {
+		return strings.TrimSuffix(base, "/") + "/v1/traces"
+	}
+	return ""
+}
+
+// newHTTPExporter checks that endpoint is a URL, and returns an exporter for it.
+func newHTTPExporter(ctx context.Context, endpoint string) (sdk.SpanExporter, error) {
+	if u, err := url.Parse(endpoint); err != nil || u.Host == "" {
+		return nil, fmt.Errorf(
+			"the endpoint must be a URL such as http://localhost:4318, not %q", endpoint)
+	}
+	return otlptracehttp.New(ctx, otlptracehttp.WithEndpointURL(endpoint))
 }
 
 // Parent returns the value of TRACEPARENT for the span of ctx, or "".
 func Parent(ctx context.Context) string { return spans.Annotate(ctx, nil)[spans.Annotation] }
 
-// errorReportingExporter reports the first error. The SDK would log all of them.
+// errorReportingExporter passes the first error of an exporter to onError. It
+// hides all errors from the SDK, which would log every one of them.
 type errorReportingExporter struct {
 	sdk.SpanExporter
-	failed func(error)
-	once   sync.Once
+	onError func(error)
+	once    sync.Once
 }
 
 // ExportSpans implements sdk.SpanExporter.
@@ -85,6 +100,6 @@ func (e *errorReportingExporter) ExportSpans(ctx context.Context, spans []sdk.Re
 
 func (e *errorReportingExporter) report(err error) {
 	if err != nil {
-		e.once.Do(func() { e.failed(err) })
+		e.once.Do(func() { e.onError(err) })
 	}
 }
