@@ -32,14 +32,20 @@ type Flags struct {
 	hosts   []string // --dash-host
 }
 
-// AddFlags adds --dash, --dash-actions and --dash-host to a command. The
-// arguments addr and actions are the defaults of the first two.
-func AddFlags(env *cmdutil.Env, cmd *cobra.Command, addr string, actions bool) *Flags {
+// Defaults holds a command's defaults for the flags. With the zero value, there
+// is no dashboard unless the user asks for one.
+type Defaults struct {
+	Addr    string // of --dash
+	Actions bool   // of --dash-actions
+}
+
+// AddFlags adds --dash, --dash-actions and --dash-host to a command.
+func AddFlags(env *cmdutil.Env, cmd *cobra.Command, defaults Defaults) *Flags {
 	f := &Flags{}
-	cmd.Flags().StringVar(&f.Addr, "dash", addr, env.Pick(
+	cmd.Flags().StringVar(&f.Addr, "dash", defaults.Addr, env.Pick(
 		"Serve a dashboard at this `address`; port 0 takes a free port, off serves none",
 		"在此`地址`提供仪表盘，HOST:PORT；端口 0 表示任选空闲端口，off 表示不提供"))
-	cmd.Flags().BoolVar(&f.actions, "dash-actions", actions, env.Pick(
+	cmd.Flags().BoolVar(&f.actions, "dash-actions", defaults.Actions, env.Pick(
 		"Allow the dashboard to requeue keys; this needs the token in the printed address",
 		"允许在仪表盘上重新入队；需要打印出的地址中的令牌"))
 	cmd.Flags().StringSliceVar(&f.hosts, "dash-host", nil, env.Pick(
@@ -51,9 +57,9 @@ func AddFlags(env *cmdutil.Env, cmd *cobra.Command, addr string, actions bool) *
 // Server is a running dashboard server.
 type Server struct {
 	*dash.Dashboard
-	// Url is the address to open in a browser. If actions are allowed, it
+	// URL is the address to open in a browser. If actions are allowed, it
 	// includes their token.
-	Url string
+	URL string
 	// Close stops the server and disconnects its open pages.
 	Close func()
 }
@@ -83,9 +89,9 @@ func Start(env *cmdutil.Env, cmd *cobra.Command, f *Flags, program string) (*Ser
 	}
 
 	options := dash.Options{Program: program, Actions: f.actions, Hosts: f.allowedHosts(host)}
-	s := &Server{Dashboard: dash.New(options), Url: browserURL(listener)}
+	s := &Server{Dashboard: dash.New(options), URL: browserURL(listener)}
 	if f.actions {
-		s.Url += "#token=" + s.Token()
+		s.URL += "#token=" + s.Token()
 	}
 	s.Close = env.Serve(listener, s)
 	return s, nil
@@ -173,6 +179,6 @@ func (s *Server) ShowMissing(ctx context.Context, resource, namespace string, re
 func (s *Server) Announce(ctx context.Context, env *cmdutil.Env, client *kube.Client) {
 	if s.Dashboard != nil {
 		go s.AskServer(ctx, client)
-		env.LogMessage(text.Dashboard, "url", s.Url)
+		env.LogMessage(text.Dashboard, "url", s.URL)
 	}
 }

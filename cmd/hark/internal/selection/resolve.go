@@ -38,12 +38,21 @@ type ResolvedTarget struct {
 // does not have. ctx ends when the type appears.
 type MissingFunc func(ctx context.Context, resource, namespace string, reason error)
 
-// AwaitTargets looks up the targets and checks that they can be watched. A
-// command that runs forever, or has --wait, waits for a server that does not
-// answer.
-func (c *Cluster) AwaitTargets(ctx context.Context, forever bool) ([]ResolvedTarget, error) {
+// ServerPolicy says what a command does if the server is unreachable at the
+// start. The flags --wait and --no-wait override it.
+type ServerPolicy int
+
+// The values of ServerPolicy.
+const (
+	FailIfUnreachable ServerPolicy = iota
+	WaitIfUnreachable
+)
+
+// AwaitTargets looks up the targets and checks that they can be watched. The
+// policy and the flags decide whether it waits for an unreachable server.
+func (c *Cluster) AwaitTargets(ctx context.Context, policy ServerPolicy) ([]ResolvedTarget, error) {
 	found, err := c.resolveAndCheck(ctx)
-	mayWait := !c.flags.NoWait && (c.flags.Wait || forever)
+	mayWait := !c.flags.NoWait && (c.flags.Wait || policy == WaitIfUnreachable)
 	if !connect.IsUnreachable(err) || !mayWait {
 		return found, err
 	}
@@ -62,10 +71,10 @@ func (c *Cluster) AwaitTargets(ctx context.Context, forever bool) ([]ResolvedTar
 
 // AwaitKinds is AwaitTargets, but also waits until no kind is missing.
 func (c *Cluster) AwaitKinds(
-	ctx context.Context, forever bool, onMissing MissingFunc,
+	ctx context.Context, policy ServerPolicy, onMissing MissingFunc,
 ) ([]ResolvedTarget, error) {
 	for {
-		found, err := c.AwaitTargets(ctx, forever)
+		found, err := c.AwaitTargets(ctx, policy)
 		i := slices.IndexFunc(found, func(r ResolvedTarget) bool { return r.Missing != nil })
 		if err != nil || i < 0 {
 			return found, err

@@ -26,11 +26,10 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 		Args:    env.NoArguments,
 	}
 
-	const dashActions = true
 	f := &demoOptions{
 		limit: cmdutil.AddForFlag(env, cmd),
 		color: cmdutil.AddColorFlag(env, cmd),
-		dash:  dashserver.AddFlags(env, cmd, "127.0.0.1:0", dashActions),
+		dash:  dashserver.AddFlags(env, cmd, dashserver.Defaults{Addr: "127.0.0.1:0", Actions: true}),
 	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return runDemo(env, cmd, f) }
 	return cmd
@@ -74,7 +73,7 @@ func runDemo(env *cmdutil.Env, cmd *cobra.Command, f *demoOptions) error {
 	}
 	defer board.Close()
 	options.Dash = board.Dashboard
-	options.DashURL = board.Url
+	options.DashURL = board.URL
 
 	ctx, cancel, err := env.CommandContext(cmd, *f.limit)
 	if err != nil {

@@ -192,13 +192,17 @@ func canRelate(r engine.Relation, primary, related kube.Kind) bool {
 // --related or --finalizer it waits for all kinds, because their scopes decide
 // what is watched and checked.
 func (c *clusterSource) resolveTargets(ctx context.Context) (err error) {
-	forever := !c.flags.Program.Once
+	policy := selection.WaitIfUnreachable
+	if c.flags.Program.Once {
+		policy = selection.FailIfUnreachable
+	}
+
 	if len(c.flags.related) == 0 && c.flags.Finalizer == "" {
-		c.primary, err = c.cluster.AwaitTargets(ctx, forever)
+		c.primary, err = c.cluster.AwaitTargets(ctx, policy)
 		return err
 	}
 
-	c.primary, err = c.cluster.AwaitKinds(ctx, forever, c.reportMissing)
+	c.primary, err = c.cluster.AwaitKinds(ctx, policy, c.reportMissing)
 	if err != nil {
 		return err
 	}
@@ -206,7 +210,7 @@ func (c *clusterSource) resolveTargets(ctx context.Context) (err error) {
 	c.related = map[Related][]selection.ResolvedTarget{}
 	for _, r := range c.flags.Related() {
 		cluster := c.flags.RelatedCluster(c.cluster, r, c.primary)
-		c.related[r], err = cluster.AwaitKinds(ctx, forever, c.reportMissing)
+		c.related[r], err = cluster.AwaitKinds(ctx, policy, c.reportMissing)
 		if err != nil {
 			return err
 		}

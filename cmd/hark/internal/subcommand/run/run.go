@@ -60,7 +60,7 @@ func AddFlags(env *cmdutil.Env, cmd *cobra.Command) *Options {
 	f := &Options{
 		Selection: selection.AddFlags(env, cmd),
 		Program:   &runner.Flags{},
-		Dash:      dashserver.AddFlags(env, cmd, "", false),
+		Dash:      dashserver.AddFlags(env, cmd, dashserver.Defaults{}),
 	}
 
 	cmd.Flags().StringVar(&f.health, "health", "", env.Pick(

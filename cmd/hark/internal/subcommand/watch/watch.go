@@ -32,11 +32,10 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 		SuggestFor: []string{"get", "events"}, // what a user of kubectl may try
 	}
 
-	const dashActions = false
 	o := &options{
 		selection: selection.AddFlags(env, cmd),
 		printing:  cmdutil.AddPrintFlags(env, cmd),
-		dash:      dashserver.AddFlags(env, cmd, "", dashActions),
+		dash:      dashserver.AddFlags(env, cmd, dashserver.Defaults{}),
 	}
 	cmd.Flags().BoolVar(&o.watchOnly, "watch-only", false, env.Pick(
 		"Print only changes, without the objects that exist at the start",
@@ -76,8 +75,7 @@ func (o *options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 	defer cluster.Client.CloseIdle()
 
 	// An unreachable server is an error, unless the user has given --wait.
-	const waitByDefault = false
-	found, err := cluster.AwaitTargets(ctx, waitByDefault)
+	found, err := cluster.AwaitTargets(ctx, selection.FailIfUnreachable)
 	if err != nil {
 		return cmdutil.IgnoreEnd(ctx, cluster.FailIfTimeUp(err))
 	}
