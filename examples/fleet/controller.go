@@ -10,6 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/klog/v2"
 
 	"github.com/gocampus/hark"
@@ -18,42 +19,91 @@ import (
 	"github.com/gocampus/hark/observe/metrics"
 )
 
+// run runs the controller of Fleets until ctx ends.
 func run(ctx context.Context, client *kube.Client, registry prometheus.Registerer) error {
-	api := kubernetes.NewForConfigOrDie(client.Config()).CoreV1()
+	r := reconciler{api: kubernetes.NewForConfigOrDie(client.Config()).CoreV1()}
 	collector, err := metrics.New(registry, metrics.Options{})
 	if err != nil {
 		return err
 	}
-	manager := hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{collector}})
+
+	observers := []observe.Observer{collector}
+	manager := hark.NewManager(client, hark.ManagerOptions{Observers: observers})
 	limits := hark.Reads[Limit]().OfKind(limitKind).Optional()
 	hark.New(manager, hark.Options[Fleet]{
-		GVK:     fleetKind,
-		Watches: []hark.Watch{hark.Owns[corev1.Pod](), hark.Reads[corev1.Node](), limits},
-		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, f *Fleet) (hark.Result, error) {
-			if f == nil || f.DeletionTimestamp != nil { // Kubernetes deletes its pods
-				return hark.Result{}, nil
-			}
-			want := f.Spec.Replicas
-			if limit, err := hark.Get[Limit](ctx, c, k); err == nil {
-				want = min(want, limit.Spec.Replicas)
-			} else if !apierrors.IsNotFound(err) && !errors.Is(err, hark.ErrKindMissing) {
-				return hark.Result{}, err
-			}
-			pods, err := hark.List[corev1.Pod](ctx, c, hark.ControlledBy(f)) // with our own writes
-			pods = slices.DeleteFunc(pods, isTerminating)
-			for _, pod := range pods { // a change of a node that we read runs this key again
-				if node, _ := hark.Get[corev1.Node](ctx, c, hark.Key{Name: pod.Spec.NodeName}); node != nil {
-					klog.FromContext(ctx).Info("placed", "pod", pod.Name, "cordoned", node.Spec.Unschedulable)
-				}
-			}
-			for have := len(pods); have < want && err == nil; have++ {
-				_, err = api.Pods(k.Namespace).Create(ctx, newPod(f), metav1.CreateOptions{})
-			}
-			for i := want; i < len(pods) && err == nil; i++ {
-				err = api.Pods(k.Namespace).Delete(ctx, pods[i].Name, metav1.DeleteOptions{})
-			}
-			return hark.Result{}, err
-		},
+		GVK:       fleetKind,
+		Watches:   []hark.Watch{hark.Owns[corev1.Pod](), hark.Reads[corev1.Node](), limits},
+		Reconcile: r.reconcile,
 	})
 	return manager.Run(ctx)
+}
+
+// reconciler reads from Hark's cache, and writes with client-go.
+type reconciler struct{ api corev1client.PodsGetter }
+
+// reconcile brings a Fleet to its desired number of pods.
+func (r reconciler) reconcile(
+	ctx context.Context, c *hark.Cache, k hark.Key, fleet *Fleet,
+) (hark.Result, error) {
+	// Kubernetes deletes the pods of a deleted Fleet. Replacing them would keep
+	// a foreground deletion from ending.
+	if fleet == nil || fleet.DeletionTimestamp != nil {
+		return hark.Result{}, nil
+	}
+
+	want, err := desiredReplicas(ctx, c, k, fleet)
+	if err != nil {
+		return hark.Result{}, err
+	}
+
+	// The list reflects our own writes, even before their watch events arrive.
+	pods, err := hark.List[corev1.Pod](ctx, c, hark.ControlledBy(fleet))
+	if err != nil {
+		return hark.Result{}, err
+	}
+	pods = slices.DeleteFunc(pods, isTerminating)
+
+	logPlacement(ctx, c, pods)
+	return hark.Result{}, r.scale(ctx, fleet, pods, want)
+}
+
+// desiredReplicas returns the replicas of a Fleet, capped by its Limit, if any.
+func desiredReplicas(ctx context.Context, c *hark.Cache, k hark.Key, fleet *Fleet) (int, error) {
+	limit, err := hark.Get[Limit](ctx, c, k)
+	if apierrors.IsNotFound(err) || errors.Is(err, hark.ErrKindMissing) {
+		return fleet.Spec.Replicas, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	return min(fleet.Spec.Replicas, limit.Spec.Replicas), nil
+}
+
+// logPlacement logs whether the node of each pod is cordoned. Hark tracks these
+// reads, so a change of one of the nodes triggers another reconcile.
+func logPlacement(ctx context.Context, c *hark.Cache, pods []*corev1.Pod) {
+	logger := klog.FromContext(ctx)
+	for _, pod := range pods {
+		node, _ := hark.Get[corev1.Node](ctx, c, hark.Key{Name: pod.Spec.NodeName})
+		if node != nil {
+			logger.Info("placed", "pod", pod.Name, "cordoned", node.Spec.Unschedulable)
+		}
+	}
+}
+
+// scale creates the missing pods, or deletes the surplus ones.
+func (r reconciler) scale(ctx context.Context, fleet *Fleet, pods []*corev1.Pod, want int) error {
+	api := r.api.Pods(fleet.Namespace)
+	for range want - len(pods) {
+		if _, err := api.Create(ctx, newPod(fleet), metav1.CreateOptions{}); err != nil {
+			return err
+		}
+	}
+
+	for i := want; i < len(pods); i++ {
+		if err := api.Delete(ctx, pods[i].Name, metav1.DeleteOptions{}); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -1,5 +1,7 @@
-// Command fleet is a controller as one would write it for client-go: it keeps a number of pods for each Fleet, reacts to
-// their nodes, obeys an optional kind, and logs by klog. It needs no expectations.
+// Command fleet is a typical client-go controller, rewritten with hark.Manager.
+// It keeps a number of pods for each Fleet, reacts to their nodes, obeys an
+// optional CRD, and logs with klog. Because the cache reflects its own writes,
+// it needs no "expectations" like those of the ReplicaSet controller.
 //
 //	kubectl apply -f examples/fleet/crd.yaml
 //	go run ./examples/fleet
@@ -22,9 +24,12 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	ctx = klog.NewContext(ctx, klog.Background()) // Hark's own lines go there too
+
+	// Hark's own log lines also go to the logger in the context.
+	ctx = klog.NewContext(ctx, klog.Background())
 	if err := run(ctx, client, prometheus.DefaultRegisterer); err != nil {
 		log.Fatal(err)
 	}

@@ -11,7 +11,8 @@ var (
 	limitKind = fleetKind.GroupVersion().WithKind("Limit")
 )
 
-// Fleet wants a number of pods. It needs no generated code.
+// Fleet is a custom resource that asks for a number of pods. Hark decodes it
+// into this plain struct, without generated code.
 type Fleet struct {
 	metav1.ObjectMeta `json:"metadata"`
 	Spec              struct {
@@ -19,14 +20,18 @@ type Fleet struct {
 	} `json:"spec"`
 }
 
-// Limit caps the Fleet of the same name. A cluster may lack its definition.
+// Limit caps the Fleet of the same name. Its CRD need not be installed.
 type Limit Fleet
 
+// newPod returns a pod that is controlled by f.
 func newPod(f *Fleet) *corev1.Pod {
 	owner := metav1.NewControllerRef(f, fleetKind)
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{GenerateName: f.Name + "-", OwnerReferences: []metav1.OwnerReference{*owner}},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "nginx"}}},
+		ObjectMeta: metav1.ObjectMeta{
+			GenerateName:    f.Name + "-",
+			OwnerReferences: []metav1.OwnerReference{*owner},
+		},
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "nginx"}}},
 	}
 }
 

@@ -10,7 +10,8 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// scheme has the built-in kinds and Site. Hark, the client for Sites and the event recorder use it.
+// scheme contains the built-in kinds and Site. It is shared by Hark, the client
+// for Sites and the event recorder.
 var scheme = runtime.NewScheme()
 
 func init() {
@@ -27,11 +28,13 @@ func newSiteClient(config *rest.Config) (siteClient, error) {
 	config.APIPath = "/apis"
 	config.GroupVersion = &groupVersion
 	config.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
+
 	client, err := rest.RESTClientFor(config)
-	return siteClient{client}, err
+	return siteClient{rest: client}, err
 }
 
 // in returns the client for one namespace.
 func (c siteClient) in(namespace string) *gentype.Client[*Site] {
-	return gentype.NewClient("sites", c.rest, runtime.NewParameterCodec(scheme), namespace, func() *Site { return &Site{} })
+	newSite := func() *Site { return &Site{} }
+	return gentype.NewClient("sites", c.rest, runtime.NewParameterCodec(scheme), namespace, newSite)
 }

@@ -1,5 +1,5 @@
-// Command operator keeps a Deployment, a Service and a DNS record for each Site. Files stand for the
-// records. In this directory:
+// Command operator keeps a Deployment, a Service and a DNS record for each
+// Site. Files stand for the records. In this directory:
 //
 //	kubectl apply -f crd.yaml -f rbac.yaml
 //	go run . -zone "$(mktemp -d)" &
@@ -38,25 +38,32 @@ import (
 	"github.com/gocampus/hark/replicas"
 )
 
+// operatorName names the operator's namespace, its leader election, its field
+// manager and the source of its Events.
 const operatorName = "site-operator"
 
 func main() {
 	namespaces := flag.String("namespaces", "shop,blog", "namespaces to watch")
 	zone := flag.String("zone", ".", "directory of the DNS records, shared by all replicas")
 	public := flag.String("listen", ":8080", "address for /healthz, /readyz and /metrics")
-	admin := flag.String("admin", "localhost:8088", "address for the dashboard and /refresh, which need no login")
+	admin := flag.String("admin", "localhost:8088",
+		"address for the dashboard and /refresh, which need no login")
 	flag.Parse()
+
 	config, _, err := kube.LoadConfig(kube.ConfigOptions{})
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, config, strings.Split(*namespaces, ","), *zone, serve(*public), serve(*admin)); err != nil {
+	err = run(ctx, config, strings.Split(*namespaces, ","), *zone, serve(*public), serve(*admin))
+	if err != nil {
 		log.Fatal(err)
 	}
 }
 
+// serve starts an HTTP server, and returns its mux, which is still empty.
 func serve(address string) *http.ServeMux {
 	mux := http.NewServeMux()
 	server := &http.Server{Addr: address, Handler: mux, ReadTimeout: 10 * time.Second}
@@ -64,10 +71,14 @@ func serve(address string) *http.ServeMux {
 	return mux
 }
 
-// run joins the parts, and works until ctx ends.
-func run(ctx context.Context, config *rest.Config, namespaces []string, zone string, public, admin *http.ServeMux) error {
-	registry, board := prometheus.NewRegistry(), dash.New(dash.Options{})
-	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+// run sets up the operator, adds its endpoints to public and admin, and runs it
+// until ctx ends.
+func run(
+	ctx context.Context, config *rest.Config, namespaces []string, zone string,
+	public, admin *http.ServeMux,
+) error {
+	board := dash.New(dash.Options{})
+	registry := newRegistry()
 	collector, err := metrics.New(registry, metrics.Options{})
 	if err != nil {
 		return err
@@ -76,6 +87,7 @@ func run(ctx context.Context, config *rest.Config, namespaces []string, zone str
 	if err != nil {
 		return err
 	}
+
 	client, err := kube.New(config, kube.Options{Scheme: scheme})
 	if err != nil {
 		return err
@@ -84,13 +96,10 @@ func run(ctx context.Context, config *rest.Config, namespaces []string, zone str
 	if err != nil {
 		return err
 	}
-	sites, err := newSiteClient(client.Config())
+	r, err := newReconciler(ctx, client.Config(), zone)
 	if err != nil {
 		return err
 	}
-	api, events := kubernetes.NewForConfigOrDie(client.Config()), record.NewBroadcaster(record.WithContext(ctx))
-	events.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: api.CoreV1().Events("")})
-	r := reconciler{api, sites, events.NewRecorder(scheme, corev1.EventSource{Component: operatorName}), zone}
 
 	manager := hark.NewManager(client, hark.ManagerOptions{
 		Namespaces: informer.NamedNamespaces(namespaces...),
@@ -100,16 +109,54 @@ func run(ctx context.Context, config *rest.Config, namespaces []string, zone str
 	controller := hark.New(manager, hark.Options[Site]{
 		Reconcile: r.reconcile,
 		Finalizer: hark.Finalizer[Site]{Name: "example.com/dns", Cleanup: r.cleanup},
-		Watches:   []hark.Watch{hark.Owns[appsv1.Deployment](), hark.Owns[corev1.Service](), hark.Reads[corev1.Secret]()},
+		Watches: []hark.Watch{
+			hark.Owns[appsv1.Deployment](),
+			hark.Owns[corev1.Service](),
+			hark.Reads[corev1.Secret](),
+		},
 	})
 
 	public.Handle("/", manager.Probes())
 	public.Handle("/metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 	admin.Handle("/", board)
-	admin.HandleFunc("POST /refresh/{namespace}/{name}", func(w http.ResponseWriter, r *http.Request) {
-		if err := controller.Enqueue(hark.Key{Namespace: r.PathValue("namespace"), Name: r.PathValue("name")}, 0); err != nil {
+	admin.Handle("POST /refresh/{namespace}/{name}", refreshHandler(controller))
+
+	return manager.Run(ctx)
+}
+
+// newRegistry returns a registry with the go_* and process_* metrics.
+func newRegistry() *prometheus.Registry {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(
+		collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+	)
+	return registry
+}
+
+// newReconciler returns a reconciler whose Events are sent until ctx ends.
+// config must come from kube.Client.Config, so that the cache reflects the
+// reconciler's writes at once.
+func newReconciler(ctx context.Context, config *rest.Config, zone string) (reconciler, error) {
+	sites, err := newSiteClient(config)
+	if err != nil {
+		return reconciler{}, err
+	}
+	api := kubernetes.NewForConfigOrDie(config)
+
+	broadcaster := record.NewBroadcaster(record.WithContext(ctx))
+	broadcaster.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: api.CoreV1().Events("")})
+	events := broadcaster.NewRecorder(scheme, corev1.EventSource{Component: operatorName})
+
+	return reconciler{api: api, sites: sites, events: events, zone: zone}, nil
+}
+
+// refreshHandler returns a handler that enqueues the Site named in the path.
+func refreshHandler(controller *hark.Controller[Site]) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		key := hark.Key{Namespace: r.PathValue("namespace"), Name: r.PathValue("name")}
+		if err := controller.Enqueue(key, 0); err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable) // for example on a standby
 		}
-	})
-	return manager.Run(ctx)
+	}
 }

@@ -25,33 +25,55 @@ type reconciler struct {
 	api    kubernetes.Interface
 	sites  siteClient
 	events record.EventRecorder
-	zone   string
+	zone   string // the directory of the DNS records
 }
 
-func (r reconciler) reconcile(ctx context.Context, c *hark.Cache, k hark.Key, site *Site) (hark.Result, error) {
-	secret, err := hark.Get[corev1.Secret](ctx, c, hark.Key{Namespace: k.Namespace, Name: site.Spec.Secret})
-	if apierrors.IsNotFound(err) { // its creation leads to the next reconcile
-		return hark.Result{}, r.setReady(ctx, site, metav1.ConditionFalse, "SecretMissing", err.Error())
-	} else if err != nil {
+// reconcile writes the Deployment, the Service and the DNS record of a Site,
+// and reports the progress in its Ready condition.
+func (r reconciler) reconcile(
+	ctx context.Context, c *hark.Cache, k hark.Key, site *Site,
+) (hark.Result, error) {
+	secretKey := hark.Key{Namespace: k.Namespace, Name: site.Spec.Secret}
+	secret, err := hark.Get[corev1.Secret](ctx, c, secretKey)
+	if apierrors.IsNotFound(err) {
+		// No retry is needed. Hark tracks the read, so the creation of the
+		// Secret triggers another reconcile.
+		err = r.setReady(ctx, site, metav1.ConditionFalse, "SecretMissing", err.Error())
 		return hark.Result{}, err
 	}
-	d, service, err := r.apply(ctx, site, secret)
+	if err != nil {
+		return hark.Result{}, err
+	}
+
+	deployment, service, err := r.apply(ctx, site, secret)
 	if err != nil {
 		return hark.Result{}, err
 	}
 	if err := os.WriteFile(r.recordPath(k), []byte(service.Spec.ClusterIP), 0o644); err != nil {
 		return hark.Result{}, err
 	}
-	status, reason, want := metav1.ConditionFalse, "Progressing", site.Spec.Replicas
-	if s := d.Status; s.ObservedGeneration == d.Generation && s.Replicas == want && s.UpdatedReplicas == want && s.ReadyReplicas == want {
-		status = metav1.ConditionTrue
-		reason = "Available"
+
+	want := site.Spec.Replicas
+	message := fmt.Sprintf("%d of %d pods are ready", deployment.Status.ReadyReplicas, want)
+	if !isRolledOut(deployment, want) {
+		return hark.Result{}, r.setReady(ctx, site, metav1.ConditionFalse, "Progressing", message)
 	}
-	return hark.Result{}, r.setReady(ctx, site, status, reason, fmt.Sprintf("%d of %d pods are ready", d.Status.ReadyReplicas, want))
+	return hark.Result{}, r.setReady(ctx, site, metav1.ConditionTrue, "Available", message)
+}
+
+// isRolledOut reports whether d has exactly want pods, all up to date and ready.
+func isRolledOut(d *appsv1.Deployment, want int32) bool {
+	status := d.Status
+	if status.ObservedGeneration != d.Generation {
+		return false // the status describes an older spec
+	}
+	return status.Replicas == want && status.UpdatedReplicas == want && status.ReadyReplicas == want
 }
 
 // cleanup removes the record, if it exists. Kubernetes deletes the owned objects.
-func (r reconciler) cleanup(_ context.Context, c *hark.Cache, k hark.Key, _ *Site) (hark.Result, error) {
+func (r reconciler) cleanup(
+	_ context.Context, c *hark.Cache, k hark.Key, _ *Site,
+) (hark.Result, error) {
 	c.Logger().Info("removing the DNS record")
 	return hark.Result{}, os.RemoveAll(r.recordPath(k))
 }
@@ -61,32 +83,86 @@ func (r reconciler) recordPath(k hark.Key) string {
 }
 
 // apply writes the owned objects by server-side apply.
-func (r reconciler) apply(ctx context.Context, site *Site, secret *corev1.Secret) (*appsv1.Deployment, *corev1.Service, error) {
-	options, labels := metav1.ApplyOptions{FieldManager: operatorName, Force: true}, map[string]string{"example.com/site": site.Name}
-	owner := applymeta.OwnerReference().WithController(true).WithAPIVersion(groupVersion.String()).WithKind("Site").WithName(site.Name).WithUID(site.UID)
-	server := applycore.Container().WithName("server").WithImage(site.Spec.Image).
-		WithEnvFrom(applycore.EnvFromSource().WithSecretRef(applycore.SecretEnvSource().WithName(secret.Name)))
-	pod := applycore.PodTemplateSpec().WithLabels(labels).WithSpec(applycore.PodSpec().WithContainers(server)).
-		WithAnnotations(map[string]string{"example.com/secret-version": secret.ResourceVersion})
-	pods := applyapps.DeploymentSpec().WithTemplate(pod).WithReplicas(site.Spec.Replicas).WithSelector(applymeta.LabelSelector().WithMatchLabels(labels))
-	deployment, err := r.api.AppsV1().Deployments(site.Namespace).
-		Apply(ctx, applyapps.Deployment(site.Name, site.Namespace).WithOwnerReferences(owner).WithSpec(pods), options)
+func (r reconciler) apply(
+	ctx context.Context, site *Site, secret *corev1.Secret,
+) (*appsv1.Deployment, *corev1.Service, error) {
+	options := metav1.ApplyOptions{FieldManager: operatorName, Force: true}
+
+	deployments := r.api.AppsV1().Deployments(site.Namespace)
+	deployment, err := deployments.Apply(ctx, desiredDeployment(site, secret), options)
 	if err != nil {
 		return nil, nil, err
 	}
-	ports := applycore.ServiceSpec().WithSelector(labels).WithPorts(applycore.ServicePort().WithPort(80))
-	service, err := r.api.CoreV1().Services(site.Namespace).
-		Apply(ctx, applycore.Service(site.Name, site.Namespace).WithOwnerReferences(owner).WithSpec(ports), options)
+
+	services := r.api.CoreV1().Services(site.Namespace)
+	service, err := services.Apply(ctx, desiredService(site), options)
 	return deployment, service, err
 }
 
+func desiredDeployment(site *Site, secret *corev1.Secret) *applyapps.DeploymentApplyConfiguration {
+	secretRef := applycore.SecretEnvSource().WithName(secret.Name)
+	server := applycore.Container().
+		WithName("server").
+		WithImage(site.Spec.Image).
+		WithEnvFrom(applycore.EnvFromSource().WithSecretRef(secretRef))
+
+	// A container reads its environment only when it starts. The annotation
+	// changes with the Secret, which makes the Deployment replace its pods.
+	pod := applycore.PodTemplateSpec().
+		WithLabels(podLabels(site)).
+		WithAnnotations(map[string]string{"example.com/secret-version": secret.ResourceVersion}).
+		WithSpec(applycore.PodSpec().WithContainers(server))
+
+	spec := applyapps.DeploymentSpec().
+		WithTemplate(pod).
+		WithReplicas(site.Spec.Replicas).
+		WithSelector(applymeta.LabelSelector().WithMatchLabels(podLabels(site)))
+	return applyapps.Deployment(site.Name, site.Namespace).
+		WithOwnerReferences(controllerRef(site)).
+		WithSpec(spec)
+}
+
+func desiredService(site *Site) *applycore.ServiceApplyConfiguration {
+	spec := applycore.ServiceSpec().
+		WithSelector(podLabels(site)).
+		WithPorts(applycore.ServicePort().WithPort(80))
+	return applycore.Service(site.Name, site.Namespace).
+		WithOwnerReferences(controllerRef(site)).
+		WithSpec(spec)
+}
+
+func podLabels(site *Site) map[string]string {
+	return map[string]string{"example.com/site": site.Name}
+}
+
+// controllerRef returns the owner reference by which hark.Owns and the garbage
+// collector find an object's Site.
+func controllerRef(site *Site) *applymeta.OwnerReferenceApplyConfiguration {
+	return applymeta.OwnerReference().
+		WithController(true).
+		WithAPIVersion(groupVersion.String()).
+		WithKind("Site").
+		WithName(site.Name).
+		WithUID(site.UID)
+}
+
 // setReady writes the condition and an Event, if the condition has changed.
-func (r reconciler) setReady(ctx context.Context, site *Site, status metav1.ConditionStatus, reason, message string) error {
-	ready := metav1.Condition{Type: "Ready", Status: status, Reason: reason, Message: message, ObservedGeneration: site.Generation}
-	if !meta.SetStatusCondition(&site.Status.Conditions, ready) {
+func (r reconciler) setReady(
+	ctx context.Context, site *Site, status metav1.ConditionStatus, reason, message string,
+) error {
+	changed := meta.SetStatusCondition(&site.Status.Conditions, metav1.Condition{
+		Type:               "Ready",
+		Status:             status,
+		Reason:             reason,
+		Message:            message,
+		ObservedGeneration: site.Generation,
+	})
+	if !changed {
 		return nil
 	}
-	if _, err := r.sites.in(site.Namespace).UpdateStatus(ctx, site, metav1.UpdateOptions{}); err != nil {
+
+	_, err := r.sites.in(site.Namespace).UpdateStatus(ctx, site, metav1.UpdateOptions{})
+	if err != nil {
 		return err
 	}
 	r.events.Event(site, corev1.EventTypeNormal, reason, message)

@@ -18,20 +18,26 @@ type Site struct {
 	Status            SiteStatus `json:"status,omitzero"`
 }
 
-// SiteSpec is the wanted state.
+// SiteSpec is the desired state of a Site.
 type SiteSpec struct {
 	Image    string `json:"image"`
 	Replicas int32  `json:"replicas,omitempty"`
-	// Secret names the environment of the pods. Its changes restart them.
+	// Secret names the Secret that holds the environment variables of the pods.
+	// When it changes, the pods are replaced.
 	Secret string `json:"secret"`
 }
 
-// SiteStatus has the condition Ready.
+// SiteStatus is the observed state of a Site. Its only condition is Ready.
 type SiteStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
 // DeepCopyObject implements runtime.Object.
 func (s *Site) DeepCopyObject() runtime.Object {
-	return &Site{s.TypeMeta, *s.ObjectMeta.DeepCopy(), s.Spec, SiteStatus{slices.Clone(s.Status.Conditions)}}
+	return &Site{
+		TypeMeta:   s.TypeMeta,
+		ObjectMeta: *s.ObjectMeta.DeepCopy(),
+		Spec:       s.Spec,
+		Status:     SiteStatus{Conditions: slices.Clone(s.Status.Conditions)},
+	}
 }

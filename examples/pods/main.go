@@ -1,4 +1,5 @@
-// Command pods joins an informer to a work queue. It prints the phase of each pod of the namespace default.
+// Command pods joins an informer to a work queue. It prints the phase of each
+// pod of the namespace default.
 package main
 
 import (
@@ -22,6 +23,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	if err := run(ctx, client); err != nil {
@@ -29,6 +31,7 @@ func main() {
 	}
 }
 
+// run prints the pods and their changes until ctx ends.
 func run(ctx context.Context, client *kube.Client) error {
 	namespaces := informer.NamedNamespaces("default")
 	f := informer.NewFactory(client, informer.Options{Namespaces: namespaces})
@@ -36,12 +39,17 @@ func run(ctx context.Context, client *kube.Client) error {
 	if err != nil {
 		return err
 	}
+
+	// The queue holds only keys, so a worker always reads the newest version.
 	queue := workqueue.New(workqueue.Options[watch.Key]{})
 	pods.AddHandler(informer.Handler[corev1.Pod]{OnKey: queue.Add})
+
+	// The workers start only when the cache is complete.
 	go f.Run(ctx)
 	if err := f.WaitSync(ctx); err != nil {
 		return err
 	}
+
 	work := func(ctx context.Context, key watch.Key) (workqueue.Result, error) {
 		switch pod, err := pods.Get(ctx, key); {
 		case apierrors.IsNotFound(err):

@@ -1,11 +1,15 @@
-// Command podset keeps a number of pods for each ConfigMap with the label "podset".
+// Command podset keeps a number of pods for each ConfigMap with the label
+// "podset".
 //
 //	kubectl create configmap web --from-literal image=nginx --from-literal replicas=3
 //	kubectl label configmap web podset=
 //
-// It counts the pods in the cache, and creates or deletes the difference. That is safe without "expectations",
-// however late the watch is: the cache shows each write of a client that is made from client.Config(). After a
-// timeout it asks the server whether the pod exists. Only one that the server stores still later is created twice.
+// It counts the pods in the cache, and creates or deletes the difference. That
+// is safe without the ReplicaSet controller's "expectations", however late the
+// watch is, because the cache reflects each write of a client that is made from
+// client.Config(). If a creation times out, Hark asks the server whether the
+// pod exists. A pod is created twice only if the server stores it after that
+// check.
 package main
 
 import (
@@ -30,6 +34,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	if err := run(ctx, client); err != nil {
@@ -37,6 +42,7 @@ func main() {
 	}
 }
 
+// run runs the controller until ctx ends.
 func run(ctx context.Context, client *kube.Client) error {
 	r := reconciler{api: corev1client.NewForConfigOrDie(client.Config())}
 	manager := hark.NewManager(client, hark.ManagerOptions{})
@@ -48,22 +54,29 @@ func run(ctx context.Context, client *kube.Client) error {
 	return manager.Run(ctx)
 }
 
+// reconciler reads from Hark's cache, and writes with client-go.
 type reconciler struct{ api corev1client.PodsGetter }
 
-func (r reconciler) reconcile(ctx context.Context, c *hark.Cache, k hark.Key, owner *corev1.ConfigMap) (hark.Result, error) {
+// reconcile creates the pods that owner lacks, or deletes its surplus ones.
+func (r reconciler) reconcile(
+	ctx context.Context, c *hark.Cache, k hark.Key, owner *corev1.ConfigMap,
+) (hark.Result, error) {
 	if owner == nil || owner.DeletionTimestamp != nil { // Kubernetes deletes the pods
 		return hark.Result{}, nil
 	}
+
 	replicas, err := strconv.ParseUint(owner.Data["replicas"], 10, 16)
 	if err != nil {
+		// A retry cannot help until somebody edits the ConfigMap.
 		return hark.Result{}, hark.Permanent(fmt.Errorf("replicas: %w", err))
 	}
 	want := int(replicas)
+
 	pods, err := hark.List[corev1.Pod](ctx, c, hark.ControlledBy(owner))
 	if err != nil {
 		return hark.Result{}, err
 	}
-	pods = slices.DeleteFunc(pods, func(pod *corev1.Pod) bool { return pod.DeletionTimestamp != nil })
+	pods = slices.DeleteFunc(pods, isTerminating)
 
 	api := r.api.Pods(k.Namespace)
 	for range want - len(pods) {
@@ -79,10 +92,18 @@ func (r reconciler) reconcile(ctx context.Context, c *hark.Cache, k hark.Key, ow
 	return hark.Result{}, nil
 }
 
+func isTerminating(pod *corev1.Pod) bool { return pod.DeletionTimestamp != nil }
+
+// newPod returns a pod that is controlled by owner.
 func newPod(owner *corev1.ConfigMap) *corev1.Pod {
 	controller := metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap"))
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{GenerateName: owner.Name + "-", OwnerReferences: []metav1.OwnerReference{*controller}},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: owner.Data["image"]}}},
+		ObjectMeta: metav1.ObjectMeta{
+			GenerateName:    owner.Name + "-",
+			OwnerReferences: []metav1.OwnerReference{*controller},
+		},
+		Spec: corev1.PodSpec{
+			Containers: []corev1.Container{{Name: "main", Image: owner.Data["image"]}},
+		},
 	}
 }

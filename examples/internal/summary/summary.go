@@ -15,6 +15,7 @@ import (
 	"github.com/gocampus/hark"
 )
 
+// name is the name of the controller and of its ConfigMaps.
 const name = "summary"
 
 // New adds the controller to a manager. It writes with api.
@@ -22,22 +23,35 @@ func New(manager *hark.Manager, api kubernetes.Interface) *hark.Controller[corev
 	return hark.New(manager, hark.Options[corev1.ConfigMap]{
 		Name:          name,
 		FieldSelector: "metadata.name=" + name,
-		Watches:       []hark.Watch{hark.Watches[corev1.Service](toSummary), hark.Watches[corev1.Pod](toSummary)},
-		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, summary *corev1.ConfigMap) (hark.Result, error) {
-			data, err := readyPods(ctx, c, k.Namespace)
-			if err != nil {
-				return hark.Result{}, err
-			}
-			if summary == nil {
-				summary = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data}
-				_, err = api.CoreV1().ConfigMaps(k.Namespace).Create(ctx, summary, metav1.CreateOptions{})
-			} else if !maps.Equal(summary.Data, data) {
-				summary.Data = data
-				_, err = api.CoreV1().ConfigMaps(k.Namespace).Update(ctx, summary, metav1.UpdateOptions{})
-			}
-			return hark.Result{}, err
+		Watches: []hark.Watch{
+			hark.Watches[corev1.Service](toSummary),
+			hark.Watches[corev1.Pod](toSummary),
 		},
+		Reconcile: reconciler{api: api}.reconcile,
 	})
+}
+
+type reconciler struct{ api kubernetes.Interface }
+
+// reconcile brings the summary of a namespace up to date. summary is nil if the
+// ConfigMap does not exist.
+func (r reconciler) reconcile(
+	ctx context.Context, c *hark.Cache, k hark.Key, summary *corev1.ConfigMap,
+) (hark.Result, error) {
+	data, err := readyPods(ctx, c, k.Namespace)
+	if err != nil {
+		return hark.Result{}, err
+	}
+
+	configMaps := r.api.CoreV1().ConfigMaps(k.Namespace)
+	if summary == nil {
+		summary = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data}
+		_, err = configMaps.Create(ctx, summary, metav1.CreateOptions{})
+	} else if !maps.Equal(summary.Data, data) {
+		summary.Data = data
+		_, err = configMaps.Update(ctx, summary, metav1.UpdateOptions{})
+	}
+	return hark.Result{}, err
 }
 
 // toSummary returns the key of the ConfigMap for an object.
@@ -47,25 +61,35 @@ func toSummary[O metav1.Object](_ context.Context, _ *hark.Cache, object O) ([]h
 
 // readyPods returns the number of ready Pods of each Service that selects Pods.
 func readyPods(ctx context.Context, c *hark.Cache, namespace string) (map[string]string, error) {
-	data := map[string]string{}
 	services, err := hark.List[corev1.Service](ctx, c, hark.InNamespace(namespace))
+	if err != nil {
+		return nil, err
+	}
+
+	data := map[string]string{}
 	for _, service := range services {
 		if len(service.Spec.Selector) == 0 {
 			continue
 		}
-		pods, err := hark.List[corev1.Pod](ctx, c, hark.InNamespace(namespace), hark.MatchingLabels(service.Spec.Selector))
+
+		selector := hark.MatchingLabels(service.Spec.Selector)
+		pods, err := hark.List[corev1.Pod](ctx, c, hark.InNamespace(namespace), selector)
 		if err != nil {
 			return nil, err
 		}
-		ready := 0
-		for _, pod := range pods {
-			if slices.ContainsFunc(pod.Status.Conditions, isReady) {
-				ready++
-			}
-		}
-		data[service.Name] = strconv.Itoa(ready)
+		data[service.Name] = strconv.Itoa(countReady(pods))
 	}
-	return data, err
+	return data, nil
+}
+
+func countReady(pods []*corev1.Pod) int {
+	ready := 0
+	for _, pod := range pods {
+		if slices.ContainsFunc(pod.Status.Conditions, isReady) {
+			ready++
+		}
+	}
+	return ready
 }
 
 func isReady(c corev1.PodCondition) bool {
