@@ -24,6 +24,7 @@ func main() {
 	if *period <= 0 {
 		log.Fatal("-period 必须大于 0，试试 -period 5s")
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	server, err := harktest.New(harktest.Options{})
@@ -31,15 +32,23 @@ func main() {
 		log.Fatal(err)
 	}
 	defer server.Close()
+
 	fmt.Printf("测量 %v：同样的变化，一边每 %v 轮询一次，一边 Watch …\n\n", *duration, *period)
 	changes, polled, watched, err := measure(ctx, server, *period, *duration)
 	if err != nil {
 		log.Fatal(err)
 	}
+	printTable(changes, polled, watched)
+}
+
+// printTable prints the figures of polling and of the watch side by side.
+// printTable 并排打印轮询和 Watch 的测量结果。
+func printTable(changes int, polled, watched figures) {
 	fmt.Printf("               %12s %12s\n", "poll", "watch")
 	fmt.Printf("平均延迟       %12v %12v\n", round(polled.Delay), round(watched.Delay))
 	fmt.Printf("收到的数据     %12s %12s\n", kib(polled.Bytes), kib(watched.Bytes))
-	fmt.Printf("漏掉的变化     %12s %12s\n", fraction(polled.Missed, changes), fraction(watched.Missed, changes))
+	fmt.Printf("漏掉的变化     %12s %12s\n",
+		fraction(polled.Missed, changes), fraction(watched.Missed, changes))
 }
 
 func round(d time.Duration) time.Duration { return d.Round(100 * time.Microsecond) }

@@ -18,8 +18,9 @@ import (
 const (
 	namespace = "default"
 	idlePods  = 300 // pods that never change / 始终不变的 Pod
-	// changeInterval is the time between two changes. It does not divide the period, so
-	// polling sees the pods at different moments of their lives.
+
+	// changeInterval is the time between two changes. It does not divide the
+	// period, so polling sees the pods at different moments of their lives.
 	//
 	// 两次变化的间隔。它不能整除轮询周期，所以每次轮询看到的 Pod 处于不同阶段。
 	changeInterval = 700 * time.Millisecond
@@ -28,20 +29,23 @@ const (
 // figures holds the measurements of one way of observing.
 // figures 是一种观察方式的测量结果。
 type figures struct {
-	Delay  time.Duration // mean time between a change and its observation / 从变化到发现的平均时间
+	Delay  time.Duration // mean time until a change is seen / 从变化到发现的平均时间
 	Bytes  int64         // received / 收到的字节数
 	Missed int           // changes that were not observed / 漏掉的变化
 }
 
 // measure changes pods for a while and observes them in both ways.
 // measure 持续修改 Pod，同时用两种方式观察。
-func measure(ctx context.Context, server *harktest.Server, period, duration time.Duration) (changes int, polled, watched figures, err error) {
+func measure(
+	ctx context.Context, server *harktest.Server, period, duration time.Duration,
+) (changes int, polled, watched figures, err error) {
 	if err := server.Preload(newIdlePods()...); err != nil {
 		return 0, figures{}, figures{}, err
 	}
-	poller, err1 := newObserver(server.Config())
-	watcher, err2 := newObserver(server.Config())
-	if err := errors.Join(err1, err2); err != nil {
+
+	poller, pollErr := newObserver(server.Config())
+	watcher, watchErr := newObserver(server.Config())
+	if err := errors.Join(pollErr, watchErr); err != nil {
 		return 0, figures{}, figures{}, err
 	}
 	defer poller.client.CloseIdle()
@@ -49,25 +53,31 @@ func measure(ctx context.Context, server *harktest.Server, period, duration time
 
 	observing, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	running.Go(func() { err1 = poller.poll(observing, period) })
-	running.Go(func() { err2 = watcher.watchPods(observing) })
+	running.Go(func() { pollErr = poller.poll(observing, period) })
+	running.Go(func() { watchErr = watcher.watchPods(observing) })
+
 	changedAt, err := runJobs(ctx, server, duration)
 	if err == nil {
 		err = sleep.For(ctx, period) // the poller lists once more / 等轮询再 List 一次
 	}
 	stop()
 	running.Wait()
-	return len(changedAt), poller.figures(changedAt), watcher.figures(changedAt), errors.Join(err, err1, err2)
+
+	err = errors.Join(err, pollErr, watchErr)
+	return len(changedAt), poller.figures(changedAt), watcher.figures(changedAt), err
 }
 
-// runJobs runs jobs one after the other, and returns the time of each change by its
-// name.
+// runJobs runs short-lived pods one after the other. It returns the time of
+// each change, keyed by its versionID or deletionID.
 //
 // runJobs 依次运行任务，返回每个变化发生的时间。
-func runJobs(ctx context.Context, server *harktest.Server, duration time.Duration) (map[string]time.Time, error) {
+func runJobs(
+	ctx context.Context, server *harktest.Server, duration time.Duration,
+) (map[string]time.Time, error) {
 	changedAt := map[string]time.Time{}
 	for end := time.Now().Add(duration); time.Now().Before(end); {
-		if err := runJob(ctx, server, pod(fmt.Sprintf("job-%d", len(changedAt))), changedAt); err != nil {
+		job := pod(fmt.Sprintf("job-%d", len(changedAt)))
+		if err := runJob(ctx, server, job, changedAt); err != nil {
 			return changedAt, err
 		}
 	}
@@ -75,10 +85,12 @@ func runJobs(ctx context.Context, server *harktest.Server, duration time.Duratio
 }
 
 // runJob creates a pod, which runs, fails for a moment, runs again and is
-// deleted.
+// deleted. It adds the time of each change to changedAt.
 //
 // runJob 创建一个 Pod：运行、短暂失败、恢复，最后删除。
-func runJob(ctx context.Context, server *harktest.Server, job *corev1.Pod, changedAt map[string]time.Time) error {
+func runJob(
+	ctx context.Context, server *harktest.Server, job *corev1.Pod, changedAt map[string]time.Time,
+) error {
 	k := watch.Key{Namespace: namespace, Name: job.Name}
 	setPhase := func(phase corev1.PodPhase) error {
 		return server.ChangeStatus(ctx, job, func() { job.Status.Phase = phase })
@@ -90,14 +102,17 @@ func runJob(ctx context.Context, server *harktest.Server, job *corev1.Pod, chang
 		func() error { return setPhase(corev1.PodRunning) },
 		func() error { return server.Delete(ctx, job) },
 	}
+
 	for n, step := range steps {
 		if err := sleep.For(ctx, changeInterval); err != nil {
 			return err
 		}
+
 		at := time.Now()
 		if err := step(); err != nil {
 			return err
 		}
+
 		name := versionID(k, job.ResourceVersion)
 		if n == len(steps)-1 {
 			name = deletionID(k)
@@ -112,6 +127,7 @@ func runJob(ctx context.Context, server *harktest.Server, job *corev1.Pod, chang
 func (o *observer) figures(changedAt map[string]time.Time) figures {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	f := figures{Bytes: o.bytes.Load()}
 	var total time.Duration
 	for change, at := range changedAt {
@@ -121,6 +137,7 @@ func (o *observer) figures(changedAt map[string]time.Time) figures {
 			f.Missed++
 		}
 	}
+
 	if n := len(changedAt) - f.Missed; n > 0 {
 		f.Delay = total / time.Duration(n)
 	}
@@ -138,6 +155,8 @@ func newIdlePods() []harktest.Object {
 func pod(name string) *corev1.Pod {
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "nginx", Image: "nginx:1.27"}}},
+		Spec: corev1.PodSpec{
+			Containers: []corev1.Container{{Name: "nginx", Image: "nginx:1.27"}},
+		},
 	}
 }

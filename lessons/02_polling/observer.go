@@ -26,7 +26,7 @@ type observer struct {
 
 	// mu guards observedAt.
 	mu         sync.Mutex
-	observedAt map[string]time.Time // when each change was observed, by its name
+	observedAt map[string]time.Time // keyed by versionID or deletionID
 }
 
 func newObserver(cfg *rest.Config) (*observer, error) {
@@ -39,16 +39,28 @@ func newObserver(cfg *rest.Config) (*observer, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	o.pods = core.Pods(namespace)
 	o.client = client
 	return o, nil
 }
 
-// versionID returns the name of a change to a version, and deletionID the name of a deletion.
-// versionID 和 deletionID 分别为修改和删除命名。
-func versionID(k watch.Key, resourceVersion string) string { return k.String() + "@" + resourceVersion }
-func deletionID(k watch.Key) string                        { return k.String() + " gone" }
+// versionID identifies the change that produced a version of a pod.
+// versionID 为一次修改命名。
+func versionID(k watch.Key, resourceVersion string) string {
+	return k.String() + "@" + resourceVersion
+}
 
+// deletionID identifies the deletion of a pod.
+// deletionID 为一次删除命名。
+func deletionID(k watch.Key) string { return k.String() + " gone" }
+
+func keyOf(pod *corev1.Pod) watch.Key {
+	return watch.Key{Namespace: pod.Namespace, Name: pod.Name}
+}
+
+// record notes that a change was observed just now.
+// record 记下发现这个变化的时间。
 func (o *observer) record(change string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -60,27 +72,36 @@ func (o *observer) record(change string) {
 func (o *observer) poll(ctx context.Context, period time.Duration) error {
 	tick := time.NewTicker(period)
 	defer tick.Stop()
+
 	before := map[watch.Key]string{}
 	for {
 		now, err := o.list(ctx)
 		if err != nil {
 			return ignoreCanceled(ctx, err)
 		}
-		for k, v := range now {
-			if before[k] != v {
-				o.record(versionID(k, v))
-			}
-		}
-		for k := range before {
-			if _, there := now[k]; !there {
-				o.record(deletionID(k))
-			}
-		}
+		o.recordDifferences(before, now)
 		before = now
+
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
+		}
+	}
+}
+
+// recordDifferences records the changes that two successive lists reveal.
+// recordDifferences 记录前后两次 List 之间的差异。
+func (o *observer) recordDifferences(before, now map[watch.Key]string) {
+	for k, version := range now {
+		if before[k] != version {
+			o.record(versionID(k, version))
+		}
+	}
+
+	for k := range before {
+		if _, exists := now[k]; !exists {
+			o.record(deletionID(k))
 		}
 	}
 }
@@ -92,9 +113,10 @@ func (o *observer) list(ctx context.Context) (map[watch.Key]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	versions := map[watch.Key]string{}
 	for _, pod := range list.Items {
-		versions[watch.Key{Namespace: pod.Namespace, Name: pod.Name}] = pod.ResourceVersion
+		versions[keyOf(&pod)] = pod.ResourceVersion
 	}
 	return versions, nil
 }
@@ -102,23 +124,24 @@ func (o *observer) list(ctx context.Context) (map[watch.Key]string, error) {
 // watchPods gets changes from an informer.
 // watchPods 从 informer 接收变化。
 func (o *observer) watchPods(ctx context.Context) error {
-	f := informer.NewFactory(o.client, informer.Options{Namespaces: informer.NamedNamespaces(namespace)})
+	namespaces := informer.NamedNamespaces(namespace)
+	f := informer.NewFactory(o.client, informer.Options{Namespaces: namespaces})
 	pods, err := informer.For[corev1.Pod](ctx, f)
 	if err != nil {
 		return err
 	}
-	key := func(pod *corev1.Pod) watch.Key { return watch.Key{Namespace: pod.Namespace, Name: pod.Name} }
+
 	if _, err := pods.AddHandler(informer.Handler[corev1.Pod]{
-		OnAdd:    func(pod *corev1.Pod) { o.record(versionID(key(pod), pod.ResourceVersion)) },
-		OnUpdate: func(_, pod *corev1.Pod) { o.record(versionID(key(pod), pod.ResourceVersion)) },
-		OnDelete: func(pod *corev1.Pod) { o.record(deletionID(key(pod))) },
+		OnAdd:    func(pod *corev1.Pod) { o.record(versionID(keyOf(pod), pod.ResourceVersion)) },
+		OnUpdate: func(_, pod *corev1.Pod) { o.record(versionID(keyOf(pod), pod.ResourceVersion)) },
+		OnDelete: func(pod *corev1.Pod) { o.record(deletionID(keyOf(pod))) },
 	}); err != nil {
 		return err
 	}
 	return f.Run(ctx)
 }
 
-// ignoreCanceled returns err, or nil if err is the end of ctx.
+// ignoreCanceled returns err, or nil if ctx has ended.
 // ignoreCanceled 忽略 ctx 结束引起的错误。
 func ignoreCanceled(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
@@ -127,8 +150,8 @@ func ignoreCanceled(ctx context.Context, err error) error {
 	return err
 }
 
-// countBytes returns a configuration whose connections add the bytes that they read
-// to n.
+// countBytes returns a configuration whose connections add the bytes that they
+// read to n.
 //
 // countBytes 返回一份配置，它的连接把读到的字节数累加到 n。
 func countBytes(cfg *rest.Config, n *atomic.Int64) *rest.Config {
@@ -137,23 +160,24 @@ func countBytes(cfg *rest.Config, n *atomic.Int64) *rest.Config {
 	if dial == nil {
 		dial = new(net.Dialer).DialContext
 	}
+
 	cfg.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
-		return countedConn{conn, n}, nil
+		return countedConn{Conn: conn, received: n}, nil
 	}
 	return cfg
 }
 
 type countedConn struct {
 	net.Conn
-	n *atomic.Int64
+	received *atomic.Int64
 }
 
 func (c countedConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	c.n.Add(int64(n))
+	c.received.Add(int64(n))
 	return n, err
 }

@@ -11,7 +11,9 @@ import (
 
 // watchWithClientGo does the same as watchWithHark with client-go's informer.
 // watchWithClientGo 用 client-go 的 informer 实现同样的功能。
-func watchWithClientGo(ctx context.Context, cfg *rest.Config, namespace string, print func(line string)) error {
+func watchWithClientGo(
+	ctx context.Context, cfg *rest.Config, namespace string, print func(line string),
+) error {
 	transport, err := rest.HTTPClientFor(cfg)
 	if err != nil {
 		return err
@@ -21,6 +23,7 @@ func watchWithClientGo(ctx context.Context, cfg *rest.Config, namespace string, 
 	if err != nil {
 		return err
 	}
+
 	pods, err := BuildInformer(client, namespace)
 	if err != nil {
 		return err
@@ -28,6 +31,7 @@ func watchWithClientGo(ctx context.Context, cfg *rest.Config, namespace string, 
 	if _, err := pods.AddEventHandler(printingHandler(print)); err != nil {
 		return err
 	}
+
 	pods.RunWithContext(ctx)
 	return nil
 }
@@ -40,7 +44,9 @@ func printingHandler(print func(line string)) cache.ResourceEventHandlerFuncs {
 		UpdateFunc: func(old, obj any) { print(formatUpdate(old.(*corev1.Pod), obj.(*corev1.Pod))) },
 		DeleteFunc: func(obj any) {
 			if missed, ok := obj.(cache.DeletedFinalStateUnknown); ok {
-				obj = missed.Obj // a tombstone: only a list has shown the deletion / 墓碑：重新 List 才发现的删除
+				// A tombstone: only a list has shown the deletion.
+				// 墓碑：重新 List 才发现的删除。
+				obj = missed.Obj
 			}
 			print(formatEvent("Deleted", obj.(*corev1.Pod)))
 		},

@@ -19,7 +19,8 @@ import (
 	"github.com/gocampus/hark/lessons/internal/cluster"
 )
 
-// resyncPeriod is the interval at which the handler gets all objects of the cache again.
+// resyncPeriod is the interval at which the handler gets all objects of the
+// cache again.
 // 每隔 resyncPeriod，回调会再次收到缓存里的全部对象。
 const resyncPeriod = 30 * time.Second
 
@@ -27,7 +28,9 @@ const resyncPeriod = 30 * time.Second
 // each event.
 //
 // engine 监听 Pod，每个事件打印一行，直到 ctx 结束。
-type engine func(ctx context.Context, cfg *rest.Config, namespace string, print func(line string)) error
+type engine func(
+	ctx context.Context, cfg *rest.Config, namespace string, print func(line string),
+) error
 
 var engines = map[string]engine{
 	"hark":      watchWithHark,
@@ -43,12 +46,14 @@ func main() {
 	if !ok {
 		log.Fatalf("没有名为 %q 的实现，试试 -engine hark", *name)
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	cfg, err := cluster.Config(ctx, *namespace)
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	fmt.Printf("监听 namespace=%s 的 Pod 事件，Ctrl+C 退出\n", *namespace)
 	if err := watchPods(ctx, cfg, *namespace, func(line string) { fmt.Println(line) }); err != nil {
 		log.Fatal(err)
@@ -56,11 +61,15 @@ func main() {
 }
 
 func formatEvent(event string, pod *corev1.Pod) string {
-	return fmt.Sprintf("[%s] %-8s %s/%s", time.Now().Format(time.TimeOnly), event, pod.Namespace, pod.Name)
+	now := time.Now().Format(time.TimeOnly)
+	return fmt.Sprintf("[%s] %-8s %s/%s", now, event, pod.Namespace, pod.Name)
 }
 
 func formatUpdate(old, pod *corev1.Pod) string {
 	line := formatEvent("Modified", pod) + " phase=" + string(pod.Status.Phase)
+
+	// A resync repeats the cached object, so its version is unchanged.
+	// resync 重发缓存里的对象，所以版本不变。
 	if old.ResourceVersion == pod.ResourceVersion {
 		line += " (resync)"
 	}

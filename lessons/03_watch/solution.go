@@ -74,7 +74,10 @@ func Summarize(events []string) []PodEvent {
 // resync every 30 seconds. Run starts it.
 //
 // BuildInformer 返回 client-go 的 Pod informer，每 30 秒 resync 一次。调用 Run 才会启动。
-func BuildInformer(client kubernetes.Interface, namespace string) (cache.SharedIndexInformer, error) {
-	factory := informers.NewSharedInformerFactoryWithOptions(client, resyncPeriod, informers.WithNamespace(namespace))
+func BuildInformer(
+	client kubernetes.Interface, namespace string,
+) (cache.SharedIndexInformer, error) {
+	inNamespace := informers.WithNamespace(namespace)
+	factory := informers.NewSharedInformerFactoryWithOptions(client, resyncPeriod, inNamespace)
 	return factory.Core().V1().Pods().Informer(), nil
 }

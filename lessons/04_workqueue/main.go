@@ -24,6 +24,7 @@ func main() {
 	engine := flag.String("engine", "own", "使用哪个队列：own、hark 或 client-go")
 	failures := flag.Int64("fail", 0, "第一个 key 失败几次之后才成功")
 	flag.Parse()
+
 	keys := []string{"default/nginx-1", "default/nginx-2", "default/nginx-3"}
 	q, process, err := newQueue(*engine, failFirst(os.Stdout, keys[0], *failures))
 	if err != nil {
@@ -32,6 +33,7 @@ func main() {
 	for _, key := range keys {
 		q.Add(key)
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	RunWorker(ctx, q, workers, process)
@@ -59,16 +61,21 @@ func newQueue(engine string, process ProcessFunc) (Queue, ProcessFunc, error) {
 //
 // failFirst 返回处理函数：打印每个 key，让其中一个失败若干次，并打印每次重试前的等待时间。
 func failFirst(out io.Writer, bad string, failures int64) ProcessFunc {
-	var lastFailure time.Time // needs no lock: only one worker at a time has the key / 同一个 key 不会并发处理，不用加锁
+	// No lock is needed, because only one worker at a time holds the bad key.
+	// 同一个 key 不会并发处理，不用加锁。
+	var lastFailure time.Time
+
 	return func(key string) error {
 		if key == bad && !lastFailure.IsZero() {
-			fmt.Fprintf(out, "等待 %v 后重试 %s\n", time.Since(lastFailure).Round(time.Millisecond), key)
+			pause := time.Since(lastFailure).Round(time.Millisecond)
+			fmt.Fprintf(out, "等待 %v 后重试 %s\n", pause, key)
 		}
 		if key == bad && failures > 0 {
 			failures--
 			lastFailure = time.Now()
 			return errors.New("模拟的失败")
 		}
+
 		fmt.Fprintln(out, "处理", key)
 		return nil
 	}

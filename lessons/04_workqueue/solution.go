@@ -12,17 +12,21 @@ type Queue interface {
 	// Add queues a key. A key that is already queued stays there once.
 	// 入队；相同的 key 只排一次。
 	Add(key string)
+
 	// Get waits for the next key. shutdown is true when the queue is shut down and
 	// empty.
 	//
 	// 等待下一个 key。队列已关闭且取空时，shutdown 为 true。
 	Get() (key string, shutdown bool)
+
 	// Done ends the processing of a key. Before that no other worker gets it.
 	// 这个 key 处理完了。在此之前，其他 worker 拿不到它。
 	Done(key string)
+
 	// Len returns the number of queued keys.
 	// 排队的 key 的数量。
 	Len() int
+
 	// ShutDown makes every Get return once the queue is empty.
 	// 关闭队列：取空之后，所有 Get 都会返回。
 	ShutDown()
@@ -54,7 +58,11 @@ func processNext(q Queue, id int, fn ProcessFunc) bool {
 	if shutdown {
 		return false
 	}
-	defer q.Done(key) // always: without Done the key would never run again / 漏掉 Done，这个 key 就再也不会处理
+
+	// Without Done, the key would never be processed again.
+	// 漏掉 Done，这个 key 就再也不会处理。
+	defer q.Done(key)
+
 	if err := fn(key); err != nil {
 		fmt.Printf("worker%d 处理 %q 失败: %v，重新入队\n", id, key, err)
 		q.Add(key) // Done then queues it again / 等到 Done 才真正入队
@@ -67,8 +75,11 @@ func processNext(q Queue, id int, fn ProcessFunc) bool {
 //
 // RunWorker 运行 n 个 worker，等它们全部退出。ctx 结束时关闭队列。
 func RunWorker(ctx context.Context, q Queue, n int, fn ProcessFunc) {
-	stop := context.AfterFunc(ctx, q.ShutDown) // a blocked Get cannot see ctx / 阻塞的 Get 感知不到 ctx
+	// A blocked Get cannot see ctx.
+	// 阻塞的 Get 感知不到 ctx。
+	stop := context.AfterFunc(ctx, q.ShutDown)
 	defer stop()
+
 	var wg sync.WaitGroup
 	StartWorkers(ctx, q, n, fn, &wg)
 	wg.Wait()

@@ -27,10 +27,13 @@ type clientGoController struct {
 	print       func(line string)
 }
 
-func newClientGoController(client kubernetes.Interface, namespace string, print func(line string)) *clientGoController {
+func newClientGoController(
+	client kubernetes.Interface, namespace string, print func(line string),
+) *clientGoController {
+	onlyLabeled := func(o *metav1.ListOptions) { o.LabelSelector = minReplicas }
 	factory := informers.NewSharedInformerFactoryWithOptions(client, resyncPeriod,
-		informers.WithNamespace(namespace),
-		informers.WithTweakListOptions(func(o *metav1.ListOptions) { o.LabelSelector = minReplicas }))
+		informers.WithNamespace(namespace), informers.WithTweakListOptions(onlyLabeled))
+
 	return &clientGoController{
 		api:         client.AppsV1(),
 		deployments: factory.Apps().V1().Deployments().Informer(),
@@ -48,7 +51,11 @@ func (c *clientGoController) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer stop()
-	defer c.queue.ShutDown() // wakes the workers: Get has no context / Get 不接受 context，靠关闭队列唤醒
+
+	// Get takes no context, so only a shutdown wakes the workers.
+	// Get 不接受 context，靠关闭队列唤醒。
+	defer c.queue.ShutDown()
+
 	registered, err := c.deployments.AddEventHandler(cache.ResourceEventHandlerFuncs{
 		AddFunc:    c.enqueue,
 		UpdateFunc: func(_, obj any) { c.enqueue(obj) },
@@ -57,10 +64,14 @@ func (c *clientGoController) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	// Workers start when the cache is complete.
+	// 缓存同步完成后才启动 worker。
 	running.Go(func() { c.deployments.RunWithContext(ctx) })
 	if !cache.WaitFor(ctx, "", registered.HasSyncedChecker()) {
 		return context.Cause(ctx) // client-go has logged the reason / 原因已写入日志
 	}
+
 	for range workers {
 		running.Go(func() {
 			for ctx.Err() == nil && c.processNext(ctx) {
@@ -72,14 +83,16 @@ func (c *clientGoController) Run(ctx context.Context) error {
 }
 
 func (c *clientGoController) enqueue(obj any) {
-	key, err := cache.DeletionHandlingMetaNamespaceKeyFunc(obj) // obj may be a tombstone / obj 可能是墓碑
+	// This key function also accepts the tombstone of a missed deletion.
+	// obj 可能是墓碑。
+	key, err := cache.DeletionHandlingMetaNamespaceKeyFunc(obj)
 	if err == nil {
 		c.queue.Add(key)
 	}
 }
 
-// processNext does the work of Hark's workqueue.Pool. It lacks timeouts, a limit of
-// tries, a list of failed keys, and the handling of panics.
+// processNext does the work of Hark's workqueue.Pool. It lacks timeouts, a
+// limit of tries, a list of failed keys, and the handling of panics.
 //
 // processNext 相当于 Hark 的 workqueue.Pool，但没有超时、次数上限、失败列表和 panic 处理。
 func (c *clientGoController) processNext(ctx context.Context) bool {
@@ -88,24 +101,28 @@ func (c *clientGoController) processNext(ctx context.Context) bool {
 		return false
 	}
 	defer c.queue.Done(key)
+
 	switch err := c.reconcile(ctx, key); {
 	case err == nil:
 		c.queue.Forget(key)
 	case errors.Is(err, errLabel):
 		c.queue.Forget(key)
-		c.print(formatFailure(key, err, false))
+		c.print(formatParked(key, err))
 	default:
 		c.queue.AddRateLimited(key)
-		c.print(formatFailure(key, err, true))
+		c.print(formatRetry(key, err))
 	}
 	return true
 }
 
+// reconcile scales the Deployment of a key, if it is still in the cache.
+// 如果 Deployment 还在缓存里，reconcile 就调整它的副本数。
 func (c *clientGoController) reconcile(ctx context.Context, key string) error {
 	obj, ok, err := c.deployments.GetStore().GetByKey(key)
 	if err != nil || !ok {
 		return err
 	}
+
 	// The object belongs to the cache: copy it before you change it. scale only
 	// reads it.
 	//
@@ -115,7 +132,9 @@ func (c *clientGoController) reconcile(ctx context.Context, key string) error {
 
 // controlWithClientGo runs the controller until ctx ends.
 // controlWithClientGo 运行控制器，直到 ctx 结束。
-func controlWithClientGo(ctx context.Context, cfg *rest.Config, namespace string, print func(line string)) error {
+func controlWithClientGo(
+	ctx context.Context, cfg *rest.Config, namespace string, print func(line string),
+) error {
 	transport, err := rest.HTTPClientFor(cfg)
 	if err != nil {
 		return err
@@ -125,5 +144,6 @@ func controlWithClientGo(ctx context.Context, cfg *rest.Config, namespace string
 	if err != nil {
 		return err
 	}
+
 	return newClientGoController(client, namespace, print).Run(ctx)
 }

@@ -21,6 +21,7 @@ import (
 
 const (
 	workers = 2
+
 	// resyncPeriod is the interval at which every key is queued again. It repairs
 	// mistakes in handling, not missed events.
 	//
@@ -37,7 +38,9 @@ const (
 // version.
 //
 // controlWithHark 运行控制器，直到 ctx 结束。队列里只有 key，所以 worker 总是读到最新的对象。
-func controlWithHark(ctx context.Context, cfg *rest.Config, namespace string, print func(line string)) error {
+func controlWithHark(
+	ctx context.Context, cfg *rest.Config, namespace string, print func(line string),
+) error {
 	client, err := kube.New(cfg, kube.Options{})
 	if err != nil {
 		return err
@@ -47,16 +50,21 @@ func controlWithHark(ctx context.Context, cfg *rest.Config, namespace string, pr
 	if err != nil {
 		return err
 	}
+
 	f := informer.NewFactory(client, informer.Options{Resync: resyncPeriod})
 	selection := informer.SelectOptions{Namespace: namespace, LabelSelector: minReplicas}
-	deployments, err := informer.Select[appsv1.Deployment](ctx, f, schema.GroupVersionKind{}, selection)
+	var kindFromType schema.GroupVersionKind
+	deployments, err := informer.Select[appsv1.Deployment](ctx, f, kindFromType, selection)
 	if err != nil {
 		return err
 	}
+
 	queue := workqueue.New(workqueue.Options[watch.Key]{})
-	if _, err := deployments.AddHandler(informer.Handler[appsv1.Deployment]{OnKey: queue.Add}); err != nil {
+	enqueue := informer.Handler[appsv1.Deployment]{OnKey: queue.Add}
+	if _, err := deployments.AddHandler(enqueue); err != nil {
 		return err
 	}
+
 	ctx, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -68,13 +76,21 @@ func controlWithHark(ctx context.Context, cfg *rest.Config, namespace string, pr
 	if err := f.WaitSync(ctx); err != nil {
 		return err // it has the reason, such as a missing permission / 错误里有原因，比如缺少权限
 	}
+
 	c := &controller{api: api, deployments: deployments, print: print}
-	// printFailure takes the place of the pool's own log.
-	// 失败由 printFailure 打印，所以关闭 Pool 自带的日志。
-	options := workqueue.PoolOptions[watch.Key]{Workers: workers, OnEnd: c.printFailure, Logger: slog.New(slog.DiscardHandler)}
+	options := workqueue.PoolOptions[watch.Key]{
+		Workers: workers,
+
+		// printFailure takes the place of the pool's own log.
+		// 失败由 printFailure 打印，所以关闭 Pool 自带的日志。
+		OnEnd:  c.printFailure,
+		Logger: slog.New(slog.DiscardHandler),
+	}
 	return workqueue.NewPool(queue, c.reconcile, options).Run(ctx)
 }
 
+// controller reads Deployments from the cache, and scales them through api.
+// controller 从缓存读取 Deployment，通过 api 扩容。
 type controller struct {
 	api         appsclient.DeploymentsGetter
 	deployments *informer.Informer[appsv1.Deployment]
@@ -92,16 +108,24 @@ func (c *controller) reconcile(ctx context.Context, k watch.Key) (workqueue.Resu
 	} else if err != nil {
 		return workqueue.Result{}, err
 	}
-	if err = scale(ctx, c.api, d, c.print); errors.Is(err, errLabel) {
-		err = workqueue.Permanent(err)
+
+	err = scale(ctx, c.api, d, c.print)
+	if errors.Is(err, errLabel) {
+		err = workqueue.Permanent(err) // a retry cannot help / 重试也没有用
 	}
 	return workqueue.Result{}, err
 }
 
 // printFailure prints a failed reconcile. The pool retries or parks its key.
 // printFailure 打印失败的调谐。Pool 会重试或搁置这个 key。
-func (c *controller) printFailure(r workqueue.Attempt[watch.Key]) {
-	if r.Err != nil {
-		c.print(formatFailure(r.Item.String(), r.Err, !r.Parked))
+func (c *controller) printFailure(attempt workqueue.Attempt[watch.Key]) {
+	if attempt.Err == nil {
+		return
+	}
+
+	if attempt.Parked {
+		c.print(formatParked(attempt.Item.String(), attempt.Err))
+	} else {
+		c.print(formatRetry(attempt.Item.String(), attempt.Err))
 	}
 }

@@ -22,7 +22,9 @@ import (
 // changes.
 //
 // engine 运行控制器并打印它做的修改，直到 ctx 结束。
-type engine func(ctx context.Context, cfg *rest.Config, namespace string, print func(line string)) error
+type engine func(
+	ctx context.Context, cfg *rest.Config, namespace string, print func(line string),
+) error
 
 var engines = map[string]engine{
 	"hark":      controlWithHark,
@@ -38,12 +40,14 @@ func main() {
 	if !ok {
 		log.Fatalf("没有名为 %q 的实现，试试 -engine hark", *name)
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	cfg, err := cluster.Config(ctx, *namespace)
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	fmt.Printf("控制 namespace=%s 中带 %s 标签的 Deployment，Ctrl+C 退出\n", *namespace, minReplicas)
 	print := func(line string) { fmt.Println(time.Now().Format("[15:04:05]"), line) }
 	if err := control(ctx, cfg, *namespace, print); err != nil {

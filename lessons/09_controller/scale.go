@@ -31,6 +31,9 @@ func replicas(d *appsv1.Deployment) (have, want int32, err error) {
 	if d.Spec.Replicas != nil {
 		have = *d.Spec.Replicas
 	}
+
+	// An unsigned number of 31 bits fits into an int32.
+	// 31 位的无符号数不会超出 int32。
 	n, err := strconv.ParseUint(d.Labels[minReplicas], 10, 31)
 	if err != nil {
 		return have, 0, fmt.Errorf("%w: %w", errLabel, err)
@@ -47,26 +50,40 @@ func replicas(d *appsv1.Deployment) (have, want int32, err error) {
 //
 // scale 设置副本数并打印一行，不修改 d。请求带着读到的版本：如果对象已经变了，服务器返回 409，
 // 重试时会读到新版本。所以旧缓存不会覆盖别人的修改。
-func scale(ctx context.Context, api appsclient.DeploymentsGetter, d *appsv1.Deployment, print func(line string)) error {
+func scale(
+	ctx context.Context, api appsclient.DeploymentsGetter, d *appsv1.Deployment, print func(line string),
+) error {
 	have, want, err := replicas(d)
 	if err != nil || have >= want {
 		return err
 	}
+
 	_, err = api.Deployments(d.Namespace).UpdateScale(ctx, d.Name, &autoscalingv1.Scale{
-		ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: d.Name, ResourceVersion: d.ResourceVersion},
-		Spec:       autoscalingv1.ScaleSpec{Replicas: want},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace:       d.Namespace,
+			Name:            d.Name,
+			ResourceVersion: d.ResourceVersion,
+		},
+		Spec: autoscalingv1.ScaleSpec{Replicas: want},
 	}, metav1.UpdateOptions{})
-	if err == nil {
-		print(fmt.Sprintf("%s/%s 副本 %d → %d", d.Namespace, d.Name, have, want))
+	if err != nil {
+		return err
 	}
-	return err
+
+	print(fmt.Sprintf("%s/%s 副本 %d → %d", d.Namespace, d.Name, have, want))
+	return nil
 }
 
-// formatFailure formats the line for a failed run.
-// formatFailure 生成失败时打印的那一行。
-func formatFailure(key string, err error, again bool) string {
-	if again {
-		return fmt.Sprintf("%s 失败，退避后重试: %v", key, err)
-	}
+// formatRetry returns the line for a failed key that will be retried.
+// formatRetry 生成失败后将要重试时打印的那一行。
+func formatRetry(key string, err error) string {
+	return fmt.Sprintf("%s 失败，退避后重试: %v", key, err)
+}
+
+// formatParked returns the line for a failed key that waits for a change or a
+// resync.
+//
+// formatParked 生成 key 被搁置时打印的那一行。
+func formatParked(key string, err error) string {
 	return fmt.Sprintf("%s 搁置，等待变化或 resync: %v", key, err)
 }

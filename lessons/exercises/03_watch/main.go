@@ -28,7 +28,8 @@ func handler(q exercise.Queue) cache.ResourceEventHandlerFuncs {
 		},
 		UpdateFunc: func(_, obj any) {
 			pod := obj.(*corev1.Pod)
-			fmt.Printf("[%s] Modified %s/%s phase=%s\n", clock(), pod.Namespace, pod.Name, pod.Status.Phase)
+			fmt.Printf("[%s] Modified %s/%s phase=%s\n",
+				clock(), pod.Namespace, pod.Name, pod.Status.Phase)
 		},
 		DeleteFunc: func(obj any) {
 			key, err := cache.DeletionHandlingMetaNamespaceKeyFunc(obj) // obj 可能是"墓碑"
@@ -44,11 +45,14 @@ func clock() string { return time.Now().Format("15:04:05") }
 func main() {
 	flag.Parse()
 	log.SetFlags(0)
+
 	config, err := cluster.Config(context.Background(), "default")
 	if err != nil {
 		log.Fatal(err)
 	}
-	client, err := kubernetes.NewForConfig(clientgo.WrapConfig(config)) // 供 Hark 的 informer 使用，不影响 client-go 的
+
+	// WrapConfig 供 Hark 的 informer 使用，不影响 client-go 的。
+	client, err := kubernetes.NewForConfig(clientgo.WrapConfig(config))
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -56,6 +60,7 @@ func main() {
 	if err != nil || informer == nil {
 		log.Fatalf("BuildInformer 还没有完成：%v", err)
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	q := exercise.NewQueue()
@@ -63,16 +68,20 @@ func main() {
 	if _, err := informer.AddEventHandler(handler(q)); err != nil {
 		log.Fatal(err)
 	}
-	go func() {
-		for {
-			key, shutdown := q.Get()
-			if shutdown {
-				return
-			}
-			fmt.Printf("[%s] 处理     %s\n", clock(), key)
-			q.Done(key)
-		}
-	}()
+	go work(q)
+
 	fmt.Println("监听 namespace=default 的 Pod 事件，Ctrl+C 退出")
 	informer.RunWithContext(ctx)
+}
+
+// work 逐个打印队列里的 key，直到队列关闭。
+func work(q exercise.Queue) {
+	for {
+		key, shutdown := q.Get()
+		if shutdown {
+			return
+		}
+		fmt.Printf("[%s] 处理     %s\n", clock(), key)
+		q.Done(key)
+	}
 }

@@ -24,8 +24,10 @@ func main() {
 	for _, key := range []string{"default/nginx-1", "default/nginx-2", "default/nginx-3"} {
 		q.Add(key)
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	context.AfterFunc(ctx, q.ShutDown) // 阻塞的 Get 看不见 ctx
+
 	RunWorker(ctx, q, 2, process)
 }

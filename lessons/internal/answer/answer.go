@@ -42,13 +42,18 @@ func Hark() Queue {
 	return workqueue.New(workqueue.Options[string]{})
 }
 
-// ClientGo returns client-go's queue, set to the chapter's pauses. Its default limiter
-// starts at 5 ms, and also limits all keys together to ten retries a second.
+// ClientGo returns client-go's queue, set to the chapter's pauses. Its default
+// limiter starts at 5 ms, and also limits all keys together to ten retries a
+// second.
 //
 // ClientGo 返回 client-go 的队列，这里特意设成原文的 10 ms。
 // 它的默认限速器从 5 ms 开始，并且所有 key 合计每秒最多重试十次。
 func ClientGo() Queue {
-	limiter := clientgo.NewTypedItemExponentialFailureRateLimiter[string](10*time.Millisecond, 1000*time.Second)
+	const (
+		firstPause = 10 * time.Millisecond
+		maxPause   = 1000 * time.Second
+	)
+	limiter := clientgo.NewTypedItemExponentialFailureRateLimiter[string](firstPause, maxPause)
 	return clientgo.NewTypedRateLimitingQueue(limiter)
 }
 
@@ -63,7 +68,10 @@ func WithBackoff(q Queue, process func(key string) error) func(key string) error
 			q.AddRateLimited(key)
 			return nil
 		}
-		q.Forget(key) // otherwise the pause after its next failure would continue to grow / 否则下次失败会等得更久
+
+		// Without Forget, the pause would keep growing at the next failure.
+		// 不调用 Forget，下次失败会等得更久。
+		q.Forget(key)
 		return nil
 	}
 }

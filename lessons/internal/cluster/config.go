@@ -20,26 +20,34 @@ import (
 // answerTimeout leaves time for a credential plugin.
 const answerTimeout = 10 * time.Second
 
-// Config loads the kubeconfig. It fails if the cluster does not answer, and says in Chinese what to do.
-// It logs a warning if the namespace does not exist. In both cases the lesson would wait silently.
+// demoHint tells a reader without a cluster how to get one from hark demo.
+const demoHint = "在仓库根目录运行 go run ./cmd/hark demo，再按它打印的路径设置 KUBECONFIG"
+
+// Config loads the kubeconfig. It fails if the cluster does not answer, and
+// says in Chinese what to do. It logs a warning if the namespace does not
+// exist. Without these checks, the lesson would wait silently.
 //
 // Config 读取 kubeconfig。连不上集群时返回错误，namespace 不存在时打印警告，免得程序一声不响地等待。
 func Config(ctx context.Context, namespace string) (*rest.Config, error) {
 	cfg, _, err := kube.LoadConfig(kube.ConfigOptions{})
 	if _, missing := errors.AsType[*kube.NoConfigError](err); missing {
-		return nil, errors.New("找不到集群的配置。请在仓库根目录运行 go run ./cmd/hark demo，再按它打印的路径设置 KUBECONFIG")
+		return nil, errors.New("找不到集群的配置。请" + demoHint)
 	} else if err != nil {
 		return nil, fmt.Errorf("无法读取 kubeconfig：%w", err)
 	}
+
 	client, err := coreclient.NewForConfig(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("kubeconfig 无效：%w", err)
 	}
+
+	// One request serves both checks. Other errors are ignored, because a
+	// lesson needs no permission to read namespaces.
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	_, err = client.Namespaces().Get(ctx, namespace, metav1.GetOptions{})
 	if _, unanswered := errors.AsType[*url.Error](err); unanswered {
-		return nil, fmt.Errorf("连不上集群 %s：%w\n请启动集群，或在仓库根目录运行 go run ./cmd/hark demo，再按它打印的路径设置 KUBECONFIG", cfg.Host, err)
+		return nil, fmt.Errorf("连不上集群 %s：%w\n请启动集群，或%s", cfg.Host, err, demoHint)
 	}
 	if apierrors.IsNotFound(err) {
 		log.Printf("namespace %s 不存在，会一直等待它出现。创建它：kubectl create namespace %[1]s", namespace)

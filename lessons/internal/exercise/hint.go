@@ -14,6 +14,7 @@ func PrintCommand() {
 	if pattern := flag.Lookup("test.run").Value.String(); pattern != "" {
 		command += ` -run "` + pattern + `"`
 	}
+
 	fmt.Println("没有运行任何测试，下面的 ok 不表示练习已完成。请加上 -tags exercise：")
 	fmt.Println("No test has run, so the ok below says nothing about your solution. Add -tags exercise:")
 	fmt.Printf("\n    %s\n\n", command)

@@ -7,8 +7,9 @@ import "sync"
 // Queue is a work queue like those of client-go and Hark, without delays, backoff,
 // priorities and metrics. It uses only the standard library.
 //
-// A key that is added while a worker has it is dirty but not queued. It is queued when
-// the worker is done. So no change is lost, and two workers never have the same key.
+// A key that is added while a worker has it is dirty but not queued. It is
+// queued when the worker is done. So no change is lost, and two workers never
+// have the same key.
 //
 //	Add ──► dirty + queue ──Get──► processing ──Done──► gone
 //	Add while processing ──► dirty ──────────────Done──► queue
@@ -24,7 +25,7 @@ type Queue struct {
 	mu         sync.Mutex
 	changed    *sync.Cond
 	queue      []string            // waiting keys, each once / 排队的 key，不重复
-	dirty      map[string]struct{} // keys that need a run: queued, or to be queued after Done / 需要处理的 key
+	dirty      map[string]struct{} // queued, or to be queued after Done / 需要处理的 key
 	processing map[string]struct{} // keys that a worker has / 正在处理的 key
 	shutDown   bool
 }
@@ -47,6 +48,7 @@ func (q *Queue) Add(key string) {
 	if q.shutDown || has(q.dirty, key) {
 		return
 	}
+
 	q.dirty[key] = struct{}{}
 	if !has(q.processing, key) {
 		q.push(key)
@@ -66,6 +68,7 @@ func (q *Queue) Get() (key string, shutdown bool) {
 	if len(q.queue) == 0 {
 		return "", true
 	}
+
 	key = q.queue[0]
 	q.queue = q.queue[1:]
 	q.processing[key] = struct{}{}
@@ -81,8 +84,11 @@ func (q *Queue) Done(key string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !has(q.processing, key) {
-		return // no worker has the key; adding it here would queue it twice / 没有 worker 在处理它，不能重复入队
+		// No worker has the key; adding it here would queue it twice.
+		// 没有 worker 在处理它，不能重复入队。
+		return
 	}
+
 	delete(q.processing, key)
 	if has(q.dirty, key) {
 		q.push(key)
