@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -14,18 +15,21 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Server is a protocol.Source with objects that change at random, a history that is compacted, and
-// random faults. It is safe for concurrent use.
+// Server is a protocol.Source with objects that change at random, a history
+// that is compacted, and random faults. It is safe for concurrent use.
 type Server struct {
-	mu      sync.Mutex
-	rng     *rand.Rand
-	chance  int // one of this many occasions is a fault; 0 means none
-	faults  map[string]int
-	version int
-	oldest  int // versions up to this one are compacted
-	objects map[string]*wire.Object
-	history []historyEntry
-	changed chan struct{} // closed and replaced at each change
+	// mu guards the fields below, and the state of all watches.
+	mu  sync.Mutex
+	rng *rand.Rand
+
+	chance int            // one of this many occasions is a fault; 0 means none
+	faults map[string]int // the number of injected faults, by kind
+
+	version int                     // the resourceVersion of the last change
+	oldest  int                     // a watch from an older version has expired
+	objects map[string]*wire.Object // by name
+	history []historyEntry          // all changes in order, even compacted ones
+	changed chan struct{}           // closed and replaced at each change
 }
 
 // historyEntry is one event of the history.
@@ -36,7 +40,13 @@ type historyEntry struct {
 
 // NewServer returns an empty server.
 func NewServer(rng *rand.Rand) *Server {
-	return &Server{rng: rng, faults: map[string]int{}, objects: map[string]*wire.Object{}, changed: make(chan struct{}), version: 1}
+	return &Server{
+		rng:     rng,
+		faults:  map[string]int{},
+		version: 1,
+		objects: map[string]*wire.Object{},
+		changed: make(chan struct{}),
+	}
 }
 
 // SetFaults makes one occasion in n a fault; 0 ends them.
@@ -50,48 +60,53 @@ func (s *Server) SetFaults(n int) {
 func (s *Server) Faults() map[string]int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	out := map[string]int{}
-	for kind, n := range s.faults {
-		out[kind] = n
-	}
-	return out
+	return maps.Clone(s.faults)
 }
 
 // Mutate makes one random change among n names, and sometimes compacts.
 func (s *Server) Mutate(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	name := fmt.Sprintf("k%d", s.rng.IntN(n))
 	old := s.objects[name]
 	s.version++
 	switch {
 	case old == nil:
-		s.recordChange(watch.EventAdded, name, fmt.Sprintf("%s/u%d@%d", name, s.version, s.version))
+		s.recordChange(watch.EventAdded, name, fmt.Sprintf("u%d", s.version))
 	case s.rng.IntN(4) == 0:
-		s.recordChange(watch.EventDeleted, name, fmt.Sprintf("%s/%s@%d", name, old.UID(), s.version))
+		s.recordChange(watch.EventDeleted, name, old.UID())
 	default:
-		s.recordChange(watch.EventModified, name, fmt.Sprintf("%s/%s@%d", name, old.UID(), s.version))
+		s.recordChange(watch.EventModified, name, old.UID())
 	}
+
+	// Compaction spares up to nine changes, so only some lagging watches expire.
 	if s.rng.IntN(50) == 0 {
 		s.oldest = s.version - s.rng.IntN(10)
 	}
+
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
 
-func (s *Server) recordChange(t watch.EventType, name, text string) {
-	o := Object(text)
+// recordChange applies a change at the current version, and adds it to the
+// history. s.mu must be held.
+func (s *Server) recordChange(t watch.EventType, name, uid string) {
+	o := Object(fmt.Sprintf("%s/%s@%d", name, uid, s.version))
 	s.objects[name] = o
 	if t == watch.EventDeleted {
 		delete(s.objects, name)
 	}
-	s.history = append(s.history, historyEntry{s.version, protocol.Event{Type: t, Object: o}})
+
+	event := protocol.Event{Type: t, Object: o}
+	s.history = append(s.history, historyEntry{version: s.version, event: event})
 }
 
 // Content returns the objects in Text's notation, sorted.
 func (s *Server) Content() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	var out []string
 	for _, o := range s.objects {
 		out = append(out, Text(o))
@@ -100,8 +115,9 @@ func (s *Server) Content() []string {
 	return out
 }
 
-// shouldInjectFault reports whether a fault of a kind happens now, and counts it.
-func (s *Server) shouldInjectFault(kind string) bool {
+// drawFault decides at random whether a fault of a kind happens now, and counts
+// it if so. s.mu must be held.
+func (s *Server) drawFault(kind string) bool {
 	if s.chance == 0 || s.rng.IntN(s.chance) != 0 {
 		return false
 	}
@@ -109,8 +125,9 @@ func (s *Server) shouldInjectFault(kind string) bool {
 	return true
 }
 
-// randomError returns a random error, or nil.
-func (s *Server) randomError() error {
+// drawError returns the error with which to refuse a request, or nil. s.mu must
+// be held.
+func (s *Server) drawError() error {
 	for kind, err := range map[string]*watch.Error{
 		"unavailable":       {Type: watch.ErrorUnavailable},
 		"forbidden":         {Type: watch.ErrorForbidden},
@@ -119,7 +136,7 @@ func (s *Server) randomError() error {
 		"expired":           {Type: watch.ErrorExpired},
 		"too large":         {Type: watch.ErrorTooLargeVersion},
 	} {
-		if s.shouldInjectFault(kind) {
+		if s.drawFault(kind) {
 			return err
 		}
 	}
@@ -130,30 +147,45 @@ func (s *Server) randomError() error {
 func (s *Server) List(ctx context.Context, o protocol.ListOptions) (protocol.ListStream, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.randomError(); err != nil {
+	if err := s.drawError(); err != nil {
 		return nil, err
 	}
-	start, version := 0, s.version
+
+	answer, err := s.listPage(o)
+	if err != nil {
+		return nil, err
+	}
+	if s.drawFault("list cut") {
+		answer.Steps = answer.Steps[:s.rng.IntN(len(answer.Steps)+1)]
+		answer.End = &watch.Error{Type: watch.ErrorMalformed}
+	}
+	return &listStream{stream: stream{ctx: ctx, answer: answer}}, nil
+}
+
+// listPage returns the page that o asks for. A continue token has the form
+// "version-offset". s.mu must be held.
+func (s *Server) listPage(o protocol.ListOptions) (Answer, error) {
+	start := 0
+	version := s.version
 	if o.Continue != "" {
-		if n, _ := fmt.Sscanf(o.Continue, "%d-%d", &version, &start); n != 2 || version != s.version {
-			return nil, &watch.Error{Type: watch.ErrorExpired}
+		_, err := fmt.Sscanf(o.Continue, "%d-%d", &version, &start)
+		if err != nil || version != s.version {
+			return Answer{}, &watch.Error{Type: watch.ErrorExpired}
 		}
 	}
+
 	items := s.sortedObjects()[start:]
 	answer := Answer{Meta: wire.ListMeta{ResourceVersion: strconv.Itoa(version)}, Items: items}
 	if o.Limit > 0 && int64(len(items)) > o.Limit {
 		answer.Items = items[:o.Limit]
 		answer.Meta.Continue = fmt.Sprintf("%d-%d", version, start+int(o.Limit))
 	}
+
 	for _, item := range answer.Items {
 		answer.Steps = append(answer.Steps, Step{Event: protocol.Event{Object: item}})
 	}
 	answer.End = io.EOF
-	if s.shouldInjectFault("list cut") {
-		answer.Steps = answer.Steps[:s.rng.IntN(len(answer.Steps)+1)]
-		answer.End = &watch.Error{Type: watch.ErrorMalformed}
-	}
-	return &listStream{stream: stream{ctx: ctx, answer: answer}}, nil
+	return answer, nil
 }
 
 func (s *Server) sortedObjects() []*wire.Object {
@@ -169,24 +201,13 @@ func (s *Server) sortedObjects() []*wire.Object {
 func (s *Server) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.randomError(); err != nil {
+	if err := s.drawError(); err != nil {
 		return nil, err
 	}
-	w := &serverWatch{server: s, ctx: ctx}
 	if o.SendInitialEvents {
-		for _, item := range s.sortedObjects() {
-			w.pending = append(w.pending, protocol.Event{Type: watch.EventAdded, Object: item})
-		}
-		switch {
-		case s.shouldInjectFault("end bookmark withheld"):
-		case s.shouldInjectFault("end bookmark late"):
-			w.late = 1 + s.rng.IntN(10)
-		default:
-			w.pending = append(w.pending, initialEventsEndBookmark(s.version))
-		}
-		w.version = s.version
-		return w, nil
+		return s.startStreamingList(ctx), nil
 	}
+
 	version, err := strconv.Atoi(o.ResourceVersion)
 	if err != nil {
 		return nil, &watch.Error{Type: watch.ErrorInvalid}
@@ -194,21 +215,46 @@ func (s *Server) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.S
 	if version < s.oldest {
 		return nil, &watch.Error{Type: watch.ErrorExpired}
 	}
-	w.version = version
-	return w, nil
+	return &serverWatch{server: s, ctx: ctx, version: version}, nil
 }
 
+// startStreamingList returns a watch that begins with an ADDED event for each
+// object. s.mu must be held.
+func (s *Server) startStreamingList(ctx context.Context) *serverWatch {
+	w := &serverWatch{server: s, ctx: ctx, version: s.version}
+	for _, item := range s.sortedObjects() {
+		w.pending = append(w.pending, protocol.Event{Type: watch.EventAdded, Object: item})
+	}
+
+	switch {
+	case s.drawFault("end bookmark withheld"):
+	case s.drawFault("end bookmark late"):
+		w.late = 1 + s.rng.IntN(10)
+	default:
+		w.pending = append(w.pending, initialEventsEndBookmark(s.version))
+	}
+	return w
+}
+
+// serverWatch is an open watch of a Server. It sends its pending events first,
+// and then follows the history.
 type serverWatch struct {
-	server         *Server
-	ctx            context.Context
-	version        int // sent up to here
-	pending        []protocol.Event
-	late           int  // number of changes before the end bookmark; 0: it was sent, or never will be
-	sentLiveChange bool // a change was sent that cannot be an item of the list
+	server *Server
+	ctx    context.Context
+
+	version int              // the history is sent up to this version
+	pending []protocol.Event // initial events, and the bookmark that ends them
+
+	// late is the number of changes to send before a delayed end bookmark. It
+	// is 0 if no bookmark is being delayed.
+	late int
+	// sentLiveChange is set by the first MODIFIED or DELETED event, which a
+	// client cannot mistake for an initial event.
+	sentLiveChange bool
 }
 
 func initialEventsEndBookmark(version int) protocol.Event {
-	return protocol.Event{Type: protocol.EventBookmark, ResourceVersion: strconv.Itoa(version), InitialEventsEnd: true}
+	return InitialEnd(strconv.Itoa(version)).Event
 }
 
 // Next implements protocol.Stream.
@@ -218,6 +264,7 @@ func (w *serverWatch) Next() (protocol.Event, error) {
 		if changed == nil {
 			return event, err
 		}
+
 		select {
 		case <-changed:
 		case <-w.ctx.Done():
@@ -231,47 +278,59 @@ func (w *serverWatch) tryNext() (protocol.Event, <-chan struct{}, error) {
 	s := w.server
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	switch {
 	case w.ctx.Err() != nil:
 		return protocol.Event{}, nil, context.Cause(w.ctx)
-	case s.shouldInjectFault("watch cut"):
+	case s.drawFault("watch cut"):
 		return protocol.Event{}, nil, &watch.Error{Type: watch.ErrorUnavailable}
-	case s.shouldInjectFault("watch closed"):
+	case s.drawFault("watch closed"):
 		return protocol.Event{}, nil, io.EOF
-	case s.rng.IntN(10) == 0 && s.shouldInjectFault("half-open"): // rare, because it takes minutes
+	case s.rng.IntN(10) == 0 && s.drawFault("half-open"): // rare, because it takes minutes
 		return protocol.Event{}, make(chan struct{}), nil
 	case len(w.pending) > 0:
 		e := w.pending[0]
 		w.pending = w.pending[1:]
 		return e, nil, nil
 	case w.version < s.oldest && w.version < s.version:
-		return protocol.Event{Type: protocol.EventError, Err: &watch.Error{Type: watch.ErrorExpired}}, nil, nil
+		return Error(watch.ErrorExpired).Event, nil, nil
 	}
-	next, _ := slices.BinarySearchFunc(s.history, w.version+1, func(c historyEntry, v int) int { return c.version - v })
+
+	byVersion := func(entry historyEntry, version int) int { return entry.version - version }
+	next, _ := slices.BinarySearchFunc(s.history, w.version+1, byVersion)
 	if next == len(s.history) {
 		return protocol.Event{}, s.changed, nil
 	}
-	c := s.history[next]
+	return w.takeChange(next), nil, nil
+}
+
+// takeChange returns the event at index next of the history, and advances past
+// it. A fault leaves the watch where it is, and may return another event.
+func (w *serverWatch) takeChange(next int) protocol.Event {
+	s := w.server
+	change := s.history[next]
+
 	switch {
-	case s.shouldInjectFault("doubled"): // the next call sends it again
-	case w.mayReplay() && s.shouldInjectFault("replayed") && next > 0:
-		return s.history[s.rng.IntN(next)].event, nil, nil
-	case s.shouldInjectFault("bookmark"):
-		return protocol.Event{Type: protocol.EventBookmark, ResourceVersion: strconv.Itoa(w.version)}, nil, nil
+	case s.drawFault("doubled"): // the next call sends it again
+	case w.mayReplay() && s.drawFault("replayed") && next > 0:
+		return s.history[s.rng.IntN(next)].event
+	case s.drawFault("bookmark"):
+		return Bookmark(strconv.Itoa(w.version)).Event
 	default:
-		w.advance(c)
+		w.advance(change)
 	}
-	return c.event, nil, nil
+	return change.event
 }
 
 // mayReplay returns false if a client cannot distinguish a repeated ADDED from an
 // item of the list.
 func (w *serverWatch) mayReplay() bool { return w.late == 0 || w.sentLiveChange }
 
-// advance moves to the next change, or to the end of the list.
+// advance marks c as sent, and queues a delayed end bookmark when it is due.
 func (w *serverWatch) advance(c historyEntry) {
 	w.version = c.version
 	w.sentLiveChange = w.sentLiveChange || c.event.Type != watch.EventAdded
+
 	if w.late > 0 {
 		w.late--
 		if w.late == 0 {

@@ -12,11 +12,12 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Source is a protocol.Source that answers requests from a script. Further requests stay open and
-// silent until their context ends. It is safe for concurrent use.
+// Source is a protocol.Source that answers requests from a script. Further
+// requests stay open and silent until their context ends. It is safe for
+// concurrent use.
 type Source struct {
 	mu       sync.Mutex
-	script   []Answer
+	script   []Answer // the answers that are not used yet
 	requests []string
 }
 
@@ -60,9 +61,11 @@ func (s *Source) Requests() []string {
 	return append([]string(nil), s.requests...)
 }
 
-func (s *Source) nextAnswer(request string) Answer {
+// takeAnswer records a request, and removes its answer from the script.
+func (s *Source) takeAnswer(request string) Answer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.requests = append(s.requests, request)
 	if len(s.script) == 0 {
 		return Answer{}
@@ -74,13 +77,16 @@ func (s *Source) nextAnswer(request string) Answer {
 
 // List implements protocol.Source.
 func (s *Source) List(ctx context.Context, o protocol.ListOptions) (protocol.ListStream, error) {
-	answer := s.nextAnswer(ListText(o))
+	answer := s.takeAnswer(ListText(o))
 	if answer.Err != nil {
 		return nil, answer.Err
 	}
+
 	for _, item := range answer.Items {
 		answer.Steps = append(answer.Steps, Step{Event: protocol.Event{Object: item}})
 	}
+
+	// A list without a version hangs, as requests beyond the script must.
 	if answer.End == nil && answer.Meta.ResourceVersion != "" {
 		answer.End = io.EOF
 	}
@@ -89,7 +95,7 @@ func (s *Source) List(ctx context.Context, o protocol.ListOptions) (protocol.Lis
 
 // Watch implements protocol.Source.
 func (s *Source) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {
-	answer := s.nextAnswer(WatchText(o))
+	answer := s.takeAnswer(WatchText(o))
 	if answer.Err != nil {
 		return nil, answer.Err
 	}
@@ -117,7 +123,8 @@ func WatchText(o protocol.WatchOptions) string {
 	return text
 }
 
-// stream sets More for events that follow without waiting.
+// stream plays the steps of an answer. It sets Event.More if another event
+// follows at once.
 type stream struct {
 	ctx    context.Context
 	answer Answer
@@ -141,15 +148,18 @@ func (s *stream) Next() (protocol.Event, error) {
 		<-s.ctx.Done()
 		return protocol.Event{}, context.Cause(s.ctx)
 	}
+
 	step := s.answer.Steps[0]
 	s.answer.Steps = s.answer.Steps[1:]
 	if err := step.wait(s.ctx); err != nil {
 		return protocol.Event{}, err
 	}
+
 	step.Event.More = s.hasReadyEvent()
 	return step.Event, step.Err
 }
 
+// wait blocks until the step is due or ctx ends.
 func (s *Step) wait(ctx context.Context) error {
 	if s.Wait > 0 {
 		select {
@@ -158,6 +168,7 @@ func (s *Step) wait(ctx context.Context) error {
 			return context.Cause(ctx)
 		}
 	}
+
 	if s.When != nil {
 		select {
 		case <-s.When:
@@ -171,6 +182,7 @@ func (s *Step) wait(ctx context.Context) error {
 // Close implements protocol.Stream.
 func (s *stream) Close() error { return nil }
 
+// listStream plays the objects of a stream as the items of a list.
 type listStream struct{ stream stream }
 
 // Next implements protocol.ListStream.
@@ -187,7 +199,7 @@ func (l *listStream) Meta() (resourceVersion, continueToken string) {
 // Close implements protocol.ListStream.
 func (l *listStream) Close() error { return nil }
 
-// Added, Modified and Deleted make the steps of a watch.
+// Added makes an ADDED event for an object in the notation of [Object].
 func Added(text string) Step { return eventStep(watch.EventAdded, text) }
 
 // Modified makes a MODIFIED event.
@@ -207,7 +219,9 @@ func Bookmark(version string) Step {
 
 // InitialEnd makes the BOOKMARK that ends a streaming list's initial events.
 func InitialEnd(version string) Step {
-	return Step{Event: protocol.Event{Type: protocol.EventBookmark, ResourceVersion: version, InitialEventsEnd: true}}
+	step := Bookmark(version)
+	step.Event.InitialEventsEnd = true
+	return step
 }
 
 // Error makes an ERROR event.
@@ -234,13 +248,15 @@ func Stream(version string, items []string, steps ...Step) Answer {
 	for _, item := range items {
 		all = append(all, Added(item))
 	}
-	return Answer{Steps: append(append(all, InitialEnd(version)), steps...)}
+	all = append(all, InitialEnd(version))
+	return Answer{Steps: append(all, steps...)}
 }
 
 // Refuse makes an answer that refuses the request.
 func Refuse(kind watch.ErrorType) Answer { return Answer{Err: &watch.Error{Type: kind}} }
 
-// ThenEnd ends the answer's stream with err (io.EOF: regularly).
+// ThenEnd returns an answer whose stream ends with err. io.EOF is a regular
+// end.
 func (a Answer) ThenEnd(err error) Answer {
 	a.End = err
 	return a
