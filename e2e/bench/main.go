@@ -36,6 +36,7 @@ func main() {
 // comparison, the figures of the READMEs, or the whole benchmark.
 func run(args []string) error {
 	log.SetLogger(logr.Discard())
+
 	switch {
 	case len(args) == 2 && args[0] == "serve":
 		signal.Ignore(os.Interrupt) // the measuring process ends it
@@ -50,9 +51,15 @@ func run(args []string) error {
 		signal.Ignore(os.Interrupt)
 		return client.Main(args[1], os.Stdin, os.Stdout)
 	}
+	return benchmark(args)
+}
+
+// benchmark measures the rows that args select, and prints them.
+func benchmark(args []string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal ends it at once
+
 	o, err := parse(args)
 	if err != nil {
 		return err
@@ -61,24 +68,40 @@ func run(args []string) error {
 	if err != nil {
 		return err
 	}
-	r := &rows.Runner{Program: program, Rounds: o.rounds, StartCluster: rows.StartRealCluster, Profiles: o.profiles, Log: os.Stderr}
-	lines, err := r.All(ctx, o.groups, os.Stdout)
+
+	runner := &rows.Runner{
+		Program:      program,
+		Rounds:       o.rounds,
+		StartCluster: rows.StartRealCluster,
+		Profiles:     o.profiles,
+		Log:          os.Stderr,
+	}
+	lines, err := runner.All(ctx, o.groups, os.Stdout)
 	if ctx.Err() != nil {
 		return context.Cause(ctx) // err follows from it
 	}
 	if o.doc == "" || len(lines) == 0 {
 		return err
 	}
-	text := fmt.Sprintf("%s, %s/%s, %d CPUs.\n\n%s", runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), report.Table(lines))
-	var failed error
+
+	// The rows that were measured are saved even if others failed.
+	return errors.Join(err, updateDoc(o, lines))
+}
+
+// updateDoc writes lines into the table of o.doc. If that fails, it prints the
+// table, because measuring again would take long.
+func updateDoc(o *options, lines []report.Line) error {
+	text := fmt.Sprintf("%s, %s/%s, %d CPUs.\n\n%s",
+		runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), report.Table(lines))
+
+	var err error
 	if o.someRows {
-		failed = report.MergeFile(o.doc, lines)
+		err = report.MergeFile(o.doc, lines)
 	} else {
-		failed = report.ReplaceFile(o.doc, text)
+		err = report.ReplaceFile(o.doc, text)
 	}
-	if failed != nil {
-		fmt.Fprintln(os.Stderr, text) // measuring again would take long
-		return errors.Join(err, failed)
+	if err != nil {
+		fmt.Fprintln(os.Stderr, text)
 	}
 	return err
 }

@@ -15,25 +15,34 @@ import (
 // options are the parsed arguments. All mistakes in them are reported before the
 // measurement starts.
 type options struct {
-	groups        []rows.Group
-	rounds        int
-	profiles, doc string
-	someRows      bool // -rows was given, so doc keeps its other rows
+	groups []rows.Group // what to measure; never empty
+	rounds int          // how many times each side is measured
+
+	profiles string // the directory for CPU profiles, or ""
+	doc      string // the document whose table is updated, or ""
+	someRows bool   // -rows was given, so doc keeps its other rows
 }
 
 // parse reads the arguments. It exits on an unknown flag, as flag does.
 func parse(args []string) (*options, error) {
 	flags := flag.NewFlagSet("bench", flag.ExitOnError)
-	quick := flags.Bool("quick", false, "fewer objects and one round; the goals are those for the full size")
-	rounds := flags.Int("rounds", 0, "how many times each side is measured; 0 means 2, or 1 with -quick")
-	match := flags.String("rows", "", "measure only the groups of rows that match this regular expression")
-	objects := flags.String("objects", "", "measure the objects in this `file`, from: kubectl get pods -A -o json --show-managed-fields")
-	profiles := flags.String("profiles", "", "write CPU profiles into this directory")
-	doc := flags.String("doc", "", "replace the table in this document by the measured rows; with -rows the other rows stay")
+	quick := flags.Bool("quick", false,
+		"fewer objects and one round; the goals are those for the full size")
+	rounds := flags.Int("rounds", 0,
+		"how many times each side is measured; 0 means 2, or 1 with -quick")
+	match := flags.String("rows", "",
+		"measure only the groups of rows that match this regular expression")
+	objects := flags.String("objects", "",
+		"measure the objects in this `file`, from: kubectl get pods -A -o json --show-managed-fields")
+	profiles := flags.String("profiles", "",
+		"write CPU profiles into this directory")
+	doc := flags.String("doc", "",
+		"replace the table in this document by the measured rows; with -rows the other rows stay")
 	_ = flags.Parse(args) // it exits on errors
 	if flags.NArg() > 0 {
 		return nil, fmt.Errorf("unknown argument %q; -help shows the flags", flags.Arg(0))
 	}
+
 	scale := rows.Full
 	if *quick {
 		scale = rows.Quick
@@ -41,42 +50,76 @@ func parse(args []string) (*options, error) {
 	if *rounds > 0 {
 		scale.Rounds = *rounds
 	}
-	groups := rows.Groups(scale)
-	if *objects != "" {
-		sets, managedFields, err := input.ReadSets(*objects)
-		if err != nil {
-			return nil, fmt.Errorf("-objects: %w", err)
-		}
-		groups = rows.GroupsOf(sets)
-		if !managedFields {
-			fmt.Fprintln(os.Stderr, "# no object has managedFields; kubectl prints them only with --show-managed-fields")
-		}
+
+	groups, err := loadGroups(scale, *objects)
+	if err != nil {
+		return nil, fmt.Errorf("-objects: %w", err)
 	}
-	pattern, err := regexp.Compile(*match)
+	groups, err = selectGroups(groups, *match)
 	if err != nil {
 		return nil, fmt.Errorf("-rows: %w", err)
 	}
-	o := &options{rounds: scale.Rounds, profiles: *profiles, doc: *doc, someRows: *match != ""}
+
+	o := &options{
+		groups:   groups,
+		rounds:   scale.Rounds,
+		profiles: *profiles,
+		doc:      *doc,
+		someRows: *match != "",
+	}
+	return o, o.prepareOutput()
+}
+
+// loadGroups returns the groups of rows for the objects in a file, or the
+// standard groups if file is "".
+func loadGroups(scale rows.Scale, file string) ([]rows.Group, error) {
+	if file == "" {
+		return rows.Groups(scale), nil
+	}
+
+	sets, managedFields, err := input.ReadSets(file)
+	if err != nil {
+		return nil, err
+	}
+	if !managedFields {
+		fmt.Fprintln(os.Stderr,
+			"# no object has managedFields; kubectl prints them only with --show-managed-fields")
+	}
+	return rows.GroupsOf(sets), nil
+}
+
+// selectGroups returns the groups whose names match a regular expression. It
+// fails if there are none.
+func selectGroups(groups []rows.Group, match string) ([]rows.Group, error) {
+	pattern, err := regexp.Compile(match)
+	if err != nil {
+		return nil, err
+	}
+
+	var selected []rows.Group
 	var names []string
 	for _, g := range groups {
 		names = append(names, g.Name)
 		if pattern.MatchString(g.Name) {
-			o.groups = append(o.groups, g)
+			selected = append(selected, g)
 		}
 	}
-	if len(o.groups) == 0 {
-		return nil, fmt.Errorf("-rows: %q matches none of %s", *match, strings.Join(names, ", "))
+
+	if len(selected) == 0 {
+		return nil, fmt.Errorf("%q matches none of %s", match, strings.Join(names, ", "))
 	}
-	return o, o.checkOutputWritable()
+	return selected, nil
 }
 
-// checkOutputWritable checks that the results can be written.
-func (o *options) checkOutputWritable() error {
+// prepareOutput creates the directory for profiles, and checks that the
+// document can be updated.
+func (o *options) prepareOutput() error {
 	if o.profiles != "" {
 		if err := os.MkdirAll(o.profiles, 0o755); err != nil {
 			return fmt.Errorf("-profiles: %w", err)
 		}
 	}
+
 	if o.doc == "" {
 		return nil
 	}

@@ -26,7 +26,9 @@ import (
 func (j *Job) measureChurn(t *testing.T) Result {
 	result := Result{}
 	synctest.Test(t, func(t *testing.T) {
-		server := harktest.StartWith(t, harktest.Options{InMemory: true, History: 10, RequestLimit: 10})
+		// The server's records are kept short, because they count as heap.
+		options := harktest.Options{InMemory: true, History: 10, RequestLimit: 10}
+		server := harktest.StartWith(t, options)
 		j.startWrapped(t, server)
 
 		pods := slices.Collect(input.Must(j.Set.Objects()))
@@ -54,7 +56,8 @@ func (j *Job) measureChurn(t *testing.T) Result {
 	return result
 }
 
-// startWrapped runs a wrapped controller of pods until the test ends.
+// startWrapped runs a controller-runtime controller of pods, with harkctrl's
+// wrapper around its reconciler, until the test ends.
 func (j *Job) startWrapped(t *testing.T, server *harktest.Server) {
 	ctrl.SetLogger(logr.Discard())
 	var observers []observe.Observer
@@ -62,7 +65,7 @@ func (j *Job) startWrapped(t *testing.T, server *harktest.Server) {
 		observers = append(observers, dash.New(dash.Options{}))
 	}
 	var options ctrl.Options
-	options.Metrics.BindAddress = "0"
+	options.Metrics.BindAddress = "0" // no metrics server
 	manager := input.Must(harkctrl.NewManager(server.Config(), options, observers...))
 
 	succeed := reconcile.Func(func(context.Context, ctrl.Request) (ctrl.Result, error) {

@@ -1,17 +1,29 @@
 // Package client runs one side of the comparison in its own process: an informer
 // with a handler that enqueues keys, and a worker that reads each object.
 //
-//	client-go  its informer factory, lister and work queue; "+index" indexes pods by node, "+slim" keeps only a view's fields
+// The name of a side, such as "client-go+hark+index", begins with its library:
+//
+//	client-go  client-go's informer factory, lister and work queue
 //	manager    an operator on controller-runtime, which indexes pods by node
-//	hark       Hark's own API; "+view" reads a small view, and "+controller" is a hark.Controller with that index
+//	hark       Hark's own API
 //
-// In the first two, "+strip" drops managedFields, and "+hark" puts in Hark's informer by clientgo or harkctrl. With
-// "+siblings" the worker also lists the pods of the same node. A manager has harkctrl's wrapper with "+wrap", and a
-// dashboard with "+dash". With "+fail" the reconcile of ReconcileCPU returns an error.
-// "+namespaces=N", which comes last, gives its cache that many DefaultNamespaces.
-// With "+dynamic", client-go uses the dynamic client even for a built-in kind.
+// Any number of variants follow:
 //
-// All sides use a streaming list. Updates come by the plain watch that follows the first one.
+//	+siblings      all: the worker also lists the pods of the same node
+//	+hark          client-go, manager: use Hark's informer
+//	+strip         client-go, manager: drop managedFields
+//	+index         client-go: index pods by node
+//	+slim          client-go: keep only the fields that +view reads
+//	+dynamic       client-go: use the dynamic client even for a built-in kind
+//	+wrap          manager: wrap the reconciler with harkctrl.Wrap
+//	+dash          manager: add a dashboard
+//	+fail          manager: the reconcile of ReconcileCPU returns an error
+//	+namespaces=N  manager: cache N DefaultNamespaces; this must come last
+//	+view          hark: read only a few fields of each pod
+//	+controller    hark: run a hark.Controller that indexes pods by node
+//
+// All sides use a streaming list. Updates arrive through the plain watch that
+// follows it.
 package client
 
 import (
@@ -41,21 +53,25 @@ import (
 // Job describes the work of a side. It syncs with the objects of a server,
 // then handles updates, and then reads.
 type Job struct {
-	Side       string
+	Side       string // see the package comment
 	Kubeconfig []byte
-	Set        input.Set
-	// Updates is the number of pods that change when all sides have sent a POST to UpdateURL. Last changes after all others.
+	Set        input.Set // the objects on the server
+
+	// Updates is the number of pods that change when all sides have sent a POST to
+	// UpdateURL. Last changes after all others.
 	Updates   int
 	UpdateURL string
 	Last      watch.Key `json:",omitzero"`
+
 	// ReadFor is the CPU time for measuring each kind of read; 0 measures none.
 	ReadFor time.Duration
-	// FewPods has the labels for LabelCPU.
+	// FewPods holds the labels by which LabelCPU selects pods.
 	FewPods map[string]string
 	// IdleFor is the time between the reads and IdleHeap; 0 does not measure that.
 	IdleFor time.Duration
 	// Resync is the resync period of a client-go informer; 0 means none.
 	Resync time.Duration
+
 	// Rollouts is the work of e2e/bench/controllers, which gets a Job too.
 	Rollouts rollouts.Plan
 	// Order plays the cases of the package order. The job then does nothing else.
@@ -63,6 +79,7 @@ type Job struct {
 	// Churn is the number of pods that come and go in a virtual day, Set.Count at
 	// a time. The job then does nothing else.
 	Churn int
+
 	// Profile is the prefix of the file names for CPU profiles; "" writes none.
 	Profile string
 }
@@ -97,38 +114,46 @@ const (
 	EventsCPU    = "events cpu"    // of giving a new handler an event for each object
 )
 
-// read is a read of the cache. name is that of its CPU time in a Result.
+// read is a read of the cache whose CPU time is measured.
 type read struct {
-	name string
+	name string // of the CPU time in a Result
 	do   func() error
 }
 
-// callRecorder records the calls of the worker.
-type callRecorder struct {
-	job      *Job
+// session connects a running side to the code that measures it. The side's
+// worker reports each call, from which the measuring goroutine learns that the
+// first list, the updates or a resync have been handled.
+type session struct {
+	job *Job
+
+	// The function that starts the side sets these.
 	reads    []read
 	heldHeap func() float64 // measures HeldHeap; it may be nil
 
-	// handledAll has a signal after each Set.Count calls: for the first list, and
-	// then for each resync. A signal is dropped if the previous one is still there.
+	// handledAll receives a signal after every Set.Count calls: for the first
+	// list, and then for each resync. A signal is dropped if the previous one
+	// is still there.
 	handledAll chan struct{}
-	last       chan struct{} // one for each update of Job.Last
-	calls      int           // only the worker uses it
+	// handledLast receives a signal for each update of Job.Last.
+	handledLast chan struct{}
+
+	calls int // needs no lock, because a side has only one worker
 }
 
-// recordWorkerCall is called by the worker.
-func (f *callRecorder) recordWorkerCall(last bool) {
-	f.calls++
-	if f.calls%f.job.Set.Count == 0 {
+// recordWorkerCall counts an object that the worker has handled. last says
+// whether it was Job.Last.
+func (s *session) recordWorkerCall(last bool) {
+	s.calls++
+	if s.calls%s.job.Set.Count == 0 {
 		select {
-		case f.handledAll <- struct{}{}:
+		case s.handledAll <- struct{}{}:
 		default:
 		}
 	}
 
-	isUpdate := f.job.Updates > 0 && f.calls > f.job.Set.Count
+	isUpdate := s.job.Updates > 0 && s.calls > s.job.Set.Count
 	if last && isUpdate {
-		f.last <- struct{}{}
+		s.handledLast <- struct{}{}
 	}
 }
 
@@ -138,25 +163,28 @@ func Main(argument string, in io.Reader, out io.Writer) error {
 	go process.ExitWithParent(in)
 	klog.SetOutput(io.Discard)
 	klog.LogToStderr(false)
+
 	var j Job
 	if err := json.Unmarshal([]byte(argument), &j); err != nil {
 		return fmt.Errorf("client: job: %w", err)
 	}
+
 	if j.Order {
 		j.measureAndExit(out, func(t *testing.T) Result { return order.Measure(t, j.Side) })
 	}
 	if j.Churn > 0 {
 		j.measureAndExit(out, j.measureChurn)
 	}
-	result, err := j.do()
+
+	result, err := j.measure()
 	if err != nil {
 		return err
 	}
 	return json.NewEncoder(out).Encode(result)
 }
 
-// measureAndExit prints the result of play, and ends the process. Virtual time exists only in a
-// test, so the result is followed by a test's verdict.
+// measureAndExit prints the result of play, and ends the process. Virtual time
+// exists only in a test, so the result is followed by a test's verdict.
 func (j *Job) measureAndExit(out io.Writer, play func(*testing.T) Result) {
 	measure := func(t *testing.T) {
 		if err := json.NewEncoder(out).Encode(play(t)); err != nil {
@@ -167,101 +195,125 @@ func (j *Job) measureAndExit(out io.Writer, play func(*testing.T) Result) {
 	testing.Main(matchAll, []testing.InternalTest{{Name: j.Side, F: measure}}, nil, nil)
 }
 
-func (j *Job) do() (Result, error) {
+// measure starts the side, and takes it through the phases of the job.
+func (j *Job) measure() (Result, error) {
 	config, err := clientcmd.RESTConfigFromKubeConfig(j.Kubeconfig)
 	if err != nil {
 		return nil, err
 	}
-	config.QPS = -1
+	config.QPS = -1 // no client-side rate limit
 	var watches firstWatches
 	watches.addTo(config)
 
-	count := j.Set.Count
-	f := &callRecorder{job: j, handledAll: make(chan struct{}, 1), last: make(chan struct{}, 1)}
-	side, _, _ := strings.Cut(j.Side, "+")
-	start := starts[side]
-	result, empty := Result{}, process.LiveHeap()
-	err = j.profiled("start", func() error {
-		began := process.CPUTime()
-		if err := start(f, config); err != nil {
-			return err
-		}
-		<-f.handledAll
-		process.WaitUntilIdle()
-		result[SyncCPU] = (process.CPUTime() - began).Seconds() / float64(count)
-		return nil
-	})
-	if err != nil {
+	s := &session{job: j, handledAll: make(chan struct{}, 1), handledLast: make(chan struct{}, 1)}
+	result := Result{}
+	if err := s.measureSync(config, result); err != nil {
 		return nil, err
 	}
-	result[PeakRSS] = process.PeakRSS()
-	result[SyncedHeap] = process.LiveHeap()
-	result[Heap] = (result[SyncedHeap] - empty) / float64(count)
 
 	if j.Updates > 0 {
 		watches.end()
-		if err := j.profiled("update", func() error { return f.measureUpdates(result) }); err != nil {
+		err := j.profiled("update", func() error { return s.measureUpdates(result) })
+		if err != nil {
 			return nil, fmt.Errorf("updates: %w", err)
 		}
 	}
 	if j.Resync > 0 {
-		f.measureResyncs(result)
+		s.measureResyncs(result)
 	}
 
 	onlyUpdates := j.has("+siblings") || j.has("+dynamic")
 	if j.ReadFor == 0 || onlyUpdates {
 		return result, nil
 	}
-	if f.heldHeap != nil {
-		result[HeldHeap] = f.heldHeap()
+	if s.heldHeap != nil {
+		result[HeldHeap] = s.heldHeap()
 	}
-	return result, f.measureReads(result)
+	return result, s.measureReads(result)
 }
 
-// measureResyncs waits until the worker has handled two resyncs.
-func (f *callRecorder) measureResyncs(result Result) {
+// measureSync starts the side, waits until it has handled each object, and adds
+// the CPU time and the memory that this took to result.
+func (s *session) measureSync(config *rest.Config, result Result) error {
+	count := float64(s.job.Set.Count)
+	library, _, _ := strings.Cut(s.job.Side, "+")
+	start := starts[library]
+	emptyHeap := process.LiveHeap()
+
+	err := s.job.profiled("start", func() error {
+		began := process.CPUTime()
+		if err := start(s, config); err != nil {
+			return err
+		}
+		<-s.handledAll
+		process.WaitUntilIdle()
+		result[SyncCPU] = (process.CPUTime() - began).Seconds() / count
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+
+	result[PeakRSS] = process.PeakRSS()
+	result[SyncedHeap] = process.LiveHeap()
+	result[Heap] = (result[SyncedHeap] - emptyHeap) / count
+	return nil
+}
+
+// measureResyncs waits until the worker has handled two resyncs, and adds their
+// mean CPU time and the heap after them to result.
+func (s *session) measureResyncs(result Result) {
 	const resyncs = 2
 	began := process.CPUTime()
 	for range resyncs {
-		<-f.handledAll
+		<-s.handledAll
 	}
 
 	result[ResyncCPU] = (process.CPUTime() - began).Seconds() / resyncs
-	result[ResyncPeriod] = f.job.Resync.Seconds()
+	result[ResyncPeriod] = s.job.Resync.Seconds()
 	result[ResyncHeap] = process.LiveHeap()
 }
 
 // measureReads adds the CPU time of each read to result, and the heap after them.
-func (f *callRecorder) measureReads(result Result) error {
-	for _, r := range f.reads {
-		err := f.job.profiled(r.name, func() (err error) {
-			result[r.name], err = measureRead(r.do, f.job.ReadFor)
+func (s *session) measureReads(result Result) error {
+	for _, r := range s.reads {
+		err := s.job.profiled(r.name, func() (err error) {
+			result[r.name], err = measureRead(r.do, s.job.ReadFor)
 			return err
 		})
 		if err != nil {
 			return fmt.Errorf("%s: %w", r.name, err)
 		}
 	}
+
 	result[ReadHeap] = process.LiveHeap()
-	if f.job.IdleFor > 0 {
-		time.Sleep(f.job.IdleFor)
+	if s.job.IdleFor > 0 {
+		time.Sleep(s.job.IdleFor)
 		result[IdleHeap] = process.LiveHeap()
 	}
 	return nil
 }
 
-var starts = map[string]func(*callRecorder, *rest.Config) error{
-	"client-go": startClientGoPipeline, "hark": startHarkPipeline, "manager": startManager,
+// starts holds the function that starts a side, by library. A side runs until
+// the process ends.
+var starts = map[string]func(*session, *rest.Config) error{
+	"client-go": startClientGoPipeline,
+	"hark":      startHarkPipeline,
+	"manager":   startManager,
 }
 
-func (j *Job) has(suffix string) bool { return strings.Contains(j.Side, suffix) }
+// has reports whether the job's side has a variant, such as "+hark".
+func (j *Job) has(variant string) bool { return strings.Contains(j.Side, variant) }
 
 // measureRead returns the mean CPU time of a repeated read, in seconds.
 func measureRead(read func() error, duration time.Duration) (float64, error) {
-	runtime.GC()
-	began, reads := process.CPUTime(), 0.0
+	runtime.GC() // so that the read does not pay for earlier garbage
+
+	began := process.CPUTime()
+	reads := 0.0
 	for reads < 2 || process.CPUTime()-began < duration {
-		for start := time.Now(); time.Since(start) < time.Millisecond; reads++ { // asking for the CPU time is slow
+		// Asking for the CPU time is slow, so the reads run in batches.
+		for start := time.Now(); time.Since(start) < time.Millisecond; reads++ {
 			if err := read(); err != nil {
 				return 0, err
 			}
@@ -270,10 +322,11 @@ func measureRead(read func() error, duration time.Duration) (float64, error) {
 	return (process.CPUTime() - began).Seconds() / reads, nil
 }
 
-// measureUpdates asks for the updates of the job, and adds their CPU and heap to result.
-func (f *callRecorder) measureUpdates(result Result) error {
+// measureUpdates asks for the updates of the job, and adds their CPU and heap
+// to result.
+func (s *session) measureUpdates(result Result) error {
 	began := process.CPUTime()
-	response, err := http.Post(f.job.UpdateURL, "", nil)
+	response, err := http.Post(s.job.UpdateURL, "", nil)
 	if err != nil {
 		return err
 	}
@@ -282,9 +335,10 @@ func (f *callRecorder) measureUpdates(result Result) error {
 		text, _ := io.ReadAll(response.Body)
 		return errors.New(response.Status + ": " + string(text))
 	}
-	<-f.last
+
+	<-s.handledLast
 	process.WaitUntilIdle()
-	result[UpdateCPU] = (process.CPUTime() - began).Seconds() / float64(f.job.Updates)
+	result[UpdateCPU] = (process.CPUTime() - began).Seconds() / float64(s.job.Updates)
 	result[UpdatedHeap] = process.LiveHeap()
 	return nil
 }
@@ -294,6 +348,7 @@ func (j *Job) profiled(name string, do func() error) error {
 	if j.Profile == "" {
 		return do()
 	}
+
 	file, err := os.Create(j.Profile + "." + j.Side + "." + name + ".pprof")
 	if err != nil {
 		return err
@@ -301,6 +356,7 @@ func (j *Job) profiled(name string, do func() error) error {
 	if err := pprof.StartCPUProfile(file); err != nil {
 		return errors.Join(err, file.Close())
 	}
+
 	err = do()
 	pprof.StopCPUProfile()
 	return errors.Join(err, file.Close())

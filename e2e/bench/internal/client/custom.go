@@ -8,7 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// App is a custom resource with a pod template.
+// App is the Go type of input.Apps, the benchmark's custom resource. The
+// manager sides decode into it, as an operator does into its generated types.
 type App struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
@@ -21,7 +22,7 @@ type App struct {
 	} `json:"status"`
 }
 
-// AppList is a list of them.
+// AppList is a list of Apps.
 type AppList struct {
 	metav1.TypeMeta `json:",inline"`
 	metav1.ListMeta `json:"metadata"`

@@ -14,8 +14,9 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/process"
 )
 
-// heapWithHeldPods returns the heap while three new handlers keep all pods, and
-// a lister's list of them is in use.
+// heapWithHeldPods measures HeldHeap for a client-go side: the heap while three
+// new handlers keep all pods, and a lister's list of them is in use. It shows
+// whether the holders share the objects or each pay for a copy.
 func heapWithHeldPods(pods cache.SharedIndexInformer) float64 {
 	for range 3 {
 		kept := map[cache.ObjectName]any{}

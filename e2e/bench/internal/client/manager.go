@@ -33,8 +33,9 @@ func (j *Job) newManager(config *rest.Config) (ctrl.Manager, error) {
 	metav1.AddToGroupVersion(scheme.Scheme, input.Apps.GVK.GroupVersion())
 
 	var o ctrl.Options
-	o.Metrics.BindAddress = "0"
-	o.Controller.RecoverPanic = new(false)
+	o.Metrics.BindAddress = "0"            // no metrics server
+	o.Controller.RecoverPanic = new(false) // a failed input.Must ends the process
+
 	if j.has("+strip") {
 		o.Cache.DefaultTransform = cache.TransformStripManagedFields()
 	}
@@ -57,6 +58,7 @@ func (j *Job) newManager(config *rest.Config) (ctrl.Manager, error) {
 	return ctrl.NewManager(config, o)
 }
 
+// stripSecret is a transform that drops the data and managedFields of a Secret.
 func stripSecret(object any) (any, error) {
 	if secret, ok := object.(*corev1.Secret); ok {
 		secret.ManagedFields = nil
@@ -65,63 +67,94 @@ func stripSecret(object any) (any, error) {
 	return object, nil
 }
 
-// startManager starts an operator with a predicate, whose Reconcile gets its object. Pods have a field index.
-func startManager(f *callRecorder, config *rest.Config) error {
+// startManager starts an operator with a predicate, whose Reconcile gets its
+// object. Pods have a field index.
+func startManager(s *session, config *rest.Config) error {
 	ctx := context.Background()
-	manager := input.Must(f.job.newManager(config))
+	manager := input.Must(s.job.newManager(config))
 	api := manager.GetClient()
-	newObject := func() client.Object { return input.Must(scheme.Scheme.New(f.job.Set.Kind.GVK)).(client.Object) }
-	if f.job.Set.Kind == input.Pods {
+
+	if s.job.Set.Kind == input.Pods {
 		byNode := func(o client.Object) []string { return []string{o.(*corev1.Pod).Spec.NodeName} }
-		if err := manager.GetFieldIndexer().IndexField(ctx, &corev1.Pod{}, nodeIndex, byNode); err != nil {
+		err := manager.GetFieldIndexer().IndexField(ctx, &corev1.Pod{}, nodeIndex, byNode)
+		if err != nil {
 			return err
 		}
 	}
 
-	f.reads = f.job.managerReads(api)
-	if f.job.Set.Kind == input.ConfigMaps {
-		f.heldHeap = func() float64 { return heapWithHeldConfigMaps(api) }
+	s.reads = s.job.managerReads(api)
+	if s.job.Set.Kind == input.ConfigMaps {
+		s.heldHeap = func() float64 { return heapWithHeldConfigMaps(api) }
 	}
-	if f.job.has("+namespaces") {
-		informer := input.Must(manager.GetCache().GetInformer(ctx, newObject()))
+	if s.job.has("+namespaces") {
+		informer := input.Must(manager.GetCache().GetInformer(ctx, s.job.newObject()))
+		s.reads = []read{s.job.prepareEventsRead(informer)}
+	}
 
-		// Without a handler that keeps the objects, the row would measure which
-		// side happens to collect its garbage, and so to decode them again.
-		var kept sync.Map
-		input.Must(informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{
-			AddFunc: func(object any) { kept.Store(object, nil) },
+	reconciler := s.newReconciler(api)
+	builder := ctrl.NewControllerManagedBy(manager).
+		For(s.job.newObject()).
+		WithEventFilter(predicate.ResourceVersionChangedPredicate{})
+	if s.job.has("+wrap") {
+		wrapper := input.Must(harkctrl.Wrap(manager, reconciler, harkctrl.WrapOptions{
+			For:   s.job.newObject(),
+			Reads: []client.Object{&corev1.Secret{}},
 		}))
-		f.reads = []read{{EventsCPU, func() error { return f.job.handleAll(informer) }}}
-	}
-
-	var reconciler reconcile.Reconciler = reconcile.Func(func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
-		if r.Name == listsSecrets {
-			return ctrl.Result{}, f.job.listSecrets(ctx, api)
-		}
-		object := newObject()
-		input.Must(r, api.Get(ctx, r.NamespacedName, object))
-		if f.job.has("+siblings") {
-			input.Must(r, listSome(api, &corev1.PodList{}, client.MatchingFields{nodeIndex: object.(*corev1.Pod).Spec.NodeName}))
-		}
-		f.recordWorkerCall(r.NamespacedName == client.ObjectKey(f.job.Last))
-		return ctrl.Result{}, nil
-	})
-	builder := ctrl.NewControllerManagedBy(manager).For(newObject()).WithEventFilter(predicate.ResourceVersionChangedPredicate{})
-	if f.job.has("+wrap") {
-		wrapper := input.Must(harkctrl.Wrap(manager, reconciler, harkctrl.WrapOptions{For: newObject(), Reads: []client.Object{&corev1.Secret{}}}))
 		builder.WatchesRawSource(wrapper.Source())
 		reconciler = wrapper.Reconciler()
-		f.reads = []read{{ReconcileCPU, func() error {
-			_, _ = reconciler.Reconcile(ctx, ctrl.Request{NamespacedName: client.ObjectKey{Name: listsSecrets}}) // it fails only on purpose
-			return nil
-		}}}
+		s.reads = []read{reconcileRead(ctx, reconciler)}
 	}
+
 	err := builder.Complete(reconciler)
 	go func() { panic(manager.Start(ctx)) }() // it ends with the process
 	return err
 }
 
-// handleAll adds a handler, and removes it when it has had each object.
+// newObject returns an empty object of the job's kind.
+func (j *Job) newObject() client.Object {
+	return input.Must(scheme.Scheme.New(j.Set.Kind.GVK)).(client.Object)
+}
+
+// newReconciler returns a reconciler that gets its object and records the call.
+func (s *session) newReconciler(api client.Reader) reconcile.Reconciler {
+	return reconcile.Func(func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
+		if r.Name == listsSecrets {
+			return ctrl.Result{}, s.job.listSecrets(ctx, api)
+		}
+
+		object := s.job.newObject()
+		input.Must(r, api.Get(ctx, r.NamespacedName, object))
+		if s.job.has("+siblings") {
+			sameNode := client.MatchingFields{nodeIndex: object.(*corev1.Pod).Spec.NodeName}
+			input.Must(r, listSome(api, &corev1.PodList{}, sameNode))
+		}
+
+		s.recordWorkerCall(r.NamespacedName == client.ObjectKey(s.job.Last))
+		return ctrl.Result{}, nil
+	})
+}
+
+// reconcileRead returns the read for ReconcileCPU.
+func reconcileRead(ctx context.Context, reconciler reconcile.Reconciler) read {
+	return read{name: ReconcileCPU, do: func() error {
+		request := ctrl.Request{NamespacedName: client.ObjectKey{Name: listsSecrets}}
+		_, _ = reconciler.Reconcile(ctx, request) // it fails only on purpose
+		return nil
+	}}
+}
+
+// prepareEventsRead adds a handler that keeps all objects, and returns the read
+// for EventsCPU. Without that handler, the row would measure which side happens
+// to collect its garbage, and so has to decode the objects again.
+func (j *Job) prepareEventsRead(informer cache.Informer) read {
+	var kept sync.Map
+	input.Must(informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{
+		AddFunc: func(object any) { kept.Store(object, nil) },
+	}))
+	return read{name: EventsCPU, do: func() error { return j.handleAll(informer) }}
+}
+
+// handleAll adds a handler, and removes it once it has received every object.
 func (j *Job) handleAll(informer cache.Informer) error {
 	var events sync.WaitGroup
 	events.Add(j.Set.Count)
@@ -146,7 +179,8 @@ func (j *Job) listSecrets(ctx context.Context, api client.Reader) error {
 	return nil
 }
 
-// managerReads returns the reads for the job's set. Those without a copy come last, because Hark keeps their objects decoded.
+// managerReads returns the reads for the job's set. Those without a copy come
+// last, because Hark keeps their objects decoded.
 func (j *Job) managerReads(api client.Reader) []read {
 	pods := func(o ...client.ListOption) func() error {
 		return func() error { return listSome(api, &corev1.PodList{}, o...) }
@@ -156,25 +190,30 @@ func (j *Job) managerReads(api client.Reader) []read {
 	}
 	inNamespace := client.InNamespace(input.FirstNamespace)
 	onNode := client.MatchingFields{nodeIndex: input.FirstNode}
+
 	switch {
 	case j.Set.Kind == input.ConfigMaps:
-		return []read{{GetCPU, func() error {
+		return []read{{name: GetCPU, do: func() error {
 			return api.Get(context.Background(), client.ObjectKey(j.Last), &corev1.ConfigMap{})
 		}}}
 	case j.Set.Kind == input.Apps:
-		return []read{{IndexCPU, apps(inNamespace)}, {NoCopyCPU, apps(inNamespace, client.UnsafeDisableDeepCopy)}}
+		return []read{
+			{name: IndexCPU, do: apps(inNamespace)},
+			{name: NoCopyCPU, do: apps(inNamespace, client.UnsafeDisableDeepCopy)},
+		}
 	case j.Set.Namespaces > 0:
-		return []read{{IndexCPU, pods(inNamespace, onNode)}}
+		return []read{{name: IndexCPU, do: pods(inNamespace, onNode)}}
 	}
 	return []read{
-		{LimitCPU, pods(client.Limit(1))},
-		{LabelCPU, pods(client.MatchingLabels(j.FewPods))},
-		{ListCPU, pods()},
-		{NoCopyCPU, pods(onNode, client.UnsafeDisableDeepCopy)},
-		{"no copy of all", pods(client.UnsafeDisableDeepCopy)}, // for ReadHeap
+		{name: LimitCPU, do: pods(client.Limit(1))},
+		{name: LabelCPU, do: pods(client.MatchingLabels(j.FewPods))},
+		{name: ListCPU, do: pods()},
+		{name: NoCopyCPU, do: pods(onNode, client.UnsafeDisableDeepCopy)},
+		{name: "no copy of all", do: pods(client.UnsafeDisableDeepCopy)}, // for ReadHeap
 	}
 }
 
+// listSome fills list, and fails if it is empty.
 func listSome(api client.Reader, list client.ObjectList, options ...client.ListOption) error {
 	err := api.List(context.Background(), list, options...)
 	if err == nil && meta.LenList(list) == 0 {

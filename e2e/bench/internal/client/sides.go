@@ -19,7 +19,7 @@ import (
 	clientqueue "k8s.io/client-go/util/workqueue"
 	runtimecache "sigs.k8s.io/controller-runtime/pkg/cache"
 
-	controller "github.com/gocampus/hark"
+	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
 	"github.com/gocampus/hark/informer"
@@ -33,62 +33,92 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// startClientGoPipeline starts an informer, a queue and a worker as client-go's documentation shows.
-func startClientGoPipeline(f *callRecorder, config *rest.Config) error {
-	objects, err := f.job.clientGoInformer(config)
-	if err == nil && f.job.has("+strip") {
-		err = objects.SetTransform(runtimecache.TransformStripManagedFields())
-	}
-	if err == nil && f.job.has("+slim") {
-		err = objects.SetTransform(slimPod)
-	}
-	if err == nil && f.job.has("+index") {
-		byNode := func(object any) ([]string, error) { return []string{object.(*corev1.Pod).Spec.NodeName}, nil }
-		err = objects.AddIndexers(cache.Indexers{nodeIndex: byNode})
-	}
+// startClientGoPipeline starts an informer, a queue and a worker as client-go's
+// documentation shows.
+func startClientGoPipeline(s *session, config *rest.Config) error {
+	objects, err := s.job.clientGoInformer(config)
 	if err != nil {
 		return err
 	}
+	if err := s.job.configureInformer(objects); err != nil {
+		return err
+	}
 
-	q := clientqueue.NewTypedRateLimitingQueue(clientqueue.DefaultTypedControllerRateLimiter[string]())
+	limiter := clientqueue.DefaultTypedControllerRateLimiter[string]()
+	q := clientqueue.NewTypedRateLimitingQueue(limiter)
 	enqueue := func(obj any) {
 		if k, err := cache.DeletionHandlingMetaNamespaceKeyFunc(obj); err == nil {
 			q.Add(k)
 		}
 	}
 	if _, err := objects.AddEventHandler(cache.ResourceEventHandlerFuncs{
-		AddFunc: enqueue, UpdateFunc: func(_, obj any) { enqueue(obj) }, DeleteFunc: enqueue,
+		AddFunc:    enqueue,
+		UpdateFunc: func(_, obj any) { enqueue(obj) },
+		DeleteFunc: enqueue,
 	}); err != nil {
 		return err
 	}
 
 	pods := corelisters.NewPodLister(objects.GetIndexer())
-	f.reads = []read{{ListCPU, func() error { return expectSome(pods.List(labels.Everything())) }}}
-	if f.job.has("+index") {
-		f.heldHeap = func() float64 { return heapWithHeldPods(objects) }
+	listAll := func() error { return expectSome(pods.List(labels.Everything())) }
+	s.reads = []read{{name: ListCPU, do: listAll}}
+	if s.job.has("+index") {
+		s.heldHeap = func() float64 { return heapWithHeldPods(objects) }
 	}
 
-	reconcile := func(k string) error {
-		if f.job.Set.Kind != input.Pods || f.job.has("+dynamic") {
-			_, _, err := objects.GetIndexer().GetByKey(k)
-			return err
-		}
-		name := input.Must(cache.ParseObjectName(k))
-		pod, err := pods.Pods(name.Namespace).Get(name.Name)
-		if err != nil || !f.job.has("+siblings") {
-			return err
-		}
-		return expectSome(objects.GetIndexer().ByIndex(nodeIndex, pod.Spec.NodeName))
-	}
+	reconcile := s.job.clientGoReconcile(objects, pods)
 	go func() {
 		cache.WaitForCacheSync(context.Background().Done(), objects.HasSynced)
-		work(f, q, f.job.Last.String(), reconcile)
+		work(s, q, s.job.Last.String(), reconcile)
 	}()
 	go objects.RunWithContext(context.Background())
 	return nil
 }
 
-// clientGoInformer returns the informer that client-go's factory has for the job's kind.
+// configureInformer sets the transform and the index that the side asks for.
+func (j *Job) configureInformer(objects cache.SharedIndexInformer) error {
+	if j.has("+strip") {
+		if err := objects.SetTransform(runtimecache.TransformStripManagedFields()); err != nil {
+			return err
+		}
+	}
+	if j.has("+slim") {
+		if err := objects.SetTransform(slimPod); err != nil {
+			return err
+		}
+	}
+
+	if !j.has("+index") {
+		return nil
+	}
+	byNode := func(object any) ([]string, error) {
+		return []string{object.(*corev1.Pod).Spec.NodeName}, nil
+	}
+	return objects.AddIndexers(cache.Indexers{nodeIndex: byNode})
+}
+
+// clientGoReconcile returns the worker's function. It reads typed pods through
+// their lister, and all other objects from the indexer.
+func (j *Job) clientGoReconcile(
+	objects cache.SharedIndexInformer, pods corelisters.PodLister,
+) func(key string) error {
+	return func(key string) error {
+		if j.Set.Kind != input.Pods || j.has("+dynamic") {
+			_, _, err := objects.GetIndexer().GetByKey(key)
+			return err
+		}
+
+		name := input.Must(cache.ParseObjectName(key))
+		pod, err := pods.Pods(name.Namespace).Get(name.Name)
+		if err != nil || !j.has("+siblings") {
+			return err
+		}
+		return expectSome(objects.GetIndexer().ByIndex(nodeIndex, pod.Spec.NodeName))
+	}
+}
+
+// clientGoInformer returns the informer that client-go's factory has for the
+// job's kind.
 func (j *Job) clientGoInformer(config *rest.Config) (cache.SharedIndexInformer, error) {
 	kind := j.Set.Kind
 	if j.has("+hark") {
@@ -136,36 +166,48 @@ func (j *Job) dynamicInformer(config *rest.Config) (cache.SharedIndexInformer, e
 	return clientgo.NewSharedIndexInformer(lw, &unstructured.Unstructured{}, j.Resync, indexers), nil
 }
 
-// startHarkPipeline starts the same pipeline with Hark.
-func startHarkPipeline(f *callRecorder, config *rest.Config) error {
+// startHarkPipeline starts a side that uses Hark's own API.
+func startHarkPipeline(s *session, config *rest.Config) error {
 	client, err := kube.New(config, kube.Options{})
 	if err != nil {
 		return err
 	}
+
 	switch {
-	case f.job.has("+siblings") && f.job.has("+view"):
-		startController(f, client, controller.ListReadOnly, func(pod *podView) string { return pod.Spec.NodeName })
-	case f.job.has("+siblings"), f.job.has("+controller"):
-		startController(f, client, controller.List, func(pod *corev1.Pod) string { return pod.Spec.NodeName })
-	case f.job.has("+view"):
-		startViewPipeline(f, client)
+	case s.job.has("+siblings") && s.job.has("+view"):
+		nodeOf := func(pod *podView) string { return pod.Spec.NodeName }
+		startController(s, client, hark.ListReadOnly, nodeOf)
+	case s.job.has("+siblings"), s.job.has("+controller"):
+		nodeOf := func(pod *corev1.Pod) string { return pod.Spec.NodeName }
+		startController(s, client, hark.List, nodeOf)
+	case s.job.has("+view"):
+		startViewPipeline(s, client)
 	default:
-		startWholePipeline(f, client)
+		startWholePipeline(s, client)
 	}
 	return nil
 }
 
-// startWholePipeline starts an informer of any kind, a queue, and a worker that decodes each object.
-func startWholePipeline(f *callRecorder, client *kube.Client) {
-	ctx, shared := context.Background(), informer.NewFactory(client, informer.Options{Logger: slog.New(slog.DiscardHandler)})
-	kind := input.Must(client.KindFor(ctx, f.job.Set.Kind.GVK))
-	objects, q := opaque.Unwrap(shared).Acquire(kind, listwatch.Options{}, factory.Rule{}), workqueue.New(workqueue.Options[watch.Key]{})
-	input.Must(objects.Informer.Handle(func(e untyped.Event) { q.Add(e.Key) }, untyped.HandlerOptions{}))
-	if f.job.ReadFor > 0 {
+// startWholePipeline starts an informer of any kind, a queue, and a worker that
+// decodes each object.
+func startWholePipeline(s *session, client *kube.Client) {
+	ctx := context.Background()
+	shared := informer.NewFactory(client, informer.Options{Logger: slog.New(slog.DiscardHandler)})
+
+	// The kind is known only at run time, so the informer is an untyped one.
+	kind := input.Must(client.KindFor(ctx, s.job.Set.Kind.GVK))
+	objects := opaque.Unwrap(shared).Acquire(kind, listwatch.Options{}, factory.Rule{})
+	q := workqueue.New(workqueue.Options[watch.Key]{})
+	enqueue := func(e untyped.Event) { q.Add(e.Key) }
+	input.Must(objects.Informer.Handle(enqueue, untyped.HandlerOptions{}))
+
+	if s.job.ReadFor > 0 {
 		pods := input.Must(informer.For[corev1.Pod](ctx, shared))
-		f.reads = []read{{ListCPU, func() error { return expectSome(pods.List(ctx, "", nil)) }}}
+		listAll := func() error { return expectSome(pods.List(ctx, "", nil)) }
+		s.reads = []read{{name: ListCPU, do: listAll}}
 	}
-	go work(f, q, f.job.Last, func(k watch.Key) error {
+
+	go work(s, q, s.job.Last, func(k watch.Key) error {
 		object, _ := objects.Informer.Store().Get(k)
 		return codec.Decode(kind.GVK, object, input.New(kind))
 	})
@@ -173,8 +215,10 @@ func startWholePipeline(f *callRecorder, client *kube.Client) {
 	go func() { panic(shared.Run(ctx)) }() // it ends with the process
 }
 
+// errEmptyList keeps a list that matches nothing from passing as a fast one.
 var errEmptyList = errors.New("client: a list found nothing")
 
+// expectSome returns the error of a list, or errEmptyList if it found nothing.
 func expectSome[T any](found []T, err error) error {
 	if err == nil && len(found) == 0 {
 		return errEmptyList
@@ -182,22 +226,25 @@ func expectSome[T any](found []T, err error) error {
 	return err
 }
 
-// queue is the interface of both work queues.
+// queue is what a worker needs of client-go's or Hark's work queue.
 type queue[K comparable] interface {
 	Get() (K, bool)
 	Done(K)
 }
 
-func work[K comparable](f *callRecorder, q queue[K], last K, read func(K) error) {
+// work is the worker of a side. It calls read for each key of q, and records
+// the call. last is the key of Job.Last.
+func work[K comparable](s *session, q queue[K], last K, read func(K) error) {
 	for {
 		k, shutdown := q.Get()
 		if shutdown {
 			return
 		}
+
 		if err := read(k); err != nil {
 			panic("client: " + err.Error())
 		}
-		f.recordWorkerCall(k == last)
+		s.recordWorkerCall(k == last)
 		q.Done(k)
 	}
 }

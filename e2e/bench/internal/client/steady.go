@@ -12,37 +12,57 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/process"
 )
 
-// firstWatches ends the watches that have begun with a streaming list. A server compresses these, and ends them after 5
-// to 10 minutes. The plain watches that follow are the steady state of a program.
+// firstWatches ends the watches that have begun with a streaming list. A server
+// compresses these, and ends them after 5 to 10 minutes. The plain watches that
+// follow are the steady state of a program.
 type firstWatches struct {
 	mu      sync.Mutex
-	running []context.CancelCauseFunc
-	plain   int // watches that have been opened since endRunning
+	running []context.CancelCauseFunc // one for each open first watch
+	plain   int                       // watches that have been opened since endRunning
 }
 
-// minWatchAge is the time after its list from which no side takes the end of a watch for a failure.
+// minWatchAge is how long a watch must stay open after its list, so that no
+// side mistakes its end for a failure.
 const minWatchAge = 1100 * time.Millisecond
 
-// addTo makes the watches of a configuration known.
+// addTo wraps the transport of config, so that w sees its watches.
 func (w *firstWatches) addTo(config *rest.Config) {
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return watchTransport{next, w} })
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
+		return watchTransport{next: next, watches: w}
+	})
 }
 
-// end ends the first watches as a server would, and waits for the next ones. A side may answer with another list.
+// end ends the first watches as a server would, and waits for the next ones. A
+// side may respond with another streaming list, so end repeats until only plain
+// watches remain.
 func (w *firstWatches) end() {
-	for first, _ := w.count(); first > 0; first, _ = w.count() {
+	for {
+		if first, _ := w.count(); first == 0 {
+			return
+		}
+
 		time.Sleep(minWatchAge)
 		ended := w.endRunning()
-		for first, plain := w.count(); first+plain < ended; first, plain = w.count() {
-			time.Sleep(10 * time.Millisecond)
-		}
+		w.waitForWatches(ended)
 		process.WaitUntilIdle()
 	}
 }
 
+// waitForWatches waits until n watches have been opened since endRunning.
+func (w *firstWatches) waitForWatches(n int) {
+	for {
+		if first, plain := w.count(); first+plain >= n {
+			return
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// endRunning ends the open first watches, and resets the counts.
 func (w *firstWatches) endRunning() (ended int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	for _, cancel := range w.running {
 		cancel(io.EOF)
 	}
@@ -58,6 +78,7 @@ func (w *firstWatches) count() (first, plain int) {
 	return len(w.running), w.plain
 }
 
+// watchTransport counts plain watches, and makes first watches cancelable.
 type watchTransport struct {
 	next    http.RoundTripper
 	watches *firstWatches
@@ -70,6 +91,7 @@ func (t watchTransport) RoundTrip(request *http.Request) (*http.Response, error)
 	if !query.Has("watch") {
 		return t.next.RoundTrip(request)
 	}
+
 	w := t.watches
 	if !query.Has("sendInitialEvents") {
 		w.mu.Lock()
@@ -77,20 +99,26 @@ func (t watchTransport) RoundTrip(request *http.Request) (*http.Response, error)
 		w.mu.Unlock()
 		return t.next.RoundTrip(request)
 	}
+
 	ctx, cancel := context.WithCancelCause(request.Context())
 	response, err := t.next.RoundTrip(request.WithContext(ctx))
 	if err != nil {
 		cancel(err)
 		return nil, err
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.running = append(w.running, cancel)
-	response.Body = endingBody{response.Body, func() bool { return context.Cause(ctx) == io.EOF }}
+	response.Body = endingBody{
+		ReadCloser: response.Body,
+		hasEnded:   func() bool { return context.Cause(ctx) == io.EOF },
+	}
 	return response, nil
 }
 
-// endingBody ends regularly when its request is ended by firstWatches.
+// endingBody turns the cancellation by firstWatches into io.EOF, so that the
+// side sees the regular end of a watch.
 type endingBody struct {
 	io.ReadCloser
 	hasEnded func() bool

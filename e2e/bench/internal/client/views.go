@@ -14,7 +14,9 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// podView has what a controller of endpoints needs. Every update of the benchmark changes it.
+// podView declares the fields of a pod that a controller of endpoints needs.
+// The sides with "+view" cache it instead of the whole pod. Every update of the
+// benchmark changes one of its fields.
 type podView struct {
 	kube.View[corev1.Pod]
 	Metadata struct {
@@ -41,33 +43,43 @@ func slimPod(object any) (any, error) {
 	if !ok {
 		return object, nil
 	}
+
 	slim := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID, ResourceVersion: pod.ResourceVersion,
-			Labels: pod.Labels, OwnerReferences: pod.OwnerReferences,
+			Namespace:       pod.Namespace,
+			Name:            pod.Name,
+			UID:             pod.UID,
+			ResourceVersion: pod.ResourceVersion,
+			Labels:          pod.Labels,
+			OwnerReferences: pod.OwnerReferences,
 		},
 		Spec:   corev1.PodSpec{NodeName: pod.Spec.NodeName},
 		Status: corev1.PodStatus{Phase: pod.Status.Phase, PodIP: pod.Status.PodIP},
 	}
-	slim.Status.ContainerStatuses = make([]corev1.ContainerStatus, len(pod.Status.ContainerStatuses))
+
+	statuses := make([]corev1.ContainerStatus, len(pod.Status.ContainerStatuses))
 	for i, c := range pod.Status.ContainerStatuses {
-		slim.Status.ContainerStatuses[i] = corev1.ContainerStatus{Ready: c.Ready, RestartCount: c.RestartCount}
+		statuses[i] = corev1.ContainerStatus{Ready: c.Ready, RestartCount: c.RestartCount}
 	}
+	slim.Status.ContainerStatuses = statuses
 	return slim, nil
 }
 
 // startViewPipeline starts an informer of views, a queue and a worker.
-func startViewPipeline(f *callRecorder, client *kube.Client) {
+func startViewPipeline(s *session, client *kube.Client) {
 	ctx := context.Background()
 	shared := informer.NewFactory(client, informer.Options{Logger: slog.New(slog.DiscardHandler)})
 	pods := input.Must(informer.For[podView](ctx, shared))
 	q := workqueue.New(workqueue.Options[hark.Key]{})
 	input.Must(pods.AddHandler(informer.Handler[podView]{OnKey: q.Add}))
-	f.reads = []read{{ListCPU, func() error { return expectSome(pods.ListReadOnly(ctx, "", nil)) }}}
+
+	listAll := func() error { return expectSome(pods.ListReadOnly(ctx, "", nil)) }
+	s.reads = []read{{name: ListCPU, do: listAll}}
+
 	go func() { panic(shared.Run(ctx)) }() // it ends with the process
 	go func() {
 		input.Must(ctx, shared.WaitSync(ctx))
-		work(f, q, f.job.Last, func(k hark.Key) error {
+		work(s, q, s.job.Last, func(k hark.Key) error {
 			_, err := pods.GetReadOnly(ctx, k)
 			return err
 		})
@@ -77,19 +89,24 @@ func startViewPipeline(f *callRecorder, client *kube.Client) {
 // listFunc is hark.List, or hark.ListReadOnly for a view.
 type listFunc[T any] func(context.Context, *hark.Cache, ...hark.ListOption) ([]*T, error)
 
-// startController starts a controller of pods. With "+siblings", each reconcile lists the pods of the same node.
-func startController[T any](f *callRecorder, client *kube.Client, list listFunc[T], nodeOf func(*T) string) {
+// startController starts a controller of pods. With "+siblings", each reconcile
+// lists the pods of the same node.
+func startController[T any](
+	s *session, client *kube.Client, list listFunc[T], nodeOf func(*T) string,
+) {
 	manager := hark.NewManager(client, hark.ManagerOptions{Logger: slog.New(slog.DiscardHandler)})
+	byNode := func(pod *T) []string { return []string{nodeOf(pod)} }
 	c := hark.New(manager, hark.Options[T]{
 		Workers: 1,
-		Indexes: []hark.Index{hark.IndexField(nodeIndex, func(pod *T) []string { return []string{nodeOf(pod)} })},
+		Indexes: []hark.Index{hark.IndexField(nodeIndex, byNode)},
 		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, pod *T) (hark.Result, error) {
-			if f.job.has("+siblings") {
+			if s.job.has("+siblings") {
 				input.Must(k, expectSome(list(ctx, c, hark.MatchingField(nodeIndex, nodeOf(pod)))))
 			}
-			f.recordWorkerCall(k == f.job.Last)
+			s.recordWorkerCall(k == s.job.Last)
 			return hark.Result{}, nil
 		},
 	})
+
 	go func() { panic(c.Run(context.Background())) }() // it returns only if it cannot start
 }

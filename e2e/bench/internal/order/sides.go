@@ -24,10 +24,12 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// startFunc starts a side, and returns when it has its first list. write creates or changes an object. stop returns
-// when all reconciles have ended.
+// startFunc starts a side, and returns when it has its first list. write
+// creates or changes an object. stop returns when all reconciles have ended.
 type startFunc func(*trial) (write func(watch.Key), stop func())
 
+// sides holds the contestants by name. "manager" stands for controller-runtime.
+// Hark runs as a whole controller, and the others as a queue with workers.
 var sides = map[string]startFunc{
 	"client-go":     startClientGo,
 	"manager":       startPriorityQueue,
@@ -38,44 +40,15 @@ var sides = map[string]startFunc{
 // startHark runs a whole hark.Controller with default options against a server.
 func startHark(tr *trial) (write func(watch.Key), stop func()) {
 	server := harktest.StartWith(tr.t, harktest.Options{InMemory: true})
-	write = func(key watch.Key) {
-		err := server.Put(&corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name, UID: types.UID(key.Name)},
-			Status:     corev1.PodStatus{Message: fmt.Sprint("written after version ", server.Version())},
-		})
-		if err != nil {
-			tr.t.Error(err)
-		}
-	}
+	write = func(key watch.Key) { putPod(tr, server, key) }
 	for _, o := range tr.listed {
 		write(o.key)
 	}
 	for _, o := range tr.missed {
 		write(o.key)
 	}
-	client, err := kube.New(server.Config(), kube.Options{})
-	if err != nil {
-		tr.t.Fatal(err)
-	}
-	tr.t.Cleanup(client.CloseIdle)
-	config := client.Config()
-	config.QPS = -1 // as the peers have no limit
-	api, err := corev1client.NewForConfigAndClient(config, client.HTTP())
-	if err != nil {
-		tr.t.Fatal(err)
-	}
-	manager := hark.NewManager(client, hark.ManagerOptions{Logger: slog.New(slog.DiscardHandler)})
-	controller := hark.New(manager, hark.Options[corev1.Pod]{
-		Workers: tr.workers,
-		Reconcile: func(ctx context.Context, _ *hark.Cache, key hark.Key, _ *corev1.Pod) (hark.Result, error) {
-			return hark.Result{}, tr.reconcile(key, func(key watch.Key) {
-				patch := fmt.Appendf(nil, `{"status":{"message":"failed at %s"}}`, time.Now())
-				if _, err := api.Pods(key.Namespace).Patch(ctx, key.Name, types.MergePatchType, patch, metav1.PatchOptions{}, "status"); err != nil {
-					tr.t.Error(err)
-				}
-			})
-		},
-	})
+
+	controller := newHarkController(tr, server)
 	ctx, cancel := context.WithCancel(tr.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -84,24 +57,83 @@ func startHark(tr *trial) (write func(watch.Key), stop func()) {
 		}
 	})
 	<-controller.Synced()
+
 	return write, func() {
 		cancel()
 		running.Wait()
 	}
 }
 
-// startClientGo uses client-go's queue as its sample-controller does, with the default rate limiter.
+// putPod creates or changes a pod. Its message differs each time, so that every
+// write is a change.
+func putPod(tr *trial, server *harktest.Server, key watch.Key) {
+	err := server.Put(&corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: key.Namespace,
+			Name:      key.Name,
+			UID:       types.UID(key.Name),
+		},
+		Status: corev1.PodStatus{Message: fmt.Sprint("written after version ", server.Version())},
+	})
+	if err != nil {
+		tr.t.Error(err)
+	}
+}
+
+// newHarkController returns a controller of pods that calls tr.reconcile.
+func newHarkController(tr *trial, server *harktest.Server) *hark.Controller[corev1.Pod] {
+	client, err := kube.New(server.Config(), kube.Options{})
+	if err != nil {
+		tr.t.Fatal(err)
+	}
+	tr.t.Cleanup(client.CloseIdle)
+
+	config := client.Config()
+	config.QPS = -1 // the other sides have no rate limit either
+	api, err := corev1client.NewForConfigAndClient(config, client.HTTP())
+	if err != nil {
+		tr.t.Fatal(err)
+	}
+
+	manager := hark.NewManager(client, hark.ManagerOptions{Logger: slog.New(slog.DiscardHandler)})
+	return hark.New(manager, hark.Options[corev1.Pod]{
+		Workers: tr.workers,
+		Reconcile: func(
+			ctx context.Context, _ *hark.Cache, key hark.Key, _ *corev1.Pod,
+		) (hark.Result, error) {
+			write := func(key watch.Key) { patchStatus(ctx, tr, api, key) }
+			return hark.Result{}, tr.reconcile(key, write)
+		},
+	})
+}
+
+// patchStatus writes a new error message into the status of a pod. Unlike
+// putPod it uses the controller's client, so Hark knows the write as its own.
+func patchStatus(ctx context.Context, tr *trial, api corev1client.PodsGetter, key watch.Key) {
+	patch := fmt.Appendf(nil, `{"status":{"message":"failed at %s"}}`, time.Now())
+	pods := api.Pods(key.Namespace)
+	_, err := pods.Patch(ctx, key.Name, types.MergePatchType, patch, metav1.PatchOptions{}, "status")
+	if err != nil {
+		tr.t.Error(err)
+	}
+}
+
+// startClientGo uses client-go's queue as its sample-controller does, with the
+// default rate limiter.
 func startClientGo(tr *trial) (write func(watch.Key), stop func()) {
-	q := clientqueue.NewTypedRateLimitingQueue(clientqueue.DefaultTypedControllerRateLimiter[watch.Key]())
+	limiter := clientqueue.DefaultTypedControllerRateLimiter[watch.Key]()
+	q := clientqueue.NewTypedRateLimitingQueue(limiter)
 	for _, o := range tr.listed {
 		q.Add(o.key)
 	}
+
 	return q.Add, startWorkers(tr.workers, q.ShutDown, func() bool {
 		key, shutdown := q.Get()
 		if shutdown {
 			return false
 		}
 		defer q.Done(key)
+
 		if tr.reconcile(key, q.Add) != nil {
 			q.AddRateLimited(key)
 		} else {
@@ -111,10 +143,20 @@ func startClientGo(tr *trial) (write func(watch.Key), stop func()) {
 	})
 }
 
-// newPriorityQueue returns controller-runtime's queue with its default rate limiter.
-func newPriorityQueue() priorityqueue.PriorityQueue[reconcile.Request] {
-	limiter := clientqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](5*time.Millisecond, 1000*time.Second)
-	return priorityqueue.New("order", func(o *priorityqueue.Opts[reconcile.Request]) { o.RateLimiter = limiter })
+// priorityQueue is controller-runtime's queue.
+type priorityQueue = priorityqueue.PriorityQueue[reconcile.Request]
+
+// changePriority is the priority that controller-runtime assigns to a change.
+const changePriority = 0
+
+// newPriorityQueue returns a queue with controller-runtime's default rate limiter.
+func newPriorityQueue() priorityQueue {
+	limiter := clientqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](
+		5*time.Millisecond, 1000*time.Second,
+	)
+	return priorityqueue.New("order", func(o *priorityqueue.Opts[reconcile.Request]) {
+		o.RateLimiter = limiter
+	})
 }
 
 // startPriorityQueue uses the queue as a controller of controller-runtime does.
@@ -123,12 +165,15 @@ func startPriorityQueue(tr *trial) (write func(watch.Key), stop func()) {
 	for _, o := range tr.listed {
 		addWithPriority(q, o.key, handler.LowPriority)
 	}
-	write = func(key watch.Key) { addWithPriority(q, key, 0) }
+
+	write = func(key watch.Key) { addWithPriority(q, key, changePriority) }
 	return write, startPriorityWorkers(tr, tr.workers, q, write)
 }
 
-// startTunedQueue uses controller-runtime's queue as a controller does whose author has foreseen each case:
-//   - A handler gives a listed object the priority of a change if its generation is not its observedGeneration.
+// startTunedQueue uses controller-runtime's queue as a controller does whose
+// author has foreseen each case:
+//   - A handler gives a listed object the priority of a change if its
+//     generation is not its observedGeneration.
 //   - GenerationChangedPredicate drops the events of writes to the status.
 //   - Slow reconciles get more workers.
 func startTunedQueue(tr *trial) (write func(watch.Key), stop func()) {
@@ -136,27 +181,33 @@ func startTunedQueue(tr *trial) (write func(watch.Key), stop func()) {
 	for _, o := range tr.listed {
 		priority := handler.LowPriority
 		if slices.Contains(tr.missed, o) {
-			priority = 0
+			priority = changePriority
 		}
 		addWithPriority(q, o.key, priority)
 	}
-	write = func(key watch.Key) { addWithPriority(q, key, 0) }
+
+	write = func(key watch.Key) { addWithPriority(q, key, changePriority) }
 	dropEvent := func(watch.Key) {}
 	return write, startPriorityWorkers(tr, cmp.Or(tr.tunedWorkers, tr.workers), q, dropEvent)
 }
 
-func addWithPriority(q priorityqueue.PriorityQueue[reconcile.Request], key watch.Key, priority int) {
-	q.AddWithOpts(priorityqueue.AddOpts{Priority: &priority}, reconcile.Request{NamespacedName: types.NamespacedName(key)})
+func addWithPriority(q priorityQueue, key watch.Key, priority int) {
+	request := reconcile.Request{NamespacedName: types.NamespacedName(key)}
+	q.AddWithOpts(priorityqueue.AddOpts{Priority: &priority}, request)
 }
 
-// startPriorityWorkers starts the workers of controller-runtime. onStatusWrite gets the events that reconciles cause.
-func startPriorityWorkers(tr *trial, workers int, q priorityqueue.PriorityQueue[reconcile.Request], onStatusWrite func(watch.Key)) (stop func()) {
+// startPriorityWorkers starts the workers of controller-runtime. onStatusWrite
+// gets the events that reconciles cause.
+func startPriorityWorkers(
+	tr *trial, workers int, q priorityQueue, onStatusWrite func(watch.Key),
+) (stop func()) {
 	return startWorkers(workers, q.ShutDown, func() bool {
 		request, priority, shutdown := q.GetWithPriority()
 		if shutdown {
 			return false
 		}
 		defer q.Done(request)
+
 		if tr.reconcile(watch.Key(request.NamespacedName), onStatusWrite) != nil {
 			q.AddWithOpts(priorityqueue.AddOpts{RateLimited: true, Priority: &priority}, request)
 		} else {
@@ -175,6 +226,7 @@ func startWorkers(count int, shutDown func(), processNext func() bool) (stop fun
 			}
 		})
 	}
+
 	return func() {
 		shutDown()
 		workers.Wait()
