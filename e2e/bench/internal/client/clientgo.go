@@ -2,8 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
-	"log/slog"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -19,18 +17,8 @@ import (
 	clientqueue "k8s.io/client-go/util/workqueue"
 	runtimecache "sigs.k8s.io/controller-runtime/pkg/cache"
 
-	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
-	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/encoding/codec"
-	"github.com/gocampus/hark/internal/factory"
-	untyped "github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/informer/listwatch"
-	"github.com/gocampus/hark/internal/opaque"
-	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
-	"github.com/gocampus/hark/workqueue"
 )
 
 // startClientGoPipeline starts an informer, a queue and a worker as client-go's
@@ -164,87 +152,4 @@ func (j *Job) dynamicInformer(config *rest.Config) (cache.SharedIndexInformer, e
 	lw := clientgo.ListWatch(client.Resource(j.Set.Kind.GVR), nil)
 	indexers := cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc}
 	return clientgo.NewSharedIndexInformer(lw, &unstructured.Unstructured{}, j.Resync, indexers), nil
-}
-
-// startHarkPipeline starts a side that uses Hark's own API.
-func startHarkPipeline(s *session, config *rest.Config) error {
-	client, err := kube.New(config, kube.Options{})
-	if err != nil {
-		return err
-	}
-
-	switch {
-	case s.job.has("+siblings") && s.job.has("+view"):
-		nodeOf := func(pod *podView) string { return pod.Spec.NodeName }
-		startController(s, client, hark.ListReadOnly, nodeOf)
-	case s.job.has("+siblings"), s.job.has("+controller"):
-		nodeOf := func(pod *corev1.Pod) string { return pod.Spec.NodeName }
-		startController(s, client, hark.List, nodeOf)
-	case s.job.has("+view"):
-		startViewPipeline(s, client)
-	default:
-		startWholePipeline(s, client)
-	}
-	return nil
-}
-
-// startWholePipeline starts an informer of any kind, a queue, and a worker that
-// decodes each object.
-func startWholePipeline(s *session, client *kube.Client) {
-	ctx := context.Background()
-	shared := informer.NewFactory(client, informer.Options{Logger: slog.New(slog.DiscardHandler)})
-
-	// The kind is known only at run time, so the informer is an untyped one.
-	kind := input.Must(client.KindFor(ctx, s.job.Set.Kind.GVK))
-	objects := opaque.Unwrap(shared).Acquire(kind, listwatch.Options{}, factory.Rule{})
-	q := workqueue.New(workqueue.Options[watch.Key]{})
-	enqueue := func(e untyped.Event) { q.Add(e.Key) }
-	input.Must(objects.Informer.Handle(enqueue, untyped.HandlerOptions{}))
-
-	if s.job.ReadFor > 0 {
-		pods := input.Must(informer.For[corev1.Pod](ctx, shared))
-		listAll := func() error { return expectSome(pods.List(ctx, "", nil)) }
-		s.reads = []read{{name: ListCPU, do: listAll}}
-	}
-
-	go work(s, q, s.job.Last, func(k watch.Key) error {
-		object, _ := objects.Informer.Store().Get(k)
-		return codec.Decode(kind.GVK, object, input.New(kind))
-	})
-	objects.Start()
-	go func() { panic(shared.Run(ctx)) }() // it ends with the process
-}
-
-// errEmptyList keeps a list that matches nothing from passing as a fast one.
-var errEmptyList = errors.New("client: a list found nothing")
-
-// expectSome returns the error of a list, or errEmptyList if it found nothing.
-func expectSome[T any](found []T, err error) error {
-	if err == nil && len(found) == 0 {
-		return errEmptyList
-	}
-	return err
-}
-
-// queue is what a worker needs of client-go's or Hark's work queue.
-type queue[K comparable] interface {
-	Get() (K, bool)
-	Done(K)
-}
-
-// work is the worker of a side. It calls read for each key of q, and records
-// the call. last is the key of Job.Last.
-func work[K comparable](s *session, q queue[K], last K, read func(K) error) {
-	for {
-		k, shutdown := q.Get()
-		if shutdown {
-			return
-		}
-
-		if err := read(k); err != nil {
-			panic("client: " + err.Error())
-		}
-		s.recordWorkerCall(k == last)
-		q.Done(k)
-	}
 }

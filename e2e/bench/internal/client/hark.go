@@ -1,0 +1,116 @@
+package client
+
+import (
+	"context"
+	"log/slog"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/rest"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/e2e/bench/internal/input"
+	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/factory"
+	untyped "github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/opaque"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/workqueue"
+)
+
+// startHarkPipeline starts a side that uses Hark's own API.
+func startHarkPipeline(s *session, config *rest.Config) error {
+	client, err := kube.New(config, kube.Options{})
+	if err != nil {
+		return err
+	}
+
+	switch {
+	case s.job.has("+siblings") && s.job.has("+view"):
+		nodeOf := func(pod *podView) string { return pod.Spec.NodeName }
+		startController(s, client, hark.ListReadOnly, nodeOf)
+	case s.job.has("+siblings"), s.job.has("+controller"):
+		nodeOf := func(pod *corev1.Pod) string { return pod.Spec.NodeName }
+		startController(s, client, hark.List, nodeOf)
+	case s.job.has("+view"):
+		startViewPipeline(s, client)
+	default:
+		startWholePipeline(s, client)
+	}
+	return nil
+}
+
+// startWholePipeline starts an informer of any kind, a queue, and a worker that
+// decodes each object.
+func startWholePipeline(s *session, client *kube.Client) {
+	ctx := context.Background()
+	shared := informer.NewFactory(client, informer.Options{Logger: slog.New(slog.DiscardHandler)})
+
+	// The kind is known only at run time, so the informer is an untyped one.
+	kind := input.Must(client.KindFor(ctx, s.job.Set.Kind.GVK))
+	objects := opaque.Unwrap(shared).Acquire(kind, listwatch.Options{}, factory.Rule{})
+	q := workqueue.New(workqueue.Options[watch.Key]{})
+	enqueue := func(e untyped.Event) { q.Add(e.Key) }
+	input.Must(objects.Informer.Handle(enqueue, untyped.HandlerOptions{}))
+
+	if s.job.ReadFor > 0 {
+		pods := input.Must(informer.For[corev1.Pod](ctx, shared))
+		listAll := func() error { return expectSome(pods.List(ctx, "", nil)) }
+		s.reads = []read{{name: ListCPU, do: listAll}}
+	}
+
+	go work(s, q, s.job.Last, func(k watch.Key) error {
+		object, _ := objects.Informer.Store().Get(k)
+		return codec.Decode(kind.GVK, object, input.New(kind))
+	})
+	objects.Start()
+	go func() { panic(shared.Run(ctx)) }() // it ends with the process
+}
+
+// startViewPipeline starts an informer of views, a queue and a worker.
+func startViewPipeline(s *session, client *kube.Client) {
+	ctx := context.Background()
+	shared := informer.NewFactory(client, informer.Options{Logger: slog.New(slog.DiscardHandler)})
+	pods := input.Must(informer.For[podView](ctx, shared))
+	q := workqueue.New(workqueue.Options[hark.Key]{})
+	input.Must(pods.AddHandler(informer.Handler[podView]{OnKey: q.Add}))
+
+	listAll := func() error { return expectSome(pods.ListReadOnly(ctx, "", nil)) }
+	s.reads = []read{{name: ListCPU, do: listAll}}
+
+	go func() { panic(shared.Run(ctx)) }() // it ends with the process
+	go func() {
+		input.Must(ctx, shared.WaitSync(ctx))
+		work(s, q, s.job.Last, func(k hark.Key) error {
+			_, err := pods.GetReadOnly(ctx, k)
+			return err
+		})
+	}()
+}
+
+// listFunc is hark.List, or hark.ListReadOnly for a view.
+type listFunc[T any] func(context.Context, *hark.Cache, ...hark.ListOption) ([]*T, error)
+
+// startController starts a controller of pods. With "+siblings", each reconcile
+// lists the pods of the same node.
+func startController[T any](
+	s *session, client *kube.Client, list listFunc[T], nodeOf func(*T) string,
+) {
+	manager := hark.NewManager(client, hark.ManagerOptions{Logger: slog.New(slog.DiscardHandler)})
+	byNode := func(pod *T) []string { return []string{nodeOf(pod)} }
+	c := hark.New(manager, hark.Options[T]{
+		Workers: 1,
+		Indexes: []hark.Index{hark.IndexField(nodeIndex, byNode)},
+		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, pod *T) (hark.Result, error) {
+			if s.job.has("+siblings") {
+				input.Must(k, expectSome(list(ctx, c, hark.MatchingField(nodeIndex, nodeOf(pod)))))
+			}
+			s.recordWorkerCall(k == s.job.Last)
+			return hark.Result{}, nil
+		},
+	})
+
+	go func() { panic(c.Run(context.Background())) }() // it returns only if it cannot start
+}
