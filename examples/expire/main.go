@@ -3,8 +3,8 @@
 //
 //	hark run configmaps -A --on add,update -- expire
 //
-// hark run starts it once for each change. If the ConfigMap has not expired
-// yet, the command asks for another run by writing to the file $HARK_RESULT.
+// hark run starts it when a ConfigMap changes. If that has not expired yet, the
+// command asks for another run by writing to the file $HARK_RESULT.
 package main
 
 import (

@@ -92,7 +92,8 @@ func run(
 	if err != nil {
 		return err
 	}
-	elector, err := replicas.New(client, replicas.Options{Namespace: operatorName, Name: operatorName})
+	election := replicas.Options{Namespace: operatorName, Name: operatorName}
+	elector, err := replicas.New(client, election)
 	if err != nil {
 		return err
 	}

@@ -44,7 +44,7 @@ func printingHandler(print func(line string)) cache.ResourceEventHandlerFuncs {
 		UpdateFunc: func(old, obj any) { print(formatUpdate(old.(*corev1.Pod), obj.(*corev1.Pod))) },
 		DeleteFunc: func(obj any) {
 			if missed, ok := obj.(cache.DeletedFinalStateUnknown); ok {
-				// A tombstone: only a list has shown the deletion.
+				// A tombstone stands for a deletion that only a relist revealed.
 				// 墓碑：重新 List 才发现的删除。
 				obj = missed.Obj
 			}

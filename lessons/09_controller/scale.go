@@ -51,7 +51,10 @@ func replicas(d *appsv1.Deployment) (have, want int32, err error) {
 // scale 设置副本数并打印一行，不修改 d。请求带着读到的版本：如果对象已经变了，服务器返回 409，
 // 重试时会读到新版本。所以旧缓存不会覆盖别人的修改。
 func scale(
-	ctx context.Context, api appsclient.DeploymentsGetter, d *appsv1.Deployment, print func(line string),
+	ctx context.Context,
+	api appsclient.DeploymentsGetter,
+	d *appsv1.Deployment,
+	print func(line string),
 ) error {
 	have, want, err := replicas(d)
 	if err != nil || have >= want {
