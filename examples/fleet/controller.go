@@ -58,12 +58,12 @@ func (r reconciler) reconcile(
 
 	// The list reflects our own writes, even before their watch events arrive.
 	pods, err := hark.List[corev1.Pod](ctx, c, hark.ControlledBy(fleet))
-	if err != nil {
-		return hark.Result{}, err
-	}
 	pods = slices.DeleteFunc(pods, isTerminating)
-
 	logPlacement(ctx, c, pods)
+	if err != nil {
+		return hark.Result{}, err // a partial list is fit for logging, but not for counting
+	}
+
 	return hark.Result{}, r.scale(ctx, fleet, pods, want)
 }
 

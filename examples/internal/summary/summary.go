@@ -60,11 +60,9 @@ func toSummary[O metav1.Object](_ context.Context, _ *hark.Cache, object O) ([]h
 }
 
 // readyPods returns the number of ready Pods of each Service that selects Pods.
+// Like hark.List, it may return a partial result together with an error.
 func readyPods(ctx context.Context, c *hark.Cache, namespace string) (map[string]string, error) {
-	services, err := hark.List[corev1.Service](ctx, c, hark.InNamespace(namespace))
-	if err != nil {
-		return nil, err
-	}
+	services, servicesErr := hark.List[corev1.Service](ctx, c, hark.InNamespace(namespace))
 
 	data := map[string]string{}
 	for _, service := range services {
@@ -79,7 +77,7 @@ func readyPods(ctx context.Context, c *hark.Cache, namespace string) (map[string
 		}
 		data[service.Name] = strconv.Itoa(countReady(pods))
 	}
-	return data, nil
+	return data, servicesErr
 }
 
 func countReady(pods []*corev1.Pod) int {
