@@ -1,15 +1,82 @@
 package dash
 
 import (
+	"math/rand/v2"
 	"strings"
+	"sync"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/display/diff"
 	"github.com/gocampus/hark/kube"
+
+	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/telemetry"
 )
+
+// writerCounts counts recent changes by their field manager. The zero value is
+// ready to use. It is safe for concurrent use.
+type writerCounts struct {
+	changes recentSums
+
+	mu          sync.Mutex
+	stepStart   time.Time
+	seen        int       // changes since stepStart
+	lastSampled time.Time // when a change was last left to chance
+}
+
+// exactChanges controls the sampling of changes, whose writers can only be
+// found by decoding them. In each step, the first 50 changes are all decoded.
+// Of the next 50, one in two is decoded and counts twice, then one in three,
+// and so on. So 100,000 changes in a step cost about 400 decodings.
+const exactChanges = 50
+
+func (w *writerCounts) count(change telemetry.Cause) {
+	now := time.Now()
+	if weight := w.nextWeight(now); rand.N(weight) == 0 {
+		w.changes.add(now, writerOf(change), float64(weight*(1+change.Merged)))
+	}
+}
+
+// nextWeight counts a change, and returns n if it is to be decoded with a
+// probability of 1/n.
+func (w *writerCounts) nextWeight(now time.Time) int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	if now.Sub(w.stepStart) >= step {
+		w.stepStart = now
+		w.seen = 0
+	}
+
+	weight := 1 + w.seen/exactChanges
+	w.seen++
+	if weight > 1 {
+		w.lastSampled = now
+	}
+	return weight
+}
+
+func (w *writerCounts) isSampled(now time.Time) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return now.Sub(w.lastSampled) < recentWindow
+}
+
+// writerOf returns the field manager that made a change, or "" if it is not known.
+func writerOf(change telemetry.Cause) string {
+	writers, _ := change.Writers()
+	var fields []dashapi.FieldChange
+	needsFields := len(writers) > 1 || isPod(change.Kind)
+	if needsFields && change.Old != nil && change.New != nil {
+		fields = diffVersions(change.Kind, change.Old, change.New)
+	}
+
+	// Copy the name, so that it does not keep the object in memory.
+	return strings.Clone(authorOf(change.Kind, writers, fields))
+}
 
 // authorOf returns the field manager that made changes, or "" if it is not
 // known. The candidates in writers come from Cause.Writers.

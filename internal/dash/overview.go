@@ -158,41 +158,6 @@ func (r *recorder) status(now time.Time, ids map[string]string) dashapi.Controll
 	return c
 }
 
-// countKey counts a key in its state.
-func countKey(c *dashapi.KeyCounts, k *keyEntry) {
-	if k.isRetried() {
-		c.Failing++
-	}
-	if k.MissingObject != "" {
-		c.MissingObject++
-	}
-
-	switch k.State {
-	case running:
-		c.Running++
-	case queued:
-		c.Queued++
-	case unreconciled:
-		c.Unreconciled++
-	case outdated:
-		c.Outdated++
-	case retrying:
-		c.Retrying++
-	case parked:
-		c.Parked++
-	case scheduled:
-		c.Scheduled++
-	case waiting:
-		c.Waiting++
-	case done:
-		c.Done++
-	case skipped:
-		c.Skipped++
-	case elsewhere:
-		c.Elsewhere++
-	}
-}
-
 // lastRuns returns the last runs of all keys.
 func (r *recorder) lastRuns() []dashapi.Run {
 	r.mu.Lock()

@@ -2,22 +2,17 @@ package dash
 
 import (
 	"cmp"
-	"crypto/subtle"
 	"embed"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"mime"
 	"net"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/gocampus/hark/internal/display/dashapi"
-	"github.com/gocampus/hark/internal/workqueue"
-	"github.com/gocampus/hark/watch"
 )
 
 //go:embed page
@@ -194,108 +189,4 @@ func (d *Dashboard) serveEvents(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-}
-
-// maxRequeue bounds the body of a request to requeue.
-const maxRequeue = 1 << 20
-
-// serveRequeue handles a request to requeue keys.
-func (d *Dashboard) serveRequeue(w http.ResponseWriter, r *http.Request) {
-	if code, err := d.authorize(r); err != nil {
-		writeError(w, code, err)
-		return
-	}
-
-	var asked struct {
-		Keys []string `json:"keys"`
-	}
-	body := http.MaxBytesReader(w, r.Body, maxRequeue)
-	if err := json.NewDecoder(body).Decode(&asked); err != nil || len(asked.Keys) == 0 {
-		writeError(w, http.StatusBadRequest, errors.New(`the body must be like {"keys": ["CONTROLLER/NAMESPACE/NAME"]}`))
-		return
-	}
-
-	done := dashapi.Requeued{}
-	for _, id := range asked.Keys {
-		if why := d.requeueKey(id); why != "" {
-			done.Left = append(done.Left, dashapi.LeftKey{Key: id, Why: why})
-			continue
-		}
-		done.Requeued++
-	}
-	writeJSON(w, http.StatusOK, done)
-}
-
-// requeueKey requeues a key. It returns "" on success, and otherwise the reason
-// why the key was left alone.
-func (d *Dashboard) requeueKey(id string) string {
-	r, k, err := d.findKey(id)
-	if err != nil {
-		return "unknown"
-	}
-
-	v := r.snapshot()
-	if i, ok := v.places[k]; ok {
-		if entry := &v.keys[i]; !canRunSooner(entry) {
-			return entry.State
-		}
-	} else if !r.knowsIdleKey(v, k) {
-		return "unknown"
-	}
-
-	// Mark the key first, because its run may end before Requeue returns.
-	r.updateHistory(k, func(m *keyHistory) { m.manual = true })
-	if r.controller.Requeue(k) != nil {
-		r.updateHistory(k, func(m *keyHistory) { m.manual = false })
-		return elsewhere
-	}
-
-	r.invalidateSnapshot()
-	return ""
-}
-
-func (r *recorder) knowsIdleKey(v *controllerSnapshot, k watch.Key) bool {
-	if !v.hasObjects() {
-		return v.ended[k] != nil
-	}
-	_, exists := r.controller.Object(k)
-	return exists
-}
-
-// canRunSooner reports whether a requeue may help a key.
-func canRunSooner(k *keyEntry) bool {
-	if k.State == queued {
-		return k.Class != workqueue.Urgent.String()
-	}
-	return k.State != running
-}
-
-var errReadOnly = errors.New("the dashboard is read-only: start the program with --dash-actions, or set dash.Options.Actions")
-
-// authorize checks a request to requeue keys. The request must have the token, and
-// come from the dashboard's own page or from a program.
-func (d *Dashboard) authorize(r *http.Request) (code int, err error) {
-	if !d.options.Actions {
-		return http.StatusForbidden, errReadOnly
-	}
-
-	// A proxy may change the Host header, so an origin in Options.Hosts is
-	// accepted without comparing the two.
-	origin, err := url.Parse(r.Header.Get("Origin"))
-	trusted := err == nil && d.isConfiguredHost(origin.Hostname())
-	if !trusted && d.origins.Check(r) != nil {
-		return http.StatusForbidden, fmt.Errorf("the request comes from another page: %s",
-			r.Header.Get("Origin"))
-	}
-
-	kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
-	if err != nil || kind != "application/json" {
-		return http.StatusUnsupportedMediaType, errors.New("Content-Type must be application/json")
-	}
-
-	token, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
-	if subtle.ConstantTimeCompare([]byte(token), []byte(d.token)) != 1 {
-		return http.StatusUnauthorized, errors.New("the token is missing or wrong: hark prints it when it starts, and Dashboard.Token returns it")
-	}
-	return 0, nil
 }

@@ -2,13 +2,9 @@ package reads
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"hash/maphash"
 	"maps"
 	"slices"
-
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer"
@@ -25,13 +21,6 @@ type KindOptions struct {
 	Informers []*Source
 	// MetadataOnly says that Complete fetches only the metadata of objects.
 	MetadataOnly bool
-}
-
-// Stores tell observers whether a read would find nothing now. The answer is
-// false if that is not known.
-type Stores interface {
-	Lacks(watch.Key) bool
-	ListsNothing(*Query) bool
 }
 
 // OptionsFor returns the options for the informers of a factory.
@@ -246,35 +235,4 @@ func (k *Kind) listsWith(p *properties) []*read {
 	k.tracker.mu.Unlock()
 
 	return slices.DeleteFunc(candidates, func(r *read) bool { return !p.match(r.list.Query) })
-}
-
-// factoryStores implements Stores.
-type factoryStores []*factory.Shared
-
-// Lacks reports whether no store has an object, and one knows that it is absent.
-func (s factoryStores) Lacks(name watch.Key) (isAbsent bool) {
-	for _, i := range s {
-		_, err := i.Get(context.Background(), informer.Read{Key: name})
-		if err == nil {
-			return false
-		}
-		isAbsent = isAbsent || apierrors.IsNotFound(err)
-	}
-	return isAbsent
-}
-
-// ListsNothing reports whether the stores know that no object matches a query.
-func (s factoryStores) ListsNothing(q *Query) bool {
-	for _, i := range s {
-		ofNamespace := informer.Read{Key: watch.Key{Namespace: q.Namespace}}
-		if errors.Is(i.Informer.Check(ofNamespace), watch.ErrNotSynced) {
-			return false
-		}
-		for object := range q.Candidates(i) {
-			if matches, err := q.Matches(object); matches || err != nil {
-				return false
-			}
-		}
-	}
-	return true
 }

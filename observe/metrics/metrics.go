@@ -16,7 +16,6 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/telemetry"
-	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -40,27 +39,6 @@ type Collector struct {
 
 // observer makes a Collector an observe.Observer.
 type observer = opaque.Handle[telemetry.Observer]
-
-type controller struct {
-	name       string
-	status     func() telemetry.Status
-	reads      telemetry.ReadTracker // nil if it tracks none, or has stopped
-	histograms histograms
-	failures   failures
-
-	mu   sync.Mutex
-	adds uint64 // the highest result of countAdds
-}
-
-// countAdds counts a key when it is due, as controller-runtime does. The result
-// never falls, although a key can leave the queue without a reconcile, because
-// Prometheus would take that for a restart.
-func (c *controller) countAdds(q *workqueue.Stats) uint64 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.adds = max(c.adds, q.Delivered+uint64(q.Queued))
-	return c.adds
-}
 
 // New returns a collector without controllers, and registers its metrics. Add
 // it to hark.ManagerOptions.Observers.
@@ -181,117 +159,6 @@ func (c *Collector) remove(stopped *controller) {
 // sanitizeLabel returns a text as Prometheus accepts it.
 func sanitizeLabel(text string) string { return strings.ToValidUTF8(text, "\uFFFD") }
 
-// metric describes a metric and its type.
-type metric struct {
-	*prometheus.Desc
-	name string
-	kind prometheus.ValueType
-}
-
-func newCounter(name, help string, labels ...string) metric {
-	return metric{prometheus.NewDesc(name, help, labels, nil), name, prometheus.CounterValue}
-}
-
-func newGauge(name, help string, labels ...string) metric {
-	return metric{prometheus.NewDesc(name, help, labels, nil), name, prometheus.GaugeValue}
-}
-
-var (
-	reconciles = newCounter("controller_runtime_reconcile_total",
-		"Total number of reconciliations per controller", "controller", "result")
-	errorCount = newCounter("controller_runtime_reconcile_errors_total",
-		"Total number of reconciliation errors per controller", "controller")
-	terminal = newCounter("controller_runtime_terminal_reconcile_errors_total",
-		"Total number of terminal reconciliation errors per controller", "controller")
-	panics = newCounter("controller_runtime_reconcile_panics_total",
-		"Total number of reconciliation panics per controller", "controller")
-	timeouts = newCounter("controller_runtime_reconcile_timeouts_total",
-		"Total number of reconciliation timeouts per controller", "controller")
-	durations = newGauge("controller_runtime_reconcile_time_seconds",
-		"Length of time per reconciliation per controller", "controller")
-	workers = newGauge("controller_runtime_max_concurrent_reconciles",
-		"Maximum number of concurrent reconciles per controller", "controller")
-	active = newGauge("controller_runtime_active_workers",
-		"Number of currently used workers per controller", "controller")
-
-	depth = newGauge("workqueue_depth",
-		"Current depth of workqueue by priority", "name", "controller", "priority")
-	adds = newCounter("workqueue_adds_total",
-		"Total number of adds handled by workqueue", "name", "controller")
-	retries = newCounter("workqueue_retries_total",
-		"Total number of retries handled by workqueue", "name", "controller")
-	waits = newGauge("workqueue_queue_duration_seconds",
-		"How long in seconds an item stays in workqueue before being requested", "name",
-		"controller")
-	works = newGauge("workqueue_work_duration_seconds",
-		"How long in seconds processing an item from workqueue takes", "name", "controller")
-	unfinished = newGauge("workqueue_unfinished_work_seconds",
-		"How many seconds of work is in progress and not yet in work_duration", "name",
-		"controller")
-	longest = newGauge("workqueue_longest_running_processor_seconds",
-		"How many seconds the longest running processor has been running", "name",
-		"controller")
-
-	synced = newGauge("hark_controller_synced",
-		"Whether the controller waits for no first list", "controller")
-	oldest = newGauge("hark_oldest_queued_seconds",
-		"How long the oldest queued key has waited", "controller")
-	parked = newGauge("hark_parked_keys",
-		"Keys that are not retried until their object or a related one changes",
-		"controller")
-	failing = newGauge("hark_failing_keys",
-		"Keys that have failed since their last success, and are not parked", "controller")
-	waiting = newGauge("hark_waiting_keys",
-		"Keys that wait for a cache or the API server, which is no failure", "controller")
-	queued = newGauge("hark_queued_keys",
-		"Queued keys by class; urgent ones count as changes", "controller", "class")
-	stuck = newGauge("hark_stuck_reconciles",
-		"Reconciles that run past their timeout, for 5 minutes without one, or in a deadlock",
-		"controller")
-	allBusy = newGauge("hark_all_workers_busy_seconds",
-		"How long all workers have been busy without finishing, from 30 seconds on",
-		"controller")
-	missing = newGauge("hark_missing_object_keys",
-		"Keys that have read an object which is not in the cache, and have not failed",
-		"controller")
-	failingFor = newGauge("hark_oldest_failing_seconds",
-		"How long the key that has been failing longest has done so", "controller")
-	looping = newGauge("hark_looping_keys",
-		"Keys that are slowed down because each reconcile causes the next one", "controller")
-	fights = newGauge("hark_fights",
-		"Changes that a key keeps making because another writer keeps undoing them",
-		"controller")
-
-	objects = newGauge("hark_informer_objects", "Objects in the informer's store", "informer")
-	events  = newCounter("hark_informer_events_total",
-		"Events received from the API server", "informer")
-	relists = newCounter("hark_informer_relists_total",
-		"Complete lists after the first", "informer")
-	watchFailures = newGauge("hark_informer_failures",
-		"Failed requests since the last event", "informer")
-	stale = newGauge("hark_informer_stale",
-		"Whether requests have failed for 40 seconds, or have been silent for 160 seconds", "informer")
-	lastEvent = newGauge("hark_informer_last_event_timestamp_seconds",
-		"When the API server last sent anything", "informer")
-	pending = newGauge("hark_handler_pending_events",
-		"Events that wait for a handler", "informer", "handler")
-)
-
-// standardMetrics have the names of controller-runtime and client-go.
-// ownMetrics are the others.
-var (
-	standardMetrics = []metric{
-		reconciles, errorCount, terminal, panics, timeouts, durations, workers, active,
-		depth, adds, retries, waits, works, unfinished, longest, master,
-	}
-	ownMetrics = []metric{
-		synced, oldest, parked, failing, waiting, queued, stuck, allBusy, looping, fights,
-		missing, failingFor,
-		objects, events, relists, watchFailures, stale, lastEvent, pending,
-		holder, acquired, reason,
-	}
-)
-
 // subset is a prometheus.Collector for some of the metrics of a Collector.
 type subset struct {
 	of      *Collector
@@ -360,93 +227,6 @@ func (c *Collector) collect(out func(prometheus.Metric)) {
 		collectInformer(out, name, status)
 	}
 	collectLeases(out, leases)
-}
-
-// The priorities that controller-runtime gives to changes, and to the objects
-// of a first list or a resync.
-const (
-	changePriority  = "0"
-	routinePriority = "-100"
-)
-
-func (c *controller) collect(out func(prometheus.Metric), status *telemetry.Status) {
-	name := c.name
-	w, q := &status.Counts, &status.Queue
-	send := func(m metric, value float64, labels ...string) { sendMetric(out, m, value, labels...) }
-
-	send(reconciles, float64(w.Succeeded), name, "success")
-	send(reconciles, float64(w.Requeued), name, "requeue_after")
-	// The remaining runs are those that have returned workqueue.ErrAgain.
-	send(reconciles, float64(w.Runs-w.Succeeded-w.Requeued-w.Failures), name, "requeue")
-	send(reconciles, float64(w.Failures), name, "error")
-	send(errorCount, float64(w.Failures), name)
-	send(terminal, float64(w.Parked), name)
-	send(panics, float64(w.Panics), name)
-	send(timeouts, float64(w.Timeouts), name)
-	send(workers, float64(status.Workers), name)
-	send(active, float64(len(status.Running)), name)
-	out(c.histograms.durations)
-
-	c.collectQueued(out, status)
-	send(adds, float64(c.countAdds(q)), name, name)
-	send(retries, float64(q.Retries+w.Requeued), name, name)
-	out(c.histograms.works)
-
-	now, sum, most := time.Now(), 0.0, 0.0
-	for _, started := range status.Running {
-		running := now.Sub(started).Seconds()
-		sum += running
-		most = max(most, running)
-	}
-	send(unfinished, sum, name, name)
-	send(longest, most, name, name)
-
-	send(synced, boolToFloat(status.Synced || status.AwaitsElection), name)
-	send(failing, float64(q.Failing), name)
-	send(parked, float64(q.Parked), name)
-	send(stuck, float64(status.Stuck), name)
-
-	busy := 0.0
-	if !status.AllBusySince.IsZero() {
-		busy = now.Sub(status.AllBusySince).Seconds()
-	}
-	send(allBusy, busy, name)
-
-	var lacking map[watch.Key]telemetry.Read
-	if c.reads != nil {
-		lacking = c.reads.MissingObjects()
-	}
-	send(failingFor, c.failures.longest(q).Seconds(), name)
-	send(missing, float64(c.failures.countOthers(lacking)), name)
-
-	// What is not measured has no series, because 0 would say that all is well.
-	if !status.ForeignQueue {
-		out(c.histograms.waits)
-		send(waiting, float64(q.Waiting), name)
-		send(looping, float64(status.Looping), name)
-		send(fights, float64(len(status.Fights)), name)
-	}
-}
-
-// collectQueued reports as much about the queued keys as the queue tells.
-func (c *controller) collectQueued(out func(prometheus.Metric), status *telemetry.Status) {
-	q := &status.Queue
-	if status.LengthOnly {
-		sendMetric(out, depth, float64(q.Queued), c.name, c.name, "")
-		return
-	}
-
-	changes, routine := float64(q.Queued-q.QueuedRoutine), float64(q.QueuedRoutine)
-	sendMetric(out, depth, changes, c.name, c.name, changePriority)
-	sendMetric(out, depth, routine, c.name, c.name, routinePriority)
-	sendMetric(out, queued, changes, c.name, workqueue.Change.String())
-	sendMetric(out, queued, routine, c.name, workqueue.Routine.String())
-
-	waited := 0.0
-	if !q.OldestQueued.IsZero() {
-		waited = time.Since(q.OldestQueued).Seconds()
-	}
-	sendMetric(out, oldest, waited, c.name)
 }
 
 func collectInformer(out func(prometheus.Metric), name string, status informer.Status) {

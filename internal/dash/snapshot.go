@@ -8,7 +8,6 @@ import (
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/telemetry"
-	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -46,64 +45,6 @@ func (v *controllerSnapshot) missingObjectOf(k watch.Key) string {
 	}
 	return read.Kind.GVK.Kind + " " + read.Key.String()
 }
-
-// keyEntry is a key and its document, without ID, Terminating and Cause: see
-// recorder.keyDocument.
-type keyEntry struct {
-	name watch.Key
-	dashapi.Key
-	cause *telemetry.Cause
-	loop  *workqueue.Loop
-	stack string
-	// ahead is the number of keys that run before a queued one.
-	ahead int
-	// failingSince is the first remembered failure since the last success, for
-	// a key that is Failing.
-	failingSince time.Time
-}
-
-// newKeyEntry converts the status of a key.
-func newKeyEntry(k *telemetry.KeyStatus, kind string) keyEntry {
-	e := keyEntry{
-		name:         k.Key,
-		cause:        k.Cause,
-		loop:         k.Loop,
-		stack:        k.Stack,
-		failingSince: k.Since,
-		Key: dashapi.Key{
-			Kind:    kind,
-			State:   string(k.State),
-			Since:   k.Since,
-			Tries:   k.Tries,
-			Error:   truncate(k.Error),
-			Next:    k.Next,
-			Holder:  k.Holder,
-			Failing: k.Failing,
-			Stuck:   k.Stuck,
-			Wait:    k.Wait.Seconds(),
-			Limited: k.Limited,
-		},
-	}
-
-	switch k.State {
-	case telemetry.Retrying, telemetry.Parked:
-		e.Failing = true
-	case telemetry.Waiting: // Error has the reason of the wait, and Next is only its limit
-		e.Failing = false
-		e.Next = time.Time{}
-	}
-
-	switch k.State {
-	case telemetry.Running, telemetry.Queued, telemetry.Retrying, telemetry.Scheduled:
-		e.Class = k.Class.String()
-		e.Lane = k.Lane
-	}
-	return e
-}
-
-// isRetried reports whether a key has failed since its last success, and is not
-// parked.
-func (k *keyEntry) isRetried() bool { return k.Failing && k.State != parked }
 
 // snapshotCache holds the newest snapshot, because copying a long queue blocks it.
 type snapshotCache struct {

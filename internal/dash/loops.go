@@ -1,0 +1,119 @@
+package dash
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/watch"
+)
+
+// noticedLoop is how many times in a row a key must trigger itself to get a
+// notice. It is only a notice, because a workflow may have that many steps.
+const noticedLoop = 8
+
+// frequentRuns is the number of a key's runs in a minute that is worth a notice.
+// Neither polling once a second nor retries with a backoff reach it.
+const frequentRuns = 120
+
+// repeatingKeys returns the notices about keys that run again and again.
+func (r *recorder) repeatingKeys(now time.Time) []dashapi.Attention {
+	code := "looping"
+	if r.hasForeignQueue { // it is not known who has changed the object during a run
+		code = "changing"
+	}
+	looping := r.loopingKeys(now)
+	notices := r.describeLoop(code, looping, now)
+
+	// A key whose loop is known needs no second line.
+	v := r.snapshot()
+	frequent := slices.DeleteFunc(slices.Collect(maps.Keys(v.frequent)), func(k watch.Key) bool {
+		return !looping[k].IsZero() || v.ended[k].loop.Rest > 0
+	})
+	if len(frequent) == 0 {
+		return notices
+	}
+
+	k := slices.MaxFunc(frequent, func(a, b watch.Key) int {
+		return cmp.Or(v.frequent[a]-v.frequent[b], b.Compare(a))
+	})
+	return append(notices, dashapi.Attention{
+		Code: "frequent", Key: r.keyID(k), Runs: v.frequent[k], More: len(frequent) - 1,
+	})
+}
+
+// loopingKeys returns since when keys keep triggering themselves without being
+// slowed down. A loop counts as ended when its key has missed a turn.
+func (r *recorder) loopingKeys(now time.Time) map[watch.Key]time.Time {
+	since := map[watch.Key]time.Time{}
+	for k, last := range r.snapshot().ended {
+		if last.loop.Runs < noticedLoop || last.loop.Rest > 0 {
+			continue
+		}
+		turn := last.Ended.Sub(last.loop.Since) / time.Duration(last.loop.Runs-1)
+		if now.Sub(last.Ended) < 2*turn+settled {
+			since[k] = last.loop.Since
+		}
+	}
+	return since
+}
+
+// slowedKeys returns since when keys are in a loop for which the queue slows
+// them down.
+func (r *recorder) slowedKeys(now time.Time) map[watch.Key]time.Time {
+	since := map[watch.Key]time.Time{}
+	for _, k := range r.snapshot().keys {
+		if r.isLooping(&k, now) {
+			since[k.name] = k.loop.Since
+		}
+	}
+	return since
+}
+
+// describeLoop returns one line for all keys, because one bug makes all objects
+// loop. It names the oldest loop.
+func (r *recorder) describeLoop(
+	code string, since map[watch.Key]time.Time, now time.Time,
+) []dashapi.Attention {
+	if len(since) == 0 {
+		return nil
+	}
+
+	k := slices.MinFunc(slices.Collect(maps.Keys(since)), func(a, b watch.Key) int {
+		return cmp.Or(since[a].Compare(since[b]), a.Compare(b))
+	})
+	l := r.loopDocument(k, since[k], now)
+	return []dashapi.Attention{{
+		Code:  code,
+		Key:   r.keyID(k),
+		More:  len(since) - 1,
+		Field: l.Field,
+		By:    l.By,
+		Runs:  l.Runs,
+		Since: l.Since,
+	}}
+}
+
+// isLooping reports whether the queue slows a key down that has run in the last
+// minute. A key that only waits in a backlog causes no load.
+func (r *recorder) isLooping(k *keyEntry, now time.Time) bool {
+	return k.loop != nil && r.copyHistory(k.name).runsPerMinute(now) > 0
+}
+
+// loopDocument describes the loop of a key.
+func (r *recorder) loopDocument(k watch.Key, since, now time.Time) *dashapi.Loop {
+	history := r.copyHistory(k)
+	l := &dashapi.Loop{Runs: history.runsPerMinute(now), Since: since}
+	for _, run := range slices.Backward(history.consecutiveRuns()) {
+		for _, c := range run.changes {
+			if change := r.causeDocument(c); len(change.Diff) > 0 {
+				l.Field = change.Diff[0].Path
+				l.By = change.By
+				return l
+			}
+		}
+	}
+	return l
+}

@@ -1,0 +1,116 @@
+package metrics
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// metric describes a metric and its type.
+type metric struct {
+	*prometheus.Desc
+	name string
+	kind prometheus.ValueType
+}
+
+func newCounter(name, help string, labels ...string) metric {
+	return metric{prometheus.NewDesc(name, help, labels, nil), name, prometheus.CounterValue}
+}
+
+func newGauge(name, help string, labels ...string) metric {
+	return metric{prometheus.NewDesc(name, help, labels, nil), name, prometheus.GaugeValue}
+}
+
+var (
+	reconciles = newCounter("controller_runtime_reconcile_total",
+		"Total number of reconciliations per controller", "controller", "result")
+	errorCount = newCounter("controller_runtime_reconcile_errors_total",
+		"Total number of reconciliation errors per controller", "controller")
+	terminal = newCounter("controller_runtime_terminal_reconcile_errors_total",
+		"Total number of terminal reconciliation errors per controller", "controller")
+	panics = newCounter("controller_runtime_reconcile_panics_total",
+		"Total number of reconciliation panics per controller", "controller")
+	timeouts = newCounter("controller_runtime_reconcile_timeouts_total",
+		"Total number of reconciliation timeouts per controller", "controller")
+	durations = newGauge("controller_runtime_reconcile_time_seconds",
+		"Length of time per reconciliation per controller", "controller")
+	workers = newGauge("controller_runtime_max_concurrent_reconciles",
+		"Maximum number of concurrent reconciles per controller", "controller")
+	active = newGauge("controller_runtime_active_workers",
+		"Number of currently used workers per controller", "controller")
+
+	depth = newGauge("workqueue_depth",
+		"Current depth of workqueue by priority", "name", "controller", "priority")
+	adds = newCounter("workqueue_adds_total",
+		"Total number of adds handled by workqueue", "name", "controller")
+	retries = newCounter("workqueue_retries_total",
+		"Total number of retries handled by workqueue", "name", "controller")
+	waits = newGauge("workqueue_queue_duration_seconds",
+		"How long in seconds an item stays in workqueue before being requested", "name",
+		"controller")
+	works = newGauge("workqueue_work_duration_seconds",
+		"How long in seconds processing an item from workqueue takes", "name", "controller")
+	unfinished = newGauge("workqueue_unfinished_work_seconds",
+		"How many seconds of work is in progress and not yet in work_duration", "name",
+		"controller")
+	longest = newGauge("workqueue_longest_running_processor_seconds",
+		"How many seconds the longest running processor has been running", "name",
+		"controller")
+
+	synced = newGauge("hark_controller_synced",
+		"Whether the controller waits for no first list", "controller")
+	oldest = newGauge("hark_oldest_queued_seconds",
+		"How long the oldest queued key has waited", "controller")
+	parked = newGauge("hark_parked_keys",
+		"Keys that are not retried until their object or a related one changes",
+		"controller")
+	failing = newGauge("hark_failing_keys",
+		"Keys that have failed since their last success, and are not parked", "controller")
+	waiting = newGauge("hark_waiting_keys",
+		"Keys that wait for a cache or the API server, which is no failure", "controller")
+	queued = newGauge("hark_queued_keys",
+		"Queued keys by class; urgent ones count as changes", "controller", "class")
+	stuck = newGauge("hark_stuck_reconciles",
+		"Reconciles that run past their timeout, for 5 minutes without one, or in a deadlock",
+		"controller")
+	allBusy = newGauge("hark_all_workers_busy_seconds",
+		"How long all workers have been busy without finishing, from 30 seconds on",
+		"controller")
+	missing = newGauge("hark_missing_object_keys",
+		"Keys that have read an object which is not in the cache, and have not failed",
+		"controller")
+	failingFor = newGauge("hark_oldest_failing_seconds",
+		"How long the key that has been failing longest has done so", "controller")
+	looping = newGauge("hark_looping_keys",
+		"Keys that are slowed down because each reconcile causes the next one", "controller")
+	fights = newGauge("hark_fights",
+		"Changes that a key keeps making because another writer keeps undoing them",
+		"controller")
+
+	objects = newGauge("hark_informer_objects", "Objects in the informer's store", "informer")
+	events  = newCounter("hark_informer_events_total",
+		"Events received from the API server", "informer")
+	relists = newCounter("hark_informer_relists_total",
+		"Complete lists after the first", "informer")
+	watchFailures = newGauge("hark_informer_failures",
+		"Failed requests since the last event", "informer")
+	stale = newGauge("hark_informer_stale",
+		"Whether requests have failed for 40 seconds, or have been silent for 160 seconds", "informer")
+	lastEvent = newGauge("hark_informer_last_event_timestamp_seconds",
+		"When the API server last sent anything", "informer")
+	pending = newGauge("hark_handler_pending_events",
+		"Events that wait for a handler", "informer", "handler")
+)
+
+// standardMetrics have the names of controller-runtime and client-go.
+// ownMetrics are the others.
+var (
+	standardMetrics = []metric{
+		reconciles, errorCount, terminal, panics, timeouts, durations, workers, active,
+		depth, adds, retries, waits, works, unfinished, longest, master,
+	}
+	ownMetrics = []metric{
+		synced, oldest, parked, failing, waiting, queued, stuck, allBusy, looping, fights,
+		missing, failingFor,
+		objects, events, relists, watchFailures, stale, lastEvent, pending,
+		holder, acquired, reason,
+	}
+)
