@@ -16,13 +16,14 @@ import (
 	"github.com/gocampus/hark/internal/telemetry"
 )
 
-// writerCounts counts recent changes by their field manager. The zero value is
-// ready to use. It is safe for concurrent use.
+// writerCounts counts the changes of the last minute by their author, which is
+// the field manager that made them. The overview uses it to show who causes the
+// load. The zero value is ready to use. It is safe for concurrent use.
 type writerCounts struct {
 	changes recentSums
 
 	mu          sync.Mutex
-	stepStart   time.Time
+	stepStart   time.Time // of the current step, which lasts for sampleInterval
 	seen        int       // changes since stepStart
 	lastSampled time.Time // when a change was last left to chance
 }
@@ -33,6 +34,8 @@ type writerCounts struct {
 // and so on. So 100,000 changes in a step cost about 400 decodings.
 const exactChanges = 50
 
+// count is the Changed hook. It attributes a change to its writer, unless the
+// sampling skips it.
 func (w *writerCounts) count(change telemetry.Cause) {
 	now := time.Now()
 	if weight := w.nextWeight(now); rand.N(weight) == 0 {
@@ -46,7 +49,7 @@ func (w *writerCounts) nextWeight(now time.Time) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	if now.Sub(w.stepStart) >= step {
+	if now.Sub(w.stepStart) >= sampleInterval {
 		w.stepStart = now
 		w.seen = 0
 	}
@@ -59,6 +62,7 @@ func (w *writerCounts) nextWeight(now time.Time) int {
 	return weight
 }
 
+// isSampled reports whether the counts of the last minute are estimates.
 func (w *writerCounts) isSampled(now time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -93,23 +97,30 @@ func authorOf(
 	}
 
 	// Among several candidates, the first changed field with a clear owner
-	// decides. The most specific match wins, and a tie decides nothing.
+	// decides.
 	for _, c := range changes {
-		owner, longest := "", 0
-		for _, w := range writers {
-			switch length := ownedPrefixLen(w.FieldsV1, c.Path); {
-			case length > longest:
-				owner = w.Manager
-				longest = length
-			case length == longest && w.Manager != owner:
-				owner = ""
-			}
-		}
+		owner := fieldOwner(writers, c.Path)
 		if owner != "" {
 			return owner
 		}
 	}
 	return ""
+}
+
+// fieldOwner returns the manager whose fields match path most closely, or "" if
+// there is none or a tie.
+func fieldOwner(writers []metav1.ManagedFieldsEntry, path string) string {
+	owner, longest := "", 0
+	for _, w := range writers {
+		switch length := ownedPrefixLen(w.FieldsV1, path); {
+		case length > longest:
+			owner = w.Manager
+			longest = length
+		case length == longest && w.Manager != owner:
+			owner = ""
+		}
+	}
+	return owner
 }
 
 func isPod(kind *kube.Kind) bool { return kind.GVK.GroupKind() == schema.GroupKind{Kind: "Pod"} }

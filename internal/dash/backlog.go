@@ -7,6 +7,9 @@ import (
 	"github.com/gocampus/hark/internal/display/dashapi"
 )
 
+// This file judges whether a controller keeps up with its queue, from the
+// samples of the queue's depth and from the reconciles in progress.
+
 // The states of a controller that works, beside those of its Leases.
 const (
 	idle       = "idle"
@@ -63,14 +66,42 @@ func trendOf(samples []sample, c *dashapi.Controller, now time.Time) trend {
 		return trend{state: keepingUp}
 	}
 
-	// Walk back in time. peak is the sample with the deepest queue, first is
-	// the earliest one within the oldest key's wait, and middle is the earliest
-	// one within the second half of that wait.
-	var peak, first, middle *sample
+	peak, first, middle := referenceSamples(samples, c, now)
+	ratesSince := func(s *sample) dashapi.Rates {
+		return ratesBetween(s.counts, c.Counts, now.Sub(s.time))
+	}
+	exceedsChance := func(keys int, since *sample) bool {
+		return keys > 0 && uint64(keys)*10 >= c.Counts.Runs-since.counts.Runs
+	}
+
+	if peak != nil {
+		if shrunk := peak.depth - c.Keys.Queued; exceedsChance(shrunk, peak) {
+			perKey := now.Sub(peak.time) / time.Duration(shrunk)
+			left := perKey * time.Duration(c.Keys.Queued)
+			return trend{state: catchingUp, rates: ratesSince(peak), left: left}
+		}
+	}
+
+	isGrowing := middle != nil && exceedsChance(c.Keys.Queued-middle.depth, middle)
+	if isGrowing && waited > longWait && c.Counts.Runs > first.counts.Runs {
+		return trend{state: behind, rates: ratesSince(first)}
+	}
+	return trend{state: backlog}
+}
+
+// referenceSamples returns the samples with which trendOf compares the present.
+// Within the span that it judges, peak is the sample with the deepest queue,
+// first is the earliest one during the oldest key's wait, and middle is the
+// earliest one in the second half of that wait. Each may be nil, but first is
+// set whenever middle is.
+func referenceSamples(
+	samples []sample, c *dashapi.Controller, now time.Time,
+) (peak, first, middle *sample) {
+	waited := now.Sub(c.OldestQueued)
 	for i := range slices.Backward(samples) {
 		s := &samples[i]
 		age := now.Sub(s.time)
-		if age < step/2 || age > trendWindow {
+		if age < sampleInterval/2 || age > trendWindow {
 			continue
 		}
 		if peak == nil || s.depth >= peak.depth {
@@ -86,30 +117,12 @@ func trendOf(samples []sample, c *dashapi.Controller, now time.Time) trend {
 		// The span starts after the end of a reconcile. Starting just before
 		// one would count it without the time that it took.
 		followsRun := i > 0 && samples[i-1].counts.Runs < s.counts.Runs
-		if followsRun && age >= longWait && c.Counts.Runs-s.counts.Runs >= trendRuns {
+		isLongEnough := age >= longWait && c.Counts.Runs-s.counts.Runs >= trendRuns
+		if followsRun && isLongEnough {
 			break
 		}
 	}
-
-	ratesSince := func(s *sample) dashapi.Rates {
-		return ratesBetween(s.counts, c.Counts, now.Sub(s.time))
-	}
-	exceedsChance := func(keys int, since *sample) bool {
-		return keys > 0 && uint64(keys)*10 >= c.Counts.Runs-since.counts.Runs
-	}
-
-	if peak != nil {
-		if shrunk := peak.depth - c.Keys.Queued; exceedsChance(shrunk, peak) {
-			perKey := now.Sub(peak.time) / time.Duration(shrunk)
-			return trend{catchingUp, ratesSince(peak), perKey * time.Duration(c.Keys.Queued)}
-		}
-	}
-
-	isGrowing := middle != nil && exceedsChance(c.Keys.Queued-middle.depth, middle)
-	if isGrowing && waited > longWait && c.Counts.Runs > first.counts.Runs {
-		return trend{state: behind, rates: ratesSince(first)}
-	}
-	return trend{state: backlog}
+	return peak, first, middle
 }
 
 // stateByLength judges a queue that tells only its length. That cannot show
@@ -139,10 +152,10 @@ func ratesBetween(before, after dashapi.ControllerCounts, elapsed time.Duration)
 }
 
 // workState returns the state of a controller that may work.
-func workState(v *controllerSnapshot, c *dashapi.Controller, t trend) string {
+func workState(snap *controllerSnapshot, c *dashapi.Controller, t trend) string {
 	isAllBusy := !c.AllBusySince.IsZero()
 	switch {
-	case v.stuck > 0 && v.stuck == c.Workers:
+	case snap.stuck > 0 && snap.stuck == c.Workers:
 		return allStuck
 	case isAllBusy && t.state != behind:
 		return allBusy
@@ -158,56 +171,74 @@ func workState(v *controllerSnapshot, c *dashapi.Controller, t trend) string {
 func (r *recorder) workFindings(
 	c *dashapi.Controller, now time.Time,
 ) (problems, notices []dashapi.Attention) {
-	about := func(code string, since time.Time, keys int) dashapi.Attention {
-		return dashapi.Attention{
-			Code:        code,
-			Controllers: []string{c.Name},
-			Since:       since,
-			Keys:        keys,
-		}
-	}
-
-	var longest []*keyEntry // the running keys, the oldest first
-	keys := r.snapshot().keys
-	for i := range keys {
-		if keys[i].State == running {
-			longest = append(longest, &keys[i])
-		}
-	}
-
-	if len(longest) > 0 && (c.State == allStuck || !c.AllBusySince.IsZero()) {
-		a := about(allBusy, longest[len(longest)-1].Since, len(longest))
-		for _, k := range longest[:min(len(longest), maxNamed)] {
-			a.Running = append(a.Running, r.keyID(k.name))
-		}
+	if a, found := r.workerFinding(c, now); found {
 		// A backlog follows from stuck workers, so it is not reported too.
-		if c.State == allStuck {
-			a.Code = allStuck
+		if a.Code == allStuck {
 			return []dashapi.Attention{a}, nil
 		}
 		notices = append(notices, a)
-	} else if len(longest) > 0 && !longest[0].Stuck && now.Sub(longest[0].Since) >= longWait {
-		notices = append(notices, dashapi.Attention{
-			Code:  "slow",
-			Key:   r.keyID(longest[0].name),
-			Since: longest[0].Since,
-		})
 	}
 	problems = r.stuckKeys()
 
 	t := trendOf(r.samples.all(), c, now)
-	a := about(t.state, c.OldestQueued, c.Keys.Queued)
-	switch {
-	case c.State == behind:
+	a := dashapi.Attention{
+		Code:        t.state,
+		Controllers: []string{c.Name},
+		Since:       c.OldestQueued,
+		Keys:        c.Keys.Queued,
+	}
+	switch c.State {
+	case behind:
 		a.Code = behind
 		a.PerSecond = &t.rates
 		problems = append(problems, a)
-	case c.State == catchingUp:
+	case catchingUp:
 		a.PerSecond = &t.rates
 		a.Left = t.left.Seconds()
 		notices = append(notices, a)
-	case c.State == backlog:
+	case backlog:
 		notices = append(notices, a)
 	}
 	return problems, notices
+}
+
+// workerFinding says that all workers are stuck or busy, or else that one
+// reconcile is slow. It returns false if none of that is the case.
+func (r *recorder) workerFinding(c *dashapi.Controller, now time.Time) (dashapi.Attention, bool) {
+	keys := r.snapshot().runningKeys()
+	if len(keys) == 0 {
+		return dashapi.Attention{}, false
+	}
+	oldest := keys[0]
+	newest := keys[len(keys)-1]
+
+	switch {
+	case c.State == allStuck || !c.AllBusySince.IsZero():
+		a := dashapi.Attention{
+			Code:        allBusy,
+			Controllers: []string{c.Name},
+			Since:       newest.Since,
+			Keys:        len(keys),
+		}
+		if c.State == allStuck {
+			a.Code = allStuck
+		}
+		for _, k := range keys[:min(len(keys), maxNamed)] {
+			a.Running = append(a.Running, r.keyID(k.name))
+		}
+		return a, true
+	case !oldest.Stuck && now.Sub(oldest.Since) >= longWait:
+		return dashapi.Attention{Code: "slow", Key: r.keyID(oldest.name), Since: oldest.Since}, true
+	}
+	return dashapi.Attention{}, false
+}
+
+// runningKeys returns the keys that are being reconciled, the oldest first.
+func (s *controllerSnapshot) runningKeys() (keys []*keyEntry) {
+	for i := range s.keys {
+		if s.keys[i].State == running {
+			keys = append(keys, &s.keys[i])
+		}
+	}
+	return keys
 }

@@ -16,6 +16,12 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file detects a mistake that is otherwise silent. Suppose that a
+// controller watches only the Pods with app=web, and creates a Pod without that
+// label. The Pod never enters the cache, so its changes never requeue its
+// owner. The dashboard notices this in the response to the write, and lists the
+// Pod on the owner's page.
+
 // maxUnwatched limits keyHistory.unwatched. The oldest child is forgotten.
 const maxUnwatched = 8
 
@@ -49,6 +55,18 @@ func (r *recorder) subscribeToWrites() {
 		return
 	}
 
+	// A single watch without a selector matches all labels, so such a kind
+	// needs no subscription.
+	for _, kind := range r.watchedKinds() {
+		if !slices.ContainsFunc(kind.selectors, labels.Selector.Empty) {
+			cancel := opaque.Unwrap(client).Writes.Subscribe(kind.resource.Group, kind)
+			r.subscriptions = append(r.subscriptions, cancel)
+		}
+	}
+}
+
+// watchedKinds groups the label selectors of the controller's informers by kind.
+func (r *recorder) watchedKinds() map[schema.GroupResource]*selectedKind {
 	kinds := map[schema.GroupResource]*selectedKind{}
 	for _, i := range r.controller.Status().Informers {
 		resource := i.Kind.GVR.GroupResource()
@@ -62,15 +80,7 @@ func (r *recorder) subscribeToWrites() {
 		}
 		kinds[resource].selectors = append(kinds[resource].selectors, selector)
 	}
-
-	// A single watch without a selector matches all labels, so such a kind
-	// needs no subscription.
-	for _, kind := range kinds {
-		if !slices.ContainsFunc(kind.selectors, labels.Selector.Empty) {
-			r.subscriptions = append(r.subscriptions,
-				opaque.Unwrap(client).Writes.Subscribe(kind.resource.Group, kind))
-		}
-	}
+	return kinds
 }
 
 // unsubscribeFromWrites undoes subscribeToWrites, and prevents a later call.
@@ -89,13 +99,17 @@ func (s *selectedKind) Current(watch.Key) *wire.Object { return nil }
 
 // Apply implements writes.Subscriber.
 func (s *selectedKind) Apply(w *writes.Write, _ *wire.Object) {
-	if w.Effect == writes.Removed && s.recorder.hasHadUnwatched.Load() {
+	switch {
+	case w.Effect == writes.Stored:
+		s.recordWrittenChild(w)
+	case w.Effect == writes.Removed && s.recorder.hasHadUnwatched.Load():
 		s.forgetDeletedChild(w.Key)
 	}
+}
 
-	if w.Effect != writes.Stored {
-		return
-	}
+// recordWrittenChild lists a written object in the history of its owner if no
+// selector matches it, and otherwise removes it from there.
+func (s *selectedKind) recordWrittenChild(w *writes.Write) {
 	owner, isOwned := s.recorder.ownerOf(w.Object)
 	if !isOwned {
 		return
@@ -105,19 +119,19 @@ func (s *selectedKind) Apply(w *writes.Write, _ *wire.Object) {
 	isSelected := slices.ContainsFunc(s.selectors, func(selector labels.Selector) bool {
 		return selector.Matches(written)
 	})
-	s.recorder.updateHistory(owner, func(m *keyHistory) {
-		m.unwatched = slices.DeleteFunc(m.unwatched, func(c unwatchedChild) bool {
+	s.recorder.updateHistory(owner, func(history *keyHistory) {
+		history.unwatched = slices.DeleteFunc(history.unwatched, func(c unwatchedChild) bool {
 			return c.kind == s && c.key == w.Key
 		})
 		if isSelected {
 			return
 		}
 
-		if len(m.unwatched) == maxUnwatched {
-			m.unwatched = slices.Delete(m.unwatched, 0, 1)
+		if len(history.unwatched) == maxUnwatched {
+			history.unwatched = slices.Delete(history.unwatched, 0, 1)
 		}
 		s.recorder.hasHadUnwatched.Store(true)
-		m.unwatched = append(m.unwatched, unwatchedChild{
+		history.unwatched = append(history.unwatched, unwatchedChild{
 			kind:     s,
 			key:      w.Key.Clone(),
 			ownerUID: strings.Clone(w.Object.Owner().UID),
@@ -133,8 +147,8 @@ func (s *selectedKind) forgetDeletedChild(k watch.Key) {
 	r := s.recorder
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, m := range r.keys {
-		m.unwatched = slices.DeleteFunc(m.unwatched, func(c unwatchedChild) bool {
+	for _, history := range r.keys {
+		history.unwatched = slices.DeleteFunc(history.unwatched, func(c unwatchedChild) bool {
 			return c.kind == s && c.key == k
 		})
 	}
@@ -153,11 +167,11 @@ func (r *recorder) forgetSelectedChild(cause telemetry.Cause) {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	m := r.keys[owner]
-	if m == nil {
+	history := r.keys[owner]
+	if history == nil {
 		return
 	}
-	m.unwatched = slices.DeleteFunc(m.unwatched, func(c unwatchedChild) bool {
+	history.unwatched = slices.DeleteFunc(history.unwatched, func(c unwatchedChild) bool {
 		isChild := c.kind.resource == cause.Kind.GVR.GroupResource() && c.key == cause.Key
 		return isChild && c.version < versionOf(cause.New)
 	})
@@ -207,6 +221,7 @@ func (r *recorder) unwatchedChildren(owner *wire.Object) (children []dashapi.Unw
 	return children
 }
 
+// isCachedBy reports whether the child is in an informer's store.
 func (c unwatchedChild) isCachedBy(i telemetry.Informer) bool {
 	if i.All == nil || i.Kind.GVR.GroupResource() != c.kind.resource {
 		return false

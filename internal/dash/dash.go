@@ -32,17 +32,18 @@ type Options struct {
 }
 
 // Dashboard shows controllers and informers. It is an http.Handler for the page
-// and its data. It is also an telemetry.Observer. It is safe for concurrent use,
+// and its data. It is also a telemetry.Observer. It is safe for concurrent use,
 // and a nil *Dashboard records nothing.
 type Dashboard struct {
 	options Options
-	token   string
+	token   string // see Token
 	started time.Time
-	// turns is a semaphore that serveLimited holds while it builds a document.
-	turns   chan struct{}
+
 	mux     http.ServeMux
 	origins http.CrossOriginProtection
-	marker  *redact.Marker
+	marker  *redact.Marker // hides the values of Secrets
+	// turns is a semaphore that is held while a document about keys is built.
+	turns chan struct{}
 
 	// size is len(controllers), for use without mu. It is at least 1 once a
 	// controller has been attached.
@@ -50,6 +51,7 @@ type Dashboard struct {
 	// server holds the API server's version as a string, once it is known.
 	server atomic.Value
 
+	// These say who causes the load. Each has its own lock.
 	workerTime recentSums // seconds by namespace
 	writers    writerCounts
 	load       loadCache
@@ -105,44 +107,53 @@ func (d *Dashboard) Attach(c telemetry.Controller) telemetry.Hooks {
 		return telemetry.Hooks{}
 	}
 
-	// One client is enough to ask the server for its version. The hook must not
-	// block on further ones.
-	clients := make(chan *kube.Client, 1)
-	offerClient := func(client *kube.Client) {
-		select {
-		case clients <- client:
-		default:
-		}
+	status := c.Status()
+	if status.InformersOnly {
+		return d.withServerVersion(telemetry.Hooks{
+			Changed: d.writers.count,
+			Run:     func(ctx context.Context) { d.showInformers(ctx, c.Status) },
+		})
 	}
 
-	hooks := telemetry.Hooks{Changed: d.writers.count, Connected: offerClient}
-	var takeSamples func(context.Context)
-	if status := c.Status(); status.InformersOnly {
-		takeSamples = func(ctx context.Context) { d.showInformers(ctx, c.Status) }
-	} else {
-		r := d.addController(status.Name, c)
-		hooks.Started = r.runStarted
-		hooks.Ended = r.runEnded
-		hooks.Filtered = r.recordFiltered
-		hooks.Changed = func(cause telemetry.Cause) {
+	r := d.addController(status.Name, c)
+	return d.withServerVersion(telemetry.Hooks{
+		Connected: func(client *kube.Client) { r.client.CompareAndSwap(nil, client) },
+		Started:   r.runStarted,
+		Ended:     r.runEnded,
+		Filtered:  r.recordFiltered,
+		Changed: func(cause telemetry.Cause) {
 			d.writers.count(cause)
 			r.forgetSelectedChild(cause)
-		}
-		hooks.Connected = func(client *kube.Client) {
-			r.client.CompareAndSwap(nil, client)
-			offerClient(client)
-		}
-		takeSamples = func(ctx context.Context) {
+		},
+		Run: func(ctx context.Context) {
 			r.takeSamples(ctx)
 			r.unsubscribeFromWrites()
 			d.removeController(r)
+		},
+	})
+}
+
+// withServerVersion extends hooks so that they also call AskServer, with the
+// first client that connects. inner.Run must not be nil.
+func (d *Dashboard) withServerVersion(inner telemetry.Hooks) telemetry.Hooks {
+	hooks := inner
+	clients := make(chan *kube.Client, 1)
+
+	hooks.Connected = func(client *kube.Client) {
+		if inner.Connected != nil {
+			inner.Connected(client)
+		}
+		select {
+		case clients <- client:
+		default: // One client is enough, and the hook must not block.
 		}
 	}
 
 	hooks.Run = func(ctx context.Context) {
-		var sampling sync.WaitGroup
-		defer sampling.Wait()
-		sampling.Go(func() { takeSamples(ctx) })
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		wg.Go(func() { inner.Run(ctx) })
+
 		select {
 		case client := <-clients:
 			d.AskServer(ctx, client)
@@ -173,13 +184,13 @@ func (d *Dashboard) addController(name string, c telemetry.Controller) *recorder
 	}
 
 	r := &recorder{
-		board:      d,
-		name:       unique,
-		controller: c,
-		attached:   time.Now(),
-		keys:       map[watch.Key]*keyHistory{},
+		board:           d,
+		name:            unique,
+		controller:      c,
+		attached:        time.Now(),
+		keys:            map[watch.Key]*keyHistory{},
+		hasForeignQueue: status.ForeignQueue,
 	}
-	r.hasForeignQueue = status.ForeignQueue
 	d.controllers = append(d.controllers, r)
 	d.size.Store(int32(len(d.controllers)))
 	return r

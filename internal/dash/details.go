@@ -13,9 +13,14 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file builds the page of a single key: its state, its last runs, what it
+// has read, and its object.
+
 // noNamespace stands for the namespace of a cluster-scoped object in an ID.
 const noNamespace = "-"
 
+// keyID returns the name of a key in URLs and documents:
+// CONTROLLER/NAMESPACE/NAME.
 func (r *recorder) keyID(k watch.Key) string {
 	return r.name + "/" + cmp.Or(k.Namespace, noNamespace) + "/" + k.Name
 }
@@ -28,8 +33,7 @@ func (d *Dashboard) findKey(id string) (*recorder, watch.Key, error) {
 	if n < 3 || parts[n-1] == "" || parts[n-2] == "" {
 		return nil, watch.Key{}, fmt.Errorf(
 			"%q is no key: want CONTROLLER/NAMESPACE/NAME, with %s for no namespace",
-			id,
-			noNamespace)
+			id, noNamespace)
 	}
 
 	k := watch.Key{Namespace: parts[n-2], Name: parts[n-1]}
@@ -37,14 +41,14 @@ func (d *Dashboard) findKey(id string) (*recorder, watch.Key, error) {
 		k.Namespace = ""
 	}
 
+	controller := strings.Join(parts[:n-2], "/")
 	controllers, _ := d.controllersAndInformers()
 	for _, r := range controllers {
-		if r.name == strings.Join(parts[:n-2], "/") {
+		if r.name == controller {
 			return r, k, nil
 		}
 	}
-	return nil, k, fmt.Errorf("the dashboard shows no controller %q",
-		strings.Join(parts[:n-2], "/"))
+	return nil, k, fmt.Errorf("the dashboard shows no controller %q", controller)
 }
 
 // keyDetails returns the document of /api/keys/ID. The error says why there is
@@ -58,26 +62,26 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 	now := time.Now()
 	informers, ids := d.informerList(now)
 	status := r.status(now, ids)
-	v := r.snapshot()
+	snap := r.snapshot()
 	details := &dashapi.KeyDetails{Time: now, WaitsFor: status.WaitsFor, Runs: []dashapi.Run{}}
 
 	// An object that is newer than the snapshot would seem to be done, so it
 	// takes a new snapshot.
 	object, exists := r.controller.Object(k)
-	if exists && !slices.Contains(v.objects, k) {
+	if exists && !slices.Contains(snap.objects, k) {
 		r.invalidateSnapshot()
-		v = r.snapshot()
+		snap = r.snapshot()
 	}
 
-	i, known := v.places[k]
+	i, known := snap.places[k]
 	var found keyEntry
 	switch {
 	case known:
-		found = v.keys[i]
+		found = snap.keys[i]
 	case exists:
-		found = v.idleEntry(k)
-	case v.ended[k] != nil:
-		found = v.historyOnlyEntry(k)
+		found = snap.idleEntry(k)
+	case snap.lastRuns[k] != nil:
+		found = snap.historyOnlyEntry(k)
 	default:
 		return nil, r.explainUnknownKey(k, &status)
 	}
@@ -85,32 +89,44 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 	details.Ahead = found.ahead
 	details.Stack = found.stack
 	details.Key = r.keyDocument(found)
-	if r.isLooping(&found, now) {
+	if r.isSlowed(&found, now) {
 		details.Loop = r.loopDocument(found.name, found.loop.Since, now)
 	}
-	details.FrequentRuns = v.frequent[k]
+	details.FrequentRuns = snap.frequent[k]
+	details.Stale = r.staleInformers(&status, informers)
 
+	r.addHistory(&found, details)
+	r.addReads(k, details)
+	if exists {
+		details.Object = d.redactedObject(snap.kind, object)
+		details.UnwatchedChildren = r.unwatchedChildren(object)
+		if r.hasForeignQueue && found.State != running {
+			details.Changed = r.hasChangedSinceRun(object)
+		}
+	}
+	return details, nil
+}
+
+// staleInformers returns the informers from which the controller may read
+// outdated objects, because they have synced but are failing now.
+func (r *recorder) staleInformers(
+	status *dashapi.Controller, informers []dashapi.Informer,
+) (stale []dashapi.Stale) {
 	for _, informer := range informers {
 		// Another library's controller may watch or read any kind.
-		mayBeUsed := r.hasForeignQueue || usesInformer(&status, informer.ID)
+		mayBeUsed := r.hasForeignQueue || usesInformer(status, informer.ID)
 		if mayBeUsed && informer.Synced && isFailing(&informer) {
-			details.Stale = append(details.Stale, dashapi.Stale{
+			stale = append(stale, dashapi.Stale{
 				Informer: informer.ID,
 				Since:    informer.Since,
 			})
 		}
 	}
-
-	r.addHistory(&found, details)
-	r.addReads(k, details)
-	if exists {
-		details.Object = d.redactedObject(v.kind, object)
-		details.UnwatchedChildren = r.unwatchedChildren(object)
-		details.Changed = r.hasForeignQueue && found.State != running && r.hasChangedSinceRun(object)
-	}
-	return details, nil
+	return stale
 }
 
+// hasChangedSinceRun reports whether the last run of an object is known to have
+// seen another version.
 func (r *recorder) hasChangedSinceRun(object *wire.Object) bool {
 	reconciled := r.copyHistory(object.Key()).reconciledVersion
 	return reconciled != 0 && reconciled != versionOf(object)
@@ -143,6 +159,10 @@ func (r *recorder) addReads(k watch.Key, details *dashapi.KeyDetails) {
 // unknownKeyError is the error of a key that a controller does not have.
 type unknownKeyError struct{ code, text string }
 
+func unknownKeyf(code, format string, args ...any) error {
+	return &unknownKeyError{code: code, text: fmt.Sprintf(format, args...)}
+}
+
 func (e *unknownKeyError) Error() string { return e.text }
 
 // explainUnknownKey says why a controller does not have an object.
@@ -159,7 +179,7 @@ func (r *recorder) explainUnknownKey(k watch.Key, status *dashapi.Controller) er
 			if i.Reason != nil {
 				text += ": " + i.Reason.Message
 			}
-			return &unknownKeyError{"not-known", text}
+			return &unknownKeyError{code: "not-known", text: text}
 		}
 		scopes = append(scopes, i.Scope)
 		synced = synced && i.Synced
@@ -167,53 +187,51 @@ func (r *recorder) explainUnknownKey(k watch.Key, status *dashapi.Controller) er
 
 	switch {
 	case len(scopes) == 0 && r.controller.Status().Synced: // it does not show its informers
-		return &unknownKeyError{"not-watched", fmt.Sprintf("%s knows no key %s", r.name, k)}
+		return unknownKeyf("not-watched", "%s knows no key %s", r.name, k)
 	case len(scopes) == 0 || !synced:
-		return &unknownKeyError{"not-synced", status.Kind + " has not been listed yet"}
+		return unknownKeyf("not-synced", "%s has not been listed yet", status.Kind)
 	case scopes[0] == "all namespaces" || scopes[0] == "cluster":
-		return &unknownKeyError{
-			"not-watched", fmt.Sprintf("the cache has no %s %s", status.ObjectKind, k),
-		}
+		return unknownKeyf("not-watched", "the cache has no %s %s", status.ObjectKind, k)
 	}
-	return &unknownKeyError{
-		"not-watched",
-		fmt.Sprintf("the cache has no %s %s among those that %s watches (%s)",
-			status.ObjectKind, k, r.name, strings.Join(scopes, "; ")),
-	}
+	return unknownKeyf("not-watched", "the cache has no %s %s among those that %s watches (%s)",
+		status.ObjectKind, k, r.name, strings.Join(scopes, "; "))
 }
 
 // addHistory adds the remembered runs and dropped changes of a key.
-func (r *recorder) addHistory(k *keyEntry, d *dashapi.KeyDetails) {
-	m := r.copyHistory(k.name)
-	d.Dropped = r.droppedDocument(k, m)
-	for i, run := range slices.Backward(m.runs) {
-		if i == 0 && m.gap > 0 {
-			d.Runs = append(d.Runs, dashapi.Run{Gap: m.gap})
+func (r *recorder) addHistory(k *keyEntry, details *dashapi.KeyDetails) {
+	history := r.copyHistory(k.name)
+	details.Dropped = r.droppedDocument(k, history)
+	for i, run := range slices.Backward(history.runs) {
+		if i == 0 && history.gap > 0 {
+			details.Runs = append(details.Runs, dashapi.Run{Gap: history.gap})
 		}
 		shown := r.runDocument(run)
 		shown.Key = ""
-		d.Runs = append(d.Runs, shown)
+		details.Runs = append(details.Runs, shown)
 	}
 	if k.Kind != "" && !r.hasForeignQueue { // the steps are those of an object
-		d.Steps = stepTimes(k, m.runs)
+		details.Steps = stepTimes(k, history.runs)
 	}
 }
 
-// stepTimes returns when the newest change of a key reached each step.
+// stepTimes returns when the newest change of a key reached each step on its
+// way from the watch to the end of its run, in seconds after it was received.
+// It returns nil if that is not known.
 func stepTimes(k *keyEntry, runs []*finishedRun) *dashapi.Steps {
-	s := &dashapi.Steps{Stored: new(0.0)}
-	at := func(t time.Time) *float64 { return new(max(0, t.Sub(s.Received).Seconds())) }
+	steps := &dashapi.Steps{Stored: new(0.0)}
+	offset := func(t time.Time) *float64 { return new(max(0, t.Sub(steps.Received).Seconds())) }
 
 	// A change whose first run has not ended is not in runs yet.
 	isDue := k.State == queued || k.State == running
-	if c := k.cause; c != nil && !c.Tried && !c.Received.IsZero() && isDue {
-		s.Received = c.Received
-		s.Delivered = at(c.Queued)
-		s.Queued = at(c.Queued)
+	hasNewChange := k.cause != nil && !k.cause.Tried && !k.cause.Received.IsZero()
+	if c := k.cause; isDue && hasNewChange {
+		steps.Received = c.Received
+		steps.Delivered = offset(c.Queued)
+		steps.Queued = offset(c.Queued)
 		if k.State == running {
-			s.Started = at(k.Since)
+			steps.Started = offset(k.Since)
 		}
-		return s
+		return steps
 	}
 
 	if len(runs) == 0 || k.State == elsewhere {
@@ -223,25 +241,27 @@ func stepTimes(k *keyEntry, runs []*finishedRun) *dashapi.Steps {
 	// Otherwise, find the last run that a change has caused.
 	i := len(runs) - 1
 	hasObject := func(c *runCause) bool { return c.Kind != "" }
-	for i > 0 && !slices.ContainsFunc(runs[i].changes, hasObject) {
+	for i > 0 && !slices.ContainsFunc(runs[i].causes, hasObject) {
 		i-- // tries that follow a change belong to it
 	}
 
+	// Measure from the earliest change that this run handled.
 	first := runs[i]
 	added := first.Started.Add(-time.Duration(first.Waited * float64(time.Second)))
 	delivered := added
-	s.Received = added
-	for _, c := range first.changes {
-		if c.Kind != "" && !c.received.IsZero() && c.received.Before(s.Received) {
-			s.Received = c.received
+	steps.Received = added
+	for _, c := range first.causes {
+		isEarlier := !c.received.IsZero() && c.received.Before(steps.Received)
+		if hasObject(c) && isEarlier {
+			steps.Received = c.received
 			delivered = c.Time
 		}
 	}
-	s.Delivered = at(delivered)
-	s.Queued = at(added)
-	s.Started = at(first.Started)
-	s.Ended = at(first.Ended)
-	return s
+	steps.Delivered = offset(delivered)
+	steps.Queued = offset(added)
+	steps.Started = offset(first.Started)
+	steps.Ended = offset(first.Ended)
+	return steps
 }
 
 // runDocument returns the document of a run.
@@ -250,7 +270,7 @@ func (r *recorder) runDocument(run *finishedRun) dashapi.Run {
 	shown.Error = run.errorText()
 	shown.WaitUnknown = r.hasForeignQueue
 	shown.Key = r.keyID(run.key)
-	for _, c := range run.changes {
+	for _, c := range run.causes {
 		shown.Causes = append(shown.Causes, r.causeDocument(c))
 	}
 	return shown

@@ -15,6 +15,10 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
+// This file shows which fields a change affected. That requires decoding both
+// versions of the object, so for the cause of a run it is put off until a page
+// asks for it.
+
 const (
 	maxFields = 20  // of a diff
 	maxValue  = 400 // bytes of a value in it
@@ -24,18 +28,19 @@ const (
 // author and the changed fields, if the versions are still remembered.
 func (r *recorder) causeDocument(c *runCause) dashapi.Cause {
 	r.mu.Lock()
-	shown, v := c.Cause, c.versions
+	shown := c.Cause
+	change := c.versions
 	r.mu.Unlock()
-	if v == nil {
+	if change == nil {
 		return shown
 	}
 
 	// Decode without holding mu, which workers need for every reconcile.
-	if v.Old != nil {
-		shown.Diff = diffVersions(v.Kind, v.Old, v.New)
+	if change.Old != nil {
+		shown.Diff = diffVersions(change.Kind, change.Old, change.New)
 	}
-	writers, _ := v.Writers()
-	shown.By = authorOf(v.Kind, writers, shown.Diff)
+	writers, _ := change.Writers()
+	shown.By = authorOf(change.Kind, writers, shown.Diff)
 
 	// The result takes the place of the two versions.
 	r.mu.Lock()
@@ -46,18 +51,18 @@ func (r *recorder) causeDocument(c *runCause) dashapi.Cause {
 	return shown
 }
 
-// diffVersions returns the fields that differ between two versions, or none if
-// one cannot be decoded.
+// diffVersions returns up to maxFields fields that differ between two versions,
+// or none if one cannot be decoded. The values of Secrets are hidden.
 func diffVersions(kind *kube.Kind, from, to *wire.Object) (changes []dashapi.FieldChange) {
-	var old, new unstructured.Unstructured
-	if codec.Decode(kind.GVK, from, &old) != nil || codec.Decode(kind.GVK, to, &new) != nil {
+	var before, after unstructured.Unstructured
+	if codec.Decode(kind.GVK, from, &before) != nil || codec.Decode(kind.GVK, to, &after) != nil {
 		return nil
 	}
 	if redact.Applies(kind.GVK.Group, kind.GVK.Kind) {
-		redact.Pair(old.Object, new.Object)
+		redact.Pair(before.Object, after.Object)
 	}
 
-	found := diff.Compare(old.Object, new.Object)
+	found := diff.Compare(before.Object, after.Object)
 	slices.SortStableFunc(found, func(a, b diff.Change) int {
 		return fieldSortWeight(a.Path) - fieldSortWeight(b.Path)
 	})

@@ -9,14 +9,19 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// keyEntry is a key and its document, without ID, Terminating and Cause: see
-// recorder.keyDocument.
+// keyEntry is the state of one key, as a row of the dashboard shows it. A
+// search visits the entries of all keys, so the embedded document lacks the
+// fields that are costly to compute: ID, Terminating and Cause.
+// recorder.keyDocument adds them.
 type keyEntry struct {
 	name watch.Key
 	dashapi.Key
+
+	// These are copied from telemetry.KeyStatus.
 	cause *telemetry.Cause
 	loop  *workqueue.Loop
 	stack string
+
 	// ahead is the number of keys that run before a queued one.
 	ahead int
 	// failingSince is the first remembered failure since the last success, for
@@ -37,7 +42,7 @@ const (
 	unreconciled = string(telemetry.Unreconciled)
 	outdated     = string(telemetry.Outdated)
 	done         = "done"
-	abandoned    = "abandoned"
+	abandoned    = "abandoned" // its last run failed, and only its history is left
 )
 
 // These select keys like a state: see dashapi.KeyCounts.
@@ -89,30 +94,30 @@ func newKeyEntry(k *telemetry.KeyStatus, kind string) keyEntry {
 // parked.
 func (k *keyEntry) isRetried() bool { return k.Failing && k.State != parked }
 
-// idleEntry is the state of an object whose key is not in the queue.
-func (v *controllerSnapshot) idleEntry(name watch.Key) keyEntry {
+// idleEntry returns the state of an object whose key is not in the queue.
+func (s *controllerSnapshot) idleEntry(name watch.Key) keyEntry {
 	k := keyEntry{
 		name: name,
 		Key: dashapi.Key{
-			Kind:          v.status.ObjectKind,
+			Kind:          s.status.ObjectKind,
 			State:         done,
-			MissingObject: v.missingObjectOf(name),
+			MissingObject: s.missingObjectOf(name),
 		},
 	}
-	if v.status.State == notStarted {
+	if s.status.State == notStarted {
 		k.State = queued
 	}
-	if last := v.ended[name]; last != nil {
+	if last := s.lastRuns[name]; last != nil {
 		k.Since = last.Ended
 		k.Duration = last.Duration
 	}
 	return k
 }
 
-// historyOnlyEntry is the state of a key that has only remembered runs.
-func (v *controllerSnapshot) historyOnlyEntry(name watch.Key) keyEntry {
-	k := v.idleEntry(name)
-	if last := v.ended[name]; last.failed {
+// historyOnlyEntry returns the state of a key that has only remembered runs.
+func (s *controllerSnapshot) historyOnlyEntry(name watch.Key) keyEntry {
+	k := s.idleEntry(name)
+	if last := s.lastRuns[name]; last.failed {
 		k.State = abandoned
 		k.Error = last.errorText()
 	}
@@ -127,13 +132,15 @@ func (r *recorder) keyDocument(k keyEntry) dashapi.Key {
 	k.Terminating = exists && object.Deleting()
 
 	// Show the cause of the next run or, if none is due, that of the last one.
-	m, due := r.copyHistory(k.name), k.State == queued || k.State == running
-	switch last := m.lastRun(); {
+	history := r.copyHistory(k.name)
+	isDue := k.State == queued || k.State == running
+	switch last := history.lastRun(); {
 	case k.State == elsewhere, k.State == unreconciled, k.State == outdated:
-	case k.cause != nil && (due || !k.cause.Tried):
-		k.Cause = new(r.causeDocument(m.newRunCause(*k.cause, k.Since)))
-	case !due && last != nil && len(last.changes) > 0:
-		k.Cause = new(r.causeDocument(last.changes[len(last.changes)-1]))
+		// It is not known whether a run is due.
+	case k.cause != nil && (isDue || !k.cause.Tried):
+		k.Cause = new(r.causeDocument(history.newRunCause(*k.cause, k.Since)))
+	case !isDue && last != nil && len(last.causes) > 0:
+		k.Cause = new(r.causeDocument(last.causes[len(last.causes)-1]))
 	}
 	return k.Key
 }

@@ -13,11 +13,14 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file groups failing keys by their errors, so that the overview shows a
+// single line if a thousand keys fail for the same reason.
+
 // maxFailureLines limits the lines for each of the codes panic, parked and retrying.
 const maxFailureLines = 5
 
-// panicked is the beginning of the error of a run that panicked.
-var panicked = strings.TrimSuffix((&workqueue.PanicError{}).Error(), "<nil>")
+// panicPrefix is the beginning of the error of a run that panicked.
+var panicPrefix = strings.TrimSuffix((&workqueue.PanicError{}).Error(), "<nil>")
 
 // failingKey is a key with the results of errorPatterns.
 type failingKey struct {
@@ -33,18 +36,14 @@ func groupFailingKeys(controllers []*recorder) (list []dashapi.Attention) {
 		keys := r.snapshot().keys
 		for i := range keys {
 			k := &keys[i]
-			code := retrying
-			switch {
-			case !k.Failing:
+			if !k.Failing {
 				continue
-			case strings.HasPrefix(k.Error, panicked):
-				code = "panic"
-			case k.State == parked:
-				code = parked
 			}
 
-			pattern, anonymous := errorPatterns(k.Error, k.name)
-			byCode[code] = append(byCode[code], failingKey{k, r.keyID(k.name), pattern, anonymous})
+			failed := failingKey{keyEntry: k, id: r.keyID(k.name)}
+			failed.pattern, failed.anonymous = errorPatterns(k.Error, k.name)
+			code := failureCode(k)
+			byCode[code] = append(byCode[code], failed)
 		}
 	}
 
@@ -52,6 +51,17 @@ func groupFailingKeys(controllers []*recorder) (list []dashapi.Attention) {
 		list = append(list, describeFailures(code, groupByCause(keys))...)
 	}
 	return list
+}
+
+// failureCode returns the code of the problem that a failing key belongs to.
+func failureCode(k *keyEntry) string {
+	switch {
+	case strings.HasPrefix(k.Error, panicPrefix):
+		return "panic"
+	case k.State == parked:
+		return parked
+	}
+	return retrying
 }
 
 // groupByCause groups keys whose errors differ only in names and ids, the
@@ -129,7 +139,8 @@ func errorPatterns(message string, k watch.Key) (pattern, anonymous string) {
 		// Short numbers stay, because 403 and 503 are different causes.
 		const longestCode = 3
 		isID := len(word) > longestCode && strings.ContainsAny(word, "0123456789")
-		if isID || strings.Trim(word, `"'`) != word {
+		isQuoted := strings.Trim(word, `"'`) != word
+		if isID || isQuoted {
 			words[i] = "*"
 		}
 	}

@@ -11,6 +11,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file bounds the memory of a recorder. It drops the histories of deleted
+// objects, and the oldest of the object versions that are kept to show diffs.
+
 // The history of a deleted object is kept for at least sweepInterval. Those of
 // the last maxDeleted objects are kept for keepDeleted.
 const (
@@ -31,17 +34,18 @@ func (r *recorder) forgetDeleted(now time.Time) {
 	defer r.mu.Unlock()
 
 	var candidates []watch.Key
-	for k, m := range r.keys {
+	for k, history := range r.keys {
 		switch {
 		case !gone.Has(k):
-			m.goneSince = time.Time{}
-		case m.goneSince.IsZero():
-			m.goneSince = now
+			history.goneSince = time.Time{}
+		case history.goneSince.IsZero():
+			history.goneSince = now
 		default:
 			candidates = append(candidates, k)
 		}
 	}
 
+	// The most recent deletions go first, because they are the ones to keep.
 	slices.SortFunc(candidates, func(a, b watch.Key) int {
 		return r.keys[b].goneSince.Compare(r.keys[a].goneSince)
 	})
@@ -75,14 +79,14 @@ func (r *recorder) goneKeys() sets.Set[watch.Key] {
 
 // forgetHistory forgets a remembered key. The caller holds mu.
 func (r *recorder) forgetHistory(k watch.Key) {
-	m := r.keys[k]
-	m.list.Remove(m.element)
+	history := r.keys[k]
+	history.list.Remove(history.element)
 	delete(r.keys, k)
 
-	for _, run := range m.runs {
-		r.runVersions.release(run.changes...)
+	for _, run := range history.runs {
+		r.runVersions.release(run.causes...)
 	}
-	for _, c := range m.unreconciled {
+	for _, c := range history.unreconciled {
 		r.droppedVersions.release(c.runCause)
 	}
 }
@@ -93,7 +97,9 @@ func (r *recorder) versionsLimit() int {
 	return min(max(len(r.keys)*versionsPerKey, minVersions/controllers), maxVersions/controllers)
 }
 
-// keptVersions limits the bytes of the object versions that changes hold.
+// keptVersions limits the memory of the old and new objects that runCauses
+// hold. A cause that loses them before they were compared is shown without a
+// diff. recorder.mu guards it.
 type keptVersions struct {
 	changes list.List // of *runCause, the oldest first
 	bytes   int       // of those changes, with their versions

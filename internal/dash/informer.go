@@ -23,6 +23,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file converts the status of informers into documents. It also shows the
+// informers that belong to no observed controller.
+
 // informerSet is a changing set of informers that belong to no controller.
 type informerSet struct {
 	status  func() telemetry.Status
@@ -40,16 +43,18 @@ func (d *Dashboard) ShowInformer(ctx context.Context, status func() telemetry.In
 	})
 }
 
+// showInformers shows a set of informers, and samples their rates of events,
+// until ctx ends.
 func (d *Dashboard) showInformers(ctx context.Context, status func() telemetry.Status) {
-	l := &informerSet{status: status}
+	set := &informerSet{status: status}
 	d.mu.Lock()
-	d.informers = append(d.informers, l)
+	d.informers = append(d.informers, set)
 	d.mu.Unlock()
 	defer func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.informers = slices.DeleteFunc(d.informers, func(other *informerSet) bool {
-			return other == l
+			return other == set
 		})
 	}()
 
@@ -58,8 +63,8 @@ func (d *Dashboard) showInformers(ctx context.Context, status func() telemetry.S
 		for _, i := range status().Informers {
 			events[informerID(new(informerDocument(i)))] = i.Reflector.Counts.Events
 		}
-		l.samples.add(sample{time: time.Now(), events: events})
-	}, step, ctx.Done())
+		set.samples.add(sample{time: time.Now(), events: events})
+	}, sampleInterval, ctx.Done())
 }
 
 // maxUnobserved limits the controllers that the notice "unobserved" names.
@@ -103,17 +108,15 @@ func (d *Dashboard) unobservedNotices(shown []dashapi.Controller) (notices []das
 
 // informerDocument converts the state of an informer for the documents.
 func informerDocument(status telemetry.Informer) dashapi.Informer {
-	kind, s := status.Kind, status.Status
-	r := s.Reflector
-	i := dashapi.Informer{
+	kind := status.Kind
+	r := status.Reflector
+	doc := dashapi.Informer{
 		ID:              kind.String(),
 		Resource:        kind.String(),
-		Scope:           describeSelection(kind, status.Options, s.Scope),
+		Scope:           describeSelection(kind, status.Options, status.Scope),
 		Version:         kind.GVR.GroupVersion().String(),
 		Content:         listwatch.DescribeContent(status.Options),
-		State:           r.Phase.String(),
 		Phase:           r.Phase.String(),
-		Since:           r.Since,
 		Synced:          r.Synced,
 		Stale:           r.Stale && r.Phase != reflector.PhaseStopped,
 		AllowStale:      status.Options.AllowStale,
@@ -121,8 +124,8 @@ func informerDocument(status telemetry.Informer) dashapi.Informer {
 		Retry:           r.Retry,
 		LastEvent:       r.LastEvent,
 		ResourceVersion: r.ResourceVersion,
-		Objects:         s.Objects,
-		Bytes:           s.Bytes,
+		Objects:         status.Objects,
+		Bytes:           status.Bytes,
 		Counts: dashapi.InformerCounts{
 			Lists:          r.Counts.Lists,
 			Watches:        r.Counts.Watches,
@@ -136,45 +139,13 @@ func informerDocument(status telemetry.Informer) dashapi.Informer {
 		Handlers: []dashapi.Handler{},
 	}
 
-	// The state is a simplified phase, unless a failure overrides it.
-	switch r.Phase {
-	case reflector.PhaseStreaming, reflector.PhaseIdle, reflector.PhaseWaiting:
-		i.State = "listing"
-	case reflector.PhaseChecking:
-		i.State = "watching"
-	}
+	setInformerState(&doc, &status)
 	if r.Reason != nil {
-		i.Reason = &dashapi.Reason{Kind: r.Reason.Type.String(), Message: r.Reason.Error()}
-		if state := failureState(r.Reason); state != "" && i.Phase != "stopped" {
-			i.State = state
-			i.Since = r.Failing
-
-			// Silence begins before it is noticed, but another failure may have
-			// begun even earlier.
-			wasQuietBefore := !r.LastEvent.IsZero() && r.LastEvent.Before(r.Failing)
-			if state == "silent" && wasQuietBefore {
-				i.Since = r.LastEvent
-			}
-		}
+		doc.Reason = reasonDocument(r.Reason, status.Watches)
 	}
 
-	if others := failingNamespaces(s.Watches); i.Reason != nil && len(others) > 1 {
-		i.Reason.Message += fmt.Sprintf(" (%d namespaces fail: %s)",
-			len(others), strings.Join(others[:min(len(others), maxNamespaces)], ", "))
-	}
-
-	if status.IsMissingOptional() && i.State == "missing" {
-		i.State = "optional"
-	}
-	if i.Stale && !isFailing(&i) {
-		i.State = "stale"
-		if r.Reason != nil {
-			i.Since = r.Failing
-		}
-	}
-
-	for _, h := range s.Handlers {
-		i.Handlers = append(i.Handlers, dashapi.Handler{
+	for _, h := range status.Handlers {
+		doc.Handlers = append(doc.Handlers, dashapi.Handler{
 			Controller: h.Name,
 			Synced:     h.Synced,
 			Pending:    h.Pending,
@@ -182,7 +153,57 @@ func informerDocument(status telemetry.Informer) dashapi.Informer {
 			Panics:     h.Panics,
 		})
 	}
-	return i
+	return doc
+}
+
+// setInformerState sets State and Since. The state is a simplified phase of the
+// reflector, unless a failure overrides it.
+func setInformerState(doc *dashapi.Informer, status *telemetry.Informer) {
+	r := &status.Reflector
+	doc.State = r.Phase.String()
+	doc.Since = r.Since
+	switch r.Phase {
+	case reflector.PhaseStreaming, reflector.PhaseIdle, reflector.PhaseWaiting:
+		doc.State = "listing"
+	case reflector.PhaseChecking:
+		doc.State = "watching"
+	}
+
+	if r.Reason != nil {
+		if state := failureState(r.Reason); state != "" && doc.Phase != "stopped" {
+			doc.State = state
+			doc.Since = r.Failing
+
+			// Silence begins before it is noticed, but another failure may have
+			// begun even earlier.
+			wasQuietBefore := !r.LastEvent.IsZero() && r.LastEvent.Before(r.Failing)
+			if state == "silent" && wasQuietBefore {
+				doc.Since = r.LastEvent
+			}
+		}
+	}
+
+	if status.IsMissingOptional() && doc.State == "missing" {
+		doc.State = "optional"
+	}
+	if doc.Stale && !isFailing(doc) {
+		doc.State = "stale"
+		if r.Reason != nil {
+			doc.Since = r.Failing
+		}
+	}
+}
+
+// reasonDocument describes why an informer fails. If the watches of several
+// namespaces fail, it names them.
+func reasonDocument(reason *watch.Error, watches []informer.WatchStatus) *dashapi.Reason {
+	message := reason.Error()
+	if namespaces := failingNamespaces(watches); len(namespaces) > 1 {
+		named := namespaces[:min(len(namespaces), maxNamespaces)]
+		message += fmt.Sprintf(" (%d namespaces fail: %s)",
+			len(namespaces), strings.Join(named, ", "))
+	}
+	return &dashapi.Reason{Kind: reason.Type.String(), Message: message}
 }
 
 // maxNamespaces limits the failing namespaces that a reason names.
@@ -199,7 +220,7 @@ func failingNamespaces(watches []informer.WatchStatus) (namespaces []string) {
 }
 
 // describeSelection says which objects are selected. scope is that of
-// watch.InformerStatus.
+// informer.Status.
 func describeSelection(kind kube.Kind, o listwatch.Options, scope string) string {
 	parts := []string{"all namespaces"}
 	switch {

@@ -10,26 +10,29 @@ import (
 	"github.com/gocampus/hark/internal/display/dashapi"
 )
 
-// keyRow is a key with its position.
-type keyRow struct {
-	sortPosition
-	recorder *recorder
-	entry    keyEntry
-}
-
-// keySearch finds one page in a single pass over all keys, without sorting more
-// than about two pages at a time.
+// keySearch answers a request for /api/keys. It finds one page in a single pass
+// over all keys, without sorting more than about two pages at a time.
 //
 // With a limit of 2, suppose that the keys e, b, g, a and d arrive. The fifth
 // one causes the rows to be sorted and trimmed to a, b and d. From then on d is
 // the cutoff, so f is only counted, while c still becomes a candidate.
 type keySearch struct {
 	keyQuery
-	rows       []keyRow      // candidates for the page
-	cutoff     *sortPosition // later rows are not on the page; nil if unknown
+
+	rows   []keyRow      // candidates for the page
+	cutoff *sortPosition // later rows are not on the page; nil if unknown
+
+	// The result. The sets collect its Namespaces and Kinds.
 	list       dashapi.KeyList
 	namespaces sets.Set[string]
 	kinds      sets.Set[string]
+}
+
+// keyRow is a key with its position.
+type keyRow struct {
+	sortPosition
+	recorder *recorder
+	entry    keyEntry
 }
 
 // listKeys returns the document of /api/keys.
@@ -41,6 +44,9 @@ func (d *Dashboard) listKeys(q keyQuery) dashapi.KeyList {
 	for _, r := range controllers {
 		s.list.Controllers = append(s.list.Controllers, r.name)
 		r.forEachKey(func(k *keyEntry) { s.addKey(r, k) })
+
+		// Deleted objects are only found by a search for text. If the keys name
+		// no objects, the histories are the only source of idle keys.
 		if s.text != "" || !r.snapshot().hasObjects() {
 			s.addDeletedKeys(r)
 		}
@@ -62,17 +68,17 @@ func (d *Dashboard) listKeys(q keyQuery) dashapi.KeyList {
 // forEachKey calls visit for all keys of a controller. visit must not keep its
 // argument, which is reused.
 func (r *recorder) forEachKey(visit func(*keyEntry)) {
-	v := r.snapshot()
-	for i := range v.keys {
-		visit(&v.keys[i])
+	snap := r.snapshot()
+	for i := range snap.keys {
+		visit(&snap.keys[i])
 	}
 
 	var k keyEntry
-	for _, name := range v.objects {
-		if _, known := v.places[name]; known {
+	for _, name := range snap.objects {
+		if _, known := snap.places[name]; known {
 			continue
 		}
-		k = v.idleEntry(name)
+		k = snap.idleEntry(name)
 		visit(&k)
 	}
 }
@@ -97,17 +103,23 @@ func (s *keySearch) addKey(r *recorder, k *keyEntry) {
 
 	s.list.Matched++
 	place := s.positionOf(r.name, k)
-	if s.after != nil && s.compare(&place, s.after) <= 0 ||
-		s.cutoff != nil && s.compare(&place, s.cutoff) > 0 {
+	isBeforePage := s.after != nil && s.compare(&place, s.after) <= 0
+	if isBeforePage || s.isPastCutoff(&place) {
 		return
 	}
 
-	s.rows = append(s.rows, keyRow{place, r, *k})
+	s.rows = append(s.rows, keyRow{sortPosition: place, recorder: r, entry: *k})
 	if len(s.rows) > 2*s.limit {
 		s.trimRows()
 	}
 }
 
+// isPastCutoff reports whether a position is known to be on a later page.
+func (s *keySearch) isPastCutoff(p *sortPosition) bool {
+	return s.cutoff != nil && s.compare(p, s.cutoff) > 0
+}
+
+// matchesState reports whether a key passes the filter by state.
 func (s *keySearch) matchesState(k *keyEntry) bool {
 	if k.isRetried() && slices.Contains(s.states, failing) {
 		return true
@@ -133,10 +145,10 @@ func (s *keySearch) trimRows() {
 // addDeletedKeys finds keys whose objects do not exist any more, but whose runs
 // are remembered.
 func (s *keySearch) addDeletedKeys(r *recorder) {
-	v := r.snapshot()
-	for name := range v.ended {
-		k := v.historyOnlyEntry(name)
-		if _, known := v.places[name]; known || !s.matchesText(&k) {
+	snap := r.snapshot()
+	for name := range snap.lastRuns {
+		k := snap.historyOnlyEntry(name)
+		if _, known := snap.places[name]; known || !s.matchesText(&k) {
 			continue
 		}
 		if _, exists := r.controller.Object(name); !exists {
@@ -149,7 +161,9 @@ func (s *keySearch) addDeletedKeys(r *recorder) {
 // the last error.
 func (s *keySearch) matchesText(k *keyEntry) bool {
 	switch {
-	case s.text == "", strings.Contains(k.name.Name, s.text), strings.Contains(k.name.Namespace, s.text):
+	case s.text == "":
+		return true
+	case strings.Contains(k.name.Name, s.text), strings.Contains(k.name.Namespace, s.text):
 		return true
 	case strings.Contains(s.text, "/") && strings.Contains(k.name.String(), s.text):
 		return true

@@ -9,6 +9,9 @@ import (
 	"github.com/gocampus/hark/internal/telemetry"
 )
 
+// This file computes the part of the overview that says who causes the load:
+// the busiest namespaces, and the field managers that make the most changes.
+
 // maxLoadRows limits the namespaces and the writers that a Load names.
 const maxLoadRows = 5
 
@@ -19,7 +22,8 @@ type loadCache struct {
 	expires  time.Time
 }
 
-// loadDocument says who causes the load. Like a snapshot, it may be slightly old.
+// loadDocument returns the current Load. It is cached by the same rule as a
+// snapshot, so it may be slightly old.
 func (d *Dashboard) loadDocument() dashapi.Load {
 	d.load.mu.Lock()
 	defer d.load.mu.Unlock()
@@ -29,6 +33,14 @@ func (d *Dashboard) loadDocument() dashapi.Load {
 		return d.load.document
 	}
 
+	load := d.measureLoad(now)
+	d.load.document = load
+	d.load.expires = now.Add(max(minAge, costFactor*time.Since(now)))
+	return load
+}
+
+// measureLoad computes a new Load.
+func (d *Dashboard) measureLoad(now time.Time) dashapi.Load {
 	var load dashapi.Load
 	load.Namespaces, load.Others = d.loadByNamespace(now).heaviest()
 
@@ -42,19 +54,17 @@ func (d *Dashboard) loadDocument() dashapi.Load {
 	}
 	load.OtherChanges = int(changes.others)
 	load.Sampled = d.writers.isSampled(now)
-
-	d.load.document = load
-	d.load.expires = now.Add(max(minAge, costFactor*time.Since(now)))
 	return load
 }
 
-// namespaceLoads has the load of all namespaces.
+// namespaceLoads holds the load of all namespaces.
 type namespaceLoads struct {
 	byName map[string]*dashapi.NamespaceLoad
 	others dashapi.NamespaceLoad // of namespaces whose names are not remembered
 }
 
-func (l *namespaceLoads) of(namespace string) *dashapi.NamespaceLoad {
+// getOrAdd returns the entry of a namespace, for the caller to update.
+func (l *namespaceLoads) getOrAdd(namespace string) *dashapi.NamespaceLoad {
 	load := l.byName[namespace]
 	if load == nil {
 		// Copy the name, or it might keep a whole object in memory.
@@ -64,12 +74,14 @@ func (l *namespaceLoads) of(namespace string) *dashapi.NamespaceLoad {
 	return load
 }
 
+// loadByNamespace adds up the worker time, the queued keys and the cached bytes
+// of each namespace.
 func (d *Dashboard) loadByNamespace(now time.Time) *namespaceLoads {
 	loads := &namespaceLoads{byName: map[string]*dashapi.NamespaceLoad{}}
 	ended := d.workerTime.total(now)
 	loads.others.WorkerTime = ended.others
 	for namespace, seconds := range ended.byName {
-		loads.of(namespace).WorkerTime = seconds
+		loads.getOrAdd(namespace).WorkerTime = seconds
 	}
 
 	// workerTime covers only reconciles that have ended. Add the running ones,
@@ -80,17 +92,17 @@ func (d *Dashboard) loadByNamespace(now time.Time) *namespaceLoads {
 		for i := range keys {
 			switch k := &keys[i]; k.State {
 			case queued:
-				loads.of(k.name.Namespace).Waiting++
+				loads.getOrAdd(k.name.Namespace).Waiting++
 			case running:
-				loads.of(k.name.Namespace).WorkerTime += min(now.Sub(k.Since),
-					recentWindow).Seconds()
+				elapsed := min(now.Sub(k.Since), recentWindow)
+				loads.getOrAdd(k.name.Namespace).WorkerTime += elapsed.Seconds()
 			}
 		}
 	}
 
 	for _, informer := range d.readableInformers() {
 		for object := range informer.All {
-			loads.of(object.Key().Namespace).Bytes += object.Size()
+			loads.getOrAdd(object.Key().Namespace).Bytes += object.Size()
 		}
 	}
 	return loads

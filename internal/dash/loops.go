@@ -10,6 +10,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file reports keys that are reconciled again and again, for example
+// because each reconcile changes its own object. A loop that the queue slows
+// down is a problem. One that it does not slow down is only a notice, and so is
+// a key that runs very often for an unknown reason.
+
 // noticedLoop is how many times in a row a key must trigger itself to get a
 // notice. It is only a notice, because a workflow may have that many steps.
 const noticedLoop = 8
@@ -28,19 +33,19 @@ func (r *recorder) repeatingKeys(now time.Time) []dashapi.Attention {
 	notices := r.describeLoop(code, looping, now)
 
 	// A key whose loop is known needs no second line.
-	v := r.snapshot()
-	frequent := slices.DeleteFunc(slices.Collect(maps.Keys(v.frequent)), func(k watch.Key) bool {
-		return !looping[k].IsZero() || v.ended[k].loop.Rest > 0
+	snap := r.snapshot()
+	frequent := slices.DeleteFunc(slices.Collect(maps.Keys(snap.frequent)), func(k watch.Key) bool {
+		return !looping[k].IsZero() || snap.lastRuns[k].loop.Rest > 0
 	})
 	if len(frequent) == 0 {
 		return notices
 	}
 
 	k := slices.MaxFunc(frequent, func(a, b watch.Key) int {
-		return cmp.Or(v.frequent[a]-v.frequent[b], b.Compare(a))
+		return cmp.Or(snap.frequent[a]-snap.frequent[b], b.Compare(a))
 	})
 	return append(notices, dashapi.Attention{
-		Code: "frequent", Key: r.keyID(k), Runs: v.frequent[k], More: len(frequent) - 1,
+		Code: "frequent", Key: r.keyID(k), Runs: snap.frequent[k], More: len(frequent) - 1,
 	})
 }
 
@@ -48,12 +53,12 @@ func (r *recorder) repeatingKeys(now time.Time) []dashapi.Attention {
 // slowed down. A loop counts as ended when its key has missed a turn.
 func (r *recorder) loopingKeys(now time.Time) map[watch.Key]time.Time {
 	since := map[watch.Key]time.Time{}
-	for k, last := range r.snapshot().ended {
+	for k, last := range r.snapshot().lastRuns {
 		if last.loop.Runs < noticedLoop || last.loop.Rest > 0 {
 			continue
 		}
 		turn := last.Ended.Sub(last.loop.Since) / time.Duration(last.loop.Runs-1)
-		if now.Sub(last.Ended) < 2*turn+settled {
+		if now.Sub(last.Ended) < 2*turn+settleTime {
 			since[k] = last.loop.Since
 		}
 	}
@@ -65,7 +70,7 @@ func (r *recorder) loopingKeys(now time.Time) map[watch.Key]time.Time {
 func (r *recorder) slowedKeys(now time.Time) map[watch.Key]time.Time {
 	since := map[watch.Key]time.Time{}
 	for _, k := range r.snapshot().keys {
-		if r.isLooping(&k, now) {
+		if r.isSlowed(&k, now) {
 			since[k.name] = k.loop.Since
 		}
 	}
@@ -84,36 +89,37 @@ func (r *recorder) describeLoop(
 	k := slices.MinFunc(slices.Collect(maps.Keys(since)), func(a, b watch.Key) int {
 		return cmp.Or(since[a].Compare(since[b]), a.Compare(b))
 	})
-	l := r.loopDocument(k, since[k], now)
+	loop := r.loopDocument(k, since[k], now)
 	return []dashapi.Attention{{
 		Code:  code,
 		Key:   r.keyID(k),
 		More:  len(since) - 1,
-		Field: l.Field,
-		By:    l.By,
-		Runs:  l.Runs,
-		Since: l.Since,
+		Field: loop.Field,
+		By:    loop.By,
+		Runs:  loop.Runs,
+		Since: loop.Since,
 	}}
 }
 
-// isLooping reports whether the queue slows a key down that has run in the last
+// isSlowed reports whether the queue slows a key down that has run in the last
 // minute. A key that only waits in a backlog causes no load.
-func (r *recorder) isLooping(k *keyEntry, now time.Time) bool {
+func (r *recorder) isSlowed(k *keyEntry, now time.Time) bool {
 	return k.loop != nil && r.copyHistory(k.name).runsPerMinute(now) > 0
 }
 
-// loopDocument describes the loop of a key.
+// loopDocument describes the loop of a key. It names the first field and the
+// writer of a recent change, which are the likely cause.
 func (r *recorder) loopDocument(k watch.Key, since, now time.Time) *dashapi.Loop {
 	history := r.copyHistory(k)
-	l := &dashapi.Loop{Runs: history.runsPerMinute(now), Since: since}
+	loop := &dashapi.Loop{Runs: history.runsPerMinute(now), Since: since}
 	for _, run := range slices.Backward(history.consecutiveRuns()) {
-		for _, c := range run.changes {
+		for _, c := range run.causes {
 			if change := r.causeDocument(c); len(change.Diff) > 0 {
-				l.Field = change.Diff[0].Path
-				l.By = change.By
-				return l
+				loop.Field = change.Diff[0].Path
+				loop.By = change.By
+				return loop
 			}
 		}
 	}
-	return l
+	return loop
 }

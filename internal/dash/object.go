@@ -14,11 +14,13 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
+// This file renders the cached object for the page of its key.
+
 // maxYAML limits the bytes of an object on its page.
 const maxYAML = 64 << 10
 
-// maxYAMLDepth limits the levels of an object on its page. The indentation of a
-// deep object takes its depth times its lines.
+// maxYAMLDepth limits the nesting of an object on its page. Every line is
+// indented by its depth, so a small but deep object could produce a huge text.
 const maxYAMLDepth = 64
 
 // redactedObject renders an object as YAML, without the values of Secrets.

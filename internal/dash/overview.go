@@ -8,6 +8,9 @@ import (
 	"github.com/gocampus/hark/internal/display/dashapi"
 )
 
+// This file builds the overview, which the page receives once a second: all
+// controllers and informers, their last runs, and their problems.
+
 // controllersAndInformers returns the controllers and informers, in the order
 // in which they were added.
 func (d *Dashboard) controllersAndInformers() ([]*recorder, []*informerSet) {
@@ -62,14 +65,12 @@ func (d *Dashboard) informerList(now time.Time) (list []dashapi.Informer, ids ma
 	controllers, informers := d.controllersAndInformers()
 	list = []dashapi.Informer{}
 	ids = map[string]string{}
-	ofResource := map[string]int{}
 	add := func(s dashapi.Informer, samples []sample) {
 		identity := informerID(&s)
 		if ids[identity] != "" {
 			return
 		}
 		ids[identity] = s.ID
-		ofResource[s.Resource]++
 		if before, ok := rateBaseline(samples, now); ok {
 			s.EventsPerSecond = rate(s.Counts.Events, before.events[identity], now.Sub(before.time))
 		}
@@ -82,16 +83,26 @@ func (d *Dashboard) informerList(now time.Time) (list []dashapi.Informer, ids ma
 			add(s, samples)
 		}
 	}
-	for _, l := range informers {
-		for _, i := range l.status().Informers {
+	for _, set := range informers {
+		for _, i := range set.status().Informers {
 			s := informerDocument(i)
 			s.Handlers = []dashapi.Handler{} // these handlers belong to no controller
-			add(s, l.samples.all())
+			add(s, set.samples.all())
 		}
 	}
 
-	// Only now is it known which informers share a resource, and so need their
-	// scope in the ID.
+	qualifyInformerIDs(list, ids)
+	return list, ids
+}
+
+// qualifyInformerIDs extends the IDs, in both list and ids, by what tells the
+// informers apart: the scope if several share a resource, and the content.
+func qualifyInformerIDs(list []dashapi.Informer, ids map[string]string) {
+	ofResource := map[string]int{}
+	for _, s := range list {
+		ofResource[s.Resource]++
+	}
+
 	for i := range list {
 		s := &list[i]
 		var details []string
@@ -106,56 +117,62 @@ func (d *Dashboard) informerList(now time.Time) (list []dashapi.Informer, ids ma
 			ids[informerID(s)] = s.ID
 		}
 	}
-	return list, ids
 }
 
 // status returns the complete document of a controller. ids comes from informerList.
 func (r *recorder) status(now time.Time, ids map[string]string) dashapi.Controller {
-	v := r.snapshot()
-	c := v.status
-	c.Counts = r.totals(c.Keys.Queued)
+	snap := r.snapshot()
+	doc := snap.status
+	doc.Counts = r.totals(doc.Keys.Queued)
 
 	// Until the controller starts, the objects of its own kind count as queued.
 	// Their informer is the first one.
 	informers := r.informers()
-	queuesAllObjects := len(c.Leases) == 0 && !c.ForeignQueue
-	if c.State == notStarted && len(informers) > 0 && queuesAllObjects {
-		c.Keys.Queued = max(c.Keys.Queued, informers[0].Objects)
+	queuesAllObjects := len(doc.Leases) == 0 && !doc.ForeignQueue
+	if doc.State == notStarted && len(informers) > 0 && queuesAllObjects {
+		doc.Keys.Queued = max(doc.Keys.Queued, informers[0].Objects)
 	}
 
-	c.Handlers = []dashapi.Handler{}
+	doc.Handlers = []dashapi.Handler{}
 	for _, i := range informers {
-		h := dashapi.Handler{Informer: ids[informerID(&i)], Synced: i.Synced}
-		for _, other := range i.Handlers {
-			if other.Controller == v.handlers {
-				h.Pending += other.Pending
-				h.Delivered += other.Delivered
-				h.Panics += other.Panics
-			}
-		}
-		c.Handlers = append(c.Handlers, h)
-		if c.State == notStarted && !i.Synced {
-			c.WaitsFor = append(c.WaitsFor, h.Informer)
+		h := sumHandlers(&i, snap.handlerName)
+		h.Informer = ids[informerID(&i)]
+		doc.Handlers = append(doc.Handlers, h)
+		if doc.State == notStarted && !i.Synced {
+			doc.WaitsFor = append(doc.WaitsFor, h.Informer)
 		}
 	}
 
 	samples := r.samples.all()
-	c.History = history(samples)
+	doc.History = chartOf(samples)
 	if before, ok := rateBaseline(samples, now); ok {
-		c.PerSecond = ratesBetween(before.counts, c.Counts, now.Sub(before.time))
+		doc.PerSecond = ratesBetween(before.counts, doc.Counts, now.Sub(before.time))
 	}
 
 	r.mu.Lock()
-	c.LastHandled = r.handled
+	doc.LastHandled = r.lastHandled
 	hasStopped := r.stopped
 	r.mu.Unlock()
 	switch {
 	case hasStopped:
-		c.State = stopped
-	case c.State == "":
-		c.State = workState(v, &c, trendOf(samples, &c, now))
+		doc.State = stopped
+	case doc.State == "":
+		doc.State = workState(snap, &doc, trendOf(samples, &doc, now))
 	}
-	return c
+	return doc
+}
+
+// sumHandlers adds up those event handlers of an informer that have a given name.
+func sumHandlers(i *dashapi.Informer, name string) dashapi.Handler {
+	h := dashapi.Handler{Synced: i.Synced}
+	for _, other := range i.Handlers {
+		if other.Controller == name {
+			h.Pending += other.Pending
+			h.Delivered += other.Delivered
+			h.Panics += other.Panics
+		}
+	}
+	return h
 }
 
 // lastRuns returns the last runs of all keys.

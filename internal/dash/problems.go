@@ -10,12 +10,16 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// settled is how long a temporary failure must last before it is shown as a
-// problem.
-const settled = 5 * time.Second
+// This file assembles two lists of the overview: problems, which need
+// attention, and notices, which may be harmless. One cause should result in one
+// line, so what follows from a listed problem is left out.
 
-// urgent lists the codes of Attention, the worst first.
-var urgent = []string{
+// settleTime is how long a temporary failure must last before it is shown as a
+// problem.
+const settleTime = 5 * time.Second
+
+// codesBySeverity lists the codes of Attention, the worst first.
+var codesBySeverity = []string{
 	"forbidden", "unauthorized", "missing", "throttled", "unreachable", "silent",
 	"server-error", "undecodable", "stale",
 	noWorker, allStuck, waiting, "stuck", behind, "overrun", "panic", parked, retrying,
@@ -34,75 +38,29 @@ var temporary = []string{"throttled", "unreachable", "silent", "server-error"}
 func findProblems(
 	s *dashapi.Status, controllers []*recorder,
 ) (problems, notices []dashapi.Attention) {
-	problems = informerProblems(s)
-	isBlocked := func(controller string, by func(dashapi.Attention) bool) bool {
-		return slices.ContainsFunc(problems, func(a dashapi.Attention) bool {
-			return by(a) && slices.Contains(a.Controllers, controller)
-		})
-	}
-	isOfInformer := func(a dashapi.Attention) bool { return a.Informer != "" }
-	isOutage := func(a dashapi.Attention) bool {
-		return a.Stale || slices.Contains(ofConnection, a.Code)
-	}
-
-	// If the connection fails, a Lease without a worker is reported as part of
-	// that problem, because one outage causes both.
-	connection := slices.IndexFunc(problems, func(a dashapi.Attention) bool {
-		return slices.Contains(ofConnection, a.Code)
-	})
-	for _, a := range leaseFindings(s.Controllers, len(problems) > 0, s.Time) {
-		switch {
-		case a.Code == takingOver:
-			notices = append(notices, a)
-		case connection >= 0 && a.Code == noWorker:
-			problems[connection].Leases = appendNew(problems[connection].Leases, a.Leases...)
-		default:
-			problems = append(problems, a)
-		}
-	}
-
+	problems, notices = addLeaseFindings(informerProblems(s), s)
 	problems = append(problems, overrunHandlers(s)...)
 	problems = append(problems, groupFailingKeys(controllers)...)
 
 	for i, r := range controllers {
 		c := &s.Controllers[i]
-		switch {
-		case c.State == stopped:
-			notices = append(notices, dashapi.Attention{
-				Code:        stopped,
-				Controllers: []string{c.Name},
-			})
-		case c.State == standby && len(c.Leases) == 0:
-			// There may be no leader at all, so all need not be well.
-			notices = append(notices, dashapi.Attention{
-				Code:        "not-elected",
-				Controllers: []string{c.Name},
-				Since:       r.attached,
-			})
-		case c.State == notStarted && !isBlocked(c.Name, isOfInformer):
-			notices = append(notices, dashapi.Attention{
-				Code:        "starting",
-				Controllers: []string{c.Name},
-				Since:       r.attached,
-			})
-		}
+		notices = append(notices, r.inactivityNotices(c, problems)...)
 
 		// An outage that is listed already explains why keys wait.
-		if !isBlocked(c.Name, isOutage) {
+		if !hasProblem(problems, c.Name, isOutage) {
 			problems = append(problems, r.waitingKeys(s.Time)...)
 		}
 
 		workProblems, workNotices := r.workFindings(c, s.Time)
-		problems = slices.Concat(problems,
-			workProblems, r.describeLoop("loop", r.slowedKeys(s.Time), s.Time),
-			r.fightingKeys())
+		loops := r.describeLoop("loop", r.slowedKeys(s.Time), s.Time)
+		problems = slices.Concat(problems, workProblems, loops, r.fightingKeys())
 		notices = slices.Concat(notices,
 			r.repeatingKeys(s.Time), workNotices, r.keysWithMissingObjects())
 	}
 
 	slices.SortStableFunc(problems, func(a, b dashapi.Attention) int {
 		return cmp.Or(
-			slices.Index(urgent, a.Code)-slices.Index(urgent, b.Code),
+			slices.Index(codesBySeverity, a.Code)-slices.Index(codesBySeverity, b.Code),
 			a.Since.Compare(b.Since))
 	})
 
@@ -110,22 +68,82 @@ func findProblems(
 	return append([]dashapi.Attention{}, problems...), notices
 }
 
+// addLeaseFindings adds the problems of Leases to those of the informers, and
+// also returns the notices about Leases.
+func addLeaseFindings(
+	ofInformers []dashapi.Attention, s *dashapi.Status,
+) (problems, notices []dashapi.Attention) {
+	problems = ofInformers
+	hasFailingInformer := len(ofInformers) > 0
+	connection := slices.IndexFunc(problems, isOfConnection)
+
+	for _, a := range leaseFindings(s.Controllers, hasFailingInformer, s.Time) {
+		switch {
+		case a.Code == takingOver:
+			notices = append(notices, a)
+		case connection >= 0 && a.Code == noWorker:
+			// One outage causes both, so they share a line.
+			problems[connection].Leases = appendNew(problems[connection].Leases, a.Leases...)
+		default:
+			problems = append(problems, a)
+		}
+	}
+	return problems, notices
+}
+
+// inactivityNotices returns a notice if a controller has stopped, or if it has
+// not started and none of the problems explains why.
+func (r *recorder) inactivityNotices(
+	c *dashapi.Controller, problems []dashapi.Attention,
+) []dashapi.Attention {
+	notice := func(code string, since time.Time) []dashapi.Attention {
+		return []dashapi.Attention{{Code: code, Controllers: []string{c.Name}, Since: since}}
+	}
+
+	switch {
+	case c.State == stopped:
+		return notice(stopped, time.Time{})
+	case c.State == standby && len(c.Leases) == 0:
+		// Another library runs the election, and there may be no leader at all.
+		return notice("not-elected", r.attached)
+	case c.State == notStarted && !hasProblem(problems, c.Name, isOfInformer):
+		return notice("starting", r.attached)
+	}
+	return nil
+}
+
+// hasProblem reports whether a matching problem affects a controller.
+func hasProblem(
+	problems []dashapi.Attention, controller string, matches func(dashapi.Attention) bool,
+) bool {
+	return slices.ContainsFunc(problems, func(a dashapi.Attention) bool {
+		return matches(a) && slices.Contains(a.Controllers, controller)
+	})
+}
+
+func isOfInformer(a dashapi.Attention) bool   { return a.Informer != "" }
+func isOfConnection(a dashapi.Attention) bool { return slices.Contains(ofConnection, a.Code) }
+func isOutage(a dashapi.Attention) bool       { return a.Stale || isOfConnection(a) }
+
 // informerProblems returns a problem for each informer that fails, but only one
 // for each problem of the connection.
 func informerProblems(s *dashapi.Status) (list []dashapi.Attention) {
 	for _, i := range s.Informers {
-		mayHeal := slices.Contains(temporary, i.State) && s.Time.Sub(i.Since) < settled
-		if !isFailing(&i) || mayHeal && !i.Stale {
+		isBrief := slices.Contains(temporary, i.State) && s.Time.Sub(i.Since) < settleTime
+		isHarmless := isBrief && !i.Stale
+		if !isFailing(&i) || isHarmless {
 			continue
 		}
+
 		a := informerProblem(&i, s.Controllers)
 		same := slices.IndexFunc(list, func(other dashapi.Attention) bool {
 			return other.Code == a.Code
 		})
-		if same < 0 || !slices.Contains(ofConnection, a.Code) {
+		if same < 0 || !isOfConnection(a) {
 			list = append(list, a)
 			continue
 		}
+
 		first := &list[same]
 		first.MoreInformers++
 		first.Controllers = appendNew(first.Controllers, a.Controllers...)
@@ -138,10 +156,11 @@ func informerProblems(s *dashapi.Status) (list []dashapi.Attention) {
 	return list
 }
 
+// overrunHandlers returns a problem for each event handler that cannot keep up.
 func overrunHandlers(s *dashapi.Status) (list []dashapi.Attention) {
 	for _, i := range s.Informers {
 		for _, h := range i.Handlers {
-			if h.Pending >= overrun && h.Synced {
+			if h.Pending >= overrunEvents && h.Synced {
 				// The handlers of other libraries have no name.
 				owner := cmp.Or(h.Controller, s.Program)
 				list = append(list, dashapi.Attention{
@@ -157,11 +176,11 @@ func overrunHandlers(s *dashapi.Status) (list []dashapi.Attention) {
 // object which does not exist, unless they all fail. That is no problem by
 // itself, because the object may be optional.
 func (r *recorder) keysWithMissingObjects() []dashapi.Attention {
-	v := r.snapshot()
+	snap := r.snapshot()
 	var example *watch.Key
-	for k := range v.missing {
-		i, hasState := v.places[k]
-		isShownOtherwise := hasState && (v.keys[i].Failing || v.keys[i].State == running)
+	for k := range snap.missing {
+		i, hasState := snap.places[k]
+		isShownOtherwise := hasState && (snap.keys[i].Failing || snap.keys[i].State == running)
 		if !isShownOtherwise && (example == nil || k.Compare(*example) < 0) {
 			example = &k
 		}
@@ -173,8 +192,8 @@ func (r *recorder) keysWithMissingObjects() []dashapi.Attention {
 	a := dashapi.Attention{
 		Code:        missingObject,
 		Controllers: []string{r.name},
-		Keys:        len(v.missing),
-		Object:      v.missingObjectOf(*example),
+		Keys:        len(snap.missing),
+		Object:      snap.missingObjectOf(*example),
 	}
 	if a.Keys == 1 {
 		a.Key = r.keyID(*example)
@@ -182,7 +201,8 @@ func (r *recorder) keysWithMissingObjects() []dashapi.Attention {
 	return []dashapi.Attention{a}
 }
 
-// fightingKeys returns the fights, the oldest first.
+// fightingKeys returns a problem for each of the oldest fights, in which
+// another writer keeps undoing the change of a reconcile.
 func (r *recorder) fightingKeys() []dashapi.Attention {
 	return nameFirst(r.snapshot().fights, func(f telemetry.Fight) dashapi.Attention {
 		a := dashapi.Attention{
@@ -201,7 +221,12 @@ func (r *recorder) fightingKeys() []dashapi.Attention {
 
 // informerProblem describes an informer that does not receive changes.
 func informerProblem(i *dashapi.Informer, controllers []dashapi.Controller) dashapi.Attention {
-	a := dashapi.Attention{Code: i.State, Informer: i.ID, Since: i.Since, Stale: i.Stale && !i.AllowStale}
+	a := dashapi.Attention{
+		Code:     i.State,
+		Informer: i.ID,
+		Since:    i.Since,
+		Stale:    i.Stale && !i.AllowStale,
+	}
 	if i.Reason != nil {
 		a.Error = i.Reason.Message
 	}
@@ -225,29 +250,30 @@ func informerProblem(i *dashapi.Informer, controllers []dashapi.Controller) dash
 // oldest, unless all waits are short. A key whose history is forgotten has no
 // Since. It counts as old, because only many waiting keys cause that.
 func (r *recorder) waitingKeys(now time.Time) []dashapi.Attention {
-	v := r.snapshot()
+	snap := r.snapshot()
 	var oldest *keyEntry
-	for i := range v.keys {
-		k := &v.keys[i]
+	for i := range snap.keys {
+		k := &snap.keys[i]
 		if k.State == waiting && (oldest == nil || k.Since.Before(oldest.Since)) {
 			oldest = k
 		}
 	}
 
-	if oldest == nil || now.Sub(oldest.Since) < settled {
+	if oldest == nil || now.Sub(oldest.Since) < settleTime {
 		return nil
 	}
 	return []dashapi.Attention{{
 		Code:        waiting,
 		Controllers: []string{r.name},
-		Keys:        v.status.Keys.Waiting,
+		Keys:        snap.status.Keys.Waiting,
 		Error:       oldest.Error,
 		Since:       oldest.Since,
 	}}
 }
 
-// overrun is the number of pending events at which a handler counts as too slow.
-const overrun = 1000
+// overrunEvents is the number of pending events at which a handler counts as
+// too slow.
+const overrunEvents = 1000
 
 func usesInformer(c *dashapi.Controller, informer string) bool {
 	return slices.ContainsFunc(c.Handlers, func(h dashapi.Handler) bool {

@@ -15,22 +15,28 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// keyQuery holds the parameters of /api/keys.
+// keyQuery holds the parameters of /api/keys: which keys to list, in which order,
+// and which page of them. A keySearch answers it.
 type keyQuery struct {
-	states                      []string
+	// An empty filter matches all keys.
+	states                      []string // some of allStates
 	controller, namespace, kind string
-	text                        string
-	sort                        string
-	descending                  bool
-	limit                       int
-	after                       *sortPosition // the last row of the page before
+	text                        string // in lower case
+
+	sort       string // one of allSorts
+	descending bool
+
+	limit int           // the size of a page
+	after *sortPosition // the last row of the page before
 }
 
+// The default and the largest size of a page.
 const (
 	defaultLimit = 50
 	maxLimit     = 500
 )
 
+// The valid values of the parameters "state" and "sort".
 var (
 	allStates = []string{
 		running, queued, unreconciled, outdated, retrying, parked, scheduled, waiting, done,
@@ -39,6 +45,8 @@ var (
 	allSorts = []string{"urgency", "age", "tries", "duration", "next", "key"}
 )
 
+// parseQuery parses and validates the parameters. Its errors are meant for the
+// client.
 func parseQuery(v url.Values) (q keyQuery, err error) {
 	q = keyQuery{
 		controller: v.Get("controller"),
@@ -87,17 +95,19 @@ func parseQuery(v url.Values) (q keyQuery, err error) {
 // sortPosition is the position of a key in a sorted list. Its encoded form is
 // the cursor with which a client asks for the next page.
 type sortPosition struct {
-	By         float64
-	Since      int64
+	By         float64 // the value that is sorted by
+	Since      int64   // when the state began, in Unix microseconds
 	Controller string
 	Key        watch.Key
 }
 
+// String encodes p as a cursor.
 func (p *sortPosition) String() string {
 	encoded, _ := json.Marshal(p) // numbers and texts always encode
 	return base64.RawURLEncoding.EncodeToString(encoded)
 }
 
+// parseSortPosition is the inverse of sortPosition.String.
 func parseSortPosition(text string) (*sortPosition, error) {
 	encoded, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil {
@@ -107,6 +117,8 @@ func parseSortPosition(text string) (*sortPosition, error) {
 	return p, json.Unmarshal(encoded, p)
 }
 
+// compare orders two positions. Key and controller break ties, so that a cursor
+// identifies exactly one place in the list.
 func (q *keyQuery) compare(p, other *sortPosition) int {
 	if q.descending {
 		p, other = other, p
@@ -118,7 +130,8 @@ func (q *keyQuery) compare(p, other *sortPosition) int {
 		cmp.Compare(p.Controller, other.Controller))
 }
 
-// positionOf returns the position of a key.
+// positionOf returns the position of a key in the order of the query. The most
+// tries and the longest duration come first, and unknown times last.
 func (q *keyQuery) positionOf(controller string, k *keyEntry) sortPosition {
 	p := sortPosition{Since: math.MaxInt64, Controller: controller, Key: k.name}
 	if !k.Since.IsZero() {

@@ -8,6 +8,10 @@ import (
 	"time"
 )
 
+// This file contains two counters for the events of the last minute: recentSums
+// for the load by namespace or writer, and recentCount for the runs of one key.
+// Both divide the minute into periods, and drop a period as a whole.
+
 const (
 	recentWindow = time.Minute
 	// keptNames bounds the names in a period. When there are twice as many,
@@ -21,7 +25,7 @@ type sums struct {
 	others float64 // of names that were dropped
 }
 
-// largestFirst returns the names by their amounts.
+// largestFirst returns the names in descending order of their amounts.
 func (s *sums) largestFirst() []string {
 	return slices.SortedFunc(maps.Keys(s.byName), func(a, b string) int {
 		return cmp.Or(cmp.Compare(s.byName[b], s.byName[a]), cmp.Compare(a, b))
@@ -37,7 +41,7 @@ func (s *sums) keepLargest(n int) {
 	}
 }
 
-// recentSums has the sums of the last 50 to 60 seconds. Its memory is bounded:
+// recentSums holds the sums of the last 50 to 60 seconds. Its memory is bounded:
 // among many names, the small amounts count as others. The zero value is ready
 // to use. It is safe for concurrent use.
 type recentSums struct {
@@ -45,19 +49,21 @@ type recentSums struct {
 	periods []period // the oldest first
 }
 
-// period has the sums of one step.
+// period holds the sums of one sampleInterval.
 type period struct {
 	start time.Time
 	sums
 }
 
+// add adds an amount to the sum of a name.
 func (r *recentSums) add(now time.Time, name string, amount float64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	if len(r.periods) == 0 || now.Sub(r.periods[len(r.periods)-1].start) >= step {
+	if len(r.periods) == 0 || now.Sub(r.periods[len(r.periods)-1].start) >= sampleInterval {
 		r.dropOldPeriods(now)
-		r.periods = append(r.periods, period{now, sums{byName: map[string]float64{}}})
+		empty := sums{byName: map[string]float64{}}
+		r.periods = append(r.periods, period{start: now, sums: empty})
 	}
 
 	p := &r.periods[len(r.periods)-1]
@@ -67,12 +73,15 @@ func (r *recentSums) add(now time.Time, name string, amount float64) {
 	}
 }
 
+// dropOldPeriods drops the periods that began at least recentWindow ago. The
+// caller holds mu.
 func (r *recentSums) dropOldPeriods(now time.Time) {
 	r.periods = slices.DeleteFunc(r.periods, func(p period) bool {
 		return now.Sub(p.start) >= recentWindow
 	})
 }
 
+// total returns the sums over all recent periods. The caller may modify them.
 func (r *recentSums) total(now time.Time) sums {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -91,12 +100,14 @@ func (r *recentSums) total(now time.Time) sums {
 // recentCount counts the events of the last 55 to 60 seconds. Unlike recentSums,
 // it is small enough for each key to have one.
 type recentCount struct {
-	newest  time.Time // the start of periods[0]
-	periods [recentWindow / countPeriod]int32
+	newest  time.Time                         // the start of periods[0]
+	periods [recentWindow / countPeriod]int32 // the newest first
 }
 
+// countPeriod is the length of a period of a recentCount.
 const countPeriod = 5 * time.Second
 
+// add counts one event, after shifting out the periods that have expired.
 func (c *recentCount) add(now time.Time) {
 	if passed := c.periodsUntil(now); passed > 0 {
 		copy(c.periods[passed:], c.periods[:])
@@ -106,6 +117,7 @@ func (c *recentCount) add(now time.Time) {
 	c.periods[0]++
 }
 
+// total returns the number of events in the periods that have not expired.
 func (c *recentCount) total(now time.Time) (sum int) {
 	for _, n := range c.periods[:len(c.periods)-c.periodsUntil(now)] {
 		sum += int(n)
@@ -113,6 +125,8 @@ func (c *recentCount) total(now time.Time) (sum int) {
 	return sum
 }
 
+// periodsUntil returns how many periods have passed since c.newest, up to
+// len(c.periods).
 func (c *recentCount) periodsUntil(now time.Time) int {
 	return int(min(max(now.Sub(c.newest), 0), recentWindow) / countPeriod)
 }

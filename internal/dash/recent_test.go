@@ -54,7 +54,7 @@ func TestWriterCounts_estimateAFloodFromASample(t *testing.T) {
 			t.Errorf("changes %v; want an estimate of 30,000 for bot", got)
 		}
 
-		time.Sleep(step)
+		time.Sleep(sampleInterval)
 		decodings := 0.0
 		for range 100_000 {
 			decodings += 1 / float64(writers.nextWeight(time.Now()))

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/display/dashapi"
-	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
@@ -19,11 +18,9 @@ import (
 
 // The limits of a recorder. At each, the oldest entry is forgotten.
 const (
-	maxRuns   = 8    // of a key
-	maxLast   = 10   // runs of all keys
-	maxFailed = 8000 // keys whose last run has failed
+	maxLast   = 10   // entries of recorder.last
+	maxFailed = 8000 // keys whose last run failed
 	maxOthers = 2000 // other keys
-	maxError  = 2000 // bytes of an error
 
 	// The objects in the causes of runs may take versionsPerKey bytes for each
 	// remembered key, within these bounds for all controllers together. Those
@@ -33,40 +30,49 @@ const (
 	maxVersions    = 16 << 20
 )
 
-// recorder remembers the last runs of a controller's keys.
+// recorder remembers the last runs (reconciles) of one controller, by key. The
+// controller's workers and event handlers fill it through the hooks that
+// Dashboard.Attach returns, and HTTP requests read it.
 type recorder struct {
-	board      *Dashboard
-	name       string
-	controller telemetry.Controller
-	attached   time.Time
-	views      snapshotCache
-	samples    samples
+	// These do not change.
+	board           *Dashboard
+	name            string // unique within board
+	controller      telemetry.Controller
+	attached        time.Time
+	hasForeignQueue bool // see telemetry.Status.ForeignQueue
 
-	hasForeignQueue bool
+	// These have their own locks.
+	snapshots snapshotCache
+	samples   samples
 
+	// These serve the search for unwatched children: see children.go.
 	client atomic.Pointer[kube.Client] // of the controller's first informer, or nil
 	// subscribing calls subscribeToWrites before the first run.
 	subscribing sync.Once
-	// subscriptions holds the functions that cancel them. It is written only
-	// within subscribing.Do.
+	// subscriptions holds a cancel function for each subscription to writes. It
+	// is written only within subscribing.Do.
 	subscriptions []func()
 	// hasHadUnwatched is set with the first unwatched child. Until then no
 	// event and no deletion has to look for one.
 	hasHadUnwatched atomic.Bool
 
-	mu             sync.Mutex // guards the fields below, and all changes
-	keys           map[watch.Key]*keyHistory
-	failed, others list.List      // of keys, the least recently used first
-	last           []*finishedRun // of all keys, the newest last
-	started        uint64         // runs
+	// mu guards the fields below, and the histories and causes in them.
+	mu   sync.Mutex
+	keys map[watch.Key]*keyHistory
+	// Each of the keys is in one of these lists, the least recently used first.
+	// There are two, so that many successes do not displace a failure.
+	failed, others list.List
+	last           []*finishedRun // the last runs of all keys, the newest last
+	started        uint64         // counts.Runs plus the runs in progress
 	counts         dashapi.ControllerCounts
-	handled        time.Time
+	lastHandled    time.Time // when a run last handled a change successfully
 	stopped        bool
 	// Dropped changes have their own limit, so that many of them do not
 	// displace the cause of a failure.
 	runVersions, droppedVersions keptVersions
 }
 
+// runStarted is the Started hook.
 func (r *recorder) runStarted(ctx context.Context, _ *telemetry.Reconcile) context.Context {
 	r.subscribing.Do(r.subscribeToWrites)
 	r.mu.Lock()
@@ -78,37 +84,14 @@ func (r *recorder) runStarted(ctx context.Context, _ *telemetry.Reconcile) conte
 // runEnded is the Ended hook. It counts a reconcile, and adds it to the history
 // of its key and to the overview.
 func (r *recorder) runEnded(_ context.Context, ended *telemetry.Reconcile) {
-	this := &finishedRun{
-		key:    ended.Item.Clone(),
-		failed: ended.Err != nil,
-		next:   ended.Next,
-		loop:   ended.Loop,
-		Run: dashapi.Run{
-			Try:      ended.Tries,
-			Started:  ended.Started,
-			Ended:    ended.Started.Add(ended.Duration),
-			Waited:   ended.Waited.Seconds(),
-			Duration: ended.Duration.Seconds(),
-			Outcome:  ended.Outcome.String(),
-		},
-	}
-
-	if redacted, ok := ended.Err.(*redact.Error); ok { //nolint:errorlint // an error around it has another text
-		this.redacted = redacted
-		this.rawError = truncate(redacted.Cause.Error())
-	} else if this.failed {
-		this.rawError = truncate(ended.Err.Error())
-	}
-	if ended.Absence != telemetry.Present {
-		this.Absence = ended.Absence.String()
-	}
+	run := newFinishedRun(ended)
 	_, panicked := errors.AsType[*workqueue.PanicError](ended.Err)
-	failure := this.failed && !errors.Is(ended.Err, workqueue.ErrAgain)
+	isFailure := run.failed && !errors.Is(ended.Err, workqueue.ErrAgain)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	r.noteWait(this.key, ended.Outcome == workqueue.Waiting, this.Ended)
+	r.updateWaitingSince(run.key, ended.Outcome, run.Ended)
 	if !ended.IsCounted() {
 		// runStarted has counted it before the outcome was known.
 		r.started--
@@ -116,90 +99,115 @@ func (r *recorder) runEnded(_ context.Context, ended *telemetry.Reconcile) {
 	}
 
 	r.counts.Runs++
-	r.board.workerTime.add(this.Ended,
-		this.key.Namespace, min(ended.Duration, recentWindow).Seconds())
-	if failure {
+	r.board.workerTime.add(run.Ended, run.key.Namespace, min(ended.Duration, recentWindow).Seconds())
+	if isFailure {
 		r.counts.Failures++
 	}
 	if panicked {
 		r.counts.Panics++
 	}
 
-	m := r.touchHistory(this.key, this.failed)
-	r.forgetReconciledChanges(m, ended)
+	history := r.touchHistory(run.key, run)
+	r.forgetReconciledChanges(history, ended)
+	r.recordCauses(history, run, ended)
+	r.rememberRun(history, run)
+}
+
+// recordCauses adds the causes of a reconcile to its run, which is not in the
+// history yet. The caller holds mu.
+func (r *recorder) recordCauses(history *keyHistory, run *finishedRun, ended *telemetry.Reconcile) {
 	for i, cause := range ended.Causes {
-		isHandledChange := cause.IsChange() && !this.failed
+		isHandledChange := cause.IsChange() && !run.failed
 		if isHandledChange && !r.hasForeignQueue {
-			r.handled = this.Ended
+			r.lastHandled = run.Ended
 		}
 
 		// An earlier run already shows a cause that was tried. The last one is
 		// kept as a retry if this run would have no cause otherwise.
-		if cause.Tried && (i < len(ended.Causes)-1 || len(this.changes) > 0) {
+		isOnlyCause := i == len(ended.Causes)-1 && len(run.causes) == 0
+		if cause.Tried && !isOnlyCause {
 			continue
 		}
+		shown := history.newRunCause(cause, ended.Started.Add(-ended.Waited))
 
-		c := m.newRunCause(cause, ended.Started.Add(-ended.Waited))
-		if ended.Absence == telemetry.Unselected && cause.Old == ended.Last && c.Event == "deleted" {
-			c.Event = this.Absence
+		// To a watch, an object that leaves the selection looks deleted.
+		leftSelection := ended.Absence == telemetry.Unselected && cause.Old == ended.Last
+		if leftSelection && shown.Event == "deleted" {
+			shown.Event = run.Absence
 		}
-		c.Preceded = r.hasForeignQueue && c.Kind != "" && !c.Read
-		m.manual = m.manual && c.Type != "manual"
-		r.runVersions.add(c, r.versionsLimit())
-		this.changes = append(this.changes, c)
+
+		// With another library's queue, a change is only known to have preceded
+		// the run. It need not have triggered it.
+		shown.Preceded = r.hasForeignQueue && shown.Kind != "" && !shown.Read
+
+		if shown.Type == "manual" {
+			history.manual = false
+		}
+		r.runVersions.add(shown, r.versionsLimit())
+		run.causes = append(run.causes, shown)
+	}
+}
+
+// rememberRun adds a run to the history of its key and to r.last. The caller
+// holds mu.
+func (r *recorder) rememberRun(history *keyHistory, run *finishedRun) {
+	// The overview lists more runs than a key keeps, and still needs their causes.
+	forgotten := history.add(run)
+	if forgotten != nil && !slices.Contains(r.last, forgotten) {
+		r.runVersions.release(forgotten.causes...)
 	}
 
-	// The overview lists more runs than a key keeps, and still needs their changes.
-	if forgotten := m.add(this); forgotten != nil && !slices.Contains(r.last, forgotten) {
-		r.runVersions.release(forgotten.changes...)
-	}
-	r.last = append(r.last, this)
+	r.last = append(r.last, run)
 	if len(r.last) > maxLast {
 		r.last = slices.Delete(r.last, 0, 1)
 	}
 }
 
-// noteWait updates keyHistory.waitingSince after a reconcile. The caller holds mu.
-func (r *recorder) noteWait(k watch.Key, waits bool, ended time.Time) {
-	m := r.keys[k]
-	if m == nil && waits {
-		const failed = false
-		m = r.touchHistory(k, failed)
+// updateWaitingSince updates keyHistory.waitingSince after a reconcile. The
+// caller holds mu.
+func (r *recorder) updateWaitingSince(k watch.Key, outcome workqueue.Outcome, ended time.Time) {
+	history := r.keys[k]
+	if outcome != workqueue.Waiting {
+		if history != nil {
+			history.waitingSince = time.Time{}
+		}
+		return
 	}
-	switch {
-	case m == nil:
-	case !waits:
-		m.waitingSince = time.Time{}
-	case m.waitingSince.IsZero():
-		m.waitingSince = ended
+
+	if history == nil {
+		history = r.touchHistory(k, nil)
+	}
+	if history.waitingSince.IsZero() {
+		history.waitingSince = ended
 	}
 }
 
 // touchHistory returns the history of a key, creating it if necessary, and
-// marks it as the most recently used of its list. If the list is then too long,
-// its oldest history is forgotten. The caller holds mu.
-func (r *recorder) touchHistory(k watch.Key, failed bool) *keyHistory {
-	m := r.keys[k]
-	if m == nil {
-		m = &keyHistory{}
-		r.keys[k] = m
+// marks it as the most recently used. The key's last run, which may be nil,
+// decides which list it belongs to. If that list is then too long, its oldest
+// history is forgotten. The caller holds mu.
+func (r *recorder) touchHistory(k watch.Key, last *finishedRun) *keyHistory {
+	history := r.keys[k]
+	if history == nil {
+		history = &keyHistory{}
+		r.keys[k] = history
 	} else {
-		m.list.Remove(m.element)
-		m.goneSince = time.Time{}
+		history.list.Remove(history.element)
+		history.goneSince = time.Time{}
 	}
 
 	limit := maxOthers
-	m.list = &r.others
-	if failed {
-		m.list = &r.failed
+	history.list = &r.others
+	if last != nil && last.failed {
+		history.list = &r.failed
 		limit = maxFailed
 	}
 
-	m.element = m.list.PushBack(k)
-	if m.list.Len() > limit {
-		r.forgetHistory(m.list.Front().Value.(watch.Key))
+	history.element = history.list.PushBack(k)
+	if history.list.Len() > limit {
+		r.forgetHistory(history.list.Front().Value.(watch.Key))
 	}
-	return m
+	return history
 }
 
 // updateHistory changes the history of a key between its runs.
@@ -207,7 +215,7 @@ func (r *recorder) updateHistory(k watch.Key, change func(*keyHistory)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last := r.keys[k].lastRun()
-	change(r.touchHistory(k.Clone(), last != nil && last.failed))
+	change(r.touchHistory(k.Clone(), last))
 }
 
 // copyHistory returns a copy of the history of a key, which may be empty.
@@ -215,12 +223,12 @@ func (r *recorder) copyHistory(k watch.Key) *keyHistory {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	var m keyHistory
+	var history keyHistory
 	if known := r.keys[k]; known != nil {
-		m = *known
-		m.runs = slices.Clone(m.runs)
-		m.unreconciled = slices.Clone(m.unreconciled)
-		m.unwatched = slices.Clone(m.unwatched)
+		history = *known
+		history.runs = slices.Clone(history.runs)
+		history.unreconciled = slices.Clone(history.unreconciled)
+		history.unwatched = slices.Clone(history.unwatched)
 	}
-	return &m
+	return &history
 }

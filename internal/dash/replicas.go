@@ -8,27 +8,37 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
+// This file shows leader election and shards: who holds each Lease, whether one
+// has been without a working holder for too long, and how they have moved
+// between replicas.
+
 const (
 	// noWorker is the state of a controller, and the code of a problem, if no
 	// process is known to work.
 	noWorker = "no-worker"
 	// takingOver replaces noWorker for as long as a failover may take.
-	takingOver    = "taking-over"
+	takingOver = "taking-over"
+	// leaseUnusable is the code of a problem if another process holds a Lease
+	// that this one lacks the permission to use.
 	leaseUnusable = "lease-unusable"
 	// standby is the state while another process works, or while the election
 	// is not Hark's and this process has not won it.
 	standby = "standby"
+)
+
+const (
 	// failoverLimit is how long a failover may take before it is a problem. The
 	// new holder may have to list again.
 	failoverLimit = 2 * time.Minute
-	maxMoves      = 5
+	// maxMoves limits the changes of holders that the overview lists.
+	maxMoves = 5
 )
 
 // addReplicas adds the Leases to the document of a controller. It sets the
 // State if this process works with none of them.
 func addReplicas(c *dashapi.Controller, s membership.Status, now time.Time) {
 	c.Identity = s.Identity
-	working := len(s.Leases) == 0
+	worksHere := len(s.Leases) == 0
 	for _, l := range s.Leases {
 		c.Leases = append(c.Leases, dashapi.Lease{
 			Lease:   l.Lease,
@@ -40,14 +50,15 @@ func addReplicas(c *dashapi.Controller, s membership.Status, now time.Time) {
 			Reason:  l.Reason,
 			Message: l.Message,
 		})
-		working = working || l.Working
-		if !l.Working && !l.Vacant && !slices.Contains(c.Others, l.Holder) {
+		worksHere = worksHere || l.Working
+		isHeldByOther := !l.Working && !l.Vacant
+		if isHeldByOther && !slices.Contains(c.Others, l.Holder) {
 			c.Others = append(c.Others, l.Holder)
 		}
 	}
 
 	switch {
-	case working || c.State != "":
+	case worksHere || c.State != "":
 	case len(c.Others) > 0:
 		c.State = standby
 	default:
@@ -89,29 +100,37 @@ func leaseFindings(
 			if code == "" || c.State == stopped || followsFromCaches {
 				continue
 			}
-
-			i := slices.IndexFunc(list, func(a dashapi.Attention) bool {
-				return a.Code == code && a.Reason == l.Reason
-			})
-			if i < 0 {
-				i = len(list)
-				list = append(list, dashapi.Attention{
-					Code:   code,
-					Reason: l.Reason,
-					Error:  l.Message,
-				})
-			}
-
-			isOldest := list[i].Since.IsZero() || l.Changed.Before(list[i].Since)
-			// If the Lease has a leader, Changed does not say when the requests
-			// began to fail.
-			if l.Vacant && isOldest {
-				list[i].Since = l.Changed
-			}
-			list[i].Controllers = appendNew(list[i].Controllers, c.Name)
-			list[i].Leases = appendNew(list[i].Leases, l.Lease)
+			list = mergeLeaseFinding(list, code, c.Name, l)
 		}
 	}
+	return list
+}
+
+// mergeLeaseFinding adds a Lease and its controller to the entry with the same
+// code and reason, which it appends if necessary.
+func mergeLeaseFinding(
+	list []dashapi.Attention, code, controller string, l dashapi.Lease,
+) []dashapi.Attention {
+	i := slices.IndexFunc(list, func(a dashapi.Attention) bool {
+		return a.Code == code && a.Reason == l.Reason
+	})
+	if i < 0 {
+		i = len(list)
+		list = append(list, dashapi.Attention{
+			Code:   code,
+			Reason: l.Reason,
+			Error:  l.Message,
+		})
+	}
+
+	isOldest := list[i].Since.IsZero() || l.Changed.Before(list[i].Since)
+	// If the Lease has a leader, Changed does not say when the requests
+	// began to fail.
+	if l.Vacant && isOldest {
+		list[i].Since = l.Changed
+	}
+	list[i].Controllers = appendNew(list[i].Controllers, controller)
+	list[i].Leases = appendNew(list[i].Leases, l.Lease)
 	return list
 }
 
@@ -125,7 +144,8 @@ func appendNew(list []string, names ...string) []string {
 	return list
 }
 
-// lastMoves returns dashapi.Status.Moves. Controllers may share their Leases.
+// lastMoves returns the last changes of holders, the newest first. Each appears
+// once, even if several controllers share the Lease.
 func lastMoves(controllers []*recorder) (moves []dashapi.Move) {
 	for _, r := range controllers {
 		for _, m := range slices.Backward(r.snapshot().moves) {

@@ -15,8 +15,20 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file serves POST /api/requeue. It is the only request that affects a
+// controller, and so the only one that needs the token.
+
 // maxRequeue bounds the body of a request to requeue.
 const maxRequeue = 1 << 20
+
+// Reasons for which a request is refused.
+var (
+	errReadOnly = errors.New("the dashboard is read-only: " +
+		"start the program with --dash-actions, or set dash.Options.Actions")
+	errBadToken = errors.New("the token is missing or wrong: " +
+		"hark prints it when it starts, and Dashboard.Token returns it")
+	errBadBody = errors.New(`the body must be like {"keys": ["CONTROLLER/NAMESPACE/NAME"]}`)
+)
 
 // serveRequeue handles a request to requeue keys.
 func (d *Dashboard) serveRequeue(w http.ResponseWriter, r *http.Request) {
@@ -30,19 +42,19 @@ func (d *Dashboard) serveRequeue(w http.ResponseWriter, r *http.Request) {
 	}
 	body := http.MaxBytesReader(w, r.Body, maxRequeue)
 	if err := json.NewDecoder(body).Decode(&asked); err != nil || len(asked.Keys) == 0 {
-		writeError(w, http.StatusBadRequest, errors.New(`the body must be like {"keys": ["CONTROLLER/NAMESPACE/NAME"]}`))
+		writeError(w, http.StatusBadRequest, errBadBody)
 		return
 	}
 
-	done := dashapi.Requeued{}
+	result := dashapi.Requeued{}
 	for _, id := range asked.Keys {
 		if why := d.requeueKey(id); why != "" {
-			done.Left = append(done.Left, dashapi.LeftKey{Key: id, Why: why})
+			result.Left = append(result.Left, dashapi.LeftKey{Key: id, Why: why})
 			continue
 		}
-		done.Requeued++
+		result.Requeued++
 	}
-	writeJSON(w, http.StatusOK, done)
+	writeJSON(w, http.StatusOK, result)
 }
 
 // requeueKey requeues a key. It returns "" on success, and otherwise the reason
@@ -53,19 +65,19 @@ func (d *Dashboard) requeueKey(id string) string {
 		return "unknown"
 	}
 
-	v := r.snapshot()
-	if i, ok := v.places[k]; ok {
-		if entry := &v.keys[i]; !canRunSooner(entry) {
+	snap := r.snapshot()
+	if i, ok := snap.places[k]; ok {
+		if entry := &snap.keys[i]; !canRunSooner(entry) {
 			return entry.State
 		}
-	} else if !r.knowsIdleKey(v, k) {
+	} else if !r.knowsIdleKey(snap, k) {
 		return "unknown"
 	}
 
 	// Mark the key first, because its run may end before Requeue returns.
-	r.updateHistory(k, func(m *keyHistory) { m.manual = true })
+	r.updateHistory(k, func(h *keyHistory) { h.manual = true })
 	if r.controller.Requeue(k) != nil {
-		r.updateHistory(k, func(m *keyHistory) { m.manual = false })
+		r.updateHistory(k, func(h *keyHistory) { h.manual = false })
 		return elsewhere
 	}
 
@@ -73,9 +85,11 @@ func (d *Dashboard) requeueKey(id string) string {
 	return ""
 }
 
-func (r *recorder) knowsIdleKey(v *controllerSnapshot, k watch.Key) bool {
-	if !v.hasObjects() {
-		return v.ended[k] != nil
+// knowsIdleKey reports whether a key that is not in the queue has an object or,
+// if the keys name no objects, a remembered run.
+func (r *recorder) knowsIdleKey(snap *controllerSnapshot, k watch.Key) bool {
+	if !snap.hasObjects() {
+		return snap.lastRuns[k] != nil
 	}
 	_, exists := r.controller.Object(k)
 	return exists
@@ -88,8 +102,6 @@ func canRunSooner(k *keyEntry) bool {
 	}
 	return k.State != running
 }
-
-var errReadOnly = errors.New("the dashboard is read-only: start the program with --dash-actions, or set dash.Options.Actions")
 
 // authorize checks a request to requeue keys. The request must have the token, and
 // come from the dashboard's own page or from a program.
@@ -114,7 +126,7 @@ func (d *Dashboard) authorize(r *http.Request) (code int, err error) {
 
 	token, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	if subtle.ConstantTimeCompare([]byte(token), []byte(d.token)) != 1 {
-		return http.StatusUnauthorized, errors.New("the token is missing or wrong: hark prints it when it starts, and Dashboard.Token returns it")
+		return http.StatusUnauthorized, errBadToken
 	}
 	return 0, nil
 }

@@ -10,20 +10,24 @@ import (
 	"github.com/gocampus/hark/internal/display/dashapi"
 )
 
+// Controllers and informers report only totals. The dashboard samples them at a
+// fixed interval, and derives its rates and charts from the differences.
+
 const (
-	step       = 10 * time.Second
-	maxSamples = 60 // ten minutes
+	sampleInterval = 10 * time.Second
+	maxSamples     = 60 // ten minutes
 )
 
-// sample has the counts at one moment.
+// sample holds the counts at one moment.
 type sample struct {
 	time   time.Time
-	depth  int
+	depth  int // queued keys
 	counts dashapi.ControllerCounts
-	events map[string]uint64 // by informer
+	events map[string]uint64 // by informerID
 }
 
-// samples has the last samples, the oldest first.
+// samples holds the last samples, the oldest first. It is safe for concurrent
+// use.
 type samples struct {
 	mu   sync.Mutex
 	list []sample
@@ -33,7 +37,7 @@ func (s *samples) add(next sample) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.list = append(s.list, next)
-	// One extra sample is the baseline for the rate of the oldest step.
+	// One extra sample is the baseline for the rate of the oldest interval.
 	if len(s.list) > maxSamples+1 {
 		s.list = s.list[1:]
 	}
@@ -47,8 +51,8 @@ func (s *samples) all() []sample {
 	return s.list[:len(s.list):len(s.list)]
 }
 
-// takeSamples takes samples for the rates and the history until ctx ends. From
-// then on the controller is shown as stopped.
+// takeSamples takes samples until ctx ends, and sweeps the histories of deleted
+// objects along the way. Then it marks the controller as stopped.
 func (r *recorder) takeSamples(ctx context.Context) {
 	lastSweep := time.Now()
 	wait.NonSlidingUntil(func() {
@@ -57,7 +61,7 @@ func (r *recorder) takeSamples(ctx context.Context) {
 			lastSweep = time.Now()
 			r.forgetDeleted(lastSweep)
 		}
-	}, step, ctx.Done())
+	}, sampleInterval, ctx.Done())
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -88,36 +92,37 @@ func (r *recorder) totals(depth int) dashapi.ControllerCounts {
 	return counts
 }
 
-// rate returns the growth of a count per second. An elapsed time below half a step
-// counts as half a step. So a few events in a few milliseconds do not give a high
-// rate.
+// rate returns the growth of a count per second. It assumes that at least half
+// a sampleInterval has elapsed, so that a few events in a few milliseconds do
+// not result in a high rate.
 func rate(now, before uint64, elapsed time.Duration) float64 {
 	if now < before {
 		return 0
 	}
-	return round(float64(now-before) / max(elapsed, step/2).Seconds())
+	return round(float64(now-before) / max(elapsed, sampleInterval/2).Seconds())
 }
 
 // round keeps two decimals.
 func round(x float64) float64 { return float64(int64(x*100+0.5)) / 100 }
 
-// rateBaseline returns the newest sample that is old enough to compute a rate.
+// rateBaseline returns the newest sample that is old enough to compute a rate,
+// or else the oldest one. It returns false if there are no samples.
 func rateBaseline(list []sample, now time.Time) (sample, bool) {
 	for i := len(list) - 1; i >= 0; i-- {
-		if now.Sub(list[i].time) >= step/2 || i == 0 {
+		if now.Sub(list[i].time) >= sampleInterval/2 || i == 0 {
 			return list[i], true
 		}
 	}
 	return sample{}, false
 }
 
-// history returns the samples as the page draws them.
-func history(list []sample) dashapi.History {
-	h := dashapi.History{Step: int(step.Seconds()), Depth: []int{}, Runs: []float64{}}
+// chartOf returns the samples as the page draws them.
+func chartOf(list []sample) dashapi.History {
+	h := dashapi.History{Step: int(sampleInterval.Seconds()), Depth: []int{}, Runs: []float64{}}
 	for i := 1; i < len(list); i++ {
-		h.Depth = append(h.Depth, list[i].depth)
-		h.Runs = append(h.Runs,
-			rate(list[i].counts.Runs, list[i-1].counts.Runs, list[i].time.Sub(list[i-1].time)))
+		from, to := list[i-1], list[i]
+		h.Depth = append(h.Depth, to.depth)
+		h.Runs = append(h.Runs, rate(to.counts.Runs, from.counts.Runs, to.time.Sub(from.time)))
 	}
 	return h
 }

@@ -15,12 +15,15 @@ import (
 	"github.com/gocampus/hark/internal/display/dashapi"
 )
 
+// This file is the HTTP side of the Dashboard: its routes, the static page, and
+// the protections against other sites and slow clients.
+
 //go:embed page
 var files embed.FS
 
 // policy lets the page load nothing but its own files and documents.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
-	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; " +
+	"connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 // extendWriteDeadline gives the client 30 seconds to read the next document. A
 // client that never reads would keep its goroutine forever.
@@ -41,9 +44,10 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 
 	if !d.acceptsHost(r.Host) {
-		writeError(w,
-			http.StatusForbidden,
-			fmt.Errorf("the dashboard does not answer under the name %q: use its IP address or localhost, or add the name with --dash-host or dash.Options.Hosts", r.Host))
+		err := fmt.Errorf("the dashboard does not answer under the name %q: "+
+			"use its IP address or localhost, "+
+			"or add the name with --dash-host or dash.Options.Hosts", r.Host)
+		writeError(w, http.StatusForbidden, err)
 		return
 	}
 
@@ -105,10 +109,7 @@ func (d *Dashboard) serveLimited(
 	document, err := func() (any, error) {
 		defer func() { <-d.turns }()
 		if r.URL.Query().Get("fresh") == "true" {
-			controllers, _ := d.controllersAndInformers()
-			for _, c := range controllers {
-				c.invalidateSnapshot()
-			}
+			d.invalidateSnapshots()
 		}
 		return build()
 	}()
@@ -118,6 +119,14 @@ func (d *Dashboard) serveLimited(
 		return
 	}
 	writeJSON(w, http.StatusOK, document)
+}
+
+// invalidateSnapshots discards the cached snapshots of all controllers.
+func (d *Dashboard) invalidateSnapshots() {
+	controllers, _ := d.controllersAndInformers()
+	for _, c := range controllers {
+		c.invalidateSnapshot()
+	}
 }
 
 func servePage(w http.ResponseWriter, r *http.Request) {
@@ -132,7 +141,7 @@ func writeJSON(w http.ResponseWriter, code int, document any) {
 
 	encoder := json.NewEncoder(w)
 	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(document) // the client has gone
+	_ = encoder.Encode(document) // an error means that the client is gone
 }
 
 func writeError(w http.ResponseWriter, code int, err error) {
@@ -150,7 +159,8 @@ func (d *Dashboard) acceptsHost(host string) bool {
 		host = name
 	}
 	host = strings.Trim(host, "[]")
-	return net.ParseIP(host) != nil || strings.EqualFold(host, "localhost") || d.isConfiguredHost(host)
+	cannotBeRebound := net.ParseIP(host) != nil || strings.EqualFold(host, "localhost")
+	return cannotBeRebound || d.isConfiguredHost(host)
 }
 
 // isConfiguredHost reports whether Options.Hosts contains a name.
@@ -166,11 +176,12 @@ func (d *Dashboard) serveEvents(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Accel-Buffering", "no") // nginx would keep the events back
 
-	out := http.NewResponseController(w)
+	// Tell the browser to reconnect after two seconds if the stream breaks.
 	if _, err := fmt.Fprint(w, "retry: 2000\n\n"); err != nil {
 		return
 	}
 
+	out := http.NewResponseController(w)
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	for {

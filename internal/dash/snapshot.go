@@ -15,31 +15,38 @@ import (
 // controllerSnapshot is the state of a controller and its keys. Requests share
 // it, so it must not be modified once snapshot has returned it.
 type controllerSnapshot struct {
-	time     time.Time
-	took     time.Duration
-	kind     kube.Kind
-	status   dashapi.Controller
-	handlers string // the name of its event handlers
-	objects  []watch.Key
-	keys     []keyEntry
-	places   map[watch.Key]int            // in keys
-	ended    map[watch.Key]*finishedRun   // the last runs of remembered keys
-	missing  map[watch.Key]telemetry.Read // see telemetry.ReadTracker.MissingObjects
-	frequent map[watch.Key]int            // the runs of the last minute, from frequentRuns on
-	stuck    int                          // reconciles
-	fights   []telemetry.Fight
-	moves    []membership.Move
+	time time.Time     // when it was taken
+	took time.Duration // how long that took
+
+	// These come from the controller's Status.
+	kind        kube.Kind
+	status      dashapi.Controller // recorder.status completes a copy of it
+	handlerName string             // the name of its event handlers
+	stuck       int                // the number of stuck reconciles
+	fights      []telemetry.Fight
+	moves       []membership.Move
+
+	// These come from its cache and its queue.
+	objects []watch.Key
+	keys    []keyEntry                   // the keys that are not idle
+	places  map[watch.Key]int            // the index of each of them in keys
+	missing map[watch.Key]telemetry.Read // see telemetry.ReadTracker.MissingObjects
+
+	// These come from the recorder's histories.
+	lastRuns map[watch.Key]*finishedRun // the last run of each key
+	frequent map[watch.Key]int          // runs in the last minute, if at least frequentRuns
 }
 
 // hasObjects reports whether the keys name objects. Those of a pool without an
 // informer do not.
-func (v *controllerSnapshot) hasObjects() bool {
-	return !v.kind.GVK.Empty() || v.status.State == notStarted
+func (s *controllerSnapshot) hasObjects() bool {
+	return !s.kind.GVK.Empty() || s.status.State == notStarted
 }
 
-// missingObjectOf returns dashapi.Key.MissingObject.
-func (v *controllerSnapshot) missingObjectOf(k watch.Key) string {
-	read, isMissing := v.missing[k]
+// missingObjectOf names an object that a key has read but that does not exist,
+// as in "Secret shop/tls". It returns "" if there is none.
+func (s *controllerSnapshot) missingObjectOf(k watch.Key) string {
+	read, isMissing := s.missing[k]
 	if !isMissing {
 		return ""
 	}
@@ -62,83 +69,98 @@ const (
 
 // snapshot returns a snapshot of the controller. It may be slightly old.
 func (r *recorder) snapshot() *controllerSnapshot {
-	r.views.mu.Lock()
-	defer r.views.mu.Unlock()
+	r.snapshots.mu.Lock()
+	defer r.snapshots.mu.Unlock()
 
 	now := time.Now()
-	if v := r.views.newest; v != nil && now.Sub(v.time) < max(minAge, costFactor*v.took) {
-		return v
+	cached := r.snapshots.newest
+	if cached != nil && now.Sub(cached.time) < max(minAge, costFactor*cached.took) {
+		return cached
 	}
 
+	r.snapshots.newest = r.takeSnapshot(now)
+	return r.snapshots.newest
+}
+
+// takeSnapshot returns a new snapshot of the controller.
+func (r *recorder) takeSnapshot(now time.Time) *controllerSnapshot {
 	// Read the objects before the keys. Otherwise an object that is added in
 	// between would have no key, and seem to be done.
 	objects := slices.Collect(r.controller.Objects)
-	s, keys := r.controller.Status(), r.controller.Keys()
-	v := &controllerSnapshot{
-		time:     now,
-		kind:     s.Kind,
-		handlers: s.Name,
-		objects:  objects,
-		ended:    map[watch.Key]*finishedRun{},
+	status := r.controller.Status()
+	keys := r.controller.Keys()
+
+	snap := &controllerSnapshot{
+		time:        now,
+		kind:        status.Kind,
+		handlerName: status.Name,
+		stuck:       status.Stuck,
+		fights:      status.Fights,
+		moves:       status.Replicas.Moves,
+		objects:     objects,
+		lastRuns:    map[watch.Key]*finishedRun{},
 		status: dashapi.Controller{
 			Name:         r.name,
-			Kind:         s.Kind.String(),
-			ObjectKind:   s.Kind.GVK.Kind,
-			Manager:      s.FieldManager,
-			Workers:      s.Workers,
-			AllBusySince: s.AllBusySince,
-			ForeignQueue: s.ForeignQueue,
-			LengthOnly:   s.LengthOnly,
+			Kind:         status.Kind.String(),
+			ObjectKind:   status.Kind.GVK.Kind,
+			Manager:      status.FieldManager,
+			Workers:      status.Workers,
+			AllBusySince: status.AllBusySince,
+			ForeignQueue: status.ForeignQueue,
+			LengthOnly:   status.LengthOnly,
 		},
 	}
-	v.stuck = s.Stuck
-	v.fights = s.Fights
-	v.moves = s.Replicas.Moves
 	if tracker, ok := r.controller.(telemetry.ReadTracker); ok {
-		v.missing = tracker.MissingObjects()
+		snap.missing = tracker.MissingObjects()
 	}
 
-	c := &v.status
+	doc := &snap.status
 	switch {
-	case s.AwaitsElection:
-		c.State = standby
-	case !s.Synced:
-		c.State = notStarted
+	case status.AwaitsElection:
+		doc.State = standby
+	case !status.Synced:
+		doc.State = notStarted
 	}
-	addReplicas(c, s.Replicas, now)
+	addReplicas(doc, status.Replicas, now)
+	snap.addKeys(keys, &status)
+	r.addRuns(snap)
 
-	v.keys = make([]keyEntry, len(keys))
-	v.places = make(map[watch.Key]int, len(keys))
+	snap.took = time.Since(now)
+	return snap
+}
+
+// addKeys fills in the keys that are not idle, and counts them by state.
+func (s *controllerSnapshot) addKeys(keys []telemetry.KeyStatus, status *telemetry.Status) {
+	doc := &s.status
+	s.keys = make([]keyEntry, len(keys))
+	s.places = make(map[watch.Key]int, len(keys))
 	for i, k := range keys {
-		v.places[k.Key] = i
-		v.keys[i] = newKeyEntry(&k, c.ObjectKind)
-		if k.State == telemetry.Queued && !s.LengthOnly {
-			v.keys[i].ahead = c.Keys.Queued
+		entry := newKeyEntry(&k, doc.ObjectKind)
+		if k.State == telemetry.Queued && !status.LengthOnly {
+			entry.ahead = doc.Keys.Queued
 		}
-		v.keys[i].MissingObject = v.missingObjectOf(k.Key)
-		if s.ForeignQueue {
-			v.keys[i].Class = ""
+		entry.MissingObject = s.missingObjectOf(k.Key)
+		if status.ForeignQueue {
+			entry.Class = ""
 		}
-		countKey(&c.Keys, &v.keys[i])
+
+		s.keys[i] = entry
+		s.places[k.Key] = i
+		countKey(&doc.Keys, &s.keys[i])
 
 		hasKnownWait := k.State == telemetry.Queued && !k.Since.IsZero()
-		if hasKnownWait && (c.OldestQueued.IsZero() || k.Since.Before(c.OldestQueued)) {
-			c.OldestQueued = k.Since
+		if hasKnownWait && (doc.OldestQueued.IsZero() || k.Since.Before(doc.OldestQueued)) {
+			doc.OldestQueued = k.Since
 		}
 	}
 
-	if s.LengthOnly {
-		c.Keys.Queued = s.Queue.Queued
-		c.OldestQueued = time.Time{}
+	if status.LengthOnly {
+		doc.Keys.Queued = status.Queue.Queued
+		doc.OldestQueued = time.Time{}
 	}
 
 	// Idle keys can miss an object too, and the loop has not counted those.
-	c.Keys.MissingObject = len(v.missing)
-	r.addRuns(v)
-
-	v.took = time.Since(now)
-	r.views.newest = v
-	return v
+	doc.Keys.MissingObject = len(s.missing)
 }
 
 // notStarted is the state of a controller whose caches are not complete yet.
@@ -155,45 +177,46 @@ func (r *recorder) informers() []dashapi.Informer {
 
 // invalidateSnapshot makes the next call of snapshot take a new one.
 func (r *recorder) invalidateSnapshot() {
-	r.views.mu.Lock()
-	defer r.views.mu.Unlock()
-	r.views.newest = nil
+	r.snapshots.mu.Lock()
+	defer r.snapshots.mu.Unlock()
+	r.snapshots.newest = nil
 }
 
-// addRuns adds the remembered runs of the keys.
-func (r *recorder) addRuns(v *controllerSnapshot) {
+// addRuns completes a new snapshot with what only the histories know: the last
+// run of each key, and since when a key has been waiting or failing.
+func (r *recorder) addRuns(snap *controllerSnapshot) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	v.frequent = map[watch.Key]int{}
-	for k, m := range r.keys {
-		i, ok := v.places[k]
-		if ok && v.keys[i].State == waiting {
-			v.keys[i].Since = m.waitingSince
+	snap.frequent = map[watch.Key]int{}
+	for k, history := range r.keys {
+		i, hasEntry := snap.places[k]
+		if hasEntry && snap.keys[i].State == waiting {
+			snap.keys[i].Since = history.waitingSince
 		}
 
-		if len(m.runs) == 0 {
+		if len(history.runs) == 0 {
 			continue
 		}
-		last := m.runs[len(m.runs)-1]
-		v.ended[k] = last
-		if runs := m.recent.total(v.time); runs >= frequentRuns {
-			v.frequent[k] = runs
+		last := history.runs[len(history.runs)-1]
+		snap.lastRuns[k] = last
+		if runs := history.recent.total(snap.time); runs >= frequentRuns {
+			snap.frequent[k] = runs
 		}
 
-		if !ok {
+		if !hasEntry {
 			continue
 		}
-		s := &v.keys[i]
-		s.Duration = last.Duration
-		if s.isRetried() && last.failed {
-			s.failingSince = m.runs[m.firstTry()].Ended
+		entry := &snap.keys[i]
+		entry.Duration = last.Duration
+		if entry.isRetried() && last.failed {
+			entry.failingSince = history.runs[history.firstTry()].Ended
 		}
-		switch s.State {
+		switch entry.State {
 		case retrying:
-			s.Since = s.failingSince
+			entry.Since = entry.failingSince
 		case scheduled:
-			s.Since = last.Ended
+			entry.Since = last.Ended
 		}
 	}
 }
