@@ -40,19 +40,17 @@ type state struct {
 // also hold the whole response to a write.
 func (s state) needsFetch() bool { return s.informer.Content != nil }
 
-func versionOf(o *wire.Object) wire.Version { return o.Version() }
-
 // newestState returns the newest state of an object in any of the informers.
 // Among equally new states, it prefers one that needs no request.
 func newestState(informers []*Source, name watch.Key) (newest state) {
 	for _, i := range informers {
 		object, exists := i.Store().Get(name)
-		next := state{object, i}
+		next := state{object: object, informer: i}
 		switch {
 		case !exists:
-		case newest.object == nil, versionOf(newest.object).Older(versionOf(object)):
+		case newest.object == nil, newest.object.Version().Older(object.Version()):
 			newest = next
-		case !next.needsFetch() && !versionOf(object).Older(versionOf(newest.object)):
+		case !next.needsFetch() && !object.Version().Older(newest.object.Version()):
 			newest = next
 		}
 	}
@@ -67,26 +65,28 @@ type fetched struct {
 	asked wire.Version
 }
 
-// answers reports whether the content is at least as new as a stored object,
-// which may be nil. Versions that are no numbers have no order, so it only tests
-// for equality.
+// answers reports whether the content is known to be at least as new as a
+// stored object, which may be nil. It only tests for equality, because versions
+// that are not numbers have no order.
 func (f fetched) answers(stored *wire.Object) bool {
 	if stored == nil {
 		return false
 	}
-	return versionOf(stored) == f.asked || versionOf(stored) == versionOf(f.object)
+	return stored.Version() == f.asked || stored.Version() == f.object.Version()
 }
 
-// kept is an entry of Kind.kept.
+// kept is fetched content that stays in memory while some read needs it.
 type kept struct {
 	fetched
 	reads map[*read]bool // never empty; Kind.retainedBy has the other direction
 }
 
-// Complete returns the whole objects of some keys, without those that do not
-// exist. It keeps what it fetches while a key depends on the read of the record.
-// q is the query that has found the keys, or nil. The objects may be newer, so
-// they may match it no longer. After an error the result is incomplete.
+// Complete returns the whole objects with the given names, leaving out those
+// that do not exist. What it fetches is kept while a key depends on the
+// record's read. After an error the result is incomplete.
+//
+// q is the query that found the names, or nil for a Get. A fetched object may
+// be newer than the cached one, and so may no longer match q.
 func (k *Kind) Complete(
 	ctx context.Context, record Record, names []watch.Key, q *Query,
 ) ([]*wire.Object, error) {
@@ -107,27 +107,20 @@ func (k *Kind) completeFrom(
 		}
 		if !s.needsFetch() {
 			whole = append(whole, s.object)
-		} else if object := k.useKept(record, s.object); object != nil {
+		} else if object := k.retainKept(record, s.object); object != nil {
 			whole = append(whole, object)
 		} else {
 			lacking[s.informer] = append(lacking[s.informer], s.object)
 		}
 	}
 
+	// Then fetch the rest, informer by informer.
 	for at, i := range informers {
-		var missing []watch.Key // they are gone, or have left the selection of i
-		for _, p := range planFetches(i, lacking[i], q) {
-			objects, err := k.fetchShared(ctx, record, p)
-			if err != nil {
-				return whole, fmt.Errorf("fetch on demand: %w", err)
-			}
-			for _, identity := range p.wanted {
-				if object := objects[identity.Key()]; object != nil {
-					whole = append(whole, object)
-				} else {
-					missing = append(missing, identity.Key())
-				}
-			}
+		var missing []watch.Key
+		var err error
+		whole, missing, err = k.appendFetched(ctx, whole, record, planFetches(i, lacking[i], q))
+		if err != nil {
+			return whole, fmt.Errorf("fetch on demand: %w", err)
 		}
 		if len(missing) == 0 {
 			continue
@@ -144,8 +137,31 @@ func (k *Kind) completeFrom(
 	return whole, nil
 }
 
-// useKept returns the kept content of a stored object, or nil.
-func (k *Kind) useKept(record Record, stored *wire.Object) *wire.Object {
+// appendFetched carries out the plans of one informer, and appends the objects to
+// whole. missing names those that the server did not send, because they are gone
+// or have left the informer's selection.
+func (k *Kind) appendFetched(
+	ctx context.Context, whole []*wire.Object, record Record, plans []plan,
+) (_ []*wire.Object, missing []watch.Key, _ error) {
+	for _, p := range plans {
+		objects, err := k.fetchShared(ctx, record, p)
+		if err != nil {
+			return whole, nil, err
+		}
+		for _, identity := range p.wanted {
+			if object := objects[identity.Key()]; object != nil {
+				whole = append(whole, object)
+			} else {
+				missing = append(missing, identity.Key())
+			}
+		}
+	}
+	return whole, missing, nil
+}
+
+// retainKept returns the kept content of a stored object, and retains it for
+// the record's read. It returns nil if there is none, or if it is outdated.
+func (k *Kind) retainKept(record Record, stored *wire.Object) *wire.Object {
 	k.tracker.mu.Lock()
 	defer k.tracker.mu.Unlock()
 	entry := k.kept[stored.Key()]
@@ -174,7 +190,7 @@ func (k *Kind) keep(record Record, content fetched) {
 	entry := k.kept[name]
 	if entry == nil || !entry.answers(stored) {
 		k.drop(name)
-		entry = &kept{content, map[*read]bool{}}
+		entry = &kept{fetched: content, reads: map[*read]bool{}}
 		k.kept[name] = entry
 	}
 	k.retain(record.read, entry)

@@ -16,6 +16,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file describes the recorded reads for the dashboard and the metrics. It
+// plays no part in deciding which keys are requeued.
+
 // Of returns what a key reads, sorted. A nil *Tracker has no reads.
 func (t *Tracker) Of(k watch.Key) []telemetry.Read {
 	if t == nil {
@@ -47,7 +50,8 @@ func compareReads(a, b telemetry.Read) int {
 	)
 }
 
-// MissingObjects is telemetry.ReadTracker.MissingObjects. It asks the stores, so
+// MissingObjects returns the keys that depend on an object which does not
+// exist, each with one such Get. It asks the stores when it is called, so
 // reconciles pay nothing for it. A nil *Tracker has none.
 func (t *Tracker) MissingObjects() map[watch.Key]telemetry.Read {
 	if t == nil {
@@ -103,7 +107,7 @@ type Stores interface {
 	ListsNothing(*Query) bool
 }
 
-// factoryStores implements Stores.
+// factoryStores implements Stores for the shared informers of one kind.
 type factoryStores []*factory.Shared
 
 // Lacks reports whether no store has an object, and one knows that it is absent.

@@ -13,6 +13,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file fetches the content of objects that are read on demand, for
+// Kind.Complete. It plans the requests, and lets concurrent reconciles that
+// want the same objects share one. Even a single object is fetched by a list,
+// which needs no permission beyond those of the informer.
+
 // plan is one list request, for the content of some objects of an informer.
 type plan struct {
 	informer      *Source
@@ -26,7 +31,7 @@ const (
 	// one.
 	fewObjects = 8
 	// maxListedPerWanted limits the waste of a list. The server cannot select by
-	// owner, so the list for ten children may have a whole namespace.
+	// owner, so the list for ten children may return a whole namespace.
 	maxListedPerWanted = 50
 )
 
@@ -65,8 +70,14 @@ func planFetchesIn(i *Source, wanted []*wire.Object, q *Query) (plans []plan) {
 				selectors = append(selectors, selector.String())
 			}
 		}
-		return []plan{{i, watch.Key{Namespace: q.Namespace}, strings.Join(selectors, ","), wanted}}
+		return []plan{{
+			informer:      i,
+			target:        watch.Key{Namespace: q.Namespace},
+			labelSelector: strings.Join(selectors, ","),
+			wanted:        wanted,
+		}}
 	}
+
 	for at, object := range wanted {
 		plans = append(plans, plan{informer: i, target: object.Key(), wanted: wanted[at : at+1]})
 	}
@@ -88,9 +99,9 @@ func countListed(i *Source, q *Query) (count int) {
 	return count
 }
 
-// requestID is equal for plans that can share a request. It has the versions,
-// because a request that is on its way may bring a state that is older than one
-// that the informer has got since.
+// requestID is equal for plans that can share a request. It covers the versions
+// of the wanted objects, because a request in flight may return an older state
+// than the informer has received since.
 type requestID struct {
 	informer *Source
 	wanted   hash
@@ -138,14 +149,15 @@ func (k *Kind) fetchShared(
 
 	for _, identity := range p.wanted {
 		if object := r.objects[identity.Key()]; object != nil {
-			k.keep(record, fetched{object, versionOf(identity)})
+			k.keep(record, fetched{object: object, asked: identity.Version()})
 		}
 	}
 	return r.objects, nil
 }
 
-// join counts one more reader of a request, and starts it if necessary. The
-// request has the values of ctx, but ends only with its last reader.
+// join adds a reader to a request, and starts the request if necessary. The
+// request inherits the values of ctx, but is only canceled when its last reader
+// leaves.
 func (k *Kind) join(ctx context.Context, id requestID, p plan) *request {
 	k.tracker.mu.Lock()
 	defer k.tracker.mu.Unlock()
@@ -154,23 +166,27 @@ func (k *Kind) join(ctx context.Context, id requestID, p plan) *request {
 		r = &request{done: make(chan struct{})}
 		ctx, r.cancel = context.WithCancel(context.WithoutCancel(ctx))
 		k.requests[id] = r
-		go func() {
-			defer close(r.done)
-			r.objects, r.err = k.fetch(ctx, p)
-			if r.err != nil {
-				k.tracker.mu.Lock()
-				defer k.tracker.mu.Unlock()
-				k.removeRequest(id, r)
-			}
-		}()
+		go k.runRequest(ctx, id, r, p)
 	}
 
 	r.readers++
 	return r
 }
 
-// leave counts one reader less. The last one ends the request, and waits for its
-// goroutine.
+// runRequest sets the result of a request. A failed request is removed at once,
+// so that the next reader tries again.
+func (k *Kind) runRequest(ctx context.Context, id requestID, r *request, p plan) {
+	defer close(r.done)
+	r.objects, r.err = k.fetch(ctx, p)
+	if r.err != nil {
+		k.tracker.mu.Lock()
+		defer k.tracker.mu.Unlock()
+		k.removeRequest(id, r)
+	}
+}
+
+// leave removes a reader from a request. The last one cancels the request, and
+// waits for its goroutine.
 func (k *Kind) leave(id requestID, r *request) {
 	k.tracker.mu.Lock()
 	r.readers--
@@ -214,7 +230,7 @@ func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*wire.Object, e
 		}
 	})
 
-	// A deleted object gives an empty list, so NotFound is about the kind, or
+	// A deleted object yields an empty list, so NotFound is about the kind, or
 	// comes from a proxy. Drop the error's type, or callers would take the object
 	// for absent.
 	if apierrors.IsNotFound(err) {
@@ -224,12 +240,19 @@ func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*wire.Object, e
 		return nil, err
 	}
 
-	// The server may be ahead of the watch. Show the result to the store, like
-	// the response to a write, so that no later read goes back in time. Only a
-	// store of identities can take it.
-	if !watched.Options().IdentityOnly {
-		return objects, nil
+	// Only a store of identities (names and versions) can take the result.
+	if watched.Options().IdentityOnly {
+		if err := p.assumeResult(objects, version); err != nil {
+			return nil, err
+		}
 	}
+	return objects, nil
+}
+
+// assumeResult shows the result of a plan to the informer's store, like the
+// response to a write. The server may be ahead of the watch, and a later read
+// must not go back in time. version is the resourceVersion of the list.
+func (p *plan) assumeResult(objects map[watch.Key]*wire.Object, version string) error {
 	for _, asked := range p.wanted {
 		object := objects[asked.Key()]
 		switch {
@@ -237,13 +260,13 @@ func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*wire.Object, e
 			// The object may still exist, with other labels.
 		case object == nil:
 			p.informer.AssumeAbsence(asked.Key(), wire.ParseVersion(version).Number())
-		case versionOf(object) != versionOf(asked):
+		case object.Version() != asked.Version():
 			identity, err := listwatch.IdentityOf(object)
 			if err != nil {
-				return nil, err
+				return err
 			}
 			p.informer.Assume(identity)
 		}
 	}
-	return objects, nil
+	return nil
 }

@@ -13,11 +13,36 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// Kind records the reads of one kind of object, and finds the keys that an
+// event of that kind concerns. A reconcile calls RecordGet or RecordList before
+// it reads, and the event handler calls Readers. A nil *Kind records nothing.
+type Kind struct {
+	tracker *Tracker
+	options KindOptions
+	id      hash // distinguishes its reads from those of other kinds
+
+	// Tracker.mu guards the fields below.
+	//
+	// listIndex holds the recorded lists by index key, which is the hash of a
+	// property that a list requires: see query.go. No slice is empty.
+	listIndex map[hash][]*indexEntry
+	// indexUsers counts the fields of these lists that use each index. It has
+	// only positive counts.
+	indexUsers map[*Index]int
+
+	// kept holds the content of the objects that were fetched on demand, and
+	// retainedBy says which of them each read needs.
+	kept       map[watch.Key]*kept
+	retainedBy map[*read]map[*kept]bool
+	// requests holds the fetches that further readers may join.
+	requests map[requestID]*request
+}
+
 // KindOptions describe a Kind.
 type KindOptions struct {
 	Kind   *kube.Kind
 	Stores Stores
-	// Informers are those of Complete.
+	// Informers are those in which Complete looks for objects.
 	Informers []*Source
 	// MetadataOnly says that Complete fetches only the metadata of objects.
 	MetadataOnly bool
@@ -36,27 +61,7 @@ func OptionsFor(kind *kube.Kind, informers []*factory.Shared, metadataOnly bool)
 	return o
 }
 
-// Kind records the reads of one kind. A nil *Kind records nothing.
-type Kind struct {
-	tracker *Tracker
-	options KindOptions
-	id      hash
-
-	// Tracker.mu guards the fields below.
-	//
-	// listIndex has the recorded lists by index key. No slice is empty.
-	listIndex map[hash][]*indexEntry
-	// indexUsers counts the fields of these lists that use each index. It has
-	// only positive counts.
-	indexUsers map[*Index]int
-	// kept has the content of the objects that were fetched on demand, and
-	// retainedBy says which of them each read needs.
-	kept       map[watch.Key]*kept
-	retainedBy map[*read]map[*kept]bool
-	// requests has the fetches that further readers may join.
-	requests map[requestID]*request
-}
-
+// objectID returns the id of the read that gets an object.
 func (k *Kind) objectID(name watch.Key) hash { return k.id + hash(maphash.Comparable(seed, name)) }
 
 // RecordGet makes the key of a reconcile depend on an object, which may be
@@ -99,7 +104,8 @@ func (k *Kind) addList(id hash, q *Query) *read {
 		return cmp.Compare(load(a), load(b))
 	})
 
-	r := &read{id: id, kind: k, list: &list{q, make([]indexEntry, len(indexKeys))}}
+	r := &read{id: id, kind: k}
+	r.list = &list{Query: q, indexEntries: make([]indexEntry, len(indexKeys))}
 	for i, indexKey := range indexKeys {
 		r.list.indexEntries[i] = indexEntry{
 			read:     r,
@@ -136,22 +142,22 @@ func (k *Kind) removeRead(r *read) {
 
 // removeIndexEntry removes an entry from listIndex, by moving the last entry of
 // its index key into its place.
-func (k *Kind) removeIndexEntry(a *indexEntry) {
-	all := k.listIndex[a.indexKey]
+func (k *Kind) removeIndexEntry(entry *indexEntry) {
+	all := k.listIndex[entry.indexKey]
 	last := len(all) - 1
 	if last == 0 {
-		delete(k.listIndex, a.indexKey)
+		delete(k.listIndex, entry.indexKey)
 		return
 	}
 
-	all[last].position = a.position
-	all[a.position] = all[last]
+	all[last].position = entry.position
+	all[entry.position] = all[last]
 	all[last] = nil
-	k.listIndex[a.indexKey] = all[:last]
+	k.listIndex[entry.indexKey] = all[:last]
 }
 
-// Readers returns the keys that depend on the object of an event, sorted. After
-// the error of an index they may be incomplete.
+// Readers returns the keys that depend on the object of an event, sorted. If an
+// index function fails, it returns that error, and the keys may be incomplete.
 func (k *Kind) Readers(e informer.Event) ([]resourcekey.Key, error) {
 	before, after, err := k.propertiesOfEvent(e)
 	oldLists := k.listsWith(before)
@@ -199,9 +205,11 @@ func (t *Tracker) keysOf(reads []*read) []resourcekey.Key {
 	return slices.Compact(keys)
 }
 
-// propertiesOfEvent returns the properties of both states of an event, or nil if
-// no key depends on a list. They lack an index that only a later list uses, but
-// that list has seen the change. The error is that of an index.
+// propertiesOfEvent returns the properties of the old and the new object, or
+// nil if no key depends on a list. The error is that of an index function.
+//
+// Only the indexes that are in use now are evaluated. That is enough, because a
+// list that is recorded later already sees the change in the store.
 func (k *Kind) propertiesOfEvent(e informer.Event) (before, after *properties, err error) {
 	t := k.tracker
 	t.mu.Lock()
@@ -228,8 +236,8 @@ func (k *Kind) listsWith(p *properties) []*read {
 	var candidates []*read
 	k.tracker.mu.Lock()
 	for _, indexKey := range indexKeys {
-		for _, a := range k.listIndex[indexKey] {
-			candidates = append(candidates, a.read)
+		for _, entry := range k.listIndex[indexKey] {
+			candidates = append(candidates, entry.read)
 		}
 	}
 	k.tracker.mu.Unlock()

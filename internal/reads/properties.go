@@ -17,8 +17,8 @@ type properties struct {
 	fields    map[Field]bool
 }
 
-// propertiesOf returns the properties of an object, which may be nil. The error
-// is that of an index.
+// propertiesOf returns the properties of an object, which may be nil. If an
+// index function fails, it returns that error along with the other properties.
 func propertiesOf(o *wire.Object, indexes []*Index) (p *properties, failure error) {
 	if o == nil {
 		return nil, nil
@@ -36,7 +36,7 @@ func propertiesOf(o *wire.Object, indexes []*Index) (p *properties, failure erro
 			failure = err
 		}
 		for _, value := range values {
-			p.fields[Field{index, value}] = true
+			p.fields[Field{Index: index, Value: value}] = true
 		}
 	}
 	return p, failure
@@ -91,7 +91,7 @@ func (p *properties) indexKeys(kind hash) (indexKeys []hash) {
 		}
 	}
 
-	add()
+	add() // for queries that require no particular value
 	add("owner", p.owner)
 	for name, value := range p.labels.All {
 		add("label", name, value)

@@ -16,8 +16,9 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// Query selects the objects of a list. They meet all of its terms. The zero
-// Query selects all objects.
+// Query describes a List that a reconcile makes. It is used both to find the
+// objects, and later to test whether an event affects the result. An object
+// must meet all terms. The zero Query selects all objects.
 type Query struct {
 	Namespace string // "" selects all
 	Owner     string // the UID of the controlling owner; "" selects all
@@ -31,15 +32,16 @@ type Field struct {
 	Value string
 }
 
-// Index gives objects their values. Values is a function of the user, so no lock
-// is held during a call.
+// Index computes the values under which an object can be found. Values is the
+// user's code, so no lock may be held while it is called.
 type Index struct {
 	Name   string
 	ID     string // its name in the stores of informers, which have other users too
 	Values func(*wire.Object) ([]string, error)
 }
 
-// MatchesMetadata checks all terms but the Fields. It decodes nothing.
+// MatchesMetadata reports whether o meets all terms except the Fields. It
+// decodes nothing.
 func (q *Query) MatchesMetadata(o *wire.Object) bool {
 	if q.Namespace != "" && o.Key().Namespace != q.Namespace {
 		return false
@@ -55,7 +57,8 @@ func (q *Query) MatchesMetadata(o *wire.Object) bool {
 	return true
 }
 
-// Matches checks all terms. The error is that of an index.
+// Matches reports whether o meets all terms. The error is that of an index
+// function.
 func (q *Query) Matches(o *wire.Object) (bool, error) {
 	if !q.MatchesMetadata(o) {
 		return false, nil
@@ -69,8 +72,8 @@ func (q *Query) Matches(o *wire.Object) (bool, error) {
 	return true, nil
 }
 
-// Candidates returns the objects that the indexes of an informer find. They have
-// the values of all fields.
+// Candidates returns the objects that the indexes of an informer find. They
+// match all Fields, but need not meet the other terms.
 func (q *Query) Candidates(i *factory.Shared) iter.Seq[*wire.Object] {
 	var terms []informer.Term
 	for _, f := range q.Fields {
@@ -86,13 +89,13 @@ func (q *Query) clone() *Query {
 		c.Selectors = append(c.Selectors, selector.DeepCopySelector())
 	}
 	for _, f := range q.Fields {
-		c.Fields = append(c.Fields, Field{f.Index, strings.Clone(f.Value)})
+		c.Fields = append(c.Fields, Field{Index: f.Index, Value: strings.Clone(f.Value)})
 	}
 	return c
 }
 
 // terms describes all but the namespace: "app=web, node=node-1, owner=UID". An
-// index of Secrets may have their values, so its value is hidden.
+// index of Secrets may contain their values, so its value is hidden.
 func (q *Query) terms(kind *kube.Kind) string {
 	var terms []string
 	for _, selector := range q.Selectors {
@@ -183,12 +186,7 @@ func (q *Query) indexKeyChoices(kind hash) (choices [][]hash) {
 			return [][]hash{nil}
 		}
 		for _, r := range requirements {
-			switch r.Operator() {
-			case selection.Equals, selection.DoubleEquals, selection.In:
-				var indexKeys []hash
-				for value := range r.Values() {
-					indexKeys = append(indexKeys, scope.with("label", r.Key(), value))
-				}
+			if indexKeys, ok := labelIndexKeys(scope, r); ok {
 				choices = append(choices, indexKeys)
 			}
 		}
@@ -200,4 +198,18 @@ func (q *Query) indexKeyChoices(kind hash) (choices [][]hash) {
 		return [][]hash{{scope}}
 	}
 	return choices
+}
+
+// labelIndexKeys returns an index key for each value that a requirement accepts.
+// It returns false if the requirement does not list them, as with != or exists.
+func labelIndexKeys(scope hash, r labels.Requirement) ([]hash, bool) {
+	switch r.Operator() {
+	case selection.Equals, selection.DoubleEquals, selection.In:
+		var indexKeys []hash
+		for value := range r.Values() {
+			indexKeys = append(indexKeys, scope.with("label", r.Key(), value))
+		}
+		return indexKeys, true
+	}
+	return nil, false
 }

@@ -2,11 +2,18 @@
 // keys that a change concerns. It is a layer above package controller: see
 // contributing/decisions/0025-reads-are-tracked.md.
 //
-//	reader (a key) ── dependency ── read (one object, or one query) ── index key (only of a query)
+// Suppose that the reconciles of the keys a and b both get the Secret tls, and
+// that b also lists the Pods with app=web. That makes two readers, two reads and
+// three dependencies:
 //
-// Keys that read the same share the read. An event finds the read of its object
-// by the name. It finds queries by the index keys of its old and its new state,
-// and then asks each of them. So it visits no key that it does not concern.
+//	a → Get Secret tls
+//	b → Get Secret tls
+//	b → List Pods app=web
+//
+// Keys that read the same thing share the read. An event finds a Get by the name
+// of its object. It finds Lists by looking up the properties of the old and the
+// new object, such as app=web, in an index, and then tests each candidate. So it
+// visits no key that it does not concern.
 //
 // No change is lost, because a reconcile records a read before it looks into a
 // store. A later change finds the record, and an earlier one is in the store.
@@ -25,7 +32,7 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Tracker has the reads of one controller. It is safe for concurrent use.
+// Tracker holds the reads of one controller. It is safe for concurrent use.
 type Tracker struct {
 	covers func(resourcekey.Key) bool
 	kinds  atomic.Int64 // the number of calls of AddKind
@@ -36,7 +43,7 @@ type Tracker struct {
 	resource string                   // of the keys
 	readers  resourcekey.Map[*reader] // each is running, or has a dependency
 	reads    map[hash]*read           // by id; each has a dependency
-	// spare has empty maps for reuse as reader.seen, at most one for each worker.
+	// spare holds empty maps for reuse as reader.seen, at most one for each worker.
 	spare []map[hash]seenRead
 }
 
@@ -44,7 +51,7 @@ type Tracker struct {
 type reader struct {
 	key          watch.Key
 	dependencies []entry // each on another read
-	// seen is nil unless a reconcile runs. Then it has the read of each
+	// seen is nil unless a reconcile runs. Then it holds the read of each
 	// dependency, by its id.
 	seen map[hash]seenRead
 	runs uint64 // the number of reconciles that have begun
@@ -95,9 +102,10 @@ type indexEntry struct {
 	position int
 }
 
-// New returns a tracker. The controller must call End after each reconcile, and
-// have the tracker as a listener of its terms and its scope. covers is its
-// method Covers.
+// New returns a tracker. The controller must call EndRun after each reconcile,
+// ForgetAll when it loses a Lease, and ForgetPart when a namespace or shard
+// leaves its cache. covers reports whether a key is within the namespaces or
+// shards that are cached now.
 func New(covers func(resourcekey.Key) bool) *Tracker {
 	return &Tracker{covers: covers, reads: map[hash]*read{}}
 }
@@ -116,8 +124,8 @@ func (t *Tracker) AddKind(o KindOptions) *Kind {
 	}
 }
 
-// Run records the reads of one reconcile. After its end it records nothing, and
-// so does the zero Run.
+// Run records the reads of one reconcile. It records nothing once that has
+// ended, and neither does the zero Run.
 type Run struct {
 	reader *reader
 	number uint64 // reader.runs at its start
@@ -137,7 +145,7 @@ type Record struct {
 	*dependency // the tracker has it while the run is open
 }
 
-// Begin starts to record for a key. Its earlier records stay until End.
+// Begin starts to record for a key. Its earlier records stay until EndRun.
 func (t *Tracker) Begin(k resourcekey.Key) Run {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -161,7 +169,7 @@ func (t *Tracker) Begin(k resourcekey.Key) Run {
 	for _, d := range r.dependencies {
 		r.seen[d.id] = seenRead{dependency: d.dependency}
 	}
-	return Run{r, r.runs}
+	return Run{reader: r, number: r.runs}
 }
 
 // record notes that a reconcile makes a read. It calls newRead, under the lock,
@@ -182,7 +190,7 @@ func (t *Tracker) record(run Run, id hash, newRead func() *read) Record {
 		made = r.addDependency(t.reads[id])
 	}
 	r.seen[id] = seenRead{dependency: made, renewed: true}
-	return Record{run, made}
+	return Record{run: run, dependency: made}
 }
 
 // addDependency makes r depend on a read. The caller holds Tracker.mu.
@@ -192,7 +200,7 @@ func (r *reader) addDependency(on *read) *dependency {
 		d.next.previous = d
 	}
 	on.first = d
-	r.dependencies = append(r.dependencies, entry{on.id, d})
+	r.dependencies = append(r.dependencies, entry{id: on.id, dependency: d})
 	return d
 }
 
@@ -226,11 +234,11 @@ func (t *Tracker) EndRun(k resourcekey.Key, hasSucceeded bool) {
 	}
 }
 
-// closeRun closes the Run of a key. With replace it removes the dependencies
-// that the run has not renewed.
-func (t *Tracker) closeRun(r *reader, replace bool) {
+// closeRun closes the Run of a key. After a success, it removes the
+// dependencies that the run did not renew. The caller holds mu.
+func (t *Tracker) closeRun(r *reader, hasSucceeded bool) {
 	r.dependencies = slices.DeleteFunc(r.dependencies, func(d entry) bool {
-		outdated := replace && !r.seen[d.id].renewed
+		outdated := hasSucceeded && !r.seen[d.id].renewed
 
 		// Empty the map entry by entry. The time of clear depends on the largest
 		// run that has ever used the map.
@@ -241,7 +249,7 @@ func (t *Tracker) closeRun(r *reader, replace bool) {
 		return outdated
 	})
 
-	// The slice lives as long as its key, so give back much unused capacity.
+	// The slice lives as long as its key, so shrink it if much is unused.
 	if used := len(r.dependencies); cap(r.dependencies) > used+used/4 {
 		r.dependencies = slices.Clone(r.dependencies)
 	}
@@ -307,7 +315,7 @@ func (t *Tracker) keyOf(name watch.Key) resourcekey.Key {
 	return resourcekey.Key{Resource: t.resource, Key: name}
 }
 
-// AllReaders returns the keys that depend on any read.
+// AllReaders returns the keys that depend on any read, or are being reconciled.
 func (t *Tracker) AllReaders() (keys []resourcekey.Key) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -72,7 +72,7 @@ var bugs = []bug{
 	{"reads-outlive-key", core + "tracking/tracking.go", "isLast(ended)", never},
 
 	// Objects on demand.
-	{"outdated-content-kept", reads + "demand.go", "versionOf(stored) == f.asked", always},
+	{"outdated-content-kept", reads + "demand.go", "stored.Version() == f.asked", always},
 	{"failed-fetch-is-absence", reads + "fetch.go", "r.err != nil {\n\t\treturn", "!BUG && RIGHT"},
 
 	// Shared informers.
