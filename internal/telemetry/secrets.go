@@ -18,8 +18,9 @@ import (
 // one reconcile.
 const maxSecretBytes = 64 << 10
 
-// Secrets remembers the Secrets that the user's code has read, so that their
-// values can be removed from its error. Add does nothing for a nil *Secrets.
+// Secrets remembers the Secrets that a reconcile has read, so that their values
+// can be removed from its error before that is shown. The zero value is ready
+// to use. It is safe for concurrent use.
 type Secrets struct {
 	mu sync.Mutex
 	// bytes is the size of the Secrets. Once it exceeds maxSecretBytes, read
@@ -28,7 +29,8 @@ type Secrets struct {
 	read  map[*wire.Object]*kube.Kind
 }
 
-// Add remembers objects if they are Secrets. It ignores nil.
+// Add remembers objects if they are Secrets. It skips nil objects, and does
+// nothing if s or kind is nil.
 func (s *Secrets) Add(kind *kube.Kind, objects ...*wire.Object) {
 	if s == nil || kind == nil || !redact.Applies(kind.GVK.Group, kind.GVK.Kind) {
 		return
@@ -70,16 +72,20 @@ func (s *Secrets) Hide(err error) error {
 
 	// The text is computed later and without the lock, so it needs its own map.
 	read := maps.Clone(s.read)
-	return &redact.Error{Cause: err, Text: sync.OnceValue(func() string {
-		var values []map[string]any
-		for raw, kind := range read {
-			var object unstructured.Unstructured
-			if codec.Decode(kind.GVK, raw, &object) == nil {
-				values = append(values, object.Object)
-			}
+	text := sync.OnceValue(func() string { return redactedText(err, read) })
+	return &redact.Error{Cause: err, Text: text}
+}
+
+// redactedText returns the text of err without the values of the given Secrets.
+func redactedText(err error, secrets map[*wire.Object]*kube.Kind) string {
+	var values []map[string]any
+	for raw, kind := range secrets {
+		var object unstructured.Unstructured
+		if codec.Decode(kind.GVK, raw, &object) == nil {
+			values = append(values, object.Object)
 		}
-		return redact.Text(err.Error(), values...)
-	})}
+	}
+	return redact.Text(err.Error(), values...)
 }
 
 // withheldText returns the replacement for the text of err. It reveals only

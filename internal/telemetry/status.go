@@ -14,7 +14,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Status is the state of a controller.
+// Status is the state of a controller at one moment. Observers poll it through
+// Controller.Status, for example on each scrape of the metrics.
 type Status struct {
 	// Name of the controller, and of its event handlers.
 	Name string
@@ -57,25 +58,26 @@ type Status struct {
 	// LengthOnly is set if a ForeignQueue tells nothing but its length: neither
 	// which keys wait, nor since when, nor in which class.
 	LengthOnly bool
-	Queue      workqueue.Stats
+	// Queue holds the statistics of the workqueue.
+	Queue workqueue.Stats
 
 	// Counts are those of the reconciles that have ended.
 	Counts workqueue.Counts
-	// Workers is the limit of reconciles at a time. Running has the start of
-	// each current one.
+	// Workers is the limit of concurrent reconciles. Running holds the start
+	// time of each current one.
 	Workers int
 	Running []time.Time
 	// Stuck is the number of current reconciles that are stuck: see
 	// workqueue.Running.
 	Stuck int
 	// AllBusySince is set if all workers are busy and none has finished for 30
-	// s: see workqueue.PoolStats.
+	// seconds: see workqueue.PoolStats.
 	AllBusySince time.Time
 	// Looping is the number of keys that are slowed down for a hot loop. It
 	// counts up to 1,000.
 	Looping int
-	// Fights are those that have gone on in the last minute, the oldest first,
-	// and 1,000 at most.
+	// Fights lists up to 1,000 fights that were active in the last minute, the
+	// oldest first.
 	Fights []Fight
 }
 
@@ -89,7 +91,7 @@ type Unobserved struct {
 // again, because another writer keeps undoing it.
 type Fight struct {
 	Key watch.Key
-	// Since is when the controller has noticed it.
+	// Since is when the controller noticed it.
 	Since time.Time
 	// Change is the newest change that the key has made.
 	Change Cause
@@ -99,7 +101,7 @@ type Fight struct {
 
 // Informer is the state of one informer.
 type Informer struct {
-	// Name has the kind and the selection: "deployments.apps in all namespaces
+	// Name states the kind and the selection: "deployments.apps in all namespaces
 	// (apps/v1)".
 	Name    string
 	Kind    kube.Kind
@@ -110,7 +112,7 @@ type Informer struct {
 }
 
 // IsMissingOptional reports whether the server lacks the informer's optional
-// kind. That is no failure.
+// kind. That is not a failure.
 func (i *Informer) IsMissingOptional() bool {
 	reason := i.Reflector.Reason
 	return i.Options.Optional && reason != nil && reason.Type == watch.ErrorNotFound
@@ -150,12 +152,14 @@ type KeyStatus struct {
 	State State
 	// Since is when the State began, or zero.
 	Since time.Time
+
 	// Class and Lane decide its place in the queue.
 	Class workqueue.Class
 	Lane  string
 	// Wait is how much longer a Queued key is expected to wait. It is 0 until a
 	// reconcile has ended, and while all workers are stuck.
 	Wait time.Duration
+
 	// Failing is set from a failure until the next success, whatever the State.
 	Failing bool
 	// Tries is the number of reconciles since the last success. Error is that
@@ -166,6 +170,7 @@ type KeyStatus struct {
 	// that time has passed, and the key waits for the limit of all retries.
 	Next    time.Time
 	Limited bool
+
 	// Stuck and Stack are those of workqueue.Running, for a Running key. A
 	// Retrying key has the Stack of its panic.
 	Stuck bool

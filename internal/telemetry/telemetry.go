@@ -106,12 +106,12 @@ type ReadTracker interface {
 // Read is a Get or a List that a reconcile has made.
 type Read struct {
 	Kind *kube.Kind
-	// Key is that of a Get. Of a List it has only the namespace, which is ""
-	// for all.
+	// Key names the object of a Get. For a List, only its namespace is set, and
+	// "" means all namespaces.
 	Key  watch.Key
 	List bool
-	// Selector has the other terms of a List: "app=web, owner=UID". It hides
-	// the values in indexes of Secrets.
+	// Selector describes the other terms of a List: "app=web, owner=UID". It
+	// hides the values in indexes of Secrets.
 	Selector string
 	// IsEmpty is set if the cache has no such object now, or none for a List.
 	// It is not set if the cache cannot tell.
@@ -120,24 +120,24 @@ type Read struct {
 
 // Reconcile is one call of the user's function. Observers must not modify it.
 type Reconcile struct {
-	// Attempt has the key as Item. Before the end it has what
-	// workqueue.AttemptOf returns. The text of Err hides the values of Secrets,
-	// as a best effort.
+	// Attempt holds the key as its Item. Until the reconcile ends, only the
+	// fields that workqueue.AttemptOf returns are set. The text of Err hides the
+	// values of Secrets, as a best effort.
 	workqueue.Attempt[watch.Key]
 	Kind *kube.Kind
-	// Object is nil if Absence is set.
+	// Object is nil unless Absence is Present.
 	Object  *wire.Object
 	Absence Absence
 	// Last is the object of a cleanup, or for "hark run" the last known state
 	// of a removed object.
 	Last *wire.Object
-	// Causes since the last success, the oldest first: eight at most. Further
-	// ones are merged into the last.
+	// Causes holds up to eight causes since the last success, the oldest first.
+	// Further ones are merged into the last.
 	Causes []Cause
 }
 
 // IsCounted reports whether a reconcile that has ended is in Status.Counts. It
-// is false for Skipped and Waiting, whose errors are no failures.
+// is false for Skipped and Waiting, whose errors are not failures.
 func (r *Reconcile) IsCounted() bool { return r.Outcome.IsCounted() }
 
 // Absence says why a reconcile has no object.
@@ -184,7 +184,7 @@ const (
 	// ReasonRequeueAll means that all keys are reconciled, because a change
 	// could not be mapped to its keys, or an optional kind has come or gone.
 	ReasonRequeueAll Reason = "requeue-all"
-	// ReasonRequeue means that the last reconcile has returned RequeueAfter.
+	// ReasonRequeue means that the last reconcile returned RequeueAfter.
 	ReasonRequeue Reason = "requeue"
 	// ReasonProgram means that Enqueue, Unpark or Requeue was called.
 	ReasonProgram Reason = "program"
@@ -195,8 +195,8 @@ const (
 // Cause is a reason for a reconcile, such as the change of an object.
 type Cause struct {
 	Reason Reason
-	// Received is when the informer had the change, and Queued when the
-	// controller had it.
+	// Received is when the informer received the change, and Queued is when it
+	// reached the controller.
 	Received, Queued time.Time
 	// Merged is the number of earlier causes that were merged into this one.
 	Merged int
@@ -226,6 +226,10 @@ func CauseOf(kind *kube.Kind, e informer.Event) Cause {
 		Received: e.Received,
 		Queued:   time.Now(),
 		Merged:   e.Merged,
-		Kind:     kind, Key: e.Key, Type: e.Type, Old: e.Old, New: e.New,
+		Kind:     kind,
+		Key:      e.Key,
+		Type:     e.Type,
+		Old:      e.Old,
+		New:      e.New,
 	}
 }

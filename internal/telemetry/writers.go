@@ -12,6 +12,9 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
+// This file answers two questions about the change in a Cause: who made it, and
+// which fields it affected.
+
 // Writers returns the entries of managedFields whose managers made the change.
 // It returns none if managedFields do not show them, as for a deletion or a
 // removed field. It decodes the metadata.
@@ -21,13 +24,17 @@ import (
 // second write within a second may change no entry. Writers then returns the
 // newest entries, and certain is false.
 func (c *Cause) Writers() (entries []metav1.ManagedFieldsEntry, certain bool) {
-	if c.New == nil || c.Old != nil && c.Old.Deleting() != c.New.Deleting() {
+	isDeletion := c.New == nil || (c.Old != nil && c.Old.Deleting() != c.New.Deleting())
+	if isDeletion {
 		return nil, false
 	}
+	return writersBetween(managedFields(c.Old), managedFields(c.New))
+}
 
-	before, after := managedFields(c.Old), managedFields(c.New)
-	var changed, newest []metav1.ManagedFieldsEntry
-	removed := len(after) < len(before)
+// writersBetween implements Writers for the managedFields of two versions.
+func writersBetween(
+	before, after []metav1.ManagedFieldsEntry,
+) (entries []metav1.ManagedFieldsEntry, certain bool) {
 	byWriter := make(map[writer]metav1.ManagedFieldsEntry, len(before))
 	for _, e := range before {
 		byWriter[writerOf(e)] = e
@@ -36,6 +43,8 @@ func (c *Cause) Writers() (entries []metav1.ManagedFieldsEntry, certain bool) {
 	// A manager has written if its entry is new, has another time, or has
 	// gained a field. Losing a field proves nothing, because another manager
 	// may have removed it.
+	var changed, newest []metav1.ManagedFieldsEntry
+	removed := len(after) < len(before)
 	for _, e := range after {
 		old, known := byWriter[writerOf(e)]
 		rewritten := !known || !e.Time.Equal(old.Time)
@@ -62,10 +71,16 @@ func (c *Cause) Writers() (entries []metav1.ManagedFieldsEntry, certain bool) {
 type writer struct{ manager, operation, subresource, apiVersion string }
 
 func writerOf(e metav1.ManagedFieldsEntry) writer {
-	return writer{e.Manager, string(e.Operation), e.Subresource, e.APIVersion}
+	return writer{
+		manager:     e.Manager,
+		operation:   string(e.Operation),
+		subresource: e.Subresource,
+		apiVersion:  e.APIVersion,
+	}
 }
 
-// managedFields returns none for nil, and for an object that cannot be decoded.
+// managedFields returns the managedFields of o, or none if o is nil or cannot
+// be decoded.
 func managedFields(o *wire.Object) []metav1.ManagedFieldsEntry {
 	metadata, err := codec.As[metav1.PartialObjectMetadata](o)
 	if err != nil {
@@ -127,7 +142,8 @@ func (c *Cause) ChangedFields() []string {
 	}
 
 	var before, after unstructured.Unstructured
-	if codec.Decode(c.Kind.GVK, c.Old, &before) != nil || codec.Decode(c.Kind.GVK, c.New, &after) != nil {
+	if codec.Decode(c.Kind.GVK, c.Old, &before) != nil ||
+		codec.Decode(c.Kind.GVK, c.New, &after) != nil {
 		return nil
 	}
 

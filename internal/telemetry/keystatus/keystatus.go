@@ -1,4 +1,6 @@
-// Package keystatus describes the items of a workqueue.Pool for observers.
+// Package keystatus describes the items of a workqueue.Pool for observers. It
+// translates the pool's bookkeeping into the states of package telemetry, which
+// a controller then reports as its Status and its Keys.
 package keystatus
 
 import (
@@ -35,23 +37,23 @@ func All[T comparable](pool *workqueue.Pool[T]) iter.Seq2[T, telemetry.KeyStatus
 
 		// Stuck workers take no items, so they do not count for the expected wait.
 		running := map[T]workqueue.Running[T]{}
-		workers := stats.Workers // that are not stuck
+		usableWorkers := stats.Workers
 		for _, r := range stats.Running {
 			running[r.Item] = r
 			if r.Stuck {
-				workers--
+				usableWorkers--
 			}
 		}
 
 		// A parked item may be in the queue as well, and must not be yielded twice.
-		parkedAndBusy := map[T]bool{}
+		parkedInQueue := map[T]bool{}
 		byState := [][]workqueue.Entry[T]{queue.Processing, queue.Queued, queue.Delayed}
 		for _, entries := range byState {
 			for _, e := range entries {
 				if e.Failed != nil && e.Failed.Outcome == workqueue.Parked {
-					parkedAndBusy[e.Item] = true
+					parkedInQueue[e.Item] = true
 				}
-				s := describe(&e, workers)
+				s := describe(&e, usableWorkers)
 				s.Stuck = running[e.Item].Stuck
 				s.Stack = cmp.Or(running[e.Item].Stack, s.Stack)
 				if !yield(e.Item, s) {
@@ -61,14 +63,7 @@ func All[T comparable](pool *workqueue.Pool[T]) iter.Seq2[T, telemetry.KeyStatus
 		}
 
 		for _, last := range pool.Parked() {
-			s := telemetry.KeyStatus{
-				State:   telemetry.Parked,
-				Since:   endOf(&last),
-				Lane:    last.Lane,
-				Failing: true,
-				Tries:   last.Tries,
-			}
-			if !parkedAndBusy[last.Item] && !yield(last.Item, s) {
+			if !parkedInQueue[last.Item] && !yield(last.Item, describeParked(&last)) {
 				return
 			}
 		}
@@ -119,6 +114,18 @@ func describe[T comparable](e *workqueue.Entry[T], workers int) telemetry.KeySta
 	return s
 }
 
+// describeParked returns the status of an item that is not retried after its
+// last attempt.
+func describeParked[T comparable](last *workqueue.Attempt[T]) telemetry.KeyStatus {
+	return telemetry.KeyStatus{
+		State:   telemetry.Parked,
+		Since:   endOf(last),
+		Lane:    last.Lane,
+		Failing: true,
+		Tries:   last.Tries,
+	}
+}
+
 // PanicStack returns the stack of a workqueue.PanicError from the call of panic
 // on, and "" for other errors.
 func PanicStack(err error) string {
@@ -128,7 +135,8 @@ func PanicStack(err error) string {
 	}
 
 	// If the stack has no such line, Index returns -1, and the whole stack is kept.
-	return string(panicked.Stack[bytes.Index(panicked.Stack, []byte("\npanic("))+1:])
+	start := bytes.Index(panicked.Stack, []byte("\npanic(")) + 1
+	return string(panicked.Stack[start:])
 }
 
 func endOf[T comparable](a *workqueue.Attempt[T]) time.Time { return a.Started.Add(a.Duration) }

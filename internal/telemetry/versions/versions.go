@@ -12,18 +12,19 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Store is the part of an telemetry.Controller that has its objects.
+// Store is the part of a telemetry.Controller that provides its objects.
 type Store interface {
 	Objects(yield func(watch.Key) bool)
 	Object(watch.Key) (*wire.Object, bool)
 }
 
-// Last has the object of each key's last reconcile. It is safe for concurrent use.
+// Last remembers the object with which each key's last reconcile began. It is
+// safe for concurrent use.
 type Last struct {
 	store Store
 
-	// mu is also held while the store is read for byKey. So no entry outlasts the
-	// deletion of its object.
+	// mu guards byKey. It is also held while the store is read, so that an entry
+	// cannot be added after Forget was called for the object's deletion.
 	mu    sync.Mutex
 	byKey map[watch.Key]version
 }
@@ -31,7 +32,7 @@ type Last struct {
 // version is the object of a key's last reconcile, or that of the first list.
 type version struct {
 	object *wire.Object
-	hasRun bool
+	hasRun bool // false if the object is from the first list
 }
 
 // New returns a Last without objects.
