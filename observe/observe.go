@@ -22,4 +22,6 @@ import (
 // each reconcile, wrap your Reconcile function.
 type Observer interface{ wrapper }
 
+// wrapper carries the hooks of an Observer, and keeps them out of the public
+// API.
 type wrapper = opaque.Wrapper[telemetry.Observer]

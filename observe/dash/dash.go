@@ -8,7 +8,7 @@ import (
 	"github.com/gocampus/hark/internal/telemetry"
 )
 
-// Options of a Dashboard. The zero value is ready to use.
+// Options configure a Dashboard. The zero value is ready to use.
 type Options struct {
 	// Program is the program's name; "" means the name of the executable.
 	Program string

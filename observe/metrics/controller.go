@@ -4,81 +4,98 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
 )
 
+// controller produces the series of one controller. The hooks of the Collector
+// update its histograms and failures. All other values are read from the
+// controller's status when Prometheus scrapes.
 type controller struct {
-	name       string
+	name       string // the value of the label "controller"
 	status     func() telemetry.Status
 	reads      telemetry.ReadTracker // nil if it tracks none, or has stopped
 	histograms histograms
 	failures   failures
 
 	mu   sync.Mutex
-	adds uint64 // the highest result of countAdds
+	adds uint64 // the highest result of updateAdds
 }
 
-func (c *controller) collect(out func(prometheus.Metric), status *telemetry.Status) {
-	name := c.name
-	w, q := &status.Counts, &status.Queue
-	send := func(m metric, value float64, labels ...string) { sendMetric(out, m, value, labels...) }
-
-	send(reconciles, float64(w.Succeeded), name, "success")
-	send(reconciles, float64(w.Requeued), name, "requeue_after")
-	// The remaining runs are those that have returned workqueue.ErrAgain.
-	send(reconciles, float64(w.Runs-w.Succeeded-w.Requeued-w.Failures), name, "requeue")
-	send(reconciles, float64(w.Failures), name, "error")
-	send(errorCount, float64(w.Failures), name)
-	send(terminal, float64(w.Parked), name)
-	send(panics, float64(w.Panics), name)
-	send(timeouts, float64(w.Timeouts), name)
-	send(workers, float64(status.Workers), name)
-	send(active, float64(len(status.Running)), name)
-	out(c.histograms.durations)
-
+// collect passes all series of the controller to out.
+func (c *controller) collect(out sink, status *telemetry.Status) {
+	c.collectReconciles(out, &status.Counts)
+	c.collectWorkers(out, status)
 	c.collectQueued(out, status)
-	send(adds, float64(c.countAdds(q)), name, name)
-	send(retries, float64(q.Retries+w.Requeued), name, name)
-	out(c.histograms.works)
+	c.collectThroughput(out, status)
+	c.collectHealth(out, status)
 
-	now, sum, most := time.Now(), 0.0, 0.0
+	// These are not measured if another library runs the queue. They then have
+	// no series, because 0 would say that all is well.
+	if !status.ForeignQueue {
+		out(c.histograms.waits)
+		out.send(waiting, float64(status.Queue.Waiting), c.name)
+		out.send(looping, float64(status.Looping), c.name)
+		out.send(fights, float64(len(status.Fights)), c.name)
+	}
+}
+
+// collectReconciles reports the reconciles that have ended.
+func (c *controller) collectReconciles(out sink, counts *workqueue.Counts) {
+	// The reconciles that returned workqueue.ErrAgain have no count of their own.
+	again := counts.Runs - counts.Succeeded - counts.Requeued - counts.Failures
+	out.send(reconciles, float64(counts.Succeeded), c.name, "success")
+	out.send(reconciles, float64(counts.Requeued), c.name, "requeue_after")
+	out.send(reconciles, float64(again), c.name, "requeue")
+	out.send(reconciles, float64(counts.Failures), c.name, "error")
+
+	out.send(errorCount, float64(counts.Failures), c.name)
+	out.send(terminal, float64(counts.Parked), c.name)
+	out.send(panics, float64(counts.Panics), c.name)
+	out.send(timeouts, float64(counts.Timeouts), c.name)
+	out(c.histograms.durations)
+}
+
+// collectWorkers reports the reconciles in progress.
+func (c *controller) collectWorkers(out sink, status *telemetry.Status) {
+	out.send(workers, float64(status.Workers), c.name)
+	out.send(active, float64(len(status.Running)), c.name)
+	out.send(stuck, float64(status.Stuck), c.name)
+	out.send(allBusy, secondsSince(status.AllBusySince), c.name)
+
+	now := time.Now()
+	var sum, most float64
 	for _, started := range status.Running {
 		running := now.Sub(started).Seconds()
 		sum += running
 		most = max(most, running)
 	}
-	send(unfinished, sum, name, name)
-	send(longest, most, name, name)
+	out.send(unfinished, sum, c.name, c.name)
+	out.send(longest, most, c.name, c.name)
+}
 
-	send(synced, boolToFloat(status.Synced || status.AwaitsElection), name)
-	send(failing, float64(q.Failing), name)
-	send(parked, float64(q.Parked), name)
-	send(stuck, float64(status.Stuck), name)
+// collectThroughput reports the keys that have passed through the queue.
+func (c *controller) collectThroughput(out sink, status *telemetry.Status) {
+	out.send(adds, float64(c.updateAdds(&status.Queue)), c.name, c.name)
+	out.send(retries, float64(status.Queue.Retries+status.Counts.Requeued), c.name, c.name)
+	out(c.histograms.works)
+}
 
-	busy := 0.0
-	if !status.AllBusySince.IsZero() {
-		busy = now.Sub(status.AllBusySince).Seconds()
-	}
-	send(allBusy, busy, name)
+// collectHealth reports whether the controller has synced, and the keys that
+// fail or miss an object.
+func (c *controller) collectHealth(out sink, status *telemetry.Status) {
+	out.send(synced, boolToFloat(status.Synced || status.AwaitsElection), c.name)
+	out.send(failing, float64(status.Queue.Failing), c.name)
+	out.send(parked, float64(status.Queue.Parked), c.name)
 
 	var lacking map[watch.Key]telemetry.Read
 	if c.reads != nil {
 		lacking = c.reads.MissingObjects()
 	}
-	send(failingFor, c.failures.longest(q).Seconds(), name)
-	send(missing, float64(c.failures.countOthers(lacking)), name)
-
-	// What is not measured has no series, because 0 would say that all is well.
-	if !status.ForeignQueue {
-		out(c.histograms.waits)
-		send(waiting, float64(q.Waiting), name)
-		send(looping, float64(status.Looping), name)
-		send(fights, float64(len(status.Fights)), name)
-	}
+	longestFailure := c.failures.sweep(&status.Queue)
+	out.send(failingFor, longestFailure.Seconds(), c.name)
+	out.send(missing, float64(c.failures.countOthers(lacking)), c.name)
 }
 
 // The priorities that controller-runtime gives to changes, and to the objects
@@ -89,32 +106,37 @@ const (
 )
 
 // collectQueued reports as much about the queued keys as the queue tells.
-func (c *controller) collectQueued(out func(prometheus.Metric), status *telemetry.Status) {
+func (c *controller) collectQueued(out sink, status *telemetry.Status) {
 	q := &status.Queue
 	if status.LengthOnly {
-		sendMetric(out, depth, float64(q.Queued), c.name, c.name, "")
+		out.send(depth, float64(q.Queued), c.name, c.name, "")
 		return
 	}
 
-	changes, routine := float64(q.Queued-q.QueuedRoutine), float64(q.QueuedRoutine)
-	sendMetric(out, depth, changes, c.name, c.name, changePriority)
-	sendMetric(out, depth, routine, c.name, c.name, routinePriority)
-	sendMetric(out, queued, changes, c.name, workqueue.Change.String())
-	sendMetric(out, queued, routine, c.name, workqueue.Routine.String())
-
-	waited := 0.0
-	if !q.OldestQueued.IsZero() {
-		waited = time.Since(q.OldestQueued).Seconds()
-	}
-	sendMetric(out, oldest, waited, c.name)
+	changes := float64(q.Queued - q.QueuedRoutine)
+	routine := float64(q.QueuedRoutine)
+	out.send(depth, changes, c.name, c.name, changePriority)
+	out.send(depth, routine, c.name, c.name, routinePriority)
+	out.send(queued, changes, c.name, workqueue.Change.String())
+	out.send(queued, routine, c.name, workqueue.Routine.String())
+	out.send(oldest, secondsSince(q.OldestQueued), c.name)
 }
 
-// countAdds counts a key when it is due, as controller-runtime does. The result
-// never falls, although a key can leave the queue without a reconcile, because
-// Prometheus would take that for a restart.
-func (c *controller) countAdds(q *workqueue.Stats) uint64 {
+// updateAdds updates and returns the total of added keys. A key counts once it
+// is due, as in controller-runtime. A key can leave the queue without a
+// reconcile, but the total must not fall, because Prometheus would take that
+// for a restart.
+func (c *controller) updateAdds(q *workqueue.Stats) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.adds = max(c.adds, q.Delivered+uint64(q.Queued))
 	return c.adds
+}
+
+// secondsSince returns the seconds since t, or 0 if t is zero.
+func secondsSince(t time.Time) float64 {
+	if t.IsZero() {
+		return 0
+	}
+	return time.Since(t).Seconds()
 }

@@ -4,21 +4,30 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// metric describes a metric and its type.
+// metric describes one of the metrics that a Collector exports. The package
+// comment lists them for users.
 type metric struct {
 	*prometheus.Desc
 	name string
-	kind prometheus.ValueType
+	kind prometheus.ValueType // unused for a histogram
 }
 
 func newCounter(name, help string, labels ...string) metric {
-	return metric{prometheus.NewDesc(name, help, labels, nil), name, prometheus.CounterValue}
+	desc := prometheus.NewDesc(name, help, labels, nil)
+	return metric{Desc: desc, name: name, kind: prometheus.CounterValue}
 }
 
 func newGauge(name, help string, labels ...string) metric {
-	return metric{prometheus.NewDesc(name, help, labels, nil), name, prometheus.GaugeValue}
+	desc := prometheus.NewDesc(name, help, labels, nil)
+	return metric{Desc: desc, name: name, kind: prometheus.GaugeValue}
 }
 
+// describeHistogram returns a metric whose series come from newHistogram.
+func describeHistogram(name, help string, labels ...string) metric {
+	return metric{Desc: prometheus.NewDesc(name, help, labels, nil), name: name}
+}
+
+// controller-runtime's metrics of a controller.
 var (
 	reconciles = newCounter("controller_runtime_reconcile_total",
 		"Total number of reconciliations per controller", "controller", "result")
@@ -30,31 +39,38 @@ var (
 		"Total number of reconciliation panics per controller", "controller")
 	timeouts = newCounter("controller_runtime_reconcile_timeouts_total",
 		"Total number of reconciliation timeouts per controller", "controller")
-	durations = newGauge("controller_runtime_reconcile_time_seconds",
+	durations = describeHistogram("controller_runtime_reconcile_time_seconds",
 		"Length of time per reconciliation per controller", "controller")
 	workers = newGauge("controller_runtime_max_concurrent_reconciles",
 		"Maximum number of concurrent reconciles per controller", "controller")
 	active = newGauge("controller_runtime_active_workers",
 		"Number of currently used workers per controller", "controller")
+)
 
+// controller-runtime's metrics of a workqueue. The labels "name" and
+// "controller" both hold the name of the controller.
+var (
 	depth = newGauge("workqueue_depth",
 		"Current depth of workqueue by priority", "name", "controller", "priority")
 	adds = newCounter("workqueue_adds_total",
 		"Total number of adds handled by workqueue", "name", "controller")
 	retries = newCounter("workqueue_retries_total",
 		"Total number of retries handled by workqueue", "name", "controller")
-	waits = newGauge("workqueue_queue_duration_seconds",
-		"How long in seconds an item stays in workqueue before being requested", "name",
-		"controller")
-	works = newGauge("workqueue_work_duration_seconds",
+	waits = describeHistogram("workqueue_queue_duration_seconds",
+		"How long in seconds an item stays in workqueue before being requested",
+		"name", "controller")
+	works = describeHistogram("workqueue_work_duration_seconds",
 		"How long in seconds processing an item from workqueue takes", "name", "controller")
 	unfinished = newGauge("workqueue_unfinished_work_seconds",
-		"How many seconds of work is in progress and not yet in work_duration", "name",
-		"controller")
+		"How many seconds of work is in progress and not yet in work_duration",
+		"name", "controller")
 	longest = newGauge("workqueue_longest_running_processor_seconds",
-		"How many seconds the longest running processor has been running", "name",
-		"controller")
+		"How many seconds the longest running processor has been running",
+		"name", "controller")
+)
 
+// Hark's own metrics of a controller.
+var (
 	synced = newGauge("hark_controller_synced",
 		"Whether the controller waits for no first list", "controller")
 	oldest = newGauge("hark_oldest_queued_seconds",
@@ -84,7 +100,10 @@ var (
 	fights = newGauge("hark_fights",
 		"Changes that a key keeps making because another writer keeps undoing them",
 		"controller")
+)
 
+// Hark's own metrics of an informer.
+var (
 	objects = newGauge("hark_informer_objects", "Objects in the informer's store", "informer")
 	events  = newCounter("hark_informer_events_total",
 		"Events received from the API server", "informer")
@@ -93,7 +112,8 @@ var (
 	watchFailures = newGauge("hark_informer_failures",
 		"Failed requests since the last event", "informer")
 	stale = newGauge("hark_informer_stale",
-		"Whether requests have failed for 40 seconds, or have been silent for 160 seconds", "informer")
+		"Whether requests have failed for 40 seconds, or have been silent for 160 seconds",
+		"informer")
 	lastEvent = newGauge("hark_informer_last_event_timestamp_seconds",
 		"When the API server last sent anything", "informer")
 	pending = newGauge("hark_handler_pending_events",

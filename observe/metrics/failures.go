@@ -18,16 +18,19 @@ type failures struct {
 	keys map[watch.Key]failure // whose last reconcile has failed
 }
 
+// failure describes a key whose last reconcile failed.
 type failure struct {
 	since    time.Time // the first one since the last success
-	retry    time.Time
-	isParked bool
+	retry    time.Time // when the next try is due
+	isParked bool      // the key is not retried until something changes
 }
 
 // overdueRetry is the time after which a key counts as gone if its retry has
 // not come, as after a failover.
 const overdueRetry = 20 * time.Minute
 
+// observeEnd records the outcome of a reconcile. One that only waits for a
+// cache neither begins nor ends a series of failures.
 func (f *failures) observeEnd(r *telemetry.Reconcile) {
 	if r.Outcome == workqueue.Waiting {
 		return
@@ -51,12 +54,15 @@ func (f *failures) observeEnd(r *telemetry.Reconcile) {
 	f.keys[r.Item.Clone()] = next
 }
 
-// longest returns the longest time for which a key that is not parked has been
-// failing. It also forgets the keys that the queue has dropped.
-func (f *failures) longest(q *workqueue.Stats) (longest time.Duration) {
+// sweep forgets the keys that have left the queue without a reconcile, and
+// returns the longest time for which a remaining key has been failing. Parked
+// keys do not count for that time.
+func (f *failures) sweep(q *workqueue.Stats) (longest time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
+	// No hook reports a dropped key, so infer it from the queue's counts and
+	// from overdue retries.
 	maps.DeleteFunc(f.keys, func(_ watch.Key, k failure) bool {
 		if k.isParked {
 			return q.Parked == 0

@@ -32,7 +32,7 @@ type histogram struct {
 }
 
 // newHistogram returns a histogram that has both classic buckets and those of a
-// native histogram.
+// native histogram, with the same settings as in controller-runtime.
 func newHistogram(of metric, buckets []float64, labels prometheus.Labels) histogram {
 	return histogram{of: of, Histogram: prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name:                            of.name,
@@ -49,8 +49,8 @@ func newHistogram(of metric, buckets []float64, labels prometheus.Labels) histog
 func (h histogram) Desc() *prometheus.Desc { return h.of.Desc }
 
 // histograms holds the histograms of one controller. waits and works observe
-// every key that leaves the queue, and durations only the reconciles that
-// count.
+// every key that leaves the queue. durations leaves out the reconciles that
+// were skipped or had to wait for a cache.
 type histograms struct{ waits, works, durations histogram }
 
 func newHistograms(name string) histograms {
@@ -62,11 +62,13 @@ func newHistograms(name string) histograms {
 	}
 }
 
+// observeStart is the Started hook. It records how long the key was queued.
 func (h *histograms) observeStart(ctx context.Context, r *telemetry.Reconcile) context.Context {
 	h.waits.Observe(r.Waited.Seconds())
 	return ctx
 }
 
+// observeEnd records how long a reconcile took.
 func (h *histograms) observeEnd(_ context.Context, r *telemetry.Reconcile) {
 	h.works.Observe(r.Duration.Seconds())
 	if r.IsCounted() {

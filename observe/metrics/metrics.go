@@ -19,7 +19,7 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Options of a Collector. The zero value is ready to use.
+// Options configure a Collector. The zero value is ready to use.
 type Options struct {
 	// OmitStandard leaves out the metrics that have controller-runtime's names,
 	// because the program reports them otherwise.
@@ -51,7 +51,7 @@ func New(registry prometheus.Registerer, o Options) (*Collector, error) {
 	c := &Collector{}
 	c.observer = telemetry.Public(telemetry.ObserverFunc(c.attach))
 
-	err := registry.Register(subset{c, ownMetrics})
+	err := registry.Register(subset{of: c, metrics: ownMetrics})
 	if existing := existingCollector(err); existing != nil {
 		c = existing
 	} else if err != nil {
@@ -61,14 +61,14 @@ func New(registry prometheus.Registerer, o Options) (*Collector, error) {
 	if o.OmitStandard {
 		return c, nil
 	}
-	if err := registerStandard(registry, subset{c, standardMetrics}); err != nil {
+	if err := registerStandard(registry, subset{of: c, metrics: standardMetrics}); err != nil {
 		return nil, err
 	}
 	return c, nil
 }
 
-// existingCollector returns the Collector that a registration has failed for,
-// or nil.
+// existingCollector returns the Collector that is already registered, if that
+// is the reason for err, and otherwise nil.
 func existingCollector(err error) *Collector {
 	taken, _ := errors.AsType[prometheus.AlreadyRegisteredError](err)
 	existing, _ := taken.ExistingCollector.(subset)
@@ -134,7 +134,7 @@ func (c *Collector) attach(to telemetry.Controller) telemetry.Hooks {
 // status stays, without the references that would keep its caches in memory.
 func (c *Collector) remove(stopped *controller) {
 	last := stopped.status()
-	added := stopped.countAdds(&last.Queue)
+	added := stopped.updateAdds(&last.Queue)
 	for i := range last.Informers {
 		last.Informers[i].All = nil
 	}
@@ -156,10 +156,12 @@ func (c *Collector) remove(stopped *controller) {
 	})
 }
 
-// sanitizeLabel returns a text as Prometheus accepts it.
+// sanitizeLabel replaces invalid UTF-8, which Prometheus rejects in a label.
 func sanitizeLabel(text string) string { return strings.ToValidUTF8(text, "\uFFFD") }
 
-// subset is a prometheus.Collector for some of the metrics of a Collector.
+// subset is a prometheus.Collector for some of the metrics of a Collector. The
+// standard metrics are registered apart from the others, because they may be
+// omitted or need a prefix.
 type subset struct {
 	of      *Collector
 	metrics []metric
@@ -181,15 +183,19 @@ func (s subset) Collect(out chan<- prometheus.Metric) {
 	})
 }
 
-func sendMetric(out func(prometheus.Metric), m metric, value float64, labels ...string) {
+// sink receives the series of one scrape.
+type sink func(prometheus.Metric)
+
+// send passes on one value of a counter or a gauge.
+func (out sink) send(m metric, value float64, labels ...string) {
 	out(prometheus.MustNewConstMetric(m.Desc, m.kind, value, labels...))
 }
 
-// unixSeconds returns a time as Prometheus has it.
+// unixSeconds returns t as a Prometheus timestamp.
 func unixSeconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1000 }
 
 // collect passes the current value of each metric to out.
-func (c *Collector) collect(out func(prometheus.Metric)) {
+func (c *Collector) collect(out sink) {
 	c.mu.Lock()
 	controllers := slices.Clone(c.controllers)
 	c.mu.Unlock()
@@ -205,17 +211,10 @@ func (c *Collector) collect(out func(prometheus.Metric)) {
 		}
 
 		for _, i := range status.Informers {
-			// If informers share a name, the last one is reported, but with the
-			// worst failures of any of them.
-			name := sanitizeLabel(i.Name)
-			if i.IsMissingOptional() {
-				i.Reflector.Failures = 0
-			}
-			i.Reflector.Failures = max(i.Reflector.Failures, informers[name].Reflector.Failures)
-			i.Reflector.Stale = i.Reflector.Stale || informers[name].Reflector.Stale
-			informers[name] = i.Status
+			mergeInformer(informers, i)
 		}
 
+		// A Lease counts as working if any controller works with it.
 		for _, l := range status.Replicas.Leases {
 			if name := sanitizeLabel(l.Lease); !leases[name].Working {
 				leases[name] = l
@@ -229,15 +228,27 @@ func (c *Collector) collect(out func(prometheus.Metric)) {
 	collectLeases(out, leases)
 }
 
-func collectInformer(out func(prometheus.Metric), name string, status informer.Status) {
-	send := func(m metric, value float64, labels ...string) { sendMetric(out, m, value, labels...) }
-	send(objects, float64(status.Objects), name)
-	send(events, float64(status.Reflector.Counts.Events), name)
-	send(relists, float64(status.Reflector.Counts.Relists), name)
-	send(watchFailures, float64(status.Reflector.Failures), name)
-	send(stale, boolToFloat(status.Reflector.Stale), name)
+// mergeInformer adds an informer to byName. If several share a name, the last one
+// is reported, but with the worst failures of any of them.
+func mergeInformer(byName map[string]informer.Status, i telemetry.Informer) {
+	name := sanitizeLabel(i.Name)
+	if i.IsMissingOptional() {
+		i.Reflector.Failures = 0
+	}
+	i.Reflector.Failures = max(i.Reflector.Failures, byName[name].Reflector.Failures)
+	i.Reflector.Stale = i.Reflector.Stale || byName[name].Reflector.Stale
+	byName[name] = i.Status
+}
+
+// collectInformer reports the series of an informer and its handlers.
+func collectInformer(out sink, name string, status informer.Status) {
+	out.send(objects, float64(status.Objects), name)
+	out.send(events, float64(status.Reflector.Counts.Events), name)
+	out.send(relists, float64(status.Reflector.Counts.Relists), name)
+	out.send(watchFailures, float64(status.Reflector.Failures), name)
+	out.send(stale, boolToFloat(status.Reflector.Stale), name)
 	if at := status.Reflector.LastEvent; !at.IsZero() {
-		send(lastEvent, unixSeconds(at), name)
+		out.send(lastEvent, unixSeconds(at), name)
 	}
 
 	// Handlers with the same name share a series.
@@ -246,7 +257,7 @@ func collectInformer(out func(prometheus.Metric), name string, status informer.S
 		byHandler[sanitizeLabel(h.Name)] += h.Pending
 	}
 	for handler, n := range byHandler {
-		send(pending, float64(n), name, handler)
+		out.send(pending, float64(n), name, handler)
 	}
 }
 

@@ -5,11 +5,11 @@ import (
 	"path"
 	"slices"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
+// The metrics of leader election and shards, for each Lease. The first has the
+// name that controller-runtime uses.
 var (
 	master = newGauge("leader_election_master_status",
 		"Whether this process works with the Lease", "name")
@@ -18,13 +18,13 @@ var (
 	acquired = newGauge("hark_lease_acquired_timestamp_seconds",
 		"When the holder took the Lease", "name")
 	reason = newGauge("hark_lease_status_reason",
-		"Why no process works with the Lease, or why this one is about to stop", "name",
-		"reason")
+		"Why no process works with the Lease, or why this one is about to stop",
+		"name", "reason")
 )
 
 // collectLeases reports the metrics of Leases. Like controller-runtime, it
 // labels a Lease without its namespace, unless another one has taken that name.
-func collectLeases(out func(prometheus.Metric), leases map[string]membership.LeaseStatus) {
+func collectLeases(out sink, leases map[string]membership.LeaseStatus) {
 	taken := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(leases)) {
 		lease := leases[name]
@@ -33,13 +33,13 @@ func collectLeases(out func(prometheus.Metric), leases map[string]membership.Lea
 			taken[short] = true
 		}
 
-		sendMetric(out, master, boolToFloat(lease.Working), name)
+		out.send(master, boolToFloat(lease.Working), name)
 		if lease.Holder != "" {
-			sendMetric(out, holder, 1, name, sanitizeLabel(lease.Holder))
-			sendMetric(out, acquired, unixSeconds(lease.Since), name)
+			out.send(holder, 1, name, sanitizeLabel(lease.Holder))
+			out.send(acquired, unixSeconds(lease.Since), name)
 		}
 		if lease.Reason != "" {
-			sendMetric(out, reason, 1, name, lease.Reason)
+			out.send(reason, 1, name, lease.Reason)
 		}
 	}
 }

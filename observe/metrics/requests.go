@@ -12,8 +12,8 @@ import (
 // counted as rest_client_requests_total. Use it for kube.New and for clients of
 // client-go. A request without a response has the code "<error>". If the
 // registry has this metric already, as that of a controller-runtime manager
-// does, the name gets the prefix "hark_". CountRequests returns an error if it
-// has both.
+// does, the name gets the prefix "hark_". CountRequests returns an error if both
+// names are taken.
 func CountRequests(config *rest.Config, registry prometheus.Registerer) (*rest.Config, error) {
 	requests := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "rest_client_requests_total",
@@ -25,11 +25,12 @@ func CountRequests(config *rest.Config, registry prometheus.Registerer) (*rest.C
 
 	counted := rest.CopyConfig(config)
 	counted.Wrap(func(next http.RoundTripper) http.RoundTripper {
-		return &countingTransport{next, requests}
+		return &countingTransport{next: next, requests: requests}
 	})
 	return counted, nil
 }
 
+// countingTransport counts the requests that it passes on to next.
 type countingTransport struct {
 	next     http.RoundTripper
 	requests *prometheus.CounterVec
@@ -37,13 +38,13 @@ type countingTransport struct {
 
 // RoundTrip implements http.RoundTripper.
 func (t *countingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	answer, err := t.next.RoundTrip(r)
+	response, err := t.next.RoundTrip(r)
 	code := "<error>"
 	if err == nil {
-		code = strconv.Itoa(answer.StatusCode)
+		code = strconv.Itoa(response.StatusCode)
 	}
 	t.requests.WithLabelValues(code, r.Method, r.URL.Host).Inc()
-	return answer, err
+	return response, err
 }
 
 // WrappedRoundTripper lets client-go close idle connections and find their settings.

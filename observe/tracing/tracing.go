@@ -31,6 +31,7 @@ import (
 // the change causes.
 const Annotation = "hark.gocampus.github.io/traceparent"
 
+// scope is the instrumentation scope of the spans.
 const scope = "github.com/gocampus/hark/observe/tracing"
 
 // Observer is an observe.Observer that makes a span named "reconcile NAME" of
@@ -45,7 +46,7 @@ type Observer struct {
 type observer = opaque.Handle[telemetry.Observer]
 
 // New returns an Observer. A nil provider means that of otel.SetTracerProvider,
-// also if it is set later.
+// even if it is set later.
 func New(provider trace.TracerProvider) *Observer {
 	if provider == nil {
 		provider = otel.GetTracerProvider()
@@ -71,40 +72,59 @@ func (o *Observer) attach(c telemetry.Controller) telemetry.Hooks {
 	}
 }
 
+// startSpan starts the span of a reconcile, and returns a context that carries
+// it. name is that of the controller.
 func (o *Observer) startSpan(
 	ctx context.Context, name string, r *telemetry.Reconcile,
 ) context.Context {
-	k := r.Item.Clone()
-	options := []trace.SpanStartOption{trace.WithSpanKind(trace.SpanKindConsumer), trace.WithAttributes(
-		attribute.String("hark.controller", name),
-		attribute.String("k8s.resource", r.Kind.String()),
-		attribute.String("k8s.namespace.name", k.Namespace),
-		attribute.String("k8s.object.name", k.Name),
-		attribute.Int("hark.attempt", r.Tries),
-	)}
-
-	if m, err := codec.As[metav1.PartialObjectMetadata](r.Object); err == nil {
-		options = append(options, trace.WithLinks(Links(m.Annotations)...),
-			trace.WithAttributes(attribute.String("k8s.object.resource_version", m.ResourceVersion)))
-	}
-
-	ctx, span := o.tracer.Start(ctx, "reconcile "+name, options...)
+	ctx, span := o.tracer.Start(ctx, "reconcile "+name, spanOptions(name, r)...)
 	for _, c := range r.Causes {
-		attributes := []attribute.KeyValue{attribute.String("hark.cause", string(c.Reason))}
-		if c.Kind != nil {
-			attributes = append(attributes,
-				attribute.String("hark.object", c.Kind.String()+"/"+c.Key.String()))
-		}
-		if object := cmp.Or(c.New, c.Old); object != nil {
-			attributes = append(attributes,
-				attribute.String("k8s.object.resource_version", object.ResourceVersion()))
-		}
-		span.AddEvent(cmp.Or(string(c.Type), string(c.Reason)),
-			trace.WithTimestamp(c.Received), trace.WithAttributes(attributes...))
+		addCauseEvent(span, c)
 	}
 	return context.WithValue(ctx, spanKey{o}, span)
 }
 
+// spanOptions returns the kind, attributes and links of a reconcile's span.
+func spanOptions(name string, r *telemetry.Reconcile) []trace.SpanStartOption {
+	k := r.Item.Clone()
+	options := []trace.SpanStartOption{
+		trace.WithSpanKind(trace.SpanKindConsumer),
+		trace.WithAttributes(
+			attribute.String("hark.controller", name),
+			attribute.String("k8s.resource", r.Kind.String()),
+			attribute.String("k8s.namespace.name", k.Namespace),
+			attribute.String("k8s.object.name", k.Name),
+			attribute.Int("hark.attempt", r.Tries),
+		),
+	}
+
+	if m, err := codec.As[metav1.PartialObjectMetadata](r.Object); err == nil {
+		version := attribute.String("k8s.object.resource_version", m.ResourceVersion)
+		options = append(options,
+			trace.WithLinks(Links(m.Annotations)...),
+			trace.WithAttributes(version))
+	}
+	return options
+}
+
+// addCauseEvent adds a cause to a span, at the time when it was received.
+func addCauseEvent(span trace.Span, c telemetry.Cause) {
+	attributes := []attribute.KeyValue{attribute.String("hark.cause", string(c.Reason))}
+	if c.Kind != nil {
+		attributes = append(attributes,
+			attribute.String("hark.object", c.Kind.String()+"/"+c.Key.String()))
+	}
+	if object := cmp.Or(c.New, c.Old); object != nil {
+		attributes = append(attributes,
+			attribute.String("k8s.object.resource_version", object.ResourceVersion()))
+	}
+
+	span.AddEvent(cmp.Or(string(c.Type), string(c.Reason)),
+		trace.WithTimestamp(c.Received), trace.WithAttributes(attributes...))
+}
+
+// endSpan records the outcome of a reconcile, and ends the span that startSpan
+// put into ctx.
 func (o *Observer) endSpan(ctx context.Context, r *telemetry.Reconcile) {
 	span := ctx.Value(spanKey{o}).(trace.Span)
 	if !r.IsCounted() {
@@ -150,8 +170,8 @@ func Annotate(ctx context.Context, annotations map[string]string) map[string]str
 // Links returns a link to the trace that is in an object's annotations, or none.
 func Links(annotations map[string]string) []trace.Link {
 	carrier := propagation.MapCarrier{"traceparent": annotations[Annotation]}
-	change := trace.SpanContextFromContext(propagation.TraceContext{}.Extract(context.Background(),
-		carrier))
+	ctx := propagation.TraceContext{}.Extract(context.Background(), carrier)
+	change := trace.SpanContextFromContext(ctx)
 	if !change.IsValid() {
 		return nil
 	}
