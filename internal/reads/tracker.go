@@ -105,7 +105,7 @@ type indexEntry struct {
 // New returns a tracker. The controller must call EndRun after each reconcile,
 // ForgetAll when it loses a Lease, and ForgetPart when a namespace or shard
 // leaves its cache. covers reports whether a key is within the namespaces or
-// shards that are cached now.
+// shards that are cached now. It may be nil if ForgetPart is never called.
 func New(covers func(resourcekey.Key) bool) *Tracker {
 	return &Tracker{covers: covers, reads: map[hash]*read{}}
 }
