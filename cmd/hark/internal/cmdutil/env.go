@@ -170,7 +170,7 @@ func (env *Env) WritePrivate(content []byte) (path string, err error) {
 		err = os.WriteFile(path, content, 0o600)
 	}
 	if err != nil {
-		try := env.Say(text.TryFolder, "folder", os.TempDir(), "command", env.CommandPath)
+		try := env.Say(text.TryWritableTempDir, "folder", os.TempDir(), "command", env.CommandPath)
 		return "", NewFailure(err.Error(), try, err)
 	}
 	return path, nil

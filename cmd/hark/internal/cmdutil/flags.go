@@ -36,7 +36,8 @@ func (env *Env) NoArguments(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	message := env.Say(text.TooMany, "command", cmd.CommandPath(), "value", strings.Join(args, " "))
+	message := env.Say(text.UnexpectedArguments,
+		"command", cmd.CommandPath(), "value", strings.Join(args, " "))
 	return UsageError(message, env.TryHelp(cmd))
 }
 

@@ -31,7 +31,7 @@ func (env *Env) CommandContext(
 	cmd *cobra.Command, limit time.Duration,
 ) (context.Context, context.CancelFunc, error) {
 	if limit < 0 {
-		message := env.Say(text.BadFor, "value", fmt.Sprint(limit))
+		message := env.Say(text.NegativeFor, "value", fmt.Sprint(limit))
 		return nil, nil, UsageError(message, env.TryHelp(cmd))
 	}
 

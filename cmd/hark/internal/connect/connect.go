@@ -126,7 +126,7 @@ func (f *Flags) checkTLSFiles(config *rest.Config) error {
 	for _, path := range []string{config.CAFile, config.CertFile, config.KeyFile} {
 		if isTooLargeOrDevice(path) {
 			message := f.Env.Say(text.LargeCertificate, "file", path)
-			try := f.Env.Say(text.TryFile, "file", console.Quote(path))
+			try := f.Env.Say(text.TryListFile, "file", console.Quote(path))
 			return cmdutil.NewFailure(message, try, nil)
 		}
 	}

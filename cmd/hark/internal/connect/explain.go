@@ -32,9 +32,9 @@ func Explain(env *cmdutil.Env, err error) *cmdutil.Failure {
 
 	f := &cmdutil.Failure{Code: cmdutil.ExitError, Message: "error: " + err.Error(), Err: err}
 	if missing, ok := errors.AsType[*kube.NoConfigError](err); ok {
-		f.Message = "error: " + env.Say(text.NoConfig,
+		f.Message = "error: " + env.Say(text.NoKubeconfig,
 			"looked", translateSearchedLocations(env, missing.Looked))
-		f.Try = env.Say(text.TryDemo, "command", env.CommandPath, "demo", env.ProgramName)
+		f.Try = env.Say(text.TryKubeconfigOrDemo, "command", env.CommandPath, "demo", env.ProgramName)
 		return f
 	}
 
@@ -68,7 +68,7 @@ func explainUnknownKind(env *cmdutil.Env, f *cmdutil.Failure, unknown *kube.NoKi
 	case unknown.Served != "":
 		f.Try = env.Say(text.TryNoVersion, "kind", kindWithoutVersion(unknown))
 	case env.CanWait:
-		f.Try = env.Say(text.TryKinds)
+		f.Try = env.Say(text.TryAPIResources)
 	}
 }
 
@@ -120,17 +120,17 @@ func explainConnectionError(env *cmdutil.Env, f *cmdutil.Failure, e *ServerError
 		f.Message = fmt.Sprintf(
 			"The connection to the server %s was refused - did you specify the right host or port?",
 			hostOf(e.Host))
-		f.Try = env.Say(text.TryServer, "demo", env.ProgramName)
+		f.Try = env.Say(text.TryClusterInfoOrDemo, "demo", env.ProgramName)
 	case isCertificateError(cause):
 		f.Message = "Unable to connect to the server: " + cause.Error()
 		f.Try = env.Say(text.TryCertificate)
 	default:
 		why := cause.Error()
 		if errors.Is(cause, ErrNoAnswer) {
-			why = env.Say(text.NoAnswer, "time", e.limit.String())
+			why = env.Say(text.NoAnswerInTime, "time", e.limit.String())
 		}
 		f.Message = fmt.Sprintf("Unable to connect to the server: %s: %s", hostOf(e.Host), why)
-		f.Try = env.Say(text.TryServer, "demo", env.ProgramName)
+		f.Try = env.Say(text.TryClusterInfoOrDemo, "demo", env.ProgramName)
 	}
 }
 
@@ -180,7 +180,7 @@ func explainStatus(env *cmdutil.Env, f *cmdutil.Failure, answer metav1.Status) {
 		f.Try = env.Say(text.TryLogin)
 	case metav1.StatusReasonBadRequest:
 		if strings.Contains(answer.Message, "field label") {
-			f.Try = env.Say(text.TryField)
+			f.Try = env.Say(text.TryFieldSelector)
 		}
 	case metav1.StatusReasonNotFound:
 		if answer.Details != nil && answer.Details.Kind == "namespaces" {

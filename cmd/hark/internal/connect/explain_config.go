@@ -16,8 +16,8 @@ var flagMistakes = []struct {
 	part string
 	try  text.Message
 }{
-	{part: "without impersonating a user", try: text.TryAs},
-	{part: "Invalid timeout value", try: text.TryTimeout},
+	{part: "without impersonating a user", try: text.TryAsUser},
+	{part: "Invalid timeout value", try: text.TryRequestTimeout},
 	{part: "invalid 'proxy-url'", try: text.TryProxy},
 	{part: "kube: server address", try: text.TryServerURL},
 }
@@ -42,10 +42,10 @@ func explainConfigError(env *cmdutil.Env, f *cmdutil.Failure, err *ConfigError) 
 	}
 	if strings.Contains(err.Error(), "invalid configuration") {
 		// The kubeconfig exists, but refers to a file that does not.
-		f.Try = env.Say(text.TryFiles)
+		f.Try = env.Say(text.TryCertificatePaths)
 	} else {
 		// The kubeconfig itself is missing.
-		f.Try = env.Say(text.TryDemo, "command", env.CommandPath, "demo", env.ProgramName)
+		f.Try = env.Say(text.TryKubeconfigOrDemo, "command", env.CommandPath, "demo", env.ProgramName)
 	}
 }
 

@@ -69,7 +69,7 @@ type Server struct {
 func Start(env *cmdutil.Env, cmd *cobra.Command, f *Flags, program string) (*Server, error) {
 	if f.Addr == "" || f.Addr == "off" {
 		if flag := f.dependentFlag(cmd); flag != "" {
-			message := env.Say(text.DashFlagAlone, "flag", flag)
+			message := env.Say(text.FlagNeedsDash, "flag", flag)
 			return nil, cmdutil.UsageError(message, env.TryHelp(cmd))
 		}
 		return &Server{Close: func() {}}, nil
@@ -84,7 +84,7 @@ func Start(env *cmdutil.Env, cmd *cobra.Command, f *Flags, program string) (*Ser
 	}
 	listener, err := net.Listen("tcp", net.JoinHostPort(host, port))
 	if err != nil {
-		message := env.Say(text.NoDashAddr, "reason", err.Error())
+		message := env.Say(text.DashListenFailed, "reason", err.Error())
 		return nil, cmdutil.NewFailure(message, env.Say(text.TryDashPort), err)
 	}
 
@@ -179,6 +179,6 @@ func (s *Server) ShowMissing(ctx context.Context, resource, namespace string, re
 func (s *Server) Announce(ctx context.Context, env *cmdutil.Env, client *kube.Client) {
 	if s.Dashboard != nil {
 		go s.AskServer(ctx, client)
-		env.LogMessage(text.Dashboard, "url", s.URL)
+		env.LogMessage(text.DashboardURL, "url", s.URL)
 	}
 }

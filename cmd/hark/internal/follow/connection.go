@@ -35,7 +35,7 @@ func (r *connectionReporter) update(status reflector.Status) []string {
 			return nil
 		}
 		r.reported = nil
-		return []string{r.lang.Say(text.Connected, "kind", r.name())}
+		return []string{r.lang.Say(text.WatchReconnected, "kind", r.name())}
 	case !interruptsEvents(status):
 		return nil
 	case status.Reason.Type == watch.ErrorBadObject:
@@ -57,7 +57,7 @@ func (r *connectionReporter) update(status reflector.Status) []string {
 	r.reported[why.category] = true
 
 	line := r.lang.Say(failureMessages[status.Reason.Type], "kind", r.name(), "reason", why.message)
-	return []string{line, r.lang.Say(text.Try, "command", r.hint(status.Reason, why))}
+	return []string{line, r.lang.Say(text.HintLine, "command", r.hint(status.Reason, why))}
 }
 
 // hint returns advice about a failure.
@@ -99,14 +99,14 @@ func interruptsEvents(status reflector.Status) bool {
 // failureMessages holds the message for each type of error.
 var failureMessages = map[watch.ErrorType]text.Message{
 	watch.ErrorUnavailable:     text.ConnectionLost,
-	watch.ErrorExpired:         text.Expired,
-	watch.ErrorTooLargeVersion: text.Expired,
-	watch.ErrorTooManyRequests: text.Throttled,
-	watch.ErrorUnauthorized:    text.Unauthorized,
-	watch.ErrorForbidden:       text.Forbidden,
+	watch.ErrorExpired:         text.WatchExpired,
+	watch.ErrorTooLargeVersion: text.WatchExpired,
+	watch.ErrorTooManyRequests: text.WatchThrottled,
+	watch.ErrorUnauthorized:    text.WatchUnauthorized,
+	watch.ErrorForbidden:       text.WatchForbidden,
 	watch.ErrorNotFound:        text.KindGone,
-	watch.ErrorInvalid:         text.OtherFailure,
-	watch.ErrorMalformed:       text.Malformed,
+	watch.ErrorInvalid:         text.WatchFailed,
+	watch.ErrorMalformed:       text.WatchMalformed,
 }
 
 // permissionCheckCommand returns the command that checks the missing permission.
@@ -117,7 +117,7 @@ func (r *connectionReporter) permissionCheckCommand(reason *watch.Error) string 
 	if isAboutWatch(reason) {
 		verb = "watch"
 	}
-	return r.lang.Say(text.CanI,
+	return r.lang.Say(text.TryCanI,
 		"verb", verb, "resource", r.kind.String(), "scope", r.namespaceFlags())
 }
 

@@ -130,7 +130,7 @@ func TestFollower_mergesAndCountsChangesForASlowOutput(t *testing.T) {
 	if events+merged != changes+1 || last != strconv.Itoa(changes) {
 		t.Errorf("%d events with %d merged changes, the last is %s; want %d changes in all", events, merged, last, changes)
 	}
-	if merged > 0 != (f.said() == text.English.Say(text.Merged)+"\n") {
+	if merged > 0 != (f.said() == text.English.Say(text.ChangesMerged)+"\n") {
 		t.Errorf("%d merged; said %q", merged, f.said())
 	}
 	f.cancel(errEnough)

@@ -61,7 +61,7 @@ func reasonOf(e *watch.Error, lang text.Lang) failureReason {
 			unreachable: true,
 		}
 	case isConnectionCut(e):
-		return failureReason{message: lang.Say(text.ReasonCut), category: category + ", cut"}
+		return failureReason{message: lang.Say(text.ReasonTruncated), category: category + ", cut"}
 	}
 	return failureReason{message: e.Error(), category: category}
 }

@@ -72,7 +72,7 @@ func (s *stream) reportPresence(watches []informer.WatchStatus) []informer.Watch
 	switch {
 	case isMissing && !s.isMissing:
 		s.isMissing = true
-		s.follower.printNotice(text.OptionalMissing, "kind", s.kind.String())
+		s.follower.printNotice(text.OptionalKindMissing, "kind", s.kind.String())
 	case isServed && s.isMissing:
 		s.isMissing = false
 		s.follower.printNotice(text.KindAppeared, "kind", s.kind.String())
@@ -148,5 +148,5 @@ func isPermanent(status reflector.Status, noWait bool) bool {
 
 // reportBadObject prints a notice about an object that could not be read.
 func (s *stream) reportBadObject(bad *watch.Error) {
-	s.follower.printNotice(text.BadObject, "kind", s.kind.GVK.Kind, "reason", bad.Error())
+	s.follower.printNotice(text.ObjectSkipped, "kind", s.kind.GVK.Kind, "reason", bad.Error())
 }

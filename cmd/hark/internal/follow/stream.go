@@ -126,7 +126,7 @@ func (s *stream) handleEvent(e informer.Event) {
 		unstructured.RemoveNestedField(event.Object, "metadata", "managedFields")
 	}
 	if event.Err != nil {
-		f.printNotice(text.Undecodable,
+		f.printNotice(text.ObjectUndecodable,
 			"kind", s.kind.GVK.Kind, "key", e.Key.String(), "reason", event.Err.Error())
 	}
 
@@ -142,7 +142,7 @@ func (s *stream) handleEvent(e informer.Event) {
 // print writes one event.
 func (f *Follower) print(event printer.Event) error {
 	if event.Merged > 0 {
-		f.mergeNotice.Do(func() { f.printNotice(text.Merged) })
+		f.mergeNotice.Do(func() { f.printNotice(text.ChangesMerged) })
 	}
 
 	f.mu.Lock()

@@ -118,7 +118,7 @@ func writeFlags(env *cmdutil.Env, page *strings.Builder, cmd *cobra.Command) {
 	fmt.Fprintf(page, "\n%s\n", env.Say(text.HelpFlags))
 	writeTable(page, own)
 	if len(connection) > 0 {
-		fmt.Fprintf(page, "\n%s\n", env.Say(text.HelpConnect))
+		fmt.Fprintf(page, "\n%s\n", env.Say(text.HelpConnectionFlags))
 		writeTable(page, connection)
 	}
 }

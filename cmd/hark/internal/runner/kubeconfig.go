@@ -61,7 +61,7 @@ func (r *Runner) writeProgramKubeconfig(content []byte) (path string, err error)
 	if strings.ContainsRune(path, filepath.ListSeparator) {
 		try := env.Say(text.TryOtherTempDir,
 			"command", env.CommandPath, "separator", string(filepath.ListSeparator))
-		return "", cmdutil.NewFailure(env.Say(text.PathIsList, "file", path), try, nil)
+		return "", cmdutil.NewFailure(env.Say(text.KubeconfigPathIsList, "file", path), try, nil)
 	}
 
 	r.Command.Env = append(r.Command.Env, "KUBECONFIG="+path)
@@ -96,7 +96,7 @@ func (r *Runner) syncKubeconfigCredentials(
 		}
 		if err != nil {
 			r.env.Warn(r.env.Say(text.KubeconfigFailed, "reason", err.Error()),
-				text.TryMendKubeconfig)
+				text.TryFixKubeconfig)
 		}
 	}
 }

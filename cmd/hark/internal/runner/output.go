@@ -47,7 +47,7 @@ type reporter struct {
 func (o *reporter) label(key string, change watch.EventType, attempt int) string {
 	label := text.Printable(key) + " " + string(change)
 	if attempt > 1 {
-		label += o.env.Say(text.RunTry, "attempt", strconv.Itoa(attempt))
+		label += o.env.Say(text.RunAttempt, "attempt", strconv.Itoa(attempt))
 	}
 	return label
 }
@@ -113,7 +113,7 @@ var outcomes = map[workqueue.Outcome]text.Message{
 	workqueue.Requeued:    text.RunRequeued,
 	workqueue.Retried:     text.RunFailed,
 	workqueue.Parked:      text.RunParked,
-	workqueue.Interrupted: text.RunBroken,
+	workqueue.Interrupted: text.RunInterrupted,
 }
 
 // printResult prints the result of a run. A successful run that has printed
@@ -129,7 +129,7 @@ func (o *reporter) printResult(r *controller.Reconcile) {
 	case r.MayRunElsewhere():
 		outcome = text.RunSuspended
 	case r.Outcome == workqueue.Retried && errors.Is(r.Err, hook.ErrAgain):
-		outcome = text.RunAgain
+		outcome = text.RunAskedForRetry
 	}
 
 	line := o.env.Say(outcome, "run", o.label(key, engine.TypeOf(r), r.Tries),
@@ -181,7 +181,7 @@ func (o *reporter) printSummary(s *engine.Summary, dry bool) {
 	}{
 		{text.CountParked, len(s.ParkedKeys)},
 		{text.CountFailing, len(s.FailingKeys)},
-		{text.CountBroken, s.Interrupted},
+		{text.CountInterrupted, s.Interrupted},
 		{text.CountNotRun, s.NotRun},
 	} {
 		if c.number > 0 {
@@ -192,7 +192,7 @@ func (o *reporter) printSummary(s *engine.Summary, dry bool) {
 	line := say(text.RunSummary, "objects", strconv.Itoa(s.Done+s.Undone()),
 		"counts", o.env.Lang.List(counts), "runs", strconv.Itoa(s.Runs))
 	if dry {
-		line = say(text.DrySummary, "objects", strconv.Itoa(s.Done))
+		line = say(text.DryRunSummary, "objects", strconv.Itoa(s.Done))
 	}
 
 	var cleanups []string

@@ -100,7 +100,7 @@ func checkTempDir(env *cmdutil.Env) error {
 	dir, err := process.TempDir()
 	if err != nil {
 		return cmdutil.NewFailure(err.Error(),
-			env.Say(text.TryFolder, "folder", os.TempDir(), "command", env.CommandPath), err)
+			env.Say(text.TryWritableTempDir, "folder", os.TempDir(), "command", env.CommandPath), err)
 	}
 	return process.RemoveTempDir(dir)
 }
@@ -112,7 +112,8 @@ func CheckPlaceholders(env *cmdutil.Env, cmd *cobra.Command, f *Flags, command h
 		return cmdutil.UsageError(env.Say(text.StreamPlaceholders), env.TryHelp(cmd))
 	}
 	if code := command.CodeWithName(); code != "" {
-		return cmdutil.UsageError(env.Say(text.NameInCode, "code", code), env.Say(text.TryVariable))
+		message := env.Say(text.NameInCode, "code", code)
+		return cmdutil.UsageError(message, env.Say(text.TryNameVariable))
 	}
 	return nil
 }
@@ -146,7 +147,7 @@ func programAdvice(env *cmdutil.Env, command hook.Command) string {
 	if name != "" && !strings.ContainsRune(name, filepath.Separator) {
 		return env.Say(text.TryProgramPath, "file", console.Quote(name))
 	}
-	return env.Say(text.TryFile, "file", console.Quote(name))
+	return env.Say(text.TryListFile, "file", console.Quote(name))
 }
 
 // checkScript rejects a script that the system cannot start.
@@ -169,7 +170,7 @@ func checkScript(env *cmdutil.Env, path string) error {
 	words := strings.Fields(interpreter)
 	switch {
 	case !isScript || len(words) == 0:
-		return cmdutil.NewFailure(env.Say(text.NoInterpreter, "file", name),
+		return cmdutil.NewFailure(env.Say(text.NoShebang, "file", name),
 			env.Say(text.TryInterpreter, "file", name), nil)
 	case strings.HasSuffix(first, "\r"):
 		return cmdutil.NewFailure(env.Say(text.WindowsLineEnds, "file", name),
@@ -203,7 +204,7 @@ func checkInterpreter(env *cmdutil.Env, name string, words []string) error {
 	if _, err := os.Stat(words[0]); err != nil {
 		message := env.Say(text.MissingInterpreter, "file", name, "program", words[0])
 		return cmdutil.NewFailure(message,
-			env.Say(text.TryOtherInterpreter, "program", filepath.Base(words[0])), nil)
+			env.Say(text.TryEnvShebang, "program", filepath.Base(words[0])), nil)
 	}
 
 	// With "#!/usr/bin/env python3", the real interpreter is the second word.
@@ -211,7 +212,8 @@ func checkInterpreter(env *cmdutil.Env, name string, words []string) error {
 	if usesEnv {
 		if _, err := exec.LookPath(words[1]); err != nil {
 			message := env.Say(text.MissingInterpreter, "file", name, "program", words[1])
-			return cmdutil.NewFailure(message, env.Say(text.TryInstall, "program", words[1]), nil)
+			hint := env.Say(text.TryInstallInterpreter, "program", words[1])
+			return cmdutil.NewFailure(message, hint, nil)
 		}
 	}
 	return nil

@@ -54,7 +54,7 @@ func (r *Runner) ClaimState(scope engine.Scope) error {
 
 	if state.Scope != nil {
 		if what, kept, asked := state.Scope.Difference(scope); what != "" {
-			message := r.env.Say(text.StateOfOthers, "file", path, "what", what,
+			message := r.env.Say(text.StateOfOtherCommand, "file", path, "what", what,
 				"kept", strconv.Quote(kept), "asked", strconv.Quote(asked))
 			return cmdutil.NewFailure(message,
 				r.env.Say(text.TryOtherState, "file", console.Quote(path)), nil)

@@ -53,9 +53,9 @@ func (o *reporter) printHotLoop(k controller.Key, loop workqueue.Loop, cause tel
 	line := text.Printable(say(text.HotLoop,
 		"key", k.String(), "runs", strconv.Itoa(loop.Runs-1), "pause", loop.Rest.String()))
 	if cause.IsChange() {
-		line += "\n    " + text.Printable(say(text.LoopByChange, "change", o.describeChange(cause)))
+		line += "\n    " + text.Printable(say(text.HotLoopCause, "change", o.describeChange(cause)))
 	}
-	o.env.Log(line + "\ntry: " + say(text.TryHotLoop))
+	o.env.Log(line + "\ntry: " + say(text.TryCompareFirst))
 }
 
 // printFight reports a change of the program that another writer keeps undoing.
@@ -66,7 +66,7 @@ func (o *reporter) printFight(k controller.Key, fight controller.Fight) {
 	if fight.Writer != "" {
 		line += "\n    " + text.Printable(say(text.FightWriter, "writer", fight.Writer))
 	}
-	o.env.Log(line + "\ntry: " + say(text.TryFight))
+	o.env.Log(line + "\ntry: " + say(text.TrySingleWriter))
 }
 
 // describeChange names the object and the changed fields of a change.
@@ -98,7 +98,7 @@ func (o *reporter) printAllBusy(runs []workqueue.Running[controller.Key]) {
 	}
 
 	took := time.Since(runs[len(runs)-1].Started).Round(time.Second)
-	o.env.Warn(o.env.Say(text.AllBusy, "took", took.String(), "keys", o.env.Lang.List(keys)),
+	o.env.Warn(o.env.Say(text.AllWorkersBusy, "took", took.String(), "keys", o.env.Lang.List(keys)),
 		text.TryMoreWorkers)
 }
 
@@ -107,7 +107,7 @@ func (o *reporter) printWhenError(k controller.Key, err error) {
 	o.whenErrors.Add(1)
 	if o.recordProblem("when: " + err.Error()) {
 		line := o.env.Say(text.WhenFailed, "key", k.String(), "reason", err.Error())
-		o.env.Warn(line, text.TryWhen)
+		o.env.Warn(line, text.TryNullChecks)
 	}
 }
 
@@ -120,11 +120,12 @@ func (o *reporter) printProblem(what string, err error) {
 
 	switch what {
 	case engine.FinalizerFailed:
-		o.env.Warn(o.env.Say(text.FinalizerFailed, "reason", err.Error()), text.TryFinalizerRights)
+		warning := o.env.Say(text.FinalizerFailed, "reason", err.Error())
+		o.env.Warn(warning, text.TryFinalizerPermissions)
 	case controller.RequestsFail:
-		o.env.Warn(o.env.Say(text.CheckFailed, "reason", err.Error()), text.TryServerHealth)
+		o.env.Warn(o.env.Say(text.RequestsKeepFailing, "reason", err.Error()), text.TryServerHealth)
 	case engine.LookupFailed:
-		o.env.Warn(o.env.Say(text.LookupFailed, "reason", err.Error()), text.TryGetObject)
+		o.env.Warn(o.env.Say(text.DeletionUnknown, "reason", err.Error()), text.TryGetObject)
 	default:
 		o.env.Log(text.Printable(cmdutil.OneLine(line)))
 	}
@@ -158,6 +159,6 @@ func (o *reporter) printLeftFinalizers(keys []controller.Key) {
 // printSaveError prints an error of the state file once.
 func (o *reporter) printSaveError(err error) {
 	if o.recordProblem("state: " + err.Error()) {
-		o.env.Warn(o.env.Say(text.StateFailed, "reason", err.Error()), text.TryStateDir)
+		o.env.Warn(o.env.Say(text.StateNotSaved, "reason", err.Error()), text.TryStateDir)
 	}
 }

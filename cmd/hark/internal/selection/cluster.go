@@ -85,7 +85,7 @@ func (c *Cluster) Follow(ctx context.Context, o follow.Options, targets []follow
 // errors unchanged. Use it as long as not all targets have been listed.
 func (c *Cluster) FailIfTimeUp(err error) error {
 	if errors.Is(err, cmdutil.ErrTimeUp) {
-		return cmdutil.NewFailure(c.env.Say(text.NeverSynced), c.env.Say(text.TryLonger), nil)
+		return cmdutil.NewFailure(c.env.Say(text.NeverSynced), c.env.Say(text.TryLongerFor), nil)
 	}
 	return err
 }

@@ -153,7 +153,7 @@ func (c *Cluster) kindOfTarget(
 		return listwatch.GuessResource(resource), nil, nil
 	case isMissing && t.Kind == "all":
 		// "kubectl get" accepts this word for a group of types, but hark does not.
-		try := c.env.Say(text.TryTypes, "command", c.env.ProgramName)
+		try := c.env.Say(text.TryTypesInsteadOfAll, "command", c.env.ProgramName)
 		return kube.Kind{}, nil, cmdutil.NewFailure(missing.Error(), try, err)
 	case isMissing && c.shouldWaitForKind(t.Kind, missing):
 		return kube.Kind{}, missing, nil

@@ -17,9 +17,9 @@ var (
 
 // Errors and hints for a kubeconfig that is missing or unusable.
 var (
-	NoConfig = message("no kubeconfig was found: {looked}", "找不到 kubeconfig：{looked}")
+	NoKubeconfig = message("no kubeconfig was found: {looked}", "找不到 kubeconfig：{looked}")
 
-	TryDemo = message(
+	TryKubeconfigOrDemo = message(
 		"{command} --kubeconfig PATH, or without a cluster: {demo} demo",
 		"{command} --kubeconfig PATH；没有集群时：{demo} demo")
 	LargeKubeconfig = message(
@@ -32,27 +32,27 @@ var (
 		"{file} 太大，不是证书或私钥")
 	TryContexts = message("kubectl config get-contexts", "kubectl config get-contexts")
 
-	TryFiles = message(
+	TryCertificatePaths = message(
 		"paths of files that exist, for --certificate-authority, --client-certificate and --client-key and for those in the kubeconfig",
 		"检查 --certificate-authority、--client-certificate、--client-key 以及 kubeconfig 中的路径，文件必须存在")
 )
 
 // Hints for an invalid connection flag.
 var (
-	TryAs = message(
+	TryAsUser = message(
 		"add --as USER: a group, UID or extra belongs to a user",
 		"同时指定 --as USER：组、UID 和附加信息都属于某个用户")
-	TryTimeout   = message("--request-timeout 5s", "--request-timeout 5s")
-	TryProxy     = message("--proxy-url http://HOST:PORT", "--proxy-url http://HOST:PORT")
-	TryServerURL = message("--server https://HOST:PORT", "--server https://HOST:PORT")
+	TryRequestTimeout = message("--request-timeout 5s", "--request-timeout 5s")
+	TryProxy          = message("--proxy-url http://HOST:PORT", "--proxy-url http://HOST:PORT")
+	TryServerURL      = message("--server https://HOST:PORT", "--server https://HOST:PORT")
 )
 
 // Errors and hints for a server that does not answer, is not trusted, or
 // rejects the credentials.
 var (
-	NoAnswer = message("no answer within {time}", "{time} 内没有响应")
+	NoAnswerInTime = message("no answer within {time}", "{time} 内没有响应")
 
-	TryServer = message(
+	TryClusterInfoOrDemo = message(
 		"kubectl cluster-info, to see whether the cluster runs and where; without a cluster: {demo} demo",
 		"用 kubectl cluster-info 查看集群是否在运行、地址是什么；没有集群时：{demo} demo")
 	TryCertificate = message(

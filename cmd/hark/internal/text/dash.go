@@ -5,12 +5,12 @@ package text
 
 // The address of the dashboard, printed when a command starts.
 var (
-	Dashboard = message("dashboard: {url}", "仪表盘：{url}")
+	DashboardURL = message("dashboard: {url}", "仪表盘：{url}")
 )
 
 // Package dashserver returns these errors if it cannot serve the dashboard.
 var (
-	DashFlagAlone = message("{flag} needs --dash HOST:PORT", "{flag} 需要 --dash HOST:PORT")
+	FlagNeedsDash = message("{flag} needs --dash HOST:PORT", "{flag} 需要 --dash HOST:PORT")
 
 	BadDashAddr = message(
 		"--dash must be HOST:PORT or off, not {addr}",
@@ -18,7 +18,7 @@ var (
 	BadDashHost = message(
 		"--dash-host must be a host name without a port, not {host}",
 		"--dash-host 必须是不带端口的主机名，不能是 {host}")
-	NoDashAddr = message("the dashboard cannot be served: {reason}", "无法启动仪表盘：{reason}")
+	DashListenFailed = message("the dashboard cannot be served: {reason}", "无法启动仪表盘：{reason}")
 
 	TryDashPort = message(
 		"--dash 127.0.0.1:0, which takes a free port",

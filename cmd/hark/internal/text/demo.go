@@ -39,12 +39,12 @@ var (
 	DemoRetryTitle = message(
 		"3/5 A key that fails is retried: {key} needs {missing}, which does not exist yet",
 		"3/5 失败自动重试：{key} 需要 {missing}，而它还不存在")
-	DemoTryFailed = message("try {try} failed: {error}", "第 {try} 次失败：{error}")
+	DemoFirstTryFailed = message("try {try} failed: {error}", "第 {try} 次失败：{error}")
 
-	DemoTryAgain = message(
+	DemoRetryFailed = message(
 		"try {try}, {gap} later, failed: {error}",
 		"{gap} 之后第 {try} 次失败：{error}")
-	DemoTryDone = message(
+	DemoRetrySucceeded = message(
 		"try {try}, {gap} later, succeeded; the backoff is reset",
 		"{gap} 之后第 {try} 次成功，退避已重置")
 )
@@ -59,10 +59,10 @@ var (
 	DemoScaling = message(
 		"controller: {key} has replicas={replicas}, wants {wanted}: calling the API",
 		"控制器：{key} 现有 replicas={replicas}，期望 {wanted}：调用 API")
-	DemoRejected = message(
+	DemoScalingFailed = message(
 		"controller: {key} is retried: {error}",
 		"控制器：{key} 稍后重试：{error}")
-	DemoInOrder = message(
+	DemoScaled = message(
 		"controller: {key} has replicas={replicas}: nothing to do",
 		"控制器：{key} 已有 replicas={replicas}：无需处理")
 )
@@ -84,7 +84,7 @@ var (
 var (
 	DemoYourTurn = message("The demo is complete. Try it yourself:", "演示完毕。自己试试：")
 
-	DemoShown = message(
+	DemoStillWatching = message(
 		"Changes of pods and Deployments in the namespace {namespace} appear here. The controller keeps running.",
 		"命名空间 {namespace} 中 Pod 和 Deployment 的变化会显示在这里。控制器继续运行。")
 	DemoFailingKeys = message(

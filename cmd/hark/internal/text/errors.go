@@ -13,21 +13,23 @@ var (
 	BadColor = message(
 		"--color must be auto, always or never, not {value}",
 		"--color 只能是 auto、always 或 never，不能是 {value}")
-	BadFor = message("--for must not be negative: {value}", "--for 不能是负数：{value}")
+	NegativeFor = message("--for must not be negative: {value}", "--for 不能是负数：{value}")
 
 	BadShell = message(
 		"completion needs one shell: bash, zsh, fish or powershell",
 		"completion 需要指定一种 shell：bash、zsh、fish 或 powershell")
-	TooMany = message("{command} takes no arguments, got {value}", "{command} 不接受参数：{value}")
+	UnexpectedArguments = message(
+		"{command} takes no arguments, got {value}",
+		"{command} 不接受参数：{value}")
 	TryHelp = message("{command} --help", "{command} --help")
 )
 
 // Hints for a file that cannot be used, and for a temporary directory that
 // cannot be created.
 var (
-	TryFile = message("ls -l {file}", "ls -l {file}")
+	TryListFile = message("ls -l {file}", "ls -l {file}")
 
-	TryFolder = message(
+	TryWritableTempDir = message(
 		"TMPDIR=DIR {command}, with a writable directory; {folder} is not writable",
 		"TMPDIR=DIR {command}，换一个可写的目录；{folder} 不可写")
 )
@@ -35,18 +37,18 @@ var (
 // Hints for a type, field or namespace that cannot be watched, from packages
 // connect and selection.
 var (
-	TryKinds = message(
+	TryAPIResources = message(
 		"kubectl api-resources, or --wait to wait until the server has it",
 		"kubectl api-resources；或加 --wait 一直等到它出现")
 	TryNoVersion = message("{kind}, without a version", "{kind}，不写版本")
 
-	TryTypes = message(
+	TryTypesInsteadOfAll = message(
 		"{command} watch pods,services,deployments,replicasets,statefulsets,daemonsets,jobs,cronjobs; only kubectl get knows the type all",
 		"{command} watch pods,services,deployments,replicasets,statefulsets,daemonsets,jobs,cronjobs；只有 kubectl get 支持类型 all")
 	TryWatchable = message(
 		"kubectl api-resources --verbs=list,watch",
 		"kubectl api-resources --verbs=list,watch")
-	TryField = message(
+	TryFieldSelector = message(
 		"--field-selector metadata.name=NAME; which other fields can be selected depends on the type, labels (-l) always can",
 		"--field-selector metadata.name=NAME；其他可用的字段因类型而异，标签（-l）总是可用")
 	TryNamespaces = message(
@@ -75,7 +77,7 @@ var (
 	NeverSynced = message(
 		"the time given by --for ended before the first list was complete",
 		"--for 的时间已到，首次 list 仍未完成")
-	TryLonger = message(
+	TryLongerFor = message(
 		"a longer --for, or fix the cause if one is shown above",
 		"延长 --for；如果上面给出了原因，请先解决")
 )

@@ -5,13 +5,13 @@ package text
 
 // The metadata of any object.
 var (
-	BelongsTo = message("belongs to {owner}", "属于 {owner}")
-	Marked    = message("marked for deletion", "已标记删除")
+	BelongsTo         = message("belongs to {owner}", "属于 {owner}")
+	MarkedForDeletion = message("marked for deletion", "已标记删除")
 
-	MarkedAndWaits = message(
+	MarkedWithFinalizers = message(
 		"marked for deletion; waits for finalizer {finalizers}",
 		"已标记删除，等待 finalizer {finalizers}")
-	GraceOver         = message("about to be removed", "即将移除")
+	GracePeriodOver   = message("about to be removed", "即将移除")
 	FinalizerAdded    = message("finalizer {name} added", "新增 finalizer {name}")
 	FinalizerRemoved  = message("finalizer {name} removed", "finalizer {name} 已移除")
 	LabelSet          = message("label {name} set to {value}", "标签 {name} 设为 {value}")
@@ -23,31 +23,33 @@ var (
 
 // A pod as a whole.
 var (
-	Scheduled     = message("scheduled on {node}", "已调度到 {node}")
-	Unschedulable = message("cannot be scheduled: {reason}", "无法调度：{reason}")
-	PodReady      = message("the pod is ready", "Pod 已就绪")
-	PodNotReady   = message("the pod is not ready any more", "Pod 不再就绪")
-	PodSucceeded  = message("all containers have finished", "所有容器均已正常结束")
-	PodFailed     = message("the pod failed: {reason}", "Pod 失败：{reason}")
+	PodScheduled     = message("scheduled on {node}", "已调度到 {node}")
+	PodUnschedulable = message("cannot be scheduled: {reason}", "无法调度：{reason}")
+	PodReady         = message("the pod is ready", "Pod 已就绪")
+	PodNotReady      = message("the pod is not ready any more", "Pod 不再就绪")
+	PodSucceeded     = message("all containers have finished", "所有容器均已正常结束")
+	PodFailed        = message("the pod failed: {reason}", "Pod 失败：{reason}")
 )
 
 // The containers of a pod. AndRestarted continues a sentence about a container
 // that ended.
 var (
-	Creating = message("container {name} is being created", "正在创建容器 {name}")
-	Started  = message("container {name} started", "容器 {name} 已启动")
-	Waits    = message("container {name} waits: {reason}", "容器 {name} 正在等待：{reason}")
+	ContainerCreating = message("container {name} is being created", "正在创建容器 {name}")
+	ContainerStarted  = message("container {name} started", "容器 {name} 已启动")
 
-	Ended = message(
+	ContainerWaiting = message(
+		"container {name} waits: {reason}",
+		"容器 {name} 正在等待：{reason}")
+	ContainerEnded = message(
 		"container {name} ended with exit code {code}",
 		"容器 {name} 退出，退出码 {code}")
-	EndedBecause = message(
+	ContainerEndedBecause = message(
 		"container {name} ended with exit code {code} ({reason})",
 		"容器 {name} 退出，退出码 {code}（{reason}）")
-	OOMKilled = message(
+	ContainerOOMKilled = message(
 		"container {name} was OOMKilled ({code})",
 		"容器 {name} 因内存超限被终止（OOMKilled，{code}）")
-	Restarted = message(
+	ContainerRestarted = message(
 		"container {name} restarted for the {count} time",
 		"容器 {name} 第 {count} 次重启")
 	AndRestarted = message(", restarted for the {count} time", "，第 {count} 次重启")
@@ -55,8 +57,8 @@ var (
 
 // The scaling and the rollouts of a workload, such as a Deployment.
 var (
-	Scaled  = message("scaled from {old} to {new}", "副本数从 {old} 调整为 {new}")
-	Rollout = message("rollout of {images} began", "开始滚动更新到 {images}")
+	WorkloadScaled = message("scaled from {old} to {new}", "副本数从 {old} 调整为 {new}")
+	RolloutImages  = message("rollout of {images} began", "开始滚动更新到 {images}")
 
 	RolloutTemplate = message(
 		"rollout of a changed pod template began",
@@ -65,8 +67,8 @@ var (
 	RolloutDone    = message("the rollout is complete", "滚动更新已完成")
 )
 
-// The counts in a workload's status. MoreReady avoids "3 of 1 replicas" while
-// it scales down.
+// The counts in a workload's status. SurplusReady avoids "3 of 1 replicas"
+// while it scales down.
 var (
 	ReplicasUpdated = message(
 		"{count} of {wanted} replicas {count:is|are} up to date",
@@ -74,7 +76,7 @@ var (
 	ReplicasReady = message(
 		"{count} of {wanted} replicas {count:is|are} ready",
 		"{wanted} 个副本中有 {count} 个就绪")
-	MoreReady = message(
+	SurplusReady = message(
 		"{count} {count:replica is|replicas are} ready, {wanted} {wanted:is|are} wanted",
 		"{count} 个副本就绪，需要 {wanted} 个")
 	PodsExist = message(
@@ -90,21 +92,23 @@ var (
 
 // Jobs.
 var (
-	JobSucceeded = message(
+	JobPodsSucceeded = message(
 		"{count} of {wanted} pods succeeded",
 		"需要成功 {wanted} 个 Pod，已成功 {count} 个")
-	JobFailures = message("{count} {count:pod has|pods have} failed", "已有 {count} 个 Pod 失败")
-	JobComplete = message("the job is complete", "Job 已完成")
-	JobFailed   = message("the job failed: {reason}", "Job 失败：{reason}")
+	JobPodsFailed = message("{count} {count:pod has|pods have} failed", "已有 {count} 个 Pod 失败")
+	JobComplete   = message("the job is complete", "Job 已完成")
+	JobFailed     = message("the job failed: {reason}", "Job 失败：{reason}")
 )
 
 // Nodes.
 var (
 	NodeReady    = message("the node is ready", "节点已就绪")
 	NodeNotReady = message("the node is not ready: {reason}", "节点未就绪：{reason}")
-	Cordoned     = message("cordoned: it gets no new pods", "已停止调度（cordon）：不再接收新的 Pod")
 
-	Uncordoned = message(
+	NodeCordoned = message(
+		"cordoned: it gets no new pods",
+		"已停止调度（cordon）：不再接收新的 Pod")
+	NodeUncordoned = message(
 		"uncordoned: it gets new pods again",
 		"已恢复调度（uncordon）：重新接收新的 Pod")
 	TaintAdded   = message("taint {taint} added", "新增污点 {taint}")
@@ -113,15 +117,19 @@ var (
 
 // The address of a load balancer.
 var (
-	Reachable   = message("the load balancer has the address {address}", "负载均衡器地址为 {address}")
-	Unreachable = message("the load balancer has no address any more", "负载均衡器不再有地址")
+	LoadBalancerAssigned = message(
+		"the load balancer has the address {address}",
+		"负载均衡器地址为 {address}")
+	LoadBalancerRemoved = message(
+		"the load balancer has no address any more",
+		"负载均衡器不再有地址")
 )
 
 // The data of ConfigMaps and Secrets.
 var (
-	KeyAdded   = message("key {name} added", "新增键 {name}")
-	KeyChanged = message("key {name} changed", "键 {name} 的值有变化")
-	KeyRemoved = message("key {name} removed", "键 {name} 已移除")
+	DataKeyAdded   = message("key {name} added", "新增键 {name}")
+	DataKeyChanged = message("key {name} changed", "键 {name} 的值有变化")
+	DataKeyRemoved = message("key {name} removed", "键 {name} 已移除")
 )
 
 // The conditions and the observedGeneration of any object.
@@ -131,16 +139,21 @@ var (
 	ConditionBecause = message(
 		"condition {type} is {status}: {reason}",
 		"状况 {type} 为 {status}：{reason}")
-	Observed = message("the controller has seen the newest spec", "控制器已看到最新的 spec")
+	GenerationObserved = message("the controller has seen the newest spec", "控制器已看到最新的 spec")
 )
 
 // Changes that no sentence above describes.
 var (
-	FieldChanged  = message("{path} changed from {old} to {new}", "{path} 从 {old} 变为 {new}")
-	FieldSet      = message("{path} set to {new}", "{path} 设为 {new}")
-	FieldAdded    = message("{path} added", "新增 {path}")
-	FieldRemoved  = message("{path} removed", "{path} 已移除")
-	FieldTouched  = message("{path} changed", "{path} 有变化")
-	FieldsMore    = message("{count} more {count:field|fields} changed", "另有 {count} 个字段变化")
-	NothingToTell = message("only times or managed fields changed", "只有时间或 managedFields 变化")
+	FieldChanged         = message("{path} changed from {old} to {new}", "{path} 从 {old} 变为 {new}")
+	FieldSet             = message("{path} set to {new}", "{path} 设为 {new}")
+	FieldAdded           = message("{path} added", "新增 {path}")
+	FieldRemoved         = message("{path} removed", "{path} 已移除")
+	FieldChangedNoValues = message("{path} changed", "{path} 有变化")
+
+	MoreFieldsChanged = message(
+		"{count} more {count:field|fields} changed",
+		"另有 {count} 个字段变化")
+	OnlyTimesChanged = message(
+		"only times or managed fields changed",
+		"只有时间或 managedFields 变化")
 )

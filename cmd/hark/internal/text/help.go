@@ -7,11 +7,11 @@ package text
 
 // The headings and fixed phrases of every page.
 var (
-	HelpUsage    = message("Usage:", "用法：")
-	HelpCommands = message("Commands:", "命令：")
-	HelpExamples = message("Examples:", "示例：")
-	HelpFlags    = message("Flags:", "选项：")
-	HelpConnect  = message("Connection flags:", "连接选项：")
+	HelpUsage           = message("Usage:", "用法：")
+	HelpCommands        = message("Commands:", "命令：")
+	HelpExamples        = message("Examples:", "示例：")
+	HelpFlags           = message("Flags:", "选项：")
+	HelpConnectionFlags = message("Connection flags:", "连接选项：")
 
 	HelpMore = message(
 		`Use "{command} COMMAND --help" for more about a command.`,

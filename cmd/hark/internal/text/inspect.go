@@ -32,20 +32,20 @@ ADDR 是仪表盘的地址：HOST:PORT 或 URL。KEY 写作 CONTROLLER/NAMESPACE
 
 // Errors and hints for an ADDR that does not lead to a dashboard.
 var (
-	NoDashGiven = message("the address of a dashboard is missing", "缺少仪表盘的地址")
+	DashAddrMissing = message("the address of a dashboard is missing", "缺少仪表盘的地址")
 
-	TryDashGiven = message(
+	TryDashAddr = message(
 		"{command} 127.0.0.1:8088, with the address of the dashboard",
 		"{command} 127.0.0.1:8088，换成仪表盘的地址")
 	BadDashURL = message(
 		"{addr} is not an address: want HOST:PORT or a URL",
 		"{addr} 不是地址，应为 HOST:PORT 或 URL")
-	NoDashThere = message(
+	DashUnreachable = message(
 		"no dashboard answers at {addr}: {reason}",
 		"{addr} 上没有仪表盘：{reason}")
-	NoDashboard = message("{addr} is not a dashboard of Hark", "{addr} 不是 Hark 的仪表盘")
+	NotADashboard = message("{addr} is not a dashboard of Hark", "{addr} 不是 Hark 的仪表盘")
 
-	TryDashRuns = message(
+	TryPrintedDashAddr = message(
 		"the address that hark prints with --dash HOST:PORT, or the one where your own program serves its dash.Dashboard",
 		"使用 hark 加 --dash HOST:PORT 时打印出的地址，或你自己的程序提供 dash.Dashboard 的地址")
 )
@@ -57,14 +57,14 @@ var (
 	KeyMayExist = message(
 		"{problem}, but the object may exist: {reason}",
 		"{problem}，但该对象可能存在：{reason}")
-	ManyKeys   = message("several keys are named {key}", "有多个 key 名为 {key}")
-	TryFullKey = message("CONTROLLER/NAMESPACE/NAME", "CONTROLLER/NAMESPACE/NAME")
+	AmbiguousKey = message("several keys are named {key}", "有多个 key 名为 {key}")
+	TryFullKey   = message("CONTROLLER/NAMESPACE/NAME", "CONTROLLER/NAMESPACE/NAME")
 )
 
 // The first line of the overview, which is printed if no KEY is given.
 var (
-	DashUp     = message("up {age}", "已运行 {age}")
-	DashServer = message("API server {version}", "API server {version}")
+	DashUptime        = message("up {age}", "已运行 {age}")
+	DashServerVersion = message("API server {version}", "API server {version}")
 )
 
 // The overview's table of controllers, and the notes on it.
@@ -76,13 +76,13 @@ var (
 	HeadFailing    = message("FAILING", "失败")
 	HeadParked     = message("PARKED", "搁置")
 	HeadScheduled  = message("SCHEDULED", "已安排")
-	HeadRuns       = message("RUNS/S", "每秒调谐")
-	HeadHandled    = message("LAST CHANGE", "最近处理")
+	HeadRunRate    = message("RUNS/S", "每秒调谐")
+	HeadLastChange = message("LAST CHANGE", "最近处理")
 
-	DashForeignLimits = message(
+	DashControllerRuntimeLimits = message(
 		"Not visible under controller-runtime: Owns and Watches with their writers, predicates, what has triggered a run, and fights. hark.Manager shows these.",
 		"在 controller-runtime 下看不到 Owns、Watches 及其写入方、predicate、每次运行由什么触发，以及写入争抢；hark.Manager 能显示这些。")
-	DashLengthOnly = message(
+	DashQueueLengthOnly = message(
 		"{controllers}: the queue tells only its length. harkctrl.NewQueue would show which keys wait, and for how long.",
 		"{controllers} 的队列只提供长度。使用 harkctrl.NewQueue 可以看到哪些 key 在排队、等了多久。")
 	DashUnreconciled = message(
@@ -92,12 +92,12 @@ var (
 
 // The overview's table of informers.
 var (
-	HeadInformer = message("INFORMER", "INFORMER")
-	HeadObjects  = message("OBJECTS", "对象")
-	HeadCached   = message("CACHED", "缓存")
-	HeadEvents   = message("EVENTS/S", "每秒事件")
-	HeadLast     = message("LAST CONTACT", "最近联系")
-	HeadScope    = message("SCOPE", "范围")
+	HeadInformer    = message("INFORMER", "INFORMER")
+	HeadObjects     = message("OBJECTS", "对象")
+	HeadCached      = message("CACHED", "缓存")
+	HeadEventRate   = message("EVENTS/S", "每秒事件")
+	HeadLastContact = message("LAST CONTACT", "最近联系")
+	HeadScope       = message("SCOPE", "范围")
 )
 
 // The overview's table of Leases that changed hands.
@@ -109,7 +109,7 @@ var (
 
 // The overview's tables of the namespaces and writers that cause the load.
 var (
-	DashLoad = message(
+	DashLoadTitle = message(
 		"Who causes the load? About the last minute counts, including reconciles that began earlier.",
 		"负载来自哪里？按最近约一分钟统计，更早开始的调谐也计入。")
 	DashSampled     = message("Changes are estimated from a sample.", "变化次数为抽样估算。")
@@ -134,13 +134,13 @@ var (
 
 // With a KEY: when and where it runs next.
 var (
-	HeadAhead    = message("AHEAD", "排在前面")
-	HeadClass    = message("CLASS", "类别")
-	HeadLane     = message("LANE", "通道")
-	HeadWait     = message("EXPECTED WAIT", "预计等待")
-	HeadWaitsFor = message("WAITS FOR", "等待")
-	HeadHolder   = message("HELD BY", "持有者")
-	HeadAgain    = message("RUNS AGAIN", "再次运行")
+	HeadAhead        = message("AHEAD", "排在前面")
+	HeadClass        = message("CLASS", "类别")
+	HeadLane         = message("LANE", "通道")
+	HeadExpectedWait = message("EXPECTED WAIT", "预计等待")
+	HeadWaitsFor     = message("WAITS FOR", "等待")
+	HeadHolder       = message("HELD BY", "持有者")
+	HeadRunsAgain    = message("RUNS AGAIN", "再次运行")
 
 	AgainIfChanged = message(
 		"when its object or a related one changes; to run it by hand, start hark with --dash-actions, or set dash.Options.Actions",
@@ -152,26 +152,26 @@ var (
 
 // With a KEY: the objects and lists that its reconcile read.
 var (
-	HeadReads     = message("READS", "读取")
-	DashListIn    = message("list of {kind} in {namespace}", "{namespace} 中的 {kind} 列表")
-	DashListOfAll = message("list of {kind}", "{kind} 列表")
-	DashIsMissing = message("{read} (not in the cache)", "{read}（不在缓存中）")
-	DashIsEmpty   = message("{read} (empty)", "{read}（为空）")
-	DashMoreReads = message("… and {count} more", "……另有 {count} 项")
+	HeadReads       = message("READS", "读取")
+	DashListIn      = message("list of {kind} in {namespace}", "{namespace} 中的 {kind} 列表")
+	DashListOfAll   = message("list of {kind}", "{kind} 列表")
+	DashReadMissing = message("{read} (not in the cache)", "{read}（不在缓存中）")
+	DashReadEmpty   = message("{read} (empty)", "{read}（为空）")
+	DashMoreReads   = message("… and {count} more", "……另有 {count} 项")
 )
 
 // With a KEY: the changes for which it has not run. Values follow their label.
 var (
-	HeadChanged = message("CHANGED", "有变化")
-	DashChanged = message("since its last run began", "发生在上次运行开始之后")
-	HeadDropped = message("DROPPED BY FILTER", "被过滤")
+	HeadChanged      = message("CHANGED", "有变化")
+	DashSinceLastRun = message("since its last run began", "发生在上次运行开始之后")
+	HeadDropped      = message("DROPPED BY FILTER", "被过滤")
 
-	DashDropped = message(
+	DashDroppedChanges = message(
 		"{count} {count:change|changes}, the last {age} ago",
 		"{count} 次变更，最近一次在 {age} 前")
 	HeadUnwatched = message("CHILD NOT WATCHED", "未监听的子对象")
 
-	DashUnwatched = message(
+	DashUnwatchedChild = message(
 		"{child}, written {age} ago with labels that do not match {selectors}",
 		"{child}，{age} 前写入时的标签不匹配 {selectors}")
 	DashOr    = message("or", "或")
@@ -196,23 +196,23 @@ var (
 
 // With a KEY: the table of its last runs and their causes.
 var (
-	HeadTime     = message("TIME", "时间")
-	HeadTry      = message("TRY", "次数")
-	HeadResult   = message("RESULT", "结果")
-	HeadWaited   = message("WAITED", "等待")
-	HeadRan      = message("RAN", "耗时")
-	HeadWhy      = message("WHY", "原因")
-	DashGap      = message("… {runs} more {runs:try|tries}", "……另有 {runs} 次尝试")
-	DashRead     = message("{change}, which it reads", "{change}（此 key 读取了它）")
-	DashPreceded = message("not known; before it:", "未知；运行之前：")
+	HeadTime         = message("TIME", "时间")
+	HeadTry          = message("TRY", "次数")
+	HeadResult       = message("RESULT", "结果")
+	HeadWaited       = message("WAITED", "等待")
+	HeadRan          = message("RAN", "耗时")
+	HeadWhy          = message("WHY", "原因")
+	DashOmittedRuns  = message("… {runs} more {runs:try|tries}", "……另有 {runs} 次尝试")
+	DashCauseWasRead = message("{change}, which it reads", "{change}（此 key 读取了它）")
+	DashCauseUnknown = message("not known; before it:", "未知；运行之前：")
 )
 
 // Phrases for a wait, a state or a loop, which several parts of the output
 // share.
 var (
-	DashAbout   = message("about {age}", "约 {age}")
-	DashLimited = message("retry limit", "重试限速")
-	DashStale   = message("{state}, cache is stale", "{state}，缓存已过期")
-	LoopRate    = message("{runs} {runs:run|runs} a minute", "每分钟运行 {runs} 次")
-	LoopField   = message("{rate}; last change: {field}", "{rate}；最近的变化：{field}")
+	DashAbout      = message("about {age}", "约 {age}")
+	DashRetryLimit = message("retry limit", "重试限速")
+	DashStale      = message("{state}, cache is stale", "{state}，缓存已过期")
+	LoopRate       = message("{runs} {runs:run|runs} a minute", "每分钟运行 {runs} 次")
+	LoopField      = message("{rate}; last change: {field}", "{rate}；最近的变化：{field}")
 )

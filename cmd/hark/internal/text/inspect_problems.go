@@ -6,7 +6,7 @@ package text
 
 // If nothing is wrong, these lines say so, and what was checked.
 var (
-	DashAllWell = message("Nothing needs attention.", "没有需要关注的问题。")
+	DashNoProblems = message("Nothing needs attention.", "没有需要关注的问题。")
 
 	DashCheckedWatches = message(
 		"Checked: no watch reports a lasting failure.",
@@ -26,7 +26,7 @@ var (
 var (
 	DashStandsBy = message("This process is standing by.", "本进程正在待命。")
 
-	DashWellHere = message(
+	DashNoProblemsHere = message(
 		"The keys of this process have no problems.",
 		"本进程负责的 key 没有问题。")
 	DashOthersWork = message(
@@ -83,10 +83,10 @@ var (
 
 // The leader election fails.
 var (
-	AttentionNoWorker = message(
+	AttentionNoLeader = message(
 		"{controllers}: no leader is known for the Lease {leases}",
 		"{controllers}：未发现 Lease {leases} 的 leader")
-	AttentionUnusable = message(
+	AttentionLeaseUnusable = message(
 		"{controllers}: this process could not take over the Lease {leases}",
 		"{controllers}：本进程无法接管 Lease {leases}")
 )
@@ -142,18 +142,18 @@ var (
 
 // If only one key is affected, these replace the headlines that count keys.
 var (
-	OneParked   = message("{key} is parked, not retried any more", "{key} 已搁置，不再重试")
-	OneRetrying = message("{key} fails and is retried", "{key} 失败，正在重试")
-	OnePanic    = message("{key} panics when it runs", "{key} 运行时 panic")
+	OneKeyParked   = message("{key} is parked, not retried any more", "{key} 已搁置，不再重试")
+	OneKeyRetrying = message("{key} fails and is retried", "{key} 失败，正在重试")
+	OneKeyPanics   = message("{key} panics when it runs", "{key} 运行时 panic")
 
-	OneMissingObject = message(
+	OneKeyMissesObject = message(
 		"{key} has read {object}, which is not in the cache",
 		"{key} 读取的 {object} 不在缓存中")
 )
 
 // Additions to a headline, and details that follow it.
 var (
-	AttentionMore = message(
+	AttentionMoreKeys = message(
 		"{problem} (and {keys} more {keys:key|keys})",
 		"{problem}（另有 {keys} 个 key）")
 	AttentionOtherErrors = message(
@@ -164,7 +164,7 @@ var (
 		"{problem}；未发现 Lease {leases} 的 leader")
 	DashMoreInformers = message("{informer} and {count} more", "{informer} 及另外 {count} 个")
 
-	DashRates = message(
+	DashQueueRates = message(
 		"{come} keys/s are added and {done} keys/s are finished",
 		"每秒新增 {come} 个 key，处理完 {done} 个")
 	DashUnobservedRuns = message(

@@ -47,17 +47,17 @@ service account 和 hark 处理这些类型所需的权限、选主用的 Lease�
 // Notes that accompany the manifest: what it permits, and how to reach its
 // pods.
 var (
-	ManifestRights = message(
+	ManifestPermissions = message(
 		"The roles grant the permissions that hark needs, and those of --allow for the program.",
 		"这些角色包含 hark 需要的权限，以及 --allow 授予程序的权限。")
 
-	ManifestSelected = message(`The ClusterRoleBinding {role} grants its permissions in ALL namespaces, not only in the selected ones.
+	ManifestClusterBinding = message(`The ClusterRoleBinding {role} grants its permissions in ALL namespaces, not only in the selected ones.
 To limit them, leave it out, and bind the role in each selected namespace:
   kubectl create rolebinding {role} --clusterrole={role} --serviceaccount={account} -n NAMESPACE`,
 		`ClusterRoleBinding {role} 把所选命名空间需要的权限授予了所有命名空间。
 如需收紧，请去掉它，改为在每个所选的命名空间中绑定该角色：
   kubectl create rolebinding {role} --clusterrole={role} --serviceaccount={account} -n NAMESPACE`)
-	ManifestForward = message(
+	ManifestPortForward = message(
 		"When the pods run, forward the ports of the leader:",
 		"Pod 运行后，用这条命令转发 leader 的端口：")
 	ManifestMetrics   = message("Metrics: {url}", "指标：{url}")
@@ -66,9 +66,9 @@ To limit them, leave it out, and bind the role in each selected namespace:
 
 // Usage errors for a missing flag.
 var (
-	NoImage = message("--image IMAGE is missing", "缺少 --image IMAGE")
+	ImageFlagMissing = message("--image IMAGE is missing", "缺少 --image IMAGE")
 
-	NoName = message(
+	NameFlagMissing = message(
 		"--name NAME is missing: {program} does not tell this job from others",
 		"缺少 --name NAME：仅凭 {program} 无法区分不同的任务")
 )

@@ -14,7 +14,7 @@ var (
 	NameInCode = message(
 		"an object's name cannot be put into code, where it could be a command: {code}",
 		"不能把对象的名字写进代码，它可能就是一条命令：{code}")
-	TryVariable = message(
+	TryNameVariable = message(
 		`"$HARK_NAME" and "$HARK_NAMESPACE" in its place`,
 		`改用 "$HARK_NAME" 和 "$HARK_NAMESPACE"`)
 )
@@ -38,7 +38,7 @@ var (
 
 // A script's first line names no interpreter, or one that is not installed.
 var (
-	NoInterpreter = message(
+	NoShebang = message(
 		"{file} has no interpreter: the first line must be #!/bin/bash, or another one",
 		"{file} 没有指定解释器：第一行须为 #!/bin/bash，或其他解释器")
 	TryInterpreter = message("bash {file}", "bash {file}")
@@ -46,10 +46,10 @@ var (
 	MissingInterpreter = message(
 		"{file} needs {program}, which does not exist",
 		"{file} 需要 {program}，但这个程序不存在")
-	TryOtherInterpreter = message(
+	TryEnvShebang = message(
 		"#!/usr/bin/env {program} as the first line, or install {program}",
 		"把第一行改为 #!/usr/bin/env {program}，或安装 {program}")
-	TryInstall = message(
+	TryInstallInterpreter = message(
 		"another program in the first line, or install {program}",
 		"在第一行换用其他程序，或安装 {program}")
 )
@@ -69,7 +69,7 @@ var (
 // The kubeconfig that hark writes for the program cannot be passed on or
 // renewed.
 var (
-	PathIsList = message(
+	KubeconfigPathIsList = message(
 		"the kubeconfig {file} cannot be passed to programs: KUBECONFIG would read it as several paths",
 		"无法把 kubeconfig {file} 传给程序：KUBECONFIG 会把它当作多个路径")
 	TryOtherTempDir = message(
@@ -78,7 +78,7 @@ var (
 	KubeconfigFailed = message(
 		"the program's kubeconfig cannot be renewed: {reason}",
 		"无法更新程序使用的 kubeconfig：{reason}")
-	TryMendKubeconfig = message(
+	TryFixKubeconfig = message(
 		"check your kubeconfig and the free space in TMPDIR, before the program's credentials expire",
 		"在程序的凭据过期之前，检查 kubeconfig 和 TMPDIR 的剩余空间")
 )

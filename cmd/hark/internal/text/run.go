@@ -92,7 +92,7 @@ var (
 	OptionalNeedsGroup = message(
 		"--related-optional needs the plural and the group of a type, such as podmonitors.monitoring.coreos.com, not {type}",
 		"--related-optional 需要资源类型的复数名和 API 组，如 podmonitors.monitoring.coreos.com，而不是 {type}")
-	RelatedScope = message(
+	RelatedScopeMismatch = message(
 		"--related {relation} cannot join {kind} and {other}: a type is cluster-scoped",
 		"--related {relation} 无法关联 {kind} 和 {other}：其中有不属于命名空间的类型")
 )
@@ -117,7 +117,7 @@ var (
 		"--state {file} 正被进程 {process} 使用")
 	TryOwnState = message("a file of its own for each hark run", "每个 hark run 各用一个文件")
 
-	StateOfOthers = message(
+	StateOfOtherCommand = message(
 		"--state {file} belongs to a command for other objects: {what} {kept}, not {asked}",
 		"--state {file} 属于处理其他对象的命令：{what} 是 {kept}，不是 {asked}")
 	TryOtherState = message(
@@ -128,8 +128,11 @@ var (
 
 // The error for a --health address on which hark cannot listen.
 var (
-	BadHealth = message("--health cannot be served: {reason}", "无法提供 --health：{reason}")
-	TryHealth = message("--health :8080, or another free port", "--health :8080，或换一个空闲端口")
+	HealthListenFailed = message("--health cannot be served: {reason}", "无法提供 --health：{reason}")
+
+	TryHealthPort = message(
+		"--health :8080, or another free port",
+		"--health :8080，或换一个空闲端口")
 )
 
 // The reasons that /readyz gives while hark starts.
@@ -143,7 +146,7 @@ var (
 	RunningNamespace = message(
 		"Running {command} for changes of {kinds} in namespace={namespace}, Ctrl+C to end",
 		"namespace={namespace} 的 {kinds} 每次变化都运行 {command}，Ctrl+C 结束")
-	RunningAll = message(
+	RunningAllNamespaces = message(
 		"Running {command} for changes of {kinds} in all namespaces, Ctrl+C to end",
 		"所有命名空间的 {kinds} 每次变化都运行 {command}，Ctrl+C 结束")
 	RunningSelected = message(
@@ -157,10 +160,10 @@ var (
 // A warning after the first lists, if a selector for several types matches
 // nothing of one of them.
 var (
-	NoneSelected = message(
+	SelectorMatchesNothing = message(
 		"no {kind} matches {selector}: the selector is for all types",
 		"没有符合 {selector} 的 {kind}：选择器对所有类型都有效")
-	TryOneType = message(
+	TrySelectorPerType = message(
 		"give each type its own selector: TYPE:l=SELECTOR",
 		"给每种类型单独指定选择器：TYPE:l=SELECTOR")
 )

@@ -5,16 +5,16 @@ package text
 
 // Usage errors for flags that exclude or need each other.
 var (
-	NotElectedOnce = message(
+	ElectionExcludesOnce = message(
 		"--once cannot be used with --leader-elect, whose processes do not end by themselves: leave out one of them",
 		"--once 用于单个进程，--leader-elect 用于多个持续运行的进程：请去掉其中一个")
-	NotElectedState = message(
+	ElectionExcludesState = message(
 		"--state cannot be used with --leader-elect, because the next leader does not have the file: leave out --state. The next leader tries parked objects once more",
 		"--state 不能与 --leader-elect 合用，因为接替的进程没有这个文件：请去掉 --state；接替的进程会再次运行已搁置的对象")
-	NotElectedDryRun = message(
+	ElectionExcludesDryRun = message(
 		"--dry-run runs nothing, and with --leader-elect it would keep others from working: leave out --leader-elect",
 		"--dry-run 不运行任何程序，加上 --leader-elect 还会妨碍其他进程工作：请去掉 --leader-elect")
-	OnlyElected = message(
+	FlagNeedsElection = message(
 		"--{flag} needs --leader-elect",
 		"--{flag} 需要与 --leader-elect 一起使用")
 	DivideNeedsShards = message(
@@ -62,7 +62,7 @@ var (
 
 // Hints below a status that reports a problem.
 var (
-	TryLeaseRights = message(
+	TryLeasePermissions = message(
 		"check the credentials, and grant get, list, watch, create and update on leases in the Lease's namespace",
 		"检查凭据，并在 Lease 所在的命名空间授予 leases 的 get、list、watch、create 和 update 权限")
 	TryLeaseTimes = message(
@@ -91,10 +91,10 @@ var (
 
 // The errors with which a replica may end, each with its hint.
 var (
-	NoWorker = message(
+	NoLeaderSeen = message(
 		"no leader was ever seen for the Lease {lease}",
 		"没有发现任何进程持有 Lease {lease} 并工作")
-	TryLease = message(
+	TryEarlierLeaseLines = message(
 		"see the lines about the Lease above; hark needs get, create and update on leases",
 		"查看上面关于 Lease 的输出；hark 需要 leases 的 get、create 和 update 权限")
 	HandOverFailed = message(

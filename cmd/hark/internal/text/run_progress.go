@@ -5,10 +5,10 @@ package text
 // object is not retried until it changes. Hints follow their warning.
 
 // The outcome of a run. {run} names the object and the type of its change,
-// followed by RunTry from the second attempt on.
+// followed by RunAttempt from the second attempt on.
 var (
-	RunTry  = message(", try {attempt}", "，第 {attempt} 次")
-	RunDone = message("{run}: done in {took}", "{run}：已完成，用时 {took}")
+	RunAttempt = message(", try {attempt}", "，第 {attempt} 次")
+	RunDone    = message("{run}: done in {took}", "{run}：已完成，用时 {took}")
 
 	RunRequeued = message(
 		"{run}: done in {took}, runs again in {pause}",
@@ -16,7 +16,7 @@ var (
 	RunFailed = message(
 		"{run}: failed after {took}, next try in {pause}: {reason}",
 		"{run}：运行 {took} 后失败，{pause} 后重试：{reason}")
-	RunAgain = message(
+	RunAskedForRetry = message(
 		"{run}: the program asked for a retry, in {pause}",
 		"{run}：程序要求稍后再试，{pause} 后重试")
 	RunParked = message(
@@ -25,7 +25,7 @@ var (
 	TryUnpark = message(
 		"fix the cause, then change the object or restart hark; with --state, also pass --retry-parked",
 		"排除原因后，修改该对象或重启 hark；用了 --state 时还要加上 --retry-parked")
-	RunBroken = message(
+	RunInterrupted = message(
 		"{run}: interrupted after {took}, because hark is ending",
 		"{run}：hark 即将结束，运行 {took} 后被中断")
 	RunSuspended = message(
@@ -48,9 +48,9 @@ var (
 	HotLoop = message(
 		"HOT LOOP: {key} has run {runs} {runs:time|times} in a row for its own changes, and now rests {pause} between runs",
 		"热循环：{key} 已因自己的写入连续运行 {runs} 次，现在每次运行之间等待 {pause}")
-	LoopByChange = message("the last cause is {change}", "最近一次的起因是 {change}")
+	HotLoopCause = message("the last cause is {change}", "最近一次的起因是 {change}")
 
-	TryHotLoop = message(
+	TryCompareFirst = message(
 		"compare before you write, and write only what differs",
 		"先比较，只写入不同的部分")
 )
@@ -61,7 +61,10 @@ var (
 		"FIGHT: {key} has made the same change {repeats} times, because another writer keeps undoing it: {change}",
 		"字段争抢：{key} 已把同一处修改重复了 {repeats} 次，另一个写入方一直在把它改回去：{change}")
 	FightWriter = message("the other writer is {writer}", "另一个写入方是 {writer}")
-	TryFight    = message("let only one of them manage these fields", "这些字段只交给其中一方管理")
+
+	TrySingleWriter = message(
+		"let only one of them manage these fields",
+		"这些字段只交给其中一方管理")
 )
 
 // Runs take unusually long.
@@ -69,7 +72,7 @@ var (
 	RunStuck = message(
 		"{key}: still running after {took}; it keeps its worker",
 		"{key}：已运行 {took}，仍未结束，一直占用着 worker")
-	AllBusy = message(
+	AllWorkersBusy = message(
 		"all workers are busy, and none has finished for {took}: {keys}",
 		"所有 worker 都在忙，已有 {took} 没有任何运行结束：{keys}")
 	TryRunTimeout = message(
@@ -88,7 +91,7 @@ var (
 	WhenFailed = message(
 		"{key}: --when failed, so the change is skipped: {reason}",
 		"{key}：--when 出错，已跳过这次变化：{reason}")
-	TryWhen = message(
+	TryNullChecks = message(
 		"object != null && has(object.spec.x), or object.?spec.?x.orValue(0); object is null after a deletion, old before a creation",
 		"object != null && has(object.spec.x)，或 object.?spec.?x.orValue(0)；删除后 object 为 null，新建时 old 为 null")
 )
@@ -101,7 +104,7 @@ var (
 	WaitingForPatch = message(
 		"waiting for the server to patch a finalizer; an admission webhook may be slow",
 		"等待 API server 修改 finalizer；可能是准入 webhook 响应慢")
-	CheckFailed = message(
+	RequestsKeepFailing = message(
 		"runs wait, because a request to the server keeps failing; this does not count as a failed try: {reason}",
 		"对 API server 的请求持续失败，相关运行暂缓，不计入尝试次数：{reason}")
 	CacheStale = message(
@@ -110,7 +113,7 @@ var (
 	CacheStaleAllowed = message(
 		"{kind}: the cache is stale, because the watch keeps failing; runs get old objects, as --allow-stale says",
 		"{kind}：监听持续失败，缓存已过期；已指定 --allow-stale，运行将使用旧数据")
-	TryMendWatch = message(
+	TryFixWatch = message(
 		"fix the error of this type's watch, which an earlier line shows",
 		"在前面的输出中找到该类型监听失败的原因，并加以解决")
 )
@@ -120,7 +123,7 @@ var (
 	FinalizerFailed = message(
 		"a request for --finalizer failed, retrying: {reason}",
 		"--finalizer 的请求失败，稍后重试：{reason}")
-	TryFinalizerRights = message(
+	TryFinalizerPermissions = message(
 		"check that hark may list, watch and patch all objects of the type, including unselected ones",
 		"确认 hark 对该类型的所有对象（包括未选中的）都有 list、watch 和 patch 权限")
 	FinalizersLeft = message(
@@ -133,7 +136,7 @@ var (
 
 // The --state file or the traces cannot be written. The runs go on.
 var (
-	StateFailed = message(
+	StateNotSaved = message(
 		"the state could not be saved, retrying: {reason}",
 		"无法保存状态，会继续尝试：{reason}")
 	TryStateDir = message(

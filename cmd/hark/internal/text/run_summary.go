@@ -25,13 +25,13 @@ var (
 	RunSummary = message(
 		"{objects} {objects:object|objects}: {counts} ({runs} {runs:run|runs})",
 		"{objects} 个对象：{counts}（共运行 {runs} 次）")
-	CountDone    = message("{number} done", "完成 {number}")
-	CountParked  = message("{number} parked", "搁置 {number}")
-	CountFailing = message("{number} waiting for a retry", "待重试 {number}")
-	CountBroken  = message("{number} interrupted", "中断 {number}")
-	CountNotRun  = message("{number} not run", "未运行 {number}")
+	CountDone        = message("{number} done", "完成 {number}")
+	CountParked      = message("{number} parked", "搁置 {number}")
+	CountFailing     = message("{number} waiting for a retry", "待重试 {number}")
+	CountInterrupted = message("{number} interrupted", "中断 {number}")
+	CountNotRun      = message("{number} not run", "未运行 {number}")
 
-	DrySummary = message(
+	DryRunSummary = message(
 		"dry run: the program would run for {objects} {objects:object|objects}, nothing was run",
 		"试运行：程序会处理 {objects} 个对象，实际没有运行")
 )
@@ -58,7 +58,7 @@ var (
 	TryCleanUpByHand = message(
 		"handle these objects by hand; with --finalizer, no deletion is missed",
 		"手动处理这些对象；加上 --finalizer 就不会漏掉删除")
-	LookupFailed = message(
+	DeletionUnknown = message(
 		"cannot tell whether a failed object was deleted, so it counts as parked: {reason}",
 		"无法确认失败的对象是否已删除，按已搁置统计：{reason}")
 	TryGetObject = message(
@@ -72,12 +72,12 @@ var (
 	NotAllDone = message(
 		"{left} of {objects} {objects:object|objects} {left:is|are} not done",
 		"{objects} 个对象中有 {left} 个没有完成")
-	TryMoreGrace = message("run it again, and give a longer --grace", "重新运行，并加大 --grace")
+	TryRerunWithGrace = message("run it again, and give a longer --grace", "重新运行，并加大 --grace")
 
 	TryMoreTime = message(
 		"let it run longer, or give it more --workers",
 		"让它运行更久，或加大 --workers")
-	TryMend = message("fix the program, then run it again", "修好程序，再重新运行")
+	TryFixProgram = message("fix the program, then run it again", "修好程序，再重新运行")
 
 	TryRetryParked = message(
 		"fix the program, then run it again with --retry-parked",
@@ -86,7 +86,7 @@ var (
 
 // Errors for objects and changes that never reached the program.
 var (
-	RunIncomplete = message(
+	EndedBeforeListed = message(
 		"hark ended before it had listed all objects: some were not run",
 		"hark 还没有列出全部对象就结束了：有些对象没有运行")
 	WhenSkipped = message(
@@ -95,7 +95,7 @@ var (
 	NamespacesUnlisted = message(
 		"the objects of {number} {number:namespace|namespaces} were not run, because a type could not be listed there: {namespaces}",
 		"有 {number} 个命名空间的对象没有运行，因为其中有类型未能列出：{namespaces}")
-	TryNamespaceRights = message(
+	TryNamespacePermissions = message(
 		"see the lines about these namespaces above; hark needs list and watch in each",
 		"查看上面关于这些命名空间的输出；hark 在每个命名空间都需要 list 和 watch 权限")
 )

@@ -8,7 +8,7 @@ var (
 	WatchingNamespace = message(
 		"Watching {kinds} events in namespace={namespace}, Ctrl+C to quit",
 		"监听 namespace={namespace} 的 {kinds} 事件，Ctrl+C 退出")
-	WatchingAll = message(
+	WatchingAllNamespaces = message(
 		"Watching {kinds} events in all namespaces, Ctrl+C to quit",
 		"监听所有命名空间的 {kinds} 事件，Ctrl+C 退出")
 	WatchingSelected = message(
@@ -30,7 +30,7 @@ var (
 	KindAppeared = message(
 		"the server has the resource type {kind} now",
 		"资源类型 {kind} 已出现")
-	OptionalMissing = message(
+	OptionalKindMissing = message(
 		"the server lacks the optional resource type {kind}; going on without it",
 		"API server 没有可选的资源类型 {kind}；不等待它，继续运行")
 	WaitingForNamespace = message(
@@ -53,45 +53,46 @@ var (
 	ConnectionLost = message(
 		"{kind}: connection lost, reconnecting: {reason}",
 		"{kind}：连接断开，正在重连：{reason}")
-	Throttled = message(
+	WatchThrottled = message(
 		"{kind}: the server is busy, retrying: {reason}",
 		"{kind}：API server 繁忙，稍后重试：{reason}")
-	Forbidden = message(
+	WatchForbidden = message(
 		"{kind}: forbidden, retrying until permission is granted: {reason}",
 		"{kind}：没有权限；会一直重试，直到获得权限：{reason}")
-	Unauthorized = message(
+	WatchUnauthorized = message(
 		"{kind}: unauthorized, retrying: {reason}",
 		"{kind}：API server 不接受当前凭据，正在重试：{reason}")
 	KindGone = message(
 		"{kind}: the server does not have this resource, waiting for it: {reason}",
 		"{kind}：API server 没有这个资源类型，等待它出现：{reason}")
-	Malformed = message(
+	WatchMalformed = message(
 		"{kind}: invalid response, reconnecting: {reason}",
 		"{kind}：API server 的响应无效，正在重连：{reason}")
-	Expired = message(
+	WatchExpired = message(
 		"{kind}: the resourceVersion has expired, listing again: {reason}",
 		"{kind}：resourceVersion 已过期，重新列出：{reason}")
-	OtherFailure = message("{kind}: failed, retrying: {reason}", "{kind}：出错，正在重试：{reason}")
-
-	Connected = message(
+	WatchFailed = message(
+		"{kind}: failed, retrying: {reason}",
+		"{kind}：出错，正在重试：{reason}")
+	WatchReconnected = message(
 		"{kind}: reconnected; missed changes follow",
 		"{kind}：已重新连接，随后显示错过的变化")
 )
 
 // Plain words for network errors, which fill the {reason} of a failed watch.
 var (
-	ReasonCut     = message("the response ended too early", "响应意外中断")
-	ReasonRefused = message("connection refused by {server}", "{server} 拒绝连接")
-	ReasonNoHost  = message("no such host {host}", "找不到主机 {host}")
-	ReasonProxy   = message("the proxy does not answer: {reason}", "代理没有响应：{reason}")
-	ReasonSilent  = message("the server does not answer", "API server 没有响应")
+	ReasonTruncated = message("the response ended too early", "响应意外中断")
+	ReasonRefused   = message("connection refused by {server}", "{server} 拒绝连接")
+	ReasonNoHost    = message("no such host {host}", "找不到主机 {host}")
+	ReasonProxy     = message("the proxy does not answer: {reason}", "代理没有响应：{reason}")
+	ReasonSilent    = message("the server does not answer", "API server 没有响应")
 )
 
 // The line below a failed watch, and the hints that fill its {command}.
 var (
-	Try = message("try: {command}", "try: {command}")
+	HintLine = message("try: {command}", "try: {command}")
 
-	CanI = message(
+	TryCanI = message(
 		"kubectl auth can-i {verb} {resource}{scope}",
 		"kubectl auth can-i {verb} {resource}{scope}")
 	TryClusterInfo = message(
@@ -107,13 +108,13 @@ var (
 
 // Package follow prints these when it cannot show every change.
 var (
-	BadObject = message(
+	ObjectSkipped = message(
 		"{kind}: skipped an object that cannot be read: {reason}",
 		"{kind}：有一个对象无法读取，已跳过：{reason}")
-	Undecodable = message(
+	ObjectUndecodable = message(
 		"{kind} {key} cannot be decoded: {reason}",
 		"{kind} {key} 无法解码：{reason}")
-	Merged = message(
+	ChangesMerged = message(
 		"output is slower than the cluster: some changes of one object are shown as one",
 		"输出比集群的变化慢：同一对象的若干变化会合并显示")
 )

@@ -174,16 +174,16 @@ func (e *explanation) describeOtherFields() {
 		e.describeField(c)
 	}
 	if left := len(fields) - maxFields; left > 0 {
-		e.addSentence(text.FieldsMore, "count", strconv.Itoa(left))
+		e.addSentence(text.MoreFieldsChanged, "count", strconv.Itoa(left))
 	}
 
 	if len(e.sentences) > 0 {
 		return
 	}
 	if slices.ContainsFunc(e.changes, isObservedGeneration) {
-		e.addSentence(text.Observed)
+		e.addSentence(text.GenerationObserved)
 	} else {
-		e.addSentence(text.NothingToTell)
+		e.addSentence(text.OnlyTimesChanged)
 	}
 }
 
@@ -225,7 +225,7 @@ func (e *explanation) describeField(c diff.Change) {
 	case c.Op == diff.Added:
 		e.addSentence(text.FieldAdded, "path", c.Path)
 	default:
-		e.addSentence(text.FieldTouched, "path", c.Path)
+		e.addSentence(text.FieldChangedNoValues, "path", c.Path)
 	}
 }
 

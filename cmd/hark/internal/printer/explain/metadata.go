@@ -34,11 +34,11 @@ func (e *explanation) describeDeletion() {
 
 	switch {
 	case isNewlyMarked && len(finalizers) > 0:
-		e.addSentence(text.MarkedAndWaits, "finalizers", e.lang.List(finalizers))
+		e.addSentence(text.MarkedWithFinalizers, "finalizers", e.lang.List(finalizers))
 	case isNewlyMarked:
-		e.addSentence(text.Marked)
+		e.addSentence(text.MarkedForDeletion)
 	case len(grace) > 0 && fmt.Sprint(grace[0].New) == "0":
-		e.addSentence(text.GraceOver)
+		e.addSentence(text.GracePeriodOver)
 	}
 }
 

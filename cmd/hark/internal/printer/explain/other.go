@@ -51,9 +51,9 @@ func (e *explanation) describeCordon(now *corev1.Node) {
 		return
 	}
 	if now.Spec.Unschedulable {
-		e.addSentence(text.Cordoned)
+		e.addSentence(text.NodeCordoned)
 	} else {
-		e.addSentence(text.Uncordoned)
+		e.addSentence(text.NodeUncordoned)
 	}
 }
 
@@ -95,9 +95,9 @@ func (e *explanation) describeService() {
 		addresses = append(addresses, cmp.Or(ingress.IP, ingress.Hostname))
 	}
 	if len(addresses) > 0 {
-		e.addSentence(text.Reachable, "address", e.lang.List(addresses))
+		e.addSentence(text.LoadBalancerAssigned, "address", e.lang.List(addresses))
 	} else {
-		e.addSentence(text.Unreachable)
+		e.addSentence(text.LoadBalancerRemoved)
 	}
 }
 
@@ -109,11 +109,11 @@ func (e *explanation) describeData() {
 	for _, c := range append(data, binaryData...) {
 		switch c.Op {
 		case diff.Added:
-			e.addSentence(text.KeyAdded, "name", c.Path)
+			e.addSentence(text.DataKeyAdded, "name", c.Path)
 		case diff.Removed:
-			e.addSentence(text.KeyRemoved, "name", c.Path)
+			e.addSentence(text.DataKeyRemoved, "name", c.Path)
 		default:
-			e.addSentence(text.KeyChanged, "name", c.Path)
+			e.addSentence(text.DataKeyChanged, "name", c.Path)
 		}
 	}
 }

@@ -20,7 +20,7 @@ func (e *explanation) describePod() {
 
 	if now.Spec.NodeName != old.Spec.NodeName {
 		e.consumeChanges("spec.nodeName")
-		e.addSentence(text.Scheduled, "node", now.Spec.NodeName)
+		e.addSentence(text.PodScheduled, "node", now.Spec.NodeName)
 	}
 	e.describeContainers(old.Status.InitContainerStatuses, now.Status.InitContainerStatuses)
 	e.describeContainers(old.Status.ContainerStatuses, now.Status.ContainerStatuses)
@@ -45,7 +45,8 @@ func (e *explanation) describePodConditions() {
 	for _, c := range e.changedConditions() {
 		switch kind := corev1.PodConditionType(c.kind); {
 		case kind == corev1.PodScheduled && c.status == "False":
-			e.addSentence(text.Unschedulable, "reason", shortenMessage(cmp.Or(c.message, c.reason)))
+			e.addSentence(text.PodUnschedulable,
+				"reason", shortenMessage(cmp.Or(c.message, c.reason)))
 		case kind == corev1.PodReady && c.status == "True":
 			e.addSentence(text.PodReady)
 		case kind == corev1.PodReady && c.oldStatus == "True":
@@ -87,9 +88,9 @@ func (e *explanation) describeStartOrEnd(old, now corev1.ContainerStatus) {
 	case restarts > int(old.RestartCount) && sentence != "":
 		sentence += e.lang.Say(text.AndRestarted, "count", e.ordinal(restarts))
 	case restarts > int(old.RestartCount):
-		sentence = e.lang.Say(text.Restarted, "name", now.Name, "count", e.ordinal(restarts))
+		sentence = e.lang.Say(text.ContainerRestarted, "name", now.Name, "count", e.ordinal(restarts))
 	case now.State.Running != nil && old.State.Running == nil:
-		sentence = e.lang.Say(text.Started, "name", now.Name)
+		sentence = e.lang.Say(text.ContainerStarted, "name", now.Name)
 	}
 	if sentence != "" {
 		e.sentences = append(e.sentences, sentence)
@@ -111,9 +112,9 @@ func (e *explanation) describeWaiting(old, now corev1.ContainerStatus) {
 	case "", "PodInitializing":
 		// The init containers have sentences of their own.
 	case "ContainerCreating":
-		e.addSentence(text.Creating, "name", now.Name)
+		e.addSentence(text.ContainerCreating, "name", now.Name)
 	default:
-		e.addSentence(text.Waits,
+		e.addSentence(text.ContainerWaiting,
 			"name", now.Name, "reason", shortenMessage(cmp.Or(waiting.Message, waiting.Reason)))
 	}
 }
@@ -134,12 +135,12 @@ func (e *explanation) terminationSentence(name string, end *corev1.ContainerStat
 	code := strconv.Itoa(int(end.ExitCode))
 	switch end.Reason {
 	case "OOMKilled":
-		return e.lang.Say(text.OOMKilled, "name", name, "code", code)
+		return e.lang.Say(text.ContainerOOMKilled, "name", name, "code", code)
 	case "", "Error", "Completed":
 		// These reasons add nothing to the exit code.
-		return e.lang.Say(text.Ended, "name", name, "code", code)
+		return e.lang.Say(text.ContainerEnded, "name", name, "code", code)
 	}
-	return e.lang.Say(text.EndedBecause, "name", name, "code", code, "reason", end.Reason)
+	return e.lang.Say(text.ContainerEndedBecause, "name", name, "code", code, "reason", end.Reason)
 }
 
 // ordinal returns 5th in English and 5 in Chinese.

@@ -65,8 +65,8 @@ func (e *explanation) describeDaemonSet() {
 }
 
 func (e *explanation) describeJob() {
-	e.describeReplicaCounts("spec.completions", "status.succeeded", text.JobSucceeded)
-	e.describeReplicaCounts("spec.completions", "status.failed", text.JobFailures)
+	e.describeReplicaCounts("spec.completions", "status.succeeded", text.JobPodsSucceeded)
+	e.describeReplicaCounts("spec.completions", "status.failed", text.JobPodsFailed)
 
 	for _, c := range e.changedConditions() {
 		switch {
@@ -83,7 +83,7 @@ func (e *explanation) describeJob() {
 func (e *explanation) describeScaling() {
 	changes := e.consumeChanges("spec.replicas")
 	if len(changes) > 0 {
-		e.addSentence(text.Scaled,
+		e.addSentence(text.WorkloadScaled,
 			"old", valueText(e.old, "spec.replicas"), "new", valueText(e.new, "spec.replicas"))
 	}
 }
@@ -106,7 +106,7 @@ func (e *explanation) describeReplicaCounts(wantPath, countPath string, m text.M
 	// While a workload scales down, "3 of 1 ready" would make no sense.
 	isScalingDown := count > want || want == 0
 	if m == text.ReplicasReady && isScalingDown {
-		m = text.MoreReady
+		m = text.SurplusReady
 	}
 	e.addSentence(m, "count", strconv.Itoa(count), "wanted", strconv.Itoa(want))
 }
@@ -132,7 +132,7 @@ func (e *explanation) describeRollout() {
 	inTemplate := func(c diff.Change) bool { return strings.HasPrefix(c.Path, "spec.template.") }
 	switch {
 	case len(images) > 0:
-		e.addSentence(text.Rollout, "images", e.lang.List(images))
+		e.addSentence(text.RolloutImages, "images", e.lang.List(images))
 	case slices.ContainsFunc(e.changes, inTemplate):
 		e.addSentence(text.RolloutTemplate)
 	}

@@ -62,7 +62,7 @@ func runDemo(env *cmdutil.Env, cmd *cobra.Command, f *demoOptions) error {
 	if err != nil {
 		return cmdutil.NewFailure(
 			"kubeconfig: "+err.Error(),
-			env.Say(text.TryFolder, "folder", os.TempDir(), "command", env.CommandPath),
+			env.Say(text.TryWritableTempDir, "folder", os.TempDir(), "command", env.CommandPath),
 			err)
 	}
 	options.Kubeconfig = filepath.Join(env.TempDir, "demo.kubeconfig")

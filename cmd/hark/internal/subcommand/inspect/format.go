@@ -72,7 +72,7 @@ func ifKnown(isKnown bool, cell string) string {
 func describeNext(env *cmdutil.Env, k *dashapi.Key, now time.Time) string {
 	switch {
 	case k.Limited:
-		return env.Say(text.DashLimited)
+		return env.Say(text.DashRetryLimit)
 	case k.Next.IsZero():
 		return ""
 	}

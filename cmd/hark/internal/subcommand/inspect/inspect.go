@@ -39,7 +39,7 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 		}
 		if len(args) > 2 {
 			extra := strings.Join(args[2:], " ")
-			problem := env.Say(text.TooMany, "command", cmd.CommandPath(), "value", extra)
+			problem := env.Say(text.UnexpectedArguments, "command", cmd.CommandPath(), "value", extra)
 			return cmdutil.UsageError(problem, env.TryHelp(cmd))
 		}
 
@@ -66,8 +66,8 @@ type dashReader struct {
 func newDashReader(env *cmdutil.Env, cmd *cobra.Command, args []string) (*dashReader, error) {
 	if len(args) == 0 {
 		return nil, cmdutil.UsageError(
-			env.Say(text.NoDashGiven),
-			env.Say(text.TryDashGiven, "command", cmd.CommandPath()))
+			env.Say(text.DashAddrMissing),
+			env.Say(text.TryDashAddr, "command", cmd.CommandPath()))
 	}
 
 	addr := args[0]
@@ -78,7 +78,7 @@ func newDashReader(env *cmdutil.Env, cmd *cobra.Command, args []string) (*dashRe
 	if err != nil || !isHTTP(base) {
 		return nil, cmdutil.UsageError(
 			env.Say(text.BadDashURL, "addr", args[0]),
-			env.Say(text.TryDashGiven, "command", cmd.CommandPath()))
+			env.Say(text.TryDashAddr, "command", cmd.CommandPath()))
 	}
 
 	// The address that the dashboard printed may include a token.
@@ -149,14 +149,14 @@ func (r *dashReader) unreachableError(ctx context.Context, err error) error {
 	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 		reason = connect.ErrNoAnswer.Error()
 	}
-	problem := r.env.Say(text.NoDashThere, "addr", r.base.Host, "reason", reason)
-	return cmdutil.NewFailure(problem, r.env.Say(text.TryDashRuns), err)
+	problem := r.env.Say(text.DashUnreachable, "addr", r.base.Host, "reason", reason)
+	return cmdutil.NewFailure(problem, r.env.Say(text.TryPrintedDashAddr), err)
 }
 
 // noDashboardError says that the server at the address is not a dashboard.
 func (r *dashReader) noDashboardError() error {
-	problem := r.env.Say(text.NoDashboard, "addr", r.base.Host)
-	return cmdutil.NewFailure(problem, r.env.Say(text.TryDashRuns), nil)
+	problem := r.env.Say(text.NotADashboard, "addr", r.base.Host)
+	return cmdutil.NewFailure(problem, r.env.Say(text.TryPrintedDashAddr), nil)
 }
 
 // fetchStatus returns the document of the overview, both decoded and raw. It
@@ -291,7 +291,7 @@ func (r *dashReader) findKey(ctx context.Context, key string) (id string, err er
 		return matches[0], nil
 	default:
 		suggestions := strings.Join(matches[:min(len(matches), maxSuggestions)], ", ")
-		return "", cmdutil.NewFailure(r.env.Say(text.ManyKeys, "key", key), suggestions, nil)
+		return "", cmdutil.NewFailure(r.env.Say(text.AmbiguousKey, "key", key), suggestions, nil)
 	}
 }
 

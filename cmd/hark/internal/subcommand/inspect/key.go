@@ -87,7 +87,7 @@ func (t *factTable) addState(k *dashapi.KeyDetails) {
 		t.add(text.HeadDeleting, describeFinalizers(t.env, k.Object.Finalizers))
 	}
 	if k.Changed {
-		t.add(text.HeadChanged, t.env.Say(text.DashChanged))
+		t.add(text.HeadChanged, t.env.Say(text.DashSinceLastRun))
 	}
 	if k.FrequentRuns > 0 {
 		t.add(text.HeadRecentRuns, fmt.Sprint(k.FrequentRuns))
@@ -102,11 +102,11 @@ func (t *factTable) addState(k *dashapi.KeyDetails) {
 // addNextRun adds when and why the key runs next, and what it waits for.
 func (t *factTable) addNextRun(k *dashapi.KeyDetails, nextRun string) {
 	if k.Limited {
-		t.add(text.HeadWaitsFor, t.env.Say(text.DashLimited))
+		t.add(text.HeadWaitsFor, t.env.Say(text.DashRetryLimit))
 	} else {
 		t.add(text.HeadNext, describeNext(t.env, &k.Key, k.Time))
 	}
-	t.add(text.HeadAgain, nextRun)
+	t.add(text.HeadRunsAgain, nextRun)
 	if k.State == "queued" && k.Cause != nil {
 		t.add(text.HeadWhy, describeCause(t.env, k.Cause))
 	}
@@ -114,7 +114,7 @@ func (t *factTable) addNextRun(k *dashapi.KeyDetails, nextRun string) {
 	// Its place in the queue.
 	t.add(text.HeadClass, translateState(t.env, k.Class))
 	t.add(text.HeadLane, k.Lane)
-	t.add(text.HeadWait, describeWait(t.env, &k.Key))
+	t.add(text.HeadExpectedWait, describeWait(t.env, &k.Key))
 	if k.Ahead > 0 {
 		t.add(text.HeadAhead, fmt.Sprint(k.Ahead))
 	}
@@ -130,7 +130,7 @@ func (t *factTable) addNextRun(k *dashapi.KeyDetails, nextRun string) {
 // filter dropped it, or the controller does not watch the object.
 func (t *factTable) addMissedChanges(k *dashapi.KeyDetails) {
 	if k.Dropped != nil {
-		t.add(text.HeadDropped, t.env.Say(text.DashDropped,
+		t.add(text.HeadDropped, t.env.Say(text.DashDroppedChanges,
 			"count", fmt.Sprint(k.Dropped.Count), "age", formatAge(k.Dropped.Last, k.Time)))
 		for _, c := range k.Dropped.Unreconciled {
 			t.add(text.HeadNoRun, formatClock(c.Time)+" "+describeCause(t.env, &c))
@@ -139,7 +139,7 @@ func (t *factTable) addMissedChanges(k *dashapi.KeyDetails) {
 
 	for _, child := range k.UnwatchedChildren {
 		key := watch.Key{Namespace: child.Namespace, Name: child.Name}
-		t.add(text.HeadUnwatched, t.env.Say(text.DashUnwatched,
+		t.add(text.HeadUnwatched, t.env.Say(text.DashUnwatchedChild,
 			"child", child.Kind+" "+key.String(),
 			"age", formatAge(child.Written, k.Time),
 			"selectors", strings.Join(child.Selectors, " "+t.env.Say(text.DashOr)+" ")))
@@ -151,9 +151,9 @@ func (t *factTable) addReads(k *dashapi.KeyDetails) {
 	for _, read := range k.Reads {
 		described := describeRead(t.env, &read)
 		if read.Empty {
-			message := text.DashIsMissing
+			message := text.DashReadMissing
 			if read.List {
-				message = text.DashIsEmpty
+				message = text.DashReadEmpty
 			}
 			described = t.env.Say(message, "read", described)
 		}
@@ -183,7 +183,7 @@ func formatRuns(env *cmdutil.Env, runs []dashapi.Run) []string {
 // does not remember.
 func runRow(env *cmdutil.Env, run *dashapi.Run) []string {
 	if run.Gap > 0 {
-		return []string{env.Say(text.DashGap, "runs", fmt.Sprint(run.Gap))}
+		return []string{env.Say(text.DashOmittedRuns, "runs", fmt.Sprint(run.Gap))}
 	}
 
 	var causes []string
@@ -241,10 +241,10 @@ func describeCause(env *cmdutil.Env, c *dashapi.Cause) string {
 	// The cause is a change of an object.
 	parts := []string{c.Kind + " " + c.Name, translateState(env, c.Event)}
 	if c.Read {
-		parts = []string{env.Say(text.DashRead, "change", strings.Join(parts, " "))}
+		parts = []string{env.Say(text.DashCauseWasRead, "change", strings.Join(parts, " "))}
 	}
 	if c.Preceded {
-		parts = slices.Insert(parts, 0, env.Say(text.DashPreceded))
+		parts = slices.Insert(parts, 0, env.Say(text.DashCauseUnknown))
 	}
 	if c.By != "" {
 		parts = append(parts, "("+c.By+")")

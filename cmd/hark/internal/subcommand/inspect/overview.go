@@ -38,9 +38,9 @@ func formatOverview(env *cmdutil.Env, status *dashapi.Status, failing []dashapi.
 // the API server, and the time.
 func formatTitle(env *cmdutil.Env, status *dashapi.Status) string {
 	uptime := formatAge(status.Started, status.Time)
-	head := []string{status.Program, env.Say(text.DashUp, "age", uptime)}
+	head := []string{status.Program, env.Say(text.DashUptime, "age", uptime)}
 	if status.Server != "" {
-		head = append(head, env.Say(text.DashServer, "version", status.Server))
+		head = append(head, env.Say(text.DashServerVersion, "version", status.Server))
 	}
 	head = append(head, formatClock(status.Time))
 	return strings.Join(head, "  ")
@@ -55,7 +55,7 @@ func formatControllers(env *cmdutil.Env, status *dashapi.Status) []string {
 	rows := [][]string{headerRow(env,
 		text.HeadController, text.HeadState, text.HeadQueued, text.HeadOldest,
 		text.HeadRunning, text.HeadFailing, text.HeadParked, text.HeadScheduled,
-		text.HeadRuns, text.HeadHandled)}
+		text.HeadRunRate, text.HeadLastChange)}
 	for _, c := range status.Controllers {
 		rows = append(rows, []string{
 			c.Name,
@@ -81,7 +81,7 @@ func formatInformers(env *cmdutil.Env, status *dashapi.Status) []string {
 
 	rows := [][]string{headerRow(env,
 		text.HeadInformer, text.HeadState, text.HeadSince, text.HeadObjects, text.HeadCached,
-		text.HeadEvents, text.HeadLast, text.HeadScope)}
+		text.HeadEventRate, text.HeadLastContact, text.HeadScope)}
 	for _, informer := range status.Informers {
 		rows = append(rows, []string{
 			informer.ID,
@@ -134,10 +134,10 @@ func formatFootnotes(env *cmdutil.Env, controllers []dashapi.Controller) (lines 
 
 	if len(lengthOnly) > 0 {
 		lines = append(lines,
-			env.Say(text.DashLengthOnly, "controllers", strings.Join(lengthOnly, ", ")))
+			env.Say(text.DashQueueLengthOnly, "controllers", strings.Join(lengthOnly, ", ")))
 	}
 	if slices.ContainsFunc(controllers, func(c dashapi.Controller) bool { return c.ForeignQueue }) {
-		lines = append(lines, env.Say(text.DashForeignLimits))
+		lines = append(lines, env.Say(text.DashControllerRuntimeLimits))
 	}
 	return lines
 }
@@ -186,7 +186,7 @@ func formatLoad(env *cmdutil.Env, load *dashapi.Load, controllers []dashapi.Cont
 		addNamespace(env.Say(text.DashOthers), load.Others)
 	}
 
-	lines := append([]string{env.Say(text.DashLoad)}, alignColumns(rows)...)
+	lines := append([]string{env.Say(text.DashLoadTitle)}, alignColumns(rows)...)
 	return appendSection(lines, formatWriters(env, load))
 }
 

@@ -37,7 +37,7 @@ func formatProblems(env *cmdutil.Env, status *dashapi.Status) []string {
 func problemRow(env *cmdutil.Env, mark string, a *dashapi.Attention, now time.Time) []string {
 	headline := describeProblem(env, a)
 	if a.More > 0 {
-		more := text.AttentionMore
+		more := text.AttentionMoreKeys
 		if a.Error != "" {
 			more = text.AttentionOtherErrors
 		}
@@ -56,9 +56,9 @@ func formatAllClear(env *cmdutil.Env, status *dashapi.Status) []string {
 	case slices.ContainsFunc(status.Informers, isInFirstList):
 		return []string{env.Say(text.DashListing)}
 	case len(otherReplicas(status)) == 0:
-		return []string{env.Say(text.DashAllWell), describeChecks(env, status)}
+		return []string{env.Say(text.DashNoProblems), describeChecks(env, status)}
 	case slices.ContainsFunc(status.Controllers, isActive):
-		return []string{env.Say(text.DashWellHere), describeChecks(env, status)}
+		return []string{env.Say(text.DashNoProblemsHere), describeChecks(env, status)}
 	}
 	return []string{env.Say(text.DashStandsBy)}
 }
@@ -97,11 +97,11 @@ var headlines = map[string]text.Message{
 	"behind":         text.AttentionBehind,
 	"overrun":        text.AttentionOverrun,
 	"loop":           text.AttentionLoop,
-	"no-worker":      text.AttentionNoWorker,
+	"no-worker":      text.AttentionNoLeader,
 	"waiting":        text.AttentionWaiting,
 	"fight":          text.AttentionFight,
 	"all-stuck":      text.AttentionAllStuck,
-	"lease-unusable": text.AttentionUnusable,
+	"lease-unusable": text.AttentionLeaseUnusable,
 
 	// Notices.
 	"stopped":        text.NoticeStopped,
@@ -122,10 +122,10 @@ var headlines = map[string]text.Message{
 // headlinesOfOneKey takes precedence over headlines if only one key is
 // affected.
 var headlinesOfOneKey = map[string]text.Message{
-	"parked":         text.OneParked,
-	"retrying":       text.OneRetrying,
-	"panic":          text.OnePanic,
-	"missing-object": text.OneMissingObject,
+	"parked":         text.OneKeyParked,
+	"retrying":       text.OneKeyRetrying,
+	"panic":          text.OneKeyPanics,
+	"missing-object": text.OneKeyMissesObject,
 }
 
 // describeProblem returns the headline of a problem or a notice.
@@ -189,7 +189,7 @@ func describeReason(env *cmdutil.Env, a *dashapi.Attention) string {
 	case a.Running != nil:
 		return strings.Join(a.Running, ", ")
 	case a.PerSecond != nil:
-		return env.Say(text.DashRates,
+		return env.Say(text.DashQueueRates,
 			"come", fmt.Sprint(a.PerSecond.Queued), "done", fmt.Sprint(a.PerSecond.Runs))
 	}
 	return cmdutil.OneLine(a.Error)

@@ -63,9 +63,9 @@ func newManifestBuilder(env *cmdutil.Env, o *options, program []string) (*manife
 func (b *manifestBuilder) yamlDocuments(env *cmdutil.Env, args []string) ([]byte, error) {
 	rules := b.rbacRules()
 
-	comment := env.Say(text.ManifestRights)
+	comment := env.Say(text.ManifestPermissions)
 	if len(rules.selected) > 0 {
-		comment += "\n" + env.Say(text.ManifestSelected,
+		comment += "\n" + env.Say(text.ManifestClusterBinding,
 			"role", b.selectedRoleName(), "account", b.namespace+":"+b.name)
 	}
 	comment += "\n" + b.accessAdvice(env)
@@ -148,7 +148,7 @@ func (b *manifestBuilder) accessAdvice(env *cmdutil.Env) string {
 	leader := kubectl + " get lease " + b.name +
 		" -o jsonpath='{.spec.holderIdentity}' | cut -d_ -f1"
 	forward := fmt.Sprintf(`%s port-forward "$(%s)" %s`, kubectl, leader, ports)
-	return env.Say(text.ManifestForward) + "\n  " + forward + "\n" + addresses
+	return env.Say(text.ManifestPortForward) + "\n  " + forward + "\n" + addresses
 }
 
 // marshalObject returns an object as YAML, without its status and empty fields.

@@ -195,7 +195,7 @@ func (o *options) checkOwnFlags(env *cmdutil.Env, cmd *cobra.Command, program []
 		return cmdutil.UsageError(problem, env.TryHelp(cmd))
 	}
 	if o.image == "" {
-		return usageError(env.Say(text.NoImage))
+		return usageError(env.Say(text.ImageFlagMissing))
 	}
 	if o.replicas < 1 {
 		return usageError(fmt.Sprintf("--replicas must be at least 1, not %d", o.replicas))
@@ -205,7 +205,7 @@ func (o *options) checkOwnFlags(env *cmdutil.Env, cmd *cobra.Command, program []
 	if o.name == "" {
 		file, isNamed := commandOf(program).ProgramName()
 		if !isNamed || slugOf(file) == "" {
-			return usageError(env.Say(text.NoName, "program", file))
+			return usageError(env.Say(text.NameFlagMissing, "program", file))
 		}
 		return nil
 	}

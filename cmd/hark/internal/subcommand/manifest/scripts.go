@@ -92,7 +92,7 @@ func checkProgram(env *cmdutil.Env, scripts map[string]string, program string) e
 	case strings.HasPrefix(firstLine, "\ufeff"):
 		return errors.New(env.Say(text.ByteOrderMark, "file", program))
 	case !strings.HasPrefix(firstLine, "#!"):
-		return errors.New(env.Say(text.NoInterpreter, "file", program))
+		return errors.New(env.Say(text.NoShebang, "file", program))
 	case strings.HasSuffix(firstLine, "\r"):
 		return errors.New(env.Say(text.WindowsLineEnds, "file", program))
 	}

@@ -107,8 +107,8 @@ func (c *clusterSource) checkLeasesWereHeld(runs int) error {
 		reason := c.leaderless[l.Lease]
 		wasUnusable := reason == membership.ReasonForbidden || reason == membership.ReasonRequestFailed
 		if nobodyWorked || wasUnusable {
-			return cmdutil.NewFailure(c.env.Say(text.NoWorker, "lease", l.Lease),
-				c.env.Say(text.TryLease), nil)
+			return cmdutil.NewFailure(c.env.Say(text.NoLeaderSeen, "lease", l.Lease),
+				c.env.Say(text.TryEarlierLeaseLines), nil)
 		}
 	}
 	return nil

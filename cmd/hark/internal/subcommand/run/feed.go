@@ -136,10 +136,10 @@ func (c *clusterSource) explainUnavailable(err error) error {
 func (c *clusterSource) printStale(kind string) {
 	switch {
 	case c.flags.allowStale:
-		c.env.Warn(c.env.Say(text.CacheStaleAllowed, "kind", kind), text.TryMendWatch)
+		c.env.Warn(c.env.Say(text.CacheStaleAllowed, "kind", kind), text.TryFixWatch)
 	case !c.flags.Program.Once:
 		// With --once, runs do not wait, but fail with the reason.
-		c.env.Warn(c.env.Say(text.CacheStale, "kind", kind), text.TryMendWatch)
+		c.env.Warn(c.env.Say(text.CacheStale, "kind", kind), text.TryFixWatch)
 	}
 }
 
@@ -159,8 +159,8 @@ func (c *clusterSource) warnOfEmptySelections(seenKinds *sync.Map) {
 		_, seen := seenKinds.LoadOrStore(found.Kind, true)
 		if !seen && found.Missing == nil {
 			kind := found.Kind.GVK.Kind
-			warning := c.env.Say(text.NoneSelected, "kind", kind, "selector", selector)
-			c.env.Log(warning + "\ntry: " + c.env.Say(text.TryOneType))
+			warning := c.env.Say(text.SelectorMatchesNothing, "kind", kind, "selector", selector)
+			c.env.Log(warning + "\ntry: " + c.env.Say(text.TrySelectorPerType))
 		}
 	}
 }

@@ -51,8 +51,8 @@ func (c *clusterSource) serveHealth() (stop func(), err error) {
 
 	listener, err := net.Listen("tcp", c.flags.health)
 	if err != nil {
-		message := c.env.Say(text.BadHealth, "reason", err.Error())
-		return nil, cmdutil.UsageError(message, c.env.Say(text.TryHealth))
+		message := c.env.Say(text.HealthListenFailed, "reason", err.Error())
+		return nil, cmdutil.UsageError(message, c.env.Say(text.TryHealthPort))
 	}
 	c.health = &health{initialReason: c.env.Say(text.NoAnswerYet), collector: collector}
 	c.flags.Selection.Connection.Metrics = registry

@@ -158,7 +158,7 @@ func (c *clusterSource) printLeadership(line string, status membership.Status) {
 func leaseHint(reason string) text.Message {
 	switch reason {
 	case membership.ReasonForbidden:
-		return text.TryLeaseRights
+		return text.TryLeasePermissions
 	case membership.ReasonRequestFailed:
 		return text.TryServerHealth
 	case membership.ReasonNotRenewed:

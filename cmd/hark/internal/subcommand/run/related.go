@@ -169,7 +169,7 @@ func CheckScopes(
 	for _, p := range primary {
 		for _, other := range related {
 			if !canRelate(r, p.Kind, other.Kind) {
-				message := env.Say(text.RelatedScope,
+				message := env.Say(text.RelatedScopeMismatch,
 					"relation", string(r), "kind", p.Kind.String(), "other", other.Kind.String())
 				return cmdutil.UsageError(message, "--related all="+other.Kind.String())
 			}

@@ -59,9 +59,9 @@ func (f *ReplicaFlags) addTo(env *cmdutil.Env, cmd *cobra.Command) {
 // conflictsWithElection lists the flags that cannot be combined with
 // --leader-elect, and why.
 var conflictsWithElection = map[string]text.Message{
-	"once":    text.NotElectedOnce,
-	"state":   text.NotElectedState,
-	"dry-run": text.NotElectedDryRun,
+	"once":    text.ElectionExcludesOnce,
+	"state":   text.ElectionExcludesState,
+	"dry-run": text.ElectionExcludesDryRun,
 }
 
 // maxShards is the limit of election.Options.Shards.
@@ -100,7 +100,7 @@ func (f *ReplicaFlags) describeConflict(env *cmdutil.Env, flags *pflag.FlagSet) 
 		case f.Elect && excludesElection:
 			conflict = env.Say(why)
 		case !f.Elect && needsElection:
-			conflict = env.Say(text.OnlyElected, "flag", flag.Name)
+			conflict = env.Say(text.FlagNeedsElection, "flag", flag.Name)
 		}
 	})
 	return conflict

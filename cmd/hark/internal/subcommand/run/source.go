@@ -58,7 +58,7 @@ func (c *clusterSource) run(ctx context.Context) error {
 	if err := c.resolveTargets(ctx); err != nil {
 		// Ctrl+C is normally no error, but --once promises to run every object.
 		if c.flags.Program.Once && cmdutil.IgnoreEnd(ctx, err) == nil {
-			return c.runner.UndoneError(c.env.Say(text.RunIncomplete))
+			return c.runner.UndoneError(c.env.Say(text.EndedBeforeListed))
 		}
 		return err
 	}
@@ -94,7 +94,7 @@ func (c *clusterSource) CheckSummary(s *engine.Summary) error {
 	case len(s.UnlistedNamespaces) > 0:
 		return c.unlistedError(s.UnlistedNamespaces)
 	case !s.Complete:
-		return c.runner.UndoneError(c.env.Say(text.RunIncomplete))
+		return c.runner.UndoneError(c.env.Say(text.EndedBeforeListed))
 	case c.elector != nil && (c.runner.LeftChanges() || s.ParkedRemovals > 0):
 		return cmdutil.NewFailure(c.env.Say(text.HandOverFailed), c.env.Say(text.TryLongerGrace), nil)
 	case c.elector != nil:
@@ -108,15 +108,15 @@ func (c *clusterSource) CheckSummary(s *engine.Summary) error {
 func (c *clusterSource) unfinishedHint(s *engine.Summary) string {
 	switch {
 	case len(s.WaitingCleanups) > 0, s.NotRun > 0 && c.runner.LeftChanges():
-		return c.env.Say(text.TryMoreGrace)
+		return c.env.Say(text.TryRerunWithGrace)
 	case s.NotRun > 0:
 		return c.env.Say(text.TryMoreTime)
 	case len(s.ParkedKeys) > 0 && c.flags.Program.State != "":
 		return c.env.Say(text.TryRetryParked)
 	case s.HasFailures():
-		return c.env.Say(text.TryMend)
+		return c.env.Say(text.TryFixProgram)
 	case s.Interrupted > 0:
-		return c.env.Say(text.TryMoreGrace)
+		return c.env.Say(text.TryRerunWithGrace)
 	}
 	return ""
 }
@@ -129,7 +129,7 @@ func (c *clusterSource) unlistedError(namespaces []string) error {
 	names := c.env.Lang.List(namespaces[:min(len(namespaces), maxNamespacesInError)])
 	failure := c.runner.UndoneError(c.env.Say(text.NamespacesUnlisted,
 		"number", strconv.Itoa(len(namespaces)), "namespaces", names))
-	failure.Try = c.env.Say(text.TryNamespaceRights)
+	failure.Try = c.env.Say(text.TryNamespacePermissions)
 	return failure
 }
 
@@ -152,7 +152,7 @@ func (c *clusterSource) printBanner() {
 		c.env.LogMessage(text.RunningSelected,
 			"command", command, "kinds", kinds, "selector", c.flags.Selection.NamespaceSelector())
 	case c.cluster.Namespaces == "":
-		c.env.LogMessage(text.RunningAll, "command", command, "kinds", kinds)
+		c.env.LogMessage(text.RunningAllNamespaces, "command", command, "kinds", kinds)
 	default:
 		c.env.LogMessage(text.RunningNamespace,
 			"command", command, "kinds", kinds, "namespace", c.cluster.Namespaces)

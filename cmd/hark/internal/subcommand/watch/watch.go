@@ -130,7 +130,7 @@ func printBanner(
 	case namespaceSelector != "":
 		env.LogMessage(text.WatchingSelected, "kinds", list, "selector", namespaceSelector)
 	case cluster.Namespaces == "":
-		env.LogMessage(text.WatchingAll, "kinds", list)
+		env.LogMessage(text.WatchingAllNamespaces, "kinds", list)
 	default:
 		env.LogMessage(text.WatchingNamespace, "kinds", list, "namespace", cluster.Namespaces)
 	}

@@ -137,7 +137,7 @@ func (s *scaler) reconcile(
 	replicas := ptr.Deref(d.Spec.Replicas, 1) // an absent number means 1
 	if replicas >= wantedReplicas {
 		if _, scaled := s.scaled.LoadAndDelete(k); scaled {
-			s.player.screen.printExplanationWithTime(text.DemoInOrder,
+			s.player.screen.printExplanationWithTime(text.DemoScaled,
 				"key", k.String(), "replicas", fmt.Sprint(replicas))
 		}
 		return hark.Result{}, nil
@@ -155,7 +155,7 @@ func (s *scaler) scaleUp(ctx context.Context, k hark.Key, d *appsv1.Deployment) 
 	_, err := s.player.apps.Deployments(k.Namespace).Update(ctx, d, metav1.UpdateOptions{})
 	if err != nil {
 		// Probably a conflict with a status update. The queue retries the key.
-		s.player.screen.printExplanationWithTime(text.DemoRejected,
+		s.player.screen.printExplanationWithTime(text.DemoScalingFailed,
 			"key", k.String(), "error", err.Error())
 		return err
 	}

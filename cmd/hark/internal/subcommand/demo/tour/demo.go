@@ -136,7 +136,7 @@ func (p *player) run(ctx context.Context) error {
 	tasks.start(ctx, p.simulate)
 	p.screen.printLine("kubeconfig: " + p.options.Kubeconfig)
 	if p.options.Dash != nil {
-		p.screen.printExplanation(text.Dashboard, "url", p.options.DashURL)
+		p.screen.printExplanation(text.DashboardURL, "url", p.options.DashURL)
 		tasks.start(ctx, p.runFailingController)
 	}
 	p.screen.printExplanation(text.DemoIntro, "path", p.options.Kubeconfig)
@@ -199,7 +199,7 @@ func (p *player) printEpilogue() {
 		p.screen.printCommand("kubectl --kubeconfig " + p.options.Kubeconfig + " " + command)
 	}
 
-	p.screen.printExplanation(text.DemoShown, "namespace", namespace)
+	p.screen.printExplanation(text.DemoStillWatching, "namespace", namespace)
 	if p.options.Dash != nil {
 		p.screen.printExplanation(text.DemoFailingKeys, "url", p.options.DashURL)
 	}

@@ -76,14 +76,14 @@ func (a *attemptPrinter) print(run workqueue.Attempt[watch.Key]) {
 	gap := run.Started.Sub(a.lastEnd).Round(100 * time.Microsecond).String()
 	switch {
 	case run.Err == nil:
-		a.screen.printExplanationWithTime(text.DemoTryDone, "try", number, "gap", gap)
+		a.screen.printExplanationWithTime(text.DemoRetrySucceeded, "try", number, "gap", gap)
 		a.done = true
 		close(a.succeeded)
 	case run.Tries == 1:
-		a.screen.printExplanationWithTime(text.DemoTryFailed,
+		a.screen.printExplanationWithTime(text.DemoFirstTryFailed,
 			"try", number, "error", run.Err.Error())
 	default:
-		a.screen.printExplanationWithTime(text.DemoTryAgain,
+		a.screen.printExplanationWithTime(text.DemoRetryFailed,
 			"try", number, "gap", gap, "error", run.Err.Error())
 	}
 
