@@ -221,7 +221,7 @@ func TestStuckReconcile_isLoggedAndEndsRunWithoutReleasingTheLease(t *testing.T)
 		startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: standby.Taking(0, nil)})
 		rig.Settle(5 * time.Second)
 		lines := s.Logged("reconcile is stuck")
-		if len(lines) != 1 || !strings.Contains(lines[0], "key=default/stuck") || !strings.Contains(lines[0], "hangUntil") {
+		if len(lines) != 1 || !strings.Contains(lines[0], "key=default/stuck") || !strings.Contains(lines[0], "HangUntil") {
 			t.Errorf("the log has %q; want one line with key and stack", lines)
 		}
 		if status := opaque.Unwrap(first).Status(); status.Stuck != 1 || status.Counts.Timeouts != 1 {
