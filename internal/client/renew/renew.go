@@ -34,6 +34,7 @@ func Credentials(config *rest.Config, load func() (*rest.Config, error)) {
 			load:           load,
 			base:           base,
 			originalHeader: authorizationHeader(original),
+			originalTLS:    original.TLSClientConfig,
 			current:        &authenticatedTransport{config: original, transport: base},
 		}
 	})
@@ -43,8 +44,9 @@ func Credentials(config *rest.Config, load func() (*rest.Config, error)) {
 // client-go's authentication, which keeps setting the original header.
 type renewingTransport struct {
 	load           func() (*rest.Config, error)
-	base           http.RoundTripper // the transport of the original config
-	originalHeader string            // the Authorization header of the original config
+	base           http.RoundTripper    // the transport of the original config
+	originalHeader string               // the Authorization header of the original config
+	originalTLS    rest.TLSClientConfig // the TLS settings of base
 
 	// mu guards the fields below. It is held during load, so that requests that
 	// fail together share one renewal.
@@ -145,10 +147,10 @@ func (t *renewingTransport) renew(refused *authenticatedTransport) *authenticate
 }
 
 // transportFor returns the transport for a configuration. It keeps the
-// connections if only a token or password is new. t.mu must be held.
+// original connections if they have the right TLS settings.
 func (t *renewingTransport) transportFor(config *rest.Config) (http.RoundTripper, error) {
 	keepsConnections := config.ExecProvider == nil &&
-		reflect.DeepEqual(config.TLSClientConfig, t.current.config.TLSClientConfig)
+		reflect.DeepEqual(config.TLSClientConfig, t.originalTLS)
 	if keepsConnections {
 		return rest.HTTPWrappersForConfig(config, t.base)
 	}

@@ -158,6 +158,46 @@ func TestCredentials_replaceClientCertificates(t *testing.T) {
 	}
 }
 
+func TestCredentials_keepARenewedCertificateWhenTheTokenChanges(t *testing.T) {
+	// The server accepts the new certificate with the token that the path names.
+	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		hasToken := r.Header.Get("Authorization") == "Bearer "+r.URL.Path[1:]
+		if !hasToken || r.TLS.PeerCertificates[0].Subject.CommonName != "new" {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	}))
+	s.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert}
+	s.Config.SetKeepAlivesEnabled(false) // an open connection would stop virtual time
+	s.StartTLS()
+	defer s.Close()
+
+	synctest.Test(t, func(t *testing.T) {
+		config := &rest.Config{Host: s.URL, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}
+		config.CertData, config.KeyData = certificateOf(t, "old")
+		loaded := rest.CopyConfig(config)
+		loaded.CertData, loaded.KeyData = certificateOf(t, "new")
+
+		Credentials(config, func() (*rest.Config, error) { return rest.CopyConfig(loaded), nil })
+		client, err := rest.HTTPClientFor(config)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		for _, token := range []string{"first", "second"} {
+			loaded.BearerToken = token
+			response, err := client.Get(s.URL + "/" + token)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_ = response.Body.Close()
+			if response.StatusCode != http.StatusOK {
+				t.Errorf("the %s token gets %s; want 200 OK", token, response.Status)
+			}
+			time.Sleep(minLoadInterval)
+		}
+	})
+}
+
 // certificateOf returns a self-signed certificate and its key, in PEM.
 func certificateOf(t *testing.T, name string) (certificate, key []byte) {
 	t.Helper()
