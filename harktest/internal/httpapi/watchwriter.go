@@ -157,13 +157,10 @@ func (w *watchWriter) writeBuffer() bool {
 	return err == nil
 }
 
-// flush writes the buffered frames and flushes the connection. It does nothing
-// if the buffer is empty.
+// flush writes the buffered frames and flushes the connection. Even if the
+// buffer is empty, the connection may still hold what writeBufferIfFull wrote.
 func (w *watchWriter) flush() bool {
-	if len(w.buffer) == 0 {
-		return true
-	}
-	if !w.writeBuffer() {
+	if len(w.buffer) > 0 && !w.writeBuffer() {
 		return false
 	}
 	err := w.control.Flush()
