@@ -50,6 +50,9 @@ func (h *Handler) serveWatch(
 		return err
 	}
 
+	// The client may call CloseWatches as soon as it has the header, so the watch
+	// must count as open before that.
+	closed := h.watchesClosed()
 	writer := newWatchWriter(w, frameEncoder{request: r, kind: t.Kind, format: format}, combined)
 	writer.writeHeader()
 	if err != nil {
@@ -66,7 +69,7 @@ func (h *Handler) serveWatch(
 		},
 		writer:          writer,
 		allowsBookmarks: options.AllowWatchBookmarks,
-		closed:          h.watchesClosed(),
+		closed:          closed,
 		timers:          newWatchTimers(&h.options, options),
 		removed:         t.Kind.Removed(),
 	}
