@@ -23,6 +23,19 @@ func newHandler(t testing.TB) *Handler {
 	return New(s, Options{BookmarkInterval: time.Minute, WatchTimeout: time.Millisecond, Faults: &fault.Set{}})
 }
 
+func TestHandler_rejectsAnInvalidIncludeObject(t *testing.T) {
+	for _, path := range []string{"/api/v1/namespaces", "/api/v1/namespaces/default"} {
+		r := httptest.NewRequest("GET", path+"?includeObject=invalid", nil)
+		r.Header.Set("Accept", "application/json;as=Table;v=v1;g=meta.k8s.io")
+		w := httptest.NewRecorder()
+
+		newHandler(t).ServeHTTP(w, r)
+		if w.Code != http.StatusBadRequest {
+			t.Errorf("GET %s: code %d; want 400", path, w.Code)
+		}
+	}
+}
+
 // FuzzServe sends any request. The handler must not panic or return 500.
 func FuzzServe(f *testing.F) {
 	const pods = "/api/v1/namespaces/default/pods"

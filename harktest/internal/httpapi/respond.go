@@ -81,7 +81,7 @@ func (h *Handler) writeStoredObject(
 
 	body, err := encodeNegotiated(r, format, k, v)
 	if err != nil {
-		return apierrors.NewInternalError(err)
+		return err
 	}
 	writeBody(w, code, format, body)
 	return nil
