@@ -184,15 +184,15 @@ func defaultHTTPGet(a *corev1.HTTPGetAction) {
 	}
 }
 
-// latestImage matches valid image names that have no digest, and either no tag
-// or the tag "latest".
+// latestImage matches valid image names that have the tag "latest", or neither
+// a tag nor a digest.
 var latestImage = regexp.MustCompile(
 	`^([\w.:\[\]-]+/)?` + // the registry, such as "localhost:5000/"
 		`[a-z0-9]+(([._]|__|-+|/)[a-z0-9]+)*` + // the repository, such as "team/my-app"
-		`(:latest)?$`)
+		`(:latest(@(sha256:[a-f0-9]{64}|sha384:[a-f0-9]{96}|sha512:[a-f0-9]{128}))?)?$`)
 
-// defaultPullPolicy returns Always for a valid image without a tag or with the
-// tag latest.
+// defaultPullPolicy returns Always for a valid image with the tag latest, which
+// is implied if the image has neither a tag nor a digest.
 func defaultPullPolicy(image string) corev1.PullPolicy {
 	// Look for the tag only after the last slash, because a colon may also
 	// precede the port of a registry.
@@ -200,7 +200,7 @@ func defaultPullPolicy(image string) corev1.PullPolicy {
 	name, _, hasDigest := strings.Cut(name, "@")
 	_, tag, hasTag := strings.Cut(name, ":")
 
-	isLatest := !hasDigest && (!hasTag || tag == "latest")
+	isLatest := tag == "latest" || (!hasTag && !hasDigest)
 	if isLatest && latestImage.MatchString(image) {
 		return corev1.PullAlways
 	}
