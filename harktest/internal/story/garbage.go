@@ -41,6 +41,9 @@ func (s *Story) indexDependent(ref Ref, owners []metav1.OwnerReference) {
 func (s *Story) unindexDependent(ref Ref) {
 	for _, owner := range s.ownerRefs[ref] {
 		delete(s.dependents[owner.UID], ref)
+		if len(s.dependents[owner.UID]) == 0 {
+			delete(s.dependents, owner.UID)
+		}
 	}
 	delete(s.ownerRefs, ref)
 }
