@@ -68,7 +68,7 @@ func decodeInto(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 	target.Elem().SetZero()
 
 	if obj.Encoding() == wire.Flat {
-		return decodeFlat(obj, into)
+		return decodeFlat(obj, gvk, into)
 	}
 	if tree, ok := into.(*unstructured.Unstructured); ok {
 		return decodeUnstructured(obj, gvk, tree)
@@ -100,17 +100,28 @@ func decodeStruct(obj *wire.Object, gvk schema.GroupVersionKind, into any) error
 
 // decodeFlat converts a stored Go value (see package flat) by way of JSON. Only
 // observers need that, for the informers behind client-go's interfaces.
-func decodeFlat(obj *wire.Object, into any) error {
+func decodeFlat(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 	encoded, err := json.Marshal(flat.Value(obj))
 	if err != nil {
 		return err
 	}
 
 	// Decode into the map, because Unstructured.UnmarshalJSON requires a kind.
+	target := into
 	if tree, ok := into.(*unstructured.Unstructured); ok {
-		into = &tree.Object
+		target = &tree.Object
 	}
-	return json.Unmarshal(encoded, into)
+	if err := json.Unmarshal(encoded, target); err != nil {
+		return err
+	}
+
+	// The values of a typed client do not name their kind.
+	object, hasKind := into.(runtime.Object)
+	lacksKind := hasKind && object.GetObjectKind().GroupVersionKind().Empty()
+	if lacksKind && !gvk.Empty() {
+		object.GetObjectKind().SetGroupVersionKind(gvk)
+	}
+	return nil
 }
 
 // decodeView decodes an object into a view. It makes a plan for each call,

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/gocampus/hark/internal/encoding/flat"
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
@@ -240,3 +241,19 @@ var (
 	nodeKind   = corev1.SchemeGroupVersion.WithKind("Node")
 	widgetKind = schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"}
 )
+
+func TestDecode_setsTheKindOfAStoredGoValue(t *testing.T) {
+	value := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "a", ResourceVersion: "7"}}
+	stored := flat.Wrap(flat.HeaderOf(value), value)
+
+	for _, into := range []runtime.Object{
+		&corev1.Pod{}, &unstructured.Unstructured{}, &metav1.PartialObjectMetadata{},
+	} {
+		if err := Decode(podKind, stored, into); err != nil {
+			t.Fatal(err)
+		}
+		if got := into.GetObjectKind().GroupVersionKind(); got != podKind {
+			t.Errorf("the kind of %T is %q; want %q", into, got, podKind)
+		}
+	}
+}
