@@ -124,6 +124,7 @@ func (s *Source) inNamespace(namespace string) *Source {
 func (s *Source) withOptions(o Options) *Source {
 	narrowed := New(s.client, s.Kind(), o)
 	narrowed.kind = s.kind
+	narrowed.connection.Limiter = s.connection.Limiter
 	return narrowed
 }
 

@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/util/flowcontrol"
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/encoding/codec"
@@ -267,5 +268,14 @@ func TestResolve_namesTheVersionThatIsServed(t *testing.T) {
 	want := `the server doesn't have a resource type "widgets" in group "example.com" and version "v1", but in version "v2"`
 	if err == nil || err.Error() != want {
 		t.Errorf("the error is %v; want %s", err, want)
+	}
+}
+
+func TestInNamespace_keepsTheRateLimiterOfTheSource(t *testing.T) {
+	source := New(serve(t, http.NotFound), podKind, Options{})
+	source.connection.Limiter = flowcontrol.NewTokenBucketRateLimiter(1, 1)
+
+	if got := source.inNamespace("a").connection.Limiter; got != source.connection.Limiter {
+		t.Errorf("the rate limiter is a %T; want that of the source", got)
 	}
 }
