@@ -62,6 +62,7 @@ type Options struct {
 
 	// OnStatus is called when Phase, Reason or Synced has changed. It must return
 	// soon. For ErrListStalled, another goroutine than that of Run calls it.
+	// Stale is never set in its argument; use OnStale and IsStale for that.
 	OnStatus func(Status)
 	// OnStale is called when Status.Stale may have changed, also from
 	// another goroutine than OnStatus. It must return soon.

@@ -35,8 +35,8 @@ type Reflector struct {
 
 	// mu guards the fields below.
 	mu sync.Mutex
-	// status is what the loop last published. Its ResourceVersion and Stale may be
-	// out of date, so Status takes them from resume and isStale.
+	// status is what the loop last published. Its ResourceVersion may be out of
+	// date and Stale is not set, so Status takes them from resume and isStale.
 	status Status
 	resume wire.Version
 
