@@ -67,7 +67,8 @@ func newJob() (windows.Handle, error) {
 
 // join puts the program into the job, unless it has already ended.
 func (g *group) join() error {
-	const access = windows.PROCESS_SET_QUOTA | windows.PROCESS_TERMINATE
+	const access = windows.PROCESS_SET_QUOTA | windows.PROCESS_TERMINATE |
+		windows.PROCESS_QUERY_LIMITED_INFORMATION // for hasExited
 	process, err := windows.OpenProcess(access, false, g.pid)
 	if err != nil {
 		return err
