@@ -205,7 +205,7 @@ func TestInspect_explainsAWrongAddressOrKey(t *testing.T) {
 	}{
 		"inspect":                            {cmdutil.ExitUsage, "the address of a dashboard is missing"},
 		"inspect ftp://a":                    {cmdutil.ExitUsage, "ftp://a is not an address"},
-		"inspect " + addr + " a b":           {cmdutil.ExitUsage, "b"},
+		"inspect " + addr + " a b":           {cmdutil.ExitUsage, "at most one key, but also got b"},
 		"inspect " + addr + " -o xml":        {cmdutil.ExitUsage, "xml"},
 		"inspect 127.0.0.1:" + closedPort(t): {cmdutil.ExitError, "no dashboard answers at"},
 		"inspect " + other.URL:               {cmdutil.ExitError, "is not a dashboard of Hark"},

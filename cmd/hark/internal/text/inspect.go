@@ -37,6 +37,9 @@ var (
 	TryDashAddr = message(
 		"{command} 127.0.0.1:8088, with the address of the dashboard",
 		"{command} 127.0.0.1:8088，换成仪表盘的地址")
+	TooManyKeys = message(
+		"{command} takes an address and at most one key, but also got {value}",
+		"{command} 只接受一个地址和最多一个 key，多余的参数：{value}")
 	BadDashURL = message(
 		"{addr} is not an address: want HOST:PORT or a URL",
 		"{addr} 不是地址，应为 HOST:PORT 或 URL")

@@ -39,7 +39,7 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 		}
 		if len(args) > 2 {
 			extra := strings.Join(args[2:], " ")
-			problem := env.Say(text.UnexpectedArguments, "command", cmd.CommandPath(), "value", extra)
+			problem := env.Say(text.TooManyKeys, "command", cmd.CommandPath(), "value", extra)
 			return cmdutil.UsageError(problem, env.TryHelp(cmd))
 		}
 
