@@ -1,6 +1,8 @@
 package root
 
 import (
+	"encoding/json"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/dash"
+	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/watch"
 )
@@ -43,5 +46,25 @@ func TestOutput_hasNoEscapeSequencesOfATenant(t *testing.T) {
 	} {
 		got := run(t.Context(), nil, append([]string{"hark"}, args...)...)
 		check(strings.Join(args, " "), got.out+got.err)
+	}
+}
+
+func TestInspect_escapesAKeyToFetchItsStack(t *testing.T) {
+	const id = "roles/a/100%?#"
+	documents := map[string]any{
+		"/api/state": dashapi.Status{
+			Schema:    dashapi.Schema,
+			Attention: []dashapi.Attention{{Running: []string{id}}},
+		},
+		"/api/keys/" + id: dashapi.KeyDetails{Stack: "main.reconcile"},
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_ = json.NewEncoder(w).Encode(documents[r.URL.Path])
+	}))
+	defer server.Close()
+
+	got := run(t.Context(), nil, "hark", "inspect", server.URL)
+	if !strings.Contains(got.out, "main.reconcile") {
+		t.Errorf("the overview lacks the stack:\n%s%s", got.out, got.err)
 	}
 }

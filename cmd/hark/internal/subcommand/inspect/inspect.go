@@ -211,7 +211,8 @@ func (r *dashReader) fetchStacks(ctx context.Context, status *dashapi.Status) (l
 		for _, id := range a.Running {
 			var key dashapi.KeyDetails
 			// An error is ignored, because the reconcile may have ended by now.
-			if _, err := r.fetchJSON(ctx, "api/keys/"+id, &key); err == nil && key.Stack != "" {
+			_, err := r.fetchJSON(ctx, "api/keys/"+escapePath(id), &key)
+			if err == nil && key.Stack != "" {
 				lines = append(lines, formatStack(r.env.Say(text.HeadStack)+" "+id, key.Stack)...)
 			}
 		}
