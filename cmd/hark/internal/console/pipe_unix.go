@@ -57,8 +57,9 @@ func pollForHangUp(out, cancel *os.File) bool {
 			// A signal interrupted the call, so repeat it.
 		case err != nil || polled[1].Revents != 0:
 			return false
-		case polled[0].Revents&(unix.POLLERR|unix.POLLHUP) != 0:
-			return true
+		default:
+			// The event may also be POLLNVAL, which says nothing about the reader.
+			return polled[0].Revents&(unix.POLLERR|unix.POLLHUP) != 0
 		}
 	}
 }

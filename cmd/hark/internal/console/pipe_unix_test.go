@@ -55,3 +55,25 @@ func TestReaderCheck_leavesNothing(t *testing.T) {
 		t.Errorf("the pipe was harmed: %v", err)
 	}
 }
+
+func TestPollForHangUp_givesUpOnAnInvalidDescriptor(t *testing.T) {
+	cancelReader, cancelWriter, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cancelReader.Close()
+	defer cancelWriter.Close()
+
+	const neverOpened = 1 << 30
+	result := make(chan bool, 1)
+	go func() { result <- pollForHangUp(os.NewFile(neverOpened, "out"), cancelReader) }()
+
+	select {
+	case hungUp := <-result:
+		if hungUp {
+			t.Error("an invalid descriptor counts as a hang-up")
+		}
+	case <-time.After(30 * time.Second):
+		t.Fatal("it keeps polling")
+	}
+}
