@@ -128,16 +128,19 @@ func (s *Server) drawFault(kind string) bool {
 // drawError returns the error with which to refuse a request, or nil. s.mu must
 // be held.
 func (s *Server) drawError() error {
-	for kind, err := range map[string]*watch.Error{
+	byFault := map[string]*watch.Error{
 		"unavailable":       {Type: watch.ErrorUnavailable},
 		"forbidden":         {Type: watch.ErrorForbidden},
 		"not found":         {Type: watch.ErrorNotFound},
 		"too many requests": {Type: watch.ErrorTooManyRequests},
 		"expired":           {Type: watch.ErrorExpired},
 		"too large":         {Type: watch.ErrorTooLargeVersion},
-	} {
+	}
+
+	// The order is fixed, so that a seed repeats its errors.
+	for _, kind := range slices.Sorted(maps.Keys(byFault)) {
 		if s.drawFault(kind) {
-			return err
+			return byFault[kind]
 		}
 	}
 	return nil
