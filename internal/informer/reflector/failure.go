@@ -2,12 +2,18 @@ package reflector
 
 import (
 	"errors"
-	"net/http"
 	"syscall"
 	"time"
 
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/watch"
+)
+
+// These HTTP status codes are repeated here, because the machine must not import
+// the network's packages.
+const (
+	statusInternalServerError = 500
+	statusServiceUnavailable  = 503
 )
 
 // This file is the part of the machine that recovers from a failed request. A
@@ -38,7 +44,7 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 	case err.Type == watch.ErrorForbidden:
 		m.suspendAfterGrace(err, now, out)
 		m.retryList(err, out)
-	case err.Code == http.StatusServiceUnavailable, m.isFirstListBroken(err):
+	case err.Code == statusServiceUnavailable, m.isFirstListBroken(err):
 		// 503 is the answer for a kind whose aggregated server is down.
 		m.suspendIfOptional(err, out)
 		m.retryList(err, out)
@@ -326,7 +332,7 @@ func asksForPause(err *watch.Error) bool {
 	return err.Type == watch.ErrorTooManyRequests || err.RetryAfter != 0
 }
 
-func isServerError(err *watch.Error) bool { return err.Code >= http.StatusInternalServerError }
+func isServerError(err *watch.Error) bool { return err.Code >= statusInternalServerError }
 
 // isKindMissing reports whether the server answered "not found".
 func isKindMissing(err *watch.Error) bool { return err != nil && err.Type == watch.ErrorNotFound }
