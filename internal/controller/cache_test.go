@@ -363,8 +363,8 @@ func TestNamespaces_needNoRequestForAllOfThem(t *testing.T) {
 func TestRun_rejectsTwoControllersOfOneName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		manager := rig.New(t).Manager()
-		hark.New(manager, idle)
-		hark.New(manager, idle)
+		hark.New(manager, rig.Idle)
+		hark.New(manager, rig.Idle)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		if err := manager.Run(ctx); !strings.Contains(fmt.Sprint(err), "Options.Name") {

@@ -216,7 +216,7 @@ func TestWatches_pausesBetweenRoundsForAFailingMapping(t *testing.T) {
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var calls atomic.Int32
 		failing := hark.Watches(func(context.Context, *hark.Cache, *corev1.Secret) ([]hark.Key, error) { return nil, errors.New("no") })
-		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls), Watches: []hark.Watch{failing}}))
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.Counting(&calls), Watches: []hark.Watch{failing}}))
 		rig.Settle(time.Minute)
 		calls.Store(0)
 		for i := range 20 {
@@ -236,7 +236,7 @@ func TestEnqueue_withADelayLeavesResyncOn(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var calls atomic.Int32
-		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls), Resync: time.Minute})
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.Counting(&calls), Resync: time.Minute})
 		rig.Start(t, c)
 		rig.Settle(time.Second)
 		rig.Must(t, c.Enqueue(rig.KeyA, 24*time.Hour))

@@ -411,7 +411,7 @@ func TestRun_rejectsInvalidSelections(t *testing.T) {
 		for want, c := range map[string]*hark.Controller[corev1.ConfigMap]{
 			`v1.ConfigMap: label selector "a in (b"`: hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, LabelSelector: "a in (b"}),
 			`v1.Pod: field selector "spec.nodeName"`: hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: []hark.Watch{pods}}),
-			`namespace "shop,team": a lower`:         hark.New(w.Manager("shop,team"), idle),
+			`namespace "shop,team": a lower`:         hark.New(w.Manager("shop,team"), rig.Idle),
 		} {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			if err := c.Run(ctx); err == nil || ctx.Err() != nil || !strings.Contains(err.Error(), want) {

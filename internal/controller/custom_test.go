@@ -42,7 +42,7 @@ func TestGet_decodesTheJSONOfACustomResourceAtMostTwice(t *testing.T) {
 		factory := informer.NewFactory(w.Client, informer.Options{Logger: rig.Quiet})
 		sites, err := informer.Select[countedSite](t.Context(), factory, gvk, informer.SelectOptions{})
 		rig.Must(t, err)
-		c := hark.New(managerSharing(w, factory), hark.Options[countedSite]{GVK: gvk,
+		c := hark.New(rig.ManagerSharing(w, factory), hark.Options[countedSite]{GVK: gvk,
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *countedSite) (hark.Result, error) {
 				return hark.Result{}, nil
 			}})

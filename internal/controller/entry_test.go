@@ -196,7 +196,7 @@ func TestTerm_beginsWithoutABrokenNamespaceAndNeverReadsItsOldState(t *testing.T
 		synctest.Test(t, func(t *testing.T) {
 			w, _ := twoTenants(t)
 			startReplica := func(seen *rig.Lines) func() error {
-				manager := electedManager(t, w, informer.NamedNamespaces("shop", "blog"))
+				manager := rig.ElectedManager(t, w, informer.NamedNamespaces("shop", "blog"))
 				defer rig.Settle(5 * time.Second)
 				return rig.Start(t, hark.New(manager, notingValues(seen)))
 			}

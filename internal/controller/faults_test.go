@@ -142,7 +142,7 @@ func TestFailover_stopsOnlyTheReadersOfAFailingKind(t *testing.T) {
 			var done rig.Lines
 			start := func() (stop func() error) {
 				defer rig.Settle(time.Minute)
-				return rig.Start(t, hark.New(electedManager(t, w, informer.Namespaces{}), rig.Calling(&done, readSecretIfNamedSo, hark.Owns[corev1.Secret]())))
+				return rig.Start(t, hark.New(rig.ElectedManager(t, w, informer.Namespaces{}), rig.Calling(&done, readSecretIfNamedSo, hark.Owns[corev1.Secret]())))
 			}
 			stopLeader := start()
 			start()
@@ -297,8 +297,8 @@ func TestScope_opensAPartWithoutAKindThatFails(t *testing.T) {
 func TestStandby_staysReadableDuringAShortFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		startReplica(t, w, 1, "", idle)
-		standby := startReplica(t, w, 1, "", idle)
+		startReplica(t, w, 1, "", rig.Idle)
+		standby := startReplica(t, w, 1, "", rig.Idle)
 		breakWatches(w, harktest.Fault{Resource: "secrets", Code: 500})
 		rig.Settle(30 * time.Second)
 		rig.List[corev1.Secret](t, standby.Cache())

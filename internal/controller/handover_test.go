@@ -69,8 +69,6 @@ func startReplicaWith(t *testing.T, w rig.Rig, shards int, cut string, shared ha
 	return r
 }
 
-var idle = hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing}
-
 // The standby's watches deliver nothing, and report no failure.
 func TestTerm_beginsWithCurrentCaches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -78,7 +76,7 @@ func TestTerm_beginsWithCurrentCaches(t *testing.T) {
 		for _, name := range []string{"again", "changed", "gone"} {
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap(name, "v", "old")))
 		}
-		leader := startReplica(t, w, 1, "", idle)
+		leader := startReplica(t, w, 1, "", rig.Idle)
 		w.Inject(harktest.Fault{Resource: "configmaps", Verb: "watch", Times: 1, AfterEvents: 4, DropEvents: 100})
 		rig.Must(t, w.Create(t.Context(), rig.Secret("default", "first", "changed")))
 		w.Inject(harktest.Fault{Resource: "secrets", Verb: "watch", Times: 1, AfterEvents: 1, DropEvents: 100})
@@ -119,13 +117,13 @@ func TestTerm_listsALargeKindOnlyIfNoBookmarkProvesItsCache(t *testing.T) {
 			large := rig.ConfigMap("large", "v", "old")
 			large.Annotations = map[string]string{"padding": strings.Repeat("x", 100_000)}
 			rig.Must(t, w.Create(t.Context(), large))
-			leader := startReplica(t, w, 1, "", idle)
+			leader := startReplica(t, w, 1, "", rig.Idle)
 			rig.Settle(time.Second)
 			leader.seen.Want(t, "large present old")
 			wantLists(1)
 
 			w.Inject(harktest.Fault{Resource: "configmaps", Verb: "watch", Times: 1, AfterEvents: 1, DropEvents: 100})
-			standby := startReplica(t, w, 1, "", idle)
+			standby := startReplica(t, w, 1, "", rig.Idle)
 			rig.Must(t, w.Update(t.Context(), rig.ConfigMap("large", "v", "new")))
 			lists := 2
 			if !hasBookmarks {
@@ -145,14 +143,14 @@ func TestTerm_goesToAReplicaThatCanSync(t *testing.T) {
 		for _, cutAtStart := range []string{"secrets", ""} {
 			synctest.Test(t, func(t *testing.T) {
 				w := rig.New(t)
-				broken := startReplica(t, w, shards, cutAtStart, idle)
+				broken := startReplica(t, w, shards, cutAtStart, rig.Idle)
 				broken.cut.Store("secrets")
 				w.CloseWatches()
 				rig.Settle(time.Minute)
 				if !opaque.Unwrap(broken).Status().Replicas.Leases[0].Working {
 					t.Errorf("alone, with %q cut at the start: it does not work", cutAtStart)
 				}
-				healthy := startReplica(t, w, shards, "", idle)
+				healthy := startReplica(t, w, shards, "", rig.Idle)
 				rig.Settle(10 * time.Second)
 				for _, name := range []string{"a", "b", "c", "d"} {
 					rig.Must(t, w.Create(t.Context(), rig.ConfigMap(name)))
@@ -171,10 +169,10 @@ func TestTerm_beginsIfNoReplicaMayWatch(t *testing.T) {
 			w := rig.New(t)
 			w.Inject(harktest.Fault{Resource: "secrets", Verb: "watch", Code: http.StatusForbidden})
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-			first := startReplica(t, w, shards, "", idle)
+			first := startReplica(t, w, shards, "", rig.Idle)
 			rig.Settle(30 * time.Second)
 			first.seen.Want(t, "a present")
-			second := startReplica(t, w, shards, "", idle)
+			second := startReplica(t, w, shards, "", rig.Idle)
 			rig.Settle(time.Minute) // it may ask for Leases before its first watch has failed
 			before := opaque.Unwrap(second).Status().Replicas.Leases
 			rig.Settle(5 * time.Minute)
@@ -202,7 +200,7 @@ func TestHandOver_waitsOnlyForRunningReconciles(t *testing.T) {
 				}})
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("b")))
-			second := startReplica(t, w, 1, "", idle)
+			second := startReplica(t, w, 1, "", rig.Idle)
 			if err := first.stop(); !errors.Is(err, want) {
 				t.Errorf("Run = %v; want %v", err, want)
 			}
@@ -246,8 +244,8 @@ func TestHandOver_doesNotWaitForAnObserver(t *testing.T) {
 			if hook == "Started" {
 				blocked, want = rig.Hooks{Started: func(ctx context.Context, _ *telemetry.Reconcile) context.Context { time.Sleep(time.Hour); return ctx }}, ""
 			}
-			leader := startReplicaWith(t, w, 1, "", hark.ManagerOptions{Observers: []observe.Observer{telemetry.Public(blocked)}}, idle)
-			standby := startReplica(t, w, 1, "", idle)
+			leader := startReplicaWith(t, w, 1, "", hark.ManagerOptions{Observers: []observe.Observer{telemetry.Public(blocked)}}, rig.Idle)
+			standby := startReplica(t, w, 1, "", rig.Idle)
 			go func() { _ = leader.stop() }()
 			rig.Settle(time.Second)
 			standby.seen.Want(t, "a present")
@@ -261,11 +259,11 @@ func TestTerm_goesToAnotherReplicaIfItsListsHang(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-		leader, stuck := startReplica(t, w, 1, "", idle), startReplica(t, w, 1, "", idle)
+		leader, stuck := startReplica(t, w, 1, "", rig.Idle), startReplica(t, w, 1, "", rig.Idle)
 		stuck.cut.Store("hang secrets")
 		rig.Must(t, leader.stop())
 		rig.Settle(time.Second)
-		healthy := startReplica(t, w, 1, "", idle)
+		healthy := startReplica(t, w, 1, "", rig.Idle)
 		rig.Settle(25 * time.Second)
 		stuck.seen.Want(t, "a present") // it reads no Secret
 		healthy.seen.Want(t, "a present")
@@ -277,7 +275,7 @@ func TestTerm_resumesAfterALateRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("gone")))
-		r := startReplica(t, w, 1, "", idle)
+		r := startReplica(t, w, 1, "", rig.Idle)
 		r.seen.Want(t, "gone present")
 		r.cut.Store("secrets")
 		lift := w.Inject(harktest.Fault{Resource: "leases", Code: 503})

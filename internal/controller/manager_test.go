@@ -28,7 +28,7 @@ func TestManager_electsForAllControllersButThoseOfEveryReplica(t *testing.T) {
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var seen rig.Lines
 		startProcess := func(process string) (stop func() error) {
-			manager := electedManager(t, w, informer.Namespaces{})
+			manager := rig.ElectedManager(t, w, informer.Namespaces{})
 			add := func(name string, everyReplica bool) *hark.Controller[corev1.ConfigMap] {
 				return hark.New(manager, hark.Options[corev1.ConfigMap]{Name: name, EveryReplica: everyReplica,
 					Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
@@ -60,7 +60,7 @@ func TestEveryReplica_takesNoLease(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var calls atomic.Int32
-		rig.Start(t, hark.New(electedManager(t, w, informer.Namespaces{}), hark.Options[corev1.ConfigMap]{EveryReplica: true, Reconcile: counting(&calls)}))
+		rig.Start(t, hark.New(rig.ElectedManager(t, w, informer.Namespaces{}), hark.Options[corev1.ConfigMap]{EveryReplica: true, Reconcile: rig.Counting(&calls)}))
 		rig.Settle(time.Minute)
 		if n := rig.CountRequests(w, func(r harktest.Request) bool { return r.Resource == "leases" }); n > 0 || calls.Load() != 1 {
 			t.Errorf("%d requests for Leases and %d reconciles; want 0 and 1", n, calls.Load())
@@ -72,11 +72,11 @@ func TestManager_refusesToRunWithoutANewController(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		manager := rig.New(t).Manager()
 		wantError(t, manager.Run(t.Context()), "call hark.New before Run")
-		hark.New(manager, idle)
+		hark.New(manager, rig.Idle)
 		stop := rig.Start(t, manager)
 		rig.Settle(time.Second)
 		wantError(t, manager.Run(t.Context()), "call hark.New before Run")
-		rig.WantEqual(t, readyz(manager), http.StatusOK)
+		rig.WantEqual(t, rig.Readyz(manager), http.StatusOK)
 		rig.Must(t, stop())
 	})
 }
@@ -85,10 +85,10 @@ func TestManager_sharesAWatchAmongCallsOfRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		manager := w.Manager()
-		stopFirst := rig.Start(t, hark.New(manager, idle))
+		stopFirst := rig.Start(t, hark.New(manager, rig.Idle))
 		rig.Settle(time.Second)
 		var calls atomic.Int32
-		rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls)}))
+		rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{Reconcile: rig.Counting(&calls)}))
 		rig.Settle(time.Second)
 		rig.Must(t, stopFirst())
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
@@ -115,7 +115,7 @@ func TestProbes_areReadyOnlyWhileAllControllersRun(t *testing.T) {
 			rig.WantEqual(t, get("/healthz"), "200 ok")
 		}
 		want("503 there is no controller yet")
-		hark.New(manager, idle)
+		hark.New(manager, rig.Idle)
 		want("503 configmap: waiting for the call of Run")
 		stop := rig.Start(t, manager)
 		want("200 ok")

@@ -93,7 +93,7 @@ func TestCache_replacesTheObjectOrListThatItGets(t *testing.T) {
 
 func TestCache_refusesWhatItCannotFill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		controller := hark.New(rig.New(t).Manager(), idle)
+		controller := hark.New(rig.New(t).Manager(), rig.Idle)
 		rig.Start(t, controller)
 		<-controller.Synced()
 		c, ctx := controller.Cache(), t.Context()

@@ -75,7 +75,7 @@ func TestRead_afterAnEvictionEndsWithItsContext(t *testing.T) {
 		pods, err := informer.For[corev1.Pod](t.Context(), f)
 		rig.Must(t, err)
 		rig.Start(t, f)
-		c := hark.New(managerSharing(w, f), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})
+		c := hark.New(rig.ManagerSharing(w, f), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})
 		rig.Start(t, c)
 		<-c.Synced()
 		w.Inject(harktest.Fault{Verb: "list", Resource: "pods", Delay: time.Minute})
@@ -155,7 +155,7 @@ func TestView_isCopiedUnlessTheReadIsReadOnly(t *testing.T) {
 			rig.WantEqual(t, v.Metadata.Labels["team"], "red")
 			v.Metadata.Labels["team"] = "modified"
 		}
-		c := hark.New(managerSharing(w, f), hark.Options[labeled]{
+		c := hark.New(rig.ManagerSharing(w, f), hark.Options[labeled]{
 			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, v *labeled) (hark.Result, error) {
 				v.Metadata.Labels["team"] = "modified by Reconcile"
 				return hark.Result{}, nil

@@ -29,13 +29,6 @@ const teamWeb = "team=web"
 
 var webTeam = informer.LabeledNamespaces(teamWeb)
 
-// electedManager returns the Manager of one of several replicas, which have one Lease.
-func electedManager(t *testing.T, w rig.Rig, namespaces informer.Namespaces) *hark.Manager {
-	elector, err := replicas.New(w.Client, replicas.Options{Name: "test", Logger: rig.Quiet})
-	rig.Must(t, err)
-	return w.ManagerWith(hark.ManagerOptions{Namespaces: namespaces, Replicas: elector})
-}
-
 // dividingElector returns an Elector that divides the cache.
 func dividingElector(t *testing.T, w rig.Rig, shards int) *replicas.Elector {
 	elector, err := replicas.New(w.Client, replicas.Options{Name: "test", Shards: shards, ByNamespace: true, DivideCache: true, Logger: rig.Quiet})
@@ -232,7 +225,7 @@ func TestScope_aForbiddenNamespaceStopsOnlyItsKeys(t *testing.T) {
 			}
 			return note(ctx, c, k, m)
 		}
-		c := hark.New(electedManager(t, w, webTeam), o)
+		c := hark.New(rig.ElectedManager(t, w, webTeam), o)
 		rig.Start(t, c)
 		for round, want := range []string{"allowed", ""} {
 			rig.Settle(time.Minute)
@@ -403,7 +396,7 @@ func TestScope_namesTheFinalizersThatItLeavesAndCleansUpAtTheReturn(t *testing.T
 
 func TestScope_refusesAnInvalidSelector(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := hark.New(rig.ManagerIn(rig.New(t), informer.LabeledNamespaces("a b")), idle)
+		c := hark.New(rig.ManagerIn(rig.New(t), informer.LabeledNamespaces("a b")), rig.Idle)
 		if err := c.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "namespace selector") {
 			t.Errorf("Run: %v; want an error about the namespace selector", err)
 		}
@@ -487,7 +480,7 @@ func TestScope_aReplicaWithoutAnyRoleLeavesTheLeaseToAnother(t *testing.T) {
 		createTenant(t, w, "a", true)
 		var seen rig.Lines
 		for _, account := range []rig.Rig{forbidding(w, isForConfigMaps), w} {
-			rig.Start(t, hark.New(electedManager(t, account, webTeam), notingValues(&seen)))
+			rig.Start(t, hark.New(rig.ElectedManager(t, account, webTeam), notingValues(&seen)))
 			rig.Settle(time.Minute)
 		}
 		seen.Want(t, "a")
@@ -503,7 +496,7 @@ func TestScope_aFailingNamespaceDoesNotKeepAReplicaFromWork(t *testing.T) {
 		createTenant(t, w, "sound", true)
 		repair := w.Inject(harktest.Fault{Resource: "configmaps", Namespace: "broken", Code: http.StatusInternalServerError})
 		var seen rig.Lines
-		rig.Start(t, hark.New(electedManager(t, w, webTeam), notingValues(&seen)))
+		rig.Start(t, hark.New(rig.ElectedManager(t, w, webTeam), notingValues(&seen)))
 		rig.Settle(time.Minute)
 		seen.Want(t, "sound")
 		repair()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,18 +18,6 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// counting returns a Reconcile that counts its calls.
-func counting(calls *atomic.Int32) hark.Reconcile[corev1.ConfigMap] {
-	return func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
-		calls.Add(1)
-		return hark.Result{}, nil
-	}
-}
-
-func managerSharing(w rig.Rig, f *informer.Factory) *hark.Manager {
-	return w.ManagerWith(hark.ManagerOptions{Cache: hark.CacheOptions{Factory: f}})
-}
-
 // startFactory runs a factory with an informer of ConfigMaps. stop waits for the end of Run.
 func startFactory(t *testing.T, w rig.Rig) (f *informer.Factory, maps *informer.Informer[corev1.ConfigMap], stop func() error) {
 	f = informer.NewFactory(w.Client, informer.Options{Logger: rig.Quiet})
@@ -41,21 +28,15 @@ func startFactory(t *testing.T, w rig.Rig) (f *informer.Factory, maps *informer.
 	return f, maps, stop
 }
 
-func readyz(m *hark.Manager) int {
-	response := httptest.NewRecorder()
-	m.Probes().ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/readyz", nil))
-	return response.Code
-}
-
 func TestFactory_outlivesItsFirstController(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		f := informer.NewFactory(w.Client, informer.Options{Logger: rig.Quiet})
 		var calls atomic.Int32
-		firstManager := managerSharing(w, f)
+		firstManager := rig.ManagerSharing(w, f)
 		first := hark.New(firstManager, hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing})
-		secondManager := managerSharing(w, f)
-		second := hark.New(secondManager, hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls)})
+		secondManager := rig.ManagerSharing(w, f)
+		second := hark.New(secondManager, hark.Options[corev1.ConfigMap]{Reconcile: rig.Counting(&calls)})
 		stopFirst := rig.Start(t, first)
 		rig.Settle(time.Second)
 		rig.Start(t, second)
@@ -64,11 +45,11 @@ func TestFactory_outlivesItsFirstController(t *testing.T) {
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		rig.Settle(time.Second)
 
-		if _, err := hark.Get[corev1.ConfigMap](t.Context(), second.Cache(), rig.KeyA); err != nil || calls.Load() != 1 || readyz(secondManager) != http.StatusOK {
-			t.Errorf("the second controller: Get = %v, %d reconciles, /readyz %d", err, calls.Load(), readyz(secondManager))
+		if _, err := hark.Get[corev1.ConfigMap](t.Context(), second.Cache(), rig.KeyA); err != nil || calls.Load() != 1 || rig.Readyz(secondManager) != http.StatusOK {
+			t.Errorf("the second controller: Get = %v, %d reconciles, /readyz %d", err, calls.Load(), rig.Readyz(secondManager))
 		}
-		if _, err := hark.Get[corev1.ConfigMap](t.Context(), first.Cache(), rig.KeyA); !errors.Is(err, hark.ErrStopped) || readyz(firstManager) == http.StatusOK {
-			t.Errorf("the stopped controller: Get = %v, /readyz %d", err, readyz(firstManager))
+		if _, err := hark.Get[corev1.ConfigMap](t.Context(), first.Cache(), rig.KeyA); !errors.Is(err, hark.ErrStopped) || rig.Readyz(firstManager) == http.StatusOK {
+			t.Errorf("the stopped controller: Get = %v, /readyz %d", err, rig.Readyz(firstManager))
 		}
 	})
 }
@@ -80,7 +61,7 @@ func TestFactory_endsBeforeItsController(t *testing.T) {
 		var calls, events atomic.Int32
 		_, err := maps.AddHandler(informer.Handler[corev1.ConfigMap]{OnKey: func(hark.Key) { events.Add(1) }})
 		rig.Must(t, err)
-		rig.Start(t, hark.New(managerSharing(w, f), hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls)}))
+		rig.Start(t, hark.New(rig.ManagerSharing(w, f), hark.Options[corev1.ConfigMap]{Reconcile: rig.Counting(&calls)}))
 		rig.Settle(time.Second)
 		rig.Must(t, stopFactory())
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
@@ -103,7 +84,7 @@ func TestRun_leavesNothingInAFactory(t *testing.T) {
 			Indexes:   []hark.Index{hark.IndexField("v", func(*corev1.ConfigMap) []string { calls.Add(1); return nil })},
 		}
 		for range 5 {
-			stop := rig.Start(t, hark.New(managerSharing(w, f), options))
+			stop := rig.Start(t, hark.New(rig.ManagerSharing(w, f), options))
 			rig.Settle(time.Second)
 			rig.Must(t, stop())
 		}

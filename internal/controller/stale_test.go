@@ -66,15 +66,15 @@ func TestStaleCache_neverSaysNotFoundAndLetsItsKeysWait(t *testing.T) {
 						t.Errorf("List returned %v; want ErrNotSynced", err)
 					}
 					status := opaque.Unwrap(c).Status()
-					if !strings.Contains(status.Waiting, "secrets") || readyz(manager) != http.StatusServiceUnavailable {
-						t.Errorf("the status says %q, and /readyz %d", status.Waiting, readyz(manager))
+					if !strings.Contains(status.Waiting, "secrets") || rig.Readyz(manager) != http.StatusServiceUnavailable {
+						t.Errorf("the status says %q, and /readyz %d", status.Waiting, rig.Readyz(manager))
 					}
 					mend()
 					rig.Settle(40 * time.Second) // the longest pause of a watch
 					seen.DropRepeats()
 					seen.Want(t, "default/a found true")
-					if len(s.Logged("ERROR")) > 0 || opaque.Unwrap(c).Status().Counts.Failures > 0 || readyz(manager) != http.StatusOK {
-						t.Errorf("counts %+v, /readyz %d, log %q; want no failure", opaque.Unwrap(c).Status().Counts, readyz(manager), s.Logged(""))
+					if len(s.Logged("ERROR")) > 0 || opaque.Unwrap(c).Status().Counts.Failures > 0 || rig.Readyz(manager) != http.StatusOK {
+						t.Errorf("counts %+v, /readyz %d, log %q; want no failure", opaque.Unwrap(c).Status().Counts, rig.Readyz(manager), s.Logged(""))
 					}
 				})
 			})
@@ -97,8 +97,8 @@ func TestStaleCache_ofOneNamespaceStopsNoOther(t *testing.T) {
 		rig.CreateMany(t, w, "kube-system", "m", 1)
 		rig.Settle(time.Second)
 		seen.Want(t, "default/m0 found false")
-		if readyz(manager) != http.StatusOK || len(s.Logged("cache is stale")) != 1 {
-			t.Errorf("/readyz says %d, and the log %q; want 200, and one line", readyz(manager), s.Logged(""))
+		if rig.Readyz(manager) != http.StatusOK || len(s.Logged("cache is stale")) != 1 {
+			t.Errorf("/readyz says %d, and the log %q; want 200, and one line", rig.Readyz(manager), s.Logged(""))
 		}
 	})
 }
@@ -108,7 +108,7 @@ func TestStaleCache_ofTheOwnKindKeepsItsKeysFromRunning(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var calls atomic.Int32
-		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: counting(&calls)})
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.Counting(&calls)})
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
 		mend := breakWatches(w, harktest.Fault{Code: 503})
@@ -264,8 +264,8 @@ func TestAllowStale_goesOnWithAnOldCache(t *testing.T) {
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		rig.Settle(time.Second)
 		seen.Want(t, "default/a found false")
-		if readyz(manager) != http.StatusOK || !opaque.Unwrap(c).Status().Informers[1].Reflector.Stale {
-			t.Errorf("/readyz says %d, and the status %+v; want 200, and a stale cache", readyz(manager), opaque.Unwrap(c).Status().Informers[1].Reflector)
+		if rig.Readyz(manager) != http.StatusOK || !opaque.Unwrap(c).Status().Informers[1].Reflector.Stale {
+			t.Errorf("/readyz says %d, and the status %+v; want 200, and a stale cache", rig.Readyz(manager), opaque.Unwrap(c).Status().Informers[1].Reflector)
 		}
 	})
 }

@@ -81,7 +81,7 @@ func TestRun_leavesNothingAfterAThousandControllers(t *testing.T) {
 			for range rounds {
 				round++
 				name := fmt.Sprint("guest", round)
-				o := hark.Options[corev1.ConfigMap]{Name: name, Reconcile: counting(&calls), Watches: []hark.Watch{hark.Owns[corev1.Secret]().InNamespaces(name)}}
+				o := hark.Options[corev1.ConfigMap]{Name: name, Reconcile: rig.Counting(&calls), Watches: []hark.Watch{hark.Owns[corev1.Secret]().InNamespaces(name)}}
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 				rig.Must(t, hark.New(manager, o).Run(ctx))
 				if hark.New(manager, hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, LabelSelector: "!!"}).Run(ctx) == nil {
@@ -103,7 +103,7 @@ func TestRun_leavesNothingAfterAThousandControllers(t *testing.T) {
 			}
 		}
 
-		stop := rig.Start(t, hark.New(manager, idle))
+		stop := rig.Start(t, hark.New(manager, rig.Idle))
 		check(run(20), run(480))
 		rig.Must(t, stop())
 		check(run(20), run(480))
@@ -126,14 +126,14 @@ func TestRun_addsAControllerWithoutRightsAndTheOthersWorkOn(t *testing.T) {
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		var first, second atomic.Int32
 		manager := hark.NewManager(w.Client, sharedOptions(t, w.Client))
-		o := hark.Options[corev1.ConfigMap]{Reconcile: counting(&first)}
+		o := hark.Options[corev1.ConfigMap]{Reconcile: rig.Counting(&first)}
 		hark.New(manager, o) // it never runs
 		rig.Start(t, hark.New(manager, o))
 		rig.Settle(time.Second)
-		standby := startReplica(t, w, 1, "", idle)
+		standby := startReplica(t, w, 1, "", rig.Idle)
 
 		allow := w.Inject(harktest.Fault{Resource: "pods", Code: 403})
-		o.Reconcile = counting(&second)
+		o.Reconcile = rig.Counting(&second)
 		o.Watches = []hark.Watch{hark.Owns[corev1.Pod]()}
 		rig.Start(t, hark.New(manager, o))
 		rig.Settle(time.Minute)
@@ -159,14 +159,14 @@ func TestTerm_goesToAControllerThatCanOnlyList(t *testing.T) {
 		var calls atomic.Int32
 		shared := sharedOptions(t, w.Client)
 		manager := hark.NewManager(w.Client, shared)
-		o := idle
+		o := rig.Idle
 		rig.Start(t, hark.New(manager, o))
 		w.Inject(harktest.Fault{Resource: "pods", Verb: "watch", Code: 403})
 		_, err := informer.For[corev1.Pod](t.Context(), shared.Cache.Factory)
 		rig.Must(t, err)
 		rig.Start(t, shared.Cache.Factory)
 		rig.Settle(time.Minute) // so the watch fails already when the controller starts
-		o.Reconcile = counting(&calls)
+		o.Reconcile = rig.Counting(&calls)
 		o.Watches = []hark.Watch{hark.Owns[corev1.Pod]()}
 		rig.Start(t, hark.New(manager, o))
 		rig.Settle(10 * time.Second)
@@ -183,7 +183,7 @@ func TestStuckReconcile_keepsTheLeaseAfterItsControllerHasLeft(t *testing.T) {
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("stuck")))
 			shared := sharedOptions(t, w.Client)
 			manager := hark.NewManager(w.Client, shared)
-			o := idle
+			o := rig.Idle
 			stopLast := rig.Start(t, hark.New(manager, o))
 			release := make(chan struct{})
 			var s rig.Starts

@@ -42,6 +42,7 @@ var controllerSuites = []suite{
 	{dir: "internal/controller/authorship"},
 	{dir: "internal/controller/finalizer"},
 	{dir: "internal/factory"},
+	{dir: "internal/manager"},
 	{dir: "internal/reads"},
 	{dir: "internal/writes"},
 }

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,6 +17,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/replicas"
 )
 
 // LoggingManager is like Rig.Manager, with a logger.
@@ -98,3 +102,33 @@ func List[T any](t *testing.T, c *hark.Cache, options ...hark.ListOption) []*T {
 func Watches[T any](keys func(*hark.Cache, *T) []hark.Key, filters ...func(old, new *T) bool) hark.Watch {
 	return hark.Watches(func(_ context.Context, c *hark.Cache, object *T) ([]hark.Key, error) { return keys(c, object), nil }, filters...)
 }
+
+// ElectedManager returns the Manager of one of several replicas, which have one Lease.
+func ElectedManager(t *testing.T, w Rig, namespaces informer.Namespaces) *hark.Manager {
+	elector, err := replicas.New(w.Client, replicas.Options{Name: "test", Logger: Quiet})
+	Must(t, err)
+	return w.ManagerWith(hark.ManagerOptions{Namespaces: namespaces, Replicas: elector})
+}
+
+// ManagerSharing returns a Manager that takes its informers from f.
+func ManagerSharing(w Rig, f *informer.Factory) *hark.Manager {
+	return w.ManagerWith(hark.ManagerOptions{Cache: hark.CacheOptions{Factory: f}})
+}
+
+// Readyz returns the HTTP status of a Manager's readiness probe.
+func Readyz(m *hark.Manager) int {
+	response := httptest.NewRecorder()
+	m.Probes().ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/Readyz", nil))
+	return response.Code
+}
+
+// Counting returns a Reconcile that counts its calls.
+func Counting(calls *atomic.Int32) hark.Reconcile[corev1.ConfigMap] {
+	return func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+		calls.Add(1)
+		return hark.Result{}, nil
+	}
+}
+
+// Idle are the options of a controller of ConfigMaps that does nothing.
+var Idle = hark.Options[corev1.ConfigMap]{Reconcile: DoNothing}
