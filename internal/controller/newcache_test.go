@@ -85,7 +85,7 @@ func TestNewCache_answersLikeTheCacheOfAController(t *testing.T) {
 		rig.Must(t, c.List(t.Context(), form.list, hark.InNamespace("other")))
 		rig.WantEqual(t, teamsIn(t, form.list), "a=red")
 	}
-	wantError(t, rig.ErrorOf(hark.List[corev1.Secret](t.Context(), c, hark.MatchingField("color", "red"))), "no index")
+	rig.WantError(t, rig.ErrorOf(hark.List[corev1.Secret](t.Context(), c, hark.MatchingField("color", "red"))), "no index")
 }
 
 func TestNewCache_keepsKindsApart(t *testing.T) {
@@ -97,7 +97,7 @@ func TestNewCache_keepsKindsApart(t *testing.T) {
 	rig.WantEqual(t, listed[corev1.Pod](t, c), "default/b")
 	rig.WantEqual(t, listed[gadget](t, c), "default/g")
 	rig.WantEqual(t, listed[unstructured.Unstructured](t, c.OfKind(rig.WidgetGVK)), "default/a")
-	wantError(t, rig.ErrorOf(hark.List[unstructured.Unstructured](t.Context(), c)), "choose one with Cache.OfKind")
+	rig.WantError(t, rig.ErrorOf(hark.List[unstructured.Unstructured](t.Context(), c)), "choose one with Cache.OfKind")
 }
 
 func TestNewCache_sharesNothingWithItsCaller(t *testing.T) {
@@ -114,15 +114,15 @@ func TestNewCache_sharesNothingWithItsCaller(t *testing.T) {
 }
 
 func TestNewCache_refusesDuplicatesAndObjectsWithoutAName(t *testing.T) {
-	wantError(t, rig.ErrorOf(hark.NewCache([]runtime.Object{rig.ConfigMap("a"), rig.ConfigMap("a")})), "default/a is given twice")
-	wantError(t, rig.ErrorOf(hark.NewCache([]runtime.Object{rig.ConfigMap("a"), ofKind(rig.NewWidget("a", nil), configMapGVK)})), "default/a is given twice")
-	wantError(t, rig.ErrorOf(hark.NewCache([]runtime.Object{rig.ConfigMap("")})), "name")
+	rig.WantError(t, rig.ErrorOf(hark.NewCache([]runtime.Object{rig.ConfigMap("a"), rig.ConfigMap("a")})), "default/a is given twice")
+	rig.WantError(t, rig.ErrorOf(hark.NewCache([]runtime.Object{rig.ConfigMap("a"), ofKind(rig.NewWidget("a", nil), configMapGVK)})), "default/a is given twice")
+	rig.WantError(t, rig.ErrorOf(hark.NewCache([]runtime.Object{rig.ConfigMap("")})), "name")
 }
 
 func TestCache_zeroValueRefersToNewCache(t *testing.T) {
 	for _, c := range []*hark.Cache{nil, {}} {
 		for _, read := range readsOfPods(c) {
-			wantError(t, read(t.Context()), "hark.NewCache")
+			rig.WantError(t, read(t.Context()), "hark.NewCache")
 		}
 	}
 }

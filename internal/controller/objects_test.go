@@ -84,7 +84,7 @@ func TestCache_replacesTheObjectOrListThatItGets(t *testing.T) {
 				rig.Must(t, c.List(ctx, form.list))
 				rig.WantEqual(t, teamsIn(t, form.list), "a=red b=blue")
 				rig.Must(t, c.List(ctx, form.list, hark.MatchingLabels(map[string]string{"team": "blue"})))
-				wantError(t, c.List(ctx, form.list, hark.MatchingField("color", "red")), "no index")
+				rig.WantError(t, c.List(ctx, form.list, hark.MatchingField("color", "red")), "no index")
 				rig.WantEqual(t, teamsIn(t, form.list), "b=blue")
 			})
 		})
@@ -102,10 +102,10 @@ func TestCache_refusesWhatItCannotFill(t *testing.T) {
 				t.Errorf("%s: Get = %v, List = %v; want ErrNotWatched", name, get, list)
 			}
 		}
-		wantError(t, c.Get(ctx, rig.KeyA, nil), "a pointer to an object")
-		wantError(t, c.Get(ctx, rig.KeyA, (*corev1.ConfigMap)(nil)), "a pointer to an object")
-		wantError(t, c.List(ctx, &corev1.ConfigMap{}), "hark: list")
-		wantError(t, c.List(ctx, nil), "hark: list")
+		rig.WantError(t, c.Get(ctx, rig.KeyA, nil), "a pointer to an object")
+		rig.WantError(t, c.Get(ctx, rig.KeyA, (*corev1.ConfigMap)(nil)), "a pointer to an object")
+		rig.WantError(t, c.List(ctx, &corev1.ConfigMap{}), "hark: list")
+		rig.WantError(t, c.List(ctx, nil), "hark: list")
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -118,4 +119,12 @@ func ConfigMap(name string, data ...string) *corev1.ConfigMap {
 		m.Data[data[i]] = data[i+1]
 	}
 	return m
+}
+
+// WantError checks that an error contains a text.
+func WantError(t *testing.T, err error, want string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got the error %v; want %q", err, want)
+	}
 }

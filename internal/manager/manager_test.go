@@ -1,4 +1,4 @@
-package controller_test
+package manager_test
 
 import (
 	"context"
@@ -71,11 +71,11 @@ func TestEveryReplica_takesNoLease(t *testing.T) {
 func TestManager_refusesToRunWithoutANewController(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		manager := rig.New(t).Manager()
-		wantError(t, manager.Run(t.Context()), "call hark.New before Run")
+		rig.WantError(t, manager.Run(t.Context()), "call hark.New before Run")
 		hark.New(manager, rig.Idle)
 		stop := rig.Start(t, manager)
 		rig.Settle(time.Second)
-		wantError(t, manager.Run(t.Context()), "call hark.New before Run")
+		rig.WantError(t, manager.Run(t.Context()), "call hark.New before Run")
 		rig.WantEqual(t, rig.Readyz(manager), http.StatusOK)
 		rig.Must(t, stop())
 	})
@@ -128,14 +128,6 @@ func TestProbes_areReadyOnlyWhileAllControllersRun(t *testing.T) {
 		rig.Must(t, stop())
 		want("503 the controllers have stopped")
 	})
-}
-
-// wantError checks that an error contains a text.
-func wantError(t *testing.T, err error, want string) {
-	t.Helper()
-	if err == nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("got the error %v; want %q", err, want)
-	}
 }
 
 func TestName_isTheKindInLowerCase(t *testing.T) {
