@@ -67,7 +67,7 @@ type Controller struct {
 	waits waits
 	// expected contains the events that the next reconcile of each key must see.
 	// See forms.go.
-	expected map[Key]map[formObject]informer.PendingWrite
+	expected map[Key]expectations
 	// refusedSince contains the keys whose last reconcile was refused a read
 	// because of a pending write, with the end of the first such reconcile in a
 	// row.
@@ -95,7 +95,7 @@ func New(o Options) *Controller {
 		newTerms:     make(chan struct{}, 1),
 		parts:        partTable{changes: scope.NewChanges(), flushes: make(chan chan struct{})},
 		running:      map[Key]*Reconcile{},
-		expected:     map[Key]map[formObject]informer.PendingWrite{},
+		expected:     map[Key]expectations{},
 		refusedSince: map[Key]time.Time{},
 	}
 	c.observers.init()

@@ -23,16 +23,42 @@ type formObject struct {
 	key    watch.Key
 }
 
+// expectation is an event that a reconcile must see in another form.
+type expectation struct {
+	write informer.PendingWrite
+	// minVersion is the lowest resourceVersion that is not older than the event.
+	minVersion uint64
+}
+
+// expectations holds the newest expectation of one key for each object.
+type expectations map[formObject]expectation
+
+// add records that target must show an event. Each source has its own handler,
+// so a slow one may report version 6 after another has reported version 7.
+func (all expectations) add(target *Source, e expectation) {
+	object := formObject{source: target, key: e.write.Key}
+	if e.minVersion >= all[object].minVersion {
+		all[object] = e
+	}
+}
+
 // otherFormsOf returns one source for each informer that has the kind of s in
 // another form.
 func (c *Controller) otherFormsOf(s *Source) []*Source {
+	kind := s.Selection.Kind().GVK.GroupKind()
+
+	// Several sources may share an informer, which needs to wait only once. That
+	// of s need not wait at all, because the event comes from it.
+	seen := map[*informer.Informer]bool{s.Informer: true}
+
 	var others []*Source
 	for _, other := range c.allSources() {
-		isSameKind := other.Selection.Kind().GVK.GroupKind() == s.Selection.Kind().GVK.GroupKind()
-		isOtherForm := other.Form != nil && other.Form != s.Form
-		hasItsInformer := func(known *Source) bool { return known.Informer == other.Informer }
-		isNew := !hasItsInformer(s) && !slices.ContainsFunc(others, hasItsInformer)
-		if isSameKind && isOtherForm && isNew {
+		// Reconciles do not read from a source without a Form.
+		if other.Form == nil || other.Form == s.Form {
+			continue
+		}
+		if other.Selection.Kind().GVK.GroupKind() == kind && !seen[other.Informer] {
+			seen[other.Informer] = true
 			others = append(others, other)
 		}
 	}
@@ -42,6 +68,8 @@ func (c *Controller) otherFormsOf(s *Source) []*Source {
 // expectInOtherForms records that the next reconciles of keys must see an event
 // of s, in each other form whose cache does not show it yet.
 func (c *Controller) expectInOtherForms(s *Source, e informer.Event, keys ...Key) {
+	// An object whose namespace is no longer watched has not changed on the
+	// server, so there is nothing to wait for.
 	leavesScope := e.Cause == watch.CauseScope && e.New == nil
 	hasStateToSee := e.Object() != nil && !leavesScope
 	if len(keys) == 0 || !hasStateToSee {
@@ -49,16 +77,16 @@ func (c *Controller) expectInOtherForms(s *Source, e informer.Event, keys ...Key
 	}
 
 	for _, other := range s.otherForms {
-		write := pendingWriteFor(other, s, e)
-		if other.Informer.Lacks(&write) {
-			c.addExpected(keys, other, write)
+		expected := expectationFor(other, s, e)
+		if other.Informer.Lacks(&expected.write) {
+			c.addExpected(keys, other, expected)
 		}
 	}
 }
 
-// addExpected records that the next reconciles of keys must see a write in s. It
-// skips the keys that this process does not work on.
-func (c *Controller) addExpected(keys []Key, s *Source, write informer.PendingWrite) {
+// addExpected records that the next reconciles of keys must see an event in
+// target. It skips the keys that this process does not work on.
+func (c *Controller) addExpected(keys []Key, target *Source, e expectation) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -67,39 +95,44 @@ func (c *Controller) addExpected(keys []Key, s *Source, write informer.PendingWr
 			continue
 		}
 		if c.expected[k] == nil {
-			c.expected[k] = map[formObject]informer.PendingWrite{}
+			c.expected[k] = expectations{}
 		}
-		c.expected[k][formObject{source: s, key: write.Key}] = write
+c.expected[k].add(target, e)
 	}
 }
 
-// pendingWriteFor turns an event of the source from into a pending write for s,
+// expectationFor says what target must show to be as new as an event of origin,
 // which has the same kind in another form.
-func pendingWriteFor(s, from *Source, e informer.Event) informer.PendingWrite {
-	version := e.Object().Version().Number()
-	oldestCurrent := version
+func expectationFor(target, origin *Source, e informer.Event) expectation {
+	version := e.Object().Version().Number() // 0 if it is not a number
+	minVersion := version
 
 	// If the deletion itself was missed, the event has the version of an earlier
 	// state, which is therefore out of date too.
 	if e.FinalStateUnknown {
-		oldestCurrent++
+		minVersion++
 	}
-	isCurrent := func(o *wire.Object) bool {
-		isComparable := o != nil && version != 0 // 0 means that it is not a number
-		return !isComparable || o.Version().Number() >= oldestCurrent
-	}
-	write := informer.PendingWrite{Key: e.Key.Clone(), IsShownBy: isCurrent}
 
-	// Wait for the version itself only if s is sure to select the object.
-	// Otherwise no event may ever come, and it is enough that s shows no older
-	// state.
-	isSelected, isCertain := s.Selection.SelectsByMetadata(e.Object())
-	hasSameFields := s.Selection.Options().FieldSelector == from.Selection.Options().FieldSelector
-	isSurelySelected := isSelected && (isCertain || hasSameFields)
-	if isSurelySelected {
+	// The cache must not hold an older state. An absent object passes this test,
+	// because it may be deleted, or outside of the target's selectors.
+	isNotOlder := func(o *wire.Object) bool {
+		if o == nil || version == 0 {
+			return true
+		}
+		return o.Version().Number() >= minVersion
+	}
+	write := informer.PendingWrite{Key: e.Key.Clone(), IsShownBy: isNotOlder}
+
+	// Wait for the version itself only if target is sure to select the object,
+	// since otherwise no event may ever come. Metadata cannot decide every field
+	// selector, but if both watches have the same one, the server has already
+	// applied it to this event.
+	isSelected, isCertain := target.Selection.SelectsByMetadata(e.Object())
+	hasSameFields := target.Selection.Options().FieldSelector == origin.Selection.Options().FieldSelector
+	if isSelected && (isCertain || hasSameFields) {
 		write.Version = version
 	}
-	return write
+	return expectation{write: write, minVersion: minVersion}
 }
 
 // applyExpected passes the events that a reconcile must see to the informers of
@@ -110,8 +143,8 @@ func (c *Controller) applyExpected(r *Reconcile) {
 	delete(c.expected, r.Key)
 	c.mu.Unlock()
 
-	for object, write := range expected {
-		write.Writer = r.ID
-		object.source.Expect(write)
+	for object, e := range expected {
+		e.write.Writer = r.ID
+		object.source.Expect(e.write)
 	}
 }
