@@ -303,8 +303,8 @@ func TestInspect_doesNotListAChangeThatTheFormerLeaderHasRun(t *testing.T) {
 	first.interrupt()
 	second.says("held by this process since ")
 	c.do(c.Change(t.Context(), m, func() { m.Data["n"] = "3" }))
-	waitInspect(t, regexp.MustCompile(`NO RUN FOR .*"2" → "3"\n`), second.dashAddress(), "settings")
-	if got := run(t.Context(), nil, "hark", "inspect", second.dashAddress(), "settings"); strings.Count(got.out, "NO RUN FOR") != 1 {
+	got := waitInspect(t, regexp.MustCompile(`NO RUN FOR .*"2" → "3"\n`), second.dashAddress(), "settings")
+	if strings.Count(got, "NO RUN FOR") != 1 {
 		t.Errorf("want only the dropped change in\n%s", got)
 	}
 }
@@ -415,12 +415,12 @@ func TestInspect_saysHowAParkedKeyRunsAgain(t *testing.T) {
 
 // waitInspect calls "hark inspect" until its output matches, because the output of a program may
 // come before the end of its run.
-func waitInspect(t *testing.T, want *regexp.Regexp, args ...string) {
+func waitInspect(t *testing.T, want *regexp.Regexp, args ...string) (output string) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); ; {
 		got := run(t.Context(), nil, append([]string{"hark", "inspect"}, args...)...)
 		if want.MatchString(got.out) {
-			return
+			return got.out
 		}
 		if time.Now().After(deadline) {
 			t.Fatalf("no %s in\n%s", want, got)
