@@ -12,7 +12,6 @@ import (
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller/expiring"
 	"github.com/gocampus/hark/internal/election/membership"
-	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/resourcekey"
 	"github.com/gocampus/hark/internal/scope"
 	"github.com/gocampus/hark/internal/workqueue"

@@ -1,8 +1,6 @@
 package controller
 
 import (
-	"slices"
-
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/watch"
@@ -97,7 +95,7 @@ func (c *Controller) addExpected(keys []Key, target *Source, e expectation) {
 		if c.expected[k] == nil {
 			c.expected[k] = expectations{}
 		}
-c.expected[k].add(target, e)
+		c.expected[k].add(target, e)
 	}
 }
 
