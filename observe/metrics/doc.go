@@ -71,7 +71,8 @@
 //	hark_lease_acquired_timestamp_seconds{name}        when the holder took it
 //	hark_lease_status_reason{name,reason}              why there is no leader, or why this process is about to stop leading
 //
-// replicas.LeaseStatus lists the reasons.
+// The reasons are explained in
+// https://github.com/gocampus/hark/blob/main/docs/operate/troubleshooting.md#there-is-no-leader.
 //
 // See https://book.kubebuilder.io/reference/metrics-reference for
 // controller-runtime's metrics.
