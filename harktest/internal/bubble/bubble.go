@@ -46,7 +46,8 @@ func (e *StallError) IsMutex() bool { return strings.Contains(e.State, "Mutex") 
 // IsBusy reports whether the goroutine keeps computing.
 func (e *StallError) IsBusy() bool { return e.State == "running" || e.State == "runnable" }
 
-// limit returns the real time for which the clock may stand still for this reason.
+// limit returns the real time for which the clock may stand still for this
+// reason. The monitor polls, so it gives up somewhat later.
 func (e *StallError) limit() time.Duration {
 	switch {
 	case e.IsMutex():
@@ -61,6 +62,8 @@ func (e *StallError) limit() time.Duration {
 // again. If the clock stops, Run gives the bubble up and returns the reason.
 // Otherwise it returns nil.
 func Run(t *testing.T, f func()) *StallError {
+	// synctest.Test does not return while the clock stands still. So it runs in a
+	// goroutine of its own, which can be left behind.
 	m := &monitor{done: make(chan struct{})}
 	go func() {
 		defer close(m.done)
@@ -110,6 +113,8 @@ func (m *monitor) wait() *StallError {
 
 		var stall *StallError
 		if m.ticks.Load() == seenTicks {
+			// The name is "" until the bubble has started, and findStall then finds
+			// nothing.
 			name, _ := m.name.Load().(string)
 			stall = findStall(name)
 		}
@@ -166,7 +171,9 @@ func findStall(bubble string) *StallError {
 		first, _, _ := strings.Cut(stack, "\n")
 		state := goroutineState.FindStringSubmatch(first)
 
-		// A durably blocked goroutine does not hold up the clock.
+		// The clock advances once all goroutines of the bubble are "durably
+		// blocked": waiting for something that only the bubble can provide. A
+		// goroutine in any other state holds it up.
 		isInBubble := state != nil && bubble != "" && bubbleName.FindString(first) == bubble
 		if isInBubble && !strings.Contains(state[1], "(durable)") {
 			found = append(found, &StallError{State: state[1], Stack: stack})
