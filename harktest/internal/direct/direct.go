@@ -21,6 +21,7 @@ func RoundTrip(h http.Handler, sent *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancel(sent.Context())
 	received := sent.WithContext(ctx)
 	if received.Body == nil {
+		// A client may leave the body nil, but net/http promises handlers one.
 		received.Body = http.NoBody
 	}
 
@@ -38,6 +39,7 @@ func RoundTrip(h http.Handler, sent *http.Request) (*http.Response, error) {
 
 	<-w.began
 	if w.code == 0 {
+		// The handler aborted before it sent a header.
 		return nil, errors.Join(errAborted, context.Cause(sent.Context()))
 	}
 	return &http.Response{
@@ -94,6 +96,8 @@ func (w *responseWriter) serve(h http.Handler, r *http.Request) {
 		}
 	}()
 
+	// If the handler writes nothing, Flush sends the status 200, and so releases
+	// RoundTrip.
 	h.ServeHTTP(w, r)
 	w.Flush()
 	_ = w.body.Close()
