@@ -15,8 +15,9 @@ type Baseline struct {
 
 	words vocabulary  // recognizes the random parts of the names of objects
 	keys  outsideKeys // does the same for the state outside of the cluster
-	// isRandom holds the fields that have a different value in each run, by
-	// Difference.subject.
+	// isRandom holds the fields that have a different value in each run. Its keys
+	// have the form of Difference.subject, as in "secrets/default/db
+	// data.password".
 	isRandom map[string]bool
 }
 
@@ -72,8 +73,8 @@ func (b *Baseline) distinctValues(step int, id, path string) int {
 	return len(distinct)
 }
 
-// NeverReady returns the conditions Ready and Available of the user's objects
-// that are not True at any checkpoint.
+// NeverReady returns the conditions Ready and Available that the user's objects
+// have in the first run, but that are not True at any of its checkpoints.
 func (b *Baseline) NeverReady() []string {
 	conditions := []string{"status.conditions[Ready]", "status.conditions[Available]"}
 	run := b.runs[0]

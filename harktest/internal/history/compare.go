@@ -88,6 +88,9 @@ func (p pair) differences() (found []Difference) {
 		return d.Excuse == byCluster || p.rules.Ignores(d.subject())
 	})
 
+	// The fields of a list item that only one run has all yield the same
+	// difference. One without an excuse sorts first, and so is the one that is
+	// kept.
 	slices.SortFunc(found, compareDifferences)
 	return slices.CompactFunc(found, func(a, b Difference) bool {
 		return a.Verdict == b.Verdict && a.subject() == b.subject()
@@ -125,8 +128,10 @@ func keysOfBoth[V any](a, b map[string]V) []string {
 	return slices.Compact(keys)
 }
 
-// lateStart returns what the controller does if it sees only the final state. If
-// the run has skipped no state, that is the reference, which excuses nothing.
+// lateStart returns the run in which the controller sees only the final state.
+// If the fault hides no state, or if that run failed, it returns the reference
+// instead. A difference from the reference is then also one from the late start,
+// so nothing is excused on that account.
 func (p pair) lateStart() *view {
 	if p.rules.LateStart == nil || p.rules.LateStart(p.step) == nil {
 		return p.reference
@@ -140,23 +145,29 @@ func (p pair) lateStart() *view {
 // controller has not seen explains it.
 func (p pair) compareCounts(id string, got, want *group) Difference {
 	have, wanted := len(got.objects), len(want.objects)
-	exist := fmt.Sprintf("%d exist instead of %d", have, wanted)
+	counts := fmt.Sprintf("%d exist instead of %d", have, wanted)
 	skipsStates := p.rules.LateStart != nil
-	isReplaced := wanted > 0 && want.lastCreation == p.step && want.deleted > got.deleted
+
+	// The reference has replaced an object if one was created in this step, and
+	// its controller has deleted more of them than that of the run.
+	referenceReplaces := wanted > 0 && want.lastCreation == p.step && want.deleted > got.deleted
 
 	switch {
 	case have < wanted:
 		lateLacksIt := len(p.lateStart().groupAt(p.step, id).objects) <= have
-		return Difference{Verdict: Missing, Text: exist, Excuse: excuseIf(lateLacksIt, byLateStart)}
+		return Difference{Verdict: Missing, Text: counts, Excuse: excuseIf(lateLacksIt, byLateStart)}
 	case have > wanted:
-		return Difference{Verdict: Surplus, Text: exist, Excuse: p.excuseOfSurplus(id, got, want)}
-	case isReplaced && got.lastCreation < p.step:
+		return Difference{Verdict: Surplus, Text: counts, Excuse: p.excuseOfSurplus(id, got, want)}
+	case referenceReplaces && got.lastCreation < p.step:
 		// The count is right, but a pod that was not restarted, for example, still
 		// runs with an old configuration.
 		const text = "the old one is still there; " +
 			"without the fault the controller deletes it, and a new one is created"
 		return Difference{Verdict: Kept, Text: text, Excuse: excuseIf(skipsStates, byLateStart)}
 	case got.created > want.created:
+		// The extra objects are gone again, which is normally harmless. During a
+		// foreground deletion, it shows that the controller recreates the children
+		// that the garbage collector is deleting.
 		text := fmt.Sprintf("the controller has created %d instead of %d", got.created, want.created)
 		return Difference{
 			Verdict: Surplus,
@@ -173,16 +184,20 @@ func (p pair) compareCounts(id string, got, want *group) Difference {
 // excuseOfSurplus returns why the run may have more objects in a group than the
 // reference, or "".
 func (p pair) excuseOfSurplus(id string, got, want *group) string {
-	// The objects may stay if they also do after a late start. For those of the
-	// user, that holds only if the controller missed a whole step.
+	// The objects may stay if they also do after a late start. An object of the
+	// user may be there only because the late controller missed the step in which
+	// it would have deleted it. That excuses a run that missed a whole step too,
+	// but not one that merely lost some events.
 	mayStay := !got.isCreatedByUser || p.rules.SkipsStep
 	lateHasThem := len(p.lateStart().groupAt(p.step, id).objects) >= len(got.objects)
 	if mayStay && lateHasThem {
 		return byLateStart
 	}
 
-	// After a missed state, an object may merely have a different name: one that
-	// never occurs in the reference, while the total of its resource is no higher.
+	// After a missed state (LateStart is set), an object may merely have a
+	// different name. That is assumed if the name never occurs in the reference,
+	// so that want has no changes, and if the run has no more objects of the
+	// resource in total.
 	if p.rules.LateStart == nil || want.changes != nil {
 		return ""
 	}

@@ -23,6 +23,9 @@ import (
 func (p pair) compareFields(id string, got, want fieldValues) (found []Difference) {
 	for _, path := range keysOfBoth(got, want) {
 		d := Difference{Verdict: Differs, Object: id, Path: path}
+
+		// A random field may have any value, but must be present as often as in the
+		// reference. Otherwise it is compared like any other field.
 		isRandom := p.isRandom[d.subject()] && len(got[path]) == len(want[path])
 		switch {
 		case !isRandom && !slices.Equal(got[path], want[path]):
@@ -31,11 +34,13 @@ func (p pair) compareFields(id string, got, want fieldValues) (found []Differenc
 			}
 			d = p.differenceInValue(id, path, got, want)
 		case isRandom || slices.ContainsFunc(want[path], hasMask):
+			// The values say nothing here: random ones always differ, and placeholders
+			// are equal even if the times or UIDs behind them are wrong.
 			d.Text, d.Excuse = p.compareMasked(id, path)
 		}
 
 		if d.Text == "" {
-			continue
+			continue // the field agrees
 		}
 		if id == outsideID {
 			// Outside of the cluster, a secret token may be a key, and thus part of
@@ -101,6 +106,9 @@ var (
 func (p pair) excuseOfField(id, path, item string) string {
 	got := p.run.valuesAt(p.step, id, path)
 	writer := p.reference.lastWrite(p.step, id, path).Author
+
+	// If the run is left with a value that the reference had earlier and has since
+	// replaced, the update that replaces it was lost.
 	isLostUpdate := p.reference.hadValues(p.step, id, path, got)
 	mustAgree := id == outsideID || alarmingPath.MatchString(path)
 	isMessage := strings.Contains(item, "conditions[") && strings.HasSuffix(item, "].message")
@@ -133,8 +141,9 @@ func (p pair) dependsOnMissedState(id, path string) bool {
 		return false
 	}
 
-	// A field that a late start does not produce may be left from an earlier
-	// state, or from an object that the user has deleted since.
+	// A field that a late start does not produce stems from an earlier state. The
+	// run may lack it, having missed that state. The run may also still have it if
+	// the user has deleted an object, because the field may be left from that one.
 	mayOutliveOwner := slices.ContainsFunc(p.run.Changes, func(c Change) bool {
 		return c.Step <= p.step && c.IsDeletionByUser()
 	})
@@ -143,7 +152,9 @@ func (p pair) dependsOnMissedState(id, path string) bool {
 		return true
 	}
 
-	// In any other field, a value that the user asked for must still arrive.
+	// In any other field, a value that the user asked for must still arrive. A
+	// value counts as asked for if the user wrote the same one, to any field, in
+	// the step in which the reference got it.
 	writtenIn := p.reference.lastWrite(p.step, id, path).Step
 	return !p.reference.isSetByUser(writtenIn, want)
 }
@@ -157,7 +168,8 @@ func (v *view) hasEnded(step int, id, item string) bool {
 }
 
 // hasMask reports whether a value has one of the placeholders that textCleaner
-// writes for times, UIDs and random names.
+// writes for times, UIDs and random names. It also reports true for a value that
+// contained such a text to begin with.
 func hasMask(value string) bool {
 	return strings.Contains(value, "TIME") || strings.Contains(value, "UID") ||
 		strings.Contains(value, "*")
@@ -172,17 +184,18 @@ func (p pair) compareMasked(id, path string) (text, excuse string) {
 	got, want := run.valuesAt(p.step, id, path), reference.valuesAt(p.step, id, path)
 	writer := reference.lastWrite(p.step, id, path).Author
 
-	// Did the step change the value in the reference, and keep it in the run?
+	// The start, and a step after a skipped one, have no previous checkpoint. The
+	// value then counts as unchanged in both runs.
 	_, hasPrevious := run.Checkpoints[p.step-1]
-	isRewritten := hasPrevious && !slices.Equal(want, reference.valuesAt(p.step-1, id, path))
-	isKept := !hasPrevious || slices.Equal(got, run.valuesAt(p.step-1, id, path))
+	changesInReference := hasPrevious && !slices.Equal(want, reference.valuesAt(p.step-1, id, path))
+	staysInRun := !hasPrevious || slices.Equal(got, run.valuesAt(p.step-1, id, path))
 
 	switch {
 	case got == nil, writer == service.Cluster:
 		return "", ""
 	case writer == service.User && run.lastWrite(p.step, id, path).Author == service.Controller:
 		return "the controller has replaced the value that a step has set", ""
-	case isRewritten && isKept:
+	case changesInReference && staysInRun:
 		return "it keeps its old value; without the fault the step changes it",
 			excuseIf(strings.Contains(path, "conditions["), byWording)
 	}
@@ -190,7 +203,7 @@ func (p pair) compareMasked(id, path string) (text, excuse string) {
 	if other := p.brokenCopy(id, path); other != "" {
 		return "its copy in " + other + " differs; without the fault they agree", ""
 	}
-	if !isRewritten && !isKept {
+	if !changesInReference && !staysInRun {
 		return "it has a new value; without the fault the step leaves it alone", byChoice
 	}
 	return "", ""
@@ -208,6 +221,8 @@ func (p pair) brokenCopy(id, path string) (subject string) {
 		return ""
 	}
 
+	// A field that contains a random value is itself random, so no other fields
+	// need to be searched.
 	for _, subject := range slices.Sorted(maps.Keys(p.isRandom)) {
 		otherID, otherPath, _ := strings.Cut(subject, " ")
 		other := textIn(p.run, otherID, otherPath)

@@ -86,8 +86,9 @@ func (c Comparison) writesOf(v *view, from, to int) (writes []write) {
 	return writes
 }
 
-// effectsOf returns texts that are equal for changes that do the same in two runs:
-// one for each field of an update, and a single one for any other change.
+// effectsOf returns texts that are equal for changes that do the same in two
+// runs: one for each field of an update, and a single one for any other change.
+// The text of a random field leaves out its value, which would never be equal.
 func (c Comparison) effectsOf(v *view, change *Change) (effects []string) {
 	id := c.words.idOf(change)
 	if verb := verbOf(change); verb != "update" {

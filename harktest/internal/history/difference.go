@@ -78,7 +78,8 @@ var numberedSuffix = regexp.MustCompile(`(-[a-z]*[0-9*][a-z0-9]*)+$`)
 func (d Difference) subject() string { return strings.TrimSpace(d.Object + " " + d.Path) }
 
 // compareDifferences puts causes before their effects, as far as that can be
-// guessed: a status follows from the rest.
+// guessed: a status follows from the rest. Of two differences in the same field,
+// one without an excuse comes first, so that removing duplicates keeps it.
 func compareDifferences(a, b Difference) int {
 	rank := func(d Difference) Verdict {
 		if strings.HasPrefix(d.Path, "status") {

@@ -164,8 +164,10 @@ func (f *flattener) walk(path string, value any) {
 	}
 }
 
-// walkEntry adds an entry of a map or list. Entries with random keys share a path,
-// and are counted by its values. So one that is no scalar leaves a placeholder.
+// walkEntry adds an entry of a map or list. Entries with random keys share one
+// path, such as "buckets.app-*", and the number of values at that path tells how
+// many there are. A map, a list or a null adds no value at its own path, so it
+// gets a placeholder there in order to be counted.
 func (f *flattener) walkEntry(path string, value any, hasRandomKey bool) {
 	if hasRandomKey {
 		switch value.(type) {

@@ -76,6 +76,8 @@ type Run struct {
 // so the next change of the object may be there already. Add then inserts it
 // before that one.
 func (r *Run) Add(c Change) {
+	// No virtual time passes between a change and its report, so only changes of
+	// the same instant can have overtaken c.
 	position := len(r.Changes)
 	for i := position - 1; i >= 0 && r.Changes[i].At == c.At; i-- {
 		if c.New != nil && r.Changes[i].Old == c.New {

@@ -24,7 +24,7 @@ var word = regexp.MustCompile(`[^-.:_/]+`)
 
 // vocabularyOf returns the words that all runs have in common, except times.
 func vocabularyOf(runs []*Run) vocabulary {
-	var common vocabulary
+	var common vocabulary // nil until the first run has been read
 	for _, r := range runs {
 		own := vocabulary{}
 		for i := range r.Changes {
@@ -63,6 +63,9 @@ func (v vocabulary) canonicalName(c *Change) string {
 	base := c.metadata().GetGenerateName()
 	cut := len(c.Key.Name) - generatedLength
 	isGenerated := cut > 0 && cut <= len(base) && base[:cut] == c.Key.Name[:cut]
+
+	// A suffix that occurs in every run is not random: the client has set the name
+	// itself, in addition to generateName.
 	if isGenerated && !v[c.Key.Name[cut:]] {
 		return v.canonical(base) + "*"
 	}

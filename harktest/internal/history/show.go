@@ -120,9 +120,10 @@ func (c Comparison) HideSecrets(text string) string {
 	return redact.Text(text, secrets...)
 }
 
-// canonicalSecret returns an unstructured Secret with the values of secret in
-// their canonical form, since a report may also show that. It omits those that
-// are so short that they may be mere placeholders.
+// canonicalSecret returns an unstructured Secret with the values of secret as
+// Canonical returns them, since a report may also show that form. It omits short
+// values, which may be a mere placeholder such as "UID". That would otherwise be
+// hidden wherever it occurs.
 func (c Comparison) canonicalSecret(secret *corev1.Secret) map[string]any {
 	values := map[string]any{}
 	for name, value := range secret.Data {

@@ -72,6 +72,8 @@ func (g *group) add(c *Change) {
 
 // needsComparison reports whether a change makes the group worth comparing.
 func (g *group) needsComparison(c *Change) bool {
+	// The deletion of a user's object always matters, even if the object stems
+	// from the setup and the garbage collector deletes it.
 	if g.isCreatedByUser && c.IsDeletion() {
 		return true
 	}
@@ -117,7 +119,8 @@ func newView(r *Run, words vocabulary, keys outsideKeys) *view {
 	return v
 }
 
-// stateAt returns the state at the checkpoint of a step.
+// stateAt returns the state at the checkpoint of a step. It is empty if the run
+// has no such checkpoint. The result is cached, and shared between callers.
 func (v *view) stateAt(step int) state {
 	if s := v.states[step]; s != nil {
 		return s
@@ -126,6 +129,8 @@ func (v *view) stateAt(step int) state {
 	end := v.Checkpoints[step]
 	s := v.replay(v.Changes[:end.Changes])
 	if end.Outside != nil {
+		// This group has no objects from which fieldsOf could compute its fields, so
+		// they are set here.
 		s[outsideID] = &group{isCompared: true, fields: v.flatten(end.Outside, v.keys.canonical)}
 	}
 	v.states[step] = s
