@@ -72,6 +72,8 @@ func isDNSRebinding(r *http.Request) bool {
 		return false
 	}
 
+	// The attack needs a name whose DNS record the page's owner controls. So an IP
+	// address is safe, and so are the names that are reserved for localhost.
 	name := (&url.URL{Host: r.Host}).Hostname()
 	isLocalhost := name == "localhost" || strings.HasSuffix(name, ".localhost")
 	return !isLocalhost && net.ParseIP(name) == nil

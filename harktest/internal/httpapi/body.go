@@ -50,6 +50,7 @@ func bufferBody(r *http.Request) error {
 		return nil
 	}
 
+	// One byte beyond the limit lets readBody see that the body is too long.
 	kept, err := io.ReadAll(io.LimitReader(r.Body, maxBodySize+1))
 	if err == nil {
 		_, err = io.Copy(io.Discard, r.Body)
@@ -103,7 +104,7 @@ func adviseJSON(err error, gvk schema.GroupVersionKind) error {
 func readAs[T runtime.Object](
 	h *Handler, w http.ResponseWriter, r *http.Request, gvk schema.GroupVersionKind,
 ) (typed T, err error) {
-	obj, err := h.readObjectOfKind(w, r, gvk, supportedMediaTypes(nil))
+	obj, err := h.readObjectOfKind(w, r, gvk, supportedMediaTypes(nil /* any kind */))
 	if err != nil {
 		return typed, err
 	}

@@ -122,7 +122,7 @@ func (h *Handler) writeAggregated(w http.ResponseWriter, include func(kind.Group
 
 	w.Header().Set("Content-Type", aggregatedContentType)
 	w.Header().Add("Vary", "Accept")
-	_, _ = w.Write(body)
+	_, _ = w.Write(body) // fails only if the client has disconnected
 	return nil
 }
 

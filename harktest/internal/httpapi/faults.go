@@ -103,7 +103,7 @@ func (f appliedFault) delaysResponse() bool {
 func abortConnection() { panic(http.ErrAbortHandler) }
 
 // hangUntilLifted blocks until the client gives up or the fault is lifted, and
-// then closes the connection.
+// then aborts the request. Like abortConnection, it never returns.
 func hangUntilLifted(r *http.Request, f *appliedFault) {
 	select {
 	case <-r.Context().Done():

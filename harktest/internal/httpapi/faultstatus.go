@@ -37,22 +37,23 @@ func (f *appliedFault) status() *metav1.Status {
 	}
 
 	// Retry-After counts whole seconds, so round up.
-	seconds := int((f.RetryAfter + time.Second - 1) / time.Second)
-	status := &f.info.typicalError(code, seconds).ErrStatus
+	retrySeconds := int((f.RetryAfter + time.Second - 1) / time.Second)
+	status := &f.info.typicalError(code, retrySeconds).ErrStatus
 	status.Message = cmp.Or(f.Message, status.Message)
 	status.Reason = cmp.Or(f.Reason, status.Reason)
-	if seconds > 0 {
+	if retrySeconds > 0 {
 		if status.Details == nil {
 			status.Details = &metav1.StatusDetails{}
 		}
-		status.Details.RetryAfterSeconds = int32(seconds)
+		status.Details.RetryAfterSeconds = int32(retrySeconds)
 	}
 	return status
 }
 
 // typicalError returns an error with the given code that a real server might
-// send for the request. seconds is the time after which the client may retry.
-func (i RequestInfo) typicalError(code, seconds int) *apierrors.StatusError {
+// send for the request. retrySeconds is the time after which the client may
+// retry, or 0 to name none.
+func (i RequestInfo) typicalError(code, retrySeconds int) *apierrors.StatusError {
 	resource := schema.GroupResource{Group: i.Group, Resource: i.Resource}
 
 	switch {
@@ -69,17 +70,17 @@ func (i RequestInfo) typicalError(code, seconds int) *apierrors.StatusError {
 	case code == http.StatusGone:
 		return apierrors.NewResourceExpired("The resourceVersion for the provided list is too old.")
 	case code == http.StatusTooManyRequests:
-		return apierrors.NewTooManyRequests("please try again later", seconds)
+		return apierrors.NewTooManyRequests("please try again later", retrySeconds)
 	case code == http.StatusInternalServerError:
 		return apierrors.NewInternalError(errInjected)
 	case code == http.StatusServiceUnavailable:
 		return apierrors.NewServiceUnavailable("apiserver is shutting down")
 	case code == http.StatusGatewayTimeout:
 		const message = "request did not complete within the allotted timeout"
-		return apierrors.NewTimeoutError(message, seconds)
+		return apierrors.NewTimeoutError(message, retrySeconds)
 	}
 	return apierrors.NewGenericServerResponse(
-		code, i.Verb, resource, i.Name, "", seconds, false, /* isUnexpectedResponse */
+		code, i.Verb, resource, i.Name, "", retrySeconds, false, /* isUnexpectedResponse */
 	)
 }
 

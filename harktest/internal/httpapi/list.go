@@ -116,6 +116,7 @@ func writeJSONList(out io.Writer, k *kind.Kind, list *service.List) error {
 			return err
 		}
 		if i > 0 {
+			// If this fails, so does the write of the item.
 			_, _ = out.Write([]byte{','})
 		}
 		if _, err := out.Write(raw); err != nil {
@@ -171,6 +172,9 @@ func (h *Handler) streamProtobuf(
 	}
 
 	out, finish := h.beginCompressibleResponse(w, r, format, size)
+
+	// The header is sent, so errors can no longer be reported. out keeps failing
+	// after its first error, so one check for each item is enough to stop early.
 	prefix := object.AppendEnvelopeHeader(nil, listKind(k), size)
 	prefix = protowire.AppendTag(prefix, listMetadataField, protowire.BytesType)
 	prefix = protowire.AppendBytes(prefix, rawMeta)

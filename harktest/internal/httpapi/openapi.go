@@ -58,7 +58,7 @@ func (h *Handler) serveOpenAPIGroupVersion(
 func (h *Handler) serveOpenAPIV2(w http.ResponseWriter, r *http.Request) error {
 	if r.Header.Get("Accept") == openAPIProtobuf {
 		w.Header().Set("Content-Type", "application/octet-stream")
-		_, _ = w.Write(h.openAPIV2Protobuf())
+		_, _ = w.Write(h.openAPIV2Protobuf()) // fails only if the client has disconnected
 		return nil
 	}
 

@@ -31,7 +31,8 @@ type outgoingBatch struct {
 	bookmark uint64 // its resourceVersion, or 0 for none
 }
 
-// add queues the result of a poll, unless there is nothing to send.
+// add queues the result of a poll, unless there is nothing to send. bookmark is
+// the resourceVersion of a bookmark that follows the events, or 0 for none.
 func (o *outbox) add(events []service.Event, bookmark uint64) {
 	if len(events) > 0 || bookmark > 0 {
 		o.batches = append(o.batches, outgoingBatch{

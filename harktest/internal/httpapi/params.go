@@ -71,6 +71,8 @@ func validateWriteOptions(r *http.Request) error {
 	case http.MethodPatch:
 		o := metav1.PatchOptions{DryRun: dryRun, FieldValidation: fields, FieldManager: manager}
 		if query.Has("force") {
+			// Force must stay nil without the parameter, because even force=false is
+			// invalid for a patch other than an apply.
 			o.Force = new(isTrue(query, "force"))
 		}
 		patchType, _, _ := strings.Cut(r.Header.Get("Content-Type"), ";")
@@ -116,7 +118,7 @@ func (h *Handler) readDeleteOptions(r *http.Request) (metav1.DeleteOptions, erro
 }
 
 func (h *Handler) decodeDeleteBody(r *http.Request, body []byte) (metav1.DeleteOptions, error) {
-	mediaType, err := requestMediaType(r, supportedMediaTypes(nil))
+	mediaType, err := requestMediaType(r, supportedMediaTypes(nil /* any kind */))
 	if err != nil {
 		return metav1.DeleteOptions{}, err
 	}

@@ -150,7 +150,9 @@ func writeBody(w http.ResponseWriter, code int, format responseFormat, body []by
 }
 
 // convertBody converts compact JSON to YAML or indents it, if the format asks
-// for that, and ends JSON with a newline. It returns protobuf unchanged.
+// for that, and ends JSON with a newline. It returns protobuf unchanged. The
+// server has encoded body itself, so a conversion is not expected to fail. If it
+// does, the result is the compact JSON.
 func convertBody(body []byte, format responseFormat) []byte {
 	switch format.encoding {
 	case object.MediaYAML:

@@ -38,7 +38,7 @@ func (h *Handler) serveNonResource(w http.ResponseWriter, r *http.Request) error
 		return h.writePlainJSON(w, r, h.options.Version)
 	case isHealthCheck(parts[0]):
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-		_, _ = w.Write([]byte("ok"))
+		_, _ = w.Write([]byte("ok")) // fails only if the client has disconnected
 	case parts[0] == "api" && len(parts) == 1:
 		return h.serveCoreVersions(w, r)
 	case parts[0] == "apis" && len(parts) == 1:

@@ -142,7 +142,7 @@ func (h *Handler) createEviction(w http.ResponseWriter, r *http.Request, t servi
 	o.DryRun = append(o.DryRun, r.URL.Query()["dryRun"]...)
 
 	t.Subresource = "" // the deletion is of the pod itself
-	if _, _, err := h.service.Delete(t, o, nil); err != nil {
+	if _, _, err := h.service.Delete(t, o, nil /* beforeRemoval */); err != nil {
 		return err
 	}
 	return h.writeSuccess(w, r)

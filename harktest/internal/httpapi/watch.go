@@ -41,22 +41,25 @@ func (h *Handler) serveWatch(
 		return nil // the client went away
 	}
 
-	combined := newWatchFaults(faults)
-	if combined.ignoreVersion && options.SendInitialEvents == nil {
+	streamFaults := newWatchFaults(faults)
+	if streamFaults.ignoreVersion && options.SendInitialEvents == nil {
+		// Without a resourceVersion, a watch begins with all existing objects.
 		options.ResourceVersion = ""
 	}
-	changes, err := h.service.Watch(t, options, h.options.WatchLag)
-	if err != nil && !isSentAsEvent(err) {
-		return err
+	changes, openErr := h.service.Watch(t, options, h.options.WatchLag)
+	if openErr != nil && !isSentAsEvent(openErr) {
+		return openErr
 	}
 
 	// The client may call CloseWatches as soon as it has the header, so the watch
 	// must count as open before that.
 	closed := h.watchesClosed()
-	writer := newWatchWriter(w, frameEncoder{request: r, kind: t.Kind, format: format}, combined)
+	writer := newWatchWriter(
+		w, frameEncoder{request: r, kind: t.Kind, format: format}, streamFaults,
+	)
 	writer.writeHeader()
-	if err != nil {
-		writer.writeError(statusOf(err))
+	if openErr != nil {
+		writer.writeError(statusOf(openErr))
 		return nil
 	}
 
@@ -108,8 +111,10 @@ func noStreamingListsError() error {
 	})
 }
 
-// isSentAsEvent reports whether an error is sent as a watch event, as errors
-// about the resourceVersion are.
+// isSentAsEvent reports whether an error from opening a watch is sent as an
+// ERROR event, in a response with the status 200. That applies to a
+// resourceVersion that is too old (expired) or that the server has not reached
+// yet (a timeout).
 func isSentAsEvent(err error) bool {
 	return apierrors.IsResourceExpired(err) || apierrors.IsTimeout(err)
 }
@@ -145,12 +150,18 @@ func (s *watchStream) run() {
 	}
 
 	for {
+		// Poll fails if the client fell too far behind, or if the store was restored
+		// from a backup. The watch then just ends, as it does at its timeout.
+		//
+		// closed is checked after the poll, so that no change is sent that was made
+		// after CloseWatches returned.
 		batch, err := s.changes.Poll()
 		if err != nil || chans.IsClosed(s.closed) {
 			return
 		}
 
-		// A bookmark is held back until the watch has caught up with the store.
+		// Wake is nil if the store may have more events already. A bookmark is held
+		// back until the watch has caught up with them.
 		hasReadAll := batch.Wake != nil
 		var bookmark uint64
 		if hasReadAll && s.wantsBookmark {
@@ -170,7 +181,9 @@ func (s *watchStream) run() {
 			return
 		}
 
-		// The watch of a removed kind ends once no delayed events are left.
+		// The watch of a removed kind ends only here, after one more poll has
+		// fetched its last events, and once none of them is still delayed (due is
+		// nil).
 		if s.isRemoved && due == nil {
 			return
 		}
@@ -220,18 +233,20 @@ type watchTimers struct {
 const bookmarkLead = 2 * time.Second
 
 // newWatchTimers starts the timers of a watch. The caller must stop them.
-func newWatchTimers(options *Options, o metainternal.ListOptions) watchTimers {
-	timeout := options.WatchTimeout
-	if o.TimeoutSeconds != nil && *o.TimeoutSeconds > 0 {
-		timeout = time.Duration(*o.TimeoutSeconds) * time.Second
+func newWatchTimers(server *Options, requested metainternal.ListOptions) watchTimers {
+	timeout := server.WatchTimeout
+	if requested.TimeoutSeconds != nil && *requested.TimeoutSeconds > 0 {
+		timeout = time.Duration(*requested.TimeoutSeconds) * time.Second
 	}
 
 	timers := watchTimers{
-		bookmarks:     time.NewTicker(options.BookmarkInterval),
+		bookmarks:     time.NewTicker(server.BookmarkInterval),
 		finalBookmark: time.NewTimer(timeout - bookmarkLead),
 		deadline:      time.NewTimer(timeout),
 	}
 	if timeout <= bookmarkLead {
+		// The watch is too short for a last bookmark. A stopped timer never fires,
+		// so wait needs no special case.
 		timers.finalBookmark.Stop()
 	}
 	return timers

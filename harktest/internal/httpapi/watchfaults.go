@@ -94,6 +94,8 @@ func (w *watchWriter) applyInterruptFault() bool {
 			continue
 		}
 
+		// The events before the silence must still reach the client, so they are
+		// flushed.
 		if f.Silent {
 			w.flush()
 			hangUntilLifted(w.request, &f.appliedFault)
@@ -127,8 +129,8 @@ func (w *watchWriter) applyCorruptionFault(start int) {
 	}
 }
 
-// corruptObject makes the object in a frame undecodable. The frame itself stays
-// valid.
+// corruptObject makes the object in the last frame of the buffer undecodable.
+// The frame, which begins at start, itself stays valid.
 func (w *watchWriter) corruptObject(start int) {
 	frame := w.buffer[start:]
 	if w.format.isProtobuf() {

@@ -42,8 +42,8 @@ func newWatchWriter(w http.ResponseWriter, encoder frameEncoder, faults watchFau
 	}
 }
 
-// writeHeader sends the header at once, so that the client need not wait for
-// the first event.
+// writeHeader sends the header at once, so that the client need not wait for the
+// first event. It ignores a broken connection, which the next flush will notice.
 func (w *watchWriter) writeHeader() {
 	w.response.Header().Set("Content-Type", w.format.watchContentType())
 	w.response.Header().Set("Cache-Control", "no-cache, private")
