@@ -60,6 +60,7 @@ func (s Schemas) addCommonFields(schema Schema) Schema {
 	properties := Schema{}
 	maps.Copy(properties, own)
 
+	// PartialObjectMetadata consists of exactly these three fields.
 	s.addFields(reflect.TypeFor[metav1.PartialObjectMetadata](), properties)
 	schema["properties"] = properties
 	return schema
