@@ -47,8 +47,8 @@ func formatLabels(set map[string]string) string {
 	return orNone(metav1.FormatLabelSelector(&metav1.LabelSelector{MatchLabels: set}))
 }
 
-// joinFirstThree joins the first three items and counts the rest, as in "a,b,c
-// + 2 more...". It returns ifEmpty for an empty list.
+// joinFirstThree joins the first three items and counts the rest, as in
+// "a,b,c + 2 more...". It returns ifEmpty for an empty list.
 func joinFirstThree(list []string, ifEmpty string) string {
 	const shown = 3
 	if len(list) == 0 {
