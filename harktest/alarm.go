@@ -18,6 +18,9 @@ import (
 //
 // One defect usually shows under many faults. To keep the report short, each
 // symptom is reported once per family of faults, such as "after a crash".
+//
+// A plan describes one fault, and is tried in a subtest of its own. The full
+// name of a symptom is its name followed by the family of that fault.
 type verdicts struct {
 	report Report
 
@@ -33,7 +36,8 @@ type verdicts struct {
 	// showed it. It keeps the first one for each type of fault, because different
 	// types may reveal different causes.
 	shownBy map[string]map[faultType]string
-	// unreached counts the plans whose request was not sent.
+	// unreached counts the plans whose fault was never injected, usually because
+	// the controller did not send the request that was to fail.
 	unreached int
 }
 
@@ -63,11 +67,12 @@ func (v *verdicts) withoutKnown(f finding) finding {
 // hasNewSymptom reports whether f has a symptom that is not reported yet.
 func (v *verdicts) hasNewSymptom(f finding) bool { return len(v.withoutKnown(f).symptoms) > 0 }
 
-// isAccepted reports whether Scenario.Accept covers all symptoms of f.
-func (v *verdicts) isAccepted(f finding) bool { return !v.hasFailed(f) }
+// isAccepted reports whether Scenario.Accept covers all symptoms of f. That is
+// also true if f has none.
+func (v *verdicts) isAccepted(f finding) bool { return !v.failsTest(f) }
 
-// hasFailed reports whether a finding has a symptom that is not accepted.
-func (v *verdicts) hasFailed(f finding) bool {
+// failsTest reports whether f has a symptom that Scenario.Accept does not cover.
+func (v *verdicts) failsTest(f finding) bool {
 	return slices.ContainsFunc(f.symptoms, func(s symptom) bool { return !v.accepts(f.fullName(s)) })
 }
 

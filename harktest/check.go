@@ -78,7 +78,7 @@ func Check(t *testing.T, s Scenario) Report {
 	// which faults there are to try.
 	reference := c.playWithoutFaults(t)
 	if reference == nil {
-		return c.report
+		return c.report // the test has already failed
 	}
 
 	c.tryAll(t, "", plansOf(&s, reference, c.baseline))

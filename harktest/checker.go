@@ -26,7 +26,8 @@ type checker struct {
 	baseline *history.Baseline
 
 	// patient and lateStarts cache the results of patientBaseline and
-	// playLateStart, by step.
+	// playLateStart, by step. A nil entry in lateStarts stands for a run that
+	// failed, and is not played again.
 	patient    map[int]*history.Baseline
 	lateStarts map[int]*history.Run
 }
@@ -39,7 +40,8 @@ type checkState struct {
 	// skipsLatency is set once a run has stalled on a lock. All later runs then
 	// leave out most of the latency of requests: see trial.simulateLatency.
 	skipsLatency bool
-	// hasStalled is set by giveUp, and reset by tryAll.
+	// hasStalled is set by giveUp, just before it ends the subtest of a run whose
+	// clock has stopped. It tells tryAll to check that further runs are possible.
 	hasStalled bool
 }
 
@@ -70,7 +72,7 @@ const (
 	confirmationsOfValue = 10
 )
 
-// tryAll runs a subtest for each plan.
+// tryAll runs a subtest for each plan, and puts prefix before its name.
 func (c *checker) tryAll(t *testing.T, prefix string, plans []plan) {
 	t.Helper()
 	for _, p := range plans {
@@ -79,8 +81,9 @@ func (c *checker) tryAll(t *testing.T, prefix string, plans []plan) {
 			c.try(t, p)
 		})
 
-		// A stalled run may have left a lock behind, on which all further runs would
-		// stall. In that case, a run without a fault ends the test here.
+		// A stalled run is abandoned with the locks that it holds. If one of those
+		// is in a package variable, all further runs would stall too, and be
+		// skipped. So play a run without a fault, which ends the test if it stalls.
 		if c.hasStalled {
 			c.hasStalled = false
 			c.playReference(t, trialOptions{lastStep: len(c.scenario.Steps)})
@@ -89,19 +92,19 @@ func (c *checker) tryAll(t *testing.T, prefix string, plans []plan) {
 }
 
 // tryEarlyDeletion tests a deletion that comes while the controller is still
-// working on the creation. These two are the last of the given steps.
+// working on the creation. steps must end with that creation and that deletion.
 func (c *checker) tryEarlyDeletion(t *testing.T, steps []Step) {
 	t.Helper()
 	short := *c.scenario
 	short.Steps = steps
-	other := newChecker(&short, c.checkState)
+	shortChecker := newChecker(&short, c.checkState)
 
 	// The shortened scenario needs a baseline of its own.
 	var runs []*history.Run
 	var reference *trial
 	for variant := range references {
-		reference = other.play(t, trialOptions{lastStep: len(steps), variant: variant})
-		if err := cmp.Or(reference.failure, reference.exit); err != nil || reference.isRunaway {
+		reference = shortChecker.play(t, trialOptions{lastStep: len(steps), variant: variant})
+		if err := cmp.Or(reference.failure, reference.exitErr); err != nil || reference.isRunaway {
 			c.note("%q was not tried right after the creation, "+
 				"because that fails or loops without a fault (error: %v)",
 				steps[len(steps)-1].Name, err)
@@ -109,14 +112,16 @@ func (c *checker) tryEarlyDeletion(t *testing.T, steps []Step) {
 		}
 		runs = append(runs, &reference.history)
 	}
-	other.baseline = history.NewBaseline(runs...)
+	shortChecker.baseline = history.NewBaseline(runs...)
 
-	// Try only the plans that cut the creation short.
+	// Try only the plans that cut the creation short. Steps count from 1, so this
+	// is the number of the last step but one.
 	creation := len(steps) - 1
-	plans := slices.DeleteFunc(plansOf(&short, reference, other.baseline), func(p plan) bool {
-		return !p.skipsStep() || p.step != creation
-	})
-	other.tryAll(t, "early-deletion-", plans)
+	plans := slices.DeleteFunc(
+		plansOf(&short, reference, shortChecker.baseline),
+		func(p plan) bool { return !p.skipsStep() || p.step != creation },
+	)
+	shortChecker.tryAll(t, "early-deletion-", plans)
 }
 
 // play plays the scenario once, and raises the alarms that need no confirmation.
@@ -125,7 +130,7 @@ func (c *checker) play(t *testing.T, o trialOptions) *trial {
 	t.Helper()
 	o.skipsLatency = c.skipsLatency
 	run := &trial{trialOptions: o, scenario: c.scenario, documents: &c.documents}
-	running.Store(run)
+	currentTrial.Store(run)
 	stall := bubble.Run(t, run.play)
 
 	switch {
@@ -192,7 +197,7 @@ func (c *checker) try(t *testing.T, p plan) {
 		c.noteOnce(t, run, "a step has failed, so the later ones were not tested",
 			run.failure.Error(), selfComparison(run).HideSecrets(run.failure.Error()))
 	}
-	if slices.ContainsFunc(problemsOf(run), c.hasFailed) {
+	if slices.ContainsFunc(problemsOf(run), c.failsTest) {
 		return
 	}
 
@@ -205,7 +210,7 @@ func (c *checker) try(t *testing.T, p plan) {
 			suspicion = c.confirm(t, suspicion)
 		}
 		c.raise(t, suspicion)
-		if c.hasFailed(suspicion) {
+		if c.failsTest(suspicion) {
 			return
 		}
 	}
@@ -238,6 +243,8 @@ func (c *checker) judgeStep(
 	}
 
 	f := finding{trial: run, step: step, comparison: comparison, isDifference: true}
+
+	// A step has no checkpoint if it failed, or if the fault skipped it.
 	if _, isCompared := run.history.Checkpoints[step]; !isCompared {
 		return f
 	}
@@ -292,10 +299,12 @@ func (c *checker) replay(t *testing.T, suspicion finding) (_ finding, hasRecurre
 
 	baseline := c.patientBaseline(t, step)
 	options := trialOptions{
-		plan:               p,
-		lastStep:           step,
-		patience:           patience,
-		maxChanges:         changeLimit(baseline),
+		plan:       p,
+		lastStep:   step,
+		patience:   patience,
+		maxChanges: changeLimit(baseline),
+		// The first run of a conflict added an annotation, and may differ only
+		// because the controller passed that on. These runs add none.
 		conflictsByVersion: true,
 	}
 
@@ -307,6 +316,8 @@ func (c *checker) replay(t *testing.T, suspicion finding) (_ finding, hasRecurre
 			first = again
 		}
 
+		// A run that shows only accepted symptoms does not confirm one that would
+		// fail the test, even if its own symptoms are new.
 		isMilder := c.isAccepted(again) && !c.isAccepted(first)
 		if !c.hasNewSymptom(again) || isMilder {
 			return again, n > 0

@@ -17,7 +17,8 @@ import (
 // annotation. One that retries its stale copy with the new resourceVersion
 // overwrites it.
 
-// causeConflict changes the object of a request as another client.
+// causeConflict changes the object of a request as another client would, so that
+// the resourceVersion in the request is out of date.
 func (r *trial) causeConflict(info httpapi.RequestInfo) {
 	kind := r.server.service.ServedKind(info.GVR())
 	if kind == nil {
@@ -26,6 +27,7 @@ func (r *trial) causeConflict(info httpapi.RequestInfo) {
 
 	change := addForeignAnnotation
 	if r.conflictsByVersion {
+		// Touch gives the object a new resourceVersion even if nothing changes.
 		change = func(metav1.Object) {}
 	}
 

@@ -74,7 +74,8 @@ func (c *connections) closeAll() {
 }
 
 // reset closes a connection abruptly: it skips the TLS close message, and makes
-// TCP send a reset.
+// TCP send a reset. It ignores errors, because net/http may have closed the
+// connection already.
 func reset(conn net.Conn) {
 	if secure, ok := conn.(*tls.Conn); ok {
 		conn = secure.NetConn()

@@ -28,8 +28,9 @@ type controllerError struct {
 	step int
 	at   time.Duration // since the start of the run
 	text string
-	// isResponse is set for a rejected write, which the controller may have expected.
-	isResponse bool
+	// isRejection is set for a rejected write, which the controller may have
+	// expected.
+	isRejection bool
 }
 
 // withErrorReports returns the context for the controller. Hark reports its
@@ -77,7 +78,7 @@ func (r *trial) recordRejection(sent sentRequest, code int) {
 	if code >= http.StatusBadRequest && !isExpected {
 		text := fmt.Sprintf("the server has answered %v with %d %s",
 			sent.id, code, http.StatusText(code))
-		r.addError(controllerError{text: text, isResponse: true})
+		r.addError(controllerError{text: text, isRejection: true})
 	}
 }
 
@@ -92,6 +93,7 @@ func (r *trial) errorsIn(step int) []controllerError {
 // after trialOptions.restartsAtEnd. It returns "" if there is none, or if a
 // successful write has followed.
 func (r *trial) errorAfterRestart() string {
+	// A change by the controller shows that it got past the errors before it.
 	since := r.restartedAt
 	for _, c := range r.history.Changes {
 		if c.Author == service.Controller {
@@ -103,7 +105,7 @@ func (r *trial) errorAfterRestart() string {
 	ofEachStart := r.errorsIn(0)
 	for _, e := range slices.Backward(r.errors) {
 		isSame := func(other controllerError) bool { return other.text == e.text }
-		isExpected := e.isResponse || slices.ContainsFunc(ofEachStart, isSame)
+		isExpected := e.isRejection || slices.ContainsFunc(ofEachStart, isSame)
 		if e.at >= since && !isExpected {
 			return e.text
 		}
@@ -155,6 +157,8 @@ func (s errorSink) WithName(string) logr.LogSink   { return s }
 func (s errorSink) Error(err error, message string, keysAndValues ...any) {
 	s.trial.recordError(err, message)
 	for pair := range slices.Chunk(keysAndValues, 2) {
+		// The last chunk has no value if the caller passed an odd number of
+		// arguments, so pair[1] might not exist.
 		stack := fmt.Sprint(pair[len(pair)-1])
 		if pair[0] == "stack" && strings.Contains(stack, "\npanic(") {
 			s.trial.recordPanic(err, stack)

@@ -121,6 +121,9 @@ func (f finding) describeSymptoms() string {
 	}
 
 	extra, lacking := f.comparison.FirstWrites(f.firstAffectedStep(), f.step)
+
+	// Differences are reported from the runs that confirmed them, in which the
+	// controller had the time of patience to repair them.
 	return section(fmt.Sprintf("%.0f minutes after %s:", patience.Minutes(), step), lines...) +
 		section("The first write that differs:", extra) +
 		section("The first write that is left out:", lacking)

@@ -27,9 +27,9 @@ var prepareResolver = sync.OnceFunc(func() {
 var (
 	// checking is held during a call of Check.
 	checking sync.Mutex
-	// running is the run that gets the panics of utilruntime, or nil outside of
-	// Check.
-	running atomic.Pointer[trial]
+	// currentTrial is the run of a scenario that gets the errors and panics of
+	// utilruntime, or nil outside of Check.
+	currentTrial atomic.Pointer[trial]
 )
 
 // takeOverHandlers directs the errors and panics that client-go and
@@ -44,7 +44,7 @@ func takeOverHandlers() (restore func()) {
 
 	return func() {
 		utilruntime.ReallyCrash = reallyCrash
-		running.Store(nil)
+		currentTrial.Store(nil)
 		checking.Unlock()
 	}
 }
@@ -59,7 +59,7 @@ var installHandlers = sync.OnceFunc(func() {
 	onError, onPanic := utilruntime.ErrorHandlers, utilruntime.PanicHandlers
 
 	handleError := func(ctx context.Context, err error, message string, keysAndValues ...any) {
-		if r := running.Load(); r != nil {
+		if r := currentTrial.Load(); r != nil {
 			r.recordError(err, message)
 			return
 		}
@@ -70,7 +70,7 @@ var installHandlers = sync.OnceFunc(func() {
 	utilruntime.ErrorHandlers = []utilruntime.ErrorHandler{handleError}
 
 	handlePanic := func(ctx context.Context, value any) {
-		if r := running.Load(); r != nil {
+		if r := currentTrial.Load(); r != nil {
 			r.recordPanic(value, string(debug.Stack()))
 			return
 		}

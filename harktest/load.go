@@ -23,7 +23,8 @@ const yamlBuffer = 4096
 // of stored objects, and stops at the first error.
 func (s *Server) Load(in io.Reader) (int, error) {
 	// The documents before a syntax error are still stored. Each is copied,
-	// because the cache shares it with later runs.
+	// because loadDocument modifies it, and under Check the cache shares it with
+	// the servers of later runs.
 	documents, parseErr := s.documents.parse(in)
 	stored := 0
 	for _, document := range documents {

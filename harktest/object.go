@@ -123,13 +123,13 @@ func (s *Server) readModifyWrite(
 			return err
 		}
 
-		read := obj.GetResourceVersion()
+		readVersion := obj.GetResourceVersion()
 		change()
 
 		// If the object is still at the version that was read, change itself has
 		// caused the conflict, and would do so in each retry.
 		err = s.update(ctx, obj, subresource)
-		if !apierrors.IsConflict(err) || s.hasResourceVersion(t, read) {
+		if !apierrors.IsConflict(err) || s.hasResourceVersion(t, readVersion) {
 			return err
 		}
 	}

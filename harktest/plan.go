@@ -107,6 +107,7 @@ func (p plan) name() string {
 		words = append(words, p.resource)
 	}
 
+	// Unlike Sprint, Sprintln puts a space between any two operands.
 	return strings.Trim(notInTestName.ReplaceAllString(fmt.Sprintln(words...), "-"), "-")
 }
 
@@ -152,7 +153,8 @@ func (p plan) describe(s *Scenario) string {
 	return "This is an ordinary run, without a fault."
 }
 
-// skipsStep reports whether the plan leaves the controller no time for its step.
+// skipsStep reports whether the next step begins before the controller has
+// finished its work on the plan's step.
 func (p plan) skipsStep() bool { return p.fault == overtaken || p.fault == downForTwoSteps }
 
 // delaysWatch reports whether the watch of the plan's resource is late in all steps.
@@ -164,6 +166,8 @@ func (p plan) skipsStates() bool { return p.skipsStep() || p.fault == brokenWatc
 
 // family returns the same text for all faults that look alike to a controller.
 // A symptom is reported, and can be accepted, once for each family.
+//
+// A plan that combines a late watch with another fault counts as a stale cache.
 func (r *trial) family() string {
 	p := r.plan
 	switch {

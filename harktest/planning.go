@@ -33,7 +33,7 @@ func plansForRequest(
 	s *Scenario, reference *trial, baseline *history.Baseline, sent sentRequest,
 ) (plans []plan) {
 	// A random name does not come again in the next run, so such a request is
-	// identified only by its position.
+	// identified only by its position, as in "the second creation of a pod".
 	hasRandomName := !baseline.IsStableName(sent.id.name)
 	if hasRandomName {
 		sent.id = sent.anyName
@@ -65,6 +65,7 @@ func plansForRequest(
 		add(conflict)
 	}
 
+	// The user's next step can overtake the write, unless this step is the last.
 	if sent.step > 0 && sent.step < len(s.Steps) {
 		add(overtaken)
 		// With a late watch, the next step meets a cache that lacks this write.
@@ -153,10 +154,15 @@ func earlyDeletions(s *Scenario, reference *trial) (scenarios [][]Step) {
 		case c.Old == nil:
 			createdIn[c.New.Meta().GetUID()] = c.Step
 		case c.IsDeletion():
+			// creation is 0 for an object that no step created. A deletion in the very
+			// next step needs no shortened scenario, because the plans of the full one
+			// already let it overtake the creation.
 			creation := createdIn[c.Old.Meta().GetUID()]
 			hasStepsBetween := creation > 0 && c.Step > creation+1
 			if hasStepsBetween && !isShortened[creation] {
 				isShortened[creation] = true
+
+				// Steps count from 1, so the slice ends with the creation.
 				steps := append(slices.Clone(s.Steps[:creation]), s.Steps[c.Step-1])
 				scenarios = append(scenarios, steps)
 			}

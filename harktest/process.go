@@ -66,9 +66,12 @@ func (p *process) run(ctx context.Context) {
 	}()
 
 	config := &rest.Config{Host: "http://" + pipeHost, QPS: noRateLimit, Transport: p}
+
+	// Once ctx has ended, the process was killed or the run is over. An error is
+	// then no failure of the controller.
 	if err := p.scenario.Controller(ctx, config); err != nil && ctx.Err() == nil {
 		p.mu.Lock()
-		p.exit = err
+		p.exitErr = err
 		p.mu.Unlock()
 		p.crash()
 	}
@@ -86,7 +89,9 @@ func (r *trial) killProcess() {
 	}
 }
 
-// crash kills the process, and starts the next one after a pause.
+// crash kills the process, and starts the next one after a pause. It does
+// nothing if p is dead already: a late panic of one of its goroutines must not
+// kill its successor.
 func (p *process) crash() {
 	if !p.isDead.Load() {
 		p.killProcess()
@@ -106,7 +111,8 @@ func (p *process) exitIfDead() {
 }
 
 // RoundTrip implements http.RoundTripper. Requests for discovery, Events and
-// Leases are not tracked: they get no faults and take no time.
+// Leases are not tracked: they get no faults and take no time. After a crash
+// they fail like reads, even if they are writes.
 func (p *process) RoundTrip(request *http.Request) (*http.Response, error) {
 	info := httpapi.InfoOf(request)
 	resource := info.GVR().GroupResource().String()
@@ -182,6 +188,8 @@ func (p *process) write(request *http.Request, info httpapi.RequestInfo) (*http.
 		return nil, err
 	}
 
+	// The server has handled the write. The remaining faults keep the controller
+	// from learning that.
 	if fault == crashAfter {
 		p.crash()
 	}
@@ -193,8 +201,9 @@ func (p *process) write(request *http.Request, info httpapi.RequestInfo) (*http.
 	return response, nil
 }
 
-// yieldToStep begins a step early, and lets it overtake the current write. The
-// step may itself wait for the controller, so it gets a second at most.
+// yieldToStep begins a step early, and lets it overtake the current write. It
+// waits for the step for a second at most, because the step may itself wait for
+// the controller, whose writes are held up meanwhile.
 func (p *process) yieldToStep(step int) {
 	select {
 	case <-p.beginStep(step):
@@ -207,7 +216,7 @@ func (p *process) yieldToStep(step int) {
 // p.writing, so that all new changes by the controller stem from this request.
 func (p *process) sendWrite(request *http.Request, sent sentRequest) (*http.Response, error) {
 	p.mu.Lock()
-	changesBefore := p.changes
+	changesBefore := p.controllerChanges
 	historyBefore := len(p.history.Changes)
 	p.mu.Unlock()
 
@@ -219,7 +228,7 @@ func (p *process) sendWrite(request *http.Request, sent sentRequest) (*http.Resp
 
 	p.mu.Lock()
 	created := createdByController(p.history.Changes[historyBefore:])
-	sent.hasChanged = p.changes > changesBefore
+	sent.hasChanged = p.controllerChanges > changesBefore
 	sent.hasGenerateName = created != nil && created.GetGenerateName() != ""
 	isOrphan := created != nil && p.hasLostOwner(created)
 	p.mu.Unlock()
@@ -230,6 +239,9 @@ func (p *process) sendWrite(request *http.Request, sent sentRequest) (*http.Resp
 		p.checkInvariant()
 	}
 	if isOrphan {
+		// The garbage collector will delete this child, and a controller with a
+		// stale cache will create it again. The pause keeps that from counting as a
+		// hot loop.
 		time.Sleep(orphanLatency)
 	}
 	return response, err

@@ -20,31 +20,35 @@ const (
 	orphanLatency = time.Second
 )
 
-// With trialOptions.skipsLatency, only one in requestsPerPause requests sleeps.
-const requestsPerPause = 100
+// With trialOptions.skipsLatency, only one in latenciesPerSleep latencies of a
+// burst takes its time. If none did, a controller that sends requests without a
+// pause would keep the virtual clock from advancing.
+const latenciesPerSleep = 100
 
 const (
-	// maxBurst requests with less than burstGap between them are a hot loop. The
-	// run ends then, because virtual minutes of it would take real ones.
+	// A burst of the length maxBurst is a hot loop. The run ends then, because
+	// virtual minutes of it would take real ones.
 	maxBurst = 4000
+	// burstGap is the pause that ends a burst.
 	burstGap = 100 * time.Millisecond
 )
 
-// burst counts the requests that follow each other within burstGap. A write
-// counts once for each of its latencies.
+// A burst is a series of calls of simulateLatency with less than burstGap
+// between them. A read makes one such call, and a write usually two.
 type burst struct {
-	requests int
-	last     time.Time // of the latest request
+	length int
+	last   time.Time // when add was last called
 }
 
-// add counts a request, and returns the length of the burst so far.
+// add extends the burst, or begins a new one after a pause, and returns its
+// length.
 func (b *burst) add() int {
 	if time.Since(b.last) >= burstGap {
-		b.requests = 0
+		b.length = 0
 	}
-	b.requests++
+	b.length++
 	b.last = time.Now()
-	return b.requests
+	return b.length
 }
 
 // simulateLatency lets a part of a request take its virtual time, and stops the
@@ -54,12 +58,16 @@ func (b *burst) add() int {
 // request, another goroutine that waits for the lock stops the clock.
 func (r *trial) simulateLatency(latency time.Duration) {
 	r.mu.Lock()
-	requests := r.burst.add()
-	hasTooManyChanges := r.maxChanges > 0 && r.changes > r.maxChanges
-	if requests >= maxBurst || hasTooManyChanges {
+	burstLength := r.burst.add()
+	hasTooManyChanges := r.maxChanges > 0 && r.controllerChanges > r.maxChanges
+	if burstLength >= maxBurst || hasTooManyChanges {
 		r.stopAsRunaway()
 	}
-	loopsInShutdown := r.isOver && requests > maxBurst
+
+	// A run that is over no longer becomes a runaway, because its results are
+	// final. But shutDown still waits for a virtual minute, so a loop that begins
+	// then must be slowed down too.
+	loopsInShutdown := r.isOver && burstLength > maxBurst
 	isLooping := r.isRunaway || loopsInShutdown
 	r.mu.Unlock()
 
@@ -67,7 +75,7 @@ func (r *trial) simulateLatency(latency time.Duration) {
 	case isLooping:
 		// Slow the loop down, so that the rest of the run costs little CPU time.
 		time.Sleep(time.Second)
-	case !r.skipsLatency || requests%requestsPerPause == 0:
+	case !r.skipsLatency || burstLength%latenciesPerSleep == 0:
 		time.Sleep(latency)
 	}
 }

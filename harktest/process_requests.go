@@ -51,6 +51,9 @@ func (r *trial) countRequest(request *http.Request, info httpapi.RequestInfo) se
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	sent.step = r.step
+
+	// The request is numbered twice: among those for any object, and among those
+	// for its own.
 	sent.anyName = r.assignNumber(id)
 	sent.id = sent.anyName
 	if name != "" {
@@ -58,6 +61,8 @@ func (r *trial) countRequest(request *http.Request, info httpapi.RequestInfo) se
 		sent.id = r.assignNumber(id)
 	}
 
+	// Each change of an object clears firstSent. So an old entry means that the
+	// controller repeats the request although nothing has happened.
 	if r.firstSent[id].IsZero() {
 		r.firstSent[id] = time.Now()
 	}
@@ -77,6 +82,8 @@ func (r *trial) assignNumber(id requestID) requestID {
 // otherwise noFault. It records the fault as injected, so the caller must inject
 // it.
 func (r *trial) takeFault(sent sentRequest) faultType {
+	// A plan for a step or a watch has the zero requestID. That matches no
+	// request, because their numbers begin at 1.
 	isOfPlan := r.plan.request == sent.id || r.plan.request == sent.anyName
 	if r.plan.step != sent.step || !isOfPlan {
 		return noFault

@@ -32,6 +32,8 @@ func (p *process) watch(request *http.Request, resource string) (*http.Response,
 	outage := p.outage
 	p.mu.Unlock()
 
+	// outage is nil before the watches break, and closed once they work again. If
+	// the client gives up first, send returns its error.
 	if mayBreak && outage != nil {
 		select {
 		case <-outage:
@@ -70,6 +72,8 @@ func (r *trial) breakWatches() {
 	}
 
 	time.AfterFunc(watchOutage, func() {
+		// Compact first, or a waiting watch could resume from its old
+		// resourceVersion and get the events that it is meant to miss.
 		r.server.Compact()
 		close(outage)
 	})

@@ -23,13 +23,13 @@ func (c *checker) playReference(t *testing.T, o trialOptions) *trial {
 	run := c.play(t, o)
 
 	switch {
-	case isDuplicateName(run.exit):
+	case isDuplicateName(run.exitErr):
 		t.Fatalf("harktest: the controller cannot start twice: %v\n"+
-			"Set Controller.SkipNameValidation in the manager's options.", run.exit)
-	case run.exit != nil:
+			"Set Controller.SkipNameValidation in the manager's options.", run.exitErr)
+	case run.exitErr != nil:
 		// This comes before run.failure, because a step may have failed as a result.
 		t.Fatalf("harktest: without any fault, the controller has returned an error: %v",
-			selfComparison(run).HideSecrets(errors.Join(run.exit, run.failure).Error()))
+			selfComparison(run).HideSecrets(errors.Join(run.exitErr, run.failure).Error()))
 	case run.failure != nil:
 		t.Fatalf("harktest: without any fault: %v\nThe last changes:\n    %s",
 			selfComparison(run).HideSecrets(run.failure.Error()),
@@ -59,7 +59,7 @@ func (c *checker) playWithoutFaults(t *testing.T) *trial {
 		run := c.playReference(t, trialOptions{lastStep: len(c.scenario.Steps), variant: variant})
 		loop := c.findLoop(t, run)
 		c.raise(t, loop)
-		if len(loop.symptoms) > 0 || slices.ContainsFunc(problemsOf(run), c.hasFailed) {
+		if len(loop.symptoms) > 0 || slices.ContainsFunc(problemsOf(run), c.failsTest) {
 			t.Error("harktest: no fault was injected, because the controller fails without one")
 			return nil
 		}
@@ -144,6 +144,8 @@ func (c *checker) checkRecovery(t *testing.T, run *trial, step int) {
 		patience:      patience,
 		restartsAtEnd: true,
 	})
+
+	// Errors count as lasting only if they span at least the time of one step.
 	errs := longer.errorsIn(step)
 	if len(errs) == 0 || errs[len(errs)-1].at-errs[0].at < c.scenario.Settle {
 		return
@@ -171,8 +173,9 @@ func (c *checker) checkRecovery(t *testing.T, run *trial, step int) {
 	c.raise(t, finding{trial: longer, step: step, symptoms: []symptom{s}, comparison: comparison})
 }
 
-// patientBaseline returns the baseline of runs that end with a step, and then go
-// on for the time of patience. It plays them when they are first needed.
+// patientBaseline returns the baseline against which a difference is confirmed.
+// Its runs end with the given step, and then give the controller the same extra
+// time (patience) as the confirming runs. They are played when first needed.
 func (c *checker) patientBaseline(t *testing.T, step int) *history.Baseline {
 	t.Helper()
 	if c.patient[step] == nil {
@@ -187,14 +190,16 @@ func (c *checker) patientBaseline(t *testing.T, step int) *history.Baseline {
 	return c.patient[step]
 }
 
-// selfComparison returns the comparison of a run with itself, which can describe
-// its changes.
+// selfComparison returns the comparison of a run with itself. It serves callers
+// that need no baseline, and only want to describe the run's changes or hide its
+// Secrets. The run is passed to NewBaseline twice, because that needs two runs.
 func selfComparison(r *trial) history.Comparison {
 	return history.NewBaseline(&r.history, &r.history).Compare(&r.history, history.Rules{})
 }
 
 // findLoop returns a finding with a symptom if the controller does not come to
-// rest without a fault.
+// rest without a fault, and otherwise an empty one. It ends the test if the
+// controller merely needs more time than Scenario.Settle.
 func (c *checker) findLoop(t *testing.T, run *trial) finding {
 	t.Helper()
 	if run.isRunaway {
@@ -252,8 +257,11 @@ func (c *checker) playLateStart(t *testing.T, step int) *history.Run {
 	}
 
 	r := c.play(t, trialOptions{lastStep: step, startsLate: true, patience: patience})
+
+	// If the run failed, the entry stays nil, which keeps it from being played
+	// again.
 	c.lateStarts[step] = nil
-	hasFailed := r.exit != nil || len(r.problems) > 0 || r.isRunaway
+	hasFailed := r.exitErr != nil || len(r.problems) > 0 || r.isRunaway
 	if _, isReached := r.history.Checkpoints[step]; isReached && !hasFailed {
 		c.lateStarts[step] = &r.history
 	}

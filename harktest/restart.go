@@ -7,7 +7,7 @@ import "github.com/gocampus/hark/harktest/internal/object"
 
 // Compact forgets all past versions. A list or watch from one of them gets 410.
 // Open watches go on.
-func (s *Server) Compact() { s.store.Compact(0) }
+func (s *Server) Compact() { s.store.Compact(0 /* the newest version */) }
 
 // CloseWatches ends all watches, as their timeout would. Changes made after it
 // returns are not sent on them.
@@ -51,7 +51,7 @@ func copyForNewVersion(v *object.Version) *object.Version { return object.New(v.
 func (s *Server) GoDown() (up func() error) {
 	s.mu.Lock()
 	listener := s.listener
-	accepted := s.accepted
+	acceptDone := s.acceptDone
 	addr := s.addr
 	s.mu.Unlock()
 	if listener == nil {
@@ -61,7 +61,7 @@ func (s *Server) GoDown() (up func() error) {
 	// Wait until the listener accepts nothing more, or a connection that is just
 	// being accepted would survive.
 	_ = listener.Close()
-	<-accepted
+	<-acceptDone
 	s.conns.closeAll()
 	return func() error { return s.listenAndServe(addr) }
 }

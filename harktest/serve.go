@@ -100,12 +100,12 @@ func (s *Server) listenAndServe(addr string) error {
 		return net.ErrClosed
 	}
 
-	accepted := make(chan struct{})
+	acceptDone := make(chan struct{})
 	s.listener = listener
-	s.accepted = accepted
+	s.acceptDone = acceptDone
 	s.addr = listener.Addr().String()
 	s.serving.Go(func() {
-		defer close(accepted)
+		defer close(acceptDone)
 		// Serve ends with Close or GoDown, and a loopback listener has no other
 		// errors.
 		if s.tls != nil {

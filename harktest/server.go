@@ -47,11 +47,11 @@ type Server struct {
 	// serving counts what Close waits for: listeners, requests and the simulation.
 	serving sync.WaitGroup
 
-	mu       sync.Mutex    // guards the fields below
-	listener net.Listener  // nil during Options.Setup; replaced after GoDown
-	accepted chan struct{} // closed when listener accepts no more connections
-	addr     string        // of listener
-	closed   bool          // set by Close; no request or listener is added afterwards
+	mu         sync.Mutex    // guards the fields below
+	listener   net.Listener  // nil during Options.Setup; replaced after GoDown
+	acceptDone chan struct{} // closed when listener accepts no more connections
+	addr       string        // of listener
+	closed     bool          // set by Close; no request or listener is added afterwards
 }
 
 // New starts a server. Call Close to stop it. New fails if an option is invalid,
@@ -197,7 +197,7 @@ func versionInfo(gitVersion string) version.Info {
 func (s *Server) Close() {
 	s.mu.Lock()
 	s.closed = true
-	accepted := s.accepted
+	acceptDone := s.acceptDone
 	s.mu.Unlock()
 
 	s.endStory()
@@ -205,8 +205,8 @@ func (s *Server) Close() {
 	// Stop accepting before the connections are broken, so that none is missed.
 	// Closing fails harmlessly if the listener is already closed.
 	_ = s.http.Close()
-	if accepted != nil {
-		<-accepted
+	if acceptDone != nil { // it is nil during Options.Setup
+		<-acceptDone
 	}
 	s.conns.closeAll()
 

@@ -84,7 +84,7 @@ func (s *Server) RunStory(ctx context.Context, o StoryOptions) error {
 		return fmt.Errorf("harktest: %w", err)
 	}
 
-	played := story.Options{
+	options := story.Options{
 		Nodes:        o.Nodes,
 		Schedule:     o.ScheduleDelay,
 		Start:        o.StartDelay,
@@ -94,5 +94,5 @@ func (s *Server) RunStory(ctx context.Context, o StoryOptions) error {
 		IsUnroutable: o.isUnroutable,
 		Before:       o.BeforeReaction,
 	}
-	return story.New(s.service, played).Run(ctx)
+	return story.New(s.service, options).Run(ctx)
 }

@@ -58,8 +58,8 @@ type trialOptions struct {
 	lastStep int
 	// patience is the extra time that the controller gets after lastStep.
 	patience time.Duration
-	// maxChanges ends the run as a hot loop if the controller makes more changes;
-	// 0 means no limit.
+	// maxChanges ends the run as a hot loop once the controller has made more
+	// changes than this; 0 means no limit.
 	maxChanges int
 
 	// startsLate keeps the controller down until the last step. Steps that need it
@@ -88,9 +88,9 @@ type trialProgress struct {
 	// it shuts down is not recorded.
 	isOver bool
 
-	process *process // nil while the controller is down
-	changes int      // the number of changes that the controller has made
-	burst   burst
+	process           *process // nil while the controller is down
+	controllerChanges int      // how many changes all processes of the run have made
+	burst             burst
 
 	// counts holds how often each request was sent in this step, and firstSent
 	// when it was first sent since the last change of any object. In their keys,
@@ -116,7 +116,7 @@ type trialResults struct {
 	restartedAt time.Duration // see trialOptions.restartsAtEnd
 
 	failure   error // from a step, Scenario.Setup or Scenario.Outside
-	exit      error // from Scenario.Controller
+	exitErr   error // the last error that Scenario.Controller returned by itself
 	errors    []controllerError
 	problems  []problem // panics and violations of the invariant
 	isRunaway bool      // the run was stopped as a hot loop
@@ -208,6 +208,8 @@ func (r *trial) shutDown(cancel context.CancelFunc) {
 // playStep does a step with its faults, and waits for the controller. It returns
 // false if the run must end.
 func (r *trial) playStep(step int) bool {
+	// Requests are numbered within their step, so that a plan finds its request
+	// even if an earlier step took more or fewer requests this time.
 	r.mu.Lock()
 	r.step = step
 	clear(r.counts)
@@ -257,6 +259,8 @@ func (r *trial) injectBefore(step int) {
 	endsDowntime := isDown && step == lastMissed
 	isLateStart := r.startsLate && step == r.lastStep
 	if endsDowntime || isLateStart {
+		// The step begins as soon as this function returns, so it takes place while
+		// the process is still down.
 		time.AfterFunc(restartDelay, r.startProcess)
 	}
 
@@ -324,6 +328,10 @@ func (r *trial) doStep(step int) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.inStep = false
+
+		// The end of the run cancels a step that is still going on. Before a late
+		// start, a step may need an object that only the controller would have
+		// created.
 		mayFail := r.isOver || r.startsLate
 		if err != nil && !mayFail {
 			r.failure = fmt.Errorf("%s: %w", r.scenario.describeStep(step), err)
@@ -355,12 +363,14 @@ func (r *trial) outsideState() (any, error) {
 		return nil, nil
 	}
 
+	// Going through JSON also makes a copy, which later steps cannot change.
 	encoded, err := json.Marshal(r.scenario.Outside())
 	if err != nil {
 		return nil, err
 	}
 	if string(encoded) == "null" {
-		// The state is empty, but must still be compared.
+		// A nil result would mean that there is nothing to compare. This state is
+		// merely empty, as with a nil map.
 		return map[string]any{}, nil
 	}
 

@@ -72,8 +72,8 @@ func (r *trial) setUp(s *Server) error {
 	return r.scenario.Setup(s)
 }
 
-// admit completes an object before it is stored. It is the hook
-// service.Options.BeforeStore.
+// admit completes an object before it is stored. old is nil for a creation. It
+// is the hook service.Options.BeforeStore.
 func (r *trial) admit(next, old runtime.Object) {
 	assignClusterIP(next, old)
 	if r.annotatesAll && old == nil {
@@ -112,14 +112,15 @@ func assignClusterIP(next, old runtime.Object) {
 
 // clusterIPOf returns an address in 198.51.100.0/24, which is reserved for
 // documentation. It depends only on the namespace and name, so it is the same in
-// every run.
+// every run. Two Services may get the same address.
 func clusterIPOf(svc *corev1.Service) string {
 	const hosts = 254 // from .1 to .254
 	hash := crc32.ChecksumIEEE([]byte(svc.Namespace + "/" + svc.Name))
 	return fmt.Sprintf("198.51.100.%d", hash%hosts+1)
 }
 
-// recordChange adds a change to the history. It is the hook service.Options.OnChange.
+// recordChange adds a change to the history. old is nil for a creation, and next
+// for a removal. It is the hook service.Options.OnChange.
 func (r *trial) recordChange(t service.Target, old, next *object.Version) {
 	resource := t.Kind.StorageName()
 	r.mu.Lock()
@@ -132,7 +133,7 @@ func (r *trial) recordChange(t service.Target, old, next *object.Version) {
 	clear(r.firstSent)
 
 	if t.Author == service.Controller {
-		r.changes++
+		r.controllerChanges++
 	}
 	if next == nil {
 		r.isGone[old.Meta().GetUID()] = true
