@@ -32,12 +32,15 @@ type fieldManager struct {
 
 // learnAuthor returns the author of a change, for which it decodes the
 // metadata. If only the program's manager wrote the change, it also sets
-// confirmed.
+// confirmed. A cause that is not a change, such as a resync, counts as Foreign.
 func (m *fieldManager) learnAuthor(cause *telemetry.Cause) Author {
 	if !cause.IsChange() {
 		return Foreign
 	}
 
+	// The times in managedFields have whole seconds, so a write may leave no
+	// trace there. certain is then false, and writers holds the latest managers
+	// as candidates. A deletion has no writers at all.
 	writers, certain := cause.Writers()
 	own := 0
 	for _, w := range writers {
@@ -77,7 +80,8 @@ func (b *mailbox) queueAuthor(cause *telemetry.Cause, author Author) workqueue.A
 	return workqueue.Other
 }
 
-// span is the time of a run. ended is zero while it runs.
+// span is the time of a run. ended is zero while it runs, and both times are
+// zero if there has been no run.
 type span struct{ started, ended time.Time }
 
 // mayHaveCaused reports whether a change came during the run, or shortly after it.

@@ -20,8 +20,9 @@ type backlog struct {
 	bytes    int // the sum of their instance.backlogBytes
 }
 
-// maxBacklogBytes bounds backlog.bytes. Above it, the removal of an object that
-// is younger than the backlog gets no run.
+// maxBacklogBytes is the value of backlog.bytes from which on the removal of an
+// object that is younger than the backlog gets no run. The last object that is
+// admitted may take the sum beyond it.
 const maxBacklogBytes = 64 << 20
 
 var errBacklogFull = errors.New(
@@ -34,7 +35,7 @@ var errTooManyRemovals = errors.New("too many earlier objects of this name wait 
 
 // admitRemoval decides whether the removal of an object gets a run. If so, it
 // sets inst.backlogBytes and returns nil. Otherwise it returns the reason. The
-// caller holds mu.
+// caller holds mu, and has already added inst to box.removed.
 func (e *Engine) admitRemoval(k controller.Key, box *mailbox, inst *instance) error {
 	if len(box.removed) > maxRemovals {
 		return errTooManyRemovals

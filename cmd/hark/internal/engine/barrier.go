@@ -70,7 +70,8 @@ func (e *Engine) logRun(k controller.Key) {
 
 // barrier is what a run must wait for.
 type barrier struct {
-	// previous is the last run of the key. The input must include its writes.
+	// previous is the last run of the key. The input must include its writes. It
+	// is 0 before the key's first run, which can use the cache as it is.
 	previous runNumber
 
 	// newest is the last run of any key. A request that is sent now sees its
@@ -120,6 +121,10 @@ func (e *Engine) passBarrier(ctx context.Context, r *controller.Reconcile) ([]re
 	if e.options.OnCheck != nil {
 		defer e.options.OnCheck()()
 	}
+
+	// The controller sets NotYet if the cached object may be out of date, and
+	// returning it makes the key wait. With Options.Once keys do not wait,
+	// because Run must end.
 	if r.NotYet != nil && !e.options.Once {
 		return nil, r.NotYet
 	}
@@ -165,11 +170,14 @@ func (e *Engine) relatedGroups(
 }
 
 // updateObject replaces r.Object, or r.Last for a cleanup, if the server has a
-// newer state.
+// newer state. It returns errOutdated if the program must no longer run for
+// r.Object. The last state of a removed object stays as it is.
 func (e *Engine) updateObject(ctx context.Context, b barrier, r *controller.Reconcile) error {
 	s := e.sourceOf(r.Key)
 	switch {
 	case s == nil || b.previous == 0:
+		// Either no source watches the key any more, or no earlier run can have
+		// written anything.
 		return nil
 	case r.Object != nil:
 		object, err := s.currentObject(ctx, b, r.Object)
@@ -180,6 +188,7 @@ func (e *Engine) updateObject(ctx context.Context, b barrier, r *controller.Reco
 			return errOutdated
 		}
 		if e.finalizer != nil && object.Deleting() {
+			// A terminating object gets a cleanup instead of a run for its changes.
 			return errOutdated
 		}
 		r.Object = object
@@ -213,8 +222,9 @@ func (e *Engine) sourceOf(k controller.Key) *source {
 	return nil
 }
 
-// currentObject returns a state of a primary object that has passed the
-// barrier, or nil if the source has lost it.
+// currentObject returns the state of a primary object that a run may use, which
+// is either cached or a newer one. It returns nil if the object was deleted,
+// was replaced by another of its name, or has left the selectors.
 func (s *source) currentObject(
 	ctx context.Context, b barrier, cached *wire.Object,
 ) (*wire.Object, error) {
@@ -281,17 +291,20 @@ func (r Relation) currentObjects(
 	group := r.primaryValue(primary)
 	var all []*wire.Object
 	for _, target := range s.listTargets(namespace) {
-		isForeign := func(o *wire.Object) bool {
+		// The index and the lists go by the group alone, so they may yield objects
+		// of other namespaces. Both are filtered: a cached object outside of the
+		// target would be absent from the list, and be fetched for nothing.
+		isUnrelated := func(o *wire.Object) bool {
 			return !r.allows(primary, o) || !s.isInTarget(target, o.Key().Namespace)
 		}
 		objects, err := s.currentGroup(ctx, b, target, group, func() []*wire.Object {
 			indexed := slices.Collect(s.informer.Store().Indexed(string(r), group))
-			return slices.DeleteFunc(indexed, isForeign)
+			return slices.DeleteFunc(indexed, isUnrelated)
 		})
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, slices.DeleteFunc(slices.Collect(maps.Values(objects)), isForeign)...)
+		all = append(all, slices.DeleteFunc(slices.Collect(maps.Values(objects)), isUnrelated)...)
 	}
 
 	slices.SortFunc(all, func(a, b *wire.Object) int { return a.Key().Compare(b.Key()) })
@@ -302,8 +315,8 @@ func (r Relation) currentObjects(
 // its event comes first.
 const recheckPause = 10 * time.Second
 
-// stopAtBarrier ends a reconcile whose program cannot run. The causes return to
-// the mailbox.
+// stopAtBarrier ends a reconcile whose program cannot run. err is the error of
+// passBarrier.
 func (e *Engine) stopAtBarrier(
 	ctx context.Context, r *controller.Reconcile, err error,
 ) (workqueue.Result, error) {
@@ -318,6 +331,10 @@ func (e *Engine) stopAtBarrier(
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
+	// recordRun does not put back the causes of a skipped reconcile, so do it
+	// here, unless the object has been removed meanwhile and needs no run.
+	// beginRun has also reset changedBy, without which a parked object would not
+	// run for these causes.
 	box := e.ensureMailbox(r.Key)
 	inst := box.running.instance
 	if inst == box.present || inst.awaitsRemovalRun() {
@@ -334,7 +351,8 @@ func (e *Engine) stopAtBarrier(
 const listedInterval = 20 * time.Millisecond
 
 // beginRead is informer.Informer.BeginRead for a namespace, or for all if that
-// is "". It waits for a list that is running.
+// is "". BeginRead returns an error while a namespace is being listed. As long
+// as that list has not failed, beginRead asks again until ctx ends.
 func (s *source) beginRead(ctx context.Context, namespace string) (end func(), err error) {
 	for {
 		end, err := s.informer.BeginRead(ctx, informer.Read{Key: watch.Key{Namespace: namespace}})
@@ -367,8 +385,9 @@ func (s *source) listTargets(namespace string) []watch.Key {
 	return targets
 }
 
-// isInTarget reports whether a namespace belongs to the target of a list. A
-// list may also have other namespaces.
+// isInTarget reports whether a namespace belongs to a result of listTargets.
+// The check is needed because a list may cover more than its target, and even
+// namespaces outside of the scope.
 func (s *source) isInTarget(target watch.Key, namespace string) bool {
 	if target.Namespace == "" {
 		return s.informer.InScope(namespace)

@@ -34,6 +34,7 @@ func (e *Engine) countRemoved(k controller.Key, box *mailbox, inst *instance) {
 		return
 	}
 	if inst.object.Deleting() {
+		// The object was terminating, so it counts as deleted without a lookup.
 		return
 	}
 

@@ -206,6 +206,8 @@ func (e *Engine) runFeed(ctx context.Context, feed func(context.Context) error) 
 	}
 
 	err := feed(ctx)
+
+	// Once a stop has been requested, an error of feed is no longer a failure.
 	if chans.IsClosed(e.stopped) || ctx.Err() != nil {
 		return nil
 	}
@@ -219,7 +221,9 @@ func (e *Engine) runFeed(ctx context.Context, feed func(context.Context) error) 
 func (e *Engine) isStopping() bool { return chans.IsClosed(e.stopped) || chans.IsClosed(e.ended) }
 
 // sourcesAreIndependent reports whether each type can run while another one is
-// missing.
+// missing. Otherwise the controller starts only after Sync, when all sources
+// have been added and listed. For example, a run with related objects would
+// else get an incomplete input.
 func (e *Engine) sourcesAreIndependent() bool {
 	return e.options.Replicas == nil && e.finalizer == nil && len(e.options.Relations) == 0
 }
@@ -241,6 +245,8 @@ func (e *Engine) awaitSources(ctx context.Context) error {
 const doneInterval = 10 * time.Millisecond
 
 // stopWhenDone ends Run when all objects are known, and each is done or parked.
+// It polls, because that depends on the informers, the queue, the mailboxes and
+// the lookups together.
 func (e *Engine) stopWhenDone(ctx context.Context) {
 	for sleep.For(ctx, doneInterval) == nil {
 		if !e.Synced() {

@@ -53,7 +53,8 @@ func (f Failure) asRestored() error {
 func compareFailures(a, b Failure) int { return resourcekey.Compare(a.Key, b.Key) }
 
 // Failures returns the failures of existing objects, sorted by key, for
-// Options.State of a later process.
+// Options.State of a later process. Until all objects are listed, it includes
+// the failures of Options.State whose objects have not arrived.
 func (e *Engine) Failures() []Failure {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -106,6 +107,9 @@ func (e *Engine) restore(k controller.Key, box *mailbox, wanted bool) bool {
 	delete(e.restored, k)
 
 	inst := box.present
+
+	// A saved failure can force a run that the filters would not select. That run
+	// is not owed to a new object which only has the same name.
 	isAnotherObject := saved.UID != "" && saved.UID != inst.object.UID()
 	if isAnotherObject && !wanted {
 		return false
@@ -119,7 +123,10 @@ func (e *Engine) restore(k controller.Key, box *mailbox, wanted bool) bool {
 		return true
 	}
 
-	// A parked key runs again if its object has changed in the meantime.
+	// A parked key runs again if its object has changed in the meantime. With
+	// Options.EdgeTriggered, the filters cannot judge that change, because a list
+	// shows the object as added and without its old state. The key then runs
+	// whatever they say.
 	mayRun := wanted || e.options.EdgeTriggered
 	if mayRun && inst.object.ResourceVersion() != saved.ResourceVersion {
 		return true

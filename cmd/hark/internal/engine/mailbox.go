@@ -18,8 +18,11 @@ import (
 // present the new one. The program then runs twice: first for the deletion, and
 // then for the new pod.
 type mailbox struct {
+	// kind and selection are those of the source that delivers the key's events.
+	// Both are nil if only the finalizer knows the key, because it also tracks
+	// objects that have left the selectors.
 	kind      *kube.Kind
-	selection *listwatch.Source // nil if only the finalizer knows the key
+	selection *listwatch.Source
 
 	// removed holds the objects of this name that have left the cache and still
 	// matter, the oldest first. Their runs come before those of present.
@@ -252,9 +255,10 @@ func (e *Engine) ensureMailbox(k controller.Key) *mailbox {
 // dropFinished counts and drops the removed objects that need no further run.
 // It also drops the mailbox if nothing is left in it. The caller holds mu.
 func (e *Engine) dropFinished(k controller.Key, box *mailbox) {
+	// Go backward, so that a deletion moves no element that is still to come.
 	for i, inst := range slices.Backward(box.removed) {
 		isLast := i == len(box.removed)-1 && box.present == nil
-		if box.isRunning(inst) || e.needsRun(inst, isLast) {
+		if box.isRunning(inst) || e.keepsRemoved(inst, isLast) {
 			continue
 		}
 		e.countRemoved(k, box, inst)
@@ -267,14 +271,16 @@ func (e *Engine) dropFinished(k controller.Key, box *mailbox) {
 	}
 }
 
-// needsRun reports whether a removed object stays in its mailbox. isLast says
-// that no object has followed it.
-func (e *Engine) needsRun(inst *instance, isLast bool) bool {
+// keepsRemoved reports whether a removed object stays in its mailbox. isLast
+// says that no object has followed it.
+func (e *Engine) keepsRemoved(inst *instance, isLast bool) bool {
 	switch {
 	case inst.removal == repeated:
 		// A new object does not wait for the RequeueAfter of its predecessor.
 		return isLast
 	case inst.isFinalizerOnly():
+		// The instance only holds a result. A failed or interrupted one is kept for
+		// the summary until the finalizer's next try replaces it.
 		finalizerHasWork := inst.result != done && inst.result != notRun
 		return isLast && finalizerHasWork
 	}

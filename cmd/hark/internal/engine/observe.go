@@ -156,8 +156,8 @@ func (v view) appendAbandoned(
 	keys []telemetry.KeyStatus, listed map[watch.Key]bool,
 ) []telemetry.KeyStatus {
 	for _, f := range slices.Backward(v.engine.abandoned) {
-		isMissing := f.Key.Resource == v.resource && !listed[f.Key.Key]
-		if isMissing && time.Since(f.Parked) < showAbandoned {
+		needsEntry := f.Key.Resource == v.resource && !listed[f.Key.Key]
+		if needsEntry && time.Since(f.Parked) < showAbandoned {
 			listed[f.Key.Key] = true
 			keys = append(keys, telemetry.KeyStatus{
 				Key:   f.Key.Key,
@@ -177,9 +177,9 @@ func (v view) appendFiltered(
 	keys []telemetry.KeyStatus, listed map[watch.Key]bool,
 ) []telemetry.KeyStatus {
 	for k, box := range v.engine.mailboxes.All() {
-		isMissing := k.Resource == v.resource && !listed[k.Key]
+		needsEntry := k.Resource == v.resource && !listed[k.Key]
 		isFiltered := box.present != nil && !box.present.selected
-		if isMissing && isFiltered {
+		if needsEntry && isFiltered {
 			keys = append(keys, telemetry.KeyStatus{Key: k.Key, State: telemetry.Skipped})
 		}
 	}
@@ -221,6 +221,8 @@ func (e *Engine) Requeue(k controller.Key) error {
 	case box == nil:
 		return fmt.Errorf("%s: there is no such object", k)
 	case len(box.removed) > 0:
+		// The run for a removed object comes first, and its work is already in the
+		// mailbox. It only has to be brought forward.
 		return e.core.Enqueue(k, cause, workqueue.AddOptions{Class: workqueue.Urgent})
 	case box.present == nil, !box.present.selected && !box.present.hasFailed():
 		return fmt.Errorf("%s: the filter has selected none of its changes", k)

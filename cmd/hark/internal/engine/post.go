@@ -94,6 +94,9 @@ func (e *Engine) classify(kind *kube.Kind, d *delivery) {
 // postEvent applies an event to its mailbox, and queues the key if the program
 // or the finalizer has work. The caller holds mu.
 func (e *Engine) postEvent(box *mailbox, d *delivery) {
+	// Options.Once runs only the objects of the first lists, so an event after
+	// Sync comes too late. A namespace that could not be listed by then is the
+	// exception: its objects arrive as a change of the scope.
 	works := e.worksOn(d.key)
 	isLate := e.options.Once && chans.IsClosed(e.synced) && !d.isOfScope()
 	d.wanted = d.passes && works && !isLate
@@ -121,6 +124,9 @@ func (e *Engine) postEvent(box *mailbox, d *delivery) {
 func (e *Engine) postObject(box *mailbox, d *delivery) {
 	isFirstList := d.isOfScope() || d.event.Cause == watch.CauseInitial
 	box.setObject(d.event.New)
+
+	// Only objects that are really created while removals are waiting count
+	// against the limit of the backlog.
 	if d.event.Old == nil && !isFirstList {
 		box.present.createdDuring = e.backlogs[d.key.Namespace]
 	}
@@ -192,6 +198,9 @@ func (e *Engine) authorOf(k controller.Key, cause *telemetry.Cause) Author {
 	box := e.mailboxes.At(k)
 	hasRun := box != nil && box.hasRun()
 	e.mu.Unlock()
+
+	// A key's own run cannot have made a change before the first run. The
+	// appearance of the object is not attributed to it either.
 	if !hasRun || cause.Old == nil {
 		return Foreign
 	}
@@ -231,15 +240,18 @@ func (b *mailbox) isReturning(object *wire.Object) bool {
 	}
 	inst := b.removed[len(b.removed)-1]
 	if b.isRunning(inst) && b.running.removal {
+		// It is too late to undo the removal, so the object gets a new instance.
 		return false
 	}
 	return inst.is(object)
 }
 
-// post adds a cause for the present object, and makes the key dirty. batch is
-// passed on as workqueue.AddOptions.Batch. isQueued is true if the key was
-// queued in such a way that it does not wait for the backoff of an earlier
-// failure. The caller holds mu.
+// post adds a cause for box.present, which must not be nil, and makes the key
+// dirty. batch is passed on as workqueue.AddOptions.Batch. The caller holds mu.
+//
+// isQueued is true if the key was queued in such a way that it does not wait
+// for the backoff of an earlier failure. That takes a change by somebody else,
+// because the queue may hold back one that could be the program's own.
 func (e *Engine) post(
 	k controller.Key, box *mailbox, cause telemetry.Cause, author Author, batch string,
 ) (isQueued bool) {
@@ -351,6 +363,9 @@ func (e *Engine) postRemoval(
 
 	if !wanted {
 		inst.causes = nil
+
+		// Drop the key's retries too, unless an earlier removal or the finalizer
+		// may still need them.
 		if !box.hasRemovals() && e.finalizer == nil {
 			e.core.Forget(k)
 		}

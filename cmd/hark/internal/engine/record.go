@@ -21,6 +21,9 @@ func (e *Engine) endReconcile(r *controller.Reconcile) {
 	defer e.mu.Unlock()
 
 	box := e.ensureMailbox(r.Key)
+
+	// ended is nil if the reconcile took no work from the mailbox, for example
+	// because it only added the finalizer.
 	ended := box.running
 	box.running = nil
 	if ended != nil {
@@ -57,6 +60,8 @@ func (inst *instance) setResult(r *controller.Reconcile) {
 		inst.result = parked
 		inst.failure = failureOf(r)
 	case workqueue.Interrupted:
+		// If the key passes to another process, its work is no longer left undone
+		// by this one, and the summary does not count it as interrupted.
 		if !r.MayRunElsewhere() {
 			inst.result = interrupted
 		}
@@ -113,6 +118,8 @@ func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 // the program. The caller holds mu.
 func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 	inst := box.present
+
+	// Neither a repeated report of an old failure nor a wait is a new result.
 	_, restored := errors.AsType[*workqueue.Restored](r.Err)
 	if restored || r.Outcome == workqueue.Waiting {
 		return
@@ -126,6 +133,8 @@ func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 		}
 		inst.setResult(r)
 		inst.requestFailed = true
+
+		// As after a run, only a later change may end the parking.
 		inst.changedBy = changedByNobody
 		return
 	}
@@ -169,6 +178,9 @@ func (e *Engine) enqueueNextWork(r *controller.Reconcile, box *mailbox, ended *r
 	case ended.instance.removal == repeated && hasOnlyRepeats:
 		// RequeueAfter has already set the time of the next run.
 	case ended.removal && mayHaveWork:
+		// The queue has merged all events of the key into the reconcile that has
+		// just handled one removal, so the rest needs another. The mailbox does not
+		// show the finalizer's work, which is therefore always assumed.
 		e.enqueue(r.Key, telemetry.Cause{}, workqueue.AddOptions{})
 	}
 }

@@ -160,13 +160,15 @@ func (r Relation) joins(kind kube.Kind, primary, related *wire.Object) bool {
 var plainName = regexp.MustCompile(`^[\w.:-]+$`)
 
 // mayContain reports whether an object may have a name as a value. It is far
-// quicker than decoding the object.
+// quicker than decoding the object. A name that the encoding may have escaped
+// cannot be searched for, so it always passes.
 func mayContain(o *wire.Object, name string) bool {
 	return !plainName.MatchString(name) || bytes.Contains(o.AppendBytes(nil), []byte(name))
 }
 
-// postRelated adds a cause for those keys whose objects exist, and would pass
-// the filters at a start.
+// postRelated adds a cause for those keys whose objects exist and pass --on and
+// --when. The primary object has not changed, so the filters see it as they
+// would at a start: as added. With Options.Once, related changes cause no runs.
 func (e *Engine) postRelated(keys []controller.Key, cause telemetry.Cause) {
 	if len(keys) == 0 || e.options.Once {
 		return
@@ -198,9 +200,10 @@ func (e *Engine) postRelated(keys []controller.Key, cause telemetry.Cause) {
 	}
 }
 
-// mayHaveMissed reports whether a related change needs a run. The objects of a
-// namespace that enters need none if the key's last run has begun later, or its
-// first run is still to come.
+// mayHaveMissed reports whether a related change needs a run. A real change
+// always does. If a namespace has only entered or left the scope, a run that
+// began afterwards has already got the new set of objects, and so will a first
+// run that is still to come.
 func (b *mailbox) mayHaveMissed(cause *telemetry.Cause) bool {
 	if cause.Reason != telemetry.ReasonScope {
 		return true

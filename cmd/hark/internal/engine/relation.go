@@ -47,6 +47,8 @@ func (r Relation) primaryValue(o *wire.Object) string {
 	case Owned:
 		return o.UID()
 	case Namespace, Referenced:
+		// The only cluster-scoped kind with these relations is Namespace, whose
+		// name is the namespace of its related objects.
 		return cmp.Or(o.Key().Namespace, o.Key().Name)
 	}
 	return string(All)

@@ -77,6 +77,9 @@ func (e *Engine) addCausesTo(request *hook.Request, r *controller.Reconcile) {
 		request.Causes = append(request.Causes, e.describeCause(&c, r))
 		changes += 1 + c.Merged
 	}
+
+	// Merged counts the changes beyond the first. There is always one, because
+	// beginRun gives each run a cause.
 	request.Merged = changes - 1
 }
 
@@ -110,6 +113,9 @@ func (e *Engine) describeCause(c *telemetry.Cause, r *controller.Reconcile) hook
 		Time:  c.Received.UTC(),
 		Own:   e.manager.learnAuthor(c) == Own,
 	}
+
+	// ReasonProgram comes from Engine.Requeue, as when a person asks for a run on
+	// the dashboard. The program sees that as a requeue.
 	if c.Reason == telemetry.ReasonProgram {
 		described.Cause = string(telemetry.ReasonRequeue)
 	}

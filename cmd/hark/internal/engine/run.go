@@ -108,6 +108,8 @@ func (e *Engine) runChanges(ctx context.Context, r *controller.Reconcile) (workq
 	box := e.ensureMailbox(r.Key)
 	inst := box.present
 	if !inst.is(r.Object) {
+		// There is no object, or it was removed or replaced while the lock was
+		// released. The events of that queue the key if it has work.
 		e.mu.Unlock()
 		return skip()
 	}
@@ -139,7 +141,8 @@ func (e *Engine) runCleanup(ctx context.Context, r *controller.Reconcile) (workq
 	box := e.ensureMailbox(r.Key)
 	inst := box.present
 	if !inst.is(r.Last) {
-		// Drop the removed instance, so that the object counts only once.
+		// The object is not in the cache, so a placeholder takes the result of the
+		// cleanup. Drop the removed instance, so that the object counts only once.
 		box.removed = slices.DeleteFunc(box.removed, func(inst *instance) bool {
 			return inst.is(r.Last)
 		})
@@ -193,6 +196,9 @@ func (e *Engine) runRemoval(
 	selection := box.selection
 	mayExist := inst.absence != telemetry.Deleted && box.selectsByContent()
 
+	// A removal that keeps failing is given up once a new object of this name has
+	// waited long enough, but never on its first try. waited is 0 if no object
+	// waits.
 	waited, _ := box.newObjectWaited()
 	isFirstTry := inst.removal == awaited
 	isLastTry := !isFirstTry && waited >= newObjectPatience
@@ -224,6 +230,9 @@ func (e *Engine) runRemoval(
 	inst.absence = r.Absence
 	hasReturned := box.present.is(r.Last)
 	e.mu.Unlock()
+
+	// Only now is it known which kind of removal --on has to select. And if the
+	// object is back in the selectors, there is no removal left to report.
 	if hasReturned || !e.runsFor(r.Absence) {
 		return skip()
 	}
@@ -267,6 +276,7 @@ func (e *Engine) runProgram(ctx context.Context, r *controller.Reconcile) (workq
 
 	request, err := e.buildRequest(ctx, r, related)
 	if err != nil {
+		// An object cannot be decoded, and a retry would get the same bytes.
 		return workqueue.Result{}, workqueue.Permanent(err)
 	}
 	request.TraceParent = tracing.Parent(ctx)
@@ -290,7 +300,9 @@ func (e *Engine) runProgram(ctx context.Context, r *controller.Reconcile) (workq
 	return workqueue.Result{RequeueAfter: answer.RequeueAfter}, nil
 }
 
-// queueError translates an error of the program for package workqueue.
+// queueError translates an error of the program for package workqueue. With
+// Options.Once, a request for a retry remains an ordinary failure, so that it
+// counts for MaxTries and Run can end.
 func (e *Engine) queueError(ctx context.Context, err error) error {
 	_, parks := errors.AsType[*hook.ParkError](err)
 	switch {

@@ -37,9 +37,12 @@ func (e *Engine) requireNamespaces(i *informer.Informer) {
 	e.required = append(e.required, i)
 }
 
-// flushScoped is like flush for the sources that namespaces can enter. A
-// reconcile begins with it. The controller and the finalizer learn of a new
-// namespace from the stores, and an empty mailbox would look like a deletion.
+// flushScoped waits until the mailboxes have the changes that are in the
+// stores, but only for the sources that namespaces can enter.
+//
+// A reconcile begins with it. The controller and the finalizer learn of a new
+// namespace from the stores, so they may queue a key before its event has
+// reached the mailbox. The empty mailbox would then look like a deletion.
 func (e *Engine) flushScoped(ctx context.Context) error {
 	for _, s := range e.primarySources() {
 		if s.informer.Scope().IsAll() {
@@ -88,11 +91,14 @@ func (e *Engine) abandonRemovals(p controller.Part) (left []controller.Key) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
+	// Keys outside of the scope get no cleanup, so their counts are final.
 	maps.DeleteFunc(e.provisional, func(k controller.Key, _ provisionalCount) bool {
 		return !e.core.Covers(k)
 	})
 	for _, k := range e.mailboxes.In(p) {
 		box := e.mailboxes.At(k)
+
+		// A key that is covered again keeps its work: its namespace has returned.
 		if len(box.removed) == 0 || e.core.Covers(k) {
 			continue
 		}
@@ -128,6 +134,10 @@ func (e *Engine) dropLeavingObject(k controller.Key) {
 
 	// With replicas, another process may get the namespace and retry a failure.
 	isAlone := e.options.Replicas == nil
+
+	// Waiting changes are normally made up for when the namespace is next listed.
+	// That does not hold if this is the only pass, or if the filters select
+	// changes which a list does not show.
 	losesChanges := inst.hasChanges() && (e.options.Once || e.options.EdgeTriggered)
 	switch {
 	case inst.hasFailed() && isAlone:
@@ -182,7 +192,9 @@ func (e *Engine) unlistedNamespaces() (unlisted []*watch.NotYetError) {
 	return unlisted
 }
 
-// isAwaited reports whether Options.Once waits for an unlisted namespace.
+// isAwaited reports whether Options.Once waits for an unlisted namespace. It
+// waits for a list that is slow or may recover, but for a missing permission
+// only on request.
 func (e *Engine) isAwaited(unlisted *watch.NotYetError) bool {
 	isForbidden := unlisted.Failure != nil && unlisted.Failure.Type == watch.ErrorForbidden
 	return !isForbidden || e.options.WaitsForNamespaces

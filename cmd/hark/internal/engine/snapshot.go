@@ -49,15 +49,16 @@ type snapshots struct {
 	// those replaces all others.
 	byNamespace map[string]*snapshot
 
-	// targetLists is the number of lists since a list was last widened, or
+	// narrowLists is the number of lists since a list was last widened, or
 	// covered the whole source.
-	targetLists int
+	narrowLists int
 }
 
 const (
 	// objectsPerList is about how many objects' metadata cost as much as a
-	// request. When the narrowed lists have cost as much as one of the whole
-	// source, the next list is whole. So a backlog of keys needs few requests.
+	// request. Once the lists of single names or namespaces have together cost as
+	// much as one list of the whole source, planList widens the next one. That
+	// list serves many keys, so a long queue needs few requests.
 	objectsPerList = 100
 
 	// maxFetchesByName is the most objects that a run reads one by one. For
@@ -81,6 +82,8 @@ func (s *source) currentGroup(
 	cached func() []*wire.Object,
 ) (map[watch.Key]*wire.Object, error) {
 	objects := map[watch.Key]*wire.Object{}
+
+	// Before the first run of a key, there are no writes to wait for.
 	if b.previous == 0 || s.servesStale(target.Namespace) {
 		for _, o := range cached() {
 			objects[o.Key()] = o
@@ -94,7 +97,7 @@ func (s *source) currentGroup(
 	}
 
 	// An object is in doubt until the cache and the snapshot agree on it. The
-	// values are the listed versions.
+	// values are the listed versions, and matter only for that comparison.
 	doubtful := map[watch.Key]string{}
 	for _, listed := range snap.groups[group] {
 		if s.isInTarget(target, listed.key.Namespace) {
@@ -110,7 +113,8 @@ func (s *source) currentGroup(
 		}
 	}
 
-	// The server settles the rest.
+	// The server settles the rest. A list of the target has the whole group, so
+	// it also replaces the confirmed objects, which may be gone by now.
 	if len(doubtful) > maxFetchesByName {
 		clear(objects)
 		return objects, s.fetch(ctx, s.optionsFor(target), group, objects)
@@ -142,6 +146,9 @@ func (snap *snapshot) confirms(o *wire.Object, listed string) bool {
 	if listed != "" && listed == o.ResourceVersion() {
 		return true
 	}
+
+	// An object that was written after the list is new enough too. That can only
+	// be told if the versions are integers; otherwise their numbers are 0.
 	return snap.version > 0 && o.Version().Number() > snap.version
 }
 
@@ -154,6 +161,7 @@ func (s *source) fetch(
 ) error {
 	_, err := s.list(ctx, o, func(object *wire.Object) {
 		if s.groupOf(object) == group {
+			// The object is only valid during this call.
 			object = object.Clone()
 			objects[object.Key()] = object
 		}
@@ -233,12 +241,12 @@ func (all *snapshots) findOrAdd(
 // planList counts a new list, and returns what it should cover: the target, or
 // more if narrow lists have become too costly. The caller holds mu.
 func (all *snapshots) planList(target watch.Key, i *informer.Informer) watch.Key {
-	all.targetLists++
-	if all.targetLists*objectsPerList < i.Store().Len() {
+	all.narrowLists++
+	if all.narrowLists*objectsPerList < i.Store().Len() {
 		return target
 	}
 
-	all.targetLists = 0
+	all.narrowLists = 0
 	if i.Scope().IsAll() {
 		return watch.Key{}
 	}
@@ -253,11 +261,12 @@ func (all *snapshots) planList(target watch.Key, i *informer.Informer) watch.Key
 }
 
 // store keeps a snapshot for other keys, unless it lists only a single name.
-// The caller holds mu.
+// The caller holds mu. listed is a result of planList, and zero stands for the
+// whole source.
 func (all *snapshots) store(snap *snapshot, listed watch.Key) {
 	switch {
 	case listed == (watch.Key{}):
-		all.targetLists = 0
+		all.narrowLists = 0
 		all.byNamespace = map[string]*snapshot{"": snap}
 	case listed.Name == "":
 		if all.byNamespace == nil {
@@ -270,6 +279,8 @@ func (all *snapshots) store(snap *snapshot, listed watch.Key) {
 // serves reports whether a snapshot is new enough for a barrier, and has not
 // failed.
 func (snap *snapshot) serves(b barrier) bool {
+	// A list that is still running serves too, because the caller can wait for
+	// it. err must not be read before it is done.
 	hasFailed := chans.IsClosed(snap.done) && snap.err != nil
 	return snap.after >= b.previous && !hasFailed
 }
@@ -284,6 +295,7 @@ func (s *source) fillSnapshot(ctx context.Context, snap *snapshot, target watch.
 	o.JSON = false
 
 	version, err := s.list(ctx, o, func(object *wire.Object) {
+		// The strings point into the object, which is only valid during this call.
 		group := strings.Clone(s.groupOf(object))
 		snap.groups[group] = append(snap.groups[group], objectVersion{
 			key:     object.Key().Clone(),

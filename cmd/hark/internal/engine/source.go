@@ -116,6 +116,7 @@ func (e *Engine) startFinalizerInformer(
 // handleFinalizerStatus reports a failure of the finalizer's informer. With
 // Options.Once, it ends Run after MaxTries failures.
 func (e *Engine) handleFinalizerStatus(status reflector.Status, scope scope.Scope) {
+	// An expired watch is routine, and only makes the informer list again.
 	if status.Reason == nil || status.Reason.Type == watch.ErrorExpired {
 		return
 	}
@@ -131,6 +132,8 @@ func (e *Engine) handleFinalizerStatus(status reflector.Status, scope scope.Scop
 	}
 }
 
+// primarySources returns the primary sources so far. The slice is only appended
+// to, so the result can be read without the lock.
 func (e *Engine) primarySources() []*source {
 	e.sourcesMu.Lock()
 	defer e.sourcesMu.Unlock()

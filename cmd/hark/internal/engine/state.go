@@ -31,7 +31,8 @@ type Scope struct {
 }
 
 // Words returns the values that tell one job from another in a cluster. Names
-// of Leases and field managers depend on them.
+// of Leases and field managers depend on them. Any change to the result, even a
+// further empty word, would rename those of existing jobs.
 func (s Scope) Words() []string {
 	words := []string{s.Types, s.Namespace, s.Selector, s.FieldSelector}
 	if s.NamespaceSelector != "" {

@@ -28,7 +28,8 @@ type Summary struct {
 	// WaitingCleanups holds the keys among NotRun whose finalizers stay, sorted.
 	WaitingCleanups []controller.Key
 
-	// ParkedRemovals is the number of ParkedKeys that have no object.
+	// ParkedRemovals is the number of ParkedKeys whose work was given up, because
+	// the object, its namespace or its Lease is no longer with this process.
 	ParkedRemovals int
 
 	// UnlistedNamespaces holds the namespaces of the scope whose objects could
@@ -121,6 +122,8 @@ func (s *Summary) add(box *mailbox, inst *instance) {
 	case inst.result == interrupted:
 		s.Interrupted++
 	case inst.result == failing && inst.failure.Tries > 0:
+		// A failure without tries only marks a key of Options.State that is owed a
+		// fresh run, as after --retry-parked. The cases below count it.
 		s.FailingKeys = append(s.FailingKeys, inst.failure)
 	case inst.awaitsRemovalRun(), hasUnhandledChange:
 		s.NotRun++

@@ -29,6 +29,7 @@ func (e *Engine) TermBegins(ctx context.Context, t *controller.Term) {
 	// Flush before the term is added, because the changes from before it were
 	// another process's work.
 	if err := e.flush(ctx); err != nil {
+		// The term or the informers have already ended.
 		return
 	}
 
@@ -120,6 +121,8 @@ func (e *Engine) finishCleanups(ctx context.Context, t *controller.Term) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.waitingCleanups = waiting
+
+	// The summary counts these objects as not run, in place of their last result.
 	for k := range waiting {
 		e.uncount(k)
 	}
@@ -132,6 +135,10 @@ func (e *Engine) isUnfinished(box *mailbox) bool {
 		return true
 	}
 
+	// A replica that takes over sees each object as added, which normally makes
+	// up for its waiting changes. With Options.EdgeTriggered the filters may
+	// reject that. A current run counts too, because it holds the changes and may
+	// yet fail.
 	successorMissesChanges := e.options.EdgeTriggered && e.options.Replicas != nil
 	if !successorMissesChanges || box.present == nil {
 		return false
@@ -162,6 +169,8 @@ func (e *Engine) TermEnded(t *controller.Term) {
 
 	e.mu.Lock()
 	e.terms = slices.DeleteFunc(e.terms, func(other *controller.Term) bool { return other == t })
+
+	// The term runs no more cleanups, so the counts of its keys are final.
 	maps.DeleteFunc(e.provisional, func(k controller.Key, _ provisionalCount) bool {
 		return t.Has(k)
 	})

@@ -19,6 +19,8 @@ import (
 // waitAtBarrier makes a key wait because its input could not be brought up to
 // date. It returns the error of the reconcile.
 func (e *Engine) waitAtBarrier(ctx context.Context, r *controller.Reconcile, reason error) error {
+	// The errors of a cache are left to the controller. Any other is taken for a
+	// failed request of the barrier, whose retry has to be scheduled.
 	isCacheError := errors.Is(reason, watch.ErrNotSynced) ||
 		errors.Is(reason, informer.ErrOutsideSelection)
 	if !isCacheError {
@@ -57,6 +59,8 @@ func (e *Engine) runFinalizer(
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
+	// If the mailbox has a run, the failed request came after the program. The
+	// only such request is the patch that removes the finalizer.
 	hasCleanedUp := e.ensureMailbox(r.Key).running != nil
 	if hasCleanedUp && errors.Is(err, workqueue.ErrWaiting) {
 		// The cleanup has succeeded and counts as a run. Only the patch is
