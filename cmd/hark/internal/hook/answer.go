@@ -234,6 +234,8 @@ func (a answer) exclusiveFields() (names []string) {
 // withAnswerError adds what is wrong with the answer to the error of a run. The
 // result is an ordinary failure, unless err parks the object.
 func withAnswerError(err, invalid error) error {
+	// Only the text of err is kept. If it were wrapped, an ErrAgain would keep
+	// the run from counting as a failure.
 	both := fmt.Errorf("%s; %w", err.Error(), invalid)
 	if _, parks := errors.AsType[*ParkError](err); parks {
 		return &ParkError{Reason: both.Error()}

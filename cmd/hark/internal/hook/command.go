@@ -129,7 +129,10 @@ func inlineScriptArg(args []string, options interpreter) string {
 
 // clients and wrappers are programs whose name does not say what they do.
 var (
-	clients  = []string{"kubectl", "oc", "helm", "curl", "jq", "echo"}
+	// clients do whatever their arguments say.
+	clients = []string{"kubectl", "oc", "helm", "curl", "jq", "echo"}
+
+	// wrappers start another program or a script.
 	wrappers = []string{
 		"env", "sudo", "timeout", "nice", "xargs", "make",
 		"go", "uv", "npx", "deno", "bun", "java", "pwsh",

@@ -116,6 +116,8 @@ func (o *outputReader) forwardMarked(data []byte) (rest []byte) {
 		// A mark ends the output of a request, even in the middle of a line.
 		_, _ = o.lines.Write(before)
 		o.lines.close()
+
+		// The error of a later request must not quote these lines.
 		o.lines.last = nil
 		o.marks <- struct{}{}
 		data = after
@@ -152,6 +154,9 @@ func (o *outputReader) flush(ctx context.Context) error {
 // close waits until all output of an ended program has been passed on.
 func (o *outputReader) close() {
 	_ = o.write.Close()
+
+	// The pipe ends when all writers have closed it, but a process that the
+	// program left behind may never do so. Closing this end interrupts the read.
 	timer := time.AfterFunc(linger, func() { _ = o.read.Close() })
 	defer timer.Stop()
 	<-o.ended

@@ -30,6 +30,8 @@ func (hide redactor) lastOutput(stderr, stdout []string) string {
 	}
 
 	last = strings.Split(hide(strings.Join(last, "\n")), "\n")
+
+	// Drop the oldest lines first, because truncate would cut off the newest.
 	for len(last) > 1 && len(strings.Join(last, "; ")) > maxQuoted {
 		last = last[1:]
 	}

@@ -76,12 +76,12 @@ type Request struct {
 	// Type sums up the types of all causes.
 	Type watch.EventType `json:"type"`
 
-	// Object is the newest state, by default without managedFields. It is null
-	// for a deleted object.
+	// Object is the newest state, by default without managedFields. It is null if
+	// Type is DELETED or UNSELECTED.
 	Object map[string]any `json:"object"`
 
-	// Last is the last known state of a deleted object. It is null if no state is
-	// known, and for existing objects.
+	// Last is the last known state of an object that was deleted or has left the
+	// selectors. It is null if no state is known, and whenever Object is set.
 	Last map[string]any `json:"last"`
 
 	// Related holds the objects of each relation of --related. No list is null.

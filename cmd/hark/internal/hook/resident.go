@@ -40,9 +40,9 @@ type residentProgram struct {
 	// is set before ended is closed.
 	lastOutput string
 
-	// skipHint is set by the first answer or the first AnswerOnStdout. Stdout
-	// is then not inspected.
-	skipHint atomic.Bool
+	// skipStdoutCheck is set by the first answer or the first AnswerOnStdout.
+	// Stdout is then not inspected.
+	skipStdoutCheck atomic.Bool
 
 	mu sync.Mutex // guards the fields below
 
@@ -160,10 +160,10 @@ func (r *residentProgram) passStderr(block []byte) {
 // warnOfAnswerOnStdout warns once if a program that has never answered prints
 // an answer.
 func (r *residentProgram) warnOfAnswerOnStdout(line []byte) {
-	if r.skipHint.Load() || !looksLikeAnswer(line) {
+	if r.skipStdoutCheck.Load() || !looksLikeAnswer(line) {
 		return
 	}
-	r.skipHint.Store(true)
+	r.skipStdoutCheck.Store(true)
 	r.output.Warn(AnswerOnStdout)
 }
 
@@ -180,7 +180,7 @@ func (r *residentProgram) readAnswers(pipe io.Reader) {
 			r.output.Warn(StrayAnswer)
 			continue
 		}
-		r.skipHint.Store(true)
+		r.skipStdoutCheck.Store(true)
 		r.answers <- bytes.Clone(scanner.Bytes())
 	}
 }
@@ -217,6 +217,8 @@ func (r *residentProgram) roundTrip(
 
 	select {
 	case text := <-r.answers:
+		// The answer may have overtaken the output, which is to be printed before
+		// the result of the run.
 		return text, r.flushOutput(ctx)
 	case <-r.ended:
 		return r.lastAnswer()
@@ -271,6 +273,9 @@ func (r *residentProgram) writeStdin(
 		}
 	})
 	_, err := r.stdin.Write(line)
+
+	// If the function has begun, wait for it, so that it does not outlive the
+	// call.
 	if !stop() {
 		<-woken
 	}
@@ -278,7 +283,8 @@ func (r *residentProgram) writeStdin(
 }
 
 // lastAnswer returns the answer of a program that has ended, or the error with
-// which it ended.
+// which it ended. A program may answer and exit at once, and its answer still
+// counts if the exit is noticed first.
 func (r *residentProgram) lastAnswer() ([]byte, error) {
 	select {
 	case text := <-r.answers:
