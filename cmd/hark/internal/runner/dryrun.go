@@ -66,7 +66,9 @@ func appendChanges(block []byte, r *hook.Request) []byte {
 	return block
 }
 
-// maskSecrets redacts the changed values of a Secret.
+// maskSecrets returns the changes without their values if the request is for a
+// Secret. It masks all fields, not only the data, and leaves the request as it
+// is.
 func maskSecrets(r *hook.Request, changes []diff.Change) []diff.Change {
 	if r.Key.APIVersion != "v1" || r.Key.Kind != "Secret" {
 		return changes

@@ -139,8 +139,9 @@ func (f *Flags) Filters() string {
 	return strings.Join(slices.Sorted(slices.Values(f.on)), ",") + " " + f.when
 }
 
-// SkipsUpdates reports whether --on or --when may skip the update of an object
-// that a start would run.
+// SkipsUpdates reports whether --on or --when may skip an update, although they
+// would select the updated object if it were listed at a start. An expression
+// can only tell the two apart by reading old.
 func (f *Flags) SkipsUpdates() bool {
 	if !slices.Contains(f.on, "update") {
 		return true
@@ -191,6 +192,8 @@ func (f *Flags) EngineOptions(cmd *cobra.Command) (engine.Options, error) {
 	// A list shows each object as added and without an old state. Filters that
 	// skip additions or read old thus select changes that a list does not show.
 	o.EdgeTriggered = !o.On[watch.EventAdded]
+
+	// With --state, the saved failures are retried whatever --on says.
 	startsWithoutWork := !o.On[watch.EventAdded] && f.State == ""
 	if f.Once && startsWithoutWork {
 		return o, errors.New("--once sees existing objects as added, so nothing would run: " +

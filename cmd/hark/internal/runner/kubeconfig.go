@@ -76,6 +76,9 @@ func (r *Runner) syncKubeconfigCredentials(
 	ctx context.Context, c *connect.Flags, namespace, path string,
 ) {
 	config := c.Resolved
+
+	// No version is empty, so the first round always reloads the kubeconfig. It
+	// may have changed since c.Resolved was read.
 	seen := ""
 	for sleep.For(ctx, r.env.PollInterval()) == nil {
 		version := kubeconfigVersion(c)
@@ -84,7 +87,8 @@ func (r *Runner) syncKubeconfigCredentials(
 		}
 		seen = version
 
-		// Keep the old credentials if the user has switched to another server.
+		// Keep the old credentials if the kubeconfig cannot be loaded, or if the
+		// user has switched to another server.
 		if newer, err := c.Loader().ClientConfig(); err == nil && newer.Host == config.Host {
 			newer.Impersonate = config.Impersonate
 			config = newer

@@ -75,7 +75,8 @@ func (o *reporter) Pass(r *hook.Request, from hook.Channel, lines []byte) {
 	o.env.WriteStderr(WithPrefix(prefix, lines, cmdutil.IsTerminal(o.env.Err)))
 }
 
-// markPrinted notes that the run of a key prints something.
+// markPrinted notes that the run of a key prints something, so that printResult
+// leaves out the line about its success.
 func (o *reporter) markPrinted(key string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

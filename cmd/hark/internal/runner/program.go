@@ -29,8 +29,9 @@ func NoProgramError(env *cmdutil.Env, cmd *cobra.Command) error {
 	return cmdutil.UsageError(env.Say(text.NoProgram), try)
 }
 
-// SuggestDashes returns the typed command with "--" before the program, and
-// whether it has a program.
+// SuggestDashes returns the typed command with "--" before the first word that
+// looks like a program. If there is none, found is false, and the line ends
+// with an example.
 func SuggestDashes(env *cmdutil.Env, cmd *cobra.Command) (line string, found bool) {
 	typed := env.Arguments
 	program := []string{"./script.sh"}
@@ -207,7 +208,8 @@ func checkInterpreter(env *cmdutil.Env, name string, words []string) error {
 			env.Say(text.TryEnvShebang, "program", filepath.Base(words[0])), nil)
 	}
 
-	// With "#!/usr/bin/env python3", the real interpreter is the second word.
+	// With "#!/usr/bin/env python3", the real interpreter is the second word. A
+	// line with options or further words is not checked.
 	usesEnv := len(words) == 2 && filepath.Base(words[0]) == "env" && words[1][0] != '-'
 	if usesEnv {
 		if _, err := exec.LookPath(words[1]); err != nil {

@@ -117,8 +117,8 @@ func (r *Runner) Run(ctx context.Context, source Source) error {
 	}
 
 	// It is no failure if the reader of stdout has gone, as with "| head".
-	if failed := r.env.Stdout.Err(); err == nil && !console.ReaderGone(failed) {
-		err = failed
+	if stdoutErr := r.env.Stdout.Err(); err == nil && !console.ReaderGone(stdoutErr) {
+		err = stdoutErr
 	}
 	return cmp.Or(err, source.CheckSummary(&summary), r.checkWhenErrors(), stopErr)
 }
@@ -207,7 +207,9 @@ func (r *Runner) RequireAllDone(s *engine.Summary, try string) error {
 // process may not see.
 func (r *Runner) LeftChanges() bool { return r.output.leftChanges.Load() }
 
-// UndoneError returns a failure about work that was not done.
+// UndoneError returns a failure about work that was not done. With --once, it
+// fails the command even if the reader of stdout has gone, which otherwise
+// counts as a normal end.
 func (r *Runner) UndoneError(message string) *cmdutil.Failure {
 	return &cmdutil.Failure{
 		Code:    cmdutil.ExitError,

@@ -44,7 +44,8 @@ func (r *Runner) lockAndReadState() error {
 }
 
 // ClaimState rejects a state file that was saved for other objects. It also
-// writes the file, so that a write error appears before the first run.
+// writes the file, so that a write error appears before the first run. Without
+// --state it does nothing, and a dry run only checks the file.
 func (r *Runner) ClaimState(scope engine.Scope) error {
 	path := r.flags.State
 	state := r.Options.State

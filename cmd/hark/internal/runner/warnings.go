@@ -50,6 +50,8 @@ func (o *reporter) Warn(warning hook.Warning) {
 // no values, so it cannot reveal a Secret.
 func (o *reporter) printHotLoop(k controller.Key, loop workqueue.Loop, cause telemetry.Cause) {
 	say := o.env.Say
+
+	// loop.Runs includes the run that is about to start.
 	line := text.Printable(say(text.HotLoop,
 		"key", k.String(), "runs", strconv.Itoa(loop.Runs-1), "pause", loop.Rest.String()))
 	if cause.IsChange() {
@@ -97,6 +99,8 @@ func (o *reporter) printAllBusy(runs []workqueue.Running[controller.Key]) {
 		keys = append(keys, r.Item.String())
 	}
 
+	// The runs are sorted with the oldest first, so all workers have been busy
+	// since the last one began.
 	took := time.Since(runs[len(runs)-1].Started).Round(time.Second)
 	o.env.Warn(o.env.Say(text.AllWorkersBusy, "took", took.String(), "keys", o.env.Lang.List(keys)),
 		text.TryMoreWorkers)

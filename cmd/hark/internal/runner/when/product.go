@@ -42,9 +42,13 @@ func limitProducts(env *cel.Env) interpreter.InterpretableDecoratorV2 {
 			factors = slices.Repeat(factors, 2)
 		}
 		if len(factors) < 2 {
+			// The work grows at most linearly with the object.
 			return step, nil
 		}
 
+		// The check needs the evaluated arguments, so the call is replaced by one
+		// that checks them and then calls the implementation. The binding with the
+		// function's own name is the one that accepts all of its overloads.
 		overloads, err := env.Functions()[name].Bindings()
 		at := slices.IndexFunc(overloads, func(o *functions.Overload) bool {
 			return o.Operator == name

@@ -36,6 +36,7 @@ type Expr struct {
 // UsesOld reports whether the expression reads a variable named old.
 func (e *Expr) UsesOld() bool {
 	for _, reference := range e.ast.NativeRep().ReferenceMap() {
+		// CEL allows a leading dot, which looks a name up in the root scope.
 		if strings.TrimPrefix(reference.Name, ".") == "old" {
 			return true
 		}
@@ -104,6 +105,9 @@ func Compile(text string) (*Expr, error) {
 	if found := issues.Errors(); len(found) > 0 {
 		return nil, newError(text, found[0])
 	}
+
+	// The fields of an object have no static type, so Match has to check the
+	// result of an expression such as object.spec.paused.
 	if t := ast.OutputType(); !t.IsExactType(cel.BoolType) && !t.IsExactType(cel.DynType) {
 		return nil, fmt.Errorf("the expression is of type %s; want bool", t)
 	}
