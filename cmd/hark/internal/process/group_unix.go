@@ -49,6 +49,9 @@ func (g *group) signal(s syscall.Signal) bool {
 // system does not reuse that while the session has processes, so the session is
 // then gone, and a signal could hit a stranger.
 func (g *group) isNumberReused() bool {
+	// os.Process remembers that the leader has been waited for, whereas Kill asks
+	// about whichever process has the ID now. Only ESRCH means that there is
+	// none: a process of another user yields EPERM.
 	leaderIsDone := errors.Is(g.leader.Signal(syscall.Signal(0)), os.ErrProcessDone)
 	return leaderIsDone && syscall.Kill(g.leader.Pid, 0) != syscall.ESRCH
 }

@@ -121,6 +121,7 @@ func (g *guardState) apply(m guardMessage) {
 	case dirRemoved:
 		delete(g.dirs, m.path)
 	case heartbeat:
+		// Each heartbeat replaces the previous deadline. A nil channel never fires.
 		g.overdue = nil
 		if m.number > 0 {
 			g.overdue = time.After(time.Duration(m.number) * time.Millisecond)
@@ -159,10 +160,10 @@ var sessions guardedSessions
 // guardedSessions reports sessions to the guard. It also remembers them, so
 // that it can tell a new guard if the old one is killed.
 type guardedSessions struct {
-	mu      sync.Mutex // guards the fields below
-	running map[int]bool
-	guard   *os.File      // a pipe to the guard, nil when there is none
-	silence time.Duration // the limit of the running Watchdog, or 0
+	mu             sync.Mutex // guards the fields below
+	running        map[int]bool
+	guard          *os.File      // a pipe to the guard, nil when there is none
+	heartbeatLimit time.Duration // the limit of the running Watchdog, or 0
 }
 
 func (g *guardedSessions) add(session int) {
@@ -215,7 +216,7 @@ func (g *guardedSessions) notifyGuard(m guardMessage) {
 	for dir := range tempDirs.Range {
 		g.send(guardMessage{what: dirCreated, path: dir.(string)})
 	}
-	g.send(guardMessage{what: heartbeat, number: int(g.silence.Milliseconds())})
+	g.send(guardMessage{what: heartbeat, number: int(g.heartbeatLimit.Milliseconds())})
 }
 
 // send writes a message to the guard, and returns false if there is none or it
@@ -236,7 +237,10 @@ func Watchdog(ctx context.Context, limit time.Duration) {
 	announce := func(limit time.Duration) {
 		sessions.mu.Lock()
 		defer sessions.mu.Unlock()
-		sessions.silence = limit
+
+		// Without a guard the message is lost. notifyGuard repeats it when it
+		// starts one.
+		sessions.heartbeatLimit = limit
 		sessions.send(guardMessage{what: heartbeat, number: int(limit.Milliseconds())})
 	}
 	defer announce(0)
@@ -253,6 +257,7 @@ func Watchdog(ctx context.Context, limit time.Duration) {
 
 // startGuard starts a guard and returns the pipe to it, or nil after an error.
 func startGuard() *os.File {
+	// After an error the path is empty, and Start fails below.
 	path, _ := os.Executable()
 	if runtime.GOOS == "linux" {
 		// This path still works after the file has been replaced, and "pkill
@@ -266,6 +271,8 @@ func startGuard() *os.File {
 	}
 	defer func() { _ = read.Close() }()
 
+	// The name makes init run the guard. In a session of its own, it survives a
+	// signal to the process group of hark.
 	cmd := &exec.Cmd{
 		Path:        path,
 		Args:        []string{guardName},

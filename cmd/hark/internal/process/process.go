@@ -72,8 +72,11 @@ func Start(s Spec) (*Process, error) {
 }
 
 // run starts the program, sends the result of that to started, and waits for
-// the end of its group. It stays on one thread, because Linux signals the
-// parent's death as soon as the thread that started the program ends.
+// the end of its group.
+//
+// It stays on one thread. On Linux the program is set up to be killed when its
+// parent dies, and the kernel takes the parent to be the thread that started
+// it. Another goroutine could otherwise lock that thread and end it.
 func (p *Process) run(started chan<- error) {
 	defer close(p.ended)
 	runtime.LockOSThread()

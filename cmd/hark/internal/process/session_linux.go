@@ -36,6 +36,8 @@ func signalSession(session int, s syscall.Signal) (running bool) {
 		}
 
 		running = true
+
+		// The leader's group must not get the signal a second time.
 		if group, err := syscall.Getpgid(pid); err == nil && group != session {
 			// An error means that the process has just ended.
 			_ = syscall.Kill(pid, s)
