@@ -31,6 +31,8 @@ type connectionReporter struct {
 func (r *connectionReporter) update(status reflector.Status) []string {
 	switch {
 	case status.Reason == nil:
+		// Nothing is wrong. That is news only after a printed failure, and a watch
+		// that was merely stopped has not recovered.
 		if r.reported == nil || status.Phase == reflector.PhaseStopped {
 			return nil
 		}
@@ -90,7 +92,7 @@ func displayName(kind kube.Kind) string { return cmp.Or(kind.GVK.Kind, kind.Stri
 
 // interruptsEvents reports whether a failure interrupts events or makes
 // everything be listed again. Other failures are handled at once, such as a
-// server without streaming lists.
+// server without streaming lists. status.Reason must not be nil.
 func interruptsEvents(status reflector.Status) bool {
 	return status.Phase == reflector.PhaseWatching || status.Phase == reflector.PhaseWaiting ||
 		status.Reason.Type == watch.ErrorExpired

@@ -41,8 +41,9 @@ type Options struct {
 	// How to list and watch.
 
 	Client *kube.Client
-	// Scopes is required for targets with a ScopeRule or OtherNamespaces. The
-	// caller runs it.
+	// Scopes holds the sets of namespaces that the informers are limited to. It
+	// is required for targets with a ScopeRule or OtherNamespaces, and the caller
+	// runs it.
 	Scopes *Scopes
 	// Reflector tunes lists and watches. The Follower sets its callbacks.
 	Reflector reflector.Options
@@ -107,7 +108,8 @@ type Options struct {
 
 	// Attach is called for each informer before it runs.
 	Attach func(*listwatch.Source, *informer.Informer) error
-	// Ready is called for each target once its existing objects are printed.
+	// Ready is called for each target once its existing objects are printed. It
+	// is not called for a target that turns out to duplicate another.
 	Ready func()
 	// Printed is called after each event that was written to Out.
 	Printed func(informer.Event)

@@ -35,11 +35,11 @@ func reasonOf(e *watch.Error, lang text.Lang) failureReason {
 
 	// The server has sent no status, so look for the cause in the network.
 	lookup, unknownHost := errors.AsType[*net.DNSError](e.Err)
-	proxy, _ := errors.AsType[*net.OpError](e.Err)
+	opErr, _ := errors.AsType[*net.OpError](e.Err)
 	switch {
-	case proxy != nil && proxy.Op == "proxyconnect":
+	case opErr != nil && opErr.Op == "proxyconnect":
 		return failureReason{
-			message:  lang.Say(text.ReasonProxy, "reason", proxy.Err.Error()),
+			message:  lang.Say(text.ReasonProxy, "reason", opErr.Err.Error()),
 			category: category + ", proxy",
 		}
 	case errors.Is(e.Err, syscall.ECONNREFUSED):

@@ -123,6 +123,8 @@ func (s *Scopes) Run(ctx context.Context) error {
 		}
 	}
 
+	// Block even without a selector, because callers stop their informers when
+	// Run returns.
 	<-ctx.Done()
 	running.Wait()
 	return context.Cause(ctx)

@@ -67,6 +67,8 @@ func (s *stream) reportPresence(watches []informer.WatchStatus) []informer.Watch
 		return w.Phase == reflector.PhaseWatching && w.Reason == nil
 	}
 
+	// The watches notice a change one after the other. The kind counts as back
+	// only when none misses it and one works. Until then the last notice stands.
 	isMissing := slices.ContainsFunc(watches, missesKind)
 	isServed := !isMissing && slices.ContainsFunc(watches, isWatching)
 	switch {
@@ -88,11 +90,16 @@ func (s *stream) reportWatch(reporter *connectionReporter, status reflector.Stat
 	}
 
 	isForbidden := status.Reason != nil && status.Reason.Type == watch.ErrorForbidden
+
+	// A command that needs only the existing objects has them all by now, so it
+	// does not matter that the watch is forbidden.
 	mayOnlyList := isForbidden && status.Synced && isAboutWatch(status.Reason)
 	if mayOnlyList && s.follower.options.ListsSuffice {
 		return
 	}
 
+	// A namespace that may be skipped does not end the Follower. It gets a notice
+	// instead, and its watch keeps trying.
 	isSkipped := isForbidden && reporter.isOneOfMany && s.maySkipNamespace()
 	isFinal := isPermanent(status, s.follower.options.NoWait) || s.shouldGiveUp(status)
 	if isFinal && !isSkipped {
