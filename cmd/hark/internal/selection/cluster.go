@@ -82,7 +82,8 @@ func (c *Cluster) Follow(ctx context.Context, o follow.Options, targets []follow
 }
 
 // FailIfTimeUp turns the expiry of --for into a failure, and returns other
-// errors unchanged. Use it as long as not all targets have been listed.
+// errors unchanged. Use it as long as not all targets have been listed: the
+// expiry is otherwise a normal end, and the output would pass for complete.
 func (c *Cluster) FailIfTimeUp(err error) error {
 	if errors.Is(err, cmdutil.ErrTimeUp) {
 		return cmdutil.NewFailure(c.env.Say(text.NeverSynced), c.env.Say(text.TryLongerFor), nil)

@@ -73,7 +73,8 @@ func (f *Flags) kubeconfigNames(flag string) []string {
 
 var namespacesResource = schema.GroupVersionResource{Version: "v1", Resource: "namespaces"}
 
-// completeNamespaceList completes the last namespace of a list.
+// completeNamespaceList completes the last namespace of a list, such as
+// "a,kube-" or "pods:n=kube-".
 func (f *Flags) completeNamespaceList(ctx context.Context, typed string) []string {
 	last := strings.LastIndexAny(typed, ",=") + 1
 	return addPrefix(typed[:last], f.objectNames(ctx, namespacesResource, "", typed[last:]))
@@ -150,6 +151,8 @@ func (f *Flags) completeObjectNames(ctx context.Context, kind, typed string) []s
 		return nil
 	}
 
+	// namespace is that of the context, or else repeats the first value of
+	// --namespace. Compact removes that duplicate.
 	namespaces := append([]string{namespace}, f.Connection.Namespaces...)
 	if !found.Namespaced {
 		namespaces = []string{""}

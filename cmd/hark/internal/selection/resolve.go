@@ -59,12 +59,12 @@ func (c *Cluster) AwaitTargets(ctx context.Context, policy ServerPolicy) ([]Reso
 
 	c.env.Log(text.Printable(cmdutil.OneLine(connect.Explain(c.env, err).Message)))
 	c.env.LogMessage(text.WaitingForServer)
-	ended := c.poll(ctx, func() bool {
+	ctxErr := c.poll(ctx, func() bool {
 		found, err = c.resolveAndCheck(ctx)
 		return !connect.IsUnreachable(err)
 	})
-	if ended != nil {
-		return nil, ended
+	if ctxErr != nil {
+		return nil, ctxErr
 	}
 	return found, err
 }
@@ -79,6 +79,9 @@ func (c *Cluster) AwaitKinds(
 		if err != nil || i < 0 {
 			return found, err
 		}
+
+		// The kind is dropped, because the next round resolves all targets again.
+		// Their selections depend on whether it is namespaced.
 		if _, err := c.awaitKind(ctx, found[i], onMissing); err != nil {
 			return nil, err
 		}
@@ -149,6 +152,8 @@ func (c *Cluster) kindOfTarget(
 
 	switch {
 	case isMissing && c.Optional:
+		// The informer itself waits for an optional kind, and needs only the
+		// resource's name for that. Cluster.Optional requires a name that has it.
 		resource, _ := t.Resource()
 		return listwatch.GuessResource(resource), nil, nil
 	case isMissing && t.Kind == "all":
@@ -182,6 +187,8 @@ func (c *Cluster) selections(t Target, namespaced bool) (all []follow.Selection)
 		FieldSelector: cmp.Or(t.fieldSelector, c.flags.FieldSelector),
 		Optional:      c.Optional,
 	}
+
+	// --selector does not apply to an object that is named.
 	if t.Name == "" {
 		s.LabelSelector = cmp.Or(t.selector, c.flags.Selector)
 	}
@@ -192,6 +199,8 @@ func (c *Cluster) selections(t Target, namespaced bool) (all []follow.Selection)
 	if t.namespaces == "" {
 		s.Scope = c.Scope
 	}
+
+	// An empty list yields the one name "", which stands for all namespaces.
 	for namespace := range strings.SplitSeq(cmp.Or(t.namespaces, c.Namespaces), ",") {
 		s.Namespace = namespace
 		all = append(all, s)
@@ -232,6 +241,7 @@ func (c *Cluster) awaitKind(
 		go onMissing(whileMissing, r.Target.Kind, r.Namespace, r.Missing)
 	}
 
+	// Any error only prolongs the wait, even that of an unreachable server.
 	var kind kube.Kind
 	err := c.poll(ctx, func() bool {
 		var err error
