@@ -141,6 +141,8 @@ func (f *Flags) checkConfigExists(config *rest.Config) error {
 		return nil
 	}
 
+	// The configuration has already been loaded. This second load only serves to
+	// get the error that lists those places.
 	_, _, err := kube.LoadConfig(kube.ConfigOptions{
 		Kubeconfig: f.Kubeconfig,
 		Context:    f.Overrides.CurrentContext,

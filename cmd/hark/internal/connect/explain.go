@@ -60,7 +60,8 @@ func Explain(env *cmdutil.Env, err error) *cmdutil.Failure {
 	return f
 }
 
-// explainUnknownKind fills in f for a resource type that the server lacks.
+// explainUnknownKind fills in f for a resource type that the server lacks,
+// either altogether or in the requested version.
 func explainUnknownKind(env *cmdutil.Env, f *cmdutil.Failure, unknown *kube.NoKindError) {
 	f.Message = "error: " + unknown.Error()
 	f.Try = "kubectl api-resources"
@@ -75,6 +76,7 @@ func explainUnknownKind(env *cmdutil.Env, f *cmdutil.Failure, unknown *kube.NoKi
 // kindWithoutVersion returns the name of a type that the server has in another
 // version.
 func kindWithoutVersion(e *kube.NoKindError) string {
+	// In a name such as pods.v2, the version stands in the place of the group.
 	if e.Group == "" || IsVersion(e.Group) {
 		return e.Resource
 	}
@@ -111,10 +113,10 @@ func explainConnectionError(env *cmdutil.Env, f *cmdutil.Failure, e *ServerError
 		cause = inner.Err
 	}
 
-	proxy, _ := errors.AsType[*net.OpError](cause)
+	opErr, _ := errors.AsType[*net.OpError](cause)
 	switch {
-	case proxy != nil && proxy.Op == "proxyconnect":
-		f.Message = "Unable to connect to the proxy: " + proxy.Err.Error()
+	case opErr != nil && opErr.Op == "proxyconnect":
+		f.Message = "Unable to connect to the proxy: " + opErr.Err.Error()
 		f.Try = env.Say(text.TryProxy)
 	case errors.Is(cause, syscall.ECONNREFUSED):
 		f.Message = fmt.Sprintf(

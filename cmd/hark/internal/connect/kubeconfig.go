@@ -129,7 +129,8 @@ func absolutePath(path string) (string, error) {
 }
 
 // IsDefaultConnection reports whether a client without any flags would connect
-// as content says. The content is a result of KubeconfigFor.
+// as content says. It compares bytes, so content must be a result of
+// KubeconfigFor with the default name.
 func IsDefaultConnection(env *cmdutil.Env, content []byte) bool {
 	config, namespace, err := newFlags(env).Config()
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 )
 
 // maxKubeconfig limits the size of a kubeconfig. It is enough for thousands of
-// clusters.
+// clusters. The same limit applies to the files of certificates and keys.
 const maxKubeconfig = 16 << 20
 
 // CopyPipedFiles makes sure that kubeconfigs and certificates can be read more

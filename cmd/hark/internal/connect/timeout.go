@@ -86,8 +86,9 @@ func WithTimeout[T any](
 		})
 	}
 
-	// A request that times out during the login has not reached the server yet,
-	// so it is repeated.
+	// The timer above is stopped during the login, but a request also has a time
+	// limit of its own. If that expires during the login, the request has not
+	// reached the server yet, so it is repeated.
 	result, err := step(limited)
 	for loggingIn.Load() && errors.Is(err, os.ErrDeadlineExceeded) {
 		result, err = step(limited)
