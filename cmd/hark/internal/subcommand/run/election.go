@@ -52,6 +52,7 @@ func (c *clusterSource) joinElection(ctx context.Context) (stop func() error) {
 		return func() error { return nil }
 	}
 
+	// Each Lease counts as leaderless until a process is seen to work under it.
 	c.leaderless = map[string]string{}
 	for _, l := range c.elector.Status().Leases {
 		c.leaderless[l.Lease] = l.Reason
@@ -97,9 +98,12 @@ func (c *clusterSource) updateLeaderless(status membership.Status) {
 	}
 }
 
-// checkLeasesWereHeld returns an error if no process was seen to work at all,
-// or if the Lease of a shard was never usable. Other shards may only have
-// waited for their turn.
+// checkLeasesWereHeld keeps a replica from ending successfully although nobody
+// did the work. It returns an error if no process was seen to work at all, or
+// if a Lease never had a leader and its requests were failing. A shard without
+// a leader for any other reason may only have waited for its turn.
+//
+// runs is the number of runs of this process. The election must have ended.
 func (c *clusterSource) checkLeasesWereHeld(runs int) error {
 	leases := c.elector.Status().Leases
 	nobodyWorked := runs == 0 && len(c.leaderless) == len(leases)

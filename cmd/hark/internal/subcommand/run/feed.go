@@ -22,17 +22,19 @@ import (
 // Feed implements runner.Source. It runs the informers of the primary and the
 // related targets, and attaches each to the engine. It returns when ctx ends or
 // a target fails for good.
-func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
+func (c *clusterSource) Feed(ctx context.Context, eng *engine.Engine) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 
 	targets := c.cluster.FollowTargets(c.primary, c.reportMissing)
 	options := c.followOptions()
 	if source, i, ok := options.Scopes.Namespaces(); ok {
-		runs.AddNamespaces(source, i)
+		eng.AddNamespaces(source, i)
 	}
-	options.Attach = c.primaryAttacher(runs)
+	options.Attach = c.primaryAttacher(eng)
 
+	// The engine adds its own handlers to the informers. This one only notes
+	// which kinds have objects, for warnOfEmptySelections.
 	var seenKinds sync.Map // a set of kube.Kind
 	options.Handle = func(kind kube.Kind, _ informer.Event) { seenKinds.Store(kind, true) }
 
@@ -45,7 +47,7 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 			c.warnOfEmptySelections(&seenKinds)
 
 			// If an informer has stopped, its Follower reports why.
-			if err := runs.Sync(ctx); err != nil && !errors.Is(err, informer.ErrStopped) {
+			if err := eng.Sync(ctx); err != nil && !errors.Is(err, informer.ErrStopped) {
 				cancel(err)
 			}
 		}
@@ -58,7 +60,7 @@ func (c *clusterSource) Feed(ctx context.Context, runs *engine.Engine) error {
 	var following sync.WaitGroup
 	following.Go(func() { cancel(options.Scopes.Run(ctx)) })
 	for r := range c.related {
-		following.Go(func() { cancel(c.followRelated(ctx, runs, r, options)) })
+		following.Go(func() { cancel(c.followRelated(ctx, eng, r, options)) })
 	}
 	err := follow.New(options).Run(ctx, targets)
 	cancel(err)
@@ -100,16 +102,16 @@ func (c *clusterSource) followOptions() follow.Options {
 // primaryAttacher returns a function that adds the informer of a primary target
 // to the engine and the dashboard.
 func (c *clusterSource) primaryAttacher(
-	runs *engine.Engine,
+	eng *engine.Engine,
 ) func(*listwatch.Source, *informer.Informer) error {
 	// A resource may have several sources, but appears on the dashboard once.
 	var shown sync.Map
 	return func(source *listwatch.Source, i *informer.Informer) error {
 		resource := source.Kind().String()
 		if _, known := shown.LoadOrStore(resource, true); !known && c.board.Dashboard != nil {
-			runs.Attach(c.board.Dashboard, resource)
+			eng.Attach(c.board.Dashboard, resource)
 		}
-		return runs.AddPrimary(source, i)
+		return eng.AddPrimary(source, i)
 	}
 }
 
@@ -154,6 +156,8 @@ func (c *clusterSource) warnOfEmptySelections(seenKinds *sync.Map) {
 
 	for _, found := range c.primary {
 		if selector != cmp.Or(found.LabelSelector, found.FieldSelector) {
+			// The flag does not apply to this target, which has a name or a selector
+			// of its own.
 			continue
 		}
 		_, seen := seenKinds.LoadOrStore(found.Kind, true)

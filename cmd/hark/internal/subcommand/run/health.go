@@ -86,8 +86,8 @@ func (h *health) setEngine(e *engine.Engine) {
 	h.engine = e
 }
 
-// recordConnectionNotice keeps the last two lines about a connection, because a
-// reason may have two lines.
+// recordConnectionNotice keeps a line for unreadyReason, together with the line
+// before it, because the notice of a failure is followed by a line of advice.
 func (h *health) recordConnectionNotice(line string) {
 	if h == nil {
 		return

@@ -91,6 +91,9 @@ func (log *leaseLog) printIfChanged(status membership.Status) {
 // finish prints the remaining moves, and the release of this process's Leases.
 func (log *leaseLog) finish() {
 	log.moves.flush()
+
+	// working is from before this process began to leave. If a Lease still names
+	// it, the release has failed.
 	if c := log.source; log.working && !c.holdsLease() {
 		c.env.LogMessage(text.LeaseReleased, "lease", c.leaseNames())
 	}

@@ -31,8 +31,10 @@ func (g moveGroup) includes(m membership.Move) bool {
 	return isSameSecond && g.first.From == m.From && g.first.To == m.To && g.first.Reason == m.Reason
 }
 
-// add notes the new entries of membership.Status.Moves for the next flush. It
-// leaves out Leases that had no holder, and moves that only balance the shards.
+// add notes moves for the next flush. moves is membership.Status.Moves, a
+// history that repeats the entries of earlier calls, so only the new ones
+// count. It leaves out Leases that had no holder, and moves that only balance
+// the shards.
 func (l *moveLog) add(moves []membership.Move) {
 	for _, m := range moves {
 		isRoutine := m.From == "" || m.Reason == membership.MoveBalanced

@@ -99,8 +99,10 @@ func (f *Options) parseRelation(
 	case err != nil:
 		problem = "--" + flag + ": " + err.Error()
 	case !slices.Contains(on, "add"):
+		// After a related change, the filters see the primary object as added.
 		problem = env.Say(text.RelatedNeedsAdd)
 	case relation == engine.Referenced && f.Program.SkipsUpdates():
+		// A skipped update could add a reference that no run would ever follow.
 		problem = env.Say(text.ReferencedNeedsUpdates, "flag", flag)
 	default:
 		return relation, targets, nil
@@ -224,15 +226,19 @@ func (c *clusterSource) resolveTargets(ctx context.Context) (err error) {
 // followRelated runs the informers of a list. It takes the options of the
 // primary targets.
 func (c *clusterSource) followRelated(
-	ctx context.Context, runs *engine.Engine, r Related, o follow.Options,
+	ctx context.Context, eng *engine.Engine, r Related, o follow.Options,
 ) error {
+	// It is no mistake if a related object does not exist, even a named one.
 	o.OptionalNames = true
+
+	// The engine adds its own handler. With a nil Handle, the Follower would try
+	// to print the events.
 	o.Handle = func(kube.Kind, informer.Event) {}
 	o.Attach = func(source *listwatch.Source, i *informer.Informer) error {
 		if r.Optional != "" {
-			return runs.AddOptional(r.Relation, r.Optional, source, i)
+			return eng.AddOptional(r.Relation, r.Optional, source, i)
 		}
-		return runs.AddRelated(r.Relation, source, i)
+		return eng.AddRelated(r.Relation, source, i)
 	}
 	return follow.New(o).Run(ctx, c.cluster.FollowTargets(c.related[r], nil))
 }

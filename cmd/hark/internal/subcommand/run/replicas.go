@@ -172,7 +172,8 @@ func (f *ReplicaFlags) safetyMargin() time.Duration {
 
 // killAfter returns the time between asking a program to end and killing it.
 // With --leader-elect the program is killed before another process may take
-// over.
+// over. usual is the time without an election, where 0 means
+// process.DefaultKillAfter.
 func (f *ReplicaFlags) killAfter(usual time.Duration) time.Duration {
 	if !f.Elect {
 		return usual

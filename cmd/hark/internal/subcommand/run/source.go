@@ -82,8 +82,8 @@ func (c *clusterSource) run(ctx context.Context) error {
 }
 
 // Start implements runner.Source.
-func (c *clusterSource) Start(ctx context.Context, runs *engine.Engine) (stop func() error) {
-	c.health.setEngine(runs)
+func (c *clusterSource) Start(ctx context.Context, eng *engine.Engine) (stop func() error) {
+	c.health.setEngine(eng)
 	return c.joinElection(ctx)
 }
 
