@@ -85,7 +85,8 @@ const maxRetryAfter = 5 * time.Minute
 
 // start confirms a write in the background. It gives the watch the time
 // forWatch to deliver the result, and then calls list until that succeeds or
-// the write ends in another way.
+// the write ends in another way. Writes with equal ids must pass equivalent
+// list functions, because only that of the first is called.
 func (c *confirmations) start(
 	write *informer.PendingWrite, id listID, forWatch time.Duration, list listFunc,
 ) {
@@ -93,6 +94,8 @@ func (c *confirmations) start(
 	defer c.mu.Unlock()
 
 	ctx := c.ctx
+
+	// The informer is stopping, which ends all its pending writes.
 	if ctx == nil {
 		return
 	}
@@ -195,7 +198,7 @@ func (c *confirmations) send(ctx context.Context, id listID, list listFunc) {
 }
 
 // awaitTurn blocks until no other list of a namespace is being retried, or ctx
-// ends.
+// ends. The caller must call end in both cases.
 func (c *confirmations) awaitTurn(ctx context.Context, namespace string) (end func()) {
 	shared := c.join(namespace)
 	select {
@@ -293,6 +296,9 @@ func (c *confirmations) giveUp(write *informer.PendingWrite) {
 func (s *Shared) ExpectEvent(event informer.PendingWrite) {
 	event.IsEvent = true
 	p := s.Informer.AddPendingWrite(event)
+
+	// p is nil if there is nothing to wait for. A key outside of the selection gets
+	// no list, because its object must not enter the store.
 	if p == nil || !s.selectionCovers(p.Key) {
 		return
 	}

@@ -86,12 +86,14 @@ func identityOf(kind kube.Kind, o listwatch.Options, r Rule) identity {
 		r = Rule{}
 	}
 
-	// If the kind has only JSON, asking for JSON makes no difference.
+	// If the kind has only JSON, asking for JSON makes no difference. An optional
+	// kind may still be a guess, so it may turn out to have protobuf.
 	if !kind.Protobuf && !o.Optional {
 		o.JSON = false
 	}
 
-	// Parsing and printing a selector gives it a canonical order and spacing.
+	// Parsing and printing a selector gives it a canonical order and spacing. A
+	// malformed one stays as it is, for Validate to report.
 	if selector, err := labels.Parse(o.LabelSelector); err == nil {
 		o.LabelSelector = selector.String()
 	}

@@ -29,6 +29,8 @@ func (s *Shared) logProblems(ctx context.Context) {
 		case <-s.statusChanged:
 		case <-ctx.Done():
 		case <-slow:
+			// If there is a Reason, the list is not slow but failing, which is for
+			// logWatches to report.
 			if status := s.Informer.Status().Reflector; !status.Synced && status.Reason == nil {
 				s.factory.log.Info("still waiting for the first list",
 					"watch", s.Source.Name(), "phase", status.Phase)
@@ -89,17 +91,17 @@ type failureLog struct {
 	watch  string // the name of the watch
 	reason string // the last one in the log; "" while the watch works
 
-	// isStale is set once the log has said that the cache is stale.
-	isStale bool
+	// hasLoggedStale is set once the log has said that the cache is stale.
+	hasLoggedStale bool
 }
 
 // reportStale logs once that a watch has failed for so long that its cache is
 // out of date.
 func (l *failureLog) reportStale(reason error, isAllowed bool) {
-	if l.isStale {
+	if l.hasLoggedStale {
 		return
 	}
-	l.isStale = true
+	l.hasLoggedStale = true
 	l.reason = reason.Error()
 
 	message := "cache is stale; its readers wait until the watch works again"

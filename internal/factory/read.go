@@ -57,9 +57,10 @@ func (s *Shared) Get(ctx context.Context, r informer.Read) (*wire.Object, error)
 		r.Key.Namespace = ""
 	}
 
-	// Waiting for a current store would not change the answer for these keys. A
-	// missing namespace is reported only after BeginRead, because an optional
-	// kind may turn out to be cluster-scoped.
+	// The store can never have a key that lacks its namespace or is not watched, so
+	// such a read need not wait for a stale watch or a pending write. It still
+	// waits for the first list, because an optional kind may turn out to be
+	// cluster-scoped, and the key is then valid.
 	lacksNamespace := kind.Namespaced && r.Key.Namespace == ""
 	if lacksNamespace || !s.Source.Covers(r.Key) {
 		r = informer.Read{Key: r.Key, AsIs: true, Partial: true}

@@ -76,6 +76,9 @@ func (r Rule) MayOverlap(other Rule) bool {
 		return !listwatch.LabelsExclude(r.Selector, other.Selector)
 	}
 
+	// Only two lists of names can be shown to be disjoint, because any namespace
+	// may get the labels of a selector. Rules with the same Set overlap even while
+	// it is empty, because they will share whatever is added to it.
 	names, isNamed := r.currentNames()
 	otherNames, isOtherNamed := other.currentNames()
 	isSameSet := r.Set != nil && r.Set == other.Set

@@ -20,12 +20,16 @@ import (
 func (s *Shared) Candidates(
 	namespace, ownerUID string, terms []informer.Term, selectors ...labels.Selector,
 ) iter.Seq[*wire.Object] {
+	// ForNamespace below only picks the watch, which may serve other namespaces
+	// too.
 	if namespace != "" {
 		inNamespace := informer.Term{Index: informer.NamespaceIndex, Values: []string{namespace}}
 		terms = append(slices.Clip(terms), inNamespace)
 	}
 
-	// Each iteration may append further terms, which must not share memory.
+	// Narrow appends to terms each time the iterator is used. Without spare
+	// capacity it must copy them, so it changes neither the caller's slice nor that
+	// of another iteration.
 	terms = slices.Clip(terms)
 
 	return func(yield func(*wire.Object) bool) {

@@ -58,7 +58,7 @@ func newShared(f *Factory, id identity) *Shared {
 		indexUsers:     map[string]int{},
 	}
 
-	logStatus := func() { chans.TrySignal(s.statusChanged) }
+	wakeLog := func() { chans.TrySignal(s.statusChanged) }
 	s.Informer = informer.New(s.Source, informer.Options{
 		Scope:      s.scope.Scope,
 		Optional:   id.options.Optional,
@@ -69,8 +69,8 @@ func newShared(f *Factory, id identity) *Shared {
 		},
 		OnPanic: f.logPanic,
 		Reflector: reflector.Options{
-			OnStatus: func(reflector.Status) { logStatus() },
-			OnStale:  logStatus,
+			OnStatus: func(reflector.Status) { wakeLog() },
+			OnStale:  wakeLog,
 		},
 	})
 	return s
@@ -91,6 +91,9 @@ func (s *Shared) start() {
 	}
 
 	s.scope.start()
+
+	// The informer may outlive the user that starts it, so it cannot run with that
+	// user's context.
 	ctx, stop := context.WithCancel(context.Background())
 	s.confirmations.open(ctx)
 	unsubscribe := s.Source.Writes().Subscribe(s.id.kind.GVR.Group, subscriber{s})

@@ -57,7 +57,8 @@ func (f *Factory) CheckView(ctx context.Context, kind kube.Kind, o listwatch.Opt
 }
 
 // checkViewKind checks a view that names the Go type of its kind. A view of the
-// metadata fits every kind.
+// metadata fits every kind. If the client cannot tell the kind of that type,
+// there is nothing to compare, and the view passes.
 func (f *Factory) checkViewKind(kind kube.Kind, viewType reflect.Type) error {
 	viewed, err := f.client.GVKFor(reflect.New(viewType).Interface())
 	fitsKind := viewed == kind.GVK || viewed.Kind == "PartialObjectMetadata"

@@ -47,6 +47,8 @@ func (s subscriber) Apply(w *writes.Write, before *wire.Object) {
 	case writes.Stored:
 		isHandled = s.applyObject(w, before)
 	case writes.Scaled:
+		// A Scale has neither the labels nor the fields of its object, so the object
+		// is known to be selected only if no selector looks at them.
 		isSelected := !s.Source.SelectsByContent()
 		isHandled = s.awaitVersion(w, before, isSelected)
 	case writes.DeletedItems:
@@ -78,10 +80,14 @@ func (s subscriber) applyRemoval(w *writes.Write) (isHandled bool) {
 // applyObject handles a response that contains the written object. If the store
 // cannot take the object as it is, readers wait for its version instead.
 func (s subscriber) applyObject(w *writes.Write, before *wire.Object) (isHandled bool) {
+	// In these two cases the response may show the state from before the write, so
+	// neither its object nor its version can be trusted.
 	if w.MayBeRemoved() || s.contradictsDeletion(w) {
 		return false
 	}
 
+	// certain is false if only the server can evaluate the field selector. selected
+	// is then true, in the sense of "perhaps".
 	selected, certain := s.Source.SelectsResponse(w, w.Object)
 	switch {
 	case s.warnIfOverlayIsFull(w.Key.Namespace):
@@ -143,7 +149,7 @@ const (
 
 // awaitVersion makes readers wait until the watch has reached the version of a
 // write. isSelected says that the object is in the selection, so that an event
-// is certain to come.
+// is certain to come. It returns false if the response has no version.
 func (s subscriber) awaitVersion(
 	w *writes.Write, before *wire.Object, isSelected bool,
 ) (isHandled bool) {
@@ -159,6 +165,8 @@ func (s subscriber) awaitVersion(
 		// but not certain.
 		s.addPending(w, pending, watchGrace)
 	default:
+		// The object may be outside of the selection before and after the write, and
+		// the watch then has no event for it.
 		s.addPending(w, pending, listAtOnce)
 	}
 	return true
@@ -170,6 +178,9 @@ func (s subscriber) awaitDeletions(w *writes.Write) (isHandled bool) {
 	for _, item := range w.Items {
 		version := item.Version().Number()
 		selected, certain := s.Source.SelectsResponse(w, item)
+
+		// An item that was terminating already looks deleted before this write has
+		// arrived, although the write may have shortened its grace period.
 		changesGracePeriod := item.Deleting() && w.SetsGracePeriod
 
 		// If the namespace is not listed yet, the absence of the item proves
@@ -188,6 +199,8 @@ func (s subscriber) awaitDeletions(w *writes.Write) (isHandled bool) {
 				IsShownBy: showsDeletion(w, item),
 			}, unlessFailing)
 		case s.covers(item.Key()):
+			// The item had left the selection before its deletion, but a late store may
+			// still have it.
 			s.Informer.AssumeAbsence(item.Key(), version)
 		}
 	}
@@ -195,7 +208,7 @@ func (s subscriber) awaitDeletions(w *writes.Write) (isHandled bool) {
 }
 
 // showsDeletion returns a function that reports whether a state of a key
-// follows the deletion of an object.
+// follows the deletion of an object. The state is nil if the key has no object.
 func showsDeletion(w *writes.Write, deleted *wire.Object) func(*wire.Object) bool {
 	return func(o *wire.Object) bool {
 		if o == nil || o.UID() != deleted.UID() {
@@ -251,6 +264,8 @@ func (s subscriber) addPending(
 ) {
 	pending.Writer = w.Writer
 	p := s.Informer.AddPendingWrite(pending)
+
+	// There is nothing to wait for if the watch was quicker than the response.
 	if p == nil {
 		return
 	}
