@@ -383,6 +383,7 @@ func (h *Handler) Flush(ctx context.Context) error {
 }
 
 // notSyncedError returns the reason why a handler is not synced when ctx ends.
+// It does not block, because ctx has ended already.
 func (h *Handler) notSyncedError(ctx context.Context) error {
 	if err := h.informer.WaitSync(ctx); err != nil {
 		return err

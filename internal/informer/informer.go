@@ -121,6 +121,8 @@ func New(source protocol.Source, o Options) *Informer {
 		i.indexes[NamespaceIndex] = IndexByNamespace
 	}
 
+	// Otherwise a failed first list may be retried from the server's cache, which
+	// can be arbitrarily old.
 	i.options.Reflector.Consistent = !o.AllowStale
 	i.options.Reflector.OnStale = func() {
 		i.wakeWaiters()
@@ -289,8 +291,9 @@ func (i *Informer) nextChange() <-chan struct{} {
 	return i.changed
 }
 
-// await returns nil when a condition on the parts and watches holds. The error
-// is the cause of ctx, or ErrStopped.
+// await returns nil once holds returns true. It checks again after each
+// wakeWaiters, so holds may depend only on the scope and the state of the
+// watches. The error is the cause of ctx, or ErrStopped.
 func (i *Informer) await(ctx context.Context, holds func() bool) error {
 	for {
 		// Take the channel first, or a change right after the check would be

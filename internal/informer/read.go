@@ -72,6 +72,8 @@ func (e *OutsideScopeError) Unwrap() error { return ErrOutsideSelection }
 // the read then stay in the Store until end is called. The error is a
 // *watch.NotYetError, an *OutsideScopeError, ErrKindMissing or ErrStopped.
 func (i *Informer) BeginRead(ctx context.Context, r Read) (end func(), err error) {
+	// Block first, because the scope and the watches may change during the wait.
+	// pending is nil unless a write is still missing afterwards.
 	pending := i.awaitPendingWrites(ctx, r)
 
 	end, err = i.pinIfCurrent(r)
@@ -139,6 +141,9 @@ func (s *partSet) checkSynced(namespace string, parts []string) error {
 		if s.machine.Part(name).State.IsReadable() {
 			continue
 		}
+
+		// Before the first sync the scope may still be unknown, and every namespace
+		// would seem to be outside of it.
 		if s.machine.IsSynced() && !s.inScope(namespace) {
 			return &OutsideScopeError{Namespace: namespace}
 		}
@@ -197,6 +202,9 @@ func (i *Informer) whenCurrent(r Read) <-chan struct{} {
 	done := i.waitingReads[r]
 	if done == nil {
 		done = make(chan struct{})
+
+		// The namespace may point into the bytes of an object, which the map would
+		// keep in memory.
 		r.Key = r.Key.Clone()
 		i.waitingReads[r] = done
 
@@ -215,6 +223,7 @@ func (i *Informer) endWaitIfCurrent(r Read) {
 		unpin()
 	}
 
+	// Every NotYetError wraps ErrNotSynced, also that of a stale store.
 	if !errors.Is(err, watch.ErrNotSynced) {
 		close(i.waitingReads[r])
 		delete(i.waitingReads, r)

@@ -154,6 +154,8 @@ func (i *Informer) catchUpSince(ctx context.Context, nextLists map[*watcher]uint
 	running.Wait()
 	close(errs)
 
+	// A watcher also returns nil if a stop has ended its wait, and that must not
+	// pass for success.
 	if i.isStopping() {
 		return ErrStopped
 	}
@@ -169,6 +171,8 @@ func (i *Informer) catchUpSince(ctx context.Context, nextLists map[*watcher]uint
 // just entered the scope. That is unnecessary before the informer is synced,
 // because nobody can read yet.
 func (i *Informer) awaitEnteringParts(ctx context.Context) error {
+	// Apply the latest changes of the scope now. partSet.run may not have noticed
+	// yet that the caller has gained a shard.
 	s := i.parts
 	var pending []string
 	s.step(func() []placement.Effect {
@@ -193,6 +197,8 @@ func (s *partSet) isAnyPending(parts []string) bool {
 
 // catchUp is CatchUp for one watcher.
 func (w *watcher) catchUp(ctx context.Context) error {
+	// The catch-up runs with the informer's context, because it must go on if the
+	// caller stops waiting for it.
 	caughtUp := make(chan struct{})
 	w.informer.spawn(func(ctx context.Context) {
 		defer close(caughtUp)
@@ -223,7 +229,8 @@ const (
 )
 
 // waitUnlessFailing returns nil when done is closed, or when the requests of a
-// watch keep failing or hang.
+// watch keep failing or hang. It polls, because a request that hangs causes no
+// change of the status to wait for.
 func waitUnlessFailing(
 	ctx context.Context, done <-chan struct{}, status func() reflector.Status,
 ) error {
@@ -238,6 +245,9 @@ func waitUnlessFailing(
 		}
 
 		s := status()
+
+		// Silence from before the call does not count, because a healthy watch of a
+		// quiet kind is silent too.
 		silence := min(time.Since(start), time.Since(s.LastEvent))
 		if keepsFailing(s) || silence >= silenceLimit {
 			return nil

@@ -21,6 +21,8 @@ func (w *watcher) isStale(k watch.Key) bool {
 	case w.reflector.IsStale():
 		return true
 	case isGone:
+		// A server that is starting may deny a kind that it has. Until that is ruled
+		// out, nobody knows whether the stored objects still exist.
 		return !isCertain && w.hasLeftovers(k)
 	}
 	return w.staleMarks.Load() > 0
@@ -95,7 +97,8 @@ func (i *Informer) listAfterRestore() {
 }
 
 // hasFailed reports whether the watcher's lists fail, so that the informer goes
-// on without its namespaces.
+// on without its namespaces. It is false for a watcher that has been stopped,
+// so that nobody keeps waiting for its list.
 func (w *watcher) hasFailed() bool {
 	w.parts.mu.RLock()
 	defer w.parts.mu.RUnlock()

@@ -54,7 +54,8 @@ func (w *watcher) resetList(isConsistent bool) {
 	w.hasOlder = false
 	w.writer.BeginList(isConsistent)
 
-	// A first list that has broken off may have left objects behind.
+	// Only a first list into an empty store is stored as it arrives. The store may
+	// have objects before the sync, if an earlier try has broken off.
 	w.deferred = nil
 	if w.synced || w.writer.HasObjects() {
 		w.startDeferring()
@@ -120,6 +121,8 @@ func (w *watcher) deferObject(object *wire.Object) {
 
 	plan := w.writer.NoteListed(object)
 	if plan.Outcome != store.Stored {
+		// The stored state is the one to keep, so drop any change that this list has
+		// delivered for the key before.
 		delete(w.deferred, object.Key())
 		return
 	}
@@ -169,6 +172,8 @@ func (w *watcher) Commit(version wire.Version, keepUnlisted bool) {
 	w.step(func(m *placement.Machine) []placement.Effect {
 		w.isListing = false
 		w.reached = version.Number()
+
+		// If RBAC had forbidden this watch, the list shows that it is allowed again.
 		w.isRetired.Store(false)
 		return m.ListEnded(w.name)
 	})
@@ -235,6 +240,8 @@ func (w *watcher) commit(version wire.Version, keepUnlisted bool) {
 // deletedKeys returns the sorted keys that a complete list removes from the
 // store.
 func (w *watcher) deletedKeys(keepUnlisted bool) (deleted []watch.Key) {
+	// Unlisted also has the keys whose changes are deferred, because those are not
+	// stored yet.
 	for _, k := range w.writer.Unlisted() {
 		if _, isDeferred := w.deferred[k]; !isDeferred && !keepUnlisted {
 			deleted = append(deleted, k)
@@ -252,6 +259,8 @@ func (w *watcher) deletedKeys(keepUnlisted bool) (deleted []watch.Key) {
 
 // changedObjects returns the new and changed objects in the order of the list.
 func (w *watcher) changedObjects() (objects []*wire.Object) {
+	// Positions can repeat if the list has delivered a key twice, so the key breaks
+	// ties.
 	byPosition := func(a, b deferredChange) int {
 		return cmp.Or(a.position-b.position, a.object.Key().Compare(b.object.Key()))
 	}
@@ -282,8 +291,12 @@ func (w *watcher) suspend(reason *watch.Error) {
 	before := w.unavailable.Swap(reason)
 	hasChanged := before == nil || before.Type != reason.Type
 
-	// Nobody reads the assumed writes now, and the next list is consistent.
+	// Nobody reads the assumed writes now, and the next list is consistent, so it
+	// will have their results.
 	w.writer.DropOverlay()
+
+	// The answer counts as a complete list. Otherwise pending writes would wait
+	// until the kind is back.
 	w.listsEnded.Store(w.listsBegun.Load())
 
 	// Reads get a different answer from now on, but no event says so.

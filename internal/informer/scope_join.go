@@ -50,7 +50,8 @@ func (j *join) keep(t watch.EventType, object *wire.Object) {
 // events of all other namespaces wait during a batch.
 const joinBatch = 256
 
-// joinTimeout limits the list of one namespace, and so the length of its backlog.
+// joinTimeout limits the list of one namespace, and so the time for which its
+// backlog can grow.
 const joinTimeout = 30 * time.Second
 
 // startJoin lists a namespace in the background. It is called from partSet.step.
@@ -93,7 +94,8 @@ func (w *watcher) storeJoined(namespace string, j *join, objects []*wire.Object)
 }
 
 // finishJoin applies the backlog to the stored list of a namespace, and reports
-// the outcome to the machine.
+// the outcome to the placement.Machine. If listErr is set, that drops the
+// objects again, and gives the namespace a watch of its own.
 func (w *watcher) finishJoin(namespace string, j *join, listErr error) {
 	s := w.parts
 	s.informer.writing.Lock()

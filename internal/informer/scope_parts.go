@@ -190,7 +190,7 @@ func (s *partSet) startWatchers(ctx context.Context) {
 }
 
 // followScope tells the machine how the scope has changed since the last call.
-// It is an input for step.
+// Pass it to step, which takes the locks and carries out the effects.
 func (s *partSet) followScope() []placement.Effect {
 	changed := s.scopeChanges.Take()
 
@@ -219,8 +219,9 @@ func (s *partSet) followScope() []placement.Effect {
 		return s.machine.Update(nil, wanted, time.Now())
 	}
 
-	// A part that has changed and is in the scope has entered, or has left and
-	// returned.
+	// changed does not say in which direction a part has moved, or how often. So
+	// report them all as having left, which the machine ignores for unknown parts,
+	// and those that are in the scope now as having entered afterwards.
 	entered := slices.DeleteFunc(slices.Clone(changed), func(name string) bool {
 		return !s.wantsPart(name)
 	})

@@ -78,7 +78,8 @@ func (i *Informer) Pin(namespace string) (unpin func(), ok bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 
-	// inScope knows that a namespace has left before the machine does.
+	// The state of a part follows the scope with a delay, so a namespace that has
+	// just left may still be Ready.
 	name := s.partOf(namespace)
 	if s.machine.Part(name).State != placement.Ready || !s.inScope(namespace) {
 		return nil, false
@@ -87,7 +88,8 @@ func (i *Informer) Pin(namespace string) (unpin func(), ok bool) {
 }
 
 // releaseUnpinned drops the parts that are Leaving and that nobody reads any
-// more. It is an input for step.
+// more. Pass it to partSet.step, whose lock keeps readers from adding a pin
+// between the check and the release.
 func (s *partSet) releaseUnpinned() (effects []placement.Effect) {
 	for _, name := range s.machine.Leaving() {
 		if isZero := s.pins[name].wakeAtZero(); isZero {

@@ -167,7 +167,8 @@ func (s *partSet) eachWatcherOfLocked(namespace string, f func(*watcher)) {
 }
 
 // collect returns the visible objects among those that read returns for each
-// watcher of a namespace.
+// watcher of a namespace. read runs under mu, and must return a slice that
+// collect may modify.
 func (s *partSet) collect(namespace string, read func(*watcher) []*wire.Object) []*wire.Object {
 	var all []*wire.Object
 	s.eachWatcherOf(namespace, func(w *watcher) {

@@ -40,8 +40,10 @@ func (s *partSet) stepLocked(input func() []placement.Effect) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 
-	// Readers are locked out only for the input, because they see the same
-	// objects before and after the effects.
+	// Readers are locked out only while the machine and the tables change. The
+	// states of the parts decide what they see, so the effects make no difference
+	// to them. Each effect's watcher is noted now, because a later Stop may take it
+	// out of the table.
 	s.mu.Lock()
 	effects := input()
 	watchers := make([]*watcher, len(effects))
@@ -70,6 +72,8 @@ func (s *partSet) updateTables(e placement.Effect) *watcher {
 		s.endedCounts = addCounts(s.endedCounts, w.reflector.Status().Counts)
 	case placement.Open:
 		for _, name := range e.Parts {
+			// A part that returns while it is Leaving keeps its count, because readers
+			// may still hold pins.
 			if s.pins[name] == nil {
 				s.pins[name] = newPins(s.scopeChanges)
 			}
@@ -179,6 +183,9 @@ func (s *partSet) markSyncedIfDue() {
 		return
 	}
 
+	// A reflector publishes its status only after it has committed its list. Wait
+	// for that, so that a synced informer does not report such a watch as unsynced.
+	// The informer goes on without the other watches.
 	for name, w := range s.watchers {
 		mustBeSynced := s.machine.IsRequired(name) || s.machine.HasReadableParts(name)
 		if mustBeSynced && !chans.IsClosed(w.reflector.Synced()) {

@@ -76,7 +76,8 @@ func (w *watcher) beginListInScope(m *placement.Machine) []placement.Effect {
 	isRecent := len(w.floors) == 0
 	effects := m.ListBegan(w.name, isRecent)
 
-	// A process that holds no shard keeps its watch, but needs no objects.
+	// A process that holds no shard needs no objects. It watches an almost empty
+	// selection, which still shows whether it has the RBAC permissions.
 	w.source = w.fullSource
 	isIdle := m.IsRequired(w.name) && !m.HasStoredParts(w.name) && w.hasSeveralParts()
 	if isIdle {
@@ -96,6 +97,8 @@ func (w *watcher) handleUnavailable(reason *watch.Error) {
 	w.step(func(m *placement.Machine) []placement.Effect {
 		switch {
 		case w.needsOwnWatches(reason):
+			// This says nothing about an optional kind, because RBAC may still allow
+			// single namespaces. ListFailed below gives each its own watch.
 			w.isRetired.Store(true)
 		case w.informer.options.Optional:
 			w.suspend(reason)
@@ -115,7 +118,8 @@ func (w *watcher) needsOwnWatches(reason *watch.Error) bool {
 }
 
 // isReplaced reports whether watches per namespace replace this forbidden one.
-// Its status is then not reported.
+// Its status is then not reported. A watch that has synced is replaced only
+// after forbiddenGrace, when handleUnavailable retires it.
 func (w *watcher) isReplaced(status reflector.Status) bool {
 	return w.needsOwnWatches(status.Reason) && (!status.Synced || w.isRetired.Load())
 }

@@ -65,8 +65,10 @@ func (w *watcher) applyAddOrUpdate(t watch.EventType, object *wire.Object) (foll
 		return false
 	}
 
-	// An unknown object that is older than the Store may have been deleted since.
-	// Only a list can tell. This does not apply if all objects have one version.
+	// An unknown object that is older than the Store may come from a repeated
+	// event, and may have been deleted since. Only a list can tell. But some
+	// aggregated APIs give all objects the same version, which then says nothing
+	// about their age.
 	isNew := plan.Old == nil
 	mayBeDeleted := isNew && object.Version().Older(w.writer.Version())
 	if mayBeDeleted && !w.writer.HasFixedVersion(object) {
@@ -81,7 +83,8 @@ func (w *watcher) applyAddOrUpdate(t watch.EventType, object *wire.Object) (foll
 }
 
 // applyDelete handles a DELETED event. It ignores an event for an earlier
-// object of the same key.
+// object of the same key. Such an event contradicts the Store, as does one for
+// an unknown key.
 func (w *watcher) applyDelete(final *wire.Object) (follows bool) {
 	i := w.informer
 	i.mu.Lock()

@@ -103,6 +103,8 @@ func (i *Informer) CannotListAnyPart() bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 
+	// FailureOf alone is not enough. While no part is readable, it records only
+	// forbidden lists, and not other failures.
 	for name, w := range s.watchers {
 		hasNeverListed := !s.machine.HasReadableParts(name) && w.reflector.Status().Reason != nil
 		cannotList := hasNeverListed || s.machine.FailureOf(name) != placement.NoFailure
@@ -140,6 +142,8 @@ func (s *partSet) status() (summary reflector.Status, watches []WatchStatus) {
 // watchStatus adds what the informer knows to the status of the watcher's
 // reflector. The caller holds partSet.mu.
 func (w *watcher) watchStatus(status reflector.Status) WatchStatus {
+	// A store also counts as stale while a working watch relists. That is no
+	// problem to report, so the status says so only if there is a failure too.
 	status.Stale = status.Reason != nil && w.isStale(watch.Key{})
 	hasFailed := w.parts.machine.FailureOf(w.name) != placement.NoFailure
 	return WatchStatus{

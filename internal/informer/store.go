@@ -123,7 +123,7 @@ func (s *Store) Count(terms []Term) (count int) {
 }
 
 // Select returns the objects that match all terms: see store.Store.Select. The
-// limit applies to each watch separately.
+// limit applies to each watch separately. 0 means no limit.
 func (s *Store) Select(terms []Term, limit int) []*wire.Object {
 	return s.informer.parts.collect(s.namespace, func(w *watcher) []*wire.Object {
 		return w.store.Select(terms, limit)

@@ -77,6 +77,8 @@ func (i *Informer) Overwrite(objects []*wire.Object, deleted []watch.Key) {
 		i.parts.openStoreEarly()
 	}
 
+	// The plans below refer to the present records of their keys, so these must not
+	// be deleted first.
 	isStored := map[watch.Key]bool{}
 	for _, object := range objects {
 		isStored[object.Key()] = true

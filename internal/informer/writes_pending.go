@@ -67,8 +67,9 @@ const WaitLimit = 40 * time.Second
 // maxPendingWrites bounds Informer.pending. Beyond it the informer lists again.
 const maxPendingWrites = 4096
 
-// AddPendingWrite makes the readers of a write wait. It returns nil if the
-// Store has the result already.
+// AddPendingWrite makes the readers of a write wait. It returns nil if there is
+// nothing to wait for: the Store has the result already, no watch covers the
+// namespace, or the informer has stopped.
 func (i *Informer) AddPendingWrite(write PendingWrite) *PendingWrite {
 	p := &write
 	p.bindTo(i)
@@ -104,8 +105,8 @@ func (i *Informer) AddPendingWrite(write PendingWrite) *PendingWrite {
 	return p
 }
 
-// Lacks reports whether the Store lacks the result of a write that has not been
-// added.
+// Lacks reports whether the Store lacks the result of a write. Unlike
+// AddPendingWrite, it makes nobody wait.
 func (i *Informer) Lacks(write *PendingWrite) bool {
 	probe := *write
 	probe.bindTo(i)
@@ -173,6 +174,8 @@ func (p *PendingWrite) isOver() bool {
 		// Nothing in the store can prove that the result has arrived.
 		return false
 	case p.IsAmbiguous && !chans.IsClosed(p.delayed):
+		// The state in the store may be from before the write, so prefer the server's
+		// answer as long as one can be expected.
 		return false
 	}
 
@@ -183,6 +186,9 @@ func (p *PendingWrite) isOver() bool {
 	if p.IsShownBy != nil && !p.IsShownBy(object) {
 		return false
 	}
+
+	// The object can be ahead of the watch, if the response to a later write or
+	// list was assumed. It then includes this write too.
 	isAsNew := exists && object.Version().Number() >= p.Version
 	return hasReached || isAsNew
 }

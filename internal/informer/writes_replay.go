@@ -105,6 +105,9 @@ func appendHistory(
 		hasEnded := known != nil && (next == nil || next.HasOtherUID(known))
 		if hasEnded {
 			deletion := delta.Change{Key: whole.Key, Old: known, Cause: whole.Cause}
+
+			// The object of a DELETED event belongs to the last step only. The
+			// deletions before it are inferred, and have no final state.
 			if rank == rankCurrent {
 				deletion.Final = whole.Final
 			}

@@ -92,7 +92,8 @@ func (p *PendingWrite) concerns(r Read) bool {
 		return p.Key.Name == r.Key.Name
 	}
 
-	// The read or the write is of many objects: see Read.Reader.
+	// The read or the write is of many objects. A reconcile then waits only for its
+	// own writes, or one pending write would hold up every key that lists.
 	return r.Reader == nil || r.Reader == p.Writer
 }
 
@@ -149,8 +150,9 @@ func (p *PendingWrite) askServer(ctx context.Context) bool {
 	return p.block(ctx, since.Add(answerTimeout), p.delayed)
 }
 
-// block returns true when the write has ended, or false at the deadline or when
-// giveUp is closed.
+// block waits for the end of the write, but no longer than until the deadline,
+// the end of ctx, or the closing of giveUp, which may be nil. It returns true
+// if the write has ended.
 func (p *PendingWrite) block(ctx context.Context, deadline time.Time, giveUp <-chan struct{}) bool {
 	select {
 	case <-p.done:
@@ -162,7 +164,8 @@ func (p *PendingWrite) block(ctx context.Context, deadline time.Time, giveUp <-c
 }
 
 // oldestOfSameWatch returns the oldest write that waits for a version from the
-// same watch as p, or else p.
+// same watch as p, or else p. A watch delivers versions in order, so the age of
+// that write shows how late the watch is.
 func (p *PendingWrite) oldestOfSameWatch() *PendingWrite {
 	if p.Version == 0 {
 		return p
