@@ -61,7 +61,9 @@ type entry struct {
 	counted int
 }
 
-// maxOutdated is the limit of eventList.outdated, at which changes are merged.
+// maxOutdated is the value of eventList.outdated from which changes are merged,
+// unless the list is Unbounded. It is checked before a change is added, so it
+// is not a hard limit.
 const maxOutdated = 64 << 20
 
 // shrinkAbove is the peak above which an empty eventList.newest is replaced.
@@ -97,6 +99,7 @@ func (l *eventList) empty() bool { return l.head.next == &l.head }
 
 // append adds an entry. older is the newest entry of its key, or nil.
 func (l *eventList) append(c Change, older *entry) {
+	// No event leads from one absence to another.
 	if c.Old == nil && c.New == nil {
 		return
 	}
@@ -246,6 +249,8 @@ func (l *eventList) popEvent(e *entry) Event {
 		event.setDeleted(e)
 		event.Merged = 0 // the Added event reports them
 
+		// The entry stays at the front. Without an earlier state, the next pop turns
+		// it into the Added event.
 		e.before = nil
 		e.last = nil
 		e.isFinal = false

@@ -48,7 +48,8 @@ func (f *FIFO) Push(c Change) {
 }
 
 // Mark adds a mark: an event of the type Mark, which Pop returns after all
-// earlier events. It does not wake Pop.
+// earlier events. It does not wake Pop. The FIFO only passes reached on in
+// Event.Reached, for the caller of Pop to close. A closed queue drops the mark.
 func (f *FIFO) Mark(reached chan<- struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
