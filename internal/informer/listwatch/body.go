@@ -80,7 +80,7 @@ func (b *responseBody) failRead(err error) error {
 
 	// If this server's protobuf has never been readable, ask for JSON next time.
 	isMalformedProtobuf := ok && e.Type == watch.ErrorMalformed && b.encoding == wire.Protobuf
-	if isMalformedProtobuf && !b.source.readable.Load() {
+	if isMalformedProtobuf && !b.source.hasReadObject.Load() {
 		b.source.jsonOnly.Store(true)
 	}
 

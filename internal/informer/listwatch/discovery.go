@@ -30,8 +30,8 @@ func (s *Source) openWithVersionFallback(
 
 	kind := s.Kind()
 	b, err := s.openWithPlainFallback(ctx, r, kind, parameters)
-	missing, ok := err.(*watch.Error)
-	if !ok || !s.mayBeRemoved(r, missing) {
+	failure, ok := err.(*watch.Error)
+	if !ok || !s.mayBeRemoved(r, failure) {
 		return b, err
 	}
 
@@ -40,20 +40,20 @@ func (s *Source) openWithVersionFallback(
 	limited, finish := s.limitDiscovery(ctx)
 	other, found := s.findOtherVersion(limited, kind)
 	if !found {
-		missing = s.explainIfGone(limited, r, missing)
+		failure = s.explainIfGone(limited, r, failure)
 	}
 	finish()
 
 	switch {
 	case !found:
-		return nil, missing
+		return nil, failure
 	case s.options.AnyVersion:
 		s.kind.Store(&other)
 		return s.openWithPlainFallback(ctx, r, other, parameters)
 	}
 
-	blameVersion(missing, r, kind, other)
-	return nil, missing
+	blameVersion(failure, r, kind, other)
+	return nil, failure
 }
 
 // blameVersion changes the failure of a request to say that the server serves
@@ -92,9 +92,10 @@ const (
 	maxDiscoveryDoublings = 5
 )
 
-// limitDiscovery returns the context for a discovery that only explains a failed
-// request, and so must not hold up the next try for long. The limit doubles each
-// time that it is exceeded, so that a slow server gets to answer in the end.
+// limitDiscovery returns the context for a discovery that only explains a
+// failed request, and so must not hold up the next try for long. The limit
+// doubles each time that it is exceeded, so that a slow server gets to answer
+// in the end. The caller must call finish after the discovery.
 func (s *Source) limitDiscovery(ctx context.Context) (limited context.Context, finish func()) {
 	// If no request has ever worked, another try is unlikely to succeed without
 	// the answer.

@@ -82,6 +82,8 @@ func (s *Source) tryPlainThenFull(
 ) (*responseBody, error) {
 	plainBody, err := s.openForm(ctx, r, plain)
 	if err != nil {
+		// The parameters were not the cause, so report the failure of the request
+		// that the caller asked for.
 		return nil, cmp.Or(context.Cause(ctx), firstErr)
 	}
 
@@ -111,7 +113,7 @@ func (s *Source) suspectsEncoding(err error) bool {
 	if isLikelyOutage && s.options.MetadataOnly {
 		return false
 	}
-	return !s.readable.Load()
+	return !s.hasReadObject.Load()
 }
 
 // requestForm is one way to send a list or watch.
@@ -170,6 +172,8 @@ const failuresPerTry = 8
 // recordFailure counts a failure, and returns true if the plain request should
 // be tried. last is the previous fallback, or nil.
 func (h *requestHistory) recordFailure(err error, last *fallback) (tryPlain bool) {
+	// The parameters are not to blame if the context has ended, if the server asks
+	// for a pause, or if it never got the request.
 	e, ok := err.(*watch.Error)
 	if !ok || e.RetryAfter > 0 || errors.Is(e, syscall.ECONNREFUSED) {
 		return false

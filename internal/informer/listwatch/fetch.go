@@ -81,7 +81,8 @@ func (s *Source) Lookup(ctx context.Context, k watch.Key) (uid string, exists bo
 	case s.IsKindGone(ctx, err):
 		return "", false, nil
 	case err != nil && statusCode(err) != http.StatusTooManyRequests:
-		// The server may have refused the request for metadata.
+		// The server may have refused the request for metadata, so try whole objects,
+		// unless it is overloaded.
 		whole := s.forLookup(k.Namespace)
 		whole.jsonOnly.Store(true)
 		return whole.listUID(ctx, k)
@@ -106,6 +107,8 @@ func (s *Source) forLookup(namespace string) *Source {
 // listUID lists the object of a key by its name, and returns its UID.
 func (s *Source) listUID(ctx context.Context, k watch.Key) (uid string, exists bool, err error) {
 	byName := fields.OneTermEqualSelector(nameField, k.Name).String()
+
+	// Only the verb "list" waits for the rate limit: see getResponseBody.
 	request := connection.Request{Verb: "look up"}
 	b, err := s.openWithVersionFallback(ctx, request, url.Values{"fieldSelector": {byName}})
 	if err != nil {

@@ -35,7 +35,8 @@ func GuessKind(gvk schema.GroupVersionKind) kube.Kind {
 }
 
 // GuessResource is like GuessKind for a type of which only resource and group
-// are known. The version may be "".
+// are known. The version may be "". The name of the kind stays empty, which
+// tells discoverKind to search by resource.
 func GuessResource(gvr schema.GroupVersionResource) kube.Kind {
 	return kube.Kind{
 		GVK:        gvr.GroupVersion().WithKind(""),
@@ -98,10 +99,10 @@ func (s *Source) openOptional(
 	ctx context.Context, r connection.Request, parameters url.Values,
 ) (*responseBody, error) {
 	// A discovery that fails says nothing against a kind that has worked.
-	unconfirmed := s.confirmKind(ctx, r)
-	mayWork := s.hasWorked() && !errors.Is(unconfirmed, protocol.ErrKindGone)
-	if unconfirmed != nil && !mayWork {
-		return nil, unconfirmed
+	discoveryErr := s.confirmKind(ctx, r)
+	mayWork := s.hasWorked() && !errors.Is(discoveryErr, protocol.ErrKindGone)
+	if discoveryErr != nil && !mayWork {
+		return nil, discoveryErr
 	}
 
 	b, err := s.openWithPlainFallback(ctx, r, s.Kind(), parameters)
@@ -109,7 +110,7 @@ func (s *Source) openOptional(
 		s.confirmed.Store(false)
 
 		// Without discovery, the code does not tell whether the kind is missing.
-		return nil, cmp.Or(unconfirmed, err)
+		return nil, cmp.Or(discoveryErr, err)
 	}
 	if err == nil {
 		s.confirmed.Store(true)

@@ -46,8 +46,8 @@ type Options struct {
 	IdentityOnly bool
 }
 
-// Validate returns an error if the namespace or a selector is malformed.
-// informer.Select calls it.
+// Validate returns an error if the namespace or a selector is malformed, or if
+// the view is invalid or needs fields that MetadataOnly leaves out.
 func (o Options) Validate() error {
 	if t := o.View; t != nil {
 		plan, err := view.New(t)

@@ -170,6 +170,7 @@ func (s *Selection) Selects(object *wire.Object) (selected, certain bool) {
 		certain = false
 	}
 
+	// All terms must match, so one that fails decides even if others are unknown.
 	for _, term := range terms {
 		value, found := scalarField(decoded.Object, term.Field)
 		if found && !matchesRequirement(term, value) {

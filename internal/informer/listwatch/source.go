@@ -45,9 +45,9 @@ type Source struct {
 	// jsonOnly makes requests ask for whole objects in JSON, for example because
 	// the server refused protobuf or metadata.
 	jsonOnly atomic.Bool
-	// readable is set once an object has been read, which proves that the encoding
+	// hasReadObject is set by the first object, which proves that the encoding
 	// works.
-	readable atomic.Bool
+	hasReadObject atomic.Bool
 
 	// fallback is the last decision to leave out optional parameters, or nil. It
 	// may have expired. lists and watches hold the evidence for the next one.
@@ -73,6 +73,9 @@ func New(c *kube.Client, kind kube.Kind, o Options) *Source {
 		configMaps:  kind.GVK.Group == "" && kind.GVK.Kind == "ConfigMap",
 		readOptions: wire.Options{MaxObject: o.MaxObject, KeepManagedFields: !o.DropManagedFields},
 	}
+
+	// Let the reader reject events of another kind. With MetadataOnly it cannot,
+	// because the events then name PartialObjectMetadata.
 	if kind.Protobuf && !s.options.MetadataOnly {
 		s.readOptions.Kind = kind.GVK.Kind
 	}
@@ -109,6 +112,8 @@ func (s *Source) InNamespace(namespace string) protocol.Source { return s.inName
 // informer.DivisibleSource.
 func (s *Source) Empty() protocol.Source {
 	o := Narrow(s.options, watch.Key{Name: "hark-checks-its-rights"}, "")
+
+	// Narrow assumes that the kind is known, but here it may still be missing.
 	o.Optional = s.options.Optional
 	return s.withOptions(o)
 }

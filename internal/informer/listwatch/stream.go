@@ -91,7 +91,7 @@ func (l *listStream) Meta() (resourceVersion, continueToken string) {
 
 // acceptObject notes that an object was read, and returns what is kept of it.
 func (s *Source) acceptObject(object *wire.Object) (*wire.Object, error) {
-	s.readable.Store(true)
+	s.hasReadObject.Store(true)
 
 	if s.options.IdentityOnly {
 		identity, err := IdentityOf(object)
