@@ -17,6 +17,8 @@ import (
 // retryAfterFailure pauses after a failure. The pause grows slowly if the error
 // allows early retries, and exponentially otherwise.
 func (m *machine) retryAfterFailure(err *watch.Error, out *effects) {
+	// After a failure, silence may mean a dead connection, so the next watch gets
+	// an idle timeout even if the kind has no bookmarks.
 	m.noBookmarks = false
 	if !allowsEarlyRetry(err) {
 		m.backOff(0, out)

@@ -53,7 +53,7 @@ func (m *machine) hasBeenSilent() bool {
 func (m *machine) openVersionCheck(limit time.Duration, now time.Time, out *effects) {
 	// If watches were silent for so long and no bookmark ever came, this kind
 	// probably has none.
-	m.checksSilence = m.refusal == nil && m.hasBeenSilent()
+	m.checksSilence = m.watchFailure == nil && m.hasBeenSilent()
 	m.noBookmarks = !m.sawBookmark && m.checksSilence
 	m.silence = 0
 
@@ -61,7 +61,8 @@ func (m *machine) openVersionCheck(limit time.Duration, now time.Time, out *effe
 	out.add(effect{kind: openList, list: protocol.ListOptions{Limit: 1, VersionOnly: true}})
 }
 
-// handleVersionCheck handles the response of a check.
+// handleVersionCheck handles the response of a check. m.watchFailure is nil
+// unless failed watches were its cause.
 func (m *machine) handleVersionCheck(version wire.Version, now time.Time, out *effects) {
 	m.wasUnreachable = false
 	m.checkFailure = nil
@@ -77,7 +78,7 @@ func (m *machine) handleVersionCheck(version wire.Version, now time.Time, out *e
 		m.consistent = true
 		m.scheduleRelist(now, m.settings.backoff)
 		out.add(effect{kind: reportError, err: errContradiction})
-	case m.refusal != nil && mayHaveChanged:
+	case m.watchFailure != nil && mayHaveChanged:
 		// Lists work while watches fail, so follow the changes by lists.
 		m.polling = true
 		m.nextListAt = now
@@ -86,30 +87,35 @@ func (m *machine) handleVersionCheck(version wire.Version, now time.Time, out *e
 		return
 	}
 
-	m.refusal = nil
+	m.watchFailure = nil
 	m.openNextRequest(now, out)
 }
 
 // isWatchRefused reports whether the running check follows a watch that has
 // failed neither for overload nor for a brief fault of the network.
 func (m *machine) isWatchRefused() bool {
-	if m.refusal == nil || m.refusal.Type == watch.ErrorTooManyRequests {
+	if m.watchFailure == nil || m.watchFailure.Type == watch.ErrorTooManyRequests {
 		return false
 	}
-	return m.refusal.Code != 0 || !m.isTransient(m.refusal)
+
+	// A Code means that the server or a proxy has answered, so the network works.
+	return m.watchFailure.Code != 0 || !m.isTransient(m.watchFailure)
 }
 
 // handleCheckFailure handles a check that failed or timed out.
 func (m *machine) handleCheckFailure(err *watch.Error, now time.Time, out *effects) {
-	followsOutage := m.refusal == nil && m.wasUnreachable
+	// Without a watchFailure, the check was made to rule out a restore, and not to
+	// see whether lists can replace watches.
+	followsOutage := m.watchFailure == nil && m.wasUnreachable
 	if followsOutage && errors.Is(err, syscall.ECONNREFUSED) {
 		m.retryAfterFailure(err, out) // A watch would be refused too.
 		return
 	}
 
-	// Have the check repeated if a restore is possible. Behind a load balancer, a
-	// server that is down for one refuses no connection, but is unavailable.
-	if m.refusal == nil || m.refusal.Type == watch.ErrorUnavailable {
+	// Have the check repeated if a restore is possible. That includes watches that
+	// found the server unavailable: behind a load balancer, a server that is down
+	// for a restore causes that error instead of a refused connection.
+	if m.watchFailure == nil || m.watchFailure.Type == watch.ErrorUnavailable {
 		m.checkFailure = err
 	}
 
@@ -117,10 +123,10 @@ func (m *machine) handleCheckFailure(err *watch.Error, now time.Time, out *effec
 	// end, and the watch can then resume. Otherwise lists may well work, for
 	// example slowly, so one follows if the next watch fails too.
 	if m.isWatchRefused() {
-		isOnlySlow := err == errSilent && m.refusal != errSilent
-		m.polling = isOnlySlow || err.Type != m.refusal.Type
-		if err == errSilent && m.refusal.RetryAfter <= checkTimeout {
-			m.refusal = nil // The wait for the check has served as the pause.
+		isOnlySlow := err == errSilent && m.watchFailure != errSilent
+		m.polling = isOnlySlow || err.Type != m.watchFailure.Type
+		if err == errSilent && m.watchFailure.RetryAfter <= checkTimeout {
+			m.watchFailure = nil // The wait for the check has served as the pause.
 		}
 	}
 	m.continueAfterCheck(now, out)
@@ -128,12 +134,12 @@ func (m *machine) handleCheckFailure(err *watch.Error, now time.Time, out *effec
 
 // continueAfterCheck follows a check that has failed or has shown nothing new.
 func (m *machine) continueAfterCheck(now time.Time, out *effects) {
-	refusal := m.refusal
-	m.refusal = nil
+	failure := m.watchFailure
+	m.watchFailure = nil
 
 	switch {
-	case refusal != nil:
-		m.retryAfterFailure(refusal, out)
+	case failure != nil:
+		m.retryAfterFailure(failure, out)
 	case m.listDue(now):
 		m.openNextRequest(now, out)
 	default:

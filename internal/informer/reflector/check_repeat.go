@@ -90,7 +90,9 @@ func (r *Reflector) checkUntilAnswered(ctx context.Context, known wire.Version, 
 
 	// An answer that comes late proves nothing: see checkValidity.
 	if version.Older(known) || time.Since(began) > validity {
-		_ = r.Refresh(ctx) // The beginning of the list ends ctx.
+		// The error says nothing: the list cancels ctx as soon as it begins, because
+		// it makes this check needless.
+		_ = r.Refresh(ctx)
 	}
 }
 
@@ -114,7 +116,7 @@ func (r *Reflector) fetchVersion(ctx context.Context, limit time.Duration) (wire
 		return wire.Version{}, err
 	}
 	if list == nil {
-		return wire.Version{}, errNoAnswer
+		return wire.Version{}, errNoStream
 	}
 	defer list.Close()
 

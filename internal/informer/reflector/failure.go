@@ -69,6 +69,7 @@ func (m *machine) handleMissingKind(err *watch.Error, now time.Time, out *effect
 
 // retryList chooses the form of the next try of a failed list, and pauses.
 func (m *machine) retryList(err *watch.Error, out *effects) {
+	// The retry starts from the beginning, and might fail at a later page again.
 	if isLaterPage := m.list.token != ""; isLaterPage {
 		m.list.unpaged = true
 	}
@@ -88,6 +89,7 @@ func (m *machine) retryList(err *watch.Error, out *effects) {
 func (m *machine) retriesWithoutStreaming(err *watch.Error) bool {
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
+		// The server never got the request, so its form was not the cause.
 		return false
 	case m.phase != PhaseStreaming:
 		return allowsEarlyRetry(err)
@@ -107,6 +109,8 @@ func (m *machine) suspendIfOptional(err *watch.Error, out *effects) {
 // suspendAfterGrace is suspendIfOptional for a forbidden list: see
 // Options.ForbiddenGrace.
 func (m *machine) suspendAfterGrace(err *watch.Error, now time.Time, out *effects) {
+	// The first forbidden list starts the grace period. Before the first sync that
+	// period is empty.
 	if m.graceEnd.IsZero() {
 		m.graceEnd = now
 		if m.synced {
@@ -270,6 +274,10 @@ func (m *machine) reopenAfterWatch(err *watch.Error, now time.Time, out *effects
 // watch that ended with err. That is so if client-go would list, and a new
 // watch is not certain to bring what this one missed.
 func (m *machine) isWatchLost(err *watch.Error, now time.Time) bool {
+	// An API server replays all changes since a real version, so the next watch
+	// misses nothing. The remaining cases follow client-go, which lists after a
+	// very short watch without events, and after any error but a 429 or a refused
+	// connection.
 	hasHistory := m.hasVersion() && !m.settings.customSource
 	switch {
 	case !m.settings.likeClientGo, hasHistory:
@@ -299,13 +307,14 @@ func (m *machine) retryWatchOrCheck(err *watch.Error, now time.Time, out *effect
 		isCheckDue = m.refusals > 1
 	}
 
+	// A server that refuses connections would refuse that of a check too.
 	if !isCheckDue || errors.Is(err, syscall.ECONNREFUSED) {
 		m.retryAfterFailure(err, out)
 		return
 	}
 
 	m.uncheckedSince = now
-	m.refusal = err
+	m.watchFailure = err
 
 	// After a passing fault, client-go only retries the watch, so LikeClientGo
 	// must not wait for a slow check. Other sinks need lists before they are stale.

@@ -83,7 +83,7 @@ func (m *machine) beginList(out *effects) {
 		unpaged:    m.list.unpaged,
 	}
 	m.size = sizeEstimate{}
-	out.add(effect{kind: begin, newest: m.list.minVersion == ""})
+	out.add(effect{kind: begin, consistent: m.list.minVersion == ""})
 }
 
 // versionToList returns the resourceVersion parameter for a list that must not
@@ -95,6 +95,7 @@ func (m *machine) versionToList(floor uint64) string {
 	case m.list.allowCached && floor == 0:
 		return "0" // any state
 	case m.resume.Number() > 0 && m.resume.Number() < floor:
+		// An unfinished list has shown objects that are newer than resume.
 		return strconv.FormatUint(floor, 10)
 	}
 	return m.resume.String()
@@ -221,7 +222,7 @@ func (m *machine) finishList(version wire.Version, now time.Time, out *effects) 
 func (m *machine) forgetSettledFailures() {
 	m.failures = 0
 	m.retries = 0
-	m.refusal = nil
+	m.watchFailure = nil
 
 	// A restore from a backup cannot have gone unnoticed.
 	m.mayHaveDiverged = false
@@ -248,6 +249,8 @@ func (m *machine) handlePageEnd(in input, now time.Time, out *effects) {
 		return
 	}
 
+	// Keep the version of the first page. Should a later page name a newer one, a
+	// watch from there would miss changes to the objects of earlier pages.
 	m.list.version = cmp.Or(m.list.version, in.version)
 	m.list.token = in.token
 

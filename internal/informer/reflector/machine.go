@@ -84,7 +84,8 @@ type machine struct {
 	failures int
 	// retries is the number of those failures that were transient.
 	retries int
-	// refusals counts the watches in a row that failed at once.
+	// refusals counts the watches in a row that failed at once, without an event
+	// and for a reason that is not transient.
 	refusals int
 	// polling is set while lists work and watches do not. A list then follows each
 	// failed watch.
@@ -95,8 +96,9 @@ type machine struct {
 	// uncheckedSince is when watches began to fail, or when the last check during
 	// these failures began. It is zero while watches work.
 	uncheckedSince time.Time
-	// refusal is the error of the last watch, during the check that follows it.
-	refusal *watch.Error
+	// watchFailure is the error of the last watch, during the check that follows
+	// it. It is nil during a check that has another cause.
+	watchFailure *watch.Error
 	// wasUnreachable is set from a watch whose connection was refused until the
 	// server's version is known again. A restore from a backup restarts the
 	// server, and its versions may soon pass the old ones.
@@ -189,18 +191,18 @@ const (
 // effect is something that the machine asks the loop to do. Its kind says which
 // of the other fields are set.
 type effect struct {
-	kind    effectKind
-	list    protocol.ListOptions
-	watch   protocol.WatchOptions
-	version wire.Version
-	delay   time.Duration
-	newest  bool // begin: the list is a consistent read
-	keep    bool // commit: the list was incomplete, so delete nothing
-	err     *watch.Error
+	kind       effectKind
+	list       protocol.ListOptions
+	watch      protocol.WatchOptions
+	version    wire.Version
+	delay      time.Duration
+	consistent bool // begin: the list is a consistent read
+	keep       bool // commit: the list was incomplete, so delete nothing
+	err        *watch.Error
 }
 
 // effects collects the effects of one step. It is an array, so that an event
-// needs no allocation.
+// needs no allocation. No step may add more effects than it has room for.
 type effects struct {
 	n    int
 	list [4]effect

@@ -249,7 +249,7 @@ func describeEffect(e effect) string {
 	case caughtUp:
 		return "caught up"
 	case begin:
-		if e.newest {
+		if e.consistent {
 			return "begin, newest"
 		}
 		return "begin"

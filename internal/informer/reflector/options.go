@@ -105,7 +105,8 @@ type settings struct {
 	customSource bool
 }
 
-// never is a timeout that does not expire.
+// never stands for no timeout. It is a year, so that deadlines need no special
+// case.
 const never = 365 * 24 * time.Hour
 
 // settingsOf returns the machine's settings, with defaults for the options that

@@ -26,8 +26,8 @@ type proof struct {
 	end time.Time
 	// target is the server's version, once the server has named it.
 	target wire.Version
-	// hasBacklog is set when the running watch has delivered a change that is
-	// older than target.
+	// hasBacklog is set when the running watch has delivered a change. If it has
+	// not reached target then, it may just be behind, and gets more time.
 	hasBacklog bool
 }
 
@@ -181,6 +181,8 @@ func (m *machine) handleProofEvent(e *protocol.Event, now time.Time, out *effect
 
 	switch {
 	case m.mayHaveDiverged:
+		// The change did not raise the version, so reaching the target would no
+		// longer prove anything.
 		m.listNow(now, out)
 	case !m.resume.Older(m.proof.target):
 		m.finishProof(now, out)
@@ -223,7 +225,7 @@ func (m *machine) handleProofFailure(err *watch.Error, now time.Time, out *effec
 func (m *machine) finishProof(now time.Time, out *effects) {
 	m.proof = proof{}
 	m.silence = 0
-	m.refusal = nil
+	m.watchFailure = nil
 
 	out.add(effect{kind: caughtUp})
 	m.openWatch(now, out)

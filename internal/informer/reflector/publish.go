@@ -113,7 +113,9 @@ func (r *Reflector) updateStatus(change func(*Status)) {
 }
 
 // repeatsMissingKind reports whether a failure says nothing new about a missing
-// kind, so that the earlier one remains the reason.
+// kind, so that the earlier one remains the reason. OnStatus would otherwise be
+// called for each retry, because reasons are compared by pointer. earlier may
+// be nil.
 func repeatsMissingKind(earlier, err *watch.Error) bool {
 	if !isKindMissing(earlier) || !isKindMissing(err) {
 		return false
@@ -131,6 +133,8 @@ func (r *Reflector) markStarted() {
 		panic("reflector: Run called twice")
 	}
 
+	// The first step publishes the real phase. Until then, this one only makes a
+	// second Run panic.
 	r.status.Phase = PhaseWaiting
 	r.status.Since = time.Now()
 }

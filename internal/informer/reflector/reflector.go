@@ -85,6 +85,8 @@ func (r *Reflector) Run(ctx context.Context) error {
 			l.step(current, in)
 			in = l.nextInput(current)
 		}
+
+		// An interruption also ends a pause.
 		l.isPausing = false
 	}
 	return context.Cause(ctx)
@@ -160,7 +162,7 @@ func (l *loop) nextInput(ctx context.Context) input {
 	case l.openErr != nil:
 		return l.inputForError(l.openErr)
 	case l.list != nil:
-		return l.nextItem()
+		return l.readPage()
 	default:
 		return l.nextEvent()
 	}
@@ -288,9 +290,9 @@ func (l *loop) beginList(e *effect) {
 	l.stopRepeatingCheck()
 
 	l.hasOlderObject = false
-	l.isConsistent = e.newest
-	l.reflector.noteListBegins(e.newest)
-	l.reflector.sink.Begin(e.newest)
+	l.isConsistent = e.consistent
+	l.reflector.noteListBegins(e.consistent)
+	l.reflector.sink.Begin(e.consistent)
 }
 
 // commitList carries out the effect commit.

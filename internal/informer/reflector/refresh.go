@@ -110,6 +110,7 @@ func (r *Reflector) serveWaiters(ctx context.Context) (context.Context, input) {
 	in := input{kind: catchUpCalled}
 	switch {
 	case r.interrupt == nil:
+		// This is the first call, at the start of Run.
 		in.kind = started
 	case !r.refreshes.isEmpty():
 		in.kind = refreshed

@@ -11,7 +11,9 @@ import (
 // spaced out, and a watch that still works continues in the meantime.
 
 // scheduleRelist plans a list after a pause since the last one. The pause grows
-// if lists are frequent.
+// if lists are frequent. The function pause gets the number of recent lists: it
+// is settings.backoff for an urgent list, and the much slower settings.reread
+// for one that can wait.
 func (m *machine) scheduleRelist(now time.Time, pause func(times int) time.Duration) {
 	// A list that is planned already is counted only once.
 	if m.nextListAt.IsZero() {
@@ -99,5 +101,6 @@ func (m *machine) handleUnreadable(now time.Time) {
 	}
 }
 
-// relistPending reports whether a list is due after the running watch.
+// relistPending reports whether a watch is running while a list is planned,
+// whether or not its time has come.
 func (m *machine) relistPending() bool { return m.phase == PhaseWatching && !m.nextListAt.IsZero() }

@@ -22,9 +22,9 @@ var errRequestEnded = errors.New("reflector: request ended")
 // listBatch is the number of list items after which handlers are woken.
 const listBatch = 256
 
-// nextItem reads the running list until its page ends or something fails. The
+// readPage reads the running list until its page ends or something fails. The
 // items go straight to the sink, without a step of the machine.
-func (l *loop) nextItem() input {
+func (l *loop) readPage() input {
 	for {
 		object, err := l.list.Next()
 		switch {
@@ -104,7 +104,7 @@ var (
 		Type:    watch.ErrorBadObject,
 		Message: "an event or list item has no object",
 	}
-	errNoAnswer = &watch.Error{
+	errNoStream = &watch.Error{
 		Type:    watch.ErrorMalformed,
 		Message: "the source returned neither a stream nor an error",
 	}
@@ -144,7 +144,7 @@ func (l *loop) openList(ctx context.Context, o protocol.ListOptions) {
 
 	l.list, l.openErr = l.reflector.source.List(ctx, o)
 	if l.list == nil && l.openErr == nil {
-		l.openErr = errNoAnswer
+		l.openErr = errNoStream
 	}
 }
 
@@ -162,7 +162,7 @@ func (l *loop) openWatch(ctx context.Context, o protocol.WatchOptions) {
 
 	l.stream, l.openErr = l.reflector.source.Watch(ctx, o)
 	if l.stream == nil && l.openErr == nil {
-		l.openErr = errNoAnswer
+		l.openErr = errNoStream
 	}
 
 	if l.openErr == nil {

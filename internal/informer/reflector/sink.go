@@ -10,12 +10,13 @@ import (
 // only during the call: keep a Clone.
 type Sink interface {
 	// Begin starts a list: the objects passed to Put until Commit are the whole
-	// content. newest is set for a consistent read. Another Begin may come before
+	// content. A consistent list has the newest state. Another Begin may come before
 	// Commit.
-	Begin(newest bool)
+	Begin(consistent bool)
 
-	// Put passes an object of a list. stale is true if the sink has a newer
-	// version. The sink keeps that version until Commit.
+	// Put passes an object of a list. stale is true if the sink knows a newer state
+	// of this object, and may stay true for the rest of the list. The sink keeps
+	// that state until Commit.
 	Put(*wire.Object) (stale bool)
 
 	// Commit ends a list. The listed objects replace newer versions, too. All

@@ -123,6 +123,7 @@ func (l *loop) provesCurrent(in input, now time.Time) bool {
 		isEvent := in.kind == received && in.event.Err == nil
 		return isEvent && !in.event.More
 	case PhaseChecking:
+		// If the server is still at the sink's version, the sink has missed nothing.
 		return in.kind == pageEnded && in.version == l.machine.resume
 	}
 	return false

@@ -80,7 +80,9 @@ func (m *machine) canResumeFrom(version wire.Version) bool {
 	case version == wire.Version{}:
 		return false
 	case !m.hasVersion():
-		// The watch begins with the existing objects, in any order.
+		// A watch without a version begins with the existing objects, in any order,
+		// so resuming from one of them could skip others. LikeClientGo resumes from
+		// the events after them. Otherwise a list precedes the next watch anyway.
 		return m.settings.likeClientGo && !m.replaying
 	}
 	return version.Number() >= m.resume.Number() || m.settings.customSource
@@ -210,6 +212,8 @@ func (m *machine) isProgress(in input, now time.Time) bool {
 	case received:
 		return true
 	case pageEnded:
+		// Neither a check nor a list that stands in for a failed watch shows that
+		// watches work again.
 		return m.phase != PhaseChecking && !m.polling
 	case closed:
 		return m.watchEndIsNormal(now)
