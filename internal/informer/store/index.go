@@ -256,6 +256,8 @@ func (s recordSet) has(r *record) bool {
 }
 
 func (s recordSet) all(yield func(*record) bool) {
+	// One of the two is empty, so yield is never called again after it has returned
+	// false.
 	slices.Values(s.few)(yield)
 	maps.Keys(s.many)(yield)
 }

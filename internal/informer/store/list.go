@@ -22,6 +22,9 @@ import (
 func (w *Writer) BeginList(consistent bool) {
 	w.round++
 	w.consistent = consistent
+
+	// The new count separates the writes so far, which this list must include, from
+	// later ones: see dropContradicted.
 	if consistent {
 		w.store.mu.Lock()
 		defer w.store.mu.Unlock()
@@ -89,7 +92,8 @@ func (w *Writer) EndList(
 
 // IsRemoved reports whether an object of the running list is known to be
 // removed. Either the list is old, or the server was restored from a backup. A
-// removal during a consistent list does not count.
+// removal during a consistent list does not count, because the server may have
+// taken the list just before it.
 func (w *Writer) IsRemoved(object *wire.Object) bool {
 	s := w.store
 	s.mu.RLock()

@@ -121,6 +121,7 @@ func (o *overlay) remove(e *assumption) {
 // a write and its event often arrive at the same time.
 func (o *overlay) reuse(object *wire.Object) *wire.Object {
 	for e := o.entries[object.Key()]; e != nil; e = e.older {
+		// Records hold compacted objects, and Assume does not compact its copy.
 		canBeStored := e.object != nil && e.object.IsCompact()
 		if !canBeStored {
 			continue
@@ -156,8 +157,9 @@ const (
 	entryBytes = 256
 )
 
-// OverlayIsFull reports whether the assumptions have reached their bound.
-// The caller should then leave further writes to the watch.
+// OverlayIsFull reports whether the assumptions and tombstones exceed their
+// bound. Assume does not enforce it, so the caller should then leave further
+// writes to the watch.
 func (w *Writer) OverlayIsFull() bool {
 	s := w.store
 	s.mu.RLock()
@@ -220,6 +222,10 @@ func (s *Store) isNewer(k watch.Key, version uint64) bool {
 // of its key.
 func (s *Store) isNewerLocked(k watch.Key, version uint64) bool {
 	o := &s.overlay
+
+	// Before the first list, any version may be assumed. If reached is still 0
+	// after it, the server's versions are not integers, and the watch could never
+	// confirm an assumption.
 	canCompare := o.reached > 0 || !o.listed
 	if !canCompare || version <= o.reached {
 		return false

@@ -155,8 +155,9 @@ func compareVersions(a, b *wire.Object) int {
 	return -1
 }
 
-// sameContent compares two objects of one version. In JSON, objects of a watch
-// have kind and apiVersion, and those of a list do not.
+// sameContent compares two objects of one version. It ignores that in JSON,
+// objects of a watch have kind and apiVersion, and those of a list do not.
+// Otherwise a relist would report them as changed.
 func sameContent(a, b *wire.Object) bool {
 	switch {
 	case a.Equal(b):

@@ -74,6 +74,8 @@ func (s *Store) pruneTombstones() {
 
 		// byAge also holds replaced and withdrawn tombstones, which can always go.
 		if o.tombstones[t.key] == t {
+			// The watch may have yet to deliver the object, or has delivered it but not
+			// its deletion. Readers would see it again, so exceed the limit instead.
 			isNeeded := s.version.Number() < t.version || t.hides(s.newestObject(t.key))
 			if isNeeded {
 				return

@@ -33,6 +33,7 @@ func (w *Writer) Confirm(k watch.Key, version wire.Version) []Skipped {
 
 // confirm implements Writer.Confirm. The caller holds Store.mu.
 func (o *overlay) confirm(k watch.Key, version uint64) []Skipped {
+	// A version that is not an integer cannot be compared with the assumptions.
 	if version == 0 {
 		return nil
 	}
