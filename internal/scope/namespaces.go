@@ -73,7 +73,8 @@ func (s *NamespaceSet) Set(names []string) {
 	s.listeners.Announce(changed...)
 }
 
-// Add adds one namespace. Unlike Set, it does not make the set known.
+// Add adds one namespace. Unlike Set, it does not make the set known. If the
+// set has the name already, informers take it to have left and returned.
 func (s *NamespaceSet) Add(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
