@@ -156,6 +156,8 @@ func (m *Machine) leave(name string, changed map[*watch]bool) {
 	if p == nil {
 		return
 	}
+
+	// A part that is outside of the scope needs no new watch after its Release.
 	p.mustMove = false
 
 	w := m.watches[p.Watch]
@@ -329,6 +331,8 @@ func (m *Machine) shouldShare(added int, now time.Time) bool {
 	case !m.sharedRefused.IsZero() && now.Sub(m.sharedRefused) < sharedRetry:
 		return false
 	}
+
+	// There is no shared watch, so each existing watch is that of one namespace.
 	return len(m.watches)+added > MaxOwnWatches
 }
 
@@ -415,6 +419,8 @@ func (m *Machine) settle(w *watch) {
 	case m.WantsList(w.name):
 		m.emit(Relist, w)
 	case w.count(Joining) < maxJoins:
+		// The parts beyond the limit keep waiting, until JoinEnded calls settle
+		// again.
 		waiting = waiting[:min(len(waiting), maxJoins-w.count(Joining))]
 		m.setState(w, Joining, waiting...)
 		m.emit(Join, w, waiting...)
@@ -473,6 +479,7 @@ func (m *Machine) finish() []Effect {
 // package comment.
 func (m *Machine) hasEndedFirstLists() bool {
 	for _, w := range m.watches {
+		// A required watch may have no parts, but its first list must still succeed.
 		awaitsList := w.count(unreadable...) > 0 || !w.hasListed
 		if awaitsList && w.failure == NoFailure {
 			return false
