@@ -55,6 +55,8 @@ func (r failingReader) Read([]byte) (int, error) { return 0, r.err }
 // requestBody returns a copy of the body of a request that has been sent. ok is
 // false if that is not possible.
 func requestBody(sent *http.Request) (body []byte, ok bool) {
+	// The transport has consumed Body, so without GetBody the content is known only
+	// if there was none.
 	if sent.GetBody == nil {
 		return nil, sent.Body == nil || sent.Body == http.NoBody
 	}

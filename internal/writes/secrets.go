@@ -31,6 +31,7 @@ func (h *Hub) reportSecrets(sent *http.Request, response *http.Response) {
 		return
 	}
 
+	// A watch is left out, because reading its body would block until it ends.
 	r := h.parseURL(sent)
 	secrets := schema.GroupResource{Resource: "secrets"}
 	isForSecrets := r != nil && r.Resource.GroupResource() == secrets

@@ -80,6 +80,8 @@ func Install(config *rest.Config) *Hub {
 		h.prefix = strings.TrimRight(server.Path, "/")
 	}
 
+	// Config.Wrap adds on the outside, so start over with the hub, and put the
+	// existing wrappers back around it.
 	wrappers := config.WrapTransport
 	config.WrapTransport = h.Wrap
 	config.Wrap(wrappers)
@@ -155,7 +157,9 @@ func (t *transport) RoundTrip(sent *http.Request) (response *http.Response, err 
 		return t.send(sent)
 	}
 
-	// A failed request stays counted, because its headers may still be written later.
+	// Tell the bypassDetector that the next headers belong to a request that does
+	// pass the hub. A failed request stays counted, because its headers may still
+	// be written later.
 	detector.passing.Add(1)
 	response, err = t.send(sent)
 	if err == nil {
@@ -186,6 +190,8 @@ func (t *transport) sendWrite(request *Request, sent *http.Request) (*http.Respo
 		before[s] = s.Current(request.Key)
 	}
 
+	// write stays nil if the request has changed nothing. The deferred function
+	// passes its final value to the recorder.
 	var write *Write
 	recorder, isRecorded := sent.Context().Value(recorderKey{}).(Recorder)
 	if isRecorded && len(subscribers) > 0 {
@@ -255,6 +261,7 @@ func mayHaveBeenStored(response *http.Response) bool {
 		return false
 	}
 
+	// A body that cannot be read is no Status either, and leaves the result open.
 	body, _ := peekBody(response)
 	encoding, raw := objectIn(body)
 	var status metav1.Status

@@ -104,7 +104,9 @@ func newWrite(r *Request, sent *http.Request) (w *Write, areOptionsKnown bool) {
 	return w, ok
 }
 
-// readResponse reads a successful response, and leaves its body readable.
+// readResponse reads a successful response, and leaves its body readable. If
+// the response cannot be understood, the Effect stays Unclear. That is no
+// error, because the subscribers can ask the server.
 func (w *Write) readResponse(sent *http.Request, response *http.Response) {
 	encoding, err := wire.EncodingOf(response.Header.Get("Content-Type"))
 	if err != nil {
@@ -138,6 +140,9 @@ func (w *Write) noteWhetherChanged(sent *http.Request) {
 	case http.MethodPost:
 		w.IsChange = w.Subresource == ""
 	case http.MethodPut:
+		// The server accepts the update only if the object has the version that was
+		// sent, and keeps that version if nothing changes. Without one, the earlier
+		// version is unknown.
 		if precondition := sentVersion(sent); precondition != 0 {
 			w.IsNoOp = precondition == w.Version
 			w.IsChange = !w.IsNoOp
@@ -242,6 +247,8 @@ func (w *Write) readStatus(encoding wire.Encoding, raw []byte) {
 func (w *Write) effectOf(object *wire.Object) Effect {
 	switch {
 	case !object.Deleting() && w.Method == http.MethodDelete:
+		// An object that outlives its deletion has a deletionTimestamp, so this is
+		// the last state of one that was removed at once.
 		return Removed
 	case !object.Deleting():
 		return Stored
