@@ -26,8 +26,12 @@ type catchUpTimes struct {
 }
 
 // catchUp brings all sources up to date in the background, and returns a channel
-// that is closed when a term may begin. The call counts as running until the
-// stale sources have caught up too, even if the term ends, so that a process
+// that is closed when this process may begin to reconcile. It is never closed if
+// that fails.
+//
+// The channel does not wait for a secondary source that keeps failing: see
+// catchUpSources. But the call stays in catchUpTimes.starts until such sources
+// have caught up too, even if the Lease is lost meanwhile, so that a process
 // whose requests hang stays unready.
 func (c *Controller) catchUp(ctx context.Context) <-chan struct{} {
 	start := time.Now()
@@ -84,6 +88,8 @@ func (c *Controller) endCatchUp(start time.Time, duration time.Duration) {
 // catchUpSources brings the informers of some sources up to date. An informer
 // that keeps failing is marked as stale instead, so that only its readers wait.
 // The primary sources are always waited for, because every key needs one.
+//
+// catchUp is Informer.CatchUp or Informer.CatchUpTogether.
 func (c *Controller) catchUpSources(
 	ctx context.Context, sources []*Source, catchUp func(*informer.Informer, context.Context) error,
 ) error {

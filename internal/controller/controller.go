@@ -133,7 +133,7 @@ func New(o Options) *Controller {
 var ErrUnfinished = errors.New("work is unfinished")
 
 // Unfinished returns an error that wraps ErrUnfinished, and names up to ten
-// keys. Without keys it returns nil.
+// keys. what describes them, such as "interrupted". Without keys it returns nil.
 func Unfinished(what string, keys []Key) error {
 	if len(keys) == 0 {
 		return nil
@@ -213,6 +213,8 @@ func (c *Controller) joinElector(background context.Context) membership.Member {
 // Discard tells the observers that the controller has ended. Call it instead of
 // Run.
 func (c *Controller) Discard() {
+	// An observer learns of the end from the context of its Hooks.Run, so run
+	// these hooks with one that has already ended.
 	ended, end := context.WithCancel(context.Background())
 	end()
 	c.observers.start(ended)
@@ -276,12 +278,16 @@ func (c *Controller) requeueAtLateSync(ctx context.Context, s *Source) {
 }
 
 // work runs the workers and the terms until ctx ends, and then lets them end.
+// background must outlast ctx, because the last reconciles run under it.
 func (c *Controller) work(ctx, background context.Context) error {
 	working, interrupt := context.WithCancel(background)
 	defer interrupt()
 	poolEnded := make(chan error)
 	go func() {
 		err := c.pool.Run(working)
+
+		// The pool has given up on the reconciles that still run. Their terms must
+		// do so too, or shards.Wait below would not return.
 		c.stopWaitingForReconciles()
 		poolEnded <- err
 	}()

@@ -55,9 +55,11 @@ func (c *Controller) enqueueLocked(k Key, cause telemetry.Cause, o workqueue.Add
 		return nil
 	}
 
+	// A closing term may still run the key through Term.Finish, so it is added.
+	// But the caller cannot count on that, and gets an error.
 	c.queue.AddWith(k, o)
 	if t.state == closing {
-		return ErrNotWorking // only Term.Finish could run the key
+		return ErrNotWorking
 	}
 	return nil
 }

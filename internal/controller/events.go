@@ -33,6 +33,8 @@ func (c *Controller) addHandler(s *Source) error {
 		}
 		c.handleEvent(s, kind, e)
 		if e.New == nil {
+			// This must follow handleEvent, which needs the object's references to
+			// judge a failed mapping: see canDoWithoutMapping.
 			s.references.set(e.Key, nil)
 		}
 	}
@@ -63,8 +65,9 @@ func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e informer.Event) {
 	if s.Primary && len(keys) == 0 {
 		c.ReportFiltered(cause)
 
-		// The namespace may be about to leave the scope. Its keys are then
-		// forgotten by the events of their objects, but a deleted one gets none.
+		// When a namespace leaves the scope, each of its objects gets an event by
+		// which its key is forgotten. An object that was deleted just before
+		// gets none, so its key must be forgotten here.
 		if e.New == nil {
 			c.ForgetIfOutside(s.keyOf(e.Key))
 		}

@@ -23,17 +23,24 @@ const finishPollInterval = 5 * time.Millisecond
 // regardless of their earlier backoff. It is for work that the next leader
 // could not find, such as the cleanup of an object that is already gone.
 //
-// Finish returns when every key is either no longer pending or given up, or
-// when ctx ends. Call it only from TermListener.TermCloses.
+// Finish returns when every key is either no longer pending or given up, or when
+// ctx ends. Call it only from TermListener.TermCloses.
+//
+// pending reports whether a key still has such work. It is called repeatedly,
+// without a lock.
 func (t *Term) Finish(ctx context.Context, keys []Key, pending func(Key) bool) {
 	c := t.controller
+
+	// TermCloses is called twice. A key that was given up the first time must not
+	// delay the next leader again.
 	keys = slices.DeleteFunc(slices.Clone(keys), t.isGivenUp)
 	if len(keys) == 0 || ctx.Err() != nil {
 		return
 	}
 	t.startFinishing(keys)
 
-	// The workers run the keys. Poll until none is left that is worth waiting for.
+	// The workers run the keys. Wait until none is left that is worth waiting for.
+	// This polls, because nothing signals a change in the result of pending.
 	for len(keys) > 0 && sleep.For(ctx, finishPollInterval) == nil {
 		keys = slices.DeleteFunc(keys, func(k Key) bool {
 			canRun := c.HasNamespace(k) && !t.isGivenUp(k)
@@ -63,9 +70,10 @@ func (t *Term) startFinishing(keys []Key) {
 	}
 }
 
-// giveUpIfSlow is called after each reconcile. It stops Finish from waiting for
-// a key that keeps failing, or that would not run again soon.
-func (t *Term) giveUpIfSlow(last workqueue.Attempt[Key]) {
+// giveUpIfFutile is called after each reconcile. It stops Finish from waiting
+// for a key that is no longer retried ("parked"), keeps failing, or would not
+// run again soon.
+func (t *Term) giveUpIfFutile(last workqueue.Attempt[Key]) {
 	t.controller.mu.Lock()
 	defer t.controller.mu.Unlock()
 
@@ -82,8 +90,8 @@ func (t *Term) giveUpIfSlow(last workqueue.Attempt[Key]) {
 	}
 
 	isOutOfTries := last.Err != nil && last.Tries >= finishTries
-	isSlow := last.Outcome == workqueue.Parked || isOutOfTries || last.Next > finishMaxPause
-	if t.finishing[last.Item] && isSlow {
+	isFutile := last.Outcome == workqueue.Parked || isOutOfTries || last.Next > finishMaxPause
+	if t.finishing[last.Item] && isFutile {
 		t.givenUp[last.Item] = true
 	}
 }

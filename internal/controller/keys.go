@@ -84,6 +84,9 @@ func (c *Controller) addParkedAbsent(k Key) {
 	if !c.pool.IsParked(oldest) || c.Object(oldest) != nil {
 		return
 	}
+
+	// Unlike Controller.Forget, this leaves the key in the queue if a change has
+	// just added it.
 	c.queue.Forget(oldest)
 	c.observers.forget(oldest)
 

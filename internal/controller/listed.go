@@ -112,7 +112,8 @@ func (c *Controller) enqueueMappedKeys(
 }
 
 // enqueueKeysOf maps an existing object, and queues the keys that wanted selects
-// as routine work.
+// as routine work. reason is shown to observers, and also decides what an error
+// of the mapping leads to.
 func (c *Controller) enqueueKeysOf(
 	s *Source, object *wire.Object, reason telemetry.Reason, wanted func(Key) bool,
 ) {

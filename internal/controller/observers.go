@@ -12,8 +12,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// maxCauseBytes limits the size of the old objects that all notes keep alive.
-// Beyond it, causes are noted without their objects.
+// maxCauseBytes is a soft limit for the size of the old objects that the causes
+// of all keys keep alive. Once it is exceeded, further causes are noted without
+// their objects.
 const maxCauseBytes = 16 << 20
 
 // observers connects the controller to the dashboard, metrics and traces. It
@@ -209,6 +210,7 @@ func (o *observers) noteStart(k Key) []telemetry.Cause {
 	n := o.ensureNote(k)
 	causes := o.takeCauses(n)
 	if len(causes) == 0 {
+		// Nothing has noted a cause, as when a RequeueAfter has passed.
 		causes = append(causes, CauseWithoutObject(telemetry.ReasonRequeue))
 	}
 	n.current = new(causes[len(causes)-1])
@@ -270,8 +272,10 @@ func (r *Reconcile) unhandledCauses() []telemetry.Cause {
 	case workqueue.Waiting:
 		return r.Causes
 	case workqueue.Skipped:
-		// A skipped key without an object may never run again, unless its term
-		// merely deferred it.
+		// The causes belong to the reconcile that does the work, such as the one
+		// after the finalizer was added. But a key without an object may never run
+		// again, and its note would stay for ever. The exception is a key that
+		// Term.enter has deferred, in which case r.term is nil.
 		wasDeferred := r.term == nil
 		if r.Object != nil || wasDeferred {
 			return r.Causes

@@ -108,6 +108,9 @@ func (c *Controller) WaitIfOutage(ctx context.Context, r *Reconcile, err error) 
 		_, isRequest := part.(*RequestError) //nolint:errorlint // consistsOf unwraps
 		return (isRequest && IsOutage(part)) || isNotYet(part)
 	}
+
+	// An error that already is a wait needs nothing more: its key is queued when
+	// the cache can answer, or an inner layer has called WaitForServer.
 	if IsWait(err) || !consistsOf(err, isTemporary) {
 		return err
 	}

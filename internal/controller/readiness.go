@@ -67,7 +67,8 @@ func (r *readiness) report() []*Source {
 		problem = r.shutOut.problem
 	}
 
-	// If no healthy process has taken the Lease, some work is better than none.
+	// refreshed is closed only if a Lease is vacant, so no healthy process has
+	// taken it. Some work is then better than none.
 	if len(failing) > 0 && chans.IsClosed(r.refreshed) {
 		problem = nil
 	}
@@ -84,7 +85,8 @@ func (r *readiness) tryToRecover(ctx context.Context, failing []*Source) {
 	}
 
 	// The server answers requests for the Lease, so the watches may work again
-	// too. Do not wait for the end of their backoff.
+	// too. Cut their backoff short, but only once, or they would retry every
+	// second. If a Lease is vacant, the refresh below sends the requests instead.
 	isNewlyBlocked := blocked && !r.wasBlocked
 	if isNewlyBlocked && !vacant {
 		for _, s := range failing {
@@ -194,8 +196,8 @@ func (c *Controller) failingSources() (failing []*Source, problem error) {
 }
 
 // indexOfBlocking returns the index of the first of a source's watches that
-// keeps this process from working, or -1. A failing watch does not count if
-// other keys can do without it, unless no namespace can be listed at all.
+// keeps this process from working, or -1. Failures that have lasted less than
+// tolerance are ignored.
 func (s *Source) indexOfBlocking(watches []informer.WatchStatus, tolerance time.Duration) int {
 	isShutOut := s.Informer.CannotListAnyPart()
 	anyWorks := slices.ContainsFunc(watches, func(w informer.WatchStatus) bool {
@@ -203,6 +205,9 @@ func (s *Source) indexOfBlocking(watches []informer.WatchStatus, tolerance time.
 	})
 
 	return slices.IndexFunc(watches, func(w informer.WatchStatus) bool {
+		// A failure stops only some keys if the informer goes on without the watch,
+		// or if the watch serves one namespace while another works. That is no
+		// reason to give up all keys, unless no namespace can be listed at all.
 		isDispensable := w.Unavailable || (w.Namespace != "" && anyWorks)
 		isNeeded := isShutOut || !isDispensable
 		return isNeeded && failsFor(w, tolerance)

@@ -81,13 +81,16 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 	// Observers are called before the reconcile enters the term. The term would
 	// otherwise wait for a blocked observer, and keep its Lease.
 	ctx = c.observers.started(ctx, r)
+
+	// beginReconcile has already asked the term, but it may have closed or lost
+	// its Lease since. g is the grant: the Lease under which the reconcile runs.
 	g := t.enter(r)
 	if g == nil {
 		return workqueue.Result{}, workqueue.ErrSkipped
 	}
 
-	// Cancel the reconcile when the grant ends. If it ignores the end of its
-	// context, the term stops waiting for it after stuckLimit.
+	// With leader election, cancel the reconcile when the grant ends. If it ignores
+	// the end of its context, the term stops waiting for it after stuckLimit.
 	if g.lease != nil {
 		var cancel context.CancelCauseFunc
 		ctx, cancel = context.WithCancelCause(ctx)
@@ -123,9 +126,9 @@ func (r *Reconcile) MayRunElsewhere() bool {
 	return errors.Is(r.Err, election.ErrLeaseLost) || errors.Is(r.Err, election.ErrHandedOver)
 }
 
-// stuckLimit is how long a term waits for a reconcile whose context has ended.
-// Without a limit, one stuck reconcile would stop all keys of its shard at the
-// next hand-over or late renewal.
+// stuckLimit is how long a term with a Lease waits for a reconcile whose context
+// has ended. Without a limit, one stuck reconcile would stop all keys of its
+// shard at the next hand-over or late renewal.
 const stuckLimit = 15 * time.Second
 
 // stopWaitingForReconciles lets the terms end although some of their reconciles
@@ -152,6 +155,8 @@ func (c *Controller) beginReconcile(attempt workqueue.Attempt[Key]) (*Reconcile,
 	r.source = c.primarySourceOf(k)
 	unpin, ok := c.pinNamespace(r.source, k)
 	if !ok {
+		// Dropping the key loses nothing, because all keys of a namespace are queued
+		// when the stores have it: see openParts.
 		c.ForgetIfOutside(k)
 		return nil, nil
 	}
@@ -192,6 +197,10 @@ func (r *Reconcile) readObject(ctx context.Context) {
 		case isNotYet(err):
 			r.NotYet = fmt.Errorf("%s: %w", r.Kind, err)
 		}
+
+		// Read the store even after an error. If the object may be out of date,
+		// NotYet tells the layers so. The other errors, such as that of a removed
+		// kind, offer nothing to wait for.
 		r.Object, _ = s.Informer.Store().Get(r.Key.Key)
 	}
 
@@ -231,7 +240,7 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 		if c.options.OnEnd != nil {
 			c.options.OnEnd(r)
 		}
-		r.term.giveUpIfSlow(attempt)
+		r.term.giveUpIfFutile(attempt)
 		r.leaveTerm()
 		c.options.AfterEnd(r)
 	}

@@ -58,6 +58,8 @@ func (c *Controller) opensWithKey(s *Source, object watch.Key, k Key) bool {
 // noteReferences records the parts of the keys to which an event was mapped,
 // except for the object's own part, in which remap finds it anyway.
 func (c *Controller) noteReferences(s *Source, e informer.Event, keys []Key) {
+	// remap needs no references for a primary source, whose objects are their own
+	// keys, nor for one that maps to readers, which read again when they run.
 	isRemapped := !s.Primary && !s.Read
 	if !isRemapped || e.New == nil {
 		return
@@ -110,7 +112,8 @@ func (c *Controller) canDoWithoutMapping(s *Source, object watch.Key) bool {
 		// No primary source shares the scope, so nothing repeats the mapping.
 		return false
 	case s.Informer.InScope(object.Namespace):
-		// If the part has yet to open, remap repeats the mapping then.
+		// A serial of 0 means that the part has yet to open. When it does, remap
+		// repeats the mapping.
 		return c.serialOf(parts[at]) == 0
 	default:
 		// The part has left with its keys. Only keys in other parts still matter.

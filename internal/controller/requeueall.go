@@ -31,9 +31,12 @@ type requeueAll struct {
 	listeners []func() // does not change during Run
 
 	mu sync.Mutex
-	// recent contains the keys whose last reconcile may have read a state that
-	// the handlers have not received yet, with the time when it ended. A round
-	// would not find those among them that have no object.
+	// recent contains the keys whose last reconcile may have read a state that the
+	// handlers have not received yet, with the time when it ended.
+	//
+	// Suppose that an object is created, reconciled and deleted while a handler is
+	// behind, and that the handler misses both events. The key needs another
+	// reconcile, but no store has it, so only recent leads to it.
 	recent map[Key]time.Time
 }
 

@@ -106,8 +106,10 @@ func (s *Source) isLeftOutOf(p Part) bool {
 	return !chans.IsClosed(s.Informer.Synced()) || s.Informer.CannotList(p.name)
 }
 
-// pinNamespace keeps the namespace of a key in the informers that it needs. ok
-// is false if one of them lacks it. primary may be nil.
+// pinNamespace keeps the namespace of a key in the informers that it needs,
+// until unpin is called. If one of them lacks it, ok is false and nothing is
+// pinned. primary is the source that selects the key. If it is nil, there is
+// nothing to pin.
 func (c *Controller) pinNamespace(primary *Source, k Key) (unpin func(), ok bool) {
 	unpin = func() {}
 	if primary == nil {
@@ -144,9 +146,10 @@ func (c *Controller) WithNamespace(k Key, f func()) bool {
 // HasNamespace reports whether the stores have the namespace of a key now.
 func (c *Controller) HasNamespace(k Key) bool { return c.WithNamespace(k, func() {}) }
 
-// serialOf returns 0 while the keys of a part cannot be reconciled, and a new
-// number each time that they can again.
-func (c *Controller) serialOf(p Part) (combined uint64) {
+// serialOf returns 0 while a part is not open, and a different number each time
+// that it opens. By comparing these numbers, handlePartChanges notices even a
+// part that has closed and opened again since it last looked.
+func (c *Controller) serialOf(p Part) (hash uint64) {
 	for _, i := range c.neededInformers(p) {
 		serial, _ := i.Serial(p.name)
 		if serial == 0 {
@@ -156,9 +159,9 @@ func (c *Controller) serialOf(p Part) (combined uint64) {
 		// Hash the serials, because a plain sum could repeat an earlier result
 		// when a source is left out.
 		const prime = 1_000_003
-		combined = combined*prime + serial
+		hash = hash*prime + serial
 	}
-	return combined
+	return hash
 }
 
 // partsNamed returns the parts with the given names, for each primary source
@@ -296,6 +299,7 @@ func (c *Controller) handleScopeEvent(s *Source, cause telemetry.Cause, e inform
 // another watch. No event would report a deletion during the move, so the key is
 // remembered until the part opens again.
 func (c *Controller) handleDroppedObject(k Key) {
+	// The key's strings may point into the object, which must not be kept alive.
 	k.Key = k.Clone()
 	c.mu.Lock()
 	if c.coversLocked(k) {

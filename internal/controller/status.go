@@ -114,6 +114,9 @@ func (c *Controller) markNotWorking(status *membership.Status, shard int) {
 	lease.Working = false
 	lease.Vacant = true
 
+	// The Elector's time is that of the whole process. If this controller's term
+	// has begun or ended since, show that time instead. If it has ended, the
+	// controller has handed its work over while the process still leads.
 	hasHandedOver := false
 	if changed := c.termChanged[shard]; changed.After(lease.Changed) {
 		lease.Changed = changed
@@ -171,6 +174,8 @@ func (c *Controller) Keys(resource string) []telemetry.KeyStatus {
 		case telemetry.Elsewhere:
 			holder := status.Leases[c.shardOf(k)].Holder
 			if holder == status.Identity {
+				// The Lease still names this process, but it does not work on the key,
+				// so there is nobody to point to.
 				holder = ""
 			}
 			add(k, telemetry.KeyStatus{State: telemetry.Elsewhere, Holder: holder})

@@ -40,7 +40,7 @@ type Term struct {
 	// finishing contains the keys that may still run while the term is closing.
 	// It is nil outside of Finish.
 	finishing map[Key]bool
-	// finishingSince is when Finish queued these keys. giveUpIfSlow ignores
+	// finishingSince is when Finish queued these keys. giveUpIfFutile ignores
 	// reconciles that started earlier.
 	finishingSince time.Time
 	// givenUp contains the keys that Finish no longer waits for.
@@ -181,6 +181,9 @@ func (c *Controller) runTerm(ctx context.Context, shard int, g *grant) (next *gr
 		t.suspend(g)
 		close(g.done)
 
+		// The term goes on only after a late renewal. Otherwise another process may
+		// have led meanwhile, so it takes a new term, which catches up first. g is
+		// nil if the Lease does not come back.
 		g = c.awaitNextGrant(shard)
 		if g == nil || !g.lease.Resumed {
 			t.end()
@@ -273,9 +276,15 @@ func (t *Term) open(g *grant) {
 	for _, k := range t.deferredOrder {
 		if o, isDeferred := t.deferred[k]; isDeferred {
 			c.queue.AddWith(k, o)
+
+			// A key that was forgotten and deferred again is in deferredOrder twice,
+			// but must be added once.
 			delete(t.deferred, k)
 		}
 	}
+
+	// The map is empty now, but it may have held every key, and a Go map never
+	// shrinks.
 	t.deferred = map[Key]workqueue.AddOptions{}
 	t.deferredOrder = nil
 }
@@ -316,6 +325,7 @@ func (t *Term) close(g *grant) {
 	ctx, cancel := context.WithTimeout(g.ctx, c.options.DrainTimeout)
 	defer cancel()
 	stopLimit := context.AfterFunc(ctx, func() {
+		// giveUp is nil without a Lease, but such a term closes only at a stop.
 		if c.options.Timeout <= 0 && !chans.IsClosed(c.stopping) {
 			g.giveUp(election.ErrHandedOver)
 		}

@@ -72,6 +72,9 @@ func (r *Reconcile) NoteRead(err error) {
 // reconcile does not matter, because the user's code may hide that of the read.
 // The caller holds mu.
 func (c *Controller) recordRefusal(r *Reconcile, isFinished bool) {
+	// A key with neither an object nor work left may never run again, and then
+	// nothing would remove its entry. Otherwise the first refusal in a row keeps
+	// its time, so that new writes cannot extend the wait.
 	runsAgain := !isFinished || r.Object != nil || r.Last != nil
 	switch {
 	case !r.wasRefused, !runsAgain:
@@ -98,6 +101,9 @@ func (c *Controller) withRepetition(ctx context.Context, r *Reconcile) context.C
 
 	var report sync.Once
 	o := workqueue.AddOptions{Lane: r.Lane}
+
+	// A read calls this function with the writes that it is still missing. The
+	// result true lets it go on without them.
 	return informer.WithRepetition(ctx, func(missing []*informer.PendingWrite) bool {
 		// A goroutine may keep the context after the reconcile has ended.
 		if time.Since(since) < informer.WaitLimit || !c.IsRunning(r.Key) {
@@ -186,7 +192,9 @@ func (c *Controller) requeueAfterReads(r *Reconcile, err error) error {
 		o = workqueue.AddOptions{Class: r.Class, Lane: r.Lane}
 		err = waitingError{err}
 	case r.Object == nil && r.Last == nil:
-		// If the wait never ended, nothing would remove a key without an object.
+		// The reconcile has gone on without the answer, and the key has no object.
+		// It does not wait: if the answer never came, no deletion would ever
+		// remove it from waits.
 		return err
 	}
 
@@ -203,6 +211,7 @@ func (c *Controller) addWait(k Key, done <-chan struct{}, o workqueue.AddOptions
 	w := &c.waits
 	ctx := w.ctx
 	if ctx == nil {
+		// Run is returning, and no goroutine may be started: see stopWaits.
 		return
 	}
 

@@ -136,8 +136,9 @@ func (r *reconcile) Begin(request *writes.Request) (end func(*writes.Write)) {
 	t.writing[r.key] = r
 
 	return func(w *writes.Write) {
-		// Record the write before the request is removed. An event in between
-		// would otherwise match neither, and count as another writer's.
+		// Record the write before the request is removed. An event in between would
+		// otherwise match neither, and count as another writer's. w is nil if
+		// the server has refused the request.
 		if w != nil {
 			t.expect(r.key, w)
 		}
@@ -150,11 +151,14 @@ func (r *reconcile) Begin(request *writes.Request) (end func(*writes.Write)) {
 }
 
 // removeRequests calls remove under the lock, and then decides the events that
-// have waited for these requests.
+// have waited for these requests. remove must take them out of r.sending.
 func (r *reconcile) removeRequests(remove func()) {
 	t := r.tracker
 	t.mu.Lock()
 	remove()
+
+	// A response may arrive after its reconcile has ended. The entry may then
+	// belong to the key's next reconcile, and must stay.
 	if len(r.sending) == 0 && t.writing[r.key] == r {
 		delete(t.writing, r.key)
 	}
@@ -190,6 +194,8 @@ func (t *Tracker) expect(writer controller.Key, w *writes.Write) {
 	case w.IsChange:
 		t.set(written.atVersion(w.Version), workqueue.Self)
 	case w.Version != 0 && !w.IsNoOp:
+		// The write may have changed nothing. The version in its response is then
+		// that of an earlier change, which may be another writer's.
 		t.set(written.atVersion(w.Version), workqueue.PerhapsSelf)
 	}
 }
@@ -272,6 +278,8 @@ func (t *Tracker) attribute(k controller.Key, cause *telemetry.Cause) workqueue.
 	if !beginsDeletion(cause) {
 		return author
 	}
+
+	// If the response to the deletion had no UID, it was recorded under "".
 	deleter := max(t.get(seen.atStep(begin, object.UID())), t.get(seen.atStep(begin, "")))
 
 	// The server removes a Pod in two steps, and both belong to the deleter.

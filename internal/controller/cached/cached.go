@@ -93,7 +93,8 @@ func (k *Kind) Get(ctx context.Context, r Reader, name watch.Key) (*wire.Object,
 }
 
 // Newest returns the newest version of an object in any store. The errors are
-// those of factory.Shared.Get.
+// those of factory.Shared.Get. If no informer has the object, Newest returns the
+// error that says the most about it.
 func Newest(
 	ctx context.Context, informers []*factory.Shared, r informer.Read,
 ) (newest *wire.Object, failure error) {
@@ -132,7 +133,9 @@ func moreInformative(a, b error) error {
 }
 
 // knowledge is what an informer knows about an object that it did not return.
-// Greater values say more.
+// Greater values say more. For example, if one informer's selector may have left
+// the object out, and another has not synced, the reader is told to wait,
+// because the second may still find it.
 type knowledge int
 
 const (
@@ -170,8 +173,9 @@ func isNewer(o, than *wire.Object) bool {
 func (k *Kind) getOnDemand(
 	ctx context.Context, r Reader, record reads.Record, name watch.Key,
 ) (*wire.Object, error) {
-	// Get has already waited for the cache. Read as Mapping, which only keeps the
-	// namespace from leaving the informers.
+	// Keep the namespace from leaving the informers during the request. Get has
+	// already waited for the cache, so this uses Mapping, the Reader that never
+	// waits.
 	end, err := k.beginRead(ctx, Mapping, name.Namespace)
 	if err != nil {
 		return nil, err

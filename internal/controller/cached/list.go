@@ -29,6 +29,7 @@ func (k *Kind) List(ctx context.Context, r Reader, q *reads.Query) ([]*wire.Obje
 	record := k.Reads.RecordList(r.Run, q)
 	end, err := k.beginRead(ctx, r, q.Namespace)
 	if k.Informers[0].MeansNoObjects(err) {
+		// A required kind was removed from the server, and its objects with it.
 		return nil, nil
 	}
 	if err != nil {

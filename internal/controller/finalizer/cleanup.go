@@ -19,11 +19,16 @@ import (
 // finalize cleans up a terminating object, and then removes the finalizer. It
 // need not ask the server whether the object is really terminating, because a
 // deletion cannot be undone.
+//
+// object is r.Object, or only the metadata if the object is not selected.
 func (f *Finalizer) finalize(
 	ctx context.Context, r *controller.Reconcile, object *wire.Object,
 ) (workqueue.Result, error) {
 	s := f.sourceOf(r.Key)
 	rec, isRecorded := f.recordOf(r.Key)
+
+	// A clean-up is owed if the object has the finalizer, or if a record shows
+	// that it had it before somebody removed it.
 	hasFinalizer := f.isOn(object)
 	if !isRecorded && !hasFinalizer {
 		return skip()
@@ -86,6 +91,8 @@ func (f *Finalizer) cleanUp(
 	// Store the record before the call, so that it survives a failure or a panic.
 	f.setRecord(r.Key, rec)
 
+	// Cleanup and the observers see a terminating object just as one that has
+	// vanished: as deleted, with its last state in Last.
 	r.Object = nil
 	r.Absence = telemetry.Deleted
 	r.Last = rec.object
@@ -134,8 +141,9 @@ func (f *Finalizer) patchUntilRemoved(ctx context.Context, s *source, object *wi
 }
 
 const (
-	// maxSuccessorWait is how long the clean-up of a vanished object may keep a
-	// new object of the same name waiting.
+	// maxSuccessorWait is how long the clean-up of a vanished object is retried if
+	// a new object of the same name is waiting. It counts from
+	// record.unprotectedSince, and interrupts no call of Cleanup.
 	maxSuccessorWait = time.Minute
 	// recheckPause is the time until the next look at an object that the caches
 	// lack, and the server has.
@@ -152,6 +160,10 @@ func (f *Finalizer) cleanUpVanished(
 
 	// Under a selector, the object may merely have left the selection, and the
 	// watch of unselected objects may be late. Ask the server before cleaning up.
+	//
+	// That is not needed if the selection has a new object of the name, which
+	// proves that the old one is gone, or if an earlier reconcile has already
+	// found that the clean-up is due.
 	mayExist := s.selection.SelectsByContent() && r.Object == nil
 	if mayExist && rec.unprotectedSince.IsZero() {
 		existing, err := s.fetch(ctx, rec.object)

@@ -180,6 +180,9 @@ func (f *Finalizer) add(ctx context.Context, r *controller.Reconcile) (workqueue
 
 	s := f.sourceOf(r.Key)
 	err := f.patch(ctx, s, r.Object, f.withName)
+
+	// A conflict is no failure if the object has really changed, because the event
+	// of that change leads to another try.
 	if errors.Is(err, errChanged) && s.hasChanged(ctx, r.Object) {
 		return skip()
 	}

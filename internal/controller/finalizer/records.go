@@ -154,10 +154,10 @@ func (f *Finalizer) TerminatingKeys() []controller.Key {
 	// twice, which Compact undoes below.
 	keys := f.core.ObjectKeys()
 	for _, s := range sources {
-		if s.whole == nil {
+		if s.allMetadata == nil {
 			continue
 		}
-		for object := range s.whole.Store().All() {
+		for object := range s.allMetadata.Store().All() {
 			k := controller.Key{Resource: s.selection.Kind().String(), Key: object.Key()}
 			if f.core.Covers(k) {
 				keys = append(keys, k)

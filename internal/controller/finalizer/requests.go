@@ -38,6 +38,9 @@ var errNoEffect = errors.New(
 
 // patch changes the finalizers of exactly this version of an object. If the
 // server has another version, the error wraps errChanged.
+//
+// change gets the list of finalizers, which it may modify, and returns the new
+// one. It must be idempotent, because it is also used to check the result.
 func (s *source) patch(ctx context.Context, o *wire.Object, change func([]string) []string) error {
 	names, err := finalizersOf(o)
 	if err != nil {
@@ -61,6 +64,8 @@ func (s *source) patch(ctx context.Context, o *wire.Object, change func([]string
 	}
 
 	// Some servers answer the removal of the last finalizer with the old state.
+	// That looks just like an ignored patch, so ask whether the object has gone or
+	// changed since.
 	mayBeOld := len(names) == 0 && patched.GetResourceVersion() == o.ResourceVersion()
 	if mayBeOld && s.hasChanged(ctx, o) {
 		return nil
@@ -109,6 +114,7 @@ func (s *source) hasChanged(ctx context.Context, known *wire.Object) bool {
 // fails while the server does not serve the kind, because the object may exist
 // all the same.
 func (s *source) fetch(ctx context.Context, known *wire.Object) (*wire.Object, error) {
+	// Replace the selectors, because the object may no longer match them.
 	o := s.selection.Options()
 	o.Namespace = known.Key().Namespace
 	o.LabelSelector = ""

@@ -33,8 +33,9 @@ func (f *Finalizer) PartOpened(p controller.Part) {
 func (f *Finalizer) PartLeft(p controller.Part) {
 	var left, lost []controller.Key
 	for _, k := range f.keysIn(p) {
-		// The part may have entered the scope again. And while a key is running,
-		// its part does not leave before that reconcile has ended.
+		// Keep the record if the part has entered the scope again. The same goes for
+		// a running key: its reconcile holds the part in the caches, so PartLeft is
+		// called again if the part leaves afterwards.
 		if f.core.Covers(k) || f.core.IsRunning(k) {
 			continue
 		}

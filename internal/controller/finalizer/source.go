@@ -23,9 +23,9 @@ import (
 type source struct {
 	selection *listwatch.Source
 	writer    dynamic.Interface // sends the patches
-	// whole caches the metadata of all objects, selected or not. It is nil if the
-	// selection has them all, and with Options.SelectedOnly.
-	whole *informer.Informer
+	// allMetadata caches the metadata of all objects, selected or not. It is nil
+	// if the selection has them all, and with Options.SelectedOnly.
+	allMetadata *informer.Informer
 }
 
 // Watch returns a running informer with other options for the kind of a primary
@@ -43,7 +43,7 @@ func (f *Finalizer) AddSource(selection *listwatch.Source, watchKind Watch) erro
 	s := &source{selection: selection, writer: writer}
 	if selection.SelectsByContent() && !f.options.SelectedOnly {
 		wholeSelection, whole := watchKind(wholeKind(selection.Options()))
-		s.whole = whole
+		s.allMetadata = whole
 		f.core.AddSource(&controller.Source{
 			Informer:  whole,
 			Selection: wholeSelection,
@@ -90,7 +90,8 @@ func selectName(name string) string {
 	return fields.OneTermEqualSelector("metadata.name", name).String()
 }
 
-// sourceOf returns the source of a key that the controller covers.
+// sourceOf returns the source of a key that the controller covers. It panics if
+// no source selects the key.
 func (f *Finalizer) sourceOf(k controller.Key) *source {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -106,8 +107,9 @@ func (f *Finalizer) sourceOf(k controller.Key) *source {
 func (f *Finalizer) mapUnselected(kind *kube.Kind, e informer.Event) ([]controller.Key, error) {
 	k := controller.Key{Resource: kind.String(), Key: e.Key}
 
-	// When a namespace enters the scope, the controller maps its objects again,
-	// as initial events.
+	// An object that enters or leaves the scope has not changed. Ignoring it loses
+	// nothing: once a namespace has entered, the controller passes its objects to
+	// this function again, as initial events.
 	if e.Cause == watch.CauseScope {
 		return nil, nil
 	}
@@ -131,7 +133,8 @@ func (f *Finalizer) mapUnselected(kind *kube.Kind, e informer.Event) ([]controll
 		return nil, nil
 	}
 
-	// The object is terminating or gone.
+	// The object is terminating or gone. That matters only if it has the
+	// finalizer, or had it when it was recorded.
 	concerned := isRecorded || (object != nil && f.isOn(object))
 
 	// Any change wakes a parked key, because it may repair what has made the
@@ -151,7 +154,12 @@ func (f *Finalizer) isReleased(k controller.Key, rec record, e informer.Event) b
 	}
 
 	// The primary source may be ahead of this event, so its lack of the object
-	// proves nothing. Test the selectors on the event itself.
+	// proves nothing. Test the selectors on the event itself. If its metadata
+	// cannot decide a field selector, the object counts as selected, and keeps its
+	// record.
+	//
+	// An event that is older than the record releases nothing either, because the
+	// object has been seen with the finalizer since.
 	isOutdated := e.New.Version().Older(rec.object.Version())
 	selected, _ := f.sourceOf(k).selection.Selects(e.New)
 	if isOutdated || selected {
@@ -160,12 +168,13 @@ func (f *Finalizer) isReleased(k controller.Key, rec record, e informer.Event) b
 	return f.isOn(e.Old) && !f.isOn(e.New)
 }
 
-// unselectedObject returns the metadata of an object that the selection lacks,
-// or nil.
+// unselectedObject returns the metadata of an object, or nil if it does not
+// exist or unselected objects are not watched. It does not test the selectors:
+// call it only for an object that the selection lacks.
 func (s *source) unselectedObject(k watch.Key) *wire.Object {
-	if s.whole == nil {
+	if s.allMetadata == nil {
 		return nil
 	}
-	object, _ := s.whole.Store().Get(k)
+	object, _ := s.allMetadata.Store().Get(k)
 	return object
 }

@@ -41,8 +41,10 @@ func (f *Finalizer) TermEnded(t *controller.Term) {
 	for _, k := range f.keysWhere(t.Has) {
 		rec, _ := f.recordOf(k)
 
-		// After the loss of a Lease, an object may be gone because the next leader
-		// cleaned it up. It then counts as lost only if it was unprotected before.
+		// At a clean end, this process has held the Lease throughout, so nobody else
+		// can have done the clean-up. After the loss of a Lease, an object may be
+		// gone because the next leader cleaned it up. It then counts as lost only if
+		// a reconcile here had already found it unprotected.
 		isCertain := t.Closed() || !rec.unprotectedSince.IsZero()
 		if isCertain && f.isUnprotected(k) {
 			lost = append(lost, k)

@@ -52,7 +52,7 @@ func Source(
 
 		// A view caches only some fields of an object. If none of them changed,
 		// readers see the same object as before, but it may still have entered or
-		// left their lists.
+		// left their lists. The start of a deletion always counts as a change.
 		findKeys := tracked.Readers
 		if factory.KeepsView(e) && e.New.Deleting() == e.Old.Deleting() {
 			findKeys = tracked.ReadersOfChangedLists
