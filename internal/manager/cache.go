@@ -33,7 +33,8 @@ type Cache struct {
 	only   schema.GroupVersionKind // set by OfKind
 	reader cached.Reader
 
-	// Set only in a reconcile.
+	// These fields are nil outside of a reconcile. Reads call Secrets.Add and
+	// Reconcile.NoteRead all the same, which then do nothing.
 	secrets   *telemetry.Secrets
 	reconcile *controller.Reconcile
 	key       *watch.Key
@@ -138,6 +139,8 @@ func (c *Cache) addWatch(w Watch) {
 
 // addIndex adds an index to the kinds of its Go type. It panics for an invalid one.
 func (c *Cache) addIndex(index Index) {
+	// findKind also fails if the type is watched for several kinds, which is no
+	// mistake here.
 	if _, err := c.findKind(index.goType); errors.Is(err, ErrNotWatched) {
 		panic(err)
 	}

@@ -38,6 +38,7 @@ func FuncOf[T any](f func(context.Context, Cache, watch.Key, *T) (workqueue.Resu
 			return workqueue.Result{}, r.NotYet
 		}
 
+		// Without a tracker, run stays zero, and records no reads.
 		var run reads.Run
 		if c.tracker != nil {
 			run = c.tracker.Begin(r.Key)
@@ -90,6 +91,9 @@ func FilterOf[T any](filters ...func(old, new *T) bool) Filter {
 			return true
 		}
 
+		// If an object cannot be decoded, the filters are not called, and passes
+		// stays true. The error is dropped, because a reconcile that reads the
+		// object gets it too.
 		passes := true
 		_ = decoded.Borrow(decodes, *kind, e.Old, func(before *T) error {
 			return decoded.Borrow(decodes, *kind, e.New, func(after *T) error {

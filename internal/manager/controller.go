@@ -165,9 +165,10 @@ func (c *Controller) bind(f Func) controller.Func {
 func (c *Controller) authorOf(
 	k controller.Key, cause telemetry.Cause,
 ) (author workqueue.Author, isDecided bool) {
-	isOfTheKey := c.finalizer != nil && cause.Key == k.Key && cause.Kind.String() == k.Resource
+	// The finalizer is only on the key's own object, and not on related ones.
+	concernsFinalizer := c.finalizer != nil && cause.Key == k.Key && cause.Kind.String() == k.Resource
 	event := informer.Event{Type: cause.Type, Key: cause.Key, Old: cause.Old, New: cause.New}
-	if isOfTheKey && c.finalizer.IsProgress(event) {
+	if concernsFinalizer && c.finalizer.IsProgress(event) {
 		return workqueue.Other, true
 	}
 	return c.authorship.AuthorOf(k, cause)
@@ -204,6 +205,8 @@ func (c *Controller) protectLane(lane LaneFunc) func(controller.Key) string {
 			c.log().Warn("lane failed", "error", err,
 				"hint", "the namespace is used instead; fix Options.Queue.Lane")
 		}
+
+		// After a panic name is "", which leaves the choice to the queue.
 		return name
 	}
 }

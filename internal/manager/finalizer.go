@@ -72,9 +72,13 @@ func (c *Controller) reconcileWithFinalizer(
 	ctx context.Context, call *controller.Reconcile,
 ) (workqueue.Result, error) {
 	result, err := c.finalizer.Reconcile(ctx, call)
-	hasCleanedUp := call.Last != nil && !controller.IsWait(err)
+
+	// The finalizer sets Last when it calls Cleanup. An outage within Cleanup is
+	// already marked as a wait by FuncOf. So if the error becomes a wait only
+	// here, it is from the patch that follows a successful Cleanup.
+	ranCleanupWithoutWait := call.Last != nil && !controller.IsWait(err)
 	err = c.core.WaitIfOutage(ctx, call, err)
-	if hasCleanedUp && controller.IsWait(err) {
+	if ranCleanupWithoutWait && controller.IsWait(err) {
 		// The cleanup has succeeded and counts. Only the patch that removes the
 		// finalizer is repeated.
 		return workqueue.Result{}, nil
@@ -183,6 +187,9 @@ func (c *Controller) releaseFinalizer() {
 // sharesFinalizer reports whether two controllers would remove each other's
 // finalizer from an object that both watch.
 func (c *Controller) sharesFinalizer(other *Controller) bool {
+	// With SelectedOnly, a controller leaves unselected objects alone, so agents
+	// that each select their own objects may use one name. Different selectors are
+	// trusted not to overlap. Different clients may be for different clusters.
 	bothKeepToSelectors := c.finalizerSelectors != "" && other.finalizerSelectors != ""
 	areSeparate := bothKeepToSelectors && c.finalizerSelectors != other.finalizerSelectors
 	if c.manager.client != other.manager.client || areSeparate {
@@ -194,8 +201,8 @@ func (c *Controller) sharesFinalizer(other *Controller) bool {
 }
 
 // sharesObjects reports whether two controllers of one kind may work on the same
-// object. Selectors do not separate them, because a cleanup also runs for an
-// object that has left its selectors.
+// object. It ignores selectors, because a cleanup also runs for an object that
+// has left them. sharesFinalizer handles the exception, SelectedOnly.
 func (c *Controller) sharesObjects(other *Controller) bool {
 	bothElect := c.elector != nil && other.elector != nil
 	if bothElect && c.elector != other.elector {

@@ -96,10 +96,12 @@ func (c *Controller) logBypass(k controller.Key) {
 		"make the client from that configuration", "key", k.Key)
 }
 
-// setLogHooks sets OnProblem, OnLoop, OnFight, OnStuck and OnAllBusy to functions
-// that write one line each.
+// setLogHooks sets OnProblem, OnLoop, OnFight, OnStuck and OnAllBusy to
+// functions that write one line each. They call log for each line, because Run
+// replaces the logger.
 func setLogHooks(o *controller.Options, log func() *slog.Logger) {
 	o.OnProblem = func(what string, err error) {
+		// All problems but the two below are failed mappings.
 		hint := "fix the function of hark.Watches; if a change affects nothing, return no keys instead of an error"
 		switch what {
 		case controller.RequestsFail:

@@ -90,6 +90,8 @@ func (c *Controller) run(ctx context.Context) error {
 
 	err := c.core.Run(ctx, c.connect)
 	if ctx.Err() != nil && !chans.IsClosed(c.cache.connected) {
+		// The core has no informers yet, so its error cannot name the kinds that
+		// were missing.
 		return fmt.Errorf("%w while %s", context.Cause(ctx), c.status().Waiting)
 	}
 

@@ -95,7 +95,9 @@ func (c *Controller) newSource(
 
 	switch {
 	case shared != own:
-		// Reconcile may read the objects of the Watch from this informer too.
+		// A read returns the newest version in any informer of the kind. So
+		// Reconcile may see a state of the Watch's objects that only this informer
+		// delivers, and needs its events for them too.
 		source.Map = c.mapRelated(k, w, own)
 	case w.primary:
 		source.Primary = true
@@ -159,7 +161,8 @@ func (c *Controller) connectFinalizer(kind kube.Kind, primary *factory.Shared) e
 }
 
 // connectNamespaces shows the watch of informer.LabeledNamespaces in the status,
-// and counts it for the readiness.
+// and counts it for the readiness. The selector of namespaces is the Manager's,
+// so the first informer that has such a watch stands for all.
 func (c *Controller) connectNamespaces() {
 	for _, k := range c.cache.kinds {
 		for _, i := range k.informers {

@@ -119,6 +119,9 @@ func (s *staticObjects) kindOf(
 	}
 
 	factory.SortByKey(found.objects)
+
+	// A NotFound error names a resource. There is no server to ask, so guess it
+	// from the kind, or else from the name of the Go type.
 	named := cmp.Or(gvk, schema.GroupVersionKind{Kind: wholeType.Name()})
 	found.resource = listwatch.GuessKind(named).GVR
 

@@ -163,6 +163,9 @@ func keepsItsKeys(w Watch, e informer.Event, only *factory.Shared) bool {
 	if !keepsView(e) || isSelected(e.Old, only) != isSelected(e.New, only) {
 		return false
 	}
+
+	// The mapping of Watches sees only the view, so its keys are the same. Owns
+	// maps by the controlling owner, which can change although the view does not.
 	return !w.Owns || e.Old.Owner().UID == e.New.Owner().UID
 }
 
@@ -171,6 +174,9 @@ func isSelected(object *wire.Object, i *factory.Shared) bool {
 	if i == nil {
 		return true
 	}
+
+	// If only the server could decide a field selector, the object counts as
+	// selected. At worst that causes a needless reconcile.
 	selected, _ := i.Source.Selects(object)
 	return selected && i.Informer.InScope(object.Key().Namespace)
 }
@@ -221,7 +227,8 @@ func (c *Cache) appendOwner(
 	}
 
 	// An owner outside of the selection may well exist. Reconcile would get nil
-	// for it, and take it for deleted.
+	// for it, and take it for deleted. Any other error keeps the key, such as
+	// NotFound for an owner that is really gone.
 	_, err := cached.Newest(c.running, primary.informers, informer.Read{Key: k, AsIs: true})
 	if errors.Is(err, informer.ErrOutsideSelection) {
 		return keys
