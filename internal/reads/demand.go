@@ -169,6 +169,8 @@ func (k *Kind) retainKept(record Record, stored *wire.Object) *wire.Object {
 		return nil
 	}
 
+	// Outside of a running reconcile, the tracker may not have the read, so
+	// nothing would release the content.
 	if record.run.isOpen() {
 		k.retain(record.read, entry)
 	}

@@ -205,6 +205,7 @@ func (k *Kind) leave(id requestID, r *request) {
 
 // removeRequest lets later readers make a new request. The caller holds Tracker.mu.
 func (k *Kind) removeRequest(id requestID, r *request) {
+	// If r has failed, a new request may already have taken its place.
 	if k.requests[id] == r {
 		delete(k.requests, id)
 	}
@@ -225,6 +226,7 @@ func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*wire.Object, e
 	narrowed := listwatch.New(watched.Client(), watched.Kind(), o)
 	version, err := narrowed.Fetch(ctx, func(object *wire.Object) {
 		if _, isWanted := objects[object.Key()]; isWanted {
+			// Fetch's object is valid only during this call.
 			object = object.Clone()
 			objects[object.Key()] = object
 		}

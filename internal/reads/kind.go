@@ -160,6 +160,8 @@ func (k *Kind) removeIndexEntry(entry *indexEntry) {
 // index function fails, it returns that error, and the keys may be incomplete.
 func (k *Kind) Readers(e informer.Event) ([]resourcekey.Key, error) {
 	before, after, err := k.propertiesOfEvent(e)
+
+	// A list is affected if the object was in it, or is in it now.
 	oldLists := k.listsWith(before)
 	newLists := k.listsWith(after)
 	reads := slices.Concat(oldLists, newLists)

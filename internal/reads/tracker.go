@@ -40,7 +40,7 @@ type Tracker struct {
 	// mu also guards the readers, dependencies and reads, and the changing fields
 	// of each Kind.
 	mu       sync.Mutex
-	resource string                   // of the keys
+	resource string                   // the same for all keys; Begin sets it
 	readers  resourcekey.Map[*reader] // each is running, or has a dependency
 	reads    map[hash]*read           // by id; each has a dependency
 	// spare holds empty maps for reuse as reader.seen, at most one for each worker.
@@ -136,6 +136,9 @@ func (r Run) isOpen() bool {
 	if r.reader == nil {
 		return false
 	}
+
+	// seen is set while any reconcile of the key runs. The number tells this one
+	// from a later one, because a goroutine may keep a Run beyond its end.
 	return r.reader.seen != nil && r.reader.runs == r.number
 }
 
@@ -240,8 +243,8 @@ func (t *Tracker) closeRun(r *reader, hasSucceeded bool) {
 	r.dependencies = slices.DeleteFunc(r.dependencies, func(d entry) bool {
 		outdated := hasSucceeded && !r.seen[d.id].renewed
 
-		// Empty the map entry by entry. The time of clear depends on the largest
-		// run that has ever used the map.
+		// Empty the map for its reuse, entry by entry. The built-in clear would take
+		// time in proportion to the largest run that has ever used the map.
 		delete(r.seen, d.id)
 		if outdated {
 			t.unlink(d.dependency)
