@@ -75,8 +75,8 @@
 // When the context of [Pool.Run] ends, no new run starts. Current runs may
 // finish within [PoolOptions].DrainTimeout. After that their contexts end with
 // the cause [ErrDrainTimeout]. If runs then fail, their items are queued again,
-// and Run returns a [DrainError] with these items. Run waits for 1 s more at
-// most. The error names the runs that have not returned.
+// and Run returns a [DrainError] with these items. Run waits for at most
+// [PoolOptions].StuckGrace more. The error names the runs that have not returned.
 //
 // # Resources
 //

@@ -27,14 +27,14 @@ type entry[T comparable] struct {
 	// processing is set from Get to Done. Then the entry is in Queue.processing.
 	processing bool
 
-	// ownChange is the Author of the changes that the item has made itself since
+	// ownAuthor is the Author of the changes that the item has made itself since
 	// the last Get, or Other if there were none. Of several authors it keeps the
 	// one that runs the item soonest. While the item is being processed, such
 	// changes are only noted here, and Done acts on them.
-	ownChange Author
+	ownAuthor Author
 
-	// previousOwnChange is what ownChange was at the last Get.
-	previousOwnChange Author
+	// previousOwnAuthor is what ownAuthor was at the last Get.
+	previousOwnAuthor Author
 
 	// isWaiting is set from a run with the outcome Waiting until its delivery is
 	// handed out or dropped. Only Queue.setWaiting changes it.
@@ -150,8 +150,8 @@ type history[T comparable] struct {
 	// within Pace.Rest after the last run.
 	wokeDuringRest bool
 
-	// loopRuns counts such runs in a row, with the current one. loopSince is the
-	// start of the first.
+	// loopRuns counts the runs in a row, including the current one, that only such
+	// changes have requested. loopSince is the start of the first.
 	loopRuns  int
 	loopSince instant
 }
@@ -159,7 +159,7 @@ type history[T comparable] struct {
 // recordStart saves what a run needs to know about its delivery, before Get
 // clears that.
 func (e *entry[T]) recordStart(now instant) {
-	e.previousOwnChange = e.ownChange
+	e.previousOwnAuthor = e.ownAuthor
 
 	h := e.history
 	if h == nil {

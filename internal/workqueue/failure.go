@@ -150,6 +150,8 @@ func (q *Queue[T]) lastFailure(item T) (Attempt[T], bool) {
 	if e == nil || e.failure == nil {
 		return Attempt[T]{}, false
 	}
+
+	// The Outcome is zero if only AddRateLimited has reported failures.
 	return e.failure.last, e.failure.last.Outcome != 0
 }
 

@@ -102,6 +102,8 @@ func (e *entry[T]) laneID() laneID {
 		return laneID{name: e.history.batch, isBatch: true}
 	}
 
+	// changed is 0 for an item that has never changed, such as one from the first
+	// list. A delivery that is not wantedNow is a retry or a requeue.
 	isFollowUp := e.history.changed > 0 && !e.next.wantedNow
 	return laneID{name: e.history.laneName, followUps: isFollowUp && e.next.class == Routine}
 }
@@ -271,7 +273,9 @@ func (r *readyQueue[T]) chargeInAdvance(l *lane[T], now instant) time.Duration {
 	}
 	l.running++
 
-	// Runs that hang raise the guess for the next one.
+	// The mean covers only runs that have ended, so a lane whose runs hang would
+	// look cheap, and take every worker. The time for which none has ended
+	// therefore counts too.
 	guess := max(minCharge, l.meanDuration, now-l.busySince)
 	r.classQueue(l.class).setUsage(l, l.used+guess)
 	r.changeLead += leadOf(l.class, guess)
@@ -325,8 +329,9 @@ func (r *readyQueue[T]) settle(h *history[T], duration time.Duration, now instan
 	c := r.classQueue(l.class)
 	c.correctUsage(l, correction)
 
-	// New lanes start at virtualTime. If a stream of them kept it from
-	// advancing, the lanes with a debt would starve.
+	// New lanes start at virtualTime. If a stream of them kept it from advancing,
+	// the lanes with a debt would starve. So advance it by what each lane would
+	// have used if this one and the waiting ones had shared the run equally.
 	if isNewLane {
 		c.virtualTime += duration / time.Duration(c.waitingLanes+1)
 	}

@@ -34,9 +34,9 @@ const (
 	// forgotten.
 	Skipped
 
-	// Waiting means that a cache could not answer a read yet. The try does not
-	// count. The controller adds the item again when the cache can answer;
-	// otherwise it runs after maxWait.
+	// Waiting means that a cache could not answer a read yet, or that the server
+	// could not serve one of Hark's own requests. The try does not count. The
+	// controller adds the item again; otherwise it runs after maxWait.
 	Waiting
 )
 

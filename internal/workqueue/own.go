@@ -27,9 +27,10 @@ func (a Author) mayWake() bool { return a == PerhapsSelf || a == SelfOnChild }
 
 // addOwnChange handles a request whose Author is not Other.
 func (q *Queue[T]) addOwnChange(e *entry[T], author Author, now instant) {
-	// Keep the author that runs the item soonest.
-	if !e.ownChange.mayWake() || author == SelfOnChild {
-		e.ownChange = author
+	// Keep the author that runs the item soonest: SelfOnChild, then PerhapsSelf,
+	// then Self.
+	if !e.ownAuthor.mayWake() || author == SelfOnChild {
+		e.ownAuthor = author
 	}
 
 	// What the change leads to depends on whether the run fails. So during a run
@@ -56,16 +57,16 @@ func (q *Queue[T]) requestOwnChange(e *entry[T], author Author, now instant) {
 	case author == Self:
 		// The change is certainly a result of the failed run.
 		return
-	case !e.previousOwnChange.mayWake():
+	case !e.previousOwnAuthor.mayWake():
 		// The change may be another writer's, and the run before had no such
 		// change. The item runs at once.
 	case e.next.state != none:
 		// The pending retry will see the change.
 		return
 	default:
-		// The item is parked, so no retry would see the change. The first
-		// parking is not counted, because the item usually runs at once after
-		// it.
+		// The item is parked, so no retry would see the change, and it needs a run
+		// of its own. After its first parking it usually ran at once, by the case
+		// above, so the pauses count from the second.
 		pause := parkedPauses.Delay(e.failure.parkings - 1)
 		r.due = max(e.failure.pauseEnd, now+q.addJitter(pause))
 		r.isRetry = true

@@ -227,13 +227,14 @@ func (p *Pool[T]) Failure(item T) (Attempt[T], bool) { return p.queue.lastFailur
 // Queue returns the queue of the pool.
 func (p *Pool[T]) Queue() *Queue[T] { return p.queue }
 
-// Counts are totals since NewPool.
+// Counts are totals since NewPool. They leave out the runs that ended as Skipped
+// or Waiting.
 type Counts struct {
 	// Runs that have ended, by outcome.
 	Runs, Succeeded, Requeued, Retried, Parked, Interrupted uint64
 
-	// Failures are the runs that ended with an error. Panics are those that
-	// panicked.
+	// Failures are the runs that ended with an error other than ErrAgain. Panics
+	// are those that panicked.
 	Failures, Panics uint64
 
 	// Timeouts are the runs that were still running after PoolOptions.Timeout,

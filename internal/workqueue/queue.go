@@ -283,8 +283,8 @@ func (q *Queue[T]) Done(item T) {
 
 	// Only now is it known whether the run has failed, which decides what its
 	// own changes lead to.
-	if e.ownChange != Other {
-		q.requestOwnChange(e, e.ownChange, now)
+	if e.ownAuthor != Other {
+		q.requestOwnChange(e, e.ownAuthor, now)
 	}
 
 	e.processing = false

@@ -170,6 +170,8 @@ func (h *history[T]) isPolling(r request, now instant) bool {
 		return false
 	}
 	start := h.followUpStart(now)
+
+	// A start of 0 means that the item has never changed.
 	return start == 0 || r.due >= start+followUpWindow
 }
 
@@ -237,6 +239,9 @@ func (q *Queue[T]) requestNow(e *entry[T], r request, now instant) {
 		return
 	}
 
+	// The class of the merged delivery counts too, because a change must not delay
+	// an item for which an Urgent request is pending. A closed queue has no
+	// delays.
 	isChange := r.class == Change && e.next.class == Change
 	mayDebounce := q.options.Debounce > 0 && !q.closed
 	if isChange && mayDebounce {
@@ -263,6 +268,7 @@ func (q *Queue[T]) debounce(e *entry[T], now instant) {
 func (q *Queue[T]) delay(e *entry[T], due, latest instant) {
 	e.next.latest = latest
 	if e.next.state == delayed && e.next.at == due {
+		// The entry keeps its place among those that are due at the same time.
 		return
 	}
 
@@ -328,7 +334,7 @@ func (q *Queue[T]) dropDelivery(e *entry[T]) {
 // clearDelivery resets all that belongs to the pending delivery of an entry.
 func (q *Queue[T]) clearDelivery(e *entry[T]) {
 	e.next = delivery{}
-	e.ownChange = Other
+	e.ownAuthor = Other
 	q.setWaiting(e, false)
 	if h := e.history; h != nil {
 		h.wokeDuringRest = false

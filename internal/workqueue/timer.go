@@ -66,6 +66,8 @@ func (q *Queue[T]) admitRetries(now instant) {
 			continue
 		}
 
+		// Spend the token on the retry whose turn it is. limited shares tokens as
+		// queued shares worker time, so this counts as a run that ends at once.
 		q.token = token{}
 		e := q.limited.pop(now)
 		q.limited.settle(e.history, retryCharge, now)
@@ -116,6 +118,9 @@ func (q *Queue[T]) nextTimerDue() instant {
 // setTimer makes the timer fire at nextTimerDue, or earlier.
 func (q *Queue[T]) setTimer() {
 	due := q.nextTimerDue()
+
+	// A timer that fires too early is left alone, because onTimer sets it again. 0
+	// means that no timer is set, or that none is needed.
 	firesInTime := q.timerDue != 0 && q.timerDue <= due
 	if due == 0 || firesInTime {
 		return

@@ -25,9 +25,9 @@ type verdict struct {
 	restored *Restored
 }
 
-// judge returns the verdict on a run. drained says that DrainTimeout has ended
-// its context.
-func judge(result Result, err error, drained bool) verdict {
+// judge returns the verdict on a run. drainTimedOut says that DrainTimeout has
+// ended its context.
+func judge(result Result, err error, drainTimedOut bool) verdict {
 	_, permanent := errors.AsType[*permanentError](err)
 	restored, _ := errors.AsType[*Restored](err)
 
@@ -40,7 +40,9 @@ func judge(result Result, err error, drained bool) verdict {
 		return verdict{outcome: Skipped, restored: restored}
 	case errors.Is(err, ErrWaiting):
 		return verdict{outcome: Waiting}
-	case drained && !permanent, errors.Is(err, ErrInterrupted):
+	case drainTimedOut && !permanent, errors.Is(err, ErrInterrupted):
+		// The end of the context may have caused the error, so it is not held
+		// against the item, unless the function says that no retry can help.
 		return verdict{outcome: Interrupted}
 	case permanent:
 		return verdict{outcome: Parked, isFailure: true}
@@ -125,7 +127,8 @@ func (q *Queue[T]) recordFailedAttempt(
 	if v.retryAfter > 0 {
 		due = now + limitDelay(v.retryAfter)
 
-		// A later failure must not inherit the rest of a longer pause.
+		// End the backoff's pause by then too. If the retry failed within that
+		// pause, it would not be counted, and would wait for the rest of it.
 		f.pauseEnd = min(f.pauseEnd, due)
 	}
 

@@ -65,9 +65,9 @@ func (p *Pool[T]) runAttempt(runCtx context.Context, item T, worker string) {
 		if value := recover(); value != nil {
 			attempt.Err = &PanicError{Value: value, Stack: debug.Stack()}
 		}
-		drained := errors.Is(context.Cause(ctx), ErrDrainTimeout)
+		drainTimedOut := errors.Is(context.Cause(ctx), ErrDrainTimeout)
 		cancel()
-		p.finishAttempt(&attempt, drained)
+		p.finishAttempt(&attempt, drainTimedOut)
 	}()
 
 	attempt.Result, attempt.Err = p.fn(context.WithValue(ctx, attemptKey{}, attempt), item)
@@ -89,11 +89,11 @@ func (p *Pool[T]) runAttempt(runCtx context.Context, item T, worker string) {
 
 // finishAttempt decides whether the item runs again. It changes the queue before
 // it calls Done, because after Done another worker may have the item.
-// drained says that DrainTimeout ended the context of the run.
-func (p *Pool[T]) finishAttempt(attempt *Attempt[T], drained bool) {
+// drainTimedOut says that DrainTimeout ended the context of the run.
+func (p *Pool[T]) finishAttempt(attempt *Attempt[T], drainTimedOut bool) {
 	attempt.Duration = time.Since(attempt.Started)
-	p.queue.conclude(attempt, judge(attempt.Result, attempt.Err, drained), p.options.MaxTries)
-	redelivered := p.recordAttempt(attempt, drained)
+	p.queue.conclude(attempt, judge(attempt.Result, attempt.Err, drainTimedOut), p.options.MaxTries)
+	redelivered := p.recordAttempt(attempt, drainTimedOut)
 	if redelivered {
 		p.queue.Add(attempt.Item)
 	}
@@ -122,7 +122,7 @@ func (p *Pool[T]) beginAttempt(item T, worker string, started time.Time) bool {
 
 // recordAttempt counts a run that has ended. It returns true if the item must be
 // queued again, because the queue handed it out during the run.
-func (p *Pool[T]) recordAttempt(attempt *Attempt[T], drained bool) (redelivered bool) {
+func (p *Pool[T]) recordAttempt(attempt *Attempt[T], drainTimedOut bool) (redelivered bool) {
 	// The methods of the error are the user's code, so they run outside the lock.
 	failed := attempt.Err != nil && !errors.Is(attempt.Err, ErrAgain)
 	_, panicked := errors.AsType[*PanicError](attempt.Err)
@@ -147,7 +147,7 @@ func (p *Pool[T]) recordAttempt(attempt *Attempt[T], drained bool) (redelivered 
 	if panicked {
 		p.counts.Panics++
 	}
-	if drained && attempt.Outcome == Interrupted {
+	if drainTimedOut && attempt.Outcome == Interrupted {
 		p.interrupted = append(p.interrupted, attempt.Item)
 	}
 	return redelivered
