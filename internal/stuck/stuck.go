@@ -35,8 +35,9 @@ const (
 	// before the detector looks at their stacks.
 	allBusyAfter = 30 * time.Second
 
-	// allBusyPause is the time between two reports of that, because it is usual
-	// for a pool with slow work.
+	// allBusyPause is the least time between two reports that all workers are
+	// busy, which is usual for a pool with slow work. A deadlock is reported
+	// regardless.
 	allBusyPause = 10 * time.Minute
 )
 
@@ -90,7 +91,8 @@ type Detector[T comparable] struct {
 	running  map[T]*activeRun[T]
 	timeouts uint64 // see Stats.Timeouts
 
-	// longestSuccess is the duration of the longest run that has returned no error.
+	// longestSuccess is the duration of the longest run that has returned no
+	// error, but at most maxUsualDuration.
 	longestSuccess time.Duration
 
 	// stacksTaken is when the stacks of all busy workers were last collected,
@@ -239,9 +241,11 @@ func (d *Detector[T]) inspect(run *activeRun[T]) {
 		return
 	}
 
-	left := d.stuckAfter() - time.Since(run.Started)
-	if left > 0 {
-		run.watchdog.Reset(min(left, d.AllBusyAfter))
+	// Look again after AllBusyAfter at the latest, because the other workers may
+	// have become busy by then.
+	untilStuck := d.stuckAfter() - time.Since(run.Started)
+	if untilStuck > 0 {
+		run.watchdog.Reset(min(untilStuck, d.AllBusyAfter))
 	}
 
 	// Every run has a watchdog, but only one of them collects the stacks of all.
@@ -252,11 +256,11 @@ func (d *Detector[T]) inspect(run *activeRun[T]) {
 	d.mu.Unlock()
 
 	// A profile is slow, so it is taken only if needed, and outside the lock.
-	if left > 0 && !needsStacks {
+	if untilStuck > 0 && !needsStacks {
 		return
 	}
 	profile := goroutineProfile()
-	if left <= 0 {
+	if untilStuck <= 0 {
 		d.reportStuck(run, profile)
 	}
 	if needsStacks {
