@@ -186,6 +186,9 @@ func selectionOf(factory any) (s selection) {
 // check returns an error if the arguments of Use select different objects than
 // the factory does.
 func (s selection) check(namespace string, tweak func(*metav1.ListOptions)) error {
+	// A client without a namespace may be for a cluster-scoped kind, which suits
+	// any factory. If it is for all namespaces instead, the informer finds that
+	// out from its objects: see RequireNamespace.
 	isComparable := s.isNamespaceKnown && namespace != ""
 	if isComparable && namespace != s.namespace {
 		return fmt.Errorf("the client is for the namespace %q, and the factory for %q: "+
@@ -219,6 +222,8 @@ func listerWatcherOf[List runtime.Object](
 		return dropin.Direct{ListerWatcherWithContext: lw}
 	}
 
+	// Generated fake clientsets declare that they cannot stream lists. The log
+	// would advise a real client, which is of no use in a unit test.
 	if isFake := watchlist.DoesClientNotSupportWatchListSemantics(clientset); !isFake {
 		logIndirect(client)
 	}

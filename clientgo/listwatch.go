@@ -31,6 +31,9 @@ func ListWatch[List runtime.Object](
 	client Client[List], tweak func(*metav1.ListOptions),
 ) cache.ListerWatcher {
 	lw := clientListWatch{ListWatch: listWatchOf(client, tweak)}
+
+	// The informer can decode responses itself only if the type of the items is
+	// known. Without it the client still works, as an indirect one.
 	if item, err := itemOf(reflect.TypeFor[List]()); err == nil {
 		lw.item = item
 		lw.isDirect = isDirect(client)

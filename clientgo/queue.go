@@ -57,7 +57,8 @@ func (o fairOrder[T]) Touch(T) {}
 
 func (o fairOrder[T]) Push(item T) { o.Add(item) }
 
-// Pop does not block, because client-go calls it only if there is an item.
+// Pop neither blocks nor fails, because client-go calls it only if there is an
+// item, and the order is never shut down.
 func (o fairOrder[T]) Pop() T {
 	item, _ := o.Get()
 	return item
