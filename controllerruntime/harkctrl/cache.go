@@ -138,6 +138,8 @@ func (c *harkCache) newInformer(
 		newInformer = clientgo.NewSharedIndexInformer
 	}
 
+	// The stock cache's ListerWatcher returns the objects that the server sends,
+	// so the informer may read the responses itself.
 	direct := dropin.Direct{
 		ListerWatcherWithContext: toolscache.ToListerWatcherWithContext(lw),
 		Kind:                     c.kindOf(example),
@@ -158,7 +160,10 @@ func (c *harkCache) newInformer(
 	return &cachedInformer{SharedIndexInformer: i, cache: c}
 }
 
-// kindOf returns the kind of an example, or zero for a Go type with several kinds.
+// kindOf returns the kind of an example, as far as it is known, because
+// newInformer cannot return an error. The result is zero for a Go type with
+// several kinds, and has only a GVK if the mapper fails. The informer then takes
+// its resource from its first request.
 func (c *harkCache) kindOf(example runtime.Object) kube.Kind {
 	gvk, err := apiutil.GVKForObject(example, c.options.Scheme)
 	if err != nil {

@@ -27,7 +27,9 @@ import (
 // them.
 
 // metadataFor returns an example of a kind's metadata if the run reads that kind
-// on demand, or else nil.
+// on demand, or else nil. r is nil for a read outside of a wrapped Reconciler,
+// which is never on demand. Neither is a read of mere metadata, because the
+// cache has all that it asks for.
 func (r *run) metadataFor(c *harkCache, example client.Object) *metav1.PartialObjectMetadata {
 	if _, isMetadata := example.(*metav1.PartialObjectMetadata); r == nil || isMetadata {
 		return nil
@@ -66,6 +68,7 @@ func (c *harkCache) getOnDemand(
 		return err
 	}
 	if i == nil {
+		// The namespace is not cached, or its informer is not Hark's.
 		return c.Cache.Get(ctx, key, into)
 	}
 
@@ -91,7 +94,7 @@ func (c *harkCache) getOnDemand(
 	switch {
 	case err != nil:
 		return fmt.Errorf("harkctrl: get %s %s: %w", kind, name, err)
-	case len(whole) == 0:
+	case len(whole) == 0: // deleted since the informer saw it
 		return notFound
 	}
 
@@ -114,6 +117,7 @@ func (c *harkCache) listOnDemand(
 		return err
 	}
 	if len(informers) == 0 {
+		// The namespace is not cached, or an informer is not Hark's.
 		return c.Cache.List(ctx, into, o)
 	}
 
@@ -150,7 +154,7 @@ func (c *harkCache) listOnDemand(
 func (t *trackedInformer) fetch(
 	ctx context.Context, record reads.Record, o *client.ListOptions,
 ) ([]*wire.Object, error) {
-	terms, _ := termsOf(o)
+	terms, _ := termsOf(o) // List has checked that o is supported
 	found, err := t.informer.Select(terms, o.LabelSelector, max(int(o.Limit), 0))
 	if err != nil {
 		return nil, err

@@ -44,9 +44,9 @@ type observedController struct {
 	// mu guards all fields below.
 	mu sync.Mutex
 
-	// keys holds the last reconcile of each key that has an object, or that the
-	// queue will deliver again. A success that did not change its object needs no
-	// entry. outcomes counts these entries by their outcome.
+	// keys holds the last reconcile of each key that has an object, or that awaits
+	// a retry. A success that did not change its object needs no entry. outcomes
+	// counts these entries by their outcome.
 	keys     map[watch.Key]lastRun
 	outcomes map[workqueue.Outcome]int
 
@@ -85,6 +85,9 @@ func newObservedController(
 // attach connects the wrapper to the observers on its first call, and returns
 // what they observe. It returns nil unless ctx is from a manager with Hark's
 // cache.
+//
+// Both the wrapper's Source and its Runnable call attach, because either may be
+// started first.
 func (w *Wrapper) attach(ctx context.Context) *observedController {
 	settings := settingsOf(ctx)
 	if settings == nil || settings.cache.Load() == nil {
@@ -192,8 +195,11 @@ func (o *observedController) forgetIfGone(k watch.Key) {
 
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	runsAgain := o.keys[k].outcome == workqueue.Retried
-	if _, exists := o.Object(k); !exists && !runsAgain {
+
+	// A reconcile can fail after its object is gone, for example in a cleanup. Its
+	// error and its count of tries must stay visible until the retries end.
+	awaitsRetry := o.keys[k].outcome == workqueue.Retried
+	if _, exists := o.Object(k); !exists && !awaitsRetry {
 		o.forget(k)
 	}
 }

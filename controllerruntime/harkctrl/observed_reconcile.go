@@ -62,6 +62,9 @@ func (o *observedController) Reconcile(
 
 	run := runOf(ctx)
 	r, label := o.begin(run.key)
+
+	// The detector of stuck reconciles refuses a key that is already running, and
+	// must then not be told of this reconcile's end.
 	isWatched := o.runs.Begin(run.key, label, r.Started)
 	ctx = stuck.LabelWorker(ctx, label)
 
@@ -82,6 +85,7 @@ func (o *observedController) Reconcile(
 	// If the Reconciler neither returns nor panics, err keeps this value.
 	err = errGoexit
 	defer func() {
+		// The Started hooks have seen r, so the outcome goes into a copy.
 		ended := *r
 		ended.Duration = time.Since(r.Started)
 		panicked := recover()
@@ -132,12 +136,18 @@ func (o *observedController) begin(k watch.Key) (r *telemetry.Reconcile, label s
 }
 
 // continuesLoop reports whether a reconcile seems to be caused by a write of the
-// last one. The queue does not say why it delivers a key, so this is inferred:
-// the object changed during the last reconcile and not since, no RequeueAfter is
-// due, and a worker has only just become free. The caller holds mu.
+// last one, which makes it part of a hot loop. The queue does not say why it
+// delivers a key, so this is inferred. The caller holds mu.
 func (o *observedController) continuesLoop(r *telemetry.Reconcile, last lastRun) bool {
+	// The object changed during the last reconcile, and has not changed since.
 	followsWrite := r.Object != nil && r.Object.ResourceVersion() == last.written
+
+	// If a RequeueAfter has expired, the key would have run without that write.
 	isPolling := !last.due.IsZero() && !r.Started.Before(last.due)
+
+	// A write queues its key at once, so no worker can have been idle for long.
+	// The key itself may have waited behind many others, which is why this counts
+	// from the end of any reconcile, and not of the key's own.
 	tookNextWorker := r.Started.Sub(o.lastEnded) < time.Second
 	return followsWrite && !isPolling && tookNextWorker
 }
@@ -154,8 +164,9 @@ func (o *observedController) takeLabel() string {
 }
 
 // takeCauses adds to r its object, and what has changed since its last
-// reconcile. Each change is reported only once.
+// reconcile. Each change is reported only once. o.versions must not be nil.
 func (o *observedController) takeCauses(r *telemetry.Reconcile) {
+	// A worker may get here before the goroutine of rememberFirstList does.
 	o.firstList.Do(o.versions.RememberFirstList)
 
 	var change telemetry.Cause
@@ -179,6 +190,8 @@ func (o *observedController) takeCauses(r *telemetry.Reconcile) {
 }
 
 // setOutcome records in r what controller-runtime will do with a result.
+// panicked is the result of recover. setOutcome must be called from the deferred
+// function, where the stack of a panic is still intact.
 func setOutcome(r *telemetry.Reconcile, result reconcile.Result, err error, panicked any) {
 	// The methods of an error that is a nil pointer may panic.
 	if value := reflect.ValueOf(err); value.Kind() == reflect.Pointer && value.IsNil() {
@@ -204,7 +217,9 @@ func setOutcome(r *telemetry.Reconcile, result reconcile.Result, err error, pani
 }
 
 // end records the end of a reconcile, and frees its label. It replaces r.Err by
-// an error that hides the values of Secrets.
+// an error that hides the values of Secrets. Without observers, run.secrets and
+// r.Object are nil, so it neither hides nor keeps the error, and looks for no
+// write.
 func (o *observedController) end(r *telemetry.Reconcile, run *run, label string) {
 	last := lastRun{outcome: r.Outcome, tries: r.Tries, ended: time.Now(), loop: r.Loop}
 	if r.Next > 0 {

@@ -22,7 +22,8 @@ import (
 
 // queueStats returns the statistics of the controller's queue, and the queue
 // itself. On a standby, or if the queue is not from NewQueue, it returns only
-// the length and nil.
+// the length and nil. Both results are zero until the controller starts its
+// sources.
 func (o *observedController) queueStats() (workqueue.Stats, *workqueue.Queue[reconcile.Request]) {
 	started := o.wrapper.started.Load()
 	if started == nil {
@@ -30,9 +31,9 @@ func (o *observedController) queueStats() (workqueue.Stats, *workqueue.Queue[rec
 	}
 
 	// A standby that warms up fills its queue, but nothing waits for a worker.
-	own, isOwn := started.queue.(*queue[reconcile.Request])
-	if isOwn && !o.isStandby() {
-		return own.inner.Stats(), own.inner
+	harkQueue, isHarks := started.queue.(*queue[reconcile.Request])
+	if isHarks && !o.isStandby() {
+		return harkQueue.inner.Stats(), harkQueue.inner
 	}
 	return workqueue.Stats{Queued: started.queue.Len()}, nil
 }
@@ -64,9 +65,9 @@ func (o *observedController) Status() telemetry.Status {
 		}
 	}
 
-	stats, own := o.queueStats()
+	stats, harkQueue := o.queueStats()
 	s.Queue = stats
-	s.LengthOnly = own == nil
+	s.LengthOnly = harkQueue == nil
 
 	primary := o.wrapper.primaryInformers()
 	s.Informers = o.describeInformers(primary)
@@ -151,7 +152,7 @@ func (o *observedController) Keys() (keys []telemetry.KeyStatus) {
 	o.mu.Unlock()
 
 	// The first state that is added for a key wins, so the most certain sources
-	// come first.
+	// come first. An empty state means that a source has nothing to say.
 	isListed := map[watch.Key]bool{}
 	add := func(k watch.Key, s telemetry.KeyStatus) {
 		if s.State != "" && !isListed[k] {
@@ -168,9 +169,9 @@ func (o *observedController) Keys() (keys []telemetry.KeyStatus) {
 		add(run.Item, s)
 	}
 
-	stats, own := o.queueStats()
-	if own != nil {
-		content := own.Snapshot()
+	stats, harkQueue := o.queueStats()
+	if harkQueue != nil {
+		content := harkQueue.Snapshot()
 		for _, e := range slices.Concat(content.Queued, content.Delayed) {
 			k := watch.Key(e.Item.NamespacedName)
 			add(k, last[k].describePending(&e))
@@ -179,7 +180,7 @@ func (o *observedController) Keys() (keys []telemetry.KeyStatus) {
 
 	// A queue that is not Hark's tells only its length. If it is not empty,
 	// assume that it has the keys that are due.
-	mayBeQueued := own == nil && stats.Queued > 0
+	mayBeQueued := harkQueue == nil && stats.Queued > 0
 	for k, run := range last {
 		s := run.describe()
 		isDue := !run.due.IsZero() && time.Since(run.due) > 0
@@ -189,6 +190,8 @@ func (o *observedController) Keys() (keys []telemetry.KeyStatus) {
 		add(k, s)
 	}
 
+	// The state of all other objects follows from the version that was last
+	// reconciled, which is recorded only if the manager has observers.
 	if o.versions == nil {
 		return keys
 	}

@@ -31,6 +31,8 @@ func (c *harkCache) keepOptions(o cache.Options) {
 // namespacesOf returns the namespaces that the options name for a kind. An
 // empty result means all namespaces.
 func (c *harkCache) namespacesOf(gvk schema.GroupVersionKind) map[string]cache.Config {
+	// As in controller-runtime, only a nil map inherits the default. An empty one
+	// asks for all namespaces.
 	if own := c.byObject[gvk].Namespaces; own != nil {
 		return own
 	}

@@ -73,6 +73,9 @@ func (w *Wrapper) forgetIfGone(name watch.Key) {
 		return exists || !isSynced
 	}
 
+	// The tracker makes the check under its own lock. Otherwise the object could
+	// be created again in between, and the reads of its first reconcile would be
+	// lost.
 	w.tracker.ForgetIf(resourcekey.Key{Key: name}, func() bool {
 		return !slices.ContainsFunc(w.primaryInformers(), mayHave)
 	})

@@ -93,6 +93,8 @@ func (q *queue[T]) AddWithOpts(o priorityqueue.AddOpts, items ...T) {
 	class := q.classOf(ptr.Deref(o.Priority, 0))
 	for _, item := range items {
 		delay := q.nextDelay(item, o)
+
+		// The metric counts every delayed add as a retry, as client-go's does.
 		if delay > 0 {
 			q.metrics.retries.Inc()
 		}
@@ -157,6 +159,9 @@ func (q *queue[T]) GetWithPriority() (item T, priority int, shutdown bool) {
 
 	run, _ := q.inner.Attempt(item) // the item is being processed
 	q.metrics.begin(run)
+
+	// The controller passes the priority back when it retries or requeues the
+	// item, so routine work stays routine.
 	if run.Class == workqueue.Routine {
 		priority = handler.LowPriority
 	}

@@ -47,6 +47,9 @@ func (c *harkCache) Get(
 	if err != nil {
 		return err
 	}
+
+	// There is no informer if the namespace is not cached, or if its informer is
+	// not Hark's.
 	if i == nil {
 		return c.Cache.Get(ctx, key, into, options...)
 	}
@@ -64,8 +67,9 @@ func (c *harkCache) Get(
 }
 
 // tryGet copies an object from an informer to into. It returns false if the
-// stock reader must answer instead, because the object is missing or has
-// another type.
+// stock reader must answer instead, because the object is missing or has another
+// type. That includes a cluster-scoped object whose key has a namespace, which
+// the stock reader ignores.
 func (c *harkCache) tryGet(
 	r *run,
 	i *dropin.SharedIndexInformer,
@@ -92,7 +96,8 @@ func (c *harkCache) tryGet(
 
 // valueOf returns the decoded object for a read, which is a copy unless isShared
 // is set. It returns nil if a transform has turned the object into something
-// other than a runtime.Object.
+// other than a runtime.Object. listLength is the number of objects that the read
+// returns, or decoded.NoList for a Get.
 func valueOf(
 	i *dropin.SharedIndexInformer,
 	gvk schema.GroupVersionKind,
@@ -104,6 +109,9 @@ func valueOf(
 		value, _ := i.Read(object, listLength).(runtime.Object)
 		return value
 	}
+
+	// Like the stock reader, set the kind only on a copy. A shared value must not
+	// be modified.
 	value, ok := i.Copy(object, listLength).(runtime.Object)
 	if ok {
 		value.GetObjectKind().SetGroupVersionKind(gvk)
@@ -158,7 +166,8 @@ func setItems(into client.ObjectList, items []runtime.Object) error {
 }
 
 // tryList returns the matching objects of some informers. isDone is false if the
-// stock reader must answer instead.
+// stock reader must answer instead: informersFor has found none, a field has no
+// index, or an item is not a runtime.Object.
 func (c *harkCache) tryList(
 	r *run,
 	informers []*dropin.SharedIndexInformer,
@@ -185,6 +194,8 @@ func (c *harkCache) tryList(
 			continue
 		}
 
+		// All objects of one informer fall under the same options of the cache, so
+		// the first one decides whether they are shared.
 		r.noteRead(i, found...)
 		isShared := ptr.Deref(o.UnsafeDisableDeepCopy, false) ||
 			c.sharesObjects(gvk, found[0].Key().Namespace)
@@ -285,6 +296,8 @@ func termsOf(o *client.ListOptions) (terms []informer.Term, isSupported bool) {
 		}
 		terms = append(terms, fieldTerm(o.Namespace, r.Field, r.Value))
 	}
+
+	// The stock reader also refuses a field selector that is empty.
 	return terms, len(terms) > 0
 }
 

@@ -69,7 +69,10 @@ func (c *harkCache) informerFor(
 	}
 
 	// An informer that is not Hark's takes routeName for an ordinary name, and
-	// does not find it. If the scheme lacks the kind, err already says so.
+	// does not find it. The error for a namespace that is not cached has no type
+	// to test for, so the options are asked instead. In both cases the caller
+	// repeats the read on the stock cache, whose answer then does not mention
+	// routeName. If the scheme lacks the kind, err already says so.
 	gvk, _ := apiutil.GVKForObject(example, c.options.Scheme)
 	isForeign := apierrors.IsNotFound(err) && !meta.IsNoMatchError(err)
 	if isForeign || c.lacksNamespace(gvk, namespace) {

@@ -81,7 +81,8 @@ func (r wrapperRunnable) Start(ctx context.Context) error {
 	return nil
 }
 
-// checkController compares the options with the controller, which has started.
+// checkController waits for setupGrace, and then compares the options with the
+// controller, which has started.
 func (w *Wrapper) checkController(ctx context.Context) error {
 	if sleep.For(ctx, setupGrace) != nil || chans.IsClosed(w.stopped) {
 		return nil //nolint:nilerr // a stop is no mistake in the setup
@@ -117,6 +118,8 @@ func (w *Wrapper) checkName(settings *managerSettings) error {
 	}
 
 	// Of two wrappers with one name, the earlier finds the channel of the later.
+	// That is no mistake if the later one has stopped, or if the manager allows
+	// controllers to share a name.
 	last, _ := settings.wrapped.Load(name)
 	stopped, isAttached := last.(chan struct{})
 	isShared := isAttached && stopped != w.stopped && !chans.IsClosed(stopped)
@@ -132,7 +135,7 @@ func (w *Wrapper) checkName(settings *managerSettings) error {
 const setupGrace = 10 * time.Second
 
 // setUp prepares the tracked kinds, and makes the checks that need no running
-// controller.
+// controller. It waits for setupGrace before the last of them.
 func (w *Wrapper) setUp(ctx context.Context) error {
 	settings := settingsOf(ctx)
 	if settings == nil {

@@ -70,8 +70,12 @@ func (r *run) noteRead(i *dropin.SharedIndexInformer, objects ...*wire.Object) {
 
 // followDeletion arranges for a key to be reconciled when its object leaves i,
 // which holds the kind of For in another form: typed, unstructured or metadata.
-// The tracker cannot do that if i lags behind, because it forgets the key as
-// soon as the informer of For loses the object.
+// It does nothing unless the reads of that kind are tracked.
+//
+// The two informers have separate watches. If i lags behind, the reconcile for a
+// deletion still finds the object there, and must be repeated. The tracker
+// cannot see to that, because it forgets the key as soon as the informer of For
+// loses the object.
 func (w *Wrapper) followDeletion(i *dropin.SharedIndexInformer, name watch.Key) {
 	w.mu.Lock()
 	tracked := w.followed[i]
@@ -80,7 +84,8 @@ func (w *Wrapper) followDeletion(i *dropin.SharedIndexInformer, name watch.Key) 
 		return
 	}
 
-	// The deletion may have passed the handler since the read.
+	// The handler may have seen the deletion since the read. Register first and
+	// look afterwards, so that either the handler or this check queues the key.
 	tracked.ownReaders.Store(name, nil)
 	if _, exists := i.Core().Store().Get(name); !exists {
 		w.requeueOwnReader(tracked, name)
@@ -96,7 +101,8 @@ func (w *Wrapper) requeueOwnReader(t *trackedInformer, name watch.Key) {
 }
 
 // recordGet makes the run depend on an object. It must be called before the
-// read, so that no change is lost. The informer may be nil.
+// read, so that no change is lost. The informer may be nil. The result is zero
+// if the read is not tracked.
 func (r *run) recordGet(
 	c *harkCache, i *dropin.SharedIndexInformer, key client.ObjectKey,
 ) reads.Record {
@@ -197,11 +203,13 @@ func (w *Wrapper) follow(c *harkCache, i *dropin.SharedIndexInformer) *trackedIn
 			w.enqueue(reader.Key)
 		}
 	}
-	// After a long outage, a reconcile may have read a write that no event shows.
+	// Reads show the process's own writes ahead of the watch. After a long outage,
+	// no event may follow for such a state, so its readers cannot be looked up.
 	enqueueAll := func() { enqueue(w.tracker.AllReaders()) }
 
 	t.removeHandler = w.addHandler(i, enqueueAll, func(e informer.Event) {
-		// An initial event is not a change.
+		// Initial events describe what the informer held when this handler was
+		// added. Every tracked read comes after that, so none can have missed them.
 		if e.Cause == watch.CauseInitial {
 			return
 		}
@@ -256,6 +264,7 @@ func (t *trackedInformer) Lacks(name watch.Key) bool { return t.informer.Get(nam
 
 // ListsNothing implements reads.Stores.
 func (t *trackedInformer) ListsNothing(q *reads.Query) bool {
+	// A mere namespace is always supported.
 	terms, _ := termsOf(&client.ListOptions{Namespace: q.Namespace})
 	for _, f := range q.Fields {
 		terms = append(terms, fieldTerm(q.Namespace, f.Index.Name, f.Value))

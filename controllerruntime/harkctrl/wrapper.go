@@ -238,9 +238,10 @@ func (w *Wrapper) reconcile(
 	return result, err
 }
 
-// addHandler adds a handler to an informer, until the controller stops or
-// remove is called. The controller must have started. onMissedChanges may be
-// nil.
+// addHandler adds a handler to an informer, until the controller stops or remove
+// is called. The controller must have started. The handler runs in a goroutine
+// of its own, and its events are never merged. onMissedChanges is called there
+// if readers may have seen a state that no event shows. It may be nil.
 func (w *Wrapper) addHandler(
 	i *dropin.SharedIndexInformer, onMissedChanges func(), handler func(informer.Event),
 ) (remove func()) {
