@@ -34,5 +34,8 @@ func call[R any](l *callbackLock, f func(any) (R, error), value any) (R, error) 
 func (l *callbackLock) isStillIn(step uint64) bool {
 	now := l.steps.Load()
 	isRunning := now%2 == 1
+
+	// With no step in between, the same call is still running. A single step can
+	// only be the start of this call. Any more would include the end of one.
 	return isRunning && now-step <= 1
 }

@@ -67,6 +67,7 @@ func (i *SharedIndexInformer) toStored(value any) (object *wire.Object, err erro
 
 // transformAndEncode does the work of toStored. The caller holds i.transforming.
 func (i *SharedIndexInformer) transformAndEncode(value any) (*wire.Object, error) {
+	// The object may belong to another replica: see SetShardSelector.
 	if i.shardErr != nil {
 		return nil, i.shardErr
 	}
@@ -112,7 +113,8 @@ func (i *SharedIndexInformer) checkNamespace(object metav1.Object) error {
 }
 
 // encode returns the stored form of a value. A value that would not survive
-// encoding unchanged is stored as it is.
+// encoding unchanged is stored as it is. header is the metadata that the store
+// may read without decoding. The caller holds i.transforming.
 func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *wire.Object {
 	e := &i.encoder
 	encoded, isText := e.flatten(header, value)
@@ -132,6 +134,8 @@ func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *wire.
 		return stored
 	}
 
+	// The compactor sees only bytes. It must be told what not to share between
+	// namespaces, and what is worth compressing.
 	if i.hasSecrets() || namesSecretKind(value) {
 		encoded.MarkSecret()
 	}

@@ -110,6 +110,7 @@ func (i *SharedIndexInformer) RemoveEventHandler(
 		return fmt.Errorf("%T is no registration of this informer", handle)
 	}
 
+	// As in client-go, the registration of another informer is ignored.
 	if r.informer == i {
 		r.handler.Close()
 		i.cancelResyncs(r)

@@ -125,6 +125,7 @@ func (x indexer) addIndex(name string, f cache.IndexFunc) error {
 		valuesOf = informer.IndexByNamespace
 	}
 
+	// A concurrent call may have taken the name since AddIndexers checked it.
 	if err := i.core.AddIndex(name, valuesOf); err != nil {
 		return conflictError(name)
 	}
@@ -157,6 +158,7 @@ func (x indexer) GetByKey(key string) (item any, exists bool, err error) {
 }
 
 // parseKey parses a key of client-go, which is "namespace/name" or "name".
+// "/name" is neither, so it stays whole, and does not find the object "name".
 func parseKey(key string) watch.Key {
 	if namespace, name, hasSlash := strings.Cut(key, "/"); hasSlash && namespace != "" {
 		return watch.Key{Namespace: namespace, Name: name}
@@ -259,7 +261,9 @@ func List(from cache.Indexer, namespace string, selector labels.Selector) (value
 	return x.valuesOf(found), err
 }
 
-// indexesNamespaces reports whether f is cache.MetaNamespaceIndexFunc.
+// indexesNamespaces reports whether f is cache.MetaNamespaceIndexFunc. The name
+// of an index would not prove that, because a program can register any function
+// under it. f may be nil.
 func indexesNamespaces(f cache.IndexFunc) bool {
 	return reflect.ValueOf(f).Pointer() == reflect.ValueOf(cache.MetaNamespaceIndexFunc).Pointer()
 }

@@ -58,6 +58,8 @@ func (x indexer) Delete(obj any) error {
 
 	x.awaitWrites(parseKey(key))
 	x.informer.core.Overwrite(nil, []watch.Key{parseKey(key)})
+
+	// A DeletedFinalStateUnknown has no metadata, and leaves the version as it is.
 	if metadata, err := meta.Accessor(obj); err == nil {
 		x.Bookmark(metadata.GetResourceVersion())
 	}

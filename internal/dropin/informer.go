@@ -262,8 +262,9 @@ func (i *SharedIndexInformer) Selection() *listwatch.Selection { return i.select
 func (i *SharedIndexInformer) setSelection(c writes.Collection) {
 	i.selection.Store(i.source.selectionOf(c))
 
-	// Secrets hardly shrink, so more indexes would make the cache larger than
-	// client-go's.
+	// Lists by selector add an index for each label that they use. Secrets hardly
+	// shrink in the store, so more than one such index would make the cache larger
+	// than client-go's.
 	if i.hasSecrets() {
 		i.labelIndexes.Limit.Store(1)
 	}

@@ -25,6 +25,10 @@ import (
 // AwaitWrites returns when Get and Select show the writes of the process to a key.
 // A key without a name stands for all objects of its namespace, and the zero key
 // for all objects. It never waits for the server. The error is that of ctx.
+//
+// Some writes are not waited for, and appear only with their watch event: see
+// ownWrites. That applies to all of them once a transform or an index function
+// has blocked readers for maxStall.
 func (i *SharedIndexInformer) AwaitWrites(ctx context.Context, k watch.Key) error {
 	return i.ownWrites.await(ctx, k)
 }
@@ -53,7 +57,8 @@ func (i *SharedIndexInformer) Select(
 	}
 
 	// The label indexes only narrow the search. Each candidate must still be
-	// checked, so the limit cannot be left to the store.
+	// checked, so the limit cannot be left to the store. Narrow appends to terms,
+	// which belong to the caller, and is given neither a namespace nor an owner.
 	terms = i.labelIndexes.Narrow(i.core, "", slices.Clip(terms), "", selector)
 	candidates := i.core.Store().Select(terms, 0)
 	found := candidates[:0]
@@ -81,8 +86,8 @@ func (i *SharedIndexInformer) Read(object *wire.Object, listLength int) any {
 	return value
 }
 
-// Share is like Read for a handler or an index function. It does not count as a
-// read.
+// Share is like Read for a handler or an index function. These see every object,
+// so their calls do not count towards keeping one decoded.
 func (i *SharedIndexInformer) Share(object *wire.Object) any {
 	if value := flat.Unwrap(object); value != nil {
 		return value

@@ -90,10 +90,14 @@ func (s *source) openList(ctx context.Context, o metav1.ListOptions) (items, err
 	}
 }
 
-// openWatch sends a watch request, and borrows the body if it can.
+// openWatch sends a watch request, and borrows the body if it can. The transport
+// lends it before the ListerWatcher returns, so there is no need to wait for it.
 func (s *source) openWatch(ctx context.Context, o metav1.ListOptions) (events, error) {
 	request, lent := s.askForBody(abortOnHiddenError(ctx))
 	w, err := callListerWatcher(request, s.lw.WatchWithContext, o)
+
+	// If the transport has aborted the request, the real error is in the context.
+	// client-go knows only that it was canceled.
 	if cause := context.Cause(request); errors.Is(cause, errNoAnswer) {
 		return nil, cause
 	}
@@ -101,8 +105,8 @@ func (s *source) openWatch(ctx context.Context, o metav1.ListOptions) (events, e
 		return nil, err
 	}
 
-	// client-go turns a timeout or reset into an empty watch. Without a lender,
-	// that is the only sign of such an error.
+	// client-go turns a timeout or reset into an empty watch. If the client lacks
+	// the transport of LendBodies, that is the only sign of such an error.
 	if reflect.TypeOf(w) == reflect.TypeOf(apiwatch.NewEmptyWatch()) {
 		return nil, fmt.Errorf("%w: %w", errNoAnswer, io.ErrUnexpectedEOF)
 	}
@@ -120,6 +124,9 @@ func (s *source) openWatch(ctx context.Context, o metav1.ListOptions) (events, e
 // askForBody returns the context for a request, and a channel that may receive
 // the body of its response. The channel is nil unless the ListerWatcher is a
 // Direct, because any other may filter or change the objects.
+//
+// Such a ListerWatcher also gets the context of Run instead of ctx, as it would
+// from client-go, because it may keep using it after the request.
 func (s *source) askForBody(ctx context.Context) (context.Context, <-chan *lentBody) {
 	if !s.isDirect {
 		return s.runCtx, nil

@@ -112,6 +112,9 @@ func guessKind(example runtime.Object) schema.GroupVersionKind {
 // request.
 func (s *source) selectionOf(c writes.Collection) *listwatch.Selection {
 	kind := s.kind
+
+	// Without Direct.Kind, the URL is all there is to go by. It cannot tell a
+	// cluster-scoped kind from a request for all namespaces.
 	if kind.GVR.Empty() && !c.Resource.Empty() {
 		kind.GVR = c.Resource
 		kind.GVK = c.Resource.GroupVersion().WithKind(kind.GVK.Kind)
@@ -123,6 +126,9 @@ func (s *source) selectionOf(c writes.Collection) *listwatch.Selection {
 		LabelSelector: c.LabelSelector,
 		FieldSelector: c.FieldSelector,
 	}
+
+	// Record the formats that the example's type can be decoded from. They decide
+	// which responses to writes ownWrites can store.
 	if s.isDirect {
 		o = listwatch.OptionsFor(o, reflect.TypeOf(s.informer.example).Elem())
 		kind.Protobuf = !o.JSON
@@ -170,7 +176,9 @@ func (s *source) List(ctx context.Context, o protocol.ListOptions) (protocol.Lis
 func (s *source) failList(ctx context.Context, o protocol.ListOptions, err error) error {
 	failure := s.failure("list", err)
 
-	// If the server refuses a version, client-go silently tries without one.
+	// If the server refuses a version, client-go silently tries without one. And
+	// if the informer has failed to read the body itself, client-go reads the next
+	// one, so the user hears only of an error that happens there too.
 	hasVersion := o.ResourceVersion != "" || o.Continue != ""
 	isRefused := failure.Type == watch.ErrorExpired || failure.Type == watch.ErrorTooLargeVersion
 	isRetried := (hasVersion && isRefused) || s.hasBrokenOff
@@ -192,6 +200,8 @@ func (s *source) listVersion(ctx context.Context, o metav1.ListOptions) (protoco
 	if err != nil {
 		return nil, s.failure("list", err)
 	}
+
+	// A stream without items never uses its source or its fail function.
 	return &listStream{items: &decodedItems{version: metadata.GetResourceVersion()}}, nil
 }
 

@@ -54,7 +54,9 @@ func (s *source) canSkip(a arrival, err error) bool {
 		// client-go drops such an event, even in a streaming list.
 		return a.isEvent
 	default:
-		// The informer is set up wrongly, which should fail its first list.
+		// The informer is set up wrongly, or the transform has panicked. That should
+		// fail the first list, where it is noticed. Later on, one object must not
+		// hold up the changes of all others.
 		return s.informer.HasSynced()
 	}
 }

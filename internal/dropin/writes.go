@@ -126,8 +126,12 @@ func (o *ownWrites) Current(k watch.Key) *wire.Object {
 	return object
 }
 
-// Apply implements writes.Subscriber.
+// Apply implements writes.Subscriber. It runs in the writer's goroutine, so it
+// only queues the write.
 func (o *ownWrites) Apply(w *writes.Write, _ *wire.Object) {
+	// Only a response that says for certain what became of the object can be
+	// shown. Some servers answer the removal of the last finalizer with the state
+	// before it, although the object is gone.
 	isStored := w.Effect == writes.Stored && !w.MayBeRemoved()
 	isResultKnown := isStored || w.Effect == writes.Removed
 	if !isResultKnown || !o.informer.Selection().Covers(w.Key) {
@@ -229,6 +233,9 @@ func (o *ownWrites) finish(w *queuedWrite) {
 // show adds the result of a write to the store.
 func (o *ownWrites) show(w *writes.Write) {
 	i := o.informer
+
+	// The store keeps shown writes in its overlay until the watch delivers them,
+	// and limits their memory.
 	if i.core.OverlayIsFull(w.Key.Namespace) {
 		o.logFull("find out why the watch is late; this ends when it has caught up")
 		return
@@ -254,8 +261,10 @@ func (o *ownWrites) show(w *writes.Write) {
 	case !isCertain:
 		// Only the watch can tell whether the object belongs in this cache.
 	case !isSelected:
+		// The object does not match the selectors now, so hide any earlier state.
 		i.core.AssumeAbsence(w.Key, w.Version)
 	case i.Selection().CanStore(w, w.Object):
+		// A response in any other API version or format is left to the watch.
 		o.assume(i.source.decode(w.Object))
 	}
 }
@@ -306,6 +315,10 @@ func (o *ownWrites) awaitWrite(ctx context.Context, w *queuedWrite) error {
 		}
 
 		began := time.Now()
+
+		// Note how far the callbacks are, to see after the wait whether one is
+		// stuck. The end of ctx counts as a short interval, and is reported by the
+		// next round.
 		transformStep := i.transforming.steps.Load()
 		indexStep := i.indexing.steps.Load()
 
