@@ -65,6 +65,8 @@ func decodeInto(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 	if target.Kind() != reflect.Pointer || target.IsNil() {
 		return errors.New("a non-nil pointer is needed")
 	}
+
+	// The decoders merge their input with what the value already holds.
 	target.Elem().SetZero()
 
 	if obj.Encoding() == wire.Flat {
@@ -133,6 +135,7 @@ func decodeView(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 		return err
 	}
 
+	// The scheme does not know the view, so check the type that it is a view of.
 	whole := reflect.New(view.KindType(viewType)).Interface()
 	if _, err := expectKind(whole, gvk); err != nil {
 		return err
