@@ -76,11 +76,15 @@ func DecodeAs(c *Cache, pointer reflect.Type, kind kube.Kind, object *wire.Objec
 	if object == nil {
 		return decode(pointer, kind, object) // for its error
 	}
+
+	// The object may carry a decoded view of this type. All readers share that
+	// one, so the caller needs another.
 	if reflect.TypeOf(view.KeptValue(object)) == pointer {
 		return c.decodeView(pointer, object)
 	}
 
-	// Only typed custom resources get a flat form.
+	// Only typed custom resources get a flat form. It is meant to save the cost of
+	// decoding JSON, and a built-in kind can be read from protobuf instead.
 	isCustom := !kind.Protobuf && object.Encoding() == wire.JSON
 	if !isCustom || !isTyped(pointer) {
 		return decode(pointer, kind, object)
@@ -93,8 +97,8 @@ func DecodeAs(c *Cache, pointer reflect.Type, kind kube.Kind, object *wire.Objec
 func (c *Cache) decodeCustom(
 	pointer reflect.Type, kind kube.Kind, object *wire.Object,
 ) (any, error) {
-	// The table knows an object by its address, and a reader reuses the address
-	// of a borrowed one.
+	// The table knows an object by its address, but the reader of a list or watch
+	// returns all of its objects at the same one. Clone copies only such objects.
 	object = object.Clone()
 	c.once.Do(c.makeTable)
 	k, e, wasRead := c.noteRead(object, pointer)
