@@ -79,8 +79,9 @@ func Read[T any](
 	return result, err
 }
 
-// Borrow calls read with a shared value that is valid only during the call. After
-// that, the next Read with ReadWrite may get it.
+// Borrow calls read with a shared value that is valid only during the call.
+// After that, the next Read with ReadWrite may get it. So read must neither
+// modify nor keep it. The error is that of codec.Decode or of read.
 func Borrow[T any](c *Cache, kind kube.Kind, object *wire.Object, read func(*T) error) error {
 	if object == nil {
 		return errNoObject
@@ -105,7 +106,7 @@ func take[T any](c *Cache, kind kube.Kind, object *wire.Object) (*T, error) {
 }
 
 // Copy is like Read with ReadWrite, for a pointer type that is known only at run
-// time.
+// time. It always makes a new value, and never takes that of a Borrow.
 func (c *Cache) Copy(pointer reflect.Type, kind kube.Kind, object *wire.Object) (any, error) {
 	return copies.DecodeAs(&c.copies, pointer, kind, object)
 }

@@ -73,7 +73,9 @@ func (h *heat) noteKeptRead(listLength int) {
 }
 
 // PassOn keeps the value of a new version if that of the old one is kept. The
-// lists that have made an object hot will return its new version too.
+// lists that have made an object hot will return its new version too. It decodes
+// nothing, so the caller must have passed next to Share, and still hold that
+// value.
 func (v *Values) PassOn(old, next *wire.Object) {
 	// The old object may live on, because others are stored as patches of it, but
 	// its value must not.
@@ -137,6 +139,7 @@ func (v *Values) sweep() {
 // TakeHotCount returns the number of values that the last sweep kept, and
 // then 0 until the next one. It is cheap enough to be called for each read.
 func (v *Values) TakeHotCount() int {
+	// Look first, so that concurrent readers do not all write to the same word.
 	if v.hotCount.Load() == 0 {
 		return 0
 	}
@@ -151,6 +154,8 @@ func (s *slot) coolDown() (isStillHot bool) {
 
 	if s.heat.isIdle {
 		s.kept = nil
+
+		// With its old counts, the very next read would make the object hot again.
 		s.heat = heat{}
 		return false
 	}

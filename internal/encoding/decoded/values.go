@@ -65,7 +65,9 @@ type slotState struct {
 	borrowers int16 // the calls of Borrow that are running
 }
 
-// DecodeFunc returns a new value for an object.
+// DecodeFunc returns a new value for an object. Unless it fails, that must be a
+// non-nil pointer of the type that NewValues was given. It is called without a
+// lock, possibly by several goroutines for the same object.
 type DecodeFunc func(*wire.Object) (any, error)
 
 // Read returns the shared value of an object to a reader, and keeps it if the
@@ -159,6 +161,9 @@ func (v *Values) Take(object *wire.Object) any {
 	}
 
 	value := v.valueIn(s)
+
+	// The caller will modify the value, so later readers must decode their own.
+	// s.kept is nil already, because only a shared value is kept.
 	s.value = weak.Pointer[byte]{}
 	return value
 }
@@ -188,6 +193,8 @@ func (v *Values) lockWithValue(
 		return s, first, false, nil
 	}
 
+	// Any earlier value was freed or taken, and nobody has seen this one yet. So
+	// it is not shared, even if the earlier one was.
 	s.value = weak.Make((*byte)(reflect.ValueOf(value).UnsafePointer()))
 	s.isShared = false
 	return s, value, true, nil
