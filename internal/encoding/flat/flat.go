@@ -38,7 +38,7 @@
 //     fixed one;
 //   - a function, a channel, an unsafe.Pointer, or a map whose keys are not
 //     strings;
-//   - a cycle, more than 1,000 levels, or more than 16 MiB.
+//   - a cycle, more than 1,000 levels, or more than about 16 MiB.
 package flat
 
 import (
@@ -147,7 +147,8 @@ func Wrap(header metav1.ObjectMeta, value any) *wire.Object {
 	return wrapped
 }
 
-// Unwrap returns the value of a result of Wrap, and nil for one of Encode.
+// Unwrap returns the value of a result of Wrap, and nil for one of Encode. The
+// two differ in their View, which holds either the value or the Codec.
 func Unwrap(object *wire.Object) any {
 	if _, isEncoded := object.View().(*Codec); isEncoded {
 		return nil

@@ -185,6 +185,8 @@ func isOpaque(parent reflect.Type, f reflect.StructField) bool {
 		return false
 	}
 
+	// The JSON decoder fills the fields of an embedded struct even if its type is
+	// not exported.
 	isInline := f.Anonymous && f.Type.Kind() == reflect.Struct
 	isPrivate := !f.IsExported() && !isInline
 	if isPrivate || f.Tag.Get("json") == "-" {
@@ -194,7 +196,9 @@ func isOpaque(parent reflect.Type, f reflect.StructField) bool {
 }
 
 // choosesAddresses reports whether owner has a decoder of its own, and field
-// holds pointers to structs. That decoder then decides where they point.
+// holds pointers to structs. That decoder then decides where they point, for
+// example to a global value that the program recognizes by its address. For a
+// named slice or map, owner and field are the same type.
 func choosesAddresses(owner, field reflect.Type) bool {
 	// The decoders of Kubernetes' union types only choose which field to fill.
 	isKubernetes := strings.HasPrefix(owner.PkgPath(), "k8s.io/")

@@ -25,7 +25,8 @@ type writer struct {
 }
 
 // These limits stop the writer in a cycle, or in a value that refers to the same
-// parts again and again.
+// parts again and again. maxSize is checked only before each value, so the last
+// one may exceed it.
 const (
 	maxDepth = 1000
 	maxSize  = 16 << 20
@@ -107,6 +108,7 @@ func (w *writer) write(p *plan, at unsafe.Pointer) bool {
 func isZero(p *plan, at unsafe.Pointer) bool {
 	switch p.form {
 	case formString:
+		// An empty string may still have a pointer, so its memory need not be zero.
 		return *(*string)(at) == ""
 	case formPointer, formSlice, formBytes, formMap, formStringMap, formJSONMap:
 		// All of these begin with a pointer, which is nil only if the value is.
