@@ -151,6 +151,8 @@ func (p *Plan) planEntries(view, kind reflect.Type, at place) (copyFunc, error) 
 // planStruct plans each field of a view's struct from the kind's field of the
 // same JSON name.
 func (p *Plan) planStruct(view, kind reflect.Type, at place) (copyFunc, error) {
+	// The walk would never end. The kind's own type needs no walk, because it is
+	// copied as a whole.
 	if slices.Contains(at.types, view) {
 		return nil, fmt.Errorf("%s has a type that contains itself: use %s for it", at, kind)
 	}
@@ -162,6 +164,7 @@ func (p *Plan) planStruct(view, kind reflect.Type, at place) (copyFunc, error) {
 	}
 
 	// An empty struct still shows whether the value exists, or how many there are.
+	// The object itself always exists, and has no path to keep.
 	if len(fields) == 0 && len(at.names) > 0 {
 		p.keep(at)
 	}

@@ -145,6 +145,9 @@ func (p *Plan) planWithoutType(fields []field) error {
 			}
 			continue
 		}
+
+		// This checks the fields and adds them to the mask. Their copyFunc is not
+		// needed, because JSON is decoded directly into the view.
 		if _, err := p.planValue(f.typ, reflect.TypeFor[metav1.ObjectMeta](), at); err != nil {
 			return err
 		}

@@ -134,7 +134,9 @@ func (d *Document) checkFields(t reflect.Type, s *schema, at place) error {
 			continue
 		}
 
-		// An unknown name is an error only if the schema lists all possible ones.
+		// An unknown name is an error only if the schema lists all possible ones. It
+		// does not if it preserves unknown fields, describes a map, or names no
+		// field at all.
 		property, exists := s.Properties[f.name]
 		isOpen := s.IsOpen || len(s.Additional) > 0 || len(s.Properties) == 0
 		if !exists && !isOpen {
@@ -151,7 +153,8 @@ func (d *Document) checkFields(t reflect.Type, s *schema, at place) error {
 	return nil
 }
 
-// additional returns the schema of the values of a map, or nil.
+// additional returns the schema of the values of a map. It returns nil if
+// additionalProperties is missing or a boolean, both of which fail to decode.
 func (s *schema) additional() *schema {
 	var values *schema
 	if json.Unmarshal(s.Additional, &values) != nil {

@@ -60,10 +60,11 @@ func KindType(t reflect.Type) reflect.Type {
 	return nil
 }
 
-// Apply returns a masked copy of an object with the decoded view attached,
-// which Kept retrieves. The result shares no memory with the object. If the
-// bytes are malformed or have wrong types, no view is attached, and Decode
-// returns the reason.
+// Apply returns a masked copy of an object with the decoded view attached, which
+// Kept retrieves. The result shares no memory with the object. If the bytes are
+// malformed or have wrong types, no view is attached, and Decode returns the
+// reason. An object that cannot even be masked is returned whole, as by its
+// Clone.
 func (p *Plan) Apply(object *wire.Object) *wire.Object {
 	masked, err := object.Masked(p.mask)
 	if err != nil {
@@ -83,8 +84,9 @@ func (p *Plan) Apply(object *wire.Object) *wire.Object {
 }
 
 // withQuantity wraps a view that contains a resource.Quantity. Methods such as
-// String write to a Quantity, so the view cannot be compared once readers have
-// it. comparableView uses the plan to decode another.
+// String write to a Quantity, so comparing the view would race with its readers,
+// and could find a difference that is none. comparableView uses the plan to
+// decode a private copy instead.
 type withQuantity struct {
 	Value any // exported for dedup.Share
 	plan  *Plan
