@@ -40,7 +40,8 @@ const (
 )
 
 // try makes a patch for a candidate, which may be nil, and accepts it if it is
-// the best so far. It returns true if that is good enough to end the search.
+// the best so far. It returns true if the patch is short enough to end the
+// search.
 func (s *baseSearch) try(candidate *Object) (good bool) {
 	base := s.claimBase(candidate)
 	if base == nil {
@@ -57,10 +58,14 @@ func (s *baseSearch) try(candidate *Object) (good bool) {
 	s.encode(base)
 	cost := len(s.patch)
 
-	// The bases stay in memory after their deletion, so they must be worth it.
-	// And an update, together with its earlier versions, may take only 2% more
-	// than it would if it were stored whole.
+	// The bases stay in memory after their deletion, so they must be worth it. The
+	// first bound keeps them and the patch within the promised 1.5 times. The
+	// second is needed because a patch may be short merely since the object
+	// repeats itself, and then hardly uses its base.
 	maxRetained := min((size-cost)*3/2, maxRetainedPerCopied*s.encoder.fromBase)
+
+	// Earlier versions that no other object uses stay in memory only for this
+	// patch. With them, it may take only 2% more than the whole object would.
 	keepsOldData := chain.ownVersions+cost > size+size/50
 	if chain.retained > maxRetained || keepsOldData {
 		return false
@@ -86,7 +91,7 @@ func (s *baseSearch) claimBase(candidate *Object) *Object {
 	// An object that was not offered as a base stands for its own base, so that
 	// chains do not grow with each update.
 	base := candidate
-	if base != nil && !base.indexed {
+	if base != nil && !base.mayBeBase {
 		base = base.base
 	}
 	if base == nil || !s.object.mayReferTo(base) {
@@ -113,7 +118,7 @@ func (s *baseSearch) measureChain(base *Object) (chain chainSize) {
 	for ; base != nil; base = base.base {
 		chain.expanded += base.Size()
 		chain.retained += base.StoredSize() + len(base.labels.entries)
-		if !base.shared && base.Key() == s.object.Key() {
+		if !base.usedByOthers && base.Key() == s.object.Key() {
 			chain.ownVersions += base.StoredSize()
 		}
 	}
@@ -155,7 +160,7 @@ func (s *baseSearch) commit() {
 	// Tell measureChain which bases no longer serve only their own later versions.
 	o := s.object
 	for base := o.base; base != nil; base = base.base {
-		base.shared = base.shared || base.Key() != o.Key()
+		base.usedByOthers = base.usedByOthers || base.Key() != o.Key()
 	}
 
 	data := s.raw

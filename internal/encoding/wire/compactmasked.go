@@ -21,6 +21,7 @@ func (c *Compactor) compactMasked(s *baseSearch, old, sibling *Object) {
 		sibling = nil // it is only an earlier version of o
 	}
 
+	// Without a sibling, a recent object with other labels is the best guess.
 	if !o.isSmallUpdateOf(old) {
 		o.shareView(cmp.Or(sibling, c.lastMasked.Value()))
 	}
@@ -36,7 +37,9 @@ func (c *Compactor) compactMasked(s *baseSearch, old, sibling *Object) {
 	}
 	o.setData(s.best)
 
-	// Later siblings find their base through the object in the index.
+	// Later siblings find their base through the object in the index. The first
+	// object with these labels has none, so the second takes its place. Otherwise
+	// maskedBase would copy the first one again for each sibling.
 	hasNewBase := o.base != nil && sibling != nil && sibling.base == nil
 	if sibling == nil || hasNewBase {
 		c.byLabels.add(o)
@@ -82,25 +85,25 @@ func maskedBase(o, old, sibling *Object) *Object {
 // cannot copy the whole struct, because readers may be writing its field decoded.
 func (o *Object) withoutValues() *Object {
 	return &Object{
-		identity: o.identity,
-		nameAt:   o.nameAt,
-		uidAt:    o.uidAt,
-		version:  o.version,
-		blocks:   o.blocks,
-		data:     o.data,
-		labels:   o.labels,
-		base:     o.base,
-		patched:  o.patched,
-		deflated: o.deflated,
-		indexed:  o.indexed,
-		shared:   o.shared,
-		encoding: o.encoding,
-		size:     o.size,
-		head:     o.head,
-		deleting: o.deleting,
-		secret:   o.secret,
-		text:     o.text,
-		masked:   o.masked,
+		identity:     o.identity,
+		nameAt:       o.nameAt,
+		uidAt:        o.uidAt,
+		version:      o.version,
+		blocks:       o.blocks,
+		data:         o.data,
+		labels:       o.labels,
+		base:         o.base,
+		patched:      o.patched,
+		deflated:     o.deflated,
+		mayBeBase:    o.mayBeBase,
+		usedByOthers: o.usedByOthers,
+		encoding:     o.encoding,
+		size:         o.size,
+		head:         o.head,
+		deleting:     o.deleting,
+		secret:       o.secret,
+		text:         o.text,
+		masked:       o.masked,
 	}
 }
 

@@ -92,9 +92,11 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 		c.searchBySketch(&search)
 	}
 
-	// Offer the result to later siblings, unless they already have a good base.
+	// Offer the result to later siblings, unless they already have a good base. If
+	// it is too deep to be a base, they still share its labels, and try its own
+	// base.
 	if !found || hasNewLabels {
-		result.indexed = result.depth() < maxBases
+		result.mayBeBase = result.depth() < maxBases
 		c.byLabels.add(result)
 	}
 
@@ -103,7 +105,8 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 }
 
 // existingLabels returns the Labels of old if they equal entries, or else those
-// of sibling, or nil. Both objects may be nil.
+// of sibling, or nil. Both objects may be nil. A sibling has these labels by
+// definition.
 func existingLabels(entries stringEntries, old, sibling *Object) *Labels {
 	isCompacted := old != nil && old.labels != nil
 	switch {
@@ -128,6 +131,10 @@ func (c *Compactor) searchBySketch(s *baseSearch) {
 	found := (prefersTemplate && s.try(template)) || s.try(root)
 
 	o := s.object
+
+	// A root is stored whole, but may shorten the patches of later templates. So
+	// another is added only when the templates since the last one have taken more
+	// memory than it would. The budget grows with each root, to keep them few.
 	templateBudget := 2 * len(c.roots) * o.Size()
 	switch depth := o.depth(); {
 	case found || depth > 1:
@@ -140,6 +147,8 @@ func (c *Compactor) searchBySketch(s *baseSearch) {
 		// for another. The first root may have been an unusual object.
 		c.roots.add(sketch, o)
 		c.templateBytes = 0
+
+		// A root has no base, so drop any patch that the search has accepted.
 		o.base = nil
 		o.patched = false
 

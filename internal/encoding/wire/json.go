@@ -9,7 +9,7 @@ import (
 // API server. It counts from the object, without the list or event around it.
 const maxDepth = 10_000
 
-var nestsTooDeeply = fmt.Sprintf("JSON nests deeper than %d", maxDepth)
+var tooDeepMessage = fmt.Sprintf("JSON nests deeper than %d", maxDepth)
 
 // scanner reads JSON text and checks its grammar. If src is nil, buf holds the
 // complete text. Otherwise the text comes from a stream, and buf holds what has
@@ -36,9 +36,9 @@ type scanner struct {
 	exceedsLimit bool // the current value is over the limit; its bytes are dropped
 
 	// inFrameObject is set during scanFrameObject. A value that is nested deeper
-	// than maxDepth then sets tooDeep instead of err, so that the stream can go on.
+	// than maxDepth then sets depthErr instead of err, so that the stream can go on.
 	inFrameObject bool
-	tooDeep       error
+	depthErr      error
 
 	// nest has a bit for each open array or object in skipValue. It is set for
 	// objects.
@@ -123,7 +123,7 @@ func (s *scanner) failUnexpected(want string) bool {
 func (s *scanner) enterObjectOrArray() bool {
 	s.depth++
 	if s.depth > maxDepth {
-		return s.fail(nestsTooDeeply, nil)
+		return s.fail(tooDeepMessage, nil)
 	}
 	s.pos++
 	return true

@@ -18,10 +18,10 @@ type jsonListReader struct {
 	scanner
 
 	// These say how far the body has been read.
-	begun   bool  // the opening brace was consumed
-	inItems bool  // the scanner is inside the array of items
-	listed  bool  // the items have ended, or were null
-	at      place // within the body, or within the items if inItems is set
+	begun      bool  // the opening brace was consumed
+	inItems    bool  // the scanner is inside the array of items
+	itemsEnded bool  // the items have ended, or were null
+	at         place // within the body, or within the items if inItems is set
 
 	// These are the other members, as far as they have been read.
 	apiVersion string
@@ -43,6 +43,8 @@ func (j *jsonListReader) next(f *frame) error {
 	}
 
 	for s.err == nil {
+		// Each round consumes one value, so the next begins after it. Only
+		// enterItems sets j.at back, for the first item.
 		at := j.at
 		j.at = afterValue
 		switch {
@@ -51,12 +53,13 @@ func (j *jsonListReader) next(f *frame) error {
 		case j.inItems:
 			// The array has ended, but more members may follow.
 			j.inItems = false
-			j.listed = true
+			j.itemsEnded = true
 		case s.advanceToKey(at):
 			if err := j.readMember(); err != nil {
 				return err
 			}
 		case s.err == nil:
+			// There is neither a key nor an error, so the closing brace was consumed.
 			return j.finishList()
 		}
 	}
@@ -116,7 +119,7 @@ func (j *jsonListReader) readMember() error {
 func (j *jsonListReader) enterItems() error {
 	s := &j.scanner
 	began := s.base
-	if j.listed {
+	if j.itemsEnded {
 		return &Error{Offset: began, What: "list has items twice"}
 	}
 
@@ -128,7 +131,7 @@ func (j *jsonListReader) enterItems() error {
 		return nil
 	case 'n':
 		// The items are null, which is an empty list.
-		j.listed = true
+		j.itemsEnded = true
 		s.skipValue()
 		return s.err
 	default:
@@ -185,7 +188,9 @@ func (j *jsonListReader) finishList() error {
 	switch {
 	case j.kind == statusKind:
 		return notAListError(0, "it is a Status: "+j.message)
-	case !j.listed && !strings.HasSuffix(j.kind, "List"):
+	case !j.itemsEnded && !strings.HasSuffix(j.kind, "List"):
+		// An empty list may omit its items. Any other object must not pass for one,
+		// or the informer would delete everything that it has.
 		return notAListError(0, fmt.Sprintf("it has no items, and its kind is %q", j.kind))
 	}
 

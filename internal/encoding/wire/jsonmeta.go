@@ -26,7 +26,7 @@ func scanJSON(raw []byte, m *scannedMeta) error {
 		s.scanMetadata(m)
 		m.metadataFields++
 		m.end = s.pos
-		if m.truncated {
+		if m.stopsAfterMetadata {
 			return s.err
 		}
 	}

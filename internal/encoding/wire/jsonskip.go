@@ -36,7 +36,7 @@ func (s *scanner) skipValue() bool {
 
 // skipOrEnter consumes a scalar or an empty container, and returns true. In any
 // other container, it moves to the first value and returns false. After an error
-// it returns true.
+// it returns true, because only then does skipValue look at s.err.
 func (s *scanner) skipOrEnter() bool {
 	c := s.seekToken()
 	if c != '{' && c != '[' {
@@ -58,11 +58,11 @@ func (s *scanner) skipOrEnter() bool {
 }
 
 // skipTooDeep consumes an object or array that lies deeper than maxDepth, and
-// sets tooDeep. It only counts the brackets and does not check the grammar, so
+// sets depthErr. It only counts the brackets and does not check the grammar, so
 // it needs no memory at any depth.
 func (s *scanner) skipTooDeep() {
-	if s.tooDeep == nil {
-		s.tooDeep = s.valueError(nestsTooDeeply)
+	if s.depthErr == nil {
+		s.depthErr = s.valueError(tooDeepMessage)
 	}
 
 	s.pos++

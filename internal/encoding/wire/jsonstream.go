@@ -16,7 +16,9 @@ func newStreamScanner(r io.Reader, limit int) scanner {
 }
 
 // fillBuffer reads more bytes from the stream. It keeps the earlier bytes of the
-// current value, unless the value is over the limit.
+// current value, unless the value is over the limit. A value that passes the
+// limit within its last read is not noticed here, so the readers check its size
+// again at its end.
 func (s *scanner) fillBuffer() bool {
 	if s.exceedsLimit || s.pos > s.limit {
 		s.exceedsLimit = true
@@ -93,13 +95,13 @@ func (s *scanner) scanFrameObject(f *frame) error {
 	outerDepth := s.depth
 	s.depth = 0
 	s.inFrameObject = true
-	s.tooDeep = nil
+	s.depthErr = nil
 
 	s.scanFrameMembers(f)
 
 	s.inFrameObject = false
 	s.depth = outerDepth
-	return s.tooDeep
+	return s.depthErr
 }
 
 // scanFrameMembers consumes an object, and finds its kind and its managedFields.

@@ -73,6 +73,8 @@ func (m *Mask) KeepJSON(path ...string) { m.json.add(path) }
 func (m *Mask) KeepsJSON(path ...string) bool {
 	fields := m.json
 	for _, name := range path {
+		// A nil tree ends the path either way: the field is missing from the mask,
+		// or is selected with all that it contains.
 		inner, isSelected := fields[name]
 		if inner == nil {
 			return isSelected
@@ -100,6 +102,7 @@ func (o *Object) Masked(m *Mask) (*Object, error) {
 		return nil, err
 	}
 
+	// The window goes back to the pool, so the object needs a copy.
 	masked, err := NewObject(o.encoding, bytes.Clone(b.window))
 	if err != nil {
 		return nil, err
@@ -162,7 +165,8 @@ func appendMaskedProtobuf(
 	return dst, message.err
 }
 
-// appendMasked consumes the current value, and appends its selected members.
+// appendMasked consumes the current value, and appends its selected members. It
+// appends the whole value if fields is nil, or if it is a scalar such as null.
 func (s *scanner) appendMasked(dst []byte, fields fieldTree[string]) []byte {
 	switch first := s.peek(); {
 	case fields != nil && first == '{':

@@ -14,8 +14,8 @@ type Owner struct{ APIVersion, Kind, Name, UID string }
 // value, a scan reads only the basic fields.
 type scannedMeta struct {
 	// The caller sets these options.
-	truncated bool // JSON: stop after the first metadata field; the rest may be missing
-	cutting   bool // protobuf: collect the edits that remove managedFields
+	stopsAfterMetadata bool // JSON: what follows the first metadata field may be missing
+	cutting            bool // protobuf: collect the edits that remove managedFields
 
 	// collected receives the labels or the annotations, if the caller asks.
 	collected stringMap

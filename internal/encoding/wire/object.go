@@ -36,15 +36,15 @@ type Object struct {
 	decoded atomic.Value // see Decoded
 
 	// A Compactor sets these.
-	labels   *Labels // nil until the object is compacted
-	base     *Object // what the patch refers to, if anything
-	patched  bool    // blocks and data hold a patch
-	deflated bool    // blocks and data are compressed
-	indexed  bool    // it may become the base of other objects
+	labels    *Labels // nil until the object is compacted
+	base      *Object // what the patch refers to, if anything
+	patched   bool    // blocks and data hold a patch
+	deflated  bool    // blocks and data are compressed
+	mayBeBase bool    // it may become the base of other objects
 
-	// shared is set once an object with another key uses this one as a base.
+	// usedByOthers is set once an object with another key uses this one as a base.
 	// That happens after it is published, so only the Compactor may read it.
-	shared bool
+	usedByOthers bool
 
 	encoding Encoding
 	size     int32 // see Size
@@ -120,6 +120,9 @@ func assemble(encoding Encoding, raw []byte, m *scannedMeta, identity *[]byte) O
 
 	// The scan may have seen the bytes before managedFields were removed.
 	end := positionAfterEdits(m.edits, m.end)
+
+	// A scan of the head stops after the first metadata field in JSON, and would
+	// miss a repeated one. With head left at 0, later scans read all bytes.
 	if m.metadataFields == 1 && end <= math.MaxUint16 {
 		o.head = uint16(end)
 	}
@@ -145,6 +148,8 @@ func (o *Object) Decoded() *atomic.Value { return &o.decoded }
 
 // MarkCompact makes a Compactor return the object as it is. Call MarkCompact
 // before the object is shared.
+//
+// There is no flag for that: an object counts as compacted once labels is set.
 func (o *Object) MarkCompact() { o.labels = o.Labels() }
 
 // IsCompact reports whether a Compactor would return the object as it is.
@@ -262,8 +267,8 @@ func (o *Object) appendEntries(empty []byte, field protowire.Number) []byte {
 // scanMetadata reads the metadata from the object's bytes. The strings in m are
 // slices of raw.
 func (o *Object) scanMetadata(raw []byte, m *scannedMeta) error {
-	m.truncated = o.head > 0
-	if m.truncated {
+	m.stopsAfterMetadata = o.head > 0
+	if m.stopsAfterMetadata {
 		raw = raw[:o.head]
 	}
 	return scanMetadata(o.encoding, raw, m)

@@ -175,8 +175,12 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 	// The patch so far covers window[start:written].
 	written := start
 	step := start
+
+	// Without a base, labels or identity, start is 0. The first byte then has
+	// nothing to match, and there is no step.
 	for at, probes := max(start, 1), 0; at <= last && probes < maxProbes; probes++ {
-		// The first candidate for a match comes from the table.
+		// The first candidate for a match comes from the table. Its bytes are
+		// compared, because the slot may be empty or belong to another word.
 		word := loadWord(window, at)
 		position := slot(word)
 		from := int(*position)
@@ -223,6 +227,7 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 			patch = binary.AppendVarint(patch, int64(distance))
 		}
 
+		// A match may lie beyond the base, or run past its end.
 		e.fromBase += max(0, min(length, baseEnd-from))
 		at += length
 		written = at

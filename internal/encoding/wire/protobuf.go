@@ -91,7 +91,9 @@ func (m *messageReader) readString(dst *string, name string) {
 	}
 }
 
-// nestedMessage returns the message inside the current field.
+// nestedMessage returns the message inside the current field. If the field has
+// another wire type, both readers get the error, in which name describes the
+// field. Later errors of the result are not passed on to m.
 func (m *messageReader) nestedMessage(name string) messageReader {
 	if !m.expectType(protowire.BytesType, name) {
 		return messageReader{err: m.err}

@@ -30,8 +30,8 @@ type protobufListReader struct {
 	// it is math.MaxInt64, because the envelope has no length.
 	end int64
 
-	// listed is set at the end of the list. Only then may the stream end.
-	listed bool
+	// listEnded is set at the end of the list. Only then may the stream end.
+	listEnded bool
 
 	// These are set once their fields have been read.
 	kind string
@@ -71,11 +71,11 @@ func (p *protobufListReader) next(f *frame) error {
 		// More fields of the envelope may follow the list.
 		if p.inList && p.offset == p.end {
 			p.inList = false
-			p.listed = true
+			p.listEnded = true
 			p.end = math.MaxInt64
 		}
 
-		mayEnd := p.listed && !p.inList
+		mayEnd := p.listEnded && !p.inList
 		num, length, err := p.readFieldHeader()
 		switch {
 		case err == io.EOF && mayEnd:
@@ -94,6 +94,8 @@ func (p *protobufListReader) next(f *frame) error {
 			err = p.unexpectedEOFError(p.discard(length), "a list")
 		}
 		if err != nil {
+			// A bad item can be skipped, but without its kind or its metadata the
+			// whole list is of no use.
 			return markFinal(err)
 		}
 	}
@@ -137,6 +139,9 @@ func (p *protobufListReader) readFieldHeader() (num protowire.Number, length int
 	}
 
 	p.skip(tagSize + valueSize)
+
+	// The header itself may cross the end. That is tested first, because a
+	// negative remainder would become a huge unsigned number.
 	if p.offset > p.end || value > uint64(p.end-p.offset) {
 		return 0, 0, &Error{
 			Offset: began,

@@ -141,7 +141,7 @@ func (r *reader) scanObject() ([]byte, error) {
 	if !r.keepManagedFields {
 		raw = r.applyEdits(raw, r.frame.edits)
 	}
-	r.meta.truncated = r.frame.metadataFields == 1
+	r.meta.stopsAfterMetadata = r.frame.metadataFields == 1
 	return raw, scanJSON(raw, &r.meta)
 }
 

@@ -59,7 +59,9 @@ func (o *Object) withBytes(read func(raw []byte)) {
 	read(s.window[begin:])
 }
 
-// withMetadata is like withBytes, but may leave out the bytes after the metadata.
+// withMetadata is like withBytes, but may leave out the bytes after the
+// metadata. That saves joining the blocks of a large object. A head of 0 means
+// that the end of the metadata is unknown.
 func (o *Object) withMetadata(read func(raw []byte)) {
 	isInFirstBlock := o.blocks != nil && 0 < o.head && o.head <= blockSize
 	if o.isWhole() && isInFirstBlock {

@@ -39,7 +39,8 @@ type WatchEvent struct {
 	// Status holds the bytes of an ERROR's Status, in protobuf with its envelope.
 	// They are valid until the next call of Next.
 	Status []byte
-	// More reports that Next returns the next event without reading from the stream.
+	// More reports that Next returns the next event without reading from the
+	// stream. In JSON, it assumes that each event is on one line.
 	More bool
 }
 
