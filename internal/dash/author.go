@@ -72,6 +72,9 @@ func (w *writerCounts) isSampled(now time.Time) bool {
 // writerOf returns the field manager that made a change, or "" if it is not known.
 func writerOf(change telemetry.Cause) string {
 	writers, _ := change.Writers()
+
+	// Comparing the versions decodes both in full. authorOf needs the result only
+	// to choose among several writers, and to recognize the binding of a pod.
 	var fields []dashapi.FieldChange
 	needsFields := len(writers) > 1 || isPod(change.Kind)
 	if needsFields && change.Old != nil && change.New != nil {
@@ -87,7 +90,8 @@ func writerOf(change telemetry.Cause) string {
 func authorOf(
 	kind *kube.Kind, writers []metav1.ManagedFieldsEntry, changes []dashapi.FieldChange,
 ) string {
-	// Binding a pod to a node leaves no entry in managedFields.
+	// Binding a pod to a node leaves no entry in managedFields. The candidate
+	// would then be whoever wrote before the scheduler.
 	if len(changes) > 0 && changes[0].Path == "spec.nodeName" && isPod(kind) {
 		return ""
 	}

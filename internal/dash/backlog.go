@@ -101,6 +101,8 @@ func referenceSamples(
 	for i := range slices.Backward(samples) {
 		s := &samples[i]
 		age := now.Sub(s.time)
+
+		// A very recent sample is too close to the present to give a rate.
 		if age < sampleInterval/2 || age > trendWindow {
 			continue
 		}
@@ -135,6 +137,8 @@ func stateByLength(samples []sample, c *dashapi.Controller) string {
 		return working
 	}
 
+	// The waits of the keys are not known, so it takes a queue that was not empty
+	// in the last two samples either.
 	n := len(samples)
 	hasLasted := n >= 2 && samples[n-1].depth > 0 && samples[n-2].depth > 0
 	if hasLasted && c.Keys.Queued > 0 {

@@ -52,6 +52,7 @@ type selectedKind struct {
 func (r *recorder) subscribeToWrites() {
 	client := r.client.Load()
 	if client == nil {
+		// No informer has connected, so there are no writes to follow.
 		return
 	}
 
@@ -85,6 +86,7 @@ func (r *recorder) watchedKinds() map[schema.GroupResource]*selectedKind {
 
 // unsubscribeFromWrites undoes subscribeToWrites, and prevents a later call.
 func (r *recorder) unsubscribeFromWrites() {
+	// This waits for a call that is under way, and otherwise uses the Once up.
 	r.subscribing.Do(func() {})
 	for _, cancel := range r.subscriptions {
 		cancel()
@@ -94,7 +96,8 @@ func (r *recorder) unsubscribeFromWrites() {
 // Resource implements writes.Subscriber.
 func (s *selectedKind) Resource() string { return s.resource.Resource }
 
-// Current implements writes.Subscriber.
+// Current implements writes.Subscriber. It returns nil because a selectedKind
+// keeps no objects.
 func (s *selectedKind) Current(watch.Key) *wire.Object { return nil }
 
 // Apply implements writes.Subscriber.
@@ -173,6 +176,9 @@ func (r *recorder) forgetSelectedChild(cause telemetry.Cause) {
 	}
 	history.unwatched = slices.DeleteFunc(history.unwatched, func(c unwatchedChild) bool {
 		isChild := c.kind.resource == cause.Kind.GVR.GroupResource() && c.key == cause.Key
+
+		// An event that is not newer than the write may just be late, and show the
+		// labels from before it.
 		return isChild && c.version < versionOf(cause.New)
 	})
 }
@@ -200,6 +206,7 @@ func (r *recorder) ownerOf(child *wire.Object) (k watch.Key, isOwned bool) {
 // somebody else has changed their labels.
 func (r *recorder) unwatchedChildren(owner *wire.Object) (children []dashapi.UnwatchedChild) {
 	for _, c := range slices.Backward(r.copyHistory(owner.Key()).unwatched) {
+		// Histories are kept by name, so a child may be that of an earlier owner.
 		if c.ownerUID != owner.UID() ||
 			slices.ContainsFunc(r.controller.Status().Informers, c.isCachedBy) {
 			continue

@@ -45,9 +45,9 @@ type Dashboard struct {
 	// turns is a semaphore that is held while a document about keys is built.
 	turns chan struct{}
 
-	// size is len(controllers), for use without mu. It is at least 1 once a
-	// controller has been attached.
-	size atomic.Int32
+	// numControllers is len(controllers), for use without mu. It is at least 1
+	// once a controller has been attached, so recorders can divide by it.
+	numControllers atomic.Int32
 	// server holds the API server's version as a string, once it is known.
 	server atomic.Value
 
@@ -192,7 +192,7 @@ func (d *Dashboard) addController(name string, c telemetry.Controller) *recorder
 		hasForeignQueue: status.ForeignQueue,
 	}
 	d.controllers = append(d.controllers, r)
-	d.size.Store(int32(len(d.controllers)))
+	d.numControllers.Store(int32(len(d.controllers)))
 	return r
 }
 
@@ -208,5 +208,5 @@ func (d *Dashboard) removeController(r *recorder) {
 	d.controllers = slices.DeleteFunc(d.controllers, func(other *recorder) bool {
 		return other == r
 	})
-	d.size.Store(int32(len(d.controllers)))
+	d.numControllers.Store(int32(len(d.controllers)))
 }

@@ -65,18 +65,18 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 	snap := r.snapshot()
 	details := &dashapi.KeyDetails{Time: now, WaitsFor: status.WaitsFor, Runs: []dashapi.Run{}}
 
-	// An object that is newer than the snapshot would seem to be done, so it
-	// takes a new snapshot.
+	// An object that was created after the snapshot has no entry there, and so
+	// would seem to be done. Take a new snapshot in that case.
 	object, exists := r.controller.Object(k)
 	if exists && !slices.Contains(snap.objects, k) {
 		r.invalidateSnapshot()
 		snap = r.snapshot()
 	}
 
-	i, known := snap.places[k]
+	i, hasEntry := snap.keyIndex[k]
 	var found keyEntry
 	switch {
-	case known:
+	case hasEntry:
 		found = snap.keys[i]
 	case exists:
 		found = snap.idleEntry(k)
@@ -128,6 +128,7 @@ func (r *recorder) staleInformers(
 // hasChangedSinceRun reports whether the last run of an object is known to have
 // seen another version.
 func (r *recorder) hasChangedSinceRun(object *wire.Object) bool {
+	// The version is 0 if no run is remembered, or the last one had no object.
 	reconciled := r.copyHistory(object.Key()).reconciledVersion
 	return reconciled != 0 && reconciled != versionOf(object)
 }
@@ -156,7 +157,8 @@ func (r *recorder) addReads(k watch.Key, details *dashapi.KeyDetails) {
 	}
 }
 
-// unknownKeyError is the error of a key that a controller does not have.
+// unknownKeyError is the error of a key that a controller does not have. Its
+// code is for programs, and package dashapi lists the values.
 type unknownKeyError struct{ code, text string }
 
 func unknownKeyf(code, format string, args ...any) error {
@@ -203,10 +205,11 @@ func (r *recorder) addHistory(k *keyEntry, details *dashapi.KeyDetails) {
 	details.Dropped = r.droppedDocument(k, history)
 	for i, run := range slices.Backward(history.runs) {
 		if i == 0 && history.gap > 0 {
+			// The forgotten runs lie between the oldest one and the rest.
 			details.Runs = append(details.Runs, dashapi.Run{Gap: history.gap})
 		}
 		shown := r.runDocument(run)
-		shown.Key = ""
+		shown.Key = "" // the page names the key already
 		details.Runs = append(details.Runs, shown)
 	}
 	if k.Kind != "" && !r.hasForeignQueue { // the steps are those of an object
@@ -240,8 +243,8 @@ func stepTimes(k *keyEntry, runs []*finishedRun) *dashapi.Steps {
 
 	// Otherwise, find the last run that a change has caused.
 	i := len(runs) - 1
-	hasObject := func(c *runCause) bool { return c.Kind != "" }
-	for i > 0 && !slices.ContainsFunc(runs[i].causes, hasObject) {
+	isObjectChange := func(c *runCause) bool { return c.Kind != "" }
+	for i > 0 && !slices.ContainsFunc(runs[i].causes, isObjectChange) {
 		i-- // tries that follow a change belong to it
 	}
 
@@ -252,7 +255,7 @@ func stepTimes(k *keyEntry, runs []*finishedRun) *dashapi.Steps {
 	steps.Received = added
 	for _, c := range first.causes {
 		isEarlier := !c.received.IsZero() && c.received.Before(steps.Received)
-		if hasObject(c) && isEarlier {
+		if isObjectChange(c) && isEarlier {
 			steps.Received = c.received
 			delivered = c.Time
 		}

@@ -32,6 +32,7 @@ func (r *recorder) causeDocument(c *runCause) dashapi.Cause {
 	change := c.versions
 	r.mu.Unlock()
 	if change == nil {
+		// There are no versions to compare, or an earlier call has compared them.
 		return shown
 	}
 

@@ -38,6 +38,9 @@ func (r *recorder) recordFiltered(cause telemetry.Cause) {
 	version := versionOf(cause.New)
 	r.updateHistory(cause.Key, func(history *keyHistory) {
 		history.dropped = dashapi.Dropped{Count: history.dropped.Count + 1, Last: time.Now()}
+
+		// The store may be ahead of the event handler, so a run may have seen this
+		// version before its event was dropped.
 		if !cause.IsChange() || version <= history.reconciledVersion {
 			return
 		}

@@ -105,6 +105,7 @@ func (s *controllerSnapshot) idleEntry(name watch.Key) keyEntry {
 		},
 	}
 	if s.status.State == notStarted {
+		// The object is not done: its first run is still to come.
 		k.State = queued
 	}
 	if last := s.lastRuns[name]; last != nil {
@@ -114,7 +115,8 @@ func (s *controllerSnapshot) idleEntry(name watch.Key) keyEntry {
 	return k
 }
 
-// historyOnlyEntry returns the state of a key that has only remembered runs.
+// historyOnlyEntry returns the state of a key that has only remembered runs. The
+// key must be in lastRuns.
 func (s *controllerSnapshot) historyOnlyEntry(name watch.Key) keyEntry {
 	k := s.idleEntry(name)
 	if last := s.lastRuns[name]; last.failed {
@@ -138,6 +140,8 @@ func (r *recorder) keyDocument(k keyEntry) dashapi.Key {
 	case k.State == elsewhere, k.State == unreconciled, k.State == outdated:
 		// It is not known whether a run is due.
 	case k.cause != nil && (isDue || !k.cause.Tried):
+		// A cause that was tried is shown as a retry, which only fits once that
+		// retry is due.
 		k.Cause = new(r.causeDocument(history.newRunCause(*k.cause, k.Since)))
 	case !isDue && last != nil && len(last.causes) > 0:
 		k.Cause = new(r.causeDocument(last.causes[len(last.causes)-1]))

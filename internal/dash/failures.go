@@ -19,7 +19,8 @@ import (
 // maxFailureLines limits the lines for each of the codes panic, parked and retrying.
 const maxFailureLines = 5
 
-// panicPrefix is the beginning of the error of a run that panicked.
+// panicPrefix is the beginning of the error of a run that panicked. The status
+// of a key has only the text of its error, so the type cannot be checked.
 var panicPrefix = strings.TrimSuffix((&workqueue.PanicError{}).Error(), "<nil>")
 
 // failingKey is a key with the results of errorPatterns.
@@ -65,8 +66,12 @@ func failureCode(k *keyEntry) string {
 }
 
 // groupByCause groups keys whose errors differ only in names and ids, the
-// largest group first. An object may be named like an ordinary word of its
-// error, so each key takes the more frequent of its two patterns.
+// largest group first.
+//
+// errorPatterns gives each key two patterns, one of which hides the key's name.
+// Hiding it is not always right: an object named "timeout" would lose that word
+// from an error that many others have too. So each key takes the pattern that
+// more keys share.
 func groupByCause(keys []failingKey) [][]failingKey {
 	// The first key of a group represents it, so the oldest failure goes first.
 	slices.SortFunc(keys, func(a, b failingKey) int {
@@ -118,7 +123,8 @@ func describeFailures(code string, groups [][]failingKey) (list []dashapi.Attent
 	return list
 }
 
-// urlWithPath matches a URL, and a quote behind it. Its group has the host.
+// urlWithPath matches a URL from its "://" on, and captures the host. It also
+// takes a closing quote, or the host would count as a quoted word.
 var urlWithPath = regexp.MustCompile(`://([^/\s"]+)[^\s"]*"?`)
 
 // errorPatterns reduces an error to the words that describe its cause. In
@@ -157,6 +163,7 @@ func errorPatterns(message string, k watch.Key) (pattern, anonymous string) {
 // hasName reports whether a word is a name, or is made from it, as web-tls and
 // web.shop.svc are from web.
 func hasName(word, name string) bool {
+	// With a hyphen at both ends, only whole parts match: web is not in webhook.
 	delimit := func(text string) string { return "-" + strings.ReplaceAll(text, ".", "-") + "-" }
 	return strings.Contains(word, name) && strings.Contains(delimit(word), delimit(name))
 }

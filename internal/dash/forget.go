@@ -14,8 +14,9 @@ import (
 // This file bounds the memory of a recorder. It drops the histories of deleted
 // objects, and the oldest of the object versions that are kept to show diffs.
 
-// The history of a deleted object is kept for at least sweepInterval. Those of
-// the last maxDeleted objects are kept for keepDeleted.
+// A sweep keeps the history of a deleted object for at least sweepInterval, and
+// those of the last maxDeleted objects for keepDeleted. The limits maxFailed and
+// maxOthers may displace a history sooner.
 const (
 	sweepInterval = time.Minute
 	keepDeleted   = time.Hour
@@ -62,6 +63,7 @@ func (r *recorder) goneKeys() sets.Set[watch.Key] {
 	gone := sets.KeySet(r.keys)
 	r.mu.Unlock()
 
+	// Ask the controller without holding mu, which workers need for every run.
 	maps.DeleteFunc(gone, func(k watch.Key, _ sets.Empty) bool {
 		_, exists := r.controller.Object(k)
 		return exists
@@ -93,8 +95,10 @@ func (r *recorder) forgetHistory(k watch.Key) {
 
 // versionsLimit returns the limit of runVersions in bytes. The caller holds mu.
 func (r *recorder) versionsLimit() int {
-	controllers := int(r.board.size.Load())
-	return min(max(len(r.keys)*versionsPerKey, minVersions/controllers), maxVersions/controllers)
+	controllers := int(r.board.numControllers.Load())
+	return min(
+		max(len(r.keys)*versionBytesPerKey, minVersionBytes/controllers),
+		maxVersionBytes/controllers)
 }
 
 // keptVersions limits the memory of the old and new objects that runCauses
@@ -109,7 +113,7 @@ type keptVersions struct {
 const changeOverhead = 512
 
 // add counts the versions of a change, and forgets older ones above a limit of
-// bytes.
+// bytes. The newest change stays even if it alone exceeds the limit.
 func (v *keptVersions) add(c *runCause, limit int) {
 	if c.versions == nil {
 		return

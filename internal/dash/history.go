@@ -83,6 +83,8 @@ func newFinishedRun(ended *telemetry.Reconcile) *finishedRun {
 		},
 	}
 
+	// This runs in a worker, so do not ask a redact.Error for its text, which
+	// would search for the Secrets now. errorText does that on demand.
 	//nolint:errorlint // an error around it has another text
 	if redacted, ok := ended.Err.(*redact.Error); ok {
 		run.redacted = redacted
@@ -126,7 +128,7 @@ type runCause struct {
 }
 
 // newRunCause converts a cause of the key's next run, which was queued at the
-// given time.
+// given time. h may be nil.
 func (h *keyHistory) newRunCause(cause telemetry.Cause, queuedAt time.Time) *runCause {
 	c := &runCause{
 		Cause: dashapi.Cause{
@@ -183,7 +185,8 @@ func (h *keyHistory) lastRun() *finishedRun {
 	return h.runs[len(h.runs)-1]
 }
 
-// firstTry returns the index of the first try of the last run.
+// firstTry returns the index at which the failures before the last run begin, or
+// that of the last run if it follows no failure. h must have a run.
 func (h *keyHistory) firstTry() int {
 	i := len(h.runs) - 1
 	for i > 0 && h.runs[i-1].failed {
@@ -208,6 +211,7 @@ func (h *keyHistory) add(r *finishedRun) (forgotten *finishedRun) {
 	switch {
 	case len(h.runs) <= maxRuns:
 	case r.failed && h.firstTry() == 0:
+		// All remembered runs have failed, so keep the first.
 		forgotten = h.runs[1]
 		h.runs = slices.Delete(h.runs, 1, 2)
 		h.gap++
@@ -238,11 +242,15 @@ func (h *keyHistory) runsPerMinute(now time.Time) int {
 	case first < 0:
 		return 0
 	case first > 0 || len(runs) == 1:
+		// If an older run is remembered, so are all of the last minute, and they
+		// can be counted. A single run gives no rate.
 		return len(runs) - first
 	}
 
-	// A key that has stopped running gets a lower rate each second. A usual
-	// pause does not lower it.
+	// n runs have n-1 intervals between them. Measure them from the first run to
+	// the last or, if that is longer, from the second run until now. The latter
+	// lowers the rate of a key that has stopped running, but only once its pause
+	// is longer than the first interval.
 	covered := max(runs[len(runs)-1].Ended.Sub(runs[0].Ended), now.Sub(runs[1].Ended))
 	if covered < time.Second { // too short for a rate
 		return h.recent.total(now)

@@ -84,6 +84,8 @@ func (d *Dashboard) unobservedNotices(shown []dashapi.Controller) (notices []das
 		}
 	}
 
+	// A controller that is shown on standby already tells the reader that this
+	// process does not lead.
 	showsStandby := func(c dashapi.Controller) bool { return c.State == standby }
 	if isStandby && !slices.ContainsFunc(shown, showsStandby) {
 		notices = append(notices, dashapi.Attention{
@@ -174,8 +176,9 @@ func setInformerState(doc *dashapi.Informer, status *telemetry.Informer) {
 			doc.State = state
 			doc.Since = r.Failing
 
-			// Silence begins before it is noticed, but another failure may have
-			// begun even earlier.
+			// Silence is noticed only after a timeout, so date it from the last
+			// event. If requests were failing even before that, keep the earlier
+			// time.
 			wasQuietBefore := !r.LastEvent.IsZero() && r.LastEvent.Before(r.Failing)
 			if state == "silent" && wasQuietBefore {
 				doc.Since = r.LastEvent
@@ -186,6 +189,8 @@ func setInformerState(doc *dashapi.Informer, status *telemetry.Informer) {
 	if status.IsMissingOptional() && doc.State == "missing" {
 		doc.State = "optional"
 	}
+
+	// "stale" is the last resort, because any other failure also gives the cause.
 	if doc.Stale && !isFailing(doc) {
 		doc.State = "stale"
 		if r.Reason != nil {
@@ -219,8 +224,9 @@ func failingNamespaces(watches []informer.WatchStatus) (namespaces []string) {
 	return namespaces
 }
 
-// describeSelection says which objects are selected. scope is that of
-// informer.Status.
+// describeSelection says which objects are selected, as in "namespace shop,
+// app=web". scope describes the informer's set of namespaces, or is "" without
+// one.
 func describeSelection(kind kube.Kind, o listwatch.Options, scope string) string {
 	parts := []string{"all namespaces"}
 	switch {

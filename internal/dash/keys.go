@@ -48,7 +48,7 @@ func (d *Dashboard) listKeys(q keyQuery) dashapi.KeyList {
 		// Deleted objects are only found by a search for text. If the keys name
 		// no objects, the histories are the only source of idle keys.
 		if s.text != "" || !r.snapshot().hasObjects() {
-			s.addDeletedKeys(r)
+			s.addHistoryOnlyKeys(r)
 		}
 	}
 	s.list.Namespaces = sets.List(s.namespaces.Delete(""))
@@ -75,7 +75,7 @@ func (r *recorder) forEachKey(visit func(*keyEntry)) {
 
 	var k keyEntry
 	for _, name := range snap.objects {
-		if _, known := snap.places[name]; known {
+		if _, known := snap.keyIndex[name]; known {
 			continue
 		}
 		k = snap.idleEntry(name)
@@ -142,13 +142,13 @@ func (s *keySearch) trimRows() {
 	}
 }
 
-// addDeletedKeys finds keys whose objects do not exist any more, but whose runs
-// are remembered.
-func (s *keySearch) addDeletedKeys(r *recorder) {
+// addHistoryOnlyKeys adds the keys that have remembered runs, but are neither in
+// the queue nor in the cache. forEachKey visits all others.
+func (s *keySearch) addHistoryOnlyKeys(r *recorder) {
 	snap := r.snapshot()
 	for name := range snap.lastRuns {
 		k := snap.historyOnlyEntry(name)
-		if _, known := snap.places[name]; known || !s.matchesText(&k) {
+		if _, known := snap.keyIndex[name]; known || !s.matchesText(&k) {
 			continue
 		}
 		if _, exists := r.controller.Object(name); !exists {
@@ -157,8 +157,9 @@ func (s *keySearch) addDeletedKeys(r *recorder) {
 	}
 }
 
-// matchesText looks for the text in the name, which is in lower case, and in
-// the last error.
+// matchesText reports whether the text of the query, which is in lower case,
+// occurs in the namespace, the name or the last error of a key. It assumes that
+// names are in lower case too.
 func (s *keySearch) matchesText(k *keyEntry) bool {
 	switch {
 	case s.text == "":

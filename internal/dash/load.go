@@ -35,7 +35,7 @@ func (d *Dashboard) loadDocument() dashapi.Load {
 
 	load := d.measureLoad(now)
 	d.load.document = load
-	d.load.expires = now.Add(max(minAge, costFactor*time.Since(now)))
+	d.load.expires = now.Add(max(minCacheTime, costFactor*time.Since(now)))
 	return load
 }
 
@@ -139,6 +139,8 @@ func (l *namespaceLoads) heaviest() (top []dashapi.NamespaceLoad, others dashapi
 		addLoad(&total, load)
 	}
 
+	// Keys, seconds and bytes cannot be compared with each other, but their
+	// shares of the totals can.
 	shares := sums{byName: make(map[string]float64, len(l.byName))}
 	for name, load := range l.byName {
 		shares.byName[name] = max(

@@ -15,9 +15,9 @@ import (
 // down is a problem. One that it does not slow down is only a notice, and so is
 // a key that runs very often for an unknown reason.
 
-// noticedLoop is how many times in a row a key must trigger itself to get a
+// minLoopRuns is how many times in a row a key must trigger itself to get a
 // notice. It is only a notice, because a workflow may have that many steps.
-const noticedLoop = 8
+const minLoopRuns = 8
 
 // frequentRuns is the number of a key's runs in a minute that is worth a notice.
 // Neither polling once a second nor retries with a backoff reach it.
@@ -32,7 +32,8 @@ func (r *recorder) repeatingKeys(now time.Time) []dashapi.Attention {
 	looping := r.loopingKeys(now)
 	notices := r.describeLoop(code, looping, now)
 
-	// A key whose loop is known needs no second line.
+	// A key whose loop is known needs no second line. It is either in looping or,
+	// if it has a Rest, slowed down and so listed as a problem.
 	snap := r.snapshot()
 	frequent := slices.DeleteFunc(slices.Collect(maps.Keys(snap.frequent)), func(k watch.Key) bool {
 		return !looping[k].IsZero() || snap.lastRuns[k].loop.Rest > 0
@@ -50,15 +51,18 @@ func (r *recorder) repeatingKeys(now time.Time) []dashapi.Attention {
 }
 
 // loopingKeys returns since when keys keep triggering themselves without being
-// slowed down. A loop counts as ended when its key has missed a turn.
+// slowed down, which a Rest in their loop would show.
 func (r *recorder) loopingKeys(now time.Time) map[watch.Key]time.Time {
 	since := map[watch.Key]time.Time{}
 	for k, last := range r.snapshot().lastRuns {
-		if last.loop.Runs < noticedLoop || last.loop.Rest > 0 {
+		if last.loop.Runs < minLoopRuns || last.loop.Rest > 0 {
 			continue
 		}
-		turn := last.Ended.Sub(last.loop.Since) / time.Duration(last.loop.Runs-1)
-		if now.Sub(last.Ended) < 2*turn+settleTime {
+
+		// Nothing reports the end of a loop. Assume that it has ended if the key
+		// has not run for twice its average interval, plus a margin.
+		interval := last.Ended.Sub(last.loop.Since) / time.Duration(last.loop.Runs-1)
+		if now.Sub(last.Ended) < 2*interval+settleTime {
 			since[k] = last.loop.Since
 		}
 	}

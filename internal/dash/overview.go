@@ -45,7 +45,7 @@ func (d *Dashboard) stateDocument() dashapi.Status {
 		s.Runs = append(s.Runs, r.lastRuns()...)
 	}
 	slices.SortStableFunc(s.Runs, func(a, b dashapi.Run) int { return b.Ended.Compare(a.Ended) })
-	s.Runs = s.Runs[:min(len(s.Runs), maxLast)]
+	s.Runs = s.Runs[:min(len(s.Runs), maxLastRuns)]
 
 	s.Attention, s.Notices = findProblems(&s, controllers)
 	s.Notices = append(s.Notices, d.unobservedNotices(s.Controllers)...)
@@ -54,7 +54,9 @@ func (d *Dashboard) stateDocument() dashapi.Status {
 	return s
 }
 
-// informerID returns a text that is different for each informer.
+// informerID returns the key by which the dashboard tells informers apart. Those
+// with the same kind, selection and content count as one. It is not the shorter
+// dashapi.Informer.ID that users see.
 func informerID(s *dashapi.Informer) string {
 	return s.Resource + " " + s.Version + " " + s.Scope + " " + s.Content
 }
@@ -126,7 +128,9 @@ func (r *recorder) status(now time.Time, ids map[string]string) dashapi.Controll
 	doc.Counts = r.totals(doc.Keys.Queued)
 
 	// Until the controller starts, the objects of its own kind count as queued.
-	// Their informer is the first one.
+	// Their informer is the first one. That does not hold with Leases, where
+	// other processes may get the objects, nor if another library decides what to
+	// queue.
 	informers := r.informers()
 	queuesAllObjects := len(doc.Leases) == 0 && !doc.ForeignQueue
 	if doc.State == notStarted && len(informers) > 0 && queuesAllObjects {
@@ -157,6 +161,7 @@ func (r *recorder) status(now time.Time, ids map[string]string) dashapi.Controll
 	case hasStopped:
 		doc.State = stopped
 	case doc.State == "":
+		// The snapshot found nothing that keeps the controller from working.
 		doc.State = workState(snap, &doc, trendOf(samples, &doc, now))
 	}
 	return doc

@@ -26,12 +26,12 @@ var codesBySeverity = []string{
 	"loop", "fight", leaseUnusable,
 }
 
-// ofConnection are the problems that all informers have at once, because they
+// connectionCodes are the problems that all informers have at once, because they
 // are those of the connection to the server.
-var ofConnection = []string{"unauthorized", "throttled", "unreachable", "silent", "server-error"}
+var connectionCodes = []string{"unauthorized", "throttled", "unreachable", "silent", "server-error"}
 
-// temporary are the problems of an informer that often end by themselves.
-var temporary = []string{"throttled", "unreachable", "silent", "server-error"}
+// temporaryCodes are the problems of an informer that often end by themselves.
+var temporaryCodes = []string{"throttled", "unreachable", "silent", "server-error"}
 
 // findProblems returns the problems, the worst first, and the notices.
 // controllers has the recorder of each of s.Controllers.
@@ -122,16 +122,18 @@ func hasProblem(
 }
 
 func isOfInformer(a dashapi.Attention) bool   { return a.Informer != "" }
-func isOfConnection(a dashapi.Attention) bool { return slices.Contains(ofConnection, a.Code) }
+func isOfConnection(a dashapi.Attention) bool { return slices.Contains(connectionCodes, a.Code) }
 func isOutage(a dashapi.Attention) bool       { return a.Stale || isOfConnection(a) }
 
 // informerProblems returns a problem for each informer that fails, but only one
 // for each problem of the connection.
 func informerProblems(s *dashapi.Status) (list []dashapi.Attention) {
 	for _, i := range s.Informers {
-		isBrief := slices.Contains(temporary, i.State) && s.Time.Sub(i.Since) < settleTime
-		isHarmless := isBrief && !i.Stale
-		if !isFailing(&i) || isHarmless {
+		// Give a temporary failure some time to pass, unless the cache is already
+		// stale.
+		isBrief := slices.Contains(temporaryCodes, i.State) && s.Time.Sub(i.Since) < settleTime
+		isTooEarly := isBrief && !i.Stale
+		if !isFailing(&i) || isTooEarly {
 			continue
 		}
 
@@ -148,6 +150,9 @@ func informerProblems(s *dashapi.Status) (list []dashapi.Attention) {
 		first.MoreInformers++
 		first.Controllers = appendNew(first.Controllers, a.Controllers...)
 		first.Stale = first.Stale || a.Stale
+
+		// The same keys may wait for several informers, so a sum could be too
+		// high.
 		first.Keys = max(first.Keys, a.Keys)
 		if a.Since.Before(first.Since) {
 			first.Since = a.Since
@@ -160,6 +165,8 @@ func informerProblems(s *dashapi.Status) (list []dashapi.Attention) {
 func overrunHandlers(s *dashapi.Status) (list []dashapi.Attention) {
 	for _, i := range s.Informers {
 		for _, h := range i.Handlers {
+			// Until a handler has synced, its events are those of the first list,
+			// and many of them are normal.
 			if h.Pending >= overrunEvents && h.Synced {
 				// The handlers of other libraries have no name.
 				owner := cmp.Or(h.Controller, s.Program)
@@ -177,9 +184,13 @@ func overrunHandlers(s *dashapi.Status) (list []dashapi.Attention) {
 // itself, because the object may be optional.
 func (r *recorder) keysWithMissingObjects() []dashapi.Attention {
 	snap := r.snapshot()
+
+	// A failing key is listed as a problem anyway, and a running one may be about
+	// to create the object. Of the others take the smallest, so that the example
+	// does not change with the order of the map.
 	var example *watch.Key
 	for k := range snap.missing {
-		i, hasState := snap.places[k]
+		i, hasState := snap.keyIndex[k]
 		isShownOtherwise := hasState && (snap.keys[i].Failing || snap.keys[i].State == running)
 		if !isShownOtherwise && (example == nil || k.Compare(*example) < 0) {
 			example = &k
@@ -246,9 +257,11 @@ func informerProblem(i *dashapi.Informer, controllers []dashapi.Controller) dash
 	return a
 }
 
-// waitingKeys returns one problem for all waiting keys, with the reason of the
-// oldest, unless all waits are short. A key whose history is forgotten has no
-// Since. It counts as old, because only many waiting keys cause that.
+// waitingKeys returns one problem for all keys that wait for a cache or the
+// server, with the reason of the oldest, unless all waits are short.
+//
+// A key whose history is forgotten has a zero Since, and so counts as very old.
+// That is intended: it takes many waiting keys to displace a history.
 func (r *recorder) waitingKeys(now time.Time) []dashapi.Attention {
 	snap := r.snapshot()
 	var oldest *keyEntry

@@ -27,7 +27,7 @@ type keyQuery struct {
 	descending bool
 
 	limit int           // the size of a page
-	after *sortPosition // the last row of the page before
+	after *sortPosition // the last row of the page before; nil for the first page
 }
 
 // The default and the largest size of a page.
@@ -138,6 +138,8 @@ func (q *keyQuery) positionOf(controller string, k *keyEntry) sortPosition {
 		p.Since = k.Since.UnixMicro()
 	}
 
+	// Positions are compared by By, then by Since, and then by key. So "age"
+	// needs no case, and "key" only has to make the times equal.
 	switch q.sort {
 	case "urgency":
 		p.By = urgency(k)

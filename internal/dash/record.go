@@ -18,16 +18,16 @@ import (
 
 // The limits of a recorder. At each, the oldest entry is forgotten.
 const (
-	maxLast   = 10   // entries of recorder.last
-	maxFailed = 8000 // keys whose last run failed
-	maxOthers = 2000 // other keys
+	maxLastRuns = 10   // entries of recorder.last
+	maxFailed   = 8000 // keys whose last run failed
+	maxOthers   = 2000 // other keys
 
-	// The objects in the causes of runs may take versionsPerKey bytes for each
-	// remembered key, within these bounds for all controllers together. Those
-	// in dropped changes may take half as much again.
-	versionsPerKey = 8 << 10
-	minVersions    = 2 << 20
-	maxVersions    = 16 << 20
+	// The objects in the causes of runs may take versionBytesPerKey for each
+	// remembered key, within these bounds, of which each controller gets an equal
+	// share. Those in dropped changes may take half as much again.
+	versionBytesPerKey = 8 << 10
+	minVersionBytes    = 2 << 20
+	maxVersionBytes    = 16 << 20
 )
 
 // recorder remembers the last runs (reconciles) of one controller, by key. The
@@ -74,6 +74,7 @@ type recorder struct {
 
 // runStarted is the Started hook.
 func (r *recorder) runStarted(ctx context.Context, _ *telemetry.Reconcile) context.Context {
+	// By now the controller has its informers, and no reconcile has written yet.
 	r.subscribing.Do(r.subscribeToWrites)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -86,6 +87,8 @@ func (r *recorder) runStarted(ctx context.Context, _ *telemetry.Reconcile) conte
 func (r *recorder) runEnded(_ context.Context, ended *telemetry.Reconcile) {
 	run := newFinishedRun(ended)
 	_, panicked := errors.AsType[*workqueue.PanicError](ended.Err)
+
+	// ErrAgain only asks for another try, so the totals leave it out.
 	isFailure := run.failed && !errors.Is(ended.Err, workqueue.ErrAgain)
 
 	r.mu.Lock()
@@ -158,7 +161,7 @@ func (r *recorder) rememberRun(history *keyHistory, run *finishedRun) {
 	}
 
 	r.last = append(r.last, run)
-	if len(r.last) > maxLast {
+	if len(r.last) > maxLastRuns {
 		r.last = slices.Delete(r.last, 0, 1)
 	}
 }
@@ -210,15 +213,20 @@ func (r *recorder) touchHistory(k watch.Key, last *finishedRun) *keyHistory {
 	return history
 }
 
-// updateHistory changes the history of a key between its runs.
+// updateHistory changes the history of a key between its runs. It creates the
+// history if necessary, and calls change with mu held.
 func (r *recorder) updateHistory(k watch.Key, change func(*keyHistory)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last := r.keys[k].lastRun()
+
+	// Clone the key, because its strings may keep a cached object in memory.
 	change(r.touchHistory(k.Clone(), last))
 }
 
-// copyHistory returns a copy of the history of a key, which may be empty.
+// copyHistory returns a copy of the history of a key, which may be empty. It can
+// be read without mu, except for the causes, which it shares with the original:
+// read those through causeDocument.
 func (r *recorder) copyHistory(k watch.Key) *keyHistory {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -38,6 +38,8 @@ const (
 // State if this process works with none of them.
 func addReplicas(c *dashapi.Controller, s membership.Status, now time.Time) {
 	c.Identity = s.Identity
+
+	// Without Leases there is no election, and the process always works.
 	worksHere := len(s.Leases) == 0
 	for _, l := range s.Leases {
 		c.Leases = append(c.Leases, dashapi.Lease{
@@ -59,6 +61,7 @@ func addReplicas(c *dashapi.Controller, s membership.Status, now time.Time) {
 
 	switch {
 	case worksHere || c.State != "":
+		// A State that is set already, such as notStarted, takes precedence.
 	case len(c.Others) > 0:
 		c.State = standby
 	default:
@@ -70,6 +73,8 @@ func addReplicas(c *dashapi.Controller, s membership.Status, now time.Time) {
 // The Reason is that of this process, so it says nothing about another one that
 // holds the Lease.
 func leaseCode(l dashapi.Lease, now time.Time) string {
+	// A Lease is vacant for a while in every failover. That is a problem only if
+	// something has failed, or if it lasts too long.
 	hasFailed := l.Reason == membership.ReasonForbidden ||
 		l.Reason == membership.ReasonRequestFailed || l.Reason == membership.ReasonNotRenewed
 	switch {

@@ -18,8 +18,8 @@ import (
 // This file serves POST /api/requeue. It is the only request that affects a
 // controller, and so the only one that needs the token.
 
-// maxRequeue bounds the body of a request to requeue.
-const maxRequeue = 1 << 20
+// maxRequeueBytes bounds the body of a request to requeue.
+const maxRequeueBytes = 1 << 20
 
 // Reasons for which a request is refused.
 var (
@@ -40,7 +40,7 @@ func (d *Dashboard) serveRequeue(w http.ResponseWriter, r *http.Request) {
 	var asked struct {
 		Keys []string `json:"keys"`
 	}
-	body := http.MaxBytesReader(w, r.Body, maxRequeue)
+	body := http.MaxBytesReader(w, r.Body, maxRequeueBytes)
 	if err := json.NewDecoder(body).Decode(&asked); err != nil || len(asked.Keys) == 0 {
 		writeError(w, http.StatusBadRequest, errBadBody)
 		return
@@ -66,7 +66,7 @@ func (d *Dashboard) requeueKey(id string) string {
 	}
 
 	snap := r.snapshot()
-	if i, ok := snap.places[k]; ok {
+	if i, ok := snap.keyIndex[k]; ok {
 		if entry := &snap.keys[i]; !canRunSooner(entry) {
 			return entry.State
 		}
@@ -74,13 +74,17 @@ func (d *Dashboard) requeueKey(id string) string {
 		return "unknown"
 	}
 
-	// Mark the key first, because its run may end before Requeue returns.
+	// The controller cannot tell this call from one by the program, so mark the
+	// key as requeued by hand. Do that first, because the run may end before
+	// Requeue returns.
 	r.updateHistory(k, func(h *keyHistory) { h.manual = true })
 	if r.controller.Requeue(k) != nil {
+		// The usual reason is that this process is not the leader for the key.
 		r.updateHistory(k, func(h *keyHistory) { h.manual = false })
 		return elsewhere
 	}
 
+	// Let the next request show the effect.
 	r.invalidateSnapshot()
 	return ""
 }
@@ -95,7 +99,8 @@ func (r *recorder) knowsIdleKey(snap *controllerSnapshot, k watch.Key) bool {
 	return exists
 }
 
-// canRunSooner reports whether a requeue may help a key.
+// canRunSooner reports whether a requeue may help a key. It cannot if the key is
+// already running, or queued as urgent.
 func canRunSooner(k *keyEntry) bool {
 	if k.State == queued {
 		return k.Class != workqueue.Urgent.String()
@@ -103,8 +108,9 @@ func canRunSooner(k *keyEntry) bool {
 	return k.State != running
 }
 
-// authorize checks a request to requeue keys. The request must have the token, and
-// come from the dashboard's own page or from a program.
+// authorize checks a request to requeue keys. The request must have the token,
+// and come from the dashboard's own page or from a program. code is the HTTP
+// status that goes with an error.
 func (d *Dashboard) authorize(r *http.Request) (code int, err error) {
 	if !d.options.Actions {
 		return http.StatusForbidden, errReadOnly

@@ -71,7 +71,7 @@ func (r *recorder) takeSamples(ctx context.Context) {
 func (r *recorder) takeSample() sample {
 	s := sample{time: time.Now(), events: map[string]uint64{}}
 	// The queue may hold keys of other kinds too, so the depth comes from the
-	// snapshot.
+	// snapshot. That visits all keys, so skip it if the queue is empty.
 	if r.controller.Status().Queue.Queued > 0 {
 		s.depth = r.snapshot().status.Keys.Queued
 	}
@@ -88,6 +88,9 @@ func (r *recorder) totals(depth int) dashapi.ControllerCounts {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	counts := r.counts
+
+	// No hook reports that a key is queued. So count those that have started and
+	// those that still wait.
 	counts.Queued = r.started + uint64(depth)
 	return counts
 }
@@ -97,6 +100,7 @@ func (r *recorder) totals(depth int) dashapi.ControllerCounts {
 // not result in a high rate.
 func rate(now, before uint64, elapsed time.Duration) float64 {
 	if now < before {
+		// The total of queued keys falls if a key leaves without a counted run.
 		return 0
 	}
 	return round(float64(now-before) / max(elapsed, sampleInterval/2).Seconds())

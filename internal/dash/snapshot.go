@@ -27,10 +27,10 @@ type controllerSnapshot struct {
 	moves       []membership.Move
 
 	// These come from its cache and its queue.
-	objects []watch.Key
-	keys    []keyEntry                   // the keys that are not idle
-	places  map[watch.Key]int            // the index of each of them in keys
-	missing map[watch.Key]telemetry.Read // see telemetry.ReadTracker.MissingObjects
+	objects  []watch.Key
+	keys     []keyEntry                   // the keys that are not idle
+	keyIndex map[watch.Key]int            // the index of each of them in keys
+	missing  map[watch.Key]telemetry.Read // see telemetry.ReadTracker.MissingObjects
 
 	// These come from the recorder's histories.
 	lastRuns map[watch.Key]*finishedRun // the last run of each key
@@ -38,7 +38,8 @@ type controllerSnapshot struct {
 }
 
 // hasObjects reports whether the keys name objects. Those of a pool without an
-// informer do not.
+// informer do not. Such a pool has no kind, but a controller that has not
+// started may just not know its kind yet.
 func (s *controllerSnapshot) hasObjects() bool {
 	return !s.kind.GVK.Empty() || s.status.State == notStarted
 }
@@ -53,18 +54,19 @@ func (s *controllerSnapshot) missingObjectOf(k watch.Key) string {
 	return read.Kind.GVK.Kind + " " + read.Key.String()
 }
 
-// snapshotCache holds the newest snapshot, because copying a long queue blocks it.
+// snapshotCache holds the newest snapshot, because the workers cannot use the
+// queue while it is copied, and a long queue takes a while.
 type snapshotCache struct {
 	mu     sync.Mutex
 	newest *controllerSnapshot
 }
 
-// A snapshot is reused for minAge, or for costFactor times as long as it took
-// to make if that is longer. So snapshots of a long queue take about 3% of the
-// time.
+// A snapshot is reused for minCacheTime, or for costFactor times as long as it
+// took to make if that is longer. So snapshots of a long queue take about 3% of
+// the time.
 const (
-	minAge     = 100 * time.Millisecond
-	costFactor = 30
+	minCacheTime = 100 * time.Millisecond
+	costFactor   = 30
 )
 
 // snapshot returns a snapshot of the controller. It may be slightly old.
@@ -74,7 +76,7 @@ func (r *recorder) snapshot() *controllerSnapshot {
 
 	now := time.Now()
 	cached := r.snapshots.newest
-	if cached != nil && now.Sub(cached.time) < max(minAge, costFactor*cached.took) {
+	if cached != nil && now.Sub(cached.time) < max(minCacheTime, costFactor*cached.took) {
 		return cached
 	}
 
@@ -114,6 +116,8 @@ func (r *recorder) takeSnapshot(now time.Time) *controllerSnapshot {
 		snap.missing = tracker.MissingObjects()
 	}
 
+	// The State stays empty if the controller may work. recorder.status then
+	// derives it from the queue and the workers.
 	doc := &snap.status
 	switch {
 	case status.AwaitsElection:
@@ -133,10 +137,12 @@ func (r *recorder) takeSnapshot(now time.Time) *controllerSnapshot {
 func (s *controllerSnapshot) addKeys(keys []telemetry.KeyStatus, status *telemetry.Status) {
 	doc := &s.status
 	s.keys = make([]keyEntry, len(keys))
-	s.places = make(map[watch.Key]int, len(keys))
+	s.keyIndex = make(map[watch.Key]int, len(keys))
 	for i, k := range keys {
 		entry := newKeyEntry(&k, doc.ObjectKind)
 		if k.State == telemetry.Queued && !status.LengthOnly {
+			// Queued keys come in the order in which they will run, so those that
+			// were counted so far are ahead of this one.
 			entry.ahead = doc.Keys.Queued
 		}
 		entry.MissingObject = s.missingObjectOf(k.Key)
@@ -145,7 +151,7 @@ func (s *controllerSnapshot) addKeys(keys []telemetry.KeyStatus, status *telemet
 		}
 
 		s.keys[i] = entry
-		s.places[k.Key] = i
+		s.keyIndex[k.Key] = i
 		countKey(&doc.Keys, &s.keys[i])
 
 		hasKnownWait := k.State == telemetry.Queued && !k.Since.IsZero()
@@ -190,7 +196,7 @@ func (r *recorder) addRuns(snap *controllerSnapshot) {
 
 	snap.frequent = map[watch.Key]int{}
 	for k, history := range r.keys {
-		i, hasEntry := snap.places[k]
+		i, hasEntry := snap.keyIndex[k]
 		if hasEntry && snap.keys[i].State == waiting {
 			snap.keys[i].Since = history.waitingSince
 		}
@@ -209,6 +215,8 @@ func (r *recorder) addRuns(snap *controllerSnapshot) {
 		}
 		entry := &snap.keys[i]
 		entry.Duration = last.Duration
+
+		// The queue knows only the last failure, and the history also the first.
 		if entry.isRetried() && last.failed {
 			entry.failingSince = history.runs[history.firstTry()].Ended
 		}
