@@ -36,7 +36,9 @@ func (e *Elector) balance(now time.Time) {
 	give, ask := lease.Balance(e.options.Identity, claims)
 	delay := e.acquireDelay(claims)
 
-	// A process that is not ready gives all its Leases away when one is wanted.
+	// Only a ready process asks for a Lease. So one request shows that there is a
+	// better holder, and a process that is not ready then gives all its Leases
+	// away.
 	giveAll := e.notReadyReason() != nil && slices.ContainsFunc(e.shards, (*shard).isRequested)
 
 	// With another layout this process can use only the first Lease, so there is
@@ -52,6 +54,9 @@ func (e *Elector) balance(now time.Time) {
 		s.machine.SetAcquireDelay(delay)
 		s.machine.SetWanted(i == ask)
 
+		// Drain hands a Lease over, and keeps this process from taking it. It is
+		// undone only when the release is complete, so a hand-over that has begun
+		// always finishes.
 		surplus := slices.Contains(give, i)
 		awaitsLayout := layoutDiffers && i > 0
 		yields := giveAll && s.machine.IsRecordedHolder()
@@ -109,8 +114,9 @@ func (e *Elector) layoutDiffers() bool {
 func (s *shard) claim(now time.Time) lease.Claim {
 	record := s.machine.Record()
 	mine := s.machine.IsRecordedHolder()
-	// If a Lease names this process but is not its own, another client has
-	// written the name.
+
+	// A Lease counts as free if nobody renews it. That is so if it has expired,
+	// and also if it names this process although another client wrote the name.
 	nobodyRenews := record.Holder == s.options.Identity || s.machine.Expired(now)
 
 	c := lease.Claim{Holder: record.Holder, Wanted: record.Wanted}
@@ -118,7 +124,8 @@ func (s *shard) claim(now time.Time) lease.Claim {
 	case record.Missing, !mine && nobodyRenews:
 		c.Holder = ""
 	case mine && s.machine.Draining():
-		// Count the Lease for the process that is about to get it.
+		// Count the Lease for the process that is about to get it. Otherwise each
+		// call of balance during the hand-over could give away another one.
 		c.Holder = record.Wanted
 	}
 	return c

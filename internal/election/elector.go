@@ -27,7 +27,7 @@ var ErrHandedOver = errors.New("replicas: the lease is handed over to another pr
 // each "term", which is a period in which the process holds a Lease without
 // interruption. An Elector is safe for concurrent use.
 type Elector struct {
-	client  *leaseClient
+	leases  *leaseClient
 	options Options
 	times   lease.Times
 	shards  []*shard // at least one; the first Lease stores Options.shardLayout
@@ -76,7 +76,7 @@ func New(client *kube.Client, o Options) (*Elector, error) {
 	}
 
 	e := &Elector{
-		client:  leases,
+		leases:  leases,
 		options: o,
 		times:   o.times(),
 		changed: make(chan struct{}),

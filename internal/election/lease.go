@@ -87,9 +87,10 @@ func (c *leaseClient) newInformer(name string) *informer.Informer {
 	return informer.New(source, informer.Options{Reflector: options})
 }
 
-// do sends a request for a Lease. It returns the resulting Lease, or nil if the
-// Lease does not exist. A write sends a copy of newest with the values of the
-// request's record.
+// do sends a request for a Lease, and returns the resulting Lease. A read of a
+// Lease that does not exist returns nil without an error. A write sends a copy
+// of newest with the values of the request's record. newest is the last known
+// state of the Lease, or nil if there is none.
 func (c *leaseClient) do(
 	ctx context.Context, name string, request lease.Request, newest *coordinationv1.Lease,
 ) (*coordinationv1.Lease, error) {
@@ -148,7 +149,8 @@ func setAnnotation(object *coordinationv1.Lease, name, value string) {
 	metav1.SetMetaDataAnnotation(&object.ObjectMeta, name, value)
 }
 
-// send sends a request once. The machine decides when to repeat it.
+// send sends a request once, without the retries of client-go, because
+// lease.Machine decides when to repeat it.
 func (c *leaseClient) send(
 	ctx context.Context, r *rest.Request, answer *coordinationv1.Lease,
 ) error {
@@ -159,9 +161,11 @@ func (c *leaseClient) send(
 		Into(answer)
 }
 
-// isGone reports whether a write was refused because the Lease does not exist
-// any more.
-func isGone(err error) bool { return apierrors.ReasonForError(err) == metav1.StatusReasonNotFound }
+// isNotFound reports whether the server gave the reason NotFound. Unlike
+// apierrors.IsNotFound, it does not go by the status code alone.
+func isNotFound(err error) bool {
+	return apierrors.ReasonForError(err) == metav1.StatusReasonNotFound
+}
 
 // recordOf returns the content of a Lease. nil means that the Lease does not exist.
 func recordOf(object *coordinationv1.Lease) lease.Record {

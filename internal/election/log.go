@@ -52,8 +52,8 @@ func (s *shard) log(level slog.Level, message string, args ...any) {
 	line.Add("lease", s.String())
 	line.Add(args...)
 
-	// Drop the line if the buffer is full. A blocked Logger must not delay a
-	// renewal.
+	// Drop the line if the buffer is full, because a blocked Logger must not
+	// delay a renewal. Between elections the channel is nil, which drops it too.
 	select {
 	case s.logs <- line:
 	default:
@@ -84,7 +84,7 @@ func (s *shard) logStatusChange(status membership.LeaseStatus) {
 	stoppedWorking := before.Working && !status.Working
 	handedOver := s.machine.Draining() && s.machine.ActiveWork() == 0
 	newHolder := status.Holder != before.Holder && status.Holder != ""
-	leadsUnsynced := status.Working && status.Message == notSynced
+	leadsUnsynced := status.Working && status.Message == notSyncedMessage
 
 	switch {
 	case status.Working && !before.Working:

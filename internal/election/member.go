@@ -59,6 +59,9 @@ func (e *Elector) Join(lead func(context.Context, *membership.Term)) membership.
 		problem: errStarting,
 		terms:   make([]*memberTerm, len(e.shards)),
 	}
+
+	// A member that starts late must not make a working process offer its Leases
+	// to others while the new caches fill.
 	holdsLease := slices.ContainsFunc(e.shards, func(s *shard) bool {
 		return s.machine.IsRecordedHolder()
 	})
@@ -74,6 +77,9 @@ func (m *member) Leave() {
 	e := m.elector
 	e.mu.Lock()
 	e.members = slices.DeleteFunc(e.members, func(other *member) bool { return other == m })
+
+	// Ask the member to finish the terms that still run. Ending stays open for
+	// one that was lost, because it signals only a clean hand-over.
 	for _, t := range m.terms {
 		if t != nil && t.shard.term == t.shared {
 			t.end()
@@ -137,6 +143,7 @@ func (e *Elector) notReadyReason() error {
 // the running terms to the members that have become ready. The caller holds mu.
 func (e *Elector) updateReadiness() {
 	if e.stopping {
+		// stopIfUnused has set the readiness with which the Leases are released.
 		return
 	}
 

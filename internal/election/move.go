@@ -23,9 +23,9 @@ type holderHistory struct {
 	holder string       // the last holder that a record named
 	since  time.Time    // when that holder took the Lease
 
-	// answered is shard.answered at the last call of recordMove. Any record that
+	// lastSuccess is shard.lastSuccess at the last call of recordMove. Any record that
 	// follows was written after it.
-	answered time.Time
+	lastSuccess time.Time
 
 	// askedWhileNotReady is set while another process asks for the Lease, if the
 	// holder was NotReady during that time.
@@ -42,8 +42,8 @@ func (s *shard) recordMove(now time.Time) *membership.Move {
 	h := &s.history
 	next := s.machine.Record()
 	old := h.record
-	answered := h.answered
-	h.answered = s.answered
+	lastSuccess := h.lastSuccess
+	h.lastSuccess = s.lastSuccess
 	if next == old {
 		return nil
 	}
@@ -64,7 +64,7 @@ func (s *shard) recordMove(now time.Time) *membership.Move {
 	}
 
 	move := membership.Move{
-		Time:   moveTime(old, next, answered, now),
+		Time:   moveTime(old, next, lastSuccess, now),
 		Lease:  s.String(),
 		From:   h.holder,
 		To:     next.Holder,
@@ -85,8 +85,9 @@ func (s *shard) recordMove(now time.Time) *membership.Move {
 // moveTime returns when the holder of next took the Lease. The clocks of other
 // processes may be wrong, so it keeps the result between the last sign of the
 // old record and now. The arrival of a watch event is no such sign: a watch that
-// resumes delivers old events.
-func moveTime(old, next lease.Record, answered, now time.Time) time.Time {
+// resumes delivers old events. lastSuccess is when a request was sent whose
+// response did not show next yet, or zero.
+func moveTime(old, next lease.Record, lastSuccess, now time.Time) time.Time {
 	// A new holder without a new Acquired is the result of an edit. The
 	// exception is after a release, which sets Acquired too, perhaps to the same
 	// time.
@@ -96,7 +97,7 @@ func moveTime(old, next lease.Record, answered, now time.Time) time.Time {
 		return now
 	}
 
-	notBefore := []time.Time{next.Acquired, old.Renewed, answered}
+	notBefore := []time.Time{next.Acquired, old.Renewed, lastSuccess}
 	return earliest(slices.MaxFunc(notBefore, time.Time.Compare), now)
 }
 
@@ -141,6 +142,7 @@ func (s *shard) moveReason(old, next lease.Record) membership.MoveReason {
 	case old.Released():
 		return s.history.release
 	case old.Holder == "":
+		// The name of the holder was removed without a release, so by an edit.
 		return membership.MoveUnknown
 	case s.machine.IsRecordedHolder(), fitsExpiry:
 		return membership.MoveExpired
@@ -148,6 +150,7 @@ func (s *shard) moveReason(old, next lease.Record) membership.MoveReason {
 		// The Lease cannot have expired, so this process has missed its release.
 		return s.releaseReason(old)
 	case wasOwn && idle >= old.Duration:
+		// This process was the holder, so it would know of a release.
 		return membership.MoveExpired
 	}
 	return membership.MoveUnknown

@@ -109,6 +109,7 @@ func (o Options) shardLayout() string {
 // podNamespace returns the namespace of the pod in which this process runs, or
 // "default" outside of a pod.
 func podNamespace() string {
+	// The error is dropped, because the file exists only in a pod.
 	raw, _ := os.ReadFile("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
 	return cmp.Or(strings.TrimSpace(string(raw)), "default")
 }

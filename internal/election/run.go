@@ -88,7 +88,9 @@ func (e *Elector) removeUser(ctx context.Context, from *election) (last bool) {
 }
 
 // stopIfUnused begins the hand-over of all shards if the contexts of all users
-// have ended. The caller holds mu.
+// have ended. It looks at the contexts rather than the number of users, because
+// a member may leave before the calls of Run have woken up and removed
+// themselves. The caller holds mu.
 func (e *Elector) stopIfUnused() {
 	if e.election == nil || e.stopping {
 		return
@@ -127,7 +129,7 @@ func (e *Elector) startElection(ctx context.Context) {
 	stopLogging := e.startLogging(logger)
 	go func() {
 		started.err = e.runShards(ctx)
-		e.client.client.CloseIdle()
+		e.leases.client.CloseIdle()
 		stopLogging()
 		close(started.done)
 	}()

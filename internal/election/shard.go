@@ -51,9 +51,9 @@ type shard struct {
 	// outlasts an election.
 	unfinished int
 
-	// answered is when the last successful request was sent. The failure of an
-	// earlier read is ignored.
-	answered time.Time
+	// lastSuccess is when the last successful request was sent. The failure of an
+	// earlier read is ignored. It also bounds the time of a move: see moveTime.
+	lastSuccess time.Time
 
 	// err is the failure of the last request that counts. Each success clears it.
 	err error
@@ -113,7 +113,7 @@ func (s *shard) String() string { return s.options.Namespace + "/" + s.name }
 // makes a hand-over quick. If it fails, the machine reads the Lease every
 // RetryPeriod.
 func (s *shard) watchLease(ctx context.Context) {
-	watcher := s.client.newInformer(s.name)
+	watcher := s.leases.newInformer(s.name)
 	_, err := watcher.Handle(func(e informer.Event) {
 		object, err := codec.As[coordinationv1.Lease](e.Object())
 		if err != nil {
@@ -145,8 +145,10 @@ func (s *shard) setBaseLease(object *coordinationv1.Lease) {
 	}
 }
 
-// run sends the requests of the machine, until the process stops and the Lease is
-// released.
+// run sends the requests of the machine, until the process stops and the Lease
+// is released. It returns an error if the Lease is left to expire. send must not
+// block, because run also ends the term on time. Its base is the Lease that a
+// write replaces.
 func (s *shard) run(send func(request lease.Request, base *coordinationv1.Lease)) error {
 	timer := time.NewTimer(s.times.Retry) // the loop resets it
 	defer timer.Stop()
@@ -162,8 +164,8 @@ func (s *shard) run(send func(request lease.Request, base *coordinationv1.Lease)
 		// A release would let another process start while stuck work still runs
 		// here. Letting the Lease expire gives this process time to exit.
 		workHasEnded := s.stopping && s.machine.ActiveWork() == 0
-		expires := s.unfinished > 0 && s.machine.IsRecordedHolder()
-		if workHasEnded && expires {
+		mustLetExpire := s.unfinished > 0 && s.machine.IsRecordedHolder()
+		if workHasEnded && mustLetExpire {
 			s.mu.Unlock()
 			return fmt.Errorf("replicas: the lease %s is not released, because work is still running: others can take it when it expires after %v",
 				s, s.times.Duration)
@@ -175,8 +177,8 @@ func (s *shard) run(send func(request lease.Request, base *coordinationv1.Lease)
 
 		request, next := s.beginRequest(now)
 		base := s.object
-		giveUp, mayEnd := s.releaseDeadline(ended)
-		finished := s.machine.Drained() || !now.Before(giveUp)
+		giveUpAt, mayEnd := s.releaseDeadline(ended)
+		finished := s.machine.Drained() || !now.Before(giveUpAt)
 		s.mu.Unlock()
 
 		if mayEnd && finished {
@@ -187,7 +189,9 @@ func (s *shard) run(send func(request lease.Request, base *coordinationv1.Lease)
 			continue
 		}
 
-		next = earliest(next, giveUp)
+		// Zero means that nothing is due. The timer may then still fire from an
+		// earlier round, which only costs another round.
+		next = earliest(next, giveUpAt)
 		if !next.IsZero() {
 			timer.Reset(time.Until(next))
 		}
@@ -212,7 +216,9 @@ func (s *shard) beginRequest(now time.Time) (request lease.Request, next time.Ti
 }
 
 // releaseDeadline returns when a stopping process gives up releasing the Lease.
-// It returns zero and false while run must go on in any case. The caller holds mu.
+// workEnded is when its last work ended, or zero if that has not happened. The
+// result is zero and false while run must go on in any case. The caller holds
+// mu.
 func (s *shard) releaseDeadline(workEnded time.Time) (deadline time.Time, ok bool) {
 	// The other shards may work only while the layout is confirmed, so the first
 	// one keeps reading its Lease until they have ended.
@@ -268,7 +274,7 @@ func (s *shard) sendRequest(ctx context.Context, request lease.Request, base *co
 	defer cancel()
 
 	sent := time.Now()
-	object, err := s.client.do(ctx, s.name, request, base)
+	object, err := s.leases.do(ctx, s.name, request, base)
 
 	s.updateMachine(func(now time.Time) {
 		if err != nil {
@@ -280,7 +286,7 @@ func (s *shard) sendRequest(ctx context.Context, request lease.Request, base *co
 		s.machine.HandleResponse(now, request, recordOf(object))
 		s.setBaseLease(object)
 		s.err = nil
-		s.answered = request.Sent
+		s.lastSuccess = request.Sent
 	})
 }
 
@@ -293,15 +299,17 @@ func (s *shard) handleError(ctx context.Context, request lease.Request, err erro
 		return
 	}
 
+	// The longer pauses are for a server that is slow but answers. After a
+	// failure, go back to the usual ones.
 	s.machine.SetLatency(0)
 	awaitedWrite := s.machine.HandleFailure(request)
 
 	// Report the error only if nothing has superseded the request. "Not
 	// found" is harmless for an update, since the Lease can be created
 	// again. For a creation it means that the namespace does not exist.
-	recentRead := request.Action == lease.Read && !request.Sent.Before(s.answered)
+	recentRead := request.Action == lease.Read && !request.Sent.Before(s.lastSuccess)
 	current := awaitedWrite || recentRead
-	deleted := isGone(err) && !request.Record.Missing
+	deleted := isNotFound(err) && !request.Record.Missing
 	harmless := deleted || ctx.Err() == context.Canceled
 	if current && !harmless {
 		s.err = err

@@ -12,8 +12,8 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
-// notSynced is the message to which Status appends the problem of a member.
-const notSynced = "the caches of this process are not synced"
+// notSyncedMessage is the text to which Status appends the problem of a member.
+const notSyncedMessage = "the caches of this process are not synced"
 
 // Status returns who holds each Lease and, if nobody works on a shard, why not.
 // It first ends the terms whose deadline has passed, so that it never shows this
@@ -29,9 +29,11 @@ func (e *Elector) Status() membership.Status {
 	problem := e.notReadyReason()
 	e.mu.Unlock()
 
-	// The Error method is foreign code, so it is called outside the lock.
+	// The Error method is foreign code, so it is called outside the lock. problem
+	// is not nil if a Lease has this message, because both were computed under
+	// the same lock.
 	for i, l := range status.Leases {
-		if l.Message == notSynced {
+		if l.Message == notSyncedMessage {
 			status.Leases[i].Message += ": " + problem.Error()
 		}
 	}
@@ -87,10 +89,14 @@ func (s *shard) status(now time.Time) membership.LeaseStatus {
 // statusReason returns LeaseStatus.Reason and Message. If several reasons apply,
 // the first case below wins. The caller holds mu.
 func (s *shard) statusReason(now time.Time) (reason, message string) {
+	// The first Lease stores the layout, which says how the keys are divided into
+	// shards. An empty layout stands for one shard, but is also that of a Lease
+	// that is new or not read yet. Only a holder tells the two apart.
 	first := s.shards[0].machine.Record()
 	firstInUse := first.Layout != "" || first.Holder != ""
 	record := s.machine.Record()
 	if record.Missing {
+		// The record of a deleted Lease still names its last holder.
 		record.Holder = ""
 	}
 
@@ -117,7 +123,7 @@ func (s *shard) statusReason(now time.Time) (reason, message string) {
 	case len(s.members) == 0:
 		return membership.ReasonNotStarted, errNoMember.Error()
 	case s.notReadyReason() != nil:
-		return membership.ReasonNotSynced, notSynced
+		return membership.ReasonNotSynced, notSyncedMessage
 
 	// The Lease names this process.
 	case s.term != nil:
@@ -126,6 +132,8 @@ func (s *shard) statusReason(now time.Time) (reason, message string) {
 		return membership.ReasonNoHolder,
 			"another client wrote this process into the lease; work begins when the lease has expired"
 	case s.mayWork(now):
+		// The process may work but has no term, because a new term waits for the
+		// work of the previous one.
 		return membership.ReasonNotRenewed,
 			"the lease was lost for a while; work continues when the interrupted runs have ended"
 	case s.machine.IsRecordedHolder():
@@ -139,6 +147,7 @@ func (s *shard) statusReason(now time.Time) (reason, message string) {
 	case record.Holder != "":
 		return "", ""
 	case record == lease.Record{}:
+		// No response and no watch event has arrived yet.
 		return membership.ReasonNoHolder, "waiting for the server to return the lease"
 	}
 	return membership.ReasonNoHolder, "nobody holds the lease"

@@ -110,6 +110,8 @@ func (s *shard) updateTerm(now time.Time) {
 			s.beginTerm(now)
 		}
 	case !s.mayWork(now):
+		// A hand-over ends here too, with the release. Its lead calls have
+		// returned by then, so none of them sees this cause.
 		t.cancel(ErrLeaseLost)
 		s.term = nil
 		s.previous = t
@@ -138,18 +140,27 @@ func (s *shard) beginHandOver(t *sharedTerm) {
 // the previous term.
 func (s *shard) continuesPreviousTerm() bool {
 	t := s.previous
+
+	// A term that was being handed over cannot continue, because its members were
+	// told to finish.
 	if t == nil || t.handsOver {
 		return false
 	}
+
+	// Each new holder changes the acquireTime, even if it has held the Lease
+	// before.
 	keptLease := t.acquired.Equal(s.machine.Record().Acquired)
 	if !keptLease {
 		return false
 	}
 
-	// A process with another layout does not need this Lease. But a change to
-	// that layout and back takes two new holders of the first Lease.
-	holders := s.shards[0].machine.Record().Transitions - t.transitions
-	return holders == 0 || holders == 1
+	// Keeping this Lease is not enough. A process with another layout may have
+	// worked on the same keys under other Leases. For that it must have taken the
+	// first Lease, and another process must have taken it back to restore the
+	// layout. So fewer than two transitions rule it out. A negative number proves
+	// nothing, because the Lease was then created again or restored.
+	transitions := s.shards[0].machine.Record().Transitions - t.transitions
+	return transitions == 0 || transitions == 1
 }
 
 // beginTerm begins a term, and gives it to the members. The caller holds mu.

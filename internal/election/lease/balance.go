@@ -30,8 +30,8 @@ func Balance(me string, leases []Claim) (give []int, ask int) {
 		held[l.Holder]++
 	}
 
-	// Grant requests. Each counts at once, so that several together do not take
-	// too much.
+	// Decide which requests to grant. Count each granted one as a move at once,
+	// or several requests together could leave this process with too few Leases.
 	for i, l := range leases {
 		isRequested := l.Holder == me && l.Wanted != ""
 		if isRequested && held[me] >= held[l.Wanted]+minLead {

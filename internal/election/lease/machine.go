@@ -121,6 +121,9 @@ func (m *Machine) LayoutAgreed(now time.Time) bool {
 	if m.record.Layout != m.layout {
 		return false
 	}
+
+	// Without a layout there is only this Lease, and holding it already excludes
+	// all other processes. So that case needs no recent read.
 	readRecently := !m.agreedFrom.IsZero() && elapsed(m.agreedFrom, now) < m.times.Deadline
 	return m.layout == "" || readRecently
 }
@@ -145,7 +148,8 @@ func (m *Machine) Record() Record { return m.record }
 
 // SetLatency sets how long the last successful request took. If that is
 // Times.Retry or more, the machine waits longer before it repeats a request.
-// Otherwise a slow server would get each one several times.
+// Otherwise a slow server would get each one several times. Pass 0 after a
+// failure.
 func (m *Machine) SetLatency(d time.Duration) {
 	m.latency = 0
 	if d >= m.times.Retry {
@@ -198,6 +202,8 @@ func (m *Machine) ActiveWork() int { return m.runs }
 // Drained reports whether, after Drain, the last run has ended and this process
 // certainly does not hold the Lease.
 func (m *Machine) Drained() bool {
+	// A write that is pending, or that has failed, may have made this process the
+	// holder. mustRead is also set at the start, when nothing was written.
 	resultUnknown := m.mustRead && m.hasWritten
 	mayHold := m.IsRecordedHolder() || m.pending.Action == Acquire || resultUnknown
 	return m.workHasEnded() && !mayHold

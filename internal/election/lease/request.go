@@ -52,8 +52,8 @@ func (m *Machine) NextRequest(now time.Time) (Request, time.Time) {
 	// A write goes before a read. While one is pending, the next has to wait,
 	// and is the very same request if the action has not changed.
 	action, at := m.nextWriteDue(now)
-	repeats := action != None && m.pending.Action != None
-	if again := m.lastWrite.Add(m.times.Retry + m.latency); repeats && at.Before(again) {
+	followsPending := action != None && m.pending.Action != None
+	if again := m.lastWrite.Add(m.times.Retry + m.latency); followsPending && at.Before(again) {
 		at = again
 	}
 	if action != None && !now.Before(at) {
@@ -66,14 +66,14 @@ func (m *Machine) NextRequest(now time.Time) (Request, time.Time) {
 	}
 
 	// No write is due. Read now, or return the time of whichever comes first.
-	read, ok := m.readDue(now)
-	readComesFirst := action == None || read.Before(at)
+	readAt, needsRead := m.readDue(now)
+	readComesFirst := action == None || readAt.Before(at)
 	switch {
-	case ok && !now.Before(read):
+	case needsRead && !now.Before(readAt):
 		m.lastRead = now
 		return Request{Action: Read, Record: m.record, Sent: now}, time.Time{}
-	case ok && readComesFirst:
-		at = read
+	case needsRead && readComesFirst:
+		at = readAt
 	}
 	return Request{}, at
 }
@@ -126,6 +126,8 @@ func (m *Machine) beginAcquire(r Record, now time.Time) Record {
 			m.acquired = truncateTime(now)
 		}
 		r.Acquired = m.acquired
+
+		// The first holder of a Lease does not count as a transition.
 		if !m.record.Acquired.IsZero() && r.Transitions < math.MaxInt32 {
 			r.Transitions++
 		}
@@ -161,8 +163,9 @@ func (m *Machine) nextLayout(now time.Time) string {
 	return Changing
 }
 
-// nextWriteDue returns the next write and its time. The cases that do not
-// return wait until the Lease is free, and then take it.
+// nextWriteDue returns the next write and its time, or None if no write is
+// planned. In the cases that do not return, the process waits until the Lease is
+// free, and then takes it.
 func (m *Machine) nextWriteDue(now time.Time) (Action, time.Time) {
 	markedNotReady := m.record.State == NotReady
 	switch {
@@ -200,6 +203,10 @@ func (m *Machine) nextWriteDue(now time.Time) (Action, time.Time) {
 // for other requests.
 func (m *Machine) readDue(now time.Time) (at time.Time, ok bool) {
 	pause := m.times.Retry
+
+	// A process that has asked for the Lease expects a release if the holder says
+	// that it hands over or is not ready, or if the request is so recent that the
+	// holder may not have reacted yet.
 	releaseIsLikely := m.record.State != "" || now.Sub(m.lastWrite) < m.times.Deadline
 	switch {
 	case m.mustRead:
@@ -211,11 +218,13 @@ func (m *Machine) readDue(now time.Time) (at time.Time, ok bool) {
 		// The holder learns all that it needs from its renewals.
 		return at, false
 	case m.record.Wanted == m.identity && releaseIsLikely:
-		// Others leave the released Lease to this process only for Retry.
+		// Others leave the released Lease to this process only for Retry. Read
+		// twice in that time, so as not to miss it if the watch is broken.
 		pause /= 2
 	default:
-		// Read when the watch must have missed a renewal, or earlier if the
-		// layout has to be confirmed.
+		// A holder renews at least every half Deadline. If the watch is silent for
+		// a little longer, it may be broken, so poll instead. Read earlier if
+		// LayoutAgreed would run low, because watch events do not extend it.
 		at = m.lastWatchEvent.Add(m.times.Deadline/2 + m.times.Retry/4)
 		if agree := m.agreedFrom.Add(m.times.Deadline / 2); m.layout != "" && agree.Before(at) {
 			at = agree

@@ -11,6 +11,8 @@ import (
 // HandleWatchEvent handles a record from a watch. It ignores a record that is
 // older than the known one.
 func (m *Machine) HandleWatchEvent(now time.Time, r Record) {
+	// Even a record that is already known shows that the watch is up to date,
+	// which lets readDue put off the next read.
 	if r.Version >= m.record.Version {
 		m.lastWatchEvent = now
 	}
@@ -34,6 +36,8 @@ func (m *Machine) HandleResponse(now time.Time, request Request, r Record) {
 		m.pending = Request{}
 	}
 
+	// The request carries the version that was known when it was sent. If that is
+	// still the known one, no other record has arrived meanwhile.
 	if m.matchesKnownVersion(request.Record) || r.Version > m.record.Version {
 		m.adoptRecord(now, r)
 	}
@@ -87,6 +91,9 @@ func (m *Machine) adoptRecord(now time.Time, r Record) {
 		// will be refused.
 		m.pending = Request{}
 	}
+
+	// The delay for taking a free Lease counts from renewalSeen, so the first
+	// record must set it even if it shows no renewal.
 	if m.renewalSeen.IsZero() {
 		m.renewalSeen = now
 	}
@@ -136,9 +143,15 @@ func (m *Machine) adoptDeletion(now time.Time, version uint64) {
 		m.expiresAfter = m.times.Duration
 	}
 
+	// Creating the Lease again makes this process a new holder, with a new
+	// acquireTime. Forget the old one only at the first sight of the deletion,
+	// because later the field may belong to a creation that is under way.
 	if !old.Missing {
 		m.acquired = time.Time{}
 	}
+
+	// A read of a missing Lease has the version 0. Keep the highest version, so
+	// that a late watch event does not bring the Lease back.
 	m.record.Missing = true
 	m.record.Version = max(old.Version, version)
 	m.holdsFrom = time.Time{}
@@ -156,8 +169,9 @@ func (m *Machine) restartExpiry(now time.Time, old Record) {
 	case r.Released():
 		m.expiresAfter = 0
 	case r.Holder != "", r.Duration > 0, old.Holder != "":
-		// If there is no holder, another client has removed its name, and it
-		// may still be working.
+		// A Lease without a holder is not free unless it was released. Somebody
+		// may have removed the name by an edit, while the holder still works. The
+		// longer duration applies, in case the holder has other settings.
 		m.expiresAfter = max(r.Duration, m.times.Duration)
 	}
 }
