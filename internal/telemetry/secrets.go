@@ -24,7 +24,7 @@ const maxSecretBytes = 64 << 10
 type Secrets struct {
 	mu sync.Mutex
 	// bytes is the size of the Secrets. Once it exceeds maxSecretBytes, read
-	// stays nil.
+	// stays nil, because Hide then withholds the whole text and needs no values.
 	bytes int
 	read  map[*wire.Object]*kube.Kind
 }
@@ -77,6 +77,7 @@ func (s *Secrets) Hide(err error) error {
 }
 
 // redactedText returns the text of err without the values of the given Secrets.
+// It skips a Secret that cannot be decoded.
 func redactedText(err error, secrets map[*wire.Object]*kube.Kind) string {
 	var values []map[string]any
 	for raw, kind := range secrets {

@@ -87,8 +87,8 @@ type Controller interface {
 	// controller has it.
 	Object(watch.Key) (*wire.Object, bool)
 	// Requeue reconciles an object before all others, or in its turn with a
-	// Status.ForeignQueue. It returns an error if this process is not the
-	// leader for it.
+	// Status.ForeignQueue. It returns an error if it cannot, for example because
+	// this process is not the leader for it, or the controller has not started.
 	Requeue(watch.Key) error
 }
 
@@ -210,8 +210,9 @@ type Cause struct {
 	Kind *kube.Kind
 	Key  watch.Key
 	Type watch.EventType
-	// Old and New are those of informer.Event. Both are nil while too many
-	// changes wait.
+	// Old and New are the object before and after the change. Old is nil for an
+	// addition, and New for a deletion. Both are nil if the controller has
+	// dropped them because too many changes wait.
 	Old, New *wire.Object
 }
 

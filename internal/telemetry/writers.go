@@ -24,6 +24,8 @@ import (
 // second write within a second may change no entry. Writers then returns the
 // newest entries, and certain is false.
 func (c *Cause) Writers() (entries []metav1.ManagedFieldsEntry, certain bool) {
+	// A request to delete an object with finalizers only sets its
+	// deletionTimestamp, which no manager owns.
 	isDeletion := c.New == nil || (c.Old != nil && c.Old.Deleting() != c.New.Deleting())
 	if isDeletion {
 		return nil, false
@@ -60,7 +62,9 @@ func writersBetween(
 		}
 	}
 
-	// Fall back on the newest entries only if managedFields show no change.
+	// If fields were only removed, that explains the change, and whoever removed
+	// them has left no trace. Naming the newest entries would then be a wrong
+	// guess, so fall back on them only if managedFields show no change at all.
 	if len(changed) > 0 || removed {
 		return changed, len(changed) > 0
 	}
@@ -89,7 +93,8 @@ func managedFields(o *wire.Object) []metav1.ManagedFieldsEntry {
 	return metadata.ManagedFields
 }
 
-// hasExtraField reports whether a has a field that b lacks.
+// hasExtraField reports whether a has a field that b lacks. Nil has no fields.
+// The result is false if a set cannot be decoded.
 func hasExtraField(a, b *metav1.FieldsV1) bool {
 	if a == nil || b == nil {
 		return a != nil

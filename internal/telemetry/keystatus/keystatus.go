@@ -84,9 +84,12 @@ func describe[T comparable](e *workqueue.Entry[T], workers int) telemetry.KeySta
 		s.Tries = e.Failed.Tries
 	}
 	if e.Loop.Rest > 0 {
+		// Only a loop that the queue slows down has a Rest.
 		s.Loop = new(e.Loop)
 	}
 
+	// A running item has Started, a delayed one has Due, and a queued one has
+	// neither. The cases after the first two say why an item is delayed.
 	switch {
 	case !e.Started.IsZero():
 		s.State = telemetry.Running
@@ -101,7 +104,8 @@ func describe[T comparable](e *workqueue.Entry[T], workers int) telemetry.KeySta
 	case e.Waiting:
 		s.State = telemetry.Waiting
 	case e.Failed != nil && e.Failed.Outcome == workqueue.Parked:
-		// The item is delayed by a change that it may have made itself.
+		// The item has a change pending, which is delayed because its own failed
+		// run may have made it. Until then it is shown as parked.
 		s.State = telemetry.Parked
 		s.Since = endOf(e.Failed)
 	case e.Failed != nil && e.Failed.Outcome == workqueue.Retried:

@@ -106,8 +106,10 @@ func (l *Last) Advance(kind *kube.Kind, k watch.Key) (*wire.Object, telemetry.Ca
 		cause.Type = watch.EventModified
 		cause.Old = before.object
 	case !before.hasRun:
+		// The object is as it was in the first list.
 		cause.Reason = telemetry.ReasonInitial
 	default:
+		// The object is unchanged, so something else has queued the key.
 		cause = telemetry.Cause{}
 	}
 	return object, cause
