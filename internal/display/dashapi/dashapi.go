@@ -74,7 +74,7 @@ type Status struct {
 }
 
 // Move records that a Lease changed its holder. From is "" if no former holder
-// is known, and Reason is a replicas.MoveReason, such as "Expired".
+// is known, and Reason is a membership.MoveReason, such as "Expired".
 type Move struct {
 	Time   time.Time `json:"time"`
 	Lease  string    `json:"lease"`
@@ -153,7 +153,8 @@ type Attention struct {
 	MoreInformers int      `json:"moreInformers,omitempty"`
 	Controllers   []string `json:"controllers,omitempty"`
 	// Keys is the number of keys that fail, or that wait for the informer or
-	// controller.
+	// controller. For "overrun" it is the number of events that wait for the
+	// handler.
 	Keys int `json:"keys,omitempty"`
 	// Stale is set if the informer is stale, and its readers wait. Keys then
 	// counts the waiting keys of its controllers.
@@ -221,7 +222,7 @@ type Informer struct {
 	// (the server does not answer in time), or stale (Stale is set, and no
 	// other problem is known).
 	State string `json:"state"`
-	// Phase is the name of a watch.Phase.
+	// Phase is the name of a reflector.Phase.
 	Phase string `json:"phase"`
 	// Stale is set if the cache may be far behind the server. Readers then
 	// wait, unless AllowStale is set.
@@ -252,7 +253,7 @@ type Reason struct {
 	Message string `json:"message"`
 }
 
-// InformerCounts holds the totals since the informer started. watch.Counts
+// InformerCounts holds the totals since the informer started. reflector.Counts
 // describes each.
 type InformerCounts struct {
 	Lists          uint64 `json:"lists"`
@@ -292,6 +293,7 @@ type Controller struct {
 	//   - standby: this process leads for none of its Leases, or waits for an
 	//     election that Hark does not run. In the latter case, Leases is empty.
 	//   - no-worker: neither this process nor any other is known to lead.
+	//   - taking-over: the same, for as long as a normal failover may take.
 	//
 	// With LengthOnly, working replaces keeping-up, and no trend is known. A
 	// backlog then means that the last two samples have found keys in the queue,
@@ -319,8 +321,8 @@ type Controller struct {
 	Keys         KeyCounts `json:"keys"`
 	OldestQueued time.Time `json:"oldestQueued,omitzero"`
 	Workers      int       `json:"workers"`
-	// AllBusySince is set if all workers are busy and none has finished for 30
-	// s.
+	// AllBusySince is set if all workers are busy and none has finished for
+	// 30 seconds.
 	AllBusySince time.Time `json:"allBusySince,omitzero"`
 	// LastHandled is the end of the last successful run that a change led to. It is
 	// not known with a ForeignQueue.

@@ -18,7 +18,7 @@ type Key struct {
 	// "elsewhere".
 	Holder string `json:"holder,omitempty"`
 
-	// State is "done", "abandoned", or an observe.State such as "running",
+	// State is "done", "abandoned", or a telemetry.State such as "running",
 	// "queued" or "parked" (failed, and not retried until something changes). A
 	// key is abandoned if its last run failed, the object is gone, and this
 	// process does not try again.
@@ -59,9 +59,10 @@ type Key struct {
 
 // KeyList is the document of /api/keys.
 type KeyList struct {
-	Time    time.Time `json:"time"`
-	Total   int       `json:"total"`
-	Matched int       `json:"matched"`
+	Time time.Time `json:"time"`
+	// Total counts the keys before the filters, and Matched those that pass.
+	Total   int `json:"total"`
+	Matched int `json:"matched"`
 	// Next is the parameter "after" of the next page; "" on the last one.
 	Next string `json:"next,omitempty"`
 
@@ -210,9 +211,10 @@ type Run struct {
 
 // Cause is why a key ran.
 type Cause struct {
-	// Type is initial, watch, relist or resync for an event of an object. Other
-	// types are retry, after, manual, program, other, takeover and requeue-all:
-	// see observe.Reason.
+	// Type is initial, watch, relist, resync or scope for an event of an object.
+	// It is retry after a failure, after for RequeueAfter, and manual for a
+	// requeue on the dashboard. For program, other, takeover and requeue-all, see
+	// telemetry.Reason.
 	Type string `json:"type"`
 	// Backoff is the pause before a retry. After is the pause that the previous run
 	// asked for. Both are in seconds.

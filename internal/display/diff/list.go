@@ -27,8 +27,8 @@ func (c *comparison) compareLists(path string, old, new []any) {
 		return
 	}
 
-	if name, ok := mergeKey(old, new); ok {
-		c.compareKeyedLists(path, name, old, new)
+	if keyField, ok := mergeKey(old, new); ok {
+		c.compareKeyedLists(path, keyField, old, new)
 		return
 	}
 	c.compareByPosition(path, old, new)
@@ -49,31 +49,31 @@ func (c *comparison) compareByPosition(path string, old, new []any) {
 	}
 }
 
-// compareKeyedLists compares two lists whose elements are identified by the
-// field name. It reports changed and removed elements, then added ones, and then
+// compareKeyedLists compares two lists whose elements are identified by
+// keyField. It reports changed and removed elements, then added ones, and then
 // a changed order. From the containers a, b, c to c, b, d, it reports:
 //
 //	containers[name=a]    removed
 //	containers[name=d]    added
 //	containers[*].name    changed from [a b c] to [c b d]
-func (c *comparison) compareKeyedLists(path, name string, old, new []any) {
-	before := indexByKey(old, name)
-	after := indexByKey(new, name)
+func (c *comparison) compareKeyedLists(path, keyField string, old, new []any) {
+	before := indexByKey(old, keyField)
+	after := indexByKey(new, keyField)
 
 	var oldOrder []any
-	for _, id := range keyValues(old, name) {
+	for _, id := range keyValues(old, keyField) {
 		if _, inBoth := after[id]; !inBoth {
-			c.recordRemoved(path+elementSelector(name, id), before[id])
+			c.recordRemoved(path+elementSelector(keyField, id), before[id])
 			continue
 		}
-		c.compareValues(path+elementSelector(name, id), before[id], after[id])
+		c.compareValues(path+elementSelector(keyField, id), before[id], after[id])
 		oldOrder = append(oldOrder, id)
 	}
 
 	var newOrder []any
-	for _, id := range keyValues(new, name) {
+	for _, id := range keyValues(new, keyField) {
 		if _, inBoth := before[id]; !inBoth {
-			c.recordAdded(path+elementSelector(name, id), after[id])
+			c.recordAdded(path+elementSelector(keyField, id), after[id])
 			continue
 		}
 		newOrder = append(newOrder, id)
@@ -82,7 +82,7 @@ func (c *comparison) compareKeyedLists(path, name string, old, new []any) {
 	// Only the elements in both lists count, so that adding or removing one is
 	// not also reported as a new order.
 	if !slices.Equal(oldOrder, newOrder) {
-		c.recordChanged(path+"[*]."+name, keyValues(old, name), keyValues(new, name))
+		c.recordChanged(path+"[*]."+keyField, keyValues(old, keyField), keyValues(new, keyField))
 	}
 }
 
@@ -98,20 +98,20 @@ func allAreObjects(list []any) bool {
 
 // mergeKey returns the first field that identifies the elements of both lists.
 func mergeKey(old, new []any) (string, bool) {
-	for _, name := range mergeKeys {
-		if isUniqueKey(name, old) && isUniqueKey(name, new) {
-			return name, true
+	for _, keyField := range mergeKeys {
+		if isUniqueKey(keyField, old) && isUniqueKey(keyField, new) {
+			return keyField, true
 		}
 	}
 	return "", false
 }
 
-// isUniqueKey reports whether the field name holds a different string or number
+// isUniqueKey reports whether keyField holds a different string or number
 // in every element. The elements must be objects.
-func isUniqueKey(name string, list []any) bool {
+func isUniqueKey(keyField string, list []any) bool {
 	seen := make(map[any]bool, len(list))
 	for _, element := range list {
-		switch id := element.(map[string]any)[name].(type) {
+		switch id := element.(map[string]any)[keyField].(type) {
 		case string, int64, float64:
 			if seen[id] {
 				return false
@@ -125,19 +125,19 @@ func isUniqueKey(name string, list []any) bool {
 }
 
 // keyValues returns the identifying values of a list, in its order.
-func keyValues(list []any, name string) []any {
+func keyValues(list []any, keyField string) []any {
 	out := make([]any, len(list))
 	for i, element := range list {
-		out[i] = element.(map[string]any)[name]
+		out[i] = element.(map[string]any)[keyField]
 	}
 	return out
 }
 
 // indexByKey returns the elements of a list by their identifying values.
-func indexByKey(list []any, name string) map[any]any {
+func indexByKey(list []any, keyField string) map[any]any {
 	out := make(map[any]any, len(list))
 	for _, element := range list {
-		out[element.(map[string]any)[name]] = element
+		out[element.(map[string]any)[keyField]] = element
 	}
 	return out
 }

@@ -35,6 +35,9 @@ func Of(pod *corev1.Pod) Summary {
 		s.Status = scheduled.Reason
 	}
 
+	// A sidecar that restarts looks like an init container that the pod waits
+	// for. The condition shows that the regular containers have started
+	// nevertheless.
 	initialized := s.addInitContainers(pod)
 	if initialized || isConditionTrue(pod, corev1.PodInitialized) {
 		s.addContainers(pod)

@@ -78,7 +78,8 @@ func decimalBytes(raw []byte) string {
 	return strings.TrimSpace(string(text))
 }
 
-// add adds pieces that cover a text. The last two may overlap.
+// add adds pieces that cover a text. The last two may overlap, because a short
+// remainder would be too short to search for, or would match harmless text.
 func (p *patterns) add(text string) {
 	text = strings.Trim(text, "\r\n")
 	for end := pieceSize; end < len(text); end += pieceSize {

@@ -53,7 +53,7 @@ func Pair(old, new map[string]any) {
 }
 
 // replacer returns the replacement of a value. field is data, stringData or
-// annotations, and name is the key in it.
+// annotations. name is the key in it, or "" if the whole field is replaced.
 type replacer func(field, name string, value any) any
 
 // maskReplacer returns a replacer that uses MaskChanged for a value that
@@ -155,6 +155,8 @@ func encodedAndDecodedValues(secret map[string]any) []string {
 		for _, value := range values {
 			written, _ := value.(string)
 			if isMask(written) {
+				// A mask is valid base64, and keep would not recognize it once
+				// decoded.
 				continue
 			}
 			keep(written)
@@ -179,7 +181,9 @@ func mayContainSecret(name string, value any, leaks func() *patterns) bool {
 		return true
 	}
 
-	// "H4sI" is the gzip header in base64.
+	// Hide a document without searching it, because it may hold values that the
+	// search cannot find: older ones, short ones, or compressed ones. "H4sI" is
+	// the gzip header in base64.
 	document := strings.TrimSpace(written)
 	for _, start := range [...]string{"{", "[", "H4sI"} {
 		if strings.HasPrefix(document, start) {

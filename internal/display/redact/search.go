@@ -83,6 +83,8 @@ type textSearch struct {
 // text that they come from. It then decodes up to depth levels of escapes, and
 // searches those results too.
 func (s *textSearch) markMatches(input unescapedText, depth int) {
+	// Try every position, even within a match, because matches may overlap.
+	// Without a match the length is 0, and nothing is marked.
 	marked := 0 // the end of the marked original bytes
 	for start := 0; start+shortestLeak <= len(input.text); start++ {
 		if s.budget < 0 {
@@ -107,7 +109,8 @@ func (s *textSearch) markMatches(input unescapedText, depth int) {
 }
 
 // matchPrefix returns the length of the longest pattern with which text begins,
-// or 0. It charges its lookups to the budget.
+// or 0. It charges its lookups to the budget. text must have at least
+// shortestLeak bytes.
 func (s *textSearch) matchPrefix(text string) int {
 	s.budget--
 	lengths := s.lengths[text[:shortestLeak]]
@@ -192,6 +195,7 @@ func (e escapeScheme) decode(input unescapedText) unescapedText {
 // unescapeBackslash decodes an escape of Go or JSON. From any other escape, it
 // just removes the backslash.
 func unescapeBackslash(escape string) string {
+	// Try Go first, and then JSON, which also has surrogate pairs and \/.
 	quoted := `"` + escape + `"`
 	text, err := strconv.Unquote(quoted)
 	if err != nil && json.Unmarshal([]byte(quoted), &text) != nil {
