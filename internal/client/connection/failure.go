@@ -58,8 +58,9 @@ func (r Request) TransportError(err error) *watch.Error {
 	return &watch.Error{Type: watch.ErrorUnavailable, Message: r.String() + ": " + text, Err: err}
 }
 
-// ErrNoAnswer is the cause of a request's end after the response timeout: a
-// net.Error with a Timeout.
+// ErrNoAnswer is the cause with which a request is cancelled if its response
+// does not begin in time. It wraps a net.Error, so that callers recognize it
+// like any other timeout.
 var ErrNoAnswer = fmt.Errorf("no answer in time: %w", os.ErrDeadlineExceeded)
 
 // TimeoutError returns the error for a request whose response has not begun in
@@ -85,7 +86,8 @@ func (r Request) ReadError(err error) *watch.Error {
 			Err:     err,
 		}
 	case ok && wireError.Err == nil:
-		// Without a cause, the bytes arrived but made no sense.
+		// Err would be the error of the connection. Without one, the bytes arrived
+		// but made no sense.
 		return &watch.Error{
 			Type:    watch.ErrorMalformed,
 			Message: r.String() + ": " + err.Error(),
@@ -103,7 +105,8 @@ func (r Request) ReadError(err error) *watch.Error {
 const maxSample = 4 << 10
 
 // NotAPIServerError returns the error for a response that is not from an API
-// server, such as the login page of a proxy.
+// server, such as the login page of a proxy. It wraps err, and quotes the
+// beginning of body.
 func (r Request) NotAPIServerError(contentType string, err error, body io.Reader) *watch.Error {
 	// Whatever can be read is enough for an excerpt.
 	raw, _ := io.ReadAll(io.LimitReader(body, maxSample))

@@ -56,6 +56,8 @@ func readRefusal(response *http.Response) refusal {
 
 	// If the body cannot be read, the status code is enough.
 	raw, _ := io.ReadAll(io.LimitReader(response.Body, maxStatusBody))
+
+	// Only a body in one of the API's encodings can be a Status.
 	if _, err := wire.EncodingOf(response.Header.Get("Content-Type")); err == nil {
 		refused.status, refused.text = parseStatus(raw)
 	} else {
@@ -73,6 +75,8 @@ func readRefusal(response *http.Response) refusal {
 // parseStatus reads a metav1.Status, in JSON or protobuf. For any other body, it
 // returns an excerpt.
 func parseStatus(body []byte) (status metav1.Status, text string) {
+	// The error is dropped, because a body that cannot be decoded is quoted like
+	// any other that is not a Status. The default covers a missing apiVersion.
 	defaults := &schema.GroupVersionKind{Version: "v1"}
 	object, _, _ := scheme.Codecs.UniversalDeserializer().Decode(body, defaults, nil)
 	if status, ok := object.(*metav1.Status); ok {
@@ -135,6 +139,7 @@ func (r Request) errorMessage(errorType watch.ErrorType, refused refusal) string
 			message += ": " + refused.text
 		}
 	case errorType == watch.ErrorForbidden && strings.Contains(message, "cannot "+r.Verb+" "):
+		// The message of RBAC names the request: User "x" cannot list resource ….
 		return message
 	}
 	return r.String() + ": " + message

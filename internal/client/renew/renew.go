@@ -135,11 +135,16 @@ func (t *renewingTransport) renew(refused *authenticatedTransport) *authenticate
 		// The error is dropped, because the caller gets the server's refusal.
 		return refused
 	}
+
+	// Requests keep going to the original server, which must not get the
+	// credentials of another one.
 	isForOtherServer := config.Host != refused.config.Host
 	if isForOtherServer || sameCredentials(config, refused.config) {
 		return refused
 	}
 
+	// If the new credentials are unusable, the old ones stay, and the caller
+	// again gets the server's refusal.
 	if next, err := t.transportFor(config); err == nil {
 		t.current = &authenticatedTransport{config: config, transport: next}
 	}
@@ -149,6 +154,8 @@ func (t *renewingTransport) renew(refused *authenticatedTransport) *authenticate
 // transportFor returns the transport for a configuration. It keeps the
 // original connections if they have the right TLS settings.
 func (t *renewingTransport) transportFor(config *rest.Config) (http.RoundTripper, error) {
+	// A credential plugin may supply a client certificate, which the original
+	// connections would not present.
 	keepsConnections := config.ExecProvider == nil &&
 		reflect.DeepEqual(config.TLSClientConfig, t.originalTLS)
 	if keepsConnections {
