@@ -24,8 +24,9 @@ func Adapt(logger *slog.Logger) *slog.Logger {
 		return logger
 	}
 
-	// The conversion unwraps a handler that comes from logr, and wraps any other
-	// in an Underlier. Those others need no adapting.
+	// The type of logr's handler is private, so find out by converting it. A
+	// handler that comes from logr is unwrapped to its original sink. Any other
+	// gets a sink that implements logr.Underlier, and needs no adapting.
 	converted := logr.FromSlogHandler(logger.Handler())
 	if _, wrapsHandler := converted.GetSink().(logr.Underlier); wrapsHandler {
 		return logger
@@ -65,6 +66,8 @@ type handler struct {
 }
 
 // Enabled implements slog.Handler. The verbosity of logr is the negative level.
+// Warnings always pass, because Handle may turn them into errors, which logr
+// writes at any verbosity.
 func (h handler) Enabled(_ context.Context, level slog.Level) bool {
 	return level >= slog.LevelWarn || h.logger.V(-int(level)).Enabled()
 }
