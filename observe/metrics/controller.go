@@ -78,6 +78,8 @@ func (c *controller) collectWorkers(out sink, status *telemetry.Status) {
 // collectThroughput reports the keys that have passed through the queue.
 func (c *controller) collectThroughput(out sink, status *telemetry.Status) {
 	out.send(adds, float64(c.updateAdds(&status.Queue)), c.name, c.name)
+
+	// controller-runtime counts a RequeueAfter as a retry too.
 	out.send(retries, float64(status.Queue.Retries+status.Counts.Requeued), c.name, c.name)
 	out(c.histograms.works)
 }
@@ -85,6 +87,8 @@ func (c *controller) collectThroughput(out sink, status *telemetry.Status) {
 // collectHealth reports whether the controller has synced, and the keys that
 // fail or miss an object.
 func (c *controller) collectHealth(out sink, status *telemetry.Status) {
+	// A controller that waits for another library's election has not started, and
+	// must not look like one whose first list hangs.
 	out.send(synced, boolToFloat(status.Synced || status.AwaitsElection), c.name)
 	out.send(failing, float64(status.Queue.Failing), c.name)
 	out.send(parked, float64(status.Queue.Parked), c.name)
@@ -93,9 +97,11 @@ func (c *controller) collectHealth(out sink, status *telemetry.Status) {
 	if c.reads != nil {
 		lacking = c.reads.MissingObjects()
 	}
+
+	// Sweep first, so that keys which no longer fail are not left out of missing.
 	longestFailure := c.failures.sweep(&status.Queue)
 	out.send(failingFor, longestFailure.Seconds(), c.name)
-	out.send(missing, float64(c.failures.countOthers(lacking)), c.name)
+	out.send(missing, float64(c.failures.countNotFailing(lacking)), c.name)
 }
 
 // The priorities that controller-runtime gives to changes, and to the objects

@@ -51,6 +51,8 @@ func (f *failures) observeEnd(r *telemetry.Reconcile) {
 	if earlier, ok := f.keys[r.Item]; ok {
 		next.since = earlier.since
 	}
+
+	// Clone the key, because its strings may keep a cached object in memory.
 	f.keys[r.Item.Clone()] = next
 }
 
@@ -63,16 +65,16 @@ func (f *failures) sweep(q *workqueue.Stats) (longest time.Duration) {
 
 	// No hook reports a dropped key, so infer it from the queue's counts and
 	// from overdue retries.
-	maps.DeleteFunc(f.keys, func(_ watch.Key, k failure) bool {
-		if k.isParked {
+	maps.DeleteFunc(f.keys, func(_ watch.Key, entry failure) bool {
+		if entry.isParked {
 			return q.Parked == 0
 		}
-		return q.Failing == 0 || time.Since(k.retry) > overdueRetry
+		return q.Failing == 0 || time.Since(entry.retry) > overdueRetry
 	})
 
-	for _, k := range f.keys {
-		if !k.isParked {
-			longest = max(longest, time.Since(k.since))
+	for _, entry := range f.keys {
+		if !entry.isParked {
+			longest = max(longest, time.Since(entry.since))
 		}
 	}
 	return longest
@@ -88,14 +90,14 @@ func (f *failures) forgetDeleted(k watch.Key) {
 	}
 }
 
-// countOthers returns how many of the given keys are neither failing nor parked.
-func (f *failures) countOthers(keys map[watch.Key]telemetry.Read) (others int) {
+// countNotFailing returns how many of the given keys are neither failing nor parked.
+func (f *failures) countNotFailing(keys map[watch.Key]telemetry.Read) (n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for k := range keys {
 		if _, hasFailed := f.keys[k]; !hasFailed {
-			others++
+			n++
 		}
 	}
-	return others
+	return n
 }

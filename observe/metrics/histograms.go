@@ -45,7 +45,8 @@ func newHistogram(of metric, buckets []float64, labels prometheus.Labels) histog
 }
 
 // Desc implements prometheus.Metric. It returns the description that the
-// Collector has registered.
+// Collector has registered, by which subset.Collect selects the series. That of
+// the embedded Histogram is another one, with constant labels.
 func (h histogram) Desc() *prometheus.Desc { return h.of.Desc }
 
 // histograms holds the histograms of one controller. waits and works observe

@@ -70,13 +70,15 @@ func New(registry prometheus.Registerer, o Options) (*Collector, error) {
 // existingCollector returns the Collector that is already registered, if that
 // is the reason for err, and otherwise nil.
 func existingCollector(err error) *Collector {
+	// Each step yields a zero value if it fails, which leads to nil.
 	taken, _ := errors.AsType[prometheus.AlreadyRegisteredError](err)
 	existing, _ := taken.ExistingCollector.(subset)
 	return existing.of
 }
 
 // registerStandard registers metrics that have the names of controller-runtime,
-// with a prefix if these are taken.
+// with a prefix if these are taken. It succeeds without a change if an earlier
+// call of New has registered them.
 func registerStandard(registry prometheus.Registerer, metrics prometheus.Collector) error {
 	var err error
 	prefixed := prometheus.WrapRegistererWithPrefix("hark_", registry)
@@ -134,7 +136,7 @@ func (c *Collector) attach(to telemetry.Controller) telemetry.Hooks {
 // status stays, without the references that would keep its caches in memory.
 func (c *Collector) remove(stopped *controller) {
 	last := stopped.status()
-	added := stopped.updateAdds(&last.Queue)
+	totalAdds := stopped.updateAdds(&last.Queue)
 	for i := range last.Informers {
 		last.Informers[i].All = nil
 	}
@@ -147,7 +149,7 @@ func (c *Collector) remove(stopped *controller) {
 			name:       stopped.name,
 			status:     func() telemetry.Status { return last },
 			histograms: stopped.histograms,
-			adds:       added,
+			adds:       totalAdds,
 		}}
 		return
 	}
@@ -233,6 +235,8 @@ func (c *Collector) collect(out sink) {
 func mergeInformer(byName map[string]informer.Status, i telemetry.Informer) {
 	name := sanitizeLabel(i.Name)
 	if i.IsMissingOptional() {
+		// Requests for an optional kind fail until its CRD is installed, which is
+		// no reason for an alert.
 		i.Reflector.Failures = 0
 	}
 	i.Reflector.Failures = max(i.Reflector.Failures, byName[name].Reflector.Failures)

@@ -26,6 +26,8 @@ var (
 // labels a Lease without its namespace, unless another one has taken that name.
 func collectLeases(out sink, leases map[string]membership.LeaseStatus) {
 	taken := map[string]bool{}
+
+	// Sort the Leases, so that the same one gets the short name in every scrape.
 	for _, name := range slices.Sorted(maps.Keys(leases)) {
 		lease := leases[name]
 		if short := path.Base(name); !taken[short] {

@@ -86,6 +86,8 @@ func (o *Observer) startSpan(
 
 // spanOptions returns the kind, attributes and links of a reconcile's span.
 func spanOptions(name string, r *telemetry.Reconcile) []trace.SpanStartOption {
+	// The span outlives the reconcile, and the strings of the key may keep a
+	// cached object in memory.
 	k := r.Item.Clone()
 	options := []trace.SpanStartOption{
 		trace.WithSpanKind(trace.SpanKindConsumer),
@@ -98,6 +100,8 @@ func spanOptions(name string, r *telemetry.Reconcile) []trace.SpanStartOption {
 		),
 	}
 
+	// This fails if the reconcile has no object. The span then goes without a
+	// link and a version.
 	if m, err := codec.As[metav1.PartialObjectMetadata](r.Object); err == nil {
 		version := attribute.String("k8s.object.resource_version", m.ResourceVersion)
 		options = append(options,
@@ -128,7 +132,8 @@ func addCauseEvent(span trace.Span, c telemetry.Cause) {
 func (o *Observer) endSpan(ctx context.Context, r *telemetry.Reconcile) {
 	span := ctx.Value(spanKey{o}).(trace.Span)
 	if !r.IsCounted() {
-		// This discards the span, which is only exported when it ends.
+		// The reconcile was skipped, or waits for a cache. Discard its span by not
+		// ending it, because only spans that have ended are exported.
 		return
 	}
 
