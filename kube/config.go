@@ -68,6 +68,8 @@ func LoadConfig(o ConfigOptions) (*rest.Config, string, error) {
 	if raw, err := loader.RawConfig(); err == nil && o.Context == "" {
 		overrides.CurrentContext = raw.CurrentContext
 	}
+
+	// A loader keeps what it has read, so each renewal needs a new one.
 	renew.Credentials(config, func() (*rest.Config, error) {
 		return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, overrides).ClientConfig()
 	})

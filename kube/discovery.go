@@ -54,8 +54,9 @@ func newDiscoveryCache(
 	}
 }
 
-// findKind returns the kind that match finds in the current result. If it finds
-// nothing, and the result is older than the interval, it asks the server again.
+// findKind returns the kind that match finds in the current result. match
+// returns an error if it finds nothing. If the result is then older than the
+// interval, findKind asks the server again, and calls match once more.
 func (c *discoveryCache) findKind(
 	ctx context.Context, match func(*discoveryResult) (Kind, error),
 ) (Kind, error) {
@@ -74,8 +75,8 @@ func (c *discoveryCache) findKind(
 	return match(fresh)
 }
 
-// refresh returns a result newer than known. Concurrent callers share one
-// discovery.
+// refresh returns a result newer than known, which is the one that the caller
+// has seen, or nil. Concurrent callers share one discovery if it succeeds.
 func (c *discoveryCache) refresh(
 	ctx context.Context, known *discoveryResult,
 ) (*discoveryResult, error) {
@@ -103,18 +104,21 @@ func (c *discoveryCache) refresh(
 func (c *discoveryCache) fetch(
 	ctx context.Context, known *discoveryResult,
 ) (*discoveryResult, error) {
-	limited, cancel := context.WithTimeoutCause(ctx, c.timeout, connection.ErrNoAnswer)
+	timeoutCtx, cancel := context.WithTimeoutCause(ctx, c.timeout, connection.ErrNoAnswer)
 	defer cancel()
-	client, err := c.newDiscoveryClient(limited)
+	client, err := c.newDiscoveryClient(timeoutCtx)
 	if err != nil {
 		return nil, err
 	}
 
 	groups, lists, err := discovery.ServerGroupsAndResources(client)
+
+	// A proxy may not understand aggregated discovery, so try the older form,
+	// with a request for each group. That is pointless if the server cannot be
+	// reached or refuses the credentials.
 	_, unreachable := errors.AsType[*url.Error](err)
 	legacyMayWork := !unreachable && !apierrors.IsUnauthorized(err)
 	if len(groups) == 0 && legacyMayWork {
-		// A proxy may not understand aggregated discovery.
 		client.UseLegacyDiscovery = true
 		groups, lists, err = discovery.ServerGroupsAndResources(client)
 	}
@@ -124,7 +128,7 @@ func (c *discoveryCache) fetch(
 	switch {
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
-	case limited.Err() != nil:
+	case timeoutCtx.Err() != nil:
 		return nil, discoveryRequest.TimeoutError(c.timeout)
 	case err != nil && !partial:
 		return nil, discoveryError(err)
@@ -134,8 +138,10 @@ func (c *discoveryCache) fetch(
 	return newDiscoveryResult(groups, lists, failed, known), nil
 }
 
-// discoverKindInGroup asks only for the kinds of one group and version, unless
-// all kinds are known. Other groups may be slow or broken.
+// discoverKindInGroup tries to avoid a full discovery, in which other groups may
+// be slow or broken, by asking for one group and version. It returns false if
+// that does not find the kind. It does not try if gvk has no version, or if a
+// full discovery is cached and can answer without a request.
 func (c *discoveryCache) discoverKindInGroup(
 	ctx context.Context, gvk schema.GroupVersionKind,
 ) (Kind, bool) {
@@ -153,9 +159,9 @@ func (c *discoveryCache) discoverKindInGroup(
 func (c *discoveryCache) discoverKind(
 	ctx context.Context, gvk schema.GroupVersionKind,
 ) (Kind, error) {
-	limited, cancel := context.WithTimeout(ctx, c.timeout)
+	timeoutCtx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	client, err := c.newDiscoveryClient(limited)
+	client, err := c.newDiscoveryClient(timeoutCtx)
 	if err != nil {
 		return Kind{}, err
 	}
@@ -193,9 +199,9 @@ func (c *discoveryCache) FindOtherVersion(
 	// A result that still has the old version counts as a miss, so that findKind
 	// asks the server again.
 	kind, err := c.findKind(ctx, func(result *discoveryResult) (Kind, error) {
-		isGone := func(r metav1.APIResource) bool { return r.Name == gone.Resource }
+		hasSameName := func(r metav1.APIResource) bool { return r.Name == gone.Resource }
 		kind, ok := result.resolveResourceOrKind(gone.GroupResource().String())
-		if !ok || slices.ContainsFunc(result.resources[gone.GroupVersion()], isGone) {
+		if !ok || slices.ContainsFunc(result.resources[gone.GroupVersion()], hasSameName) {
 			return Kind{}, &NoKindError{Resource: gone.Resource, Group: gone.Group}
 		}
 		return kind, nil

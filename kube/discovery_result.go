@@ -98,7 +98,10 @@ func (d *discoveryResult) addShortNames(gv schema.GroupVersion, resources []meta
 // resolveResourceOrKind finds a kind as kubectl does: by resource, version and
 // group, by resource and group, or by the kind's name.
 func (d *discoveryResult) resolveResourceOrKind(arg string) (Kind, bool) {
-	// The mapper's errors can be ignored, because they leave gvk empty.
+	// "a.b.c" may mean the resource a in version b of group c, or in group b.c.
+	// full is the first reading, or nil if arg has fewer than two dots, and plain
+	// is the second. The mapper's errors can be ignored, because they leave gvk
+	// empty.
 	full, plain := schema.ParseResourceArg(arg)
 	var gvk schema.GroupVersionKind
 	if full != nil {
@@ -111,6 +114,8 @@ func (d *discoveryResult) resolveResourceOrKind(arg string) (Kind, bool) {
 		return d.kindOf(gvk.GroupKind(), gvk.Version)
 	}
 
+	// No resource has that name. Try the same two readings with the name of a
+	// kind.
 	versioned, groupKind := schema.ParseKindArg(arg)
 	if versioned != nil {
 		if kind, ok := d.kindOf(versioned.GroupKind(), versioned.Version); ok {

@@ -128,6 +128,7 @@ func KindOf[T any](ctx context.Context, c *Client) (Kind, error) {
 // error if the scheme does not have the type.
 func (c *Client) GVKFor(object any) (schema.GroupVersionKind, error) {
 	if view.Is(object) {
+		// A view is not in the scheme, so look up the K of its View[K] instead.
 		viewType := reflect.Indirect(reflect.ValueOf(object)).Type()
 		object = reflect.New(view.KindType(viewType)).Interface()
 	}
