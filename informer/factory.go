@@ -178,6 +178,8 @@ func (f *Factory) rememberIndex(index addedIndex) error {
 // synced and its reason, such as a missing permission.
 func (f *Factory) WaitSync(ctx context.Context) error {
 	f.mu.Lock()
+
+	// The slice needs no copy, because it is only appended to.
 	informers := f.informers
 	f.mu.Unlock()
 

@@ -98,6 +98,8 @@ func (i *Informer[T]) AddHandler(h Handler[T]) (*Registration, error) {
 		return nil, ErrStopped
 	}
 
+	// Keep the lock until the handler is in f.handlers, or Factory.stop could
+	// miss it.
 	dispatch := func(e untyped.Event) { i.dispatch(&h, e) }
 	registration, err := i.shared.Informer.Handle(dispatch, options)
 	if err != nil {

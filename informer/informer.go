@@ -144,6 +144,11 @@ func (i *Informer[T]) checkRunning() error {
 
 // readOf returns the options with which the store is read for a key. A key
 // without a name stands for a list.
+//
+// Unlike a reconcile, the caller is not retried. So the read blocks for a
+// pending write, and asks the server if the watch does not deliver it in time.
+// It accepts that some namespaces are not listed yet, which listAll reports
+// separately.
 func readOf(k watch.Key) untyped.Read {
 	return untyped.Read{Key: k, Timeout: factory.ReadTimeout, AsksServer: true, Partial: true}
 }
@@ -222,6 +227,9 @@ func (i *Informer[T]) list(
 	if err := i.checkRunning(); err != nil {
 		return nil, err
 	}
+
+	// The namespace stays in the store until end is called. If the CRD of a
+	// required kind was removed, the result is an empty list and no error.
 	end, err := i.shared.BeginRead(ctx, readOf(watch.Key{Namespace: namespace}))
 	if i.shared.MeansNoObjects(err) {
 		return nil, nil
@@ -236,6 +244,8 @@ func (i *Informer[T]) list(
 
 // listAll returns the matching candidates of all namespaces. If a namespace is
 // not listed yet, it returns the objects of the others along with an error.
+// candidates must not read the store before it is iterated, or it would miss the
+// writes that listAll waits for. A nil selector matches all objects.
 func (i *Informer[T]) listAll(
 	ctx context.Context,
 	candidates iter.Seq[*wire.Object],
@@ -259,13 +269,13 @@ func (i *Informer[T]) listAll(
 
 	// The second read finds out whether any namespace is missing. If none is, it
 	// keeps them all in the store until the list is done.
-	end, incomplete := i.shared.BeginRead(ctx, untyped.Read{AsIs: true})
-	if incomplete == nil {
+	end, incompleteErr := i.shared.BeginRead(ctx, untyped.Read{AsIs: true})
+	if incompleteErr == nil {
 		defer end()
 	}
 
 	objects, err := i.decodeMatching(candidates, selector, access)
-	return objects, cmp.Or(err, incomplete)
+	return objects, cmp.Or(err, incompleteErr)
 }
 
 // decodeMatching returns the candidates that match, sorted by key. It skips
@@ -286,11 +296,11 @@ func (i *Informer[T]) decodeMatching(
 
 	kind := i.shared.Source.Kind()
 	objects := slices.Grow([]*T(nil), len(matching))
-	var failure error
+	var decodeErr error
 	for _, raw := range matching {
 		object, err := decoded.Read[T](&i.decodes, kind, raw, access, len(matching))
 		if err != nil {
-			failure = cmp.Or(failure, err)
+			decodeErr = cmp.Or(decodeErr, err)
 			continue
 		}
 		objects = append(objects, object)
@@ -301,7 +311,7 @@ func (i *Informer[T]) decodeMatching(
 	if err := i.checkRunning(); err != nil {
 		return nil, err
 	}
-	return objects, failure
+	return objects, decodeErr
 }
 
 // Index finds objects by a value. Make one with Informer.AddIndex.

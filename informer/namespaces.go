@@ -71,6 +71,6 @@ func (s *NamespaceSet) Set(namespaces ...string) error {
 
 // Names returns the namespaces, sorted.
 func (s *NamespaceSet) Names() []string {
-	names, _ := s.set.Names()
+	names, _ := s.set.Names() // NewNamespaceSet has made the set known
 	return names
 }
