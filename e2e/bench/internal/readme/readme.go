@@ -1,5 +1,5 @@
-// Package readme makes the tables of the READMEs from the published rows of the benchmark. So these
-// have no figure that was not measured.
+// Package readme generates the tables in the project's READMEs from the results
+// in e2e/bench/README.md, so that they show no figure that was not measured.
 package readme
 
 import (
@@ -15,17 +15,20 @@ import (
 // text has the English and the Chinese form.
 type text [2]string
 
-// languages has the part of the file names for each form of a text.
-var languages = [2]string{"", ".zh"}
+// fileSuffixes has what follows "README" in the file name for each language, in
+// the order of a text.
+var fileSuffixes = [2]string{"", ".zh"}
 
-// heading is that of a column or a line.
+// heading labels a column or a line. The reader sees its title, and its name is
+// one half of the name of a row of the benchmark.
 type heading struct {
 	name  string
 	title text
 }
 
-// table has a column for each way, and a line for each measure. A cell shows the
-// row of the benchmark whose name is that of the way and of the measure.
+// table has a column for each way to use Hark, and a line for each measure. A
+// cell shows the row of the benchmark that is named after both: the way
+// "listers" and the measure "heap" select the row "listers-heap".
 type table struct {
 	title          text
 	ways, measures []heading
@@ -67,7 +70,8 @@ var tables = []table{
 	},
 }
 
-// markdown returns the table. A row that is not published yet has an empty cell.
+// markdown returns the table in a language, which is an index into a text. A
+// cell is empty if its row of the benchmark is not published yet.
 func (t table) markdown(figures report.Figures, language int) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "| %s |", t.title[language])
@@ -88,16 +92,17 @@ func (t table) markdown(figures report.Figures, language int) string {
 	return b.String() + "\n"
 }
 
-// Files returns the content of the READMEs, by their paths in the repository at root.
+// Files returns the READMEs with up-to-date tables, by their paths in the
+// repository at root. It writes nothing.
 func Files(root string) (map[string][]byte, error) {
-	perf, err := os.ReadFile(filepath.Join(root, "e2e", "bench", "README.md"))
+	results, err := os.ReadFile(filepath.Join(root, "e2e", "bench", "README.md"))
 	if err != nil {
 		return nil, err
 	}
-	figures := report.ParseFigures(string(perf))
+	figures := report.ParseFigures(string(results))
 
 	files := map[string][]byte{}
-	for language, suffix := range languages {
+	for language, suffix := range fileSuffixes {
 		name := "README" + suffix + ".md"
 		readme, err := os.ReadFile(filepath.Join(root, name))
 		if err != nil {
@@ -116,7 +121,7 @@ func Files(root string) (map[string][]byte, error) {
 	return files, nil
 }
 
-// Write writes the Files.
+// Write updates the tables in the READMEs of the repository at root.
 func Write(root string) error {
 	files, err := Files(root)
 	for name, content := range files {
