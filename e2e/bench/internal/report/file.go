@@ -7,18 +7,22 @@ import (
 	"strings"
 )
 
-// CheckFile returns an error if the file cannot be written or has no markers.
+// CheckFile returns an error if the file cannot be written, or lacks the
+// markers Begin and End. It changes nothing, so it can be called before a long
+// measurement whose results would otherwise have nowhere to go.
 func CheckFile(name string) error {
 	document, err := os.ReadFile(name)
 	if err != nil {
 		return fmt.Errorf("report: %w", err)
 	}
+
 	_, err = Replace(document, "")
-	file, denied := os.OpenFile(name, os.O_WRONLY, 0)
-	if denied == nil {
-		denied = file.Close()
+	file, writeErr := os.OpenFile(name, os.O_WRONLY, 0)
+	if writeErr == nil {
+		writeErr = file.Close()
 	}
-	if err := errors.Join(err, denied); err != nil {
+
+	if err := errors.Join(err, writeErr); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	return nil
@@ -42,7 +46,9 @@ func MergeFile(name string, lines []Line) error {
 	if err != nil {
 		return fmt.Errorf("report: %w", err)
 	}
-	_, rest, _ := strings.Cut(string(document), Begin) // ReplaceFile checks the markers
+
+	// If a marker is missing, ReplaceFile fails before it writes anything.
+	_, rest, _ := strings.Cut(string(document), Begin)
 	text, _, _ := strings.Cut(rest, End)
 	return ReplaceFile(name, MergeRows(text, lines))
 }

@@ -11,7 +11,9 @@ import (
 // Table returns lines as a Markdown table.
 func Table(lines []Line) string {
 	var b strings.Builder
-	b.WriteString("| row | what is measured, and *peer vs. Hark* | peer | Hark | Hark ÷ peer | at most | | spread of the peer | of Hark |\n|---|---|---|---|---|---|---|---|---|\n")
+	b.WriteString("| row | what is measured, and *peer vs. Hark* | peer | Hark | Hark ÷ peer | " +
+		"at most | | spread of the peer | of Hark |\n" +
+		"|---|---|---|---|---|---|---|---|---|\n")
 	for _, l := range lines {
 		b.WriteString(l.tableRow() + "\n")
 	}
@@ -19,26 +21,33 @@ func Table(lines []Line) string {
 }
 
 func (l Line) tableRow() string {
-	return fmt.Sprintf("| %s | %s | %s | %s | %s | %s | %s | %s | %s |", l.Name, l.Work,
-		Format(l.Base, l.Unit), Format(l.Hark, l.Unit), Format(l.Ratio, Times), l.Goal, l.Goal.Verdict(l.Ratio), percent(l.BaseSpread), percent(l.Spread))
+	return fmt.Sprintf("| %s | %s | %s | %s | %s | %s | %s | %s | %s |",
+		l.Name, l.Work,
+		Format(l.Base, l.Unit), Format(l.Hark, l.Unit), Format(l.Ratio, Times),
+		l.Goal, l.Goal.Verdict(l.Ratio), percent(l.BaseSpread), percent(l.Spread))
 }
 
-// MergeRows puts lines into the table at the end of a text, and keeps its other rows. A new row follows
-// the line before it. If there is none, it goes to the end.
+// MergeRows puts lines into the table with which text ends, and keeps its other
+// rows. A line replaces the row of the same name. If there is no such row, it
+// is inserted after the previous element of lines, or at the end of the table
+// if it is the first.
 func MergeRows(text string, lines []Line) string {
 	if strings.TrimSpace(text) == "" {
 		return Table(lines)
 	}
+
 	rows := strings.Split(strings.TrimSpace(text), "\n")
-	next := len(rows)
+	insertAt := len(rows)
 	for _, l := range lines {
-		old := slices.IndexFunc(rows, func(row string) bool { return strings.HasPrefix(row, "| "+l.Name+" |") })
+		old := slices.IndexFunc(rows, func(row string) bool {
+			return strings.HasPrefix(row, "| "+l.Name+" |")
+		})
 		if old >= 0 {
 			rows = slices.Delete(rows, old, old+1)
-			next = old
+			insertAt = old
 		}
-		rows = slices.Insert(rows, next, l.tableRow())
-		next++
+		rows = slices.Insert(rows, insertAt, l.tableRow())
+		insertAt++
 	}
 	return strings.Join(rows, "\n") + "\n"
 }
@@ -63,6 +72,7 @@ func Replace(document []byte, text string) ([]byte, error) {
 	if bytes.Count(document, []byte(Begin)) != 1 || bytes.Count(document, []byte(End)) != 1 {
 		return nil, fmt.Errorf("report: the document does not have %q and %q once each", Begin, End)
 	}
+
 	head, rest, _ := bytes.Cut(document, []byte(Begin))
 	_, tail, found := bytes.Cut(rest, []byte(End))
 	if !found {
