@@ -29,6 +29,8 @@ var (
 	view         = side{"hark+view", "a Hark view of six fields"}
 )
 
+// withSiblings returns a variant of the side whose reconcile also lists the
+// pods of the same node.
 func (s side) withSiblings() side { return side{s.name + "+siblings", s.title} }
 
 // Groups returns the rows for generated objects.
@@ -46,39 +48,62 @@ func GroupsOf(sets []input.Set) (groups []Group) {
 	for _, set := range sets {
 		g := kindGroup(set)
 		g.rows = append(g.rows,
-			row{name: g.Name + "-heap-stripped", value: value{client.Heap, "Heap per object"}, peer: stripped, ours: hark},
-			row{name: g.Name + "-rss", value: value{client.PeakRSS, "Peak RSS through the start"}, peer: stock, ours: hark})
+			row{
+				name: g.Name + "-heap-stripped", value: value{client.Heap, "Heap per object"},
+				peer: stripped, ours: hark,
+			},
+			row{
+				name: g.Name + "-rss", value: value{client.PeakRSS, "Peak RSS through the start"},
+				peer: stock, ours: hark,
+			})
 		groups = append(groups, g)
 	}
 	return groups
 }
 
-// readFor returns the CPU time for measuring one kind of read.
+// readFor returns how much CPU time a side spends on repeating one kind of
+// read. At the scale Full that is a second.
 func (s Scale) readFor() time.Duration { return time.Duration(s.Pods) * 50 * time.Microsecond }
 
-// podsPerNode is the length of a list by the index.
+// podsPerNode is how many pods share a node, and so how many a list by the
+// index of nodes returns.
 const podsPerNode = 40
 
 func (s Scale) podsOnNodes() input.Set {
 	return input.Set{Kind: input.Pods, Count: s.Pods / 5, Nodes: s.Pods / 5 / podsPerNode}
 }
 
-// dropinGroup has the rows for pods on a real server. Hark's own API is here too, because the updates take long.
+// dropinGroup has the rows for pods on a real server. Besides the drop-in
+// packages, it measures Hark's own API. Updating all pods takes long, and the
+// sides of one group share those updates.
 func dropinGroup(s Scale) Group {
 	pods := s.podsOnNodes()
 	heap := value{client.SyncedHeap, fmt.Sprintf("Heap after the start, with %d pods", pods.Count)}
 	rss := value{client.PeakRSS, fmt.Sprintf("Peak RSS through the start, with %d pods", pods.Count)}
 	readHeap := value{client.ReadHeap, "Heap while all pods are read without a copy"}
 	updatedHeap := value{client.UpdatedHeap, "Heap right after each pod has been updated"}
-	heldHeap := value{client.HeldHeap, "Heap if three handlers keep all pods, and a lister lists them"}
+	heldHeap := value{
+		client.HeldHeap,
+		"Heap if three handlers keep all pods, and a lister lists them",
+	}
 	listedHeap := value{client.UpdatedHeap, "Heap while reconciles keep listing all pods"}
 	start := value{client.SyncCPU, "CPU per pod at the start"}
 	update := value{client.UpdateCPU, "CPU per pod update"}
-	siblings := value{client.UpdateCPU, fmt.Sprintf("CPU per pod update, if the reconcile lists %d pods", podsPerNode)}
-	noCopy := value{client.NoCopyCPU, fmt.Sprintf("CPU to list %d pods again without a copy", podsPerNode)}
+	siblings := value{
+		client.UpdateCPU,
+		fmt.Sprintf("CPU per pod update, if the reconcile lists %d pods", podsPerNode),
+	}
+	noCopy := value{
+		client.NoCopyCPU,
+		fmt.Sprintf("CPU to list %d pods again without a copy", podsPerNode),
+	}
 	limit := value{client.LimitCPU, "CPU to list pods with `Limit(1)`"}
-	label := value{client.LabelCPU, fmt.Sprintf("CPU to list a few of %d pods by label, in all namespaces", pods.Count)}
+	label := value{
+		client.LabelCPU,
+		fmt.Sprintf("CPU to list a few of %d pods by label, in all namespaces", pods.Count),
+	}
 	list := value{client.ListCPU, fmt.Sprintf("CPU to list all %d pods", pods.Count)}
+
 	return Group{
 		Name:    "dropin-pods",
 		job:     client.Job{Set: pods, Updates: pods.Count, ReadFor: s.readFor(), FewPods: input.FewPods()},
@@ -86,7 +111,10 @@ func dropinGroup(s Scale) Group {
 		rows: []row{
 			{name: "harkctrl-heap", value: heap, peer: operator, ours: harkOperator, goal: 0.15},
 			{name: "harkctrl-heap-default", value: heap, peer: manager, ours: harkManager},
-			{name: "harkctrl-heap-per-pod", value: value{client.Heap, "Heap per pod"}, peer: operator, ours: harkOperator},
+			{
+				name: "harkctrl-heap-per-pod", value: value{client.Heap, "Heap per pod"},
+				peer: operator, ours: harkOperator,
+			},
 			{name: "harkctrl-rss", value: rss, peer: operator, ours: harkOperator, goal: 0.5},
 			{name: "harkctrl-rss-default", value: rss, peer: manager, ours: harkManager},
 			{name: "harkctrl-heap-read", value: readHeap, peer: operator, ours: harkOperator, goal: 1.2},
@@ -94,28 +122,49 @@ func dropinGroup(s Scale) Group {
 			{name: "harkctrl-start", value: start, peer: operator, ours: harkOperator, goal: 1.15},
 			{name: "harkctrl-update", value: update, peer: operator, ours: harkOperator, goal: 1.25},
 			{name: "harkctrl-update-default", value: update, peer: manager, ours: harkManager},
-			{name: "harkctrl-siblings", value: siblings, peer: operator.withSiblings(), ours: harkOperator.withSiblings(), goal: 1.35},
+			{
+				name: "harkctrl-siblings", value: siblings,
+				peer: operator.withSiblings(), ours: harkOperator.withSiblings(), goal: 1.35,
+			},
 			{name: "harkctrl-no-copy", value: noCopy, peer: operator, ours: harkOperator, goal: 1.5},
 			{name: "harkctrl-limit", value: limit, peer: operator, ours: harkOperator, goal: 2},
 			{name: "harkctrl-label", value: label, peer: operator, ours: harkOperator},
 			{name: "harkctrl-list", value: list, peer: operator, ours: harkOperator},
+
 			{name: "listers-heap", value: heap, peer: listers, ours: harkListers},
 			{name: "listers-rss", value: rss, peer: listers, ours: harkListers},
-			{name: "listers-heap-updated", value: updatedHeap, peer: listers, ours: harkListers, goal: 0.2},
+			{
+				name: "listers-heap-updated", value: updatedHeap,
+				peer: listers, ours: harkListers, goal: 0.2,
+			},
 			{name: "listers-heap-held", value: heldHeap, peer: listers, ours: harkListers, goal: 1.1},
-			{name: "listers-heap-read", value: listedHeap, peer: listers.withSiblings(), ours: harkListers.withSiblings(), goal: 1.2},
+			{
+				name: "listers-heap-read", value: listedHeap,
+				peer: listers.withSiblings(), ours: harkListers.withSiblings(), goal: 1.2,
+			},
 			{name: "listers-start", value: start, peer: listers, ours: harkListers},
 			{name: "listers-update", value: update, peer: listers, ours: harkListers, goal: 1.3},
-			{name: "listers-siblings", value: siblings, peer: listers.withSiblings(), ours: harkListers.withSiblings(), goal: 1.6},
+			{
+				name: "listers-siblings", value: siblings,
+				peer: listers.withSiblings(), ours: harkListers.withSiblings(), goal: 1.6,
+			},
+
 			{name: "dynamic-heap-updated", value: updatedHeap, peer: dynamic, ours: harkDynamic},
 			{name: "dynamic-start", value: start, peer: dynamic, ours: harkDynamic, goal: 1},
 			{name: "dynamic-update", value: update, peer: dynamic, ours: harkDynamic, goal: 1},
+
 			{name: "controller-heap", value: heap, peer: operator, ours: controller},
 			{name: "controller-heap-updated", value: updatedHeap, peer: operator, ours: controller},
 			{name: "controller-rss", value: rss, peer: operator, ours: controller},
 			{name: "controller-update", value: update, peer: operator, ours: controller},
-			{name: "controller-siblings", value: siblings, peer: operator.withSiblings(), ours: hark.withSiblings()},
-			{name: "controller-siblings-view", value: siblings, peer: listers.withSiblings(), ours: view.withSiblings()},
+			{
+				name: "controller-siblings", value: siblings,
+				peer: operator.withSiblings(), ours: hark.withSiblings(),
+			},
+			{
+				name: "controller-siblings-view", value: siblings,
+				peer: listers.withSiblings(), ours: view.withSiblings(),
+			},
 		},
 	}
 }
@@ -124,6 +173,7 @@ func dropinGroup(s Scale) Group {
 func idleGroup(s Scale) Group {
 	const title = "Heap %.0f idle minutes after all pods were read without a copy"
 	heap := value{client.IdleHeap, fmt.Sprintf(title, s.Idle.Minutes())}
+
 	return Group{
 		Name: "dropin-idle",
 		job: client.Job{
@@ -143,7 +193,11 @@ func resyncGroup(s Scale) Group {
 		pods.Count, s.Resync.Seconds())
 	heap := value{client.ResyncHeap, "Heap under " + resync}
 	cpu := value{client.ResyncCPU, "CPU for " + resync}
+
+	// This peer is no other program. Our side also reports the resync period, and
+	// its CPU time divided by that period is the share of a core that it uses.
 	core := side{harkListers.name, "one whole core"}
+
 	return Group{
 		Name:    "dropin-resync",
 		job:     client.Job{Set: pods, Resync: s.Resync},
@@ -165,6 +219,7 @@ func configMapsGroup(s Scale) Group {
 	objects := fmt.Sprintf("%d ConfigMaps of 64 KiB", set.Count)
 	heap := value{client.HeldHeap, "Heap while eight lists of " + objects + " are held"}
 	get := value{client.GetCPU, "CPU to get one of " + objects + " again"}
+
 	return Group{
 		Name:    "dropin-configmaps",
 		job:     client.Job{Set: set, ReadFor: s.readFor()},
@@ -179,9 +234,13 @@ func configMapsGroup(s Scale) Group {
 // customGroup has the rows for typed custom resources.
 func customGroup(s Scale) Group {
 	apps := input.Set{Kind: input.Apps, Count: s.Pods * 3 / 40}
-	heap := value{client.SyncedHeap, fmt.Sprintf("Heap with %d custom resources that have a pod template", apps.Count)}
+	heap := value{
+		client.SyncedHeap,
+		fmt.Sprintf("Heap with %d custom resources that have a pod template", apps.Count),
+	}
 	list := value{client.IndexCPU, "CPU to list 40 custom resources"}
 	noCopy := value{client.NoCopyCPU, "CPU to list 40 custom resources again without a copy"}
+
 	return Group{
 		Name:    "dropin-custom",
 		job:     client.Job{Set: apps, ReadFor: s.readFor()},
@@ -194,14 +253,23 @@ func customGroup(s Scale) Group {
 	}
 }
 
+// namespacesGroup shows whether a list in one namespace pays for the matches in
+// the others. Each pod has its own namespace, and all are on the same node.
 func namespacesGroup(s Scale) Group {
 	pods := input.Set{Kind: input.Pods, Count: s.Pods / 10, Nodes: 1, Namespaces: s.Pods / 10}
-	list := value{client.IndexCPU, fmt.Sprintf("CPU to list one pod by namespace and field, if %d namespaces have that value", pods.Count)}
+	list := value{
+		client.IndexCPU,
+		fmt.Sprintf(
+			"CPU to list one pod by namespace and field, if %d namespaces have that value", pods.Count),
+	}
+
 	return Group{
 		Name:    "dropin-namespaces",
 		job:     client.Job{Set: pods, ReadFor: s.readFor()},
 		measure: (*Runner).measureCluster,
-		rows:    []row{{name: "harkctrl-namespaces", value: list, peer: operator, ours: harkOperator, goal: 2}},
+		rows: []row{
+			{name: "harkctrl-namespaces", value: list, peer: operator, ours: harkOperator, goal: 2},
+		},
 	}
 }
 
@@ -213,6 +281,7 @@ func watchesGroup(s Scale) Group {
 	events := value{client.EventsCPU, title}
 	few := side{harkOperator.name + "+namespaces=5", "`harkctrl` with 5 `DefaultNamespaces`"}
 	many := side{harkOperator.name + "+namespaces=500", "with 500"}
+
 	return Group{
 		Name:    "dropin-watches",
 		job:     client.Job{Set: pods, ReadFor: s.readFor()},
@@ -221,20 +290,30 @@ func watchesGroup(s Scale) Group {
 	}
 }
 
+// transformGroup shows whether the cache releases what a transform removes.
 func transformGroup(s Scale) Group {
 	secrets := input.Set{Kind: input.Secrets, Count: s.Pods / 50, ExtraBytes: 400 << 10}
-	heap := value{client.SyncedHeap, fmt.Sprintf("Heap with a transform that strips %d Secrets of 400 KiB", secrets.Count)}
+	heap := value{
+		client.SyncedHeap,
+		fmt.Sprintf("Heap with a transform that strips %d Secrets of 400 KiB", secrets.Count),
+	}
+
 	return Group{
 		Name:    "dropin-transform",
 		job:     client.Job{Set: secrets},
 		measure: (*Runner).measureCluster,
-		rows:    []row{{name: "harkctrl-transform", value: heap, peer: operator, ours: harkOperator, goal: 1}},
+		rows: []row{
+			{name: "harkctrl-transform", value: heap, peer: operator, ours: harkOperator, goal: 1},
+		},
 	}
 }
 
+// wrapperGroup shows what harkctrl's wrapper of a reconciler and the dashboard
+// add to the cost of an update.
 func wrapperGroup(s Scale) Group {
 	pods := input.Set{Kind: input.Pods, Count: s.Pods / 5}
 	update := value{client.UpdateCPU, "CPU per pod update"}
+
 	return Group{
 		Name:    "wrapper-pods",
 		job:     client.Job{Set: pods, Updates: pods.Count},
@@ -246,10 +325,13 @@ func wrapperGroup(s Scale) Group {
 	}
 }
 
+// churnGroup shows how much the dashboard retains while pods come and go. Each
+// side runs its own test server in virtual time, so the group starts none.
 func churnGroup(s Scale) Group {
 	job := client.Job{Set: input.Set{Kind: input.Pods, Count: 80}, Churn: s.Pods / 5}
 	const title = "Heap after a virtual day with %d pods, %d at a time, including the test server"
 	heap := value{client.UpdatedHeap, fmt.Sprintf(title, job.Churn, job.Set.Count)}
+
 	return Group{
 		Name:    "wrapper-churn",
 		job:     job,
@@ -258,11 +340,18 @@ func churnGroup(s Scale) Group {
 	}
 }
 
+// failureGroup compares the cost of a failed reconcile with that of a
+// successful one.
 func failureGroup(s Scale) Group {
 	secrets := input.Set{Kind: input.Secrets, Count: s.Pods / 40}
-	cpu := value{client.ReconcileCPU, fmt.Sprintf("CPU of a wrapped reconcile that lists %d Secrets, with a dashboard", secrets.Count)}
+	cpu := value{
+		client.ReconcileCPU,
+		fmt.Sprintf(
+			"CPU of a wrapped reconcile that lists %d Secrets, with a dashboard", secrets.Count),
+	}
 	success := side{observed.name, "a success"}
 	failure := side{observed.name + "+fail", "a failure"}
+
 	return Group{
 		Name:    "wrapper-secrets",
 		job:     client.Job{Set: secrets, ReadFor: s.readFor()},
@@ -271,11 +360,13 @@ func failureGroup(s Scale) Group {
 	}
 }
 
+// podsGroup has the rows for informers of many pods that do not change.
 func podsGroup(s Scale) Group {
 	heap := value{client.Heap, fmt.Sprintf("Heap per pod, with %d pods", s.Pods)}
 	start := value{client.SyncCPU, "CPU per pod at the start"}
 	list := value{client.ListCPU, fmt.Sprintf("CPU to list all %d pods", s.Pods)}
 	lister := side{stock.name, "client-go's lister, which copies nothing,"}
+
 	return Group{
 		Name:    "pods",
 		job:     client.Job{Set: input.Set{Kind: input.Pods, Count: s.Pods}, ReadFor: s.readFor()},
@@ -292,10 +383,12 @@ func podsGroup(s Scale) Group {
 	}
 }
 
+// kindGroup has the rows that apply to objects of any kind.
 func kindGroup(set input.Set) Group {
 	name := set.Kind.GVR.Resource
 	heap := value{client.Heap, fmt.Sprintf("Heap per object, with %d objects (%s)", set.Count, name)}
 	start := value{client.SyncCPU, "CPU per object at the start (" + name + ")"}
+
 	return Group{
 		Name:    name,
 		job:     client.Job{Set: set},
@@ -307,31 +400,63 @@ func kindGroup(set input.Set) Group {
 	}
 }
 
+// orderGroup has the rows about when a queue runs its keys, rather than what
+// that costs. Package order has their scenarios.
 func orderGroup() Group {
 	const restart = "After a restart with 10,000 objects: time to reconcile "
 	missed := value{order.MissedChange, restart + "the object that changed last during the downtime"}
-	earlier := value{order.MissedEarlier, restart + "an object that changed during the downtime, before 1,000 others did"}
-	overload := value{order.FirstList, "Time to reconcile 1,000 existing objects, while new ones need 110 % of the workers for an hour"}
-	quick := value{order.QuickKeys, "Time for 1,000 reconciles of 10 ms behind 1,000 of 10 s in another namespace"}
-	herd := value{order.HerdCalls, "Retries in the busiest second of the second minute, if 10,000 objects keep failing"}
-	loop := value{order.LoopCalls, "Reconciles in one minute, if each fails and writes a new error into the status"}
-	tunedWith := func(setting string) side { return side{"manager+tuned", "controller-runtime with " + setting} }
+	earlier := value{
+		order.MissedEarlier,
+		restart + "an object that changed during the downtime, before 1,000 others did",
+	}
+	overload := value{
+		order.FirstList,
+		"Time to reconcile 1,000 existing objects, while new ones need 110 % of the workers for an hour",
+	}
+	quick := value{
+		order.QuickKeys,
+		"Time for 1,000 reconciles of 10 ms behind 1,000 of 10 s in another namespace",
+	}
+	herd := value{
+		order.HerdCalls,
+		"Retries in the busiest second of the second minute, if 10,000 objects keep failing",
+	}
+	loop := value{
+		order.LoopCalls,
+		"Reconciles in one minute, if each fails and writes a new error into the status",
+	}
+
+	tunedWith := func(setting string) side {
+		return side{"manager+tuned", "controller-runtime with " + setting}
+	}
+
 	return Group{
 		Name:    "order",
 		job:     client.Job{Order: true},
 		measure: (*Runner).runAlternatingRounds,
 		rows: []row{
-			{name: "order-missed", value: missed, peer: manager, ours: hark, goal: 0.00379}, // within a second
+			// The goal amounts to a reconcile within a second.
+			{name: "order-missed", value: missed, peer: manager, ours: hark, goal: 0.00379},
 			{name: "order-missed-earlier", value: earlier, peer: manager, ours: hark},
-			{name: "order-missed-earlier-tuned", value: earlier, peer: tunedWith("a handler that puts unobserved generations first"), ours: hark},
+			{
+				name: "order-missed-earlier-tuned", value: earlier,
+				peer: tunedWith("a handler that puts unobserved generations first"), ours: hark,
+			},
 			{name: "order-overload", value: overload, peer: manager, ours: hark, goal: 0.1},
 			{name: "order-overload-client-go", value: overload, peer: stock, ours: hark},
 			{name: "order-namespaces", value: quick, peer: manager, ours: hark, goal: 0.02},
-			{name: "order-namespaces-tuned", value: quick, peer: tunedWith("100 workers instead of 10"), ours: hark},
+			{
+				name: "order-namespaces-tuned", value: quick,
+				peer: tunedWith("100 workers instead of 10"), ours: hark,
+			},
 			{name: "order-herd", value: herd, peer: manager, ours: hark, goal: 0.5},
 			{name: "order-herd-client-go", value: herd, peer: stock, ours: hark},
-			{name: "order-loop", value: loop, peer: manager, ours: hark, goal: 0.00433}, // twice the 13 reconciles of its backoff
-			{name: "order-loop-tuned", value: loop, peer: tunedWith("`GenerationChangedPredicate`"), ours: hark},
+			// The goal amounts to twice the 13 reconciles that the backoff allows.
+			{name: "order-loop", value: loop, peer: manager, ours: hark, goal: 0.00433},
+			{
+				name: "order-loop-tuned", value: loop,
+				peer: tunedWith("`GenerationChangedPredicate`"), ours: hark,
+			},
 		},
 	}
 }

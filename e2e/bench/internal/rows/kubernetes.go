@@ -53,7 +53,9 @@ func kubernetesGroup(s Scale) Group {
 }
 
 // measureKubernetes is measureCluster with e2e/bench/controllers as the program.
-func (r *Runner) measureKubernetes(ctx context.Context, sides []string, job client.Job) (samples, error) {
+func (r *Runner) measureKubernetes(
+	ctx context.Context, sides []string, job client.Job,
+) (samples, error) {
 	dir, err := os.MkdirTemp("", "hark-bench-")
 	if err != nil {
 		return nil, err
@@ -68,6 +70,7 @@ func (r *Runner) measureKubernetes(ctx context.Context, sides []string, job clie
 	return runner.measureCluster(ctx, sides, job)
 }
 
+// buildControllers compiles e2e/bench/controllers into file.
 func (r *Runner) buildControllers(ctx context.Context, file string) error {
 	fmt.Fprintln(r.Log, "# building Kubernetes' controllers")
 	find := exec.CommandContext(ctx, "go", "list", "-m", "-f={{.Dir}}", "github.com/gocampus/hark/e2e")
@@ -77,6 +80,8 @@ func (r *Runner) buildControllers(ctx context.Context, file string) error {
 		return err
 	}
 
+	// The program requires k8s.io/kubernetes, so it is a module of its own, which
+	// go.work does not list.
 	build := exec.CommandContext(ctx, "go", "build", "-ldflags=-s -w", "-o", file, ".")
 	build.Dir = filepath.Join(strings.TrimSpace(string(module)), "bench", "controllers")
 	build.Env = append(build.Environ(), "GOWORK=off")

@@ -32,15 +32,20 @@ import (
 const writers = 16
 
 // StartRealCluster starts kube-apiserver and etcd, which it builds the first time.
-func StartRealCluster(ctx context.Context, log io.Writer) (kubeconfig []byte, stop func(), err error) {
+func StartRealCluster(
+	ctx context.Context, log io.Writer,
+) (kubeconfig []byte, stop func(), err error) {
 	fmt.Fprintln(log, "# starting a control plane")
 	c, err := cluster.New(ctx, cluster.Options{
-		APIServerArgs: []string{"--disable-admission-plugins=ServiceAccount,Priority"}, // the objects that they require do not exist
+		// These plugins would reject the pods, whose service accounts and priority
+		// classes do not exist.
+		APIServerArgs: []string{"--disable-admission-plugins=ServiceAccount,Priority"},
 		Build:         cluster.BuildOptions{Progress: log},
 	})
 	if err != nil {
 		return nil, nil, err
 	}
+
 	kubeconfig, err = c.Kubeconfig("bench", "system:masters")
 	if err != nil {
 		c.Close()
@@ -50,60 +55,92 @@ func StartRealCluster(ctx context.Context, log io.Writer) (kubeconfig []byte, st
 }
 
 // measureCluster creates the objects of a job in a new cluster, and runs the rounds.
-func (r *Runner) measureCluster(ctx context.Context, sides []string, job client.Job) (samples, error) {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Minute) // after a timeout the other rows are still printed
+func (r *Runner) measureCluster(
+	ctx context.Context, sides []string, job client.Job,
+) (samples, error) {
+	// A group that hangs must end, so that the other groups are still measured.
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Minute)
 	defer cancel()
+
 	kubeconfig, stop, err := r.StartCluster(ctx, r.Log)
 	if err != nil {
 		return nil, err
 	}
 	defer stop()
+
 	config, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
 	if err != nil {
 		return nil, err
 	}
-	config.QPS = -1
+	config.QPS = -1 // no rate limit
 	config.WarningHandler = rest.NoWarnings{}
 	api, err := runtimeclient.New(config, runtimeclient.Options{})
 	if err != nil {
 		return nil, err
 	}
+
+	// Among the benchmark's kinds, only custom resources lack protobuf.
 	if kind := job.Set.Kind; !kind.Protobuf {
-		if _, err := envtest.InstallCRDs(config, envtest.CRDInstallOptions{CRDs: []*extensionsv1.CustomResourceDefinition{definitionOf(kind)}}); err != nil {
+		if _, err := envtest.InstallCRDs(config, envtest.CRDInstallOptions{
+			CRDs: []*extensionsv1.CustomResourceDefinition{definitionOf(kind)},
+		}); err != nil {
 			return nil, err
 		}
 	}
+
 	objects := slices.Collect(input.Must(job.Set.Objects()))
-	if err := forEachParallel(ctx, len(objects), func(n int) error { return create(ctx, api, objects[n]) }); err != nil {
+	if err := forEachParallel(ctx, len(objects), func(n int) error {
+		return create(ctx, api, objects[n])
+	}); err != nil {
 		return nil, err
 	}
 	fmt.Fprintf(r.Log, "# created %d %s\n", len(objects), job.Set.Kind.GVR.Resource)
+
+	// updatePods changes the last object after all others, so a side knows that
+	// the updates are over when it has handled that one.
 	job.Kubeconfig = kubeconfig
 	job.Last = watch.Key(runtimeclient.ObjectKeyFromObject(objects[len(objects)-1]))
+
 	all := samples{}
 	for round := range r.Rounds {
 		began := time.Now()
-		results, err := r.runTogether(ctx, sides, job, func() error { return updatePods(ctx, api, objects, job.Updates, round) })
+		results, err := r.runTogether(ctx, sides, job, func() error {
+			return updatePods(ctx, api, objects, job.Updates, round)
+		})
 		if err != nil {
 			return nil, err
 		}
-		fmt.Fprintf(r.Log, "# round %d of %d, all sides: %.1fs\n", round+1, r.Rounds, time.Since(began).Seconds())
+
+		fmt.Fprintf(r.Log, "# round %d of %d, all sides: %.1fs\n",
+			round+1, r.Rounds, time.Since(began).Seconds())
 		for i, side := range sides {
 			all.add(side, results[i])
 		}
-		job.IdleFor = 0 // it takes minutes, and the heap hardly varies
+
+		// Only the first round measures the idle heap. That takes minutes, and the
+		// result hardly varies.
+		job.IdleFor = 0
 	}
 	return all, nil
 }
 
-// runTogether runs a job for all sides at once, so that they get the same events on an equally busy machine. It calls
-// update when all have asked for updates.
-func (r *Runner) runTogether(ctx context.Context, sides []string, job client.Job, update func() error) ([]client.Result, error) {
+// runTogether runs a job for all sides at once, so that they get the same
+// events on an equally busy machine. It returns their results in the order of
+// sides. If one side fails, it stops the others.
+//
+// update makes the job's updates. It is called once all sides are ready for
+// them, and never for a job without updates.
+func (r *Runner) runTogether(
+	ctx context.Context, sides []string, job client.Job, update func() error,
+) ([]client.Result, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	var asked atomic.Int64
+
+	// Each side sends one request to this server when it is ready to measure. Only
+	// the last request starts the updates, so that no side misses any.
+	var readySides atomic.Int64
 	updater := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if asked.Add(1) < int64(len(sides)) {
+		if readySides.Add(1) < int64(len(sides)) {
 			return
 		}
 		if err := update(); err != nil {
@@ -112,6 +149,7 @@ func (r *Runner) runTogether(ctx context.Context, sides []string, job client.Job
 	}))
 	defer updater.Close()
 	job.UpdateURL = updater.URL
+
 	results := make([]client.Result, len(sides))
 	var running sync.WaitGroup
 	for i, side := range sides {
@@ -129,28 +167,42 @@ func (r *Runner) runTogether(ctx context.Context, sides []string, job client.Job
 	return results, context.Cause(ctx)
 }
 
-// updatePods changes count different pods, and the last of all pods after the others.
-func updatePods(ctx context.Context, api runtimeclient.Client, pods []runtimeclient.Object, count, round int) error {
+// updatePods changes the status of count different pods. The last element of
+// pods is always among them, and changes after all others. round makes the
+// changes differ from those of earlier rounds.
+func updatePods(
+	ctx context.Context, api runtimeclient.Client, pods []runtimeclient.Object, count, round int,
+) error {
 	update := func(n int) error {
 		input.Change(pods[n], round*len(pods)+n)
 		return api.Status().Update(ctx, pods[n], kubelet)
 	}
+
+	// The stride scatters the updates over the other pods. It is a prime, so no
+	// pod repeats unless their number is a multiple of it.
 	last := len(pods) - 1
-	err := forEachParallel(ctx, count-1, func(i int) error { return update(i * 7919 % last) }) // a prime, so that no pod repeats
+	err := forEachParallel(ctx, count-1, func(i int) error { return update(i * 7919 % last) })
 	return errors.Join(err, update(last))
 }
 
+// kubelet is the field manager of a pod's status, as in a real cluster.
 const kubelet = runtimeclient.FieldOwner("kubelet")
 
-// create creates an object and its namespace. The server writes the managedFields.
+// create creates an object, and its namespace if that is missing. It overwrites
+// o with the server's response. The server writes the managedFields.
 func create(ctx context.Context, api runtimeclient.Client, o runtimeclient.Object) error {
 	generated := o.DeepCopyObject()
 	o.SetManagedFields(nil)
 	err := api.Create(ctx, o)
 	if apierrors.IsNotFound(err) {
 		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: o.GetNamespace()}}
-		err = errors.Join(runtimeclient.IgnoreAlreadyExists(api.Create(ctx, namespace)), api.Create(ctx, o))
+		err = errors.Join(
+			runtimeclient.IgnoreAlreadyExists(api.Create(ctx, namespace)),
+			api.Create(ctx, o))
 	}
+
+	// The server discards the status of a new pod, so that takes a second write,
+	// from the copy that was made before the response overwrote it.
 	if pod, ok := o.(*corev1.Pod); ok && err == nil {
 		pod.Status = generated.(*corev1.Pod).Status
 		return api.Status().Update(ctx, pod, kubelet)
@@ -158,21 +210,37 @@ func create(ctx context.Context, api runtimeclient.Client, o runtimeclient.Objec
 	return err
 }
 
+// definitionOf returns a CRD for k that accepts any fields.
 func definitionOf(k kube.Kind) *extensionsv1.CustomResourceDefinition {
-	anything := &extensionsv1.CustomResourceValidation{OpenAPIV3Schema: &extensionsv1.JSONSchemaProps{Type: "object", XPreserveUnknownFields: new(true)}}
+	anything := &extensionsv1.CustomResourceValidation{
+		OpenAPIV3Schema: &extensionsv1.JSONSchemaProps{
+			Type:                   "object",
+			XPreserveUnknownFields: new(true),
+		},
+	}
+
 	return &extensionsv1.CustomResourceDefinition{
 		ObjectMeta: metav1.ObjectMeta{Name: k.GVR.GroupResource().String()},
 		Spec: extensionsv1.CustomResourceDefinitionSpec{
-			Group: k.GVK.Group, Scope: extensionsv1.NamespaceScoped, Names: extensionsv1.CustomResourceDefinitionNames{Kind: k.GVK.Kind, Plural: k.GVR.Resource},
-			Versions: []extensionsv1.CustomResourceDefinitionVersion{{Name: k.GVK.Version, Served: true, Storage: true, Schema: anything}},
+			Group: k.GVK.Group,
+			Scope: extensionsv1.NamespaceScoped,
+			Names: extensionsv1.CustomResourceDefinitionNames{
+				Kind:   k.GVK.Kind,
+				Plural: k.GVR.Resource,
+			},
+			Versions: []extensionsv1.CustomResourceDefinitionVersion{
+				{Name: k.GVK.Version, Served: true, Storage: true, Schema: anything},
+			},
 		},
 	}
 }
 
-// forEachParallel calls do for the numbers below n, several at a time, until a call fails.
+// forEachParallel calls do for the numbers below n, several at a time. It stops
+// when a call fails or ctx ends, and returns the first error.
 func forEachParallel(ctx context.Context, n int, do func(int) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
 	var working sync.WaitGroup
 	for first := range writers {
 		working.Go(func() {

@@ -1,5 +1,7 @@
-// Package rows defines the rows of the benchmark and measures them. Each side runs
-// in its own process. A row compares medians.
+// Package rows defines the rows of the benchmark and measures them. A row
+// compares one value, such as the heap, of two programs, which are called its
+// sides. Each side runs in its own process, once in each round, and the row
+// shows the medians of the rounds.
 package rows
 
 import (
@@ -18,27 +20,37 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/rollouts"
 )
 
-// Scale is how much is done. All other amounts follow from Pods.
+// Scale sets the size and the duration of the benchmark. The groups derive
+// their numbers of objects from Pods.
 type Scale struct {
 	Rounds, Pods int
 	Idle         time.Duration // before the heap of an idle process is measured
 	Resync       time.Duration // the period in the rows about resyncs
-	Rollouts     int           // the frequent ones of Kubernetes' controllers
+	Rollouts     int           // how many are made at the higher rate; see kubernetesGroup
 }
 
-// Full is the scale for published results, Quick for daily use. The goals are those for Full.
+// Full is the scale for published results, and Quick the one for daily use. The
+// goals of the rows are set for Full.
 var (
-	Full  = Scale{Rounds: 2, Pods: 20_000, Idle: 3 * time.Minute, Resync: 30 * time.Second, Rollouts: 36}
-	Quick = Scale{Rounds: 1, Pods: 4000, Idle: time.Second, Resync: 6 * time.Second, Rollouts: 12}
+	Full = Scale{
+		Rounds: 2, Pods: 20_000, Idle: 3 * time.Minute, Resync: 30 * time.Second, Rollouts: 36,
+	}
+	Quick = Scale{
+		Rounds: 1, Pods: 4000, Idle: time.Second, Resync: 6 * time.Second, Rollouts: 12,
+	}
 )
 
-// side is a program that is measured. name is its client.Job.Side, and title describes it for the reader.
+// side is a program that is measured. name is its client.Job.Side, and title
+// describes it for the reader.
 type side struct{ name, title string }
 
-// value is what is measured. name is its key in a client.Result, and title describes it for the reader.
+// value is what is measured. name is its key in a client.Result, and title
+// describes it for the reader.
 type value struct{ name, title string }
 
-// row compares one value of two sides.
+// row compares one value of two sides. peer is the baseline: usually client-go
+// or controller-runtime, but in some rows Hark in another setup. goal is the
+// highest ratio of ours to peer that passes. A row without one cannot fail.
 type row struct {
 	name       string
 	value      value
@@ -59,15 +71,16 @@ type Group struct {
 
 // sides returns the names of the sides that the rows compare.
 func (g Group) sides() (names []string) {
-	for _, w := range g.rows {
-		names = append(names, w.peer.name, w.ours.name)
+	for _, r := range g.rows {
+		names = append(names, r.peer.name, r.ours.name)
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
 }
 
-// All measures the groups, and prints each line to out at once. If a group fails, All goes on with
-// the others, and returns its error together with their lines.
+// All measures the groups in turn, and prints the lines of each to out as soon
+// as it is done. If a group fails, All goes on with the others, and returns all
+// errors at the end. It stops early only if ctx ends.
 func (r *Runner) All(ctx context.Context, groups []Group, out io.Writer) ([]report.Line, error) {
 	var all []report.Line
 	var errs []error
@@ -75,6 +88,7 @@ func (r *Runner) All(ctx context.Context, groups []Group, out io.Writer) ([]repo
 		if r.Profiles != "" {
 			g.job.Profile = filepath.Join(r.Profiles, g.Name)
 		}
+
 		measured, err := g.measure(r, ctx, g.sides(), g.job)
 		if ctx.Err() != nil {
 			return all, context.Cause(ctx)
@@ -83,8 +97,11 @@ func (r *Runner) All(ctx context.Context, groups []Group, out io.Writer) ([]repo
 			errs = append(errs, fmt.Errorf("%s: %w", g.Name, err))
 			fmt.Fprintln(r.Log, "#", errs[len(errs)-1])
 		}
-		for _, w := range g.rows {
-			all = append(all, w.line(measured))
+
+		// A group that failed has no samples. Its rows still appear, without
+		// figures, and miss their goals.
+		for _, row := range g.rows {
+			all = append(all, row.line(measured))
 			fmt.Fprintln(out, all[len(all)-1])
 		}
 	}
@@ -103,28 +120,36 @@ func (v value) unit() report.Unit {
 }
 
 // line returns the row with the medians of the samples.
-func (w row) line(s samples) report.Line {
-	peer := s[w.peer.name][cmp.Or(w.peerValue, w.value.name)]
-	ours := s[w.ours.name][w.value.name]
+func (r row) line(s samples) report.Line {
+	peer := s[r.peer.name][cmp.Or(r.peerValue, r.value.name)]
+	ours := s[r.ours.name][r.value.name]
+
 	l := report.Line{
-		Name: w.name, Work: w.title(), Unit: w.value.unit(), Goal: w.goal,
-		Base: report.Median(peer), Hark: report.Median(ours), BaseSpread: report.Spread(peer), Spread: report.Spread(ours),
+		Name:       r.name,
+		Work:       r.title(),
+		Unit:       r.value.unit(),
+		Goal:       r.goal,
+		Base:       report.Median(peer),
+		Hark:       report.Median(ours),
+		BaseSpread: report.Spread(peer),
+		Spread:     report.Spread(ours),
 	}
 	l.Ratio = l.Hark / l.Base
 	return l
 }
 
-// title says what the row measures and whom it compares, so that it can be read without its neighbors.
-func (w row) title() string {
-	return fmt.Sprintf("%s<br>*%s vs. %s*", w.value.title, w.peer.title, w.ours.title)
+// title says what the row measures and whom it compares, so that it can be read
+// without its neighbors.
+func (r row) title() string {
+	return fmt.Sprintf("%s<br>*%s vs. %s*", r.value.title, r.peer.title, r.ours.title)
 }
 
 // Titles returns the title of each row at the scale Full, by the row's name.
 func Titles() map[string]string {
 	titles := map[string]string{}
 	for _, g := range Groups(Full) {
-		for _, w := range g.rows {
-			titles[w.name] = w.title()
+		for _, r := range g.rows {
+			titles[r.name] = r.title()
 		}
 	}
 	return titles

@@ -23,7 +23,8 @@ type Runner struct {
 	Program string
 	// Rounds is how many times each side is measured.
 	Rounds int
-	// StartCluster starts the empty API server for a group that needs a real one; see StartRealCluster.
+	// StartCluster starts an empty API server for a group that needs a real one;
+	// see StartRealCluster.
 	StartCluster func(ctx context.Context, log io.Writer) (kubeconfig []byte, stop func(), err error)
 	// Profiles is the directory for CPU profiles of the last round; "" makes none.
 	Profiles string
@@ -43,34 +44,48 @@ func (s samples) add(side string, result client.Result) {
 	}
 }
 
-// measureStaticServer runs a job for each side against the server of package apiserver.
-func (r *Runner) measureStaticServer(ctx context.Context, sides []string, job client.Job) (samples, error) {
+// measureStaticServer runs a job for each side against the server of package
+// apiserver, which gets a process of its own.
+func (r *Runner) measureStaticServer(
+	ctx context.Context, sides []string, job client.Job,
+) (samples, error) {
 	ctx, stop := context.WithCancel(ctx) // ends the server
 	defer stop()
-	command := exec.CommandContext(ctx, r.Program, "serve", string(input.Must(json.Marshal(job.Set))))
+
+	command := exec.CommandContext(
+		ctx, r.Program, "serve", string(input.Must(json.Marshal(job.Set))))
 	command.Stderr = os.Stderr
-	if _, err := command.StdinPipe(); err != nil { // closed with this process
+
+	// Nothing is written to this pipe. The server exits when its input ends, so it
+	// is not left behind even if this process is killed.
+	if _, err := command.StdinPipe(); err != nil {
 		return nil, err
 	}
 	out, err := command.StdoutPipe()
 	if err != nil {
 		return nil, err
 	}
+
 	if err := command.Start(); err != nil {
 		return nil, err
 	}
 	defer func() {
 		stop()
-		_ = command.Wait() // it was killed
+		_ = command.Wait() // the error only says that stop has killed it
 	}()
+
+	// The server prints its kubeconfig when it is ready.
 	if err := json.NewDecoder(out).Decode(&job.Kubeconfig); err != nil {
 		return nil, fmt.Errorf("the server did not start: %w", err)
 	}
 	return r.runAlternatingRounds(ctx, sides, job)
 }
 
-// runAlternatingRounds runs a job for the sides in turn. Every other round has the reverse order.
-func (r *Runner) runAlternatingRounds(ctx context.Context, sides []string, job client.Job) (samples, error) {
+// runAlternatingRounds runs a job for one side at a time. Every other round has
+// the reverse order, so that no side always runs first.
+func (r *Runner) runAlternatingRounds(
+	ctx context.Context, sides []string, job client.Job,
+) (samples, error) {
 	all, order := samples{}, slices.Clone(sides)
 	for round := range r.Rounds {
 		for _, job.Side = range order {
@@ -79,7 +94,9 @@ func (r *Runner) runAlternatingRounds(ctx context.Context, sides []string, job c
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", job.Side, err)
 			}
-			fmt.Fprintf(r.Log, "# round %d of %d, %s: %.1fs\n", round+1, r.Rounds, job.Side, time.Since(began).Seconds())
+
+			fmt.Fprintf(r.Log, "# round %d of %d, %s: %.1fs\n",
+				round+1, r.Rounds, job.Side, time.Since(began).Seconds())
 			all.add(job.Side, result)
 		}
 		slices.Reverse(order)
@@ -87,27 +104,34 @@ func (r *Runner) runAlternatingRounds(ctx context.Context, sides []string, job c
 	return all, nil
 }
 
-// runInSubprocess runs one job in a new process. The process ends with ctx, and with this
-// process.
+// runInSubprocess runs one job in a new process, and returns the result that it
+// prints. The process is killed when ctx ends.
 func (r *Runner) runInSubprocess(ctx context.Context, job client.Job) (client.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, 15*time.Minute) // a side that hangs ends the benchmark
+	// A side that hangs fails its group, instead of blocking the benchmark.
+	ctx, cancel := context.WithTimeout(ctx, 15*time.Minute)
 	defer cancel()
+
 	argument, err := json.Marshal(job)
 	if err != nil {
 		return nil, err
 	}
 	command := exec.CommandContext(ctx, r.Program, "side", string(argument))
 	command.Stderr = os.Stderr
-	in, err := command.StdinPipe() // closed with this process
+
+	// Like the server above, a side exits when its input ends.
+	in, err := command.StdinPipe()
 	if err != nil {
 		return nil, err
 	}
 	defer in.Close()
+
 	text, err := command.Output()
 	if err != nil {
-		_, _ = r.Log.Write(text) // a job in virtual time prints its failures there
+		// A job in virtual time prints its failures to its standard output.
+		_, _ = r.Log.Write(text)
 		return nil, cmp.Or(context.Cause(ctx), err)
 	}
+
 	var result client.Result
 	if err := json.NewDecoder(bytes.NewReader(text)).Decode(&result); err != nil {
 		return nil, errors.Join(errors.New("the process ended without a result"), err)
