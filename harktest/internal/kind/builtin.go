@@ -34,7 +34,9 @@ import (
 
 // builtinEntry is a row in the table of built-in kinds.
 type builtinEntry struct {
-	// object is nil if k8s.io/api, or an older version of it, lacks the type.
+	// object is nil if k8s.io/api lacks the type, or has it only in newer
+	// versions. Naming such a type here would break the build with the older ones,
+	// so toKind looks it up at run time.
 	object runtime.Object
 
 	// names lists the plural and then the short names. If object is nil, the

@@ -85,6 +85,7 @@ func setSchemaDefaults(value, schema any) {
 			setSchemaDefaults(value[name], rule)
 		}
 
+		// A map with arbitrary keys has one schema for all its values.
 		for _, item := range value {
 			setSchemaDefaults(item, rules["additionalProperties"])
 		}

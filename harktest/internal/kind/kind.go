@@ -109,7 +109,8 @@ func (k *Kind) StorageKind() *Kind {
 	return k
 }
 
-// Removed returns a channel that is closed when the kind is no longer served.
+// Removed returns a channel that is closed when the Registry drops k. That also
+// happens when its CRD changes, and a new Kind takes its place.
 func (k *Kind) Removed() <-chan struct{} { return k.removed }
 
 // IsUnstructured reports whether objects are kept as *unstructured.Unstructured.

@@ -110,6 +110,7 @@ func (r *Registry) add(k *Kind) {
 // remove unregisters a kind, if it is registered, which ends its watches. The
 // caller holds r.mu for writing.
 func (r *Registry) remove(k *Kind) {
+	// The pointers are compared, because another kind may have the name by now.
 	if r.resources[k.GVR()] != k {
 		return
 	}
