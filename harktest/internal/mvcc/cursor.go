@@ -84,8 +84,9 @@ type Batch[V any] struct {
 	Wake <-chan struct{}
 }
 
-// Poll returns unread events, at most limit, without blocking. After ErrOverrun
-// or ErrReset the cursor cannot be used any more.
+// Poll returns unread events without blocking. It returns at most limit, which
+// must be positive. After ErrOverrun or ErrReset the cursor cannot be used any
+// more.
 func (c *Cursor[V]) Poll(limit int) (Batch[V], error) {
 	s := c.store
 	s.mu.Lock()
@@ -94,6 +95,10 @@ func (c *Cursor[V]) Poll(limit int) (Batch[V], error) {
 	if c.epoch != s.epoch {
 		return Batch[V]{}, ErrReset
 	}
+
+	// The window drops old events whether or not they were read. So a cursor whose
+	// lag exceeds the size of the window can lose events before it reaches that
+	// lag.
 	t := s.tables[c.resource]
 	hasLostEvents := c.seq < t.first
 	if hasLostEvents || t.nextSeq()-c.seq > uint64(c.lag) {

@@ -36,8 +36,9 @@ type Store[V Value] struct {
 	tables map[string]*resourceTable[V]
 	// version is that of the newest change. Only SimulateRestore can lower it.
 	version uint64
-	// compacted is the lowest version that can be listed or watched from. A
-	// table's floor may be higher.
+	// compacted is the lowest version that can be listed or watched from. For a
+	// resource that has outgrown its history, the limit may be higher; see
+	// resourceTable.floor.
 	compacted uint64
 	// epoch counts the calls of SimulateRestore. Cursors of an earlier epoch get
 	// ErrReset.
@@ -57,7 +58,8 @@ func New[V Value](o Options) *Store[V] {
 // ErrConflict is returned by Commit when the key is not at the expected version.
 var ErrConflict = errors.New("mvcc: the key is at another version")
 
-// CompactedError is returned when a version is older than the kept window.
+// CompactedError is returned for a version that is too old: its events have
+// left the history, or it precedes a call of Compact or SimulateRestore.
 type CompactedError struct{ Version, Oldest uint64 }
 
 // Error implements error.
@@ -108,12 +110,12 @@ func (c Change[V]) eventType() EventType {
 // returns ErrConflict if the key is not at the version c.Expect.
 func (s *Store[V]) Commit(c Change[V]) (*Record[V], error) {
 	s.mu.Lock()
-	var ofTable, ofStore waiters
+	var tableWaiters, storeWaiters waiters
 	defer func() {
 		// The waiters will need the lock, so release it before waking them.
 		s.mu.Unlock()
-		ofTable.wake()
-		ofStore.wake()
+		tableWaiters.wake()
+		storeWaiters.wake()
 	}()
 
 	t := s.ensureTable(c.Resource)
@@ -128,8 +130,8 @@ func (s *Store[V]) Commit(c Change[V]) (*Record[V], error) {
 	record := &Record[V]{Key: c.Key, Version: s.version, Value: c.Value}
 	t.apply(Event[V]{Type: c.eventType(), Prev: prev, Current: record})
 
-	ofTable = t.waiters.detach()
-	ofStore = s.waiters.detach()
+	tableWaiters = t.waiters.detach()
+	storeWaiters = s.waiters.detach()
 	return record, nil
 }
 
