@@ -117,13 +117,15 @@ func (d *Decoder) Decode(
 
 	obj, actual, err := serializer.Decode(body, &gvk, nil)
 	if isFatal(obj, err) {
+		// The kind of the URL was registered when the request was routed. If it is
+		// unknown now, its CRD has been removed or changed since.
 		isRequestedKind := actual != nil && *actual == gvk
 		if isRequestedKind && runtime.IsNotRegisteredError(err) {
 			return nil, errKindRemoved
 		}
 		return nil, decodeError(err, actual, gvk, body)
 	}
-	unknownFields := err
+	unknownFields := err // nil, or about unknown or duplicate fields
 
 	if actual != nil {
 		if err := checkKind(*actual, gvk); err != nil {
@@ -176,17 +178,17 @@ func CheckMeta(obj runtime.Object) error {
 	return json.Unmarshal(raw, &metav1.ObjectMeta{})
 }
 
-// DecodePatched reads the JSON of a patched object. unknown is the error about
-// unknown or duplicate fields, or nil. The caller must wrap either error in the
-// API's error for an invalid patch.
+// DecodePatched reads the JSON of a patched object. unknownFields reports
+// unknown or duplicate fields, and comes with a usable object. The caller must
+// wrap either error in the API's error for an invalid patch.
 func (d *Decoder) DecodePatched(
 	body []byte, gvk schema.GroupVersionKind,
-) (obj runtime.Object, unknown, err error) {
+) (obj runtime.Object, unknownFields, err error) {
 	obj, actual, err := d.strict[MediaJSON].Decode(body, &gvk, nil)
 	if isFatal(obj, err) {
 		return nil, nil, err
 	}
-	unknown = err
+	unknownFields = err
 
 	if err := checkKind(*actual, gvk); err != nil {
 		return nil, nil, err
@@ -194,7 +196,7 @@ func (d *Decoder) DecodePatched(
 	if err := CheckMeta(obj); err != nil {
 		return nil, nil, err
 	}
-	return obj, unknown, nil
+	return obj, unknownFields, nil
 }
 
 // DecodeDeleteOptions reads the body of a delete request. It returns the
@@ -218,8 +220,9 @@ func (d *Decoder) DecodeDeleteOptions(body []byte, mediaType string) (*metav1.De
 	return options, nil
 }
 
-// checkCustomResourceGVK rejects a custom resource without apiVersion and kind,
-// or with those of another kind. Other objects may omit them.
+// checkCustomResourceGVK rejects a custom resource that lacks its apiVersion or
+// kind, which built-in objects may omit. It also rejects another kind of the
+// same group. Decode finds the other mismatches later.
 func checkCustomResourceGVK(body []byte, mediaType string, want schema.GroupVersionKind) error {
 	asJSON := body
 	if mediaType == MediaYAML {

@@ -119,7 +119,8 @@ func (v *Version) PrepareForPack() {
 }
 
 // Pack encodes v and releases the decoded object, which needs several times the
-// memory. It has no effect unless PrepareForPack was called.
+// memory. It has no effect unless PrepareForPack was called and the object can
+// be encoded as protobuf.
 func (v *Version) Pack() {
 	obj := v.object.Load()
 	if obj == nil {
@@ -146,6 +147,8 @@ func (v *Version) Object() runtime.Object {
 		return *obj
 	}
 
+	// Pack cached the encoding before it dropped the object, so this call does not
+	// lead back here.
 	raw, err := v.Protobuf(v.kind)
 	obj := v.kind.New()
 	if err == nil {
@@ -183,6 +186,8 @@ func (v *Version) Labels() labels.Set { return v.meta.GetLabels() }
 func (v *Version) Fields() fields.Set { return v.fields() }
 
 // isStoredAs reports whether readers of kind k get the stored object as it is.
+// A kind without FromHub has no CRD, and so only one version. The others are
+// compared by name, because a change of the CRD replaces its Kind values.
 func (v *Version) isStoredAs(k *kind.Kind) bool {
 	return k.FromHub == nil || k.GVK == v.kind.GVK
 }
