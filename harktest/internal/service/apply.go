@@ -34,6 +34,7 @@ func (s *Service) Apply(
 	// Try again if another client changes or creates the object in the meantime.
 	for {
 		version, created, err = s.tryApply(t, wanted, o)
+		// Together with an error, created means that a creation was attempted.
 		lostRace := errors.Is(err, mvcc.ErrConflict) || created && apierrors.IsAlreadyExists(err)
 		if !lostRace {
 			return version, created, err
@@ -144,6 +145,9 @@ func (s *Service) createByApply(
 	if accessor.GetName() == "" {
 		return nil, CheckName(obj, t) // the API's error for a missing name
 	}
+
+	// A client that sends a UID means an object that no longer exists. Create
+	// would discard the UID and succeed.
 	if accessor.GetUID() != "" {
 		return nil, t.conflictError(errors.New(
 			"uid mismatch: the provided object specified uid " + string(accessor.GetUID()) +

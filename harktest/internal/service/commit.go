@@ -35,7 +35,7 @@ func (s *Service) commit(t Target, c storeChange) error {
 	}
 
 	hasDefinition := t.Kind.Definition != ""
-	isCreation := c.Expect == 0
+	isCreation := c.Expect == 0 // no earlier version is expected
 	if hasDefinition && isCreation {
 		// The lock is held until the custom resource is stored, so that the
 		// deletion of its CRD cannot begin in between and miss it.
@@ -145,7 +145,10 @@ func (s *Service) commitIfChanged(
 func isNoOpUpdate(old, next *object.Version) bool {
 	k := old.Kind()
 
-	// Compare the stored form, as a real server does.
+	// Compare the stored form, as a real server does. The encoding of next must
+	// not be cached, because its resourceVersion changes when it is stored. If it
+	// cannot be encoded, it counts as changed, and checkEncodable rejects it
+	// later.
 	if k.HasProtobuf() {
 		a, errA := old.Protobuf(k)
 		b, errB := next.UncachedProtobuf()
@@ -197,6 +200,8 @@ func (s *Service) removeUnlessDryRun(t Target, record *Record, dryRun bool) erro
 // As on a real server, that is the stored state with the resourceVersion of the
 // deletion, and lacks any changes made by the deleting request.
 func (s *Service) commitRemoval(t Target, record *Record) (*object.Version, error) {
+	// The store writes the new resourceVersion into the value, so it must get a
+	// copy. Readers and the history still hold the original.
 	last := object.New(record.Value.Kind(), record.Value.Copy())
 	err := s.commit(t, storeChange{
 		Resource: t.Kind.StorageName(),

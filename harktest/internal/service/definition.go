@@ -102,7 +102,7 @@ func readDefinition(obj runtime.Object) (*definition, error) {
 func setDefinitionDefaults(u *unstructured.Unstructured) {
 	d, err := readDefinition(u)
 	if err != nil {
-		return // initDefinitionStatus returns the error
+		return // a later step of the write parses the CRD again, and fails
 	}
 
 	setDefault(&d.Spec.Names.Singular, strings.ToLower(d.Spec.Names.Kind))

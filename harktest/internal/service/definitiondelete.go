@@ -60,6 +60,8 @@ func (s *Service) finalizeDefinition(name string) {
 	if !ok {
 		return
 	}
+
+	// A CRD that was never established has no kinds, and so no objects.
 	isServed := len(kinds) > 0
 	if isServed {
 		s.deleteAllOfKind(kinds[0]) // all versions share their objects

@@ -56,6 +56,8 @@ func (d *servedDefinition) hasSameSource(other *servedDefinition) bool {
 func (s *Service) checkDefinitionActive(t Target) error {
 	d := s.definitions[t.Kind.StorageName()]
 	switch {
+	// If the UID differs, the CRD was deleted and created again after the request
+	// had looked up its kind.
 	case d == nil || d.uid != t.Kind.Definition:
 		return GenericStatusError(http.StatusNotFound, "404 page not found")
 	case d.terminating:
@@ -158,7 +160,9 @@ func (s *Service) updateServedKinds(name string, d *definition) error {
 	return s.kinds.Replace(old.kinds, next.kinds)
 }
 
-// ServedKind returns the served kind of a group, version and plural, or nil.
+// ServedKind returns the registered kind of a group, version and plural, or
+// nil. That may be a storage version that clients cannot use; see
+// Kind.Unserved.
 func (s *Service) ServedKind(gvr schema.GroupVersionResource) *kind.Kind {
 	if k := s.kinds.ByResource(gvr); k != nil {
 		return k
@@ -180,8 +184,9 @@ func (s *Service) reassignFreedNames(changed string) {
 	for _, d := range s.otherDefinitions(group, changed) {
 		lacksNames := !d.Status.isConditionTrue(conditionNamesAccepted)
 		if lacksNames && d.Metadata.DeletionTimestamp == nil {
-			// Storing the CRD unchanged is enough, because commitDefinition accepts
-			// the names.
+			// Storing the CRD unchanged is enough, because commitDefinition accepts the
+			// names. Each such write leads here again, so it is made only if it gains a
+			// name. Otherwise two waiting CRDs would rewrite each other forever.
 			s.editDefinition(d.Metadata.Name, s.wouldGainNames)
 		}
 	}

@@ -142,10 +142,14 @@ func (s *Service) commitThenRemove(
 		return version, err
 	}
 
+	// If the pod was marked by an earlier request, controllers have already had
+	// the chance to see that.
 	if isNewMark := record.Value.Meta().GetDeletionTimestamp() == nil; isNewMark {
 		time.Sleep(markedPodLifetime)
 	}
 
+	// The pod may have changed since it was marked, and a new pod may even have
+	// taken its name.
 	current := s.currentRecord(t)
 	if current == nil || current.Value.Meta().GetUID() != version.Meta().GetUID() {
 		return version, nil // another request removed it

@@ -110,6 +110,7 @@ func shortenedGracePeriod(m metav1.Object, requested *int64) (graceful bool, sec
 	current := ptr.Deref(m.GetDeletionGracePeriodSeconds(), 0)
 	switch {
 	case current <= 0:
+		// No grace period is left, so only finalizers can still keep the object.
 		return false, 0
 	case requested == nil || *requested >= current:
 		return true, current
@@ -144,6 +145,8 @@ func markDeleting(obj runtime.Object) {
 	m := metadataOf(obj)
 	bumpGenerationIfUnmarked(m)
 
+	// A repeated deletion may move the timestamp to an earlier time, but never to
+	// a later one.
 	now := timestamp(time.Now())
 	if at := m.GetDeletionTimestamp(); at == nil || at.After(now.Time) {
 		m.SetDeletionTimestamp(&now)

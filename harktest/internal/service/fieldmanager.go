@@ -56,6 +56,8 @@ func (s *Service) defaultAndTrack(
 		return nil, apierrors.NewInternalError(err)
 	}
 
+	// The field manager needs the apiVersion and kind, which stored objects with a
+	// Go type lack. A stored object is shared, so they are set in a copy.
 	live := t.Kind.New()
 	if old != nil {
 		live = old.Copy()
@@ -80,6 +82,8 @@ func restoreManagedFieldTimes(old *object.Version, next runtime.Object) {
 		return
 	}
 
+	// The entries differ at most in their times. Try the old ones on a copy,
+	// because the new times must stay if any other field has changed.
 	restored := next.DeepCopyObject()
 	metadataOf(restored).SetManagedFields(before)
 	if isNoOpUpdate(old, object.New(old.Kind(), restored)) {

@@ -215,6 +215,9 @@ func (s *Service) snapshotForContinue(k *kind.Kind, o ListOptions) (storeSnapsho
 	if token.Version <= newestVersion {
 		return s.store.LatestSnapshot(k.StorageName()), start, nil
 	}
+
+	// A version that the store has not reached counts as expired too. A token can
+	// name one after a simulated restore from a backup.
 	snapshot, err := s.store.SnapshotAt(k.StorageName(), uint64(token.Version))
 	if err != nil {
 		// Offer a token that goes on from the same key in the newest state.

@@ -52,6 +52,7 @@ func (s *Service) Load(t Target, obj runtime.Object) error {
 // LoadOrReplace is like Load, but replaces an existing object.
 func (s *Service) LoadOrReplace(t Target, obj runtime.Object) error {
 	for {
+		// Each attempt needs a copy, because tryLoad takes ownership of its object.
 		err := s.tryLoad(t, obj.DeepCopyObject(), replaceIfExists)
 		if !errors.Is(err, mvcc.ErrConflict) {
 			return err
@@ -118,6 +119,7 @@ func (s *Service) commitPacked(t Target, obj runtime.Object, mode ifExists) erro
 	version := object.New(t.Kind, obj)
 	version.PrepareForPack()
 
+	// If Expect stays 0, the commit fails for an object that exists.
 	c := storeChange{Resource: t.Kind.StorageName(), Key: t.Key(), Value: version}
 	if existing := s.store.Get(c.Resource, c.Key); existing != nil && mode == replaceIfExists {
 		c.Expect = existing.Version

@@ -72,16 +72,16 @@ func (s *Service) patchObject(
 		return nil, err
 	}
 
-	obj, unknown, err := s.decoder.DecodePatched(after, gvk)
+	obj, unknownFields, err := s.decoder.DecodePatched(after, gvk)
 	switch {
 	case err != nil && p.Type == types.StrategicMergePatchType:
 		return nil, invalidStrategicResultError(after, current, p, err)
 	case err != nil:
 		return nil, invalidPatchError(string(after), err)
-	case unknown != nil && p.Strict:
-		return nil, invalidPatchError(string(after), unknown)
+	case unknownFields != nil && p.Strict:
+		return nil, invalidPatchError(string(after), unknownFields)
 	}
-	p.WarnAbout(unknown)
+	p.WarnAbout(unknownFields)
 
 	// CRDs have no Go type here, so the decoder has not checked their fields.
 	if gvk.GroupKind() == definitionKind {

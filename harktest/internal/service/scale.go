@@ -269,6 +269,7 @@ func (s *Service) replicasPaths(k *kind.Kind) managedfields.ResourcePathMappings
 
 	// k is added because the registry may have replaced it in the meantime.
 	for _, version := range append(s.kinds.VersionsOf(k), k) {
+		// A version without the scale subresource keeps the empty path.
 		path := rootPath
 		if version.Scale != nil {
 			path = appendPath(rootPath, version.Scale.Spec)

@@ -81,6 +81,8 @@ func (sel *objectSelector) matches(r *Record) bool {
 // sends one. An object that begins to match is ADDED, and one that no longer
 // matches is DELETED.
 func (sel *objectSelector) eventFor(e *mvcc.Event[*object.Version]) (Event, bool) {
+	// matches checks the namespace too, but is skipped below if there are no
+	// selectors.
 	if sel.namespace != "" && e.Current.Key.Namespace != sel.namespace {
 		return Event{}, false
 	}

@@ -116,6 +116,9 @@ func (s *Service) tryUpdate(
 	if err != nil {
 		return nil, err
 	}
+
+	// From here on, tracked only selects the wording of the warning about
+	// duplicate owners.
 	o.tracked = true
 	deduplicateOwners(metadataOf(next), o)
 
@@ -131,7 +134,8 @@ func (s *Service) tryUpdate(
 	}
 	restoreManagedFieldTimes(old, next)
 
-	// An update that removes the last finalizer completes the deletion.
+	// An update that removes the last finalizer completes the deletion. The client
+	// gets the updated object, but that state is never stored.
 	if isReadyForRemoval(metadataOf(next)) && !waitsForContentDeletion(next) {
 		return object.New(t.Kind, next), s.removeUnlessDryRun(t, record, o.DryRun)
 	}
@@ -141,6 +145,8 @@ func (s *Service) tryUpdate(
 // prepareUpdate restores the fields that the request cannot change, and sets
 // those of the server.
 func (s *Service) prepareUpdate(t Target, next runtime.Object, old *object.Version) error {
+	// An unconditional update has no resourceVersion. It gets the current one, so
+	// that it equals the stored object if it changes nothing else.
 	m := metadataOf(next)
 	m.SetResourceVersion(old.Meta().GetResourceVersion())
 	restoreReadOnlyFields(t, next, old.Copy())

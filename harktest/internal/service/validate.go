@@ -69,8 +69,9 @@ func validatePathSegment(name string, prefix bool) []string {
 	return content.IsPathSegmentName(name)
 }
 
-// validateContent rejects only objects that the server cannot work with. old
-// may be nil.
+// validateContent checks the fields outside the metadata. It rejects only
+// objects that the server cannot work with. obj must have its defaults, and old
+// is nil for a creation.
 func validateContent(t Target, obj, old runtime.Object) field.ErrorList {
 	switch obj := obj.(type) {
 	case *appsv1.Deployment:
@@ -91,8 +92,8 @@ func validateReplicas(replicas int32) field.ErrorList {
 	return validation.ValidateNonnegativeField(int64(replicas), specPath.Child("replicas"))
 }
 
-// validateDefinition checks only that a definition can be served. old may be
-// nil.
+// validateDefinition checks only that a CRD can be served. old is nil for a
+// creation.
 func validateDefinition(next, old *unstructured.Unstructured) field.ErrorList {
 	d, err := readDefinition(next)
 	if err != nil {

@@ -31,7 +31,8 @@ type Watch struct {
 	needsBookmark bool
 }
 
-// Watch opens a watch. lag is the maximum number of unread events; 0 means as
+// Watch opens a watch. lag is how many unread changes of the kind it tolerates
+// before Poll fails, including those that its selectors exclude; 0 means as
 // many as the history keeps. If the resourceVersion is too old, the error has
 // the code 410, and the caller should send it as an event.
 func (s *Service) Watch(t Target, o ListOptions, lag int) (*Watch, error) {
