@@ -103,8 +103,9 @@ func (c *cluster) target(ref Ref) service.Target {
 }
 
 // Poll calls handle with each change since the last call. The first call
-// reports all existing objects. The returned channel is closed at the next
-// change.
+// reports all existing objects. So does the call after a kind's watch has
+// failed, and the deletions that this watch missed are not reported. The
+// returned channel is closed at the next change.
 func (c *cluster) Poll(handle func(Change)) <-chan struct{} {
 	// The channel is taken first, so that a change during the poll is not missed.
 	_, wake := c.service.Store().Changed()

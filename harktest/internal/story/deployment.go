@@ -33,10 +33,12 @@ func (s *Story) reconcileDeployment(ref Ref) time.Duration {
 		return 0
 	}
 	if deployment.Spec.Selector == nil {
-		return 0 // invalid, but this server does not validate deployments
+		return 0 // invalid, but this server does not validate selectors
 	}
 
 	sets := s.replicaSetsOf(deployment)
+
+	// Find the set of the current template. If there is none, the template is new.
 	hash := templateHash(&deployment.Spec.Template)
 	i := slices.IndexFunc(sets, func(set *appsv1.ReplicaSet) bool {
 		return set.Labels[appsv1.DefaultDeploymentUniqueLabelKey] == hash

@@ -96,6 +96,8 @@ func (s *Story) collectGarbage(ref Ref, obj metav1.Object) {
 			s.removeFinalizer(ref, metav1.FinalizerOrphanDependents)
 		}
 	case isDeletingInForeground(obj):
+		// collectDependent deletes each dependent, or removes its reference if it has
+		// another living owner. Either change queues this object again.
 		s.enqueueDependents(obj.GetUID())
 		if !s.hasBlockingDependents(obj.GetUID()) {
 			s.removeFinalizer(ref, metav1.FinalizerDeleteDependents)
@@ -148,7 +150,7 @@ func (s *Story) collectDependent(ref Ref, obj metav1.Object) {
 		return
 	}
 
-	living, waiting := s.classifyOwners(ref, owners)
+	living, hasWaitingOwner := s.classifyOwners(ref, owners)
 	uid := obj.GetUID()
 	options := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid}}
 	switch {
@@ -157,7 +159,7 @@ func (s *Story) collectDependent(ref Ref, obj metav1.Object) {
 	case len(living) > 0:
 		update(s, ref, "", func(object metav1.Object) { object.SetOwnerReferences(living) })
 		return
-	case waiting && len(s.dependents[uid]) > 0:
+	case hasWaitingOwner && len(s.dependents[uid]) > 0:
 		// Suppose that A and B own each other, and A is deleted in the foreground.
 		// If B were now deleted in the same way, each would wait for the other. So B
 		// first stops blocking A, and the resulting change queues B again.
@@ -171,11 +173,12 @@ func (s *Story) collectDependent(ref Ref, obj metav1.Object) {
 }
 
 // classifyOwners returns the owners that exist and are not being deleted in the
-// foreground. waiting reports whether any owner is, and so waits for its
-// dependents. An owner of an unknown kind counts as living.
+// foreground. hasWaitingOwner reports whether any owner is being deleted in
+// that way, and so waits for its dependents. An owner of an unknown kind counts
+// as living, because there is no way to tell that it is gone.
 func (s *Story) classifyOwners(
 	ref Ref, owners []metav1.OwnerReference,
-) (living []metav1.OwnerReference, waiting bool) {
+) (living []metav1.OwnerReference, hasWaitingOwner bool) {
 	for _, ownerRef := range owners {
 		owner, served := s.resolveOwner(ref, ownerRef)
 		if !served {
@@ -186,12 +189,12 @@ func (s *Story) classifyOwners(
 		case obj == nil || obj.GetUID() != ownerRef.UID:
 			// The owner is gone, even if another object now has its name.
 		case isDeletingInForeground(obj):
-			waiting = true
+			hasWaitingOwner = true
 		default:
 			living = append(living, ownerRef)
 		}
 	}
-	return living, waiting
+	return living, hasWaitingOwner
 }
 
 // mayFormOwnerCycle reports whether a dependent of an object is being deleted

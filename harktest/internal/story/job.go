@@ -110,9 +110,11 @@ func exceedsBackoffLimit(job *batchv1.Job, pods jobPods) bool {
 	return len(pods.failed) > int(*job.Spec.BackoffLimit)
 }
 
-// createJobPods creates n pods, and stops if a write fails. Those of an Indexed
-// job get the lowest free indexes.
+// createJobPods creates n pods, or none if n is negative. It stops once a write
+// of this reconcile has failed. The pods of an Indexed job get the lowest free
+// indexes.
 func (s *Story) createJobPods(job *batchv1.Job, pods jobPods, n int) {
+	// The index of a failed pod is free again, so that its work is retried.
 	taken := completionIndexes(slices.Concat(pods.active, pods.succeeded))
 	for index := 0; n > 0 && !s.needsRetry; index++ {
 		if slices.Contains(taken, index) {

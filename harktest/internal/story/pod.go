@@ -56,6 +56,8 @@ func (s *Story) reconcilePod(ref Ref) time.Duration {
 	case pod == nil:
 		return 0
 	case pod.Spec.NodeName == "":
+		// A pod that names another scheduler is left to that one. A pod with
+		// scheduling gates is queued again by the update that removes them.
 		isSchedulable := pod.DeletionTimestamp == nil &&
 			pod.Spec.SchedulerName == corev1.DefaultSchedulerName &&
 			len(pod.Spec.SchedulingGates) == 0

@@ -67,7 +67,8 @@ func (s *Story) podsInDeletionOrder(set *appsv1.ReplicaSet) []*corev1.Pod {
 // scalePods creates the missing pods of a set, or deletes the surplus from the
 // front of pods. It stops creating at the first pod that is rejected.
 func (s *Story) scalePods(set *appsv1.ReplicaSet, pods []*corev1.Pod) {
-	// The server does not validate a set, so its replicas may be negative.
+	// A set that a test has loaded was not validated, so its replicas may be
+	// negative.
 	want := max(0, int(*set.Spec.Replicas))
 	for range want - len(pods) {
 		pod := podFromTemplate(&set.Spec.Template, set, replicaSetKind)

@@ -114,9 +114,9 @@ func (s *Story) adoptOrdinalPods(set *appsv1.StatefulSet) map[int]*corev1.Pod {
 
 	pods := map[int]*corev1.Pod{}
 	for _, ref := range s.cluster.List(podResource, set.Namespace) {
-		suffix, named := strings.CutPrefix(ref.Key.Name, set.Name+"-")
+		suffix, hasPrefix := strings.CutPrefix(ref.Key.Name, set.Name+"-")
 		ordinal, err := strconv.Atoi(suffix)
-		if !named || err != nil {
+		if !hasPrefix || err != nil {
 			continue
 		}
 
@@ -149,6 +149,7 @@ func (s *Story) createOrdinalPods(set *appsv1.StatefulSet, pods map[int]*corev1.
 			s.deletePod(pod) // a later reconcile creates it again
 		}
 
+		// pod is still nil if it was created just now, so the set waits for it too.
 		if !isHealthy(pod) && scalesInOrder(set) {
 			return false
 		}
@@ -158,7 +159,8 @@ func (s *Story) createOrdinalPods(set *appsv1.StatefulSet, pods map[int]*corev1.
 
 // createOrdinalPod creates a pod and its claims.
 func (s *Story) createOrdinalPod(set *appsv1.StatefulSet, ordinal int) {
-	// A pod below the partition comes back with the old template.
+	// A pod below the partition comes back with the old template. If the story has
+	// never seen that template, the pod gets the new one.
 	revision := updateRevisionOf(set)
 	if ordinal < partition(set) && s.templates[set.UID][set.Status.CurrentRevision] != nil {
 		revision = set.Status.CurrentRevision

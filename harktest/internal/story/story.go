@@ -30,7 +30,9 @@ type Options struct {
 	// IsUnroutable gives pods and nodes addresses that are reserved for
 	// documentation, so a client that dials one reaches no real host.
 	IsUnroutable bool
-	// Before is called with each change before the story reacts to it.
+	// Before, if not nil, is called with each change before the story reacts to
+	// it. All simulated controllers wait until it returns. It must not modify the
+	// object.
 	Before func(context.Context, schema.GroupVersionResource, metav1.Object)
 }
 
@@ -115,6 +117,7 @@ func (s *Story) Run(ctx context.Context) error {
 // waitForWork blocks until an object changes or a queued one is due. It returns
 // false if ctx ends.
 func (s *Story) waitForWork(ctx context.Context, wake <-chan struct{}) bool {
+	// With an empty queue, due stays nil and is never ready.
 	var due <-chan time.Time
 	if at := s.queue.nextDue(); !at.IsZero() {
 		timer := time.NewTimer(time.Until(at))
@@ -151,6 +154,8 @@ func (s *Story) handleChange(ctx context.Context, change Change) {
 		s.enqueueOwners(ref)
 	}
 
+	// The garbage collector handles objects of any kind: one that is being deleted
+	// may have a finalizer for it, and one with owners may have lost them.
 	concernsCollector := obj.GetDeletionTimestamp() != nil || len(obj.GetOwnerReferences()) > 0
 	if reconcilers[ref.Resource] != nil || concernsCollector {
 		s.queue.add(ref, time.Now())
