@@ -65,6 +65,8 @@ func (w *World) connect(config *rest.Config) {
 	w.Metadata = metadata.NewForConfigOrDie(config)
 }
 
+// connectFakes replaces the clients with fakes. Each fake has its own objects,
+// so w.Fake must be that of the client which the informer uses.
 func (w *World) connectFakes() {
 	typed := newFake()
 	w.Client = typed
@@ -83,7 +85,10 @@ func (w *World) connectFakes() {
 	}
 }
 
-// write creates or updates an object, so that the informer can show it at once.
+// write creates an object if verb is "create", and updates it otherwise. It
+// uses the informer's type of client, so that the informer can show the write
+// at once. The metadata client has neither verb, so on a server the typed
+// client stands in for it.
 func (w *World) write(verb string, o *corev1.ConfigMap) (err error) {
 	ctx := w.Context()
 	converted := w.Convert(o)
@@ -96,9 +101,11 @@ func (w *World) write(verb string, o *corev1.ConfigMap) (err error) {
 	case w.Fake != nil:
 		_, err = w.Fake.Invokes(clienttesting.NewUpdateAction(ConfigMaps, o.Namespace, converted), nil)
 	case isDynamic && isCreate:
-		_, err = w.Dynamic.Resource(ConfigMaps).Namespace(o.Namespace).Create(ctx, tree, metav1.CreateOptions{})
+		_, err = w.Dynamic.Resource(ConfigMaps).Namespace(o.Namespace).
+			Create(ctx, tree, metav1.CreateOptions{})
 	case isDynamic:
-		_, err = w.Dynamic.Resource(ConfigMaps).Namespace(o.Namespace).Update(ctx, tree, metav1.UpdateOptions{})
+		_, err = w.Dynamic.Resource(ConfigMaps).Namespace(o.Namespace).
+			Update(ctx, tree, metav1.UpdateOptions{})
 	case isCreate:
 		_, err = w.Client.CoreV1().ConfigMaps(o.Namespace).Create(ctx, o, metav1.CreateOptions{})
 	default:

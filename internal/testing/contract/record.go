@@ -24,11 +24,13 @@ func CaptureLog() {
 	logger := funcr.New(func(_, line string) { Logged.Add("%s", line) }, funcr.Options{})
 	klog.SetLoggerWithOptions(logger, klog.ContextualLogger(true))
 
-	// The second handler compares virtual with real time, and sleeps.
+	// Keep only the handler that logs. The second one limits the rate of errors by
+	// sleeping, and would compute its delay from a mix of real and virtual time.
 	utilruntime.ErrorHandlers = utilruntime.ErrorHandlers[:1]
 }
 
-// Show returns "name=value".
+// Show returns "name=value", where the value is the label v. For a
+// DeletedFinalStateUnknown it returns "tombstone(key,name=value)".
 func Show(obj any) string {
 	if tombstone, ok := obj.(cache.DeletedFinalStateUnknown); ok {
 		return fmt.Sprintf("tombstone(%s,%s)", tombstone.Key, Show(tombstone.Obj))
@@ -95,7 +97,8 @@ func (r *Record) OnAdd(obj any, isInInitialList bool) {
 	}
 }
 
-// Expect compares values with their printed form.
+// Expect checks that the values in got, printed with blanks between them, equal
+// want.
 func Expect(t testing.TB, want string, got ...any) {
 	t.Helper()
 	if text := strings.TrimSpace(fmt.Sprintln(got...)); text != want {

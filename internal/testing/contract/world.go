@@ -31,15 +31,18 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// Backend is what a clientset talks to.
+// Backend describes what the clients of a test talk to: a harktest server, or
+// one of client-go's fakes.
 type Backend struct {
 	Title       string
-	IsUnwrapped bool          // Hark's side lacks WrapConfig
+	IsUnwrapped bool          // Hark runs without clientgo.WrapConfig
 	IsOld       bool          // the server has no streaming lists
 	Timeout     time.Duration // of each request
-	// ClientType is that of the client for ListWatch, or "" for Use.
+	// ClientType is one of ClientTypes, whose client is passed to
+	// clientgo.ListWatch. If it is "", the informer comes from clientgo.Use.
 	ClientType string
-	// Versions are those that the writes to a fake set in turn. They are nil for a server.
+	// Versions are the resourceVersions that Put gives to objects in turn, because
+	// a fake assigns none. If it is nil, the backend is a server.
 	Versions []string
 }
 
@@ -72,7 +75,7 @@ type World struct {
 	Metadata metadata.Interface
 	Config   *rest.Config        // nil with a fake
 	Fake     *clienttesting.Fake // of the informer's client; nil with a server
-	writes   int
+	writes   int                 // counts the objects of Put, to pick the next of Versions
 
 	// These are set by Build.
 	Factory  informers.SharedInformerFactory
@@ -92,6 +95,8 @@ func RunInBubble(t *testing.T, name string, test func(*testing.T)) {
 // OnBoth runs a test on client-go and on Hark, with each backend.
 func OnBoth(t *testing.T, backends []Backend, test func(*World)) {
 	for _, b := range backends {
+		// client-go never uses WrapConfig, so for it an unwrapped backend would be
+		// the same as the wrapped one.
 		if !b.IsUnwrapped {
 			RunInBubble(t, "client-go/"+b.Title, func(t *testing.T) { test(NewWorld(t, b, false)) })
 		}
@@ -102,9 +107,10 @@ func OnBoth(t *testing.T, backends []Backend, test func(*World)) {
 // NewWorld returns a World on Hark or on client-go, whose informer is not started
 // yet.
 func NewWorld(t *testing.T, b Backend, isHark bool) *World {
-	Logged.Take()
+	Logged.Take() // discard the log of earlier tests
+
 	w := &World{T: t, Backend: b, IsHark: isHark}
-	if b.Versions == nil {
+	if b.Versions == nil { // a server, not a fake
 		w.Server = harktest.StartWith(t, harktest.Options{InMemory: true, NoStreamingLists: b.IsOld})
 		config := w.Server.Config()
 		config.Timeout = b.Timeout
@@ -115,14 +121,23 @@ func NewWorld(t *testing.T, b Backend, isHark bool) *World {
 	} else {
 		w.connectFakes()
 	}
+
 	w.Build("", nil)
 	return w
 }
 
-// Build replaces the factory.
-func (w *World) Build(namespace string, tweak func(*metav1.ListOptions), options ...informers.SharedInformerOption) {
-	options = append(options, informers.WithNamespace(namespace), informers.WithTweakListOptions(tweak))
+// Build replaces the factory, and with it the informer, its store and its
+// lister. It starts nothing. namespace is "" for all namespaces, and tweak may
+// be nil.
+func (w *World) Build(
+	namespace string, tweak func(*metav1.ListOptions), options ...informers.SharedInformerOption,
+) {
+	options = append(options,
+		informers.WithNamespace(namespace), informers.WithTweakListOptions(tweak))
 	w.Factory = informers.NewSharedInformerFactoryWithOptions(w.Client, ResyncPeriod, options...)
+
+	// A factory keeps the first informer that is registered for a type. If none is
+	// registered here, it creates client-go's own below.
 	if w.ClientType != "" {
 		// The factory only configures and runs this informer.
 		newInformer := func(_ kubernetes.Interface, resync time.Duration) cache.SharedIndexInformer {
@@ -132,6 +147,7 @@ func (w *World) Build(namespace string, tweak func(*metav1.ListOptions), options
 	} else if w.IsHark {
 		rig.Must(w, clientgo.Use(w.Factory, w.Client.CoreV1().ConfigMaps(namespace), tweak))
 	}
+
 	w.Informer = w.Factory.Core().V1().ConfigMaps().Informer()
 	w.Store = w.Informer.GetIndexer()
 	w.Lister = w.Factory.Core().V1().ConfigMaps().Lister()
@@ -187,6 +203,8 @@ func (w *World) Put(texts ...string) {
 
 // PutObject is like Put for a whole object.
 func (w *World) PutObject(o *corev1.ConfigMap) {
+	// Any failure is taken to mean that the object exists. The test fails only if
+	// the update fails too.
 	if err := w.write("create", o); err != nil {
 		rig.Must(w, w.write("update", o))
 	}
@@ -213,7 +231,10 @@ type FakeClientset struct {
 	clienttesting.Fake
 }
 
-func (c *FakeClientset) CoreV1() typedcorev1.CoreV1Interface   { return &fake.FakeCoreV1{Fake: &c.Fake} }
+func (c *FakeClientset) CoreV1() typedcorev1.CoreV1Interface { return &fake.FakeCoreV1{Fake: &c.Fake} }
+
+// IsWatchListSemanticsUnSupported tells informers not to ask for a streaming
+// list, which the fake cannot serve.
 func (c *FakeClientset) IsWatchListSemanticsUnSupported() bool { return true }
 
 // newFake returns an empty fake clientset that has only the core group.
@@ -222,13 +243,15 @@ func newFake() *FakeClientset {
 	tracker := clienttesting.NewObjectTracker(scheme.Scheme, scheme.Codecs.UniversalDecoder())
 	c.AddReactor("*", "*", clienttesting.ObjectReaction(tracker))
 	c.AddWatchReactor("*", func(a clienttesting.Action) (bool, watch.Interface, error) {
-		w, err := tracker.Watch(a.GetResource(), a.GetNamespace(), a.(clienttesting.WatchActionImpl).ListOptions)
+		w, err := tracker.Watch(
+			a.GetResource(), a.GetNamespace(), a.(clienttesting.WatchActionImpl).ListOptions)
 		return true, w, err
 	})
 	return c
 }
 
-// AppendT is a transform in place that is not idempotent.
+// AppendT is a transform that appends "t" to the label v, in place, and drops
+// the other labels. The value thus shows how often an object was transformed.
 func AppendT(obj any) (any, error) {
 	o := obj.(metav1.Object)
 	o.SetLabels(map[string]string{"v": o.GetLabels()["v"] + "t"})
