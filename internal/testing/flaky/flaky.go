@@ -23,7 +23,8 @@ import (
 type Options struct {
 	// Seed of the random numbers.
 	Seed uint64
-	// Delay is the longest time that a request or its response takes.
+	// Delay bounds the random delay of each request and each response. For a
+	// Stream, it applies to every read of the body.
 	Delay time.Duration
 	// Loss is the share of lost writes. For half of them only the response is lost.
 	Loss float64
@@ -46,23 +47,24 @@ type Network struct {
 
 	mu      sync.Mutex // guards the fields below
 	rng     *rand.Rand
-	heal    chan struct{} // closed while the network works
+	working chan struct{} // closed while the network works
 	streams []*Stream     // in the order of their start
 }
 
 // New returns a network.
 func New(o Options) *Network {
-	n := &Network{options: o, rng: rand.New(rand.NewPCG(o.Seed, 0)), heal: make(chan struct{})}
-	close(n.heal)
+	n := &Network{options: o, rng: rand.New(rand.NewPCG(o.Seed, 0)), working: make(chan struct{})}
+	close(n.working)
 	return n
 }
 
-// Cut blocks all requests and responses until heal is called.
+// Cut blocks all requests and responses until heal is called. Cuts do not nest:
+// a message waits only for the cut that was the newest when it set out.
 func (n *Network) Cut() (heal func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	cut := make(chan struct{})
-	n.heal = cut
+	n.working = cut
 	return sync.OnceFunc(func() { close(cut) })
 }
 
@@ -87,7 +89,7 @@ func (n *Network) Wrap(next http.RoundTripper) http.RoundTripper {
 // works, and then for a random delay. It fails only if ctx ends.
 func (n *Network) waitForTransit(ctx context.Context) error {
 	n.mu.Lock()
-	heal := n.heal
+	working := n.working
 	delay := time.Duration(0)
 	if n.options.Delay > 0 {
 		delay = time.Duration(n.rng.Int64N(int64(n.options.Delay)))
@@ -95,7 +97,7 @@ func (n *Network) waitForTransit(ctx context.Context) error {
 	n.mu.Unlock()
 
 	select {
-	case <-heal:
+	case <-working:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -151,6 +153,7 @@ func (n *Network) open(r *http.Request) *Stream {
 
 // write sends a request that arrives even if the client gives up.
 func (n *Network) write(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+	// The write may outlive this call, so it needs its own copy of the body.
 	sent, err := io.ReadAll(r.Body)
 	if err != nil {
 		return nil, err
@@ -166,7 +169,7 @@ func (n *Network) write(next http.RoundTripper, r *http.Request) (*http.Response
 		response *http.Response
 		err      error
 	}
-	answered := make(chan result, 1)
+	answered := make(chan result, 1) // buffered, because nobody may receive
 	n.writes.Go(func() {
 		response, err := n.deliver(next, r, sent)
 		answered <- result{response: response, err: err}

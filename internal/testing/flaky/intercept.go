@@ -24,10 +24,13 @@ func Intercept(intercept Interceptor) func(http.RoundTripper) http.RoundTripper 
 	}
 }
 
-// Install makes a wrapper a part of a configuration's network. Hark observes
-// writes below the wrappers of rest.Config.Wrap, so it would see a response that
-// one of those loses. The wrapper that is installed last gets a request first.
-// Install panics if the TLS settings are invalid.
+// Install wraps the lowest transport of a configuration, so that Hark takes the
+// wrapper for a part of the network. rest.Config.Wrap does not achieve that:
+// Hark observes writes between those wrappers and the server, so it would still
+// see a response that one of them drops.
+//
+// The wrapper that is installed last gets a request first. Install panics if
+// the TLS settings are invalid.
 func Install(config *rest.Config, wrap func(http.RoundTripper) http.RoundTripper) {
 	network, err := rest.TransportFor(&rest.Config{
 		Transport:          config.Transport,
