@@ -52,7 +52,7 @@ func Pod(i int, o Options) *corev1.Pod {
 	set := i / o.Siblings
 
 	pod := sample().DeepCopy()
-	b := &podBuilder{set: seededRand(replicaSetSeed, set), own: seededRand(podSeed, i)}
+	b := &podBuilder{setRand: seededRand(replicaSetSeed, set), podRand: seededRand(podSeed, i)}
 	b.setReplicaSetFields(pod, set)
 	b.setIdentity(pod, i, nameSuffix(set, i%o.Siblings), o.Generation)
 	b.setSpec(pod, i)
@@ -82,8 +82,8 @@ func nameSuffix(set, sibling int) int { return (set*0x2545f + sibling*0x9e375) &
 // the sample's layout: the main container is followed by a sidecar, the first
 // volume is a ConfigMap, and the last one holds the token.
 type podBuilder struct {
-	set *rand.Rand // yields the same numbers for all pods of the ReplicaSet
-	own *rand.Rand // yields the same numbers for all generations of the pod
+	setRand *rand.Rand // yields the same numbers for all pods of the ReplicaSet
+	podRand *rand.Rand // yields the same numbers for all generations of the pod
 
 	// Values that earlier steps leave for later ones.
 	service string    // from setReplicaSetFields
@@ -108,7 +108,7 @@ func randomUID(r *rand.Rand) string {
 func (b *podBuilder) setReplicaSetFields(pod *corev1.Pod, set int) {
 	b.service = fmt.Sprintf("service-%d", set)
 	team := fmt.Sprintf("team-%d", set%97)
-	hash := randomHex(b.set, 10)
+	hash := randomHex(b.setRand, 10)
 	version := fmt.Sprintf("v1.%d.%d", set%7, set%11)
 
 	pod.Namespace = team
@@ -121,12 +121,12 @@ func (b *podBuilder) setReplicaSetFields(pod *corev1.Pod, set int) {
 		"pod-template-hash":          hash,
 		"team":                       team,
 	})
-	pod.Annotations["checksum/config"] = randomHex(b.set, 32)
+	pod.Annotations["checksum/config"] = randomHex(b.setRand, 32)
 	pod.Annotations["kubectl.kubernetes.io/default-container"] = b.service
 
 	owner := &pod.OwnerReferences[0]
 	owner.Name = b.service + "-" + hash
-	owner.UID = types.UID(randomUID(b.set))
+	owner.UID = types.UID(randomUID(b.setRand))
 
 	b.setContainer(pod, "registry.example.com/"+team+"/"+b.service+":"+version)
 }
@@ -141,8 +141,8 @@ func (b *podBuilder) setContainer(pod *corev1.Pod, image string) {
 		e := &c.Env[i]
 		switch {
 		case strings.HasPrefix(e.Name, "SETTING_"):
-			e.Name = fmt.Sprintf("SETTING_%d_%s", i, randomHex(b.set, 2))
-			e.Value = "value-" + randomHex(b.set, 16) + "-of-" + b.service
+			e.Name = fmt.Sprintf("SETTING_%d_%s", i, randomHex(b.setRand, 2))
+			e.Value = "value-" + randomHex(b.setRand, 16) + "-of-" + b.service
 		case e.ValueFrom != nil && e.ValueFrom.SecretKeyRef != nil:
 			e.ValueFrom.SecretKeyRef.Name = b.service + "-db"
 		}
@@ -160,13 +160,13 @@ func (b *podBuilder) setContainer(pod *corev1.Pod, image string) {
 	status := &pod.Status.ContainerStatuses[0]
 	status.Name = b.service
 	status.Image = image
-	status.ImageID = image[:strings.LastIndexByte(image, ':')] + "@sha256:" + randomHex(b.set, 64)
+	status.ImageID = image[:strings.LastIndexByte(image, ':')] + "@sha256:" + randomHex(b.setRand, 64)
 }
 
 // setIdentity sets the name, UID, resourceVersion and time of creation.
 func (b *podBuilder) setIdentity(pod *corev1.Pod, i, suffix, generation int) {
 	pod.Name = fmt.Sprintf("%s%05x", pod.GenerateName, suffix)
-	pod.UID = types.UID(randomUID(b.own))
+	pod.UID = types.UID(randomUID(b.podRand))
 	pod.ResourceVersion = fmt.Sprint(100_000 + i + generation*10_000_000)
 	b.created = time.Date(2026, 5, 28, 20, 26, 47, 0, time.UTC).Add(time.Duration(i) * time.Second)
 	pod.CreationTimestamp = metav1.NewTime(b.created)
@@ -174,7 +174,7 @@ func (b *podBuilder) setIdentity(pod *corev1.Pod, i, suffix, generation int) {
 
 // setSpec renames the token's volume, and assigns the pod to a node.
 func (b *podBuilder) setSpec(pod *corev1.Pod, i int) {
-	token := "kube-api-access-" + randomHex(b.own, 5)
+	token := "kube-api-access-" + randomHex(b.podRand, 5)
 	old := pod.Spec.Volumes[len(pod.Spec.Volumes)-1].Name
 	pod.Spec.Volumes[len(pod.Spec.Volumes)-1].Name = token
 	for c := range pod.Spec.Containers {
@@ -210,12 +210,12 @@ func (b *podBuilder) setStatus(pod *corev1.Pod, generation *rand.Rand) {
 
 	pod.Status.HostIPs = []corev1.HostIP{{IP: pod.Status.HostIP}}
 	pod.Status.PodIP = fmt.Sprintf("10.%d.%d.%d",
-		32+b.own.IntN(96), b.own.IntN(256), 1+b.own.IntN(254))
+		32+b.podRand.IntN(96), b.podRand.IntN(256), 1+b.podRand.IntN(254))
 	pod.Status.PodIPs = []corev1.PodIP{{IP: pod.Status.PodIP}}
 
 	for c := range pod.Status.ContainerStatuses {
 		status := &pod.Status.ContainerStatuses[c]
-		status.ContainerID = "containerd://" + randomHex(b.own, 64)
+		status.ContainerID = "containerd://" + randomHex(b.podRand, 64)
 		status.State.Running.StartedAt = at(3)
 	}
 }
