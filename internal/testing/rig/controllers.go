@@ -22,7 +22,10 @@ import (
 
 // LoggingManager is like Rig.Manager, with a logger.
 func LoggingManager(w Rig, logger *slog.Logger, namespaces ...string) *hark.Manager {
-	return w.ManagerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces(namespaces...), Logger: logger})
+	return w.ManagerWith(hark.ManagerOptions{
+		Namespaces: informer.NamedNamespaces(namespaces...),
+		Logger:     logger,
+	})
 }
 
 // ManagerIn is like Rig.Manager, for any selection of namespaces.
@@ -44,14 +47,18 @@ type KeyFunc func(context.Context, *hark.Cache, hark.Key) error
 // Calling returns the options of a controller that adds the names of its
 // successful reconciles to done.
 func Calling(done *Lines, f KeyFunc, watches ...hark.Watch) hark.Options[corev1.ConfigMap] {
-	return hark.Options[corev1.ConfigMap]{Watches: watches,
-		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+	return hark.Options[corev1.ConfigMap]{
+		Watches: watches,
+		Reconcile: func(
+			ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap,
+		) (hark.Result, error) {
 			err := f(ctx, c, k)
 			if err == nil {
 				done.Add(k.Name)
 			}
 			return hark.Result{}, err
-		}}
+		},
+	}
 }
 
 // StartCalling starts a controller with the options of Calling, and lets a minute
@@ -63,18 +70,25 @@ func StartCalling(t *testing.T, w Rig, f KeyFunc, watches ...hark.Watch) (done *
 	return done
 }
 
-// ReadingSecret returns options whose Reconcile reads the Secret with its key, and
-// reports the answer.
+// ReadingSecret returns options whose Reconcile reads the Secret with the same
+// key as its ConfigMap. It adds a line such as "default/a found true" to seen.
+// If the read fails other than with NotFound, it adds nothing and returns the
+// error.
 func ReadingSecret(seen *Lines) hark.Options[corev1.ConfigMap] {
-	return hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1}, Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
-		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+	return hark.Options[corev1.ConfigMap]{
+		Queue:   hark.QueueOptions{MaxTries: 1},
+		Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+		Reconcile: func(
+			ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap,
+		) (hark.Result, error) {
 			_, err := hark.Get[corev1.Secret](ctx, c, k)
 			if err != nil && !apierrors.IsNotFound(err) {
 				return hark.Result{}, err
 			}
 			seen.Add(fmt.Sprint(k, " found ", err == nil))
 			return hark.Result{}, nil
-		}}
+		},
+	}
 }
 
 // ListPods lists all Pods, and returns only the error.
@@ -99,8 +113,12 @@ func List[T any](t *testing.T, c *hark.Cache, options ...hark.ListOption) []*T {
 }
 
 // Watches is hark.Watches for a mapping that does not fail.
-func Watches[T any](keys func(*hark.Cache, *T) []hark.Key, filters ...func(old, new *T) bool) hark.Watch {
-	return hark.Watches(func(_ context.Context, c *hark.Cache, object *T) ([]hark.Key, error) { return keys(c, object), nil }, filters...)
+func Watches[T any](
+	keys func(*hark.Cache, *T) []hark.Key, filters ...func(old, new *T) bool,
+) hark.Watch {
+	return hark.Watches(func(_ context.Context, c *hark.Cache, object *T) ([]hark.Key, error) {
+		return keys(c, object), nil
+	}, filters...)
 }
 
 // ElectedManager returns the Manager of one of several replicas, which have one Lease.

@@ -20,14 +20,22 @@ const Finalizer = "example.com/ours"
 // Secret returns a Secret that has its team as the label "team" and as the value
 // "for".
 func Secret(namespace, name, team string) *corev1.Secret {
-	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: map[string]string{"team": team}},
-		StringData: map[string]string{"for": team}}
+	return &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: namespace, Name: name, Labels: map[string]string{"team": team},
+		},
+		StringData: map[string]string{"for": team},
+	}
 }
 
 // ChildOf returns a Secret that m controls.
 func ChildOf(m *corev1.ConfigMap, name string) *corev1.Secret {
 	owner := metav1.NewControllerRef(m, schema.GroupVersionKind{Version: "v1", Kind: "ConfigMap"})
-	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: m.Namespace, Name: name, OwnerReferences: []metav1.OwnerReference{*owner}}}
+	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+		Namespace:       m.Namespace,
+		Name:            name,
+		OwnerReferences: []metav1.OwnerReference{*owner},
+	}}
 }
 
 // Widget is a custom resource whose Go type the client's scheme does not have.
@@ -58,6 +66,8 @@ var PodSpec = corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "
 func LargePod(name string) *corev1.Pod {
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: strings.Repeat("large", 1000)}}},
+		Spec: corev1.PodSpec{Containers: []corev1.Container{
+			{Name: "main", Image: strings.Repeat("large", 1000)},
+		}},
 	}
 }

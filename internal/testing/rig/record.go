@@ -51,7 +51,8 @@ func (l *Lines) DropRepeats() {
 	l.all = slices.Compact(l.all)
 }
 
-// Want takes the lines and compares them, sorted and joined by ", ".
+// Want checks that the lines, sorted and joined by ", ", equal want. It then
+// clears them.
 func (l *Lines) Want(t *testing.T, want string) {
 	t.Helper()
 	l.mu.Lock()
@@ -63,7 +64,7 @@ func (l *Lines) Want(t *testing.T, want string) {
 	l.all = nil
 }
 
-// WantLast takes the lines, and compares the newest one.
+// WantLast checks that the newest line equals want. It then clears all lines.
 func (l *Lines) WantLast(t *testing.T, want string) {
 	t.Helper()
 	l.mu.Lock()
@@ -74,7 +75,8 @@ func (l *Lines) WantLast(t *testing.T, want string) {
 	l.all = nil
 }
 
-// Starts records the reconciles of a controller. It is also its log.
+// Starts records when the reconciles of a controller start. It can also collect
+// the controller's log; see Logger. The zero value is ready for concurrent use.
 type Starts struct {
 	mu    sync.Mutex
 	names []string
@@ -99,7 +101,9 @@ func (s *Starts) Taking(d time.Duration, err error) hark.Reconcile[corev1.Config
 	}
 }
 
-// HangUntil returns a Reconcile that ignores its context for the object "stuck".
+// HangUntil returns a Reconcile that blocks for the object "stuck" until
+// release is closed, even if its context ends. For other objects it returns at
+// once.
 func (s *Starts) HangUntil(release <-chan struct{}) hark.Reconcile[corev1.ConfigMap] {
 	return func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 		s.Add(k)
@@ -133,14 +137,17 @@ func (s *Starts) Logger() *slog.Logger { return slog.New(slog.NewTextHandler(s, 
 func (s *Starts) Logged(text string) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.DeleteFunc(strings.Split(s.log.String(), "\n"), func(line string) bool { return !strings.Contains(line, text) })
+	return slices.DeleteFunc(strings.Split(s.log.String(), "\n"), func(line string) bool {
+		return !strings.Contains(line, text)
+	})
 }
 
 // LogTo returns a logger that writes text to log.
 func LogTo(log *strings.Builder) *slog.Logger { return slog.New(slog.NewTextHandler(log, nil)) }
 
-// LogWarningsTo returns a logger that adds a line for each warning or error. The
-// line has the message up to its first comma, and the attributes.
+// LogWarningsTo returns a logger that adds a line for each warning or error.
+// The line has the message up to its first comma, and the attributes of the
+// call. Those from Logger.With are left out.
 func LogWarningsTo(l *Lines) *slog.Logger { return slog.New(warnings{slog.DiscardHandler, l}) }
 
 // warnings adds the warnings of a log to lines.

@@ -31,14 +31,21 @@ func CreateMany(t *testing.T, w Rig, namespace, prefix string, n int) {
 // CreatePod creates a Pod on a node, so that it is terminating after an eviction.
 // It has its name as the label app.
 func CreatePod(t *testing.T, w Rig, namespace, name string) {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: map[string]string{"app": name}}, Spec: PodSpec}
+	pod := &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: namespace, Name: name, Labels: map[string]string{"app": name},
+		},
+		Spec: PodSpec,
+	}
 	pod.Spec.NodeName = "node"
 	Must(t, w.Create(t.Context(), pod))
 }
 
 // Evict evicts a Pod with the process's own client.
 func Evict(ctx context.Context, w Rig, namespace, name string) error {
-	return w.Clientset().CoreV1().Pods(namespace).EvictV1(ctx, &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}})
+	return w.Clientset().CoreV1().Pods(namespace).EvictV1(ctx, &policyv1.Eviction{
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
+	})
 }
 
 // CreateDeployment creates the Deployment "a", which has a finalizer.
@@ -56,15 +63,24 @@ func CreateDeployment(t *testing.T, api appsv1client.DeploymentInterface) *appsv
 }
 
 // UpdateScale sets the replicas of a Deployment through its scale subresource.
-func UpdateScale(ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32) error {
-	scale := &autoscalingv1.Scale{ObjectMeta: metav1.ObjectMeta{Name: d.Name}, Spec: autoscalingv1.ScaleSpec{Replicas: n}}
+func UpdateScale(
+	ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32,
+) error {
+	scale := &autoscalingv1.Scale{
+		ObjectMeta: metav1.ObjectMeta{Name: d.Name},
+		Spec:       autoscalingv1.ScaleSpec{Replicas: n},
+	}
 	return ErrorOf(api.UpdateScale(ctx, d.Name, scale, metav1.UpdateOptions{}))
 }
 
-// SetData patches one value of the ConfigMap a.
-func SetData(ctx context.Context, api corev1client.CoreV1Interface, manager, name string, value any) error {
+// SetData sets data[name] in the ConfigMap default/a, by a patch in the name of
+// a field manager.
+func SetData(
+	ctx context.Context, api corev1client.CoreV1Interface, manager, name string, value any,
+) error {
 	patch := fmt.Appendf(nil, `{"data":{%q:"%v"}}`, name, value)
-	return ErrorOf(api.ConfigMaps("default").Patch(ctx, "a", types.MergePatchType, patch, metav1.PatchOptions{FieldManager: manager}))
+	return ErrorOf(api.ConfigMaps("default").Patch(
+		ctx, "a", types.MergePatchType, patch, metav1.PatchOptions{FieldManager: manager}))
 }
 
 // ErrorOf returns only the error of a call with two results.
@@ -90,8 +106,10 @@ func CountMapRequests(w Rig, matches func(harktest.Request) bool) (n int) {
 	return n
 }
 
-// IsSmallList reports whether a request is a list that follows a write. Informers
-// stream their lists.
+// IsSmallList reports whether a request is a list in one namespace, such as an
+// informer sends to confirm the result of a write. The initial lists of
+// informers do not count, because they are streamed, and so have the verb
+// watch.
 func IsSmallList(r harktest.Request) bool { return r.Verb == "list" && r.Namespace != "" }
 
 // IsWatch reports whether a request is a watch.

@@ -28,7 +28,10 @@ import (
 // Quiet logs nothing.
 var Quiet = slog.New(slog.DiscardHandler)
 
-// Rig is a server, and the client of one process. Writes by the methods of the server are those of another process.
+// Rig is a server, together with the client of the process under test. Writes
+// through Client are the process's own, which its caches show at once. The
+// methods of the server bypass Client, so their writes count as those of
+// another process.
 type Rig struct {
 	*harktest.Server
 	Client *kube.Client
@@ -85,11 +88,14 @@ func Connect(t *testing.T, config *rest.Config) *kube.Client {
 	return client
 }
 
-// Start runs a controller, a Manager or the like until stop is called or the test ends. stop returns the result of Run.
+// Start runs a controller, a Manager or the like until stop is called or the
+// test ends. stop waits for Run and returns its result, which is ignored unless
+// the test calls stop itself.
 func Start(t *testing.T, runner interface{ Run(context.Context) error }) (stop func() error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- runner.Run(ctx) }()
+
 	stop = sync.OnceValue(func() error {
 		cancel()
 		return <-done
@@ -114,7 +120,10 @@ func Must(t testing.TB, err error) {
 
 // ConfigMap returns a ConfigMap in the namespace default. data has keys and values in turn.
 func ConfigMap(name string, data ...string) *corev1.ConfigMap {
-	m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Data: map[string]string{}}
+	m := &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
+		Data:       map[string]string{},
+	}
 	for i := 0; i+1 < len(data); i += 2 {
 		m.Data[data[i]] = data[i+1]
 	}
