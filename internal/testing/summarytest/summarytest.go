@@ -22,6 +22,8 @@ import (
 
 // Test runs a controller against a server in the process, in virtual time. The
 // server simulates Deployments and their Pods.
+//
+// run must run the controller until ctx ends, and then return nil.
 func Test(t *testing.T, run func(ctx context.Context, cfg *rest.Config) error) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{
@@ -66,7 +68,7 @@ func runScenario(t *testing.T, server *harktest.Server) {
 	summary := &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "summary"},
 	}
-	want := func(when string, want map[string]string) {
+	wantSummary := func(when string, want map[string]string) {
 		t.Helper()
 		time.Sleep(time.Minute) // of virtual time, for pods and controller to settle
 		synctest.Wait()
@@ -87,22 +89,22 @@ func runScenario(t *testing.T, server *harktest.Server) {
 	must(server.Create(t.Context(), newService("web", map[string]string{"app": "web"})))
 	must(server.Create(t.Context(), newService("empty", map[string]string{"app": "nothing"})))
 	must(server.Create(t.Context(), newService("external", nil)))
-	want("created", map[string]string{"web": "2", "empty": "0"})
+	wantSummary("created", map[string]string{"web": "2", "empty": "0"})
 
 	must(server.Delete(t.Context(), summary))
-	want("deleted by somebody", map[string]string{"web": "2", "empty": "0"})
+	wantSummary("deleted by somebody", map[string]string{"web": "2", "empty": "0"})
 
 	must(server.Change(t.Context(), summary, func() {
 		summary.Data = map[string]string{"web": "100", "more": "1"}
 	}))
-	want("changed by somebody", map[string]string{"web": "2", "empty": "0"})
+	wantSummary("changed by somebody", map[string]string{"web": "2", "empty": "0"})
 
 	must(server.Change(t.Context(), web, func() { web.Spec.Replicas = new(int32(5)) }))
-	want("scaled up", map[string]string{"web": "5", "empty": "0"})
+	wantSummary("scaled up", map[string]string{"web": "5", "empty": "0"})
 
 	must(server.Change(t.Context(), web, func() { web.Spec.Replicas = new(int32(0)) }))
 	must(server.Delete(t.Context(), newService("empty", nil)))
-	want("scaled down, and a Service deleted", map[string]string{"web": "0"})
+	wantSummary("scaled down, and a Service deleted", map[string]string{"web": "0"})
 }
 
 func newService(name string, selector map[string]string) *corev1.Service {
