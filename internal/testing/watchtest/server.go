@@ -22,8 +22,8 @@ type Server struct {
 	mu  sync.Mutex
 	rng *rand.Rand
 
-	chance int            // one of this many occasions is a fault; 0 means none
-	faults map[string]int // the number of injected faults, by kind
+	faultOneIn int            // one of this many occasions is a fault; 0 means none
+	faults     map[string]int // the number of injected faults, by kind
 
 	version int                     // the resourceVersion of the last change
 	oldest  int                     // a watch from an older version has expired
@@ -49,11 +49,13 @@ func NewServer(rng *rand.Rand) *Server {
 	}
 }
 
-// SetFaults makes one occasion in n a fault; 0 ends them.
+// SetFaults gives each kind of fault a chance of one in n, at every request or
+// event where it can occur. Only half-open connections are rarer. 0 ends the
+// faults.
 func (s *Server) SetFaults(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.chance = n
+	s.faultOneIn = n
 }
 
 // Faults returns how many faults of each kind there were.
@@ -118,7 +120,7 @@ func (s *Server) Content() []string {
 // drawFault decides at random whether a fault of a kind happens now, and counts
 // it if so. s.mu must be held.
 func (s *Server) drawFault(kind string) bool {
-	if s.chance == 0 || s.rng.IntN(s.chance) != 0 {
+	if s.faultOneIn == 0 || s.rng.IntN(s.faultOneIn) != 0 {
 		return false
 	}
 	s.faults[kind]++
@@ -232,7 +234,7 @@ func (s *Server) startStreamingList(ctx context.Context) *serverWatch {
 	switch {
 	case s.drawFault("end bookmark withheld"):
 	case s.drawFault("end bookmark late"):
-		w.late = 1 + s.rng.IntN(10)
+		w.changesUntilBookmark = 1 + s.rng.IntN(10)
 	default:
 		w.pending = append(w.pending, initialEventsEndBookmark(s.version))
 	}
@@ -248,9 +250,9 @@ type serverWatch struct {
 	version int              // the history is sent up to this version
 	pending []protocol.Event // initial events, and the bookmark that ends them
 
-	// late is the number of changes to send before a delayed end bookmark. It
-	// is 0 if no bookmark is being delayed.
-	late int
+	// changesUntilBookmark is the number of changes to send before a delayed end
+	// bookmark. It is 0 if no bookmark is being delayed.
+	changesUntilBookmark int
 	// sentLiveChange is set by the first MODIFIED or DELETED event, which a
 	// client cannot mistake for an initial event.
 	sentLiveChange bool
@@ -276,7 +278,8 @@ func (w *serverWatch) Next() (protocol.Event, error) {
 	}
 }
 
-// tryNext returns what to send now, or a channel to wait for.
+// tryNext returns the event or error to send now, with a nil channel. If there
+// is nothing to send, it returns a channel to wait for before the next try.
 func (w *serverWatch) tryNext() (protocol.Event, <-chan struct{}, error) {
 	s := w.server
 	s.mu.Lock()
@@ -289,13 +292,16 @@ func (w *serverWatch) tryNext() (protocol.Event, <-chan struct{}, error) {
 		return protocol.Event{}, nil, &watch.Error{Type: watch.ErrorUnavailable}
 	case s.drawFault("watch closed"):
 		return protocol.Event{}, nil, io.EOF
-	case s.rng.IntN(10) == 0 && s.drawFault("half-open"): // rare, because it takes minutes
+	case s.rng.IntN(10) == 0 && s.drawFault("half-open"):
+		// Nobody closes this channel, so the watch stays silent until the client
+		// gives up. That takes minutes, which is why this fault is rarer.
 		return protocol.Event{}, make(chan struct{}), nil
 	case len(w.pending) > 0:
 		e := w.pending[0]
 		w.pending = w.pending[1:]
 		return e, nil, nil
 	case w.version < s.oldest && w.version < s.version:
+		// Changes that the watch has yet to send were compacted.
 		return Error(watch.ErrorExpired).Event, nil, nil
 	}
 
@@ -325,18 +331,21 @@ func (w *serverWatch) takeChange(next int) protocol.Event {
 	return change.event
 }
 
-// mayReplay returns false if a client cannot distinguish a repeated ADDED from an
-// item of the list.
-func (w *serverWatch) mayReplay() bool { return w.late == 0 || w.sentLiveChange }
+// mayReplay reports whether the watch may repeat an old event. While the end
+// bookmark is delayed, a client would take a repeated ADDED for an item of the
+// list, unless a MODIFIED or DELETED event has shown it that the list is over.
+func (w *serverWatch) mayReplay() bool {
+	return w.changesUntilBookmark == 0 || w.sentLiveChange
+}
 
 // advance marks c as sent, and queues a delayed end bookmark when it is due.
 func (w *serverWatch) advance(c historyEntry) {
 	w.version = c.version
 	w.sentLiveChange = w.sentLiveChange || c.event.Type != watch.EventAdded
 
-	if w.late > 0 {
-		w.late--
-		if w.late == 0 {
+	if w.changesUntilBookmark > 0 {
+		w.changesUntilBookmark--
+		if w.changesUntilBookmark == 0 {
 			w.pending = append(w.pending, initialEventsEndBookmark(w.version))
 		}
 	}

@@ -30,7 +30,9 @@ type Answer struct {
 	Meta  wire.ListMeta
 	// Steps of the answer, in order.
 	Steps []Step
-	// End is the last error of the stream. Nil keeps it open until its context ends.
+	// End is the error that follows the steps. If it is nil, a list with a
+	// resourceVersion ends with io.EOF, and any other stream stays open until its
+	// context ends.
 	End error
 }
 
@@ -86,7 +88,8 @@ func (s *Source) List(ctx context.Context, o protocol.ListOptions) (protocol.Lis
 		answer.Steps = append(answer.Steps, Step{Event: protocol.Event{Object: item}})
 	}
 
-	// A list without a version hangs, as requests beyond the script must.
+	// A request beyond the script gets the zero Answer, and must hang. So only a
+	// list with a resourceVersion ends by itself.
 	if answer.End == nil && answer.Meta.ResourceVersion != "" {
 		answer.End = io.EOF
 	}
