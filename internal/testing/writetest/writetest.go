@@ -113,7 +113,8 @@ func (p *process) runSteps(steps []step) {
 		}
 	}
 
-	// The late events must not bring back an older state.
+	// The late events must not bring back an older state. Such a state would last
+	// only until the next event, so look repeatedly while they arrive.
 	thaw()
 	for range 20 {
 		if difference := p.compare(p.read(response)); difference != "" {
@@ -158,7 +159,8 @@ func (p *process) must(err error) {
 }
 
 // watchInAllWays adds informers for a resource, with various types and
-// selectors. T is the resource's Go type.
+// selectors. T is the resource's Go type. Some of the informers use
+// fieldSelector, except for ConfigMaps.
 func watchInAllWays[T any](
 	p *process, resource schema.GroupVersionResource, kind, fieldSelector string,
 ) {
@@ -307,12 +309,16 @@ func (n *network) thawIfBlocked(wait func()) {
 	})
 
 	wait()
+
+	// If the timer has fired, let it finish thawing, and freeze the network again.
 	if !timer.Stop() {
 		<-thawed
 		n.frozen.Lock()
 	}
 }
 
+// waitForThaw blocks while the network is frozen. The read lock guards no data:
+// acquiring it is the wait.
 func (n *network) waitForThaw(int) {
 	n.frozen.RLock()
 	defer n.frozen.RUnlock()
