@@ -136,7 +136,7 @@ func ManagerSharing(w Rig, f *informer.Factory) *hark.Manager {
 // Readyz returns the HTTP status of a Manager's readiness probe.
 func Readyz(m *hark.Manager) int {
 	response := httptest.NewRecorder()
-	m.Probes().ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/Readyz", nil))
+	m.Probes().ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/readyz", nil))
 	return response.Code
 }
 
