@@ -81,7 +81,7 @@ type Env struct {
 	CommandPath string
 	// CanWait is true if the command has the flag --wait.
 	CanWait bool
-	// Timestamps makes Log begin each line with the time.
+	// Timestamps makes Log begin each message with the time.
 	Timestamps bool
 
 	// These fields change while the command runs.
@@ -160,7 +160,7 @@ func (env *Env) Pick(english, chinese string) string {
 func (env *Env) PollInterval() time.Duration { return cmp.Or(env.Hooks.Poll, time.Second) }
 
 // WritePrivate writes a temporary file that only the user can read, and returns
-// its absolute path.
+// its absolute path. It is not safe for concurrent use.
 func (env *Env) WritePrivate(content []byte) (path string, err error) {
 	if env.TempDir == "" {
 		env.TempDir, err = process.TempDir()

@@ -56,6 +56,8 @@ func (env *Env) CheckFormat(cmd *cobra.Command, format string) error {
 	if format == "text" || format == "json" {
 		return nil
 	}
+
+	// The wording is kubectl's.
 	message := fmt.Sprintf("unable to match a printer suitable for the output format %q, "+
 		"allowed formats are: text,json", format)
 	return UsageError(message, env.TryHelp(cmd))
