@@ -65,7 +65,8 @@ type Server struct {
 }
 
 // Start serves a dashboard. If the dashboard is off, it returns a Server whose
-// Dashboard is nil and whose Close does nothing.
+// Dashboard is nil and whose Close does nothing. program is the name that the
+// dashboard shows.
 func Start(env *cmdutil.Env, cmd *cobra.Command, f *Flags, program string) (*Server, error) {
 	if f.Addr == "" || f.Addr == "off" {
 		if flag := f.dependentFlag(cmd); flag != "" {
@@ -102,6 +103,7 @@ func Start(env *cmdutil.Env, cmd *cobra.Command, f *Flags, program string) (*Ser
 func (f *Flags) dependentFlag(cmd *cobra.Command) string {
 	switch {
 	case f.actions && cmd.Flags().Changed("dash-actions"):
+		// A command may allow actions by default, which is no mistake of the user.
 		return "--dash-actions"
 	case len(f.hosts) > 0:
 		return "--dash-host"
@@ -157,7 +159,7 @@ func browserURL(listener net.Listener) string {
 
 // ShowMissing shows a resource type that the API server does not have, until
 // ctx ends. There is no informer for it yet, so it reports the status that a
-// waiting informer would have.
+// waiting informer would have. The dashboard must not be off.
 func (s *Server) ShowMissing(ctx context.Context, resource, namespace string, reason error) {
 	missing := telemetry.Informer{
 		Kind: kube.Kind{
