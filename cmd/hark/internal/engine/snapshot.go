@@ -14,6 +14,13 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// In this file, a watch.Key that is called a target names what a list covers,
+// which need not be one object:
+//
+//	{Namespace: "a", Name: "x"}  one object
+//	{Namespace: "a"}             the source's objects in one namespace
+//	{}                           the whole source
+
 // snapshot holds the resourceVersions from a consistent list of metadata.
 // Before a run, the barrier compares the cache with a snapshot, so that the
 // program sees what its previous run wrote. One snapshot serves all keys whose
@@ -41,39 +48,37 @@ type objectVersion struct {
 	version string
 }
 
-// snapshots holds the newest snapshots of a source.
-type snapshots struct {
-	mu sync.Mutex // guards the fields below
+// confirms reports whether an object is as new as the snapshot. listedVersion
+// is its version in the snapshot, or "" if the snapshot lacks the object.
+func (snap *snapshot) confirms(o *wire.Object, listedVersion string) bool {
+	if listedVersion != "" && listedVersion == o.ResourceVersion() {
+		return true
+	}
 
-	// byNamespace holds the snapshot of the whole source under "". A new one of
-	// those replaces all others.
-	byNamespace map[string]*snapshot
-
-	// narrowLists is the number of lists since a list was last widened, or
-	// covered the whole source.
-	narrowLists int
+	// An object that was written after the list is new enough too. That can only
+	// be told if the versions are integers; otherwise their numbers are 0.
+	return snap.version > 0 && o.Version().Number() > snap.version
 }
 
-const (
-	// objectsPerList is about how many objects' metadata cost as much as a
-	// request. Once the lists of single names or namespaces have together cost as
-	// much as one list of the whole source, planList widens the next one. That
-	// list serves many keys, so a long queue needs few requests.
-	objectsPerList = 100
+// serves reports whether a snapshot is new enough for a barrier, and has not
+// failed.
+func (snap *snapshot) serves(b barrier) bool {
+	// A list that is still running serves too, because the caller can wait for
+	// it. err must not be read before it is done.
+	hasFailed := chans.IsClosed(snap.done) && snap.err != nil
+	return snap.after >= b.previous && !hasFailed
+}
 
-	// maxFetchesByName is the most objects that a run reads one by one. For
-	// more it lists their target.
-	maxFetchesByName = 4
-)
+// maxFetchesByName is the most objects that a run reads one by one. For more it
+// lists their target.
+const maxFetchesByName = 4
 
 // currentGroup returns the objects of a group, at least as new as the barrier
 // demands. A cached object is used if a snapshot confirms it, and all others
 // are fetched from the server.
 //
 // A group is the objects that a run gets together: see source.groupOf. target
-// is a part of the source that contains it: one object, one namespace if it has
-// no name, or everything if it is zero. cached returns the group's objects in
-// the cache.
+// must cover the group. cached returns the group's objects in the cache.
 func (s *source) currentGroup(
 	ctx context.Context,
 	b barrier,
@@ -96,30 +101,32 @@ func (s *source) currentGroup(
 		return nil, err
 	}
 
-	// An object is in doubt until the cache and the snapshot agree on it. The
-	// values are the listed versions, and matter only for that comparison.
-	doubtful := map[watch.Key]string{}
+	// Every listed object starts as unconfirmed, with its listed version. It
+	// stays so if the cache lacks it.
+	unconfirmed := map[watch.Key]string{}
 	for _, listed := range snap.groups[group] {
 		if s.isInTarget(target, listed.key.Namespace) {
-			doubtful[listed.key] = listed.version
+			unconfirmed[listed.key] = listed.version
 		}
 	}
 	for _, o := range cached() {
-		if snap.confirms(o, doubtful[o.Key()]) {
+		if snap.confirms(o, unconfirmed[o.Key()]) {
 			objects[o.Key()] = o
-			delete(doubtful, o.Key())
+			delete(unconfirmed, o.Key())
 		} else {
-			doubtful[o.Key()] = ""
+			// The cache is behind, or has an object that the list lacks. From here
+			// on, only the key matters.
+			unconfirmed[o.Key()] = ""
 		}
 	}
 
 	// The server settles the rest. A list of the target has the whole group, so
 	// it also replaces the confirmed objects, which may be gone by now.
-	if len(doubtful) > maxFetchesByName {
+	if len(unconfirmed) > maxFetchesByName {
 		clear(objects)
 		return objects, s.fetch(ctx, s.optionsFor(target), group, objects)
 	}
-	for k := range doubtful {
+	for k := range unconfirmed {
 		if err := s.fetch(ctx, s.optionsFor(k), group, objects); err != nil {
 			return nil, err
 		}
@@ -128,28 +135,17 @@ func (s *source) currentGroup(
 }
 
 // servesStale reports whether the cache of a namespace is stale, and may be
-// used all the same. "" stands for any namespace. The barrier then sends no
-// request, because runs must go on without the server.
+// used all the same. The barrier then sends no request, because runs must go on
+// without the server. If namespace is "", one stale namespace is enough.
 func (s *source) servesStale(namespace string) bool {
 	if !s.selection.Options().AllowStale {
 		return false
 	}
 	return slices.ContainsFunc(s.informer.Watches(), func(w informer.WatchStatus) bool {
+		// A watch without a namespace covers all of them.
 		coversNamespace := namespace == "" || w.Namespace == "" || w.Namespace == namespace
 		return w.Stale && coversNamespace
 	})
-}
-
-// confirms reports whether an object is as new as the snapshot. listed is "" if
-// the snapshot lacks the object.
-func (snap *snapshot) confirms(o *wire.Object, listed string) bool {
-	if listed != "" && listed == o.ResourceVersion() {
-		return true
-	}
-
-	// An object that was written after the list is new enough too. That can only
-	// be told if the versions are integers; otherwise their numbers are 0.
-	return snap.version > 0 && o.Version().Number() > snap.version
 }
 
 // fetch lists whole objects, and adds those of a group to objects.
@@ -174,8 +170,12 @@ func (s *source) optionsFor(target watch.Key) listwatch.Options {
 }
 
 // list takes a consistent list. It needs no rate limit, because the number of
-// workers limits the requests. A kind that was removed has no objects, unless
-// it is optional: the error is then errKindGone.
+// workers limits the requests.
+//
+// A kind that was removed yields an empty list, because its objects were
+// removed with it. For an optional kind, a run must be able to tell a missing
+// kind from an empty one. The error is then errKindGone, at which
+// relatedObjects lets the informer catch up and tries again.
 func (s *source) list(
 	ctx context.Context, o listwatch.Options, visit func(*wire.Object),
 ) (version string, err error) {
@@ -214,6 +214,44 @@ func (s *source) snapshotFor(ctx context.Context, b barrier, target watch.Key) (
 	}
 }
 
+// fillSnapshot lists the metadata of a target, and wakes the runs that wait for
+// the snapshot.
+func (s *source) fillSnapshot(ctx context.Context, snap *snapshot, target watch.Key) {
+	defer close(snap.done)
+
+	// No program gets these objects, so they need not be JSON even if those of
+	// the source are.
+	o := s.optionsFor(target)
+	o.MetadataOnly = true
+	o.JSON = false
+
+	version, err := s.list(ctx, o, func(object *wire.Object) {
+		// The strings point into the object, which is only valid during this call.
+		group := strings.Clone(s.groupOf(object))
+		snap.groups[group] = append(snap.groups[group], objectVersion{
+			key:     object.Key().Clone(),
+			version: strings.Clone(object.ResourceVersion()),
+		})
+	})
+	snap.version = wire.ParseVersion(version).Number()
+	snap.err = err
+}
+
+// snapshots holds the newest snapshots of a source.
+type snapshots struct {
+	mu sync.Mutex // guards the fields below
+
+	// byNamespace holds the newest snapshot of each namespace, and that of the
+	// whole source under "". A new snapshot of the whole source covers every
+	// namespace, so it replaces all entries.
+	byNamespace map[string]*snapshot
+
+	// narrowLists counts the lists of a single object or namespace. It starts
+	// again at 0 when planList widens a list, or a list covers the whole source
+	// anyway.
+	narrowLists int
+}
+
 // findOrAdd returns a snapshot for a target in an informer. If isNew is set,
 // the caller must fill it by listing toList, and other runs may wait for that.
 func (all *snapshots) findOrAdd(
@@ -222,6 +260,7 @@ func (all *snapshots) findOrAdd(
 	all.mu.Lock()
 	defer all.mu.Unlock()
 
+	// A snapshot of the whole source will do, and so will one of the namespace.
 	for _, namespace := range []string{"", target.Namespace} {
 		if snap := all.byNamespace[namespace]; snap != nil && snap.serves(b) {
 			return snap, watch.Key{}, false
@@ -238,8 +277,16 @@ func (all *snapshots) findOrAdd(
 	return snap, toList, true
 }
 
-// planList counts a new list, and returns what it should cover: the target, or
-// more if narrow lists have become too costly. The caller holds mu.
+// objectsPerList expresses the overhead of a list request in objects: it costs
+// about as much as the metadata of this many.
+const objectsPerList = 100
+
+// planList counts a new list, and returns the target that it should cover. The
+// caller holds mu.
+//
+// That is usually the given target. But once the narrow lists have together
+// cost as much as one list of the whole source, the next one is widened. It
+// serves many keys, so a long queue needs few requests.
 func (all *snapshots) planList(target watch.Key, i *informer.Informer) watch.Key {
 	all.narrowLists++
 	if all.narrowLists*objectsPerList < i.Store().Len() {
@@ -260,48 +307,17 @@ func (all *snapshots) planList(target watch.Key, i *informer.Informer) watch.Key
 	return watch.Key{Namespace: target.Namespace}
 }
 
-// store keeps a snapshot for other keys, unless it lists only a single name.
-// The caller holds mu. listed is a result of planList, and zero stands for the
-// whole source.
-func (all *snapshots) store(snap *snapshot, listed watch.Key) {
+// store keeps the snapshot of a target for other keys, unless it covers only
+// one object. The caller holds mu.
+func (all *snapshots) store(snap *snapshot, target watch.Key) {
 	switch {
-	case listed == (watch.Key{}):
+	case target == (watch.Key{}):
 		all.narrowLists = 0
 		all.byNamespace = map[string]*snapshot{"": snap}
-	case listed.Name == "":
+	case target.Name == "":
 		if all.byNamespace == nil {
 			all.byNamespace = map[string]*snapshot{}
 		}
-		all.byNamespace[strings.Clone(listed.Namespace)] = snap
+		all.byNamespace[strings.Clone(target.Namespace)] = snap
 	}
-}
-
-// serves reports whether a snapshot is new enough for a barrier, and has not
-// failed.
-func (snap *snapshot) serves(b barrier) bool {
-	// A list that is still running serves too, because the caller can wait for
-	// it. err must not be read before it is done.
-	hasFailed := chans.IsClosed(snap.done) && snap.err != nil
-	return snap.after >= b.previous && !hasFailed
-}
-
-// fillSnapshot lists the metadata of a target, and wakes the runs that wait for
-// the snapshot.
-func (s *source) fillSnapshot(ctx context.Context, snap *snapshot, target watch.Key) {
-	defer close(snap.done)
-
-	o := s.optionsFor(target)
-	o.MetadataOnly = true
-	o.JSON = false
-
-	version, err := s.list(ctx, o, func(object *wire.Object) {
-		// The strings point into the object, which is only valid during this call.
-		group := strings.Clone(s.groupOf(object))
-		snap.groups[group] = append(snap.groups[group], objectVersion{
-			key:     object.Key().Clone(),
-			version: strings.Clone(object.ResourceVersion()),
-		})
-	})
-	snap.version = wire.ParseVersion(version).Number()
-	snap.err = err
 }
