@@ -157,17 +157,19 @@ func (p *Printer) Append(dst []byte, event Event) ([]byte, error) {
 // redactAndDiff hides the values of a Secret in the states of the event, in
 // place. For a modification, it returns the changed fields.
 func (p *Printer) redactAndDiff(event Event) []diff.Change {
-	secret := redact.Applies(event.Kind.Group, event.Kind.Kind)
+	isSecret := redact.Applies(event.Kind.Group, event.Kind.Kind)
 	var changes []diff.Change
 	if event.Type == watch.EventModified && event.hasBothStates() {
 		// Redact first, or the changes would contain the secret values.
-		if secret {
+		if isSecret {
 			redact.Pair(event.Old, event.Object)
 		}
 		changes = diff.Compare(event.Old, event.Object)
 	}
 
-	if secret && event.Object != nil {
+	// This is needed after Pair too, which gives the changed values a different
+	// mask. That mask belongs in the changes, but not in the printed object.
+	if isSecret && event.Object != nil {
 		redact.Secret(event.Object)
 	}
 	return changes

@@ -69,7 +69,7 @@ type quoter struct {
 func needsEscape(r rune) bool { return r > '~' && !text.IsPrintable(r) }
 
 // markStrings returns a value with marks at the strings that need escapes. It
-// may change value.
+// may change value. If it sets q.tooDeep, the result is incomplete.
 func (q *quoter) markStrings(value any, depth int) any {
 	if depth > maxDepth {
 		q.tooDeep = true
@@ -90,6 +90,7 @@ func (q *quoter) markStrings(value any, depth int) any {
 			value[i].Value = q.markStrings(field.Value, depth+1)
 		}
 	case map[string]any:
+		// Keys may need marks too, so this map cannot be changed in place.
 		marked := make(map[any]any, len(value))
 		for name, field := range value {
 			marked[q.markStrings(name, depth)] = q.markStrings(field, depth+1)
