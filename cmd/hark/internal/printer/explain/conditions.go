@@ -12,7 +12,7 @@ import (
 // condition is an entry of status.conditions. Conditions are compared by their
 // type, and a new message or timestamp alone does not count as a change.
 type condition struct {
-	kind            string // the field "type", such as "Ready"
+	conditionType   string // such as "Ready"
 	status          string // "True", "False" or "Unknown"
 	reason, message string
 
@@ -27,7 +27,7 @@ func (e *explanation) describeConditions() {
 	e.consumeChanges("status.conditions")
 	var minor []condition
 	for _, c := range e.changedConditions() {
-		if slices.Contains(e.minorConditions, c.kind) {
+		if slices.Contains(e.minorConditions, c.conditionType) {
 			minor = append(minor, c)
 		} else {
 			e.describeCondition(c)
@@ -47,9 +47,9 @@ func (e *explanation) describeCondition(c condition) {
 	switch reason := cmp.Or(c.message, c.reason); {
 	case reason != "":
 		e.addSentence(text.ConditionBecause,
-			"type", c.kind, "status", c.status, "reason", shortenMessage(reason))
+			"type", c.conditionType, "status", c.status, "reason", shortenMessage(reason))
 	case c.status == "True" || c.oldStatus != "":
-		e.addSentence(text.ConditionIs, "type", c.kind, "status", c.status)
+		e.addSentence(text.ConditionIs, "type", c.conditionType, "status", c.status)
 	}
 }
 
@@ -58,12 +58,12 @@ func (e *explanation) describeCondition(c condition) {
 func (e *explanation) changedConditions() []condition {
 	before := map[string]condition{}
 	for _, c := range conditionsOf(e.old) {
-		before[c.kind] = c
+		before[c.conditionType] = c
 	}
 
 	var out []condition
 	for _, c := range conditionsOf(e.new) {
-		if was := before[c.kind]; was.status != c.status || was.reason != c.reason {
+		if was := before[c.conditionType]; was.status != c.status || was.reason != c.reason {
 			c.oldStatus = was.status
 			out = append(out, c)
 		}
@@ -84,10 +84,10 @@ func conditionsOf(object map[string]any) []condition {
 			return value
 		}
 		out = append(out, condition{
-			kind:    field("type"),
-			status:  field("status"),
-			reason:  field("reason"),
-			message: field("message"),
+			conditionType: field("type"),
+			status:        field("status"),
+			reason:        field("reason"),
+			message:       field("message"),
 		})
 	}
 	return out

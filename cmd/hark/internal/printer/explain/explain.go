@@ -18,6 +18,7 @@ import (
 
 // Modified returns sentences about the changes from old to new, most important
 // first. For an Event it returns none, because an Event has its own message.
+// changes must be the result of diff.Compare for old and new.
 func Modified(
 	lang text.Lang, group, kind string, old, new map[string]any, changes []diff.Change,
 ) []string {
@@ -137,8 +138,8 @@ func (e *explanation) consumeMapChanges(path string) []diff.Change {
 		if rest != "" {
 			// One entry has changed, and rest is .name or ["name"].
 			c.Path = strings.TrimPrefix(rest, ".")
-			if quoted, err := strconv.Unquote(strings.Trim(rest, "[]")); err == nil {
-				c.Path = quoted
+			if name, err := strconv.Unquote(strings.Trim(rest, "[]")); err == nil {
+				c.Path = name
 			}
 			out = append(out, c)
 			continue
@@ -180,6 +181,8 @@ func (e *explanation) describeOtherFields() {
 	if len(e.sentences) > 0 {
 		return
 	}
+
+	// Nothing was worth a sentence, so say which kind of bookkeeping has changed.
 	if slices.ContainsFunc(e.changes, isObservedGeneration) {
 		e.addSentence(text.GenerationObserved)
 	} else {
@@ -249,6 +252,9 @@ func shortenMessage(message string) string { return text.Truncate(message, maxMe
 
 // decode converts to a typed object and reports whether that succeeded. A nil
 // object, such as the old state of a new pod, leaves into as it is.
+//
+// Callers drop the failure, because describeOtherFields can still name the
+// changes that they have not consumed.
 func decode(object map[string]any, into any) bool {
 	return object == nil ||
 		runtime.DefaultUnstructuredConverter.FromUnstructured(object, into) == nil

@@ -29,6 +29,9 @@ func (e *explanation) describeMetadata() {
 func (e *explanation) describeDeletion() {
 	timestamp := e.consumeChanges("metadata.deletionTimestamp")
 	grace := e.consumeChanges("metadata.deletionGracePeriodSeconds")
+
+	// A timestamp that merely changes is no new deletion: the server moves it
+	// when the grace period is shortened.
 	isNewlyMarked := len(timestamp) > 0 && timestamp[0].Op == diff.Added
 	finalizers := finalizersOf(e.new)
 

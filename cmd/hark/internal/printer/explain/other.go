@@ -30,7 +30,7 @@ func (e *explanation) describeNode() {
 func (e *explanation) describeNodeReadiness() {
 	for _, c := range e.changedConditions() {
 		switch {
-		case c.kind != "Ready":
+		case c.conditionType != "Ready":
 			continue
 		case c.status == "True":
 			e.addSentence(text.NodeReady)
@@ -63,11 +63,12 @@ func (e *explanation) describeCordon(now *corev1.Node) {
 func (e *explanation) describeTaints(old, now *corev1.Node) {
 	e.consumeChanges("spec.taints")
 
-	before := sets.New[string]()
+	before := sets.New[string]() // with their values
 	for _, t := range old.Spec.Taints {
 		before.Insert(t.ToString())
 	}
-	kept := sets.New[corev1.Taint]()
+
+	kept := sets.New[corev1.Taint]() // without their values
 	for _, t := range now.Spec.Taints {
 		kept.Insert(corev1.Taint{Key: t.Key, Effect: t.Effect})
 		if !before.Has(t.ToString()) {

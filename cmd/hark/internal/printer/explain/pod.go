@@ -43,13 +43,13 @@ func (e *explanation) describePod() {
 // is no longer ready.
 func (e *explanation) describePodConditions() {
 	for _, c := range e.changedConditions() {
-		switch kind := corev1.PodConditionType(c.kind); {
-		case kind == corev1.PodScheduled && c.status == "False":
+		switch conditionType := corev1.PodConditionType(c.conditionType); {
+		case conditionType == corev1.PodScheduled && c.status == "False":
 			e.addSentence(text.PodUnschedulable,
 				"reason", shortenMessage(cmp.Or(c.message, c.reason)))
-		case kind == corev1.PodReady && c.status == "True":
+		case conditionType == corev1.PodReady && c.status == "True":
 			e.addSentence(text.PodReady)
-		case kind == corev1.PodReady && c.oldStatus == "True":
+		case conditionType == corev1.PodReady && c.oldStatus == "True":
 			e.addSentence(text.PodNotReady)
 		}
 	}
@@ -124,9 +124,11 @@ func lastTermination(c corev1.ContainerStatus) *corev1.ContainerStateTerminated 
 	return cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
 }
 
-// showsTermination reports whether the old state already shows this termination.
-func showsTermination(c corev1.ContainerStatus, end *corev1.ContainerStateTerminated) bool {
-	was := lastTermination(c)
+// showsTermination reports whether the old status of a container already shows
+// this termination. A restart moves a termination from State to
+// LastTerminationState, where it must not be reported a second time.
+func showsTermination(old corev1.ContainerStatus, end *corev1.ContainerStateTerminated) bool {
+	was := lastTermination(old)
 	return was != nil && was.ContainerID == end.ContainerID && was.FinishedAt.Equal(&end.FinishedAt)
 }
 

@@ -25,10 +25,10 @@ func (e *explanation) describeDeployment() {
 	// Progressing=True is the normal state. Only the end of a rollout gets a
 	// sentence of its own.
 	for _, c := range e.changedConditions() {
-		if c.kind != "Progressing" || c.status != "True" {
+		if c.conditionType != "Progressing" || c.status != "True" {
 			continue
 		}
-		e.minorConditions = []string{c.kind}
+		e.minorConditions = []string{c.conditionType}
 		if c.reason == "NewReplicaSetAvailable" {
 			e.addSentence(text.RolloutDone)
 		}
@@ -49,10 +49,10 @@ func (e *explanation) describeStatefulSet() {
 
 	// A StatefulSet has no condition for its rollout, which is over when the two
 	// revisions are equal.
-	rolling := func(o map[string]any) bool {
+	isRollingOut := func(o map[string]any) bool {
 		return valueText(o, "status.currentRevision") != valueText(o, "status.updateRevision")
 	}
-	if rolling(e.old) && !rolling(e.new) {
+	if isRollingOut(e.old) && !isRollingOut(e.new) {
 		e.addSentence(text.RolloutDone)
 	}
 }
@@ -70,12 +70,14 @@ func (e *explanation) describeJob() {
 
 	for _, c := range e.changedConditions() {
 		switch {
-		case c.kind == "Complete" && c.status == "True":
+		case c.conditionType == "Complete" && c.status == "True":
 			e.addSentence(text.JobComplete)
-		case c.kind == "Failed" && c.status == "True":
+		case c.conditionType == "Failed" && c.status == "True":
 			e.addSentence(text.JobFailed, "reason", shortenMessage(cmp.Or(c.message, c.reason)))
 		}
 	}
+
+	// Keep describeConditions from repeating these sentences.
 	e.minorConditions = []string{"Complete", "Failed"}
 }
 
@@ -129,6 +131,8 @@ func (e *explanation) describeRollout() {
 		images = append(images, c.New.(string))
 	}
 
+	// The other changes of the template are not consumed, so that
+	// describeOtherFields names them.
 	inTemplate := func(c diff.Change) bool { return strings.HasPrefix(c.Path, "spec.template.") }
 	switch {
 	case len(images) > 0:
