@@ -111,8 +111,8 @@ func cronJobStatus(o map[string]any) string {
 // serviceStatus returns the address of a load balancer, or the type of another
 // service.
 func serviceStatus(o map[string]any) string {
-	if kind := textAt(o, "spec", "type"); kind != "LoadBalancer" {
-		return formatKeyValue("type", kind)
+	if serviceType := textAt(o, "spec", "type"); serviceType != "LoadBalancer" {
+		return formatKeyValue("type", serviceType)
 	}
 	return addressStatus(o)
 }
