@@ -157,8 +157,8 @@ func similarFlag(flags *pflag.FlagSet, typed string) string {
 	return ""
 }
 
-// checkLang rejects an invalid --lang. NewEnv has read the flag before it was
-// parsed.
+// checkLang rejects an invalid --lang. NewEnv has already read the flag to
+// choose the language, but could not report an error.
 func checkLang(env *cmdutil.Env, cmd *cobra.Command) error {
 	flag := cmd.Flags().Lookup("lang")
 	if flag == nil || !flag.Changed {

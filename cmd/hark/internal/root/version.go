@@ -18,7 +18,8 @@ const versionSchema = "hark.version/v1"
 // shortCommitLength is the number of digits of a commit hash in the text format.
 const shortCommitLength = 12
 
-// released is the version of a release, set by the linker.
+// released is the version of a release, set by the linker. .goreleaser.yaml
+// refers to it by name.
 var released string
 
 // buildDescription describes how this program was built.
@@ -73,6 +74,7 @@ func (b buildDescription) String() string {
 }
 
 // buildOf reads the build information that the go command stores in programs.
+// info is nil if this program has none.
 func buildOf(info *debug.BuildInfo) buildDescription {
 	b := buildDescription{
 		Schema:   versionSchema,
