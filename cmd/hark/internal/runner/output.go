@@ -31,23 +31,24 @@ type reporter struct {
 	// hasTimeout says that runs have a time limit.
 	hasTimeout bool
 
-	// leftChanges is set once changes were reported that have not been run.
-	leftChanges atomic.Bool
+	// hasLeftChanges is set once printLeft has warned of changes for which the
+	// program was not run, and which the next process may not see.
+	hasLeftChanges atomic.Bool
 
 	// whenErrors counts the errors of --when, including those that are not printed.
 	whenErrors atomic.Int64
 
 	mu       sync.Mutex      // guards the fields below
-	reported map[string]bool // the problems that recordProblem has seen
+	reported map[string]bool // the problems that recordIfNew has seen
 	printed  map[string]bool // keys whose run has printed something
 }
 
 // label identifies a run in each line about it: the object, the type of its
 // change and, from the second try on, the number of the try.
-func (o *reporter) label(key string, change watch.EventType, attempt int) string {
+func (r *reporter) label(key string, change watch.EventType, attempt int) string {
 	label := text.Printable(key) + " " + string(change)
 	if attempt > 1 {
-		label += o.env.Say(text.RunAttempt, "attempt", strconv.Itoa(attempt))
+		label += r.env.Say(text.RunAttempt, "attempt", strconv.Itoa(attempt))
 	}
 	return label
 }
@@ -55,41 +56,42 @@ func (o *reporter) label(key string, change watch.EventType, attempt int) string
 // timePrefix returns the current time as the beginning of a line.
 func timePrefix() string { return "[" + time.Now().Format(cmdutil.ClockFormat) + "] " }
 
-// Pass implements hook.Output. Each line gets the time and the label of its run.
-func (o *reporter) Pass(r *hook.Request, from hook.Channel, lines []byte) {
+// Pass implements hook.Output. Each line gets the time and the label of its
+// run. request is nil for what a program prints before its first request.
+func (r *reporter) Pass(request *hook.Request, from hook.Channel, lines []byte) {
 	prefix := timePrefix()
-	if r != nil {
-		key := r.Key.String()
-		prefix += o.label(key, r.Type, r.Attempt) + " "
-		o.markPrinted(key)
+	if request != nil {
+		key := request.Key.String()
+		prefix += r.label(key, request.Type, request.Attempt) + " "
+		r.markPrinted(key)
 	}
 	prefix += "| "
 
 	if from == hook.Stdout {
-		block := WithPrefix(prefix, lines, cmdutil.IsTerminal(o.env.Out))
-		if _, err := o.env.Stdout.Write(block); err != nil {
-			o.abort(err)
+		block := WithPrefix(prefix, lines, cmdutil.IsTerminal(r.env.Out))
+		if _, err := r.env.Stdout.Write(block); err != nil {
+			r.abort(err)
 		}
 		return
 	}
-	o.env.WriteStderr(WithPrefix(prefix, lines, cmdutil.IsTerminal(o.env.Err)))
+	r.env.WriteStderr(WithPrefix(prefix, lines, cmdutil.IsTerminal(r.env.Err)))
 }
 
 // markPrinted notes that the run of a key prints something, so that printResult
 // leaves out the line about its success.
-func (o *reporter) markPrinted(key string) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.printed[key] = true
+func (r *reporter) markPrinted(key string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.printed[key] = true
 }
 
 // takePrinted clears the mark of markPrinted, and returns whether it was set.
-func (o *reporter) takePrinted(key string) bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
+func (r *reporter) takePrinted(key string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 
-	printed := o.printed[key]
-	delete(o.printed, key)
+	printed := r.printed[key]
+	delete(r.printed, key)
 	return printed
 }
 
@@ -119,32 +121,32 @@ var outcomes = map[workqueue.Outcome]text.Message{
 
 // printResult prints the result of a run. A successful run that has printed
 // something gets no further line.
-func (o *reporter) printResult(r *controller.Reconcile) {
-	key := r.Key.String()
-	printed := o.takePrinted(key)
+func (r *reporter) printResult(run *controller.Reconcile) {
+	key := run.Key.String()
+	printed := r.takePrinted(key)
 
-	outcome := outcomes[r.Outcome]
+	outcome := outcomes[run.Outcome]
 	switch {
-	case printed && r.Err == nil:
+	case printed && run.Err == nil:
 		return
-	case r.MayRunElsewhere():
+	case run.MayRunElsewhere():
 		outcome = text.RunSuspended
-	case r.Outcome == workqueue.Retried && errors.Is(r.Err, hook.ErrAgain):
+	case run.Outcome == workqueue.Retried && errors.Is(run.Err, hook.ErrAgain):
 		outcome = text.RunAskedForRetry
 	}
 
-	line := o.env.Say(outcome, "run", o.label(key, engine.TypeOf(r), r.Tries),
-		"took", roundDuration(r.Duration).String(),
-		"pause", roundDuration(r.Next).String(), "reason", failureReason(r.Err))
+	line := r.env.Say(outcome, "run", r.label(key, engine.TypeOf(run), run.Tries),
+		"took", roundDuration(run.Duration).String(),
+		"pause", roundDuration(run.Next).String(), "reason", failureReason(run.Err))
 
 	// Many objects may have the same outcome, so each hint is printed only once.
 	switch {
-	case outcome == text.RunParked && o.recordProblem("parked"):
-		o.env.Warn(line, text.TryUnpark)
-	case outcome == text.RunSuspended && o.recordProblem("suspended"):
-		o.env.Warn(line, text.TryIdempotent)
+	case outcome == text.RunParked && r.recordIfNew("parked"):
+		r.env.Warn(line, text.TryUnpark)
+	case outcome == text.RunSuspended && r.recordIfNew("suspended"):
+		r.env.Warn(line, text.TryIdempotent)
 	default:
-		o.env.Log(text.Printable(cmdutil.OneLine(line)))
+		r.env.Log(text.Printable(cmdutil.OneLine(line)))
 	}
 }
 
@@ -172,11 +174,15 @@ func failureReason(err error) string {
 // maxListed limits the number of items in a list within a message.
 const maxListed = 20
 
-// printSummary prints how many objects had which result.
-func (o *reporter) printSummary(s *engine.Summary, dry bool) {
-	say := o.env.Say
+// printSummary prints how many objects had which result. Below that, it lists
+// those that are parked, are failing, or wait for their cleanup.
+func (r *reporter) printSummary(s *engine.Summary, dry bool) {
+	say := r.env.Say
+
+	// The objects that are done are always counted, and the other results only if
+	// they occurred.
 	counts := []string{say(text.CountDone, "number", strconv.Itoa(s.Done))}
-	for _, c := range [...]struct {
+	for _, result := range [...]struct {
 		message text.Message
 		number  int
 	}{
@@ -185,42 +191,49 @@ func (o *reporter) printSummary(s *engine.Summary, dry bool) {
 		{text.CountInterrupted, s.Interrupted},
 		{text.CountNotRun, s.NotRun},
 	} {
-		if c.number > 0 {
-			counts = append(counts, say(c.message, "number", strconv.Itoa(c.number)))
+		if result.number > 0 {
+			counts = append(counts, say(result.message, "number", strconv.Itoa(result.number)))
 		}
 	}
 
-	line := say(text.RunSummary, "objects", strconv.Itoa(s.Done+s.Undone()),
-		"counts", o.env.Lang.List(counts), "runs", strconv.Itoa(s.Runs))
+	headline := say(text.RunSummary,
+		"objects", strconv.Itoa(s.Done+s.Undone()),
+		"counts", r.env.Lang.List(counts),
+		"runs", strconv.Itoa(s.Runs))
 	if dry {
-		line = say(text.DryRunSummary, "objects", strconv.Itoa(s.Done))
+		headline = say(text.DryRunSummary, "objects", strconv.Itoa(s.Done))
 	}
 
 	var cleanups []string
 	for _, k := range s.WaitingCleanups {
 		cleanups = append(cleanups, say(text.SummaryCleanup, "key", k.String()))
 	}
-	o.env.Log(line + o.listFailures(text.SummaryParked, s.ParkedKeys) +
-		o.listFailures(text.SummaryFailing, s.FailingKeys) + o.list(cleanups))
+
+	r.env.Log(headline +
+		r.listFailures(text.SummaryParked, s.ParkedKeys) +
+		r.listFailures(text.SummaryFailing, s.FailingKeys) +
+		r.list(cleanups))
 }
 
 // listFailures returns a list with a line for each object.
-func (o *reporter) listFailures(m text.Message, failures []engine.Failure) string {
+func (r *reporter) listFailures(m text.Message, failures []engine.Failure) string {
 	var lines []string
 	for _, f := range failures {
 		lines = append(lines,
-			o.env.Say(m, "key", f.Key.String(), "tries", strconv.Itoa(f.Tries), "reason", f.Error))
+			r.env.Say(m, "key", f.Key.String(), "tries", strconv.Itoa(f.Tries), "reason", f.Error))
 	}
-	return o.list(lines)
+	return r.list(lines)
 }
 
-// list returns the first maxListed lines, each indented and after a line end.
-func (o *reporter) list(lines []string) string {
+// list formats lines for appending to a headline: each is indented, and begins
+// with a line end. Those after the first maxListed are replaced by one line
+// that says how many more there are.
+func (r *reporter) list(lines []string) string {
 	var list strings.Builder
 	for i, line := range lines {
 		if i == maxListed {
 			list.WriteString("\n" +
-				o.env.Say(text.SummaryMore, "number", strconv.Itoa(len(lines)-maxListed)))
+				r.env.Say(text.SummaryMore, "number", strconv.Itoa(len(lines)-maxListed)))
 			break
 		}
 		list.WriteString("\n  " + text.Printable(cmdutil.OneLine(line)))

@@ -205,7 +205,7 @@ func (r *Runner) RequireAllDone(s *engine.Summary, try string) error {
 
 // LeftChanges reports, after Run, whether changes were not run that the next
 // process may not see.
-func (r *Runner) LeftChanges() bool { return r.output.leftChanges.Load() }
+func (r *Runner) LeftChanges() bool { return r.output.hasLeftChanges.Load() }
 
 // UndoneError returns a failure about work that was not done. With --once, it
 // fails the command even if the reader of stdout has gone, which otherwise
