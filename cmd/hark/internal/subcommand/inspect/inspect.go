@@ -232,8 +232,8 @@ func printLines(env *cmdutil.Env, lines []string) error {
 // printKey prints the details of a key. The argument is
 // CONTROLLER/NAMESPACE/NAME, or a part of it that matches only one key.
 func (r *dashReader) printKey(ctx context.Context, key, format string) error {
-	// The object may be newer than the dashboard's snapshot, so the first
-	// request asks for a fresh one.
+	// A dashboard answers from a snapshot of its keys, which may lack an object
+	// that was just created. So the first request asks for a fresh one.
 	path := "api/keys/" + escapePath(key) + "?fresh=true"
 	if isPartial := strings.Count(key, "/") < 2; isPartial {
 		id, err := r.findKey(ctx, key)
@@ -252,11 +252,11 @@ func (r *dashReader) printKey(ctx context.Context, key, format string) error {
 		return cmdutil.WriteJSON(r.env.Stdout, raw)
 	}
 
-	nextRun, err := r.describeNextRun(ctx, &details)
+	retryAdvice, err := r.fetchRetryAdvice(ctx, &details)
 	if err != nil {
 		return err
 	}
-	return printLines(r.env, formatKeyDetails(r.env, &details, nextRun))
+	return printLines(r.env, formatKeyDetails(r.env, &details, retryAdvice))
 }
 
 // maxSuggestions is the number of keys that the error for an ambiguous argument
@@ -302,14 +302,15 @@ func (r *dashReader) explainUnknownKey(ctx context.Context, key string) string {
 	unknown := r.env.Say(text.NoSuchKey, "key", key)
 	status, _, err := r.fetchStatus(ctx)
 	if err != nil {
+		// The status would only add a hint, so its error must not replace the answer.
 		return unknown
 	}
 
 	// The dashboard may miss an object if an informer has a problem, or if a
 	// controller is not observed or not running.
-	hiding := []string{"unobserved", "not-elected", "starting", "stopped"}
+	hidingCodes := []string{"unobserved", "not-elected", "starting", "stopped"}
 	for _, a := range slices.Concat(status.Attention, status.Notices) {
-		if a.Informer == "" && !slices.Contains(hiding, a.Code) {
+		if a.Informer == "" && !slices.Contains(hidingCodes, a.Code) {
 			continue
 		}
 		reason := describeProblem(r.env, &a)
@@ -321,12 +322,14 @@ func (r *dashReader) explainUnknownKey(ctx context.Context, key string) string {
 	return unknown
 }
 
-// describeNextRun says how to retry a parked key, which is one that failed for
+// fetchRetryAdvice says how to retry a parked key, which is one that failed for
 // good. It returns "" for other keys.
-func (r *dashReader) describeNextRun(ctx context.Context, k *dashapi.KeyDetails) (string, error) {
+func (r *dashReader) fetchRetryAdvice(ctx context.Context, k *dashapi.KeyDetails) (string, error) {
 	if k.State != "parked" {
 		return "", nil
 	}
+
+	// Point to the web page only if the dashboard allows requeuing there.
 	status, _, err := r.fetchStatus(ctx)
 	if err != nil || len(status.Actions) == 0 {
 		return r.env.Say(text.AgainIfChanged), err

@@ -14,11 +14,11 @@ import (
 
 // formatKeyDetails returns the lines that "hark inspect ADDR KEY" prints: a
 // title, a table of facts, a stack if there is one, the last runs, and the
-// object. nextRun says how to retry a key that failed for good, or is "".
-func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, nextRun string) []string {
+// object. retryAdvice says how to retry a key that failed for good, or is "".
+func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, retryAdvice string) []string {
 	facts := factTable{env: env}
 	facts.addState(k)
-	facts.addNextRun(k, nextRun)
+	facts.addNextRun(k, retryAdvice)
 	facts.addMissedChanges(k)
 	if k.Loop != nil {
 		facts.add(text.HeadLoop, describeLoop(env, k.Loop.Runs, k.Loop.Field, k.Loop.By))
@@ -63,6 +63,7 @@ func displayedState(k *dashapi.KeyDetails) string {
 	case k.Stuck:
 		return "stuck"
 	case hasFinished && isGone:
+		// The newest run says why, unless it still had the object.
 		return cmp.Or(k.Runs[0].Absence, "not found")
 	}
 	return k.State
@@ -100,13 +101,15 @@ func (t *factTable) addState(k *dashapi.KeyDetails) {
 }
 
 // addNextRun adds when and why the key runs next, and what it waits for.
-func (t *factTable) addNextRun(k *dashapi.KeyDetails, nextRun string) {
+func (t *factTable) addNextRun(k *dashapi.KeyDetails, retryAdvice string) {
+	// A limited key has finished its backoff, and waits for the rate limit that
+	// all retries share. So there is no time to show.
 	if k.Limited {
 		t.add(text.HeadWaitsFor, t.env.Say(text.DashRetryLimit))
 	} else {
 		t.add(text.HeadNext, describeNext(t.env, &k.Key, k.Time))
 	}
-	t.add(text.HeadRunsAgain, nextRun)
+	t.add(text.HeadRunsAgain, retryAdvice)
 	if k.State == "queued" && k.Cause != nil {
 		t.add(text.HeadWhy, describeCause(t.env, k.Cause))
 	}
@@ -243,6 +246,8 @@ func describeCause(env *cmdutil.Env, c *dashapi.Cause) string {
 	if c.Read {
 		parts = []string{env.Say(text.DashCauseWasRead, "change", strings.Join(parts, " "))}
 	}
+
+	// The change came before the run, but need not have caused it.
 	if c.Preceded {
 		parts = slices.Insert(parts, 0, env.Say(text.DashCauseUnknown))
 	}

@@ -166,7 +166,8 @@ func formatLoad(env *cmdutil.Env, load *dashapi.Load, controllers []dashapi.Cont
 		return nil
 	}
 
-	// The number of queued keys is incomplete if any queue hides its keys.
+	// Without a controller, the dashboard sees neither workers nor queues. The
+	// number of queued keys is also incomplete if any queue hides its keys.
 	isLengthOnly := func(c dashapi.Controller) bool { return c.LengthOnly }
 	knowsWorkers := len(controllers) > 0
 	knowsQueues := knowsWorkers && !slices.ContainsFunc(controllers, isLengthOnly)

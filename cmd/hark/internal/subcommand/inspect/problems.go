@@ -36,6 +36,9 @@ func formatProblems(env *cmdutil.Env, status *dashapi.Status) []string {
 // problemRow returns the headline, age and details of a problem or a notice.
 func problemRow(env *cmdutil.Env, mark string, a *dashapi.Attention, now time.Time) []string {
 	headline := describeProblem(env, a)
+
+	// The dashboard lists only a few problems of one sort. In the last of them,
+	// More counts those that it left out.
 	if a.More > 0 {
 		more := text.AttentionMoreKeys
 		if a.Error != "" {
@@ -161,6 +164,8 @@ func headlineFor(a *dashapi.Attention) text.Message {
 	if headline, ok := headlinesOfOneKey[a.Code]; ok && a.Key != "" {
 		return headline
 	}
+
+	// For a stale informer, Keys counts the keys that wait for it.
 	if a.Stale && a.Keys > 0 {
 		return text.AttentionStale
 	}
