@@ -152,6 +152,9 @@ func (o *options) podArguments(cmd *cobra.Command, types, program []string) []st
 	if namespaces := o.run.Selection.Connection.Namespaces; len(namespaces) > 1 {
 		args = append(args, "--namespace="+strings.Join(namespaces, ","))
 	}
+
+	// Visit has skipped the flags that the user did not set, and "hark run" does
+	// not share this default.
 	if !cmd.Flags().Changed("dash") {
 		args = append(args, "--dash="+defaultDashAddr)
 	}
@@ -197,8 +200,9 @@ func flagValues(flag *pflag.Flag) []string {
 	return []string{strings.Join(list.GetSlice(), ",")}
 }
 
-// escapeReferences keeps Kubernetes from replacing $(NAME) and $$ in an argument
-// or a variable.
+// escapeReferences keeps Kubernetes from replacing $(NAME) and $$ in an
+// argument or a variable. Kubernetes leaves any other $ alone, so a value
+// without these two needs no escapes.
 func escapeReferences(value string) string {
 	if strings.Contains(value, "$(") || strings.Contains(value, "$$") {
 		return strings.ReplaceAll(value, "$", "$$")

@@ -218,6 +218,7 @@ func (o *options) checkOwnFlags(env *cmdutil.Env, cmd *cobra.Command, program []
 // defaultName returns the default of --name, such as "notify-pods" for the
 // program ./notify.sh and the resource pods.
 func defaultName(program []string, resource string) string {
+	// checkOwnFlags has made sure that the program has a usable name.
 	file, _ := commandOf(program).ProgramName()
 	name := slugOf(file) + "-" + resource
 

@@ -70,6 +70,8 @@ func parseGrant(env *cmdutil.Env, value string) (g grant, err error) {
 	}
 
 	for _, t := range g.targets {
+		// With :sub=, the user has named the subresource, so the name is meant as
+		// one of an object.
 		if !hasSubresource && slices.Contains(commonSubresources, t.Name) {
 			return g, errors.New(env.Say(text.SubresourceAsName, "value", value, "name", t.Name))
 		}

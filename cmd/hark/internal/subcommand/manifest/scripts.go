@@ -67,7 +67,8 @@ func usesWrongPath(program []string, localPath string) bool {
 		return true // it would be looked up in PATH
 	}
 
-	// The script's local directory does not exist in the pod.
+	// The script's local directory does not exist in the pod. So its local path
+	// works there only if it has no directory, as in NAME or ./NAME.
 	return slices.ContainsFunc(program, func(word string) bool {
 		word = filepath.Clean(word)
 		return word == filepath.Clean(localPath) && word != name
