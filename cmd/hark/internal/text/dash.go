@@ -8,7 +8,7 @@ var (
 	DashboardURL = message("dashboard: {url}", "仪表盘：{url}")
 )
 
-// Package dashserver returns these errors if it cannot serve the dashboard.
+// Why the dashboard cannot be served, and what to try.
 var (
 	FlagNeedsDash = message("{flag} needs --dash HOST:PORT", "{flag} 需要 --dash HOST:PORT")
 
