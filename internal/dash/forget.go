@@ -14,17 +14,25 @@ import (
 // This file bounds the memory of a recorder. It drops the histories of deleted
 // objects, and the oldest of the object versions that are kept to show diffs.
 
-// A sweep keeps the history of a deleted object for at least sweepInterval, and
-// those of the last maxDeleted objects for keepDeleted. The limits maxFailed and
-// maxOthers may displace a history sooner.
 const (
+	// sweepInterval is the time between two sweeps, which call forgetDeleted.
 	sweepInterval = time.Minute
-	keepDeleted   = time.Hour
-	maxDeleted    = 100
+
+	// keepDeleted is the time after which a sweep drops the history of a deleted
+	// object.
+	keepDeleted = time.Hour
+
+	// maxDeleted is how many such histories a sweep keeps, not counting those
+	// that it has only just marked.
+	maxDeleted = 100
 )
 
-// forgetDeleted drops the histories of deleted objects, within the limits
-// above. The first sweep that misses an object only marks its history.
+// forgetDeleted drops the histories of deleted objects that are too old or too
+// many. The first sweep that misses an object only marks its history, so that
+// it can still be seen until the next one.
+//
+// Apart from sweeps, any history may be displaced when the recorder exceeds
+// maxFailed or maxOthers.
 func (r *recorder) forgetDeleted(now time.Time) {
 	if r.controller.Status().Kind.GVK.Empty() { // the items of a plain pool have no objects
 		return
@@ -46,7 +54,7 @@ func (r *recorder) forgetDeleted(now time.Time) {
 		}
 	}
 
-	// The most recent deletions go first, because they are the ones to keep.
+	// Sort from the newest deletion to the oldest, so that the newest are kept.
 	slices.SortFunc(candidates, func(a, b watch.Key) int {
 		return r.keys[b].goneSince.Compare(r.keys[a].goneSince)
 	})
@@ -93,7 +101,10 @@ func (r *recorder) forgetHistory(k watch.Key) {
 	}
 }
 
-// versionsLimit returns the limit of runVersions in bytes. The caller holds mu.
+// versionsLimit returns the limit of runVersions in bytes. It grows with the
+// number of remembered keys, between a floor and a ceiling. Those two are for
+// the whole dashboard, so each controller gets an equal share of them. The
+// caller holds mu.
 func (r *recorder) versionsLimit() int {
 	controllers := int(r.board.numControllers.Load())
 	return min(
@@ -105,35 +116,36 @@ func (r *recorder) versionsLimit() int {
 // hold. A cause that loses them before they were compared is shown without a
 // diff. recorder.mu guards it.
 type keptVersions struct {
-	changes list.List // of *runCause, the oldest first
-	bytes   int       // of those changes, with their versions
+	causes list.List // of *runCause, the oldest first
+	bytes  int       // of those causes, with their versions
 }
 
-// changeOverhead is the size of a change without its versions, in bytes.
-const changeOverhead = 512
+// causeOverhead is the size of a cause without its versions, in bytes.
+const causeOverhead = 512
 
-// add counts the versions of a change, and forgets older ones above a limit of
-// bytes. The newest change stays even if it alone exceeds the limit.
+// add counts the versions of a cause, and forgets older ones above a limit of
+// bytes. The newest cause stays even if it alone exceeds the limit.
 func (v *keptVersions) add(c *runCause, limit int) {
 	if c.versions == nil {
 		return
 	}
 
-	c.element = v.changes.PushBack(c)
-	v.bytes += c.bytes + changeOverhead
-	for v.bytes > limit && v.changes.Len() > 1 {
-		v.release(v.changes.Front().Value.(*runCause))
+	c.element = v.causes.PushBack(c)
+	v.bytes += c.bytes + causeOverhead
+	for v.bytes > limit && v.causes.Len() > 1 {
+		v.release(v.causes.Front().Value.(*runCause))
 	}
 }
 
-// release forgets the versions of changes.
-func (v *keptVersions) release(changes ...*runCause) {
-	for _, c := range changes {
+// release forgets the versions of causes. It skips those that have none, or
+// have lost them already.
+func (v *keptVersions) release(causes ...*runCause) {
+	for _, c := range causes {
 		if c.element == nil {
 			continue
 		}
-		v.changes.Remove(c.element)
-		v.bytes -= c.bytes + changeOverhead
+		v.causes.Remove(c.element)
+		v.bytes -= c.bytes + causeOverhead
 		c.element = nil
 		c.versions = nil
 	}
