@@ -92,13 +92,16 @@ const (
 	maxDiscoveryDoublings = 5
 )
 
-// limitDiscovery returns the context for a discovery that only explains a
-// failed request, and so must not hold up the next try for long. The limit
-// doubles each time that it is exceeded, so that a slow server gets to answer
-// in the end. The caller must call finish after the discovery.
+// limitDiscovery returns the context for a discovery, which either follows a
+// failed request or precedes a request for an optional kind. The caller must
+// call finish after the discovery.
+//
+// Once a request has worked, the next may work without the answer, so the
+// context has a time limit. The limit doubles each time that it is exceeded, so
+// that a slow server gets to answer in the end.
 func (s *Source) limitDiscovery(ctx context.Context) (limited context.Context, finish func()) {
-	// If no request has ever worked, another try is unlikely to succeed without
-	// the answer.
+	// If no request has worked yet, one is unlikely to succeed without the
+	// answer.
 	if !s.hasWorked() {
 		return ctx, func() {}
 	}

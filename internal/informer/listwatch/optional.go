@@ -23,6 +23,9 @@ import (
 
 // GuessKind returns a kind that the server has not confirmed. A Source with
 // Options.Optional replaces it.
+//
+// The guess is namespaced, because a selection ignores its namespaces for a
+// cluster-scoped kind. It is watchable, because the caller means to watch it.
 func GuessKind(gvk schema.GroupVersionKind) kube.Kind {
 	resource, singular := meta.UnsafeGuessKindToResource(gvk)
 	return kube.Kind{
@@ -53,6 +56,8 @@ func (s *Source) discoverKind(ctx context.Context) (kube.Kind, error) {
 		return s.resolveResource(ctx, known.GVR)
 	}
 
+	// DiscoverKind looks only at one version, so a kind that it misses may be
+	// installed in another. With AnyVersion, that one will do.
 	kind, err := s.client.DiscoverKind(ctx, known.GVK)
 	if _, isMissing := errors.AsType[*kube.NoKindError](err); isMissing && s.options.AnyVersion {
 		if other, found := s.findOtherVersion(ctx, known); found {
@@ -98,7 +103,9 @@ func (s *Source) resolveResource(
 func (s *Source) openOptional(
 	ctx context.Context, r connection.Request, parameters url.Values,
 ) (*responseBody, error) {
-	// A discovery that fails says nothing against a kind that has worked.
+	// If discovery says that the kind is gone, there is nothing to request. If
+	// discovery itself fails, a kind that has worked before is probably still
+	// there, so the request is sent anyway. Any other kind may still be a guess.
 	discoveryErr := s.confirmKind(ctx, r)
 	mayWork := s.hasWorked() && !errors.Is(discoveryErr, protocol.ErrKindGone)
 	if discoveryErr != nil && !mayWork {
@@ -107,11 +114,15 @@ func (s *Source) openOptional(
 
 	b, err := s.openWithPlainFallback(ctx, r, s.Kind(), parameters)
 	if code := statusCode(err); code == http.StatusForbidden || code == http.StatusNotFound {
+		// The kind may have been removed, so the next request asks discovery first.
 		s.confirmed.Store(false)
 
-		// Without discovery, the code does not tell whether the kind is missing.
+		// If discovery has failed too, report that. The status code alone does not
+		// tell a missing kind from a missing permission.
 		return nil, cmp.Or(discoveryErr, err)
 	}
+
+	// A successful request confirms the kind, even if discovery has failed.
 	if err == nil {
 		s.confirmed.Store(true)
 	}
