@@ -43,36 +43,14 @@ const (
 	// minProofLimit is how long a watch that is behind may catch up. If the last
 	// list took longer, it gets that time.
 	minProofLimit = 10 * time.Second
-	// proofRetryInterval is how long no proof is tried after the server has sent
-	// no bookmark for one.
+	// proofRetryInterval is how long no proof is tried after a watch without
+	// changes has failed to reach the target: the server sent either no bookmark,
+	// or one that was too old.
 	proofRetryInterval = time.Hour
 	// maxSmallList is the size in bytes up to which a list is better than a proof,
 	// which takes a second or two.
 	maxSmallList = 50_000
 )
-
-// sizeEstimate estimates the bytes of a list from the objects that have arrived
-// since the last one began.
-type sizeEstimate struct {
-	objects        int64 // in the sink
-	samples, bytes int64 // number and total size of the items and events
-}
-
-// record accounts for one list item or event.
-func (s *sizeEstimate) record(t watch.EventType, object *wire.Object) {
-	s.samples++
-	s.bytes += int64(object.Size())
-
-	switch t {
-	case watch.EventAdded:
-		s.objects++
-	case watch.EventDeleted:
-		s.objects--
-	}
-}
-
-// listBytes returns the number of objects times their average size.
-func (s *sizeEstimate) listBytes() int64 { return s.objects * (s.bytes / max(s.samples, 1)) }
 
 // startCatchUp begins a proof, or a consistent list.
 func (m *machine) startCatchUp(now time.Time, out *effects) {
@@ -224,9 +202,36 @@ func (m *machine) handleProofFailure(err *watch.Error, now time.Time, out *effec
 // finishProof returns to a watch of the usual length.
 func (m *machine) finishProof(now time.Time, out *effects) {
 	m.proof = proof{}
+
+	// The proof has compared the sink with the server, as a version check does.
+	// So the silence before it calls for no further check, and the failure that
+	// led to an interrupted check is out of date.
 	m.silence = 0
 	m.watchFailure = nil
 
 	out.add(effect{kind: caughtUp})
 	m.openWatch(now, out)
 }
+
+// sizeEstimate estimates the bytes of a list from the objects that have arrived
+// since the last one began. shouldTryProof uses it to recognize a small list.
+type sizeEstimate struct {
+	objects        int64 // in the sink
+	samples, bytes int64 // number and total size of the items and events
+}
+
+// record accounts for one list item or event.
+func (s *sizeEstimate) record(t watch.EventType, object *wire.Object) {
+	s.samples++
+	s.bytes += int64(object.Size())
+
+	switch t {
+	case watch.EventAdded:
+		s.objects++
+	case watch.EventDeleted:
+		s.objects--
+	}
+}
+
+// listBytes returns the number of objects times their average size.
+func (s *sizeEstimate) listBytes() int64 { return s.objects * (s.bytes / max(s.samples, 1)) }
