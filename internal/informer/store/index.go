@@ -25,13 +25,13 @@ const Unindexed = "\x00unindexed"
 // Each record also lists its buckets. So an update or deletion finds them
 // without calling the function for the old object again.
 type index struct {
-	name    string
-	values  IndexFunc
-	buckets map[string]*indexBucket
+	name      string
+	indexFunc IndexFunc
+	buckets   map[string]*indexBucket
 }
 
-func newIndex(name string, values IndexFunc) *index {
-	return &index{name: name, values: values, buckets: map[string]*indexBucket{}}
+func newIndex(name string, indexFunc IndexFunc) *index {
+	return &index{name: name, indexFunc: indexFunc, buckets: map[string]*indexBucket{}}
 }
 
 // indexBucket holds the records under one value of an index.
@@ -86,7 +86,7 @@ func (x *index) computeValues(dst []string, object *wire.Object) (values []strin
 		}
 	}()
 
-	values, err = x.values(dst[:0], object)
+	values, err = x.indexFunc(dst[:0], object)
 	if err != nil {
 		err = fmt.Errorf("store: index %q at %s: %w", x.name, object.Key(), err)
 		return []string{Unindexed}, err
@@ -170,13 +170,13 @@ func (r *record) setIndexValues(indexes []*index, values [][]string) {
 // AddIndex adds an index of the present and all later objects. It fails if the
 // name is taken. Nothing else may change the store meanwhile, and a Plan from
 // before the call must not be stored after it.
-func (w *Writer) AddIndex(name string, values IndexFunc) error {
+func (w *Writer) AddIndex(name string, indexFunc IndexFunc) error {
 	s := w.store
 	if s.indexPosition(name) >= 0 {
 		return fmt.Errorf("there is an index %q already", name)
 	}
 
-	x := newIndex(name, values)
+	x := newIndex(name, indexFunc)
 	var failures []error
 	compute := func(object *wire.Object) []string {
 		values, err := x.computeValues(nil, object)
