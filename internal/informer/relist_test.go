@@ -3,6 +3,7 @@ package informer
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -241,4 +242,79 @@ func TestStoreSink_replacesNewerObjectsAtTheEndOfAConsistentList(t *testing.T) {
 	if n := r.Status().Pending; n != 5+5 {
 		t.Errorf("%d events wait for the handler; want 5, one each for a, b and c, and two for d", n)
 	}
+}
+
+func TestRelist_isNotStaleBecauseAnEarlierOneWas(t *testing.T) {
+	i := New(watchtest.New(), Options{})
+	list(i, "20", "a@20")
+	sinkOf(i).Begin(false)
+	if !sinkOf(i).Put(watchtest.Object("a@5")) {
+		t.Fatal("a@5 is not stale")
+	}
+
+	sinkOf(i).Begin(true)
+	if sinkOf(i).Put(watchtest.Object("a@21")) {
+		t.Error("a@21 is stale in the next list")
+	}
+}
+
+// The objects of a real reader are borrowed, unlike those of watchtest, so the next event overwrites them.
+func TestRelist_keepsTheFinalStateOfADeletionDuringTheList(t *testing.T) {
+	i := New(watchtest.New(), Options{})
+	h := handle(t, i, func(Event) {}, HandlerOptions{})
+	list(i, "10", "a/A@1")
+	takeEvents(t, h)
+
+	const body = `{"type":"DELETED","object":{"metadata":{"namespace":"ns","name":"a","uid":"A","resourceVersion":"11"}}}
+{"type":"ADDED","object":{"metadata":{"namespace":"ns","name":"b","uid":"B","resourceVersion":"12"}}}
+`
+	reader := wire.NewWatchReader(strings.NewReader(body), wire.JSON, wire.Options{})
+	sinkOf(i).Begin(true)
+	sinkOf(i).Put(watchtest.Object("a/A@1"))
+	for range 2 {
+		e, err := reader.Next()
+		if err != nil {
+			t.Fatal(err)
+		}
+		sinkOf(i).Apply(watch.EventType(e.Type), e.Object)
+	}
+	sinkOf(i).Commit(wire.ParseVersion("12"), false)
+
+	expect(t, "store", content(i.Store()), []string{"b/B@12"})
+	if got, want := takeEvents(t, h), "a/A@11>- ->b/B@12"; got != want {
+		t.Errorf("events %s; want %s", got, want)
+	}
+}
+
+func TestRelist_endsAPendingWriteOnlyIfItIsConsistent(t *testing.T) {
+	i := New(watchtest.New(), Options{})
+	list(i, "10")
+	write := i.AddPendingWrite(PendingWrite{Key: watchtest.Key("a")})
+
+	sinkOf(i).Begin(true) // breaks off
+	sinkOf(i).Begin(false)
+	sinkOf(i).Commit(wire.ParseVersion("11"), false)
+	if write.hasEnded() {
+		t.Error("a list that may be outdated has ended the wait")
+	}
+
+	list(i, "12", "a@12")
+	if !write.hasEnded() {
+		t.Error("a consistent list has not ended the wait")
+	}
+}
+
+func TestOnMissedChanges_reportsThatAMissingKindIsNowForbidden(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		forbidden := watchtest.Refuse(watch.ErrorForbidden)
+		source := watchtest.New(append(gone(3), slices.Repeat([]watchtest.Answer{forbidden}, 100)...)...)
+		i := New(source, Options{Optional: true})
+		var calls atomic.Int32
+		handle(t, i, func(Event) {}, HandlerOptions{OnMissedChanges: func() { calls.Add(1) }})
+		run(t, i)
+		time.Sleep(5 * time.Minute)
+		if n := calls.Load(); n != 1 {
+			t.Errorf("%d calls; want one, when the reason changes", n)
+		}
+	})
 }
