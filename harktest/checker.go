@@ -107,7 +107,7 @@ func (c *checker) tryEarlyDeletion(t *testing.T, steps []Step) {
 		if err := cmp.Or(reference.failure, reference.exitErr); err != nil || reference.isRunaway {
 			c.note("%q was not tried right after the creation, "+
 				"because that fails or loops without a fault (error: %v)",
-				steps[len(steps)-1].Name, err)
+				steps[len(steps)-1].Name, selfComparison(reference).HideSecrets(fmt.Sprint(err)))
 			return
 		}
 		runs = append(runs, &reference.history)

@@ -25,7 +25,8 @@ func (c *checker) playReference(t *testing.T, o trialOptions) *trial {
 	switch {
 	case isDuplicateName(run.exitErr):
 		t.Fatalf("harktest: the controller cannot start twice: %v\n"+
-			"Set Controller.SkipNameValidation in the manager's options.", run.exitErr)
+			"Set Controller.SkipNameValidation in the manager's options.",
+			selfComparison(run).HideSecrets(run.exitErr.Error()))
 	case run.exitErr != nil:
 		// This comes before run.failure, because a step may have failed as a result.
 		t.Fatalf("harktest: without any fault, the controller has returned an error: %v",

@@ -272,3 +272,26 @@ func TestCheck_delaysOnlyTheWatchesOfTheController(t *testing.T) {
 	}
 	harktest.Check(t, s)
 }
+
+func TestCheck_hidesSecretsInTheNoteOnAnEarlyDeletion(t *testing.T) {
+	const token = "hunter2-is-the-password"
+	s := living(func(j job) error { return j.create("login", map[string]string{"token": token}) })
+	s.Accept = []string{"*"}
+
+	// The deletion fails if the step before it is left out.
+	var isPrepared bool
+	s.Setup = func(*harktest.Server) error { isPrepared = false; return nil }
+	s.Steps[1].Do = func(context.Context, *harktest.Server) error { isPrepared = true; return nil }
+	deleteApp := s.Steps[2].Do
+	s.Steps[2].Do = func(ctx context.Context, server *harktest.Server) error {
+		if !isPrepared {
+			return errors.New("cannot revoke " + token)
+		}
+		return deleteApp(ctx, server)
+	}
+
+	notes := strings.Join(harktest.Check(t, s).Notes, "\n")
+	if !strings.Contains(notes, "cannot revoke REDACTED") || strings.Contains(notes, token) {
+		t.Errorf("got %q; want the error without the token", notes)
+	}
+}
