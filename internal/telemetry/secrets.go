@@ -58,7 +58,7 @@ func (s *Secrets) Add(kind *kube.Kind, objects ...*wire.Object) {
 
 // Hide wraps err in an error whose text lacks the values of the Secrets. The
 // search for them is put off until the text is first read. If the Secrets exceed
-// maxSecretBytes, the whole text is withheld.
+// maxSecretBytes or cannot be decoded, the whole text is withheld.
 func (s *Secrets) Hide(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -77,14 +77,15 @@ func (s *Secrets) Hide(err error) error {
 }
 
 // redactedText returns the text of err without the values of the given Secrets.
-// It skips a Secret that cannot be decoded.
+// It withholds the whole text if one of them cannot be decoded.
 func redactedText(err error, secrets map[*wire.Object]*kube.Kind) string {
 	var values []map[string]any
 	for raw, kind := range secrets {
 		var object unstructured.Unstructured
-		if codec.Decode(kind.GVK, raw, &object) == nil {
-			values = append(values, object.Object)
+		if codec.Decode(kind.GVK, raw, &object) != nil {
+			return withheldText(err)
 		}
+		values = append(values, object.Object)
 	}
 	return redact.Text(err.Error(), values...)
 }

@@ -18,8 +18,9 @@ const (
 	Mask = "REDACTED"
 	// MaskChanged replaces a value that differs from the older version.
 	MaskChanged = "REDACTED/CHANGED"
-	// Withheld replaces a text that is too expensive to search.
-	Withheld = "(text withheld: searching it for the values of Secrets would take too long)"
+	// Withheld replaces a text that is too expensive to search, or whose
+	// Secrets cannot be decoded.
+	Withheld = "(text withheld: it could not be searched for the values of Secrets)"
 )
 
 // valueFields are the fields in which a Secret holds its values.
