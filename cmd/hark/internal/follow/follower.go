@@ -108,8 +108,8 @@ type Options struct {
 
 	// Attach is called for each informer before it runs.
 	Attach func(*listwatch.Source, *informer.Informer) error
-	// Ready is called for each target once its existing objects are printed. It
-	// is not called for a target that turns out to duplicate another.
+	// Ready is called for each target once its existing objects are printed, or
+	// as soon as it turns out to duplicate another.
 	Ready func()
 	// Printed is called after each event that was written to Out.
 	Printed func(informer.Event)
@@ -193,6 +193,9 @@ func (f *Follower) runInformer(
 	if len(namespaces) == 0 {
 		// Another target has turned out to select the same objects.
 		f.synced.Add(1)
+		if f.options.Ready != nil {
+			f.options.Ready()
+		}
 		return nil
 	}
 

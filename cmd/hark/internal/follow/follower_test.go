@@ -8,7 +8,9 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -166,4 +168,33 @@ func TestRun_returnsTheErrorOfATarget(t *testing.T) {
 	if !errors.Is(err, errEnough) {
 		t.Errorf("Run: %v; want the error of the one target", err)
 	}
+}
+
+func TestFollower_reportsADuplicateTargetAsReady(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := harktest.StartWith(t, harktest.Options{InMemory: true})
+		client, err := kube.New(server.Config(), kube.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		target := Target{Resolve: func(ctx context.Context) (kube.Kind, error) {
+			return client.Resolve(ctx, "configmaps")
+		}}
+		var ready atomic.Int32
+		f := New(Options{
+			Client:  client,
+			Printer: printer.New(printer.Options{}),
+			Out:     io.Discard,
+			Ready:   func() { ready.Add(1) },
+		})
+
+		ctx, cancel := context.WithTimeoutCause(t.Context(), time.Minute, errEnough)
+		defer cancel()
+		if err := f.Run(ctx, []Target{target, target}); !errors.Is(err, errEnough) {
+			t.Fatal(err)
+		}
+		if got := ready.Load(); got != 2 {
+			t.Errorf("%d targets are ready; want 2", got)
+		}
+	})
 }
