@@ -184,6 +184,14 @@ func (l informerLogHandler) Enabled(ctx context.Context, level slog.Level) bool 
 	return isWorking && l.Handler.Enabled(ctx, level)
 }
 
+func (l informerLogHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return informerLogHandler{Handler: l.Handler.WithAttrs(attrs), manager: l.manager}
+}
+
+func (l informerLogHandler) WithGroup(name string) slog.Handler {
+	return informerLogHandler{Handler: l.Handler.WithGroup(name), manager: l.manager}
+}
+
 // prepare prepares each controller, and makes the checks that need no server.
 func (m *Manager) prepare(controllers []*Controller) error {
 	if shared := m.options.Factory; shared != nil && shared.Client() != m.client {
