@@ -158,16 +158,17 @@ func (s *keySearch) addHistoryOnlyKeys(r *recorder) {
 }
 
 // matchesText reports whether the text of the query, which is in lower case,
-// occurs in the namespace, the name or the last error of a key. It assumes that
-// names are in lower case too.
+// occurs in the namespace, the name or the last error of a key. Even names may
+// have capitals, for example those of Roles.
 func (s *keySearch) matchesText(k *keyEntry) bool {
+	matches := func(text string) bool { return strings.Contains(strings.ToLower(text), s.text) }
 	switch {
 	case s.text == "":
 		return true
-	case strings.Contains(k.name.Name, s.text), strings.Contains(k.name.Namespace, s.text):
+	case matches(k.name.Name), matches(k.name.Namespace):
 		return true
-	case strings.Contains(s.text, "/") && strings.Contains(k.name.String(), s.text):
+	case strings.Contains(s.text, "/") && matches(k.name.String()):
 		return true
 	}
-	return k.Error != "" && strings.Contains(strings.ToLower(k.Error), s.text)
+	return matches(k.Error)
 }

@@ -142,3 +142,13 @@ func BenchmarkKeys(b *testing.B) {
 		})
 	}
 }
+
+func TestKeys_searchIgnoresTheCaseOfNames(t *testing.T) {
+	d := New(Options{})
+	d.addController("a", &many{objects: []watch.Key{{Namespace: "Shop", Name: "PodReader"}}})
+	for _, text := range []string{"PodReader", "podreader", "Shop", "Shop/Pod"} {
+		if got := listKeys(t, d, "q="+text).Matched; got != 1 {
+			t.Errorf("%q matches %d keys; want 1", text, got)
+		}
+	}
+}
