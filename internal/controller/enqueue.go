@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"errors"
 	"time"
 
 	"github.com/gocampus/hark/internal/telemetry"
@@ -14,7 +13,7 @@ import (
 
 // ErrNotWorking is returned by Enqueue for a key whose shard this process does
 // not lead, or is about to give up.
-var ErrNotWorking = errors.New("this process does not work on the key")
+var ErrNotWorking = telemetry.ErrNotWorking
 
 // Enqueue makes a key dirty, now or after a delay. The cause tells observers
 // why. Enqueue returns ErrNotWorking if the key has no term, or its term is

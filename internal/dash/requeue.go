@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
 )
@@ -78,10 +79,12 @@ func (d *Dashboard) requeueKey(id string) string {
 	// key as requeued by hand. Do that first, because the run may end before
 	// Requeue returns.
 	r.updateHistory(k, func(h *keyHistory) { h.manual = true })
-	if r.controller.Requeue(k) != nil {
-		// The usual reason is that this process is not the leader for the key.
+	if err := r.controller.Requeue(k); err != nil {
 		r.updateHistory(k, func(h *keyHistory) { h.manual = false })
-		return elsewhere
+		if errors.Is(err, telemetry.ErrNotWorking) {
+			return elsewhere
+		}
+		return err.Error()
 	}
 
 	// Let the next request show the effect.

@@ -7,6 +7,7 @@ package telemetry
 
 import (
 	"context"
+	"errors"
 	"reflect"
 	"time"
 
@@ -17,6 +18,10 @@ import (
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
+
+// ErrNotWorking is wrapped by the error of Controller.Requeue if this process is
+// not the leader for the key.
+var ErrNotWorking = errors.New("this process does not work on the key")
 
 // Observer observes controllers. One Observer may serve several of them.
 type Observer interface {

@@ -413,7 +413,7 @@ type Requeued struct {
 }
 
 // LeftKey is a key that was not requeued. Why is running, queued (and already
-// urgent), elsewhere or unknown.
+// urgent), elsewhere, unknown, or the text of the controller's error.
 type LeftKey struct {
 	Key string `json:"key"`
 	Why string `json:"why"`
