@@ -52,7 +52,7 @@ type Factory struct {
 	mu        sync.Mutex
 	started   bool                      // Run was called
 	informers []*factory.Shared         // the factory is one user of each
-	handlers  map[*untyped.Handler]bool // of AddHandler, until Close
+	handlers  map[*untyped.Handler]bool // of AddHandler, at least until they are done
 	indexes   []addedIndex              // removed at the end of Run
 }
 

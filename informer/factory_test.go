@@ -239,3 +239,35 @@ func TestSelect_doesNotWaitForAnOptionalKind(t *testing.T) {
 		}
 	})
 }
+
+func TestFactory_waitsForTheLastCallOfAClosedHandler(t *testing.T) {
+	withFactory(t, func(t *testing.T, _ *harktest.Server, c *kube.Client, f *informer.Factory) {
+		var hasReturned atomic.Bool
+		configMaps := must(informer.For[corev1.ConfigMap](t.Context(), f))
+		registration := must(configMaps.AddHandler(informer.Handler[corev1.ConfigMap]{
+			OnKey: func(hark.Key) {
+				time.Sleep(time.Hour)
+				hasReturned.Store(true)
+			},
+		}))
+		time.AfterFunc(time.Second, registration.Close)
+
+		// A controller keeps the informer running, so Run does not wait for that.
+		manager := hark.NewManager(c, hark.ManagerOptions{
+			Namespaces: informer.NamedNamespaces("default"),
+			Cache:      hark.CacheOptions{Factory: f},
+		})
+		idle := func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+			return hark.Result{}, nil
+		}
+		start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{Reconcile: idle}).Run)
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		must(0, f.Run(ctx))
+		if !hasReturned.Load() {
+			t.Error("Run has returned before the handler")
+		}
+		<-registration.Done()
+	})
+}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/factory"
 	untyped "github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/watch"
@@ -182,8 +183,16 @@ func (r *Registration) Close() {
 	defer f.mu.Unlock()
 
 	// Factory.stop reads the map without the lock, so it must not change then.
-	if !f.isStopped() {
-		delete(f.handlers, r.untyped)
+	if f.isStopped() {
+		return
+	}
+
+	// A handler that is still in a call stays in the map, because Factory.Run must
+	// wait for it. A later Close of any handler removes it.
+	for h := range f.handlers {
+		if chans.IsClosed(h.Done()) {
+			delete(f.handlers, h)
+		}
 	}
 }
 
