@@ -250,7 +250,7 @@ func (s subscriber) awaitUnknown(w *writes.Write, before *wire.Object) {
 
 func hasLabels(o *wire.Object, wanted map[string]string) bool {
 	for name, want := range wanted {
-		if value, _ := o.Label(name); value != want {
+		if value, ok := o.Label(name); !ok || value != want {
 			return false
 		}
 	}
