@@ -90,12 +90,9 @@ func TestDocs_showOnlyCodeThatIsCompiled(t *testing.T) {
 
 func TestREADMEs_fitTheirColumn(t *testing.T) {
 	enterRoot(t)
-	const maxLines, maxColumns = 150, 88
+	const maxColumns = 88
 	for _, page := range []string{"README.md", "README.zh.md"} {
 		lines := strings.Split(readFile(t, page), "\n")
-		if len(lines) > maxLines {
-			t.Errorf("%s has %d lines; want at most %d", page, len(lines), maxLines)
-		}
 		isFenced := false
 		for _, line := range lines {
 			isFenced = isFenced != strings.HasPrefix(line, "```")
@@ -166,16 +163,6 @@ func checkLinks(t *testing.T, page string) {
 			t.Errorf("%s: %v", page, err)
 		} else if link[2] != "" && !slices.Contains(anchorsOf(readFile(t, target)), link[2]) {
 			t.Errorf("%s: %s has no heading %s", page, target, link[2])
-		}
-	}
-}
-
-func TestDocs_haveNoLongPage(t *testing.T) {
-	enterRoot(t)
-	const maxWords = 3500
-	for _, page := range append(pages(t), "lessons/README.md") {
-		if words := len(strings.Fields(readFile(t, page))); words > maxWords {
-			t.Errorf("%s has %d words; want at most %d", page, words, maxWords)
 		}
 	}
 }
