@@ -3,6 +3,7 @@ package informer
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -90,5 +91,42 @@ func TestCase13_InformerWaitsForAKindThatNeverExisted(t *testing.T) {
 			t.Fatal(err)
 		}
 		expect(t, "store", content(i.Store()), []string{"x@5"})
+	})
+}
+
+func TestOptionalKind_appearsWithInitialEventsAndMissedChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		source := watchtest.New(gone(100)...)
+		i := New(source, Options{Optional: true})
+		var events recorder
+		var calls atomic.Int32
+		handle(t, i, events.handle, HandlerOptions{OnMissedChanges: func() { calls.Add(1) }})
+		run(t, i)
+		time.Sleep(10 * time.Second)
+
+		source.Then(watchtest.List("7", "x@5"), watchtest.Watch())
+		time.Sleep(2 * time.Minute)
+		expect(t, "events", events.take(), []string{"ADDED - > x@5 initial"})
+		if n := calls.Load(); n != 1 {
+			t.Errorf("%d calls of OnMissedChanges; want one", n)
+		}
+	})
+}
+
+func TestOptionalKind_dropsOwnWritesWhenItDisappears(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		expired := watchtest.Error(watch.ErrorExpired)
+		expired.Wait = time.Second
+		first := []watchtest.Answer{watchtest.Stream("10", nil, expired)}
+		i := New(watchtest.New(script(first, gone(100))...), Options{Optional: true})
+		run(t, i)
+		synctest.Wait()
+
+		i.Assume(watchtest.Object("a@11"))
+		i.AddPendingWrite(PendingWrite{Key: watchtest.Key("b")})
+		time.Sleep(WaitLimit - time.Second)
+		if s := i.Status(); s.Assumed != 0 || s.PendingWrites != 0 {
+			t.Errorf("%d assumed and %d pending writes; want none", s.Assumed, s.PendingWrites)
+		}
 	})
 }

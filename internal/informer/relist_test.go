@@ -12,6 +12,7 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/delta"
+	"github.com/gocampus/hark/internal/informer/reflector/restore"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/watch"
 )
@@ -317,4 +318,97 @@ func TestOnMissedChanges_reportsThatAMissingKindIsNowForbidden(t *testing.T) {
 			t.Errorf("%d calls; want one, when the reason changes", n)
 		}
 	})
+}
+
+func TestRelist_isStaleOnlyIfItHasARemovedObject(t *testing.T) {
+	i := New(watchtest.New(), Options{})
+	list(i, "10", "a/A@5")
+	i.AssumeRemoval(watchtest.Key("a"), "A", 5)
+
+	sinkOf(i).Begin(false)
+	if stale := sinkOf(i).Put(watchtest.Object("a/A@5")); !stale {
+		t.Error("a list with the removed object is not stale")
+	}
+
+	sinkOf(i).Begin(true)
+	if stale := sinkOf(i).Put(watchtest.Object("b@12")); stale {
+		t.Error("the next list is stale without that object")
+	}
+}
+
+func TestRelist_reportsARestoreIfAConsistentListGoesBack(t *testing.T) {
+	for _, test := range []struct {
+		name, version, object string
+		wentBack              bool
+	}{
+		{"newer state", "20", "a@15", false},
+		{"older list", "9", "a@5", true},
+		{"older object", "20", "a@4", true},
+		{"removed object", "20", "b/B@6", true},
+	} {
+		for _, isConsistent := range []bool{false, true} {
+			var restores restore.Notifier
+			isReported := false
+			restores.Listen(func() { isReported = true })
+			i := New(watchtest.New(), Options{Restores: &restores})
+			list(i, "10", "a@5", "b/B@6")
+			i.AssumeRemoval(watchtest.Key("b"), "B", 6)
+
+			sinkOf(i).Begin(isConsistent)
+			sinkOf(i).Put(watchtest.Object(test.object))
+			sinkOf(i).Commit(wire.ParseVersion(test.version), false)
+			if want := test.wentBack && isConsistent; isReported != want {
+				t.Errorf("%s, consistent %t: reported = %t; want %t",
+					test.name, isConsistent, isReported, want)
+			}
+		}
+	}
+}
+
+func TestOnMissedChanges_reportsThatARemovedObjectIsBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		expired := watchtest.Error(watch.ErrorExpired)
+		expired.Wait = time.Second
+		i := New(watchtest.New(
+			watchtest.Stream("10", []string{"a/A@5"}, expired),
+			watchtest.Stream("20", []string{"a/A@5"}), // rejected as stale
+			watchtest.Stream("20", []string{"a/A@5"}),
+		), Options{})
+		var calls atomic.Int32
+		handle(t, i, func(Event) {}, HandlerOptions{OnMissedChanges: func() { calls.Add(1) }})
+		run(t, i)
+		synctest.Wait()
+
+		i.AssumeRemoval(watchtest.Key("a"), "A", 5)
+		time.Sleep(time.Minute)
+		expect(t, "store", content(i.Store()), []string{"a/A@5"})
+		if n := calls.Load(); n != 1 {
+			t.Errorf("%d calls; want one", n)
+		}
+	})
+}
+
+func TestFirstList_deliversSkippedWritesBeforeTheirSuccessors(t *testing.T) {
+	i := New(watchtest.New(), Options{})
+	h := handle(t, i, func(Event) {}, HandlerOptions{})
+	sinkOf(i).Begin(true)
+	i.Assume(watchtest.Object("a@5"))
+	sinkOf(i).Put(watchtest.Object("b@7"))
+	sinkOf(i).Commit(wire.ParseVersion("10"), false)
+
+	if got, want := takeEvents(t, h), "->a@5 a@5>- ->b@7"; got != want {
+		t.Errorf("events %s; want %s", got, want)
+	}
+}
+
+func TestRelist_copiesBorrowedObjects(t *testing.T) {
+	i := New(watchtest.New(), Options{})
+	list(i, "10")
+
+	sinkOf(i).Begin(true)
+	for object := range borrowed(t, "a@11", "b@12") {
+		sinkOf(i).Put(object)
+	}
+	sinkOf(i).Commit(wire.ParseVersion("12"), false)
+	expect(t, "store", content(i.Store()), []string{"a@11", "b@12"})
 }

@@ -2,6 +2,7 @@ package informer
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/scope"
+	"github.com/gocampus/hark/internal/scope/placement"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/watch"
 )
@@ -145,5 +147,105 @@ func TestOnMissedChanges_reportsAnOptionalKindThatAnotherWatcherFinds(t *testing
 		if i.Check(Read{Partial: true}) != nil || overflows.Load() != 1 {
 			t.Errorf("Check = %v after %d calls; want the kind, and one call", i.Check(Read{Partial: true}), overflows.Load())
 		}
+	})
+}
+
+// manyNamespaces returns enough names for a shared watch. They do not include
+// "ns", the namespace of watchtest's objects.
+func manyNamespaces() (names []string) {
+	for n := range placement.MaxOwnWatches + 1 {
+		names = append(names, fmt.Sprint("ns-", n))
+	}
+	return names
+}
+
+func TestScope_keepsNoListedObjectOfANamespaceThatEntersLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		set := scope.NewNamespaceSet("of the test")
+		set.Set(manyNamespaces())
+		source := watchtest.New(
+			watchtest.Stream("5", []string{"a@3", "b@4"}, watchtest.Deleted("a@6")),
+			watchtest.List("6", "b@4"))
+		i := New(slowSource{source}, Options{Scope: scope.Scope{Namespaces: set}})
+		run(t, i)
+		time.Sleep(5 * time.Second)
+
+		set.Set(append(manyNamespaces(), "ns"))
+		time.Sleep(5 * time.Second)
+		expect(t, "store", content(i.Store()), []string{"b@4"})
+	})
+}
+
+func TestScope_joinsAtTheVersionOfARestoredServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		set := scope.NewNamespaceSet("of the test")
+		set.Set(manyNamespaces())
+		source := watchtest.New(
+			watchtest.Stream("20", nil, watchtest.Bookmark("21"), watchtest.Error(watch.ErrorExpired)),
+			watchtest.Refuse(watch.ErrorExpired),
+			watchtest.Stream("5", nil),
+			watchtest.List("5", "a@4"))
+		i := New(slowSource{source}, Options{Scope: scope.Scope{Namespaces: set}})
+		run(t, i)
+		time.Sleep(30 * time.Second)
+
+		set.Set(append(manyNamespaces(), "ns"))
+		time.Sleep(5 * time.Second)
+		expect(t, "store", content(i.Store()), []string{"a@4"})
+		if n := len(i.Watches()); n != 1 {
+			t.Errorf("%d watches; want only the shared one", n)
+		}
+	})
+}
+
+// sharedOnlySource follows its script only for the watch of all namespaces.
+// The watches of single namespaces stay silent.
+type sharedOnlySource struct{ slowSource }
+
+func (sharedOnlySource) InNamespace(string) protocol.Source { return watchtest.New() }
+
+func TestScope_assumesWritesOnceAForbiddenWatchIsAllowedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		set := scope.NewNamespaceSet("of the test")
+		set.Set(append(manyNamespaces(), "ns"))
+		expired := watchtest.Error(watch.ErrorExpired)
+		expired.Wait = 10 * time.Second
+		source := watchtest.New(watchtest.Stream("5", nil, expired))
+		i := New(sharedOnlySource{slowSource{source}}, Options{Scope: scope.Scope{Namespaces: set}})
+		run(t, i)
+		time.Sleep(5 * time.Second)
+
+		// The pin keeps the namespace from moving to a watch of its own.
+		unpin, ok := i.Pin("ns")
+		if !ok {
+			t.Fatal("the namespace is not readable")
+		}
+		defer unpin()
+		source.Then(slices.Repeat([]watchtest.Answer{watchtest.Refuse(watch.ErrorForbidden)}, 100)...)
+		time.Sleep(time.Minute)
+		if i.CanAssume("ns") {
+			t.Fatal("the forbidden watch still takes writes")
+		}
+
+		source.Then(watchtest.Stream("7", nil))
+		time.Sleep(2 * time.Minute)
+		i.Assume(watchtest.Object("a@8"))
+		expect(t, "store", content(i.Store()), []string{"a@8"})
+	})
+}
+
+func TestScope_isIgnoredOnceAListShowsThatTheKindIsClusterScoped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		set := scope.NewNamespaceSet("of the test")
+		set.Set(manyNamespaces())
+		answer := watchtest.Stream("5", []string{"a@4"})
+		source := clusterSource{slowSource{watchtest.New(answer, answer)}, new(atomic.Bool)}
+		i := New(source, Options{Scope: scope.Scope{Namespaces: set}, Optional: true})
+		run(t, i)
+		synctest.Wait()
+
+		source.isConfirmed.Store(true)
+		time.Sleep(10 * time.Second)
+		expect(t, "store", content(i.Store()), []string{"a@4"})
 	})
 }

@@ -1,6 +1,9 @@
 package informer
 
 import (
+	"fmt"
+	"iter"
+	"strings"
 	"testing"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
@@ -49,4 +52,57 @@ func TestApply_reportsEventsThatContradictTheStore(t *testing.T) {
 func sinkOf(i *Informer) reflector.Sink {
 	i.parts.step(i.parts.followScope)
 	return i.parts.watchers[placement.Shared]
+}
+
+// borrowed yields objects from a real reader, so each overwrites the one before.
+func borrowed(t *testing.T, texts ...string) iter.Seq[*wire.Object] {
+	const event = `{"type":"ADDED","object":{"metadata":` +
+		`{"namespace":"ns","name":%q,"uid":%q,"resourceVersion":"%d"}}}` + "\n"
+	var body strings.Builder
+	for _, text := range texts {
+		o := watchtest.Object(text)
+		fmt.Fprintf(&body, event, o.Key().Name, o.UID(), o.Version().Number())
+	}
+
+	return func(yield func(*wire.Object) bool) {
+		reader := wire.NewWatchReader(strings.NewReader(body.String()), wire.JSON, wire.Options{})
+		for range texts {
+			e, err := reader.Next()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !yield(e.Object) {
+				return
+			}
+		}
+	}
+}
+
+func TestApply_copiesTheBorrowedFinalStateOfADeletion(t *testing.T) {
+	i := New(watchtest.New(), Options{})
+	h := handle(t, i, func(Event) {}, HandlerOptions{})
+	list(i, "10", "a@1", "b@2")
+	takeEvents(t, h)
+
+	for object := range borrowed(t, "a@11", "b@12") {
+		sinkOf(i).Apply(watch.EventDeleted, object)
+	}
+	if got, want := takeEvents(t, h), "a@11>- b@12>-"; got != want {
+		t.Errorf("events %s; want %s", got, want)
+	}
+}
+
+func TestApply_givesTheFinalStateOnlyToTheLastDeletion(t *testing.T) {
+	i := New(watchtest.New(), Options{})
+	h := handle(t, i, func(Event) {}, HandlerOptions{})
+	list(i, "10", "a@1")
+	takeEvents(t, h)
+
+	// The object leaves the selection and returns, but the watch skips both.
+	i.AssumeAbsence(watchtest.Key("a"), 11)
+	i.Assume(watchtest.Object("a@12"))
+	sinkOf(i).Apply(watch.EventDeleted, watchtest.Object("a@13"))
+	if got, want := takeEvents(t, h), "a@1>- ->a@12 a@13>-"; got != want {
+		t.Errorf("events %s; want %s", got, want)
+	}
 }
