@@ -19,7 +19,7 @@ import (
 )
 
 // Cache holds the objects of all kinds that a controller watches. Get and List
-// read it without a request to the API server, except for the kinds of
+// read it without a request to the API server, unless the kind is watched with
 // Watch.OnDemand. It is safe for concurrent use. Reconcile gets one, and
 // NewCache makes one for a test.
 type Cache struct {
@@ -34,10 +34,10 @@ var (
 	// or Owns for it to Options.Watches.
 	ErrNotWatched = manager.ErrNotWatched
 
-	// ErrNotSynced means that the cache cannot answer yet: see watch.NotYetError
-	// for the reasons. Return it from Reconcile, as it is or wrapped with %w. It
-	// is then no failure, and the object is requeued as soon as the cache can
-	// answer.
+	// ErrNotSynced means that the cache cannot answer yet: see
+	// watch.NotYetError for the reasons. Return it from Reconcile, as it is or
+	// wrapped with %w. It does not count as a failure, and the object is
+	// requeued as soon as the cache can answer.
 	ErrNotSynced = watch.ErrNotSynced
 
 	// ErrKindMissing means that the server does not have the kind of a
@@ -59,8 +59,8 @@ var (
 // Every type can be read. An object is found by its Go type, and by a kube.View
 // of that. If it is a built-in kind, or has apiVersion and kind, it can also be
 // read as an Unstructured or a PartialObjectMetadata of that kind. A kind is
-// cluster-scoped if its objects have no namespace. indexes are those of
-// Options.Indexes.
+// cluster-scoped if its objects have no namespace. If Reconcile lists with
+// MatchingField, pass the same indexes as in Options.Indexes.
 //
 // NewCache returns an error if an object has no name or is given twice.
 func NewCache(objects []runtime.Object, indexes ...Index) (*Cache, error) {
@@ -115,12 +115,12 @@ func (c *Cache) Get(ctx context.Context, k Key, into runtime.Object) error {
 // cache, because List builds an index for each when it is first used.
 //
 // The error wraps ErrNotWatched, ErrNotSynced, ErrKindMissing, ErrStopped, or
-// ErrOutsideSelection for a namespace that is not watched. In a reconcile, a
-// List of all namespaces fails while one of them is not synced, and always with
-// replicas.Options.DivideCache. List also fails if MatchingField names an
-// unknown index. If an object that may match cannot be decoded or indexed, List
-// returns the others and an error. If a request of Watch.OnDemand fails, it
-// returns only the error. List blocks as Get does.
+// ErrOutsideSelection for a namespace that is not watched. In a reconcile,
+// listing across all namespaces fails while any of them is not synced, and
+// always fails if replicas.Options.DivideCache is set. List also fails if
+// MatchingField names an unknown index. If an object that may match cannot be
+// decoded or indexed, List returns the others and an error. If a request of
+// Watch.OnDemand fails, it returns only the error. List blocks as Get does.
 func List[T any](ctx context.Context, c *Cache, options ...ListOption) ([]*T, error) {
 	return list[T](ctx, c, options, decoded.ReadWrite)
 }

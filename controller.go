@@ -38,8 +38,8 @@ type Result = workqueue.Result
 // https://github.com/gocampus/hark/blob/main/docs/guide/order.md#parked-objects.
 func Permanent(err error) error { return workqueue.Permanent(err) }
 
-// RetryAfter marks an error so that the object is retried after the given pause,
-// and not after QueueOptions.Backoff. If the object changes meanwhile, it is
+// RetryAfter marks an error so that the object is retried after the given
+// pause, instead of the usual backoff. If the object changes meanwhile, it is
 // reconciled at once.
 func RetryAfter(err error, pause time.Duration) error { return workqueue.RetryAfter(err, pause) }
 
@@ -152,9 +152,9 @@ type QueueOptions struct {
 	// Controllers may share it. Nil means no limit.
 	RetryLimit *rate.Limiter
 
-	// Debounce merges a burst of changes into one reconcile: an object waits
-	// until it has not changed for this time, but for ten times this time at
-	// most. 0 means no delay.
+	// Debounce merges a burst of changes into one reconcile: an object is
+	// reconciled once it has stopped changing for this long. If it keeps
+	// changing, it waits at most ten times as long. 0 means no delay.
 	Debounce time.Duration
 
 	// Pace slows down a hot loop, in which each reconcile of an object triggers
@@ -299,9 +299,9 @@ func (c *Controller[T]) Name() string { return c.untyped.Name() }
 // outside of Reconcile.
 func (c *Controller[T]) Cache() *Cache { return c.cache }
 
-// Synced returns a channel that is closed when the first list of each watched
-// kind is in the cache, except for a kind of Reads or Watch.Optional whose
-// requests keep failing.
+// Synced returns a channel that is closed once the initial list of every
+// watched kind is in the cache. A kind that is watched with Reads or
+// Watch.Optional is not waited for if its requests keep failing.
 func (c *Controller[T]) Synced() <-chan struct{} { return c.untyped.Core().Synced() }
 
 // ErrNotWorking is wrapped by the error of Enqueue if this process is not the
@@ -335,8 +335,8 @@ type ParkedObject struct {
 }
 
 // Parked returns the objects that are no longer retried, in the order in which
-// they were parked. Of those that do not exist any more, the controller remembers
-// only the newest 1,000.
+// they were parked. The controller remembers at most 1,000 parked objects that
+// no longer exist, and forgets the oldest first.
 func (c *Controller[T]) Parked() []ParkedObject {
 	var parked []ParkedObject
 	for _, last := range c.untyped.Core().Parked() {

@@ -41,7 +41,7 @@ type Finalizer[T any] struct {
 
 	// FormerNames are names that earlier versions of the program have used.
 	// Objects with such a name get their Cleanup too. On objects that are not
-	// being deleted, the controller replaces the name by Name.
+	// being deleted, the controller replaces the former name with Name.
 	FormerNames []string
 }
 

@@ -56,15 +56,16 @@ type ManagerOptions struct {
 // ready to use.
 type CacheOptions struct {
 	// DropManagedFields removes metadata.managedFields from all objects, which
-	// saves memory. client-go's Extract functions need them, and so does the
-	// dashboard to name writers.
+	// saves memory. client-go's Extract functions need them, and the dashboard
+	// uses them to show who changed an object.
 	DropManagedFields bool
 
-	// AllowStale is for a program that must go on with a stale cache, for
-	// example to keep configuring a proxy while the API server is down. Without
-	// it, an object is not reconciled while the cache of a kind that it needs is
-	// stale, because its watch has been failing for a long time. With it, a
-	// controller may also start from an old list, if the API server has lost etcd.
+	// AllowStale is for a program that must keep working with a stale cache,
+	// for example to keep configuring a proxy while the API server is down.
+	// Without it, an object is not reconciled while the cache of a kind that it
+	// needs is stale, because its watch has been failing for a long time. With
+	// it, a controller may also start from an old list, if the API server has
+	// lost etcd.
 	AllowStale bool
 
 	// MaxPending limits the events that are buffered for a slow filter or a slow
@@ -111,18 +112,22 @@ func NewManager(client *kube.Client, o ManagerOptions) *Manager {
 // stuck, or if a cleanup was given up. The error names the objects.
 var ErrUnfinished = controller.ErrUnfinished
 
-// Run runs the controllers that New has made so far, until ctx ends. The workers
-// of a controller start when all of its kinds are listed, except a kind of Reads
-// whose requests keep failing. If the server does not answer, or a required CRD
-// or RBAC permission is missing, Run logs the reason and keeps trying; it does
-// not fail. To start a controller later, or to stop it separately, use
-// Controller.Run.
+// Run runs the controllers that have been added with New, until ctx ends. A
+// controller starts its workers once all the kinds that it watches have been
+// listed. It does not wait for a kind that is watched with Reads if the
+// requests for that kind keep failing. If the server does not answer, or a
+// required CRD or RBAC permission is missing, Run logs the reason and keeps
+// trying; it does not fail. To start a controller later, or to stop it
+// separately, use Controller.Run.
 //
-// When ctx ends, no further reconcile starts. The running ones may finish within
-// ManagerOptions.DrainTimeout. Then their contexts end, and Run waits for one
-// more second. If a reconcile is still running, the program should exit, because
-// its Lease is not released and will expire. Run returns nil after a clean end.
-// If one controller cannot start or go on, Run stops the others too. Errors:
+// When ctx ends, no further reconcile starts. The running ones may finish
+// within ManagerOptions.DrainTimeout. Then their contexts end, and Run waits
+// for one more second. If a reconcile is still running, the program should
+// exit, because its Lease is not released and will expire. Run returns nil
+// after a clean shutdown. If one controller cannot start or continue, Run stops
+// the others too.
+//
+// Run returns an error in these cases:
 //
 //   - The Manager has no controllers, or all of them have been run before.
 //   - A Go type is not in the client's scheme, or a kube.View has a field that

@@ -55,8 +55,8 @@ func OwnsObject(example runtime.Object) Watch {
 // one that was not found is created, and when one enters or leaves the result of
 // a List. An update does so only if all filters return true: see Options.Filter.
 //
-// The reads that count are those of the last successful reconcile, and of the
-// failed ones since. See
+// Hark remembers the reads of the last successful reconcile, and of any that
+// have failed since then. See
 // https://github.com/gocampus/hark/blob/main/docs/guide/reads.md.
 func Reads[T any](filters ...func(old, new *T) bool) Watch {
 	w := watchFor(filters)
@@ -155,9 +155,9 @@ func (w Watch) OfKind(gvk schema.GroupVersionKind) Watch {
 
 // AnyOwner returns a Watch for Owns that reconciles every owner of the
 // controller's kind, and not only the controlling one. It is
-// controller-runtime's builder.MatchEveryOwner. New panics if the Watch is not
-// made by Owns, is OnDemand, or is of a kube.View, because the last two follow
-// only the controlling owner.
+// controller-runtime's builder.MatchEveryOwner. New panics if the Watch was not
+// created by Owns. It also panics if the Watch uses OnDemand or a kube.View,
+// because these track only the controlling owner.
 func (w Watch) AnyOwner() Watch {
 	w.untyped.AnyOwner = true
 	w.untyped.Mapper = manager.MapToAllOwners

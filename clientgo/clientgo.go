@@ -1,13 +1,27 @@
-// Package clientgo puts Hark's informer and queue into a program that is
-// written for client-go. Handlers, listers, indexers, transforms and tests with
-// a fake clientset stay as they are. The listers then show the program's own
-// writes at once, and objects that nobody reads take a fraction of the memory.
+// Package clientgo provides Hark's informer and work queue behind the
+// interfaces of client-go, so that an existing controller can use them without
+// being rewritten.
 //
-// Make all clients from [WrapConfig]. With a generated factory, call [Use] once
-// for each kind. Without one, for example with a dynamic or metadata client,
-// pass [ListWatch] to [NewSharedIndexInformer]. Use [List] for lists by label
-// selector, because a lister would decode every object. The guide is
+// The informer needs much less memory than client-go's, because it stores
+// objects as compact bytes and decodes them when they are read, at the cost of
+// some CPU. It also provides read-your-writes: once a create, update or patch
+// has returned, listers show the result without waiting for the watch.
+//
+// To port a program, create all of its clients from the result of [WrapConfig],
+// and call [Use] once for each kind in your informer factory. If you have no
+// generated factory, for example because you use a dynamic client, pass
+// [ListWatch] to [NewSharedIndexInformer] instead.
+//
+// Use [List] to list objects by label selector. A generated lister still works,
+// but it makes Hark decode every object in the namespace, which can cancel out
+// the memory savings.
+//
+// For step-by-step instructions, see
 // https://github.com/gocampus/hark/blob/main/docs/start/client-go.md.
+//
+// A few differences from client-go can break a program, so go through this
+// checklist before you deploy:
+// https://github.com/gocampus/hark/blob/main/docs/start/before-you-deploy.md.
 package clientgo
 
 import (
@@ -27,10 +41,13 @@ import (
 	"github.com/gocampus/hark/internal/dropin"
 )
 
-// WrapConfig returns a copy of a configuration. The informers of [Use] and
-// [ListWatch] show the writes of all clients that are made from this copy, if
-// their own client is too. So call it once, after any call of config.Wrap. It
-// changes no request.
+// WrapConfig returns a copy of a configuration with read-your-writes enabled.
+// If the client that you pass to [Use] or [ListWatch] was created from this
+// copy, its informer sees the writes of every client created from the same
+// copy.
+//
+// Call WrapConfig once, after any calls to config.Wrap. It does not change the
+// requests that your clients send.
 func WrapConfig(config *rest.Config) *rest.Config {
 	wrapped, _ := dropin.WrapConfig(config)
 	return wrapped
@@ -54,16 +71,20 @@ type Client[List runtime.Object] interface {
 // before anything asks the factory for that kind. The informer gets the
 // factory's resync period and transform.
 //
-// A factory does not pass on its namespace and its selectors. So the client
-// must be for the namespace of WithNamespace, and tweak must be the function of
-// WithTweakListOptions, or nil if the factory has none.
+// The informer cannot inherit the factory's namespace and selectors, so you
+// have to repeat them. Pass a client for the namespace that you gave to
+// WithNamespace. As tweak, pass the function that you gave to
+// WithTweakListOptions, or nil if there is none.
 //
-// Use returns an error if the factory has an informer for the kind already, if
-// the client names another namespace than the factory, or if tweak lacks the
-// factory's selectors. A client for all namespaces looks like one for a
-// cluster-scoped kind, so that mistake shows later: an object outside the
-// factory's namespace is logged, and fails the first list. These checks need
-// the generated factory itself, and not a wrapper.
+// Use returns an error if the factory already has an informer for the kind, if
+// the client and the factory are for different namespaces, or if tweak does not
+// set the factory's selectors. These checks work only if you pass the generated
+// factory itself rather than a wrapper.
+//
+// Use cannot detect that you have passed a client for all namespaces to a
+// factory for one namespace. In that case the informer logs an error when it
+// receives an object from another namespace, and it does not sync while its
+// initial list contains such an object.
 //
 // Hark's informer does not support WithShardSelector, so Use also returns an
 // error for a factory with that option.

@@ -12,10 +12,11 @@ import (
 // List returns the cached objects of a namespace that match a selector, in no
 // particular order. The namespace "" means all, and so does a nil selector.
 //
-// The result is that of a generated lister's List, so you must not modify the
-// objects. But a lister takes every object of the namespace before it applies the
-// selector, and Hark would have to decode them all. List decodes only its result,
-// and indexes a label when a selector first uses it with = or in.
+// List returns the same objects as a generated lister, and as with a lister,
+// you must not modify them. The difference is in the cost. A lister reads every
+// object in the namespace before it applies the selector, so Hark has to decode
+// them all, whereas List decodes only those that match. It builds an index for
+// a label the first time a selector uses that label with "=" or "in".
 //
 // indexer is the result of an informer's GetIndexer. It may be client-go's own,
 // for example in a unit test. List returns an error if it finds an object that is

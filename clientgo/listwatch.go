@@ -45,11 +45,12 @@ func ListWatch[List runtime.Object](
 	return lw
 }
 
-// NewSharedIndexInformer is like the function of client-go, for a program without
-// a generated factory. The informer has read-your-writes if lw comes from
-// [ListWatch], or from harkctrl through the cache's option NewInformer. Any other
-// ListerWatcher may filter or change objects, so its informer saves memory, but
-// shows a write only when the watch delivers it.
+// NewSharedIndexInformer is like cache.NewSharedIndexInformer in client-go. Use
+// it in a program without a generated factory. The informer has
+// read-your-writes if lw comes from [ListWatch], or from harkctrl through the
+// cache's option NewInformer. Any other ListerWatcher may filter or change
+// objects, so its informer saves memory, but shows a write only when the watch
+// delivers it.
 //
 // If example is not of the type that the client of ListWatch returns, the informer
 // never syncs. Its watch error handler, which logs by default, gets an error that

@@ -12,9 +12,9 @@ import (
 // the workers' time equally, measured from Get to Done. So a backlog in one
 // namespace does not hold up the others. Each namespace is first in, first out.
 //
-// Only the order is Hark's. Delays, retries and shutdown are client-go's own
-// code, and so are the metrics workqueue_…, which a queue has unless its name
-// is "".
+// Only the order of the items changes. Delays, retries, shutdown and the
+// workqueue_* metrics are still implemented by client-go. A queue with an empty
+// name reports no metrics.
 //
 // An item has a namespace if it is a string "namespace/name", a
 // cache.ObjectName or a types.NamespacedName. All other items count as one

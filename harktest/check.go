@@ -49,10 +49,11 @@ type Alarm struct {
 //   - a controller that keeps failing or changes nothing without a fault, or
 //     that cannot run in virtual time.
 //
-// A difference must last for 15 minutes, in at least four more runs. All else
-// that differs is logged as a note, together with what the controller has done
-// in each step. A controller that makes the same mistake with and without a
-// fault passes.
+// To avoid false alarms, Check reports a difference only if it is still there
+// after 15 minutes of virtual time, and shows up again in at least four more
+// runs. Any other difference is logged as a note, together with what the
+// controller has done in each step. A controller that makes the same mistake
+// with and without a fault passes.
 //
 // A panic that neither the controller's library nor utilruntime.HandleCrash
 // recovers from ends the test program. Do not call Check in a testing/synctest

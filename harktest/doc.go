@@ -1,42 +1,46 @@
-// Package harktest is a Kubernetes API server in memory, for tests and
-// demonstrations. It runs in the process, serves HTTP on a loopback port, and
-// starts within milliseconds. In a test, call [Start], and make your clients
+// Package harktest provides an in-memory Kubernetes API server for tests and
+// demos. It runs inside your process, serves HTTP on a loopback port, and
+// starts within milliseconds. In a test, call [Start] and create your clients
 // from [Server.Config].
 //
-// [Server.Create], [Server.Get], [Server.Change], [List] and further methods
-// read and write objects without a client. [Options].Story simulates nodes and
-// some controllers.
+// To set up and inspect objects without a client, use helpers such as
+// [Server.Create], [Server.Get], [Server.Change] and [List]. To simulate nodes
+// and some of the built-in controllers, set [Options].Story.
 //
-// A controller needs the server to release its Lease. So wait for the end of its
-// Run in t.Cleanup, as the test in [github.com/gocampus/hark/examples/operator]
-// does.
+// A controller with leader election releases its Lease when it stops, so it has
+// to stop before the server does. Wait for its Run to return in t.Cleanup, as
+// the test in [github.com/gocampus/hark/examples/operator] does.
 //
-// [Check] tests a whole controller under crashes, failed writes and stale
-// caches, without assertions.
-// https://github.com/gocampus/hark/blob/main/docs/guide/check.md is its guide.
+// [Check] tests how a whole controller copes with crashes, failed writes and
+// stale caches. You don't have to write assertions, because it compares each
+// run with one that had no faults. See
+// https://github.com/gocampus/hark/blob/main/docs/guide/check.md.
 //
 // # What it does
 //
-// ResourceVersions: each change increases the server's one resourceVersion. An
-// update that changes nothing makes no new version. Lists and watches support
-// resourceVersion, resourceVersionMatch, limit, continue, allowWatchBookmarks,
-// sendInitialEvents and timeoutSeconds. A watch delivers every change once and
-// in order. The server closes a watch that falls too far behind.
+// The server has a single resourceVersion counter, which increases with every
+// change. An update that changes nothing does not increase it. Lists and
+// watches support resourceVersion, resourceVersionMatch, limit, continue,
+// allowWatchBookmarks, sendInitialEvents and timeoutSeconds. A watch delivers
+// every change once and in order. The server closes a watch that falls too far
+// behind.
 //
-// Kinds: the stable ones of k8s.io/api, kinds added with [Server.Register], and
-// CustomResourceDefinitions. Requests and answers may be in JSON, YAML or
-// protobuf, watches in JSON or protobuf. kubectl gets its tables.
+// It serves the stable kinds in k8s.io/api, CRDs, and kinds that you add with
+// [Server.Register]. Requests and responses can use JSON, YAML or protobuf, and
+// watches can use JSON or protobuf. It also serves the tables that kubectl
+// prints.
 //
-// Semantics: generated names, conflicts, preconditions, finalizers, grace
+// It implements generated names, conflicts, preconditions, finalizers, grace
 // periods, generations, the status and scale subresources, label and field
-// selectors, the API's own Status errors, and all types of patches, also
+// selectors, the API's own Status errors, and all types of patches, including
 // server-side apply. Pods, Deployments, ReplicaSets, StatefulSets, Jobs,
 // PersistentVolumeClaims, Secrets, namespaces and nodes get their defaults.
 // Services get only the common ones, and most other kinds none.
 //
-// Faults: [Server.Inject] makes requests and watches fail as in a real cluster.
-// [Server.Compact], [Server.Restart] and [Server.GoDown] do the same for the
-// whole server. [Server.Requests] lists the requests.
+// To test error handling, use [Server.Inject], which makes requests and watches
+// fail as they do in a real cluster. [Server.Compact], [Server.Restart] and
+// [Server.GoDown] do the same for the whole server. [Server.Requests] lists the
+// requests.
 //
 // # What it validates
 //
@@ -56,18 +60,20 @@
 // these, or whether a real server accepts your objects, use a real
 // kube-apiserver, for example with controller-runtime's envtest.
 //
-// It converts no built-in kinds. Autoscalers exist only in autoscaling/v2. The
-// Events of events.k8s.io and those of the core group are different objects.
+// It does not convert built-in kinds between API versions. Autoscalers exist
+// only in autoscaling/v2. The Events of events.k8s.io and those of the core
+// group are different objects.
 //
-// It assigns no node ports, and cluster IPs only under [Check]. It knows no
-// priority or storage classes. Pods lack the subresources resize and
-// ephemeralcontainers. An eviction ignores disruption budgets.
+// It does not assign node ports, and assigns cluster IPs only under [Check].
+// Priority classes and storage classes have no effect. Pods lack the
+// subresources resize and ephemeralcontainers. An eviction ignores disruption
+// budgets.
 //
-// The only authentication is [Options].Token. Requests that a browser sends for
-// other web pages are refused. There is no CBOR. Kubernetes' built-in
+// The only authentication is [Options].Token. Cross-origin requests from
+// browsers are refused, and CBOR is not supported. Kubernetes' built-in
 // controllers are simulated only with [Options].Story or [Server.RunStory].
-// Without that nothing removes finalizers, owned objects or the contents of a
-// deleted namespace, as with a real API server that runs alone.
+// Without the simulation, nothing removes finalizers, owned objects or the
+// contents of a deleted namespace, as with a real API server that runs alone.
 //
 // The behaviour follows
 // https://kubernetes.io/docs/reference/using-api/api-concepts/ and kube-apiserver.

@@ -14,8 +14,8 @@ import (
 
 // Fault selects requests and says how they fail. All fields that are set apply
 // together. Faults that match the same request apply in the order of injection.
-// Direct access ([Server.Create] and so on) never fails by a fault. Numbers and
-// times must not be negative.
+// Direct access ([Server.Create] and so on) is not affected by faults. Numbers
+// and times must not be negative.
 type Fault struct {
 	// Verb selects requests by their verb: get, list, watch, create, update, patch,
 	// delete or deletecollection; "" for any.

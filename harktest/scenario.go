@@ -33,15 +33,16 @@ type Scenario struct {
 	// Controller.SkipNameValidation. Also set Logger to klog.FromContext(ctx), so
 	// that Check sees the errors of Reconcile.
 	Controller func(ctx context.Context, config *rest.Config) error
-	// Steps are what the user does, in this order. The controller gets the time of
-	// Settle after its start, and after each step. The clock begins at 2000-01-01
-	// 00:00:23 UTC, or up to 5 s later.
+	// Steps are what the user does, in this order. Check waits for the duration
+	// of Settle after starting the controller, and after each step. The clock
+	// begins at 2000-01-01 00:00:23 UTC, or up to 5 s later.
 	Steps []Step
 
-	// Outside returns the state outside of the cluster, such as the resources of a
-	// fake cloud. It is compared like an object, as JSON. Keys that are new in
-	// each run are compared without their random words, as "app-*", and counted.
-	// It may be nil.
+	// Outside returns the state outside of the cluster, such as the resources
+	// of a fake cloud. It is compared like an object, as JSON. If a key has a
+	// random part that differs between runs, Check replaces that part with a
+	// wildcard, as in "app-*", and compares the number of such keys. It may be
+	// nil.
 	Outside func() any
 	// Invariant returns an error for a state that must never occur. It is called
 	// after each change by the controller, and at the end of each step. It may be

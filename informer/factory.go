@@ -82,8 +82,9 @@ func NewFactory(client *kube.Client, o Options) *Factory {
 // are added later. It logs failed requests and retries them.
 //
 // When ctx ends, Run removes their handlers and indexes, and their reads fail
-// with ErrStopped. Controllers that share the factory go on. Run returns nil
-// after the last call of a handler. A second call returns an error.
+// with ErrStopped. Controllers that share the factory keep running. Run returns
+// nil once all handlers have returned. Calling Run a second time returns an
+// error.
 func (f *Factory) Run(ctx context.Context) error {
 	if err := f.start(); err != nil {
 		return err
@@ -173,9 +174,9 @@ func (f *Factory) rememberIndex(index addedIndex) error {
 	return nil
 }
 
-// WaitSync waits until the stores of all informers of For and Select have all
-// objects. If ctx or Run ends first, the error names each informer that is not
-// synced and its reason, such as a missing permission.
+// WaitSync waits until every informer returned by For or Select has synced. If
+// ctx or Run ends first, the error names each informer that is not synced and
+// its reason, such as a missing permission.
 func (f *Factory) WaitSync(ctx context.Context) error {
 	f.mu.Lock()
 

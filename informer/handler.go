@@ -21,8 +21,9 @@ type Handler[T any] struct {
 	// resourceVersion.
 	OnUpdate func(old, new *T)
 
-	// OnDelete gets the last known state, also of an object that has left the
-	// selectors. That state may be out of date: see Event.FinalStateUnknown.
+	// OnDelete is called when an object is deleted or stops matching the
+	// selectors, and receives its last known state. That state may be out of
+	// date: see Event.FinalStateUnknown.
 	OnDelete func(last *T)
 
 	// OnLeave is called for each object of a namespace that is no longer watched:
@@ -45,10 +46,12 @@ type Handler[T any] struct {
 	// value means never.
 	Resync time.Duration
 
-	// MaxPending limits the events that are buffered for a slow handler. 0 means
-	// 65,536. The first waiting event of each object does not count, so a relist
-	// of any size fits; a negative value buffers only these. The further events
-	// are also limited to 64 MiB, including their decoded views.
+	// MaxPending limits the events that are buffered for a slow handler. 0
+	// means 65,536. The first pending event for each object does not count
+	// towards the limit, so a relist of any size fits. If MaxPending is
+	// negative, only that one event is buffered for each object. The additional
+	// events are also limited to 64 MiB in total, including their decoded
+	// views.
 	//
 	// Below these limits the handler gets every event. At a limit, a change is
 	// merged into the last waiting event of its object. If a creation and a
@@ -80,9 +83,10 @@ type Event struct {
 }
 
 // AddHandler adds a handler, before or during Factory.Run. It gets each
-// existing object as added, then every change. A slow handler delays no other.
-// A panic is logged. An object that cannot be decoded is logged too, and
-// reaches only OnKey and OnEvent. AddHandler returns ErrStopped after Run.
+// existing object as added, then every change. A slow handler does not delay
+// the others. A panic is logged. An object that cannot be decoded is logged
+// too, and reaches only OnKey and OnEvent. AddHandler returns ErrStopped after
+// Run.
 func (i *Informer[T]) AddHandler(h Handler[T]) (*Registration, error) {
 	f := i.factory
 	options := untyped.HandlerOptions{
@@ -173,8 +177,8 @@ type Registration struct {
 }
 
 // Close removes the handler and drops its waiting events. It does not wait for
-// a running call: see Done. It may be called more than once, also by the
-// handler.
+// a running call: see Done. It may be called more than once, even from within
+// the handler.
 func (r *Registration) Close() {
 	r.untyped.Close()
 

@@ -153,9 +153,10 @@ func readOf(k watch.Key) untyped.Read {
 	return untyped.Read{Key: k, Timeout: factory.ReadTimeout, AsksServer: true, Partial: true}
 }
 
-// Get returns a copy of one object, which the caller may modify. It blocks only
-// after a write of this process to that object, if the response did not show
-// the new state: for 10 s at most, or until ctx ends.
+// Get returns a copy of one object, which the caller may modify. It normally
+// does not block. The exception is after this process has made a write that
+// doesn't return the updated object, such as an eviction. Get then waits for
+// the result for up to 10 seconds, or until ctx ends.
 //
 // If the store has no such object, apierrors.IsNotFound reports true for the
 // error, as for client-go's listers. If the informer has a selector, the object

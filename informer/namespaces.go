@@ -18,8 +18,8 @@ import (
 type Namespaces struct{ handle[factory.Rule] }
 
 // NamedNamespaces selects namespaces by their names. Each has its own watch, so
-// a Role in each is enough, without a ClusterRole. No name, or
-// metav1.NamespaceAll among them, means all namespaces.
+// a Role in each is enough, without a ClusterRole. If you pass no names, or one
+// of them is metav1.NamespaceAll, all namespaces are selected.
 func NamedNamespaces(names ...string) Namespaces {
 	return Namespaces{opaque.Wrap(factory.Rule{Names: factory.NamesOf(names...)})}
 }

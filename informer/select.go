@@ -29,9 +29,10 @@ type SelectOptions struct {
 	// https://github.com/gocampus/hark/blob/main/docs/guide/namespaces.md.
 	Optional bool
 
-	// AllowStale is for a program that must go on with a stale cache. Reads then
-	// also succeed while the watch has been failing for a long time, and the first
-	// list may come from the API server's cache if etcd does not answer.
+	// AllowStale is for a program that must keep working with a stale cache.
+	// Reads then also succeed while the watch has been failing for a long time,
+	// and the first list may come from the API server's cache if etcd does not
+	// answer.
 	AllowStale bool
 
 	// JSON asks for JSON instead of protobuf. Select sets it for a Go type

@@ -27,8 +27,8 @@ type Options struct {
 	// It does not limit how long a list or watch takes. 0 means the
 	// configuration's Timeout, or 2 minutes without one.
 	ResponseTimeout time.Duration
-	// RediscoverInterval is how long the Client waits before an unknown kind makes
-	// it ask the server for its kinds again; 0 means 5 s.
+	// RediscoverInterval is the minimum time before the Client repeats
+	// discovery to look for an unknown kind. The default is 5 seconds.
 	RediscoverInterval time.Duration
 	// Scheme maps Go types to kinds. Nil means client-go's scheme with all
 	// built-in kinds.
@@ -54,9 +54,10 @@ type handle = opaque.Handle[*connection.Connection]
 
 func (c *Client) connection() *connection.Connection { return opaque.Unwrap(c) }
 
-// Connect returns a Client for the cluster that kubectl would use, or for that
-// of the program's pod. It sends nothing. It returns the errors of LoadConfig
-// and New. Make all other clients from Client.Config.
+// Connect returns a Client for the cluster that kubectl would use, or for the
+// cluster that the program is running in. It does not contact the server. It
+// returns the errors of LoadConfig and New. Make all other clients from
+// Client.Config.
 func Connect(o Options) (*Client, error) {
 	config, _, err := LoadConfig(ConfigOptions{})
 	if err != nil {
@@ -65,9 +66,9 @@ func Connect(o Options) (*Client, error) {
 	return New(config, o)
 }
 
-// New returns a Client for a configuration. It sends nothing. Make all other
-// clients from Client.Config, and not from cfg: a controller logs a warning if
-// its Reconcile writes with such a client.
+// New returns a Client for a configuration. It does not contact the server.
+// Make all other clients from Client.Config, and not from cfg: a controller
+// logs a warning if its Reconcile writes with such a client.
 //
 // The Client uses the configuration's transport, authentication, proxies, user
 // agent and rate limit. The default user agent is client-go's, which begins
@@ -124,10 +125,11 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 }
 
 // Config returns a copy of the configuration, for other clients of the same
-// server. Make every client that writes from it, so that the caches of this
-// Client show these writes at once. See
-// https://github.com/gocampus/hark/blob/main/docs/guide/reads.md. Add to its
-// WrapTransport only by Wrap, and do not change its Host.
+// server. Use it to create every client that writes, so that this Client's
+// informers show those writes immediately. See
+// https://github.com/gocampus/hark/blob/main/docs/guide/reads.md. Do not change
+// the copy's Host or overwrite its WrapTransport. To add a transport wrapper,
+// call its Wrap method.
 func (c *Client) Config() *rest.Config { return rest.CopyConfig(c.connection().Config) }
 
 // HTTP returns the http.Client, so that a typed clientset can share its

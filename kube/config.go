@@ -42,8 +42,8 @@ func (e *NoConfigError) Error() string {
 func (e *NoConfigError) Unwrap() error { return e.Err }
 
 // LoadConfig returns the configuration of a cluster and its default namespace.
-// It sends nothing. When the server answers 401 Unauthorized, clients read the
-// configuration again, for renewed credentials.
+// It does not contact the server. When the server answers 401 Unauthorized,
+// clients read the configuration again, for renewed credentials.
 //
 // The configuration has no client-side rate limit, as in controller-runtime.
 // Set its QPS and Burst for one; client-go's default is 5 requests a second.

@@ -124,8 +124,8 @@ func KindOf[T any](ctx context.Context, c *Client) (Kind, error) {
 }
 
 // GVKFor returns the kind that the client's scheme has for the type of object,
-// which is a pointer to an API type or a View. It sends nothing. It returns an
-// error if the scheme does not have the type.
+// which is a pointer to an API type or a View. It does not contact the server.
+// It returns an error if the scheme does not have the type.
 func (c *Client) GVKFor(object any) (schema.GroupVersionKind, error) {
 	if view.Is(object) {
 		// A view is not in the scheme, so look up the K of its View[K] instead.
@@ -146,9 +146,9 @@ func (c *Client) GVKFor(object any) (schema.GroupVersionKind, error) {
 	return kinds[0], nil
 }
 
-// KindFor returns the kind with a GroupVersionKind. It sends nothing for the
-// stable built-in kinds, and one request for others that exist. It returns the
-// errors of Resolve.
+// KindFor returns the kind with a GroupVersionKind. It needs no request for a
+// stable built-in kind, and one request for any other kind that exists. It
+// returns the errors of Resolve.
 func (c *Client) KindFor(ctx context.Context, gvk schema.GroupVersionKind) (Kind, error) {
 	if kind, ok := lookupBuiltInKind(gvk); ok {
 		return kind, nil

@@ -1,6 +1,6 @@
-// Package observe declares the type that Hark's dashboard, metrics and traces
-// have in common. Each of them is in a package of its own, so that a program
-// links only those that it uses:
+// Package observe defines [Observer], the interface through which you add a
+// dashboard, metrics or tracing to your controllers. Each implementation has
+// its own package, so your program links only the ones that it uses:
 //
 //   - [github.com/gocampus/hark/observe/dash] serves a web page that shows what
 //     each controller does, and why.

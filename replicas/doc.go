@@ -4,9 +4,10 @@
 // leader. The processes coordinate through Leases, in the format of client-go's
 // leader election (https://kubernetes.io/docs/concepts/architecture/leases/).
 //
-// Pass the result of [New] as [github.com/gocampus/hark.ManagerOptions.Replicas].
+// To enable leader election, create an [Elector] with [New] and assign it to
+// [github.com/gocampus/hark.ManagerOptions.Replicas]. To run other code only on
+// the leader, use [Elector.Lead].
 //
-// Other work can use the same Leases: see [Elector.Lead].
-// https://github.com/gocampus/hark/blob/main/docs/guide/replicas.md has the
-// limits and the RBAC permissions.
+// For the required RBAC permissions and the limitations, see
+// https://github.com/gocampus/hark/blob/main/docs/guide/replicas.md.
 package replicas

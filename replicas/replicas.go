@@ -37,10 +37,10 @@ type Options struct {
 	ByNamespace bool
 
 	// DivideCache makes each process cache only the namespaced objects of its
-	// own shards. So N replicas need about 1/N of the memory each, but all
-	// receive all events. It needs ByNamespace. A reconcile can then read only
-	// the namespace of its own object, cluster-scoped kinds, and Watches with
-	// their own Namespaces: see
+	// own shards. So N replicas need about 1/N of the memory each, although
+	// every replica still receives every event. It requires ByNamespace. A
+	// reconcile can then read only the namespace of its own object,
+	// cluster-scoped kinds, and kinds watched with hark.Watch.InNamespaces: see
 	// https://github.com/gocampus/hark/blob/main/docs/guide/replicas.md.
 	DivideCache bool
 
@@ -87,8 +87,9 @@ type Elector struct{ handle }
 type handle = opaque.Handle[*election.Elector]
 
 // New returns the Elector of one program. It sends no request before Run. It
-// returns an error if Name is missing, an option is invalid, the three times do
-// not fit together, or the client's configuration is unusable.
+// returns an error if Name is missing, an option is invalid, LeaseDuration,
+// RenewDeadline and RetryPeriod are inconsistent, or the client's configuration
+// is unusable.
 func New(client *kube.Client, o Options) (*Elector, error) {
 	elector, err := election.New(client, election.Options(o))
 	if err != nil {
@@ -121,9 +122,9 @@ func (e *Elector) Run(ctx context.Context) error { return opaque.Unwrap(e).Run(c
 // Otherwise the Lease is renewed until work has returned. If work returns early,
 // the process keeps the Lease.
 //
-// The process tries to acquire the Leases at once, so call Lead when the caches
-// of work are synced. Lead returns after ctx has ended and all calls of work
-// have returned. The error is that of Run.
+// The process tries to acquire the Leases at once, so call Lead only after the
+// caches that work reads have synced. Lead returns after ctx has ended and all
+// calls of work have returned. The error is that of Run.
 func (e *Elector) Lead(ctx context.Context, work func(ctx context.Context, shard int)) error {
 	return opaque.Unwrap(e).Lead(ctx, work)
 }

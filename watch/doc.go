@@ -1,6 +1,7 @@
-// Package watch declares the small types that informers, handlers and controllers
-// share: the key of an object, the type and cause of an event, and the errors of
-// a watch or a read.
+// Package watch defines the types that informers, event handlers and
+// controllers have in common. A [Key] identifies an object, and [EventType] and
+// [Cause] describe an event. [Error] reports a failed list or watch request,
+// and [NotYetError] reports a read that the cache cannot answer yet.
 //
 // The watch protocol is described in
 // https://kubernetes.io/docs/reference/using-api/api-concepts/#efficient-detection-of-changes.

@@ -44,9 +44,9 @@ func (k Key) String() string {
 	return k.Namespace + "/" + k.Name
 }
 
-// Clone returns a copy of the key with strings of its own. Use it for a key
-// that you keep for long, because the strings of a key that an informer hands out
-// may be part of a cached object, and keep that in memory.
+// Clone returns a copy of the key that shares no memory with the original. Use
+// it if you keep a key for a long time, because a key from an informer may
+// point into a cached object and prevent it from being garbage collected.
 func (k Key) Clone() Key {
 	// Both parts share one allocation. The blank forces a copy even if one of
 	// them is empty, in which case Go would return the other as it is.

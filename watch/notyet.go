@@ -12,8 +12,8 @@ var ErrNotSynced = errors.New("the cache cannot answer yet")
 // answer later. It never means that an object is absent.
 type NotYetError struct {
 	Reason NotYetReason
-	// Key says what the cache lacks. Without a name it stands for a namespace, and
-	// the zero key for all.
+	// Key identifies what the cache is missing. A key without a name stands for
+	// a whole namespace, and the zero Key stands for all objects.
 	Key Key
 	// Failure is why the list or watch fails, or nil. It is not wrapped, because
 	// it is not about the object that was read.

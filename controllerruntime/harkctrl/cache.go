@@ -31,15 +31,19 @@ import (
 	"github.com/gocampus/hark/observe/metrics"
 )
 
-// NewCache is like cache.New, with the same options and errors, and Hark's
-// informers. It is for a program that wraps its cache, or has a second one. The
-// metrics hark_informer_… are added to controller-runtime's registry.
+// NewCache is like cache.New, with the same options and errors, but the cache
+// uses Hark's informers. Call it wherever your program calls cache.New, for
+// example to wrap the manager's cache or to create a second one. The metrics
+// hark_informer_… are added to controller-runtime's registry.
 //
-// Reads show the writes of the process if the configuration, or else
-// Options.HTTPClient, comes from a manager of [NewManager] or from
-// clientgo.WrapConfig. If the options have a NewInformer, let that function
-// return the result of clientgo.NewSharedIndexInformer. Any other informer works
-// as before, and is logged.
+// The cache provides read-your-writes if the configuration, or else
+// Options.HTTPClient, comes from a manager created by [NewManager] or from
+// clientgo.WrapConfig. Otherwise it still saves memory, but shows a write only
+// when the watch delivers it.
+//
+// If you set Options.NewInformer, that function should call
+// clientgo.NewSharedIndexInformer. Any other informer keeps working but does
+// not benefit from Hark, and the cache logs a message about it.
 func NewCache(config *rest.Config, o cache.Options) (cache.Cache, error) {
 	if err := setDefaults(config, &o); err != nil {
 		return nil, err

@@ -1,14 +1,23 @@
-// Package harkctrl runs an unchanged operator of controller-runtime on Hark's
-// informers. Replace ctrl.NewManager by [NewManager]. Reads then show the
-// operator's own writes at once, lists by label use an index, and the cache
-// takes a fraction of the memory. Builders, controllers, options and tests stay
-// as they are.
+// Package harkctrl runs a controller-runtime operator on Hark's informers. To
+// use it, replace ctrl.NewManager with [NewManager]. You keep your reconcilers,
+// builders, options and tests.
 //
-// Two further steps are optional, for each controller. [NewQueue] changes the
-// order of its work. [Wrap] reconciles an object again when something that it
-// has read changes, and shows it on the dashboard.
+// The manager's cache then needs much less memory, because it stores objects as
+// compact bytes and decodes them when they are read, at the cost of some CPU.
+// It also provides read-your-writes: once a create, update or patch has
+// returned, reads show the result without waiting for the watch. Lists by label
+// selector use an index automatically.
 //
-// The guide is
-// https://github.com/gocampus/hark/blob/main/docs/start/kubebuilder.md. Require
-// this module and github.com/gocampus/hark at the same version.
+// Each controller can opt in to two more features. [NewQueue] shares the
+// workers fairly between namespaces. [Wrap] requeues an object when something
+// that its reconcile has read changes, such as a Secret, and shows the
+// controller's objects on the dashboard.
+//
+// Your go.mod must require this module and github.com/gocampus/hark at the same
+// version. For step-by-step instructions, see
+// https://github.com/gocampus/hark/blob/main/docs/start/kubebuilder.md.
+//
+// A few differences from controller-runtime can break an operator, so go
+// through this checklist before you deploy:
+// https://github.com/gocampus/hark/blob/main/docs/start/before-you-deploy.md.
 package harkctrl

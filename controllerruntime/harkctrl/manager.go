@@ -15,14 +15,17 @@ import (
 )
 
 // NewManager is like manager.New, with the same options and errors. It returns
-// controller-runtime's own manager, with the cache of [NewCache]. observers,
-// such as the dashboard of package observe/dash, see the informers of that
-// cache, the objects of each controller with a [Wrapper], and the counts of the
-// other controllers.
+// controller-runtime's own manager, with a cache created by [NewCache].
 //
-// Reads show the writes of all clients that are made from the manager's
-// GetConfig or GetHTTPClient, but not from config itself. If the options have a
-// NewCache, let that function call [NewCache] in the place of cache.New.
+// Observers, such as the dashboard in package observe/dash, are optional. They
+// report on the cache's informers, and on the individual objects of each
+// controller that has a [Wrapper]. For other controllers they report only
+// totals.
+//
+// Create any additional clients from the manager's GetConfig or GetHTTPClient.
+// If a client is created from config itself, its writes appear in the cache
+// only when the watch delivers them. If you set the NewCache option, that
+// function should call [NewCache] instead of cache.New.
 func NewManager(
 	config *rest.Config, options manager.Options, observers ...observe.Observer,
 ) (manager.Manager, error) {

@@ -17,16 +17,18 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
-// NewQueue is a value for controller.Options.NewQueue, and works with any
-// manager. Changes go before the first list and resyncs, and neither starves.
-// Namespaces share the workers' time equally, measured from Get to Done. Only
-// the order changes: RequeueAfter is exact, and the controller's RateLimiter
-// decides the pause after each failure.
+// NewQueue creates Hark's work queue. Assign it to controller.Options.NewQueue;
+// it works with any manager. Objects that have changed are reconciled ahead of
+// those from the initial list or a resync, but cannot starve them. Namespaces
+// share the workers' time equally, measured from Get to Done. Only the order
+// changes: RequeueAfter is exact, and the controller's RateLimiter decides the
+// pause after each failure.
 //
-// The result is a priorityqueue.PriorityQueue with two priorities: a request
-// below 0 is treated like one of the first list, and any other like a change.
-// The first priority that is neither 0 nor handler.LowPriority is logged.
-// UsePriorityQueue has no effect.
+// The result is a priorityqueue.PriorityQueue that distinguishes only two
+// priorities. A request with a negative priority is treated as part of the
+// initial list, and any other as a change. The queue logs a message the first
+// time it sees a priority other than 0 or handler.LowPriority. UsePriorityQueue
+// has no effect.
 //
 // The metrics workqueue_… are those of controller-runtime's own queue. A
 // goroutine updates the depth, the adds and the unfinished work twice a second,

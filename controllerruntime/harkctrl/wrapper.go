@@ -26,34 +26,38 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// WrapOptions say what a [Wrapper] does.
+// WrapOptions configure a [Wrapper].
 type WrapOptions struct {
-	// For is the kind that the controller reconciles, in the form in which it
-	// watches it. It is required.
+	// For is the kind that the controller reconciles. Use the same type as in
+	// the controller's watch: typed, unstructured or metadata-only. It is
+	// required.
 	For client.Object
 
-	// Name must be that of the controller, by which observers find its number of
-	// workers. "" means the kind of For in lower case, as for a builder without
-	// Named.
+	// Name must match the controller's name, which observers use to look up its
+	// number of workers. It defaults to the kind of For in lower case, just as
+	// the builder's name does.
 	Name string
 
 	// Reads are kinds whose reads are tracked, such as &corev1.Secret{}. An
-	// object is reconciled again when something that its reconcile has read from
-	// the cache changes or is deleted, when a missing one is created, and when
-	// one enters or leaves a list. So the kind needs no watch, index or mapping
-	// function. A read counts only if it has the context of Reconcile.
+	// object is reconciled again when something that its reconcile has read
+	// from the cache changes or is deleted, when a missing one is created, and
+	// when one enters or leaves a list. So the kind needs no watch, index or
+	// mapping function. A read is tracked only if you pass it the context that
+	// Reconcile received.
 	Reads []client.Object
 
 	// OnDemand is like Reads, but the cache watches only the metadata of these
 	// kinds. A read fetches an object when it is new or has changed, so it may
 	// return the error of that request. The content is kept while a reconciled
-	// object depends on it, and passes no transform. Any other read, watch or
-	// index of whole objects caches all of them, as before.
+	// object depends on it, and the cache's transform is not applied to it. If
+	// any other code reads, watches or indexes whole objects of the kind, all
+	// of them are cached as usual.
 	OnDemand []client.Object
 }
 
-// Wrapper adds tracked reads to a Reconciler, and shows its objects to the
-// metrics and to the observers of [NewManager]. It calls the Reconciler in the
+// Wrapper records what a Reconciler reads, and requeues an object when any of
+// that changes. It also reports the state of each object to the metrics and to
+// the observers passed to [NewManager]. It calls the Reconciler in the
 // controller's own worker, and returns its result unchanged. It only adds
 // requests to the controller's queue. Give one controller both its
 // [Wrapper.Source] and its [Wrapper.Reconciler].
@@ -109,11 +113,13 @@ type startedSource struct {
 }
 
 // Wrap returns a Wrapper for a Reconciler. It returns an error if For is
-// missing, or the manager's scheme lacks a kind. The manager's Start returns one
-// if the manager is not from [NewManager], if Source or Reconciler is not used,
-// or if the manager's client would read a tracked kind from the server. Soon
-// after the first reconcile, it also returns one if no controller has the Name,
-// if another Wrapper has it too, or if nothing watches For.
+// missing, or the manager's scheme lacks a kind.
+//
+// Other mistakes are detected later. The manager's Start returns an error if
+// the manager is not from [NewManager], if Source or Reconciler is not used, or
+// if the manager's client would read a tracked kind from the server. Soon after
+// the first reconcile, Start also fails if WrapOptions.Name matches no
+// controller or is used by another Wrapper, or if nothing watches For.
 func Wrap(mgr manager.Manager, r reconcile.Reconciler, o WrapOptions) (*Wrapper, error) {
 	if r == nil || o.For == nil {
 		return nil, errors.New("harkctrl: Wrap needs a Reconciler, and WrapOptions.For")

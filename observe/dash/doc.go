@@ -2,29 +2,33 @@
 // program do: the state of each object, why it was reconciled, and its errors.
 // The command "hark inspect" prints the same in a terminal.
 //
-// Put the result of [New] into
+// Create a [Dashboard] with [New], add it to
 // [github.com/gocampus/hark.ManagerOptions.Observers], and serve it as an
 // http.Handler, usually on 127.0.0.1:8088.
 //
-// The Dashboard is read-only unless Options.Actions is set. It answers only
-// requests to an IP address, to localhost or to Options.Hosts. Pages of other
-// sites cannot read it. Its page loads nothing from other sites. It hides the
-// values of Secrets in objects and in changes. The controller hides them in
-// errors, as a best effort.
+// # Security
 //
-// The overview says who causes the load: queued keys, worker time and cached
-// bytes by namespace, and changes by field manager. Times and changes are those
-// of the last minute. Above 5 changes a second, their writers are estimated
-// from a random sample.
+// The dashboard is read-only unless you set [Options].Actions. It only answers
+// requests that are addressed to an IP address, to localhost or to one of
+// [Options].Hosts. Other websites cannot read it, and it loads nothing from
+// them. The values of Secrets are hidden in objects and diffs, and are removed
+// from error messages on a best-effort basis.
 //
-// The overview also lists the problems, one for each cause, and below them what
-// may be fine, such as a backlog that shrinks. It says that all is well only if
-// there is neither. See
+// # What the dashboard shows
+//
+// The overview shows where the load comes from. It breaks down queued objects,
+// worker time and cache size by namespace, and changes by field manager. Worker
+// time and changes cover the last minute. If there are more than five changes
+// per second, each field manager's share is estimated from a random sample.
+//
+// The overview also lists problems, grouped by cause, followed by observations
+// that may be harmless, such as a shrinking backlog. It reports that all is
+// well only if both lists are empty. See
 // https://github.com/gocampus/hark/blob/main/docs/operate/alerts.md.
 //
-// The Dashboard's memory follows the objects that exist. The reconciles of a
-// deleted object can be looked up for an hour if it is among the last 100
-// deletions of its controller, and otherwise for a minute.
+// To limit its memory use, the dashboard forgets the reconciles of a deleted
+// object after a minute. For each controller's 100 most recent deletions, it
+// keeps them for an hour.
 //
 // A Dashboard knows only the reconciles of its own process. With leader
 // election or shards, it names the replicas that reconcile the other objects.

@@ -1,14 +1,17 @@
 // Package metrics exports the state of controllers to Prometheus.
 //
-// Put the result of [New] into
-// [github.com/gocampus/hark.ManagerOptions.Observers]. [CountRequests] adds the
-// requests of a client.
+// Create a [Collector] with [New], and add it to
+// [github.com/gocampus/hark.ManagerOptions.Observers]. To count a client's
+// requests to the API server as well, use [CountRequests].
 //
-// The names, labels, types and buckets of these metrics are those of
-// controller-runtime, so existing dashboards and alerts keep working.
-// https://github.com/gocampus/hark/blob/main/docs/start/from-controller-runtime.md
-// lists the few differences. In a registry that has these names already, the
-// metrics get the prefix "hark_":
+// # Metrics shared with controller-runtime
+//
+// The following metrics have the same names, labels, types and buckets as in
+// controller-runtime, so existing dashboards and alerts keep working. The few
+// differences are listed in
+// https://github.com/gocampus/hark/blob/main/docs/start/from-controller-runtime.md.
+// If the registry already has metrics with these names, Hark adds the prefix
+// "hark_" to its own.
 //
 //	controller_runtime_reconcile_total{controller,result}   result: success, error, requeue_after, requeue
 //	controller_runtime_reconcile_errors_total{controller}
@@ -28,14 +31,18 @@
 //	leader_election_master_status{name}
 //	rest_client_requests_total{code,method,host}
 //
-// The classic buckets of the reconcile time end at 60 s. Those of the queue are
-// powers of ten up to 1,000 s, so a quantile is coarse: the p99 of waits of 6
-// minutes is 991 s. If Prometheus scrapes native histograms, it is within 10 %
-// at any length. grafana.json works with both. Boards that ask for …_bucket,
-// such as kubebuilder's, then need always_scrape_classic_histograms.
+// With classic histograms, the largest bucket for the reconcile time is 60 s.
+// The queue's buckets are powers of ten up to 1,000 s, so quantiles are
+// imprecise: if every object waits for 6 minutes, the p99 is reported as 991 s.
+// With native histograms, quantiles are accurate to within 10%. The Grafana
+// dashboard in grafana.json works with both. If you scrape native histograms
+// and have dashboards that query the *_bucket series, as kubebuilder's do, set
+// always_scrape_classic_histograms in Prometheus.
 //
 // For the series process_… and go_…, add the collectors of
 // github.com/prometheus/client_golang/prometheus/collectors to the registry.
+//
+// # Additional metrics
 //
 // These metrics have no counterpart in controller-runtime. A key is an object
 // in the work queue:
@@ -64,8 +71,9 @@
 // hark_fights. It has hark_oldest_queued_seconds and hark_queued_keys only with
 // harkctrl.NewQueue.
 //
-// Controllers with Replicas have leader_election_master_status and these
-// metrics. All processes know all Leases:
+// With leader election or shards, Hark also exports
+// leader_election_master_status and the following metrics. Every replica
+// reports all Leases, including those that it does not hold:
 //
 //	hark_lease_holder_info{name,holder}                1 for the process that holds the Lease
 //	hark_lease_acquired_timestamp_seconds{name}        when the holder took it

@@ -1,10 +1,13 @@
-// Package tracing makes an OpenTelemetry span of each reconcile of a controller.
-// Put the result of [New] into [github.com/gocampus/hark.ManagerOptions.Observers].
+// Package tracing records an OpenTelemetry span for each reconcile. Create an
+// [Observer] with [New], and add it to
+// [github.com/gocampus/hark.ManagerOptions.Observers].
 //
-// The reconcile's context carries the span, so that requests made with it
-// belong to it.
+// The context that Reconcile receives carries the span, so any spans that you
+// or an instrumented client start from that context become its children.
 //
-// Annotation has the format of https://www.w3.org/TR/trace-context/.
+// To link a change to the reconciles that it triggers, call [Annotate] before
+// you write the object. It stores the current trace context in an annotation,
+// in the format defined by https://www.w3.org/TR/trace-context/.
 package tracing
 
 import (
