@@ -31,7 +31,7 @@ var (
 		"add WatchesRawSource(wrapper.Source()), or Watch(wrapper.Source())")
 	errNoReconciler = errors.New("the controller lacks its Reconciler: " +
 		"pass wrapper.Reconciler() to Complete, or to controller.New")
-	errForeignCache = errors.New("the cache is not Hark's: " +
+	errForeignCache = errors.New("the cache does not belong to a manager of harkctrl: " +
 		"make the manager with harkctrl.NewManager, also in tests")
 )
 
