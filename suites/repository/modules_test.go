@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -107,6 +108,18 @@ func TestModules_keepKubeAPIServerOutOfTheLibraryAndTheTool(t *testing.T) {
 			if strings.HasPrefix(pkg, heavy) {
 				t.Fatalf("%s is compiled", pkg)
 			}
+		}
+	}
+}
+
+// A new user's first command builds the tool. These packages would make that
+// much slower, because they bring code for every API group.
+func TestModules_keepTheWholeClientsetOutOfTheTool(t *testing.T) {
+	enterRoot(t)
+	heavy := regexp.MustCompile(`^k8s\.io/client-go/(kubernetes$|informers|listers)`)
+	for _, pkg := range goList(t, "-deps", "./cmd/hark") {
+		if heavy.MatchString(pkg) {
+			t.Fatalf("%s is compiled", pkg)
 		}
 	}
 }

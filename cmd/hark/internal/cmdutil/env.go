@@ -47,6 +47,8 @@ type Hooks struct {
 	Slow time.Duration
 	// DemoPause is the pause between parts of the demo; 0 means its default.
 	DemoPause time.Duration
+	// DemoPods is the number of pods that the demo caches; 0 means its default.
+	DemoPods int
 	// KillAfter is the time between asking a program of "hark run" to end and
 	// killing it; 0 means process.DefaultKillAfter.
 	KillAfter time.Duration

@@ -35,7 +35,7 @@ func inOrder(text string, patterns []string) (missing string) {
 
 var demoInEnglish = []string{
 	`(?m)^kubeconfig: \S+\.kubeconfig$`,
-	`1/5 A pod is created`,
+	`1/7 A pod is created`,
 	`(?m)^Watching Pod events in namespace=default, Ctrl\+C to quit$`,
 	`(?m)^\$ kubectl run tmp --image=nginx:1.27$`,
 	`(?m)^\[\d\d:\d\d:\d\d\] Added    default/tmp$`,
@@ -44,14 +44,14 @@ var demoInEnglish = []string{
 	`(?m)^\$ kubectl delete pod tmp$`,
 	`(?m)^\[\d\d:\d\d:\d\d\] Modified default/tmp phase=Running deleting$`,
 	`(?m)^\[\d\d:\d\d:\d\d\] Deleted  default/tmp$`,
-	`2/5 A burst: 1000 changes to the one key default/burst`,
+	`2/7 A burst: 1000 changes to the one key default/burst`,
 	`1000 changes in \S+: 1000 events arrived, the handler added the key \d+ times, the worker ran \d+ times. Its last run read change 1000\.\nThe informer's handler only adds the key to the workqueue`,
-	`3/5 A key that fails is retried: default/flaky needs configmaps/flaky-input`,
+	`3/7 A key that fails is retried: default/flaky needs configmaps/flaky-input`,
 	`try 1 failed: configmaps "flaky-input" not found`,
 	`try 2, \S+ later, failed: configmaps "flaky-input" not found`,
 	`(?m)^\$ kubectl create configmap flaky-input$`,
 	`try 3, \S+ later, succeeded`,
-	`4/5 A controller`,
+	`4/7 A controller`,
 	`(?m)^\$ kubectl create deployment web --image=nginx:1.27$`,
 	`(?m)^\[\d\d:\d\d:\d\d\] Added    Deployment default/web ready=0/1$`,
 	`(?m)^\[\d\d:\d\d:\d\d\] Modified Deployment default/web ready=1/1$`,
@@ -59,9 +59,15 @@ var demoInEnglish = []string{
 	`controller: default/web has replicas=1, wants 3: calling the API`,
 	`(?m)^\[\d\d:\d\d:\d\d\] Modified Deployment default/web ready=1/3 updated=1 observed=1/2$`,
 	`(?m)^\[\d\d:\d\d:\d\d\] Modified Deployment default/web ready=3/3$`,
-	`5/5 A new object overtakes a backlog`,
+	`5/7 A new object overtakes a backlog`,
 	`(?m)^\$ kubectl -n backlog create configmap new$`,
 	`backlog/new ran after \S+, ahead of [1-9]\d* old object`,
+	`6/7 A late watch`,
+	`6 with client-go, 3 with Hark`,
+	// The heaps of so few pods are mostly noise. Package tour tests the figures.
+	`7/7 Memory`,
+	`client-go: 50 pods take \S+ MiB`,
+	`Hark: 50 pods take \S+ MiB`,
 	`Try it yourself:`,
 	`Two keys fail on purpose\. The dashboard shows why: http://127\.0\.0\.1:\d+/#token=`,
 	`lessons/README\.md`,
@@ -69,13 +75,16 @@ var demoInEnglish = []string{
 
 var demoInChinese = []string{
 	`(?m)^kubeconfig: \S+\.kubeconfig$`,
-	`1/5 一个 Pod 创建、运行、删除`,
+	`1/7 一个 Pod 创建、运行、删除`,
 	`(?m)^监听 namespace=default 的 Pod 事件，Ctrl\+C 退出$`,
 	`Added    default/tmp\n`, `phase=Pending\n`, `phase=Running\n`, `Deleted  default/tmp\n`,
-	`2/5 短时间内的大量变化`, `内修改 1000 次：收到 1000 个事件，回调入队 \d+ 次，worker 只运行了 \d+ 次；最后一次读到的是第 1000 次修改`,
-	`3/5 失败自动重试`, `第 1 次失败`, `第 2 次失败`, `第 3 次成功`,
-	`4/5 一个控制器`, `控制器：default/web 现有 replicas=1，期望 3`, `ready=3/3\n`,
-	`5/5 新对象不必等待积压`, `排在 [1-9]\d* 个旧对象之前`, `自己试试`, `Informer 与 Workqueue .*lessons/README\.zh\.md`,
+	`2/7 短时间内的大量变化`, `内修改 1000 次：收到 1000 个事件，回调入队 \d+ 次，worker 只运行了 \d+ 次；最后一次读到的是第 1000 次修改`,
+	`3/7 失败自动重试`, `第 1 次失败`, `第 2 次失败`, `第 3 次成功`,
+	`4/7 一个控制器`, `控制器：default/web 现有 replicas=1，期望 3`, `ready=3/3\n`,
+	`5/7 新对象不必等待积压`, `排在 [1-9]\d* 个旧对象之前`,
+	`6/7 watch 延迟`, `client-go 6 个，Hark 3 个`,
+	`7/7 内存`, `client-go：50 个 Pod 占用`, `Hark：50 个 Pod 占用`,
+	`自己试试`, `Informer 与 Workqueue .*lessons/README\.zh\.md`,
 }
 
 func TestDemo_showsAllParts(t *testing.T) {
@@ -110,7 +119,7 @@ func TestDemo_showsCausesBeforeEffects(t *testing.T) {
 	randtest.SkipIfShort(t)
 	hark := start(t, nil, "hark", "demo")
 	hark.prints("Try it yourself")
-	_, part, _ := strings.Cut(hark.out.String(), "4/5 ")
+	_, part, _ := strings.Cut(hark.out.String(), "4/7 ")
 	running, added := 0, 0
 	scaled, inOrder := false, false
 	for line := range strings.Lines(part) {
@@ -206,6 +215,17 @@ func TestDemo_reactsToChangesOfTheUser(t *testing.T) {
 		t.Fatal(err)
 	}
 	hark.until(hark.out, "the controller's answer", func(text string) bool { return strings.Count(text, healed) > before })
+}
+
+func TestDemo_canBeInterruptedWhileItGeneratesPods(t *testing.T) {
+	randtest.SkipIfShort(t)
+	hooks := hurried
+	hooks.DemoPods = 20_000
+	hark := startWith(t, hooks, nil, "hark", "demo")
+	hark.prints("7/7 ")
+	if code := hark.interrupt(); code != cmdutil.ExitDone || hark.err.String() != "" {
+		t.Errorf("exit %d; stderr:\n%s", code, hark.err)
+	}
 }
 
 func TestDemo_endsInTimeAndCleansUp(t *testing.T) {

@@ -75,6 +75,7 @@ var hurried = cmdutil.Hooks{
 	Poll:      10 * time.Millisecond,
 	Slow:      time.Hour, // a busy machine must not add lines
 	DemoPause: 10 * time.Millisecond,
+	DemoPods:  50,
 }
 
 // start runs the command with short pauses until the test ends or interrupts it.

@@ -102,20 +102,23 @@ var (
 
 	DemoLong = message(`Start an API server in this process and show five things live: the events of a pod; a
 burst of changes that causes few runs; a key that fails and is retried; a controller
-that scales a Deployment; a new object that overtakes a backlog. After that the demo goes
-on, and reacts to your changes with kubectl from another terminal.`,
+that scales a Deployment; a new object that overtakes a backlog. Then compare Hark's
+informer with client-go's: how many pods the same controller creates when the watch is
+late, and how much memory the same pods take. After that the demo goes on, and
+reacts to your changes with kubectl from another terminal.`,
 		`在本进程内启动一个 API server，实时演示五件事：一个 Pod 的事件；大量变化只引起几次运行；
-一个 key 失败后重试；一个控制器为 Deployment 扩容；新对象越过积压。演示之后程序继续运行：
-在另一个终端用 kubectl 修改对象，这里会显示变化。`)
+一个 key 失败后重试；一个控制器为 Deployment 扩容；新对象越过积压。接着对比 Hark 和 client-go 的
+informer：watch 延迟时，同一个控制器各创建多少个 Pod；缓存同一批 Pod，各占多少内存。
+演示之后程序继续运行：在另一个终端用 kubectl 修改对象，这里会显示变化。`)
 
 	DemoExamples = message(`# Until Ctrl+C
 {command} demo
 # End after the last part
-{command} demo --for 25s`,
+{command} demo --for 30s`,
 		`# 直到 Ctrl+C
 {command} demo
 # 演示结束后退出
-{command} demo --for 25s`)
+{command} demo --for 30s`)
 )
 
 // The help of "hark completion".

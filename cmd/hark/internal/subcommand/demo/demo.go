@@ -53,6 +53,7 @@ func runDemo(env *cmdutil.Env, cmd *cobra.Command, f *demoOptions) error {
 		Lang:  env.Lang,
 		Color: colored,
 		Pause: env.Hooks.DemoPause,
+		Pods:  env.Hooks.DemoPods,
 		For:   *f.limit,
 	}
 

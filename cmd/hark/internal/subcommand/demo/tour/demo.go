@@ -36,6 +36,8 @@ type Options struct {
 	// Pause is the time between steps, so that people can read along. Pods take
 	// about as long to start and stop. 0 means 1 s.
 	Pause time.Duration
+	// Pods is the number of pods with which the heaps are compared. 0 means 2,000.
+	Pods int
 	// For is the time after which ctx ends with context.DeadlineExceeded. The demo
 	// only prints it. 0 means no limit.
 	For time.Duration
@@ -50,7 +52,10 @@ const (
 	// stepTimeout limits the time of each step.
 	stepTimeout = 30 * time.Second
 	// playSeconds is the approximate duration of all parts with the default pauses.
-	playSeconds = "17"
+	playSeconds = "20"
+	// defaultPods makes the caches far larger than anything that the idle
+	// controllers of the earlier parts allocate meanwhile.
+	defaultPods = 2000
 )
 
 // errFinished is the cause that ends the tasks of a part, or of the whole demo.
@@ -61,6 +66,7 @@ var errFinished = errors.New("demo: finished")
 // that the time is up.
 func Run(ctx context.Context, o Options) error {
 	o.Pause = cmp.Or(o.Pause, time.Second)
+	o.Pods = cmp.Or(o.Pods, defaultPods)
 	started := time.Now()
 
 	server, err := harktest.New(harktest.Options{Token: rand.Text(), TrackManagedFields: true})
@@ -90,7 +96,7 @@ func Run(ctx context.Context, o Options) error {
 	return p.run(ctx)
 }
 
-// player plays the five parts of the demo, one after the other. Each part has a
+// player plays the seven parts of the demo, one after the other. Each part has a
 // file of its own. It writes to the server as a user would, and waits until the
 // effect is on the screen.
 type player struct {
@@ -178,6 +184,8 @@ func (p *player) playParts(ctx context.Context, tasks *taskGroup) error {
 		p.playRetry,
 		p.playController,
 		p.playBacklog,
+		p.playLateWatch,
+		p.playMemory,
 	}
 	for i, part := range parts {
 		p.part = i + 1
