@@ -65,18 +65,26 @@ func TestAll_measuresEveryRow(t *testing.T) {
 	groups := slices.DeleteFunc(rows.Groups(scale), func(g rows.Group) bool {
 		return g.Name == "order" || g.Name == "dropin-kubernetes"
 	})
-	measure(t, groups, 57)
+	measure(t, groups, 69)
 }
 
 // These rows are in virtual time, so a test can judge them.
-func TestAll_reachesTheGoalsForTheOrder(t *testing.T) {
+func TestAll_showsTheGainsOfTheOrder(t *testing.T) {
+	maxRatios := map[string]float64{
+		"order-missed":     0.00379, // a reconcile within a second
+		"order-overload":   0.1,
+		"order-namespaces": 0.02,
+		"order-herd":       0.5,
+		"order-loop":       0.00433, // twice the 13 reconciles that the backoff allows
+	}
+
 	o, err := parse([]string{"-quick", "-rows", "order"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, l := range measure(t, o.groups, 11) {
-		if l.Goal.Verdict(l.Ratio) == "FAIL" {
-			t.Error(l)
+		if limit, ok := maxRatios[l.Name]; ok && l.Ratio > limit {
+			t.Errorf("%s; want a ratio of at most %v", l, limit)
 		}
 	}
 }

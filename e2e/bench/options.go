@@ -27,7 +27,7 @@ type options struct {
 func parse(args []string) (*options, error) {
 	flags := flag.NewFlagSet("bench", flag.ExitOnError)
 	quick := flags.Bool("quick", false,
-		"fewer objects and one round; the goals are those for the full size")
+		"fewer objects and one round")
 	rounds := flags.Int("rounds", 0,
 		"how many times each side is measured; 0 means 2, or 1 with -quick")
 	match := flags.String("rows", "",

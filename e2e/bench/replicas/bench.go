@@ -25,9 +25,8 @@ type bench struct {
 
 	// The results so far.
 	table    string
-	missed   []string // a line for each missed goal
-	runs     int      // reconciles of probes
-	overlaps int      // those that overlapped with one in another process
+	runs     int // reconciles of probes
+	overlaps int // those that overlapped with one in another process
 }
 
 // printf appends text to the table, and prints it.
@@ -39,10 +38,6 @@ func (b *bench) printf(format string, values ...any) {
 
 func (b *bench) addRow(what, format string, values ...any) {
 	b.printf("| %s | %s |\n", what, fmt.Sprintf(format, values...))
-}
-
-func (b *bench) recordMiss(format string, values ...any) {
-	b.missed = append(b.missed, fmt.Sprintf(format, values...))
 }
 
 func formatBytes(n float64) string { return report.Format(n, report.Bytes) }

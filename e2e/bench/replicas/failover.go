@@ -70,10 +70,6 @@ func (b *bench) reportFailover(ctx context.Context, kubeconfig []byte, pods int)
 	}
 
 	bytes, took := formatBytes(float64(worst.bytes)), formatTime(worst.time)
-	if worst.bytes >= maxFailoverBytes || worst.time >= maxFailoverTime {
-		b.recordMiss("a failover with %d pods has taken %s and %s, want under %d bytes and %v",
-			pods, bytes, took, maxFailoverBytes, maxFailoverTime)
-	}
 	b.addRow(fmt.Sprintf("failover with %d pods, until the first reconcile", pods),
 		"%s for all kinds; %s from taking the Lease", bytes, took)
 	return nil

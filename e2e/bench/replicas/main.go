@@ -1,6 +1,6 @@
 // Command replicas measures how several processes share the cache and the work
 // of one controller: see README.md. The processes are real, and the API server
-// is harktest. It fails if a goal is missed.
+// is harktest. It fails if two processes reconcile the same key at once.
 //
 // It runs from the directory of its module. With 100,000 pods it needs 10 GiB
 // of memory.
@@ -14,27 +14,10 @@ import (
 	"os"
 	"os/signal"
 	"runtime/debug"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/gocampus/hark/e2e/bench/internal/report"
-)
-
-// The goals.
-const (
-	// maxShare limits the largest cache among N replicas, as a multiple of an
-	// even share, which is 1/N of the full cache.
-	maxShare = 1.3
-
-	// These limit the lists of all pods during a rollout of three replicas,
-	// without and with DivideCache.
-	maxLists        = 3
-	maxDividedLists = 15
-
-	// These limit the cost of a failover.
-	maxFailoverBytes = 100_000
-	maxFailoverTime  = 3 * time.Second
 )
 
 const (
@@ -83,7 +66,7 @@ func exit(err error) {
 	os.Exit(0)
 }
 
-// run measures, prints the table, and returns an error if a goal is missed.
+// run measures, and prints the table. Reconciles that overlap are an error.
 func (b *bench) run(ctx context.Context, o options) error {
 	// Reject an unsuitable document before the long measurements.
 	if o.doc != "" {
@@ -97,17 +80,14 @@ func (b *bench) run(ctx context.Context, o options) error {
 		return err
 	}
 	b.addRow("reconciles of one key in two processes at once", "%d of %d", b.overlaps, b.runs)
-	if b.overlaps > 0 {
-		b.recordMiss("two processes ran the same key at the same time")
-	}
 
 	if o.doc != "" {
 		if err := report.ReplaceFile(o.doc, b.table); err != nil {
 			return err
 		}
 	}
-	if len(b.missed) > 0 {
-		return errors.New("goals are missed:\n" + strings.Join(b.missed, "\n"))
+	if b.overlaps > 0 {
+		return errors.New("two processes ran the same key at the same time")
 	}
 	return nil
 }

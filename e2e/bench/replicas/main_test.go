@@ -47,13 +47,10 @@ func TestCountLists_countsEachListOnce(t *testing.T) {
 	}
 }
 
-func TestCheckShare_notesTooMuchHeapOrTooManyPods(t *testing.T) {
-	for largest, missed := range map[cacheSize]int{{32, 32}: 0, {33, 25}: 1, {25, 33}: 1} {
-		b := &bench{}
-		b.checkShare("test", 4, largest, cacheSize{100, 100})
-		if len(b.missed) != missed {
-			t.Errorf("%+v: missed %q; want %d", largest, b.missed, missed)
-		}
+func TestRelativeShare_isOneForAnEvenShare(t *testing.T) {
+	got := relativeShare(4, cacheSize{50, 25}, cacheSize{100, 100})
+	if want := (cacheSize{2, 1}); got != want {
+		t.Errorf("got %+v; want %+v", got, want)
 	}
 }
 

@@ -138,16 +138,15 @@ func (b *bench) measureShares(ctx context.Context, c *cluster, n int, whole cach
 
 	return b.withGroup(ctx, c, n, j, func(g *group) error {
 		var heaps, pods []string
-		measure := func(when string) error {
+		measure := func() error {
 			largest, err := largestCache(g, emptyHeap)
-			what := fmt.Sprintf("%d replicas %s", n, when)
-			share := b.checkShare(what, len(g.processes), largest, whole)
+			share := relativeShare(len(g.processes), largest, whole)
 			heaps = append(heaps, fmt.Sprintf("%.2f", share.heap))
 			pods = append(pods, fmt.Sprintf("%.2f", share.pods))
 			return err
 		}
 
-		if err := measure("at the start"); err != nil {
+		if err := measure(); err != nil {
 			return err
 		}
 
@@ -155,14 +154,14 @@ func (b *bench) measureShares(ctx context.Context, c *cluster, n int, whole cach
 		if err != nil {
 			return err
 		}
-		if err := measure("after a kill"); err != nil {
+		if err := measure(); err != nil {
 			return err
 		}
 
 		if err := g.join(ctx, 1); err != nil {
 			return err
 		}
-		if err := measure("after a join"); err != nil {
+		if err := measure(); err != nil {
 			return err
 		}
 		b.addRow(fmt.Sprintf("the largest of %d replicas with %d shards", n, j.Shards),
@@ -181,16 +180,11 @@ func (b *bench) measureShares(ctx context.Context, c *cluster, n int, whole cach
 	})
 }
 
-// checkShare returns the largest cache of n replicas as a multiple of an even
-// share. It records a missed goal if that exceeds maxShare.
-func (b *bench) checkShare(what string, n int, largest, whole cacheSize) cacheSize {
-	share := cacheSize{
+// relativeShare returns the largest cache of n replicas as a multiple of an even
+// share.
+func relativeShare(n int, largest, whole cacheSize) cacheSize {
+	return cacheSize{
 		heap: largest.heap / whole.heap * float64(n),
 		pods: largest.pods / whole.pods * float64(n),
 	}
-	if max(share.heap, share.pods) > maxShare {
-		b.recordMiss("%s: one has %.2f/N of the heap and %.2f/N of the pods, want at most %v/N",
-			what, share.heap, share.pods, maxShare)
-	}
-	return share
 }

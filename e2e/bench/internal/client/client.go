@@ -13,6 +13,8 @@
 //	+hark          client-go, manager: use Hark's informer
 //	+strip         client-go, manager: drop managedFields
 //	+index         client-go: index pods by node
+//	+keep          client-go: a handler keeps the latest version of each pod
+//	+collect       client-go: list all pods periodically, instead of resyncs
 //	+slim          client-go: keep only the fields that +view reads
 //	+dynamic       client-go: use the dynamic client even for a built-in kind
 //	+wrap          manager: wrap the reconciler with harkctrl.Wrap
@@ -50,8 +52,8 @@ type Job struct {
 	Kubeconfig []byte
 	Set        input.Set // the objects on the server
 
-	// Updates is the number of pods that change when all sides have sent a POST to
-	// UpdateURL. Last changes after all others.
+	// Updates is the number of objects that change when all sides have sent a POST
+	// to UpdateURL. Last changes after all others.
 	Updates   int
 	UpdateURL string
 	Last      watch.Key `json:",omitzero"`
@@ -99,12 +101,18 @@ const (
 	NoCopyCPU  = "no copy cpu" // the same without a copy
 
 	UpdatedHeap = "updated heap" // of the process, right after the last update
+	UpdatedRSS  = "updated rss"  // the peak of the process until then
 	HeldHeap    = "held heap"    // of the process, while it holds all objects several times
 	GetCPU      = "get cpu"      // of getting one object again
 
 	ResyncHeap   = "resync heap"   // of the process, right after a resync
 	ResyncCPU    = "resync cpu"    // of one resync period
 	ResyncPeriod = "resync period" // Job.Resync
+
+	RareListCPU      = "rare list cpu"      // of a collector's first list of all pods
+	RareListHeap     = "rare list heap"     // of the process, after that list
+	FrequentListCPU  = "frequent list cpu"  // of one of its periodic lists
+	FrequentListHeap = "frequent list heap" // of the process, after those
 
 	ReconcileCPU = "reconcile cpu" // of a wrapped reconcile that lists all Secrets
 	EventsCPU    = "events cpu"    // of giving a new handler an event for each object

@@ -47,9 +47,18 @@ func startClientGoPipeline(s *session, config *rest.Config) error {
 		return err
 	}
 
+	if s.job.has("+keep") {
+		if _, err := objects.AddEventHandler(newKeeper()); err != nil {
+			return err
+		}
+	}
+
 	pods := corelisters.NewPodLister(objects.GetIndexer())
 	listAll := func() error { return expectSome(pods.List(labels.Everything())) }
 	s.reads = []read{{name: ListCPU, do: listAll}}
+	if s.job.has("+collect") {
+		s.collect = listAll
+	}
 	if s.job.has("+index") {
 		s.heldHeap = func() float64 { return heapWithHeldPods(objects) }
 	}
@@ -124,7 +133,11 @@ func (j *Job) clientGoInformer(config *rest.Config) (cache.SharedIndexInformer, 
 		return nil, err
 	}
 
-	shared := informers.NewSharedInformerFactory(client, j.Resync)
+	resync := j.Resync
+	if j.has("+collect") {
+		resync = 0
+	}
+	shared := informers.NewSharedInformerFactory(client, resync)
 	if j.has("+hark") {
 		if err := clientgo.Use(shared, client.CoreV1().Pods(""), nil); err != nil {
 			return nil, err

@@ -14,14 +14,22 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/process"
 )
 
+// newKeeper returns a handler that keeps the latest version of each pod in a map.
+func newKeeper() cache.ResourceEventHandler {
+	kept := map[cache.ObjectName]any{}
+	keep := func(pod any) { kept[input.Must(cache.ObjectToName(pod))] = pod }
+	return cache.ResourceEventHandlerFuncs{
+		AddFunc:    keep,
+		UpdateFunc: func(_, pod any) { keep(pod) },
+	}
+}
+
 // heapWithHeldPods measures HeldHeap for a client-go side: the heap while three
 // new handlers keep all pods, and a lister's list of them is in use. It shows
 // whether the holders share the objects or each pay for a copy.
 func heapWithHeldPods(pods cache.SharedIndexInformer) float64 {
 	for range 3 {
-		kept := map[cache.ObjectName]any{}
-		keep := func(pod any) { kept[input.Must(cache.ObjectToName(pod))] = pod }
-		handler := input.Must(pods.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: keep}))
+		handler := input.Must(pods.AddEventHandler(newKeeper()))
 		cache.WaitForCacheSync(context.Background().Done(), handler.HasSynced)
 	}
 

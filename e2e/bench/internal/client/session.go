@@ -26,6 +26,7 @@ type session struct {
 	// The function that starts the side sets these.
 	reads    []read
 	heldHeap func() float64 // measures HeldHeap; it may be nil
+	collect  func() error   // lists all pods; it is nil without +collect
 
 	// handledAll receives a signal after every Set.Count calls: for the first
 	// list, and then for each resync. A signal is dropped if the previous one
@@ -125,11 +126,14 @@ func (j *Job) measure() (Result, error) {
 			return nil, fmt.Errorf("updates: %w", err)
 		}
 	}
+	if s.collect != nil {
+		return result, s.measureCollector(result)
+	}
 	if j.Resync > 0 {
 		s.measureResyncs(result)
 	}
 
-	onlyUpdates := j.has("+siblings") || j.has("+dynamic")
+	onlyUpdates := j.has("+siblings") || j.has("+dynamic") || j.has("+keep")
 	if j.ReadFor == 0 || onlyUpdates {
 		return result, nil
 	}
@@ -167,7 +171,7 @@ func (s *session) measureSync(config *rest.Config, result Result) error {
 	return nil
 }
 
-// measureUpdates asks for the updates of the job, and adds their CPU and heap
+// measureUpdates asks for the updates of the job, and adds their CPU and memory
 // to result.
 func (s *session) measureUpdates(result Result) error {
 	began := process.CPUTime()
@@ -184,6 +188,7 @@ func (s *session) measureUpdates(result Result) error {
 	<-s.handledLast
 	process.WaitUntilIdle()
 	result[UpdateCPU] = (process.CPUTime() - began).Seconds() / float64(s.job.Updates)
+	result[UpdatedRSS] = process.PeakRSS()
 	result[UpdatedHeap] = process.LiveHeap()
 	return nil
 }
@@ -200,6 +205,48 @@ func (s *session) measureResyncs(result Result) {
 	result[ResyncCPU] = (process.CPUTime() - began).Seconds() / resyncs
 	result[ResyncPeriod] = s.job.Resync.Seconds()
 	result[ResyncHeap] = process.LiveHeap()
+}
+
+// ListsPerResync is how often a side with +collect lists all pods in the time of
+// one Job.Resync.
+const ListsPerResync = 3
+
+// measureCollector adds the costs of rare and of frequent lists of all pods to
+// result. They differ, because Hark keeps frequently listed objects decoded.
+func (s *session) measureCollector(result Result) (err error) {
+	// The first list stands for a rare one. The pause before it keeps the reads of
+	// the start from counting as recent.
+	result[RareListCPU], err = s.collectAfter(s.job.Resync)
+	if err != nil {
+		return err
+	}
+	result[RareListHeap] = process.LiveHeap()
+
+	// The second list is the last that decodes. A program pays for that only once,
+	// so it is not a part of the steady cost.
+	if err := s.collect(); err != nil {
+		return err
+	}
+
+	for range ListsPerResync {
+		seconds, err := s.collectAfter(s.job.Resync / ListsPerResync)
+		if err != nil {
+			return err
+		}
+		result[FrequentListCPU] += seconds / ListsPerResync
+	}
+	result[FrequentListHeap] = process.LiveHeap()
+	return nil
+}
+
+// collectAfter lists all pods after a pause. It returns the CPU time of the list
+// in seconds, including a garbage collection that the list sets off.
+func (s *session) collectAfter(pause time.Duration) (float64, error) {
+	time.Sleep(pause)
+	began := process.CPUTime()
+	err := s.collect()
+	process.WaitUntilIdle()
+	return (process.CPUTime() - began).Seconds(), err
 }
 
 // measureReads adds the CPU time of each read to result, and the heap after them.

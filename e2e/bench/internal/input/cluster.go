@@ -185,19 +185,23 @@ func (w workload) secret(extraBytes int) *corev1.Secret {
 
 // customResource returns an object whose spec contains the pod template.
 func (w workload) customResource() *unstructured.Unstructured {
+	status := w.appStatus(1)
+	return &unstructured.Unstructured{Object: map[string]any{
+		"metadata": toMap(new(w.metadata(w.name, "Deployment"))),
+		"spec":     map[string]any{"template": toMap(&w.template)},
+		"status":   status,
+	}}
+}
+
+// appStatus returns the status of an App whose operator has applied a new
+// revision.
+func (r random) appStatus(generation int64) map[string]any {
 	ready := metav1.Condition{
 		Type:               "Ready",
 		Status:             "True",
 		Reason:             "Reconciled",
-		Message:            "applied revision " + w.hex(40),
-		LastTransitionTime: w.time(),
+		Message:            "applied revision " + r.hex(40),
+		LastTransitionTime: r.time(),
 	}
-	return &unstructured.Unstructured{Object: map[string]any{
-		"metadata": toMap(new(w.metadata(w.name, "Deployment"))),
-		"spec":     map[string]any{"template": toMap(&w.template)},
-		"status": map[string]any{
-			"observedGeneration": int64(1),
-			"conditions":         []any{toMap(&ready)},
-		},
-	}}
+	return map[string]any{"observedGeneration": generation, "conditions": []any{toMap(&ready)}}
 }

@@ -141,11 +141,18 @@ func Encode(o client.Object) []byte {
 	return Must(json.Marshal(o))
 }
 
-// Change changes a generated pod as a cluster would: its first container fails
-// or restarts.
+// Change changes the status of a generated pod or App as a cluster would.
 func Change(o client.Object, seed int) {
-	pod := o.(*corev1.Pod)
 	r := newRandom("change", seed)
+	if app, ok := o.(*unstructured.Unstructured); ok {
+		app.Object["status"] = r.appStatus(app.GetGeneration())
+		return
+	}
+	r.changePod(o.(*corev1.Pod))
+}
+
+// changePod lets the first container of a pod fail or restart.
+func (r random) changePod(pod *corev1.Pod) {
 	now := r.time()
 
 	ready := corev1.ConditionFalse

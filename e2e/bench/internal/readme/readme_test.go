@@ -26,16 +26,20 @@ func TestFiles_areThoseOfThePublishedRows(t *testing.T) {
 }
 
 // The cell of an unknown row would stay empty for ever.
-func TestTable_namesRowsOfTheBenchmark(t *testing.T) {
+func TestTemplates_nameRowsOfTheBenchmark(t *testing.T) {
 	titles := rows.Titles()
-	for _, table := range tables {
-		for _, way := range table.ways {
-			for _, measure := range table.measures {
-				if name := way.name + "-" + measure.name; titles[name] == "" {
-					t.Errorf("the benchmark lacks %s", name)
-				}
-			}
+	for _, file := range documents {
+		template, err := templates.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
 		}
+		os.Expand(string(template), func(reference string) string {
+			name := strings.TrimSuffix(strings.TrimSuffix(reference, ".peer"), ".hark")
+			if titles[name] == "" {
+				t.Errorf("%s: the benchmark lacks %s", file, name)
+			}
+			return ""
+		})
 	}
 }
 

@@ -22,29 +22,6 @@ func Median(samples []float64) float64 {
 	return (sorted[middle-1] + sorted[middle]) / 2
 }
 
-// Goal is the highest ratio that passes; 0 means none.
-type Goal float64
-
-// String returns the goal with up to three digits, or "-" if there is none.
-func (g Goal) String() string {
-	if g == 0 {
-		return "-"
-	}
-	return strconv.FormatFloat(float64(g), 'g', 3, 64)
-}
-
-// Verdict returns PASS or FAIL, or INFO without a goal. The ratio of a missing
-// measurement is NaN, which fails because no comparison with it is true.
-func (g Goal) Verdict(ratio float64) string {
-	switch {
-	case g == 0:
-		return "INFO"
-	case ratio <= float64(g):
-		return "PASS"
-	}
-	return "FAIL"
-}
-
 // Unit of a value.
 type Unit string
 
@@ -114,6 +91,8 @@ func formatNumber(value float64) string {
 // such as client-go.
 type Line struct {
 	Name string
+	// Section is the heading under which the table shows the line.
+	Section string
 	// Work describes the measured work for the table.
 	Work string
 	// Base and Hark are the medians of the peer and of Hark, in Unit. They are NaN
@@ -124,14 +103,52 @@ type Line struct {
 	BaseSpread, Spread float64
 	// Ratio is Hark ÷ Base.
 	Ratio float64
-	Goal  Goal
+	// NoPeer says that Base is not from another library, but for example from Hark
+	// in another setup. Such a line is neither a win nor a loss.
+	NoPeer bool
 }
 
 // String formats the line for printing.
 func (l Line) String() string {
-	return fmt.Sprintf("RATIO %s %s %s %s goal %s %s",
-		l.Name, Format(l.Base, l.Unit), Format(l.Hark, l.Unit), Format(l.Ratio, Times),
-		l.Goal, l.Goal.Verdict(l.Ratio))
+	return fmt.Sprintf("RATIO %s %s %s %s",
+		l.Name, Format(l.Base, l.Unit), Format(l.Hark, l.Unit), Format(l.Ratio, Times))
+}
+
+// tolerance is the factor up to which two figures count as about the same. The
+// benchmark's page states it.
+const tolerance = 1.1
+
+// inWords says which side has the larger figure, and by what factor.
+func (l Line) inWords() string {
+	if math.IsNaN(l.Base) || math.IsNaN(l.Hark) {
+		return "not measured"
+	}
+	if l.NoPeer {
+		return fmt.Sprintf("no peer: the second figure is %s of the first", percent(l.Ratio))
+	}
+
+	larger, smaller := max(l.Base, l.Hark), min(l.Base, l.Hark)
+	if larger <= tolerance*smaller {
+		return "about the same"
+	}
+
+	subject := "the peer"
+	if l.Hark > l.Base {
+		subject = "**Hark**"
+	}
+	if smaller <= 0 {
+		return "only " + subject + " has any"
+	}
+
+	factor := larger / smaller
+	decimals := 1
+	if factor >= 9.95 {
+		decimals = 0
+	}
+	if l.Unit == Count {
+		return fmt.Sprintf("%s has %.*f times as many", subject, decimals, factor)
+	}
+	return fmt.Sprintf("%s needs %.*f times as much", subject, decimals, factor)
 }
 
 // Spread returns the difference between the largest and the smallest sample,

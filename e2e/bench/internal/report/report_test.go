@@ -29,18 +29,30 @@ func TestMedian_doesNotChangeItsSamples(t *testing.T) {
 	}
 }
 
-func TestLine_showsWhetherTheGoalIsReached(t *testing.T) {
+func TestLine_printsItsNameFiguresAndRatio(t *testing.T) {
+	line := Line{Name: "heap", Base: 20480, Hark: 5 << 10, Unit: Bytes, Ratio: 0.25}
+	if got, want := line.String(), "RATIO heap 20.0KiB 5.00KiB 0.250"; got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}
+
+func TestLine_saysItsResultInWords(t *testing.T) {
 	for _, c := range []struct {
 		line Line
 		want string
 	}{
-		{Line{Name: "sync-cpu", Base: 10e-6, Hark: 120e-6, Unit: Seconds, Ratio: 12, Goal: 12}, "RATIO sync-cpu 10.0µs 120µs 12.0 goal 12 PASS"},
-		{Line{Name: "sync-cpu", Base: 10e-6, Hark: 121e-6, Unit: Seconds, Ratio: 12.1, Goal: 12}, "RATIO sync-cpu 10.0µs 121µs 12.1 goal 12 FAIL"},
-		{Line{Name: "heap", Base: 20480, Hark: 5 << 10, Unit: Bytes, Ratio: 0.25}, "RATIO heap 20.0KiB 5.00KiB 0.250 goal - INFO"},
-		{Line{Name: "lost", Base: math.NaN(), Hark: 1, Unit: Seconds, Ratio: math.NaN(), Goal: 1}, "RATIO lost none 1.00s none goal 1 FAIL"},
+		{Line{Base: 10, Hark: 14}, "**Hark** needs 1.4 times as much"},
+		{Line{Base: 152, Hark: 10}, "the peer needs 15 times as much"},
+		{Line{Base: 100, Hark: 109}, "about the same"},
+		{Line{Base: 109, Hark: 100}, "about the same"},
+		{Line{Unit: Count}, "about the same"},
+		{Line{Base: 4, Hark: 2, Unit: Count}, "the peer has 2.0 times as many"},
+		{Line{Base: 4, Unit: Count}, "only the peer has any"},
+		{Line{Ratio: 1.5, NoPeer: true}, "no peer: the second figure is 150 % of the first"},
+		{Line{Base: math.NaN(), Hark: 1}, "not measured"},
 	} {
-		if got := c.line.String(); got != c.want {
-			t.Errorf("got  %s\nwant %s", got, c.want)
+		if got := c.line.inWords(); got != c.want {
+			t.Errorf("%s: got %q; want %q", c.line, got, c.want)
 		}
 	}
 }
@@ -155,9 +167,18 @@ func TestMergeFile_keepsTheOtherRows(t *testing.T) {
 	}
 }
 
-func TestTable_hasARowForEachLine(t *testing.T) {
-	got := Table([]Line{{Name: "a", Work: "w", Base: 2, Hark: 1, Unit: Seconds, Ratio: 0.5, Goal: 0.3, BaseSpread: 0.2, Spread: 0.07}, {Name: "b"}})
-	if !strings.Contains(got, "| a | w | 2.00s | 1.00s | 0.500 | 0.3 | FAIL | 20 % | 7 % |\n") || strings.Count(got, "\n") != 4 {
-		t.Errorf("Table = %s", got)
+func TestTable_groupsTheRowsBySection(t *testing.T) {
+	a := Line{
+		Name: "a", Section: "One", Work: "w",
+		Base: 2, Hark: 1, Unit: Seconds, Ratio: 0.5, BaseSpread: 0.2, Spread: 0.07,
+	}
+	b := Line{Name: "b", Section: "Two"}
+	c := Line{Name: "c", Section: "One"}
+
+	want := "### One\n\n" + tableHead +
+		"| a | w | 2.00s | 1.00s | 0.500 | the peer needs 2.0 times as much | 20 % | 7 % |\n" +
+		c.tableRow() + "\n\n### Two\n\n" + tableHead + b.tableRow() + "\n"
+	if got := Table([]Line{a, b, c}); got != want {
+		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 }

@@ -8,29 +8,40 @@ import (
 	"strings"
 )
 
-// Table returns lines as a Markdown table.
+const tableHead = "| row | what is measured, and *peer vs. Hark* | peer | Hark | Hark ÷ peer | " +
+	"result | spread of the peer | of Hark |\n" +
+	"|---|---|---|---|---|---|---|---|\n"
+
+// Table returns lines in Markdown, with a heading and a table for each section.
+// The sections are in the order of their first lines.
 func Table(lines []Line) string {
-	var b strings.Builder
-	b.WriteString("| row | what is measured, and *peer vs. Hark* | peer | Hark | Hark ÷ peer | " +
-		"at most | | spread of the peer | of Hark |\n" +
-		"|---|---|---|---|---|---|---|---|---|\n")
+	var sections []string
+	rows := map[string]string{}
 	for _, l := range lines {
-		b.WriteString(l.tableRow() + "\n")
+		if rows[l.Section] == "" {
+			sections = append(sections, l.Section)
+		}
+		rows[l.Section] += l.tableRow() + "\n"
 	}
-	return b.String()
+
+	var tables []string
+	for _, section := range sections {
+		tables = append(tables, "### "+section+"\n\n"+tableHead+rows[section])
+	}
+	return strings.Join(tables, "\n")
 }
 
 func (l Line) tableRow() string {
-	return fmt.Sprintf("| %s | %s | %s | %s | %s | %s | %s | %s | %s |",
+	return fmt.Sprintf("| %s | %s | %s | %s | %s | %s | %s | %s |",
 		l.Name, l.Work,
 		Format(l.Base, l.Unit), Format(l.Hark, l.Unit), Format(l.Ratio, Times),
-		l.Goal, l.Goal.Verdict(l.Ratio), percent(l.BaseSpread), percent(l.Spread))
+		l.inWords(), percent(l.BaseSpread), percent(l.Spread))
 }
 
-// MergeRows puts lines into the table with which text ends, and keeps its other
-// rows. A line replaces the row of the same name. If there is no such row, it
-// is inserted after the previous element of lines, or at the end of the table
-// if it is the first.
+// MergeRows puts lines into the tables with which text ends, and keeps their
+// other rows. A line replaces the row of the same name. If there is no such row,
+// it is inserted after the previous element of lines, or at the very end if it
+// is the first. So a new row may be under the wrong heading until a full run.
 func MergeRows(text string, lines []Line) string {
 	if strings.TrimSpace(text) == "" {
 		return Table(lines)

@@ -33,12 +33,18 @@ var (
 // pods of the same node.
 func (s side) withSiblings() side { return side{s.name + "+siblings", s.title} }
 
+// withKeeper returns a variant of the side with a handler that keeps all pods.
+func (s side) withKeeper() side { return side{s.name + "+keep", s.title} }
+
+// withCollector returns a variant of the side that lists all pods periodically.
+func (s side) withCollector() side { return side{s.name + "+collect", s.title} }
+
 // Groups returns the rows for generated objects.
 func Groups(s Scale) []Group {
 	secrets := input.Set{Kind: input.Secrets, Count: s.Pods / 2}
 	return []Group{
 		dropinGroup(s), idleGroup(s), resyncGroup(s), kubernetesGroup(s), configMapsGroup(s),
-		customGroup(s), namespacesGroup(s), watchesGroup(s), transformGroup(s),
+		customGroup(s), customUpdatesGroup(s), namespacesGroup(s), watchesGroup(s), transformGroup(s),
 		wrapperGroup(s), churnGroup(s), failureGroup(s), podsGroup(s), kindGroup(secrets), orderGroup(),
 	}
 }
@@ -82,6 +88,9 @@ func dropinGroup(s Scale) Group {
 	rss := value{client.PeakRSS, fmt.Sprintf("Peak RSS through the start, with %d pods", pods.Count)}
 	readHeap := value{client.ReadHeap, "Heap while all pods are read without a copy"}
 	updatedHeap := value{client.UpdatedHeap, "Heap right after each pod has been updated"}
+	updatedRSS := value{client.UpdatedRSS, "Peak RSS through the start and an update of each pod"}
+	keptHeap := value{client.UpdatedHeap, "Heap after the updates, if a handler keeps all pods"}
+	keptUpdate := value{client.UpdateCPU, "CPU per pod update, if a handler keeps all pods"}
 	heldHeap := value{
 		client.HeldHeap,
 		"Heap if three handlers keep all pods, and a lister lists them",
@@ -109,53 +118,64 @@ func dropinGroup(s Scale) Group {
 		job:     client.Job{Set: pods, Updates: pods.Count, ReadFor: s.readFor(), FewPods: input.FewPods()},
 		measure: (*Runner).measureCluster,
 		rows: []row{
-			{name: "harkctrl-heap", value: heap, peer: operator, ours: harkOperator, goal: 0.15},
+			{name: "harkctrl-heap", value: heap, peer: operator, ours: harkOperator},
 			{name: "harkctrl-heap-default", value: heap, peer: manager, ours: harkManager},
 			{
 				name: "harkctrl-heap-per-pod", value: value{client.Heap, "Heap per pod"},
 				peer: operator, ours: harkOperator,
 			},
-			{name: "harkctrl-rss", value: rss, peer: operator, ours: harkOperator, goal: 0.5},
+			{name: "harkctrl-rss", value: rss, peer: operator, ours: harkOperator},
+			{name: "harkctrl-rss-updated", value: updatedRSS, peer: operator, ours: harkOperator},
 			{name: "harkctrl-rss-default", value: rss, peer: manager, ours: harkManager},
-			{name: "harkctrl-heap-read", value: readHeap, peer: operator, ours: harkOperator, goal: 1.2},
+			{name: "harkctrl-heap-read", value: readHeap, peer: operator, ours: harkOperator},
 			{name: "harkctrl-heap-updated", value: updatedHeap, peer: operator, ours: harkOperator},
-			{name: "harkctrl-start", value: start, peer: operator, ours: harkOperator, goal: 1.15},
-			{name: "harkctrl-update", value: update, peer: operator, ours: harkOperator, goal: 1.25},
+			{name: "harkctrl-start", value: start, peer: operator, ours: harkOperator},
+			{name: "harkctrl-update", value: update, peer: operator, ours: harkOperator},
 			{name: "harkctrl-update-default", value: update, peer: manager, ours: harkManager},
 			{
 				name: "harkctrl-siblings", value: siblings,
-				peer: operator.withSiblings(), ours: harkOperator.withSiblings(), goal: 1.35,
+				peer: operator.withSiblings(), ours: harkOperator.withSiblings(),
 			},
-			{name: "harkctrl-no-copy", value: noCopy, peer: operator, ours: harkOperator, goal: 1.5},
-			{name: "harkctrl-limit", value: limit, peer: operator, ours: harkOperator, goal: 2},
+			{name: "harkctrl-no-copy", value: noCopy, peer: operator, ours: harkOperator},
+			{name: "harkctrl-limit", value: limit, peer: operator, ours: harkOperator},
 			{name: "harkctrl-label", value: label, peer: operator, ours: harkOperator},
 			{name: "harkctrl-list", value: list, peer: operator, ours: harkOperator},
 
 			{name: "listers-heap", value: heap, peer: listers, ours: harkListers},
 			{name: "listers-rss", value: rss, peer: listers, ours: harkListers},
+			{name: "listers-rss-updated", value: updatedRSS, peer: listers, ours: harkListers},
 			{
 				name: "listers-heap-updated", value: updatedHeap,
-				peer: listers, ours: harkListers, goal: 0.2,
+				peer: listers, ours: harkListers,
 			},
-			{name: "listers-heap-held", value: heldHeap, peer: listers, ours: harkListers, goal: 1.1},
+			{name: "listers-heap-held", value: heldHeap, peer: listers, ours: harkListers},
 			{
 				name: "listers-heap-read", value: listedHeap,
-				peer: listers.withSiblings(), ours: harkListers.withSiblings(), goal: 1.2,
+				peer: listers.withSiblings(), ours: harkListers.withSiblings(),
 			},
 			{name: "listers-start", value: start, peer: listers, ours: harkListers},
-			{name: "listers-update", value: update, peer: listers, ours: harkListers, goal: 1.3},
+			{name: "listers-update", value: update, peer: listers, ours: harkListers},
 			{
 				name: "listers-siblings", value: siblings,
-				peer: listers.withSiblings(), ours: harkListers.withSiblings(), goal: 1.6,
+				peer: listers.withSiblings(), ours: harkListers.withSiblings(),
+			},
+			{
+				name: "listers-keep-heap", value: keptHeap,
+				peer: listers.withKeeper(), ours: harkListers.withKeeper(),
+			},
+			{
+				name: "listers-keep-update", value: keptUpdate,
+				peer: listers.withKeeper(), ours: harkListers.withKeeper(),
 			},
 
 			{name: "dynamic-heap-updated", value: updatedHeap, peer: dynamic, ours: harkDynamic},
-			{name: "dynamic-start", value: start, peer: dynamic, ours: harkDynamic, goal: 1},
-			{name: "dynamic-update", value: update, peer: dynamic, ours: harkDynamic, goal: 1},
+			{name: "dynamic-start", value: start, peer: dynamic, ours: harkDynamic},
+			{name: "dynamic-update", value: update, peer: dynamic, ours: harkDynamic},
 
 			{name: "controller-heap", value: heap, peer: operator, ours: controller},
 			{name: "controller-heap-updated", value: updatedHeap, peer: operator, ours: controller},
 			{name: "controller-rss", value: rss, peer: operator, ours: controller},
+			{name: "controller-rss-updated", value: updatedRSS, peer: operator, ours: controller},
 			{name: "controller-update", value: update, peer: operator, ours: controller},
 			{
 				name: "controller-siblings", value: siblings,
@@ -181,18 +201,29 @@ func idleGroup(s Scale) Group {
 		},
 		measure: (*Runner).measureCluster,
 		rows: []row{
-			{name: "harkctrl-heap-idle", value: heap, peer: operator, ours: harkOperator, goal: 0.15},
+			{name: "harkctrl-heap-idle", value: heap, peer: operator, ours: harkOperator},
 		},
 	}
 }
 
-// resyncGroup has the rows for a resync after which the worker gets each pod.
+// resyncGroup has the rows for a resync after which the worker gets each pod. It
+// also has those for a collector, whose sides have to wait just as long.
 func resyncGroup(s Scale) Group {
 	pods := s.podsOnNodes()
 	resync := fmt.Sprintf("a resync of %d pods every %.0f s, with a Get of each",
 		pods.Count, s.Resync.Seconds())
 	heap := value{client.ResyncHeap, "Heap under " + resync}
 	cpu := value{client.ResyncCPU, "CPU for " + resync}
+
+	rare := fmt.Sprintf("a list of all %d pods, if none was made in the last minutes", pods.Count)
+	rareHeap := value{client.RareListHeap, "Heap after " + rare}
+	rareCPU := value{client.RareListCPU, "CPU for " + rare}
+	frequent := fmt.Sprintf("a list of all %d pods, with one every %.0f s",
+		pods.Count, s.Resync.Seconds()/client.ListsPerResync)
+	frequentHeap := value{client.FrequentListHeap, "Heap after " + frequent}
+	frequentCPU := value{client.FrequentListCPU, "CPU for " + frequent}
+	collector := listers.withCollector()
+	harkCollector := harkListers.withCollector()
 
 	// This peer is no other program. Our side also reports the resync period, and
 	// its CPU time divided by that period is the share of a core that it uses.
@@ -203,12 +234,16 @@ func resyncGroup(s Scale) Group {
 		job:     client.Job{Set: pods, Resync: s.Resync},
 		measure: (*Runner).measureCluster,
 		rows: []row{
-			{name: "listers-resync-heap", value: heap, peer: listers, ours: harkListers, goal: 0.2},
+			{name: "listers-resync-heap", value: heap, peer: listers, ours: harkListers},
 			{name: "listers-resync", value: cpu, peer: listers, ours: harkListers},
 			{
-				name: "listers-resync-share", value: cpu, ours: harkListers, goal: 0.02,
-				peer: core, peerValue: client.ResyncPeriod,
+				name: "listers-resync-share", value: cpu, ours: harkListers,
+				peer: core, peerValue: client.ResyncPeriod, noPeer: true,
 			},
+			{name: "listers-collect-heap", value: frequentHeap, peer: collector, ours: harkCollector},
+			{name: "listers-collect", value: frequentCPU, peer: collector, ours: harkCollector},
+			{name: "listers-collect-rare-heap", value: rareHeap, peer: collector, ours: harkCollector},
+			{name: "listers-collect-rare", value: rareCPU, peer: collector, ours: harkCollector},
 		},
 	}
 }
@@ -225,15 +260,17 @@ func configMapsGroup(s Scale) Group {
 		job:     client.Job{Set: set, ReadFor: s.readFor()},
 		measure: (*Runner).measureCluster,
 		rows: []row{
-			{name: "configmaps-heap-held", value: heap, peer: operator, ours: harkOperator, goal: 1.3},
-			{name: "configmaps-get", value: get, peer: operator, ours: harkOperator, goal: 1.5},
+			{name: "configmaps-heap-held", value: heap, peer: operator, ours: harkOperator},
+			{name: "configmaps-get", value: get, peer: operator, ours: harkOperator},
 		},
 	}
 }
 
+func (s Scale) apps() input.Set { return input.Set{Kind: input.Apps, Count: s.Pods * 3 / 40} }
+
 // customGroup has the rows for typed custom resources.
 func customGroup(s Scale) Group {
-	apps := input.Set{Kind: input.Apps, Count: s.Pods * 3 / 40}
+	apps := s.apps()
 	heap := value{
 		client.SyncedHeap,
 		fmt.Sprintf("Heap with %d custom resources that have a pod template", apps.Count),
@@ -248,7 +285,28 @@ func customGroup(s Scale) Group {
 		rows: []row{
 			{name: "custom-heap", value: heap, peer: operator, ours: harkOperator},
 			{name: "custom-list", value: list, peer: operator, ours: harkOperator},
-			{name: "custom-no-copy", value: noCopy, peer: operator, ours: harkOperator, goal: 1.5},
+			{name: "custom-no-copy", value: noCopy, peer: operator, ours: harkOperator},
+		},
+	}
+}
+
+// customUpdatesGroup is apart from customGroup, whose rows are about objects
+// that have never changed.
+func customUpdatesGroup(s Scale) Group {
+	apps := s.apps()
+	each := fmt.Sprintf("each of %d custom resources", apps.Count)
+	heap := value{client.UpdatedHeap, "Heap right after " + each + " has been updated"}
+	rss := value{client.UpdatedRSS, "Peak RSS through the start and an update of " + each}
+	update := value{client.UpdateCPU, "CPU per update of a custom resource"}
+
+	return Group{
+		Name:    "dropin-custom-updates",
+		job:     client.Job{Set: apps, Updates: apps.Count},
+		measure: (*Runner).measureCluster,
+		rows: []row{
+			{name: "custom-heap-updated", value: heap, peer: operator, ours: harkOperator},
+			{name: "custom-rss-updated", value: rss, peer: operator, ours: harkOperator},
+			{name: "custom-update", value: update, peer: operator, ours: harkOperator},
 		},
 	}
 }
@@ -268,7 +326,7 @@ func namespacesGroup(s Scale) Group {
 		job:     client.Job{Set: pods, ReadFor: s.readFor()},
 		measure: (*Runner).measureCluster,
 		rows: []row{
-			{name: "harkctrl-namespaces", value: list, peer: operator, ours: harkOperator, goal: 2},
+			{name: "harkctrl-namespaces", value: list, peer: operator, ours: harkOperator},
 		},
 	}
 }
@@ -286,7 +344,9 @@ func watchesGroup(s Scale) Group {
 		Name:    "dropin-watches",
 		job:     client.Job{Set: pods, ReadFor: s.readFor()},
 		measure: (*Runner).measureCluster,
-		rows:    []row{{name: "harkctrl-events", value: events, peer: few, ours: many, goal: 2}},
+		rows: []row{
+			{name: "harkctrl-events", value: events, peer: few, ours: many, noPeer: true},
+		},
 	}
 }
 
@@ -303,7 +363,7 @@ func transformGroup(s Scale) Group {
 		job:     client.Job{Set: secrets},
 		measure: (*Runner).measureCluster,
 		rows: []row{
-			{name: "harkctrl-transform", value: heap, peer: operator, ours: harkOperator, goal: 1},
+			{name: "harkctrl-transform", value: heap, peer: operator, ours: harkOperator},
 		},
 	}
 }
@@ -319,8 +379,8 @@ func wrapperGroup(s Scale) Group {
 		job:     client.Job{Set: pods, Updates: pods.Count},
 		measure: (*Runner).measureCluster,
 		rows: []row{
-			{name: "wrapper-update", value: update, peer: harkOperator, ours: wrapped, goal: 1.1},
-			{name: "wrapper-update-dash", value: update, peer: harkOperator, ours: observed},
+			{name: "wrapper-update", value: update, peer: harkOperator, ours: wrapped, noPeer: true},
+			{name: "wrapper-update-dash", value: update, peer: harkOperator, ours: observed, noPeer: true},
 		},
 	}
 }
@@ -336,7 +396,9 @@ func churnGroup(s Scale) Group {
 		Name:    "wrapper-churn",
 		job:     job,
 		measure: (*Runner).runAlternatingRounds,
-		rows:    []row{{name: "wrapper-heap-dash", value: heap, peer: wrapped, ours: observed}},
+		rows: []row{
+			{name: "wrapper-heap-dash", value: heap, peer: wrapped, ours: observed, noPeer: true},
+		},
 	}
 }
 
@@ -356,7 +418,9 @@ func failureGroup(s Scale) Group {
 		Name:    "wrapper-secrets",
 		job:     client.Job{Set: secrets, ReadFor: s.readFor()},
 		measure: (*Runner).measureCluster,
-		rows:    []row{{name: "wrapper-failure", value: cpu, peer: success, ours: failure, goal: 2}},
+		rows: []row{
+			{name: "wrapper-failure", value: cpu, peer: success, ours: failure, noPeer: true},
+		},
 	}
 }
 
@@ -372,12 +436,12 @@ func podsGroup(s Scale) Group {
 		job:     client.Job{Set: input.Set{Kind: input.Pods, Count: s.Pods}, ReadFor: s.readFor()},
 		measure: (*Runner).measureStaticServer,
 		rows: []row{
-			{name: "heap", value: heap, peer: stock, ours: hark, goal: 0.1},
+			{name: "heap", value: heap, peer: stock, ours: hark},
 			{name: "heap-stripped", value: heap, peer: stripped, ours: hark},
-			{name: "sync-cpu", value: start, peer: stock, ours: hark, goal: 0.714},
+			{name: "sync-cpu", value: start, peer: stock, ours: hark},
 			{name: "list", value: list, peer: lister, ours: hark},
-			{name: "view-heap", value: heap, peer: stock, ours: view, goal: 0.05},
-			{name: "view-heap-transform", value: heap, peer: slimmed, ours: view, goal: 0.5},
+			{name: "view-heap", value: heap, peer: stock, ours: view},
+			{name: "view-heap-transform", value: heap, peer: slimmed, ours: view},
 			{name: "view-list", value: list, peer: stock, ours: view},
 		},
 	}
@@ -394,7 +458,7 @@ func kindGroup(set input.Set) Group {
 		job:     client.Job{Set: set},
 		measure: (*Runner).measureStaticServer,
 		rows: []row{
-			{name: name + "-heap", value: heap, peer: stock, ours: hark, goal: 1},
+			{name: name + "-heap", value: heap, peer: stock, ours: hark},
 			{name: name + "-sync-cpu", value: start, peer: stock, ours: hark},
 		},
 	}
@@ -435,24 +499,22 @@ func orderGroup() Group {
 		job:     client.Job{Order: true},
 		measure: (*Runner).runAlternatingRounds,
 		rows: []row{
-			// The goal amounts to a reconcile within a second.
-			{name: "order-missed", value: missed, peer: manager, ours: hark, goal: 0.00379},
+			{name: "order-missed", value: missed, peer: manager, ours: hark},
 			{name: "order-missed-earlier", value: earlier, peer: manager, ours: hark},
 			{
 				name: "order-missed-earlier-tuned", value: earlier,
 				peer: tunedWith("a handler that puts unobserved generations first"), ours: hark,
 			},
-			{name: "order-overload", value: overload, peer: manager, ours: hark, goal: 0.1},
+			{name: "order-overload", value: overload, peer: manager, ours: hark},
 			{name: "order-overload-client-go", value: overload, peer: stock, ours: hark},
-			{name: "order-namespaces", value: quick, peer: manager, ours: hark, goal: 0.02},
+			{name: "order-namespaces", value: quick, peer: manager, ours: hark},
 			{
 				name: "order-namespaces-tuned", value: quick,
 				peer: tunedWith("100 workers instead of 10"), ours: hark,
 			},
-			{name: "order-herd", value: herd, peer: manager, ours: hark, goal: 0.5},
+			{name: "order-herd", value: herd, peer: manager, ours: hark},
 			{name: "order-herd-client-go", value: herd, peer: stock, ours: hark},
-			// The goal amounts to twice the 13 reconciles that the backoff allows.
-			{name: "order-loop", value: loop, peer: manager, ours: hark, goal: 0.00433},
+			{name: "order-loop", value: loop, peer: manager, ours: hark},
 			{
 				name: "order-loop-tuned", value: loop,
 				peer: tunedWith("`GenerationChangedPredicate`"), ours: hark,

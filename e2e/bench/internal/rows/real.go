@@ -96,7 +96,7 @@ func (r *Runner) measureCluster(
 	}
 	fmt.Fprintf(r.Log, "# created %d %s\n", len(objects), job.Set.Kind.GVR.Resource)
 
-	// updatePods changes the last object after all others, so a side knows that
+	// updateObjects changes the last object after all others, so a side knows that
 	// the updates are over when it has handled that one.
 	job.Kubeconfig = kubeconfig
 	job.Last = watch.Key(runtimeclient.ObjectKeyFromObject(objects[len(objects)-1]))
@@ -105,7 +105,7 @@ func (r *Runner) measureCluster(
 	for round := range r.Rounds {
 		began := time.Now()
 		results, err := r.runTogether(ctx, sides, job, func() error {
-			return updatePods(ctx, api, objects, job.Updates, round)
+			return updateObjects(ctx, api, objects, job.Updates, round)
 		})
 		if err != nil {
 			return nil, err
@@ -167,20 +167,23 @@ func (r *Runner) runTogether(
 	return results, context.Cause(ctx)
 }
 
-// updatePods changes the status of count different pods. The last element of
-// pods is always among them, and changes after all others. round makes the
+// updateObjects changes the status of count different objects. The last element
+// of objects is always among them, and changes after all others. round makes the
 // changes differ from those of earlier rounds.
-func updatePods(
-	ctx context.Context, api runtimeclient.Client, pods []runtimeclient.Object, count, round int,
+func updateObjects(
+	ctx context.Context, api runtimeclient.Client, objects []runtimeclient.Object, count, round int,
 ) error {
 	update := func(n int) error {
-		input.Change(pods[n], round*len(pods)+n)
-		return api.Status().Update(ctx, pods[n], kubelet)
+		input.Change(objects[n], round*len(objects)+n)
+		if pod, ok := objects[n].(*corev1.Pod); ok {
+			return api.Status().Update(ctx, pod, kubelet)
+		}
+		return api.Update(ctx, objects[n]) // the CRD has no status subresource
 	}
 
-	// The stride scatters the updates over the other pods. It is a prime, so no
-	// pod repeats unless their number is a multiple of it.
-	last := len(pods) - 1
+	// The stride scatters the updates over the other objects. It is a prime, so
+	// none repeats unless their number is a multiple of it.
+	last := len(objects) - 1
 	err := forEachParallel(ctx, count-1, func(i int) error { return update(i * 7919 % last) })
 	return errors.Join(err, update(last))
 }

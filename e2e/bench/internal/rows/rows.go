@@ -12,6 +12,7 @@ import (
 	"io"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gocampus/hark/e2e/bench/internal/client"
@@ -29,8 +30,7 @@ type Scale struct {
 	Rollouts     int           // how many are made at the higher rate; see kubernetesGroup
 }
 
-// Full is the scale for published results, and Quick the one for daily use. The
-// goals of the rows are set for Full.
+// Full is the scale for published results, and Quick the one for daily use.
 var (
 	Full = Scale{
 		Rounds: 2, Pods: 20_000, Idle: 3 * time.Minute, Resync: 30 * time.Second, Rollouts: 36,
@@ -48,14 +48,13 @@ type side struct{ name, title string }
 // describes it for the reader.
 type value struct{ name, title string }
 
-// row compares one value of two sides. peer is the baseline: usually client-go
-// or controller-runtime, but in some rows Hark in another setup. goal is the
-// highest ratio of ours to peer that passes. A row without one cannot fail.
+// row compares one value of two sides. peer is the baseline: client-go or
+// controller-runtime, unless noPeer is set.
 type row struct {
 	name       string
 	value      value
 	peer, ours side
-	goal       report.Goal
+	noPeer     bool // see report.Line.NoPeer
 	// peerValue names the peer's value, if that is not the same as ours.
 	peerValue string
 }
@@ -99,7 +98,7 @@ func (r *Runner) All(ctx context.Context, groups []Group, out io.Writer) ([]repo
 		}
 
 		// A group that failed has no samples. Its rows still appear, without
-		// figures, and miss their goals.
+		// figures.
 		for _, row := range g.rows {
 			all = append(all, row.line(measured))
 			fmt.Fprintln(out, all[len(all)-1])
@@ -111,7 +110,8 @@ func (r *Runner) All(ctx context.Context, groups []Group, out io.Writer) ([]repo
 func (v value) unit() report.Unit {
 	switch v.name {
 	case client.Heap, client.SyncedHeap, client.ReadHeap, client.IdleHeap, client.PeakRSS,
-		client.UpdatedHeap, client.HeldHeap, client.ResyncHeap, rollouts.Heap, rollouts.PeakRSS:
+		client.UpdatedHeap, client.HeldHeap, client.ResyncHeap, client.UpdatedRSS,
+		client.RareListHeap, client.FrequentListHeap, rollouts.Heap, rollouts.PeakRSS:
 		return report.Bytes
 	case order.HerdCalls, order.LoopCalls, rollouts.Conflicts:
 		return report.Count
@@ -128,7 +128,8 @@ func (r row) line(s samples) report.Line {
 		Name:       r.name,
 		Work:       r.title(),
 		Unit:       r.value.unit(),
-		Goal:       r.goal,
+		Section:    r.section(),
+		NoPeer:     r.noPeer,
 		Base:       report.Median(peer),
 		Hark:       report.Median(ours),
 		BaseSpread: report.Spread(peer),
@@ -136,6 +137,26 @@ func (r row) line(s samples) report.Line {
 	}
 	l.Ratio = l.Hark / l.Base
 	return l
+}
+
+// section returns the heading of the row's table, which follows from the first
+// word of its name.
+func (r row) section() string {
+	switch program, _, _ := strings.Cut(r.name, "-"); program {
+	case "harkctrl", "custom", "configmaps":
+		return "An operator on controller-runtime, with `harkctrl`"
+	case "listers", "dynamic":
+		return "A program on client-go, with `clientgo`"
+	case "controller":
+		return "A controller on `hark.Manager`"
+	case "kube":
+		return "Kubernetes' own controllers"
+	case "wrapper":
+		return "The wrapper and the dashboard"
+	case "order":
+		return "The order of reconciles"
+	}
+	return "Hark's own informer, and views"
 }
 
 // title says what the row measures and whom it compares, so that it can be read
