@@ -157,7 +157,7 @@ func TestWrapper_namesWhatASetupLacks(t *testing.T) {
 		"WatchesRawSource":     {noSource: true},
 		"wrapper.Reconciler()": {noReconciler: true},
 		"harkctrl.NewManager":  {isStock: true},
-		"is not Hark's":        {options: ctrl.Options{NewCache: cache.New}},
+		"does not belong":      {options: ctrl.Options{NewCache: cache.New}},
 		"DisableFor":           {options: uncached},
 	} {
 		inWorld(t, func(w *world) {
