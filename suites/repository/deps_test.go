@@ -57,7 +57,7 @@ var layers = [][]string{
 	{"."},
 
 	// What is built on the library.
-	{"harktest/..."},
+	{"harktest/...", "internal/podgen"},
 	{"internal/testing/..."},
 	{"suites/..."},
 	{"cmd/...", "controllerruntime/...", "examples/...", "lessons/..."},

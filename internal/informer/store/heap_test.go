@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/internal/testing/podgen"
+	"github.com/gocampus/hark/internal/podgen"
 )
 
 // BenchmarkHeap reports the heap for each object with all overhead: bytes, record, key, map and index.

@@ -7,7 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/testing/podgen"
+	"github.com/gocampus/hark/internal/podgen"
 )
 
 // maxReplicas is the size of the largest workloads.
