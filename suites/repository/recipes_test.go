@@ -14,6 +14,9 @@ var buildRecipes = flag.Bool("recipes", false, "build modules by the commands in
 
 var indentedBlock = regexp.MustCompile(`(?m)(^    .*\n)+`)
 
+// addedException matches a line of a diff that adds an exception to .dockerignore.
+var addedException = regexp.MustCompile(`(?m)^\+!(.+)$`)
+
 // recipe returns the commands that add this clone to a module.
 func recipe(t *testing.T) string {
 	t.Helper()
@@ -62,12 +65,56 @@ func TestRecipes_buildAModuleOutsideTheClone(t *testing.T) {
 			for name, text := range files(t, page) {
 				must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 			}
-			cmd := exec.Command("bash", "-exc", recipe(t)+"go build .")
-			// The flags of this machine must not repair go.mod, as -mod=mod would.
-			cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOWORK=off", "GOFLAGS=-mod=readonly")
-			if out, err := cmd.CombinedOutput(); err != nil {
-				t.Errorf("%v\n%s", err, out)
-			}
+			runScript(t, dir, recipe(t)+"go build .")
+			checkImageRecipe(t, dir)
 		})
+	}
+}
+
+// checkImageRecipe follows the steps for a container image in the module in dir.
+// It needs no Docker: it assembles the build context, and plans a build there
+// without the clone, the module cache or the network.
+func checkImageRecipe(t *testing.T, dir string) {
+	t.Helper()
+	_, steps, _ := strings.Cut(readFile(t, "docs/start/install.md"), "## Build a container image")
+	runScript(t, dir, indentedBlock.FindString(steps))
+
+	// The strictest .dockerignore admits only the program, and what the page adds.
+	image := t.TempDir()
+	admitted := []string{"go.mod", "go.sum", "main.go"}
+	for _, match := range addedException.FindAllStringSubmatch(steps, -1) {
+		admitted = append(admitted, match[1])
+	}
+	for _, name := range admitted {
+		must(t, os.Rename(filepath.Join(dir, name), filepath.Join(image, name)))
+	}
+
+	// The clone's path leads nowhere in a container.
+	clone, err := os.Getwd()
+	must(t, err)
+	for _, name := range []string{"go.mod", "vendor/modules.txt"} {
+		path := filepath.Join(image, name)
+		text := strings.ReplaceAll(readFile(t, path), "=> "+clone, "=> /missing")
+		must(t, os.WriteFile(path, []byte(text), 0o600))
+	}
+
+	script := "go build -n -mod=vendor . 2>plan || { tail plan; exit 1; }"
+	if !strings.Contains(steps, "\n-RUN go mod download\n") {
+		script = "go mod download\n" + script
+	}
+	runScript(t, image, script, "GOPROXY=off", "GOMODCACHE="+t.TempDir())
+}
+
+// runScript runs shell commands in dir, with env added to the environment.
+func runScript(t *testing.T, dir, script string, env ...string) {
+	t.Helper()
+	cmd := exec.Command("bash", "-exc", script)
+	cmd.Dir = dir
+
+	// The flags of this machine must not repair go.mod, as -mod=mod would.
+	cmd.Env = append(os.Environ(), "GOWORK=off", "GOFLAGS=-mod=readonly")
+	cmd.Env = append(cmd.Env, env...)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
 	}
 }
