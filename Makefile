@@ -39,14 +39,14 @@ lint: ## gofmt, go mod tidy, and the linters of code, workflows and release
 	"$$(.ci/tool goreleaser)" check
 
 race: ## the tests of the library, the tool and controllerruntime, with the race detector
-	$(GO) test -vet=off -race -short -timeout 30m $(PACKAGES) ./controllerruntime/...
+	$(LESS_GC) $(GO) test -vet=off -race -short -timeout 30m $(PACKAGES) ./controllerruntime/...
 
 build: ## bin/hark and bin/kubectl-hark
 	$(GO) build $(BUILD) -o bin/ ./cmd/hark
 	ln -sf hark bin/kubectl-hark
 
 parity: ## reconcilers on Hark and on controller-runtime; RUN=drain for some, V=1 for all rows
-	$(GO) test -vet=off -c -o bin/parity.test ./e2e/parity
+	$(LESS_GC) $(GO) test -vet=off -c -o bin/parity.test ./e2e/parity
 	@GOGC=400 bin/parity.test -test.timeout 10m -test.run '/$(RUN)' $(if $(V),-v)
 
 simulate: ## whole controllers under random faults; SEEDS=10000, or SEED=42 for one
@@ -105,7 +105,7 @@ oldest: ## the tests with the oldest supported dependencies
 	cd controllerruntime && GOWORK=off $(LESS_GC) $(GO) test -vet=off -short ./...
 
 recipes: ## follow docs/start/install.md and the tutorial outside the clone
-	$(GO) test -vet=off -count=1 -timeout 30m ./suites/repository -run TestRecipes -recipes
+	$(LESS_GC) $(GO) test -vet=off -count=1 -timeout 30m ./suites/repository -run TestRecipes -recipes
 
 cross: ## compile for all supported systems
 	@for target in $(TARGETS); do \
