@@ -123,7 +123,7 @@ bench: ## Hark beside its peers; writes e2e/bench/README.md; ROWS=REGEXP for som
 bench-replicas: # several processes for one controller; writes e2e/bench/replicas/README.md
 	cd e2e/bench && $(GO) run ./replicas -doc replicas/README.md
 
-images: ## the images of the README; needs kubectl and Chromium
+images: ## the images of the README; needs kubectl, Chromium and a font for Chinese
 	cd e2e/browser && $(GO) test -count=1 -run LiveOperator -pictures ../../docs/images
 	@bin=$$(mktemp -d) && $(GO) build -o $$bin ./cmd/hark && PATH=$$bin:$$PATH $(GO) run ./e2e/cast -o docs/images/hark.svg -- docs/images/hark.sh; status=$$?; rm -r $$bin; exit $$status
 
