@@ -115,8 +115,9 @@ func TestEvent_needsNoDecodeAndFewAllocations(t *testing.T) {
 	if _, err := i.Handle(func(e informer.Event) { queue.Add(e.Key) }, informer.HandlerOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	runs := make(chan watch.Key, 1024)
-	go work(queue, runs)
+
+	// No worker runs. The queue allocates an entry whenever a key comes back, and
+	// how often that happens would depend on the scheduler.
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
 	go func() { done <- i.Run(ctx) }()
@@ -130,8 +131,8 @@ func TestEvent_needsNoDecodeAndFewAllocations(t *testing.T) {
 	<-done
 	queue.ShutDown()
 	t.Logf("%.2f allocations an event", perEvent)
-	if perEvent > 5 { // it depends on how often the queue has the key already
-		t.Errorf("%.2f allocations an event; want at most 5", perEvent)
+	if perEvent > 4 {
+		t.Errorf("%.2f allocations an event; want at most 4", perEvent)
 	}
 }
 
