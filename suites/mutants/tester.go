@@ -168,9 +168,14 @@ func (t *tester) try(s suite, b bug) (failure string, err error) {
 	// An ordinary test must fail twice, so that a flaky one does not count.
 	s = s.narrowTo(output)
 	if !s.simulation {
+		first := output
 		output, failed, err = t.run(s, b.name)
-		if err != nil || !failed {
+		if err != nil {
 			return "", err
+		}
+		if !failed {
+			fmt.Fprintf(os.Stderr, "%s: a test in %s failed only once:\n%s", b.name, s.dir, first)
+			return "", nil
 		}
 	}
 
