@@ -1,14 +1,19 @@
 package parity
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"net/http"
+	"net/http/httptest"
 	"strconv"
 	"strings"
 	"sync"
+	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/testing/flaky"
 )
 
@@ -70,12 +75,20 @@ func (n *network) intercept(next http.RoundTripper, r *http.Request) (*http.Resp
 	if isForElection(r) || n.isFirstDiscovery(r) {
 		return next.RoundTrip(r)
 	}
-	time.Sleep(roundTrip/2 + n.skew())
+
+	if err := sleep.For(r.Context(), roundTrip/2+n.skew()); err != nil {
+		return nil, err
+	}
 	response, err := n.send(next, withFixedWatchTimeout(r))
-	time.Sleep(roundTrip / 2)
+	canceled := sleep.For(r.Context(), roundTrip/2)
 	if err != nil {
 		return nil, err
 	}
+	if canceled != nil {
+		_ = response.Body.Close()
+		return nil, canceled
+	}
+
 	flaky.OnRead(response, n.countBytes)
 	return response, nil
 }
@@ -202,4 +215,31 @@ func withFixedWatchTimeout(r *http.Request) *http.Request {
 	r = r.Clone(r.Context())
 	r.URL.RawQuery = query.Encode()
 	return r
+}
+
+// client-go does not wait for a list that is under way when its informer stops. If that request
+// slept on, it would outlive its run, and synctest would report a deadlock.
+func TestNetwork_endsARequestWithItsContext(t *testing.T) {
+	server := flaky.Intercept(func(_ http.RoundTripper, r *http.Request) (*http.Response, error) {
+		return flaky.Respond(r, http.StatusOK, "{}"), nil
+	})(nil)
+
+	// One timeout ends the request on its way to the server, and the other on its way back.
+	for _, timeout := range []time.Duration{roundTrip / 4, roundTrip * 3 / 4} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			request := httptest.NewRequestWithContext(ctx, http.MethodGet, "/api/v1/pods", nil)
+
+			began := time.Now()
+			response, err := newNetwork(refusal{}).intercept(server, request)
+			if err == nil {
+				_ = response.Body.Close()
+			}
+
+			if took := time.Since(began); err == nil || took != timeout {
+				t.Errorf("the request returned %v after %v, want an error after %v", err, took, timeout)
+			}
+		})
+	}
 }
