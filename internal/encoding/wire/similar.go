@@ -93,7 +93,7 @@ func (x sketchIndex) useNearest(s *sketch, target *Object) (found *Object, dista
 
 	// add drops entries from the front, so move this one to the back if it is in
 	// the older half.
-	if at < len(x)/2 {
+	if found != nil && at < len(x)/2 {
 		used := x[at]
 		copy(x[at:], x[at+1:])
 		x[len(x)-1] = used

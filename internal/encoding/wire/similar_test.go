@@ -163,3 +163,20 @@ func TestCompactor_limitsTheMemoryOfReplacedBases(t *testing.T) {
 		}
 	}
 }
+
+func TestSketchIndex_keepsItsOrderIfNothingIsFound(t *testing.T) {
+	older := objectOf(t, Protobuf, encoded(t, Protobuf, rootCertificate(0)))
+	newer := objectOf(t, Protobuf, encoded(t, Protobuf, rootCertificate(1)))
+	var index sketchIndex
+	index.add(sketch{}, older)
+	index.add(sketch{}, newer)
+
+	// Both are too large to be the base of an empty object.
+	if found, _ := index.useNearest(&sketch{}, &Object{}); found != nil {
+		t.Fatalf("found %v, want nothing", found)
+	}
+
+	if index[0].object.Value() != older || index[1].object.Value() != newer {
+		t.Error("an entry was marked as recently used")
+	}
+}
