@@ -216,6 +216,43 @@ func TestStory_collectsAnObjectOfAMissingOwner(t *testing.T) {
 	})
 }
 
+func TestStory_noticesADeletionAfterFallingBehind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pause := func(context.Context, schema.GroupVersionResource, metav1.Object) {
+			time.Sleep(time.Second)
+		}
+		s := harktest.StartWith(t, harktest.Options{
+			InMemory: true, History: 2, Story: &harktest.StoryOptions{BeforeReaction: pause},
+		})
+		owner := configMap("default", "owner", nil)
+		create(t, s, owner)
+
+		// The child is of another kind, so listing the ConfigMaps does not queue it.
+		child := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "child"}}
+		child.OwnerReferences = []metav1.OwnerReference{
+			{APIVersion: "v1", Kind: "ConfigMap", Name: owner.Name, UID: owner.UID},
+		}
+		create(t, s, child)
+		time.Sleep(time.Minute)
+		if err := s.Get(ctx, child); err != nil {
+			t.Fatal(err)
+		}
+
+		// While the story pauses at one change, the deletion leaves the history.
+		create(t, s, configMap("default", "a", nil))
+		synctest.Wait()
+		if err := s.Delete(ctx, owner); err != nil {
+			t.Fatal(err)
+		}
+		create(t, s, configMap("default", "b", nil), configMap("default", "c", nil))
+
+		time.Sleep(time.Minute)
+		if err := s.Get(ctx, child); !apierrors.IsNotFound(err) {
+			t.Errorf("Get = %v; want NotFound", err)
+		}
+	})
+}
+
 func TestStory_emptiesADeletedNamespace(t *testing.T) {
 	withStory(t, harktest.StoryOptions{}, func(t *testing.T, s *harktest.Server) {
 		n := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "x"}}

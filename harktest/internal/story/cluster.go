@@ -3,6 +3,7 @@ package story
 import (
 	"maps"
 	"reflect"
+	"slices"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -12,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 	apiwatch "k8s.io/apimachinery/pkg/watch"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
@@ -31,6 +33,9 @@ type cluster struct {
 	// kinds holds the kind in which each resource is stored, which a write needs.
 	// CRDs add kinds at any time, so refreshKinds and RegisterKind update it.
 	kinds map[schema.GroupResource]*kind.Kind
+	// reported holds the objects that exist according to the changes that Poll has
+	// reported. It reveals the deletions that a failed watch missed.
+	reported map[Ref]metav1.Object
 }
 
 // Ref names an object.
@@ -67,9 +72,10 @@ var (
 
 func newCluster(s *service.Service) *cluster {
 	c := &cluster{
-		service: s,
-		watches: map[*kind.Kind]*service.Watch{},
-		kinds:   map[schema.GroupResource]*kind.Kind{},
+		service:  s,
+		watches:  map[*kind.Kind]*service.Watch{},
+		kinds:    map[schema.GroupResource]*kind.Kind{},
+		reported: map[Ref]metav1.Object{},
 	}
 	c.refreshKinds()
 	return c
@@ -103,9 +109,9 @@ func (c *cluster) target(ref Ref) service.Target {
 }
 
 // Poll calls handle with each change since the last call. The first call
-// reports all existing objects. So does the call after a kind's watch has
-// failed, and the deletions that this watch missed are not reported. The
-// returned channel is closed at the next change.
+// reports all existing objects. If a kind's watch has failed, Poll reports the
+// deletions that it missed, and then all objects of the kind again. The returned
+// channel is closed at the next change.
 func (c *cluster) Poll(handle func(Change)) <-chan struct{} {
 	// The channel is taken first, so that a change during the poll is not missed.
 	_, wake := c.service.Store().Changed()
@@ -132,13 +138,15 @@ func (c *cluster) pollKind(k *kind.Kind, handle func(Change)) {
 		batch, err := c.watches[k].Poll()
 		if err != nil {
 			// The watch fell too far behind, or the store's resourceVersions
-			// were renumbered. The next poll opens a new watch.
+			// were renumbered. Replace it now, because there may be no further
+			// change to cause another poll.
 			delete(c.watches, k)
+			_ = c.openWatch(k, handle) // after an error, the next poll tries again
 			return
 		}
 
 		for _, e := range batch.Events {
-			handle(Change{
+			c.report(handle, Change{
 				Resource: k.GVR(),
 				Object:   e.Version.Meta(),
 				Deleted:  e.Type == apiwatch.Deleted,
@@ -150,7 +158,8 @@ func (c *cluster) pollKind(k *kind.Kind, handle func(Change)) {
 	}
 }
 
-// openWatch starts to watch a kind, and calls handle with its existing objects.
+// openWatch starts to watch a kind, and calls handle with the deletions that an
+// earlier watch missed, and then with the existing objects.
 func (c *cluster) openWatch(k *kind.Kind, handle func(Change)) error {
 	opened, err := c.service.Watch(service.Target{Kind: k}, service.ListOptions{}, 0)
 	if err != nil {
@@ -159,10 +168,45 @@ func (c *cluster) openWatch(k *kind.Kind, handle func(Change)) error {
 	c.watches[k] = opened
 
 	initial, _, _ := opened.InitialObjects()
+	for _, obj := range c.missedDeletions(k.Resource(), initial) {
+		c.report(handle, Change{Resource: k.GVR(), Object: obj, Deleted: true})
+	}
 	for _, record := range initial {
-		handle(Change{Resource: k.GVR(), Object: record.Value.Meta()})
+		c.report(handle, Change{Resource: k.GVR(), Object: record.Value.Meta()})
 	}
 	return nil
+}
+
+// missedDeletions returns the reported objects of a resource that are not among
+// the existing ones, in the order of their keys.
+func (c *cluster) missedDeletions(
+	resource schema.GroupResource, existing []*service.Record,
+) (deleted []metav1.Object) {
+	exists := map[types.UID]bool{}
+	for _, record := range existing {
+		exists[record.Value.Meta().GetUID()] = true
+	}
+
+	for ref, obj := range c.reported {
+		if ref.Resource == resource && !exists[obj.GetUID()] {
+			deleted = append(deleted, obj)
+		}
+	}
+	slices.SortFunc(deleted, func(a, b metav1.Object) int {
+		return refTo(resource, a).Key.Compare(refTo(resource, b).Key)
+	})
+	return deleted
+}
+
+// report records a change in c.reported, and passes it to handle.
+func (c *cluster) report(handle func(Change), change Change) {
+	ref := refTo(change.Resource.GroupResource(), change.Object)
+	if change.Deleted {
+		delete(c.reported, ref)
+	} else {
+		c.reported[ref] = change.Object
+	}
+	handle(change)
 }
 
 // Resources refreshes the known kinds, and returns their resources.
