@@ -35,9 +35,10 @@ func (o *ongoing[K, V]) note(k K, value V) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
+	// An expired problem begins anew, even if nothing has dropped it yet.
 	now := time.Now()
 	p, isKnown := o.problems[k]
-	if !isKnown {
+	if !isKnown || now.Sub(p.lastSeen) >= ongoingLimit {
 		o.dropOld()
 		if len(o.problems) == maxOngoing {
 			return
