@@ -154,11 +154,10 @@ func (n *Network) open(r *http.Request) *Stream {
 // write sends a request that arrives even if the client gives up.
 func (n *Network) write(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 	// The write may outlive this call, so it needs its own copy of the body.
-	sent, err := io.ReadAll(r.Body)
+	sent, err := takeBody(r)
 	if err != nil {
 		return nil, err
 	}
-	_ = r.Body.Close()
 
 	// The request may be lost.
 	if n.randomChance(n.options.Loss / 2) {
@@ -187,6 +186,15 @@ func (n *Network) write(next http.RoundTripper, r *http.Request) (*http.Response
 	}
 }
 
+// takeBody reads and closes the body of a request, if it has one.
+func takeBody(r *http.Request) ([]byte, error) {
+	if r.Body == nil {
+		return nil, nil
+	}
+	defer r.Body.Close()
+	return io.ReadAll(r.Body)
+}
+
 // deliver carries a write to the server and its whole response back, regardless
 // of the request's context.
 func (n *Network) deliver(
@@ -196,7 +204,9 @@ func (n *Network) deliver(
 	_ = n.waitForTransit(ctx) // ctx never ends
 
 	write := r.Clone(ctx)
-	write.Body = io.NopCloser(bytes.NewReader(body))
+	if write.Body != nil {
+		write.Body = io.NopCloser(bytes.NewReader(body))
+	}
 	response, err := next.RoundTrip(write)
 	if err == nil {
 		// Close the body here, because the client may never receive it.
