@@ -34,9 +34,6 @@ const (
 // Apart from sweeps, any history may be displaced when the recorder exceeds
 // maxFailed or maxOthers.
 func (r *recorder) forgetDeleted(now time.Time) {
-	if r.controller.Status().Kind.GVK.Empty() { // the items of a plain pool have no objects
-		return
-	}
 	gone := r.goneKeys()
 
 	r.mu.Lock()

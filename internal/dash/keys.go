@@ -45,9 +45,8 @@ func (d *Dashboard) listKeys(q keyQuery) dashapi.KeyList {
 		s.list.Controllers = append(s.list.Controllers, r.name)
 		r.forEachKey(func(k *keyEntry) { s.addKey(r, k) })
 
-		// Deleted objects are only found by a search for text. If the keys name
-		// no objects, the histories are the only source of idle keys.
-		if s.text != "" || !r.snapshot().hasObjects() {
+		// Deleted objects are only found by a search for text.
+		if s.text != "" {
 			s.addHistoryOnlyKeys(r)
 		}
 	}

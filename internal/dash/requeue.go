@@ -13,7 +13,6 @@ import (
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
-	"github.com/gocampus/hark/watch"
 )
 
 // This file serves POST /api/requeue. It is the only request that affects a
@@ -71,7 +70,7 @@ func (d *Dashboard) requeueKey(id string) string {
 		if entry := &snap.keys[i]; !canRunSooner(entry) {
 			return entry.State
 		}
-	} else if !r.knowsIdleKey(snap, k) {
+	} else if _, exists := r.controller.Object(k); !exists {
 		return "unknown"
 	}
 
@@ -90,16 +89,6 @@ func (d *Dashboard) requeueKey(id string) string {
 	// Let the next request show the effect.
 	r.invalidateSnapshot()
 	return ""
-}
-
-// knowsIdleKey reports whether a key that is not in the queue has an object or,
-// if the keys name no objects, a remembered run.
-func (r *recorder) knowsIdleKey(snap *controllerSnapshot, k watch.Key) bool {
-	if !snap.hasObjects() {
-		return snap.lastRuns[k] != nil
-	}
-	_, exists := r.controller.Object(k)
-	return exists
 }
 
 // canRunSooner reports whether a requeue may help a key. It cannot if the key is

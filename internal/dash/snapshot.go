@@ -37,13 +37,6 @@ type controllerSnapshot struct {
 	frequent map[watch.Key]int          // runs in the last minute, if at least frequentRuns
 }
 
-// hasObjects reports whether the keys name objects. Those of a pool without an
-// informer do not. Such a pool has no kind, but a controller that has not
-// started may just not know its kind yet.
-func (s *controllerSnapshot) hasObjects() bool {
-	return !s.kind.GVK.Empty() || s.status.State == notStarted
-}
-
 // missingObjectOf names an object that a key has read but that does not exist,
 // as in "Secret shop/tls". It returns "" if there is none.
 func (s *controllerSnapshot) missingObjectOf(k watch.Key) string {
