@@ -76,8 +76,9 @@ func (s *Store[V]) newCursor(resource string, seq, after uint64, lag int) *Curso
 type Batch[V any] struct {
 	Events []Event[V]
 	// Version is the version up to which everything has been read, this batch
-	// included. It is 0 until the store has reached the version after which the
-	// cursor starts.
+	// included. For a cursor that starts in the future, it is 0 until the store
+	// reaches that version. But a batch that is cut off at the limit always has
+	// the version of the last event that was read, even if that was skipped.
 	Version uint64
 	// Wake is closed at the next event. It is nil if there may be more events
 	// already, in which case the caller should call Poll again.
