@@ -159,7 +159,7 @@ func browserURL(listener net.Listener) string {
 
 // ShowMissing shows a resource type that the API server does not have, until
 // ctx ends. There is no informer for it yet, so it reports the status that a
-// waiting informer would have. The dashboard must not be off.
+// waiting informer would have. It does nothing if the dashboard is off.
 func (s *Server) ShowMissing(ctx context.Context, resource, namespace string, reason error) {
 	missing := telemetry.Informer{
 		Kind: kube.Kind{
