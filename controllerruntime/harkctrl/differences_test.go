@@ -232,9 +232,9 @@ func TestOption_blocksAfterAWriteOutsideTheSelector(t *testing.T) {
 	selected := cache.Options{DefaultLabelSelector: must(labels.Parse("app"))}
 	outcomes{
 		stock:       "[] after 0s, [] after 0s",
-		stockOption: "timeout after 5m0s, [inside] after 3s",
+		stockOption: "timeout after 4m0s, [inside] after 3s",
 		hark:        "[] after 0s, [] after 0s",
-		harkOption:  "timeout after 5m0s, [inside] after 3s",
+		harkOption:  "timeout after 4m0s, [inside] after 3s",
 		cacheOnly:   "[] after 0s, [] after 0s",
 	}.check(t, selected, func(o operator) string {
 		o.create(o.client, "outside")
@@ -524,7 +524,9 @@ func (o operator) listAfterMarker(writer client.Writer) string {
 
 // timedList says what a list returns, and how long it takes.
 func (o operator) timedList() string {
-	ctx, cancel := context.WithTimeout(o.Context(), 5*time.Minute)
+	// A scenario must be over within five minutes. After that a watch may end at
+	// any time, and the next one would delay the pending events once more.
+	ctx, cancel := context.WithTimeout(o.Context(), 4*time.Minute)
 	defer cancel()
 
 	began := time.Now()
