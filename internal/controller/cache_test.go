@@ -146,6 +146,7 @@ func TestGenerationChanged_ignoresStatus(t *testing.T) {
 				seen.Add(fmt.Sprint(d != nil && d.DeletionTimestamp == nil))
 				return hark.Result{}, nil
 			}}))
+		synctest.Wait() // a creation during the start may be reconciled twice
 		d := &appsv1.Deployment{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web", Finalizers: []string{"example.com/wait"}},
 			Spec: appsv1.DeploymentSpec{
@@ -220,6 +221,7 @@ func TestWatches_filterUpdates(t *testing.T) {
 				seen.Add(k.Name)
 				return hark.Result{}, nil
 			}}))
+		synctest.Wait() // a creation during the start may be reconciled twice
 		s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s", Finalizers: []string{"example.com/wait"}}}
 		s.OwnerReferences = []metav1.OwnerReference{
 			*metav1.NewControllerRef(&metav1.ObjectMeta{Name: "owner", UID: "u"}, corev1.SchemeGroupVersion.WithKind("ConfigMap"))}
