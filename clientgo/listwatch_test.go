@@ -174,14 +174,15 @@ func compareWithClientGo(w *contract.World, s subject, reader string) {
 	hark := runInformer(w, clientgo.NewSharedIndexInformer(c.lw, c.example, 0, nil))
 	contract.Expect(w, "3", len(contentOf(hark)), cmp.Diff(contentOf(stock), contentOf(hark)))
 
-	w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
+	// All rounds fit into five minutes, after which a watch may end at any time.
+	w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: 30 * time.Second})
 	s.create(w, "created")
 	c.label("leaves", "out")
 	for _, writer := range contract.ClientTypes {
 		s.client(w, writer).label("patched", writer)
 		s.client(w, writer).label("out", writer)
 		early := contentOf(hark)
-		rig.Settle(2 * time.Minute)
+		rig.Settle(time.Minute)
 		contract.Expect(w, "", cmp.Diff(contentOf(stock), contentOf(hark)))
 
 		isProtobuf := writer == contract.TypedClient && !s.isCustom()
