@@ -23,6 +23,7 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
+// selecting returns a tweak that sets a label selector and a field selector.
 func selecting(labels, fields string) func(*metav1.ListOptions) {
 	return func(o *metav1.ListOptions) {
 		o.LabelSelector = labels
@@ -32,19 +33,28 @@ func selecting(labels, fields string) func(*metav1.ListOptions) {
 
 func TestUse_showsOwnWritesThroughListersBeforeTheWatch(t *testing.T) {
 	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
-		w.Build("default", selecting("v!=out", "metadata.name!=out"), informers.WithTransform(contract.AppendT))
+		w.Build("default", selecting("v!=out", "metadata.name!=out"),
+			informers.WithTransform(contract.AppendT))
 		events := w.Handle()
 		w.Start()
 		w.Put("changed=1", "gone=1", "leaves=1", "enters=out")
 		events.Take()
+
+		// The selectors and the namespace apply to own writes too, so "leaves",
+		// "out" and "other" must not be shown.
 		w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
 		w.Put("new=2", "changed=2", "enters=2", "leaves=out", "out=2", "kube-system/other=2")
 		w.Delete("gone")
 		const after = "[changed=2t enters=2t new=2t]"
-		contract.Expect(w, w.Differs("[changed=1t gone=1t leaves=1t]", after), contract.ShowAll(w.Lister.List(labels.Everything())))
+		contract.Expect(w, w.Differs("[changed=1t gone=1t leaves=1t]", after),
+			contract.ShowAll(w.Lister.List(labels.Everything())))
 		contract.Expect(w, "[]", events.Take())
+
+		// Handlers learn of the writes only from the watch.
 		time.Sleep(time.Minute)
-		contract.Expect(w, "[add:new=2t changed=1t>changed=2t add:enters=2t delete:leaves=1t delete:gone=1t] "+after, events.Take(), w.Cached())
+		contract.Expect(w,
+			"[add:new=2t changed=1t>changed=2t add:enters=2t delete:leaves=1t delete:gone=1t] "+after,
+			events.Take(), w.Cached())
 	})
 }
 
@@ -52,6 +62,8 @@ func TestUse_neverGoesBackToAnOlderState(t *testing.T) {
 	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
 		w.Start()
 		w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: 2 * time.Second})
+
+		// Each event arrives after a later write, and must not replace it.
 		var seen []any
 		for i := range 4 {
 			w.Put(fmt.Sprint("a=", i))
@@ -65,20 +77,32 @@ func TestUse_neverGoesBackToAnOlderState(t *testing.T) {
 func TestUse_refusesMistakes(t *testing.T) {
 	for _, b := range []contract.Backend{contract.Wrapped[0], contract.Fakes[0]} {
 		contract.RunInBubble(t, b.Title, func(t *testing.T) {
+			// The world is on client-go, so its factory has a stock informer for
+			// ConfigMaps.
 			w := contract.NewWorld(t, b, false)
 			tweak := selecting("a=b", "")
 			w.Build("default", tweak)
 			api := w.Client.CoreV1()
+
 			for i, c := range []struct {
 				err  error
 				want string
 			}{
-				{clientgo.Use(w.Factory, api.ConfigMaps("default"), tweak), "has an informer for *v1.ConfigMap already"},
+				{
+					clientgo.Use(w.Factory, api.ConfigMaps("default"), tweak),
+					"has an informer for *v1.ConfigMap already",
+				},
 				{clientgo.Use(w.Factory, api.Pods("other"), tweak), `"other", and the factory for "default"`},
-				{clientgo.Use(informers.NewSharedInformerFactory(w.Client, 0), api.Pods("other"), nil), `"other", and the factory for ""`},
+				{
+					clientgo.Use(informers.NewSharedInformerFactory(w.Client, 0), api.Pods("other"), nil),
+					`"other", and the factory for ""`,
+				},
 				{clientgo.Use(w.Factory, api.Pods("default"), nil), "pass the same function"},
 				{clientgo.Use(w.Factory, api.Pods("default"), selecting("a=c", "")), "pass the same function"},
-				{clientgo.Use(w.Factory, api.Pods("default"), selecting("a=b", "c=d")), "pass the same function"},
+				{
+					clientgo.Use(w.Factory, api.Pods("default"), selecting("a=b", "c=d")),
+					"pass the same function",
+				},
 				{clientgo.Use(w.Factory, api.Pods("default"), selecting("a=b", "")), "<nil>"},
 			} {
 				if !strings.Contains(fmt.Sprint(c.err), c.want) {
@@ -94,17 +118,29 @@ func TestUse_neverLeavesTheNamespaceOfTheFactory(t *testing.T) {
 		contract.RunInBubble(t, b.Title, func(t *testing.T) {
 			w := contract.NewWorld(t, b, true)
 			api := w.Client.CoreV1()
-			w.Factory = informers.NewSharedInformerFactoryWithOptions(w.Client, 0, informers.WithNamespace("default"))
+			w.Factory = informers.NewSharedInformerFactoryWithOptions(
+				w.Client, 0, informers.WithNamespace("default"))
+
+			// Use cannot refuse a client without a namespace, because that is right
+			// for a cluster-scoped kind such as Node. The informer of ConfigMaps
+			// notices the mistake when it lists an object of another namespace.
 			rig.Must(t, clientgo.Use(w.Factory, api.ConfigMaps(""), nil))
 			rig.Must(t, clientgo.Use(w.Factory, api.Nodes(), nil))
+
 			w.Put("kube-system/a=1")
-			_, err := api.Nodes().Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node"}}, metav1.CreateOptions{})
+			_, err := api.Nodes().Create(t.Context(),
+				&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node"}}, metav1.CreateOptions{})
 			rig.Must(t, err)
 			w.Start()
 			rig.Settle(10 * time.Second)
+
 			kinds := w.Factory.Core().V1()
-			contract.Expect(t, "[] [node]", kinds.ConfigMaps().Informer().GetStore().ListKeys(), kinds.Nodes().Informer().GetStore().ListKeys())
-			contract.Expect(t, "false true", kinds.ConfigMaps().Informer().HasSynced(), contract.Logged.TakeCount("a client for that namespace") > 0)
+			contract.Expect(t, "[] [node]",
+				kinds.ConfigMaps().Informer().GetStore().ListKeys(),
+				kinds.Nodes().Informer().GetStore().ListKeys())
+			contract.Expect(t, "false true",
+				kinds.ConfigMaps().Informer().HasSynced(),
+				contract.Logged.TakeCount("a client for that namespace") > 0)
 		})
 	}
 }
@@ -115,30 +151,41 @@ type shardedFactory struct {
 	selector sharding.Selector
 }
 
-func (f shardedFactory) InformerFor(example runtime.Object, newInformer internalinterfaces.NewInformerFunc) cache.SharedIndexInformer {
+func (f shardedFactory) InformerFor(
+	example runtime.Object, newInformer internalinterfaces.NewInformerFunc,
+) cache.SharedIndexInformer {
 	informer := f.SharedInformerFactory.InformerFor(example, newInformer)
 	_ = informer.(interface{ SetShardSelector(sharding.Selector) error }).SetShardSelector(f.selector)
 	return informer
 }
 
 func TestUse_refusesAShardSelector(t *testing.T) {
-	half := sharding.NewSelector(sharding.ShardRangeRequirement{Key: "object.metadata.uid", Start: "0x0000000000000000", End: "0x8000000000000000"})
+	half := sharding.NewSelector(sharding.ShardRangeRequirement{
+		Key:   "object.metadata.uid",
+		Start: "0x0000000000000000",
+		End:   "0x8000000000000000",
+	})
 	for _, b := range contract.Backends {
 		contract.RunInBubble(t, b.Title, func(t *testing.T) {
 			const text = "shard selectors are not supported"
 			w := contract.NewWorld(t, b, true)
 			api := w.Client.CoreV1()
 			w.Factory = informers.NewSharedInformerFactory(w.Client, 0)
+
 			rig.Must(t, clientgo.Use(shardedFactory{w.Factory, sharding.Everything()}, api.Pods(""), nil))
 			err := clientgo.Use(shardedFactory{w.Factory, half}, api.ConfigMaps(""), nil)
 			if !strings.Contains(fmt.Sprint(err), text) {
 				t.Errorf("got %v; want %s", err, text)
 			}
+
+			// If a program ignores that error, it must not get the objects of all
+			// shards.
 			w.Put("a=1")
 			w.Start()
 			rig.Settle(10 * time.Second)
 			informer := w.Factory.Core().V1().ConfigMaps().Informer()
-			contract.Expect(t, "[] false true", informer.GetStore().ListKeys(), informer.HasSynced(), contract.Logged.TakeCount(text) > 0)
+			contract.Expect(t, "[] false true",
+				informer.GetStore().ListKeys(), informer.HasSynced(), contract.Logged.TakeCount(text) > 0)
 		})
 	}
 }
@@ -154,11 +201,15 @@ func TestUse_logsOnceIfItCannotShowOwnWrites(t *testing.T) {
 		}
 		contract.Expect(w, want, contract.Logged.TakeCount(text))
 	})
+
+	// A wrapper around the client might change objects, so it has no
+	// read-your-writes even with WrapConfig.
 	synctest.Test(t, func(t *testing.T) {
 		w := contract.NewWorld(t, contract.Wrapped[0], true)
 		type wrapper struct{ typedcorev1.PodInterface }
 		rig.Must(t, clientgo.Use(w.Factory, wrapper{w.Client.CoreV1().Pods("")}, nil))
 		w.Start()
-		contract.Expect(t, "1 true", contract.Logged.TakeCount(text), w.Factory.Core().V1().Pods().Informer().HasSynced())
+		contract.Expect(t, "1 true",
+			contract.Logged.TakeCount(text), w.Factory.Core().V1().Pods().Informer().HasSynced())
 	})
 }

@@ -30,7 +30,8 @@ func randomSelector(t testing.TB, random *rand.Rand) labels.Selector {
 
 	var requirements []string
 	for range random.IntN(4) {
-		form := oneOf(random, "K=1", "K==2", "K=", "K!=1", "K in (1,3)", "K in (2,)", "K notin (2,3)", "K", "!K", "K>1", "K<3")
+		form := oneOf(random,
+			"K=1", "K==2", "K=", "K!=1", "K in (1,3)", "K in (2,)", "K notin (2,3)", "K", "!K", "K>1", "K<3")
 		requirements = append(requirements, strings.ReplaceAll(form, "K", oneOf(random, "a", "b", "c")))
 	}
 	selector, err := labels.Parse(strings.Join(requirements, ","))
@@ -80,7 +81,8 @@ func TestList_returnsThePointersOfTheLister(t *testing.T) {
 				want, err := w.Lister.ConfigMaps(namespace).List(selector)
 				rig.Must(w, err)
 				if len(got) != len(want) || !sets.New(got...).HasAll(want...) {
-					w.Fatalf("%q in %q: got %v; want %v", selector, namespace, contract.ShowAll(got, nil), contract.ShowAll(want, nil))
+					w.Fatalf("%q in %q: got %v; want %v",
+						selector, namespace, contract.ShowAll(got, nil), contract.ShowAll(want, nil))
 				}
 			}
 		})

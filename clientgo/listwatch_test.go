@@ -99,7 +99,7 @@ func (s subject) customClient(w *contract.World) *gentype.ClientWithList[*custom
 		s.namespace, func() *custom { return &custom{} }, func() *customList { return &customList{} })
 }
 
-// anyClient hides the Go types of a client.
+// anyClient lets one test use typed, dynamic and metadata clients alike.
 type anyClient struct {
 	example runtime.Object
 	lw      cache.ListerWatcher
@@ -111,13 +111,19 @@ type patchingClient[T, List runtime.Object] interface {
 	Patch(context.Context, string, types.PatchType, []byte, metav1.PatchOptions, ...string) (T, error)
 }
 
-func newAnyClient[T, List runtime.Object](w *contract.World, example T, client patchingClient[T, List]) anyClient {
+func newAnyClient[T, List runtime.Object](
+	w *contract.World, example T, client patchingClient[T, List],
+) anyClient {
 	label := func(name, value string) {
 		patch := fmt.Appendf(nil, `{"metadata":{"labels":{"v":%q}}}`, value)
 		_, err := client.Patch(w.Context(), name, types.MergePatchType, patch, metav1.PatchOptions{})
 		rig.Must(w, err)
 	}
-	return anyClient{example, clientgo.ListWatch(client, selecting("v!=out", "metadata.name!=out")), label}
+	return anyClient{
+		example,
+		clientgo.ListWatch(client, selecting("v!=out", "metadata.name!=out")),
+		label,
+	}
 }
 
 func (s subject) client(w *contract.World, clientType string) anyClient {
@@ -142,6 +148,7 @@ func runInformer(w *contract.World, informer cache.SharedIndexInformer) cache.Sh
 	return informer
 }
 
+// contentOf returns the cached objects, each under its "name=value".
 func contentOf(informer cache.SharedIndexInformer) map[string]any {
 	content := map[string]any{}
 	for _, o := range informer.GetStore().List() {
@@ -162,6 +169,9 @@ func TestListWatch_holdsWhatClientGoWillHold(t *testing.T) {
 	}
 }
 
+// compareWithClientGo runs both informers with one type of client, the reader,
+// and writes with each type. What Hark shows right after a write must equal
+// what client-go holds once the event has arrived.
 func compareWithClientGo(w *contract.World, s subject, reader string) {
 	if s.isCustom() {
 		kind := harktest.Kind{GroupVersionKind: s.kind, ClusterScoped: s.namespace == ""}
@@ -185,6 +195,8 @@ func compareWithClientGo(w *contract.World, s subject, reader string) {
 		rig.Settle(time.Minute)
 		contract.Expect(w, "", cmp.Diff(contentOf(stock), contentOf(hark)))
 
+		// Hark leaves a write to the watch if the response has only metadata and
+		// the reader needs more, or if it is protobuf and the reader is dynamic.
 		isProtobuf := writer == contract.TypedClient && !s.isCustom()
 		lacksContent := writer == contract.MetadataClient && reader != contract.MetadataClient
 		if lacksContent || isProtobuf && reader == contract.DynamicClient {
@@ -233,6 +245,8 @@ func TestListWatch_givesItemsTheKindOfTheirList(t *testing.T) {
 		header = `"apiVersion":"v1","kind":"ConfigMapList","metadata":{"resourceVersion":"1"}`
 		items  = `"items":[{"metadata":{"name":"a","resourceVersion":"1"}}]`
 	)
+
+	// The kind of a list may come before or after its items.
 	for _, list := range []listServer{"{" + header + "," + items + "}", "{" + items + "," + header + "}"} {
 		synctest.Test(t, func(t *testing.T) {
 			config := clientgo.WrapConfig(&rest.Config{Host: "example.com", Transport: list})
@@ -260,6 +274,7 @@ func TestListWatch_refusesAnExampleThatDoesNotFit(t *testing.T) {
 				w.Put("a=1")
 				lw := clientgo.ListWatch(w.Dynamic.Resource(contract.ConfigMaps), nil)
 				informer := runInformer(w, clientgo.NewSharedIndexInformer(lw, example, 0, nil))
+
 				rig.Settle(10 * time.Second)
 				contract.Expect(t, "false true", informer.HasSynced(), contract.Logged.TakeCount(want) > 0)
 			})
@@ -273,7 +288,9 @@ func TestListWatch_logsThatAWrapperHasNoReadYourWrites(t *testing.T) {
 		type wrapper struct{ dynamic.ResourceInterface }
 		lw := clientgo.ListWatch(wrapper{w.Dynamic.Resource(contract.ConfigMaps)}, nil)
 		informer := runInformer(w, clientgo.NewSharedIndexInformer(lw, &unstructured.Unstructured{}, 0, nil))
+
 		w.Put("a=1")
-		contract.Expect(t, "1 [default/a]", contract.Logged.TakeCount("without a wrapper"), informer.GetStore().ListKeys())
+		contract.Expect(t, "1 [default/a]",
+			contract.Logged.TakeCount("without a wrapper"), informer.GetStore().ListKeys())
 	})
 }
