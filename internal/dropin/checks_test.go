@@ -56,6 +56,7 @@ func TestInformer_noticesARestoreAlthoughListsFailAtFirst(t *testing.T) {
 		if !w.IsHark {
 			return // client-go does not look for restores.
 		}
+
 		w.Build("default", nil)
 		w.Start()
 		for n := range 40 {
@@ -75,6 +76,7 @@ func TestInformer_noticesARestoreAlthoughListsFailAtFirst(t *testing.T) {
 			w.Put(fmt.Sprint("kube-system/busy=", n))
 			time.Sleep(time.Second)
 		}
+
 		lift()
 		rig.Settle(time.Minute)
 		contract.Expect(w, "[]", w.Cached())
@@ -94,6 +96,7 @@ func TestInformer_followsBySlowListsIfItMayNotWatch(t *testing.T) {
 				rig.Must(w, w.Server.Update(w.Context(), contract.Object(fmt.Sprint("a=", n+1))))
 				time.Sleep(5 * time.Second)
 			}
+
 			versions := len(events.Take())
 			w.Logf("lists of %s have shown %d versions", delay, versions)
 			contract.Expect(w, "true", versions >= want)

@@ -1,7 +1,8 @@
 package dropin_test
 
-// These tests follow the documentation of client-go's SharedIndexInformer, ResourceEventHandler, Indexer and
-// TransformFunc. Each runs on client-go too, so client-go decides what is right.
+// These tests follow the documentation of client-go's SharedIndexInformer,
+// ResourceEventHandler, Indexer and TransformFunc. Each runs on client-go too,
+// so client-go decides what is right.
 
 import (
 	"context"
@@ -35,12 +36,17 @@ func TestInformer_runsOnce(t *testing.T) {
 		w.Put("a=1")
 		i := w.Informer
 		i.GetController().RunWithContext(w.Context()) // does nothing
-		contract.Expect(w, "[] false false false", w.Cached(), i.HasSynced(), cache.IsDone(i.HasSyncedChecker()), i.IsStopped(), i.LastSyncResourceVersion())
+		contract.Expect(w, "[] false false false",
+			w.Cached(), i.HasSynced(), cache.IsDone(i.HasSyncedChecker()), i.IsStopped(),
+			i.LastSyncResourceVersion())
+
 		stop := w.Start()
 		i.RunWithContext(w.Context()) // returns at once
-		contract.Expect(w, "[a=1] true true false", w.Cached(), i.HasSynced(), cache.IsDone(i.HasSyncedChecker()), i.IsStopped())
+		contract.Expect(w, "[a=1] true true false",
+			w.Cached(), i.HasSynced(), cache.IsDone(i.HasSyncedChecker()), i.IsStopped())
 		contract.Expect(w, "informer has already started", i.SetTransform(nil))
 		contract.Expect(w, "informer has already started", i.SetWatchErrorHandler(nil))
+
 		stop()
 		w.Put("b=1")
 		i.RunWithContext(w.Context())
@@ -56,6 +62,7 @@ func TestInformer_holdsAnExactCopy(t *testing.T) {
 		w.Start()
 		w.Put("watched=1")
 		rig.Settle(5 * time.Minute) // nothing stays decoded
+
 		for _, name := range []string{"listed", "watched"} {
 			want, _ := w.Client.CoreV1().ConfigMaps("default").Get(w.Context(), name, metav1.GetOptions{})
 			got, err := w.Lister.ConfigMaps("default").Get(name)
@@ -67,11 +74,15 @@ func TestInformer_holdsAnExactCopy(t *testing.T) {
 func TestInformer_reportsTheVersionOfADeletion(t *testing.T) {
 	contract.OnEachClient(t, contract.Servers, func(w *contract.World) {
 		var versions contract.Record
-		w.Add(cache.ResourceEventHandlerFuncs{DeleteFunc: func(obj any) { versions.Add("%s", obj.(metav1.Object).GetResourceVersion()) }})
+		w.Add(cache.ResourceEventHandlerFuncs{
+			DeleteFunc: func(obj any) { versions.Add("%s", obj.(metav1.Object).GetResourceVersion()) },
+		})
 		w.Put("a=1")
 		w.Start()
+
 		w.Delete("a")
-		contract.Expect(w, fmt.Sprintf("[%d] %[1]d %[1]d", w.Server.Version()), versions.Take(), w.Informer.LastSyncResourceVersion(), w.Store.LastStoreSyncResourceVersion())
+		contract.Expect(w, fmt.Sprintf("[%d] %[1]d %[1]d", w.Server.Version()),
+			versions.Take(), w.Informer.LastSyncResourceVersion(), w.Store.LastStoreSyncResourceVersion())
 	})
 }
 
@@ -81,6 +92,8 @@ func TestInformer_catchesUpAfterAnOutage(t *testing.T) {
 		events := w.Handle()
 		w.Start()
 		events.Take()
+
+		// The compaction discards these events, so the informer has to relist.
 		lift := w.Server.Inject(harktest.Fault{Code: 503})
 		w.Server.CloseWatches()
 		rig.Must(w, w.Server.Drop(contract.Object("gone"), contract.Object("recreated")))
@@ -89,31 +102,47 @@ func TestInformer_catchesUpAfterAnOutage(t *testing.T) {
 		w.Server.Compact()
 		rig.Settle(5 * time.Minute)
 		contract.Expect(w, "true [changed=1 gone=1 recreated=1 same=1]", w.Informer.HasSynced(), w.Cached())
+
 		lift()
 		rig.Settle(2 * time.Minute)
 		contract.Expect(w, "[changed=2 new=2 recreated=2 same=1]", w.Cached())
+
+		// Hark reports a re-created object as a deletion and an addition, and sends
+		// no update for an unchanged one.
 		contract.Expect(w, w.Differs(
-			"[add:new=2 changed=1>changed=2 delete:tombstone(default/gone,gone=1) recreated=1>recreated=2 same=1>same=1]",
-			"[add:new=2 add:recreated=2 changed=1>changed=2 delete:tombstone(default/gone,gone=1) delete:tombstone(default/recreated,recreated=1)]",
+			"[add:new=2 changed=1>changed=2 delete:tombstone(default/gone,gone=1) "+
+				"recreated=1>recreated=2 same=1>same=1]",
+			"[add:new=2 add:recreated=2 changed=1>changed=2 delete:tombstone(default/gone,gone=1) "+
+				"delete:tombstone(default/recreated,recreated=1)]",
 		), contract.Sorted(events.Take()))
 	})
 }
 
 func TestInformer_callsTheLastHandlerOfWatchErrorsAndRetries(t *testing.T) {
+	// Without a verb, all requests fail. If only watches do, a list still syncs
+	// the informer.
 	for _, verb := range []string{"", "watch"} {
 		contract.OnEachClient(t, contract.Servers, func(w *contract.World) {
 			var calls contract.Record
-			rig.Must(w, w.Informer.SetWatchErrorHandler(func(*cache.Reflector, error) { calls.Add("replaced") }))
-			rig.Must(w, w.Informer.SetWatchErrorHandlerWithContext(func(_ context.Context, r *cache.Reflector, err error) {
-				calls.Add("%s %s", r.TypeDescription(), apierrors.ReasonForError(err))
-			}))
+			rig.Must(w, w.Informer.SetWatchErrorHandler(
+				func(*cache.Reflector, error) { calls.Add("replaced") }))
+			rig.Must(w, w.Informer.SetWatchErrorHandlerWithContext(
+				func(_ context.Context, r *cache.Reflector, err error) {
+					calls.Add("%s %s", r.TypeDescription(), apierrors.ReasonForError(err))
+				},
+			))
+
 			lift := w.Server.Inject(harktest.Fault{Verb: verb, Code: 403})
 			stop := w.Start()
+
 			description := fmt.Sprintf("%T", w.Convert(contract.Object("a")))
 			if w.ClientType == contract.DynamicClient {
 				description = w.Differs(contract.ConfigMaps.String(), description)
 			}
-			contract.Expect(w, fmt.Sprintf("[%s Forbidden] %t", description, verb == "watch"), calls.Take(), w.Informer.HasSynced())
+			contract.Expect(w, fmt.Sprintf("[%s Forbidden] %t", description, verb == "watch"),
+				calls.Take(), w.Informer.HasSynced())
+
+			// The ordinary end of a watch is not an error.
 			lift()
 			rig.Settle(time.Minute)
 			w.Server.CloseWatches()
@@ -139,14 +168,19 @@ func TestInformer_believesAFakeWatcher(t *testing.T) {
 		w.Fake.PrependWatchReactor("*", clienttesting.DefaultWatchReactor(watcher, nil))
 		events := w.Handle()
 		stop := w.Start()
+
+		// Whether a handler gets an addition or an update depends on the store, not
+		// on the type of the event. An object of another Go type is dropped.
 		watcher.Modify(w.Convert(contract.Object("a=1")))
 		watcher.Add(w.Convert(contract.Object("a=2")))
 		watcher.Modify(w.Convert(contract.Object("a=2")))
 		watcher.Add(&corev1.Secret{})
 		watcher.Delete(w.Convert(contract.Object("a=3")))
 		contract.Expect(w, "[add:a=1 a=1>a=2 a=2>a=2 delete:a=3]", events.Take())
+
 		watcher.Delete(w.Convert(contract.Object("unknown=1")))
 		contract.Expect(w, "[delete:unknown=1]", events.Take())
+
 		stop()
 		contract.Expect(w, "true", watcher.IsStopped())
 	})
@@ -156,7 +190,9 @@ func TestNewSharedIndexInformer_storesWhatTheListerWatcherReturns(t *testing.T) 
 	contract.OnBoth(t, contract.Backends, func(w *contract.World) {
 		api := w.Client.CoreV1().ConfigMaps("")
 		lw := cache.ToListWatcherWithWatchListSemantics(&cache.ListWatch{
-			ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return api.List(ctx, o) },
+			ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
+				return api.List(ctx, o)
+			},
 			WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
 				all, err := api.Watch(ctx, o)
 				if err != nil {
@@ -167,14 +203,17 @@ func TestNewSharedIndexInformer_storesWhatTheListerWatcherReturns(t *testing.T) 
 				}), nil
 			},
 		}, w.Client)
+
 		newInformer := cache.NewSharedIndexInformer
 		if w.IsHark {
 			newInformer = clientgo.NewSharedIndexInformer
 		}
 		informer := newInformer(lw, &corev1.ConfigMap{}, 0, byLetter)
+
 		w.Put("a=1")
 		go informer.Run(w.Context().Done())
 		synctest.Wait()
+
 		w.Put("hidden=1", "b=1")
 		synctest.Wait()
 		contract.Expect(w, "[a=1 b=1]", contract.ShowAll(informer.GetIndexer().ByIndex("letter", "1")))
@@ -188,12 +227,15 @@ func TestHandler_getsEachChangeInOrderAtItsOwnPace(t *testing.T) {
 		w.Add(slow)
 		quick := w.Handle()
 		w.Start()
+
 		w.Put("a=2", "a=3")
 		w.Delete("a")
 		w.Put("a=4")
 		contract.Expect(w, "[initial:a=1 a=1>a=2 a=2>a=3 delete:a=3 add:a=4] [a=4]", quick.Take(), w.Cached())
+
 		time.Sleep(2 * time.Second)
 		contract.Expect(w, "[initial:a=1 a=1>a=2]", slow.Take())
+
 		time.Sleep(3 * time.Second)
 		contract.Expect(w, "[a=2>a=3 delete:a=3 add:a=4]", slow.Take())
 	})
@@ -205,8 +247,10 @@ func TestHandler_runsAfterTheIndexesHaveChanged(t *testing.T) {
 		read := func(any) { seen.Add("%v", contract.ShowAll(w.GenericLister().List(labels.Everything()))) }
 		w.Add(cache.ResourceEventHandlerFuncs{AddFunc: read, DeleteFunc: read})
 		w.Start()
+
 		w.Put("a=1")
 		contract.Expect(w, "[[a=1]]", seen.Take())
+
 		w.Delete("a")
 		contract.Expect(w, "[[]]", seen.Take())
 	})
@@ -217,14 +261,22 @@ func TestHandler_isSyncedAfterItsInitialList(t *testing.T) {
 		w.Put("a=1", "b=1")
 		early := w.Add(&contract.Record{Pause: time.Second})
 		contract.Expect(w, "false", early.HasSynced())
+
 		w.Start()
 		events := &contract.Record{Pause: time.Second}
 		late := w.Add(events)
 		w.Put("c=1")
+
+		// Each handler needs two seconds for the two objects of its initial list.
 		rig.Settle(time.Second)
-		contract.Expect(w, "true false false false", w.Informer.HasSynced(), early.HasSynced(), late.HasSynced(), cache.IsDone(late.HasSyncedChecker()))
+		contract.Expect(w, "true false false false",
+			w.Informer.HasSynced(), early.HasSynced(),
+			late.HasSynced(), cache.IsDone(late.HasSyncedChecker()))
+
 		rig.Settle(time.Second)
-		contract.Expect(w, "true true true", early.HasSynced(), late.HasSynced(), cache.IsDone(late.HasSyncedChecker()))
+		contract.Expect(w, "true true true",
+			early.HasSynced(), late.HasSynced(), cache.IsDone(late.HasSyncedChecker()))
+
 		time.Sleep(time.Second)
 		contract.Expect(w, "[add:c=1 initial:a=1 initial:b=1]", contract.Sorted(events.Take()))
 	})
@@ -235,12 +287,15 @@ func TestHandler_canRemoveItselfAndAddAnother(t *testing.T) {
 		var events contract.Record
 		var own cache.ResourceEventHandlerRegistration
 		own = w.Add(cache.ResourceEventHandlerFuncs{AddFunc: func(any) {
-			contract.Expect(w, "<nil> <nil>", w.Informer.RemoveEventHandler(own), w.Informer.RemoveEventHandler(own))
+			contract.Expect(w, "<nil> <nil>",
+				w.Informer.RemoveEventHandler(own), w.Informer.RemoveEventHandler(own))
 			w.Add(&events)
 		}})
 		w.Start()
+
 		w.Put("a=1")
 		contract.Expect(w, "[initial:a=1]", events.Take())
+
 		w.Put("b=1")
 		contract.Expect(w, "[add:b=1] true", events.Take(), w.Informer.RemoveEventHandler(nil) != nil)
 	})
@@ -266,16 +321,21 @@ func TestHandler_getsResyncsAtItsPeriod(t *testing.T) {
 		{3 * time.Second, nil, "4"},
 		{3 * time.Second, new(time.Duration(0)), "0"},
 		{3 * time.Second, new(6 * time.Second), "2"},
+		// A period is at least a second.
 		{3 * time.Second, new(time.Millisecond), "13"},
+		// If the informer has no period, its handlers get no resyncs.
 		{0, new(time.Second), "0"},
 	} {
 		contract.OnEachClient(t, contract.Wrapped, func(w *contract.World) {
-			w.Build("", nil, informers.WithCustomResyncConfig(map[metav1.Object]time.Duration{&corev1.ConfigMap{}: c.informer}))
+			w.Build("", nil, informers.WithCustomResyncConfig(
+				map[metav1.Object]time.Duration{&corev1.ConfigMap{}: c.informer}))
 			var events contract.Record
-			_, err := w.Informer.AddEventHandlerWithOptions(&events, cache.HandlerOptions{ResyncPeriod: c.handler})
+			_, err := w.Informer.AddEventHandlerWithOptions(&events,
+				cache.HandlerOptions{ResyncPeriod: c.handler})
 			rig.Must(w, err)
 			w.Put("a=1")
 			w.Start()
+
 			w.Server.ForgetRequests()
 			time.Sleep(13 * time.Second)
 			contract.Expect(w, c.want+" []", events.TakeCount("a=1>a=1"), w.Server.Requests())
@@ -283,6 +343,7 @@ func TestHandler_getsResyncsAtItsPeriod(t *testing.T) {
 	}
 }
 
+// byLetter indexes an object under each letter of its label v.
 var byLetter = cache.Indexers{"letter": func(obj any) ([]string, error) {
 	return strings.Split(obj.(metav1.Object).GetLabels()["v"], ""), nil
 }}
@@ -296,21 +357,35 @@ func TestIndexer_findsObjects(t *testing.T) {
 		w.Put("b=y", "kube-system/c=z")
 		w.Delete("gone")
 		synctest.Wait()
+
 		contract.Expect(w, "[default/a default/b default/none kube-system/c]", contract.Sorted(s.ListKeys()))
-		contract.Expect(w, "[a=xyx] []", contract.ShowAll(s.ByIndex("letter", "x")), contract.ShowAll(s.ByIndex("letter", "q")))
-		contract.Expect(w, "[a=xyx b=y] []", contract.ShowAll(s.Index("letter", contract.Object("o=xy"))), contract.ShowAll(s.Index("letter", contract.Object("o="))))
+		contract.Expect(w, "[a=xyx] []",
+			contract.ShowAll(s.ByIndex("letter", "x")),
+			contract.ShowAll(s.ByIndex("letter", "q")))
+		contract.Expect(w, "[a=xyx b=y] []",
+			contract.ShowAll(s.Index("letter", contract.Object("o=xy"))),
+			contract.ShowAll(s.Index("letter", contract.Object("o="))))
 		contract.Expect(w, "[default/a default/b] <nil>", fmt.Sprint(s.IndexKeys("letter", "y")))
-		contract.Expect(w, "[x y z] []", contract.Sorted(s.ListIndexFuncValues("letter")), s.ListIndexFuncValues("other"))
+		contract.Expect(w, "[x y z] []",
+			contract.Sorted(s.ListIndexFuncValues("letter")), s.ListIndexFuncValues("other"))
+
 		contract.Expect(w, "indexer conflict: map[letter:{}] 2", s.AddIndexers(byLetter), len(s.GetIndexers()))
 		contract.Expect(w, "Index with name other does not exist", contract.ShowAll(s.ByIndex("other", "x")))
-		contract.Expect(w, "Index with name other does not exist", contract.ShowAll(s.Index("other", contract.Object("o"))))
-		for _, key := range []any{contract.Object("b"), cache.ExplicitKey("default/b"), cache.DeletedFinalStateUnknown{Key: "default/b"}} {
+		contract.Expect(w, "Index with name other does not exist",
+			contract.ShowAll(s.Index("other", contract.Object("o"))))
+
+		for _, key := range []any{
+			contract.Object("b"),
+			cache.ExplicitKey("default/b"),
+			cache.DeletedFinalStateUnknown{Key: "default/b"},
+		} {
 			found, exists, err := w.Informer.GetStore().Get(key)
 			contract.Expect(w, "b=y true <nil>", contract.Show(found), exists, err)
 		}
 		for _, key := range []string{"", "b", "/b", "default/", "default/b/"} {
 			contract.Expect(w, "<nil> false <nil>", fmt.Sprint(s.GetByKey(key)))
 		}
+
 		_, _, err := s.Get(7)
 		contract.Expect(w, "true", errors.As(err, new(cache.KeyError)))
 	})
@@ -324,27 +399,45 @@ func TestIndexer_canBeFilledByATest(t *testing.T) {
 			if isRunning {
 				w.Start()
 			}
+
 			a := contract.Object("a=x")
-			rig.Must(w, errors.Join(s.AddIndexers(byLetter), s.Add(a), s.Update(contract.Object("b=y")), s.Add(contract.Object("b=x")), s.Resync()))
+			rig.Must(w, errors.Join(
+				s.AddIndexers(byLetter),
+				s.Add(a),
+				s.Update(contract.Object("b=y")),
+				s.Add(contract.Object("b=x")),
+				s.Resync(),
+			))
 			found, _ := w.GenericLister().Get("a")
 			contract.Expect(w, "true [a=x b=x]", found == a, contract.ShowAll(s.ByIndex("letter", "x")))
-			rig.Must(w, errors.Join(s.Update(contract.Object("a=y")), s.Delete(contract.Object("b")), s.Delete(contract.Object("unknown"))))
+
+			rig.Must(w, errors.Join(
+				s.Update(contract.Object("a=y")),
+				s.Delete(contract.Object("b")),
+				s.Delete(contract.Object("unknown")),
+			))
 			contract.Expect(w, "[a=y] [a=y]", w.Cached(), contract.ShowAll(s.ByIndex("letter", "y")))
+
 			rig.Must(w, s.Replace([]any{contract.Object("/c=z")}, "7"))
-			contract.Expect(w, "[c] [z] 7", s.ListKeys(), s.ListIndexFuncValues("letter"), s.LastStoreSyncResourceVersion())
+			contract.Expect(w, "[c] [z] 7",
+				s.ListKeys(), s.ListIndexFuncValues("letter"), s.LastStoreSyncResourceVersion())
+
 			s.Bookmark("8")
-			contract.Expect(w, "8 [] true", s.LastStoreSyncResourceVersion(), events.Take(), errors.As(s.Add(7), new(cache.KeyError)))
+			contract.Expect(w, "8 [] true",
+				s.LastStoreSyncResourceVersion(), events.Take(), errors.As(s.Add(7), new(cache.KeyError)))
 		})
 	}
 }
 
-// The tests of sample-controller put their objects into both the fake and the indexer, and then start the factory.
+// The tests of sample-controller put their objects into both the fake and the
+// indexer, and then start the factory.
 func TestIndexer_isReplacedByTheFirstList(t *testing.T) {
 	contract.OnEachClient(t, contract.Fakes, func(w *contract.World) {
 		w.Put("a=2")
 		rig.Must(w, errors.Join(w.Store.Add(contract.Object("a=1")), w.Store.Add(contract.Object("b=1"))))
 		events := new(contract.Record)
 		registration := w.Add(events)
+
 		w.Start()
 		contract.Expect(w, "[a=2] true", w.Cached(), registration.HasSynced())
 		contract.Expect(w, "[a=1>a=2 delete:tombstone(default/b,b=1)]", contract.Sorted(events.Take()))
@@ -357,9 +450,11 @@ func TestTransform_seesEachObjectFirstAndOnce(t *testing.T) {
 		rig.Must(w, w.Informer.AddIndexers(byLetter))
 		events := w.Handle()
 		w.Start()
+
 		w.Put("a=1", "a=2")
 		rig.Settle(contract.ResyncPeriod)
-		contract.Expect(w, "[add:a=1t a=1t>a=2t a=2t>a=2t] [a=2t]", events.Take(), contract.ShowAll(w.Store.ByIndex("letter", "t")))
+		contract.Expect(w, "[add:a=1t a=1t>a=2t a=2t>a=2t] [a=2t]",
+			events.Take(), contract.ShowAll(w.Store.ByIndex("letter", "t")))
 	})
 }
 
@@ -367,12 +462,18 @@ func TestTransform_mayReturnAnotherTypeWithoutAVersion(t *testing.T) {
 	contract.OnEachClient(t, contract.Backends, func(w *contract.World) {
 		rig.Must(w, w.Informer.SetTransform(func(obj any) (any, error) {
 			o := obj.(metav1.Object)
-			return &metav1.ObjectMeta{Namespace: o.GetNamespace(), Name: o.GetName(), Labels: map[string]string{"v": "t"}}, nil
+			return &metav1.ObjectMeta{
+				Namespace: o.GetNamespace(),
+				Name:      o.GetName(),
+				Labels:    map[string]string{"v": "t"},
+			}, nil
 		}))
 		events := w.Handle()
+
 		w.Put("a=1")
 		w.Start()
 		contract.Expect(w, "*v1.ObjectMeta", fmt.Sprintf("%T", w.Store.List()...))
+
 		w.Put("a=2")
 		w.Delete("a")
 		contract.Expect(w, "[initial:a=t a=t>a=t delete:a=t] []", events.Take(), w.Cached())
@@ -387,11 +488,15 @@ func TestTransform_failsAListButOnlyOneEventOfAWatch(t *testing.T) {
 			}
 			return obj, nil
 		}))
+
+		// A streaming list is a watch, so it loses only the bad object, and syncs.
 		w.Put("a=bad")
 		w.Start()
 		rig.Settle(10 * time.Second)
 		isStreamed := w.Server != nil && !w.IsOld
-		contract.Expect(w, fmt.Sprint(isStreamed, true), w.Informer.HasSynced(), contract.Logged.TakeCount("a bad value") > 0)
+		contract.Expect(w, fmt.Sprint(isStreamed, true),
+			w.Informer.HasSynced(), contract.Logged.TakeCount("a bad value") > 0)
+
 		w.Put("a=1")
 		rig.Settle(time.Minute)
 		contract.Logged.Take()
@@ -417,6 +522,7 @@ func TestRelist_deliversDeletionsFirst(t *testing.T) {
 		events := w.Handle()
 		w.Start()
 		events.Take()
+
 		missEvents(w, func() {
 			rig.Must(w, w.Server.Delete(w.Context(), contract.Object("old")))
 			w.Put("new=1")
@@ -429,12 +535,14 @@ func TestRelist_deliversADeadObjectBeforeItsSuccessor(t *testing.T) {
 	contract.OnEachClient(t, contract.Wrapped, func(w *contract.World) {
 		events := w.Handle()
 		w.Start()
+
 		missEvents(w, func() {
 			w.Put("z=1")
 			w.Delete("z")
 			w.Put("a=1")
 		})
-		contract.Expect(w, w.Differs("[add:a=1]", "[add:z=1 delete:tombstone(default/z,z=1) add:a=1]"), events.Take())
+		contract.Expect(w, w.Differs("[add:a=1]", "[add:z=1 delete:tombstone(default/z,z=1) add:a=1]"),
+			events.Take())
 	})
 }
 
@@ -444,6 +552,7 @@ func TestRelist_hidesAWrittenObjectFromTheHandlerOfItsDeletion(t *testing.T) {
 		var found contract.Record
 		w.Add(cache.ResourceEventHandlerFuncs{DeleteFunc: func(any) { found.Add("%v", w.Cached()) }})
 		w.Start()
+
 		missEvents(w, func() {
 			w.Put("a=2")
 			rig.Must(w, w.Server.Delete(w.Context(), contract.Object("a")))
@@ -464,13 +573,18 @@ func TestIndexer_takesWritesThatFollowAWriteToTheServer(t *testing.T) {
 
 		w.Put("a=2", "b=2")
 		w.Delete("c")
-		rig.Must(w, errors.Join(w.Store.Delete(contract.Object("a")), w.Store.Update(contract.Object("b=mine")), w.Store.Add(deleted)))
+		rig.Must(w, errors.Join(
+			w.Store.Delete(contract.Object("a")),
+			w.Store.Update(contract.Object("b=mine")),
+			w.Store.Add(deleted),
+		))
 		contract.Expect(w, "[b=mine c=1]", w.Cached())
 
 		w.Put("d=2")
 		rig.Must(w, w.Store.Replace([]any{contract.Object("b=only")}, ""))
 		contract.Expect(w, "[b=only]", w.Cached())
 
+		// When the events arrive, they replace what was written to the store.
 		rig.Settle(2 * time.Minute)
 		contract.Expect(w, "[a=2 b=2 d=2]", w.Cached())
 	})
@@ -480,12 +594,15 @@ func TestIndex_doesNotWaitForATransform(t *testing.T) {
 	contract.OnEachClient(t, contract.Wrapped, func(w *contract.World) {
 		returned := make(chan struct{})
 		defer close(returned)
-		rig.Must(w, w.Informer.AddIndexers(cache.Indexers{"none": func(any) ([]string, error) { return nil, nil }}))
+		rig.Must(w, w.Informer.AddIndexers(cache.Indexers{
+			"none": func(any) ([]string, error) { return nil, nil },
+		}))
 		rig.Must(w, w.Informer.SetTransform(func(obj any) (any, error) {
 			<-returned
 			return obj, nil
 		}))
 		w.Start()
+
 		w.Put("a=1")
 		synctest.Wait()
 		contract.Expect(w, "[]", contract.ShowAll(w.Store.Index("none", contract.Object("a"))))
@@ -493,17 +610,24 @@ func TestIndex_doesNotWaitForATransform(t *testing.T) {
 }
 
 func TestTransform_maySpendMoreThanTheTimeoutOfAList(t *testing.T) {
-	contract.OnEachClient(t, []contract.Backend{{Title: "old server", IsOld: true, Timeout: 10 * time.Second}}, func(w *contract.World) {
+	contract.OnEachClient(t, []contract.Backend{
+		{Title: "old server", IsOld: true, Timeout: 10 * time.Second},
+	}, func(w *contract.World) {
 		for n := range 30 {
 			o := contract.Object(fmt.Sprint("o", n))
-			o.BinaryData = map[string][]byte{"noise": make([]byte, 50_000)} // no buffer holds the list
+
+			// The list must be too large for any buffer, so that its request is still
+			// open while the transform runs.
+			o.BinaryData = map[string][]byte{"noise": make([]byte, 50_000)}
 			rand.Read(o.BinaryData["noise"])
 			rig.Must(w, w.Server.Create(w.Context(), o))
 		}
+
 		rig.Must(w, w.Informer.SetTransform(func(obj any) (any, error) {
 			time.Sleep(time.Second)
 			return obj, nil
 		}))
+
 		w.Start()
 		select {
 		case <-w.Informer.HasSyncedChecker().Done():
@@ -525,6 +649,7 @@ func TestInformer_pollsASourceThatCannotWatch(t *testing.T) {
 			}
 			return true, list, nil
 		})
+
 		w.Start()
 		time.Sleep(5 * time.Minute)
 		contract.Expect(w, "[a=1]", w.Cached())

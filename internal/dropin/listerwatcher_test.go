@@ -69,11 +69,13 @@ func (s *script) watch(ctx context.Context, o metav1.ListOptions) (watch.Interfa
 // endWatch sends some events, ends the watch, and returns the calls that follow.
 func (s *script) endWatch(events ...watch.Event) []string {
 	s.calls.Take()
+
 	watcher := <-s.watches
 	for _, e := range events {
 		watcher.Action(e.Type, e.Object)
 	}
 	watcher.Stop()
+
 	time.Sleep(time.Minute)
 	return s.calls.Take()
 }
@@ -122,10 +124,14 @@ func TestListerWatcher_isListedAfterAFailedWatch(t *testing.T) {
 			s.run(w, &corev1.ConfigMap{})
 			relist := "[list watch@" + version + "]"
 
-			contract.Expect(w, relist, s.endWatch()) // It has lasted less than a second.
+			// A watch that ends within a second, without an event, counts as failed.
+			contract.Expect(w, relist, s.endWatch())
 			contract.Expect(w, relist, s.endWatch(errorEvent(apierrors.NewInternalError(errors.New("lost")))))
 			contract.Expect(w, relist, s.endWatch(errorEvent(apierrors.NewResourceExpired("old"))))
-			contract.Expect(w, "[watch@"+version+"]", s.endWatch(errorEvent(apierrors.NewTooManyRequests("", 0))))
+
+			// Only after a 429 is the watch resumed without a list.
+			contract.Expect(w, "[watch@"+version+"]",
+				s.endWatch(errorEvent(apierrors.NewTooManyRequests("", 0))))
 		})
 	}
 }
@@ -140,6 +146,7 @@ func TestListerWatcher_mayBeSlowAndKeepItsContext(t *testing.T) {
 			case <-ctx.Done():
 			}
 		}}
+
 		s.run(w, &corev1.ConfigMap{})
 		time.Sleep(3 * time.Hour)
 		contract.Expect(w, "[list watch@5] [] true", s.calls.Take(), ended.Take(), w.Informer.HasSynced())
@@ -153,9 +160,11 @@ func TestListerWatcher_cannotSendAnotherUnstructuredKind(t *testing.T) {
 		o.SetName(kind)
 		return o
 	}
+
 	contract.OnBoth(t, contract.Fakes[:1], func(w *contract.World) {
 		s := &script{version: "5"}
 		s.run(w, ofKind("Pod"))
+
 		watcher := <-s.watches
 		watcher.Add(ofKind("Node"))
 		watcher.Add(ofKind("Pod"))
@@ -193,6 +202,7 @@ func TestListerWatcher_isListedAgainAfterAPanic(t *testing.T) {
 					once.Do(func() { panic(verb) })
 				}
 			}}
+
 			s.run(w, &corev1.ConfigMap{})
 			time.Sleep(time.Minute)
 			contract.Expect(w, want, s.calls.Take(), panics.Take())
@@ -206,8 +216,10 @@ func TestHandler_pausesAfterAPanic(t *testing.T) {
 	contract.OnBoth(t, contract.Fakes[:1], func(w *contract.World) {
 		w.Add(cache.ResourceEventHandlerFuncs{AddFunc: func(obj any) { panic(contract.Show(obj)) }})
 		w.Start()
+
 		w.Put("a=1", "b=1")
 		contract.Expect(w, "[a=1]", panics.Take())
+
 		time.Sleep(time.Second)
 		contract.Expect(w, "[b=1]", panics.Take())
 	})

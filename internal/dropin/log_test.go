@@ -32,7 +32,9 @@ func TestInformer_logsThatItIsHarksAndWhetherItShowsWrites(t *testing.T) {
 			rig.Settle(time.Hour)
 
 			text := fmt.Sprint(lines.Take())
-			contract.Expect(w, "1 1", strings.Count(text, "populated by Hark's informer"), strings.Count(text, `"readYourWrites"=`+want))
+			contract.Expect(w, "1 1",
+				strings.Count(text, "populated by Hark's informer"),
+				strings.Count(text, `"readYourWrites"=`+want))
 		})
 	}
 }
@@ -41,18 +43,23 @@ func TestInformer_logsOnceIfAListerKeepsMostObjectsDecoded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const isHark = true
 		w := contract.NewWorld(t, contract.Fakes[0], isHark)
+
+		// The informer logs nothing for fewer than 256 decoded objects.
 		for n := range 300 {
 			w.Put(fmt.Sprint("o", n, "=", n))
 		}
 		w.Start()
 		selector := labels.SelectorFromSet(labels.Set{"v": "7"})
 
+		// clientgo.List decodes only the object that matches.
 		for range 20 {
-			contract.Expect(w, "[o7=7]", contract.ShowAll(clientgo.List[corev1.ConfigMap](w.Store, "default", selector)))
+			contract.Expect(w, "[o7=7]",
+				contract.ShowAll(clientgo.List[corev1.ConfigMap](w.Store, "default", selector)))
 			time.Sleep(20 * time.Second)
 		}
 		contract.Expect(w, "[]", contract.Logged.Take())
 
+		// A generated lister decodes all objects of the namespace.
 		for range 20 {
 			contract.Expect(w, "[o7=7]", contract.ShowAll(w.Lister.ConfigMaps("default").List(selector)))
 			time.Sleep(20 * time.Second)

@@ -29,6 +29,7 @@ func TestInformer_hasOnePointerForOneVersion(t *testing.T) {
 				seen <- obj
 			}
 		}
+
 		w.Add(keeper)
 		w.Start()
 

@@ -14,8 +14,9 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// resyncEvery builds an informer with one object. The result adds a handler,
-// which records the times of its resyncs.
+// resyncEvery builds an informer with one object and a resync period. It
+// returns a function that adds a handler with its own period, which records the
+// times of its resyncs.
 func resyncEvery(w *contract.World, period time.Duration) (addHandler func(time.Duration) *contract.Record) {
 	periods := map[metav1.Object]time.Duration{&corev1.ConfigMap{}: period}
 	w.Build("", nil, informers.WithCustomResyncConfig(periods))
@@ -41,6 +42,8 @@ func TestResync_comesAtMultiplesOfTheShortestPeriodBeforeTheStart(t *testing.T) 
 		time.Sleep(9 * time.Second)
 		late := addHandler(time.Second)
 
+		// All handlers share one clock, which ticks every 4 s. The late handler
+		// cannot speed it up: it is first due at 13 s, and waits for the next tick.
 		time.Sleep(16 * time.Second)
 		contract.Expect(w, "[12s 24s]", long.Take())
 		contract.Expect(w, "[4s 8s 12s 16s 20s 24s]", short.Take())
@@ -66,6 +69,7 @@ func TestResync_queuesUpForASlowHandler(t *testing.T) {
 			AddFunc:    func(any) { time.Sleep(3*contract.ResyncPeriod + time.Minute) },
 			UpdateFunc: events.OnUpdate,
 		})
+
 		w.Start()
 		w.Put("a=2")
 		time.Sleep(3*contract.ResyncPeriod + time.Minute)

@@ -24,7 +24,10 @@ func TestHandler_getsTheSameObjectIfAUIDIsEmpty(t *testing.T) {
 		"gained":   {after: "x"},
 		"replaced": {before: "x", after: "y", isReplaced: true},
 	} {
-		run := func(how, asClientGo, ifReplaced string, change func(*contract.World, *watch.RaceFreeFakeWatcher)) {
+		run := func(
+			how, asClientGo, ifReplaced string,
+			change func(*contract.World, *watch.RaceFreeFakeWatcher),
+		) {
 			t.Run(name+"/"+how, func(t *testing.T) {
 				contract.OnBoth(t, contract.Fakes[:1], func(w *contract.World) {
 					w.PutObject(withUID("a=1", test.before))

@@ -48,12 +48,15 @@ func TestOwnWrites_delayOnlyTheirOwnReaders(t *testing.T) {
 		others := contract.ShowAll(w.Lister.ConfigMaps("kube-system").List(labels.Everything()))
 		contract.Expect(w, "[] 0s", others, time.Since(began))
 
-		// It waits for the call that is running, and for its own.
+		// The read waits for the running transform of "a", and then "e" goes ahead
+		// of the other writes.
 		_, err := w.Lister.ConfigMaps("default").Get("e")
 		contract.Expect(w, "<nil> 2s", err, time.Since(began))
 	})
 }
 
+// Such a transform waits for the very write that it is transforming. After five
+// seconds (maxStall), the informer turns read-your-writes off.
 func TestOwnWrites_costOnePauseIfATransformReadsItsStore(t *testing.T) {
 	withLateWatch(t, func(w *contract.World, obj any) { _, _, _ = w.Store.Get(obj) }, func(w *contract.World) {
 		began := time.Now()
@@ -61,7 +64,8 @@ func TestOwnWrites_costOnePauseIfATransformReadsItsStore(t *testing.T) {
 			w.Put(fmt.Sprint("a=", n))
 			w.Cached()
 		}
-		contract.Expect(w, "5s 1", time.Since(began).Truncate(time.Second), contract.Logged.TakeCount("read-your-writes has ended"))
+		contract.Expect(w, "5s 1",
+			time.Since(began).Truncate(time.Second), contract.Logged.TakeCount("read-your-writes has ended"))
 
 		rig.Settle(time.Minute)
 		contract.Expect(w, "[a=19]", w.Cached())
@@ -71,14 +75,18 @@ func TestOwnWrites_costOnePauseIfATransformReadsItsStore(t *testing.T) {
 func TestOwnWrites_logWhenTooManyWaitForTheWatch(t *testing.T) {
 	randtest.SkipIfShort(t)
 	withLateWatch(t, func(*contract.World, any) {}, func(w *contract.World) {
+		// The store accepts writes ahead of the watch until it holds 64 MiB of
+		// them, which is after 68 of these objects.
 		for n := range 70 {
 			o := contract.Object(fmt.Sprint("o", n))
 			o.Data = map[string]string{"text": strings.Repeat("x", 1_000_000)}
 			_, err := w.Client.CoreV1().ConfigMaps("default").Create(w.Context(), o, metav1.CreateOptions{})
 			rig.Must(w, err)
 		}
-		contract.Expect(w, "68 1", len(w.Store.ListKeys()), contract.Logged.TakeCount("read-your-writes is suspended"))
+		contract.Expect(w, "68 1",
+			len(w.Store.ListKeys()), contract.Logged.TakeCount("read-your-writes is suspended"))
 
+		// Read-your-writes resumes when the watch has caught up.
 		rig.Settle(time.Minute)
 		w.Put("after=1")
 		contract.Expect(w, "71", len(w.Store.ListKeys()))
@@ -95,6 +103,7 @@ func TestTransform_blocksNeitherNewIndexesNorWritesToTheStore(t *testing.T) {
 			}
 			return obj, nil
 		}))
+
 		w.Put("a=1")
 		w.Start()
 		w.Put("slow=1")
