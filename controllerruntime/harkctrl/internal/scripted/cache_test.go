@@ -37,6 +37,8 @@ import (
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 )
 
+// compareWithStock plays a history on both caches, and fails unless their users
+// have seen the same.
 func compareWithStock(t *testing.T, m mode, o cache.Options, history func(*world)) {
 	t.Helper()
 	expectEqual(t, run(t, cache.New, m, o, history), run(t, harkctrl.NewCache, m, o, history))
@@ -45,12 +47,16 @@ func compareWithStock(t *testing.T, m mode, o cache.Options, history func(*world
 func expectEqual(t *testing.T, stock, hark []any) {
 	t.Helper()
 	if !reflect.DeepEqual(stock, hark) {
-		t.Fatalf("-stock +Hark:\n%.3000s", cmp.Diff(stock, hark, cmp.Exporter(func(reflect.Type) bool { return true })))
+		t.Fatalf("-stock +Hark:\n%.3000s",
+			cmp.Diff(stock, hark, cmp.Exporter(func(reflect.Type) bool { return true })))
 	}
 }
 
 func transforming(change func(client.Object)) cache.Options {
-	return cache.Options{DefaultTransform: func(obj any) (any, error) { change(obj.(client.Object)); return obj, nil }}
+	return cache.Options{DefaultTransform: func(obj any) (any, error) {
+		change(obj.(client.Object))
+		return obj, nil
+	}}
 }
 
 var (
@@ -61,18 +67,26 @@ var (
 
 func makeUndecodable(p *corev1.Pod) { p.Spec.Overhead["memory"] = resource.MustParse(undecodable) }
 
-// steps are hard histories, and the parts of random ones. Each works in any state.
+// steps are things that can happen to a cache. Each is tested on its own, and
+// random histories combine them, so each must work in any state.
 var steps = []struct {
 	name string
 	play func(w *world, pod string)
 }{
 	{"add", func(w *world, pod string) { w.send("ADDED", w.put(pod)) }},
 	{"change", func(w *world, pod string) { w.send("MODIFIED", w.put(pod)) }},
-	{"change, delete", func(w *world, pod string) { w.send("MODIFIED", w.put(pod)); w.send("DELETED", w.remove(pod)) }},
-	{"no labels", func(w *world, pod string) { w.send("MODIFIED", w.put(pod, func(p *corev1.Pod) { p.Labels = nil })) }},
+	{"change, delete", func(w *world, pod string) {
+		w.send("MODIFIED", w.put(pod))
+		w.send("DELETED", w.remove(pod))
+	}},
+	{"no labels", func(w *world, pod string) {
+		w.send("MODIFIED", w.put(pod, func(p *corev1.Pod) { p.Labels = nil }))
+	}},
 	{"deletion of an unknown pod", func(w *world, _ string) { w.send("DELETED", w.remove("unknown")) }},
 	{"bookmark", func(w *world, _ string) { w.send("BOOKMARK", w.remove("")) }},
-	{"429", func(w *world, _ string) { w.send("ERROR", &apierrors.NewTooManyRequests("busy", 1).ErrStatus) }},
+	{"429", func(w *world, _ string) {
+		w.send("ERROR", &apierrors.NewTooManyRequests("busy", 1).ErrStatus)
+	}},
 	{"403", func(w *world, _ string) {
 		w.locked(func() { w.forbidden = true })
 		w.expire()
@@ -85,10 +99,25 @@ var steps = []struct {
 		w.currentWatch().CloseWithError(io.EOF)
 	}},
 	{"relist, unchanged", func(w *world, _ string) { w.expire() }},
-	{"relist, pod gone", func(w *world, pod string) { w.remove(pod); w.expire() }},
-	{"relist, other UID", func(w *world, pod string) { w.put(pod, func(p *corev1.Pod) { p.UID = "other" }); w.expire() }},
-	{"relist, order", func(w *world, pod string) { w.remove(pod); w.put("b"); w.put("c"); w.put("d"); w.expire() }},
-	{"relist, same version", func(w *world, pod string) { w.put(pod, func(p *corev1.Pod) { p.ResourceVersion = "1" }); w.expire() }},
+	{"relist, pod gone", func(w *world, pod string) {
+		w.remove(pod)
+		w.expire()
+	}},
+	{"relist, other UID", func(w *world, pod string) {
+		w.put(pod, func(p *corev1.Pod) { p.UID = "other" })
+		w.expire()
+	}},
+	{"relist, order", func(w *world, pod string) {
+		w.remove(pod)
+		w.put("b")
+		w.put("c")
+		w.put("d")
+		w.expire()
+	}},
+	{"relist, same version", func(w *world, pod string) {
+		w.put(pod, func(p *corev1.Pod) { p.ResourceVersion = "1" })
+		w.expire()
+	}},
 	{"relist, half done", func(w *world, pod string) {
 		w.put(pod)
 		w.locked(func() { w.truncated = true })
@@ -102,12 +131,19 @@ var steps = []struct {
 		w.settle()
 		w.send("MODIFIED", w.put(pod))
 	}},
-	{"late index", func(w *world, _ string) { w.index("size"); w.list(client.MatchingFields{"color": "1", "size": "1"}) }},
+	{"late index", func(w *world, _ string) {
+		w.index("size")
+		w.list(client.MatchingFields{"color": "1", "size": "1"})
+	}},
 	{"late handler", func(w *world, _ string) {
 		must(w.informer.AddEventHandlerWithResyncPeriod(w.handler(fmt.Sprint(len(w.seen))), 0))
 	}},
 	{"late transform", func(w *world, _ string) { w.see(w.informer.SetTransform(nil)) }},
-	{"change of a copy", func(w *world, pod string) { obj := w.get(pod); clear(obj.GetLabels()); obj.SetGeneration(7) }},
+	{"change of a copy", func(w *world, pod string) {
+		obj := w.get(pod)
+		clear(obj.GetLabels())
+		obj.SetGeneration(7)
+	}},
 	{"Get without a copy", func(w *world, pod string) { w.get(pod, client.UnsafeDisableDeepCopy) }},
 	{"List without a copy", func(w *world, _ string) { w.list(client.UnsafeDisableDeepCopy) }},
 	{"List by labels", func(w *world, _ string) {
@@ -117,16 +153,20 @@ var steps = []struct {
 			w.list(selector, client.InNamespace("n"))
 			w.list(selector, client.InNamespace("m"))
 		}
+
 		w.list(client.MatchingLabels{"color": "not valid"})
 		w.list(client.MatchingLabelsSelector{Selector: labels.Nothing()})
 		w.list(client.MatchingLabels{"size": "1"}, client.MatchingFields{"color": "1"})
-		w.list(client.MatchingLabels{"size": "1"}, client.MatchingFields{"color": "1"}, client.InNamespace("n"), client.UnsafeDisableDeepCopy)
+		w.list(client.MatchingLabels{"size": "1"}, client.MatchingFields{"color": "1"},
+			client.InNamespace("n"), client.UnsafeDisableDeepCopy)
 	}},
 	{"List with odd options", func(w *world, _ string) {
 		w.list(client.MatchingFieldsSelector{Selector: fields.Everything()})
 		w.list(client.MatchingFieldsSelector{Selector: fields.OneTermNotEqualSelector("color", "1")})
 		w.list(client.MatchingFields{"unknown": "1"})
-		w.list(client.MatchingFieldsSelector{Selector: fields.ParseSelectorOrDie("color=1,color==unstructured")})
+		w.list(client.MatchingFieldsSelector{
+			Selector: fields.ParseSelectorOrDie("color=1,color==unstructured"),
+		})
 		w.list(client.MatchingFieldsSelector{Selector: fields.ParseSelectorOrDie("color=*v1.Pod,color==1")})
 		w.list(client.Continue("1"))
 		w.list(client.MatchingLabels{"color": "1"}, client.InNamespace("__all_namespaces"))
@@ -157,21 +197,32 @@ func TestCache_equalsStockInHardHistories(t *testing.T) {
 		play    func(*world)
 	}
 	histories := map[string]history{
-		"same pointer":       {play: func(w *world) { a := w.stored("a"); w.freeDecoded(); w.see(a == w.stored("a")) }},
+		"same pointer": {play: func(w *world) {
+			a := w.stored("a")
+			w.freeDecoded()
+			w.see(a == w.stored("a"))
+		}},
 		"write to the store": {play: func(w *world) { w.see(w.informer.GetStore().Update(w.get("a"))) }},
-		"resync":             {cache.Options{SyncPeriod: new(time.Hour)}, func(*world) { time.Sleep(70 * time.Minute) }},
+		"resync": {cache.Options{SyncPeriod: new(time.Hour)}, func(*world) {
+			time.Sleep(70 * time.Minute)
+		}},
 		"timeout": {cache.Options{HTTPClient: &http.Client{Timeout: 10 * time.Minute}}, func(w *world) {
 			w.send("MODIFIED", w.put("a"))
 			time.Sleep(10 * time.Minute)
 		}},
 		"selection": {cache.Options{
-			DefaultNamespaces: map[string]cache.Config{"n": {}}, DefaultEnableWatchBookmarks: new(false), ReaderFailOnMissingInformer: true,
-			DefaultLabelSelector: must(labels.Parse("color")), DefaultFieldSelector: fields.OneTermEqualSelector("spec.nodeName", ""),
+			DefaultNamespaces:           map[string]cache.Config{"n": {}},
+			DefaultEnableWatchBookmarks: new(false),
+			ReaderFailOnMissingInformer: true,
+			DefaultLabelSelector:        must(labels.Parse("color")),
+			DefaultFieldSelector:        fields.OneTermEqualSelector("spec.nodeName", ""),
 		}, changeAndRelist},
 		"indexes of labels": {play: func(w *world) {
-			for n := range 70 { // fewer get no index
+			// A small cache builds no index of labels, so this needs many pods.
+			for n := range 70 {
 				w.send("ADDED", w.put(fmt.Sprint("p", n)))
 			}
+
 			for _, step := range steps {
 				if step.name == "List by labels" {
 					w.settle()
@@ -184,10 +235,18 @@ func TestCache_equalsStockInHardHistories(t *testing.T) {
 		"transform, managedFields": {stripping, changeAndRelist},
 		"transform, empty map":     {noAnnotations, changeAndRelist},
 		"transform, empty slice":   {emptyFinalizers, changeAndRelist},
-		"transform, labels":        {transforming(func(o client.Object) { o.SetLabels(map[string]string{}) }), changeAndRelist},
-		"transform, kind":          {transforming(func(o client.Object) { o.GetObjectKind().SetGroupVersionKind(podKind) }), changeAndRelist},
-		"transform, no version":    {transforming(func(o client.Object) { o.SetResourceVersion("") }), changeAndRelist},
-		"transform, nanoseconds":   {transforming(func(o client.Object) { o.SetCreationTimestamp(metav1.Unix(1, 1)) }), changeAndRelist},
+		"transform, labels": {transforming(func(o client.Object) {
+			o.SetLabels(map[string]string{})
+		}), changeAndRelist},
+		"transform, kind": {transforming(func(o client.Object) {
+			o.GetObjectKind().SetGroupVersionKind(podKind)
+		}), changeAndRelist},
+		"transform, no version": {transforming(func(o client.Object) {
+			o.SetResourceVersion("")
+		}), changeAndRelist},
+		"transform, nanoseconds": {transforming(func(o client.Object) {
+			o.SetCreationTimestamp(metav1.Unix(1, 1))
+		}), changeAndRelist},
 		"transform, other type": {cache.Options{DefaultTransform: func(obj any) (any, error) {
 			return &corev1.Secret{ObjectMeta: meta.AsPartialObjectMetadata(obj.(client.Object)).ObjectMeta}, nil
 		}}, changeAndRelist},
@@ -202,9 +261,16 @@ func TestCache_equalsStockInHardHistories(t *testing.T) {
 			changeAndRelist(w)
 		}},
 	}
+
 	for _, step := range steps {
-		histories[step.name] = history{play: func(w *world) { w.freeDecoded(); step.play(w, "a"); w.settle(); w.freeDecoded() }}
+		histories[step.name] = history{play: func(w *world) {
+			w.freeDecoded()
+			step.play(w, "a")
+			w.settle()
+			w.freeDecoded()
+		}}
 	}
+
 	for name, h := range histories {
 		for _, m := range modes {
 			t.Run(fmt.Sprint(name, m), func(t *testing.T) { compareWithStock(t, m, h.options, h.play) })
@@ -212,7 +278,7 @@ func TestCache_equalsStockInHardHistories(t *testing.T) {
 	}
 }
 
-// The default has each mode with each of the options six times.
+// By default, each of the 12 modes meets each of the 6 options six times.
 var seeds = flag.Int("seeds", 432, "random histories to compare with the stock cache")
 
 func TestCache_equalsStockInRandomHistories(t *testing.T) {
@@ -238,8 +304,12 @@ func TestCache_equalsStockWithABlockedHandler(t *testing.T) {
 		release := make(chan struct{})
 		defer close(release)
 		must(w.informer.AddEventHandler(toolscache.FilteringResourceEventHandler{
-			FilterFunc: func(any) bool { <-release; return true }, Handler: w.handler("blocked"),
+			FilterFunc: func(any) bool { <-release; return true },
+			Handler:    w.handler("blocked"),
 		}))
+
+		// These 80 MB exceed the backlog at which Hark's own API merges events.
+		// Behind client-go's interface, the handler must still get each of them.
 		for range 80 {
 			w.send("MODIFIED", w.put("a", func(p *corev1.Pod) { p.Status.Message = strings.Repeat("x", 1e6) }))
 		}
@@ -253,7 +323,9 @@ func TestCache_equalsStockWithABlockedHandler(t *testing.T) {
 // untilIdle is the time after which an object that was read without a copy may be freed.
 const untilIdle = 3 * time.Minute
 
-// keepsDecoded uses a documented difference: a write into a shared object is lost when that is freed.
+// keepsDecoded reports whether the cache keeps the pod "a" decoded. To find
+// out, it changes the shared object: the change is lost if that object is
+// freed.
 func keepsDecoded(w *world) bool {
 	w.stored("a").SetGeneration(7)
 	time.Sleep(untilIdle)
@@ -263,7 +335,13 @@ func keepsDecoded(w *world) bool {
 
 func TestCache_freesDecodedObjects(t *testing.T) {
 	for _, m := range modes {
-		for n, o := range []cache.Options{{}, stripping, noAnnotations, {NewInformer: clientgo.NewSharedIndexInformer}, filtering(clientgo.NewSharedIndexInformer)} {
+		for n, o := range []cache.Options{
+			{},
+			stripping,
+			noAnnotations,
+			{NewInformer: clientgo.NewSharedIndexInformer},
+			filtering(clientgo.NewSharedIndexInformer),
+		} {
 			run(t, harkctrl.NewCache, m, o, func(w *world) {
 				if keepsDecoded(w) {
 					t.Errorf("%v, options %d: the pod stays decoded", m, n)
@@ -274,11 +352,19 @@ func TestCache_freesDecodedObjects(t *testing.T) {
 }
 
 // filtering returns options with a NewInformer that drops the events of the pod "b".
-func filtering(create func(toolscache.ListerWatcher, runtime.Object, time.Duration, toolscache.Indexers) toolscache.SharedIndexInformer) cache.Options {
-	return cache.Options{NewInformer: func(lw toolscache.ListerWatcher, example runtime.Object, resync time.Duration, x toolscache.Indexers) toolscache.SharedIndexInformer {
+func filtering(
+	create func(
+		toolscache.ListerWatcher, runtime.Object, time.Duration, toolscache.Indexers,
+	) toolscache.SharedIndexInformer,
+) cache.Options {
+	return cache.Options{NewInformer: func(
+		lw toolscache.ListerWatcher, example runtime.Object, resync time.Duration, x toolscache.Indexers,
+	) toolscache.SharedIndexInformer {
 		inner := toolscache.ToListerWatcherWithContext(lw)
 		filtered := &toolscache.ListWatch{ListWithContextFunc: inner.ListWithContext}
-		filtered.WatchFuncWithContext = func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
+		filtered.WatchFuncWithContext = func(
+			ctx context.Context, o metav1.ListOptions,
+		) (watch.Interface, error) {
 			events, err := inner.WatchWithContext(ctx, o)
 			if err != nil {
 				return nil, err
@@ -288,29 +374,41 @@ func filtering(create func(toolscache.ListerWatcher, runtime.Object, time.Durati
 				return e, ok && obj.GetName() != "b"
 			}), nil
 		}
+
 		return create(filtered, example, resync, x)
 	}}
 }
 
 func TestNewInformer_doesNotBypassTheUsersListerWatcher(t *testing.T) {
-	history := func(w *world) { w.send("ADDED", w.put("b")); w.send("ADDED", w.put("c")) }
+	history := func(w *world) {
+		w.send("ADDED", w.put("b"))
+		w.send("ADDED", w.put("c"))
+	}
 	for _, m := range modes {
-		expectEqual(t, run(t, cache.New, m, filtering(toolscache.NewSharedIndexInformer), history), run(t, harkctrl.NewCache, m, filtering(clientgo.NewSharedIndexInformer), history))
+		expectEqual(t,
+			run(t, cache.New, m, filtering(toolscache.NewSharedIndexInformer), history),
+			run(t, harkctrl.NewCache, m, filtering(clientgo.NewSharedIndexInformer), history))
 	}
 }
 
 var processStart = time.Now()
 
 func TestCache_logsOnceWhyAKindStaysDecoded(t *testing.T) {
+	// expect wants one line that names the reason and the kind, or no line if
+	// reason is empty.
 	expect := func(name, reason string, o cache.Options, history func(*world)) {
 		logged.lines = nil
 		run(t, harkctrl.NewCache, modes[0], o, history)
-		if got := logged.lines; len(got) != min(1, len(reason)) || reason != "" && (!strings.Contains(got[0], reason) || !strings.Contains(strings.ToLower(got[0]), "pod")) {
+		if got := logged.lines; len(got) != min(1, len(reason)) ||
+			reason != "" &&
+				(!strings.Contains(got[0], reason) || !strings.Contains(strings.ToLower(got[0]), "pod")) {
 			t.Errorf("%s: logged %q, want the reason %q", name, got, reason)
 		}
 	}
+
 	expect("default", "", cache.Options{}, changeAndRelist)
-	expect("own informer", "NewInformer", cache.Options{NewInformer: toolscache.NewSharedIndexInformer}, changeAndRelist)
+	expect("own informer", "NewInformer",
+		cache.Options{NewInformer: toolscache.NewSharedIndexInformer}, changeAndRelist)
 	expect("transform", "cannot be copied", transforming(func(o client.Object) {
 		// A time with a monotonic clock has no flat form.
 		o.SetCreationTimestamp(metav1.NewTime(processStart))
@@ -321,6 +419,7 @@ func TestCache_readsWithAndWithoutACopyAtOnce(t *testing.T) {
 	servePods(1).run(t, harkctrl.NewCache, cache.Options{}, func(ctx context.Context, c cache.Cache) {
 		var want corev1.PodList
 		utilruntime.Must(c.List(ctx, &want))
+
 		var readers sync.WaitGroup
 		for reader := range 4 {
 			noCopy := client.UnsafeDisableDeepCopyOption(reader%2 == 0)
@@ -355,13 +454,22 @@ func (s countingSelector) Matches(l labels.Labels) bool {
 func TestList_looksOnlyAtTheObjectsWithALabel(t *testing.T) {
 	run(t, harkctrl.NewCache, modes[0], cache.Options{}, func(w *world) {
 		for n := range 200 {
-			w.send("ADDED", w.put(fmt.Sprint("p", n), func(p *corev1.Pod) { p.Labels = map[string]string{"app": "web", "group": fmt.Sprint(n / 2)} }))
+			w.send("ADDED", w.put(fmt.Sprint("p", n), func(p *corev1.Pod) {
+				p.Labels = map[string]string{"app": "web", "group": fmt.Sprint(n / 2)}
+			}))
 		}
 		w.settle()
+
 		for _, namespace := range []string{"", "n"} {
 			var asked int
-			selector := client.MatchingLabelsSelector{Selector: countingSelector{must(labels.Parse("app=web,group=7")), &asked}}
-			w.list(selector, client.InNamespace(namespace)) // it finds out that app is no good index
+			selector := client.MatchingLabelsSelector{
+				Selector: countingSelector{must(labels.Parse("app=web,group=7")), &asked},
+			}
+
+			// The first list does not count, because the cache has yet to find out
+			// that the label app, which all pods share, is useless as an index.
+			w.list(selector, client.InNamespace(namespace))
+
 			asked = 0
 			w.list(selector, client.InNamespace(namespace))
 			if asked != 2 {
@@ -373,6 +481,9 @@ func TestList_looksOnlyAtTheObjectsWithALabel(t *testing.T) {
 
 func TestCache_equalsStockForEachPlaceOfUnsafeDisableDeepCopy(t *testing.T) {
 	values := []*bool{nil, new(false), new(true)}
+
+	// n counts through all combinations of 3 defaults, 3 values for the kind, 4
+	// DefaultNamespaces, and 5 cases of ByObject, of which the last is none.
 	for n := range 3 * 3 * 4 * 5 {
 		namespaces := []map[string]cache.Config{nil}
 		for _, v := range values {
@@ -380,8 +491,11 @@ func TestCache_equalsStockForEachPlaceOfUnsafeDisableDeepCopy(t *testing.T) {
 		}
 		o := cache.Options{DefaultUnsafeDisableDeepCopy: values[n%3], DefaultNamespaces: namespaces[n/9%4]}
 		if own := n / 36; own < len(namespaces) {
-			o.ByObject = map[client.Object]cache.ByObject{&corev1.Pod{}: {UnsafeDisableDeepCopy: values[n/3%3], Namespaces: namespaces[own]}}
+			o.ByObject = map[client.Object]cache.ByObject{
+				&corev1.Pod{}: {UnsafeDisableDeepCopy: values[n/3%3], Namespaces: namespaces[own]},
+			}
 		}
+
 		compareWithStock(t, modes[0], o, func(*world) {})
 	}
 }
@@ -389,9 +503,13 @@ func TestCache_equalsStockForEachPlaceOfUnsafeDisableDeepCopy(t *testing.T) {
 func TestCache_letsTheMutationDetectorWork(t *testing.T) {
 	const variable = "KUBE_CACHE_MUTATION_DETECTOR" // client-go reads it when the process starts
 	if os.Getenv(variable) != "" {
-		run(t, harkctrl.NewCache, modes[0], cache.Options{}, func(w *world) { fmt.Println("mutating"); w.stored("a").SetGeneration(7) })
+		run(t, harkctrl.NewCache, modes[0], cache.Options{}, func(w *world) {
+			fmt.Println("mutating")
+			w.stored("a").SetGeneration(7)
+		})
 		return
 	}
+
 	child := exec.Command(os.Args[0], "-test.run="+t.Name())
 	child.Env = append(os.Environ(), variable+"=true")
 	out, _ := child.CombinedOutput()
@@ -406,17 +524,20 @@ func TestCache_knowsAllOptionsAndMethods(t *testing.T) {
 	for typ, known := range map[reflect.Type]string{
 		reflect.TypeFor[cache.Options](): `HTTPClient Scheme Mapper SyncPeriod ReaderFailOnMissingInformer DefaultNamespaces DefaultLabelSelector
 			DefaultFieldSelector DefaultTransform DefaultWatchErrorHandler DefaultUnsafeDisableDeepCopy DefaultEnableWatchBookmarks ByObject NewInformer`,
-		reflect.TypeFor[cache.ByObject]():     "Namespaces Label Field" + common,
-		reflect.TypeFor[cache.Config]():       "LabelSelector FieldSelector" + common,
-		reflect.TypeFor[client.GetOptions]():  "Raw UnsafeDisableDeepCopy DisableReadYourWritesConsistency",
-		reflect.TypeFor[client.ListOptions](): "Raw UnsafeDisableDeepCopy DisableReadYourWritesConsistency LabelSelector FieldSelector Namespace Limit Continue",
-		reflect.TypeFor[cache.Cache]():        "Get List GetInformer GetInformerForKind RemoveInformer Start WaitForCacheSync IndexField",
+		reflect.TypeFor[cache.ByObject]():    "Namespaces Label Field" + common,
+		reflect.TypeFor[cache.Config]():      "LabelSelector FieldSelector" + common,
+		reflect.TypeFor[client.GetOptions](): "Raw UnsafeDisableDeepCopy DisableReadYourWritesConsistency",
+		reflect.TypeFor[client.ListOptions](): "Raw UnsafeDisableDeepCopy DisableReadYourWritesConsistency " +
+			"LabelSelector FieldSelector Namespace Limit Continue",
+		reflect.TypeFor[cache.Cache](): "Get List GetInformer GetInformerForKind RemoveInformer " +
+			"Start WaitForCacheSync IndexField",
 	} {
 		check := func(name string) {
 			if !slices.Contains(strings.Fields(known), name) {
 				t.Errorf("%v.%s is new", typ, name)
 			}
 		}
+
 		if typ.Kind() == reflect.Struct {
 			for field := range typ.Fields() {
 				check(field.Name)

@@ -27,7 +27,8 @@ import (
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 )
 
-// customPod is a user's Go type, under another name than its kind. Its status.message has JSON for awkward fields.
+// customPod is a user's Go type whose name differs from its kind. It decodes
+// the text in status.message as JSON, which lets a test fill awkwardFields.
 type customPod struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
@@ -75,6 +76,7 @@ type awkwardFields struct {
 
 func (a *awkward) UnmarshalJSON(raw []byte) error {
 	a.raw = raw
+
 	var text string
 	if err := json.Unmarshal(raw, &text); err != nil {
 		return err
@@ -82,6 +84,7 @@ func (a *awkward) UnmarshalJSON(raw []byte) error {
 	if err := utiljson.Unmarshal([]byte(text), &a.Fields); err != nil {
 		return err
 	}
+
 	if a.Fields.Cyclic {
 		a.Fields.Self = &a.Fields
 	}
@@ -93,7 +96,12 @@ func (a *awkward) UnmarshalJSON(raw []byte) error {
 
 // DeepCopyObject is careless, as hand-written ones are: it shares some fields and omits one.
 func (p *customPod) DeepCopyObject() runtime.Object {
-	c := &customPod{TypeMeta: p.TypeMeta, ObjectMeta: *p.ObjectMeta.DeepCopy(), Spec: *p.Spec.DeepCopy(), Status: p.Status}
+	c := &customPod{
+		TypeMeta:   p.TypeMeta,
+		ObjectMeta: *p.ObjectMeta.DeepCopy(),
+		Spec:       *p.Spec.DeepCopy(),
+		Status:     p.Status,
+	}
 	c.Status.Message.Fields.Omitted = ""
 	return c
 }
@@ -122,6 +130,7 @@ var awkwardValues = []struct {
 func TestCache_equalsStockForAwkwardTypes(t *testing.T) {
 	for _, value := range awkwardValues {
 		setMessage := func(p *corev1.Pod) { p.Status.Message = value.json }
+
 		readAll := func(w *world) {
 			w.settle()
 			for range 3 {
@@ -133,20 +142,26 @@ func TestCache_equalsStockForAwkwardTypes(t *testing.T) {
 			stored := *w.stored("a").(*customPod)
 			w.see(stored) // without a copy
 		}
+
 		history := func(w *world) {
 			w.send("MODIFIED", w.put("a", setMessage))
-			w.send("ADDED", w.put("b", func(p *corev1.Pod) { p.Status.Message = `{"Any": "overwrites a reused buffer"}` }))
+			w.send("ADDED", w.put("b", func(p *corev1.Pod) {
+				p.Status.Message = `{"Any": "overwrites a reused buffer"}`
+			}))
 			readAll(w)
+
 			w.put("a", setMessage)
 			w.remove("b")
 			w.expire()
 			readAll(w)
 		}
+
 		for _, m := range []mode{{"custom", false, true}, {"custom", false, false}} {
 			t.Run(fmt.Sprint(value.json, m), func(t *testing.T) {
 				for _, o := range []cache.Options{{}, stripping, emptyFinalizers} {
 					compareWithStock(t, m, o, history)
 				}
+
 				run(t, harkctrl.NewCache, m, cache.Options{}, func(w *world) {
 					w.send("MODIFIED", w.put("a", setMessage))
 					w.settle()
@@ -159,7 +174,8 @@ func TestCache_equalsStockForAwkwardTypes(t *testing.T) {
 	}
 }
 
-// The schema has each union of the type, which decode themselves.
+// definition uses each union type of a CRD's schema. These types have their own
+// UnmarshalJSON.
 const definition = `{"metadata": {"name": "sites.example.com"}, "spec": {"versions": [{"schema": {"openAPIV3Schema": {"properties": {
 	"a": {"items": {"default": {"x": 1}, "enum": [1, "b"], "maximum": 1.5}, "additionalProperties": true, "required": []},
 	"b": {"items": [{}], "additionalProperties": {"example": []}, "dependencies": {"c": ["d"], "e": {}}}}}}}]}}`
@@ -169,18 +185,27 @@ func TestNewInformer_freesCustomResourceDefinitions(t *testing.T) {
 		crd := &apiextensionsv1.CustomResourceDefinition{}
 		return must(crd, utiljson.Unmarshal([]byte(definition), crd))
 	}
+
 	synctest.Test(t, func(t *testing.T) {
 		events := watch.NewFake()
 		informer := clientgo.NewSharedIndexInformer(&toolscache.ListWatch{
-			WatchFuncWithContext: func(context.Context, metav1.ListOptions) (watch.Interface, error) { return events, nil },
+			WatchFuncWithContext: func(context.Context, metav1.ListOptions) (watch.Interface, error) {
+				return events, nil
+			},
 		}, decode(), 0, nil)
 		go informer.RunWithContext(t.Context())
+
+		// This is a streaming list with one object. The bookmark ends it.
 		events.Add(decode())
-		end := metav1.ObjectMeta{ResourceVersion: "1", Annotations: map[string]string{metav1.InitialEventsAnnotationKey: "true"}}
+		end := metav1.ObjectMeta{
+			ResourceVersion: "1",
+			Annotations:     map[string]string{metav1.InitialEventsAnnotationKey: "true"},
+		}
 		events.Action(watch.Bookmark, &apiextensionsv1.CustomResourceDefinition{ObjectMeta: end})
 		synctest.Wait()
 
-		informer.GetStore().List()[0].(client.Object).SetGeneration(7) // it is lost when the object is freed
+		// This change is lost if the decoded object is freed.
+		informer.GetStore().List()[0].(client.Object).SetGeneration(7)
 		time.Sleep(untilIdle)
 		goruntime.GC()
 		expectEqual(t, []any{decode()}, informer.GetStore().List())

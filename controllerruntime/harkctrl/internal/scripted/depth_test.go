@@ -42,19 +42,27 @@ type widgetList struct {
 
 func (l *widgetList) DeepCopyObject() runtime.Object { return new(*l) } // only an empty one is copied
 
-// deepServer lists one widget and has an event of another one. Each has the 10,000 levels that an API server accepts.
+// deepServer lists one widget, and sends an event for another. Each is nested
+// 10,000 levels deep, which is the most that an API server accepts.
 type deepServer struct{ streams bool }
 
 func (s deepServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	deep := func(name string, version int) string {
-		return fmt.Sprintf(`{"apiVersion":"example.com/v1","kind":"Widget","metadata":{"name":%q,"resourceVersion":"%d"},"spec":%s%s}`,
+		return fmt.Sprintf(
+			`{"apiVersion":"example.com/v1","kind":"Widget","metadata":{"name":%q,"resourceVersion":"%d"},"spec":%s%s}`,
 			name, version, strings.Repeat("[", 9999), strings.Repeat("]", 9999))
 	}
-	response := &http.Response{StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {"application/json"}}}
+
+	response := &http.Response{
+		StatusCode: http.StatusOK,
+		Header:     http.Header{"Content-Type": {"application/json"}},
+	}
 	events := `{"type":"ADDED","object":` + deep("watched", 2) + "}\n"
+
 	switch query := r.URL.Query(); {
 	case !query.Has("watch"):
-		list := `{"apiVersion":"example.com/v1","kind":"WidgetList","metadata":{"resourceVersion":"1"},"items":[` + deep("listed", 1) + "]}"
+		list := `{"apiVersion":"example.com/v1","kind":"WidgetList","metadata":{"resourceVersion":"1"},"items":[` +
+			deep("listed", 1) + "]}"
 		response.Body = io.NopCloser(strings.NewReader(list))
 		return response, nil
 	case !query.Has("sendInitialEvents"):
@@ -66,6 +74,8 @@ func (s deepServer) RoundTrip(r *http.Request) (*http.Response, error) {
 		response.Body = http.NoBody
 		return response, nil
 	}
+
+	// The watch stays open after its events, until the request ends.
 	open, end := io.Pipe()
 	context.AfterFunc(r.Context(), func() { end.Close() })
 	response.Body = struct {
@@ -75,7 +85,8 @@ func (s deepServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
-// client-go counts the levels of the list or event too, and so fails.
+// This runs only on Hark. client-go fails here, because it also counts the
+// levels of the list or event around the object.
 func TestCache_readsObjectsOfTheGreatestDepth(t *testing.T) {
 	listKind := widgetKind.GroupVersion().WithKind("WidgetList")
 	o := stripping
@@ -83,18 +94,23 @@ func TestCache_readsObjectsOfTheGreatestDepth(t *testing.T) {
 	o.Scheme.AddKnownTypeWithName(widgetKind, &widget{})
 	o.Scheme.AddKnownTypeWithName(listKind, &widgetList{})
 	metav1.AddToGroupVersion(o.Scheme, widgetKind.GroupVersion())
+
 	mapper := meta.NewDefaultRESTMapper(nil)
 	mapper.Add(widgetKind, meta.RESTScopeRoot)
 	o.Mapper = mapper
+
 	for _, streams := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			c := must(harkctrl.NewCache(&rest.Config{Host: "http://server", Transport: deepServer{streams}}, o))
 			go func() { utilruntime.Must(c.Start(ctx)) }()
+
 			for _, list := range []client.ObjectList{&widgetList{}, &unstructured.UnstructuredList{}} {
 				list.GetObjectKind().SetGroupVersionKind(listKind)
 				c.WaitForCacheSync(ctx)
+
+				// The first list starts the informer, which may not have the event yet.
 				utilruntime.Must(c.List(ctx, list))
 				synctest.Wait()
 				if err := c.List(ctx, list); err != nil || meta.LenList(list) != 2 {

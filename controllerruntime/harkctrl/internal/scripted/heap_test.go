@@ -55,7 +55,12 @@ type readerFunc func([]byte) (int, error)
 func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
 func (s *listServer) RoundTrip(r *http.Request) (*http.Response, error) {
-	response := &http.Response{StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {s.contentType}}, Body: http.NoBody}
+	response := &http.Response{
+		StatusCode: http.StatusOK,
+		Header:     http.Header{"Content-Type": {s.contentType}},
+		Body:       http.NoBody,
+	}
+
 	switch query := r.URL.Query(); {
 	case query.Has("sendInitialEvents"):
 		response.StatusCode = http.StatusUnprocessableEntity
@@ -64,17 +69,21 @@ func (s *listServer) RoundTrip(r *http.Request) (*http.Response, error) {
 		context.AfterFunc(r.Context(), func() { end.Close() })
 		response.Body = silence
 	default:
-		response.Body = io.NopCloser(io.MultiReader(bytes.NewReader(s.body), readerFunc(func([]byte) (int, error) {
-			if s.onListEnd != nil {
-				s.onListEnd()
-			}
-			return 0, io.EOF
-		})))
+		response.Body = io.NopCloser(io.MultiReader(
+			bytes.NewReader(s.body),
+			readerFunc(func([]byte) (int, error) {
+				if s.onListEnd != nil {
+					s.onListEnd()
+				}
+				return 0, io.EOF
+			}),
+		))
 	}
 	return response, nil
 }
 
-// awaitCleanups waits for the due functions of runtime.AddCleanup. They free the decoded objects of an earlier cache.
+// awaitCleanups waits for the due functions of runtime.AddCleanup. They free
+// the decoded objects of an earlier cache.
 func awaitCleanups() {
 	counts := []metrics.Sample{{Name: "/gc/cleanups/queued:cleanups"}, {Name: "/gc/cleanups/executed:cleanups"}}
 	for {
@@ -86,23 +95,31 @@ func awaitCleanups() {
 	}
 }
 
+// liveHeap returns the number of bytes that survive garbage collection.
 func liveHeap() float64 {
-	for range 3 { // pools keep their items during one collection, and cleanups during another
+	// It takes three collections, because pools keep their items during one, and
+	// cleanups during another.
+	for range 3 {
 		goruntime.GC()
 		awaitCleanups()
 	}
+
 	var stats goruntime.MemStats
 	goruntime.ReadMemStats(&stats)
 	return float64(stats.HeapAlloc)
 }
 
 // run starts a cache and calls read, which starts the informers.
-func (s *listServer) run(t *testing.T, newCache cache.NewCacheFunc, o cache.Options, read func(context.Context, cache.Cache)) {
+func (s *listServer) run(
+	t *testing.T, newCache cache.NewCacheFunc, o cache.Options,
+	read func(context.Context, cache.Cache),
+) {
 	mapper := meta.NewDefaultRESTMapper(nil)
 	for _, kind := range s.kinds {
 		mapper.Add(kind, meta.RESTScopeNamespace)
 	}
 	o.Mapper = mapper
+
 	synctest.Test(t, func(t *testing.T) {
 		c := must(newCache(&rest.Config{Host: "http://server", Transport: s, QPS: -1}, o))
 		go func() { utilruntime.Must(c.Start(t.Context())) }()
@@ -112,7 +129,10 @@ func (s *listServer) run(t *testing.T, newCache cache.NewCacheFunc, o cache.Opti
 }
 
 // heapAfter returns the live heap of a cache after some reads.
-func (s *listServer) heapAfter(t *testing.T, newCache cache.NewCacheFunc, o cache.Options, read func(context.Context, cache.Cache)) (heap float64) {
+func (s *listServer) heapAfter(
+	t *testing.T, newCache cache.NewCacheFunc, o cache.Options,
+	read func(context.Context, cache.Cache),
+) (heap float64) {
 	before := liveHeap()
 	s.run(t, newCache, o, func(ctx context.Context, c cache.Cache) {
 		read(ctx, c)
@@ -123,9 +143,15 @@ func (s *listServer) heapAfter(t *testing.T, newCache cache.NewCacheFunc, o cach
 }
 
 // expectHeap fails the test if Hark has more than a share of the stock cache's heap.
-func (s *listServer) expectHeap(t *testing.T, share float64, o cache.Options, read func(context.Context, cache.Cache)) {
+func (s *listServer) expectHeap(
+	t *testing.T, share float64, o cache.Options, read func(context.Context, cache.Cache),
+) {
 	t.Helper()
-	s.run(t, harkctrl.NewCache, o, read) // the runtime and the libraries keep some memory after its first use
+
+	// The first run is not measured, because the runtime and the libraries keep
+	// some memory after its first use.
+	s.run(t, harkctrl.NewCache, o, read)
+
 	stock := s.heapAfter(t, cache.New, o, read)
 	hark := s.heapAfter(t, harkctrl.NewCache, o, read)
 	t.Logf("stock %.0f KiB, Hark %.0f KiB: %.3f", stock/1024, hark/1024, hark/stock)
@@ -137,36 +163,55 @@ func (s *listServer) expectHeap(t *testing.T, share float64, o cache.Options, re
 // uniqueMeta has a label that no other object has, as the pods of Jobs and StatefulSets do.
 func uniqueMeta(n, labels int) metav1.ObjectMeta {
 	name := fmt.Sprint("object-", n)
-	m := metav1.ObjectMeta{Namespace: "n", Name: name, UID: types.UID(fmt.Sprintf("%036d", n)), ResourceVersion: "1", Labels: map[string]string{"name": name}}
+	m := metav1.ObjectMeta{
+		Namespace:       "n",
+		Name:            name,
+		UID:             types.UID(fmt.Sprintf("%036d", n)),
+		ResourceVersion: "1",
+		Labels:          map[string]string{"name": name},
+	}
 	for label := 1; label < labels; label++ {
 		m.Labels[fmt.Sprint("example.com/label-", label)] = fmt.Sprint("owner-", n/4)
 	}
 	return m
 }
 
+// servePods serves 1,000 similar pods, each with the given number of labels.
 func servePods(labels int) *listServer {
 	container := corev1.Container{Name: "app", Image: "example.com/app"}
 	container.Resources.Limits = corev1.ResourceList{"memory": resource.MustParse("512Mi")}
 	for n := range 20 {
-		container.Env = append(container.Env, corev1.EnvVar{Name: fmt.Sprint("SETTING_", n), Value: "the same value in all pods"})
+		container.Env = append(container.Env, corev1.EnvVar{
+			Name:  fmt.Sprint("SETTING_", n),
+			Value: "the same value in all pods",
+		})
 	}
+
 	list := &corev1.PodList{}
 	for n := range 1000 {
-		pod := corev1.Pod{ObjectMeta: uniqueMeta(n, labels), Spec: corev1.PodSpec{Containers: []corev1.Container{container}}}
-		pod.ManagedFields = []metav1.ManagedFieldsEntry{{FieldsV1: metav1.NewFieldsV1(strings.Repeat("fields", 400))}}
+		pod := corev1.Pod{
+			ObjectMeta: uniqueMeta(n, labels),
+			Spec:       corev1.PodSpec{Containers: []corev1.Container{container}},
+		}
+		pod.ManagedFields = []metav1.ManagedFieldsEntry{
+			{FieldsV1: metav1.NewFieldsV1(strings.Repeat("fields", 400))},
+		}
 		list.Items = append(list.Items, pod)
 	}
 	return serveProtobuf("Pod", list)
 }
 
 func listPods(opts ...client.ListOption) func(context.Context, cache.Cache) {
-	return func(ctx context.Context, c cache.Cache) { utilruntime.Must(c.List(ctx, &corev1.PodList{}, opts...)) }
+	return func(ctx context.Context, c cache.Cache) {
+		utilruntime.Must(c.List(ctx, &corev1.PodList{}, opts...))
+	}
 }
 
 func TestHeap_readsWithoutACopyCostOnlyWhatTheyReturn(t *testing.T) {
 	servePods(1).expectHeap(t, 0.2, cache.Options{}, func(ctx context.Context, c cache.Cache) {
 		listPods()(ctx, c)
-		utilruntime.Must(c.Get(ctx, client.ObjectKey{Namespace: "n", Name: "object-0"}, &corev1.Pod{}, client.UnsafeDisableDeepCopy))
+		utilruntime.Must(c.Get(ctx, client.ObjectKey{Namespace: "n", Name: "object-0"},
+			&corev1.Pod{}, client.UnsafeDisableDeepCopy))
 		listPods(client.MatchingLabels{"name": "object-1"}, client.UnsafeDisableDeepCopy)(ctx, c)
 		listPods()(ctx, c)
 	})
@@ -174,14 +219,15 @@ func TestHeap_readsWithoutACopyCostOnlyWhatTheyReturn(t *testing.T) {
 
 func TestHeap_isNearStockWhileAllIsReadWithoutACopy(t *testing.T) {
 	for idle, share := range map[time.Duration]float64{0: 1.2, untilIdle: 0.2} {
-		servePods(17).expectHeap(t, share, cache.Options{DefaultUnsafeDisableDeepCopy: new(true)}, func(ctx context.Context, c cache.Cache) {
-			for range 5 {
-				listPods()(ctx, c)
-				time.Sleep(time.Second)
-				goruntime.GC()
-			}
-			time.Sleep(idle)
-		})
+		servePods(17).expectHeap(t, share, cache.Options{DefaultUnsafeDisableDeepCopy: new(true)},
+			func(ctx context.Context, c cache.Cache) {
+				for range 5 {
+					listPods()(ctx, c)
+					time.Sleep(time.Second)
+					goruntime.GC()
+				}
+				time.Sleep(idle)
+			})
 	}
 }
 
@@ -195,8 +241,10 @@ func TestHeap_staysSmallDuringAListWithATransform(t *testing.T) {
 	for _, newCache := range []cache.NewCacheFunc{cache.New, harkctrl.NewCache} {
 		before := liveHeap()
 		server.onListEnd = func() { atListEnd = append(atListEnd, liveHeap()-before) }
-		server.run(t, newCache, transforming(func(o client.Object) { o.SetManagedFields(nil) }), listPods(client.Limit(1)))
+		server.run(t, newCache, transforming(func(o client.Object) { o.SetManagedFields(nil) }),
+			listPods(client.Limit(1)))
 	}
+
 	stock := atListEnd[0]
 	hark := atListEnd[len(atListEnd)-1]
 	t.Logf("stock %.0f KiB, Hark %.0f KiB: %.3f", stock/1024, hark/1024, hark/stock)
@@ -206,17 +254,24 @@ func TestHeap_staysSmallDuringAListWithATransform(t *testing.T) {
 }
 
 func TestHeap_isNearStockForManySmallKinds(t *testing.T) {
-	list := &unstructured.UnstructuredList{Object: map[string]any{"apiVersion": "example.com/v1", "kind": "List"}}
+	list := &unstructured.UnstructuredList{
+		Object: map[string]any{"apiVersion": "example.com/v1", "kind": "List"},
+	}
 	list.SetResourceVersion("1")
 	for n := range 5 {
 		item := &corev1.ConfigMap{ObjectMeta: uniqueMeta(n, 3), Data: map[string]string{"size": "3"}}
 		item.APIVersion, item.Kind = "example.com/v1", "Small"
-		list.Items = append(list.Items, unstructured.Unstructured{Object: must(runtime.DefaultUnstructuredConverter.ToUnstructured(item))})
+		list.Items = append(list.Items, unstructured.Unstructured{
+			Object: must(runtime.DefaultUnstructuredConverter.ToUnstructured(item)),
+		})
 	}
+
 	server := &listServer{contentType: runtime.ContentTypeJSON, body: must(json.Marshal(list))}
 	for n := range 200 {
-		server.kinds = append(server.kinds, schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: fmt.Sprint("Small", n)})
+		server.kinds = append(server.kinds,
+			schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: fmt.Sprint("Small", n)})
 	}
+
 	server.expectHeap(t, 1.2, cache.Options{}, func(ctx context.Context, c cache.Cache) {
 		for _, kind := range server.kinds {
 			found := &unstructured.UnstructuredList{}
@@ -232,8 +287,12 @@ func TestHeap_isNoMoreThanStockForRandomSecrets(t *testing.T) {
 	for n := range 1000 {
 		data := make([]byte, 1+random.Uint64()%8000)
 		must(random.Read(data))
-		list.Items = append(list.Items, corev1.Secret{ObjectMeta: uniqueMeta(n, 1), Data: map[string][]byte{"key": data}})
+		list.Items = append(list.Items, corev1.Secret{
+			ObjectMeta: uniqueMeta(n, 1),
+			Data:       map[string][]byte{"key": data},
+		})
 	}
+
 	serveProtobuf("Secret", list).expectHeap(t, 1, cache.Options{}, func(ctx context.Context, c cache.Cache) {
 		utilruntime.Must(c.List(ctx, &corev1.SecretList{}, client.MatchingLabels{"name": "object-1"}))
 	})
@@ -245,13 +304,19 @@ func TestHeap_isSmallerForTextInConfigMaps(t *testing.T) {
 	for n := range 200 {
 		var text strings.Builder
 		for range 1000 {
-			fmt.Fprintf(&text, "%s: %d\n", []string{"port", "size", "weight", "limit"}[random.IntN(4)], random.IntN(10_000))
+			fmt.Fprintf(&text, "%s: %d\n",
+				[]string{"port", "size", "weight", "limit"}[random.IntN(4)], random.IntN(10_000))
 		}
-		list.Items = append(list.Items, corev1.ConfigMap{ObjectMeta: uniqueMeta(n, 1), Data: map[string]string{"text": text.String()}})
+		list.Items = append(list.Items, corev1.ConfigMap{
+			ObjectMeta: uniqueMeta(n, 1),
+			Data:       map[string]string{"text": text.String()},
+		})
 	}
-	serveProtobuf("ConfigMap", list).expectHeap(t, 0.55, cache.Options{}, func(ctx context.Context, c cache.Cache) {
-		utilruntime.Must(c.List(ctx, &corev1.ConfigMapList{}))
-	})
+
+	serveProtobuf("ConfigMap", list).expectHeap(t, 0.55, cache.Options{},
+		func(ctx context.Context, c cache.Cache) {
+			utilruntime.Must(c.List(ctx, &corev1.ConfigMapList{}))
+		})
 }
 
 func TestHeap_isNearStockWhileListsOfLongStringsAreHeld(t *testing.T) {
@@ -274,12 +339,14 @@ func TestHeap_isNearStockWhileListsOfLongStringsAreHeld(t *testing.T) {
 			}
 		})
 	}
+
 	if share := heapWithLists(harkctrl.NewCache) / heapWithLists(cache.New); share > 1.3 {
 		t.Errorf("%.2f of the stock cache's heap; want at most 1.3", share)
 	}
 }
 
-// serveSecrets has Secrets in as many namespaces, so that none is stored as a patch of another.
+// serveSecrets puts each Secret into its own namespace, so that none is stored
+// as a patch of another.
 func serveSecrets(count int, fill func(n int, secret *corev1.Secret)) *listServer {
 	list := &corev1.SecretList{Items: make([]corev1.Secret, count)}
 	for n := range list.Items {
@@ -326,36 +393,54 @@ func TestHeap_isNoMoreThanStockWithManyUniqueLabels(t *testing.T) {
 		}
 		s.Data = map[string][]byte{"key": randomBytes(n, 1000)}
 	})
+
 	server.expectHeap(t, 1, cache.Options{}, func(ctx context.Context, c cache.Cache) {
 		for label := range labels {
-			utilruntime.Must(c.List(ctx, &corev1.SecretList{}, client.MatchingLabels{fmt.Sprint("label-", label): "object-1"}))
+			utilruntime.Must(c.List(ctx, &corev1.SecretList{},
+				client.MatchingLabels{fmt.Sprint("label-", label): "object-1"}))
 		}
 	})
 }
 
 // Each namespace has its own informer.
 func TestHeap_isNearStockForACustomTypeInManyNamespaces(t *testing.T) {
-	list := &customPodList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "PodList"}, ListMeta: metav1.ListMeta{ResourceVersion: "1"}}
+	list := &customPodList{
+		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "PodList"},
+		ListMeta: metav1.ListMeta{ResourceVersion: "1"},
+	}
 	for n := range 5 {
 		list.Items = append(list.Items, customPod{ObjectMeta: uniqueMeta(n, 1)})
 	}
-	body := strings.ReplaceAll(string(must(json.Marshal(list))), `"status":`, `"unknown":`) // the type cannot read the status that it writes
-	server := &listServer{contentType: runtime.ContentTypeJSON, body: []byte(body), kinds: []schema.GroupVersionKind{podKind, list.GroupVersionKind()}}
+
+	// customPod cannot decode the status that it encodes, so hide that field.
+	body := strings.ReplaceAll(string(must(json.Marshal(list))), `"status":`, `"unknown":`)
+	server := &listServer{
+		contentType: runtime.ContentTypeJSON,
+		body:        []byte(body),
+		kinds:       []schema.GroupVersionKind{podKind, list.GroupVersionKind()},
+	}
+
 	o := cache.Options{Scheme: customScheme, DefaultNamespaces: map[string]cache.Config{}}
 	for n := range 50 {
 		o.DefaultNamespaces[fmt.Sprint("namespace-", n)] = cache.Config{}
 	}
-	server.expectHeap(t, 1.2, o, func(ctx context.Context, c cache.Cache) { utilruntime.Must(c.List(ctx, &customPodList{})) })
+
+	server.expectHeap(t, 1.2, o, func(ctx context.Context, c cache.Cache) {
+		utilruntime.Must(c.List(ctx, &customPodList{}))
+	})
 }
 
 func serveLargeSecrets() *listServer {
-	return serveSecrets(500, func(n int, s *corev1.Secret) { s.Data = map[string][]byte{"key": randomBytes(n, 20<<10)} })
+	return serveSecrets(500, func(n int, s *corev1.Secret) {
+		s.Data = map[string][]byte{"key": randomBytes(n, 20<<10)}
+	})
 }
 
 func TestHeap_hasNothingThatATransformDrops(t *testing.T) {
-	serveLargeSecrets().expectHeap(t, 1, transforming(func(o client.Object) { o.(*corev1.Secret).Data = nil }), func(ctx context.Context, c cache.Cache) {
-		utilruntime.Must(c.List(ctx, &corev1.SecretList{}))
-	})
+	serveLargeSecrets().expectHeap(t, 1, transforming(func(o client.Object) { o.(*corev1.Secret).Data = nil }),
+		func(ctx context.Context, c cache.Cache) {
+			utilruntime.Must(c.List(ctx, &corev1.SecretList{}))
+		})
 }
 
 func TestHeap_hasNothingOfARemovedInformer(t *testing.T) {

@@ -18,14 +18,17 @@ import (
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 )
 
-// A List by two fields reads this map without a lock. A write at that moment ends the process.
+// A List by two fields reads the map of indexers without a lock, so a write to
+// the map at that moment would crash the process.
 func TestList_byLabelsLeavesTheMapOfIndexersAlone(t *testing.T) {
 	compareWithStock(t, modes[0], cache.Options{}, func(w *world) {
-		for n := range 70 { // fewer get no index
+		// A small cache builds no index of labels, so this needs many pods.
+		for n := range 70 {
 			w.send("ADDED", w.put(fmt.Sprint("p", n)))
 		}
 		indexers := w.informer.GetIndexer().GetIndexers()
 		w.settle()
+
 		w.list(client.MatchingLabels{"size": "1"})
 		w.see(slices.Sorted(maps.Keys(indexers)))
 	})
@@ -37,20 +40,28 @@ func TestGet_withoutACopyWorksForATypeWithTwoKinds(t *testing.T) {
 	scheme := runtime.NewScheme()
 	scheme.AddKnownTypeWithName(formerKind, &corev1.Pod{})
 	utilruntime.Must(corev1.AddToScheme(scheme))
-	newPod := func() *corev1.Pod { return &corev1.Pod{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"}} }
+
+	newPod := func() *corev1.Pod {
+		return &corev1.Pod{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"}}
+	}
 	server := serveProtobuf("Pod", &corev1.PodList{Items: []corev1.Pod{{ObjectMeta: uniqueMeta(0, 1)}}})
 
 	expectGet := func(name string, o cache.Options, opts ...client.GetOption) {
 		o.Scheme = scheme
 		for _, newCache := range []cache.NewCacheFunc{cache.New, harkctrl.NewCache} {
 			server.run(t, newCache, o, func(ctx context.Context, c cache.Cache) {
-				listPods()(ctx, c) // it makes the informer from a pod without TypeMeta
-				if err := c.Get(ctx, client.ObjectKey{Namespace: "n", Name: "object-0"}, newPod(), opts...); err != nil {
+				// The list creates the informer, from a pod without TypeMeta.
+				listPods()(ctx, c)
+				if err := c.Get(ctx, client.ObjectKey{Namespace: "n", Name: "object-0"},
+					newPod(), opts...); err != nil {
 					t.Errorf("%s, %T: %v", name, c, err)
 				}
 			})
 		}
 	}
+
 	expectGet("in the read", cache.Options{}, client.UnsafeDisableDeepCopy)
-	expectGet("in the options", cache.Options{ByObject: map[client.Object]cache.ByObject{newPod(): {UnsafeDisableDeepCopy: new(true)}}})
+	expectGet("in the options", cache.Options{
+		ByObject: map[client.Object]cache.ByObject{newPod(): {UnsafeDisableDeepCopy: new(true)}},
+	})
 }

@@ -1,4 +1,5 @@
-// Package scripted_test compares the cache of harkctrl with controller-runtime's, on servers that send any bytes.
+// Package scripted_test compares the cache of harkctrl with
+// controller-runtime's, on scripted servers that can send arbitrary bytes.
 package scripted_test
 
 import (
@@ -71,9 +72,12 @@ type mode struct {
 }
 
 var modes = []mode{
-	{"typed", true, true}, {"typed", true, false}, {"typed", false, true}, {"typed", false, false},
-	{"metadata", true, true}, {"metadata", true, false}, {"metadata", false, true}, {"metadata", false, false},
-	{"unstructured", false, true}, {"unstructured", false, false}, {"custom", false, true}, {"custom", false, false},
+	{"typed", true, true}, {"typed", true, false},
+	{"typed", false, true}, {"typed", false, false},
+	{"metadata", true, true}, {"metadata", true, false},
+	{"metadata", false, true}, {"metadata", false, false},
+	{"unstructured", false, true}, {"unstructured", false, false},
+	{"custom", false, true}, {"custom", false, false},
 }
 
 var podKind = corev1.SchemeGroupVersion.WithKind("Pod")
@@ -97,11 +101,13 @@ func (m mode) empty() (obj client.Object, list client.ObjectList) {
 // undecodable is a quantity that the server replaces by an invalid one.
 const undecodable = "7777Mi"
 
+// encode returns the bytes that the server sends for an object in this mode.
 func (m mode) encode(obj runtime.Object) []byte {
 	kind := func(name string) metav1.TypeMeta { return metav1.TypeMeta{APIVersion: "v1", Kind: name} }
 	partial := func(suffix string) metav1.TypeMeta {
 		return metav1.TypeMeta{APIVersion: "meta.k8s.io/v1", Kind: "PartialObjectMetadata" + suffix}
 	}
+
 	switch o := obj.DeepCopyObject().(type) {
 	case *metav1.Status:
 		o.TypeMeta, obj = kind("Status"), o
@@ -112,7 +118,8 @@ func (m mode) encode(obj runtime.Object) []byte {
 		}
 	case *corev1.PodList:
 		for n := range o.Items {
-			if m.form == "custom" { // the items of built-in kinds lack it
+			// The items of a list name their kind only for a custom resource.
+			if m.form == "custom" {
 				o.Items[n].TypeMeta = kind("Pod")
 			}
 		}
@@ -125,6 +132,7 @@ func (m mode) encode(obj runtime.Object) []byte {
 			obj = list
 		}
 	}
+
 	var raw []byte
 	if m.protobuf {
 		raw = must(runtime.Encode(protobuf.NewSerializer(nil, nil), obj))
@@ -134,6 +142,7 @@ func (m mode) encode(obj runtime.Object) []byte {
 	return bytes.ReplaceAll(raw, []byte(undecodable), []byte("broken"))
 }
 
+// frame returns the bytes of a watch event.
 func (m mode) frame(eventType string, obj runtime.Object) []byte {
 	event := metav1.WatchEvent{Type: eventType, Object: runtime.RawExtension{Raw: m.encode(obj)}}
 	if !m.protobuf {
@@ -143,7 +152,8 @@ func (m mode) frame(eventType string, obj runtime.Object) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(raw))), raw...)
 }
 
-// world is a cache and its scripted server, in virtual time. Unlike harktest, the server sends any bytes.
+// world is a cache and its scripted server, in virtual time. Unlike harktest,
+// this server can send arbitrary bytes.
 type world struct {
 	mode
 	t        *testing.T
@@ -165,11 +175,19 @@ type world struct {
 
 // run starts a cache with the pod "a", plays a history and returns what was seen.
 func run(t *testing.T, newCache cache.NewCacheFunc, m mode, o cache.Options, history func(*world)) []any {
-	w := &world{mode: m, pods: map[string]*corev1.Pod{}, watches: map[string]bool{}, failures: map[string]bool{}, calls: map[string][]any{}}
+	w := &world{
+		mode:     m,
+		pods:     map[string]*corev1.Pod{},
+		watches:  map[string]bool{},
+		failures: map[string]bool{},
+		calls:    map[string][]any{},
+	}
+
 	synctest.Test(t, func(t *testing.T) {
 		w.t = t
 		w.resyncs = o.SyncPeriod != nil
 		w.put("a")
+
 		mapper := meta.NewDefaultRESTMapper(nil)
 		mapper.Add(podKind, meta.RESTScopeNamespace)
 		mapper.Add(corev1.SchemeGroupVersion.WithKind("PodList"), meta.RESTScopeNamespace)
@@ -178,17 +196,21 @@ func run(t *testing.T, newCache cache.NewCacheFunc, m mode, o cache.Options, his
 			o.Scheme = customScheme
 		}
 		o.DefaultWatchErrorHandler = func(_ context.Context, r *toolscache.Reflector, err error) {
-			w.locked(func() { w.failures[fmt.Sprint("error of ", r.TypeDescription(), apierrors.ReasonForError(err))] = true })
+			w.locked(func() {
+				w.failures[fmt.Sprint("error of ", r.TypeDescription(), apierrors.ReasonForError(err))] = true
+			})
 		}
 		if o.HTTPClient != nil {
 			o.HTTPClient = &http.Client{Transport: w, Timeout: o.HTTPClient.Timeout}
 		}
+
 		w.cache = must(newCache(&rest.Config{Host: "http://server", Transport: w, QPS: -1}, o))
 		example, _ := m.empty()
 		informer := must(w.cache.GetInformer(t.Context(), example))
 		w.informer, _ = informer.(toolscache.SharedIndexInformer)
 		must(informer.AddEventHandler(w.handler("first")))
 		w.index("color")
+
 		go func() { utilruntime.Must(w.cache.Start(t.Context())) }()
 		w.settle()
 		history(w)
@@ -199,7 +221,8 @@ func run(t *testing.T, newCache cache.NewCacheFunc, m mode, o cache.Options, his
 
 func (w *world) isStock() bool { return strings.HasPrefix(fmt.Sprintf("%T", w.cache), "*cache.") }
 
-// freeDecoded makes Hark decode its objects again. The stock cache has nothing to free, and a collection is slow.
+// freeDecoded makes Hark decode its objects again. The stock cache has nothing
+// to free, and a collection is slow.
 func (w *world) freeDecoded() {
 	if !w.isStock() {
 		goruntime.GC()
@@ -212,17 +235,28 @@ func (w *world) locked(f func()) {
 	f()
 }
 
+// RoundTrip is the server.
 func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	query := r.URL.Query()
-	if query.Has("watch") { // which lists and watches there are is up to each reflector
-		w.watches[fmt.Sprint(r.URL.Path, query["labelSelector"], query["fieldSelector"], query["allowWatchBookmarks"], r.Header)] = true
+
+	// Each reflector decides how often it lists and watches, so only the set of
+	// distinct watch requests is compared.
+	if query.Has("watch") {
+		w.watches[fmt.Sprint(r.URL.Path, query["labelSelector"], query["fieldSelector"],
+			query["allowWatchBookmarks"], r.Header)] = true
 	}
-	response := &http.Response{StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {runtime.ContentTypeJSON}}}
+
+	response := &http.Response{
+		StatusCode: http.StatusOK,
+		Header:     http.Header{"Content-Type": {runtime.ContentTypeJSON}},
+	}
 	if w.protobuf {
 		response.Header.Set("Content-Type", runtime.ContentTypeProtobuf)
 	}
+
 	var body []byte
 	names, version := slices.Sorted(maps.Keys(w.pods)), strconv.Itoa(w.version)
 	switch initial := query.Has("sendInitialEvents"); {
@@ -239,9 +273,13 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 			}
 		}
 		if initial && !w.truncated {
-			end := metav1.ObjectMeta{ResourceVersion: version, Annotations: map[string]string{metav1.InitialEventsAnnotationKey: "true"}}
+			end := metav1.ObjectMeta{
+				ResourceVersion: version,
+				Annotations:     map[string]string{metav1.InitialEventsAnnotationKey: "true"},
+			}
 			body = append(body, w.frame("BOOKMARK", &corev1.Pod{ObjectMeta: end})...)
 		}
+
 		reader, writer := io.Pipe()
 		context.AfterFunc(r.Context(), func() {
 			if _, timed := r.Context().Deadline(); timed && w.t.Context().Err() == nil {
@@ -250,12 +288,16 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 			}
 			writer.Close()
 		})
+
+		// Closing the body closes the writer, so that a read gets EOF. After any
+		// other error, watch.Filter would leak its goroutine.
 		w.watch, response.Body = writer, struct {
 			io.Reader
 			io.Closer
-		}{io.MultiReader(bytes.NewReader(body), reader), writer} // Close gives EOF: after an error watch.Filter would leak its goroutine
+		}{io.MultiReader(bytes.NewReader(body), reader), writer}
 		return response, nil
 	default:
+		// A list comes in pages of two pods.
 		list := &corev1.PodList{ListMeta: metav1.ListMeta{ResourceVersion: version}}
 		from, _ := strconv.Atoi(query.Get("continue"))
 		names = names[from:]
@@ -270,6 +312,7 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 			body = body[:len(body)*3/4]
 		}
 	}
+
 	response.Body = io.NopCloser(bytes.NewReader(body))
 	return response, nil
 }
@@ -278,18 +321,31 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 func (w *world) put(name string, changes ...func(*corev1.Pod)) *corev1.Pod {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	w.version++
 	pod := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "n", Name: name, UID: types.UID(name), ResourceVersion: strconv.Itoa(w.version), CreationTimestamp: metav1.Unix(1e9, 0),
-			Labels:      map[string]string{"color": strconv.Itoa(w.version % 2), "size": strconv.Itoa(w.version % 3)},
-			Annotations: map[string]string{"note": "<é>"}, ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "test"}},
+			Namespace:         "n",
+			Name:              name,
+			UID:               types.UID(name),
+			ResourceVersion:   strconv.Itoa(w.version),
+			CreationTimestamp: metav1.Unix(1e9, 0),
+			Labels: map[string]string{
+				"color": strconv.Itoa(w.version % 2),
+				"size":  strconv.Itoa(w.version % 3),
+			},
+			Annotations:   map[string]string{"note": "<é>"},
+			ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "test"}},
 		},
-		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "app"}}, Overhead: corev1.ResourceList{"memory": resource.MustParse("1Gi")}},
+		Spec: corev1.PodSpec{
+			Containers: []corev1.Container{{Name: "app"}},
+			Overhead:   corev1.ResourceList{"memory": resource.MustParse("1Gi")},
+		},
 	}
 	for _, change := range changes {
 		change(pod)
 	}
+
 	w.pods[name] = pod
 	return pod
 }
@@ -307,20 +363,23 @@ func (w *world) currentWatch() *io.PipeWriter {
 	return w.watch
 }
 
-// send loses the event if no watch is open.
+// send writes an event to the current watch. The event is lost if no watch is
+// open.
 func (w *world) send(eventType string, obj runtime.Object) {
 	_, _ = w.currentWatch().Write(w.frame(eventType, obj))
 }
 
 var expired = &apierrors.NewResourceExpired("too old").ErrStatus
 
+// expire ends the watch with a 410, and waits for the relist.
 func (w *world) expire() {
 	w.send("ERROR", expired)
 	w.settle()
 }
 
-// handler records its calls. It turns those of the stock cache into what Hark intends: a re-created object gives a
-// deletion and an addition, and a relist gives nothing for an unchanged object.
+// handler records its calls. It turns those of the stock cache into what Hark
+// intends: a re-created object gives a deletion and an addition, and a relist
+// gives nothing for an unchanged object.
 func (w *world) handler(name string) toolscache.ResourceEventHandler {
 	record := func(obj any, more any) {
 		key := name + " " + must(toolscache.DeletionHandlingMetaNamespaceKeyFunc(obj))
@@ -328,6 +387,7 @@ func (w *world) handler(name string) toolscache.ResourceEventHandler {
 			w.calls[key] = append(w.calls[key], snapshot(obj), snapshot(more))
 		})
 	}
+
 	return toolscache.ResourceEventHandlerDetailedFuncs{
 		AddFunc: func(obj any, initial bool) { record(obj, initial) },
 		UpdateFunc: func(old, obj any) {
@@ -352,17 +412,22 @@ func snapshot(v any) any {
 		tombstone.Obj = snapshot(tombstone.Obj)
 		return tombstone
 	}
-	if pod, ok := v.(*customPod); ok { // its kind is set if a list has brought it, and the caches list at different times
+
+	// A custom resource has its kind only if a list has brought it. The caches
+	// list at different times, so the kind is not compared.
+	if pod, ok := v.(*customPod); ok {
 		pod = new(*pod)
 		pod.TypeMeta = metav1.TypeMeta{}
 		v = pod
 	}
+
 	if obj, ok := v.(runtime.Object); ok {
 		return []any{fmt.Sprintf("%T", v), obj.DeepCopyObject()}
 	}
 	return v
 }
 
+// see records values that must be equal for both caches.
 func (w *world) see(values ...any) {
 	for _, v := range values {
 		if err, ok := v.(error); ok {
@@ -372,6 +437,7 @@ func (w *world) see(values ...any) {
 	}
 }
 
+// seeAll is like see for a list, whose order does not matter.
 func (w *world) seeAll(items []any, err error) {
 	byKey := map[string]any{}
 	for _, item := range items {
@@ -396,6 +462,7 @@ func (w *world) get(name string, opts ...client.GetOption) client.Object {
 func (w *world) list(opts ...client.ListOption) {
 	_, list := w.empty()
 	err := w.cache.List(w.t.Context(), list, opts...)
+
 	var items []any
 	for _, item := range must(meta.ExtractList(list)) {
 		items = append(items, item)
@@ -403,6 +470,7 @@ func (w *world) list(opts ...client.ListOption) {
 	w.seeAll(items, err)
 }
 
+// stored returns the cache's own object, not a copy.
 func (w *world) stored(name string) client.Object {
 	obj, _, _ := w.informer.GetStore().GetByKey("n/" + name)
 	return obj.(client.Object)
@@ -419,16 +487,19 @@ func (w *world) skip() {
 func (w *world) settle() {
 	time.Sleep(3 * time.Minute)
 	synctest.Wait()
+
 	w.locked(func() {
 		w.see(w.calls, w.failures)
 		w.calls = map[string][]any{}
 		w.failures = map[string]bool{}
 	})
+
 	w.get("a")
 	w.list()
 	w.list(client.InNamespace("n"), client.MatchingLabels{"color": "1"})
 	w.list(client.MatchingFields{"color": "0"})
 	if w.informer != nil {
-		w.see(w.informer.LastSyncResourceVersion(), slices.Sorted(slices.Values(w.informer.GetIndexer().ListIndexFuncValues("field:color"))))
+		w.see(w.informer.LastSyncResourceVersion(),
+			slices.Sorted(slices.Values(w.informer.GetIndexer().ListIndexFuncValues("field:color"))))
 	}
 }
