@@ -37,12 +37,17 @@ func TestCache_failsAsTheStockCacheDoes(t *testing.T) {
 		c := mgr.GetCache()
 		get := func(object client.Object) { w.seen.add("%T", c.Get(w.Context(), keyOf("a"), object)) }
 		must(c.GetInformerForKind(w.Context(), schema.GroupVersionKind{Version: "v1", Kind: "Secret"}))
+
+		// The reads come before the start, for a kind without an informer, and for
+		// a missing object.
 		get(&corev1.Secret{})
 		w.start(mgr)
 		get(&corev1.ConfigMap{})
 		w.seen.add("%v", c.Get(w.Context(), keyOf("a"), &corev1.Secret{}))
+
 		for range 2 {
-			err := c.IndexField(w.Context(), &corev1.Secret{}, "field", func(client.Object) []string { return nil })
+			err := c.IndexField(w.Context(), &corev1.Secret{}, "field",
+				func(client.Object) []string { return nil })
 			w.seen.add("%t", err != nil && strings.Contains(err.Error(), "indexer conflict"))
 		}
 	})
@@ -56,11 +61,13 @@ func (w *world) startWithSecrets(o cache.Options) (ctrl.Manager, cache.Informer)
 	return mgr, informer
 }
 
-// expectSecrets checks a list, which has "name=value" with the label v of each Secret.
+// expectSecrets lists the cached Secrets. want has "name=value" for each, where
+// the value is its label v.
 func (w *world) expectSecrets(mgr ctrl.Manager, want string, options ...client.ListOption) {
 	w.Helper()
 	var list corev1.SecretList
 	w.check(mgr.GetClient().List(w.Context(), &list, options...))
+
 	var words []string
 	for _, s := range list.Items {
 		words = append(words, s.Name+"="+s.Labels["v"])
@@ -81,30 +88,43 @@ func countStaleInformers() (n float64) {
 	return n
 }
 
-// 404 stands for a CRD that is removed, or no longer has the version. The user may not watch CRDs.
+// The 404 stands for a CRD that was removed, or no longer serves the version.
+// The cache must recover without permission to watch CRDs.
 func TestCache_givesTheLastStateWhileItsWatchFailsAndRecoversInAMinute(t *testing.T) {
-	for _, code := range []int{http.StatusForbidden, http.StatusNotFound, http.StatusTooManyRequests, http.StatusInternalServerError} {
+	for _, code := range []int{
+		http.StatusForbidden,
+		http.StatusNotFound,
+		http.StatusTooManyRequests,
+		http.StatusInternalServerError,
+	} {
 		t.Run(fmt.Sprint(code), func(t *testing.T) {
 			onBoth(t, func(w *world) {
 				secret := w.createSecret("a")
 				mgr, _ := w.startWithSecrets(cache.Options{})
-				w.server.Inject(harktest.Fault{Resource: "customresourcedefinitions", Code: http.StatusForbidden})
+
+				w.server.Inject(harktest.Fault{
+					Resource: "customresourcedefinitions", Code: http.StatusForbidden,
+				})
 				repair := w.server.Inject(harktest.Fault{Resource: "secrets", Code: code})
 				w.server.CloseWatches()
 				w.pass(15 * time.Minute)
 				w.label(secret, "v", "new")
 				w.expectSecrets(mgr, "a=")
+
 				line := "The cache is stale"
 				if code == http.StatusNotFound {
 					line = "Failed to watch"
 				}
 				isReported := countStaleInformers() == 1 && cacheLog.count(line) > 0
 				if !w.isStock && !isReported {
-					w.Errorf("the metric has %v stale informers, and the log %q", countStaleInformers(), cacheLog.take())
+					w.Errorf("the metric has %v stale informers, and the log %q",
+						countStaleInformers(), cacheLog.take())
 				}
+
 				repair()
 				w.pass(time.Minute)
 				w.expectSecrets(mgr, "a=new")
+
 				w.pass(time.Minute)
 				if countStaleInformers() > 0 {
 					w.Error("the metric stays stale")
@@ -114,13 +134,14 @@ func TestCache_givesTheLastStateWhileItsWatchFailsAndRecoversInAMinute(t *testin
 	}
 }
 
-// A manager stops its cache before its webhooks.
+// A manager stops its cache before its webhooks, which may still read from it.
 func TestCache_givesTheLastStateAfterItsStop(t *testing.T) {
 	onBoth(t, func(w *world) {
 		w.createSecret("a")
 		mgr := w.newManager(ctrl.Options{})
 		stop := w.start(mgr)
 		w.expectSecrets(mgr, "a=")
+
 		stop()
 		w.expectSecrets(mgr, "a=")
 		w.check(mgr.GetClient().Get(w.Context(), keyOf("a"), &corev1.Secret{}))
@@ -132,17 +153,24 @@ func TestCache_isSyncedOnlyWithAllNamespaces(t *testing.T) {
 		onBoth(t, func(w *world) {
 			w.createSecret("a")
 			repair := w.server.Inject(harktest.Fault{Resource: "secrets", Namespace: "default", Code: code})
-			_, informer := w.startWithSecrets(cache.Options{DefaultNamespaces: namespaces{"default": {}, "kube-system": {}}})
+			_, informer := w.startWithSecrets(cache.Options{
+				DefaultNamespaces: namespaces{"default": {}, "kube-system": {}},
+			})
 			release := make(chan struct{})
-			added := must(informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{AddFunc: func(any) { <-release }}))
+			added := must(informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{
+				AddFunc: func(any) { <-release },
+			}))
 			expectSynced := func(want string) {
 				w.pass(5 * time.Minute)
 				w.seen.add("informer %t, handler %t", informer.HasSynced(), added.HasSynced())
 				w.expect(want)
 			}
+
 			expectSynced("informer false, handler false")
+
 			repair()
 			expectSynced("informer true, handler false")
+
 			close(release)
 			expectSynced("informer true, handler true")
 			<-added.HasSyncedChecker().Done()
@@ -164,6 +192,7 @@ func TestCache_callsTransformsAndIndexesOneAtATimeAndOutsideOfTheCaller(t *testi
 				w.Error("a call inside of a read or write")
 			}
 		}
+
 		mgr, _ := w.startWithSecrets(cache.Options{DefaultTransform: func(o any) (any, error) {
 			call(&transforming)
 			return o, nil
@@ -172,15 +201,18 @@ func TestCache_callsTransformsAndIndexesOneAtATimeAndOutsideOfTheCaller(t *testi
 			call(&indexing)
 			return nil
 		}))
+
 		var users sync.WaitGroup
 		for n := range 20 {
 			users.Go(func() {
-				utilruntime.Must(mgr.GetClient().Create(w.Context(), &corev1.Secret{ObjectMeta: named(fmt.Sprint(n))}))
+				utilruntime.Must(mgr.GetClient().Create(w.Context(),
+					&corev1.Secret{ObjectMeta: named(fmt.Sprint(n))}))
 				utilruntime.Must(mgr.GetClient().List(w.Context(), &corev1.SecretList{}))
 			})
 		}
 		users.Wait()
 		w.pass(time.Second)
+
 		if n := calls.Load(); n < 2*20 || n > 4*20 {
 			w.Errorf("%d calls; want two for each event, and at most two for each response", n)
 		}
@@ -196,8 +228,12 @@ func TestCache_letsAWriterHoldTheLockOfACallback(t *testing.T) {
 			return nil
 		}))
 		w.server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Second})
+
+		// The index function blocks as if the writer held its lock. Both the write
+		// and the read must return, although the read cannot show the write.
 		w.check(mgr.GetClient().Create(w.Context(), &corev1.Secret{ObjectMeta: named("a")}))
 		w.expectSecrets(mgr, "")
+
 		close(unlocked)
 		w.pass(time.Minute)
 		w.expectSecrets(mgr, "a=")
@@ -219,6 +255,9 @@ func TestCache_honoursDeadlinesAndThenGivesUpOnABlockedCallback(t *testing.T) {
 		}
 		w.check(mgr.GetClient().Create(w.Context(), &corev1.Secret{ObjectMeta: named("a")}))
 
+		// A list of another namespace does not wait for the write. The others add
+		// up their waits, so the third reaches the five seconds after which the
+		// informer gives up.
 		got := []error{list("other"), list("default"), list("default"), list("default"), list("default")}
 		want := []error{nil, context.DeadlineExceeded, context.DeadlineExceeded, nil, nil}
 		if !slices.Equal(got, want) || cacheLog.count("read-your-writes has ended") != 1 {
@@ -259,25 +298,32 @@ func TestCache_givesUpOnABlockedCallbackDespiteShortDeadlines(t *testing.T) {
 	})
 }
 
-// The stock cache crashes.
+// This runs only on Hark, because the stock cache would crash.
 func TestCache_leavesAnObjectOutOfAnIndexThatPanicsForIt(t *testing.T) {
 	inWorld(t, func(w *world) {
 		mgr, _ := w.startWithSecrets(cache.Options{})
-		w.check(mgr.GetCache().IndexField(w.Context(), &corev1.Secret{}, "initial", func(o client.Object) []string { return []string{o.GetLabels()["v"][:1]} }))
+		w.check(mgr.GetCache().IndexField(w.Context(), &corev1.Secret{}, "initial",
+			func(o client.Object) []string { return []string{o.GetLabels()["v"][:1]} }))
+
+		// The index function panics for an object without the label.
 		odd := w.createSecret("odd")
 		w.label(w.createSecret("sound"), "v", "1")
 		w.pass(time.Second)
 		w.expectSecrets(mgr, "sound=1", client.MatchingFields{"initial": "1"})
+
 		w.label(odd, "v", "1")
 		w.pass(time.Second)
 		w.expectSecrets(mgr, "odd=1 sound=1", client.MatchingFields{"initial": "1"})
+
 		if cacheLog.count("default/odd") != 1 {
 			w.Errorf("logged %q", cacheLog.take())
 		}
 	})
 }
 
-// Hark sees where a wrapper of the configuration sends a request, but not where a proxy does.
+// Hark sees where a wrapper of the config sends a request, so it never shows
+// such a write. It cannot see where a proxy sends one, and then has to drop the
+// write within the limit.
 func TestCache_keepsNoWriteThatWentToAnotherCluster(t *testing.T) {
 	for router, limit := range map[string]time.Duration{"wrapper": 0, "proxy": 15 * time.Minute} {
 		t.Run(router, func(t *testing.T) {
@@ -285,21 +331,33 @@ func TestCache_keepsNoWriteThatWentToAnotherCluster(t *testing.T) {
 				other := harktest.StartWith(w.T, harktest.Options{InMemory: true, StartVersion: 1e6})
 				here := must(rest.TransportFor(w.config))
 				there := must(rest.TransportFor(other.Config()))
-				w.config = &rest.Config{Host: w.config.Host, Transport: flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
-					if r.Method != http.MethodGet {
-						next = there
-					}
-					return next.RoundTrip(r)
-				})(here)}
-				w.config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
-					if r.Method != http.MethodGet && router == "wrapper" {
-						r = r.Clone(r.Context())
-						r.URL.Host = "other.example.com"
-					}
-					return next.RoundTrip(r)
-				}))
+
+				// The transport plays the proxy, which sends all writes to the other
+				// cluster.
+				w.config = &rest.Config{
+					Host: w.config.Host,
+					Transport: flaky.Intercept(
+						func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+							if r.Method != http.MethodGet {
+								next = there
+							}
+							return next.RoundTrip(r)
+						},
+					)(here),
+				}
+				w.config.Wrap(flaky.Intercept(
+					func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+						if r.Method != http.MethodGet && router == "wrapper" {
+							r = r.Clone(r.Context())
+							r.URL.Host = "other.example.com"
+						}
+						return next.RoundTrip(r)
+					},
+				))
+
 				w.label(w.createSecret("a"), "v", "local")
 				mgr, _ := w.startWithSecrets(cache.Options{})
+
 				w.check(mgr.GetClient().Create(w.Context(), &corev1.Secret{ObjectMeta: named("a")}))
 				w.check(mgr.GetClient().Create(w.Context(), &corev1.Secret{ObjectMeta: named("phantom")}))
 				w.pass(limit)
@@ -316,14 +374,22 @@ func TestCache_neitherWaitsNorAsksAfterAWriteWithAnUnknownResult(t *testing.T) {
 		w.server.Inject(harktest.Fault{Verb: "watch", EventDelay: 30 * time.Second})
 		w.server.Inject(harktest.Fault{Verb: "create", Code: http.StatusInternalServerError})
 		w.server.ForgetRequests()
+
+		// No response has the new state of a Secret: the creation fails, the patch
+		// returns only metadata, and the deletion is of a whole collection.
 		began := time.Now()
 		c := mgr.GetClient()
-		_ = c.Create(w.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", GenerateName: "s-"}})
-		patch := client.RawPatch(types.MergePatchType, []byte(`{"metadata": {"finalizers": ["example.com/held"]}}`))
-		w.check(c.Patch(w.Context(), withKind(&metav1.PartialObjectMetadata{ObjectMeta: named("a")}, "Secret"), patch))
+		_ = c.Create(w.Context(), &corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "default", GenerateName: "s-"},
+		})
+		patch := client.RawPatch(types.MergePatchType,
+			[]byte(`{"metadata": {"finalizers": ["example.com/held"]}}`))
+		w.check(c.Patch(w.Context(),
+			withKind(&metav1.PartialObjectMetadata{ObjectMeta: named("a")}, "Secret"), patch))
 		w.check(c.DeleteAllOf(w.Context(), &corev1.Secret{}, client.InNamespace("default")))
 		w.expectSecrets(mgr, "a=")
 		took := time.Since(began)
+
 		w.pass(time.Minute)
 		w.seen.add("%v, %d requests", took, len(w.server.Requests()))
 		w.expect("0s, 3 requests")
@@ -337,9 +403,11 @@ func TestCache_startsWithOneListAndLogsNothingForAQuietKind(t *testing.T) {
 			w.check(w.server.Preload(&corev1.Secret{ObjectMeta: named(fmt.Sprint(n))}))
 		}
 		w.server.Inject(harktest.Fault{Resource: "secrets", Verb: "watch", NoBookmarks: true})
+
 		w.startWithSecrets(cache.Options{})
 		w.seen.add("%d list", w.requests("list", "secrets"))
 		w.expect("1 list")
+
 		w.pass(time.Hour)
 		if lines := cacheLog.take(); len(lines) > 0 {
 			w.Errorf("logged %q", lines)
@@ -353,12 +421,16 @@ func TestGetInformer_givesASharedIndexInformerWithTheVersionOfItsWatch(t *testin
 		mgr, informer := w.startWithSecrets(cache.Options{})
 		store := informer.(toolscache.SharedIndexInformer).GetStore()
 		w.server.Inject(harktest.Fault{Verb: "watch", EventDelay: 3 * time.Second})
+
 		secret := &corev1.Secret{ObjectMeta: named("a")}
 		w.check(mgr.GetClient().Create(w.Context(), secret))
+
+		// The event arrives between the two checks.
 		for _, want := range []bool{false, true} {
 			w.pass(2 * time.Second)
 			if got := store.LastStoreSyncResourceVersion(); (got == secret.ResourceVersion) != want {
-				w.Errorf("after %v the store has %s, and the write %s", time.Since(w.began), got, secret.ResourceVersion)
+				w.Errorf("after %v the store has %s, and the write %s",
+					time.Since(w.began), got, secret.ResourceVersion)
 			}
 		}
 	})
@@ -370,8 +442,10 @@ func TestIndexField_takesATypeThatEmbedsUnstructured(t *testing.T) {
 		w.withoutStreamingLists() // client-go drops the events for such a type
 		w.createSecret("a")
 		mgr := w.newManager(ctrl.Options{})
-		w.check(mgr.GetCache().IndexField(w.Context(), withKind(&embedding{}, "Secret"), "name", func(o client.Object) []string { return []string{o.GetName()} }))
+		w.check(mgr.GetCache().IndexField(w.Context(), withKind(&embedding{}, "Secret"), "name",
+			func(o client.Object) []string { return []string{o.GetName()} }))
 		w.start(mgr)
+
 		list := withKind(&unstructured.UnstructuredList{}, "SecretList")
 		w.check(mgr.GetCache().List(w.Context(), list, client.MatchingFields{"name": "a"}))
 		w.seen.add("%s", list.Items[0].GetName())

@@ -320,7 +320,12 @@ func TestOption_waitsForAWriteInFlight(t *testing.T) {
 var defaultings = []struct {
 	place     string
 	isMistake bool
-}{{"predicate", true}, {"uncopied read", true}, {"transform", false}, {"copy", false}}
+}{
+	{"predicate", true},
+	{"uncopied read", true},
+	{"transform", false},
+	{"copy", false},
+}
 
 // A change lives only in the decoded object, so a garbage collection drops it.
 func TestMutation_ofACachedObjectIsLost(t *testing.T) {

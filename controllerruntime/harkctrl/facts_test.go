@@ -58,6 +58,9 @@ func TestWrapper_showsAStarvedFirstListWithoutGuessingItsAge(t *testing.T) {
 			all = append(all, w.createConfigMap(fmt.Sprint("app-", i)))
 		}
 		board := w.observe(controller.Options{}, takesASecond)
+
+		// Three objects change faster than the worker can reconcile them, so the
+		// rest of the first list never gets a turn.
 		for i := range 240 {
 			w.label(all[i%3], "change", fmt.Sprint(i))
 			w.pass(time.Second / 2)
@@ -99,6 +102,8 @@ func TestWrapper_showsWhatHarksQueueKnows(t *testing.T) {
 		w.createConfigMap("a")
 		w.shows(board, pageOfA, "state:queued", "since:")
 		w.shows(board, "state", "oldestQueued", "!lengthOnly")
+
+		// Each call of shows has let a second pass.
 		if oldest := gaugeValues("hark_oldest_queued_seconds"); len(oldest) != 1 || oldest[0] != 2 {
 			w.Errorf("the oldest key has waited for %v s; want 2", oldest)
 		}
@@ -130,6 +135,7 @@ func TestWrapper_showsAnObjectThatRunsAllTheTime(t *testing.T) {
 			}
 			return ctrl.Result{RequeueAfter: time.Millisecond / 2}, nil
 		})
+
 		w.shows(board, "state", "code:frequent,key:configmap/default/a,runs:2000", "!state:idle")
 		w.shows(board, pageOfA, "frequentRuns:2000")
 
@@ -141,6 +147,7 @@ func TestWrapper_showsAnObjectThatRunsAllTheTime(t *testing.T) {
 func TestWrapper_deniesNoObjectWhileItsWatchFails(t *testing.T) {
 	inWorld(t, func(w *world) {
 		board := w.observe(controller.Options{}, w.note)
+
 		lift := w.server.Inject(harktest.Fault{Resource: "configmaps", Code: http.StatusInternalServerError})
 		w.server.CloseWatches()
 		w.pass(time.Minute)

@@ -88,6 +88,7 @@ func TestWrap_reconcilesAgainWhenALateFormCatchesUp(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.delayWholeObjects(lag)
 		mgr := w.newManager(ctrl.Options{})
+
 		read := reconcile.Func(func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
 			var whole corev1.ConfigMap
 			err := mgr.GetClient().Get(ctx, r.NamespacedName, &whole)
@@ -103,10 +104,14 @@ func TestWrap_reconcilesAgainWhenALateFormCatchesUp(t *testing.T) {
 			WithEventFilter(predicate.LabelChangedPredicate{}).
 			WatchesRawSource(wrapper.Source()).
 			Complete(wrapper.Reconciler()))
+
 		w.start(mgr)
 		w.check(mgr.GetClient().List(w.Context(), &corev1.ConfigMapList{}))
 		w.pass(lag)
 
+		// Each change is reconciled twice: first for the event of the metadata,
+		// when the whole object is still outdated, and again when that has caught
+		// up.
 		a := w.createConfigMap("a")
 		w.expect("false map[]")
 		w.pass(lag)

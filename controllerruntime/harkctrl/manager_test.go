@@ -21,11 +21,16 @@ func TestReads_showOwnWritesUnderALateWatch(t *testing.T) {
 				w.createConfigMap("a")
 				mgr := w.newManager(ctrl.Options{})
 				secrets := kubernetes.NewForConfigOrDie(mgr.GetConfig()).CoreV1().Secrets("default")
+
+				// The reconciler tops the Secrets up to five, every second. If it did not
+				// see its own writes, it would create more before their events arrive.
 				w.build(mgr, setup{}, func(ctx context.Context, _ ctrl.Request) (ctrl.Result, error) {
 					var list corev1.SecretList
 					err := mgr.GetClient().List(ctx, &list)
 					for i := len(list.Items); i < 5 && err == nil; i++ {
-						secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", GenerateName: "s-"}}
+						secret := &corev1.Secret{
+							ObjectMeta: metav1.ObjectMeta{Namespace: "default", GenerateName: "s-"},
+						}
 						if writer == "manager's client" {
 							err = mgr.GetClient().Create(ctx, secret)
 						} else {
@@ -34,6 +39,7 @@ func TestReads_showOwnWritesUnderALateWatch(t *testing.T) {
 					}
 					return ctrl.Result{RequeueAfter: time.Second}, err
 				})
+
 				w.start(mgr)
 				w.pass(20 * time.Second)
 				if created := w.requests("create", "secrets"); created != 5 {

@@ -41,7 +41,8 @@ import (
 	"github.com/gocampus/hark/replicas"
 )
 
-// difference is a known difference from controller-runtime's metrics. docs/start/from-controller-runtime.md must have it too.
+// difference is a known difference from controller-runtime's metrics.
+// docs/start/from-controller-runtime.md must have it too.
 type difference struct {
 	sides  string // a regular expression for the names of programs
 	series string // a regular expression for the start of the keys of a scrape
@@ -52,12 +53,30 @@ type difference struct {
 
 var differences = []difference{
 	{"harkctrl|controller", `\w+ hark_`, "extra", "these are Hark's own metrics"},
-	{"controller", `\w+ (certwatcher_|controller_runtime_(conversion_)?webhook_)`, "missing", "Hark serves no webhooks"},
-	{"controller", `\w+ (go|process)_`, "missing", "the registry is the program's, which adds these collectors"},
-	{"controller", `standby (controller_runtime|workqueue)_`, "extra", "a standby has these series at 0; controller-runtime has none"},
-	{"controller", `busy controller_runtime_reconcile_time_seconds`, "extra", "Hark has it at 0 before the first reconcile has ended"},
-	{"harkctrl|controller", `\w+ rest_client_requests_total\{`, "value", "Hark sends other requests, and counts all of them"},
-	{"controller", `\w+ rest_client_requests_total\{.*"POST"`, "missing", "Hark writes no Event when it becomes the leader"},
+	{
+		"controller", `\w+ (certwatcher_|controller_runtime_(conversion_)?webhook_)`, "missing",
+		"Hark serves no webhooks",
+	},
+	{
+		"controller", `\w+ (go|process)_`, "missing",
+		"the registry is the program's, which adds these collectors",
+	},
+	{
+		"controller", `standby (controller_runtime|workqueue)_`, "extra",
+		"a standby has these series at 0; controller-runtime has none",
+	},
+	{
+		"controller", `busy controller_runtime_reconcile_time_seconds`, "extra",
+		"Hark has it at 0 before the first reconcile has ended",
+	},
+	{
+		"harkctrl|controller", `\w+ rest_client_requests_total\{`, "value",
+		"Hark sends other requests, and counts all of them",
+	},
+	{
+		"controller", `\w+ rest_client_requests_total\{.*"POST"`, "missing",
+		"Hark writes no Event when it becomes the leader",
+	},
 }
 
 // The test runs itself once for each program, because controller-runtime's registry is global.
@@ -69,13 +88,17 @@ const (
 func TestMetrics_equalThoseOfControllerRuntime(t *testing.T) {
 	if program := os.Getenv(programVariable); program != "" {
 		inWorld(t, func(w *world) {
-			w.check(os.WriteFile(os.Getenv(outputVariable), must(json.Marshal(scrapeWorkload(w, program))), 0o600))
+			w.check(os.WriteFile(os.Getenv(outputVariable),
+				must(json.Marshal(scrapeWorkload(w, program))), 0o600))
 		})
 		return
 	}
+
+	// Check first that the workload has moved the metrics. Otherwise the
+	// comparison might be one of zeros.
 	stock := scrapeInChild(t, "stock")
 	const labels = `{controller="configmap"`
-	for key, want := range map[string]string{ // so that the comparison is not one of zeros
+	for key, want := range map[string]string{
 		`standby leader_election_master_status{name="operator"}`:                                 "0",
 		`busy leader_election_master_status{name="operator"}`:                                    "1",
 		`busy workqueue_depth` + labels + `,name="configmap",priority="-100"}`:                   "1",
@@ -94,6 +117,7 @@ func TestMetrics_equalThoseOfControllerRuntime(t *testing.T) {
 			t.Errorf("controller-runtime has %s %q; want %s", key, stock[key], want)
 		}
 	}
+
 	for _, program := range []string{"harkctrl", "controller"} {
 		t.Run(program, func(t *testing.T) { compareScrapes(t, program, stock, scrapeInChild(t, program)) })
 	}
@@ -101,19 +125,22 @@ func TestMetrics_equalThoseOfControllerRuntime(t *testing.T) {
 
 func scrapeInChild(t *testing.T, program string) (s scrapes) {
 	output := filepath.Join(t.TempDir(), "scrapes.json")
-	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestMetrics_equalThoseOfControllerRuntime$")
+	child := exec.CommandContext(t.Context(), os.Args[0],
+		"-test.run=^TestMetrics_equalThoseOfControllerRuntime$")
 	child.Env = append(os.Environ(), programVariable+"="+program, outputVariable+"="+output)
 	if log, err := child.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", program, err, log)
 	}
+
 	if err := json.Unmarshal(must(os.ReadFile(output)), &s); err != nil {
 		t.Fatal(err)
 	}
 	return s
 }
 
-// compareScrapes fails for each difference that is not listed, and for each listed series that is no longer missing or extra.
-// A listed difference of values need not occur, because two counts can be equal by chance.
+// compareScrapes fails for each difference that is not listed, and for each
+// listed series that is no longer missing or extra. A listed difference of
+// values need not occur, because two counts can be equal by chance.
 func compareScrapes(t *testing.T, program string, stock, ours scrapes) {
 	occurs := map[difference]bool{}
 	for _, d := range differences {
@@ -121,6 +148,7 @@ func compareScrapes(t *testing.T, program string, stock, ours scrapes) {
 			occurs[d] = false
 		}
 	}
+
 	both := maps.Clone(stock)
 	maps.Copy(both, ours)
 	for _, key := range slices.Sorted(maps.Keys(both)) {
@@ -135,6 +163,7 @@ func compareScrapes(t *testing.T, program string, stock, ours scrapes) {
 		default:
 			continue
 		}
+
 		isListed := false
 		for d := range occurs {
 			if d.how == how && regexp.MustCompile("^"+d.series).MatchString(key) {
@@ -146,6 +175,7 @@ func compareScrapes(t *testing.T, program string, stock, ours scrapes) {
 			t.Errorf("%s: %q; controller-runtime has %q", key, ours[key], stock[key])
 		}
 	}
+
 	for d, isFound := range occurs {
 		if !isFound && d.how != "value" {
 			t.Errorf("this difference is gone, so remove it here and in the docs: %v", d)
@@ -155,7 +185,8 @@ func compareScrapes(t *testing.T, program string, stock, ours scrapes) {
 
 var shortWait = regexp.MustCompile(`workqueue_queue_duration_seconds_bucket.*le="(0\.|.*e-)`)
 
-// areEqual lets times differ by a second, because controller-runtime polls: for its gauges, and before its workers start.
+// areEqual lets times differ by a second, because controller-runtime polls: for
+// its gauges, and before its workers start.
 func areEqual(key, a, b string) bool {
 	if shortWait.MatchString(key) {
 		return true
@@ -166,8 +197,9 @@ func areEqual(key, a, b string) bool {
 	return math.Abs(must(strconv.ParseFloat(a, 64))-must(strconv.ParseFloat(b, 64))) <= 1
 }
 
-// scrapes has the type of each family under "MOMENT NAME", and the value of each series under "MOMENT NAME{LABELS}".
-// Of the runtime's families it has only the types.
+// scrapes has the type of each family under "MOMENT NAME", and the value of
+// each series under "MOMENT NAME{LABELS}". Of the runtime's families it has
+// only the types.
 type scrapes map[string]string
 
 var hostLabel = regexp.MustCompile(`host="[^"]+"`)
@@ -182,6 +214,7 @@ func (s scrapes) add(moment string, registry prometheus.Gatherer) {
 		if h := family.GetMetric()[0].GetHistogram(); h != nil && h.Schema != nil {
 			s[moment+" "+name] += fmt.Sprint(", native with the schema ", h.GetSchema())
 		}
+
 		var text strings.Builder
 		must(expfmt.MetricFamilyToText(&text, family))
 		for line := range strings.Lines(hostLabel.ReplaceAllString(text.String(), `host="server"`)) {
@@ -192,7 +225,8 @@ func (s scrapes) add(moment string, registry prometheus.Gatherer) {
 	}
 }
 
-// workload is the work that all programs do. The name of an object says what its first reconcile does. Further ones succeed.
+// workload is the work that all programs do. The name of an object says what
+// its first reconcile does. Further ones succeed.
 type workload struct {
 	began    chan time.Time // gets the start of the first reconcile
 	begin    func()
@@ -202,12 +236,15 @@ type workload struct {
 
 const workloadTimeout = 10 * time.Minute
 
-func (l *workload) reconcile(ctx context.Context, name string, terminal func(error) error) (requeueAfter time.Duration, err error) {
+func (l *workload) reconcile(
+	ctx context.Context, name string, terminal func(error) error,
+) (requeueAfter time.Duration, err error) {
 	l.begin()
 	time.Sleep(30 * time.Millisecond)
 	if _, isTried := l.isTried.LoadOrStore(name, true); isTried {
 		return 0, nil
 	}
+
 	switch name {
 	case "slow-1", "slow-2":
 		time.Sleep(6 * time.Minute)
@@ -236,16 +273,26 @@ func (t countingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.RoundTripper.RoundTrip(r)
 }
 
-// scrapeWorkload scrapes a program while it stands by, while keys wait behind a slow one, and when all work is done.
+// scrapeWorkload scrapes a program while it stands by, while keys wait behind a
+// slow one, and when all work is done.
 func scrapeWorkload(w *world, program string) scrapes {
 	l := &workload{began: make(chan time.Time, 1)}
 	l.begin = sync.OnceFunc(func() { l.began <- time.Now() })
 	w.createConfigMap("slow-1")
 	w.createConfigMap("slow-2")
+
+	// Another process holds the Lease, so the program stands by until it expires.
 	now := metav1.NowMicro()
-	w.check(w.server.Create(w.Context(), &coordinationv1.Lease{ObjectMeta: named("operator"), Spec: coordinationv1.LeaseSpec{
-		HolderIdentity: new("other"), LeaseDurationSeconds: new(int32(15)), AcquireTime: &now, RenewTime: &now,
-	}}))
+	w.check(w.server.Create(w.Context(), &coordinationv1.Lease{
+		ObjectMeta: named("operator"),
+		Spec: coordinationv1.LeaseSpec{
+			HolderIdentity:       new("other"),
+			LeaseDurationSeconds: new(int32(15)),
+			AcquireTime:          &now,
+			RenewTime:            &now,
+		},
+	}))
+
 	config := w.server.Config()
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return countingTransport{next, &l.requests} })
 	var registry prometheus.Gatherer
@@ -259,12 +306,14 @@ func scrapeWorkload(w *world, program string) scrapes {
 	s := scrapes{}
 	w.pass(5 * time.Second)
 	s.add("standby", registry)
+
 	began := <-l.began
 	w.server.Inject(harktest.Fault{Verb: "update", Resource: "leases", Code: http.StatusConflict, Times: 1})
 	w.pass(time.Until(began.Add(time.Minute)))
 	w.createConfigMap("waits")
 	w.pass(2 * time.Minute)
 	s.add("busy", registry)
+
 	w.pass(10 * time.Minute)
 	for _, name := range []string{"fails", "terminal", "requeues", "panics", "hangs"} {
 		w.createConfigMap(name)
@@ -273,6 +322,8 @@ func scrapeWorkload(w *world, program string) scrapes {
 	w.pass(workloadTimeout)
 	s.add("done", registry)
 
+	// The programs send different requests, so this metric is compared with the
+	// transport's own count.
 	var counted int64
 	for key, value := range s {
 		if strings.HasPrefix(key, "done rest_client_requests_total{") {
@@ -294,12 +345,14 @@ func (l *workload) startManager(w *world, config *rest.Config, isStock bool) pro
 	} else {
 		mgr = must(harkctrl.NewManager(config, o))
 	}
+
 	w.isStock = isStock
 	s := setup{options: controller.Options{MaxConcurrentReconciles: 1, ReconciliationTimeout: workloadTimeout}}
 	w.build(mgr, s, func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
 		after, err := l.reconcile(ctx, r.Name, reconcile.TerminalError)
 		return ctrl.Result{RequeueAfter: after}, err
 	})
+
 	w.start(mgr)
 	return ctrlmetrics.Registry
 }
@@ -309,20 +362,27 @@ func (l *workload) startHark(w *world, config *rest.Config) prometheus.Gatherer 
 	observers := []observe.Observer{must(metrics.New(registry, metrics.Options{}))}
 	client := must(kube.New(must(metrics.CountRequests(config, registry)), kube.Options{}))
 	logger := slog.New(slog.DiscardHandler)
+
 	work := func(ctx context.Context, k hark.Key) (hark.Result, error) {
 		after, err := l.reconcile(ctx, k.Name, hark.Permanent)
 		return hark.Result{RequeueAfter: after}, err
 	}
+
 	var running sync.WaitGroup
 	w.Cleanup(running.Wait)
 	elector := must(replicas.New(client, replicas.Options{Namespace: "default", Name: "operator"}))
-	manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector, Observers: observers, Logger: logger})
+	manager := hark.NewManager(client,
+		hark.ManagerOptions{Replicas: elector, Observers: observers, Logger: logger})
 	hark.New(manager, hark.Options[corev1.ConfigMap]{
-		Workers: 1, Timeout: workloadTimeout,
-		Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+		Workers: 1,
+		Timeout: workloadTimeout,
+		Reconcile: func(
+			ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap,
+		) (hark.Result, error) {
 			return work(ctx, k)
 		},
 	})
+
 	running.Go(func() { _ = manager.Run(w.Context()) })
 	return registry
 }

@@ -102,15 +102,18 @@ func (f networkFault) play(w *world, api string, start func(*world) hasStatus) (
 	var isFailing atomic.Bool
 	network := flaky.New(flaky.Options{})
 	flaky.Install(w.config, network.Wrap)
-	flaky.Install(w.config, flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
-		if !isFailing.Load() {
-			return next.RoundTrip(r)
-		}
-		if err := sleep.For(r.Context(), f.failsAfter); err != nil {
-			return nil, err
-		}
-		return nil, f.err
-	}))
+	flaky.Install(w.config, flaky.Intercept(
+		func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+			if !isFailing.Load() {
+				return next.RoundTrip(r)
+			}
+			if err := sleep.For(r.Context(), f.failsAfter); err != nil {
+				return nil, err
+			}
+			return nil, f.err
+		},
+	))
+
 	i := start(w)
 	w.pass(2 * time.Minute)
 
@@ -121,10 +124,12 @@ func (f networkFault) play(w *world, api string, start func(*world) hasStatus) (
 			time.AfterFunc(f.breaksAfter, s.Break)
 		}
 	}
+
 	for ; noticed < 10*time.Minute && !i.Status().Reflector.Stale; noticed += time.Second {
 		w.pass(time.Second)
 	}
 
+	// The informer stays stale while the fault lasts, and logs that only once.
 	for range 30 {
 		if s := i.Status().Reflector; !s.Stale || s.Reason == nil || cacheLog.count("is stale") != 1 {
 			w.Fatalf("%s: during the fault the status is %+v, and the log %q", api, s, cacheLog.take())
@@ -198,9 +203,12 @@ func TestCache_failsWhileAnObjectCannotBeDecoded(t *testing.T) {
 			w.check(w.server.Create(w.Context(), o))
 			return o
 		}
+
 		var failures journal
 		mgr := w.newManager(ctrl.Options{Scheme: randomScheme, Cache: cache.Options{
-			DefaultWatchErrorHandler: func(_ context.Context, _ *toolscache.Reflector, err error) { failures.add("%v", err) },
+			DefaultWatchErrorHandler: func(_ context.Context, _ *toolscache.Reflector, err error) {
+				failures.add("%v", err)
+			},
 		}})
 		i := must(mgr.GetCache().GetInformer(w.Context(), &Crate{}))
 		w.start(mgr)
@@ -208,10 +216,13 @@ func TestCache_failsWhileAnObjectCannotBeDecoded(t *testing.T) {
 		bad := create("bad", "no map")
 		create("good", nil)
 		w.pass(time.Minute)
-		w.seen.add("%v %v", mgr.GetClient().Get(w.Context(), keyOf("good"), &Crate{}), failures.count("unmarshal") > 0)
+		w.seen.add("%v %v",
+			mgr.GetClient().Get(w.Context(), keyOf("good"), &Crate{}), failures.count("unmarshal") > 0)
+
 		for n := 0; n < 30 && !w.isStock; n++ {
 			s := i.(hasStatus).Status().Reflector
-			if !s.Stale || !strings.Contains(fmt.Sprint(s.Reason), "default/bad") || s.Reason.Type != watch.ErrorMalformed {
+			if !s.Stale || !strings.Contains(fmt.Sprint(s.Reason), "default/bad") ||
+				s.Reason.Type != watch.ErrorMalformed {
 				w.Fatalf("the status is %+v; want it stale, with the name of the object", s)
 			}
 			w.pass(10 * time.Second)

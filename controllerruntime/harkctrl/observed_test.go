@@ -27,13 +27,17 @@ import (
 
 const pageOfA = "keys/configmap/default/a"
 
-// shows checks that a document has some texts after a second, and lacks those that begin with "!". It ignores quotes.
+// shows lets a second pass, and fetches a JSON document from the dashboard's
+// API. The document, without its quotes, must contain each text, and must not
+// contain those that begin with "!".
 func (w *world) shows(board *dash.Dashboard, path string, texts ...string) {
 	w.Helper()
 	w.pass(time.Second)
+
 	response := httptest.NewRecorder()
 	board.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "http://localhost/api/"+path, nil))
 	document := strings.ReplaceAll(response.Body.String(), `"`, "")
+
 	for _, text := range texts {
 		if wanted, isForbidden := strings.CutPrefix(text, "!"); strings.Contains(document, wanted) == isForbidden {
 			w.Errorf("%s does not meet %q:\n%s", path, text, document)
@@ -47,13 +51,18 @@ func TestManager_showsEachInformerAndWhatItLacks(t *testing.T) {
 		mgr := w.newManager(ctrl.Options{}, board)
 		must(mgr.GetCache().GetInformer(w.Context(), &corev1.Secret{}))
 		grant := w.server.Inject(harktest.Fault{Resource: "secrets", Code: http.StatusForbidden})
-		shop := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "example.com/v1", "kind": "Shop"}}
+		shop := &unstructured.Unstructured{
+			Object: map[string]any{"apiVersion": "example.com/v1", "kind": "Shop"},
+		}
 		w.check(ctrl.NewControllerManagedBy(mgr).For(shop).Complete(reconcile.Func(w.note)))
+
 		w.start(mgr)
 		w.shows(board, "state", "code:forbidden,informer:secrets")
+
 		grant()
 		w.pass(90 * time.Second)
 		w.shows(board, "state", "!forbidden", "code:missing,informer:shops.example.com")
+
 		must(mgr.GetCache().GetInformer(w.Context(), &corev1.Pod{}))
 		w.check(mgr.GetCache().RemoveInformer(w.Context(), &corev1.Secret{}))
 		w.shows(board, "informers", "id:pods", "!secrets")
@@ -63,21 +72,34 @@ func TestManager_showsEachInformerAndWhatItLacks(t *testing.T) {
 func TestManager_showsAStandbyAndThenTheCountsOfItsControllers(t *testing.T) {
 	name := fmt.Sprint("unwrapped", time.Now().UnixNano()) // the registry is global
 	inWorld(t, func(w *world) {
-		elected := ctrl.Options{LeaderElection: true, LeaderElectionNamespace: "default", LeaderElectionID: "lease", LeaderElectionReleaseOnCancel: true}
+		elected := ctrl.Options{
+			LeaderElection:                true,
+			LeaderElectionNamespace:       "default",
+			LeaderElectionID:              "lease",
+			LeaderElectionReleaseOnCancel: true,
+		}
 		stopLeader := w.start(w.newManager(elected))
+
 		board := dash.New(dash.Options{})
 		mgr := w.newManager(elected, board)
-		w.check(ctrl.NewControllerManagedBy(mgr).Named(name).For(&corev1.ConfigMap{}).Complete(reconcile.Func(w.doAsNamed)))
+		w.check(ctrl.NewControllerManagedBy(mgr).
+			Named(name).
+			For(&corev1.ConfigMap{}).
+			Complete(reconcile.Func(w.doAsNamed)))
 		w.createConfigMap("a")
 		w.createConfigMap("terminal")
+
 		w.start(mgr)
 		w.shows(board, "state", "not-elected")
+
 		stopLeader()
 		w.pass(10 * time.Second)
 		w.shows(board, "state", "!not-elected", "code:unobserved", name+",runs:2,failures:1")
 	})
 }
 
+// doAsNamed is a Reconciler whose outcome depends on the name of the object. It
+// adds each call to world.seen, with its time.
 func (w *world) doAsNamed(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
 	w.seen.add("%s %v", r.Name, time.Since(w.began))
 	switch r.Name {
@@ -90,6 +112,8 @@ func (w *world) doAsNamed(ctx context.Context, r ctrl.Request) (ctrl.Result, err
 	case "later":
 		return ctrl.Result{RequeueAfter: time.Minute}, nil
 	case "hang":
+		// The dashboard must show the stack of the reconcile, and not that of the
+		// goroutines that it has started.
 		for range 3 {
 			go waitInBackground(ctx)
 		}
@@ -118,6 +142,7 @@ func TestWrapper_showsEachOutcomeAndChangesNone(t *testing.T) {
 				w.buildWrapped(mgr, readsSecrets, w.doAsNamed)
 			}
 			w.start(mgr)
+
 			w.createConfigMap(name)
 			w.pass(6 * time.Minute)
 			w.seen.add("%d panics", w.log.count("panic: out of range [recovered]"))
@@ -135,26 +160,41 @@ func TestWrapper_showsWhatHasChanged(t *testing.T) {
 			object.(*corev1.ConfigMap).Data = nil
 			return object, nil
 		}
-		mgr := w.newManager(ctrl.Options{Cache: cache.Options{ByObject: map[client.Object]cache.ByObject{&corev1.ConfigMap{}: {Transform: stripData}}}}, board)
-		w.buildWrapped(mgr, readsSecrets, w.getsItsSecret(mgr), builder.WithPredicates(predicate.LabelChangedPredicate{}))
+		mgr := w.newManager(ctrl.Options{Cache: cache.Options{
+			ByObject: map[client.Object]cache.ByObject{&corev1.ConfigMap{}: {Transform: stripData}},
+		}}, board)
+		w.buildWrapped(mgr, readsSecrets, w.getsItsSecret(mgr),
+			builder.WithPredicates(predicate.LabelChangedPredicate{}))
 		w.start(mgr)
+
 		a := w.createConfigMap("a")
 		w.shows(board, pageOfA, "event:added", "missingObject:Secret default/a")
 		w.shows(board, "state", "workers:1", "!name:configmap,runs")
+
 		w.label(a, "color", "red")
 		w.shows(board, pageOfA, "path:metadata.labels", "color: red")
+
 		w.createSecret("a")
 		w.shows(board, pageOfA, "read:true", "!missingObject")
+
+		// The predicate drops this change, so no reconcile sees it until the
+		// requeue.
 		w.check(w.server.Change(w.Context(), a, func() { a.Data = map[string]string{"stripped": "yes"} }))
 		w.shows(board, pageOfA, "state:done", "changed:true", "!stripped: ")
 
-		requeue := httptest.NewRequest(http.MethodPost, "http://localhost/api/requeue", strings.NewReader(`{"keys":["configmap/default/a"]}`))
-		requeue.Header = http.Header{"Content-Type": {"application/json"}, "Authorization": {"Bearer " + board.Token()}}
+		requeue := httptest.NewRequest(http.MethodPost, "http://localhost/api/requeue",
+			strings.NewReader(`{"keys":["configmap/default/a"]}`))
+		requeue.Header = http.Header{
+			"Content-Type":  {"application/json"},
+			"Authorization": {"Bearer " + board.Token()},
+		}
 		board.ServeHTTP(httptest.NewRecorder(), requeue)
 		w.shows(board, pageOfA, "state:done", "!changed:true")
 	})
 }
 
+// Each reconcile writes a timestamp. Without a filter, that write triggers the
+// next reconcile, which is a loop. With one, only RequeueAfter does.
 func TestWrapper_showsALoopOfManyObjectsButNoPolling(t *testing.T) {
 	for filter, want := range map[predicate.Predicate][]string{
 		&predicate.Funcs{}:                 {"code:changing", "more:99,field:data.seen", "attention:[]"},
@@ -167,10 +207,15 @@ func TestWrapper_showsALoopOfManyObjectsButNoPolling(t *testing.T) {
 			mgr := w.newManager(o, board)
 			w.buildWrapped(mgr, readsSecrets, func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
 				time.Sleep(time.Second / 2)
-				stamped := &corev1.ConfigMap{ObjectMeta: named(r.Name), Data: map[string]string{"seen": time.Now().String()}}
-				return ctrl.Result{RequeueAfter: 15 * time.Second}, mgr.GetClient().Patch(ctx, stamped, client.Merge)
+				stamped := &corev1.ConfigMap{
+					ObjectMeta: named(r.Name),
+					Data:       map[string]string{"seen": time.Now().String()},
+				}
+				return ctrl.Result{RequeueAfter: 15 * time.Second},
+					mgr.GetClient().Patch(ctx, stamped, client.Merge)
 			}, builder.WithPredicates(filter))
 			w.start(mgr)
+
 			for i := range 100 {
 				w.createConfigMap(fmt.Sprint("app-", i))
 			}
@@ -184,10 +229,13 @@ func TestWrapper_showsNoKeyWhoseDeletionAPredicateDrops(t *testing.T) {
 	inWorld(t, func(w *world) {
 		board := dash.New(dash.Options{})
 		mgr := w.newManager(ctrl.Options{}, board)
-		w.buildWrapped(mgr, readsSecrets, w.doAsNamed, builder.WithPredicates(predicate.Funcs{DeleteFunc: func(event.DeleteEvent) bool { return false }}))
+		w.buildWrapped(mgr, readsSecrets, w.doAsNamed, builder.WithPredicates(predicate.Funcs{
+			DeleteFunc: func(event.DeleteEvent) bool { return false },
+		}))
 		parked := w.createConfigMap("terminal")
 		w.start(mgr)
 		w.shows(board, "keys", "total:1", "type:initial")
+
 		w.check(w.server.Delete(w.Context(), parked))
 		w.shows(board, "keys", "total:0")
 	})
@@ -198,7 +246,9 @@ func TestWrapper_hidesSecretsFromObservers(t *testing.T) {
 		"get": func(ctx context.Context, m ctrl.Manager) error {
 			return m.GetClient().Get(ctx, keyOf("a"), &corev1.Secret{})
 		},
-		"list": func(ctx context.Context, m ctrl.Manager) error { return m.GetClient().List(ctx, &corev1.SecretList{}) },
+		"list": func(ctx context.Context, m ctrl.Manager) error {
+			return m.GetClient().List(ctx, &corev1.SecretList{})
+		},
 		"uncached get": func(ctx context.Context, m ctrl.Manager) error {
 			return m.GetAPIReader().Get(ctx, keyOf("a"), &corev1.Secret{})
 		},
@@ -206,7 +256,10 @@ func TestWrapper_hidesSecretsFromObservers(t *testing.T) {
 			return m.GetAPIReader().List(ctx, &corev1.SecretList{})
 		},
 		"refused write": func(ctx context.Context, m ctrl.Manager) error {
-			return client.IgnoreAlreadyExists(m.GetClient().Create(ctx, &corev1.Secret{ObjectMeta: named("a"), StringData: map[string]string{"p": "swordfish"}}))
+			return client.IgnoreAlreadyExists(m.GetClient().Create(ctx, &corev1.Secret{
+				ObjectMeta: named("a"),
+				StringData: map[string]string{"p": "swordfish"},
+			}))
 		},
 	} {
 		for _, o := range []harkctrl.WrapOptions{{For: &corev1.ConfigMap{}}, demandsSecrets} {
@@ -219,6 +272,7 @@ func TestWrapper_hidesSecretsFromObservers(t *testing.T) {
 					}
 					return ctrl.Result{}, errors.New(name + " has found swordfish")
 				})
+
 				w.createConfigMap("a")
 				w.createSecret("a")
 				w.start(mgr)
@@ -239,7 +293,9 @@ func TestWrapper_hidesTheOldValueOfAChangedSecret(t *testing.T) {
 		w.createConfigMap("a")
 		secret := w.createSecret("a")
 		w.start(mgr)
+
 		w.check(w.server.Change(w.Context(), secret, func() { secret.Data["password"] = []byte("another") }))
+		// The last text is "swordfish" in base64.
 		w.shows(board, pageOfA, "path:data.password", "is refused", "!swordfish", "!c3dvcmRmaXNo")
 	})
 }

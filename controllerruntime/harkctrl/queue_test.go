@@ -36,12 +36,15 @@ func (w *world) putConfigMaps(namespace, prefix string, count int) {
 }
 
 // startWithQueue runs a controller for ConfigMaps with NewQueue. limiter may be nil.
-func (w *world) startWithQueue(limiter clientqueue.TypedRateLimiter[reconcile.Request], do func(reconcile.Request) error) (stop func()) {
+func (w *world) startWithQueue(
+	limiter clientqueue.TypedRateLimiter[reconcile.Request], do func(reconcile.Request) error,
+) (stop func()) {
 	mgr := w.newManager(manager.Options{})
 	options := controller.Options{NewQueue: harkctrl.NewQueue, RateLimiter: limiter}
-	w.build(mgr, setup{options: options}, func(_ context.Context, r reconcile.Request) (reconcile.Result, error) {
-		return reconcile.Result{}, do(r)
-	})
+	w.build(mgr, setup{options: options},
+		func(_ context.Context, r reconcile.Request) (reconcile.Result, error) {
+			return reconcile.Result{}, do(r)
+		})
 	return w.start(mgr)
 }
 
@@ -58,11 +61,13 @@ func TestNewQueue_runsChangesFirstAndStarvesNothing(t *testing.T) {
 		w.startWithQueue(nil, w.takeASecond)
 		time.Sleep(1500 * time.Millisecond)
 		w.seen.take()
+
 		w.putConfigMaps("default", "changed", 100)
 		time.Sleep(time.Minute)
 		order := strings.Join(w.seen.take(), "")
 		if !strings.HasPrefix(order, "cccccccccc") || !strings.Contains(order, "lccclccclccc") {
-			t.Errorf("order of changed and listed keys: %s; want changes first, and then three for each listed key", order)
+			t.Errorf("order of changed and listed keys: %s; "+
+				"want changes first, and then three for each listed key", order)
 		}
 	})
 }
@@ -80,6 +85,7 @@ func TestNewQueue_sharesWorkerTimeBetweenNamespaces(t *testing.T) {
 			}
 			return nil
 		})
+
 		time.Sleep(3 * time.Second) // taking turns would need 100 s
 		if done := len(w.seen.take()); done != 100 {
 			t.Errorf("%d quick keys have run; want 100", done)
@@ -98,6 +104,7 @@ func TestNewQueue_pausesAsTheControllersLimiterSays(t *testing.T) {
 			}
 			return nil
 		})
+
 		time.Sleep(2 * time.Hour)
 		if got, want := w.seen.take(), []string{"0s", "1m0s", "1h1m0s"}; !slices.Equal(got, want) {
 			t.Errorf("calls at %v; want %v", got, want)
@@ -112,12 +119,15 @@ func TestNewQueue_delaysNoChange(t *testing.T) {
 	cacheLog.take()
 	inWorld(t, func(w *world) {
 		w.putConfigMaps("default", "x", 1)
+
+		// Each reconcile changes its own object, and so causes the next one.
 		w.startWithQueue(nil, func(r reconcile.Request) error {
 			w.seen.add("%s", r.Name)
 			w.putConfigMaps("default", "x", 1)
 			time.Sleep(10 * time.Millisecond)
 			return nil
 		})
+
 		time.Sleep(time.Minute)
 		if n := len(w.seen.take()); n < 6000 {
 			t.Errorf("%d calls of 10 ms in a minute; want 6000", n)
@@ -132,6 +142,9 @@ func TestNewQueue_leavesTheBacklogWhenTheManagerStops(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.putConfigMaps("default", "x", 20)
 		stop := w.startWithQueue(nil, w.takeASecond)
+
+		// The start has taken a second, so the stop comes during the third
+		// reconcile.
 		time.Sleep(1500 * time.Millisecond)
 		stop()
 		if n := len(w.seen.take()); n != 3 {
@@ -140,9 +153,12 @@ func TestNewQueue_leavesTheBacklogWhenTheManagerStops(t *testing.T) {
 	})
 }
 
+// newQueue returns Hark's queue with a rate limiter that always gives the same
+// pause.
 func newQueue(t *testing.T, pause time.Duration) priorityqueue.PriorityQueue[string] {
 	cacheLog.take()
-	q := harkctrl.NewTypedQueue(t.Name(), clientqueue.NewTypedItemExponentialFailureRateLimiter[string](pause, pause), nil)
+	q := harkctrl.NewTypedQueue(t.Name(),
+		clientqueue.NewTypedItemExponentialFailureRateLimiter[string](pause, pause), nil)
 	t.Cleanup(q.ShutDown)
 	return q.(priorityqueue.PriorityQueue[string])
 }
@@ -153,6 +169,7 @@ func TestNewTypedQueue_mergesPrioritiesAndSaysSo(t *testing.T) {
 		for _, priority := range []int{handler.LowPriority, -1, 0, 7} {
 			q.AddWithOpts(priorityqueue.AddOpts{Priority: &priority}, fmt.Sprint(priority))
 		}
+
 		var got []string
 		for range 4 {
 			item, priority, _ := q.GetWithPriority()
@@ -161,6 +178,7 @@ func TestNewTypedQueue_mergesPrioritiesAndSaysSo(t *testing.T) {
 		if want := []string{"0 as 0", "7 as 0", "-100 as -100", "-1 as -100"}; !slices.Equal(got, want) {
 			t.Errorf("got %q; want %q", got, want)
 		}
+
 		if lines := cacheLog.take(); len(lines) != 1 || !strings.Contains(lines[0], `"priority"=-1`) {
 			t.Errorf("log: %q; want one line with the priority", lines)
 		}
@@ -173,15 +191,24 @@ func TestNewTypedQueue_delaysAsTheOptionsSay(t *testing.T) {
 		add         priorityqueue.AddOpts
 		pause, want time.Duration // want is the time for 12 runs
 	}{
-		"default":       {},
-		"delay":         {add: priorityqueue.AddOpts{After: time.Hour}, want: 12 * time.Hour},
-		"no pause":      {add: retry},
-		"shorter delay": {add: priorityqueue.AddOpts{RateLimited: true, After: time.Minute}, pause: time.Hour, want: 12 * time.Minute},
-		"shorter pause": {add: priorityqueue.AddOpts{RateLimited: true, After: time.Hour}, pause: time.Minute, want: 12 * time.Minute},
+		"default":  {},
+		"delay":    {add: priorityqueue.AddOpts{After: time.Hour}, want: 12 * time.Hour},
+		"no pause": {add: retry},
+		"shorter delay": {
+			add:   priorityqueue.AddOpts{RateLimited: true, After: time.Minute},
+			pause: time.Hour,
+			want:  12 * time.Minute,
+		},
+		"shorter pause": {
+			add:   priorityqueue.AddOpts{RateLimited: true, After: time.Hour},
+			pause: time.Minute,
+			want:  12 * time.Minute,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q := newQueue(t, c.pause)
+
 				began := time.Now()
 				for range 12 {
 					q.AddWithOpts(c.add, "a")
@@ -200,12 +227,14 @@ func TestNewTypedQueue_handsOutTheBacklogDuringADrain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue(t, 0)
 		q.Add("a")
+
 		var draining sync.WaitGroup
 		draining.Go(q.ShutDownWithDrain)
 		synctest.Wait()
 		if item, shutdown := q.Get(); item != "a" || shutdown || !q.ShuttingDown() {
 			t.Errorf("Get = %q, %v; want the item", item, shutdown)
 		}
+
 		q.Done("a")
 		draining.Wait()
 	})
@@ -221,8 +250,10 @@ func seriesOf(queueName string) map[string]float64 {
 			for _, label := range m.GetLabel() {
 				labels[label.GetName()] = label.GetValue()
 			}
+
 			if labels["name"] == queueName && labels["controller"] == queueName {
-				series[family.GetName()+labels["priority"]] = m.GetGauge().GetValue() + m.GetCounter().GetValue() + m.GetHistogram().GetSampleSum()
+				series[family.GetName()+labels["priority"]] =
+					m.GetGauge().GetValue() + m.GetCounter().GetValue() + m.GetHistogram().GetSampleSum()
 			}
 		}
 	}
@@ -237,6 +268,7 @@ func TestNewTypedQueue_hasTheMetricsOfControllerRuntimesQueue(t *testing.T) {
 		metricsRuns++
 		ours, stock := fmt.Sprint("ours", metricsRuns), fmt.Sprint("stock", metricsRuns)
 		limiter := clientqueue.DefaultTypedItemBasedRateLimiter[string]()
+
 		for _, q := range []priorityqueue.PriorityQueue[string]{
 			harkctrl.NewTypedQueue(ours, limiter, nil).(priorityqueue.PriorityQueue[string]),
 			priorityqueue.New[string](stock),
@@ -246,14 +278,17 @@ func TestNewTypedQueue_hasTheMetricsOfControllerRuntimesQueue(t *testing.T) {
 				q.AddWithOpts(priorityqueue.AddOpts{Priority: new(handler.LowPriority)}, "listed 1", "listed 2")
 				q.AddWithOpts(priorityqueue.AddOpts{}, "a", "b", "c", "d")
 				q.AddAfter("later", time.Hour)
+
 				time.Sleep(time.Second)
 				first, _ := q.Get()
 				q.Get()
+
 				time.Sleep(2 * time.Second)
 				q.Done(first)
 				q.Get()
 			}()
 		}
+
 		time.Sleep(10*time.Second + time.Millisecond)
 		got := seriesOf(ours)
 		if diff := cmp.Diff(seriesOf(stock), got); diff != "" || len(got) != 8 {

@@ -124,6 +124,8 @@ func (f form) list(kind schema.GroupVersionKind) client.ObjectList {
 	return l
 }
 
+// newRandomRun chooses a setup, and starts both managers. Only Hark's gets the
+// faulty network.
 func newRandomRun(w *world, seed uint64) *randomRun {
 	r := &randomRun{
 		world:      w,

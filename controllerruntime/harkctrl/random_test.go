@@ -130,6 +130,8 @@ func (r *randomRun) play() {
 	r.compareReads(missingKind)
 }
 
+// playRound begins a fault, writes during it, ends it in a random way, and
+// waits until the cache has caught up.
 func (r *randomRun) playRound() {
 	fault := pick(r, "none", "held watch", "outage", "long outage")
 	writes := pick(r, "foreign", "in turn", "in turn", "concurrent")
@@ -287,7 +289,7 @@ func (r *randomRun) judge() {
 	}
 }
 
-// writeInTurn reads after each write.
+// writeInTurn sends one write at a time, and reads after each.
 func (r *randomRun) writeInTurn(hasOwn bool) {
 	isBehind := map[client.ObjectKey]bool{} // Hark need not know the last write
 	for range 12 {
@@ -455,7 +457,8 @@ var listings = []listing{
 func (r *randomRun) recordReads(key client.ObjectKey) map[form]string {
 	results := map[form]string{}
 	for _, t := range r.running {
-		// Only the first read may have to wait for a write, so each gets that turn.
+		// Only the first read after a write may have to wait for it, so sometimes
+		// List goes first, and sometimes Get.
 		listsFirst := pick(r, true, false)
 		if listsFirst {
 			r.recordList(t, "the test", pick(r, listings...))

@@ -25,9 +25,12 @@ import (
 
 // The tests of this file run each scenario on controller-runtime too.
 
-// step lets a second pass, and sorts the lines that it has brought.
+// step lets a second pass, sorts the new lines of world.seen, and ends them
+// with the line "^ name". So likeStock compares the order of the steps, but not
+// the order within one.
 func (w *world) step(name string) {
 	w.pass(time.Second)
+
 	w.seen.mu.Lock()
 	defer w.seen.mu.Unlock()
 	from := len(w.seen.lines)
@@ -39,7 +42,9 @@ func (w *world) step(name string) {
 }
 
 func TestManager_callsPredicatesAndHandlersOnceForEachEvent(t *testing.T) {
-	isMine := predicate.NewPredicateFuncs(func(o client.Object) bool { return o.GetLabels()["class"] == "mine" })
+	isMine := predicate.NewPredicateFuncs(func(o client.Object) bool {
+		return o.GetLabels()["class"] == "mine"
+	})
 	setups := map[string]func(w *world) setup{
 		"For of metadata": func(*world) setup {
 			return setup{forOptions: []builder.ForOption{builder.OnlyMetadata, builder.WithPredicates(isMine)}}
@@ -52,16 +57,19 @@ func TestManager_callsPredicatesAndHandlersOnceForEachEvent(t *testing.T) {
 					return false
 				},
 				UpdateFunc: func(e event.UpdateEvent) bool {
-					w.seen.add("update %s %v %v", e.ObjectNew.GetName(), e.ObjectOld.GetLabels(), e.ObjectNew.GetLabels())
+					w.seen.add("update %s %v %v",
+						e.ObjectNew.GetName(), e.ObjectOld.GetLabels(), e.ObjectNew.GetLabels())
 					return false
 				},
 				DeleteFunc: func(e event.DeleteEvent) bool {
-					w.seen.add("delete %s %v %t", e.Object.GetName(), e.Object.GetLabels(), e.DeleteStateUnknown)
+					w.seen.add("delete %s %v %t",
+						e.Object.GetName(), e.Object.GetLabels(), e.DeleteStateUnknown)
 					return true
 				},
 			}}
 		},
 	}
+
 	for name, newSetup := range setups {
 		for _, namespaces := range []map[string]cache.Config{nil, {"default": {}, "kube-system": {}}} {
 			t.Run(fmt.Sprint(name, ", namespaces ", len(namespaces)), func(t *testing.T) {
@@ -69,22 +77,29 @@ func TestManager_callsPredicatesAndHandlersOnceForEachEvent(t *testing.T) {
 					mine, other := w.createConfigMap("mine"), w.createConfigMap("other")
 					w.label(mine, "class", "mine")
 					secret := w.createSecret("old", ownerReference(mine, true), ownerReference(other, false))
+
 					mgr := w.newManager(ctrl.Options{Cache: cache.Options{DefaultNamespaces: namespaces}})
 					w.build(mgr, newSetup(w), func(_ context.Context, r ctrl.Request) (ctrl.Result, error) {
 						w.seen.add("reconcile %s", r)
 						return ctrl.Result{}, nil
 					})
+
 					w.start(mgr)
 					w.step("start")
 					w.step("idle")
+
 					w.label(other, "class", "other")
 					w.step("other class")
+
 					w.label(secret, "class", "mine")
 					w.step("child")
+
 					w.check(w.server.Delete(w.Context(), secret))
 					w.step("child deleted")
+
 					w.label(other, "class", "mine")
 					w.step("my class")
+
 					w.check(w.server.Delete(w.Context(), mine))
 					w.step("deleted")
 				})
@@ -99,11 +114,15 @@ func TestManager_addsAndRemovesAnInformerAfterTheStart(t *testing.T) {
 		c := w.build(mgr, setup{}, w.note)
 		w.start(mgr)
 		w.step("start")
+
 		w.createSecret("existing")
-		w.check(c.Watch(source.Kind(mgr.GetCache(), &corev1.Secret{}, &handler.TypedEnqueueRequestForObject[*corev1.Secret]{})))
+		w.check(c.Watch(source.Kind(mgr.GetCache(), &corev1.Secret{},
+			&handler.TypedEnqueueRequestForObject[*corev1.Secret]{})))
 		w.step("watch")
+
 		w.check(mgr.GetCache().RemoveInformer(w.Context(), &corev1.Secret{}))
 		w.step("removed")
+
 		w.createSecret("unseen")
 		w.step("end")
 	})
@@ -117,9 +136,12 @@ func TestManager_stopEndsTheContextAndWaitsForTheReconcile(t *testing.T) {
 		w.build(mgr, setup{}, func(ctx context.Context, _ ctrl.Request) (ctrl.Result, error) {
 			<-ctx.Done()
 			time.Sleep(5 * time.Second)
-			w.seen.add("a read works: %v", mgr.GetClient().Get(context.Background(), keyOf("a"), &corev1.ConfigMap{}))
+			w.seen.add("a read works: %v",
+				mgr.GetClient().Get(context.Background(), keyOf("a"), &corev1.ConfigMap{}))
 			return ctrl.Result{}, nil
 		})
+
+		// Start the manager, and stop it while the first reconcile is running.
 		w.start(mgr)()
 		w.seen.add("stopped after %v", time.Since(w.began))
 	})
@@ -132,20 +154,31 @@ func TestManager_electsALeader(t *testing.T) {
 			var stops []func()
 			for replica := range 2 {
 				mgr := w.newManager(ctrl.Options{
-					LeaderElection: true, LeaderElectionNamespace: "default", LeaderElectionID: "lease", LeaderElectionReleaseOnCancel: true,
+					LeaderElection:                true,
+					LeaderElectionNamespace:       "default",
+					LeaderElectionID:              "lease",
+					LeaderElectionReleaseOnCancel: true,
 				})
 				for _, elects := range []bool{true, false} {
-					standsBy := elects && replica == 1 // otherwise the start waits for the warm-up on a mutex, which stops virtual time
-					options := controller.Options{NeedLeaderElection: &elects, EnableWarmup: new(warmsUp && standsBy)}
-					w.build(mgr, setup{options: options}, func(_ context.Context, r ctrl.Request) (ctrl.Result, error) {
-						w.seen.add("replica %d, elected %t: %s", replica, elects, r.Name)
-						return ctrl.Result{}, nil
-					})
+					// Only a standby may warm up. Any other controller would wait for its
+					// warm-up on a mutex, which stops virtual time.
+					standsBy := elects && replica == 1
+					options := controller.Options{
+						NeedLeaderElection: &elects,
+						EnableWarmup:       new(warmsUp && standsBy),
+					}
+					w.build(mgr, setup{options: options},
+						func(_ context.Context, r ctrl.Request) (ctrl.Result, error) {
+							w.seen.add("replica %d, elected %t: %s", replica, elects, r.Name)
+							return ctrl.Result{}, nil
+						})
 				}
 				stops = append(stops, w.start(mgr))
 			}
+
 			w.createConfigMap("b")
 			w.step("two replicas")
+
 			stops[0]()
 			w.pass(10 * time.Second)
 			w.step("failover")
@@ -157,27 +190,38 @@ func TestOwns_seesTheEndOfAChildThatOnlyAResponseHasShown(t *testing.T) {
 	likeStock(t, func(w *world) {
 		mgr := w.newManager(ctrl.Options{})
 		api := mgr.GetClient()
-		w.build(mgr, setup{ownsOptions: []builder.OwnsOption{}}, func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
-			var owner corev1.ConfigMap
-			w.check(api.Get(ctx, r.NamespacedName, &owner))
-			child := &corev1.Secret{ObjectMeta: named(r.Name)}
-			if err := api.Get(ctx, r.NamespacedName, child); !apierrors.IsNotFound(err) {
-				return ctrl.Result{}, err
-			}
-			child.OwnerReferences = []metav1.OwnerReference{ownerReference(&owner, true)}
-			return ctrl.Result{RequeueAfter: time.Second}, api.Create(ctx, child)
-		})
+		w.build(mgr, setup{ownsOptions: []builder.OwnsOption{}},
+			func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
+				var owner corev1.ConfigMap
+				w.check(api.Get(ctx, r.NamespacedName, &owner))
+				child := &corev1.Secret{ObjectMeta: named(r.Name)}
+				if err := api.Get(ctx, r.NamespacedName, child); !apierrors.IsNotFound(err) {
+					return ctrl.Result{}, err
+				}
+
+				child.OwnerReferences = []metav1.OwnerReference{ownerReference(&owner, true)}
+				return ctrl.Result{RequeueAfter: time.Second}, api.Create(ctx, child)
+			})
+
 		w.start(mgr)
 		w.pass(5 * time.Second)
-		lift := w.server.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", EventDelay: 20 * time.Second})
+
+		// The controller creates the child, whose event is held back.
+		lift := w.server.Inject(
+			harktest.Fault{Verb: "watch", Resource: "secrets", EventDelay: 20 * time.Second})
 		w.createConfigMap("a")
 		w.pass(5 * time.Second)
+
+		// The child is deleted, and both of its events are lost, so that neither
+		// the watch nor the relist ever shows it.
 		w.check(w.server.Delete(w.Context(), &corev1.Secret{ObjectMeta: named("a")}))
 		w.check(w.server.Create(w.Context(), &corev1.ServiceAccount{ObjectMeta: named("later")}))
 		w.server.Compact()
 		w.server.CloseWatches()
 		w.pass(10 * time.Millisecond)
 		lift()
+
+		// The owner must be reconciled anyway, and create the child again.
 		w.pass(time.Hour)
 		w.seen.add("child: %v", w.server.Get(w.Context(), &corev1.Secret{ObjectMeta: named("a")}))
 	})

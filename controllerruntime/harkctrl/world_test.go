@@ -37,7 +37,9 @@ import (
 var cacheLog journal
 
 func TestMain(m *testing.M) {
-	utilruntime.ErrorHandlers = utilruntime.ErrorHandlers[:1] // the first logs; the other mixes real and virtual time
+	// Keep only the handler that logs. The other mixes real and virtual time.
+	utilruntime.ErrorHandlers = utilruntime.ErrorHandlers[:1]
+
 	klog.SetLogger(logr.Discard())
 	ctrl.SetLogger(funcr.New(func(_, line string) { cacheLog.add("%s", line) }, funcr.Options{}))
 	m.Run()
@@ -93,6 +95,7 @@ type world struct {
 	seen    journal // by the test's reconcilers and handlers
 }
 
+// inWorld runs a test on Hark, with a new server and in virtual time.
 func inWorld(t *testing.T, test func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
@@ -113,7 +116,8 @@ func onBoth(t *testing.T, test func(w *world)) {
 	}
 }
 
-// likeStock runs a scenario on controller-runtime and on Hark. Both must leave the same lines in world.seen, and at least one.
+// likeStock runs a scenario on controller-runtime and on Hark. Both must leave
+// the same lines in world.seen, and at least one.
 func likeStock(t *testing.T, scenario func(w *world)) {
 	t.Helper()
 	lines := map[bool][]string{}
@@ -124,13 +128,15 @@ func likeStock(t *testing.T, scenario func(w *world)) {
 			lines[isStock] = w.seen.take()
 		})
 	}
+
 	stock, hark := lines[true], lines[false]
 	if len(stock) == 0 {
 		t.Fatal("the scenario has seen nothing")
 	}
 	for i := range max(len(stock), len(hark)) {
 		if i >= min(len(stock), len(hark)) || stock[i] != hark[i] {
-			t.Fatalf("line %d differs:\nstock %q\nHark  %q", i, stock[i:min(i+3, len(stock))], hark[i:min(i+3, len(hark))])
+			t.Fatalf("line %d differs:\nstock %q\nHark  %q",
+				i, stock[i:min(i+3, len(stock))], hark[i:min(i+3, len(hark))])
 		}
 	}
 }
@@ -139,6 +145,7 @@ func (w *world) newManager(o ctrl.Options, observers ...observe.Observer) ctrl.M
 	o.Metrics.BindAddress = "0"
 	o.Controller.SkipNameValidation = new(true)
 	o.Logger = funcr.New(func(_, line string) { w.log.add("%s", line) }, funcr.Options{})
+
 	if w.isStock {
 		if o.Cache.NewInformer == nil {
 			o.Cache.NewInformer = newDrainingInformer
@@ -148,9 +155,15 @@ func (w *world) newManager(o ctrl.Options, observers ...observe.Observer) ctrl.M
 	return must(harkctrl.NewManager(w.config, o, observers...))
 }
 
-// newDrainingInformer returns client-go's informer, with watches that are read to their end. Otherwise the stock cache's watch of
-// metadata may leave a goroutine behind, which fails a test in virtual time.
-func newDrainingInformer(lw toolscache.ListerWatcher, example runtime.Object, resync time.Duration, indexers toolscache.Indexers) toolscache.SharedIndexInformer {
+// newDrainingInformer returns client-go's informer, with watches that are read
+// to their end. Otherwise the stock cache's watch of metadata may leave a
+// goroutine behind, which fails a test in virtual time.
+func newDrainingInformer(
+	lw toolscache.ListerWatcher,
+	example runtime.Object,
+	resync time.Duration,
+	indexers toolscache.Indexers,
+) toolscache.SharedIndexInformer {
 	inner := toolscache.ToListerWatcherWithContext(lw)
 	return toolscache.NewSharedIndexInformer(&toolscache.ListWatch{
 		ListWithContextFunc: inner.ListWithContext,
@@ -177,11 +190,13 @@ func (w *world) start(mgr ctrl.Manager) (stop func()) {
 	ctx, cancel := context.WithCancel(w.Context())
 	ended := make(chan error)
 	go func() { ended <- mgr.Start(ctx) }()
+
 	stop = sync.OnceFunc(func() {
 		cancel()
 		w.check(<-ended)
 	})
 	w.Cleanup(stop)
+
 	w.pass(time.Second)
 	return stop
 }
@@ -196,6 +211,8 @@ func (w *world) scaled(d time.Duration) time.Duration {
 	return d
 }
 
+// pass lets time pass. In virtual time, it then waits until all goroutines are
+// blocked.
 func (w *world) pass(d time.Duration) {
 	time.Sleep(w.scaled(d))
 	if !w.isReal() {
@@ -210,7 +227,8 @@ func (w *world) check(err error) {
 	}
 }
 
-// expect checks the lines of world.seen since the last call, in any order.
+// expect lets a second pass, and checks the lines of world.seen since the last
+// call. They may have come in any order, but want must be sorted.
 func (w *world) expect(want ...string) {
 	w.Helper()
 	w.pass(time.Second)
@@ -257,10 +275,16 @@ func (w *world) createSecret(name string, owners ...metav1.OwnerReference) *core
 }
 
 func ownerReference(c *corev1.ConfigMap, controls bool) metav1.OwnerReference {
-	return metav1.OwnerReference{APIVersion: "v1", Kind: "ConfigMap", Name: c.Name, UID: c.UID, Controller: &controls}
+	return metav1.OwnerReference{
+		APIVersion: "v1",
+		Kind:       "ConfigMap",
+		Name:       c.Name,
+		UID:        c.UID,
+		Controller: &controls,
+	}
 }
 
-// label sets a label of an object, as another writer.
+// label replaces the labels of an object by a single one, as another writer.
 func (w *world) label(object client.Object, name, value string) {
 	w.check(w.server.Change(w.Context(), object, func() { object.SetLabels(map[string]string{name: value}) }))
 }

@@ -25,15 +25,28 @@ import (
 )
 
 var (
-	readsSecrets    = harkctrl.WrapOptions{For: &corev1.ConfigMap{}, Reads: []client.Object{&corev1.Secret{}}}
-	demandsSecrets  = harkctrl.WrapOptions{For: &corev1.ConfigMap{}, OnDemand: []client.Object{&corev1.Secret{}}}
-	inTwoNamespaces = cache.Options{DefaultNamespaces: map[string]cache.Config{"default": {}, "kube-system": {}}}
+	readsSecrets = harkctrl.WrapOptions{
+		For:   &corev1.ConfigMap{},
+		Reads: []client.Object{&corev1.Secret{}},
+	}
+	demandsSecrets = harkctrl.WrapOptions{
+		For:      &corev1.ConfigMap{},
+		OnDemand: []client.Object{&corev1.Secret{}},
+	}
+	inTwoNamespaces = cache.Options{
+		DefaultNamespaces: map[string]cache.Config{"default": {}, "kube-system": {}},
+	}
 )
 
 // buildWrapped adds a controller of ConfigMaps with a wrapper.
-func (w *world) buildWrapped(mgr ctrl.Manager, o harkctrl.WrapOptions, r reconcile.Func, options ...builder.ForOption) {
+func (w *world) buildWrapped(
+	mgr ctrl.Manager, o harkctrl.WrapOptions, r reconcile.Func, options ...builder.ForOption,
+) {
 	wrapper := must(harkctrl.Wrap(mgr, r, o))
-	w.check(ctrl.NewControllerManagedBy(mgr).For(o.For, options...).WatchesRawSource(wrapper.Source()).Complete(wrapper.Reconciler()))
+	w.check(ctrl.NewControllerManagedBy(mgr).
+		For(o.For, options...).
+		WatchesRawSource(wrapper.Source()).
+		Complete(wrapper.Reconciler()))
 }
 
 // getsItsSecret returns a Reconciler that notes the password in the Secret of its own name.
@@ -51,6 +64,7 @@ func TestWrapper_reconcilesTheReadersOfAChange(t *testing.T) {
 		c, err := harkctrl.NewCache(config, o)
 		return struct{ cache.Cache }{c}, err
 	}
+
 	for name, options := range map[string]ctrl.Options{
 		"plain":             {},
 		"namespaces":        {Cache: inTwoNamespaces},
@@ -65,14 +79,19 @@ func TestWrapper_reconcilesTheReadersOfAChange(t *testing.T) {
 					a := w.createSecret("a")
 					mgr := struct{ ctrl.Manager }{w.newManager(options)}
 					w.buildWrapped(mgr, o, w.getsItsSecret(mgr))
+
 					w.start(mgr)
 					w.expect("a:swordfish", "b:")
+
 					w.createSecret("unread")
 					w.expect()
+
 					w.createSecret("b")
 					w.expect("b:swordfish")
+
 					w.check(w.server.Change(w.Context(), a, func() { a.Data["password"] = []byte("new") }))
 					w.expect("a:new")
+
 					w.check(w.server.Delete(w.Context(), a))
 					w.expect("a:")
 				})
@@ -88,26 +107,35 @@ func TestWrapper_reconcilesTheReadersOfAList(t *testing.T) {
 		for _, selecting := range []func(string) client.ListOption{byLabel, byField} {
 			inWorld(t, func(w *world) {
 				mgr := w.newManager(ctrl.Options{Cache: inTwoNamespaces})
-				w.check(mgr.GetFieldIndexer().IndexField(w.Context(), &corev1.Secret{}, "app", func(s client.Object) []string {
-					return []string{s.GetLabels()["app"]}
-				}))
-				wrapper := must(harkctrl.Wrap(mgr, reconcile.Func(func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
-					var secrets corev1.SecretList
-					err := mgr.GetClient().List(ctx, &secrets, selecting(r.Name))
-					w.seen.add("%s:%d", r.Name, len(secrets.Items))
-					return ctrl.Result{}, err
-				}), o))
-				plain := must(controller.New("configmap", mgr, controller.Options{Reconciler: wrapper.Reconciler()}))
-				w.check(plain.Watch(source.Kind(mgr.GetCache(), o.For, handler.EventHandler(&handler.EnqueueRequestForObject{}))))
+				w.check(mgr.GetFieldIndexer().IndexField(w.Context(), &corev1.Secret{}, "app",
+					func(s client.Object) []string {
+						return []string{s.GetLabels()["app"]}
+					}))
+
+				wrapper := must(harkctrl.Wrap(mgr, reconcile.Func(
+					func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
+						var secrets corev1.SecretList
+						err := mgr.GetClient().List(ctx, &secrets, selecting(r.Name))
+						w.seen.add("%s:%d", r.Name, len(secrets.Items))
+						return ctrl.Result{}, err
+					},
+				), o))
+				plain := must(controller.New("configmap", mgr,
+					controller.Options{Reconciler: wrapper.Reconciler()}))
+				w.check(plain.Watch(source.Kind(mgr.GetCache(), o.For,
+					handler.EventHandler(&handler.EnqueueRequestForObject{}))))
 				w.check(plain.Watch(wrapper.Source()))
+
 				for _, name := range []string{"a", "b", "c"} {
 					w.createConfigMap(name)
 				}
 				secret := w.createSecret("s")
 				w.start(mgr)
 				w.expect("a:0", "b:0", "c:0")
+
 				w.label(secret, "app", "a")
 				w.expect("a:1")
+
 				w.label(secret, "app", "b")
 				w.expect("a:0", "b:1")
 			})
@@ -124,10 +152,14 @@ func TestWrapper_fetchesEachVersionOnceOnDemand(t *testing.T) {
 		mgr := w.newManager(ctrl.Options{})
 		w.buildWrapped(mgr, demandsSecrets, w.getsItsSecret(mgr))
 		w.start(mgr)
+
+		// The Secret is read three times, in two versions. Each fetch is a list
+		// request.
 		w.label(owner, "again", "yes")
 		w.pass(time.Second)
 		w.label(secret, "changed", "yes")
 		w.expect("a:swordfish", "a:swordfish", "a:swordfish", "without:")
+
 		if lists, watches := w.requests("list", "secrets"), w.requests("watch", "secrets"); lists != 2 || watches != 1 {
 			t.Errorf("%d lists and %d watches of Secrets, want 2 and 1", lists, watches)
 		}
@@ -141,15 +173,20 @@ func TestWrapper_forgetsAnObjectWhoseDeletionAPredicateDrops(t *testing.T) {
 		noDeletions := predicate.Funcs{DeleteFunc: func(event.DeleteEvent) bool { return false }}
 		w.buildWrapped(mgr, readsSecrets, w.getsItsSecret(mgr), builder.WithPredicates(noDeletions))
 		w.start(mgr)
+
+		// The deletion causes no reconcile. The expected one is from the start.
 		w.check(w.server.Delete(w.Context(), owner))
 		w.expect("a:")
+
 		w.createSecret("a")
 		w.expect()
 	})
 }
 
 func TestWrapper_namesWhatASetupLacks(t *testing.T) {
-	uncached := ctrl.Options{Client: client.Options{Cache: &client.CacheOptions{DisableFor: readsSecrets.Reads}}}
+	uncached := ctrl.Options{
+		Client: client.Options{Cache: &client.CacheOptions{DisableFor: readsSecrets.Reads}},
+	}
 	for want, c := range map[string]struct {
 		options                         ctrl.Options
 		isStock, noSource, noReconciler bool
@@ -165,6 +202,7 @@ func TestWrapper_namesWhatASetupLacks(t *testing.T) {
 			mgr := w.newManager(c.options)
 			r := reconcile.Reconciler(reconcile.Func(w.note))
 			wrapper := must(harkctrl.Wrap(mgr, r, readsSecrets))
+
 			b := ctrl.NewControllerManagedBy(mgr).For(&corev1.ConfigMap{})
 			if !c.noSource {
 				b.WatchesRawSource(wrapper.Source())
@@ -173,6 +211,7 @@ func TestWrapper_namesWhatASetupLacks(t *testing.T) {
 				r = wrapper.Reconciler()
 			}
 			w.check(b.Complete(r))
+
 			ctx, cancel := context.WithTimeout(w.Context(), time.Minute)
 			defer cancel()
 			if err := mgr.Start(ctx); !strings.Contains(fmt.Sprint(err), want) {
@@ -195,6 +234,7 @@ func TestWrapper_reconcilesTheReaderOfAWriteThatALongOutageHasDropped(t *testing
 		})
 		w.start(mgr)
 		w.check(mgr.GetClient().List(w.Context(), &corev1.SecretList{}))
+
 		write := func(n int) {
 			secret.Labels = map[string]string{"n": fmt.Sprint(n)}
 			w.check(mgr.GetClient().Update(w.Context(), secret))
@@ -205,6 +245,8 @@ func TestWrapper_reconcilesTheReaderOfAWriteThatALongOutageHasDropped(t *testing
 		w.createConfigMap("a")
 		w.expect("1")
 
+		// The cache keeps only the latest writes of a key for its handlers, so
+		// these push out the state that the reconciler has read.
 		for n := range 50 {
 			write(1 + n)
 		}
