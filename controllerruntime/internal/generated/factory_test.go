@@ -1,5 +1,5 @@
-// Package generated_test tests clientgo.Use with the generated code of another API than client-go's. The library's module
-// has no such dependency.
+// Package generated_test tests clientgo.Use with the generated code of another
+// API than client-go's. The library's module has no such dependency.
 package generated_test
 
 import (
@@ -40,12 +40,16 @@ func TestUse_worksWithAGeneratedFake(t *testing.T) {
 
 func startLister(t *testing.T, client clientset.Interface) listers.CustomResourceDefinitionLister {
 	tweak := func(o *metav1.ListOptions) { o.LabelSelector = "!ignored" }
-	factory := externalversions.NewSharedInformerFactoryWithOptions(client, 0, externalversions.WithTweakListOptions(tweak))
+	factory := externalversions.NewSharedInformerFactoryWithOptions(client, 0,
+		externalversions.WithTweakListOptions(tweak))
 	api := client.ApiextensionsV1().CustomResourceDefinitions()
+
+	// Use must notice a forgotten tweak in this factory too.
 	if clientgo.Use(factory, api, nil) == nil {
 		t.Fatal("Use has lost the factory's selector")
 	}
 	rig.Must(t, clientgo.Use(factory, api, tweak))
+
 	factory.Start(t.Context().Done())
 	t.Cleanup(factory.Shutdown)
 	synctest.Wait()
@@ -53,16 +57,21 @@ func startLister(t *testing.T, client clientset.Interface) listers.CustomResourc
 }
 
 func createAndRead(t *testing.T, client clientset.Interface, lister listers.CustomResourceDefinitionLister) {
-	want, err := client.ApiextensionsV1().CustomResourceDefinitions().Create(t.Context(), &apiextensionsv1.CustomResourceDefinition{
-		ObjectMeta: metav1.ObjectMeta{Name: "widgets.example.com"},
-		Spec: apiextensionsv1.CustomResourceDefinitionSpec{
-			Group: "example.com", Scope: apiextensionsv1.NamespaceScoped,
-			Names:    apiextensionsv1.CustomResourceDefinitionNames{Plural: "widgets", Kind: "Widget"},
-			Versions: []apiextensionsv1.CustomResourceDefinitionVersion{{Name: "v1", Served: true, Storage: true}},
-		},
-	}, metav1.CreateOptions{})
+	want, err := client.ApiextensionsV1().CustomResourceDefinitions().Create(t.Context(),
+		&apiextensionsv1.CustomResourceDefinition{
+			ObjectMeta: metav1.ObjectMeta{Name: "widgets.example.com"},
+			Spec: apiextensionsv1.CustomResourceDefinitionSpec{
+				Group: "example.com",
+				Scope: apiextensionsv1.NamespaceScoped,
+				Names: apiextensionsv1.CustomResourceDefinitionNames{Plural: "widgets", Kind: "Widget"},
+				Versions: []apiextensionsv1.CustomResourceDefinitionVersion{
+					{Name: "v1", Served: true, Storage: true},
+				},
+			},
+		}, metav1.CreateOptions{})
 	rig.Must(t, err)
 	synctest.Wait()
+
 	got, err := lister.Get(want.Name)
 	rig.Must(t, err)
 	if diff := cmp.Diff(want, got); diff != "" {
