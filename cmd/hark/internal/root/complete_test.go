@@ -22,8 +22,12 @@ func (c *cluster) complete(args ...string) []string {
 	if result.code != cmdutil.ExitDone {
 		c.t.Fatalf("completion of %q: %s", args, result)
 	}
+
 	lines := strings.Split(strings.TrimSuffix(result.out, "\n"), "\n")
-	if last := lines[len(lines)-1]; last != ":4" { // means: do not complete file names
+
+	// The last line is cobra's directive to the shell. ":4" tells it not to
+	// complete file names.
+	if last := lines[len(lines)-1]; last != ":4" {
 		c.t.Errorf("completion of %q ends with directive %s", args, last)
 	}
 	return lines[:len(lines)-1]
@@ -36,6 +40,7 @@ func TestCompletion_offersKindsNamesNamespacesAndContexts(t *testing.T) {
 	c.createPod("tmp-2")
 	c.createPod("web")
 	c.do(c.Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-1"}}))
+
 	at := "--kubeconfig=" + c.kubeconfig
 	for _, tc := range []struct {
 		args []string
@@ -64,10 +69,13 @@ func TestCompletion_offersKindsNamesNamespacesAndContexts(t *testing.T) {
 		{[]string{"demo", ""}, nil},
 	} {
 		got := c.complete(tc.args...)
-		if d := cmp.Diff(tc.want, got, cmp.Transformer("nil", func(s []string) []string { return append([]string{}, s...) })); d != "" {
+		if d := cmp.Diff(tc.want, got, cmp.Transformer("nil", func(s []string) []string {
+			return append([]string{}, s...)
+		})); d != "" {
 			t.Errorf("%q (-want +got):\n%s", tc.args, d)
 		}
 	}
+
 	if all := c.complete("watch", at, ""); !slices.Contains(all, "pods") || !slices.Contains(all, "nodes") {
 		t.Errorf("kinds: %q", all)
 	}
@@ -81,8 +89,11 @@ func TestCompletion_offersCommandsAndLanguages(t *testing.T) {
 			t.Errorf("%q is not among\n%s", name, commands)
 		}
 	}
+
 	for _, args := range [][]string{{"watch", "--lang", ""}, {"demo", "--lang", ""}} {
-		if got := run(t.Context(), nil, append([]string{"hark", "__complete"}, args...)...).out; !strings.HasPrefix(got, "en\nzh\n") {
+		if got := run(
+			t.Context(), nil, append([]string{"hark", "__complete"}, args...)...,
+		).out; !strings.HasPrefix(got, "en\nzh\n") {
 			t.Errorf("%q offers\n%s", args, got)
 		}
 	}
@@ -92,6 +103,7 @@ func TestCompletion_isEmptyWithoutAServer(t *testing.T) {
 	dir := home(t)
 	path := filepath.Join(dir, "config")
 	write(t, path, strings.ReplaceAll(kubeconfigOfClosedPort, "$CLOSED", closedPort(t)))
+
 	for _, at := range []string{"--kubeconfig=" + path, "--kubeconfig=" + dir + "/none"} {
 		for _, args := range [][]string{{""}, {"pods", ""}, {"pod/"}, {"pods", "-n", ""}, {"--context", "x"}} {
 			got := run(t.Context(), nil, append([]string{"hark", "__complete", "watch", at}, args...)...)
@@ -104,6 +116,7 @@ func TestCompletion_isEmptyWithoutAServer(t *testing.T) {
 
 func TestCompletion_offersFilesForPaths(t *testing.T) {
 	home(t)
+	// The directive ":0" lets the shell complete file names, and ":4" does not.
 	for flag, want := range map[string]string{"--kubeconfig": ":0\n", "--client-key": ":0\n", "--for": ":4\n"} {
 		if got := run(t.Context(), nil, "hark", "__complete", "watch", flag, ""); got.out != want {
 			t.Errorf("%s: %q; want %q", flag, got.out, want)
@@ -121,7 +134,10 @@ func TestCompletion_worksForTheKubectlPlugin(t *testing.T) {
 
 func TestCompletion_hasAScriptForEachShell(t *testing.T) {
 	for shell, part := range map[string]string{
-		"bash": "complete -o default -F __start_hark hark", "zsh": "#compdef hark", "fish": "complete -c hark", "powershell": "Register-ArgumentCompleter",
+		"bash":       "complete -o default -F __start_hark hark",
+		"zsh":        "#compdef hark",
+		"fish":       "complete -c hark",
+		"powershell": "Register-ArgumentCompleter",
 	} {
 		got := run(t.Context(), nil, "hark", "completion", shell)
 		if got.code != cmdutil.ExitDone || !strings.Contains(got.out, part) {

@@ -33,6 +33,7 @@ func inOrder(text string, patterns []string) (missing string) {
 	return ""
 }
 
+// demoInEnglish has patterns that the output of the demo must match, in order.
 var demoInEnglish = []string{
 	`(?m)^kubeconfig: \S+\.kubeconfig$`,
 	`1/7 A pod is created`,
@@ -77,8 +78,12 @@ var demoInChinese = []string{
 	`(?m)^kubeconfig: \S+\.kubeconfig$`,
 	`1/7 一个 Pod 创建、运行、删除`,
 	`(?m)^监听 namespace=default 的 Pod 事件，Ctrl\+C 退出$`,
-	`Added    default/tmp\n`, `phase=Pending\n`, `phase=Running\n`, `Deleted  default/tmp\n`,
-	`2/7 短时间内的大量变化`, `内修改 1000 次：收到 1000 个事件，回调入队 \d+ 次，worker 只运行了 \d+ 次；最后一次读到的是第 1000 次修改`,
+	`Added    default/tmp\n`,
+	`phase=Pending\n`,
+	`phase=Running\n`,
+	`Deleted  default/tmp\n`,
+	`2/7 短时间内的大量变化`,
+	`内修改 1000 次：收到 1000 个事件，回调入队 \d+ 次，worker 只运行了 \d+ 次；最后一次读到的是第 1000 次修改`,
 	`3/7 失败自动重试`, `第 1 次失败`, `第 2 次失败`, `第 3 次成功`,
 	`4/7 一个控制器`, `控制器：default/web 现有 replicas=1，期望 3`, `ready=3/3\n`,
 	`5/7 新对象不必等待积压`, `排在 [1-9]\d* 个旧对象之前`,
@@ -92,10 +97,12 @@ func TestDemo_showsAllParts(t *testing.T) {
 		t.Run(lang, func(t *testing.T) {
 			hark := start(t, nil, "hark", "demo", "--lang", lang)
 			hark.until(hark.out, "end of the play", func(text string) bool { return inOrder(text, want) == "" })
+
 			path := kubeconfigOf(t, hark)
 			if info, err := os.Stat(path); err != nil || info.Mode().Perm()&0o077 != 0 {
 				t.Errorf("kubeconfig: %v, %v", info, err)
 			}
+
 			config, err := clientcmd.BuildConfigFromFlags("", path)
 			if err != nil {
 				t.Fatal(err)
@@ -103,6 +110,7 @@ func TestDemo_showsAllParts(t *testing.T) {
 			if code := get(t, config.Host+"/api/v1/secrets"); code != http.StatusUnauthorized {
 				t.Errorf("/api/v1/secrets without the token: %d; want %d", code, http.StatusUnauthorized)
 			}
+
 			if code := hark.interrupt(); code != cmdutil.ExitDone || hark.err.String() != "" {
 				t.Errorf("exit %d; stderr:\n%s", code, hark.err)
 			}
@@ -120,6 +128,7 @@ func TestDemo_showsCausesBeforeEffects(t *testing.T) {
 	hark := start(t, nil, "hark", "demo")
 	hark.prints("Try it yourself")
 	_, part, _ := strings.Cut(hark.out.String(), "4/7 ")
+
 	running, added := 0, 0
 	scaled, inOrder := false, false
 	for line := range strings.Lines(part) {
@@ -139,6 +148,7 @@ func TestDemo_showsCausesBeforeEffects(t *testing.T) {
 			scaled = true
 		}
 	}
+
 	if added != 3 || running != 3 {
 		t.Errorf("%d pods came, %d run; want 3, 3:\n%s", added, running, part)
 	}
@@ -150,6 +160,7 @@ func TestDemo_showsItsRemainingTime(t *testing.T) {
 	hark.prints("Changes of pods and Deployments in the namespace default appear here")
 	hark.prints("It continues for another ")
 	hark.prints(" (--for 1h0m0s). Ctrl+C to quit\n")
+
 	hark.interrupt()
 	if strings.Contains(hark.out.String(), "Time is up") {
 		t.Errorf("says after Ctrl+C that the time is up:\n%s", hark.out)
@@ -161,9 +172,12 @@ func TestDemo_namesAFolderThatCannotBeWritten(t *testing.T) {
 	for _, name := range []string{"TMPDIR", "TMP", "TEMP"} {
 		t.Setenv(name, missing)
 	}
+
 	got := run(t.Context(), nil, "hark", "demo")
 	want := "\ntry: TMPDIR=DIR hark demo, with a writable directory; " + missing + " is not writable\n"
-	if got.code != cmdutil.ExitError || !strings.HasPrefix(got.err, "error: kubeconfig: ") || !strings.HasSuffix(got.err, want) {
+	if got.code != cmdutil.ExitError ||
+		!strings.HasPrefix(got.err, "error: kubeconfig: ") ||
+		!strings.HasSuffix(got.err, want) {
 		t.Errorf("%s; want %q at the end", got, want)
 	}
 }
@@ -180,8 +194,12 @@ func kubeconfigOf(t *testing.T, hark *live) string {
 func TestDemo_mergesABurstOfChanges(t *testing.T) {
 	hark := start(t, nil, "hark", "demo")
 	hark.prints("Its last run read change")
+
 	found := regexp.MustCompile(`the worker ran (\d+) times`).FindStringSubmatch(hark.out.String())
-	if runs, err := strconv.Atoi(found[1]); err != nil || runs == 0 || runs >= 1000 { // how many are merged depends on the machine
+
+	// How many changes are merged depends on the speed of the computer, so the
+	// bounds are wide.
+	if runs, err := strconv.Atoi(found[1]); err != nil || runs == 0 || runs >= 1000 {
 		t.Errorf("%s runs for 1000 changes", found[1])
 	}
 }
@@ -191,6 +209,7 @@ func TestDemo_reactsToChangesOfTheUser(t *testing.T) {
 	hark := start(t, nil, "hark", "demo")
 	hark.prints("Ctrl+C to quit\n")
 	hark.prints("Try it yourself")
+
 	config, err := clientcmd.BuildConfigFromFlags("", kubeconfigOf(t, hark))
 	if err != nil {
 		t.Fatal(err)
@@ -199,22 +218,31 @@ func TestDemo_reactsToChangesOfTheUser(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := api.CoreV1().Pods("default").Create(t.Context(), pod("hello"), metav1.CreateOptions{}); err != nil {
+
+	if _, err := api.CoreV1().Pods("default").Create(
+		t.Context(), pod("hello"), metav1.CreateOptions{},
+	); err != nil {
 		t.Fatal(err)
 	}
 	hark.prints("Modified default/hello phase=Running\n")
+
 	if err := api.CoreV1().Pods("default").Delete(t.Context(), "hello", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	hark.prints("Deleted  default/hello\n")
 
+	// The demo's controller scales the Deployment back to three replicas.
 	const healed = "has replicas=3: nothing to do"
 	before := strings.Count(hark.out.String(), healed)
 	patch := []byte(`{"spec":{"replicas":1}}`)
-	if _, err := api.AppsV1().Deployments("default").Patch(t.Context(), "web", types.MergePatchType, patch, metav1.PatchOptions{}); err != nil {
+	if _, err := api.AppsV1().Deployments("default").Patch(
+		t.Context(), "web", types.MergePatchType, patch, metav1.PatchOptions{},
+	); err != nil {
 		t.Fatal(err)
 	}
-	hark.until(hark.out, "the controller's answer", func(text string) bool { return strings.Count(text, healed) > before })
+	hark.until(hark.out, "the controller's answer", func(text string) bool {
+		return strings.Count(text, healed) > before
+	})
 }
 
 func TestDemo_canBeInterruptedWhileItGeneratesPods(t *testing.T) {
@@ -223,6 +251,7 @@ func TestDemo_canBeInterruptedWhileItGeneratesPods(t *testing.T) {
 	hooks.DemoPods = 20_000
 	hark := startWith(t, hooks, nil, "hark", "demo")
 	hark.prints("7/7 ")
+
 	if code := hark.interrupt(); code != cmdutil.ExitDone || hark.err.String() != "" {
 		t.Errorf("exit %d; stderr:\n%s", code, hark.err)
 	}
@@ -243,6 +272,7 @@ func TestDemo_endsWithoutAnErrorWhenItsOutputIsClosed(t *testing.T) {
 	hark := start(t, nil, "hark", "demo")
 	hark.prints("kubeconfig: ")
 	path := kubeconfigOf(t, hark)
+
 	hark.out.fail(syscall.EPIPE)
 	if code := hark.exit(); code != cmdutil.ExitDone || hark.err.String() != "" {
 		t.Errorf("exit %d; stderr:\n%s", code, hark.err)

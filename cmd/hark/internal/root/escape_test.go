@@ -18,6 +18,7 @@ import (
 )
 
 func TestOutput_hasNoEscapeSequencesOfATenant(t *testing.T) {
+	// This name would set the title of a terminal and clear its screen.
 	const name = "esc\x1b]0;x\a\u009b2J\x7f"
 	check := func(what, output string) {
 		t.Helper()
@@ -25,22 +26,32 @@ func TestOutput_hasNoEscapeSequencesOfATenant(t *testing.T) {
 			t.Errorf("%q prints %q", what, output)
 		}
 	}
+
 	c := newCluster(t, harktest.Options{})
 	t.Setenv("KUBECONFIG", c.kubeconfig)
 	for _, name := range []string{name, "escape"} {
-		c.do(c.Create(t.Context(), &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}}))
+		c.do(c.Create(t.Context(), &rbacv1.Role{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
+		}))
 	}
+
 	for _, format := range []string{"--diff", "-oname", "-ojson", "-oyaml"} {
 		hark := c.watch("roles", format).listens(1)
 		hark.interrupt()
 		check(format, hark.out.String())
 	}
+
 	board := dash.New(dash.Options{Program: name})
-	board.Attach(shownKeys{name: name, keys: []telemetry.KeyStatus{{Key: watch.Key{Namespace: "a", Name: name}, State: telemetry.Parked, Error: name}}})
+	board.Attach(shownKeys{name: name, keys: []telemetry.KeyStatus{
+		{Key: watch.Key{Namespace: "a", Name: name}, State: telemetry.Parked, Error: name},
+	}})
 	server := httptest.NewServer(board)
 	defer server.Close()
+
 	for _, args := range [][]string{
-		{"inspect", server.URL}, {"inspect", server.URL, "-ojson"}, {"inspect", server.URL, name + "/a/" + name},
+		{"inspect", server.URL},
+		{"inspect", server.URL, "-ojson"},
+		{"inspect", server.URL, name + "/a/" + name},
 		{"run", "roles", "--once", "--max-tries=1", "--", program(t, "refusing")},
 		{"__complete", "watch", "roles", ""},
 	} {

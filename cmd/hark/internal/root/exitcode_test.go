@@ -20,8 +20,10 @@ func TestRun_failsIfNoProcessWasKnownToWork(t *testing.T) {
 		c.Inject(harktest.Fault{Resource: "leases", Code: 403, Message: "no leases for you"})
 		hark := c.run("configmaps", flag, "--", program(t, "quiet")).listens(1)
 		hark.says("no leases for you")
+
 		hark.cancel(cmdutil.ErrTimeUp)
-		if code := hark.exit(); code != cmdutil.ExitError || !strings.Contains(hark.err.String(), "error: no leader was ever seen") {
+		if code := hark.exit(); code != cmdutil.ExitError ||
+			!strings.Contains(hark.err.String(), "error: no leader was ever seen") {
 			t.Errorf("%s: exit %d; want 1\n%s", flag, code, hark.err)
 		}
 	}
@@ -30,8 +32,12 @@ func TestRun_failsIfNoProcessWasKnownToWork(t *testing.T) {
 func TestRun_failsIfWhenFailedAndTheCommandEndsByItself(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("a", "1")
-	for when, want := range map[string]int{"object.missing == 1": cmdutil.ExitError, "false": cmdutil.ExitDone} {
-		got := run(t.Context(), nil, "hark", "run", "configmaps", "--once", "--kubeconfig", c.kubeconfig, "--when", when, "--", program(t, "quiet"))
+	for when, want := range map[string]int{
+		"object.missing == 1": cmdutil.ExitError,
+		"false":               cmdutil.ExitDone,
+	} {
+		got := run(t.Context(), nil, "hark", "run", "configmaps", "--once", "--kubeconfig", c.kubeconfig,
+			"--when", when, "--", program(t, "quiet"))
 		if got.code != want {
 			t.Errorf("--when %q: want exit %d: %s", when, want, got)
 		}
@@ -41,7 +47,9 @@ func TestRun_failsIfWhenFailedAndTheCommandEndsByItself(t *testing.T) {
 func TestRun_rejectsOnceWithoutAdd(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	for flag, want := range map[string]int{
-		"--on=delete": cmdutil.ExitUsage, "--on=add": cmdutil.ExitDone, "--state=" + filepath.Join(t.TempDir(), "state"): cmdutil.ExitDone,
+		"--on=delete": cmdutil.ExitUsage,
+		"--on=add":    cmdutil.ExitDone,
+		"--state=" + filepath.Join(t.TempDir(), "state"): cmdutil.ExitDone,
 	} {
 		hark := c.run("configmaps", "--once", "--on=update", flag, "--", program(t, "quiet"))
 		if code := hark.exit(); code != want {
@@ -56,10 +64,14 @@ func TestServers_dropARequestWhoseBodyNeverComes(t *testing.T) {
 	hooks.ReadTimeout = 50 * time.Millisecond
 	for _, flag := range []string{"--dash", "--health"} {
 		addr, _ := healthAddress(t)
-		startWith(t, hooks, nil, "hark", "run", "configmaps", "--kubeconfig", c.kubeconfig, flag, addr, "--", program(t, "quiet")).listens(1)
+		startWith(t, hooks, nil, "hark", "run", "configmaps", "--kubeconfig", c.kubeconfig,
+			flag, addr, "--", program(t, "quiet")).listens(1)
+
 		conn, err := net.Dial("tcp", addr)
 		c.do(err)
 		c.do(conn.SetDeadline(time.Now().Add(patience)))
+
+		// The request announces ten bytes of body, and never sends them.
 		_, _ = io.WriteString(conn, "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 10\r\n\r\n")
 		if _, err := io.Copy(io.Discard, conn); os.IsTimeout(err) {
 			t.Errorf("%s keeps the connection", flag)

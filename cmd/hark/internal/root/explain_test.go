@@ -23,16 +23,48 @@ func TestExplain_wordsErrorsLikeKubectl(t *testing.T) {
 		want string
 		try  bool
 	}{
-		{"not found", apierrors.NewNotFound(pods, "a"), `Error from server (NotFound): pods "a" not found`, false},
-		{"forbidden", apierrors.NewForbidden(pods, "a", errors.New("no")), `Error from server (Forbidden): pods "a" is forbidden: no`, true},
-		{"unauthorized", apierrors.NewUnauthorized("x"), "error: You must be logged in to the server (Unauthorized)", true},
-		{"no reason", &watch.Error{Type: watch.ErrorUnavailable, Code: 500, Message: "list pods: broken"}, "Error from server: list pods: broken", false},
-		{"refused by a source", &watch.Error{Type: watch.ErrorTooManyRequests, Code: http.StatusTooManyRequests, Message: "wait"},
-			"Error from server (TooManyRequests): wait", false},
-		{"no answer at all", &watch.Error{Type: watch.ErrorUnavailable, Err: errors.New("no such host")},
-			"Unable to connect to the server: 127.0.0.1:1: no such host", true},
-		{"refused by a proxy", &net.OpError{Op: "proxyconnect", Err: errors.New("dial tcp 127.0.0.1:2: connection refused")},
-			"Unable to connect to the proxy: dial tcp 127.0.0.1:2: connection refused", true},
+		{
+			"not found",
+			apierrors.NewNotFound(pods, "a"),
+			`Error from server (NotFound): pods "a" not found`,
+			false,
+		},
+		{
+			"forbidden",
+			apierrors.NewForbidden(pods, "a", errors.New("no")),
+			`Error from server (Forbidden): pods "a" is forbidden: no`,
+			true,
+		},
+		{
+			"unauthorized",
+			apierrors.NewUnauthorized("x"),
+			"error: You must be logged in to the server (Unauthorized)",
+			true,
+		},
+		{
+			"no reason",
+			&watch.Error{Type: watch.ErrorUnavailable, Code: 500, Message: "list pods: broken"},
+			"Error from server: list pods: broken",
+			false,
+		},
+		{
+			"refused by a source",
+			&watch.Error{Type: watch.ErrorTooManyRequests, Code: http.StatusTooManyRequests, Message: "wait"},
+			"Error from server (TooManyRequests): wait",
+			false,
+		},
+		{
+			"no answer at all",
+			&watch.Error{Type: watch.ErrorUnavailable, Err: errors.New("no such host")},
+			"Unable to connect to the server: 127.0.0.1:1: no such host",
+			true,
+		},
+		{
+			"refused by a proxy",
+			&net.OpError{Op: "proxyconnect", Err: errors.New("dial tcp 127.0.0.1:2: connection refused")},
+			"Unable to connect to the proxy: dial tcp 127.0.0.1:2: connection refused",
+			true,
+		},
 	} {
 		s := cmdutil.NewEnv(cmdutil.Process{Args: []string{"hark"}, Getenv: environment(nil).get})
 		f := connect.Explain(s, &connect.ServerError{Host: "https://127.0.0.1:1", Err: tc.err})
@@ -44,7 +76,9 @@ func TestExplain_wordsErrorsLikeKubectl(t *testing.T) {
 
 func TestExplain_showsARejectedWatchAsAnErrorFromTheServer(t *testing.T) {
 	s := cmdutil.NewEnv(cmdutil.Process{Args: []string{"hark"}, Getenv: environment(nil).get})
-	f := connect.Explain(s, &follow.RefusedError{Err: &watch.Error{Type: watch.ErrorInvalid, Code: 400, Message: "bad selector"}})
+	f := connect.Explain(s, &follow.RefusedError{
+		Err: &watch.Error{Type: watch.ErrorInvalid, Code: 400, Message: "bad selector"},
+	})
 	if want := "Error from server (BadRequest): bad selector"; f.Message != want {
 		t.Errorf("message %q; want %q", f.Message, want)
 	}

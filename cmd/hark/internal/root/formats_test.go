@@ -26,6 +26,7 @@ var varying = []struct {
 	{regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}`), "UID"},
 }
 
+// normal replaces the times and UIDs in an output with placeholders.
 func normal(output string) string {
 	for _, v := range varying {
 		output = v.pattern.ReplaceAllString(output, v.with)
@@ -42,7 +43,9 @@ func web() *appsv1.Deployment {
 			Selector: &metav1.LabelSelector{MatchLabels: labels},
 			Template: corev1.PodTemplateSpec{
 				ObjectMeta: metav1.ObjectMeta{Labels: labels},
-				Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "nginx", Image: "nginx:1.27"}}},
+				Spec: corev1.PodSpec{
+					Containers: []corev1.Container{{Name: "nginx", Image: "nginx:1.27"}},
+				},
 			},
 		},
 	}
@@ -60,25 +63,31 @@ func (c *cluster) changeInOrder(hark *live) {
 		count++
 		hark.until(hark.out, "the next event", func(text string) bool { return eventsIn(text) >= count })
 	}
+
 	step(c.Create(ctx, d))
 	step(c.Change(ctx, d, func() {
 		d.Spec.Replicas = new(int32(3))
 		d.Spec.Template.Spec.Containers[0].Image = "nginx:1.28"
 	}))
 	step(c.ChangeStatus(ctx, d, func() { d.Status.Replicas, d.Status.ReadyReplicas = 3, 1 }))
+
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-1"}}
 	step(c.Create(ctx, node))
 	step(c.ChangeStatus(ctx, node, func() {
 		node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
 	}))
+
 	step(c.Delete(ctx, d))
 }
 
 // eventsIn returns the number of events in an output of any format.
 func eventsIn(output string) int {
+	// Each JSON or YAML document has one field "schema".
 	if documents := strings.Count(output, "schema"); documents > 0 {
 		return documents
 	}
+
+	// In text, the details of an event are indented below its first line.
 	count := 0
 	for line := range strings.Lines(output) {
 		if !strings.HasPrefix(line, " ") {
@@ -104,6 +113,7 @@ func TestFormats_matchTheRecordedOutput(t *testing.T) {
 			hark := c.watch(append([]string{"deploy,nodes"}, strings.Fields(args)...)...)
 			c.changeInOrder(hark.listens(2))
 			hark.interrupt()
+
 			got := normal(hark.out.String()) + "! " + normal(hark.err.String())
 			file := filepath.Join("testdata", "live", name+".golden")
 			if *rewrite {
@@ -124,24 +134,31 @@ func TestFormats_showNoValuesOfSecrets(t *testing.T) {
 	const password, changed = "correct-horse", "battery-staple"
 	hidden := []string{
 		password, changed,
-		base64.StdEncoding.EncodeToString([]byte(password)), base64.StdEncoding.EncodeToString([]byte(changed)),
+		base64.StdEncoding.EncodeToString([]byte(password)),
+		base64.StdEncoding.EncodeToString([]byte(changed)),
 	}
+
 	for _, args := range []string{"", "--explain", "--diff", "-o json --diff", "-o yaml --diff", "-o name"} {
 		t.Run(args, func(t *testing.T) {
 			c := newCluster(t, harktest.Options{})
 			hark := c.watch(append([]string{"secrets"}, strings.Fields(args)...)...)
 			s := &corev1.Secret{
 				ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s", Annotations: map[string]string{
-					"kubectl.kubernetes.io/last-applied-configuration": `{"stringData":{"password":"` + password + `"}}`,
+					"kubectl.kubernetes.io/last-applied-configuration": `{"stringData":{"password":"` +
+						password + `"}}`,
 				}},
 				StringData: map[string]string{"password": password},
 			}
+
 			c.do(c.Create(t.Context(), s))
 			hark.until(hark.out, "the secret", func(text string) bool { return eventsIn(text) == 1 })
+
 			c.do(c.Change(t.Context(), s, func() { s.Data["password"] = []byte(changed) }))
 			hark.until(hark.out, "its change", func(text string) bool { return eventsIn(text) == 2 })
+
 			c.do(c.Delete(t.Context(), s))
 			hark.until(hark.out, "its end", func(text string) bool { return eventsIn(text) == 3 })
+
 			hark.interrupt()
 			for _, value := range hidden {
 				if strings.Contains(hark.out.String()+hark.err.String(), value) {
@@ -182,13 +199,16 @@ func TestWatch_showsKindsAndNamespaceInItsBanner(t *testing.T) {
 func TestWatch_followsAllNamespacesOrOne(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	all, one := c.watch("pods", "-A", "-n", "default"), c.watch("pods")
+
 	far := pod("far")
 	far.Namespace = "kube-system"
 	c.do(c.Create(t.Context(), far))
 	all.prints("Added    kube-system/far 0/1 Pending\n")
+
 	c.createPod("near")
 	all.prints("Added    default/near 0/1 Pending\n")
 	one.prints("Added    default/near 0/1 Pending\n")
+
 	one.interrupt()
 	if strings.Contains(one.out.String(), "far") {
 		t.Errorf("another namespace is shown:\n%s", one.out)
@@ -198,18 +218,22 @@ func TestWatch_followsAllNamespacesOrOne(t *testing.T) {
 func TestWatch_showsOnlyObjectsThatMatchItsSelectors(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	byLabel, byField := c.watch("pods", "-l", "app=web"), c.watch("pods", "--field-selector", "metadata.name=b")
+
 	a, b := pod("a"), pod("b")
 	a.Labels, b.Labels = map[string]string{"app": "web"}, map[string]string{"app": "db"}
 	c.do(c.Create(t.Context(), a))
 	c.do(c.Create(t.Context(), b))
 	byLabel.prints("Added    default/a 0/1 Pending\n")
 	byField.prints("Added    default/b 0/1 Pending\n")
+
 	// A pod that no longer matches the selector is reported as deleted.
 	c.do(c.Change(t.Context(), a, func() { a.Labels["app"] = "db" }))
 	byLabel.prints("Deleted  default/a\n")
+
 	byLabel.interrupt()
 	byField.interrupt()
-	if strings.Contains(byLabel.out.String(), "default/b") || strings.Contains(byField.out.String(), "default/a") {
+	if strings.Contains(byLabel.out.String(), "default/b") ||
+		strings.Contains(byField.out.String(), "default/a") {
 		t.Errorf("by label:\n%s\nby field:\n%s", byLabel.out, byField.out)
 	}
 }

@@ -25,7 +25,11 @@ func get(t *testing.T, url string) int {
 	if err != nil {
 		t.Fatal(err)
 	}
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
+
+	client := &http.Client{Transport: &http.Transport{
+		DisableKeepAlives: true,
+		TLSClientConfig:   &tls.Config{InsecureSkipVerify: true},
+	}}
 	answer, err := client.Do(request)
 	if err != nil {
 		t.Fatal(err)
@@ -34,7 +38,8 @@ func get(t *testing.T, url string) int {
 	return answer.StatusCode
 }
 
-// needs skips a test that lacks a program. In CI the test fails instead.
+// needs skips the test if one of the programs is not installed. In CI, a
+// missing kubectl fails the test instead.
 func needs(t *testing.T, programs ...string) {
 	t.Helper()
 	for _, program := range programs {

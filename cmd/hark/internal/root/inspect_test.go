@@ -44,13 +44,23 @@ type shownKeys struct {
 }
 
 func (c shownKeys) Status() telemetry.Status {
-	return telemetry.Status{Name: cmp.Or(c.name, "rollout"), Synced: true, Workers: 2, Informers: c.informers, Replicas: membership.Status{Identity: "a", Leases: c.leases}, Kind: kube.Kind{
-		GVR: corev1.SchemeGroupVersion.WithResource("configmaps"), GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap"),
-	}}
+	return telemetry.Status{
+		Name:      cmp.Or(c.name, "rollout"),
+		Synced:    true,
+		Workers:   2,
+		Informers: c.informers,
+		Replicas:  membership.Status{Identity: "a", Leases: c.leases},
+		Kind: kube.Kind{
+			GVR: corev1.SchemeGroupVersion.WithResource("configmaps"),
+			GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap"),
+		},
+	}
 }
+
 func (c shownKeys) Keys() []telemetry.KeyStatus  { return c.keys }
 func (c shownKeys) Objects(func(watch.Key) bool) {}
 func (c shownKeys) Requeue(watch.Key) error      { return nil }
+
 func (c shownKeys) Object(k watch.Key) (*wire.Object, bool) {
 	object, err := codec.Encode(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: k.Name}})
 	return object, err == nil
@@ -62,10 +72,17 @@ func dashboard(t *testing.T, actions bool) (addr string) {
 	board := dash.New(dash.Options{Program: "web-operator", Actions: actions})
 	since := time.Now().Add(-time.Hour)
 	board.Attach(shownKeys{keys: []telemetry.KeyStatus{
-		{Key: watch.Key{Namespace: "shop", Name: "checkout"}, State: telemetry.Parked, Since: since, Tries: 3, Error: "spec.image: Required value"},
+		{
+			Key:   watch.Key{Namespace: "shop", Name: "checkout"},
+			State: telemetry.Parked, Since: since, Tries: 3, Error: "spec.image: Required value",
+		},
 		{Key: watch.Key{Namespace: "shop", Name: "cart"}, State: telemetry.Queued, Since: since},
-		{Key: watch.Key{Namespace: "data", Name: "cart"}, State: telemetry.Queued, Since: since, Cause: &telemetry.Cause{Reason: telemetry.ReasonInitial}},
+		{
+			Key:   watch.Key{Namespace: "data", Name: "cart"},
+			State: telemetry.Queued, Since: since, Cause: &telemetry.Cause{Reason: telemetry.ReasonInitial},
+		},
 	}})
+
 	server := httptest.NewServer(board)
 	t.Cleanup(server.Close)
 	return strings.TrimPrefix(server.URL, "http://")
@@ -77,11 +94,23 @@ func TestInspect_showsFailingKeysAndTheirErrors(t *testing.T) {
 		args string
 		want []string
 	}{
-		{"inspect " + addr, []string{`^web-operator  up \d+ms  \d\d:`, `! rollout/shop/checkout is parked, not retried any more +60m +spec.image: Required value`,
-			`rollout +has a backlog|rollout +keeping up`, `rollout/shop/checkout +parked +60m +3`}},
+		{"inspect " + addr, []string{
+			`^web-operator  up \d+ms  \d\d:`,
+			`! rollout/shop/checkout is parked, not retried any more +60m +spec.image: Required value`,
+			`rollout +has a backlog|rollout +keeping up`,
+			`rollout/shop/checkout +parked +60m +3`,
+		}},
 		{"inspect --lang zh http://" + addr + "/#token=x", []string{`rollout/shop/checkout 已搁置，不再重试`}},
-		{"inspect " + addr + " checkout", []string{`^rollout/shop/checkout  ConfigMap  parked`, `ERROR +spec.image: Required value`, `kind: ConfigMap`}},
-		{"inspect " + addr + " data/cart", []string{`^rollout/data/cart  ConfigMap  queued`, `WHY +existed at the start`, `AHEAD +1`}},
+		{"inspect " + addr + " checkout", []string{
+			`^rollout/shop/checkout  ConfigMap  parked`,
+			`ERROR +spec.image: Required value`,
+			`kind: ConfigMap`,
+		}},
+		{"inspect " + addr + " data/cart", []string{
+			`^rollout/data/cart  ConfigMap  queued`,
+			`WHY +existed at the start`,
+			`AHEAD +1`,
+		}},
 	} {
 		got := run(t.Context(), nil, append([]string{"hark"}, strings.Fields(c.args)...)...)
 		if missing := inOrder(got.out, c.want); got.code != cmdutil.ExitDone || got.err != "" || missing != "" {
@@ -108,7 +137,13 @@ func TestInspect_showsWhatAKeyReads(t *testing.T) {
 	board := dash.New(dash.Options{})
 	hooks := board.Attach(readingKeys{})
 	ended := &telemetry.Reconcile{Causes: []telemetry.Cause{
-		{Reason: telemetry.ReasonWatch, Read: true, Kind: secretKind, Key: watch.Key{Namespace: "shop", Name: "login"}, Type: watch.EventModified},
+		{
+			Reason: telemetry.ReasonWatch,
+			Read:   true,
+			Kind:   secretKind,
+			Key:    watch.Key{Namespace: "shop", Name: "login"},
+			Type:   watch.EventModified,
+		},
 	}}
 	ended.Item = watch.Key{Namespace: "shop", Name: "cart"}
 	ended.Started = time.Now()
@@ -116,8 +151,13 @@ func TestInspect_showsWhatAKeyReads(t *testing.T) {
 	hooks.Ended(t.Context(), ended)
 	server := httptest.NewServer(board)
 	defer server.Close()
+
 	for lang, want := range map[string][]string{
-		"en": {`READS +Secret shop/login`, `READS +list of Secret in shop: app=web`, `Secret login \w+, which it reads`},
+		"en": {
+			`READS +Secret shop/login`,
+			`READS +list of Secret in shop: app=web`,
+			`Secret login \w+, which it reads`,
+		},
 		"zh": {`读取 +Secret shop/login`, `shop 中的 Secret 列表`, `此 key 读取了它`},
 	} {
 		got := run(t.Context(), nil, "hark", "inspect", "--lang", lang, server.URL, "rollout/shop/cart")
@@ -131,35 +171,64 @@ func TestInspect_staysTrueUnderABacklog(t *testing.T) {
 	board := dash.New(dash.Options{})
 	since := time.Now().Add(-time.Hour)
 	hooks := board.Attach(shownKeys{keys: []telemetry.KeyStatus{
-		{Key: watch.Key{Namespace: "data", Name: "hangs"}, State: telemetry.Running, Since: since, Stuck: true, Stack: "main.reconcile\n\tmain.go:12\n"},
+		{
+			Key:   watch.Key{Namespace: "data", Name: "hangs"},
+			State: telemetry.Running, Since: since, Stuck: true, Stack: "main.reconcile\n\tmain.go:12\n",
+		},
 		{Key: watch.Key{Namespace: "shop", Name: "first"}, State: telemetry.Queued, Since: since},
-		{Key: watch.Key{Namespace: "shop", Name: "fails"}, State: telemetry.Queued, Since: since, Failing: true, Tries: 13, Error: "refused",
-			Class: workqueue.Routine, Lane: "tenant-a", Wait: 42 * time.Second},
-		{Key: watch.Key{Namespace: "shop", Name: "limited"}, State: telemetry.Retrying, Since: since, Failing: true, Tries: 2, Error: "refused", Next: since, Limited: true},
+		{
+			Key:   watch.Key{Namespace: "shop", Name: "fails"},
+			State: telemetry.Queued, Since: since, Failing: true, Tries: 13, Error: "refused",
+			Class: workqueue.Routine, Lane: "tenant-a", Wait: 42 * time.Second,
+		},
+		{
+			Key:   watch.Key{Namespace: "shop", Name: "limited"},
+			State: telemetry.Retrying, Since: since, Failing: true, Tries: 2, Error: "refused",
+			Next: since, Limited: true,
+		},
 	}})
-	written, err := codec.Encode(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "a", ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "ci-bot"}}}})
+
+	written, err := codec.Encode(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+		Name:          "a",
+		ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "ci-bot"}},
+	}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	hooks.Changed(telemetry.Cause{Reason: telemetry.ReasonWatch, Kind: &kube.Kind{}, New: written})
 	server := httptest.NewServer(board)
 	defer server.Close()
+
 	for args, want := range map[string][]string{
-		"": {`! rollout/data/hangs is stuck`, `! 2 keys fail and are retried +60m +refused`, `FAILING`, `1/2 +2 `, `NAMESPACE +QUEUED +WORKER TIME +CACHED`,
-			`data +0 +60s`, `shop +2 `, `WRITER +CHANGES`, `ci-bot +1`, `rollout/shop/fails +queued +60m +13 +about 42s +refused`, `limited +retrying +60m +2 +retry limit`},
+		"": {
+			`! rollout/data/hangs is stuck`,
+			`! 2 keys fail and are retried +60m +refused`,
+			`FAILING`,
+			`1/2 +2 `,
+			`NAMESPACE +QUEUED +WORKER TIME +CACHED`,
+			`data +0 +60s`,
+			`shop +2 `,
+			`WRITER +CHANGES`,
+			`ci-bot +1`,
+			`rollout/shop/fails +queued +60m +13 +about 42s +refused`,
+			`limited +retrying +60m +2 +retry limit`,
+		},
 		"--lang zh": {`rollout/data/hangs 卡住了`, `负载来自哪里`, `写入方`},
 		"hangs":     {`ConfigMap  stuck`, `STACK`, `main.reconcile`, `    main.go:12`},
-		"fails":     {`ERROR +refused`, `CLASS +routine`, `LANE +tenant-a`, `EXPECTED WAIT +about 42s`, `AHEAD +1`},
-		"limited":   {`WAITS FOR +retry limit`},
+		"fails": {
+			`ERROR +refused`, `CLASS +routine`, `LANE +tenant-a`, `EXPECTED WAIT +about 42s`, `AHEAD +1`,
+		},
+		"limited": {`WAITS FOR +retry limit`},
 	} {
-		got := run(t.Context(), nil, append([]string{"hark", "inspect", server.URL}, strings.Fields(args)...)...)
+		got := run(t.Context(), nil,
+			append([]string{"hark", "inspect", server.URL}, strings.Fields(args)...)...)
 		if missing := inOrder(got.out, want); got.code != cmdutil.ExitDone || missing != "" {
 			t.Errorf("%s: no %s in\n%s", args, missing, got)
 		}
 	}
 }
 
-// growingKeys is a controller that gets a key after it was first asked.
+// growingKeys is a controller that has no keys in the first call of Keys.
 type growingKeys struct {
 	shownKeys
 	asked *atomic.Bool
@@ -174,11 +243,20 @@ func (c growingKeys) Keys() []telemetry.KeyStatus {
 
 func TestInspect_findsAKeyThatIsNewerThanTheLastList(t *testing.T) {
 	board := dash.New(dash.Options{})
-	board.Attach(growingKeys{shownKeys{keys: []telemetry.KeyStatus{{Key: watch.Key{Namespace: "shop", Name: "new"}, State: telemetry.Queued}}}, new(atomic.Bool)})
+	board.Attach(growingKeys{
+		shownKeys{keys: []telemetry.KeyStatus{
+			{Key: watch.Key{Namespace: "shop", Name: "new"}, State: telemetry.Queued},
+		}},
+		new(atomic.Bool),
+	})
 	server := httptest.NewServer(board)
 	defer server.Close()
+
+	// The first command makes the dashboard list the keys while there are none.
 	run(t.Context(), nil, "hark", "inspect", server.URL)
-	if got := run(t.Context(), nil, "hark", "inspect", server.URL, "shop/new"); !strings.HasPrefix(got.out, "rollout/shop/new  ConfigMap  queued") {
+	if got := run(
+		t.Context(), nil, "hark", "inspect", server.URL, "shop/new",
+	); !strings.HasPrefix(got.out, "rollout/shop/new  ConfigMap  queued") {
 		t.Errorf("%s; want the key", got)
 	}
 }
@@ -186,11 +264,16 @@ func TestInspect_findsAKeyThatIsNewerThanTheLastList(t *testing.T) {
 func TestInspect_printsTheDocumentAsJSON(t *testing.T) {
 	addr := dashboard(t, false)
 	var status dashapi.Status
-	if got := run(t.Context(), nil, "hark", "inspect", addr, "-o", "json"); json.Unmarshal([]byte(got.out), &status) != nil || status.Schema != dashapi.Schema {
+	if got := run(
+		t.Context(), nil, "hark", "inspect", addr, "-o", "json",
+	); json.Unmarshal([]byte(got.out), &status) != nil || status.Schema != dashapi.Schema {
 		t.Errorf("%s; want a document of %s", got, dashapi.Schema)
 	}
+
 	var details dashapi.KeyDetails
-	if got := run(t.Context(), nil, "hark", "inspect", addr, "rollout/shop/checkout", "-o", "json"); json.Unmarshal([]byte(got.out), &details) != nil || details.Tries != 3 {
+	if got := run(
+		t.Context(), nil, "hark", "inspect", addr, "rollout/shop/checkout", "-o", "json",
+	); json.Unmarshal([]byte(got.out), &details) != nil || details.Tries != 3 {
 		t.Errorf("%s; want a key with 3 tries", got)
 	}
 }
@@ -199,6 +282,7 @@ func TestInspect_explainsAWrongAddressOrKey(t *testing.T) {
 	addr := dashboard(t, false)
 	other := httptest.NewServer(http.NotFoundHandler())
 	defer other.Close()
+
 	for args, want := range map[string]struct {
 		code int
 		text string
@@ -209,9 +293,11 @@ func TestInspect_explainsAWrongAddressOrKey(t *testing.T) {
 		"inspect " + addr + " -o xml":        {cmdutil.ExitUsage, "xml"},
 		"inspect 127.0.0.1:" + closedPort(t): {cmdutil.ExitError, "no dashboard answers at"},
 		"inspect " + other.URL:               {cmdutil.ExitError, "is not a dashboard of Hark"},
-		"inspect " + addr + " cart":          {cmdutil.ExitError, "several keys are named cart\ntry: rollout/data/cart, rollout/shop/cart"},
-		"inspect " + addr + " nothing":       {cmdutil.ExitError, "knows no key nothing"},
-		"inspect " + addr + " x/shop/cart":   {cmdutil.ExitError, `shows no controller "x"`},
+		"inspect " + addr + " cart": {
+			cmdutil.ExitError, "several keys are named cart\ntry: rollout/data/cart, rollout/shop/cart",
+		},
+		"inspect " + addr + " nothing":     {cmdutil.ExitError, "knows no key nothing"},
+		"inspect " + addr + " x/shop/cart": {cmdutil.ExitError, `shows no controller "x"`},
 	} {
 		got := run(t.Context(), nil, append([]string{"hark"}, strings.Fields(args)...)...)
 		if got.code != want.code || !strings.Contains(got.err, want.text) || got.out != "" {
@@ -240,12 +326,17 @@ func TestDash_answersUnderItsFurtherNames(t *testing.T) {
 	hark := c.watch("configmaps", "--dash", "127.0.0.1:0", "--dash-host", "dash.example.com,other.example.com")
 	hark.says("dashboard: ")
 	address := regexp.MustCompile(`http://\S+`).FindString(hark.err.String())
-	for host, want := range map[string]int{"Other.example.com:80": http.StatusOK, "evil.example.com": http.StatusForbidden} {
+
+	for host, want := range map[string]int{
+		"Other.example.com:80": http.StatusOK,
+		"evil.example.com":     http.StatusForbidden,
+	} {
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, address+"api/state", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		request.Host = host
+
 		answer, err := http.DefaultClient.Do(request)
 		if err != nil {
 			t.Fatal(err)
@@ -255,6 +346,7 @@ func TestDash_answersUnderItsFurtherNames(t *testing.T) {
 			t.Errorf("%s: %d, want %d", host, answer.StatusCode, want)
 		}
 	}
+
 	http.DefaultClient.CloseIdleConnections()
 }
 
@@ -263,45 +355,69 @@ func TestDash_showsWhoChangedAnObjectOfARun(t *testing.T) {
 	m := c.createConfigMap("settings", "1")
 	hark := c.run("configmaps", "--dash", "127.0.0.1:0", "--", program(t, "by-name"))
 	hark.prints("settings ADDED | done")
+
 	m.Data["n"] = "2"
 	c.do(c.Update(t.Context(), m))
 	hark.prints("settings MODIFIED | done")
 	address := regexp.MustCompile(`http://\S+`).FindString(hark.err.String())
-	waitInspect(t, regexp.MustCompile(`succeeded .* ConfigMap settings modified \(\S+\) data.n: "1" → "2"`), address, "settings")
+	waitInspect(t,
+		regexp.MustCompile(`succeeded .* ConfigMap settings modified \(\S+\) data.n: "1" → "2"`),
+		address, "settings")
+
+	// A change to a long value is shown by the name of its field alone.
 	m.Data["n"] = strings.Repeat("long", 30)
 	c.do(c.Update(t.Context(), m))
 	hark.prints("settings MODIFIED | done")
-	waitInspect(t, regexp.MustCompile(`succeeded .* ConfigMap settings modified \(\S+\) data.n\n`), address, "settings")
+	waitInspect(t,
+		regexp.MustCompile(`succeeded .* ConfigMap settings modified \(\S+\) data.n\n`),
+		address, "settings")
+
 	waitInspect(t, regexp.MustCompile(`  up \S+  API server v1\.37\.2  `), address)
 	waitInspect(t, regexp.MustCompile(`CACHED\ndefault +0 .* 1 KiB\n\nWRITER +CHANGES\n[^(\s]+ +2\n`), address)
+
 	c.do(c.Delete(t.Context(), m))
 	hark.prints("settings DELETED | done")
-	waitInspect(t, regexp.MustCompile(`^configmaps/default/settings  ConfigMap  deleted .*\n\n.*\n.* ConfigMap settings deleted`), address, "settings")
+	waitInspect(t,
+		regexp.MustCompile(`^configmaps/default/settings  ConfigMap  deleted .*\n\n.*\n.* ConfigMap settings deleted`),
+		address, "settings")
 }
 
 func TestInspect_showsWhyAChangeCausedNoRun(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	m := c.createConfigMap("settings", "1")
-	hark := c.run("configmaps", "-l", "!ignored", "--when", `object.data.n == "1"`, "--dash", "127.0.0.1:0", "--", program(t, "by-name"))
+	hark := c.run("configmaps", "-l", "!ignored", "--when", `object.data.n == "1"`,
+		"--dash", "127.0.0.1:0", "--", program(t, "by-name"))
 	hark.prints("settings ADDED | done")
+
 	c.do(c.Change(t.Context(), m, func() { m.Data["n"] = "2" }))
-	waitInspect(t, regexp.MustCompile(`DROPPED BY FILTER +1 change, the last \S+ ago\nNO RUN FOR +\S+ ConfigMap settings modified data.n: "1" → "2"\n`), hark.dashAddress(), "settings")
-	waitInspect(t, regexp.MustCompile(`SCOPE\nconfigmaps +watching +\S+ +1 +1 KiB .* namespace default.*!ignored\n`), hark.dashAddress())
+	waitInspect(t,
+		regexp.MustCompile(`DROPPED BY FILTER +1 change, the last \S+ ago\nNO RUN FOR +\S+ ConfigMap settings modified data.n: "1" → "2"\n`),
+		hark.dashAddress(), "settings")
+	waitInspect(t,
+		regexp.MustCompile(`SCOPE\nconfigmaps +watching +\S+ +1 +1 KiB .* namespace default.*!ignored\n`),
+		hark.dashAddress())
 }
 
 func TestInspect_doesNotListAChangeThatTheFormerLeaderHasRun(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	m := c.createConfigMap("settings", "1")
-	command := []string{"configmaps", "--leader-elect", "--on", "update", "--when", `object.data.n == "2"`, "--dash", "127.0.0.1:0", "--", program(t, "by-name")}
+	command := []string{
+		"configmaps", "--leader-elect", "--on", "update", "--when", `object.data.n == "2"`,
+		"--dash", "127.0.0.1:0", "--", program(t, "by-name"),
+	}
+
 	first := c.run(command...)
 	first.says("held by this process since ")
 	second := c.run(command...)
 	second.says(", standing by")
 	waitInspect(t, regexp.MustCompile(`HELD BY`), second.dashAddress(), "settings")
+
 	c.do(c.Change(t.Context(), m, func() { m.Data["n"] = "2" }))
 	first.prints("settings MODIFIED | done")
+
 	first.interrupt()
 	second.says("held by this process since ")
+
 	c.do(c.Change(t.Context(), m, func() { m.Data["n"] = "3" }))
 	got := waitInspect(t, regexp.MustCompile(`NO RUN FOR .*"2" → "3"\n`), second.dashAddress(), "settings")
 	if strings.Count(got, "NO RUN FOR") != 1 {
@@ -309,8 +425,9 @@ func TestInspect_doesNotListAChangeThatTheFormerLeaderHasRun(t *testing.T) {
 	}
 }
 
-// startController runs a controller with a dashboard until the test ends. It returns the address of the dashboard, and a
-// client that is made from that of the controller.
+// startController runs a controller with a dashboard until the test ends. It
+// returns the address of the dashboard, and a clientset that shares the
+// controller's transport, so its writes count as the controller's own.
 func startController[T any](c *cluster, o hark.Options[T]) (addr string, api kubernetes.Interface) {
 	c.t.Helper()
 	client, err := kube.New(c.Config(), kube.Options{})
@@ -318,12 +435,20 @@ func startController[T any](c *cluster, o hark.Options[T]) (addr string, api kub
 	c.t.Cleanup(client.CloseIdle)
 	api, err = kubernetes.NewForConfigAndClient(client.Config(), client.HTTP())
 	c.do(err)
+
 	board := dash.New(dash.Options{})
 	server := httptest.NewServer(board)
 	c.t.Cleanup(server.Close)
+
 	o.Name = "operator"
-	o.Reconcile = func(context.Context, *hark.Cache, hark.Key, *T) (hark.Result, error) { return hark.Result{}, nil }
-	controller := hark.New(hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{telemetry.Public(board)}, Logger: slog.New(slog.DiscardHandler)}), o)
+	o.Reconcile = func(context.Context, *hark.Cache, hark.Key, *T) (hark.Result, error) {
+		return hark.Result{}, nil
+	}
+	controller := hark.New(hark.NewManager(client, hark.ManagerOptions{
+		Observers: []observe.Observer{telemetry.Public(board)},
+		Logger:    slog.New(slog.DiscardHandler),
+	}), o)
+
 	ended := make(chan error)
 	go func() { ended <- controller.Run(c.t.Context()) }()
 	c.t.Cleanup(func() { <-ended })
@@ -333,73 +458,117 @@ func startController[T any](c *cluster, o hark.Options[T]) (addr string, api kub
 func TestInspect_showsWhatADroppedUpdateChangedAndWhoWroteIt(t *testing.T) {
 	c := newCluster(t, harktest.Options{TrackManagedFields: true})
 	c.do(c.Create(t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "login"}, Data: map[string][]byte{"password": []byte("old-password")},
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "login"},
+		Data:       map[string][]byte{"password": []byte("old-password")},
 	}))
-	addr, api := startController(c, hark.Options[corev1.Secret]{Filter: func(_, new *corev1.Secret) bool { return new.Labels["run"] != "" }})
+	addr, api := startController(c, hark.Options[corev1.Secret]{
+		Filter: func(_, new *corev1.Secret) bool { return new.Labels["run"] != "" },
+	})
 	patch := func(manager, patch string) {
-		_, err := api.CoreV1().Secrets("default").Patch(t.Context(), "login", types.MergePatchType, []byte(patch), metav1.PatchOptions{FieldManager: manager})
+		_, err := api.CoreV1().Secrets("default").Patch(t.Context(), "login", types.MergePatchType,
+			[]byte(patch), metav1.PatchOptions{FieldManager: manager})
 		c.do(err)
 	}
 	waitInspect(t, regexp.MustCompile(`succeeded`), addr, "login")
+
 	patch("alice", `{"metadata":{"labels":{"tier":"gold"}}}`)
 	patch("rotator", `{"data":{"password":"bmV3LXBhc3N3b3Jk"}}`)
 	waitInspect(t, regexp.MustCompile(`DROPPED BY FILTER +2 changes, .*\n`+
 		`NO RUN FOR +\S+ Secret login modified \(rotator\) data.password: "REDACTED" → "REDACTED/CHANGED"\n`+
 		`NO RUN FOR +\S+ Secret login modified \(alice\) metadata.labels.*gold.*\n\n`), addr, "login")
 	waitInspect(t, regexp.MustCompile(`未触发运行 .*\(alice\)`), addr, "login", "--lang", "zh")
+
+	// Neither password may appear, in plain text or in base64.
 	got := run(t.Context(), nil, "hark", "inspect", addr, "login", "-o", "json")
 	if regexp.MustCompile(`-password|b2xkLXBhc3N3b3Jk|bmV3LXBhc3N3b3Jk`).MatchString(got.out) {
 		t.Errorf("a value of the Secret in\n%s", got)
 	}
 
-	patch("bob", `{"metadata":{"labels":{"run":"now"}}}`) // this run sees the dropped changes too
-	waitInspect(t, regexp.MustCompile(`DROPPED BY FILTER +2 changes, .*\n\n.*\n.*succeeded .*\(bob\)`), addr, "login")
+	// This change passes the filter. Its run sees the dropped changes too, so
+	// they are no longer listed.
+	patch("bob", `{"metadata":{"labels":{"run":"now"}}}`)
+	waitInspect(t, regexp.MustCompile(`DROPPED BY FILTER +2 changes, .*\n\n.*\n.*succeeded .*\(bob\)`),
+		addr, "login")
 }
 
 func TestInspect_namesTheFinalizersOfATerminatingObject(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	m := c.createConfigMap("settings", "1")
-	c.do(c.Change(t.Context(), m, func() { m.Finalizers = []string{"example.com/backup", "example.com/audit"} }))
+	c.do(c.Change(t.Context(), m, func() {
+		m.Finalizers = []string{"example.com/backup", "example.com/audit"}
+	}))
 	addr, _ := startController(c, hark.Options[corev1.ConfigMap]{})
 	waitInspect(t, regexp.MustCompile(`ConfigMap  done  \S+\n\nTIME`), addr, "settings")
+
 	c.do(c.Delete(t.Context(), m))
-	waitInspect(t, regexp.MustCompile(`ConfigMap  terminating\nBEING DELETED +waits for 2 finalizers: example.com/backup, example.com/audit\n`), addr, "settings")
-	waitInspect(t, regexp.MustCompile(`ConfigMap  删除中\n正在删除 +等待 2 个 finalizer：example.com/backup`), addr, "settings", "--lang", "zh")
+	waitInspect(t,
+		regexp.MustCompile(`ConfigMap  terminating\nBEING DELETED +waits for 2 finalizers: example.com/backup, example.com/audit\n`),
+		addr, "settings")
+	waitInspect(t,
+		regexp.MustCompile(`ConfigMap  删除中\n正在删除 +等待 2 个 finalizer：example.com/backup`),
+		addr, "settings", "--lang", "zh")
 }
 
 func TestInspect_namesChildrenThatNoWatchSelects(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	owner := c.createConfigMap("settings", "1")
 	addr, api := startController(c, hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{
-		hark.Owns[corev1.Secret]().WithLabelSelector("app=web"), hark.Owns[corev1.Secret]().WithLabelSelector("app=db"),
-		hark.Owns[corev1.ServiceAccount]().WithLabelSelector("app=web"), hark.Owns[corev1.ServiceAccount](),
+		hark.Owns[corev1.Secret]().WithLabelSelector("app=web"),
+		hark.Owns[corev1.Secret]().WithLabelSelector("app=db"),
+		hark.Owns[corev1.ServiceAccount]().WithLabelSelector("app=web"),
+		hark.Owns[corev1.ServiceAccount](),
 	}})
 	waitInspect(t, regexp.MustCompile(`succeeded`), addr, "settings")
+
 	child := func(name, app string, ownerUID types.UID) metav1.ObjectMeta {
-		return metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{"app": app}, OwnerReferences: []metav1.OwnerReference{
-			{APIVersion: "v1", Kind: "ConfigMap", Name: owner.Name, UID: ownerUID, Controller: new(true)},
-		}}
+		return metav1.ObjectMeta{
+			Namespace: "default",
+			Name:      name,
+			Labels:    map[string]string{"app": app},
+			OwnerReferences: []metav1.OwnerReference{
+				{APIVersion: "v1", Kind: "ConfigMap", Name: owner.Name, UID: ownerUID, Controller: new(true)},
+			},
+		}
 	}
-	for _, metadata := range []metav1.ObjectMeta{child("unseen", "typo", owner.UID), child("seen", "db", owner.UID), child("foreign", "typo", "other")} {
-		_, err := api.CoreV1().Secrets("default").Create(t.Context(), &corev1.Secret{ObjectMeta: metadata}, metav1.CreateOptions{})
+
+	// Only "unseen" is to be reported. The other children match one of the
+	// watches, or have another owner.
+	for _, metadata := range []metav1.ObjectMeta{
+		child("unseen", "typo", owner.UID),
+		child("seen", "db", owner.UID),
+		child("foreign", "typo", "other"),
+	} {
+		_, err := api.CoreV1().Secrets("default").Create(t.Context(),
+			&corev1.Secret{ObjectMeta: metadata}, metav1.CreateOptions{})
 		c.do(err)
 	}
-	_, err := api.CoreV1().ServiceAccounts("default").Create(t.Context(), &corev1.ServiceAccount{ObjectMeta: child("seen", "typo", owner.UID)}, metav1.CreateOptions{})
+	_, err := api.CoreV1().ServiceAccounts("default").Create(t.Context(),
+		&corev1.ServiceAccount{ObjectMeta: child("seen", "typo", owner.UID)}, metav1.CreateOptions{})
 	c.do(err)
+
 	waitInspect(t, regexp.MustCompile(`  done  \S+\n`+
-		`CHILD NOT WATCHED +Secret default/unseen, written \S+ ago with labels that do not match app=web or app=db\n\n`), addr, "settings")
-	waitInspect(t, regexp.MustCompile(`未监听的子对象 +Secret default/unseen，.*app=web 或 app=db`), addr, "settings", "--lang", "zh")
-	waitInspect(t, regexp.MustCompile(`Nothing needs attention`), addr) // it may be intended
+		`CHILD NOT WATCHED +Secret default/unseen, written \S+ ago with labels that do not match app=web or app=db\n\n`),
+		addr, "settings")
+	waitInspect(t,
+		regexp.MustCompile(`未监听的子对象 +Secret default/unseen，.*app=web 或 app=db`),
+		addr, "settings", "--lang", "zh")
+
+	// An unwatched child may be intended, so the overview reports no problem.
+	waitInspect(t, regexp.MustCompile(`Nothing needs attention`), addr)
 
 	unseen := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "unseen"}}
-	c.do(c.Change(t.Context(), unseen, func() { unseen.Labels["app"] = "web" })) // by another client
+
+	// The report goes away even though another client corrects the label.
+	c.do(c.Change(t.Context(), unseen, func() { unseen.Labels["app"] = "web" }))
 	waitInspect(t, regexp.MustCompile(`  done  \S+\n\nTIME`), addr, "settings")
 }
 
 func TestInspect_saysHowAParkedKeyRunsAgain(t *testing.T) {
 	for actions, want := range map[bool]string{
-		false: "RUNS AGAIN  when its object or a related one changes; to run it by hand, start hark with --dash-actions, or set dash.Options.Actions\n",
-		true:  "RUNS AGAIN  when its object or a related one changes, or by hand: http://ADDR/#/keys/rollout/shop/checkout\n",
+		false: "RUNS AGAIN  when its object or a related one changes; " +
+			"to run it by hand, start hark with --dash-actions, or set dash.Options.Actions\n",
+		true: "RUNS AGAIN  when its object or a related one changes, or by hand: " +
+			"http://ADDR/#/keys/rollout/shop/checkout\n",
 	} {
 		addr := dashboard(t, actions)
 		got := run(t.Context(), nil, "hark", "inspect", addr, "checkout")
@@ -407,7 +576,10 @@ func TestInspect_saysHowAParkedKeyRunsAgain(t *testing.T) {
 		if !strings.Contains(got.out, want) {
 			t.Errorf("no %q in\n%s", want, got)
 		}
-		if got := run(t.Context(), nil, "hark", "inspect", addr, "data/cart"); strings.Contains(got.out, "RUNS AGAIN") {
+
+		if got := run(
+			t.Context(), nil, "hark", "inspect", addr, "data/cart",
+		); strings.Contains(got.out, "RUNS AGAIN") {
 			t.Errorf("a queued key: %s", got)
 		}
 	}
@@ -433,12 +605,16 @@ func TestInspect_numbersTriesAsRunDoes(t *testing.T) {
 	m := c.createConfigMap("fails", "0")
 	hark := c.run("configmaps", "--dash", "127.0.0.1:0", "--backoff", "1h..1h", "--", program(t, "by-name"))
 	hark.says("fails ADDED: failed")
-	for n, try := range []string{"2", "3"} { // during the pause
+
+	// The backoff is an hour, so only the changes cause further tries.
+	for n, try := range []string{"2", "3"} {
 		outlastOwnWrites()
 		c.do(c.Change(t.Context(), m, func() { m.Data["n"] = try }))
 		hark.says("fails ADDED, try " + try + ": failed")
 		address := regexp.MustCompile(`http://\S+`).FindString(hark.err.String())
-		waitInspect(t, regexp.MustCompile(`TRIES +`+try+`\n(.*\n)*.* `+try+` +failed(.*\n).* `+strconv.Itoa(n+1)+` +failed`), address, "fails")
+		waitInspect(t,
+			regexp.MustCompile(`TRIES +`+try+`\n(.*\n)*.* `+try+` +failed(.*\n).* `+strconv.Itoa(n+1)+` +failed`),
+			address, "fails")
 	}
 }
 
@@ -449,16 +625,27 @@ func (l *live) dashAddress() string {
 }
 
 func TestInspect_saysWhyKeysWait(t *testing.T) {
-	keys := []telemetry.KeyStatus{{Key: watch.Key{Namespace: "shop", Name: "a"}, State: telemetry.Waiting, Failing: true, Error: "no answer yet"}}
+	keys := []telemetry.KeyStatus{{
+		Key:   watch.Key{Namespace: "shop", Name: "a"},
+		State: telemetry.Waiting, Failing: true, Error: "no answer yet",
+	}}
 	stale := telemetry.Informer{Kind: kube.Kind{GVR: corev1.SchemeGroupVersion.WithResource("secrets")}}
-	stale.Reflector = reflector.Status{Phase: reflector.PhaseWaiting, Synced: true, Stale: true, Reason: &watch.Error{Type: watch.ErrorForbidden, Message: "no right"}}
+	stale.Reflector = reflector.Status{
+		Phase:  reflector.PhaseWaiting,
+		Synced: true,
+		Stale:  true,
+		Reason: &watch.Error{Type: watch.ErrorForbidden, Message: "no right"},
+	}
+
 	for _, c := range []struct {
 		informers []telemetry.Informer
 		lang      string
 		want      []string
 	}{
 		{[]telemetry.Informer{stale}, "en", []string{
-			"! secrets: forbidden, cache is stale; 1 key waits in rollout .*no right", "secrets +forbidden, cache is stale", "rollout/shop/a +waiting .*no answer yet",
+			"! secrets: forbidden, cache is stale; 1 key waits in rollout .*no right",
+			"secrets +forbidden, cache is stale",
+			"rollout/shop/a +waiting .*no answer yet",
 		}},
 		{[]telemetry.Informer{stale}, "zh", []string{"缓存已过期；rollout 有 1 个 key 在等待"}},
 		{nil, "en", []string{"! rollout: 1 key waits for a cache or the API server .*no answer yet"}},
@@ -468,6 +655,7 @@ func TestInspect_saysWhyKeysWait(t *testing.T) {
 		server := httptest.NewServer(board)
 		got := run(t.Context(), nil, "hark", "inspect", "--lang", c.lang, server.URL)
 		server.Close()
+
 		if inOrder(got.out, c.want) != "" || strings.Count(got.out, "! ") != 1 {
 			t.Errorf("want one problem, and %q in\n%s", c.want, got)
 		}
@@ -477,6 +665,7 @@ func TestInspect_saysWhyKeysWait(t *testing.T) {
 func TestInspect_saysWhoWorks(t *testing.T) {
 	foreign := []telemetry.KeyStatus{{Key: watch.Key{Name: "x"}, State: telemetry.Elsewhere, Holder: "b"}}
 	standby := shownKeys{keys: foreign, leases: []membership.LeaseStatus{{Holder: "b"}}}
+
 	for _, c := range []struct {
 		shown shownKeys
 		args  string
@@ -485,15 +674,37 @@ func TestInspect_saysWhoWorks(t *testing.T) {
 		{standby, "", []string{"is standing by", "Working elsewhere: b", "rollout +standing by"}},
 		{standby, "--lang zh", []string{"本进程正在待命", "b 正在工作"}},
 		{standby, "x", []string{"not handled here", "HELD BY +b"}},
-		{shownKeys{keys: foreign, leases: []membership.LeaseStatus{{Holder: "a", Working: true}, {Holder: "b"}}}, "", []string{"keys of this process", "elsewhere: b"}},
-		{shownKeys{leases: []membership.LeaseStatus{{Lease: "shop/l", Vacant: true, Reason: "Forbidden", Message: "no right"}}}, "", []string{"! rollout: no leader is known .* shop/l .*no right"}},
-		{shownKeys{keys: []telemetry.KeyStatus{{State: telemetry.Parked, Error: `no "x"`}, {State: telemetry.Parked, Error: `no "y"`}}}, "", []string{`2 keys are parked, not retried any more\W+no "x"`}},
+		{
+			shownKeys{
+				keys:   foreign,
+				leases: []membership.LeaseStatus{{Holder: "a", Working: true}, {Holder: "b"}},
+			},
+			"",
+			[]string{"keys of this process", "elsewhere: b"},
+		},
+		{
+			shownKeys{leases: []membership.LeaseStatus{
+				{Lease: "shop/l", Vacant: true, Reason: "Forbidden", Message: "no right"},
+			}},
+			"",
+			[]string{"! rollout: no leader is known .* shop/l .*no right"},
+		},
+		{
+			shownKeys{keys: []telemetry.KeyStatus{
+				{State: telemetry.Parked, Error: `no "x"`},
+				{State: telemetry.Parked, Error: `no "y"`},
+			}},
+			"",
+			[]string{`2 keys are parked, not retried any more\W+no "x"`},
+		},
 	} {
 		board := dash.New(dash.Options{})
 		board.Attach(c.shown)
 		server := httptest.NewServer(board)
-		got := run(t.Context(), nil, append([]string{"hark", "inspect", server.URL}, strings.Fields(c.args)...)...)
+		got := run(t.Context(), nil,
+			append([]string{"hark", "inspect", server.URL}, strings.Fields(c.args)...)...)
 		server.Close()
+
 		if inOrder(got.out, c.want) != "" || strings.Contains(got.out, "Nothing needs attention") {
 			t.Errorf("want %q in\n%s", c.want, got)
 		}

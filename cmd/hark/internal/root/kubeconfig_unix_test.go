@@ -24,9 +24,12 @@ func init() {
 func TestKubeconfig_mustBeSmall(t *testing.T) {
 	home(t)
 	want := "error: the kubeconfig /dev/zero has more than 16 MiB\ntry: hark watch --kubeconfig PATH\n"
-	if got := run(t.Context(), nil, "hark", "watch", "pods", "--kubeconfig", "/dev/zero"); got.err != want || got.code != cmdutil.ExitError {
+	if got := run(
+		t.Context(), nil, "hark", "watch", "pods", "--kubeconfig", "/dev/zero",
+	); got.err != want || got.code != cmdutil.ExitError {
 		t.Errorf("%s", got)
 	}
+
 	t.Setenv("KUBECONFIG", "/dev/null:/dev/zero")
 	if got := run(t.Context(), nil, "hark", "watch", "pods"); got.err != want || got.code != cmdutil.ExitError {
 		t.Errorf("%s", got)
@@ -36,7 +39,8 @@ func TestKubeconfig_mustBeSmall(t *testing.T) {
 func TestCertificates_mustBeSmall(t *testing.T) {
 	c := newCluster(t, harktest.Options{TLS: true})
 	hark := c.watch("pods", "--certificate-authority", "/dev/zero")
-	if want := "error: /dev/zero is too large for a certificate or key\n"; hark.exit() != cmdutil.ExitError || !strings.HasPrefix(hark.err.String(), want) {
+	if want := "error: /dev/zero is too large for a certificate or key\n"; hark.exit() != cmdutil.ExitError ||
+		!strings.HasPrefix(hark.err.String(), want) {
 		t.Errorf("%s; want %s", hark.err, want)
 	}
 }
@@ -47,17 +51,25 @@ func TestKubeconfig_canBeAPipe(t *testing.T) {
 		c := newCluster(t, harktest.Options{})
 		c.createConfigMap("a", "1")
 		c.createConfigMap("b", "1")
+
 		content := read(t, c.kubeconfig)
 		pipe, temporary := filepath.Join(t.TempDir(), "pipe"), t.TempDir()
 		c.do(syscall.Mkfifo(pipe, 0o600))
 		go func() { _ = os.WriteFile(pipe, []byte(content), 0) }()
 		t.Setenv("TMPDIR", temporary)
-		args := []string{"hark", "run", "configmaps", "--once", "--kubeconfig", pipe, "--", program(t, "read-kubeconfig")}
+
+		args := []string{
+			"hark", "run", "configmaps", "--once", "--kubeconfig", pipe, "--", program(t, "read-kubeconfig"),
+		}
 		if variable {
 			t.Setenv("KUBECONFIG", pipe)
+			// Remove --kubeconfig and its value.
 			args = append(args[:4], args[6:]...)
 		}
+
 		got := run(t.Context(), nil, args...)
+
+		// A pipe can be read only once, but both runs must get the kubeconfig.
 		if strings.Count(got.out, "| true <nil>\n") != 2 || got.code != cmdutil.ExitDone {
 			t.Errorf("%s", got)
 		}

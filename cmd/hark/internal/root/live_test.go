@@ -42,12 +42,14 @@ func (t *transcript) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// fail makes all later writes return err.
 func (t *transcript) fail(err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.err = err
 }
 
+// now returns the text so far, and a channel that the next write closes.
 func (t *transcript) now() (string, <-chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -94,11 +96,16 @@ func startProcess(t *testing.T, p cmdutil.Process) *live {
 	t.Helper()
 	ctx, cancel := context.WithCancelCause(t.Context())
 	l := &live{
-		t: t, out: newTranscript(), err: newTranscript(), cancel: cancel,
-		ready: make(chan struct{}, 8), ended: make(chan struct{}),
+		t:      t,
+		out:    newTranscript(),
+		err:    newTranscript(),
+		cancel: cancel,
+		ready:  make(chan struct{}, 8),
+		ended:  make(chan struct{}),
 	}
 	p.Out, p.Err = l.out, l.err
 	p.Hooks.Ready = func() { l.ready <- struct{}{} }
+
 	go func() {
 		defer close(l.ended)
 		l.code = Main(ctx, p)
@@ -112,14 +119,17 @@ func (l *live) until(stream *transcript, what string, met func(text string) bool
 	l.t.Helper()
 	limit := time.NewTimer(patience)
 	defer limit.Stop()
+
 	for {
 		text, changed := stream.now()
 		if met(text) {
 			return
 		}
+
 		select {
 		case <-changed:
 		case <-l.ended:
+			// The command may have written more just before it ended.
 			if text, _ := stream.now(); met(text) {
 				return
 			}

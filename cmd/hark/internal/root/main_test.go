@@ -24,14 +24,20 @@ import (
 
 func TestNewEnv_takesTheUsageFromTheNameOfTheProgram(t *testing.T) {
 	for program, want := range map[string]string{
-		"hark": "hark", "/usr/local/bin/hark": "hark", "./hark.exe": "hark", "main": "hark",
-		"kubectl-hark": "kubectl hark", "/opt/bin/kubectl-hark": "kubectl hark", "kubectl-hark.exe": "kubectl hark",
+		"hark":                           "hark",
+		"/usr/local/bin/hark":            "hark",
+		"./hark.exe":                     "hark",
+		"main":                           "hark",
+		"kubectl-hark":                   "kubectl hark",
+		"/opt/bin/kubectl-hark":          "kubectl hark",
+		"kubectl-hark.exe":               "kubectl hark",
 		"/opt/bin/kubectl_complete-hark": "kubectl hark",
 	} {
 		s := cmdutil.NewEnv(cmdutil.Process{Args: []string{program, "watch", ""}, Getenv: environment(nil).get})
 		if s.ProgramName != want {
 			t.Errorf("%s is called as %q; want %q", program, s.ProgramName, want)
 		}
+
 		wantArgs := []string{"watch", ""}
 		if strings.Contains(program, "complete") {
 			wantArgs = []string{"__complete", "watch", ""}
@@ -55,7 +61,10 @@ func TestSession_readsTheLanguageFromItsArguments(t *testing.T) {
 		{"watch pods -- --lang zh", text.English},
 		{"watch pods --language zh", text.English},
 	} {
-		s := cmdutil.NewEnv(cmdutil.Process{Args: append([]string{"hark"}, strings.Fields(tc.args)...), Getenv: environment(nil).get})
+		s := cmdutil.NewEnv(cmdutil.Process{
+			Args:   append([]string{"hark"}, strings.Fields(tc.args)...),
+			Getenv: environment(nil).get,
+		})
 		if s.Lang != tc.want {
 			t.Errorf("%s speaks %q; want %q", tc.args, s.Lang, tc.want)
 		}
@@ -71,10 +80,13 @@ func TestHelp_usesTheLanguageOfTheLocale(t *testing.T) {
 
 func TestParseTargets_readsKindsAndNames(t *testing.T) {
 	for args, want := range map[string][]selection.Target{
-		"pods":                       {{Kind: "pods"}},
-		"pods tmp":                   {{Kind: "pods", Name: "tmp"}},
-		"pods,deployments.v1.apps":   {{Kind: "pods"}, {Kind: "deployments.v1.apps"}},
-		"pods,svc a b":               {{Kind: "pods", Name: "a"}, {Kind: "pods", Name: "b"}, {Kind: "svc", Name: "a"}, {Kind: "svc", Name: "b"}},
+		"pods":                     {{Kind: "pods"}},
+		"pods tmp":                 {{Kind: "pods", Name: "tmp"}},
+		"pods,deployments.v1.apps": {{Kind: "pods"}, {Kind: "deployments.v1.apps"}},
+		"pods,svc a b": {
+			{Kind: "pods", Name: "a"}, {Kind: "pods", Name: "b"},
+			{Kind: "svc", Name: "a"}, {Kind: "svc", Name: "b"},
+		},
 		"pod/tmp deploy/web pod/tmp": {{Kind: "pod", Name: "tmp"}, {Kind: "deploy", Name: "web"}},
 		"pods,pods":                  {{Kind: "pods"}},
 	} {
@@ -110,11 +122,17 @@ func TestReportResult_failsForAFullDiskButNotForAClosedPipe(t *testing.T) {
 		{errors.New("no space left on device"), cmdutil.ExitError, "error: no space left on device\n"},
 	} {
 		var said strings.Builder
-		s := cmdutil.NewEnv(cmdutil.Process{Out: &failingWriter{err: tc.err, writes: 1}, Err: &said, Getenv: environment(nil).get})
+		s := cmdutil.NewEnv(cmdutil.Process{
+			Out:    &failingWriter{err: tc.err, writes: 1},
+			Err:    &said,
+			Getenv: environment(nil).get,
+		})
+
 		_, err := s.Stdout.Write([]byte("x"))
 		if code := reportResult(s, err); code != tc.code || said.String() != tc.said {
 			t.Errorf("%v: exit %d, %q; want %d, %q", tc.err, code, said.String(), tc.code, tc.said)
 		}
+
 		// The result is the same if the command ignores the error of Write.
 		said.Reset()
 		if code := reportResult(s, nil); code != tc.code || said.String() != tc.said {
@@ -126,6 +144,7 @@ func TestReportResult_failsForAFullDiskButNotForAClosedPipe(t *testing.T) {
 func TestOutput_writesNothingAfterAnError(t *testing.T) {
 	w := &failingWriter{err: syscall.EPIPE, writes: 1}
 	o := cmdutil.NewEnv(cmdutil.Process{Out: w, Getenv: environment(nil).get}).Stdout
+
 	for range 3 {
 		if _, err := o.Write([]byte("x")); err != syscall.EPIPE {
 			t.Errorf("Write: %v; want the first error", err)
@@ -156,19 +175,30 @@ func TestVersion_showsTheBuild(t *testing.T) {
 		Main: debug.Module{Path: "github.com/gocampus/hark", Version: "v0.2.0"},
 		Deps: []*debug.Module{{Path: "k8s.io/client-go", Version: "v0.37.2"}},
 		Settings: []debug.BuildSetting{
-			{Key: "vcs.revision", Value: "0123456789abcdef"}, {Key: "vcs.modified", Value: "true"}, {Key: "vcs.time", Value: "2026-01-02T03:04:05Z"},
+			{Key: "vcs.revision", Value: "0123456789abcdef"},
+			{Key: "vcs.modified", Value: "true"},
+			{Key: "vcs.time", Value: "2026-01-02T03:04:05Z"},
 		},
 	})
 	want := buildDescription{
-		Schema: "hark.version/v1", Version: "v0.2.0", Commit: "0123456789abcdef", Date: "2026-01-02T03:04:05Z",
-		Modified: true, Go: got.Go, Platform: got.Platform, ClientGo: "v0.37.2",
+		Schema:   "hark.version/v1",
+		Version:  "v0.2.0",
+		Commit:   "0123456789abcdef",
+		Date:     "2026-01-02T03:04:05Z",
+		Modified: true,
+		Go:       got.Go,
+		Platform: got.Platform,
+		ClientGo: "v0.37.2",
 	}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Errorf("-want +got:\n%s", d)
 	}
-	if line := got.String(); !strings.Contains(line, "hark v0.2.0 (go") || !strings.Contains(line, "commit 0123456789ab+changes)") {
+
+	if line := got.String(); !strings.Contains(line, "hark v0.2.0 (go") ||
+		!strings.Contains(line, "commit 0123456789ab+changes)") {
 		t.Errorf("String = %q", line)
 	}
+
 	if unknown := buildOf(nil); unknown.Version != "devel" {
 		t.Errorf("version without build information is %q", unknown.Version)
 	}
@@ -179,9 +209,11 @@ func TestVersion_printsTextOrJSON(t *testing.T) {
 	if plain.code != 0 || !strings.HasPrefix(plain.out, "hark ") || strings.Count(plain.out, "\n") != 1 {
 		t.Errorf("version: %s", plain)
 	}
+
 	if flag := run(t.Context(), nil, "hark", "--version"); flag != plain {
 		t.Errorf("--version: %s; want %s", flag, plain)
 	}
+
 	document := run(t.Context(), nil, "hark", "version", "-o", "json")
 	if document.code != 0 || !strings.HasPrefix(document.out, `{"schema":"hark.version/v1","version":"`) {
 		t.Errorf("version -o json: %s", document)
@@ -190,14 +222,21 @@ func TestVersion_printsTextOrJSON(t *testing.T) {
 
 func TestHelp_explainsEveryFlagInBothLanguages(t *testing.T) {
 	for _, lang := range []string{"en", "zh"} {
-		commands := []*cobra.Command{newRoot(cmdutil.NewEnv(cmdutil.Process{Args: []string{"hark", "--lang", lang}, Getenv: environment(nil).get}))}
+		commands := []*cobra.Command{newRoot(cmdutil.NewEnv(cmdutil.Process{
+			Args:   []string{"hark", "--lang", lang},
+			Getenv: environment(nil).get,
+		}))}
+
+		// The slice grows by the subcommands of each command that is visited.
 		for i := 0; i < len(commands); i++ {
 			commands = append(commands, commands[i].Commands()...)
 			commands[i].LocalFlags().VisitAll(func(flag *pflag.Flag) {
 				value, usage := pflag.UnquoteUsage(flag)
 				chinese := strings.ContainsFunc(usage, func(r rune) bool { return unicode.Is(unicode.Han, r) })
+				// pflag names a value after its type unless the help gives it a name.
 				if usage == "" || chinese != (lang == "zh") || strings.HasPrefix(value, "string") {
-					t.Errorf("%s --%s in %s: value %q, help %q", commands[i].CommandPath(), flag.Name, lang, value, usage)
+					t.Errorf("%s --%s in %s: value %q, help %q",
+						commands[i].CommandPath(), flag.Name, lang, value, usage)
 				}
 			})
 		}

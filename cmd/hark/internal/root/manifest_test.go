@@ -20,11 +20,13 @@ import (
 
 func TestManifest_passesFlagsOn(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
-	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig, "-n", "team", "configmaps,deploy", "--image", "i:1", "--grace", "1m",
+	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig,
+		"-n", "team", "configmaps,deploy", "--image", "i:1", "--grace", "1m",
 		"--on", "add,delete", "-A", "--shards", "2", "--", "./Sync_All.sh", "a  b", "$(date) $$")
 	if got.code != cmdutil.ExitDone {
 		t.Fatalf("exit %d; want 0\n%s", got.code, got.err)
 	}
+
 	for _, want := range []string{
 		`
         - run
@@ -66,6 +68,8 @@ rules:
 			t.Errorf("no %s in\n%s", want, got.out)
 		}
 	}
+
+	// The manifest has no empty fields, except for emptyDir, which needs to be.
 	out := strings.Replace(got.out, "emptyDir: {}", "", 1)
 	for _, noise := range []string{"null", "{}", "status"} {
 		if strings.Contains(out, noise) {
@@ -77,11 +81,16 @@ rules:
 // manifestPod returns the pod of a manifest for ConfigMaps in the namespace ops, and all output.
 func (c *cluster) manifestPod(flags string) (pod corev1.PodSpec, out, said string) {
 	c.t.Helper()
-	args := append([]string{"hark", "manifest", "--kubeconfig", c.kubeconfig, "cm", "-n", "ops", "--image", "i", "--name", "job"}, strings.Fields(flags)...)
+	args := append([]string{
+		"hark", "manifest", "--kubeconfig", c.kubeconfig,
+		"cm", "-n", "ops", "--image", "i", "--name", "job",
+	}, strings.Fields(flags)...)
 	got := run(c.t.Context(), nil, append(args, "--", "/bin/x")...)
 	if got.code != cmdutil.ExitDone {
 		c.t.Fatalf("exit %d; want 0\n%s", got.code, got.err)
 	}
+
+	// The Deployment is the last document.
 	var deployment appsv1.Deployment
 	c.do(yaml.UnmarshalStrict([]byte(got.out[strings.LastIndex(got.out, "---\n"):]), &deployment))
 	return deployment.Spec.Template.Spec, got.out, got.err
@@ -91,8 +100,10 @@ func TestManifest_givesVariablesAndFiles(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.do(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "ops"}}))
 	c.createSecret("ops", "token")
+
 	got, out, said := c.manifestPod(`-e A=1 --env B=a,b=$(A) -e A= -e HOME=/tmp/home --from secret/token --from cm/settings
 		--mount secrets/token=/etc/token/ --mount configmap/ca.crt=/etc/ca --script doc.go`)
+
 	var want corev1.PodSpec
 	c.do(yaml.UnmarshalStrict([]byte(`
 containers:
@@ -113,14 +124,23 @@ volumes:
 - {name: mount-1, configMap: {name: ca.crt}}
 - {name: tmp, emptyDir: {}}
 - {name: scripts, configMap: {name: job-scripts, defaultMode: 0555}}`), &want))
+
 	container := got.Containers[0]
 	got = corev1.PodSpec{Volumes: got.Volumes, Containers: []corev1.Container{
-		{Env: container.Env, EnvFrom: container.EnvFrom, VolumeMounts: container.VolumeMounts, Args: container.Args},
+		{
+			Env:          container.Env,
+			EnvFrom:      container.EnvFrom,
+			VolumeMounts: container.VolumeMounts,
+			Args:         container.Args,
+		},
 	}}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Errorf("-want +got:\n%s", d)
 	}
-	for _, leak := range []string{"opensesame12", "b3BlbnNlc2FtZTEy", "- secrets\n"} { // the last one would be a permission
+
+	// The output has neither the Secret's value, plain or in base64, nor a
+	// permission for Secrets.
+	for _, leak := range []string{"opensesame12", "b3BlbnNlc2FtZTEy", "- secrets\n"} {
 		if strings.Contains(out+said, leak) {
 			t.Errorf("%q in\n%s%s", leak, out, said)
 		}
@@ -156,12 +176,15 @@ func TestManifest_saysHowToReachMetricsAndDashboard(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	const forward = `  kubectl -n ops port-forward "$(kubectl -n ops get lease job -o jsonpath='{.spec.holderIdentity}' | cut -d_ -f1)" `
 	for flags, want := range map[string]string{
-		"":             "8080 8088\nMetrics: http://localhost:8080/metrics\nDashboard: http://localhost:8088/\n",
-		"--dash :8080": "8081 8080\nMetrics: http://localhost:8081/metrics\nDashboard: http://localhost:8080/\n",
-		"--dash off":   "8080\nMetrics: http://localhost:8080/metrics\n",
+		"": "8080 8088\nMetrics: http://localhost:8080/metrics\n" +
+			"Dashboard: http://localhost:8088/\n",
+		"--dash :8080": "8081 8080\nMetrics: http://localhost:8081/metrics\n" +
+			"Dashboard: http://localhost:8080/\n",
+		"--dash off": "8080\nMetrics: http://localhost:8080/metrics\n",
 	} {
 		_, out, said := c.manifestPod(flags)
-		if !strings.HasSuffix(said, forward+want) || !strings.Contains(strings.ReplaceAll(out, "\n# ", "\n"), said+"---\n") {
+		if !strings.HasSuffix(said, forward+want) ||
+			!strings.Contains(strings.ReplaceAll(out, "\n# ", "\n"), said+"---\n") {
 			t.Errorf("%s: want %s%s on stderr and as a comment:\n%s%s", flags, forward, want, said, out)
 		}
 	}
@@ -169,14 +192,17 @@ func TestManifest_saysHowToReachMetricsAndDashboard(t *testing.T) {
 
 func TestManifest_doesNotRepeatAWrongVariable(t *testing.T) {
 	got := run(t.Context(), nil, "hark", "manifest", "cm", "--image", "i", "--env", "opensesame12", "--", "./x")
-	if got.code != cmdutil.ExitUsage || !strings.Contains(got.err, "--from secret/NAME") || strings.Contains(got.err, "opensesame12") {
+	if got.code != cmdutil.ExitUsage ||
+		!strings.Contains(got.err, "--from secret/NAME") ||
+		strings.Contains(got.err, "opensesame12") {
 		t.Errorf("exit %d\n%s", got.code, got.err)
 	}
 }
 
 func TestManifest_givesProbesAndDashboardDifferentPorts(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
-	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig, "deploy", "--dash", ":8080", "--image", "i:1", "--", "./x")
+	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig,
+		"deploy", "--dash", ":8080", "--image", "i:1", "--", "./x")
 	for _, want := range []string{"- --dash=:8080\n", "- --health=:8081\n", "- containerPort: 8081\n"} {
 		if !strings.Contains(got.out, want) {
 			t.Errorf("no %q in\n%s%s", want, got.out, got.err)
@@ -186,16 +212,20 @@ func TestManifest_givesProbesAndDashboardDifferentPorts(t *testing.T) {
 
 func TestManifest_grantsRightsOnlyForANamedObject(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
-	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig, "deploy/web", "--image", "i:1", "--", "./x")
+	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig,
+		"deploy/web", "--image", "i:1", "--", "./x")
 	want := "  resourceNames:\n  - web\n  resources:\n  - deployments\n"
-	if got.code != cmdutil.ExitDone || !strings.Contains(got.out, want) || strings.Contains(got.out, "ClusterRole") {
+	if got.code != cmdutil.ExitDone ||
+		!strings.Contains(got.out, want) ||
+		strings.Contains(got.out, "ClusterRole") {
 		t.Errorf("exit %d without %s:\n%s%s", got.code, want, got.out, got.err)
 	}
 }
 
 func TestManifest_suggestsNoFlagOfOtherCommands(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
-	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig, "widgets", "--image", "i:1", "--", "./x")
+	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig,
+		"widgets", "--image", "i:1", "--", "./x")
 	if got.code != cmdutil.ExitError || !strings.HasSuffix(got.err, "\ntry: kubectl api-resources\n") {
 		t.Errorf("exit %d\n%s", got.code, got.err)
 	}
@@ -237,7 +267,8 @@ func TestManifest_rejectsFlagsThatCannotWorkInAPod(t *testing.T) {
 		"configmaps --image i --shards 200 -- ./x":                    "200",
 		"configmaps --image i -- sh -c echo${IFS}{name}":              "error: ",
 	} {
-		got := run(t.Context(), nil, append([]string{"hark", "manifest", "-s", "127.0.0.1:1"}, strings.Fields(args)...)...)
+		got := run(t.Context(), nil,
+			append([]string{"hark", "manifest", "-s", "127.0.0.1:1"}, strings.Fields(args)...)...)
 		if got.code != cmdutil.ExitUsage || !strings.Contains(got.err, want) {
 			t.Errorf("%s: exit %d, want %d and %q\n%s", args, got.code, cmdutil.ExitUsage, want, got.err)
 		}
@@ -246,7 +277,8 @@ func TestManifest_rejectsFlagsThatCannotWorkInAPod(t *testing.T) {
 
 func TestManifest_grantsSubresources(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
-	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig, "cm", "--allow", "patch=deploy/web:sub=scale", "--image", "i", "--", "./x")
+	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig,
+		"cm", "--allow", "patch=deploy/web:sub=scale", "--image", "i", "--", "./x")
 	if want := "  - web\n  resources:\n  - deployments/scale\n  verbs:\n  - patch\n"; !strings.Contains(got.out, want) {
 		t.Errorf("no %s in\n%s%s", want, got.out, got.err)
 	}
@@ -254,20 +286,25 @@ func TestManifest_grantsSubresources(t *testing.T) {
 
 func TestManifest_writesTheRightsForAScope(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
-	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig, "-n", "ops", "configmaps", "--image", "i:1", "--name", "job", selectWeb,
-		"--related-optional", "owned=gadgetry.example.com", "--related", "all=secrets:n=infra", "--finalizer", "example.com/f", "--allow", "get=pods",
+	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig,
+		"-n", "ops", "configmaps", "--image", "i:1", "--name", "job", selectWeb,
+		"--related-optional", "owned=gadgetry.example.com", "--related", "all=secrets:n=infra",
+		"--finalizer", "example.com/f", "--allow", "get=pods",
 		"--shards", "2", "--divide-cache", "--", "./sync.sh")
 	if got.code != cmdutil.ExitDone {
 		t.Fatalf("exit %d; want 0\n%s", got.code, got.err)
 	}
+
 	var rights []string
 	for document := range strings.SplitSeq(got.out, "---\n") {
 		var role rbacv1.Role
 		c.do(yaml.Unmarshal([]byte(document), &role))
 		for _, rule := range role.Rules {
-			rights = append(rights, fmt.Sprint(role.Kind, " ", path.Join(role.Namespace, role.Name), " ", rule.Verbs, rule.Resources, rule.APIGroups))
+			rights = append(rights, fmt.Sprint(role.Kind, " ", path.Join(role.Namespace, role.Name), " ",
+				rule.Verbs, rule.Resources, rule.APIGroups))
 		}
 	}
+
 	want := []string{
 		"Role infra/hark:ops:job [list watch] [secrets] []",
 		"Role ops/job [get list watch update] [leases] [coordination.k8s.io]",
@@ -281,9 +318,14 @@ func TestManifest_writesTheRightsForAScope(t *testing.T) {
 	if d := cmp.Diff(want, rights); d != "" {
 		t.Errorf("-want +got:\n%s", d)
 	}
+
 	for text, times := range map[string]int{
-		"- --namespace-selector=team=web\n": 1, "- --divide-cache=true\n": 1, "- --related-optional=owned=gadgetry.example.com\n": 1, "- --namespace=": 0,
-		"kind: ClusterRoleBinding\n": 2, "--clusterrole=hark:ops:job:selected --serviceaccount=ops:job -n NAMESPACE\n": 1,
+		"- --namespace-selector=team=web\n":                 1,
+		"- --divide-cache=true\n":                           1,
+		"- --related-optional=owned=gadgetry.example.com\n": 1,
+		"- --namespace=":                                    0,
+		"kind: ClusterRoleBinding\n":                        2,
+		"--clusterrole=hark:ops:job:selected --serviceaccount=ops:job -n NAMESPACE\n": 1,
 	} {
 		if strings.Count(got.out, text) != times {
 			t.Errorf("want %d times %q in\n%s", times, text, got.out)

@@ -19,10 +19,15 @@ func TestRun_refusesProgramsThatCannotStart(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("scripts of Unix")
 	}
+
 	t.Chdir(t.TempDir())
 	for name, content := range map[string]string{
-		"none.sh": "echo hi\n", "crlf.sh": "#!/bin/sh\r\necho hi\r\n", "other.sh": "#!/opt/none/lua\n", "good.sh": "#!/bin/sh\n",
-		"env.sh": "#!/usr/bin/env none-lua\n", "mark.sh": "\ufeff#!/bin/sh\necho hi\n",
+		"none.sh":  "echo hi\n",
+		"crlf.sh":  "#!/bin/sh\r\necho hi\r\n",
+		"other.sh": "#!/opt/none/lua\n",
+		"good.sh":  "#!/bin/sh\n",
+		"env.sh":   "#!/usr/bin/env none-lua\n",
+		"mark.sh":  "\ufeff#!/bin/sh\necho hi\n",
 	} {
 		if err := os.WriteFile(name, []byte(content), 0o700); err != nil {
 			t.Fatal(err)
@@ -31,21 +36,42 @@ func TestRun_refusesProgramsThatCannotStart(t *testing.T) {
 	if err := os.WriteFile("plain.sh", []byte("#!/bin/sh\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, tc := range []struct {
 		program []string
 		want    string
 	}{
-		{[]string{"./none.sh"}, "error: ./none.sh has no interpreter: the first line must be #!/bin/bash, or another one\ntry: bash ./none.sh\n"},
+		{
+			[]string{"./none.sh"},
+			"error: ./none.sh has no interpreter: the first line must be #!/bin/bash, or another one\n" +
+				"try: bash ./none.sh\n",
+		},
 		{[]string{"./crlf.sh"}, "error: ./crlf.sh has Windows line ends\ntry: sed -i 's/\\r$//' ./crlf.sh\n"},
-		{[]string{"./other.sh"}, "error: ./other.sh needs /opt/none/lua, which does not exist\ntry: #!/usr/bin/env lua as the first line, or install lua\n"},
-		{[]string{"./env.sh"}, "error: ./env.sh needs none-lua, which does not exist\ntry: another program in the first line, or install none-lua\n"},
-		{[]string{"./mark.sh"}, "error: ./mark.sh begins with a byte order mark, as some editors of Windows write it\ntry: sed -i '1s/^\\xef\\xbb\\xbf//' ./mark.sh\n"},
+		{
+			[]string{"./other.sh"},
+			"error: ./other.sh needs /opt/none/lua, which does not exist\n" +
+				"try: #!/usr/bin/env lua as the first line, or install lua\n",
+		},
+		{
+			[]string{"./env.sh"},
+			"error: ./env.sh needs none-lua, which does not exist\n" +
+				"try: another program in the first line, or install none-lua\n",
+		},
+		{
+			[]string{"./mark.sh"},
+			"error: ./mark.sh begins with a byte order mark, as some editors of Windows write it\n" +
+				"try: sed -i '1s/^\\xef\\xbb\\xbf//' ./mark.sh\n",
+		},
 		{[]string{"./plain.sh"}, "./plain.sh\": permission denied\ntry: chmod +x ./plain.sh\n"},
 		{[]string{"./missing.sh"}, "./missing.sh: no such file or directory\ntry: ls -l ./missing.sh\n"},
 		{[]string{"good.sh"}, "try: ./good.sh, because it is in the current directory\n"},
 		{[]string{"echo hi"}, "try: echo hi, without the quotes, or bash -c 'echo hi'\n"},
 		{[]string{"echo {name}"}, "try: echo {name}, without the quotes\n"},
-		{[]string{"sh", "-c", "echo '{name}'"}, "error: an object's name cannot be put into code, where it could be a command: echo '{name}'\ntry: \"$HARK_NAME\""},
+		{
+			[]string{"sh", "-c", "echo '{name}'"},
+			"error: an object's name cannot be put into code, where it could be a command: echo '{name}'\n" +
+				"try: \"$HARK_NAME\"",
+		},
 	} {
 		got := run(t.Context(), nil, append([]string{"hark", "run", "pods", "--"}, tc.program...)...)
 		if got.code == cmdutil.ExitDone || !strings.Contains(got.err, tc.want) {
@@ -76,19 +102,25 @@ func TestProgram_withoutDashesIsAnErrorWithTheRightCommand(t *testing.T) {
 	}
 }
 
-// Some kinds allow any name without / and %.
+// Some kinds, such as Roles, allow any name without / and %, even one that a
+// program would take for an option.
 func TestRun_parksAnObjectWhoseNameIsAnOption(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	for _, name := range []string{"--all", "good"} {
-		c.do(c.Create(t.Context(), &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}}))
+		c.do(c.Create(t.Context(), &rbacv1.Role{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
+		}))
 	}
+
 	for args, want := range map[string]string{
 		"{name}":    `"--all" is not safe for {name}: `,
 		"-- {name}": "done with [-- --all]",
 	} {
-		hark := c.run(append([]string{"roles", "--once", "--", program(t, "by-name")}, strings.Fields(args)...)...)
+		hark := c.run(append([]string{"roles", "--once", "--", program(t, "by-name")},
+			strings.Fields(args)...)...)
 		hark.exit()
-		if all := hark.out.String() + hark.err.String(); !strings.Contains(all, want) || !strings.Contains(all, "good]") {
+		if all := hark.out.String() + hark.err.String(); !strings.Contains(all, want) ||
+			!strings.Contains(all, "good]") {
 			t.Errorf("%s: no %q in\n%s", args, want, all)
 		}
 	}
@@ -96,10 +128,19 @@ func TestRun_parksAnObjectWhoseNameIsAnOption(t *testing.T) {
 
 func TestRun_keepsValuesOfSecretsOutOfErrorsOfWhen(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
-	c.do(c.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"}, StringData: map[string]string{"p": "hunter2"}}))
-	hark := c.run("secrets", "--once", "--when", "timestamp(object.data.p) > timestamp('2020-01-01T00:00:00Z')", "--", program(t, "by-name"))
+	c.do(c.Create(t.Context(), &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"},
+		StringData: map[string]string{"p": "hunter2"},
+	}))
+
+	hark := c.run("secrets", "--once",
+		"--when", "timestamp(object.data.p) > timestamp('2020-01-01T00:00:00Z')",
+		"--", program(t, "by-name"))
 	hark.exit()
-	if said := hark.err.String(); !strings.Contains(said, "--when failed") || strings.Contains(said, "aHVudGVyMg") {
+
+	// "aHVudGVyMg" is the Secret's value in base64.
+	if said := hark.err.String(); !strings.Contains(said, "--when failed") ||
+		strings.Contains(said, "aHVudGVyMg") {
 		t.Errorf("said\n%s", said)
 	}
 }

@@ -48,17 +48,35 @@ func short(events []outputEvent) string {
 	return strings.Join(out, ", ")
 }
 
-// disturbances has problems of connections.
+// disturbances has the ways in which a connection to the server can go wrong.
 var disturbances = map[string]func(*cluster){
-	"the server restarts":                 func(c *cluster) { c.Restart(harktest.RestartOptions{}) },
-	"the server restarts without history": func(c *cluster) { c.Restart(harktest.RestartOptions{Forget: true}) },
-	"the watch ends":                      func(c *cluster) { c.CloseWatches() },
-	"the watch is cut in a frame":         func(c *cluster) { c.nextWatch(harktest.Fault{CutEvent: true}) },
-	"the watch repeats events":            func(c *cluster) { c.nextWatch(harktest.Fault{DoubleEvents: 3}) },
-	"the watch replays old events":        func(c *cluster) { c.nextWatch(harktest.Fault{AfterEvents: 2, ReplayEvents: 2}) },
-	"410 as an event":                     func(c *cluster) { c.nextWatch(harktest.Fault{Code: 410, EventError: true}) },
-	"410 as an answer":                    func(c *cluster) { c.nextWatch(harktest.Fault{Code: 410}) },
-	"429 with a wish":                     func(c *cluster) { c.nextWatch(harktest.Fault{Code: 429, RetryAfter: time.Second}) },
+	"the server restarts": func(c *cluster) {
+		c.Restart(harktest.RestartOptions{})
+	},
+	"the server restarts without history": func(c *cluster) {
+		c.Restart(harktest.RestartOptions{Forget: true})
+	},
+	"the watch ends": func(c *cluster) {
+		c.CloseWatches()
+	},
+	"the watch is cut in a frame": func(c *cluster) {
+		c.nextWatch(harktest.Fault{CutEvent: true})
+	},
+	"the watch repeats events": func(c *cluster) {
+		c.nextWatch(harktest.Fault{DoubleEvents: 3})
+	},
+	"the watch replays old events": func(c *cluster) {
+		c.nextWatch(harktest.Fault{AfterEvents: 2, ReplayEvents: 2})
+	},
+	"410 as an event": func(c *cluster) {
+		c.nextWatch(harktest.Fault{Code: 410, EventError: true})
+	},
+	"410 as an answer": func(c *cluster) {
+		c.nextWatch(harktest.Fault{Code: 410})
+	},
+	"429 with a wish": func(c *cluster) {
+		c.nextWatch(harktest.Fault{Code: 429, RetryAfter: time.Second})
+	},
 }
 
 // nextWatch closes the watches and injects a fault into the next watch of pods.
@@ -78,12 +96,16 @@ func TestWatch_neitherLosesNorRepeatsEventsAfterADisconnection(t *testing.T) {
 			hark.until(hark.out, "both pods", func(string) bool { return len(hark.events()) == 2 })
 
 			up := c.GoDown()
-			hark.says("Pod: connection lost, reconnecting: ") // wait for it here, before other messages can follow
+
+			// Wait for this message now, before other messages can follow.
+			hark.says("Pod: connection lost, reconnecting: ")
+
 			c.setPhase("kept", corev1.PodRunning)
 			c.deletePod("gone")
 			c.createPod("new")
 			disturb(c)
 			c.do(up())
+
 			hark.prints(`"name":"new"`)
 			c.setPhase("new", corev1.PodRunning)
 			hark.until(hark.out, "six events", func(string) bool { return len(hark.events()) >= 6 })
@@ -118,11 +140,17 @@ func TestWatch_followsARenewedKubeconfig(t *testing.T) {
 		t.Fatal(err)
 	}
 	hark := start(t, nil, "hark", "watch", "configmaps", "--kubeconfig", path).listens(1)
+
+	// Another server takes over the address, and accepts only a new token.
 	first.Close()
-	second := harktest.StartWith(t, harktest.Options{Token: "second", Addr: strings.TrimPrefix(first.URL(), "https://")})
+	second := harktest.StartWith(t, harktest.Options{
+		Token: "second",
+		Addr:  strings.TrimPrefix(first.URL(), "https://"),
+	})
 	if err := second.WriteKubeconfig(path); err != nil {
 		t.Fatal(err)
 	}
+
 	late := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "late"}}
 	if err := second.Create(t.Context(), late); err != nil {
 		t.Fatal(err)

@@ -18,12 +18,17 @@ func TestRunOnce_endsWith1WhenItIsInterrupted(t *testing.T) {
 	for _, name := range []string{"a", "b", "c"} {
 		c.createConfigMap(name, "1")
 	}
-	hark := c.run("configmaps", "--once", "--workers", "2", "--grace", "50ms", "--", program(t, "endless")).listens(1)
+
+	hark := c.run("configmaps", "--once", "--workers", "2", "--grace", "50ms",
+		"--", program(t, "endless")).listens(1)
 	hark.until(hark.out, "two runs", func(out string) bool { return strings.Count(out, "| begun\n") == 2 })
+
 	if code := hark.interrupt(); code != cmdutil.ExitError {
 		t.Errorf("exit %d; want 1", code)
 	}
-	want := "] 3 objects: 0 done, 2 interrupted, 1 not run (2 runs)\nerror: 3 of 3 objects are not done\ntry: let it run longer, or give it more --workers\n"
+	want := "] 3 objects: 0 done, 2 interrupted, 1 not run (2 runs)\n" +
+		"error: 3 of 3 objects are not done\n" +
+		"try: let it run longer, or give it more --workers\n"
 	if !strings.HasSuffix(hark.err.String(), want) {
 		t.Errorf("stderr does not end with %q:\n%s", want, hark.err)
 	}
@@ -33,9 +38,14 @@ func TestRunOnce_endsWith1WhenItCouldNotList(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.Inject(harktest.Fault{Resource: "configmaps", Delay: time.Hour})
 	c.createConfigMap("a", "1")
-	for _, args := range [][]string{{"--for", "100ms"}, {"--for", "1ns"}} { // the second one ends before the first request
-		hark := c.run(append([]string{"configmaps", "--once", "--lang", "en"}, append(args, "--", program(t, "env"))...)...)
-		if code := hark.exit(); code != cmdutil.ExitError || !strings.HasSuffix(hark.err.String(), "error: hark ended before it had listed all objects: some were not run\n") {
+
+	// With 1ns, the time is up before the first request.
+	for _, args := range [][]string{{"--for", "100ms"}, {"--for", "1ns"}} {
+		hark := c.run(append([]string{"configmaps", "--once", "--lang", "en"},
+			append(args, "--", program(t, "env"))...)...)
+		if code := hark.exit(); code != cmdutil.ExitError ||
+			!strings.HasSuffix(hark.err.String(),
+				"error: hark ended before it had listed all objects: some were not run\n") {
 			t.Errorf("%s: exit %d; want 1\n%s", args, code, hark.err)
 		}
 	}
@@ -76,7 +86,9 @@ func TestRunOnce_triesFiveTimes(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("fails", "1")
 	hark := c.run("configmaps", "--once", "--", program(t, "by-name"))
-	if code := hark.exit(); code != cmdutil.ExitError || !strings.Contains(hark.err.String(), "parked: configmaps/default/fails, after 5 tries: exit code 3\n") {
+	if code := hark.exit(); code != cmdutil.ExitError ||
+		!strings.Contains(hark.err.String(),
+			"parked: configmaps/default/fails, after 5 tries: exit code 3\n") {
 		t.Errorf("exit %d; want 1 and five tries\n%s", code, hark.err)
 	}
 }
@@ -97,14 +109,18 @@ func TestRun_retriesParkedObjectsWhenAsked(t *testing.T) {
 	if code := c.run(append(args, "--", program(t, "by-name"))...).exit(); code != cmdutil.ExitError {
 		t.Fatalf("exit %d; want that it is parked", code)
 	}
+
 	mended := program(t, "env")
 	if code := c.run(append(args, "--", mended)...).exit(); code != cmdutil.ExitError {
 		t.Errorf("exit %d; want that it stays parked", code)
 	}
+
 	hark := c.run(append(args, "--retry-parked", "--", mended)...)
-	if code := hark.exit(); code != cmdutil.ExitDone || !strings.Contains(hark.err.String(), "] 1 object: 1 done (1 run)\n") {
+	if code := hark.exit(); code != cmdutil.ExitDone ||
+		!strings.Contains(hark.err.String(), "] 1 object: 1 done (1 run)\n") {
 		t.Errorf("exit %d; want 0\n%s", code, hark.err)
 	}
+
 	if hark := c.run("configmaps", "--retry-parked", "--", mended); hark.exit() != cmdutil.ExitUsage {
 		t.Errorf("without --state: %s", hark.err)
 	}
@@ -116,10 +132,13 @@ func TestRun_refusesAStateFileInUseOrOfOtherObjects(t *testing.T) {
 	state := filepath.Join(t.TempDir(), "state.json")
 	first := c.run("configmaps", "--state", state, "--", program(t, "by-name"))
 	first.says("parked until")
+
 	second := c.run("secrets", "--state", state, "--", program(t, "env"))
-	if code := second.exit(); code != cmdutil.ExitError || !strings.Contains(second.err.String(), "error: --state "+state+" is in use by process ") {
+	if code := second.exit(); code != cmdutil.ExitError ||
+		!strings.Contains(second.err.String(), "error: --state "+state+" is in use by process ") {
 		t.Errorf("a second process: exit %d\n%s", code, second.err)
 	}
+
 	first.interrupt()
 	for args, want := range map[string]string{
 		"secrets":         `types "configmaps", not "secrets"`,
@@ -131,7 +150,10 @@ func TestRun_refusesAStateFileInUseOrOfOtherObjects(t *testing.T) {
 			t.Errorf("%s: exit %d, want 1 and %q:\n%s", args, code, want, other.err)
 		}
 	}
-	if again := c.run("configmaps", "--state", state, "--once", "--", program(t, "env")); again.exit() != cmdutil.ExitError ||
+
+	if again := c.run(
+		"configmaps", "--state", state, "--once", "--", program(t, "env"),
+	); again.exit() != cmdutil.ExitError ||
 		!strings.Contains(again.err.String(), "1 object: 0 done, 1 parked (0 runs)\n") {
 		t.Errorf("the same objects again:\n%s", again.err)
 	}
@@ -141,9 +163,11 @@ func TestRun_reportsTheEndOfAQuietRun(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("a", "1")
 	hark := c.run("configmaps", "--once", "--", program(t, "quiet"))
-	if code := hark.exit(); code != cmdutil.ExitDone || !strings.Contains(hark.err.String(), "] configmaps/default/a ADDED: done in ") {
+	if code := hark.exit(); code != cmdutil.ExitDone ||
+		!strings.Contains(hark.err.String(), "] configmaps/default/a ADDED: done in ") {
 		t.Errorf("exit %d\n%s", code, hark.err)
 	}
+
 	hark = c.run("configmaps", "--once", "--", program(t, "env"))
 	hark.exit()
 	if strings.Contains(hark.err.String(), "done in") {
@@ -157,7 +181,10 @@ func TestRun_addsTheTimeToItsOwnLines(t *testing.T) {
 	hark := c.run("configmaps", "--once", "--max-tries", "2", "--", program(t, "by-name"))
 	hark.exit()
 	for line := range strings.Lines(hark.err.String()) {
-		if !clockTime.MatchString(line) && !strings.HasPrefix(line, "  ") && !strings.HasPrefix(line, "error: ") && !strings.HasPrefix(line, "try: ") {
+		if !clockTime.MatchString(line) &&
+			!strings.HasPrefix(line, "  ") &&
+			!strings.HasPrefix(line, "error: ") &&
+			!strings.HasPrefix(line, "try: ") {
 			t.Errorf("no time: %s", line)
 		}
 	}
@@ -168,24 +195,35 @@ func TestRun_dryRunReportsNoRunAsDone(t *testing.T) {
 	c.createConfigMap("a", "1")
 	hark := c.run("configmaps", "--once", "--dry-run", "--", program(t, "env"))
 	want := "] dry run: the program would run for 1 object, nothing was run\n"
-	if code := hark.exit(); code != cmdutil.ExitDone || !strings.HasSuffix(hark.err.String(), want) || strings.Contains(hark.err.String(), "done") {
+	if code := hark.exit(); code != cmdutil.ExitDone ||
+		!strings.HasSuffix(hark.err.String(), want) ||
+		strings.Contains(hark.err.String(), "done") {
 		t.Errorf("exit %d; want 0 and %q\n%s", code, want, hark.err)
 	}
 }
 
 func TestRun_reportsTypesWithoutSelectedObjects(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
-	c.do(c.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a", Labels: map[string]string{"sync": "true"}}}))
+	c.do(c.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+		Namespace: "default",
+		Name:      "a",
+		Labels:    map[string]string{"sync": "true"},
+	}}))
 	hark := c.run("configmaps,namespaces", "-l", "sync=true", "--once", "--", program(t, "env"))
 	want := "] no Namespace matches sync=true: the selector is for all types\ntry: "
-	if code := hark.exit(); code != cmdutil.ExitDone || !strings.Contains(hark.err.String(), want) || strings.Contains(hark.err.String(), "no ConfigMap") {
+	if code := hark.exit(); code != cmdutil.ExitDone ||
+		!strings.Contains(hark.err.String(), want) ||
+		strings.Contains(hark.err.String(), "no ConfigMap") {
 		t.Errorf("exit %d; want 0 and %q\n%s", code, want, hark.err)
 	}
 }
 
 func TestWhen_pointsAtTheMistake(t *testing.T) {
 	got := run(t.Context(), nil, "hark", "run", "pods", "--when", `a = "b"`, "--", program(t, "env"))
-	want := "error: --when: 1:3: Syntax error: token recognition error at: '= '\n | a = \"b\"\n | ..^\ntry: --when 'a == \"b\"'\n"
+	want := "error: --when: 1:3: Syntax error: token recognition error at: '= '\n" +
+		" | a = \"b\"\n" +
+		" | ..^\n" +
+		"try: --when 'a == \"b\"'\n"
 	if got.code != cmdutil.ExitUsage || got.err != want {
 		t.Errorf("exit %d:\n%s\nwant\n%s", got.code, got.err, want)
 	}

@@ -27,7 +27,10 @@ func example(t *testing.T, name string) string {
 }
 
 func tenant(name string) *corev1.Namespace {
-	return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"example.com/tenant": ""}}}
+	return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
+		Name:   name,
+		Labels: map[string]string{"example.com/tenant": ""},
+	}}
 }
 
 // keepsVersions returns a check that no object has changed since this call.
@@ -36,6 +39,7 @@ func (c *cluster) keepsVersions(objects ...*corev1.Namespace) (check func()) {
 	for _, o := range objects {
 		c.do(c.Get(c.t.Context(), o))
 	}
+
 	return func() {
 		c.t.Helper()
 		for _, before := range objects {
@@ -56,25 +60,36 @@ func TestBashExample_labelsOnlyTenantsWithoutATeam(t *testing.T) {
 	blog.Labels["team"] = "writers"
 	c.do(c.Create(t.Context(), blog))
 	defer c.keepsVersions(blog, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system"}})()
+
 	hark := c.run("namespaces", "--", example(t, "label-namespaces.sh")).listens(1)
-	// Each label causes one more run, which prints nothing. A change during a run could be in its input and
-	// still wait for a run of its own. So the test goes on only when the key is idle.
+
+	// Each label that the script sets causes one more run, which prints nothing.
+	// A change made during a run could be in that run's input and still be queued
+	// for a run of its own, so the test goes on only when the key is idle.
 	awaitIdle := func(labels int) {
 		t.Helper()
-		hark.until(hark.err, "run for the label", func(said string) bool { return strings.Count(said, "namespaces/shop MODIFIED: done in ") == labels })
+		hark.until(hark.err, "run for the label", func(said string) bool {
+			return strings.Count(said, "namespaces/shop MODIFIED: done in ") == labels
+		})
 	}
+
 	hark.says("namespaces/blog ADDED: done in ")
 	hark.says("namespaces/kube-system ADDED: done in ")
+
 	c.do(c.Create(t.Context(), shop))
 	hark.prints("namespaces/shop ADDED | namespace/shop labeled\n")
 	awaitIdle(1)
+
 	c.do(c.Change(t.Context(), shop, func() { delete(shop.Labels, "team") }))
-	hark.until(hark.out, "the label again", func(out string) bool { return strings.Count(out, "| namespace/shop labeled\n") == 2 })
+	hark.until(hark.out, "the label again", func(out string) bool {
+		return strings.Count(out, "| namespace/shop labeled\n") == 2
+	})
 	awaitIdle(2)
 	c.do(c.Get(t.Context(), shop))
 	if shop.Labels["team"] != "unknown" {
 		t.Errorf("labels %v; want team=unknown", shop.Labels)
 	}
+
 	c.do(c.Delete(t.Context(), shop))
 	if code := hark.interrupt(); code != cmdutil.ExitDone {
 		t.Errorf("exit %d; want 0\n%s", code, hark.err)
@@ -86,6 +101,9 @@ func TestBashExample_ignoresAnotherObjectOfTheSameName(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	shop := tenant("shop")
 	c.do(c.Create(t.Context(), shop))
+
+	// Record the input of a run while the namespace is still a tenant. The script
+	// gets this outdated input at the end of the test.
 	outdated := c.run("namespace/shop", "--once", "--", "cat")
 	outdated.exit()
 	_, input, _ := strings.Cut(outdated.out.String(), " | ")
@@ -126,14 +144,18 @@ func TestPythonExample_answersAStream(t *testing.T) {
 	bad.Name, bad.Spec.Template.Spec.Containers[0].Image = "bad", "registry.example.com:5000/nginx"
 	c.do(c.Create(t.Context(), good))
 	c.do(c.Create(t.Context(), bad))
+
 	hark := c.run("deployments", "--stream", "--workers", "1", "--", "python3", example(t, "image_tags.py"))
 	hark.says("deployments.apps/default/web ADDED | 1 images checked\n")
 	hark.says("deployments.apps/default/bad ADDED: parked until the object changes: no fixed tag: nginx\n")
+
 	outlastOwnWrites()
 	c.do(c.Change(t.Context(), bad, func() { bad.Spec.Template.Spec.Containers[0].Image = "nginx:1.27" }))
 	hark.says("deployments.apps/default/bad MODIFIED | 1 images checked\n")
+
 	c.do(c.Delete(t.Context(), bad))
 	hark.says("deployments.apps/default/bad DELETED: done in ")
+
 	if code := hark.interrupt(); code != cmdutil.ExitDone {
 		t.Errorf("exit %d; want 0\n%s", code, hark.err)
 	}
@@ -144,8 +166,10 @@ func TestPythonExample_explainsOtherFlags(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.do(c.Create(t.Context(), web()))
 	c.createPod("web")
-	c.run("pods", "--stream", "--", "python3", example(t, "image_tags.py")).says("parked until the object changes: not a Deployment\n")
-	c.run("deployments", "--", "python3", example(t, "image_tags.py")).says("| run this program with --stream\n")
+	c.run("pods", "--stream", "--", "python3", example(t, "image_tags.py")).
+		says("parked until the object changes: not a Deployment\n")
+	c.run("deployments", "--", "python3", example(t, "image_tags.py")).
+		says("| run this program with --stream\n")
 }
 
 func TestGoExample_deletesWhenTheTimeIsUp(t *testing.T) {
@@ -153,24 +177,39 @@ func TestGoExample_deletesWhenTheTimeIsUp(t *testing.T) {
 		t.Skip("compiles the example")
 	}
 	binary := filepath.Join(t.TempDir(), "expire.exe")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", binary, example(t, "expire")).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(),
+		"go", "build", "-o", binary, example(t, "expire")).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+
 	c := newCluster(t, harktest.Options{})
 	create := func(name, expires string) *corev1.ConfigMap {
-		m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Annotations: map[string]string{"example.com/expires": expires}}}
+		m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+			Namespace:   "default",
+			Name:        name,
+			Annotations: map[string]string{"example.com/expires": expires},
+		}}
 		c.do(c.Create(t.Context(), m))
 		return m
 	}
+
 	past := create("past", "2020-01-02T15:04:05Z")
 	soon := create("soon", time.Now().Add(1500*time.Millisecond).UTC().Format(time.RFC3339))
 	later := create("later", time.Now().Add(time.Hour).UTC().Format(time.RFC3339))
 	create("wrong", "tomorrow")
 	foreign := create("foreign", "")
-	c.do(c.Change(t.Context(), foreign, func() { foreign.Annotations = map[string]string{"expires": "2020-01-02T15:04:05Z"} }))
-	namesake := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "foreign", Annotations: past.Annotations}}
+	c.do(c.Change(t.Context(), foreign, func() {
+		foreign.Annotations = map[string]string{"expires": "2020-01-02T15:04:05Z"}
+	}))
+	namesake := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+		Namespace:   "default",
+		Name:        "foreign",
+		Annotations: past.Annotations,
+	}}
 	c.do(c.Create(t.Context(), namesake))
-	hark := c.run("configmaps,secrets", "--", binary) // other flags than in its comment
+
+	// These are not the flags that the example's comment recommends.
+	hark := c.run("configmaps,secrets", "--", binary)
 	hark.says("configmaps/default/foreign ADDED: done in ")
 	hark.says("secrets/default/foreign ADDED: done in ")
 	hark.says("configmaps/default/past DELETED: done in ")
@@ -178,6 +217,7 @@ func TestGoExample_deletesWhenTheTimeIsUp(t *testing.T) {
 	hark.says("configmaps/default/soon MODIFIED | deleted\n")
 	hark.says("configmaps/default/wrong ADDED | parsing time")
 	hark.says("configmaps/default/wrong ADDED: parked until the object changes: exit code 100\n")
+
 	for _, m := range []*corev1.ConfigMap{past, soon} {
 		if err := c.Get(t.Context(), m); !apierrors.IsNotFound(err) {
 			t.Errorf("%s: %v; want that it is gone", m.Name, err)
@@ -185,6 +225,7 @@ func TestGoExample_deletesWhenTheTimeIsUp(t *testing.T) {
 	}
 	c.do(c.Get(t.Context(), later))
 	c.do(c.Get(t.Context(), foreign))
+
 	if code := hark.interrupt(); code != cmdutil.ExitError { // because one object is parked
 		t.Errorf("exit %d; want 1\n%s", code, hark.err)
 	}

@@ -15,7 +15,9 @@ import (
 )
 
 func init() {
-	roles["last-argument"] = func() { // answers with JSON, and prints other text
+	// This program writes its last argument as its answer if that is a JSON
+	// object, and prints it otherwise.
+	roles["last-argument"] = func() {
 		last := os.Args[len(os.Args)-1]
 		if strings.HasPrefix(last, "{") {
 			writeResult(last)
@@ -32,11 +34,15 @@ type finalizerCluster struct{ *cluster }
 
 func newFinalizerCluster(t *testing.T) finalizerCluster {
 	c := newCluster(t, harktest.Options{})
-	c.do(c.Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a", Labels: map[string]string{"x": "y"}}}))
+	c.do(c.Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{
+		Name:   "a",
+		Labels: map[string]string{"x": "y"},
+	}}))
 	return finalizerCluster{c}
 }
 
-// node is empty after the deletion.
+// node returns the node from the server. After its deletion, it has only a
+// name.
 func (c finalizerCluster) node() *corev1.Node {
 	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
 	_ = c.Get(c.t.Context(), n)
@@ -44,7 +50,8 @@ func (c finalizerCluster) node() *corev1.Node {
 }
 
 func (c finalizerCluster) start(flags, answer string) *live {
-	return c.run(append(strings.Fields("nodes --backoff=1ms..1ms "+flags+" --"), program(c.t, "last-argument"), answer)...)
+	return c.run(append(strings.Fields("nodes --backoff=1ms..1ms "+flags+" --"),
+		program(c.t, "last-argument"), answer)...)
 }
 
 // once runs hark to its end, and checks the exit code and the number of finalizers.
@@ -52,7 +59,8 @@ func (c finalizerCluster) once(flags, answer string, code, finalizers int) *live
 	c.t.Helper()
 	hark := c.start("--once "+flags, answer)
 	if got, left := hark.exit(), c.node().Finalizers; got != code || len(left) != finalizers {
-		c.t.Fatalf("exit %d, finalizers %v; want %d and %d\n%s%s", got, left, code, finalizers, hark.out, hark.err)
+		c.t.Fatalf("exit %d, finalizers %v; want %d and %d\n%s%s",
+			got, left, code, finalizers, hark.out, hark.err)
 	}
 	return hark
 }
@@ -62,6 +70,7 @@ func TestFinalizer_staysUntilARealCleanupHasFinished(t *testing.T) {
 	const later = `{"requeueAfter":"1h"}`
 	c.once(finalizerFlag+"--dry-run", "ok", cmdutil.ExitDone, 0)
 	c.once(finalizerFlag, later, cmdutil.ExitDone, 1)
+
 	c.do(c.Delete(t.Context(), c.node()))
 	c.once(finalizerFlag+"--dry-run", "ok", cmdutil.ExitDone, 1)
 	c.once(finalizerFlag, later, cmdutil.ExitError, 1).says("the clean-up is unfinished")
@@ -73,20 +82,26 @@ func TestFinalizer_wakesObjectsOfTheState(t *testing.T) {
 	state, park := "--state="+filepath.Join(t.TempDir(), "state"), `{"park":"no"}`
 	c.once(state, park, cmdutil.ExitError, 0)
 	c.once(state+finalizerFlag, park, cmdutil.ExitError, 1)
+
 	c.do(c.Delete(t.Context(), c.node()))
 	c.once(state+finalizerFlag, park, cmdutil.ExitError, 1)
 	c.once(state+finalizerFlag, "ok", cmdutil.ExitDone, 0).prints("a DELETED | ok")
 }
 
 func TestFinalizer_ignoresFilters(t *testing.T) {
-	for _, flags := range []string{"--on=add", "--on=delete,unselect", "--when=false", "--when=false --leader-elect"} {
+	for _, flags := range []string{
+		"--on=add", "--on=delete,unselect", "--when=false", "--when=false --leader-elect",
+	} {
 		t.Run(flags, func(t *testing.T) {
 			c := newFinalizerCluster(t)
 			hark := c.start("-l x=y"+finalizerFlag+flags, "ok")
 			await := func(finalizers int) {
-				waitUntil(t, fmt.Sprint(finalizers, " finalizers"), func() bool { return len(c.node().Finalizers) == finalizers })
+				waitUntil(t, fmt.Sprint(finalizers, " finalizers"), func() bool {
+					return len(c.node().Finalizers) == finalizers
+				})
 			}
 			await(1)
+
 			n := c.node()
 			n.Labels["x"] = "other"
 			c.do(c.Update(t.Context(), n))
@@ -94,6 +109,7 @@ func TestFinalizer_ignoresFilters(t *testing.T) {
 				hark.prints("a UNSELECTED | ok")
 			}
 			await(1)
+
 			c.do(c.Delete(t.Context(), c.node()))
 			await(0)
 			hark.prints("a DELETED | ok")
@@ -103,9 +119,17 @@ func TestFinalizer_ignoresFilters(t *testing.T) {
 }
 
 func TestFinalizer_reportsRefusedRequests(t *testing.T) {
-	deny := func(skip int) harktest.Fault { // an answer without "allowed"
-		return harktest.Fault{Resource: "selfsubjectaccessreviews", Skip: skip, Code: 201, Status: &metav1.Status{Status: metav1.StatusSuccess}}
+	// deny lets skip access reviews pass, and answers the later ones without the
+	// field "allowed".
+	deny := func(skip int) harktest.Fault {
+		return harktest.Fault{
+			Resource: "selfsubjectaccessreviews",
+			Skip:     skip,
+			Code:     201,
+			Status:   &metav1.Status{Status: metav1.StatusSuccess},
+		}
 	}
+
 	for _, test := range []struct {
 		flags, want string
 		fault       harktest.Fault
@@ -127,8 +151,14 @@ func TestFinalizer_reportsRefusedRequests(t *testing.T) {
 
 func TestManifest_grantsTheRightsOfTheFinalizer(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
-	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig, "nodes", "--finalizer=a.b/c", "--image", "i", "--", "./x")
-	for _, want := range []string{"kind: ClusterRole\n", "- nodes\n  verbs:\n  - list\n  - watch\n", "- nodes\n  verbs:\n  - patch\n", "- --finalizer=a.b/c\n"} {
+	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig,
+		"nodes", "--finalizer=a.b/c", "--image", "i", "--", "./x")
+	for _, want := range []string{
+		"kind: ClusterRole\n",
+		"- nodes\n  verbs:\n  - list\n  - watch\n",
+		"- nodes\n  verbs:\n  - patch\n",
+		"- --finalizer=a.b/c\n",
+	} {
 		if !strings.Contains(got.out, want) {
 			t.Errorf("no %s in\n%s%s", want, got.out, got.err)
 		}

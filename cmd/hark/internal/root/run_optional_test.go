@@ -23,6 +23,7 @@ func printOptional() {
 	if json.NewDecoder(os.Stdin).Decode(&r) != nil {
 		os.Exit(9)
 	}
+
 	for _, lists := range r.Optional {
 		for _, list := range lists {
 			for at, object := range list {
@@ -30,6 +31,7 @@ func printOptional() {
 			}
 		}
 	}
+
 	text, _ := json.Marshal(r.Optional)
 	fmt.Println(string(text), r.Related)
 }
@@ -41,10 +43,16 @@ func (c *cluster) runOptional(args string) *live {
 func gadgetDefinition(scope, version string) *unstructured.Unstructured {
 	anything := map[string]any{"openAPIV3Schema": map[string]any{"type": "object"}}
 	return &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": map[string]any{"name": "gadgetry.example.com"},
+		"apiVersion": "apiextensions.k8s.io/v1",
+		"kind":       "CustomResourceDefinition",
+		"metadata":   map[string]any{"name": "gadgetry.example.com"},
 		"spec": map[string]any{
-			"group": "example.com", "scope": scope, "names": map[string]any{"kind": "Gadget", "plural": "gadgetry"},
-			"versions": []any{map[string]any{"name": version, "served": true, "storage": true, "schema": anything}},
+			"group": "example.com",
+			"scope": scope,
+			"names": map[string]any{"kind": "Gadget", "plural": "gadgetry"},
+			"versions": []any{
+				map[string]any{"name": version, "served": true, "storage": true, "schema": anything},
+			},
 		},
 	}}
 }
@@ -62,26 +70,38 @@ func TestRelatedOptional_followsATypeThatComesAndGoes(t *testing.T) {
 		t.Run(fmt.Sprint(tc), func(t *testing.T) {
 			c := newCluster(t, harktest.Options{})
 			c.createTenant("shop", "web")
-			hark := c.runOptional("configmaps --hot-loop 0 --related-optional " + tc.relation + "=gadgetry.example.com " + tc.flags)
+			hark := c.runOptional("configmaps --hot-loop 0 --related-optional " +
+				tc.relation + "=gadgetry.example.com " + tc.flags)
 			endsWith := func(list string) {
 				t.Helper()
 				want := `| {"` + tc.relation + `":{"gadgetry.example.com":` + list + "}} map[]\n"
-				hark.until(hark.out, "last run with "+want, func(out string) bool { return strings.HasSuffix(out, want) })
+				hark.until(hark.out, "last run with "+want, func(out string) bool {
+					return strings.HasSuffix(out, want)
+				})
 			}
+
 			endsWith("null")
 			hark.says("the server lacks the optional resource type gadgetry.example.com")
+
+			// The list is null while the CRD is missing, and empty while it has no
+			// objects.
 			for _, version := range []string{"v1", "v2"} {
 				definition := gadgetDefinition(tc.scope, version)
 				c.do(c.Create(t.Context(), definition))
 				endsWith("[]")
 				hark.says("the server has the resource type gadgetry.example.com now")
-				gadget := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "example.com/" + version, "kind": "Gadget"}}
+
+				gadget := &unstructured.Unstructured{Object: map[string]any{
+					"apiVersion": "example.com/" + version,
+					"kind":       "Gadget",
+				}}
 				gadget.SetName("g")
 				if tc.scope == "Namespaced" {
 					gadget.SetNamespace("shop")
 				}
 				c.do(c.Create(t.Context(), gadget))
 				endsWith(`[{"name":"g"}]`)
+
 				c.do(c.Delete(t.Context(), definition))
 				endsWith("null")
 			}
@@ -100,9 +120,13 @@ func TestRelatedOptional_doesNotTakeAForbiddenTypeForMissing(t *testing.T) {
 	lift := c.forbid("gadgetry", "")
 	once = c.runOptional(args + " --once")
 	once.wantExit(once.exit(), cmdutil.ExitError, "can-i list gadgetry.example.com")
+
 	hark := c.runOptional(args + " --max-tries 1 --dash 127.0.0.1:0")
 	hark.says("can-i list gadgetry.example.com")
-	waitInspect(t, regexp.MustCompile(`pods/default/a +waiting .*not started: the related objects are not known`), hark.dashAddress())
+	waitInspect(t,
+		regexp.MustCompile(`pods/default/a +waiting .*not started: the related objects are not known`),
+		hark.dashAddress())
+
 	lift()
 	hark.prints(`"gadgetry.example.com":[]`)
 	hark.wantNoOutput("null")

@@ -19,13 +19,15 @@ import (
 
 func init() { roles["related"] = printRelated }
 
-// printRelated prints the names of the related objects and the last cause. It fails with the data of one named leak.
+// printRelated prints the names of the related objects and the last cause. If
+// one of them is named "leak", it prints that object's data and fails.
 func printRelated() {
 	for in := json.NewDecoder(os.Stdin); ; {
 		var r hook.Request
 		if in.Decode(&r) != nil {
 			return
 		}
+
 		names := map[string][]any{}
 		for relation, objects := range r.Related {
 			for _, o := range objects {
@@ -37,6 +39,7 @@ func printRelated() {
 				}
 			}
 		}
+
 		cause := r.Causes[len(r.Causes)-1]
 		fmt.Println(names, cause.Type, cause.Key)
 		writeResult(fmt.Sprintf(`{"id":%q}`, r.ID))
@@ -66,19 +69,26 @@ func TestRelated_runsTheObjectsOfEachRelation(t *testing.T) {
 			c.do(c.Create(t.Context(), b))
 			c.createPod("skipped")
 			source := c.createSecret("kube-public", "source")
+
 			hark := c.runRelated(`pods:n=default,kube-system --field-selector spec.nodeName!=x --when object.metadata.name!="skipped"
 				--related all=secret/source:n=kube-public --related namespace=secret/local --related owned=secrets ` + flags)
 			hark.prints("/a ADDED | map[all:[source]] ADDED <nil>\n")
 			hark.prints("/b ADDED | map[all:[source]] ADDED <nil>\n")
+
+			// An owner must be in the namespace of its child, so "forged" causes no
+			// run.
 			owner := *metav1.NewControllerRef(a, corev1.SchemeGroupVersion.WithKind("Pod"))
 			c.createSecret("kube-system", "forged", owner)
 			c.createSecret("default", "child", owner)
 			hark.prints("/a MODIFIED | map[all:[source] owned:[child]] ADDED secrets/default/child\n")
+
 			c.createSecret("kube-system", "local")
 			hark.prints("/b MODIFIED | map[all:[source] namespace:[local]] ADDED secrets/kube-system/local\n")
+
 			c.do(c.Delete(t.Context(), source))
 			hark.prints("/a MODIFIED | map[owned:[child]] DELETED secrets/kube-public/source\n")
 			hark.prints("/b MODIFIED | map[namespace:[local]] DELETED secrets/kube-public/source\n")
+
 			if code := hark.interrupt(); code != cmdutil.ExitDone || strings.Count(hark.lines(), "\n") != 6 {
 				t.Errorf("exit %d; want 0 and 6 runs\n%s%s", code, hark.out, hark.err)
 			}
@@ -99,22 +109,32 @@ func TestReferenced_givesAndFollowsOnlyTheNamedObjects(t *testing.T) {
 	c.do(c.Create(t.Context(), a))
 	c.do(c.Create(t.Context(), usingSecret("b", "two")))
 	one := c.createSecret("default", "one")
-	c.createSecret("default", "on")   // a part of a string
-	c.createSecret("default", "spec") // the name of a field
+
+	// Pod a contains these names too, but only as part of a string and as the
+	// name of a field. Neither is a reference.
+	c.createSecret("default", "on")
+	c.createSecret("default", "spec")
+
 	hark := c.runRelated("pods -A --related referenced=secrets")
 	hark.prints("/a ADDED | map[referenced:[one]] ADDED <nil>\n")
 	hark.prints("/b ADDED | map[] ADDED <nil>\n")
+
+	// Of these three Secrets, only the last is referenced.
 	c.createSecret("default", "unused")
 	c.createSecret("kube-system", "one")
 	two := c.createSecret("default", "two")
 	hark.prints("/b MODIFIED | map[referenced:[two]] ADDED secrets/default/two\n")
+
 	c.do(c.Change(t.Context(), a, func() { a.Annotations = map[string]string{"also": "two"} }))
 	hark.prints("/a MODIFIED | map[referenced:[one two]] MODIFIED <nil>\n")
+
 	c.do(c.Delete(t.Context(), one))
 	hark.prints("/a MODIFIED | map[referenced:[two]] DELETED secrets/default/one\n")
+
 	c.do(c.Change(t.Context(), two, func() { two.Data = nil }))
 	hark.prints("/a MODIFIED | map[referenced:[two]] MODIFIED secrets/default/two\n")
 	hark.prints("/b MODIFIED | map[referenced:[two]] MODIFIED secrets/default/two\n")
+
 	if code := hark.interrupt(); code != cmdutil.ExitDone || strings.Count(hark.lines(), "\n") != 7 {
 		t.Errorf("exit %d; want 0 and 7 runs\n%s%s", code, hark.out, hark.err)
 	}
@@ -128,6 +148,7 @@ func TestReferenced_losesNoChangeThatOvertakesItsReference(t *testing.T) {
 			c.do(c.Create(t.Context(), a))
 			hark := c.runRelated("pods --related referenced=secrets")
 			hark.prints("/a ADDED | map[] ADDED <nil>\n")
+
 			c.Inject(harktest.Fault{Resource: late, EventDelay: 500 * time.Millisecond})
 			c.do(c.Change(t.Context(), a, func() { a.Annotations = map[string]string{"uses": "one"} }))
 			c.createSecret("default", "one")
@@ -141,6 +162,7 @@ func TestRelated_runsNothingUntilTheObjectsAreKnown(t *testing.T) {
 	c.createPod("a")
 	c.createSecret("default", "source")
 	c.Inject(harktest.Fault{Resource: "secrets", Code: 403, Message: "no secrets for you"})
+
 	for _, flags := range []string{"--once", "--for=1s"} {
 		hark := c.runRelated("pods --related all=secrets " + flags)
 		if code := hark.exit(); code != cmdutil.ExitError || hark.lines() != "" {
@@ -157,10 +179,15 @@ func TestRelated_hidesSecretsAndKeepsObjectsParked(t *testing.T) {
 	c.createPod("a")
 	c.createSecret("default", "leak")
 	state := filepath.Join(t.TempDir(), "state")
+
+	// The second command finds the object parked in the state file.
 	for _, runs := range []string{"(1 run)", "(0 runs)"} {
 		hark := c.runRelated("pods --once --related all=secrets --related namespace=cm/absent --state " + state)
 		hark.exit()
-		if got := hark.err.String() + read(t, state); !strings.Contains(got, runs) || !strings.Contains(got, "rejected:") || strings.Contains(got, "b3BlbnNlc2FtZTEy") {
+		// "b3BlbnNlc2FtZTEy" is the Secret's password in base64.
+		if got := hark.err.String() + read(t, state); !strings.Contains(got, runs) ||
+			!strings.Contains(got, "rejected:") ||
+			strings.Contains(got, "b3BlbnNlc2FtZTEy") {
 			t.Errorf("want %s, and the error without the value:\n%s", runs, got)
 		}
 	}
@@ -191,6 +218,7 @@ func TestRelated_namesTheCauseInADryRun(t *testing.T) {
 	c.createPod("a")
 	hark := c.runRelated("pods --dry-run --related all=secrets")
 	hark.prints("ADDED (initial)")
+
 	c.createSecret("default", "source")
 	hark.prints("    secrets/default/source ADDED\n")
 }

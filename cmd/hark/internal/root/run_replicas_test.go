@@ -22,11 +22,14 @@ func TestRun_handsOverToTheProcessThatStandsBy(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("a", "1")
 	command := []string{"configmaps", "--leader-elect", "--", program(t, "env")}
+
 	first := c.run(command...)
 	first.prints("configmaps/default/a takeover")
 	first.says("held by this process since ")
+
 	second := c.run(command...).listens(1)
 	second.says(", standing by")
+
 	if code := first.interrupt(); code != cmdutil.ExitDone {
 		t.Errorf("exit %d; want 0\n%s", code, first.err)
 	}
@@ -35,7 +38,9 @@ func TestRun_handsOverToTheProcessThatStandsBy(t *testing.T) {
 	if !regexp.MustCompile(`went from \S+ to \S+ at \d\d:\d\d:\d\d, because`).MatchString(second.err.String()) {
 		t.Errorf("the second process does not say when the lease has moved:\n%s", second.err)
 	}
-	lease := regexp.MustCompile(`Lease (default/hark-configmaps-\S+-[0-9a-f]{8}): released, another process may work\n`)
+
+	lease := regexp.MustCompile(
+		`Lease (default/hark-configmaps-\S+-[0-9a-f]{8}): released, another process may work\n`)
 	named := lease.FindStringSubmatch(first.err.String())
 	if named == nil {
 		t.Fatalf("the first process does not say that it has released its lease:\n%s", first.err)
@@ -43,6 +48,7 @@ func TestRun_handsOverToTheProcessThatStandsBy(t *testing.T) {
 	if !strings.Contains(second.err.String(), named[1]) {
 		t.Errorf("the second process has another lease than %s:\n%s", named[1], second.err)
 	}
+
 	if code := second.interrupt(); code != cmdutil.ExitDone {
 		t.Errorf("exit %d; want 0\n%s", code, second.err)
 	}
@@ -50,16 +56,22 @@ func TestRun_handsOverToTheProcessThatStandsBy(t *testing.T) {
 
 func TestRun_showsItsShardsInOneLine(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
-	command := []string{"configmaps", "--shards", "8", "--leader-elect-resource-name", "x", "--", program(t, "quiet")}
+	command := []string{
+		"configmaps", "--shards", "8", "--leader-elect-resource-name", "x", "--", program(t, "quiet"),
+	}
 	first := c.run(command...)
 	first.says("Lease default/x and 7 more: this process works on 8 of 8 shards, as ")
+
 	second := c.run(command...)
 	second.says("this process works on 4 of 8 shards")
 	first.says("this process works on 4 of 8 shards")
+
 	second.interrupt()
 	first.interrupt()
 	released := "Lease default/x and 7 more: released, another process may work\n"
-	if said := first.err.String(); strings.Count(said, "another process may work") != 1 || !strings.Contains(said, released) || strings.Contains(said, "held by") {
+	if said := first.err.String(); strings.Count(said, "another process may work") != 1 ||
+		!strings.Contains(said, released) ||
+		strings.Contains(said, "held by") {
 		t.Errorf("want no line about who holds a single shard, and %q:\n%s", released, said)
 	}
 }
@@ -67,26 +79,31 @@ func TestRun_showsItsShardsInOneLine(t *testing.T) {
 func TestRun_showsWhyNoProcessWorks(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.Inject(harktest.Fault{Resource: "leases", Code: 403, Message: "no leases for you"})
-	hark := c.run("configmaps", "--leader-elect", "--leader-elect-resource-name", "x", "--leader-elect-resource-namespace", "team", "--", program(t, "env"))
+	hark := c.run("configmaps", "--leader-elect",
+		"--leader-elect-resource-name", "x", "--leader-elect-resource-namespace", "team",
+		"--", program(t, "env"))
 	hark.says("Lease team/x: this process runs nothing: no leases for you\n")
 }
 
 func TestRun_rejectsFlagsThatConflictWithReplicas(t *testing.T) {
 	for flags, want := range map[string]string{
-		"--leader-elect --once":                            "error: --once cannot be used with --leader-elect",
-		"--leader-elect --state s":                         "error: --state cannot be used with --leader-elect",
-		"--leader-elect --dry-run":                         "error: --dry-run runs nothing",
-		"--leader-elect-resource-name x":                   "error: --leader-elect-resource-name needs --leader-elect\n",
-		"--shards 3 --once":                                "error: --once cannot be used with --leader-elect",
-		"--shards 101":                                     "error: --shards must be from 1 to 100, not 101",
-		"--leader-elect --leader-elect-renew-deadline 1s":  "error: --leader-elect-renew-deadline must be at least three times --leader-elect-retry-period, which is 2s: it is 1s\n",
+		"--leader-elect --once":    "error: --once cannot be used with --leader-elect",
+		"--leader-elect --state s": "error: --state cannot be used with --leader-elect",
+		"--leader-elect --dry-run": "error: --dry-run runs nothing",
+		"--leader-elect-resource-name x": "error: --leader-elect-resource-name " +
+			"needs --leader-elect\n",
+		"--shards 3 --once": "error: --once cannot be used with --leader-elect",
+		"--shards 101":      "error: --shards must be from 1 to 100, not 101",
+		"--leader-elect --leader-elect-renew-deadline 1s": "error: --leader-elect-renew-deadline " +
+			"must be at least three times --leader-elect-retry-period, which is 2s: it is 1s\n",
 		"--health 127.0.0.1:http-alt-alt -s 127.0.0.1:1":   "error: --health cannot be served: ",
 		"--leader-elect --leader-elect-resource-name x-":   `error: --leader-elect-resource-name "x-": a lowercase RFC 1123 subdomain must `,
 		"--shards 2 --leader-elect-resource-namespace a.b": `error: --leader-elect-resource-namespace "a.b": `,
 	} {
 		t.Run(flags, func(t *testing.T) {
 			t.Chdir(t.TempDir())
-			hark := start(t, nil, append([]string{"hark", "run", "configmaps", "-s", "127.0.0.1:1"}, append(strings.Fields(flags), "--", program(t, "env"))...)...)
+			hark := start(t, nil, append([]string{"hark", "run", "configmaps", "-s", "127.0.0.1:1"},
+				append(strings.Fields(flags), "--", program(t, "env"))...)...)
 			if code := hark.exit(); code != cmdutil.ExitUsage || !strings.Contains(hark.err.String(), want) {
 				t.Errorf("exit %d, want %d and %q:\n%s", code, cmdutil.ExitUsage, want, hark.err)
 			}
@@ -103,6 +120,7 @@ func healthAddress(t *testing.T) (addr string, get func(path string) (int, strin
 	}
 	addr = listener.Addr().String()
 	_ = listener.Close()
+
 	t.Cleanup(http.DefaultClient.CloseIdleConnections)
 	return addr, func(path string) (int, string) {
 		t.Helper()
@@ -120,9 +138,11 @@ func TestRun_isReadyWhenAllObjectsAreKnown(t *testing.T) {
 	addr, get := healthAddress(t)
 	c := newCluster(t, harktest.Options{})
 	lift := c.Inject(harktest.Fault{Resource: "configmaps", Code: 403, Message: "no configmaps for you"})
+
 	hark := c.run("configmaps", "--health", addr, "--", program(t, "env"))
 	hark.says("no configmaps for you")
-	if code, body := get("/readyz"); code != http.StatusServiceUnavailable || !strings.Contains(body, "no configmaps for you") {
+	if code, body := get("/readyz"); code != http.StatusServiceUnavailable ||
+		!strings.Contains(body, "no configmaps for you") {
 		t.Errorf("before the list: %d %q; want 503 and the reason", code, body)
 	}
 	if code, _ := get("/healthz"); code != http.StatusOK {
@@ -132,6 +152,7 @@ func TestRun_isReadyWhenAllObjectsAreKnown(t *testing.T) {
 	if _, body := get("/metrics"); !strings.Contains(body, synced+"0\n") {
 		t.Errorf("before the list /metrics lacks %s0:\n%s", synced, body)
 	}
+
 	lift()
 	hark.listens(1)
 	if _, body := get("/metrics"); !strings.Contains(body, synced+"1\n") {
@@ -145,9 +166,12 @@ func TestRun_isReadyWhenAllObjectsAreKnown(t *testing.T) {
 	hark = c.run("widgets.example.com", "--health", addr, "--dash", "127.0.0.1:0", "--", program(t, "env"))
 	hark.says("waiting for the resource type")
 	want := `the server doesn't have a resource type "widgets"`
-	for deadline := time.Now().Add(time.Minute); ; { // the reason comes after the line
+
+	// hark prints its message before the probe and the dashboard have the reason.
+	for deadline := time.Now().Add(time.Minute); ; {
 		_, ready := get("/readyz")
-		shown := run(t.Context(), nil, "hark", "inspect", regexp.MustCompile(`http://\S+`).FindString(hark.err.String())).out
+		shown := run(t.Context(), nil, "hark", "inspect",
+			regexp.MustCompile(`http://\S+`).FindString(hark.err.String())).out
 		if strings.Contains(ready, want) && strings.Contains(shown, want) {
 			return
 		}
@@ -163,13 +187,17 @@ func TestRun_servesTheMetricsOfTheBoard(t *testing.T) {
 	for _, name := range []string{"good", "again", "parks"} {
 		c.createConfigMap(name, "1")
 	}
+
 	hark := c.run("configmaps", "--leader-elect", "--health", addr, "--", program(t, "by-name"))
 	hark.says("held by this process since ")
 	hark.prints("default/again ADDED, try 3 | done")
 	hark.says("default/parks ADDED: parked")
+
 	self := `{controller="` + filepath.Base(os.Args[0]) + `"`
 	var scraped string
-	for deadline := time.Now().Add(time.Minute); ; { // a run counts after its output
+
+	// A run is counted only after its output has appeared.
+	for deadline := time.Now().Add(time.Minute); ; {
 		_, scraped = get("/metrics")
 		if strings.Contains(scraped, self+`,result="success"} 2`+"\n") {
 			break
@@ -178,6 +206,7 @@ func TestRun_servesTheMetricsOfTheBoard(t *testing.T) {
 			t.Fatalf("two objects are done, but /metrics says\n%s", scraped)
 		}
 	}
+
 	for _, want := range []string{
 		"controller_runtime_reconcile_total" + self + `,result="requeue"} 2`,
 		"controller_runtime_reconcile_errors_total" + self + "} 1",
@@ -189,27 +218,39 @@ func TestRun_servesTheMetricsOfTheBoard(t *testing.T) {
 			t.Errorf("/metrics lacks %s", want)
 		}
 	}
-	for _, name := range []string{"process_cpu_seconds_total", "process_resident_memory_bytes", "go_goroutines", "go_sched_latencies_seconds"} {
+	for _, name := range []string{
+		"process_cpu_seconds_total",
+		"process_resident_memory_bytes",
+		"go_goroutines",
+		"go_sched_latencies_seconds",
+	} {
 		if !strings.Contains(scraped, "\n# TYPE "+name+" ") {
 			t.Errorf("/metrics lacks %s", name)
 		}
 	}
+
+	// Every metric that the Grafana dashboard and the alerts use must be served.
 	for _, file := range []string{"grafana.json", "alerts.yaml"} {
 		text, err := os.ReadFile("../../../../observe/metrics/" + file)
 		if err != nil {
 			t.Fatal(err)
 		}
-		names := regexp.MustCompile(`\b(hark|workqueue|controller_runtime|rest_client|leader_election)_[a-z_]+`).FindAllString(string(text), -1)
+		names := regexp.MustCompile(
+			`\b(hark|workqueue|controller_runtime|rest_client|leader_election)_[a-z_]+`).
+			FindAllString(string(text), -1)
 		if len(names) < 5 {
 			t.Errorf("%s asks for %q", file, names)
 		}
 		for _, name := range names {
 			name = strings.TrimSuffix(name, "_bucket")
-			if name != "hark_lease_status_reason" && !strings.Contains(scraped, "\n# TYPE "+name+" ") { // no reason while a process works
+
+			// hark_lease_status_reason is absent while a process works.
+			if name != "hark_lease_status_reason" && !strings.Contains(scraped, "\n# TYPE "+name+" ") {
 				t.Errorf("%s asks for %s, which /metrics lacks", file, name)
 			}
 		}
 	}
+
 	if t.Failed() {
 		t.Log(scraped)
 	}
@@ -218,12 +259,19 @@ func TestRun_servesTheMetricsOfTheBoard(t *testing.T) {
 func TestLease_differsBetweenDifferentSelections(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	names := map[string]bool{}
-	for _, args := range [][]string{{"configmaps"}, {"configmaps", "-l", "a=b"}, {"configmaps", "-A"}, {"secrets"}, {"configmaps", "one"}} {
+	for _, args := range [][]string{
+		{"configmaps"},
+		{"configmaps", "-l", "a=b"},
+		{"configmaps", "-A"},
+		{"secrets"},
+		{"configmaps", "one"},
+	} {
 		hark := c.run(append(args, "--leader-elect", "--", program(t, "quiet"))...)
 		hark.says("held by this process since ")
 		hark.interrupt()
 		names[regexp.MustCompile(`Lease \S+: held`).FindString(hark.err.String())] = true
 	}
+
 	if len(names) != 5 {
 		t.Errorf("the leases are %v; want 5", names)
 	}
@@ -232,12 +280,15 @@ func TestLease_differsBetweenDifferentSelections(t *testing.T) {
 func TestRun_endsRunsWithoutTheLease(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("a", "1")
-	hark := c.run("configmaps", "--leader-elect", "--leader-elect-lease-duration", "3s", "--leader-elect-renew-deadline", "600ms",
+	hark := c.run("configmaps", "--leader-elect",
+		"--leader-elect-lease-duration", "3s", "--leader-elect-renew-deadline", "600ms",
 		"--leader-elect-retry-period", "200ms", "--grace", "50ms", "--", program(t, "endless"))
 	hark.prints("| begun\n")
+
 	lift := c.Inject(harktest.Fault{Resource: "leases", Code: 503, Message: "the store is away"})
 	hark.says("configmaps/default/a ADDED: ended after ")
 	hark.says("this process runs nothing: the store is away\n")
+
 	lift()
 	hark.until(hark.out, "a second run", func(out string) bool { return strings.Count(out, "| begun\n") == 2 })
 }
@@ -247,11 +298,16 @@ func TestRun_saysThatAHandOverHasLeftDeletions(t *testing.T) {
 	c.createConfigMap("fails", "1")
 	r := c.run("configmaps", "--leader-elect", "--grace", "100ms", "--", program(t, "by-name"))
 	r.says("configmaps/default/fails ADDED")
-	if err := c.Delete(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "fails"}}); err != nil {
+
+	if err := c.Delete(t.Context(), &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "fails"},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	r.says("configmaps/default/fails DELETED")
-	if code := r.interrupt(); code != cmdutil.ExitError || !strings.Contains(r.err.String(), "may not see the change: configmaps/default/fails") {
+
+	if code := r.interrupt(); code != cmdutil.ExitError ||
+		!strings.Contains(r.err.String(), "may not see the change: configmaps/default/fails") {
 		t.Errorf("exit %d; want 1, and the object in:\n%s", code, r.err)
 	}
 }

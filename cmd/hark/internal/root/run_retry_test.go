@@ -13,7 +13,9 @@ import (
 )
 
 func init() {
-	roles["throttled"] = func() { // the arguments are the fields of its answers, and its exit code
+	// The first argument has the fields of each answer, and the second is the
+	// exit code.
+	roles["throttled"] = func() {
 		for in := bufio.NewScanner(os.Stdin); in.Scan(); {
 			var r struct{ ID string }
 			if err := json.Unmarshal(in.Bytes(), &r); err != nil {
@@ -39,15 +41,20 @@ func TestRun_retriesAtTheTimeOfTheAnswer(t *testing.T) {
 		c.createConfigMap("a", "1")
 		hark := c.run("configmaps", tc.flag, "--", program(t, "throttled"), tc.answer, tc.code).listens(1)
 		hark.says(tc.want)
+
 		code := hark.interrupt()
-		if blames := strings.Contains(hark.err.String(), "fix the program"); code != cmdutil.ExitError || blames != (tc.answer != again) {
+		if blames := strings.Contains(hark.err.String(), "fix the program"); code != cmdutil.ExitError ||
+			blames != (tc.answer != again) {
 			t.Errorf("%+v: exit %d\n%s", tc, code, hark.err)
 		}
 	}
 }
 
 func TestRun_rejectsBadFlagsOfTheQueue(t *testing.T) {
-	for _, flag := range []string{"--retry-limit=10", "--retry-limit=0/1s", "--retry-limit=1/0s", "--fair-by=label:", "--fair-by=label:a b"} {
+	for _, flag := range []string{
+		"--retry-limit=10", "--retry-limit=0/1s", "--retry-limit=1/0s",
+		"--fair-by=label:", "--fair-by=label:a b",
+	} {
 		name, _, _ := strings.Cut(flag, "=")
 		got := run(t.Context(), nil, "hark", "run", "pods", flag, "--", program(t, "env"))
 		if got.code != cmdutil.ExitUsage || !strings.HasPrefix(got.err, "error: "+name+" must be ") {

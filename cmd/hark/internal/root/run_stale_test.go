@@ -12,12 +12,17 @@ import (
 
 var waitingKey = regexp.MustCompile(`(?m)^hark_waiting_keys\S* 1$`)
 
-// runWithStaleSecrets runs a job for ConfigMaps, and then forbids its related Secrets until lift is called.
+// runWithStaleSecrets runs a job for ConfigMaps, and then forbids its related
+// Secrets until lift is called.
 func (c *cluster) runWithStaleSecrets(flags ...string) (hark *live, lift func()) {
 	hooks := hurried
 	hooks.Reflector.StaleAfter = 200 * time.Millisecond
-	args := append([]string{"hark", "run", "--kubeconfig", c.kubeconfig, "configmaps", "--related", "namespace=secrets"}, flags...)
+	args := append([]string{
+		"hark", "run", "--kubeconfig", c.kubeconfig, "configmaps", "--related", "namespace=secrets",
+	}, flags...)
 	hark = startWith(c.t, hooks, nil, append(args, "--", program(c.t, "related"))...).listens(2)
+
+	// Closing the watches makes hark send new requests, which are then forbidden.
 	lift = c.forbid("secrets", "")
 	c.CloseWatches()
 	return hark, lift
@@ -27,14 +32,17 @@ func TestRun_waitsAndIsNotReadyWhileACacheIsStale(t *testing.T) {
 	addr, get := healthAddress(t)
 	c := newCluster(t, harktest.Options{})
 	hark, lift := c.runWithStaleSecrets("--health", addr)
-	hark.says("Secret: the cache is stale, because the watch keeps failing; runs that need it wait until the watch is back\n")
+	hark.says("Secret: the cache is stale, because the watch keeps failing; " +
+		"runs that need it wait until the watch is back\n")
+
 	c.createSecret("default", "unseen")
 	c.createConfigMap("a", "1")
 	waitUntil(t, "a waiting key", func() bool {
 		_, metrics := get("/metrics")
 		return waitingKey.MatchString(metrics)
 	})
-	if code, body := get("/readyz"); code != http.StatusServiceUnavailable || !strings.Contains(body, "stale cache of secrets") {
+	if code, body := get("/readyz"); code != http.StatusServiceUnavailable ||
+		!strings.Contains(body, "stale cache of secrets") {
 		t.Errorf("/readyz: %d %q; want 503 and the stale kind", code, body)
 	}
 
@@ -54,7 +62,9 @@ func TestRun_goesOnAndStaysReadyWithAllowStale(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createSecret("default", "old")
 	hark, _ := c.runWithStaleSecrets("--health", addr, "--allow-stale")
-	hark.says("Secret: the cache is stale, because the watch keeps failing; runs get old objects, as --allow-stale says\n")
+	hark.says("Secret: the cache is stale, because the watch keeps failing; " +
+		"runs get old objects, as --allow-stale says\n")
+
 	c.createConfigMap("a", "1")
 	hark.prints("map[namespace:[old]]")
 	if code, body := get("/readyz"); code != http.StatusOK {

@@ -23,13 +23,16 @@ func init() {
 			answerDone(in.Bytes())
 		}
 	}
+
 	roles["misdirected"] = func() { // answers on stdout, and without an id
 		for in := bufio.NewScanner(os.Stdin); in.Scan(); {
 			fmt.Println("{}")
 			writeResult("{}")
 		}
 	}
-	roles["unflushed"] = func() { // writes answers to a buffer without flushing it
+
+	// This program never answers, like one that does not flush its output.
+	roles["unflushed"] = func() {
 		for in := bufio.NewScanner(os.Stdin); in.Scan(); {
 		}
 	}
@@ -40,13 +43,16 @@ func TestRun_streamLabelsStderrWithItsOwnObject(t *testing.T) {
 	for i := range 60 {
 		c.createConfigMap(fmt.Sprintf("c%d", i), "1")
 	}
+
 	hark := c.run("configmaps", "--once", "--stream", "--", program(t, "logging"))
 	if code := hark.exit(); code != cmdutil.ExitDone {
 		t.Fatalf("exit %d; want 0\n%s", code, hark.err)
 	}
+
 	right := 0
 	for line := range strings.Lines(hark.err.String()) {
-		if label, name, ok := strings.Cut(line, " | saw "); ok && strings.Contains(label, "/"+strings.TrimSpace(name)+" ") {
+		if label, name, ok := strings.Cut(line, " | saw "); ok &&
+			strings.Contains(label, "/"+strings.TrimSpace(name)+" ") {
 			right++
 		}
 	}
@@ -58,9 +64,12 @@ func TestRun_streamLabelsStderrWithItsOwnObject(t *testing.T) {
 func TestRun_streamAsksWhetherTheProgramFlushes(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("a", "1")
-	hark := c.run("configmaps", "--once", "--stream", "--timeout", "100ms", "--max-tries", "1", "--", program(t, "unflushed"))
+	hark := c.run("configmaps", "--once", "--stream", "--timeout", "100ms", "--max-tries", "1",
+		"--", program(t, "unflushed"))
 	hark.exit()
-	if want := "timed out after 100ms: no answer with the request's id came in $HARK_RESULT; does the program flush it, and is its JSON complete?"; !strings.Contains(hark.err.String(), want) {
+	if want := "timed out after 100ms: no answer with the request's id came in $HARK_RESULT; " +
+		"does the program flush it, " +
+		"and is its JSON complete?"; !strings.Contains(hark.err.String(), want) {
 		t.Errorf("stderr lacks %q:\n%s", want, hark.err)
 	}
 }

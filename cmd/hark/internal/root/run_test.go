@@ -26,7 +26,9 @@ import (
 func init() {
 	roles["by-name"] = byName
 	roles["echo"] = func() { _, _ = io.Copy(os.Stdout, os.Stdin) }
-	roles["env"] = func() { fmt.Println(os.Getenv("HARK_KEY"), os.Getenv("HARK_CAUSE"), os.Getenv("KUBECONFIG")) }
+	roles["env"] = func() {
+		fmt.Println(os.Getenv("HARK_KEY"), os.Getenv("HARK_CAUSE"), os.Getenv("KUBECONFIG"))
+	}
 	roles["quiet"] = func() {}
 	roles["refusing"] = func() { os.Exit(1) }
 	roles["endless"] = func() { fmt.Println("begun"); time.Sleep(time.Hour) }
@@ -67,6 +69,7 @@ func streaming() {
 		if err != nil {
 			return
 		}
+
 		var r struct {
 			Key     struct{ Name string }
 			Attempt int
@@ -75,6 +78,7 @@ func streaming() {
 		if err := json.Unmarshal(line, &r); err != nil {
 			os.Exit(9)
 		}
+
 		if r.Key.Name == "crash" && r.Attempt < 3 {
 			fmt.Fprintln(os.Stderr, "out of cheese")
 			os.Exit(4)
@@ -100,7 +104,8 @@ func answerDone(request []byte) {
 	writeResult(fmt.Sprintf(`{"id":%q}`, r.ID))
 }
 
-// program returns the test binary, which runs with a role.
+// program returns the path of the test binary, and sets the environment so that
+// the binary plays the given role when hark starts it.
 func program(t *testing.T, role string) string {
 	t.Helper()
 	t.Setenv(childVariable, role)
@@ -112,12 +117,17 @@ func (c *cluster) run(args ...string) *live {
 	c.t.Helper()
 	h := hurried
 	h.KillAfter = 50 * time.Millisecond
-	return startWith(c.t, h, nil, append([]string{"hark", "run", "--kubeconfig", c.kubeconfig, "--backoff", "10ms..1s"}, args...)...)
+	return startWith(c.t, h, nil, append([]string{
+		"hark", "run", "--kubeconfig", c.kubeconfig, "--backoff", "10ms..1s",
+	}, args...)...)
 }
 
 func (c *cluster) createConfigMap(name, n string) *corev1.ConfigMap {
 	c.t.Helper()
-	m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Data: map[string]string{"n": n}}
+	m := &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
+		Data:       map[string]string{"n": n},
+	}
 	c.do(c.Create(c.t.Context(), m))
 	return m
 }
@@ -127,21 +137,26 @@ func TestRun_handlesEachExitCode(t *testing.T) {
 	for _, name := range []string{"again", "permanent", "parks", "fails", "recovers", "good"} {
 		c.createConfigMap(name, "1")
 	}
+
 	hark := c.run("configmaps", "--once", "--max-tries", "3", "--workers", "4",
 		"--", program(t, "by-name"), "{kind}/{namespace}/{name}", "$HOME {other}")
 	if code := hark.exit(); code != cmdutil.ExitError {
 		t.Errorf("exit %d; want 1, for keys are parked", code)
 	}
+
 	for _, want := range []string{
 		"] configmaps/default/good ADDED | done with [ConfigMap/default/good $HOME {other}]\n",
-		"] configmaps/default/again ADDED, try 3 | done with", "] configmaps/default/recovers ADDED, try 3 | done with",
+		"] configmaps/default/again ADDED, try 3 | done with",
+		"] configmaps/default/recovers ADDED, try 3 | done with",
 	} {
 		if !strings.Contains(hark.out.String(), want) {
 			t.Errorf("stdout lacks %q:\n%s", want, hark.out)
 		}
 	}
+
 	for _, want := range []string{
-		"Running " + filepath.Base(os.Args[0]) + " for changes of ConfigMap in namespace=default, Ctrl+C to end\n",
+		"Running " + filepath.Base(os.Args[0]) +
+			" for changes of ConfigMap in namespace=default, Ctrl+C to end\n",
 		"configmaps/default/again ADDED, try 2: the program asked for a retry, in 2",
 		"] configmaps/default/permanent ADDED | no such team\n",
 		"configmaps/default/permanent ADDED: parked until the object changes: exit code 100\n",
@@ -167,6 +182,7 @@ func TestRun_endsAndRetriesARunAfterItsTimeout(t *testing.T) {
 	if code := hark.exit(); code != cmdutil.ExitError {
 		t.Errorf("exit %d; want 1", code)
 	}
+
 	for _, want := range []string{
 		"ms: timed out after 200ms\n",
 		"  parked: configmaps/default/endless, after 2 tries: timed out after 200ms\n",
@@ -182,8 +198,10 @@ func TestRun_continuesUntilItIsInterrupted(t *testing.T) {
 	m := c.createConfigMap("a", "1")
 	hark := c.run("configmaps", "--", program(t, "env")).listens(1)
 	hark.prints("| configmaps/default/a initial ")
+
 	c.do(c.Change(t.Context(), m, func() { m.Data["n"] = "2" }))
 	hark.prints("| configmaps/default/a watch")
+
 	if code := hark.interrupt(); code != cmdutil.ExitDone {
 		t.Errorf("exit %d; want 0", code)
 	}
@@ -197,11 +215,13 @@ func TestRun_endsRunsAfterTheGracePeriod(t *testing.T) {
 	c.createConfigMap("a", "1")
 	hark := c.run("configmaps", "--grace", "50ms", "--", program(t, "endless"))
 	hark.prints("a ADDED | begun")
+
 	if code := hark.interrupt(); code != cmdutil.ExitError {
 		t.Errorf("exit %d; want 1", code)
 	}
 	for _, want := range []string{
-		"configmaps/default/a ADDED: interrupted after ", "] 1 object: 0 done, 1 interrupted (1 run)\nerror: 1 of 1 object is not done\n",
+		"configmaps/default/a ADDED: interrupted after ",
+		"] 1 object: 0 done, 1 interrupted (1 run)\nerror: 1 of 1 object is not done\n",
 	} {
 		if !strings.Contains(hark.err.String(), want) {
 			t.Errorf("stderr lacks %q:\n%s", want, hark.err)
@@ -216,7 +236,9 @@ func TestRun_passesTheObjectOfTheServer(t *testing.T) {
 	if code := hark.exit(); code != cmdutil.ExitDone {
 		t.Errorf("exit %d; want 0\n%s", code, hark.err)
 	}
-	got := normal(regexp.MustCompile(`"(resourceVersion|deadline)":"[^"]*"`).ReplaceAllString(hark.out.String(), `"$1":"…"`))
+
+	got := normal(regexp.MustCompile(`"(resourceVersion|deadline)":"[^"]*"`).
+		ReplaceAllString(hark.out.String(), `"$1":"…"`))
 	want := `[hh:mm:ss] configmaps/default/a ADDED | {"schema":"hark.run/v1",` +
 		`"key":{"apiVersion":"v1","kind":"ConfigMap","resource":"configmaps","namespace":"default","name":"a"},"type":"ADDED",` +
 		`"object":{"apiVersion":"v1","data":{"n":"<1>"},"kind":"ConfigMap","metadata":{"creationTimestamp":"TIME","name":"a","namespace":"default","resourceVersion":"…","uid":"UID"}},` +
@@ -228,12 +250,18 @@ func TestRun_passesTheObjectOfTheServer(t *testing.T) {
 
 func TestDryRun_showsCausesAndHidesSecrets(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"}, StringData: map[string]string{"password": "hunter2hunter2"}}
+	secret := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"},
+		StringData: map[string]string{"password": "hunter2hunter2"},
+	}
 	c.do(c.Create(t.Context(), secret))
+
 	hark := c.run("secrets", "--dry-run", "--", program(t, "by-name"), "a b", "{name}").listens(1)
 	hark.prints("secrets/default/s: would run " + os.Args[0] + " 'a b' s because of ADDED (initial)\n")
+
 	c.do(c.Change(t.Context(), secret, func() { secret.Data["password"] = []byte("swordfish99") }))
 	hark.prints(`    ~ data.password: "REDACTED" → "REDACTED/CHANGED"` + "\n")
+
 	hark.interrupt()
 	if strings.Contains(hark.out.String(), "done with") {
 		t.Errorf("the program was run:\n%s", hark.out)
@@ -245,19 +273,26 @@ func TestRun_keepsParkedKeysInAStateFile(t *testing.T) {
 	m := c.createConfigMap("permanent", "1")
 	state := filepath.Join(t.TempDir(), "state.json")
 	args := []string{"configmaps", "--once", "--state", state, "--", program(t, "by-name")}
+
+	// The parked object is skipped by the second command, and runs again in the
+	// third, because it has changed.
 	for i, want := range []string{"(1 run)", "(0 runs)", "(1 run)"} {
 		if i == 2 {
 			c.do(c.Change(t.Context(), m, func() { m.Data["n"] = "2" }))
 		}
 		hark := c.run(args...)
 		if code := hark.exit(); code != cmdutil.ExitError || !strings.Contains(hark.err.String(), want) ||
-			!strings.Contains(hark.err.String(), "parked: configmaps/default/permanent, after 1 try: exit code 100: no such team") ||
-			!strings.HasSuffix(hark.err.String(), "try: fix the program, then run it again with --retry-parked\n") {
+			!strings.Contains(hark.err.String(),
+				"parked: configmaps/default/permanent, after 1 try: exit code 100: no such team") ||
+			!strings.HasSuffix(hark.err.String(),
+				"try: fix the program, then run it again with --retry-parked\n") {
 			t.Errorf("invocation %d: exit %d; want 1 and %q\n%s", i+1, code, want, hark.err)
 		}
 	}
+
 	write(t, state, "a diary")
-	if hark := c.run(args...); hark.exit() != cmdutil.ExitError || !strings.Contains(hark.err.String(), "error: --state: "+state+": this is no state of hark run") {
+	if hark := c.run(args...); hark.exit() != cmdutil.ExitError ||
+		!strings.Contains(hark.err.String(), "error: --state: "+state+": this is no state of hark run") {
 		t.Errorf("a foreign file:\n%s", hark.err)
 	}
 }
@@ -267,15 +302,19 @@ func TestRun_survivesCrashesOfAStreamingProgram(t *testing.T) {
 	for _, name := range []string{"a", "b", "crash", "d"} {
 		c.createConfigMap(name, "1")
 	}
+
 	hark := c.run("configmaps", "--once", "--stream", "--", program(t, "streaming"))
 	if code := hark.exit(); code != cmdutil.ExitDone {
 		t.Errorf("exit %d; want 0\n%s", code, hark.err)
 	}
+
 	for _, name := range []string{"a", "b", "crash", "d"} {
 		if !strings.Contains(hark.out.String(), "| saw "+name+" 1\n") {
 			t.Errorf("%s was not seen:\n%s", name, hark.out)
 		}
 	}
+	// The backoff of 10 ms has doubled after the second crash, and has some
+	// jitter.
 	if want := regexp.MustCompile(`, next try in 2[012]ms: exit code 4\n`); !want.MatchString(hark.err.String()) {
 		t.Errorf("stderr lacks %q:\n%s", want, hark.err)
 	}
@@ -285,12 +324,19 @@ func TestRun_handlesOnlyChangesThatMatchWhen(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	m := c.createConfigMap("a", "1")
 	c.createConfigMap("b", "5")
-	c.do(c.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "empty"}}))
-	hark := c.run("configmaps", "--when", `int(object.data.n) > 3`, "--on", "add,update", "--", program(t, "by-name")).listens(1)
+	c.do(c.Create(t.Context(), &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "empty"},
+	}))
+
+	hark := c.run("configmaps", "--when", `int(object.data.n) > 3`, "--on", "add,update",
+		"--", program(t, "by-name")).listens(1)
 	hark.prints("configmaps/default/b ADDED | done")
-	hark.says("configmaps/default/empty: --when failed, so the change is skipped: no such key: data\ntry: object != null && has(object.spec.x)")
+	hark.says("configmaps/default/empty: --when failed, so the change is skipped: no such key: data\n" +
+		"try: object != null && has(object.spec.x)")
+
 	c.do(c.Change(t.Context(), m, func() { m.Data["n"] = "4" }))
 	hark.prints("configmaps/default/a MODIFIED | done")
+
 	hark.interrupt()
 	if got := strings.Count(hark.out.String(), "done with"); got != 2 {
 		t.Errorf("%d runs; want 2\n%s", got, hark.out)
@@ -302,7 +348,8 @@ func TestRun_distinguishesKindsOfTheSameName(t *testing.T) {
 	c.createConfigMap("same", "1")
 	c.createPod("same")
 	hark := c.run("pods,configmaps", "--once", "--fair-by", "namespace", "--", program(t, "by-name"))
-	if code := hark.exit(); code != cmdutil.ExitDone || !strings.Contains(hark.out.String(), "pods/default/same ADDED") ||
+	if code := hark.exit(); code != cmdutil.ExitDone ||
+		!strings.Contains(hark.out.String(), "pods/default/same ADDED") ||
 		!strings.Contains(hark.out.String(), "configmaps/default/same ADDED") {
 		t.Errorf("exit %d\n%s%s", code, hark.out, hark.err)
 	}
@@ -313,7 +360,12 @@ func TestRun_speaksChinese(t *testing.T) {
 	c.createConfigMap("permanent", "1")
 	hark := c.run("configmaps", "--once", "--lang", "zh", "--", program(t, "by-name"))
 	hark.exit()
-	for _, want := range []string{"namespace=default 的 ConfigMap 每次变化都运行", "ADDED：已搁置，对象变化后再运行：exit code 100", "1 个对象：完成 0、搁置 1（共运行 1 次）", "1 个对象中有 1 个没有完成"} {
+	for _, want := range []string{
+		"namespace=default 的 ConfigMap 每次变化都运行",
+		"ADDED：已搁置，对象变化后再运行：exit code 100",
+		"1 个对象：完成 0、搁置 1（共运行 1 次）",
+		"1 个对象中有 1 个没有完成",
+	} {
 		if !strings.Contains(hark.err.String(), want) {
 			t.Errorf("stderr lacks %q:\n%s", want, hark.err)
 		}
@@ -326,16 +378,19 @@ func TestRun_endsWhenItsOutputCannotBeWritten(t *testing.T) {
 	hark := c.run("configmaps", "--", program(t, "by-name"))
 	hark.out.fail(fmt.Errorf("no space left on device"))
 	c.createConfigMap("more", "1")
-	if code := hark.exit(); code != cmdutil.ExitError || !strings.Contains(hark.err.String(), "error: no space left on device\n") {
+	if code := hark.exit(); code != cmdutil.ExitError ||
+		!strings.Contains(hark.err.String(), "error: no space left on device\n") {
 		t.Errorf("exit %d\n%s", code, hark.err)
 	}
 }
 
 func TestWithPrefix_replacesControlCharactersOnlyOnATerminal(t *testing.T) {
-	if got, want := string(runner.WithPrefix("p| ", []byte("a\tb\x1b[2J\nc\n"), true)), "p| a    b\ufffd[2J\np| c\n"; got != want {
+	if got, want := string(runner.WithPrefix("p| ", []byte("a\tb\x1b[2J\nc\n"), true)),
+		"p| a    b\ufffd[2J\np| c\n"; got != want {
 		t.Errorf("on a terminal %q; want %q", got, want)
 	}
-	if got, want := string(runner.WithPrefix("p| ", []byte("a\tb\x1b[2J\xff\nc\n"), false)), "p| a\tb\x1b[2J\xff\np| c\n"; got != want {
+	if got, want := string(runner.WithPrefix("p| ", []byte("a\tb\x1b[2J\xff\nc\n"), false)),
+		"p| a\tb\x1b[2J\xff\np| c\n"; got != want {
 		t.Errorf("elsewhere %q; want %q", got, want)
 	}
 }
@@ -343,14 +398,21 @@ func TestWithPrefix_replacesControlCharactersOnlyOnATerminal(t *testing.T) {
 func TestCompletion_offersTypesThenFilesForRun(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	at := "--kubeconfig=" + c.kubeconfig
+
 	if got := c.complete("run", at, "pods,deploy"); len(got) != 1 || got[0] != "pods,deployments.apps" {
 		t.Errorf("types: %q", got)
 	}
-	if got := c.complete("run", at, "pods", "--fair-by", ""); !slices.Equal(got, []string{"namespace", "label:", "none"}) {
+
+	if got := c.complete(
+		"run", at, "pods", "--fair-by", "",
+	); !slices.Equal(got, []string{"namespace", "label:", "none"}) {
 		t.Errorf("--fair-by: %q", got)
 	}
+
 	after := run(t.Context(), nil, "hark", "__complete", "run", at, "pods", "--", "./scr").out
-	if !strings.HasPrefix(after, ":0\n") { // means: complete file names
+
+	// The directive ":0" lets the shell complete file names.
+	if !strings.HasPrefix(after, ":0\n") {
 		t.Errorf("after --: %q", after)
 	}
 }
@@ -360,13 +422,20 @@ func TestRun_doesNotTakeAnUnselectedObjectForDeleted(t *testing.T) {
 		c := newCluster(t, harktest.Options{})
 		c.createConfigMap("leaves", "1")
 		c.createConfigMap("goes", "1")
-		r := c.run("configmaps", "-l", "!skip", "--on", on, "--workers", "1", "--", program(t, "env")).listens(1)
-		leaves := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "leaves", Labels: map[string]string{"skip": ""}}}
+		r := c.run("configmaps", "-l", "!skip", "--on", on, "--workers", "1",
+			"--", program(t, "env")).listens(1)
+
+		leaves := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+			Namespace: "default",
+			Name:      "leaves",
+			Labels:    map[string]string{"skip": ""},
+		}}
 		goes := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "goes"}}
 		if err := errors.Join(c.Update(t.Context(), leaves), c.Delete(t.Context(), goes)); err != nil {
 			t.Fatal(err)
 		}
 		r.prints("configmaps/default/goes DELETED")
+
 		code := r.interrupt()
 		_, after, _ := strings.Cut(r.out.String(), "default/leaves ")
 		if got, _, _ := strings.Cut(after, " "); got != want || code != cmdutil.ExitDone {

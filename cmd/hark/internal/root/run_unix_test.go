@@ -30,10 +30,17 @@ func init() {
 	roles["hark"] = func() { // the complete command, with signal handling
 		_ = os.Setenv(childVariable, os.Getenv(programVariable))
 		ctx, stop := cmdutil.Interruptible(context.Background())
-		code := Main(ctx, cmdutil.Process{Args: os.Args, In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Getenv: func(string) string { return "" }})
+		code := Main(ctx, cmdutil.Process{
+			Args:   os.Args,
+			In:     os.Stdin,
+			Out:    os.Stdout,
+			Err:    os.Stderr,
+			Getenv: func(string) string { return "" },
+		})
 		stop()
 		os.Exit(code)
 	}
+
 	roles["ignoresTerm"] = func() { // its child also ignores TERM
 		signal.Ignore(syscall.SIGTERM, syscall.SIGINT)
 		if len(os.Args) == 1 {
@@ -41,6 +48,7 @@ func init() {
 			child.Stdout = os.Stdout
 			_ = child.Start()
 		}
+
 		conn, err := net.Dial("tcp", os.Getenv(lifelineVariable))
 		if err != nil {
 			os.Exit(9)
@@ -51,6 +59,7 @@ func init() {
 			_, _ = conn.Write(nil)
 		}
 	}
+
 	roles["patient"] = func() { // ends when the test closes the connection
 		conn, err := net.Dial("tcp", os.Getenv(lifelineVariable))
 		if err != nil {
@@ -70,6 +79,8 @@ type separate struct {
 	out, err *transcript
 }
 
+// separate starts "hark run configmaps" in its own process, with a program that
+// plays the given role.
 func (c *cluster) separate(role string, args ...string) *separate {
 	c.t.Helper()
 	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
@@ -77,10 +88,23 @@ func (c *cluster) separate(role string, args ...string) *separate {
 		c.t.Fatal(err)
 	}
 	c.t.Cleanup(func() { _ = listener.Close() })
+
 	all := append([]string{"run", "--kubeconfig", c.kubeconfig, "configmaps"}, args...)
-	s := &separate{t: c.t, listener: listener, cmd: exec.CommandContext(c.t.Context(), os.Args[0], append(all, "--", os.Args[0])...), out: newTranscript(), err: newTranscript()}
-	s.cmd.Env = append(os.Environ(), childVariable+"=hark", programVariable+"="+role, lifelineVariable+"="+listener.Addr().String())
+	s := &separate{
+		t:        c.t,
+		listener: listener,
+		cmd:      exec.CommandContext(c.t.Context(), os.Args[0], append(all, "--", os.Args[0])...),
+		out:      newTranscript(),
+		err:      newTranscript(),
+	}
+	s.cmd.Env = append(
+		os.Environ(),
+		childVariable+"=hark",
+		programVariable+"="+role,
+		lifelineVariable+"="+listener.Addr().String(),
+	)
 	s.cmd.Stdout, s.cmd.Stderr = s.out, s.err
+
 	if err := s.cmd.Start(); err != nil {
 		c.t.Fatal(err)
 	}
@@ -95,6 +119,7 @@ func (s *separate) line() net.Conn {
 	if err != nil {
 		s.t.Fatal(err)
 	}
+
 	if _, err := io.ReadFull(conn, make([]byte, 1)); err != nil {
 		s.t.Fatal(err)
 	}
@@ -132,13 +157,16 @@ func TestRun_letsRunsFinishAfterOneInterrupt(t *testing.T) {
 	c.createConfigMap("a", "1")
 	hark := c.separate("patient")
 	line := hark.line()
+
 	signalTo(t, hark.cmd, os.Interrupt)
 	hark.says("Ending: current runs and waiting deletions may take up to 30s; Ctrl+C again kills them\n")
+
 	_ = line.Close()
 	if err := hark.cmd.Wait(); err != nil {
 		t.Errorf("hark ended with %v\n%s", err, hark.err)
 	}
-	if !strings.Contains(hark.out.String(), "| finished\n") || !strings.Contains(hark.err.String(), "] 1 object: 1 done (1 run)\n") {
+	if !strings.Contains(hark.out.String(), "| finished\n") ||
+		!strings.Contains(hark.err.String(), "] 1 object: 1 done (1 run)\n") {
 		t.Errorf("stdout %s\nstderr %s", hark.out, hark.err)
 	}
 }
@@ -148,12 +176,15 @@ func TestRun_killsProgramsAndTheirChildrenAtASecondInterrupt(t *testing.T) {
 	c.createConfigMap("a", "1")
 	hark := c.separate("ignoresTerm")
 	first, second := hark.line(), hark.line()
+
 	signalTo(t, hark.cmd, syscall.SIGTERM)
 	hark.says("Ending: current runs and waiting deletions may take up to 30s; Ctrl+C again kills them\n")
+
 	signalTo(t, hark.cmd, os.Interrupt)
 	if code := exitCode(t, hark.cmd.Wait()); code != cmdutil.ExitInterrupted {
 		t.Errorf("exit %d; want %d\n%s", code, cmdutil.ExitInterrupted, hark.err)
 	}
+
 	expectGone(t, first)
 	expectGone(t, second)
 }
@@ -163,17 +194,23 @@ func TestRun_waitsForTheKillOfItsProgramsAndReleasesTheLease(t *testing.T) {
 	c.createConfigMap("a", "1")
 	hark := c.separate("ignoresTerm", "--leader-elect", "--grace", "1ms")
 	first, second := hark.line(), hark.line()
+
 	signalTo(t, hark.cmd, syscall.SIGTERM)
 	err := hark.cmd.Wait()
 	said := hark.err.String()
 	if err != nil || strings.Contains(said, "still running") {
 		t.Errorf("hark ended with %v\n%s", err, said)
 	}
-	for _, want := range []string{"ADDED: interrupted after ", "released, another process may work", "1 object: 0 done, 1 interrupted (1 run)"} {
+	for _, want := range []string{
+		"ADDED: interrupted after ",
+		"released, another process may work",
+		"1 object: 0 done, 1 interrupted (1 run)",
+	} {
 		if !strings.Contains(said, want) {
 			t.Errorf("stderr lacks %q:\n%s", want, said)
 		}
 	}
+
 	expectGone(t, first)
 	expectGone(t, second)
 }
@@ -184,6 +221,7 @@ func TestRun_killedLeavesNoProcesses(t *testing.T) {
 	for _, flags := range [][]string{nil, {"--stream"}} {
 		hark := c.separate("ignoresTerm", flags...)
 		first, second := hark.line(), hark.line()
+
 		signalTo(t, hark.cmd, syscall.SIGKILL)
 		_ = hark.cmd.Wait()
 		expectGone(t, first)

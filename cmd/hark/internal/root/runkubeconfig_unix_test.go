@@ -34,12 +34,17 @@ func init() {
 	}
 }
 
-// programConfig returns the connection that the role kubeconfig-path has now.
+// programConfig loads the current content of the kubeconfig whose path the role
+// "kubeconfig-path" has printed.
 func programConfig(t *testing.T, hark *live) (config *rest.Config, namespace string) {
 	t.Helper()
 	hark.prints(">\n")
 	path := regexp.MustCompile(`<(.*)>`).FindStringSubmatch(hark.out.String())[1]
-	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(&clientcmd.ClientConfigLoadingRules{ExplicitPath: path}, &clientcmd.ConfigOverrides{})
+
+	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(
+		&clientcmd.ClientConfigLoadingRules{ExplicitPath: path},
+		&clientcmd.ConfigOverrides{},
+	)
 	config, err := loader.ClientConfig()
 	if err != nil {
 		t.Fatal(err)
@@ -63,32 +68,54 @@ func TestRun_givesTheProgramItsConnection(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	c.do(err)
 	t.Chdir(dir)
-	ca := "ca-" + rand.Text() // client-go keeps one transport for each path, also from an earlier run
+
+	// The name is random, because client-go caches a transport for each path,
+	// even from an earlier run of this test.
+	ca := "ca-" + rand.Text()
 	write(t, ca, string(c.Config().CAData))
-	token, plugin := filepath.Join(filepath.Dir(c.kubeconfig), "token"), filepath.Join(filepath.Dir(c.kubeconfig), "login")
+
+	token, plugin := filepath.Join(filepath.Dir(c.kubeconfig), "token"),
+		filepath.Join(filepath.Dir(c.kubeconfig), "login")
 	write(t, token, "t")
 	c.do(os.WriteFile(plugin, []byte(`#!/bin/sh
 echo '{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","status":{"token":"t"}}'`), 0o700))
 	c.editKubeconfig(func(k *api.Config) {
 		k.CurrentContext = "prod"
 		k.AuthInfos["file"] = &api.AuthInfo{TokenFile: "token"}
-		k.AuthInfos["plugin"] = &api.AuthInfo{Exec: &api.ExecConfig{Command: "./login", APIVersion: "client.authentication.k8s.io/v1", InteractiveMode: "Never"}}
+		k.AuthInfos["plugin"] = &api.AuthInfo{Exec: &api.ExecConfig{
+			Command:         "./login",
+			APIVersion:      "client.authentication.k8s.io/v1",
+			InteractiveMode: "Never",
+		}}
 	})
+
 	host := c.Config().Host
 	for flags, right := range map[string]func(*rest.Config) bool{
-		"--context harktest --stream":                     func(r *rest.Config) bool { return len(r.CAData) > 0 },
-		"--cluster harktest --user file":                  func(r *rest.Config) bool { return r.BearerTokenFile == token },
-		"--cluster harktest --user plugin":                func(r *rest.Config) bool { return r.ExecProvider.Command == plugin },
-		"--insecure-skip-tls-verify --token t -s " + host: func(r *rest.Config) bool { return r.Insecure && r.BearerToken == "t" },
+		"--context harktest --stream": func(r *rest.Config) bool {
+			return len(r.CAData) > 0
+		},
+		"--cluster harktest --user file": func(r *rest.Config) bool {
+			return r.BearerTokenFile == token
+		},
+		"--cluster harktest --user plugin": func(r *rest.Config) bool {
+			return r.ExecProvider.Command == plugin
+		},
+		"--insecure-skip-tls-verify --token t -s " + host: func(r *rest.Config) bool {
+			return r.Insecure && r.BearerToken == "t"
+		},
 		"--certificate-authority " + ca + " --tls-server-name localhost -s " + host: func(r *rest.Config) bool {
 			return r.CAFile == filepath.Join(dir, ca) && r.ServerName == "localhost"
 		},
 		"--context harktest --as ann --as-group ops --as-uid 7": func(r *rest.Config) bool {
-			return r.Impersonate.UserName == "ann" && r.Impersonate.UID == "7" && reflect.DeepEqual(r.Impersonate.Groups, []string{"ops"})
+			return r.Impersonate.UserName == "ann" && r.Impersonate.UID == "7" &&
+				reflect.DeepEqual(r.Impersonate.Groups, []string{"ops"})
 		},
 	} {
-		hark := c.run(append(strings.Fields(flags), "namespaces/default", "-n", "team", "--", program(t, "kubeconfig-path"))...)
-		if config, namespace := programConfig(t, hark); config.Host != host || namespace != "team" || !right(config) {
+		hark := c.run(append(strings.Fields(flags), "namespaces/default", "-n", "team",
+			"--", program(t, "kubeconfig-path"))...)
+		if config, namespace := programConfig(t, hark); config.Host != host ||
+			namespace != "team" ||
+			!right(config) {
 			t.Errorf("%s: the program has namespace %s and %v", flags, namespace, config)
 		}
 		hark.interrupt()
@@ -100,6 +127,7 @@ func TestRun_programGetsNewCredentialsButNoOtherContext(t *testing.T) {
 	t.Setenv("KUBECONFIG", c.kubeconfig)
 	hark := startWith(t, hurried, nil, "hark", "run", "namespaces/default", "--", program(t, "kubeconfig-path"))
 	programConfig(t, hark)
+
 	c.editKubeconfig(func(k *api.Config) {
 		k.CurrentContext = "prod"
 		k.AuthInfos[k.Contexts["harktest"].AuthInfo] = &api.AuthInfo{Token: "renewed"}
@@ -119,9 +147,12 @@ func TestRun_leavesNoCredentialsWhenKilled(t *testing.T) {
 	temporary := filepath.Join(t.TempDir(), `a "b"`)
 	c.do(os.Mkdir(temporary, 0o755))
 	t.Setenv("TMPDIR", temporary)
+
 	for _, last := range []os.Signal{os.Interrupt, syscall.SIGKILL} {
 		hark := c.separate("patient")
 		hark.line()
+
+		// The kubeconfig is named by rand.Text, which returns 26 characters.
 		files, _ := filepath.Glob(filepath.Join(temporary, "*", strings.Repeat("?", 26)))
 		if len(files) != 1 {
 			t.Fatalf("temporary files: %v; want the kubeconfig", files)
@@ -131,6 +162,7 @@ func TestRun_leavesNoCredentialsWhenKilled(t *testing.T) {
 				t.Errorf("%s: %v, %v; want mode %v", path, info, err, want)
 			}
 		}
+
 		signalTo(t, hark.cmd, os.Interrupt)
 		hark.says("Ctrl+C again")
 		signalTo(t, hark.cmd, last)

@@ -10,8 +10,11 @@ import (
 
 func TestLease_survivesOtherArgumentsWithAWarning(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
-	replica := func(arg string) *live { return c.run("configmaps", "--leader-elect", "--", program(t, "quiet"), arg) }
+	replica := func(arg string) *live {
+		return c.run("configmaps", "--leader-elect", "--", program(t, "quiet"), arg)
+	}
 	replica("-v=1").says("held by this process")
+
 	for arg, want := range map[string]bool{"-v=1": false, "-v=2": true, "fast": true} {
 		hark := replica(arg)
 		hark.says(", standing by")

@@ -29,6 +29,7 @@ func home(t *testing.T) string {
 	t.Setenv("HOME", dir)
 	t.Setenv("USERPROFILE", dir)
 	t.Setenv("KUBECACHEDIR", filepath.Join(dir, "cache"))
+
 	file := clientcmd.RecommendedHomeFile // client-go reads the home folder only once
 	clientcmd.RecommendedHomeFile = filepath.Join(dir, ".kube", "config")
 	t.Cleanup(func() { clientcmd.RecommendedHomeFile = file })
@@ -50,8 +51,12 @@ func (e environment) get(name string) string { return e[name] }
 func run(ctx context.Context, env environment, args ...string) invocation {
 	var out, err bytes.Buffer
 	code := Main(ctx, cmdutil.Process{
-		Args: args, In: strings.NewReader(""), Out: &out, Err: &err, Getenv: env.get,
-		Hooks: cmdutil.Hooks{Slow: hurried.Slow},
+		Args:   args,
+		In:     strings.NewReader(""),
+		Out:    &out,
+		Err:    &err,
+		Getenv: env.get,
+		Hooks:  cmdutil.Hooks{Slow: hurried.Slow},
 	})
 	return invocation{out.String(), err.String(), code}
 }
@@ -112,6 +117,7 @@ func TestUsageAndConfigurationErrors_matchTheRecordedOutput(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var got strings.Builder
 	for line := range strings.Lines(string(recorded)) {
 		command, isCommand := strings.CutPrefix(line, "$ ")
@@ -122,6 +128,7 @@ func TestUsageAndConfigurationErrors_matchTheRecordedOutput(t *testing.T) {
 		result := run(t.Context(), nil, strings.Fields(command)...).String()
 		got.WriteString(line + strings.NewReplacer(dir, "$DIR", ":"+port, ":$CLOSED").Replace(result) + "\n")
 	}
+
 	if *rewrite {
 		write(t, file, got.String())
 	} else if d := cmp.Diff(string(recorded), got.String()); d != "" {

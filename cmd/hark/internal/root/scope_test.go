@@ -20,7 +20,11 @@ import (
 const selectWeb = "--namespace-selector=team=web"
 
 func mapIn(namespace string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "a", Labels: map[string]string{"on": ""}}}
+	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+		Namespace: namespace,
+		Name:      "a",
+		Labels:    map[string]string{"on": ""},
+	}}
 }
 
 // createTenant creates a namespace of a team, with the ConfigMap a.
@@ -44,13 +48,20 @@ func (c *cluster) changeMap(namespace, value string) {
 }
 
 func (c *cluster) forbid(resource, namespace string) (lift func()) {
-	return c.Inject(harktest.Fault{Resource: resource, Namespace: namespace, Code: http.StatusForbidden, Message: "no Role"})
+	return c.Inject(harktest.Fault{
+		Resource:  resource,
+		Namespace: namespace,
+		Code:      http.StatusForbidden,
+		Message:   "no Role",
+	})
 }
 
-// printsTimes waits until standard output has a text so often.
+// printsTimes waits until standard output contains a text exactly n times.
 func (l *live) printsTimes(n int, text string) {
 	l.t.Helper()
-	l.until(l.out, fmt.Sprint(n, " times ", text), func(out string) bool { return strings.Count(out, text) == n })
+	l.until(l.out, fmt.Sprint(n, " times ", text), func(out string) bool {
+		return strings.Count(out, text) == n
+	})
 }
 
 // wantExit checks an exit code, and that standard error has some texts.
@@ -75,16 +86,20 @@ func TestNamespaceSelector_watchPrintsNoDeletionForANamespaceThatLeaves(t *testi
 	c := newCluster(t, harktest.Options{})
 	c.createTenant("shop", "web")
 	c.createTenant("blog", "db")
+
 	hark := c.watch("configmaps", selectWeb).listens(1)
 	hark.says("events in the namespaces with team=web")
 	hark.prints("shop/a")
 	hark.wantNoOutput("blog")
+
 	c.setTeam("shop", "db")
 	hark.says("the namespace shop no longer matches team=web")
+
 	c.setTeam("blog", "web")
 	hark.says("the namespace blog matches team=web now")
 	hark.prints("blog/a")
 	hark.wantNoOutput("Deleted")
+
 	c.do(c.Delete(t.Context(), mapIn("blog")))
 	hark.printsTimes(1, "Deleted")
 	hark.wantExit(hark.interrupt(), cmdutil.ExitDone)
@@ -99,30 +114,46 @@ func TestNamespaceSelector_watchFailsIfANamespaceWasNeverListed(t *testing.T) {
 }
 
 func TestNamespaceSelector_runFollowsLabelsWithoutADeletion(t *testing.T) {
-	for _, flags := range []string{"", "--leader-elect", "-l on --on add,update,delete,unselect", "--related owned=secrets"} {
+	for _, flags := range []string{
+		"", "--leader-elect", "-l on --on add,update,delete,unselect", "--related owned=secrets",
+	} {
 		t.Run(flags, func(t *testing.T) {
 			c := newCluster(t, harktest.Options{})
 			c.createTenant("shop", "web")
 			c.createTenant("blog", "db")
+
 			hark := c.runRelated("configmaps --workers=1 " + selectWeb + " " + flags)
 			hark.prints("shop/a ADDED")
 			hark.wantNoOutput("blog")
+
 			c.setTeam("shop", "db")
 			c.setTeam("blog", "web")
-			hark.prints("blog/a ADDED") // with one worker, the run in shop has ended and its namespace can leave
+
+			// There is one worker, so this run shows that the one in shop has ended
+			// and that its namespace can leave.
+			hark.prints("blog/a ADDED")
+
 			c.changeMap("shop", "1")
 			c.changeMap("blog", "1")
 			hark.prints("blog/a MODIFIED")
+
 			c.setTeam("shop", "web")
 			hark.printsTimes(2, "shop/a ADDED")
-			hark.wantExit(hark.interrupt(), cmdutil.ExitDone, "in the namespaces with team=web", "2 objects: 2 done (4 runs)")
+
+			hark.wantExit(hark.interrupt(), cmdutil.ExitDone,
+				"in the namespaces with team=web", "2 objects: 2 done (4 runs)")
 			hark.wantNoOutput("DELETED", "UNSELECTED", "shop/a MODIFIED")
 		})
 	}
 }
 
 func TestNamespaces_oneThatIsForbiddenStopsOnlyItsKeys(t *testing.T) {
-	for _, test := range [][3]string{{"configmaps", "ConfigMap", selectWeb}, {"secrets", "Secret", selectWeb}, {"configmaps", "ConfigMap", "-n shop,blog"}, {"secrets", "Secret", "-n shop,blog"}} {
+	for _, test := range [][3]string{
+		{"configmaps", "ConfigMap", selectWeb},
+		{"secrets", "Secret", selectWeb},
+		{"configmaps", "ConfigMap", "-n shop,blog"},
+		{"secrets", "Secret", "-n shop,blog"},
+	} {
 		resource, kind, namespaces := test[0], test[1], test[2]
 		t.Run(resource+" "+namespaces, func(t *testing.T) {
 			c := newCluster(t, harktest.Options{})
@@ -145,6 +176,7 @@ func TestNamespaces_oneThatIsForbiddenStopsOnlyItsKeys(t *testing.T) {
 				l.prints("shop/a ADDED")
 				l.wantNoOutput("blog")
 			}
+
 			lift()
 			hark.prints("blog/a ADDED")
 			hark.wantExit(hark.interrupt(), cmdutil.ExitDone, "2 done (2 runs)")
@@ -156,8 +188,10 @@ func TestNamespaces_oneThatIsForbiddenStopsOnlyItsKeys(t *testing.T) {
 func TestNamespaceSelector_namesTheMissingRightForNamespaces(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.forbid("namespaces", "")
+
 	once := c.runRelated("configmaps --once " + selectWeb)
 	once.wantExit(once.exit(), cmdutil.ExitError, "can-i list namespaces")
+
 	hark := c.runRelated("configmaps " + selectWeb)
 	hark.says("Namespace: forbidden")
 	hark.wantExit(hark.interrupt(), cmdutil.ExitError, "before it had listed")
@@ -169,19 +203,26 @@ func TestNamespaceSelector_limitsRelatedObjectsAndAllRequests(t *testing.T) {
 		c.createTenant(name, team)
 		c.createSecret(name, "of-"+name)
 	}
-	hark := c.runRelated("configmaps -l on --related all=secrets --related all=cm:n=wiki --finalizer example.com/f " + selectWeb)
+
+	hark := c.runRelated("configmaps -l on --related all=secrets --related all=cm:n=wiki " +
+		"--finalizer example.com/f " + selectWeb)
 	hark.prints("shop/a ADDED | map[all:[a of-shop]]")
+
 	c.setTeam("blog", "web")
 	hark.prints("blog/a ADDED | map[all:[a of-blog of-shop]]")
 	hark.prints("shop/a MODIFIED | map[all:[a of-blog of-shop]]")
+
 	c.setTeam("blog", "db")
 	hark.prints("shop/a MODIFIED | map[all:[a of-shop]] MODIFIED <nil>")
 	hark.says("the namespace blog is no longer watched, and its objects keep the finalizer: a (1 in all)")
 
+	// A deletion in a namespace that has left is handled when it is selected
+	// again.
 	c.do(c.Delete(t.Context(), mapIn("blog")))
 	hark.wantNoOutput("DELETED")
 	c.setTeam("blog", "web")
 	hark.prints("blog/a DELETED")
+
 	for _, r := range c.Requests() {
 		isNamespaced := r.Resource == "configmaps" || r.Resource == "secrets"
 		if isNamespaced && r.Namespace == "" {
@@ -193,13 +234,18 @@ func TestNamespaceSelector_limitsRelatedObjectsAndAllRequests(t *testing.T) {
 func TestNamespaceSelector_sharesAWatchAndFiltersRelatedObjects(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	for n := range 20 {
-		c.do(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("n", n), Labels: map[string]string{"team": "web"}}}))
+		c.do(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
+			Name:   fmt.Sprint("n", n),
+			Labels: map[string]string{"team": "web"},
+		}}))
 	}
 	c.createTenant("shop", "web")
 	c.createSecret("n1", "inside")
 	c.createSecret("default", "outside")
+
 	hark := c.runRelated("configmaps --related all=secrets " + selectWeb)
 	hark.prints("shop/a ADDED | map[all:[inside]]")
+
 	c.changeMap("shop", "1")
 	hark.prints("shop/a MODIFIED | map[all:[inside]]")
 }
@@ -210,8 +256,12 @@ func TestNamespaceSelector_startsNoRunWithAPartOfAllRelatedObjects(t *testing.T)
 	c.createTenant("blog", "web")
 	c.createSecret("blog", "key")
 	lift := c.forbid("secrets", "blog")
+
 	hark := c.runRelated("configmaps --related all=secrets --dash 127.0.0.1:0 " + selectWeb)
-	waitInspect(t, regexp.MustCompile(`waiting .*the related objects are not known: secrets: .* not synced in the namespace "blog"`), hark.dashAddress())
+	waitInspect(t,
+		regexp.MustCompile(`waiting .*the related objects are not known: secrets: .* not synced in the namespace "blog"`),
+		hark.dashAddress())
+
 	lift()
 	hark.prints("shop/a ADDED")
 	hark.wantNoOutput("map[]")
@@ -223,11 +273,14 @@ func TestNamespaceSelector_belongsToTheState(t *testing.T) {
 	state := filepath.Join(t.TempDir(), "state")
 	runOnce := func(selection string, want string) {
 		t.Helper()
-		hark := c.run("configmaps", selection, "--once", "--max-tries=1", "--state", state, "--", program(t, "refusing"))
+		hark := c.run("configmaps", selection, "--once", "--max-tries=1", "--state", state,
+			"--", program(t, "refusing"))
 		hark.wantExit(hark.exit(), cmdutil.ExitError, want)
 	}
+
 	runOnce(selectWeb, "1 parked (1 run)")
 	runOnce("-A", `namespaceSelector "team=web", not ""`)
+
 	lift := c.forbid("configmaps", "shop")
 	runOnce(selectWeb, "can-i list configmaps -n shop")
 	lift()
@@ -260,21 +313,31 @@ func TestDivideCache_keepsOnlyTheNamespacesOfItsShards(t *testing.T) {
 				c.createTenant(fmt.Sprint("n", n), "web")
 				c.createSecret(fmt.Sprint("n", n), "local")
 			}
-			args := "configmaps --shards 4 --divide-cache --leader-elect-resource-name x --leader-elect-retry-period 50ms --dash 127.0.0.1:0 " +
+
+			args := "configmaps --shards 4 --divide-cache --leader-elect-resource-name x " +
+				"--leader-elect-retry-period 50ms --dash 127.0.0.1:0 " +
 				"--related namespace=secrets --related all=secret/local " + selection
 			first := c.runRelated(args)
 			first.printsTimes(tenants, "/a ADDED")
+
+			// The two processes divide the caches, except the one for the relation
+			// "all", which each needs in full.
 			second := c.runRelated(args)
 			waitUntil(t, "divided caches", func() bool {
 				a, b := first.cachedObjects(), second.cachedObjects()
-				isDivided := func(name string) bool { return a[name] > 0 && b[name] > 0 && a[name]+b[name] == tenants }
+				isDivided := func(name string) bool {
+					return a[name] > 0 && b[name] > 0 && a[name]+b[name] == tenants
+				}
 				const whole = "secrets metadata.name=local"
-				return isDivided("configmaps") && isDivided("secrets") && a[whole] == tenants && b[whole] == tenants
+				return isDivided("configmaps") && isDivided("secrets") &&
+					a[whole] == tenants && b[whole] == tenants
 			})
+
 			first.wantExit(first.interrupt(), cmdutil.ExitDone)
 			for n := range tenants {
 				second.prints(fmt.Sprint("n", n, "/a ADDED"))
 			}
+
 			want := "| map[all:[local" + strings.Repeat(" local", tenants-1) + "] namespace:[local]]"
 			for line := range strings.Lines(first.lines() + second.lines()) {
 				if !strings.Contains(line, want) || strings.Contains(line, "DELETED") {
@@ -291,6 +354,7 @@ func (l *live) cachedObjects() map[string]int {
 	address := regexp.MustCompile(`http://127.0.0.1:\d+`)
 	l.until(l.err, "dashboard", address.MatchString)
 	got := run(l.t.Context(), nil, "hark", "inspect", address.FindString(l.err.String()), "-o", "json")
+
 	var overview struct {
 		Informers []struct {
 			Resource, Scope string
@@ -300,6 +364,7 @@ func (l *live) cachedObjects() map[string]int {
 	if err := json.Unmarshal([]byte(got.out), &overview); err != nil {
 		l.t.Fatalf("%v\n%s", err, got)
 	}
+
 	sizes := map[string]int{}
 	for _, i := range overview.Informers {
 		_, selectors, _ := strings.Cut(i.Scope, ",")
@@ -315,19 +380,28 @@ func TestDivideCache_givesClusterScopedObjectsTheirRelatedOnes(t *testing.T) {
 		c.createTenant(fmt.Sprint("n", n), "web")
 		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("n", n)}}
 		c.do(c.Get(t.Context(), namespace))
-		c.createSecret("default", "of-"+namespace.Name, *metav1.NewControllerRef(namespace, corev1.SchemeGroupVersion.WithKind("Namespace")))
+		c.createSecret(
+			"default",
+			"of-"+namespace.Name,
+			*metav1.NewControllerRef(namespace, corev1.SchemeGroupVersion.WithKind("Namespace")),
+		)
 	}
-	args := "namespaces -l team --shards 4 --divide-cache --leader-elect-retry-period 50ms --related namespace=configmaps --related owned=secrets"
+
+	args := "namespaces -l team --shards 4 --divide-cache --leader-elect-retry-period 50ms " +
+		"--related namespace=configmaps --related owned=secrets"
 	first := c.runRelated(args)
 	first.printsTimes(tenants, "ADDED |")
+
 	second := c.runRelated(args)
 	first.says("works on 2 of 4 shards")
 	second.prints("ADDED |")
+
 	for n := range tenants {
 		c.changeMap(fmt.Sprint("n", n), "1")
 		want := fmt.Sprintf("| map[namespace:[a] owned:[of-n%d]]", n)
 		waitUntil(t, want, func() bool { return strings.Count(first.lines()+second.lines(), want) >= 2 })
 	}
+
 	for line := range strings.Lines(first.lines() + second.lines()) {
 		if !strings.Contains(line, "namespace:[a] owned:[of-n") {
 			t.Errorf("incomplete input: %s", line)

@@ -20,7 +20,11 @@ func threeNamespaces(t *testing.T) *cluster {
 	for _, namespace := range []string{"a", "b", "c"} {
 		c.do(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}))
 		for _, name := range []string{"x", "y"} {
-			c.do(c.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: map[string]string{"e.io/is": name}}}))
+			c.do(c.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+				Namespace: namespace,
+				Name:      name,
+				Labels:    map[string]string{"e.io/is": name},
+			}}))
 		}
 	}
 	return c
@@ -41,9 +45,12 @@ func TestSelection_printsAndRunsEachObjectOnce(t *testing.T) {
 	} {
 		watched := c.watch(strings.Fields(input.args)...).listens(input.informers)
 		ran := c.run(append(strings.Fields(input.args), "--once", "--", program(t, "echo"))...)
-		if watched.interrupt() != cmdutil.ExitDone || ran.exit() != cmdutil.ExitDone || !strings.Contains(watched.err.String(), input.banner) {
+		if watched.interrupt() != cmdutil.ExitDone ||
+			ran.exit() != cmdutil.ExitDone ||
+			!strings.Contains(watched.err.String(), input.banner) {
 			t.Errorf("%s:\n%s%s", input.args, watched.err, ran.err)
 		}
+
 		runs := strings.Join(regexp.MustCompile(".*hark.run/v1").FindAllString(ran.out.String(), -1), "\n")
 		for _, out := range []string{watched.out.String(), runs} {
 			got := regexp.MustCompile("[abc]/[xy]").FindAllString(out, -1)
@@ -73,7 +80,8 @@ func TestSelection_refusesOverlapsAndMistakes(t *testing.T) {
 		"cm -n a,b/c":                "invalid namespace",
 		"cm -n a,missing":            "not found",
 	} {
-		if hark := c.watch(strings.Fields(args)...); hark.exit() == cmdutil.ExitDone || !strings.Contains(hark.err.String(), want) {
+		if hark := c.watch(strings.Fields(args)...); hark.exit() == cmdutil.ExitDone ||
+			!strings.Contains(hark.err.String(), want) {
 			t.Errorf("%s: want %q in\n%s", args, want, hark.err)
 		}
 	}
@@ -81,6 +89,8 @@ func TestSelection_refusesOverlapsAndMistakes(t *testing.T) {
 
 func TestSelection_isTheScopeOfAStateFile(t *testing.T) {
 	c, state := threeNamespaces(t), filepath.Join(t.TempDir(), "state")
+
+	// The first two select the same objects, so only they may share the file.
 	for i, args := range []string{"cm -n a,b", "cm -n b -n a", "cm -n a", "cm:l=x -n a,b"} {
 		hark := c.run(append(strings.Fields(args), "--once", "--state", state, "--", program(t, "echo"))...)
 		if same := i < 2; (hark.exit() == cmdutil.ExitDone) != same {
@@ -91,8 +101,15 @@ func TestSelection_isTheScopeOfAStateFile(t *testing.T) {
 
 func TestManifest_hasARoleInEachNamespace(t *testing.T) {
 	c := threeNamespaces(t)
-	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig, "cm", "secrets/tls:n=c", "-n", "b,a", "--name", "x", "--image", "i:1", "--", "./x")
-	for _, want := range []string{"name: x\n  namespace: a\nrules:", "name: hark:a:x\n  namespace: b\nrules:", "name: hark:a:x\n  namespace: c\nrules:", "- secrets/tls:n=c\n", "- --namespace=a,b\n"} {
+	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig,
+		"cm", "secrets/tls:n=c", "-n", "b,a", "--name", "x", "--image", "i:1", "--", "./x")
+	for _, want := range []string{
+		"name: x\n  namespace: a\nrules:",
+		"name: hark:a:x\n  namespace: b\nrules:",
+		"name: hark:a:x\n  namespace: c\nrules:",
+		"- secrets/tls:n=c\n",
+		"- --namespace=a,b\n",
+	} {
 		if !strings.Contains(got.out, want) || strings.Contains(got.out, "ClusterRole") {
 			t.Errorf("want %q and no ClusterRole in\n%s", want, got)
 		}
@@ -101,8 +118,15 @@ func TestManifest_hasARoleInEachNamespace(t *testing.T) {
 
 func TestCompletion_offersListsOfNamespaces(t *testing.T) {
 	c := threeNamespaces(t)
-	for args, want := range map[string]string{"-n a,def": "a,default", "cm:n=def": "cm:n=default", "-n a,b cm/x": "cm/x", "cm/x secr": "secrets"} {
-		if got := c.complete(append([]string{"watch", "--kubeconfig", c.kubeconfig}, strings.Fields(args)...)...); !slices.Equal(got, []string{want}) {
+	for args, want := range map[string]string{
+		"-n a,def":    "a,default",
+		"cm:n=def":    "cm:n=default",
+		"-n a,b cm/x": "cm/x",
+		"cm/x secr":   "secrets",
+	} {
+		if got := c.complete(append([]string{
+			"watch", "--kubeconfig", c.kubeconfig,
+		}, strings.Fields(args)...)...); !slices.Equal(got, []string{want}) {
 			t.Errorf("%s: %q; want %s", args, got, want)
 		}
 	}
@@ -117,12 +141,20 @@ func TestWatch_hidesManagedFieldsBesideADashboard(t *testing.T) {
 
 func TestSelection_acceptsExclusiveSelectorsExceptForRun(t *testing.T) {
 	c := threeNamespaces(t)
-	for _, pair := range []string{"cm:l=e.io/is=x cm:l=e.io/is=y", "cm:l=e.io/is!=x cm:l=e.io/is=x", "cm:l=v cm:l=!v", "cm/x cm:f=metadata.name!=x"} {
-		if out := c.watch(strings.Fields(pair + " -n a")...).listens(2).out.String(); strings.Count(out, "a/x") != 1 || strings.Count(out, "a/y") != 1 {
+	for _, pair := range []string{
+		"cm:l=e.io/is=x cm:l=e.io/is=y",
+		"cm:l=e.io/is!=x cm:l=e.io/is=x",
+		"cm:l=v cm:l=!v",
+		"cm/x cm:f=metadata.name!=x",
+	} {
+		if out := c.watch(strings.Fields(pair + " -n a")...).listens(2).out.String(); strings.Count(out, "a/x") != 1 ||
+			strings.Count(out, "a/y") != 1 {
 			t.Errorf("%s: %s", pair, out)
 		}
+
 		ran := c.run(append(strings.Fields(pair), "--once", "--", program(t, "echo"))...)
-		if ran.exit() != cmdutil.ExitUsage || !strings.Contains(ran.err.String(), "differ only in their selectors") {
+		if ran.exit() != cmdutil.ExitUsage ||
+			!strings.Contains(ran.err.String(), "differ only in their selectors") {
 			t.Errorf("%s: %s", pair, ran.err)
 		}
 	}

@@ -29,6 +29,7 @@ func stubborn() {
 	defer stop()
 	fmt.Println("ready, SIGHUP ignored:", signal.Ignored(syscall.SIGHUP))
 	<-ctx.Done()
+
 	further := make(chan os.Signal, 1)
 	signal.Notify(further, syscall.SIGTERM, syscall.SIGHUP)
 	fmt.Println("asked to end:", context.Cause(ctx))
@@ -59,6 +60,7 @@ func child(t *testing.T, role string, command ...string) (*exec.Cmd, *bufio.Read
 	handled := make(chan os.Signal, 1)
 	signal.Notify(handled, syscall.SIGHUP)
 	t.Cleanup(func() { signal.Stop(handled) })
+
 	cmd := exec.CommandContext(t.Context(), command[0], command[1:]...)
 	cmd.Env = append(os.Environ(), childVariable+"="+role)
 	out, err := cmd.StdoutPipe()
@@ -97,8 +99,10 @@ func exitCode(t *testing.T, err error) int {
 func TestInterruptible_exitsWith130AtASecondInterrupt(t *testing.T) {
 	cmd, out := child(t, "stubborn", os.Args[0])
 	expectLine(t, out, "ready, SIGHUP ignored: false")
+
 	signalTo(t, cmd, os.Interrupt)
 	expectLine(t, out, "asked to end: interrupted")
+
 	signalTo(t, cmd, os.Interrupt)
 	if code := exitCode(t, cmd.Wait()); code != cmdutil.ExitInterrupted {
 		t.Errorf("exit %d; want %d", code, cmdutil.ExitInterrupted)
@@ -109,10 +113,13 @@ func TestInterruptible_treatsSIGTERMAndSIGHUPAsInterrupts(t *testing.T) {
 	for _, sig := range []os.Signal{syscall.SIGTERM, syscall.SIGHUP} {
 		cmd, out := child(t, "stubborn", os.Args[0])
 		expectLine(t, out, "ready, SIGHUP ignored: false")
+
 		signalTo(t, cmd, sig)
 		expectLine(t, out, "asked to end: interrupted")
+
 		signalTo(t, cmd, sig) // timeout(1) sends its signal twice
 		expectLine(t, out, "goes on after "+sig.String())
+
 		signalTo(t, cmd, os.Interrupt)
 		_ = cmd.Wait()
 	}
@@ -121,9 +128,11 @@ func TestInterruptible_treatsSIGTERMAndSIGHUPAsInterrupts(t *testing.T) {
 func TestInterruptible_ignoresSIGHUPUnderNohup(t *testing.T) {
 	cmd, out := child(t, "stubborn", "sh", "-c", `trap '' HUP INT; exec "$0"`, os.Args[0])
 	expectLine(t, out, "ready, SIGHUP ignored: true")
+
 	signalTo(t, cmd, syscall.SIGHUP)
 	signalTo(t, cmd, os.Interrupt)
 	expectLine(t, out, "asked to end: interrupted")
+
 	signalTo(t, cmd, os.Interrupt)
 	_ = cmd.Wait()
 }
@@ -140,6 +149,7 @@ func TestInterruptible_makesAClosedPipeAnErrorInsteadOfASignal(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = write.Close()
+
 	if _, err := io.ReadFull(read, make([]byte, 5)); err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,8 @@ import (
 	"github.com/gocampus/hark/harktest"
 )
 
-// startImpatient starts a command that names each wait almost at once.
+// startImpatient starts a command that says what it is waiting for after only
+// 20 ms.
 func startImpatient(t *testing.T, env environment, args ...string) *live {
 	t.Helper()
 	h := hurried
@@ -45,6 +46,8 @@ func TestSayIfSlow_namesOnlyLongWaitsAndEachOnce(t *testing.T) {
 			defer env.SayIfSlow(text.WaitingForAnswer, "server", server)()
 			time.Sleep(d) // virtual time
 		}
+
+		// By default, a wait counts as slow after 3 s.
 		wait("quick", 2*time.Second)
 		wait("slow", 4*time.Second)
 		wait("slow", 4*time.Second)
@@ -71,6 +74,7 @@ func TestCommands_nameASlowFirstList(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.Inject(harktest.Fault{Resource: "pods", Silent: true})
 	c.Inject(harktest.Fault{Resource: "namespaces", Silent: true})
+
 	const line = ": waiting for the first list from the server\n"
 	c.impatient("watch", "pods").says("Pod" + line)
 	c.impatient("watch", "configmaps", "--namespace-selector", "team=web").says("Namespace" + line)
@@ -80,7 +84,8 @@ func TestCommands_nameASlowFirstList(t *testing.T) {
 func TestRun_namesASlowCheckOfItsInput(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("a", "1")
-	hark := c.impatient("run", "configmaps", "--backoff", "10ms..10ms", "--grace", "10ms", "--", program(t, "refusing")).listens(1)
+	hark := c.impatient("run", "configmaps", "--backoff", "10ms..10ms", "--grace", "10ms",
+		"--", program(t, "refusing")).listens(1)
 	c.Inject(harktest.Fault{Verb: "list", Resource: "configmaps", Silent: true})
 	hark.says("waiting for the server to confirm that the input of a run is up to date\n")
 }
@@ -89,7 +94,8 @@ func TestRun_namesASlowPatchOfItsFinalizer(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("a", "1")
 	defer c.Inject(harktest.Fault{Verb: "patch", Silent: true})()
-	hark := c.impatient("run", "configmaps", "--finalizer", "example.com/cleanup", "--grace", "10ms", "--", program(t, "quiet"))
+	hark := c.impatient("run", "configmaps", "--finalizer", "example.com/cleanup", "--grace", "10ms",
+		"--", program(t, "quiet"))
 	hark.says("waiting for the server to patch a finalizer")
 }
 
@@ -104,6 +110,7 @@ func TestRun_namesASlowReleaseOfItsLease(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	hark := c.impatient("run", "configmaps", "--leader-elect", "--", program(t, "quiet"))
 	hark.says("held by this process")
+
 	lift := c.Inject(harktest.Fault{Verb: "update", Resource: "leases", Silent: true})
 	defer lift()
 	hark.cancel(cmdutil.ErrInterrupted)
@@ -114,7 +121,8 @@ func TestRun_namesASlowCollectorOfTraces(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("a", "1")
 	env := environment{"OTEL_EXPORTER_OTLP_ENDPOINT": "http://" + silentAddress(t)}
-	hark := startImpatient(t, env, "run", "configmaps", "--once", "--kubeconfig", c.kubeconfig, "--", program(t, "quiet"))
+	hark := startImpatient(t, env, "run", "configmaps", "--once", "--kubeconfig", c.kubeconfig,
+		"--", program(t, "quiet"))
 	hark.says("waiting for the collector to take the last traces\n")
 }
 
@@ -122,6 +130,7 @@ func TestWatch_leavesOutExistingObjectsWithWatchOnly(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createPod("old")
 	hark := c.watch("pods", "--watch-only").listens(1)
+
 	c.createPod("new")
 	c.setPhase("old", "Running")
 	hark.prints("Running\n")
@@ -136,7 +145,9 @@ func TestRunOnce_needsNoRightToWatch(t *testing.T) {
 	c.createConfigMap("a", "1")
 	c.Inject(harktest.Fault{Verb: "watch", Code: 403, Message: `User "dev" cannot watch resource "configmaps"`})
 	hark := c.run("configmaps", "--once", "--", program(t, "quiet"))
-	if code := hark.exit(); code != cmdutil.ExitDone || strings.Contains(hark.err.String(), "cannot watch") || !strings.Contains(hark.err.String(), "1 done") {
+	if code := hark.exit(); code != cmdutil.ExitDone ||
+		strings.Contains(hark.err.String(), "cannot watch") ||
+		!strings.Contains(hark.err.String(), "1 done") {
 		t.Errorf("exit %d; stderr:\n%s", code, hark.err)
 	}
 }

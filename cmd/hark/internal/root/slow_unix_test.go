@@ -26,6 +26,7 @@ func TestWatch_namesAKubeconfigThatIsNotWrittenYet(t *testing.T) {
 	pipe := c.newPipe()
 	hark := startImpatient(t, nil, "watch", "pods", "--kubeconfig", pipe)
 	hark.says("waiting for the end of the input from " + pipe + "\n")
+
 	c.do(os.WriteFile(pipe, []byte(read(t, c.kubeconfig)), 0))
 	hark.listens(1)
 }
@@ -37,19 +38,26 @@ func TestWatch_namesASlowCredentialPlugin(t *testing.T) {
 	c.do(err)
 	for name := range config.AuthInfos {
 		config.AuthInfos[name] = &api.AuthInfo{Exec: &api.ExecConfig{
-			APIVersion: "client.authentication.k8s.io/v1", InteractiveMode: "Never", Command: "cat", Args: []string{pipe},
+			APIVersion:      "client.authentication.k8s.io/v1",
+			InteractiveMode: "Never",
+			Command:         "cat",
+			Args:            []string{pipe},
 		}}
 	}
 	c.do(clientcmd.WriteToFile(*config, c.kubeconfig))
+
 	hark := c.impatient("watch", "pods")
 	hark.says("waiting for the credential plugin cat; it may need a login\n")
-	c.do(os.WriteFile(pipe, []byte(`{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","status":{"token":"secret"}}`), 0))
+
+	c.do(os.WriteFile(pipe,
+		[]byte(`{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","status":{"token":"secret"}}`), 0))
 	hark.listens(1)
 }
 
 func TestRun_namesAStreamProgramThatDoesNotEnd(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("a", "1")
-	hark := c.impatient("run", "configmaps", "--once", "--stream", "--", "sh", "-c", `"$0"; exec sleep 3600`, program(t, "kubeconfig-path"))
+	hark := c.impatient("run", "configmaps", "--once", "--stream",
+		"--", "sh", "-c", `"$0"; exec sleep 3600`, program(t, "kubeconfig-path"))
 	hark.says("waiting for sh to end: its stdin is closed\n")
 }

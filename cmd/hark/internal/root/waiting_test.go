@@ -31,13 +31,16 @@ func TestWatch_waitsForAMissingPermission(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createPod("a")
 	lift := c.Inject(harktest.Fault{Resource: "pods", Code: 403, Message: forbiddenPods})
+
 	hark := c.watch("pods")
 	hark.says("Pod: forbidden, retrying until permission is granted: ")
 	hark.says(forbiddenPods + "\n" +
 		"try: kubectl auth can-i list pods -n default\n")
+
 	lift()
 	hark.prints("Added    default/a 0/1 Pending\n")
 	hark.says("Pod: reconnected")
+
 	if code := hark.interrupt(); code != cmdutil.ExitDone {
 		t.Errorf("exit %d; want 0", code)
 	}
@@ -58,15 +61,23 @@ func (c *cluster) createWidget(name string) {
 }
 
 func TestWatch_waitsForAMissingType(t *testing.T) {
-	for _, args := range [][]string{{"widgets.example.com"}, {"widgets.v1.example.com"}, {"widgets", "--wait"}} {
+	for _, args := range [][]string{
+		{"widgets.example.com"},
+		{"widgets.v1.example.com"},
+		{"widgets", "--wait"},
+	} {
 		t.Run(strings.Join(args, " "), func(t *testing.T) {
 			c := newCluster(t, harktest.Options{})
 			hark := c.watch(args...)
-			hark.says("waiting for the resource type " + args[0] + `: the server doesn't have a resource type "widgets"`)
+			hark.says("waiting for the resource type " + args[0] +
+				`: the server doesn't have a resource type "widgets"`)
+
 			c.do(c.Register(harktest.Kind{GroupVersionKind: widget}))
 			hark.says("the server has the resource type " + args[0] + " now\n")
+
 			c.createWidget("w")
 			hark.prints("Added    default/w\n")
+
 			if code := hark.interrupt(); code != cmdutil.ExitDone {
 				t.Errorf("exit %d; want 0", code)
 			}
@@ -79,15 +90,19 @@ func TestWatch_doesNotDelayExistingTypesForMissingOnes(t *testing.T) {
 	c.createPod("a")
 	hark := c.watch("pods,widgets.example.com,widget.example.com")
 	hark.prints("Added    Pod default/a 0/1 Pending\n")
+
 	c.do(c.Register(harktest.Kind{GroupVersionKind: widget}))
 	hark.says("widget.example.com now\n")
 	hark.says("widgets.example.com now\n")
 	c.createWidget("w")
 	hark.prints("Added    Widget default/w\n")
-	for _, later := range []string{"x", "y", "z"} { // gives w time to appear a second time
+
+	// Further events give w time to appear a second time.
+	for _, later := range []string{"x", "y", "z"} {
 		c.createWidget(later)
 		hark.prints("default/" + later + "\n")
 	}
+
 	hark.interrupt()
 	if told := strings.Count(hark.out.String(), "default/w\n"); told != 1 {
 		t.Errorf("a widget that was selected by two names is shown %d times", told)
@@ -105,6 +120,7 @@ func TestWatch_rejectsAnUnknownType(t *testing.T) {
 	if hark.err.String() != want || hark.out.String() != "" {
 		t.Errorf("stderr %q, stdout %q; want %q", hark.err, hark.out, want)
 	}
+
 	if code := c.run("x", "--", program(t, "env")).exit(); code != cmdutil.ExitError {
 		t.Errorf("hark run: exit %d; want 1", code)
 	}
@@ -113,14 +129,24 @@ func TestWatch_rejectsAnUnknownType(t *testing.T) {
 func TestWatch_doesNotWaitForAnImpossibleType(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	for args, want := range map[string]string{
-		"all":             "error: the server doesn't have a resource type \"all\"\ntry: hark watch pods,services,deployments,",
-		"all --wait":      "error: the server doesn't have a resource type \"all\"\ntry: hark watch pods,services,deployments,",
-		"gadgets.apps":    "error: the server doesn't have a resource type \"gadgets\" in group \"apps\"\ntry: kubectl api-resources",
-		"gadgets.v1.apps": "error: the server doesn't have a resource type \"gadgets\" in group \"v1.apps\"\ntry: kubectl api-resources",
+		"all": "error: the server doesn't have a resource type \"all\"\n" +
+			"try: hark watch pods,services,deployments,",
+		"all --wait": "error: the server doesn't have a resource type \"all\"\n" +
+			"try: hark watch pods,services,deployments,",
+		"gadgets.apps": "error: the server doesn't have a resource type \"gadgets\" in group \"apps\"\n" +
+			"try: kubectl api-resources",
+		"gadgets.v1.apps": "error: the server doesn't have a resource type \"gadgets\" in group \"v1.apps\"\n" +
+			"try: kubectl api-resources",
 
-		"pods.v1 --wait":                        "error: the server doesn't have a resource type \"pods\" in group \"v1\", but in version \"v1\"\ntry: pods, without a version\n",
-		"deployments.v2.apps --wait":            "error: the server doesn't have a resource type \"deployments\" in group \"apps\" and version \"v2\", but in version \"v1\"\ntry: deployments.apps, without a version\n",
-		"ingresses.v2.networking.k8s.io --wait": "error: the server doesn't have a resource type \"ingresses\" in group \"networking.k8s.io\" and version \"v2\", but in version \"v1\"\ntry: ingresses.networking.k8s.io, without a version\n",
+		"pods.v1 --wait": "error: the server doesn't have a resource type \"pods\" " +
+			"in group \"v1\", but in version \"v1\"\n" +
+			"try: pods, without a version\n",
+		"deployments.v2.apps --wait": "error: the server doesn't have a resource type \"deployments\" " +
+			"in group \"apps\" and version \"v2\", but in version \"v1\"\n" +
+			"try: deployments.apps, without a version\n",
+		"ingresses.v2.networking.k8s.io --wait": "error: the server doesn't have a resource type \"ingresses\" " +
+			"in group \"networking.k8s.io\" and version \"v2\", but in version \"v1\"\n" +
+			"try: ingresses.networking.k8s.io, without a version\n",
 	} {
 		hark := c.watch(strings.Fields(args)...)
 		if code := hark.exit(); code != cmdutil.ExitError || !strings.HasPrefix(hark.err.String(), want) {
@@ -132,7 +158,8 @@ func TestWatch_doesNotWaitForAnImpossibleType(t *testing.T) {
 func TestNoWait_failsAtOnce(t *testing.T) {
 	for args, want := range map[string]string{
 		"pods": forbiddenPods + "\ntry: kubectl auth can-i list pods -n default\n",
-		"widgets.example.com": "error: the server doesn't have a resource type \"widgets\" in group \"example.com\"\n" +
+		"widgets.example.com": "error: the server doesn't have a resource type \"widgets\" " +
+			"in group \"example.com\"\n" +
 			"try: kubectl api-resources, or --wait to wait until the server has it\n",
 		"deploy/web": "Error from server (NotFound): deployments.apps \"web\" not found\n",
 	} {
@@ -150,8 +177,10 @@ func TestNoWait_stillReconnects(t *testing.T) {
 	hark := c.watch("pods", "--no-wait")
 	c.createPod("a")
 	hark.prints("default/a")
+
 	up := c.GoDown()
 	hark.says("Pod: connection lost, reconnecting: ")
+
 	c.do(up())
 	c.createPod("b")
 	hark.prints("default/b")
@@ -163,7 +192,8 @@ func TestWatch_showsManagedFieldsOnlyWhenAsked(t *testing.T) {
 	c.createPod("a")
 	without.prints("\n")
 	with.prints("\n")
-	if strings.Contains(without.out.String(), "managedFields") || !strings.Contains(with.out.String(), "managedFields") {
+	if strings.Contains(without.out.String(), "managedFields") ||
+		!strings.Contains(with.out.String(), "managedFields") {
 		t.Errorf("without:\n%s\nwith:\n%s", without.out, with.out)
 	}
 }
@@ -171,7 +201,8 @@ func TestWatch_showsManagedFieldsOnlyWhenAsked(t *testing.T) {
 func TestWatch_failsForAKindThatCannotBeWatched(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	hark := c.watch("tokenreviews")
-	if code := hark.exit(); code != cmdutil.ExitError || !strings.Contains(hark.err.String(), "(MethodNotAllowed)") ||
+	if code := hark.exit(); code != cmdutil.ExitError ||
+		!strings.Contains(hark.err.String(), "(MethodNotAllowed)") ||
 		!strings.HasSuffix(hark.err.String(), "try: kubectl api-resources --verbs=list,watch\n") {
 		t.Errorf("exit %d: %s", code, hark.err)
 	}
@@ -191,8 +222,10 @@ func TestWatch_failsOrWaitsForAMissingNamespace(t *testing.T) {
 
 	hark = c.watch("pods", "-n", "shop", "--wait")
 	hark.says("waiting for the namespace shop: it does not exist yet\n")
+
 	c.do(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}))
 	hark.says("the namespace shop exists now\nWatching Pod events in namespace=shop")
+
 	p := pod("a")
 	p.Namespace = "shop"
 	c.do(c.Create(t.Context(), p))
@@ -211,12 +244,16 @@ func TestWatch_waitsForAMissingObject(t *testing.T) {
 		c := newCluster(t, harktest.Options{})
 		c.createPod("other")
 		hark := c.watch(args...)
-		hark.says("Watching Pod/tmp events in namespace=default, Ctrl+C to quit\nwaiting for pods/tmp: it does not exist yet\n")
+		hark.says("Watching Pod/tmp events in namespace=default, Ctrl+C to quit\n" +
+			"waiting for pods/tmp: it does not exist yet\n")
+
 		c.createPod("tmp")
 		hark.prints("Added    default/tmp 0/1 Pending\n")
+
 		c.setPhase("other", corev1.PodRunning)
 		c.setPhase("tmp", corev1.PodRunning)
 		hark.prints("Modified default/tmp 0/1 Running\n")
+
 		hark.interrupt()
 		if strings.Contains(hark.out.String(), "other") {
 			t.Errorf("another pod is shown:\n%s", hark.out)
@@ -232,9 +269,12 @@ func TestWatch_printsNoControlCharactersOfNames(t *testing.T) {
 func TestWatch_rejectsInvalidSelectors(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	for args, want := range map[string]string{
-		"pods -l a=b=c":                         "error: --selector \"a=b=c\": found '=', expected: ',' or 'end of string'\ntry: hark watch --help\n",
-		"deploy --field-selector x":             "error: --field-selector: invalid selector: 'x'; can't understand 'x'\ntry: hark watch --help\n",
-		"pods --field-selector spec.colour=red": "field label not supported: spec.colour\ntry: --field-selector metadata.name=NAME",
+		"pods -l a=b=c": "error: --selector \"a=b=c\": found '=', expected: ',' or 'end of string'\n" +
+			"try: hark watch --help\n",
+		"deploy --field-selector x": "error: --field-selector: invalid selector: 'x'; can't understand 'x'\n" +
+			"try: hark watch --help\n",
+		"pods --field-selector spec.colour=red": "field label not supported: spec.colour\n" +
+			"try: --field-selector metadata.name=NAME",
 	} {
 		hark := c.watch(strings.Fields(args)...)
 		if code := hark.exit(); code == cmdutil.ExitDone || !strings.Contains(hark.err.String(), want) {
@@ -251,7 +291,8 @@ func TestWatch_failsIfTheFirstRequestIsUnauthorized(t *testing.T) {
 		if code := hark.exit(); code != cmdutil.ExitError {
 			t.Errorf("exit %d; want 1", code)
 		}
-		if !strings.Contains(hark.err.String(), "error: You must be logged in to the server (Unauthorized)\ntry: ") {
+		if !strings.Contains(hark.err.String(),
+			"error: You must be logged in to the server (Unauthorized)\ntry: ") {
 			t.Errorf("stderr:\n%s", hark.err)
 		}
 	}
@@ -262,9 +303,11 @@ func TestWatch_waitsForRenewedCredentials(t *testing.T) {
 	hark := c.watch("pods")
 	c.createPod("a")
 	hark.prints("default/a")
+
 	lift := c.Inject(harktest.Fault{Resource: "pods", Code: 401})
 	c.CloseWatches()
 	hark.says("Pod: unauthorized, retrying: ")
+
 	c.createPod("b")
 	lift()
 	hark.prints("Added    default/b 0/1 Pending\n")
@@ -275,6 +318,7 @@ func TestWatch_reportsAndSkipsAnInvalidObject(t *testing.T) {
 	hark := c.watch("pods")
 	c.createPod("a")
 	hark.prints("default/a")
+
 	c.nextWatch(harktest.Fault{MalformedEvent: true})
 	c.createPod("bad")
 	c.createPod("good")
@@ -295,6 +339,7 @@ func TestWatch_endsWithoutAnErrorWhenItsOutputIsClosed(t *testing.T) {
 	hark := c.watch("pods")
 	c.createPod("a")
 	hark.prints("default/a")
+
 	hark.out.fail(syscall.EPIPE)
 	before := hark.err.String()
 	c.createPod("b")
@@ -307,9 +352,11 @@ func TestWatch_failsOnAFullDisk(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	hark := c.watch("pods")
 	hark.says("Watching")
+
 	hark.out.fail(errors.New("no space left on device"))
 	c.createPod("a")
-	if code := hark.exit(); code != cmdutil.ExitError || !strings.HasSuffix(hark.err.String(), "error: no space left on device\n") {
+	if code := hark.exit(); code != cmdutil.ExitError ||
+		!strings.HasSuffix(hark.err.String(), "error: no space left on device\n") {
 		t.Errorf("exit %d; stderr:\n%s", code, hark.err)
 	}
 }
@@ -320,6 +367,7 @@ func TestWatch_suggestsHTTPSToAServerThatNeedsIt(t *testing.T) {
 	server.StartTLS()
 	defer server.Close()
 	home(t)
+
 	got := run(t.Context(), nil, "hark", "watch", "pods", "-s", server.Listener.Addr().String())
 	if want := "\ntry: --server https://HOST:PORT\n"; !strings.HasSuffix(got.err, want) {
 		t.Errorf("%s; want %s", got, want)
@@ -332,26 +380,36 @@ func TestWithTimeout_failsForASilentServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	synctest.Test(t, func(t *testing.T) {
 		var said strings.Builder
 		s := cmdutil.NewEnv(cmdutil.Process{Args: []string{"hark"}, Err: &said, Getenv: environment(nil).get})
+
 		started := time.Now()
-		_, err := connect.WithTimeout(t.Context(), s, client, connect.DefaultTimeout, func(ctx context.Context) (int, error) {
-			<-ctx.Done()
-			return 0, context.Cause(ctx)
-		})
+		_, err := connect.WithTimeout(t.Context(), s, client, connect.DefaultTimeout,
+			func(ctx context.Context) (int, error) {
+				<-ctx.Done()
+				return 0, context.Cause(ctx)
+			})
 		if took := time.Since(started); took > 10*time.Second {
 			t.Errorf("given up after %s", took)
 		}
 		if want := "waiting for an answer from 127.0.0.1:9\n"; said.String() != want {
 			t.Errorf("stderr %q; want %q", &said, want)
 		}
-		inChinese := cmdutil.NewEnv(cmdutil.Process{Args: []string{"hark", "--lang", "zh"}, Getenv: environment(nil).get})
+
+		inChinese := cmdutil.NewEnv(cmdutil.Process{
+			Args:   []string{"hark", "--lang", "zh"},
+			Getenv: environment(nil).get,
+		})
 		if f := connect.Explain(inChinese, err); f.Message != "Unable to connect to the server: 127.0.0.1:9: 8s 内没有响应" {
 			t.Errorf("in Chinese: %q", f.Message)
 		}
+
 		f := connect.Explain(s, err)
-		if want := "Unable to connect to the server: 127.0.0.1:9: no answer within 8s"; f.Message != want || f.Code != cmdutil.ExitError || f.Try == "" {
+		if want := "Unable to connect to the server: 127.0.0.1:9: no answer within 8s"; f.Message != want ||
+			f.Code != cmdutil.ExitError ||
+			f.Try == "" {
 			t.Errorf("failure %+v; want %q", f, want)
 		}
 	})
@@ -360,12 +418,18 @@ func TestWithTimeout_failsForASilentServer(t *testing.T) {
 // definitionOf returns the definition of widgets in one version.
 func definitionOf(version string) *unstructured.Unstructured {
 	return &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
-		"metadata": map[string]any{"name": "widgets.example.com"},
+		"apiVersion": "apiextensions.k8s.io/v1",
+		"kind":       "CustomResourceDefinition",
+		"metadata":   map[string]any{"name": "widgets.example.com"},
 		"spec": map[string]any{
-			"group": "example.com", "scope": "Namespaced", "names": map[string]any{"plural": "widgets", "kind": "Widget"},
+			"group": "example.com",
+			"scope": "Namespaced",
+			"names": map[string]any{"plural": "widgets", "kind": "Widget"},
 			"versions": []any{map[string]any{
-				"name": version, "served": true, "storage": true, "schema": map[string]any{"openAPIV3Schema": map[string]any{"type": "object"}},
+				"name":    version,
+				"served":  true,
+				"storage": true,
+				"schema":  map[string]any{"openAPIV3Schema": map[string]any{"type": "object"}},
 			}},
 		},
 	}}
@@ -374,13 +438,19 @@ func definitionOf(version string) *unstructured.Unstructured {
 func TestWatch_continuesWithANewVersionOfAKind(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.do(c.Create(t.Context(), definitionOf("v1")))
+
+	// Only the command that names no version may move on to v2.
 	free := c.watch("widgets.example.com", "-o", "json").listens(1)
 	bound := c.watch("widgets.v1.example.com", "-o", "json").listens(1)
+
 	c.do(c.Delete(t.Context(), definitionOf("v1")))
 	free.says("Widget: the server does not have this resource")
+
 	c.do(c.Create(t.Context(), definitionOf("v2")))
 	w := &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": "example.com/v2", "kind": "Widget", "metadata": map[string]any{"name": "new", "namespace": "default"},
+		"apiVersion": "example.com/v2",
+		"kind":       "Widget",
+		"metadata":   map[string]any{"name": "new", "namespace": "default"},
 	}}
 	c.do(c.Create(t.Context(), w))
 	free.prints(`"apiVersion":"example.com/v2"`)
@@ -398,9 +468,11 @@ func TestWait_includesTheServer(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			c := newCluster(t, harktest.Options{})
 			up := c.GoDown()
+
 			hark := tc.start(c)
 			hark.says("was refused - did you specify the right host or port?\n")
 			hark.says("waiting for the server\n")
+
 			c.do(up())
 			c.createConfigMap("late", "1")
 			hark.prints("late")

@@ -32,8 +32,10 @@ func TestWatch_showsTheLifeOfAPod(t *testing.T) {
 			c := newCluster(t, harktest.Options{})
 			hark := c.watch("pods", "--lang", lang).listens(1)
 			hark.says(banner)
+
 			c.lifeOfAPod()
 			hark.prints("Deleted  default/tmp\n")
+
 			if code := hark.interrupt(); code != cmdutil.ExitDone {
 				t.Errorf("exit %d after Ctrl+C; want 0", code)
 			}
@@ -55,10 +57,13 @@ func TestWatch_printsExistingObjectsFirstAsAdded(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createPod("a")
 	c.createPod("b")
+
 	hark := c.watch("po", "-o", "json")
 	hark.prints(`"name":"b"`)
+
 	c.setPhase("a", corev1.PodRunning)
 	hark.prints(`"type":"MODIFIED"`)
+
 	hark.interrupt()
 	causes := strings.Count(hark.out.String(), `"type":"ADDED","cause":"initial"`)
 	if causes != 2 || !strings.Contains(hark.out.String(), `"type":"MODIFIED","cause":"watch"`) {
