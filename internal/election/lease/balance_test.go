@@ -37,6 +37,7 @@ func balanceSteps(f fleet, fault balanceFault) (next []fleet, err error) {
 			n[ask].Wanted = me
 			next = append(next, n)
 		}
+
 		n := f
 		for i, l := range f {
 			if l.Holder != me || l.Wanted == "" {
@@ -69,8 +70,9 @@ func (f fleet) held(who string) (n int) {
 	return n
 }
 
-// settle visits all states that follow from f. It returns an error if Leases could move forever, or
-// if the shares stay uneven.
+// settle visits all states that follow from f. It returns an error if Leases
+// could move forever, or if the shares stay uneven. A state is false in seen
+// while its successors are being visited, so meeting it then means a cycle.
 func settle(f fleet, fault balanceFault, seen map[fleet]bool) error {
 	if done, known := seen[f]; known {
 		if !done {
@@ -78,6 +80,7 @@ func settle(f fleet, fault balanceFault, seen map[fleet]bool) error {
 		}
 		return nil
 	}
+
 	seen[f] = false
 	next, err := balanceSteps(f, fault)
 	if err != nil {
@@ -89,6 +92,7 @@ func settle(f fleet, fault balanceFault, seen map[fleet]bool) error {
 		}
 	}
 	seen[f] = true
+
 	if len(next) > 0 {
 		return nil
 	}
@@ -105,6 +109,7 @@ func settle(f fleet, fault balanceFault, seen map[fleet]bool) error {
 // settleAll calls settle for every division of the Leases.
 func settleAll(fault balanceFault) (fleets int, err error) {
 	seen := map[fleet]bool{}
+	// The five digits of n in base 3 are the holders of the five Leases.
 	for n := range 3 * 3 * 3 * 3 * 3 {
 		var f fleet
 		for i := range f {
@@ -127,7 +132,10 @@ func TestBalance_endsWithEvenShares(t *testing.T) {
 }
 
 func TestBalance_needsEachRule(t *testing.T) {
-	for fault, name := range map[balanceFault]string{askForOne: "asks a holder that has one Lease more", giveAll: "gives away every wanted Lease"} {
+	for fault, name := range map[balanceFault]string{
+		askForOne: "asks a holder that has one Lease more",
+		giveAll:   "gives away every wanted Lease",
+	} {
 		if _, err := settleAll(fault); err == nil {
 			t.Errorf("%s: the check finds no error", name)
 		} else {

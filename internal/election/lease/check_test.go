@@ -63,6 +63,8 @@ type process struct {
 	earlier call // an earlier request; it may still arrive and be answered
 }
 
+// world is one state of the model: the time, the Lease on the server, and the
+// processes.
 type world struct {
 	now    time.Time
 	lease  Record
@@ -79,6 +81,8 @@ func newWorld(layouts [processes]string) world {
 	return w
 }
 
+// serve lets a request arrive at the API server, which refuses a write that is
+// based on an outdated version.
 func (w *world) serve(c *call, with mutation) {
 	c.arrived = true
 	r := c.request.Record
@@ -99,6 +103,7 @@ func (w world) steps(with mutation, yield func(string, world)) {
 	next := w
 	next.now = w.now.Add(time.Second)
 	yield("a second passes", next)
+
 	if !w.lease.Missing && (with == noMutation || with >= trustsName) {
 		next = w
 		next.writes++
@@ -120,15 +125,21 @@ func (w world) steps(with mutation, yield func(string, world)) {
 			yield("another client deletes the Lease", next)
 		}
 	}
+
 	for i := range w.p {
+		// try yields the state after change, if change reports that the step is
+		// possible.
 		try := func(what string, change func(w *world, p *process) bool) {
 			next = w
 			if change(&next, &next.p[i]) {
 				yield(w.p[i].machine.identity+" "+what, next)
 			}
 		}
+
 		try("begins a run", func(w *world, p *process) bool {
-			return !w.divided() && p.machine.runs == 0 && p.machine.BeginWork(w.now) // with different layouts, workers checks HoldsLease and LayoutAgreed
+			// With different layouts no runs are needed, because workers checks
+			// HoldsLease and LayoutAgreed.
+			return !w.divided() && p.machine.runs == 0 && p.machine.BeginWork(w.now)
 		})
 		try("begins to drain", func(w *world, p *process) bool {
 			possible := !p.machine.draining && p.machine.HoldsLease(w.now)
@@ -162,6 +173,7 @@ func (w world) steps(with mutation, yield func(string, world)) {
 		if w.p[i].machine.runs > 0 {
 			try("ends its run", func(_ *world, p *process) bool { p.machine.EndWork(); return true })
 		}
+
 		try("sends a request", func(w *world, p *process) bool { return p.send(w.now, with) })
 		try("asks for the Lease", func(w *world, p *process) bool {
 			if w.divided() {
@@ -172,6 +184,7 @@ func (w world) steps(with mutation, yield func(string, world)) {
 			p.machine.SetWanted(false)
 			return sent && p.call.request.Action == Ask
 		})
+
 		if c := w.p[i].earlier; c.ok {
 			try("receives an earlier response", func(w *world, p *process) bool {
 				p.machine.HandleResponse(w.now, c.request, c.answer)
@@ -179,12 +192,19 @@ func (w world) steps(with mutation, yield func(string, world)) {
 				return true
 			})
 		} else if c.request.Action != None {
-			try("'s earlier request arrives", func(w *world, p *process) bool { w.serve(&p.earlier, with); return true })
+			try("'s earlier request arrives", func(w *world, p *process) bool {
+				w.serve(&p.earlier, with)
+				return true
+			})
 		}
+
 		switch c := w.p[i].call; {
 		case c.request.Action == None:
 		case !c.arrived:
-			try("'s request arrives", func(w *world, p *process) bool { w.serve(&p.call, with); return true })
+			try("'s request arrives", func(w *world, p *process) bool {
+				w.serve(&p.call, with)
+				return true
+			})
 			try("gives up its request", func(_ *world, p *process) bool {
 				possible := p.earlier.request.Action == None
 				p.earlier, p.call = p.call, call{}
@@ -227,6 +247,8 @@ func (p *process) creates() bool {
 	return p.machine.record.Version == 0 || p.call.request.Record.Missing || p.earlier.request.Record.Missing
 }
 
+// send puts the machine's next request in flight, and returns false if there is
+// none.
 func (p *process) send(now time.Time, with mutation) bool {
 	m := &p.machine
 	if p.call.request.Action != None {
@@ -235,6 +257,9 @@ func (p *process) send(now time.Time, with mutation) bool {
 		}
 		p.earlier, p.call = p.call, call{}
 	}
+
+	// These mutations falsify the state from which the machine chooses its
+	// request.
 	runs := m.runs
 	if with == releaseEarly && m.draining {
 		m.runs = 0
@@ -246,9 +271,11 @@ func (p *process) send(now time.Time, with mutation) bool {
 	if with == layoutAtOnce {
 		m.record.Layout = m.layout
 	}
+
 	p.call.request, _ = m.NextRequest(now)
 	m.record.Layout = layout
 	m.runs = runs
+
 	if m.notReady && !m.IsRecordedHolder() && p.call.request.Action > Read {
 		panic("a process that is not ready writes to a Lease that it does not hold")
 	}
@@ -259,11 +286,14 @@ func (p *process) send(now time.Time, with mutation) bool {
 func (w *world) settle(with mutation) {
 	for i := range w.p {
 		p := &w.p[i]
-		for p.machine.runs > 0 && !p.machine.HoldsLease(w.now) && with != noDeadline && (with != releaseEarly || !p.machine.draining) {
+		for p.machine.runs > 0 && !p.machine.HoldsLease(w.now) &&
+			with != noDeadline && (with != releaseEarly || !p.machine.draining) {
 			p.machine.EndWork()
 		}
+
 		c := p.earlier
-		refused := !c.ok && c.request.Action != Read && with != noVersion && c.request.Record.Version != w.lease.Version
+		refused := !c.ok && c.request.Action != Read && with != noVersion &&
+			c.request.Record.Version != w.lease.Version
 		if refused || with != noMutation && (c.arrived || c.request.Action == Read) {
 			p.earlier = call{}
 		}
@@ -278,7 +308,8 @@ func (w *world) workers(with mutation) int {
 		m := &w.p[i].machine
 		works := m.runs > 0 || m.HoldsLease(w.now)
 		if w.divided() {
-			agrees := m.LayoutAgreed(w.now) || with == agreedForEver && m.record.Layout == m.layout && !m.agreedFrom.IsZero()
+			agrees := m.LayoutAgreed(w.now) ||
+				with == agreedForEver && m.record.Layout == m.layout && !m.agreedFrom.IsZero()
 			works = agrees && (works || m.layout != "")
 		}
 		if works {
@@ -307,6 +338,7 @@ func (w *world) key() key {
 	return b
 }
 
+// ordered encodes the world with its processes in the given order.
 func (w *world) ordered(order ...int) key {
 	var k key
 	at := 0
@@ -326,6 +358,7 @@ func (w *world) ordered(order ...int) key {
 		}
 		put(byte(min(w.now.Sub(t), most) / time.Second))
 	}
+
 	var renewals []time.Time
 	renewal := func(t time.Time) byte {
 		i := slices.Index(renewals, t)
@@ -335,6 +368,7 @@ func (w *world) ordered(order ...int) key {
 		}
 		return byte(i)
 	}
+
 	record := func(r Record) {
 		number := func(identity string) byte {
 			if identity == "" {
@@ -347,6 +381,7 @@ func (w *world) ordered(order ...int) key {
 		flag(r.State == NotReady, r.Duration == releasedDuration, r.Released(),
 			r.Acquired.Equal(w.p[order[0]].machine.acquired), r.Acquired.Equal(w.p[order[1]].machine.acquired))
 	}
+
 	record(w.lease)
 	flag(w.lease.Missing)
 	for _, i := range order {
@@ -354,7 +389,8 @@ func (w *world) ordered(order ...int) key {
 		m := &p.machine
 		waits := m.expiresAfter > 0 && !m.IsRecordedHolder()
 		record(m.record)
-		flag(m.record.Version == w.lease.Version, m.record.Missing, m.mustRead, m.notReady, m.draining, m.runs > 0, m.hasWritten, waits)
+		flag(m.record.Version == w.lease.Version, m.record.Missing, m.mustRead,
+			m.notReady, m.draining, m.runs > 0, m.hasWritten, waits)
 		age(m.renewalSeen, waits, modelTimes.Duration)
 		age(m.lastRead, true, modelTimes.Retry)
 		put(byte(m.pending.Action))
@@ -366,9 +402,11 @@ func (w *world) ordered(order ...int) key {
 		} else {
 			put(renewal(renewalTime(m.lastAcquire)))
 		}
+
 		for _, c := range []call{p.call, p.earlier} {
 			put(byte(c.request.Action))
-			flag(c.arrived, c.ok, c.request.Record.Version == w.lease.Version, c.answer.Version == w.lease.Version, c.answer.Missing,
+			flag(c.arrived, c.ok,
+				c.request.Record.Version == w.lease.Version, c.answer.Version == w.lease.Version, c.answer.Missing,
 				c.request == m.pending, m.matchesKnownVersion(c.request.Record))
 			age(c.request.Sent, m.layout != "", modelTimes.Deadline)
 			switch {
@@ -377,9 +415,11 @@ func (w *world) ordered(order ...int) key {
 			case c.request.Action > Read && !c.arrived:
 				record(c.request.Record)
 			default:
+				// Skip the three bytes of a record.
 				at += 3
 			}
 		}
+
 		age(m.agreedFrom, m.layout != "", modelTimes.Deadline)
 		age(m.layoutSeen, m.record.Layout == Changing, modelTimes.Duration)
 	}
@@ -390,13 +430,16 @@ func (w *world) ordered(order ...int) key {
 // which two processes work.
 func check(with mutation, layouts [processes]string, limit int) (visited int, broken []string) {
 	start := newWorld(layouts)
-	for a := &start.p[0]; with != noMutation && !a.machine.HoldsLease(epoch); { // begin with a holder, for a shorter search
+
+	// With a mutation, the search begins with a holder, which makes it shorter.
+	for a := &start.p[0]; with != noMutation && !a.machine.HoldsLease(epoch); {
 		a.send(epoch, noMutation)
 		start.serve(&a.call, noMutation)
 		a.machine.HandleResponse(epoch, a.call.request, a.call.answer)
 		a.call = call{}
 		start.p[1].machine.HandleWatchEvent(epoch, start.lease)
 	}
+
 	type step struct {
 		from key
 		what string
@@ -412,6 +455,7 @@ func check(with mutation, layouts [processes]string, limit int) (visited int, br
 				if _, known := seen[k]; known || broken != nil {
 					return
 				}
+
 				seen[k] = step{from, what}
 				following = append(following, next)
 				if next.workers(with) > 1 {
@@ -457,11 +501,14 @@ func TestMachine_neverLetsTwoWorkInLongHistories(t *testing.T) {
 				if strings.HasPrefix(what, "another client") && step != editAt {
 					return
 				}
+
+				// This picks each of the possible steps with the same probability.
 				n++
 				if rng.IntN(n) == 0 {
 					chosen, w = what, next
 				}
 			})
+
 			history = append(history, chosen)
 			w.settle(noMutation)
 			if w.workers(noMutation) > 1 {

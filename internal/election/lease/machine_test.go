@@ -52,6 +52,8 @@ func TestMachine_countsFromTheTimeOfTheRequest(t *testing.T) {
 	if _, next := m.nextWatched(at(1)); next != at(2) {
 		t.Errorf("renews at %v", next)
 	}
+
+	// The deadline of 10 s counts from 5, when the renewal was sent.
 	acquire(t, &m, at(5), at(6.9))
 	if !m.HoldsLease(at(14.9)) || m.HoldsLease(at(15)) || m.HoldsUntil() != at(15) {
 		t.Errorf("holds until %v", m.HoldsUntil())
@@ -75,6 +77,7 @@ func TestMachine_countsTheTimeOfASuspendedComputer(t *testing.T) {
 	m.nextWatched(now)
 	m.answer(now, Record{Missing: true})
 	acquire(t, &m, now, now)
+
 	awake := now.Add(-time.Hour).Round(0).Add(2 * time.Hour) // without a monotonic reading
 	if m.HoldsLease(awake) {
 		t.Error("still holds after an hour")
@@ -89,10 +92,14 @@ func TestMachine_takesALeaseThatWasNotRenewed(t *testing.T) {
 	if request, next := b.nextWatched(at(114)); request.Action != None || next != at(115) {
 		t.Errorf("got request %v, next %v", request, next)
 	}
+
+	// A write that is no renewal does not restart the 15 s.
 	annotated := record
 	annotated.Version++
 	b.HandleWatchEvent(at(110), annotated)
-	if request, _ := b.nextWatched(at(115)); request.Action != Acquire || request.Record.Version != annotated.Version || request.Record.Transitions != 1 {
+	if request, _ := b.nextWatched(at(115)); request.Action != Acquire ||
+		request.Record.Version != annotated.Version ||
+		request.Record.Transitions != 1 {
 		t.Errorf("got request %+v", request)
 	}
 }
@@ -102,12 +109,14 @@ func TestMachine_waitsForTheHolderOfADeletedLease(t *testing.T) {
 	b := New("b", "", times)
 	b.nextWatched(at(1))
 	b.answer(at(1), record)
+
 	gone := record
 	gone.Missing, gone.Version = true, record.Version+1
 	b.HandleWatchEvent(at(2), gone)
 	if request, next := b.nextWatched(at(3)); request.Action != None || next != at(17) {
 		t.Errorf("b: got request %v, next %v", request, next)
 	}
+
 	a.HandleWatchEvent(at(3), gone)
 	if a.HoldsLease(at(3)) {
 		t.Error("a holds a Lease that does not exist")
@@ -119,6 +128,8 @@ func TestMachine_waitsForTheHolderOfADeletedLease(t *testing.T) {
 
 func TestMachine_waitsForTheHolderOfAnEditedLease(t *testing.T) {
 	_, record := holder(t)
+	// b sees the edit at 2. From then on it waits for its own duration of 15 s,
+	// or for that of the record if it is longer.
 	for _, c := range []struct {
 		name string
 		edit func(*Record)
@@ -134,6 +145,7 @@ func TestMachine_waitsForTheHolderOfAnEditedLease(t *testing.T) {
 		b := New("b", "", times)
 		b.nextWatched(at(1))
 		b.answer(at(1), record)
+
 		edited := record
 		edited.Version++
 		c.edit(&edited)
@@ -158,11 +170,13 @@ func TestMachine_agreesAtOnceWhenTheLayoutBecomesItsOwn(t *testing.T) {
 	m := New("b", "4", times)
 	m.nextWatched(at(0))
 	m.answer(at(0), Record{Version: 1, Holder: "a", Duration: times.Duration})
+
 	m.HandleWatchEvent(at(1), Record{Version: 2, Holder: "a", Duration: times.Duration, Layout: "4"})
 	request, next := m.nextWatched(at(1))
 	if request.Action != Read {
 		t.Fatalf("got request %v, next %v", request, next)
 	}
+
 	m.answer(at(1), m.Record())
 	if !m.LayoutAgreed(at(1)) {
 		t.Error("it does not agree")
@@ -188,6 +202,7 @@ func TestMachine_yieldsAFreeLease(t *testing.T) {
 	if request, next := m.nextWatched(at(1)); request.Action != None || next != at(15) {
 		t.Errorf("got request %v, next %v", request, next)
 	}
+
 	m.SetAcquireDelay(0)
 	if request, _ := m.nextWatched(at(1)); request.Action != Acquire {
 		t.Errorf("got request %v", request)
@@ -201,9 +216,14 @@ func TestMachine_leavesALeaseToTheProcessThatAskedForIt(t *testing.T) {
 		m.nextWatched(at(1))
 		m.answer(at(1), record)
 	}
+
+	// b asks for the Lease, which must not count as a renewal.
 	b.SetWanted(true)
 	request, _ := b.nextWatched(at(2))
-	if request.Action != Ask || request.Record.Wanted != "b" || request.Record.Holder != "a" || request.Record.Renewed != record.Renewed {
+	if request.Action != Ask ||
+		request.Record.Wanted != "b" ||
+		request.Record.Holder != "a" ||
+		request.Record.Renewed != record.Renewed {
 		t.Fatalf("got request %+v", request)
 	}
 	asked := request.Record
@@ -213,17 +233,22 @@ func TestMachine_leavesALeaseToTheProcessThatAskedForIt(t *testing.T) {
 	if a.HoldsUntil() != at(10) {
 		t.Errorf("the wish changes the deadline of a: %v", a.HoldsUntil())
 	}
+
+	// A renewal would refuse the request. This one fails, so the request stays.
 	if refusal, _ := a.nextWatched(at(5)); refusal.Action != Acquire || refusal.Record.Wanted != "" {
 		t.Errorf("a renews with %+v", refusal)
 	}
 	a.HandleFailure(a.pending)
 	a.nextWatched(at(5))
 	a.answer(at(5), asked)
+
 	a.Drain()
 	request, _ = a.nextWatched(at(5))
 	if request.Action != Release || request.Record.Wanted != "b" {
 		t.Fatalf("got request %+v", request)
 	}
+
+	// After the release, c leaves the Lease to b for Times.Retry.
 	released := request.Record
 	released.Version++
 	b.HandleWatchEvent(at(6), released)
@@ -241,11 +266,13 @@ func TestMachine_releasesAfterTheLastRun(t *testing.T) {
 	if !m.BeginWork(at(1)) {
 		t.Fatal("no run may begin")
 	}
+
 	m.Drain()
 	if m.BeginWork(at(1)) {
 		t.Error("a run begins after Drain")
 	}
 	record = acquire(t, &m, at(5), at(5)) // a run keeps the Lease
+
 	m.EndWork()
 	request, _ := m.nextWatched(at(6))
 	if request.Action != Release || request.Record.Holder != "" || request.Record.Version != record.Version {
@@ -254,6 +281,7 @@ func TestMachine_releasesAfterTheLastRun(t *testing.T) {
 	if m.HoldsLease(at(6)) || m.Drained() {
 		t.Error("Holds must end with the request, and draining with the response")
 	}
+
 	request.Record.Version++
 	m.answer(at(6), request.Record)
 	if !m.Drained() {
@@ -279,11 +307,15 @@ func TestTimes_checkRejectsInvalidTimes(t *testing.T) {
 func TestMachine_ignoresAResponseOlderThanTheWatch(t *testing.T) {
 	m := New("a", "2", times)
 	m.nextWatched(at(0))
-	held := Record{Version: 5, Holder: "b", Duration: times.Duration, Layout: "2", Renewed: at(0), Acquired: at(0)}
+	held := Record{
+		Version: 5, Holder: "b", Duration: times.Duration, Layout: "2",
+		Renewed: at(0), Acquired: at(0),
+	}
 	m.answer(at(0), held)
 	if request, _ := m.nextWatched(at(5)); request.Action != Read {
 		t.Fatalf("got %v; want a read, which renews the agreement", request)
 	}
+
 	released := held
 	released.Version, released.Holder, released.Duration = 6, "", time.Second
 	m.HandleWatchEvent(at(5), released)
@@ -291,7 +323,11 @@ func TestMachine_ignoresAResponseOlderThanTheWatch(t *testing.T) {
 	if request, next := m.nextWatched(at(5)); request.Action != Acquire {
 		t.Errorf("got %v, next %v; want to take the Lease", request, next)
 	}
-	m.answer(at(6), Record{Version: 3, Holder: "c", Duration: times.Duration, Layout: "2", Renewed: at(6), Acquired: at(6)})
+
+	m.answer(at(6), Record{
+		Version: 3, Holder: "c", Duration: times.Duration, Layout: "2",
+		Renewed: at(6), Acquired: at(6),
+	})
 	if m.Record().Holder != "c" {
 		t.Errorf("the response of a restored server is ignored: %v", m.Record())
 	}
