@@ -32,7 +32,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// replica is one process: a Replicas, its network, and workers that always have work.
+// replica is one process: an Elector, its network, and workers that always have
+// work. It has the default times: the holder renews its Lease every 2 s and
+// stops working 10 s after the last renewal, and the Lease expires after 15 s.
 type replica struct {
 	*election.Elector
 	membership.Member
@@ -69,24 +71,31 @@ var someKeys = func() (keys []watch.Key) {
 
 func newFleet(t *testing.T) *fleet {
 	return &fleet{
-		t: t, server: harktest.StartWith(t, harktest.Options{InMemory: true}),
-		working: map[watch.Key]map[string]int{}, runs: map[string]int{}, terms: map[string][]*membership.Term{},
+		t:       t,
+		server:  harktest.StartWith(t, harktest.Options{InMemory: true}),
+		working: map[watch.Key]map[string]int{},
+		runs:    map[string]int{},
+		terms:   map[string][]*membership.Term{},
 	}
 }
 
+// begin records that a replica works on a key until end is called.
 func (f *fleet) begin(name string, k watch.Key) (end func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if f.working[k] == nil {
 		f.working[k] = map[string]int{}
 	}
 	f.working[k][name]++
 	f.runs[name]++
+
 	for other, n := range f.working[k] {
 		if other != name && n > 0 {
 			f.t.Errorf("%s and %s work on %s at once", name, other, k)
 		}
 	}
+
 	return func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -94,13 +103,14 @@ func (f *fleet) begin(name string, k watch.Key) (end func()) {
 	}
 }
 
+// begun returns the number of runs that a replica has begun.
 func (f *fleet) begun(name string) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.runs[name]
 }
 
-// start starts a replica with runs that take some time.
+// start starts a replica, each of whose runs lasts for the given time.
 func (f *fleet) start(name string, run time.Duration, o flaky.Options) *replica {
 	f.t.Helper()
 	r := &replica{name: name, network: flaky.New(o)}
@@ -108,11 +118,17 @@ func (f *fleet) start(name string, run time.Duration, o flaky.Options) *replica 
 	config := f.server.Config()
 	config.WrapTransport = r.network.Wrap
 	client := rig.Connect(f.t, config)
+
 	var err error
 	r.Elector, err = election.New(client, election.Options{
-		Namespace: "default", Name: "x", Identity: name, Shards: f.shards, Logger: cmp.Or(f.logger, rig.Quiet),
+		Namespace: "default",
+		Name:      "x",
+		Identity:  name,
+		Shards:    f.shards,
+		Logger:    cmp.Or(f.logger, rig.Quiet),
 	})
 	rig.Must(f.t, err)
+
 	r.Member = r.Elector.Join(func(ctx context.Context, term *membership.Term) { f.lead(ctx, term, r, run) })
 	r.SetReady(f.problem)
 	r.stop = rig.Start(f.t, r)
@@ -135,12 +151,14 @@ func (f *fleet) work(ctx context.Context, term *membership.Term, r *replica, las
 			return
 		default:
 		}
+
 		var ends []func()
 		for _, k := range someKeys {
 			if r.ShardOf(k) == term.Shard {
 				ends = append(ends, f.begin(r.name, k))
 			}
 		}
+
 		select {
 		case <-time.After(lasts):
 		case <-ctx.Done():
@@ -149,10 +167,12 @@ func (f *fleet) work(ctx context.Context, term *membership.Term, r *replica, las
 			f.mu.Unlock()
 			time.Sleep(f.linger)
 		}
+
 		for _, end := range ends {
 			end()
 		}
 	}
+
 	if cause := context.Cause(ctx); !errors.Is(cause, election.ErrLeaseLost) {
 		f.t.Errorf("the term ended with %v", cause)
 	}
@@ -181,6 +201,7 @@ func shares(replicas ...*replica) (n []int) {
 	return n
 }
 
+// lease returns the Lease of the first shard from the server.
 func (f *fleet) lease() *coordinationv1.Lease {
 	f.t.Helper()
 	l := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "x"}}
@@ -201,9 +222,12 @@ func TestReplicas_handOverWhenTheLastRunHasEnded(t *testing.T) {
 		if s := b.Status().Leases[0]; s.Holder != "a" || s.Working || s.Reason != "" || s.Since.IsZero() {
 			t.Errorf("b says %+v", s)
 		}
-		if err := a.stop(); err != nil { // a's workers end their runs of 3 s first
+
+		// stop returns only when a has finished its current runs of 3 s.
+		if err := a.stop(); err != nil {
 			t.Error(err)
 		}
+
 		time.Sleep(100 * time.Millisecond)
 		if f.begun("b") == 0 {
 			t.Error("b does not work 100 ms after a's last run")
@@ -217,23 +241,28 @@ func TestReplicas_handOverTwiceInARow(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFleet(t)
 			start := func(name string) *replica {
-				return f.start(name, 10*time.Millisecond, flaky.Options{Seed: uint64(round), Delay: 10 * time.Millisecond})
+				return f.start(name, 10*time.Millisecond,
+					flaky.Options{Seed: uint64(round), Delay: 10 * time.Millisecond})
 			}
+
 			a := start("a")
 			time.Sleep(time.Second)
 			b, c := start("b"), start("c")
 			time.Sleep(500 * time.Millisecond)
+
 			stop := func(r *replica) {
 				if err := r.stop(); err != nil {
 					t.Error(err)
 				}
 				time.Sleep(100 * time.Millisecond)
 			}
+
 			stop(a)
 			next, last := b, c
 			if c.leads() {
 				next, last = c, b
 			}
+
 			stop(next)
 			if !last.leads() {
 				t.Errorf("nobody works 100 ms after the second stop: %+v", last.Status())
@@ -249,11 +278,15 @@ func TestReplicas_replaceAHolderThatIsGone(t *testing.T) {
 		time.Sleep(time.Second)
 		b := f.start("b", time.Second, flaky.Options{})
 		time.Sleep(time.Minute)
+
+		// a stops working at its RenewDeadline.
 		heal := a.network.Cut()
 		time.Sleep(10*time.Second + time.Millisecond)
 		if s := a.Status().Leases[0]; s.Working || s.Reason != "NotRenewed" {
 			t.Errorf("a says %+v", s)
 		}
+
+		// b takes over when the LeaseDuration has passed.
 		time.Sleep(5 * time.Second)
 		if !b.leads() {
 			t.Errorf("b says %+v", b.Status())
@@ -261,6 +294,7 @@ func TestReplicas_replaceAHolderThatIsGone(t *testing.T) {
 		if term := f.termsOf("b")[0]; term.Resumed {
 			t.Errorf("the term of b is %+v", term)
 		}
+
 		heal()
 		time.Sleep(10 * time.Second)
 		if s := a.Status().Leases[0]; s.Holder != "b" || s.Working || s.Reason != "" {
@@ -276,17 +310,22 @@ func TestReplicas_goOnAfterAnOutageOfTheServer(t *testing.T) {
 		time.Sleep(time.Second)
 		f.start("b", time.Second, flaky.Options{})
 		time.Sleep(time.Second)
+
+		// The outage is longer than the RenewDeadline, but ends before the Lease
+		// expires.
 		lift := f.server.Inject(harktest.Fault{Resource: "leases", Code: 503})
 		time.Sleep(11 * time.Second)
 		if a.leads() || a.Status().Leases[0].Reason != "RequestFailed" {
 			t.Errorf("a says %+v", a.Status())
 		}
+
 		lift()
 		time.Sleep(5 * time.Second) // longer than the pause between tries
 		if !a.leads() || a.Status().Leases[0].Reason != "" {
 			t.Errorf("a says %+v", a.Status())
 		}
-		if terms := f.termsOf("a"); len(terms) != 2 || terms[0].Resumed || terms[0].Valid() || !terms[1].Resumed {
+		if terms := f.termsOf("a"); len(terms) != 2 ||
+			terms[0].Resumed || terms[0].Valid() || !terms[1].Resumed {
 			t.Errorf("the terms of a are %+v", terms)
 		}
 	})
@@ -304,20 +343,29 @@ func neverWorkAtOnce(t *testing.T, seed uint64) {
 	f := newFleet(t)
 	f.shards = 1 + rng.IntN(5)
 	mixed := rng.IntN(3) == 0 // the processes do not agree on the number of shards
+
 	started := 0
 	start := func() *replica {
 		started++
 		if mixed {
 			f.shards = 1 + rng.IntN(3)
 		}
-		return f.start(fmt.Sprintf("r%d", started), time.Duration(1+rng.IntN(3000))*time.Millisecond, flaky.Options{
-			Seed: rng.Uint64(), Delay: time.Duration(rng.IntN(1500)) * time.Millisecond, Loss: rng.Float64() / 4,
-		})
+		return f.start(
+			fmt.Sprintf("r%d", started),
+			time.Duration(1+rng.IntN(3000))*time.Millisecond,
+			flaky.Options{
+				Seed:  rng.Uint64(),
+				Delay: time.Duration(rng.IntN(1500)) * time.Millisecond,
+				Loss:  rng.Float64() / 4,
+			},
+		)
 	}
+
 	replicas := make([]*replica, 2+rng.IntN(4))
 	for i := range replicas {
 		replicas[i] = start()
 	}
+
 	var pending sync.WaitGroup
 	for range 150 {
 		time.Sleep(time.Duration(rng.IntN(8000)) * time.Millisecond)
@@ -349,6 +397,8 @@ func neverWorkAtOnce(t *testing.T, seed uint64) {
 			})
 		}
 	}
+
+	// Once the outages are over, some replica must work again.
 	pending.Wait()
 	time.Sleep(time.Minute)
 	before := 0
@@ -366,6 +416,7 @@ func neverWorkAtOnce(t *testing.T, seed uint64) {
 		}
 		t.Errorf("nobody works: %v", f.lease().Spec)
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.runs) < 2 {
@@ -377,23 +428,32 @@ func neverWorkAtOnce(t *testing.T, seed uint64) {
 func TestReplicas_shareALeaseWithClientGo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t)
+
+		// elect runs client-go's elector until stop is called.
 		elect := func(name string) (stop func()) {
 			lock, err := resourcelock.New(resourcelock.LeasesResourceLock, "default", "x", nil,
-				kubernetes.NewForConfigOrDie(f.server.Config()).CoordinationV1(), resourcelock.ResourceLockConfig{Identity: name})
+				kubernetes.NewForConfigOrDie(f.server.Config()).CoordinationV1(),
+				resourcelock.ResourceLockConfig{Identity: name})
 			rig.Must(t, err)
+
 			ctx, cancel := context.WithCancel(context.Background())
 			done := make(chan struct{})
 			begun := make(chan func(), 1)
 			go func() {
 				defer close(done)
 				leaderelection.RunOrDie(ctx, leaderelection.LeaderElectionConfig{
-					Lock: lock, LeaseDuration: 15 * time.Second, RenewDeadline: 10 * time.Second, RetryPeriod: 2 * time.Second, ReleaseOnCancel: true,
+					Lock:            lock,
+					LeaseDuration:   15 * time.Second,
+					RenewDeadline:   10 * time.Second,
+					RetryPeriod:     2 * time.Second,
+					ReleaseOnCancel: true,
 					Callbacks: leaderelection.LeaderCallbacks{
 						OnStartedLeading: func(context.Context) { begun <- f.begin(name, someKeys[0]) },
 						OnStoppedLeading: func() {},
 					},
 				})
 			}()
+
 			return sync.OnceFunc(func() {
 				select {
 				case end := <-begun: // its work ends before the release
@@ -404,6 +464,8 @@ func TestReplicas_shareALeaseWithClientGo(t *testing.T) {
 				<-done
 			})
 		}
+
+		// In each round, the Lease goes from client-go to Hark and back.
 		for round := range 5 {
 			names := [2]string{fmt.Sprintf("client-go%d", round), fmt.Sprintf("hark%d", round)}
 			stop := elect(names[0])
@@ -413,11 +475,13 @@ func TestReplicas_shareALeaseWithClientGo(t *testing.T) {
 			if holder := *f.lease().Spec.HolderIdentity; holder != names[0] || f.begun(names[1]) != 0 {
 				t.Errorf("%s holds the Lease of %s", holder, names[0])
 			}
+
 			stop()
 			time.Sleep(time.Second)
 			if f.begun(names[1]) == 0 {
 				t.Errorf("%s does not follow %s: %+v", names[1], names[0], r.Status())
 			}
+
 			next := elect(names[0] + "b")
 			time.Sleep(20 * time.Second)
 			if err := r.stop(); err != nil {
@@ -429,6 +493,8 @@ func TestReplicas_shareALeaseWithClientGo(t *testing.T) {
 			}
 			next()
 		}
+
+		// Five rounds of three holders make 14 transitions.
 		if n := *f.lease().Spec.LeaseTransitions; n < 14 {
 			t.Errorf("%d transitions", n)
 		}
@@ -453,20 +519,26 @@ func TestReplicas_shareTheShardsEvenly(t *testing.T) {
 				}
 			}
 		}
+
 		a := start("a")
 		want([]int{8}, a)
+
 		b := start("b")
 		want([]int{4, 4}, a, b)
+
 		c := start("c")
 		want([]int{2, 3, 3}, a, b, c)
+
 		if err := a.stop(); err != nil {
 			t.Error(err)
 		}
 		want([]int{4, 4}, b, c)
+
 		if err := b.stop(); err != nil {
 			t.Error(err)
 		}
 		want([]int{8}, c)
+
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if f.interrupted > 0 {
@@ -485,12 +557,15 @@ func TestReplicas_changeTheNumberOfShards(t *testing.T) {
 				start := func(name string) *replica {
 					return f.start(name, time.Second, flaky.Options{Delay: 20 * time.Millisecond})
 				}
+
 				f.shards = numbers[0]
 				a, b := start("a"), start("b")
 				time.Sleep(10 * time.Second)
+
 				f.shards = numbers[1]
 				c, d := start("c"), start("d")
 				time.Sleep(time.Minute)
+
 				if err := a.stop(); err != nil {
 					t.Error(err)
 				}
@@ -501,12 +576,14 @@ func TestReplicas_changeTheNumberOfShards(t *testing.T) {
 				if f.begun("c")+f.begun("d") > 0 {
 					t.Error("c or d works beside b")
 				}
-				want := fmt.Sprintf("the number of shards is %d in other processes and %d in this one", numbers[0], numbers[1])
+				want := fmt.Sprintf("the number of shards is %d in other processes and %d in this one",
+					numbers[0], numbers[1])
 				for _, s := range c.Status().Leases {
 					if s.Reason != "ShardsDiffer" || !strings.HasPrefix(s.Message, want) {
 						t.Errorf("c does not say what it waits for: %+v", s)
 					}
 				}
+
 				if err := b.stop(); err != nil {
 					t.Error(err)
 				}
@@ -522,12 +599,18 @@ func TestReplicas_changeTheNumberOfShards(t *testing.T) {
 func TestNewReplicas_rejectsInvalidNames(t *testing.T) {
 	client := rig.Connect(t, &rest.Config{Host: "127.0.0.1:1"})
 	for _, o := range []election.Options{
-		{Name: "My_App"}, {Name: "a/b"}, {Name: "x."}, {Name: "x-"}, {Name: strings.Repeat("x", 251)}, {Name: "x", Namespace: "a.b"},
+		{Name: "My_App"},
+		{Name: "a/b"},
+		{Name: "x."},
+		{Name: "x-"},
+		{Name: strings.Repeat("x", 251)},
+		{Name: "x", Namespace: "a.b"},
 	} {
 		if _, err := election.New(client, o); err == nil {
 			t.Errorf("%+v is accepted", o)
 		}
 	}
+
 	if _, err := election.New(client, election.Options{Name: "my.app"}); err != nil {
 		t.Error(err)
 	}
@@ -539,8 +622,14 @@ func TestReplicas_reportWhyNoProcessWorks(t *testing.T) {
 }
 
 func TestReplicas_reportWhyALeaseCannotBeCreated(t *testing.T) {
-	for code, reason := range map[int]string{403: "Forbidden", 404: "RequestFailed"} { // 404: the namespace does not exist
-		testReasonOf(t, harktest.Fault{Resource: "leases", Verb: "create", Code: code, Message: "not here"}, 1, reason)
+	// The server answers 404 if the namespace does not exist.
+	for code, reason := range map[int]string{403: "Forbidden", 404: "RequestFailed"} {
+		testReasonOf(t, harktest.Fault{
+			Resource: "leases",
+			Verb:     "create",
+			Code:     code,
+			Message:  "not here",
+		}, 1, reason)
 	}
 }
 
@@ -550,6 +639,8 @@ func TestElector_logsItsOfferOnceWhileRenewalsFail(t *testing.T) {
 		var logged bytes.Buffer
 		f.logger = slog.New(slog.NewTextHandler(&logged, nil))
 		a := f.add("a", nil)
+
+		// The replica becomes unready twice, and three renewals fail each time.
 		for range 2 {
 			a.SetReady(errNoCache)
 			for range 3 {
@@ -560,6 +651,7 @@ func TestElector_logsItsOfferOnceWhileRenewalsFail(t *testing.T) {
 			a.SetReady(nil)
 			time.Sleep(5 * time.Second)
 		}
+
 		_ = a.stop()
 		if n := strings.Count(logged.String(), "offering the lease"); n != 2 {
 			t.Errorf("the caches have failed twice, but the log says so %d times:\n%s", n, &logged)
@@ -567,6 +659,8 @@ func TestElector_logsItsOfferOnceWhileRenewalsFail(t *testing.T) {
 	})
 }
 
+// testReasonOf checks that a lasting fault shows in the status of each Lease
+// with the given reason, and is logged only once for each.
 func testReasonOf(t *testing.T, fault harktest.Fault, shards int, reason string) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -574,9 +668,14 @@ func testReasonOf(t *testing.T, fault harktest.Fault, shards int, reason string)
 		f.server.Inject(fault)
 		var logged bytes.Buffer
 		client := rig.Connect(t, f.server.Config())
-		r, err := election.New(client, election.Options{Name: "x", Shards: shards, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+		r, err := election.New(client, election.Options{
+			Name:   "x",
+			Shards: shards,
+			Logger: slog.New(slog.NewTextHandler(&logged, nil)),
+		})
 		rig.Must(t, err)
 		r.Join(func(context.Context, *membership.Term) {}).SetReady(nil)
+
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- r.Run(ctx) }()
@@ -587,6 +686,7 @@ func testReasonOf(t *testing.T, fault harktest.Fault, shards int, reason string)
 				t.Errorf("the status is %+v", l)
 			}
 		}
+
 		cancel()
 		if err := <-ended; err != nil {
 			t.Errorf("Run returns %v though there is nothing to release", err)

@@ -24,8 +24,14 @@ const stopTime = 30 * time.Second
 
 func startLeader(t *testing.T, server *harktest.Server, shards int) leader {
 	client := rig.Connect(t, server.Config())
-	e, err := election.New(client, election.Options{Namespace: "default", Name: "x", Shards: shards, Logger: rig.Quiet})
+	e, err := election.New(client, election.Options{
+		Namespace: "default",
+		Name:      "x",
+		Shards:    shards,
+		Logger:    rig.Quiet,
+	})
 	rig.Must(t, err)
+
 	ctx, stop := context.WithCancel(t.Context())
 	l := leader{stop: stop, began: make(chan context.Context, 10)}
 	ended := make(chan error)
@@ -36,6 +42,7 @@ func startLeader(t *testing.T, server *harktest.Server, shards int) leader {
 			time.Sleep(stopTime)
 		})
 	}()
+
 	t.Cleanup(func() {
 		if err := <-ended; err != nil {
 			t.Errorf("Lead: %v", err)
@@ -51,6 +58,7 @@ func TestLead_keepsTheLeaseUntilWorkHasReturned(t *testing.T) {
 		<-first.began
 		second := startLeader(t, server, 1)
 		time.Sleep(time.Minute)
+
 		first.stop()
 		stopped := time.Now()
 		<-second.began
@@ -65,9 +73,11 @@ func TestLead_endsTheWorkOfAShardThatMoves(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
 		first := startLeader(t, server, 2)
 		a, b := <-first.began, <-first.began
+
 		<-startLeader(t, server, 2).began
 		if (a.Err() == nil) == (b.Err() == nil) {
-			t.Errorf("the contexts of the first process have %v and %v; want one that has ended", a.Err(), b.Err())
+			t.Errorf("the contexts of the first process have %v and %v; want one that has ended",
+				a.Err(), b.Err())
 		}
 	})
 }
@@ -77,11 +87,13 @@ func TestLead_worksAgainAfterALostLease(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
 		l := startLeader(t, server, 1)
 		ctx := <-l.began
+
 		lift := server.Inject(harktest.Fault{Resource: "leases", Code: http.StatusServiceUnavailable})
 		<-ctx.Done()
 		if cause := context.Cause(ctx); !errors.Is(cause, election.ErrLeaseLost) {
 			t.Errorf("the cause is %v; want ErrLeaseLost", cause)
 		}
+
 		lift()
 		<-l.began
 	})

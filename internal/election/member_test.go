@@ -18,7 +18,8 @@ type guest struct {
 	name string
 }
 
-// join adds a member with runs of some length. It is not ready.
+// join adds a member to a replica. The member is not ready at first, and each
+// of its runs lasts for the given time.
 func (f *fleet) join(r *replica, run time.Duration) guest {
 	as := &replica{Elector: r.Elector, name: r.name}
 	g := guest{name: r.name + "'s guest"}
@@ -61,7 +62,8 @@ func TestJoin_getsTheRunningTermsWhenReadyAndDisturbsNothing(t *testing.T) {
 		f.wantTerms(g.name, held)
 		f.wantTerms("a", before)
 
-		g.SetReady(errNoCache) // now it counts
+		// Once the guest has been ready, its problems count for the whole process.
+		g.SetReady(errNoCache)
 		time.Sleep(10 * time.Second)
 		f.wantShare(a, 0)
 	})
@@ -76,6 +78,8 @@ func TestReplicas_takeAFreeLeaseLateIfOnlySomeMembersAreReady(t *testing.T) {
 		time.Sleep(time.Minute)
 		f.wantShare(b, 0)
 
+		// b's guest is not ready, so b leaves the free Leases to others for
+		// unreadyDelay, which is 5 s.
 		if err := a.stop(); err != nil {
 			t.Error(err)
 		}
@@ -85,7 +89,8 @@ func TestReplicas_takeAFreeLeaseLateIfOnlySomeMembersAreReady(t *testing.T) {
 		f.wantShare(b, f.shards)
 		f.wantTerms(g.name, 0)
 
-		c := f.add("c", errNoCache) // it is no better
+		// c is only partly ready too, so b keeps its Leases.
+		c := f.add("c", errNoCache)
 		other := f.join(c, time.Second)
 		other.SetReady(nil)
 		time.Sleep(time.Minute)
@@ -104,11 +109,14 @@ func TestLeave_waitsForItsOwnRunsOnly(t *testing.T) {
 		g := f.join(a, 3*time.Second)
 		g.SetReady(nil)
 		time.Sleep(time.Second)
+
 		began := time.Now()
 		g.Leave()
 		if took := time.Since(began); took != 2*time.Second {
 			t.Errorf("Leave took %v; want the 2 s that its runs had left", took)
 		}
+
+		// Calls of a member that has left have no effect.
 		g.SetReady(errNoCache)
 		g.Leave()
 		runs := f.begun("a")
@@ -128,6 +136,7 @@ func TestReplicas_giveUpLeasesWithoutAMember(t *testing.T) {
 		b := f.add("b", nil)
 		time.Sleep(10 * time.Second)
 		f.wantShare(b, f.shards)
+
 		if err := b.stop(); err != nil {
 			t.Error(err)
 		}
@@ -152,6 +161,7 @@ func TestRun_lastsUntilItsLastCallAndStartsAgain(t *testing.T) {
 		if err := stopSecond(); err != nil || *f.lease().Spec.HolderIdentity != "" {
 			t.Errorf("the last Run returned %v, and left %v", err, f.lease().Spec)
 		}
+
 		f.use(a)
 		time.Sleep(time.Second)
 		f.wantShare(a, f.shards)
@@ -166,9 +176,13 @@ func TestRun_waitsForAHandOverThatHasBegun(t *testing.T) {
 		time.Sleep(time.Second)
 		go func() { _ = a.stop() }()
 		time.Sleep(time.Second)
-		if err := f.use(a)(); err != nil { // this one gives up waiting
+
+		// This call of Run is canceled while it waits for the hand-over.
+		if err := f.use(a)(); err != nil {
 			t.Error(err)
 		}
+
+		// The guest's runs have 8 s left, and new terms begin only after them.
 		f.use(a)
 		time.Sleep(7 * time.Second)
 		f.wantTerms("a", f.shards)
@@ -187,10 +201,12 @@ func TestLetExpire_outlastsItsMember(t *testing.T) {
 				<-term.Ending()
 				finished = term.LetExpire()
 			})
+
 			m.SetReady(nil)
 			m.Leave()
 			time.Sleep(time.Minute)
 			f.wantShare(a, 1)
+
 			if finishes {
 				finished()
 			}
@@ -202,6 +218,7 @@ func TestLetExpire_outlastsItsMember(t *testing.T) {
 			}
 
 			f.use(a)
+			// This is long enough for a Lease that was not released to expire.
 			time.Sleep(16 * time.Second)
 			f.wantTerms("a", 2)
 		})
@@ -215,6 +232,9 @@ func TestTerm_isNotResumedForAMemberThatMissedTheLastOne(t *testing.T) {
 		g := f.join(a, time.Second)
 		g.SetReady(nil)
 		b := f.add("b", nil)
+
+		// The Lease goes to b and comes back. The guest is not ready, so it misses
+		// this second term of a.
 		g.SetReady(errNoCache)
 		time.Sleep(10 * time.Second)
 		f.wantShare(b, 1)
@@ -223,19 +243,24 @@ func TestTerm_isNotResumedForAMemberThatMissedTheLastOne(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 
+		// An outage beyond the RenewDeadline ends that term. Both members get the
+		// third.
 		heal := a.network.Cut()
 		time.Sleep(11 * time.Second)
 		g.SetReady(nil)
 		heal()
 		time.Sleep(15 * time.Second)
+
 		resumed := func(name string) (all []bool) {
 			for _, term := range f.termsOf(name) {
 				all = append(all, term.Resumed)
 			}
 			return all
 		}
-		if !slices.Equal(resumed("a"), []bool{false, false, true}) || !slices.Equal(resumed(g.name), []bool{false, false}) {
-			t.Errorf("Resumed is %v for the member that had all terms, and %v for the other", resumed("a"), resumed(g.name))
+		if !slices.Equal(resumed("a"), []bool{false, false, true}) ||
+			!slices.Equal(resumed(g.name), []bool{false, false}) {
+			t.Errorf("Resumed is %v for the member that had all terms, and %v for the other",
+				resumed("a"), resumed(g.name))
 		}
 	})
 }

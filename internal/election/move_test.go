@@ -11,8 +11,11 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
-// wantMovesFrom checks that some replicas have seen Leases leave a holder since a time, all for one reason.
-func (f *fleet) wantMovesFrom(holder string, since time.Time, reason membership.MoveReason, observers ...*replica) {
+// wantMovesFrom checks that each observer has seen Leases leave a holder since
+// the given time, all for the given reason.
+func (f *fleet) wantMovesFrom(
+	holder string, since time.Time, reason membership.MoveReason, observers ...*replica,
+) {
 	f.t.Helper()
 	for _, r := range observers {
 		seen := 0
@@ -25,6 +28,7 @@ func (f *fleet) wantMovesFrom(holder string, since time.Time, reason membership.
 				f.t.Errorf("%s has seen %+v; want the reason %s", r.name, move, reason)
 			}
 		}
+
 		if seen == 0 {
 			f.t.Errorf("%s has seen no move from %s: %+v", r.name, holder, r.Status().Moves)
 		}
@@ -49,6 +53,7 @@ func TestStatus_givesEachProcessTheSameReasonForAMove(t *testing.T) {
 			cause(a)
 			time.Sleep(25 * time.Second)
 			f.wantMovesFrom("a", began, reason, b, c)
+
 			time.Sleep(time.Minute)
 			if reason != membership.MoveReleased && f.shards == 1 {
 				f.wantMovesFrom("a", began, reason, a)
@@ -64,6 +69,7 @@ func TestStatus_explainsTheMoveOfAShardThatNobodyAskedFor(t *testing.T) {
 		f.shards = 4
 		a, b := f.add("a", nil), f.add("b", errNoCache)
 		time.Sleep(300 * time.Millisecond) // a has just renewed its Leases, so it does not mark them at once
+
 		began := time.Now()
 		a.SetReady(errNoCache)
 		b.SetReady(nil)
@@ -78,6 +84,7 @@ func TestStatus_saysThatAHolderHasStoppedAlsoIfItWasNotReady(t *testing.T) {
 		a, b := f.add("a", nil), f.add("b", errNoCache)
 		a.SetReady(errNoCache)
 		time.Sleep(10 * time.Second)
+
 		began := time.Now()
 		_ = a.stop()
 		b.SetReady(nil)
@@ -91,6 +98,7 @@ func TestStatus_keepsTheMovesOfAllShards(t *testing.T) {
 		f := newFleet(t)
 		f.shards = 30
 		a, b := f.add("a", nil), f.add("b", errNoCache)
+
 		_ = a.stop()
 		b.SetReady(nil)
 		time.Sleep(10 * time.Second)
@@ -114,6 +122,7 @@ func TestStatus_datesAMissedMoveByTheLease(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFleet(t)
 				a, b, c := f.add("a", nil), f.add("b", nil), f.add("c", nil)
+
 				heal := c.network.Cut()
 				time.Sleep(10 * time.Second)
 				cause(a)
@@ -139,22 +148,40 @@ func TestStatus_boundsTheTimeOfAMoveByWhatItHasSeen(t *testing.T) {
 		acquired func(old *metav1.MicroTime) *metav1.MicroTime
 		want     time.Duration // after the cut
 	}{
-		"clock ahead":  {func(*metav1.MicroTime) *metav1.MicroTime { return &metav1.MicroTime{Time: time.Now().Add(time.Hour)} }, cutOff},
-		"clock behind": {func(*metav1.MicroTime) *metav1.MicroTime { return &metav1.MicroTime{Time: time.Now().Add(-time.Hour)} }, 0},
-		"no time":      {func(*metav1.MicroTime) *metav1.MicroTime { return nil }, cutOff},
-		"same time":    {func(old *metav1.MicroTime) *metav1.MicroTime { return old }, cutOff},
+		"clock ahead": {
+			func(*metav1.MicroTime) *metav1.MicroTime {
+				return &metav1.MicroTime{Time: time.Now().Add(time.Hour)}
+			},
+			cutOff,
+		},
+		"clock behind": {
+			func(*metav1.MicroTime) *metav1.MicroTime {
+				return &metav1.MicroTime{Time: time.Now().Add(-time.Hour)}
+			},
+			0,
+		},
+		"no time": {
+			func(*metav1.MicroTime) *metav1.MicroTime { return nil },
+			cutOff,
+		},
+		"same time": {
+			func(old *metav1.MicroTime) *metav1.MicroTime { return old },
+			cutOff,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFleet(t)
 				a, standby := f.add("a", nil), f.add("standby", errNoCache)
 				time.Sleep(time.Minute)
+
 				want := time.Now().Add(test.want)
 				time.AfterFunc(cutOff, a.network.Cut())
 				time.AfterFunc(cutOff, standby.network.Cut())
 				time.Sleep(cutOff / 2)
 				f.setHolder("b", test.acquired(f.lease().Spec.AcquireTime))
 				time.Sleep(cutOff/2 + 5*time.Second)
+
 				for _, r := range []*replica{a, standby} {
 					if move := r.lastMove(); move.To != "b" || move.Time.Sub(want).Abs() > 2*time.Second {
 						t.Errorf("%s has seen %+v; want a move to b at about %v", r.name, move, want)
@@ -174,6 +201,7 @@ func TestStatus_datesNoMoveBeforeItsLastReadOfTheFormerHolder(t *testing.T) {
 			time.Sleep(time.Minute)
 			f.setHolder(holder, &metav1.MicroTime{Time: time.Now().Add(-time.Hour)})
 		}
+
 		synctest.Wait()
 		if move := standby.lastMove(); move.To != "c" || time.Since(move.Time) > 2*time.Second {
 			t.Errorf("%+v; want a move to c at about %v", move, time.Now())
@@ -188,6 +216,7 @@ func TestStatus_datesAMoveByTheAttemptThatSucceeded(t *testing.T) {
 		lift := f.server.Inject(harktest.Fault{Resource: "leases", Verb: "update", Code: 503})
 		time.AfterFunc(time.Minute, a.network.Cut())
 		time.Sleep(27 * time.Second) // b has tried for over 10 s
+
 		lift()
 		lifted := time.Now()
 		time.Sleep(5 * time.Second)

@@ -13,8 +13,9 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// After a pause, a worker may run before the goroutines of the Elector. The test stands for that moment: it
-// takes the Lease without Run, so no timer ends the term.
+// After a pause of the process, a worker may run before the goroutines of the
+// Elector do. To reproduce that moment, the test takes the Lease without Run,
+// so no timer ends the term.
 func TestTerm_isInvalidRightAfterAPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
@@ -47,6 +48,7 @@ func TestTerm_isInvalidRightAfterAPause(t *testing.T) {
 		if !term.Valid() {
 			t.Fatal("the term is invalid before RenewDeadline")
 		}
+
 		time.Sleep(2 * time.Millisecond)
 		if term.Valid() {
 			t.Fatal("the term is valid after RenewDeadline")

@@ -9,7 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// The first Lease keeps its holder here. So only the Lease of the shard shows that another process has worked.
+// The first Lease keeps its holder here, so only the Lease of the second shard
+// shows that another process has worked.
 func TestTerm_isNotResumedAfterAnotherHolder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t)
@@ -29,10 +30,12 @@ func TestTerm_isNotResumedAfterAnotherHolder(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		heal()
 		time.Sleep(time.Minute)
 		f.wantShare(a, 2)
 
+		// The first two terms are those from before the outage.
 		for _, term := range f.termsOf("a")[2:] {
 			if want := term.Shard == 0; term.Resumed != want {
 				t.Errorf("Resumed is %t for shard %d", term.Resumed, term.Shard)

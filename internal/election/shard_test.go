@@ -49,6 +49,7 @@ func TestShardOf_spreadsNumberedNames(t *testing.T) {
 				}
 				sizes[r.ShardOf(k)]++
 			}
+
 			if even := 1000 / n; slices.Min(sizes) < even*2/3 || slices.Max(sizes) > even*3/2 {
 				t.Errorf("by namespace %t: %v", byNamespace, sizes)
 			}

@@ -42,7 +42,8 @@ func withShards(t *testing.T, name string, test func(*testing.T, *fleet)) {
 	}
 }
 
-// add starts a replica with short runs, and waits until it has its share.
+// add starts a replica with short runs, and gives it a second to get its share.
+// If problem is not nil, the replica is not ready.
 func (f *fleet) add(name string, problem error) *replica {
 	f.problem = problem
 	r := f.start(name, 200*time.Millisecond, flaky.Options{})
@@ -50,6 +51,7 @@ func (f *fleet) add(name string, problem error) *replica {
 	return r
 }
 
+// wantShare checks that a replica works on n shards.
 func (f *fleet) wantShare(r *replica, n int) {
 	f.t.Helper()
 	if shares(r)[0] != n {
@@ -68,14 +70,20 @@ func (f *fleet) wantNotSynced(r *replica, message string) {
 
 // elect runs client-go's elector until the test ends.
 func (f *fleet) elect(lease string, requestTimeout time.Duration) (leads *atomic.Bool) {
+	// NewFromKubeconfig uses half of its last argument as the timeout of
+	// requests.
 	lock, err := resourcelock.NewFromKubeconfig(resourcelock.LeasesResourceLock, "default", lease,
 		resourcelock.ResourceLockConfig{Identity: "client-go"}, f.server.Config(), 2*requestTimeout)
 	if err != nil {
 		f.t.Fatal(err)
 	}
+
 	leads = new(atomic.Bool)
 	go leaderelection.RunOrDie(f.t.Context(), leaderelection.LeaderElectionConfig{
-		Lock: lock, LeaseDuration: 15 * time.Second, RenewDeadline: 10 * time.Second, RetryPeriod: 2 * time.Second,
+		Lock:          lock,
+		LeaseDuration: 15 * time.Second,
+		RenewDeadline: 10 * time.Second,
+		RetryPeriod:   2 * time.Second,
 		Callbacks: leaderelection.LeaderCallbacks{
 			OnStartedLeading: func(context.Context) { leads.Store(true) },
 			OnStoppedLeading: func() { leads.Store(false) },
@@ -90,12 +98,14 @@ func TestReplicas_takeNoLeaseUnlessReady(t *testing.T) {
 		time.Sleep(time.Minute)
 		f.wantShare(a, 0)
 		f.wantNotSynced(a, errNoCache.Error())
+
 		b := f.add("b", nil)
 		f.wantShare(b, f.shards)
 		time.Sleep(time.Minute)
 		if n := len(f.termsOf("b")); n != f.shards {
 			t.Errorf("b had %d terms", n)
 		}
+
 		a.SetReady(nil)
 		time.Sleep(time.Second)
 		f.wantShare(a, f.shards/2)
@@ -107,6 +117,9 @@ func TestReplicas_handOverToAReadyProcess(t *testing.T) {
 		withShards(t, fmt.Sprintf("%d more than", more), func(t *testing.T, f *fleet) {
 			a := f.add("a", nil)
 			time.Sleep(10 * time.Second)
+
+			// A holder that is not ready keeps its Leases while nobody else wants
+			// them.
 			a.SetReady(errNoCache)
 			time.Sleep(time.Minute)
 			f.wantShare(a, f.shards)
@@ -114,6 +127,8 @@ func TestReplicas_handOverToAReadyProcess(t *testing.T) {
 			if n := len(f.termsOf("a")); n != f.shards {
 				t.Errorf("%d terms", n)
 			}
+
+			// With another number of shards, b must first wait out the old layout.
 			f.shards += more
 			b := f.add("b", nil)
 			time.Sleep(time.Duration(more) * 25 * time.Second)
@@ -144,11 +159,15 @@ func TestReplicas_ignoreAMarkThatClientGoHasKept(t *testing.T) {
 		a := f.add("a", nil)
 		a.SetReady(errNoCache)
 		time.Sleep(time.Second) // it marks the Lease
+
+		// a cannot release the Lease, so client-go takes it over with the mark on
+		// it.
 		heal := a.network.Cut()
 		defer heal()
 		_ = a.stop()
 		f.elect("x", 5*time.Second)
 		time.Sleep(time.Minute)
+
 		b := f.add("b", nil)
 		time.Sleep(10 * time.Second)
 		s, annotations := b.Status().Leases[0], f.lease().Annotations
@@ -164,6 +183,7 @@ func TestTerm_staysValidDuringALongHandOver(t *testing.T) {
 		a := f.start("a", 62*time.Second, flaky.Options{})
 		time.Sleep(time.Second)
 		b := f.add("b", nil)
+
 		time.Sleep(time.Until(start.Add(11500 * time.Millisecond))) // between two renewals
 		go func() { _ = a.stop() }()
 		term := f.termsOf("a")[0]
@@ -172,6 +192,8 @@ func TestTerm_staysValidDuringALongHandOver(t *testing.T) {
 		if !term.Valid() || len(f.termsOf("b")) > 0 {
 			t.Errorf("valid: %t; b says %+v", term.Valid(), b.Status())
 		}
+
+		// a's run of 62 s ends during this sleep.
 		time.Sleep(6 * time.Second)
 		if term.Valid() || len(f.termsOf("b")) != 1 {
 			t.Errorf("after the hand-over: valid: %t; b says %+v", term.Valid(), b.Status())
@@ -192,16 +214,23 @@ func TestReplicas_workOnASlowServer(t *testing.T) {
 				}
 				return holders
 			}
+
 			n, before := terms(), holders()
 			lift := f.server.Inject(slow)
 			time.Sleep(90 * time.Second)
 			lift()
 			time.Sleep(20 * time.Second)
-			t.Logf("%d interruptions; client-go leads: %t, without a timeout: %t", terms()-n, usual.Load(), patient.Load())
+
+			t.Logf("%d interruptions; client-go leads: %t, without a timeout: %t",
+				terms()-n, usual.Load(), patient.Load())
+
+			// The holders must stay the same. Their terms may be interrupted only if
+			// client-go, with its usual timeout, loses its Lease too.
 			if usual.Load() && terms() != n || !slices.Equal(holders(), before) {
 				t.Errorf("the holders were %v and are %v", before, holders())
 			}
 		})
+
 		withShards(t, fmt.Sprint("take and release ", slow.Delay), func(t *testing.T, f *fleet) {
 			f.server.Inject(slow)
 			a := f.add("a", nil)
@@ -222,6 +251,7 @@ func TestReplicas_surviveALostRequest(t *testing.T) {
 			f.add("a", nil)
 			f.add("b", nil)
 			before := len(f.termsOf("a")) + len(f.termsOf("b"))
+
 			lift := f.server.Inject(harktest.Fault{Verb: verb, Name: "x", Silent: true, Times: 1})
 			defer lift()
 			time.Sleep(30 * time.Second)
@@ -234,16 +264,20 @@ func TestReplicas_surviveALostRequest(t *testing.T) {
 
 func TestReplicas_doNotWaitForTheLog(t *testing.T) {
 	withShards(t, "", func(t *testing.T, f *fleet) {
+		// Nobody reads the pipe, so each write to the log blocks.
 		unread, blocked := io.Pipe()
 		defer func() { _ = unread.Close() }()
 		f.logger = slog.New(slog.NewTextHandler(blocked, nil))
 		a := f.add("a", nil)
+
 		heal := a.network.Cut()
 		time.Sleep(11 * time.Second)
 		f.wantShare(a, 0)
+
 		heal()
 		time.Sleep(30 * time.Second)
 		f.wantShare(a, f.shards)
+
 		if err := a.stop(); err != nil || *f.lease().Spec.HolderIdentity != "" {
 			t.Errorf("not released: %v", err)
 		}
@@ -252,17 +286,26 @@ func TestReplicas_doNotWaitForTheLog(t *testing.T) {
 
 func TestReplicas_neverWorkAtOnceAfterAnEdit(t *testing.T) {
 	for _, spec := range []string{
-		`{"holderIdentity":"a"}`, `{"holderIdentity":"b"}`, `{"holderIdentity":"x"}`, `{"holderIdentity":null}`, `null`,
-		`{"leaseDurationSeconds":1}`, `{"holderIdentity":"","leaseDurationSeconds":1}`,
-		`{"renewTime":"1991-01-01T00:00:00.000000Z"}`, `{"acquireTime":"1991-01-01T00:00:00.000000Z"}`,
+		`{"holderIdentity":"a"}`,
+		`{"holderIdentity":"b"}`,
+		`{"holderIdentity":"x"}`,
+		`{"holderIdentity":null}`,
+		`null`,
+		`{"leaseDurationSeconds":1}`,
+		`{"holderIdentity":"","leaseDurationSeconds":1}`,
+		`{"renewTime":"1991-01-01T00:00:00.000000Z"}`,
+		`{"acquireTime":"1991-01-01T00:00:00.000000Z"}`,
 	} {
 		withShards(t, spec, func(t *testing.T, f *fleet) {
 			f.linger = 4 * time.Second
 			a, b := f.add("a", nil), f.add("b", nil)
+
 			time.Sleep(77 * time.Millisecond) // in the middle of a run
-			if err := f.server.Patch(t.Context(), f.lease(), types.MergePatchType, []byte(`{"spec":`+spec+`}`)); err != nil {
+			if err := f.server.Patch(t.Context(), f.lease(), types.MergePatchType,
+				[]byte(`{"spec":`+spec+`}`)); err != nil {
 				t.Fatal(err)
 			}
+
 			time.Sleep(20 * time.Second)
 			f.wantShare(a, f.shards-shares(b)[0])
 		})
@@ -287,8 +330,11 @@ func TestReplicas_useTheClientsTransportWithoutItsRateLimit(t *testing.T) {
 	server.EnableHTTP2 = true
 	server.StartTLS()
 	defer server.Close()
+
 	client, err := kube.New(&rest.Config{
-		Host: server.URL, TLSClientConfig: rest.TLSClientConfig{Insecure: true}, RateLimiter: flowcontrol.NewFakeNeverRateLimiter(),
+		Host:            server.URL,
+		TLSClientConfig: rest.TLSClientConfig{Insecure: true},
+		RateLimiter:     flowcontrol.NewFakeNeverRateLimiter(),
 	}, kube.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -297,24 +343,32 @@ func TestReplicas_useTheClientsTransportWithoutItsRateLimit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if err := r.Run(ctx); err != nil || !read.Load() || !watched.Load() {
 		t.Errorf("Run = %v; read: %t, watched: %t", err, read.Load(), watched.Load())
 	}
 }
 
+// Without a watch, a standby finds a released Lease by polling. For comparison,
 // client-go reads the Lease every 2 to 4.4 s.
 func TestReplicas_handOverWithoutAWatch(t *testing.T) {
-	for name, fault := range map[string]harktest.Fault{"forbidden": {Code: 403}, "frozen": {Silent: true, AfterEvents: 2}} {
+	for name, fault := range map[string]harktest.Fault{
+		"forbidden": {Code: 403},
+		"frozen":    {Silent: true, AfterEvents: 2},
+	} {
 		withShards(t, name, func(t *testing.T, f *fleet) {
 			for _, fault.Verb = range []string{"list", "watch"} {
 				f.server.Inject(fault)
 			}
+
 			a, b := f.add("a", nil), f.add("b", nil)
 			time.Sleep(30 * time.Second)
 			f.wantShare(b, f.shards/2)
 			if n := len(f.termsOf("a")); n != f.shards {
 				t.Errorf("a had %d terms: b did not take a shard that it had asked for", n)
 			}
+
+			// b needs no more than one RetryPeriod.
 			_ = a.stop()
 			time.Sleep(2100 * time.Millisecond)
 			f.wantShare(b, f.shards)
