@@ -10,6 +10,7 @@ import (
 func TestAdd_keepsTheChangesOfAnObjectInOrder(t *testing.T) {
 	first, second := new(object.Version), new(object.Version)
 	create, update, remove := Change{New: first}, Change{Old: first, New: second}, Change{Old: second}
+
 	var r Run
 	for _, c := range []Change{update, remove, create} {
 		r.Add(c)
