@@ -20,17 +20,40 @@ func TestReadInfo_parsesPaths(t *testing.T) {
 		{"GET", "/api/v1/pods", RequestInfo{Verb: "list", Version: "v1", Resource: "pods"}},
 		{"GET", "/api/v1/pods/?watch=1", RequestInfo{Verb: "watch", Version: "v1", Resource: "pods"}},
 		{"GET", "/api/v1/pods?watch=false", RequestInfo{Verb: "list", Version: "v1", Resource: "pods"}},
-		{"GET", "/api/v1/watch/namespaces/ns/pods/a", RequestInfo{Verb: "watch", Version: "v1", Resource: "pods", Namespace: "ns", Name: "a"}},
-		{"GET", "/api/v1/namespaces/ns/pods/a?watch=true", RequestInfo{Verb: "get", Version: "v1", Resource: "pods", Namespace: "ns", Name: "a"}},
-		{"HEAD", "/api/v1/namespaces/ns/pods/a", RequestInfo{Verb: "head", Version: "v1", Resource: "pods", Namespace: "ns", Name: "a"}},
+		{"GET", "/api/v1/watch/namespaces/ns/pods/a", RequestInfo{
+			Verb: "watch", Version: "v1", Resource: "pods", Namespace: "ns", Name: "a",
+		}},
+		{"GET", "/api/v1/namespaces/ns/pods/a?watch=true", RequestInfo{
+			Verb: "get", Version: "v1", Resource: "pods", Namespace: "ns", Name: "a",
+		}},
+		{"HEAD", "/api/v1/namespaces/ns/pods/a", RequestInfo{
+			Verb: "head", Version: "v1", Resource: "pods", Namespace: "ns", Name: "a",
+		}},
 		{"GET", "/api/v1/namespaces", RequestInfo{Verb: "list", Version: "v1", Resource: "namespaces"}},
-		{"GET", "/api/v1/namespaces/ns", RequestInfo{Verb: "get", Version: "v1", Resource: "namespaces", Name: "ns"}},
-		{"PUT", "/api/v1/namespaces/ns/finalize", RequestInfo{Verb: "update", Version: "v1", Resource: "namespaces", Name: "ns", Subresource: "finalize"}},
-		{"PATCH", "/api/v1/namespaces/ns/status", RequestInfo{Verb: "patch", Version: "v1", Resource: "namespaces", Name: "ns", Subresource: "status"}},
-		{"POST", "/apis/apps/v1/namespaces/ns/deployments", RequestInfo{Verb: "create", Group: "apps", Version: "v1", Resource: "deployments", Namespace: "ns"}},
-		{"DELETE", "/apis/apps/v1/namespaces/ns/deployments", RequestInfo{Verb: "deletecollection", Group: "apps", Version: "v1", Resource: "deployments", Namespace: "ns"}},
-		{"DELETE", "/apis/apps/v1/namespaces/ns/deployments/web", RequestInfo{Verb: "delete", Group: "apps", Version: "v1", Resource: "deployments", Namespace: "ns", Name: "web"}},
-		{"GET", "/api/v1/namespaces/ns/services/s/proxy/a/b", RequestInfo{Verb: "get", Version: "v1", Resource: "services", Namespace: "ns", Name: "s", Subresource: "proxy", Rest: "a/b"}},
+		{"GET", "/api/v1/namespaces/ns", RequestInfo{
+			Verb: "get", Version: "v1", Resource: "namespaces", Name: "ns",
+		}},
+		{"PUT", "/api/v1/namespaces/ns/finalize", RequestInfo{
+			Verb: "update", Version: "v1", Resource: "namespaces", Name: "ns", Subresource: "finalize",
+		}},
+		{"PATCH", "/api/v1/namespaces/ns/status", RequestInfo{
+			Verb: "patch", Version: "v1", Resource: "namespaces", Name: "ns", Subresource: "status",
+		}},
+		{"POST", "/apis/apps/v1/namespaces/ns/deployments", RequestInfo{
+			Verb: "create", Group: "apps", Version: "v1", Resource: "deployments", Namespace: "ns",
+		}},
+		{"DELETE", "/apis/apps/v1/namespaces/ns/deployments", RequestInfo{
+			Verb: "deletecollection", Group: "apps", Version: "v1", Resource: "deployments",
+			Namespace: "ns",
+		}},
+		{"DELETE", "/apis/apps/v1/namespaces/ns/deployments/web", RequestInfo{
+			Verb: "delete", Group: "apps", Version: "v1", Resource: "deployments",
+			Namespace: "ns", Name: "web",
+		}},
+		{"GET", "/api/v1/namespaces/ns/services/s/proxy/a/b", RequestInfo{
+			Verb: "get", Version: "v1", Resource: "services",
+			Namespace: "ns", Name: "s", Subresource: "proxy", Rest: "a/b",
+		}},
 		{"OPTIONS", "/api/v1/pods", RequestInfo{Verb: "options", Version: "v1", Resource: "pods"}},
 	} {
 		r := httptest.NewRequest(tc.method, tc.target, nil)
@@ -42,7 +65,9 @@ func TestReadInfo_parsesPaths(t *testing.T) {
 
 func TestParseAccept_ordersByQuality(t *testing.T) {
 	var got []string
-	for _, c := range parseAccept("text/html;q=0.1, application/json;as=Table;g=meta.k8s.io;v=v1;q=0.5,bad;;,application/yaml") {
+	for _, c := range parseAccept(
+		"text/html;q=0.1, application/json;as=Table;g=meta.k8s.io;v=v1;q=0.5,bad;;,application/yaml",
+	) {
 		got = append(got, c.mediaType+" "+c.params["as"])
 	}
 	if want := "application/yaml |application/json Table|text/html "; strings.Join(got, "|") != want {
@@ -66,7 +91,8 @@ func FuzzParseAccept(f *testing.F) {
 	f.Add("application/json;as=Table;g=meta.k8s.io;v=v1,*/*;q=0.1")
 	f.Fuzz(func(t *testing.T, header string) {
 		for _, c := range parseAccept(header) {
-			if form, ok := c.representation(); ok && form == asTable && c.mediaType == "application/vnd.kubernetes.protobuf" {
+			if form, ok := c.representation(); ok && form == asTable &&
+				c.mediaType == "application/vnd.kubernetes.protobuf" {
 				t.Errorf("a table in protobuf was accepted of %q", header)
 			}
 		}
