@@ -34,6 +34,7 @@ func (m *model) commit(k watch.Key, text string, remove bool) {
 	case existed:
 		kind = "updated"
 	}
+
 	version := len(m.states)
 	if !remove {
 		next[k] = fmt.Sprintf("%s@%d", text, version)
@@ -50,6 +51,7 @@ func (m *model) list(version int, namespace string, after watch.Key) []string {
 		}
 	}
 	slices.SortFunc(keys, compareKeys)
+
 	lines := make([]string, len(keys))
 	for i, k := range keys {
 		lines[i] = k.String() + "=" + m.states[version][k]
@@ -71,7 +73,9 @@ func eventLine(e Event[*value]) string {
 }
 
 func TestStore_agreesWithAModel(t *testing.T) {
-	randtest.Run(t, 20, func(t *testing.T, seed uint64) { compareWithModel(t, rand.New(rand.NewPCG(seed, 0))) })
+	randtest.Run(t, 20, func(t *testing.T, seed uint64) {
+		compareWithModel(t, rand.New(rand.NewPCG(seed, 0)))
+	})
 }
 
 func compareWithModel(t *testing.T, random *rand.Rand) {
@@ -79,8 +83,12 @@ func compareWithModel(t *testing.T, random *rand.Rand) {
 	s := New[*value](Options{History: history})
 	m := &model{states: []map[watch.Key]string{{}}}
 	randomKey := func() watch.Key {
-		return watch.Key{Namespace: []string{"a", "a-b", "b", ""}[random.IntN(4)], Name: fmt.Sprint(random.IntN(12))}
+		return watch.Key{
+			Namespace: []string{"a", "a-b", "b", ""}[random.IntN(4)],
+			Name:      fmt.Sprint(random.IntN(12)),
+		}
 	}
+
 	for step := range 400 {
 		k, text := randomKey(), fmt.Sprint(step)
 		record := s.Get("r", k)
@@ -88,15 +96,25 @@ func compareWithModel(t *testing.T, random *rand.Rand) {
 		if (record != nil) != exists {
 			t.Fatalf("step %d: Get(%s) = %v; model has it: %v", step, k, record, exists)
 		}
+
 		remove := exists && random.IntN(3) == 0
-		if _, err := s.Commit(Change[*value]{Resource: "r", Key: k, Expect: record.version(), Value: &value{text: text}, Delete: remove}); err != nil {
+		if _, err := s.Commit(Change[*value]{
+			Resource: "r",
+			Key:      k,
+			Expect:   record.version(),
+			Value:    &value{text: text},
+			Delete:   remove,
+		}); err != nil {
 			t.Fatalf("step %d: %v", step, err)
 		}
 		m.commit(k, text, remove)
+
 		compareReads(t, s, m, random, randomKey(), history)
 	}
 }
 
+// compareReads compares a list and a watch from a random version with the model.
+// A version that has left the history must be refused.
 func compareReads(t *testing.T, s *Store[*value], m *model, random *rand.Rand, after watch.Key, history int) {
 	t.Helper()
 	version := random.IntN(len(m.states))
@@ -109,6 +127,7 @@ func compareReads(t *testing.T, s *Store[*value], m *model, random *rand.Rand, a
 	if err != nil {
 		return
 	}
+
 	got, want := listed(snapshot, namespace, after), m.list(version, namespace, after)
 	if strings.Join(got, "\n") != strings.Join(want, "\n") {
 		t.Fatalf("At(%d) of %q after %s:\ngot  %v\nwant %v", version, namespace, after, got, want)
@@ -116,6 +135,7 @@ func compareReads(t *testing.T, s *Store[*value], m *model, random *rand.Rand, a
 	if n := snapshot.CountAfter(namespace, after); n != len(want) {
 		t.Fatalf("CountAfter(%q, %s) = %d; want %d", namespace, after, n, len(want))
 	}
+
 	cursor, err := s.Watch("r", uint64(version), 0)
 	if err != nil {
 		t.Fatal(err)
@@ -141,6 +161,8 @@ func compareReads(t *testing.T, s *Store[*value], m *model, random *rand.Rand, a
 func TestStore_showsOneOrderToConcurrentWritersAndWatchers(t *testing.T) {
 	s := New[*value](Options{})
 	const writers, each = 4, 500
+
+	// The writers share seven keys, so they conflict and have to retry.
 	var wait sync.WaitGroup
 	for w := range writers {
 		wait.Go(func() {
@@ -148,7 +170,12 @@ func TestStore_showsOneOrderToConcurrentWritersAndWatchers(t *testing.T) {
 				k := watch.Key{Name: fmt.Sprint((w + i) % 7)}
 				for {
 					record := s.Get("r", k)
-					_, err := s.Commit(Change[*value]{Resource: "r", Key: k, Expect: record.version(), Value: &value{}})
+					_, err := s.Commit(Change[*value]{
+						Resource: "r",
+						Key:      k,
+						Expect:   record.version(),
+						Value:    &value{},
+					})
 					if err == nil {
 						break
 					}
@@ -160,6 +187,8 @@ func TestStore_showsOneOrderToConcurrentWritersAndWatchers(t *testing.T) {
 			}
 		})
 	}
+
+	// Each watcher must see every version, in order and without a gap.
 	for range 3 {
 		cursor, err := s.Watch("r", 0, 0)
 		if err != nil {
@@ -173,6 +202,7 @@ func TestStore_showsOneOrderToConcurrentWritersAndWatchers(t *testing.T) {
 					t.Error(err)
 					return
 				}
+
 				for _, e := range batch.Events {
 					if cmp.Compare(e.Version(), last+1) != 0 {
 						t.Errorf("event %d follows %d", e.Version(), last)
@@ -180,11 +210,13 @@ func TestStore_showsOneOrderToConcurrentWritersAndWatchers(t *testing.T) {
 					}
 					last = e.Version()
 				}
+
 				if batch.Wake != nil && last < writers*each {
 					<-batch.Wake
 				}
 			}
 		})
 	}
+
 	wait.Wait()
 }

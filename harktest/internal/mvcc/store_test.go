@@ -20,7 +20,12 @@ func (v *value) SetResourceVersion(version uint64) { v.version = version }
 
 func put(t *testing.T, s *Store[*value], name string, expect uint64, text string) uint64 {
 	t.Helper()
-	r, err := s.Commit(Change[*value]{Resource: "things", Key: watch.Key{Name: name}, Expect: expect, Value: &value{text: text}})
+	r, err := s.Commit(Change[*value]{
+		Resource: "things",
+		Key:      watch.Key{Name: name},
+		Expect:   expect,
+		Value:    &value{text: text},
+	})
 	if err != nil {
 		t.Fatalf("Commit(%s): %v", name, err)
 	}
@@ -29,7 +34,13 @@ func put(t *testing.T, s *Store[*value], name string, expect uint64, text string
 
 func remove(t *testing.T, s *Store[*value], name string, expect uint64) uint64 {
 	t.Helper()
-	r, err := s.Commit(Change[*value]{Resource: "things", Key: watch.Key{Name: name}, Expect: expect, Value: &value{}, Delete: true})
+	r, err := s.Commit(Change[*value]{
+		Resource: "things",
+		Key:      watch.Key{Name: name},
+		Expect:   expect,
+		Value:    &value{},
+		Delete:   true,
+	})
 	if err != nil {
 		t.Fatalf("Commit of a deletion of %s: %v", name, err)
 	}
@@ -47,6 +58,7 @@ func names(s Snapshot[*value]) string {
 func TestCommit_refusesAnUnexpectedVersion(t *testing.T) {
 	s := New[*value](Options{})
 	first := put(t, s, "a", 0, "1")
+
 	for _, c := range []Change[*value]{
 		{Resource: "things", Key: watch.Key{Name: "a"}, Value: &value{}},
 		{Resource: "things", Key: watch.Key{Name: "a"}, Expect: first + 1, Value: &value{}},
@@ -57,6 +69,7 @@ func TestCommit_refusesAnUnexpectedVersion(t *testing.T) {
 			t.Errorf("Commit(%+v) = %v; want ErrConflict", c, err)
 		}
 	}
+
 	if got := s.Version(); got != first {
 		t.Errorf("version after refused commits = %d; want %d", got, first)
 	}
@@ -65,7 +78,11 @@ func TestCommit_refusesAnUnexpectedVersion(t *testing.T) {
 func TestCommit_usesOneSequenceOfVersionsForAllResources(t *testing.T) {
 	s := New[*value](Options{Start: 100})
 	for i, resource := range []string{"pods", "nodes", "pods"} {
-		r, err := s.Commit(Change[*value]{Resource: resource, Key: watch.Key{Name: fmt.Sprint(i)}, Value: &value{}})
+		r, err := s.Commit(Change[*value]{
+			Resource: resource,
+			Key:      watch.Key{Name: fmt.Sprint(i)},
+			Value:    &value{},
+		})
 		if err != nil || r.Version != 101+uint64(i) || r.Value.version != r.Version {
 			t.Fatalf("Commit %d = %+v, %v; want version %d, stamped", i, r, err, 101+i)
 		}
@@ -78,6 +95,7 @@ func TestAt_returnsOldStates(t *testing.T) {
 	v2 := put(t, s, "b", 0, "1")
 	v3 := put(t, s, "a", v1, "2")
 	v4 := remove(t, s, "b", v2)
+
 	for version, want := range map[uint64]string{
 		0: "", v1: "a=1@1", v2: "a=1@1 b=1@2", v3: "a=2@3 b=1@2", v4: "a=2@3",
 	} {
@@ -86,6 +104,7 @@ func TestAt_returnsOldStates(t *testing.T) {
 			t.Errorf("At(%d) = %q, %v; want %q", version, names(snapshot), err, want)
 		}
 	}
+
 	_, err := s.SnapshotAt("things", v4+1)
 	if future, ok := errors.AsType[*FutureError](err); !ok || future.Current != v4 {
 		t.Errorf("At of the future = %v; want FutureError", err)
@@ -98,13 +117,15 @@ func TestHistory_isBounded(t *testing.T) {
 	for i := range 9 {
 		version = put(t, s, "a", version, fmt.Sprint(i+1))
 	}
+
 	for v := range uint64(11) {
 		_, errAt := s.SnapshotAt("things", v)
 		_, errWatch := s.Watch("things", v, 0)
 		_, gone := errors.AsType[*CompactedError](errAt)
 		_, goneWatch := errors.AsType[*CompactedError](errWatch)
 		if want := v < 7; gone != want || goneWatch != want {
-			t.Errorf("version %d of 10 with 3 kept: At %v, Watch %v; want an error: %v", v, errAt, errWatch, want)
+			t.Errorf("version %d of 10 with 3 kept: At %v, Watch %v; want an error: %v",
+				v, errAt, errWatch, want)
 		}
 	}
 }
@@ -117,6 +138,7 @@ func TestCompact_doesNotAffectOpenCursors(t *testing.T) {
 		t.Fatal(err)
 	}
 	v2 := put(t, s, "a", v1, "2")
+
 	s.Compact(0)
 	if _, err := s.SnapshotAt("things", v1); err == nil {
 		t.Error("At of a compacted version succeeded")
@@ -124,6 +146,7 @@ func TestCompact_doesNotAffectOpenCursors(t *testing.T) {
 	if _, err := s.SnapshotAt("things", v2); err != nil {
 		t.Errorf("At of the compaction's version: %v", err)
 	}
+
 	batch, err := cursor.Poll(10)
 	if err != nil || len(batch.Events) != 2 {
 		t.Errorf("Poll after the compaction = %d events, %v; want 2", len(batch.Events), err)
@@ -136,6 +159,7 @@ func TestCursor_isOverrunWhenItIsSlow(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for i := range 3 {
 		put(t, s, fmt.Sprint(i), 0, "")
 	}
@@ -151,7 +175,12 @@ func TestCursor_wakesOnlyAtTheNextEventOfItsResource(t *testing.T) {
 	if err != nil || batch.Wake == nil {
 		t.Fatalf("Poll = %+v, %v; want a wake channel", batch, err)
 	}
-	if _, err := s.Commit(Change[*value]{Resource: "others", Key: watch.Key{Name: "a"}, Value: &value{}}); err != nil {
+
+	if _, err := s.Commit(Change[*value]{
+		Resource: "others",
+		Key:      watch.Key{Name: "a"},
+		Value:    &value{},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	select {
@@ -159,6 +188,7 @@ func TestCursor_wakesOnlyAtTheNextEventOfItsResource(t *testing.T) {
 		t.Error("another resource woke the cursor")
 	default:
 	}
+
 	put(t, s, "a", 0, "")
 	<-batch.Wake
 }
@@ -169,13 +199,18 @@ func TestRebase_keepsTheOrderOfChanges(t *testing.T) {
 	put(t, s, "b", 0, "1")
 	put(t, s, "a", va, "2")
 	_, cursor := s.WatchNewest("things", 0)
+
+	// The objects get new versions after 5. b comes first, because a has changed
+	// last.
 	s.SimulateRestore(5, func(v *value) *value { return &value{text: v.text} })
 	if got, want := names(s.LatestSnapshot("things")), "a=2@7 b=1@6"; got != want {
 		t.Errorf("after Rebase = %q; want %q", got, want)
 	}
+
 	if _, err := cursor.Poll(1); !errors.Is(err, ErrReset) {
 		t.Errorf("Poll after Rebase = %v; want ErrReset", err)
 	}
+
 	if _, err := s.Watch("things", 6, 0); err == nil {
 		t.Error("a watch from before the last version succeeded after Rebase")
 	}
@@ -185,12 +220,22 @@ func TestRebase_keepsTheOrderOfChanges(t *testing.T) {
 }
 
 func TestCompareKeys_ordersKeysByTheirText(t *testing.T) {
+	// "-" sorts before "/", and "0" after it. So comparing the namespaces first
+	// would give another order than comparing the text.
 	keys := []watch.Key{
-		{Namespace: "a", Name: "z"}, {Namespace: "a-b", Name: "a"}, {Namespace: "a0", Name: "a"}, {Namespace: "a", Name: "a"}, {Namespace: "", Name: "n"}, {Namespace: "b", Name: ""},
+		{Namespace: "a", Name: "z"},
+		{Namespace: "a-b", Name: "a"},
+		{Namespace: "a0", Name: "a"},
+		{Namespace: "a", Name: "a"},
+		{Namespace: "", Name: "n"},
+		{Namespace: "b", Name: ""},
 	}
+
 	got, want := slices.Clone(keys), slices.Clone(keys)
 	slices.SortFunc(got, compareKeys)
-	slices.SortFunc(want, func(a, b watch.Key) int { return strings.Compare(a.Namespace+"/"+a.Name, b.Namespace+"/"+b.Name) })
+	slices.SortFunc(want, func(a, b watch.Key) int {
+		return strings.Compare(a.Namespace+"/"+a.Name, b.Namespace+"/"+b.Name)
+	})
 	if !slices.Equal(got, want) {
 		t.Errorf("sorted = %v; want %v", got, want)
 	}
@@ -202,6 +247,7 @@ func TestCursor_isOverrunWhenItsEventsAreCompacted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for i := range 5 {
 		put(t, s, fmt.Sprint(i), 0, "")
 	}
@@ -218,6 +264,7 @@ func TestChanged_wakesAtAChangeOfAnyResource(t *testing.T) {
 		t.Fatal("nothing has changed yet")
 	default:
 	}
+
 	put(t, s, "a", 0, "")
 	<-wake
 	if after, _ := s.Changed(); after != version+1 {
