@@ -29,6 +29,7 @@ func (o *operator) provideSecrets(ctx context.Context, objects ...harktest.Objec
 			return nil
 		}
 	}
+
 	for _, obj := range missing {
 		if err := o.create(ctx, obj); err != nil {
 			return err
@@ -55,7 +56,9 @@ func (o *operator) reconcileTLSSecrets(ctx context.Context, c *Cluster) error {
 }
 
 func (o *operator) reconcileCertificates(ctx context.Context, c *Cluster) error {
-	if err := o.provideSecrets(ctx, &Certificate{ObjectMeta: c.child("db-ssl")}, &Certificate{ObjectMeta: c.child("db-ssl-internal")}); err != nil {
+	if err := o.provideSecrets(ctx,
+		&Certificate{ObjectMeta: c.child("db-ssl")},
+		&Certificate{ObjectMeta: c.child("db-ssl-internal")}); err != nil {
 		return err
 	}
 	return o.applySet(ctx, c.servers(c.Spec.Size))
@@ -66,10 +69,12 @@ func (o *operator) reconcileNodeStart(ctx context.Context, c *Cluster) error {
 	if err := o.applySet(ctx, c.servers(c.Spec.Size)); err != nil {
 		return err
 	}
+
 	pod, err := get[corev1.Pod](ctx, o, podName(0))
 	if pod == nil || pod.Status.Phase != corev1.PodRunning || pod.Labels["node-state"] != "" {
 		return err
 	}
+
 	pod.Labels["node-state"] = "Starting"
 	c.Status.LastNodeStarted = new(metav1.Now())
 	if o.fixed {
@@ -90,6 +95,7 @@ func (o *operator) reconcileDecommission(ctx context.Context, c *Cluster) error 
 	if err != nil {
 		return err
 	}
+
 	if c.Status.Decommission == "" {
 		if set == nil || *set.Spec.Replicas <= c.Spec.Size {
 			return o.applySet(ctx, c.servers(c.Spec.Size))
@@ -97,6 +103,7 @@ func (o *operator) reconcileDecommission(ctx context.Context, c *Cluster) error 
 		c.Status = ClusterStatus{Decommission: "Ongoing", LeavingPod: podName(*set.Spec.Replicas - 1)}
 		return o.update(ctx, c, "status")
 	}
+
 	pod, err := get[corev1.Pod](ctx, o, c.Status.LeavingPod)
 	switch ongoing := c.Status.Decommission == "Ongoing"; {
 	case err != nil || set == nil:
@@ -128,10 +135,12 @@ func (o *operator) reconcileConfig(ctx context.Context, c *Cluster) error {
 	if err != nil {
 		return err
 	}
+
 	data := map[string][]byte{"config": []byte(c.Spec.Config)}
 	if config == nil {
 		return o.create(ctx, &corev1.Secret{ObjectMeta: c.child("db-config"), Data: data})
 	}
+
 	if string(config.Data["config"]) != c.Spec.Config {
 		config.Data = data
 		if err := o.update(ctx, config); err != nil || o.fixed {
@@ -140,6 +149,7 @@ func (o *operator) reconcileConfig(ctx context.Context, c *Cluster) error {
 		c.Status.ConfigOutOfSync = true
 		return o.update(ctx, c, "status")
 	}
+
 	pod, err := get[corev1.Pod](ctx, o, podName(0))
 	if err != nil {
 		return err
@@ -147,6 +157,7 @@ func (o *operator) reconcileConfig(ctx context.Context, c *Cluster) error {
 	if pod == nil {
 		return o.createConfiguredPod(ctx, c)
 	}
+
 	outdated := c.Status.ConfigOutOfSync
 	if o.fixed {
 		outdated = pod.Annotations["config"] != c.Spec.Config
@@ -162,6 +173,7 @@ func (o *operator) createConfiguredPod(ctx context.Context, c *Cluster) error {
 	if o.fixed {
 		pod.Annotations = map[string]string{"config": c.Spec.Config}
 	}
+
 	if c.Status.ConfigOutOfSync {
 		c.Status.ConfigOutOfSync = false
 		if err := o.update(ctx, c, "status"); err != nil {
@@ -171,12 +183,14 @@ func (o *operator) createConfiguredPod(ctx context.Context, c *Cluster) error {
 	return o.create(ctx, pod)
 }
 
-// reconcileNodes removes only nodes that have joined. The bug is to record that only when creating their pods.
+// reconcileNodes removes only nodes that have joined. The bug is to record that
+// only when creating their pods.
 func (o *operator) reconcileNodes(ctx context.Context, c *Cluster) error {
 	var pods corev1.PodList
 	if err := o.list(ctx, &pods); err != nil {
 		return err
 	}
+
 	var existing, wanted []string
 	for _, pod := range pods.Items {
 		existing = append(existing, pod.Name)
@@ -184,12 +198,14 @@ func (o *operator) reconcileNodes(ctx context.Context, c *Cluster) error {
 	for ordinal := range c.Spec.Size {
 		wanted = append(wanted, podName(ordinal))
 	}
+
 	joined := slices.DeleteFunc(slices.Clone(c.Status.JoinedNodes), func(name string) bool {
 		return !slices.Contains(existing, name) && !slices.Contains(wanted, name)
 	})
 	if o.fixed {
 		joined = append(joined, existing...)
 	}
+
 	for _, name := range wanted {
 		if slices.Contains(existing, name) {
 			continue
@@ -199,14 +215,18 @@ func (o *operator) reconcileNodes(ctx context.Context, c *Cluster) error {
 		}
 		joined = append(joined, name)
 	}
-	if joined = slices.Compact(slices.Sorted(slices.Values(joined))); !slices.Equal(joined, c.Status.JoinedNodes) {
+
+	if joined = slices.Compact(slices.Sorted(slices.Values(joined))); !slices.Equal(joined,
+		c.Status.JoinedNodes) {
 		c.Status.JoinedNodes = joined
 		if err := o.update(ctx, c, "status"); err != nil {
 			return err
 		}
 	}
+
 	for _, pod := range pods.Items {
-		if leaving := slices.Contains(joined, pod.Name) && !slices.Contains(wanted, pod.Name); leaving && pod.DeletionTimestamp == nil {
+		if leaving := slices.Contains(joined, pod.Name) &&
+			!slices.Contains(wanted, pod.Name); leaving && pod.DeletionTimestamp == nil {
 			if err := o.delete(ctx, &pod, metav1.DeletePropagationBackground); err != nil {
 				return err
 			}
@@ -223,6 +243,7 @@ func (o *operator) reconcileStorage(ctx context.Context, c *Cluster) error {
 			return err
 		}
 	}
+
 	set, err := get[appsv1.StatefulSet](ctx, o, clusterName)
 	switch {
 	case err != nil:
@@ -232,6 +253,7 @@ func (o *operator) reconcileStorage(ctx context.Context, c *Cluster) error {
 	case set.DeletionTimestamp != nil || !needsExpansion(&set.Spec.VolumeClaimTemplates[0], c):
 		return nil
 	}
+
 	if err := o.delete(ctx, set, metav1.DeletePropagationOrphan); err != nil || o.fixed {
 		return err
 	}
@@ -247,6 +269,7 @@ func (o *operator) expandClaims(ctx context.Context, c *Cluster) error {
 	if err := o.list(ctx, &claims); err != nil {
 		return err
 	}
+
 	for _, claim := range claims.Items {
 		if !needsExpansion(&claim, c) {
 			continue
@@ -268,6 +291,7 @@ func (o *operator) reconcileCleanup(ctx context.Context, c *Cluster) error {
 	if !slices.Contains(c.Finalizers, claimFinalizer) {
 		return nil
 	}
+
 	set, err := get[appsv1.StatefulSet](ctx, o, clusterName)
 	if err != nil {
 		return err
@@ -276,10 +300,12 @@ func (o *operator) reconcileCleanup(ctx context.Context, c *Cluster) error {
 		if err := o.delete(ctx, c.servers(0), metav1.DeletePropagationBackground); err != nil {
 			return err
 		}
-		if err := o.request("DELETE", &corev1.PersistentVolumeClaim{}).Param("labelSelector", "app=db").Do(ctx).Error(); err != nil {
+		if err := o.request("DELETE", &corev1.PersistentVolumeClaim{}).
+			Param("labelSelector", "app=db").Do(ctx).Error(); err != nil {
 			return err
 		}
 	}
+
 	c.Finalizers = slices.DeleteFunc(c.Finalizers, func(f string) bool { return f == claimFinalizer })
 	return o.update(ctx, c)
 }

@@ -25,6 +25,7 @@ func (o *operator) reconcileClaimsOfDeletedPods(ctx context.Context, c *Cluster)
 	if err := o.applySet(ctx, set); err != nil {
 		return err
 	}
+
 	var pods corev1.PodList
 	if err := o.list(ctx, &pods); err != nil {
 		return err
@@ -57,6 +58,7 @@ func (o *operator) reconcileMinimumSize(ctx context.Context, c *Cluster) error {
 		}
 		return o.update(ctx, c)
 	}
+
 	if size := strconv.Itoa(int(c.Spec.Size)); c.Annotations[lastApplied] != size {
 		metav1.SetMetaDataAnnotation(&c.ObjectMeta, lastApplied, size)
 		if err := o.update(ctx, c); err != nil {
@@ -76,6 +78,7 @@ func (o *operator) reconcileMembers(ctx context.Context, c *Cluster) error {
 	if o.fixed {
 		deleteClaimsWhenScaled(set)
 	}
+
 	if err := o.applySet(ctx, set); err != nil {
 		return err
 	}
@@ -94,7 +97,8 @@ func (o *operator) reconcileGrowth(ctx context.Context, c *Cluster) error {
 	return o.applySet(ctx, c.statelessSet(clusterName, c.Spec.Size))
 }
 
-// reconcileReplicationFactor ignores a size below the replication factor. The fix runs the greater of the two.
+// reconcileReplicationFactor ignores a size below the replication factor. The
+// fix runs the greater of the two.
 func (o *operator) reconcileReplicationFactor(ctx context.Context, c *Cluster) error {
 	if c.Spec.Size < c.Spec.ReplicationFactor && !o.fixed {
 		return nil
@@ -107,13 +111,15 @@ type outside struct {
 	size atomic.Int32 // in the metadata node, or 0 if there is no such node
 }
 
-// reconcileMetadata creates a metadata node in the database once all pods are ready, and updates it before
-// it scales. The bug is to fail if the node is missing, because the code that creates it is then never reached.
+// reconcileMetadata creates a metadata node in the database once all pods are
+// ready, and updates it before it scales. The bug is to fail if the node is
+// missing, because the code that creates it is then never reached.
 func (o *operator) reconcileMetadata(ctx context.Context, c *Cluster) error {
 	set, err := get[appsv1.StatefulSet](ctx, o, clusterName)
 	if err != nil {
 		return err
 	}
+
 	if set != nil && *set.Spec.Replicas != c.Spec.Size {
 		if o.outside.size.Load() != 0 {
 			o.outside.size.Store(c.Spec.Size)
@@ -124,6 +130,7 @@ func (o *operator) reconcileMetadata(ctx context.Context, c *Cluster) error {
 	if err := o.applySet(ctx, c.statelessSet(clusterName, c.Spec.Size)); err != nil {
 		return err
 	}
+
 	if ready := set != nil && set.Status.ReadyReplicas == c.Spec.Size; !ready || c.Status.MetadataCreated {
 		return nil
 	}

@@ -117,7 +117,8 @@ func podName(ordinal int32) string { return fmt.Sprintf("%s-%d", clusterName, or
 func (c *Cluster) statelessSet(name string, replicas int32) *appsv1.StatefulSet {
 	labels := map[string]string{"app": name}
 	return &appsv1.StatefulSet{ObjectMeta: c.child(name), Spec: appsv1.StatefulSetSpec{
-		Replicas: &replicas, Selector: &metav1.LabelSelector{MatchLabels: labels},
+		Replicas: &replicas,
+		Selector: &metav1.LabelSelector{MatchLabels: labels},
 		Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: podSpec()},
 	}}
 }
@@ -127,13 +128,17 @@ func (c *Cluster) servers(replicas int32) *appsv1.StatefulSet {
 	set := c.statelessSet(clusterName, replicas)
 	set.Spec.VolumeClaimTemplates = []corev1.PersistentVolumeClaim{{
 		ObjectMeta: metav1.ObjectMeta{Name: "data"},
-		Spec:       corev1.PersistentVolumeClaimSpec{Resources: corev1.VolumeResourceRequirements{Requests: c.storage()}},
+		Spec: corev1.PersistentVolumeClaimSpec{
+			Resources: corev1.VolumeResourceRequirements{Requests: c.storage()},
+		},
 	}}
 	return set
 }
 
 func (c *Cluster) storage() corev1.ResourceList {
-	return corev1.ResourceList{corev1.ResourceStorage: *resource.NewQuantity(max(c.Spec.StorageGi, 1)<<30, resource.BinarySI)}
+	return corev1.ResourceList{
+		corev1.ResourceStorage: *resource.NewQuantity(max(c.Spec.StorageGi, 1)<<30, resource.BinarySI),
+	}
 }
 
 func claimOf(pod string) *corev1.PersistentVolumeClaim {
@@ -142,7 +147,9 @@ func claimOf(pod string) *corev1.PersistentVolumeClaim {
 
 // deleteClaimsWhenScaled lets Kubernetes delete the claims of the pods that a scale-down removes.
 func deleteClaimsWhenScaled(set *appsv1.StatefulSet) {
-	set.Spec.PersistentVolumeClaimRetentionPolicy = &appsv1.StatefulSetPersistentVolumeClaimRetentionPolicy{WhenScaled: "Delete"}
+	set.Spec.PersistentVolumeClaimRetentionPolicy = &appsv1.StatefulSetPersistentVolumeClaimRetentionPolicy{
+		WhenScaled: "Delete",
+	}
 }
 
 // applySet creates a StatefulSet, or changes its replicas.
@@ -156,6 +163,7 @@ func (o *operator) applySet(ctx context.Context, want *appsv1.StatefulSet) error
 	case *set.Spec.Replicas == *want.Spec.Replicas:
 		return nil
 	}
+
 	set.Spec.Replicas = want.Spec.Replicas
 	return o.update(ctx, set)
 }
@@ -165,6 +173,7 @@ func (o *operator) applyOptionalSet(ctx context.Context, c *Cluster, name string
 	if enabled {
 		return o.applySet(ctx, c.statelessSet(name, 1))
 	}
+
 	set, err := get[appsv1.StatefulSet](ctx, o, name)
 	if set == nil {
 		return err

@@ -39,9 +39,15 @@ type operator struct {
 type reconciler func(o *operator, ctx context.Context, c *Cluster) error
 
 // A framework runs a reconciler until ctx ends.
-type framework func(ctx context.Context, config *rest.Config, o *operator, watched []harktest.Object, reconcile reconciler) error
+type framework func(
+	ctx context.Context, config *rest.Config, o *operator,
+	watched []harktest.Object, reconcile reconciler,
+) error
 
-func onHark(ctx context.Context, config *rest.Config, o *operator, watched []harktest.Object, reconcile reconciler) error {
+func onHark(
+	ctx context.Context, config *rest.Config, o *operator,
+	watched []harktest.Object, reconcile reconciler,
+) error {
 	client, err := kube.New(config, kube.Options{Scheme: scheme})
 	if err != nil {
 		return err
@@ -49,17 +55,22 @@ func onHark(ctx context.Context, config *rest.Config, o *operator, watched []har
 	if err := o.connect(client.Config()); err != nil {
 		return err
 	}
+
 	var watches []hark.Watch
 	for _, example := range watched {
 		watches = append(watches, hark.ReadsObject(example))
 	}
+
 	manager := hark.NewManager(client, hark.ManagerOptions{Logger: slog.New(slog.DiscardHandler)})
 	hark.New(manager, hark.Options[Cluster]{
 		Watches: watches,
-		Reconcile: func(ctx context.Context, objects *hark.Cache, _ hark.Key, c *Cluster) (hark.Result, error) {
+		Reconcile: func(
+			ctx context.Context, objects *hark.Cache, _ hark.Key, c *Cluster,
+		) (hark.Result, error) {
 			if c == nil {
 				return hark.Result{}, nil
 			}
+
 			o.read = func(ctx context.Context, name string, into harktest.Object) error {
 				return objects.Get(ctx, hark.Key{Namespace: namespace, Name: name}, into)
 			}
@@ -70,39 +81,53 @@ func onHark(ctx context.Context, config *rest.Config, o *operator, watched []har
 	return manager.Run(ctx)
 }
 
-func onClientGo(ctx context.Context, config *rest.Config, o *operator, watched []harktest.Object, reconcile reconciler) error {
+func onClientGo(
+	ctx context.Context, config *rest.Config, o *operator,
+	watched []harktest.Object, reconcile reconciler,
+) error {
 	if err := o.connect(config); err != nil {
 		return err
 	}
+
 	var running sync.WaitGroup
 	defer running.Wait()
-	queue := workqueue.NewTypedRateLimitingQueue(workqueue.NewTypedItemExponentialFailureRateLimiter[string](50*time.Millisecond, time.Minute))
+	queue := workqueue.NewTypedRateLimitingQueue(
+		workqueue.NewTypedItemExponentialFailureRateLimiter[string](50*time.Millisecond, time.Minute))
 	defer queue.ShutDown()
 	context.AfterFunc(ctx, queue.ShutDown)
 	enqueue := func(any) { queue.Add(clusterName) }
+
 	stores := informerStores{}
 	var synced []cache.InformerSynced
 	for _, example := range append([]harktest.Object{&Cluster{}}, watched...) {
 		resource := resourceOf(example)
 		store, informer := cache.NewInformerWithOptions(cache.InformerOptions{
-			ListerWatcher: cache.NewListWatchFromClient(o.clients[resource.GroupVersion()], resource.Resource, namespace, fields.Everything()),
-			ObjectType:    example,
-			Handler:       cache.ResourceEventHandlerFuncs{AddFunc: enqueue, UpdateFunc: func(_, obj any) { enqueue(obj) }, DeleteFunc: enqueue},
+			ListerWatcher: cache.NewListWatchFromClient(
+				o.clients[resource.GroupVersion()], resource.Resource, namespace, fields.Everything()),
+			ObjectType: example,
+			Handler: cache.ResourceEventHandlerFuncs{
+				AddFunc:    enqueue,
+				UpdateFunc: func(_, obj any) { enqueue(obj) },
+				DeleteFunc: enqueue,
+			},
 		})
 		stores[kindOf(example).Kind] = store
 		synced = append(synced, informer.HasSynced)
 		running.Go(func() { informer.RunWithContext(ctx) })
 	}
+
 	o.read = stores.read
 	o.list = stores.list
 	if !cache.WaitForCacheSync(ctx.Done(), synced...) {
 		return nil
 	}
+
 	for {
 		name, stopped := queue.Get()
 		if stopped {
 			return nil
 		}
+
 		c, err := get[Cluster](ctx, o, name)
 		if c != nil {
 			err = reconcile(o, ctx, c)
@@ -139,7 +164,11 @@ func (s informerStores) list(_ context.Context, into runtime.Object) error {
 
 func (o *operator) connect(config *rest.Config) error {
 	o.clients = map[schema.GroupVersion]*rest.RESTClient{}
-	paths := map[schema.GroupVersion]string{corev1.SchemeGroupVersion: "/api", appsv1.SchemeGroupVersion: "/apis", customVersion: "/apis"}
+	paths := map[schema.GroupVersion]string{
+		corev1.SchemeGroupVersion: "/api",
+		appsv1.SchemeGroupVersion: "/apis",
+		customVersion:             "/apis",
+	}
 	for version, path := range paths {
 		own := rest.CopyConfig(config)
 		own.GroupVersion = &version
@@ -149,6 +178,7 @@ func (o *operator) connect(config *rest.Config) error {
 		if version == customVersion {
 			own.ContentType = runtime.ContentTypeJSON
 		}
+
 		client, err := rest.RESTClientFor(own)
 		if err != nil {
 			return err
@@ -192,7 +222,7 @@ func (o *operator) request(verb string, obj runtime.Object) *rest.Request {
 	return o.clients[resource.GroupVersion()].Verb(verb).Namespace(namespace).Resource(resource.Resource)
 }
 
-// create creates an object. That it exists already is no error.
+// create creates an object. It is not an error if the object already exists.
 func (o *operator) create(ctx context.Context, obj harktest.Object) error {
 	if err := o.request("POST", obj).Body(obj).Do(ctx).Error(); !apierrors.IsAlreadyExists(err) {
 		return err
@@ -202,7 +232,8 @@ func (o *operator) create(ctx context.Context, obj harktest.Object) error {
 
 // update writes an object or its subresource, and gives obj the new resourceVersion.
 func (o *operator) update(ctx context.Context, obj harktest.Object, subresource ...string) error {
-	stored, err := o.request("PUT", obj).Name(obj.GetName()).SubResource(subresource...).Body(obj).Do(ctx).Get()
+	stored, err := o.request("PUT", obj).Name(obj.GetName()).SubResource(subresource...).
+		Body(obj).Do(ctx).Get()
 	if err != nil {
 		return err
 	}
@@ -212,7 +243,8 @@ func (o *operator) update(ctx context.Context, obj harktest.Object, subresource 
 	return nil
 }
 
-// delete deletes an object, but no later one with its name. That it is gone already is no error.
+// delete deletes an object. If obj has a UID, it spares a newer object with the
+// same name. It is not an error if the object is already gone.
 func (o *operator) delete(ctx context.Context, obj harktest.Object, policy metav1.DeletionPropagation) error {
 	options := &metav1.DeleteOptions{PropagationPolicy: &policy}
 	if obj.GetUID() != "" {
