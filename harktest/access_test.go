@@ -43,11 +43,14 @@ func TestToken_isInTheConfigurations(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if got := [2]string{s.Config().BearerToken, fromFile.BearerToken}; got != [2]string{"secret", "secret"} {
 		t.Errorf("tokens of Config and Kubeconfig = %q", got)
 	}
 }
 
+// Any page in the developer's browser can send requests to a loopback port. The
+// server must recognize them by their headers.
 func TestServer_refusesWebPages(t *testing.T) {
 	s := harktest.Start(t)
 	own := s.URL()
@@ -69,7 +72,8 @@ func TestServer_refusesWebPages(t *testing.T) {
 		{"no header", "X-Nothing", "", 201},
 	} {
 		code, body := request(t, s, http.MethodPost, "/api/v1/namespaces/default/configmaps",
-			`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"generateName":"page-"}}`, tc.header, tc.value)
+			`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"generateName":"page-"}}`,
+			tc.header, tc.value)
 		if code != tc.code {
 			t.Errorf("%s: %d; want %d: %s", tc.name, code, tc.code, body)
 		}
@@ -84,9 +88,12 @@ func TestServer_closesConnectionsWithoutARequest(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
+
+		// The header never ends, so the server's timeout for reading it applies.
 		if _, err := io.WriteString(conn, "GET /api HTTP/1.1\r\nX: "); err != nil {
 			t.Fatal(err)
 		}
+
 		start := time.Now()
 		_, _ = io.Copy(io.Discard, conn) // returns when the server closes the connection
 		if took := time.Since(start); took != 10*time.Second {

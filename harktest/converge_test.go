@@ -38,11 +38,17 @@ func (f *follower) run(stop <-chan struct{}) {
 			return
 		default:
 		}
+
 		if f.version == "" && !f.list() {
 			time.Sleep(time.Second)
 			continue
 		}
-		w, err := f.client.CoreV1().ConfigMaps("default").Watch(ctx, metav1.ListOptions{LabelSelector: f.selector, ResourceVersion: f.version, AllowWatchBookmarks: true})
+
+		w, err := f.client.CoreV1().ConfigMaps("default").Watch(ctx, metav1.ListOptions{
+			LabelSelector:       f.selector,
+			ResourceVersion:     f.version,
+			AllowWatchBookmarks: true,
+		})
 		if err != nil {
 			time.Sleep(time.Second)
 			continue
@@ -52,10 +58,12 @@ func (f *follower) run(stop <-chan struct{}) {
 }
 
 func (f *follower) list() bool {
-	list, err := f.client.CoreV1().ConfigMaps("default").List(ctx, metav1.ListOptions{LabelSelector: f.selector})
+	list, err := f.client.CoreV1().ConfigMaps("default").List(ctx,
+		metav1.ListOptions{LabelSelector: f.selector})
 	if err != nil {
 		return false
 	}
+
 	f.state = map[string]string{}
 	for _, m := range list.Items {
 		f.state[m.Name] = m.ResourceVersion
@@ -85,6 +93,7 @@ func (f *follower) follow(w watch.Interface, stop <-chan struct{}) {
 	}
 }
 
+// apply updates the state, and records an event that contradicts it.
 func (f *follower) apply(t watch.EventType, m *corev1.ConfigMap) {
 	_, known := f.state[m.Name]
 	switch t {
@@ -99,6 +108,7 @@ func (f *follower) apply(t watch.EventType, m *corev1.ConfigMap) {
 		}
 		delete(f.state, m.Name)
 	}
+
 	f.version = m.ResourceVersion
 }
 
@@ -112,6 +122,7 @@ func TestServer_letsFollowersConvergeUnderRandomFaults(t *testing.T) {
 
 func converge(t *testing.T, random *rand.Rand) {
 	s := harktest.StartWith(t, harktest.Options{InMemory: true, History: 60})
+
 	stop := make(chan struct{})
 	var followers []*follower
 	done := make(chan struct{})
@@ -122,18 +133,23 @@ func converge(t *testing.T, random *rand.Rand) {
 			go func() { f.run(stop); done <- struct{}{} }()
 		}
 	}
+
 	for range 400 {
 		change(t, s, random)
 		injectRandomly(s, random)
 		time.Sleep(time.Duration(random.IntN(300)) * time.Millisecond)
 	}
-	time.Sleep(10 * time.Minute) // by now all faults are used up and all followers have retried
+
+	// This is long enough for the followers to get past the remaining faults.
+	time.Sleep(10 * time.Minute)
 	synctest.Wait()
+
 	close(stop)
 	relists := 0
 	for range followers {
 		<-done
 	}
+
 	for _, f := range followers {
 		all, err := harktest.List[*corev1.ConfigMap](s, "default") // direct access, so no fault applies
 		if err != nil {
@@ -143,12 +159,14 @@ func converge(t *testing.T, random *rand.Rand) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		want := map[string]string{}
 		for _, m := range all {
 			if selector.Matches(labels.Set(m.Labels)) {
 				want[m.Name] = m.ResourceVersion
 			}
 		}
+
 		diff(t, "state of a follower of "+f.selector, f.state, want)
 		if len(f.wrong) > 0 {
 			t.Errorf("a follower of %q saw %s", f.selector, strings.Join(f.wrong, "; "))
@@ -163,7 +181,8 @@ func change(t *testing.T, s *harktest.Server, random *rand.Rand) {
 	t.Helper()
 	m := configMap("default", fmt.Sprint("m-", random.IntN(10)), nil)
 	colour := map[string]string{"colour": []string{"red", "green"}[random.IntN(2)]}
-	err := s.Change(ctx, m, func() { m.Labels, m.Data = colour, map[string]string{"n": fmt.Sprint(random.IntN(100))} })
+	err := s.Change(ctx, m,
+		func() { m.Labels, m.Data = colour, map[string]string{"n": fmt.Sprint(random.IntN(100))} })
 	if apierrors.IsNotFound(err) {
 		m.Labels = colour
 		err = s.Create(ctx, m)
@@ -175,7 +194,7 @@ func change(t *testing.T, s *harktest.Server, random *rand.Rand) {
 	}
 }
 
-// injectRandomly injects a random fault in one of six calls.
+// injectRandomly injects a random fault in about one of six calls.
 func injectRandomly(s *harktest.Server, random *rand.Rand) {
 	switch random.IntN(40) {
 	case 0:

@@ -21,13 +21,20 @@ func TestDelete_honoursPreconditionsAndFinalizers(t *testing.T) {
 		held := configMap("default", "a", nil)
 		held.Finalizers = []string{"example.com/hold"}
 		create(t, s, held)
-		if err := maps.Delete(ctx, "a", metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions("another")}); !apierrors.IsConflict(err) {
+
+		if err := maps.Delete(ctx, "a", metav1.DeleteOptions{
+			Preconditions: metav1.NewUIDPreconditions("another"),
+		}); !apierrors.IsConflict(err) {
 			t.Errorf("Delete with another UID = %v; want a conflict", err)
 		}
+
 		old := "1"
-		if err := maps.Delete(ctx, "a", metav1.DeleteOptions{Preconditions: &metav1.Preconditions{ResourceVersion: &old}}); !apierrors.IsConflict(err) {
+		if err := maps.Delete(ctx, "a", metav1.DeleteOptions{
+			Preconditions: &metav1.Preconditions{ResourceVersion: &old},
+		}); !apierrors.IsConflict(err) {
 			t.Errorf("Delete with another version = %v; want a conflict", err)
 		}
+
 		if err := maps.Delete(ctx, "a", metav1.DeleteOptions{}); err != nil {
 			t.Fatal(err)
 		}
@@ -35,14 +42,17 @@ func TestDelete_honoursPreconditionsAndFinalizers(t *testing.T) {
 		if err != nil || got.DeletionTimestamp == nil || got.ResourceVersion == held.ResourceVersion {
 			t.Fatalf("held object after Delete = %+v, %v; want it there, marked, in a new version", got, err)
 		}
+
 		before := s.Version()
 		if err := maps.Delete(ctx, "a", metav1.DeleteOptions{}); err != nil || s.Version() != before {
 			t.Errorf("a second Delete = %v, version %d; want no change of %d", err, s.Version(), before)
 		}
+
 		got.Finalizers = append(got.Finalizers, "example.com/more")
 		if _, err := maps.Update(ctx, got, metav1.UpdateOptions{}); !apierrors.IsInvalid(err) {
 			t.Errorf("a finalizer added while deleting = %v; want Invalid", err)
 		}
+
 		got.Finalizers = nil
 		if _, err := maps.Update(ctx, got, metav1.UpdateOptions{}); err != nil {
 			t.Fatal(err)
@@ -58,9 +68,13 @@ func TestDelete_givesPodsOnNodesAGracePeriod(t *testing.T) {
 	running := pod("default", "a")
 	create(t, server, running, pod("default", "unscheduled"))
 	client := clientset(t, server, "application/json")
-	if err := client.CoreV1().Pods("default").Bind(ctx, &corev1.Binding{ObjectMeta: metav1.ObjectMeta{Name: "a"}, Target: corev1.ObjectReference{Name: "n"}}, metav1.CreateOptions{}); err != nil {
+	if err := client.CoreV1().Pods("default").Bind(ctx, &corev1.Binding{
+		ObjectMeta: metav1.ObjectMeta{Name: "a"},
+		Target:     corev1.ObjectReference{Name: "n"},
+	}, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, name := range []string{"a", "unscheduled"} {
 		if err := server.Delete(ctx, pod("default", name)); err != nil {
 			t.Fatal(err)
@@ -69,12 +83,19 @@ func TestDelete_givesPodsOnNodesAGracePeriod(t *testing.T) {
 	if err := server.Get(ctx, pod("default", "unscheduled")); !apierrors.IsNotFound(err) {
 		t.Errorf("a pod without a node after Delete: %v; want NotFound", err)
 	}
-	if err := server.Get(ctx, running); err != nil || running.DeletionTimestamp == nil || *running.DeletionGracePeriodSeconds != 30 || running.Generation != 2 {
-		t.Fatalf("a pod on a node after Delete = %+v, %v; want 30 s of grace and a new generation", running.ObjectMeta, err)
+	if err := server.Get(ctx, running); err != nil || running.DeletionTimestamp == nil ||
+		*running.DeletionGracePeriodSeconds != 30 || running.Generation != 2 {
+		t.Fatalf("a pod on a node after Delete = %+v, %v; want 30 s of grace and a new generation",
+			running.ObjectMeta, err)
 	}
-	if err := server.Delete(ctx, running, metav1.DeleteOptions{GracePeriodSeconds: new(int64(60))}); err != nil || *running.DeletionGracePeriodSeconds != 30 {
+
+	// A further deletion can only shorten the grace period.
+	if err := server.Delete(ctx, running, metav1.DeleteOptions{
+		GracePeriodSeconds: new(int64(60)),
+	}); err != nil || *running.DeletionGracePeriodSeconds != 30 {
 		t.Errorf("a longer grace period: %v; want it to be ignored", err)
 	}
+
 	if err := server.Delete(ctx, running, metav1.DeleteOptions{GracePeriodSeconds: new(int64)}); err != nil {
 		t.Fatal(err)
 	}
@@ -87,12 +108,16 @@ func TestDelete_showsPodsMarkedBeforeTheyGo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := harktest.StartWith(t, harktest.Options{InMemory: true})
 		create(t, s, pod("default", "a"))
+
 		pods := clientset(t, s, jsonType).CoreV1().Pods("default")
 		w, err := pods.Watch(ctx, metav1.ListOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer w.Stop()
+
+		// Even a pod without a node is marked first, and removed in a second step. A
+		// client that reacts to the mark must still find the pod.
 		deleted := make(chan error, 1)
 		go func() { deleted <- pods.Delete(ctx, "a", metav1.DeleteOptions{}) }()
 		for (<-w.ResultChan()).Type != watch.Modified {
@@ -100,6 +125,7 @@ func TestDelete_showsPodsMarkedBeforeTheyGo(t *testing.T) {
 		if got, err := pods.Get(ctx, "a", metav1.GetOptions{}); err != nil || got.DeletionTimestamp == nil {
 			t.Errorf("a pod after its last MODIFIED event = %v, %v; want it to be marked", got.ObjectMeta, err)
 		}
+
 		if err := <-deleted; err != nil {
 			t.Error(err)
 		}
@@ -108,15 +134,18 @@ func TestDelete_showsPodsMarkedBeforeTheyGo(t *testing.T) {
 
 func TestDelete_leavesPropagationFinalizersForTheCollector(t *testing.T) {
 	for policy, want := range map[metav1.DeletionPropagation]string{
-		metav1.DeletePropagationForeground: metav1.FinalizerDeleteDependents, metav1.DeletePropagationOrphan: metav1.FinalizerOrphanDependents,
+		metav1.DeletePropagationForeground: metav1.FinalizerDeleteDependents,
+		metav1.DeletePropagationOrphan:     metav1.FinalizerOrphanDependents,
 		metav1.DeletePropagationBackground: "",
 	} {
 		server := harktest.Start(t)
 		d := deployment("web", 1)
 		create(t, server, d)
+
 		if err := server.Delete(ctx, d, metav1.DeleteOptions{PropagationPolicy: &policy}); err != nil {
 			t.Fatal(err)
 		}
+
 		err := server.Get(ctx, d)
 		if want == "" {
 			if !apierrors.IsNotFound(err) {
@@ -137,10 +166,13 @@ func TestDeleteCollection_deletesTheSelectedObjects(t *testing.T) {
 			m.Labels = map[string]string{"keep": fmt.Sprint(name == "b")}
 			create(t, s, m)
 		}
-		err := c.CoreV1().ConfigMaps("default").DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "keep=false"})
+
+		err := c.CoreV1().ConfigMaps("default").DeleteCollection(ctx,
+			metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "keep=false"})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		left, err := harktest.List[*corev1.ConfigMap](s, "default")
 		if err != nil || len(left) != 1 || left[0].Name != "b" {
 			t.Errorf("left = %v, %v; want b alone", left, err)
@@ -156,16 +188,19 @@ func TestNamespace_staysTerminatingUntilItIsFinalized(t *testing.T) {
 	if n.Labels["kubernetes.io/metadata.name"] != "x" {
 		t.Errorf("labels = %v; want the namespace's own name", n.Labels)
 	}
+
 	if err := client.CoreV1().Namespaces().Delete(ctx, "x", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	if err := server.Get(ctx, n); err != nil || n.Status.Phase != corev1.NamespaceTerminating {
 		t.Fatalf("namespace after Delete = %s, %v; want Terminating", n.Status.Phase, err)
 	}
+
 	err := server.Create(ctx, configMap("x", "a", nil))
 	if !apierrors.IsForbidden(err) || !apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
 		t.Errorf("Create in a terminating namespace = %v; want Forbidden with its cause", err)
 	}
+
 	n.Spec.Finalizers = nil
 	if _, err := client.CoreV1().Namespaces().Finalize(ctx, n, metav1.UpdateOptions{}); err != nil {
 		t.Fatal(err)
@@ -179,9 +214,12 @@ func TestUpdateStatus_ignoresADeletionOfThePod(t *testing.T) {
 	s := harktest.Start(t)
 	p := pod("default", "a")
 	create(t, s, p)
+
 	p.DeletionTimestamp, p.Status.Phase = new(metav1.Now()), corev1.PodRunning
-	if err := s.UpdateStatus(ctx, p); err != nil || p.DeletionTimestamp != nil || p.Status.Phase != corev1.PodRunning {
-		t.Errorf("UpdateStatus = %v, deleted at %v, %s; want a running pod that is not being deleted", err, p.DeletionTimestamp, p.Status.Phase)
+	if err := s.UpdateStatus(ctx, p); err != nil ||
+		p.DeletionTimestamp != nil || p.Status.Phase != corev1.PodRunning {
+		t.Errorf("UpdateStatus = %v, deleted at %v, %s; want a running pod that is not being deleted",
+			err, p.DeletionTimestamp, p.Status.Phase)
 	}
 }
 
@@ -190,8 +228,12 @@ func TestEviction_deletesThePod(t *testing.T) {
 		create(t, s, pod("default", "a"))
 		evict := func(dryRun ...string) error {
 			options := &metav1.DeleteOptions{DryRun: dryRun}
-			return c.CoreV1().Pods("default").EvictV1(ctx, &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Name: "a"}, DeleteOptions: options})
+			return c.CoreV1().Pods("default").EvictV1(ctx, &policyv1.Eviction{
+				ObjectMeta:    metav1.ObjectMeta{Name: "a"},
+				DeleteOptions: options,
+			})
 		}
+
 		if err := evict(metav1.DryRunAll); err != nil {
 			t.Fatal(err)
 		}

@@ -16,6 +16,7 @@ import (
 func TestLoad_acceptsATypedList(t *testing.T) {
 	s := harktest.Start(t)
 	create(t, s, configMap("default", "a", map[string]string{"x": "1"}), deployment("web", 1))
+
 	into := harktest.Start(t)
 	for _, path := range []string{"/api/v1/namespaces/default/configmaps", "/apis/apps/v1/deployments"} {
 		_, dump := request(t, s, http.MethodGet, path, "")
@@ -23,6 +24,7 @@ func TestLoad_acceptsATypedList(t *testing.T) {
 			t.Errorf("Load of %s = %d, %v; want 1", path, n, err)
 		}
 	}
+
 	m := configMap("default", "a", nil)
 	if err := into.Get(ctx, m); err != nil || m.Data["x"] != "1" {
 		t.Errorf("Get = %v, %v; want the data of the dump", m.Data, err)
@@ -36,7 +38,9 @@ func TestLoad_acceptsAnObjectWithItems(t *testing.T) {
 	if err := s.Register(harktest.Kind{GroupVersionKind: gvk}); err != nil {
 		t.Fatal(err)
 	}
-	n, err := s.Load(strings.NewReader(`{"apiVersion":"example.com/v1","kind":"PriceList","metadata":{"name":"a"},"items":[{"bread":3}]}`))
+
+	n, err := s.Load(strings.NewReader(
+		`{"apiVersion":"example.com/v1","kind":"PriceList","metadata":{"name":"a"},"items":[{"bread":3}]}`))
 	if err != nil || n != 1 {
 		t.Errorf("Load = %d, %v; want the one object", n, err)
 	}
@@ -65,6 +69,7 @@ func TestDirectAccess_rejectsKindsThatAreNotStored(t *testing.T) {
 	s := harktest.Start(t)
 	review := &authorizationv1.SubjectAccessReview{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
 	_, listed := harktest.List[*authorizationv1.SubjectAccessReview](s, "")
+
 	for what, err := range map[string]error{
 		"Create": s.Create(ctx, review), "Get": s.Get(ctx, review), "Preload": s.Preload(review),
 		"Delete": s.Delete(ctx, review), "List": listed,

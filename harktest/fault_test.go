@@ -21,13 +21,19 @@ import (
 func TestFault_appliesTheGivenNumberOfTimes(t *testing.T) {
 	s := harktest.Start(t)
 	maps := clientset(t, s, jsonType).CoreV1().ConfigMaps("default")
-	lift := s.Inject(harktest.Fault{Verb: "get", Resource: "configmaps", Skip: 1, Times: 2, Code: http.StatusForbidden, Message: "no"})
+	lift := s.Inject(harktest.Fault{
+		Verb: "get", Resource: "configmaps",
+		Skip: 1, Times: 2,
+		Code: http.StatusForbidden, Message: "no",
+	})
+
 	var got []string
 	for range 4 {
 		_, err := maps.Get(ctx, "a", metav1.GetOptions{})
 		got = append(got, string(apierrors.ReasonForError(err)))
 	}
 	diff(t, "answers", got, []string{"NotFound", "Forbidden", "Forbidden", "NotFound"})
+
 	lift()
 	lift() // has no further effect
 	if _, err := maps.List(ctx, metav1.ListOptions{}); err != nil {
@@ -43,7 +49,10 @@ func TestFault_matchesItsFields(t *testing.T) {
 		want  bool
 	}{
 		{harktest.Fault{}, true},
-		{harktest.Fault{Verb: "get", Resource: "deployments.apps", Namespace: "default", Name: "web", Subresource: "scale"}, true},
+		{harktest.Fault{
+			Verb: "get", Resource: "deployments.apps",
+			Namespace: "default", Name: "web", Subresource: "scale",
+		}, true},
 		{harktest.Fault{Resource: "deployments"}, true},
 		{harktest.Fault{Verb: "update"}, false},
 		{harktest.Fault{Resource: "deployments.extensions"}, false},
@@ -76,7 +85,9 @@ func TestFault_hasAReasonAndRetryAfter(t *testing.T) {
 		{harktest.Fault{Code: 500}, metav1.StatusReasonInternalError},
 		{harktest.Fault{Code: 503}, metav1.StatusReasonServiceUnavailable},
 		{harktest.Fault{Code: 504}, metav1.StatusReasonTimeout},
-		{harktest.Fault{Status: &metav1.Status{Status: "Failure", Code: 418, Reason: "Teapot", Message: "short and stout"}}, "Teapot"},
+		{harktest.Fault{Status: &metav1.Status{
+			Status: "Failure", Code: 418, Reason: "Teapot", Message: "short and stout",
+		}}, "Teapot"},
 	} {
 		lift := s.Inject(tc.fault)
 		response, err := httpClient(t, s).Get(s.URL() + "/api/v1/pods")
@@ -89,9 +100,11 @@ func TestFault_hasAReasonAndRetryAfter(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if got := status(t, string(body)); got.Reason != tc.reason || int(got.Code) != response.StatusCode {
 			t.Errorf("fault %+v = %d %+v; want %s", tc.fault, response.StatusCode, got, tc.reason)
 		}
+		// The only RetryAfter in the table is 1.5 s, which the header rounds up.
 		if want := map[bool]string{true: "2"}[tc.fault.RetryAfter > 0]; response.Header.Get("Retry-After") != want {
 			t.Errorf("fault %+v: Retry-After %q; want %q", tc.fault, response.Header.Get("Retry-After"), want)
 		}
@@ -105,11 +118,17 @@ func TestFault_hasTheMessageOfTheAPI(t *testing.T) {
 		code               int
 		method, path, want string
 	}{
-		{409, "PUT", "/a", `Operation cannot be fulfilled on configmaps "a": the object has been modified; please apply your changes to the latest version and try again`},
+		{
+			409, "PUT", "/a",
+			`Operation cannot be fulfilled on configmaps "a": the object has been modified; please apply your changes to the latest version and try again`,
+		},
 		{409, "POST", "", `configmaps "" already exists`},
 		{404, "GET", "/a", `configmaps "a" not found`},
 		{404, "GET", "", `the server could not find the requested resource (list configmaps)`},
-		{403, "GET", "/a", `configmaps "a" is forbidden: User "harktest-admin" cannot get resource "configmaps" in API group "" in the namespace "default"`},
+		{
+			403, "GET", "/a",
+			`configmaps "a" is forbidden: User "harktest-admin" cannot get resource "configmaps" in API group "" in the namespace "default"`,
+		},
 		{401, "GET", "/a", `Unauthorized`},
 	} {
 		lift := s.Inject(harktest.Fault{Code: tc.code})
@@ -125,12 +144,14 @@ func TestFault_makesRefusedAndCutConnectionsTransportErrors(t *testing.T) {
 	for _, options := range []harktest.Options{{}, {TLS: true}} {
 		s := harktest.StartWith(t, options)
 		create(t, s, configMap("default", "a", map[string]string{"x": strings.Repeat("y", 10_000)}))
+
 		lift := s.Inject(harktest.Fault{Verb: "list", Refuse: true})
 		if response, err := httpClient(t, s).Get(s.URL() + "/api/v1/configmaps"); err == nil {
 			response.Body.Close()
 			t.Errorf("TLS %v: a refused request was answered", options.TLS)
 		}
 		lift()
+
 		lift = s.Inject(harktest.Fault{Verb: "list", CutAfterBytes: 1000})
 		response, err := httpClient(t, s).Get(s.URL() + "/api/v1/configmaps")
 		if err != nil {
@@ -140,7 +161,8 @@ func TestFault_makesRefusedAndCutConnectionsTransportErrors(t *testing.T) {
 		response.Body.Close()
 		lift()
 		if len(body) != 1000 || err == nil {
-			t.Errorf("TLS %v: a body cut after 1000 bytes = %d bytes, %v; want an error", options.TLS, len(body), err)
+			t.Errorf("TLS %v: a body cut after 1000 bytes = %d bytes, %v; want an error",
+				options.TLS, len(body), err)
 		}
 	}
 }
@@ -149,11 +171,13 @@ func TestGoDown_refusesConnectionsUntilTheServerIsBack(t *testing.T) {
 	s := harktest.Start(t)
 	create(t, s, configMap("default", "a", nil))
 	client := httpClient(t, s)
+
 	up := s.GoDown()
 	_, err := client.Get(s.URL() + "/readyz") // there is no response
 	if !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("request to a server that is down = %v; want connection refused", err)
 	}
+
 	if err := up(); err != nil {
 		t.Fatal(err)
 	}
@@ -168,17 +192,21 @@ func TestFault_holdsRequestsSilentlyUntilItIsLifted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := harktest.StartWith(t, harktest.Options{InMemory: true})
 		lift := s.Inject(harktest.Fault{Verb: "create", Silent: true})
+
 		failed := make(chan error, 1)
 		go func() {
-			_, err := clientset(t, s, jsonType).CoreV1().ConfigMaps("default").Create(ctx, configMap("", "a", nil), metav1.CreateOptions{})
+			_, err := clientset(t, s, jsonType).CoreV1().ConfigMaps("default").
+				Create(ctx, configMap("", "a", nil), metav1.CreateOptions{})
 			failed <- err
 		}()
+
 		time.Sleep(time.Hour)
 		select {
 		case err := <-failed:
 			t.Errorf("a held request ended: %v", err)
 		default:
 		}
+
 		lift()
 		if err := <-failed; err == nil || apierrors.ReasonForError(err) != metav1.StatusReasonUnknown {
 			t.Errorf("a held request after the fault was lifted = %v; want a broken connection", err)
@@ -196,6 +224,7 @@ func TestRemovalDelay_removesAnObjectThatGotAFinalizerMeanwhile(t *testing.T) {
 				create(t, s, a)
 				version := a.ResourceVersion
 				w := startWatch(t, s, jsonType, metav1.ListOptions{ResourceVersion: version})
+
 				lift := s.Inject(harktest.Fault{RemovalDelay: 2 * time.Second})
 				start := time.Now()
 				deleted := make(chan error, 1)
@@ -209,11 +238,15 @@ func TestRemovalDelay_removesAnObjectThatGotAFinalizerMeanwhile(t *testing.T) {
 						deleted <- maps.Delete(ctx, "a", metav1.DeleteOptions{})
 					}
 				}()
+
+				// The deletion has found no finalizer, and is now in the middle of its
+				// pause.
 				time.Sleep(time.Second)
 				a.Finalizers = []string{"example.com/x"}
 				if _, err := maps.Update(ctx, a, metav1.UpdateOptions{}); err != nil {
 					t.Fatal(err)
 				}
+
 				want := 2 * time.Second
 				if name == "lifted" {
 					lift()
@@ -221,6 +254,9 @@ func TestRemovalDelay_removesAnObjectThatGotAFinalizerMeanwhile(t *testing.T) {
 				}
 				err := <-deleted
 				diff(t, "time of the deletion", time.Since(start), want)
+
+				// After the pause the preconditions are checked again, but not the
+				// finalizers.
 				if name == "precondition" {
 					diff(t, "reason", apierrors.ReasonForError(err), metav1.StatusReasonConflict)
 					return
@@ -228,11 +264,14 @@ func TestRemovalDelay_removesAnObjectThatGotAFinalizerMeanwhile(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				<-w.ResultChan() // the update
 				event := <-w.ResultChan()
 				last := event.Object.(metav1.Object)
-				if event.Type != "DELETED" || len(last.GetFinalizers()) != 1 || last.GetDeletionTimestamp() != nil {
-					t.Errorf("%s %v; want DELETED with the finalizer and without a deletionTimestamp", event.Type, last)
+				if event.Type != "DELETED" || len(last.GetFinalizers()) != 1 ||
+					last.GetDeletionTimestamp() != nil {
+					t.Errorf("%s %v; want DELETED with the finalizer and without a deletionTimestamp",
+						event.Type, last)
 				}
 			})
 		})
@@ -244,6 +283,7 @@ func TestRemovalDelay_respectsAFinalizerThatTheDeletionHasRead(t *testing.T) {
 	a := configMap("default", "a", nil)
 	a.Finalizers = []string{"example.com/x"}
 	create(t, s, a)
+
 	s.Inject(harktest.Fault{RemovalDelay: time.Hour})
 	request(t, s, http.MethodDelete, "/api/v1/namespaces/default/configmaps/a", "")
 	if err := s.Get(ctx, a); err != nil || a.DeletionTimestamp == nil {
@@ -257,11 +297,14 @@ func TestFault_keepsAHalfOpenWatchPastItsTimeout(t *testing.T) {
 		lift := s.Inject(harktest.Fault{Verb: "watch", Silent: true, AfterEvents: 1})
 		seconds := int64(60)
 		w := startWatch(t, s, contentType, metav1.ListOptions{TimeoutSeconds: &seconds})
+
+		// The watch falls silent after the first event, so it never delivers b.
 		create(t, s, configMap("default", "a", nil))
 		first := s.Version()
 		create(t, s, configMap("default", "b", nil))
 		time.Sleep(2 * time.Hour)
 		expect(t, w, fmt.Sprintf("ADDED a@%d", first))
+
 		lift()
 		expect(t, w, "end")
 	})
@@ -273,16 +316,19 @@ func TestFault_addsDelayAndLimitsBandwidth(t *testing.T) {
 		create(t, s, configMap("default", "a", map[string]string{"x": strings.Repeat("y", 9_000)}))
 		get := func() time.Duration {
 			start := time.Now()
-			if code, body := request(t, s, http.MethodGet, "/api/v1/namespaces/default/configmaps/a", ""); code != http.StatusOK || len(body) < 9_000 {
+			if code, body := request(t, s, http.MethodGet,
+				"/api/v1/namespaces/default/configmaps/a", ""); code != http.StatusOK || len(body) < 9_000 {
 				t.Fatalf("answer = %d, %d bytes", code, len(body))
 			}
 			return time.Since(start)
 		}
+
 		lift := s.Inject(harktest.Fault{Delay: 3 * time.Second})
 		if took := get(); took != 3*time.Second {
 			t.Errorf("delayed by 3 s: took %v", took)
 		}
 		lift()
+
 		defer s.Inject(harktest.Fault{BytesPerSecond: 1000})()
 		if took := get(); took < 9*time.Second || took > 10*time.Second {
 			t.Errorf("9 kB at 1 kB/s took %v", took)
@@ -292,7 +338,11 @@ func TestFault_addsDelayAndLimitsBandwidth(t *testing.T) {
 
 func TestFault_changesTheStreamOfAWatch(t *testing.T) {
 	yes := true
-	streaming := metav1.ListOptions{SendInitialEvents: &yes, ResourceVersionMatch: metav1.ResourceVersionMatchNotOlderThan, AllowWatchBookmarks: true}
+	streaming := metav1.ListOptions{
+		SendInitialEvents:    &yes,
+		ResourceVersionMatch: metav1.ResourceVersionMatchNotOlderThan,
+		AllowWatchBookmarks:  true,
+	}
 	inVirtualTime(t, func(t *testing.T, contentType string) {
 		for name, tc := range map[string]struct {
 			fault harktest.Fault
@@ -315,8 +365,10 @@ func TestFault_changesTheStreamOfAWatch(t *testing.T) {
 			lift := s.Inject(tc.fault)
 			w := startWatch(t, s, contentType, streaming)
 			synctest.Wait()
+
 			create(t, s, configMap("default", "c", nil), configMap("default", "d", nil))
 			time.Sleep(time.Minute)
+
 			events, ended := received(w)
 			if got := terse(events, ended); got != tc.want {
 				t.Errorf("%s: got %q; want %q (%v)", name, got, tc.want, events)
@@ -331,10 +383,14 @@ func TestFault_ignoresTheVersionOfAWatch(t *testing.T) {
 		s := harktest.StartWith(t, harktest.Options{InMemory: true})
 		create(t, s, configMap("default", "a", nil), configMap("default", "b", nil))
 		defer s.Inject(harktest.Fault{IgnoreVersion: true})()
-		w := startWatch(t, s, contentType, metav1.ListOptions{ResourceVersion: strconv.FormatUint(s.Version(), 10)})
+		w := startWatch(t, s, contentType, metav1.ListOptions{
+			ResourceVersion: strconv.FormatUint(s.Version(), 10),
+		})
 		synctest.Wait()
+
 		create(t, s, configMap("default", "c", nil))
 		time.Sleep(time.Second)
+
 		events, ended := received(w)
 		if got, want := terse(events, ended), "+a +b +c"; got != want {
 			t.Errorf("got %q; want %q (%v)", got, want, events)
@@ -342,7 +398,9 @@ func TestFault_ignoresTheVersionOfAWatch(t *testing.T) {
 	})
 }
 
-// terse shortens events to words such as "+a", "end", "mark", "ERROR410" and "closed".
+// terse shortens each event to a word: "+a" for an event of the object a, "end"
+// for the bookmark that ends the initial events, "mark" for any other bookmark,
+// and "ERROR410" for an error. It adds "closed" if the watch has ended.
 func terse(lines []string, ended bool) string {
 	var words []string
 	for _, l := range lines {
@@ -383,20 +441,27 @@ func TestRestart_breaksConnectionsAndMayForget(t *testing.T) {
 			if err := s.Change(ctx, m, func() { m.Data = map[string]string{"n": "2"} }); err != nil {
 				t.Fatal(err)
 			}
+
 			w := startWatch(t, s, contentType, metav1.ListOptions{})
 			expect(t, w, "ADDED a=2@"+m.ResourceVersion)
 			s.Restart(tc.options)
 			expect(t, w, "end")
 			if lower := s.Version() < before; lower != tc.lower {
-				t.Errorf("%+v: version went from %d to %d; want lower: %v", tc.options, before, s.Version(), tc.lower)
+				t.Errorf("%+v: version went from %d to %d; want lower: %v",
+					tc.options, before, s.Version(), tc.lower)
 			}
+
 			again := configMap("default", "a", nil)
 			if err := s.Get(ctx, again); err != nil || again.UID != m.UID || again.Data["n"] != "2" {
 				t.Errorf("%+v: the object after the restart = %+v, %v; want it kept", tc.options, again, err)
 			}
 			if v, err := strconv.ParseUint(again.ResourceVersion, 10, 64); err != nil || v > s.Version() {
-				t.Errorf("%+v: the object's version %s is above the server's %d", tc.options, again.ResourceVersion, s.Version())
+				t.Errorf("%+v: the object's version %s is above the server's %d",
+					tc.options, again.ResourceVersion, s.Version())
 			}
+
+			// After a renumbering, the old version lies in the future, so its watch is
+			// silent.
 			events, _ := received(startWatch(t, s, contentType, metav1.ListOptions{ResourceVersion: old}))
 			got := ""
 			if len(events) > 0 {

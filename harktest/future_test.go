@@ -21,10 +21,15 @@ func TestWatch_isSilentFromAFutureVersion(t *testing.T) {
 		client := kubernetes.NewForConfigOrDie(s.Config())
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer cancel()
-		w, err := client.CoreV1().ConfigMaps("").Watch(ctx, metav1.ListOptions{ResourceVersion: "5000", AllowWatchBookmarks: true})
+
+		w, err := client.CoreV1().ConfigMaps("").Watch(ctx, metav1.ListOptions{
+			ResourceVersion:     "5000",
+			AllowWatchBookmarks: true,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"}}
 		if err := s.Create(ctx, m); err != nil {
 			t.Fatal(err)

@@ -25,11 +25,13 @@ func createOwned(t *testing.T, s *harktest.Server, relations string) map[string]
 		}
 		return maps[name]
 	}
+
 	for relation := range strings.FieldsSeq(relations) {
 		owner, m := named(relation[:1]), named(relation[2:])
 		if err := s.Change(ctx, m, func() {
 			m.OwnerReferences = append(m.OwnerReferences, metav1.OwnerReference{
-				APIVersion: "v1", Kind: "ConfigMap", Name: owner.Name, UID: owner.UID, BlockOwnerDeletion: new(relation[1] == '>'),
+				APIVersion: "v1", Kind: "ConfigMap", Name: owner.Name, UID: owner.UID,
+				BlockOwnerDeletion: new(relation[1] == '>'),
 			})
 		}); err != nil {
 			t.Fatal(err)
@@ -55,16 +57,21 @@ func TestForegroundDeletion_endsForEveryOwnerGraph(t *testing.T) {
 			withStory(t, harktest.StoryOptions{}, func(t *testing.T, s *harktest.Server) {
 				maps := createOwned(t, s, tc.relations)
 				settle()
+
 				for _, name := range tc.deleted {
-					if err := s.Delete(ctx, maps[string(name)], metav1.DeleteOptions{PropagationPolicy: new(foreground)}); err != nil {
+					if err := s.Delete(ctx, maps[string(name)], metav1.DeleteOptions{
+						PropagationPolicy: new(foreground),
+					}); err != nil {
 						t.Fatal(err)
 					}
 				}
 				settle()
+
 				left, err := harktest.List[*corev1.ConfigMap](s, "default")
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				var names []string
 				for _, m := range left {
 					names = append(names, m.Name)
@@ -87,19 +94,26 @@ func TestForegroundDeletion_breaksACycleOfOwnersByUnblocking(t *testing.T) {
 	withStory(t, harktest.StoryOptions{}, func(t *testing.T, s *harktest.Server) {
 		maps := createOwned(t, s, "a>b b>a")
 		settle()
-		w, err := clientset(t, s, jsonType).CoreV1().ConfigMaps("default").Watch(ctx, metav1.ListOptions{ResourceVersion: fmt.Sprint(s.Version())})
+
+		w, err := clientset(t, s, jsonType).CoreV1().ConfigMaps("default").
+			Watch(ctx, metav1.ListOptions{ResourceVersion: fmt.Sprint(s.Version())})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer w.Stop()
-		if err := s.Delete(ctx, maps["a"], metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationForeground)}); err != nil {
+
+		if err := s.Delete(ctx, maps["a"], metav1.DeleteOptions{
+			PropagationPolicy: new(metav1.DeletePropagationForeground),
+		}); err != nil {
 			t.Fatal(err)
 		}
+
 		var got []string
 		for len(got) < 4 {
 			e := <-w.ResultChan()
 			m := e.Object.(*corev1.ConfigMap)
-			got = append(got, fmt.Sprintf("%s %s %v blocks %v", e.Type, m.Name, m.Finalizers, *m.OwnerReferences[0].BlockOwnerDeletion))
+			got = append(got, fmt.Sprintf("%s %s %v blocks %v",
+				e.Type, m.Name, m.Finalizers, *m.OwnerReferences[0].BlockOwnerDeletion))
 		}
 		diff(t, "events", got, []string{
 			"MODIFIED a [foregroundDeletion] blocks true",
@@ -118,13 +132,17 @@ func TestForegroundDeletion_goesOnWhenADependentIsSetFree(t *testing.T) {
 		if err := s.Change(ctx, b, func() { b.Finalizers = []string{"example.com/held"} }); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.Delete(ctx, maps["a"], metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationForeground)}); err != nil {
+
+		if err := s.Delete(ctx, maps["a"], metav1.DeleteOptions{
+			PropagationPolicy: new(metav1.DeletePropagationForeground),
+		}); err != nil {
 			t.Fatal(err)
 		}
 		settle()
 		if err := s.Get(ctx, maps["a"]); err != nil {
 			t.Fatalf("the owner: %v; want it to wait", err)
 		}
+
 		if err := s.Change(ctx, b, func() { b.OwnerReferences = nil }); err != nil {
 			t.Fatal(err)
 		}
@@ -137,23 +155,35 @@ func TestForegroundDeletion_goesOnWhenADependentIsSetFree(t *testing.T) {
 
 func TestDeployment_hasPodsAndEventsDespiteALongName(t *testing.T) {
 	withStory(t, harktest.StoryOptions{}, func(t *testing.T, s *harktest.Server) {
+		// A name may have 253 characters. The first two lengths leave no room for
+		// the hash that the name of a ReplicaSet ends with.
 		for _, length := range []int{253, 245, 100} {
 			d := deployment("web", 1)
 			d.Name = strings.Repeat("d", length)
 			create(t, s, d)
 			settle()
+
 			sets, err := harktest.List[*appsv1.ReplicaSet](s, "default")
-			if err != nil || len(sets) != 1 || len(sets[0].Name) > 253 || !strings.HasSuffix(sets[0].Name, "-"+sets[0].Labels[appsv1.DefaultDeploymentUniqueLabelKey]) {
-				t.Fatalf("replica sets of a name of %d characters = %v, %v; want one with its hash", length, sets, err)
+			if err != nil || len(sets) != 1 || len(sets[0].Name) > 253 ||
+				!strings.HasSuffix(sets[0].Name, "-"+sets[0].Labels[appsv1.DefaultDeploymentUniqueLabelKey]) {
+				t.Fatalf("replica sets of a name of %d characters = %v, %v; want one with its hash",
+					length, sets, err)
 			}
+
 			pods, err := harktest.List[*corev1.Pod](s, "default")
 			if err != nil || len(pods) != 1 || len(pods[0].Name) != 63 {
 				t.Fatalf("%d pods of a name of %d characters, %v; want one of 63", len(pods), length, err)
 			}
-			if err := s.Get(ctx, d); err != nil || d.Status.AvailableReplicas != 1 || len(d.Status.Conditions) == 0 {
-				t.Errorf("status of a name of %d characters = %+v, %v; want it available", length, d.Status, err)
+
+			if err := s.Get(ctx, d); err != nil ||
+				d.Status.AvailableReplicas != 1 || len(d.Status.Conditions) == 0 {
+				t.Errorf("status of a name of %d characters = %+v, %v; want it available",
+					length, d.Status, err)
 			}
-			if err := s.Delete(ctx, d, metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)}); err != nil {
+
+			if err := s.Delete(ctx, d, metav1.DeleteOptions{
+				PropagationPolicy: new(metav1.DeletePropagationBackground),
+			}); err != nil {
 				t.Fatal(err)
 			}
 			settle()
@@ -170,6 +200,7 @@ func TestDeployment_showsWhyItHasNoReplicaSet(t *testing.T) {
 			t.Fatal(err)
 		}
 		settle()
+
 		d = deployment("web", 1)
 		if err := s.Get(ctx, d); err != nil {
 			t.Fatal(err)
@@ -179,8 +210,10 @@ func TestDeployment_showsWhyItHasNoReplicaSet(t *testing.T) {
 			got = append(got, fmt.Sprintf("%s %s %s", c.Type, c.Status, c.Reason))
 		}
 		diff(t, "conditions", got, []string{"Progressing False ReplicaSetCreateError"})
+
 		events, err := harktest.List[*corev1.Event](s, "default")
-		if err != nil || len(events) != 1 || events[0].Reason != "ReplicaSetCreateError" || events[0].InvolvedObject.Kind != "Deployment" {
+		if err != nil || len(events) != 1 ||
+			events[0].Reason != "ReplicaSetCreateError" || events[0].InvolvedObject.Kind != "Deployment" {
 			t.Errorf("Events = %v, %v; want one ReplicaSetCreateError", events, err)
 		}
 	})

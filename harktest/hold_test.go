@@ -27,7 +27,11 @@ var waits = []wait{
 	{name: "bandwidth", fault: harktest.Fault{BytesPerSecond: 1}},
 	{name: "watch", query: "?watch=1&timeoutSeconds=3600000"},
 	{name: "slow watch", fault: harktest.Fault{BytesPerSecond: 1}, query: "?watch=1&timeoutSeconds=3600000"},
-	{name: "half-open watch", fault: harktest.Fault{Silent: true, AfterEvents: 1}, query: "?watch=1&timeoutSeconds=3600000"},
+	{
+		name:  "half-open watch",
+		fault: harktest.Fault{Silent: true, AfterEvents: 1},
+		query: "?watch=1&timeoutSeconds=3600000",
+	},
 	{name: "unread list", large: true},
 }
 
@@ -51,20 +55,27 @@ func waitingTransport(t *testing.T, s *harktest.Server, http2 bool) *http.Transp
 	return transport
 }
 
-// endsWait makes a request wait, ends the wait, and checks that no request is in flight.
-func endsWait(t *testing.T, o harktest.Options, w wait, http2 bool, body, end string, settled func(inFlight func() int, want int)) {
+// endsWait makes a request wait, ends the wait, and checks that no request is in
+// flight. It leaves the checks to settled, because they differ between real and
+// virtual time.
+func endsWait(
+	t *testing.T, o harktest.Options, w wait, http2 bool, body, end string,
+	settled func(inFlight func() int, want int),
+) {
 	t.Helper()
 	s, err := harktest.New(o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
+
 	size := 100
 	if w.large {
 		size = 8 << 20 // exceeds the buffers of a connection
 	}
 	for i := range 8 { // a ConfigMap is limited to 1 MiB
-		create(t, s, configMap("default", fmt.Sprintf("a%d", i), map[string]string{"x": strings.Repeat("y", size/8)}))
+		create(t, s, configMap("default", fmt.Sprintf("a%d", i),
+			map[string]string{"x": strings.Repeat("y", size/8)}))
 	}
 	s.Inject(w.fault)
 
@@ -74,11 +85,13 @@ func endsWait(t *testing.T, o harktest.Options, w wait, http2 bool, body, end st
 	if body != "" && w.query == "" && !w.large {
 		method = http.MethodPost
 	}
-	r, err := http.NewRequestWithContext(ctx, method, s.URL()+"/api/v1/namespaces/default/configmaps"+w.query, strings.NewReader(body))
+	r, err := http.NewRequestWithContext(ctx, method,
+		s.URL()+"/api/v1/namespaces/default/configmaps"+w.query, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
 	r.Header.Set("Content-Type", jsonType)
+
 	transport := waitingTransport(t, s, http2)
 	answered := make(chan struct{})
 	go func() {
@@ -94,6 +107,7 @@ func endsWait(t *testing.T, o harktest.Options, w wait, http2 bool, body, end st
 		}
 		response.Body.Close()
 	}()
+
 	inFlight := func() (n int) {
 		for _, r := range s.Requests() {
 			if !r.Ended {
@@ -102,17 +116,21 @@ func endsWait(t *testing.T, o harktest.Options, w wait, http2 bool, body, end st
 		}
 		return n
 	}
+
 	eventually(t, func() bool { return len(s.Requests()) == 1 })
 	settled(inFlight, 1)
 	ends[end](s, leave)
 	settled(inFlight, 0)
+
 	leave()
 	<-answered
 	transport.CloseIdleConnections()
 	s.Close()
 }
 
-// everyWait calls test for all combinations.
+// everyWait calls test for each combination of a wait, a protocol, a request
+// body and a way to end the wait. The largest body exceeds the server's limit of
+// 3 MiB.
 func everyWait(t *testing.T, test func(t *testing.T, w wait, http2 bool, body, end string)) {
 	const object = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"b"}}`
 	for _, w := range waits {
@@ -122,7 +140,8 @@ func everyWait(t *testing.T, test func(t *testing.T, w wait, http2 bool, body, e
 					continue // same as another case
 				}
 				for end := range ends {
-					t.Run(fmt.Sprintf("%s HTTP2 %v body %d %s", w.name, http2, len(body), end), func(t *testing.T) {
+					t.Run(fmt.Sprintf("%s HTTP2 %v body %d %s",
+						w.name, http2, len(body), end), func(t *testing.T) {
 						test(t, w, http2, body, end)
 					})
 				}
@@ -148,12 +167,13 @@ func TestServer_endsEveryWaitWithItsConnection(t *testing.T) {
 func TestInMemory_endsEveryWaitWithItsConnection(t *testing.T) {
 	everyWait(t, func(t *testing.T, w wait, http2 bool, body, end string) {
 		synctest.Test(t, func(t *testing.T) {
-			endsWait(t, harktest.Options{InMemory: true}, w, http2, body, end, func(inFlight func() int, want int) {
-				synctest.Wait()
-				if got := inFlight(); got != want {
-					t.Errorf("%d requests are in flight; want %d", got, want)
-				}
-			})
+			endsWait(t, harktest.Options{InMemory: true}, w, http2, body, end,
+				func(inFlight func() int, want int) {
+					synctest.Wait()
+					if got := inFlight(); got != want {
+						t.Errorf("%d requests are in flight; want %d", got, want)
+					}
+				})
 		})
 	})
 }

@@ -29,6 +29,7 @@ func TestServer_letsClientGoInformersSyncAndFollow(t *testing.T) {
 				for i := range 20 {
 					create(t, s, pod("default", fmt.Sprintf("p-%d", i)))
 				}
+
 				followWithInformer(t, s, clientset(t, s, contentType))
 				checkStreamed(t, s, streaming)
 			})
@@ -36,6 +37,8 @@ func TestServer_letsClientGoInformersSyncAndFollow(t *testing.T) {
 	}
 }
 
+// followWithInformer checks that an informer of client-go sees the server's 20
+// pods, and then a creation, a deletion and a change.
 func followWithInformer(t *testing.T, s *harktest.Server, client kubernetes.Interface) {
 	t.Helper()
 	factory := informers.NewSharedInformerFactory(client, 0)
@@ -45,6 +48,7 @@ func followWithInformer(t *testing.T, s *harktest.Server, client kubernetes.Inte
 	defer close(stop)
 	factory.Start(stop)
 	factory.WaitForCacheSync(stop)
+
 	check := func(what string, want int) {
 		t.Helper()
 		synctest.Wait()
@@ -54,12 +58,15 @@ func followWithInformer(t *testing.T, s *harktest.Server, client kubernetes.Inte
 		}
 	}
 	check("after the sync", 20)
+
 	create(t, s, pod("kube-system", "more"))
 	check("after a creation", 21)
+
 	if err := s.Delete(ctx, pod("default", "p-3")); err != nil {
 		t.Fatal(err)
 	}
 	check("after a deletion", 20)
+
 	p := pod("default", "p-4")
 	if err := s.Change(ctx, p, func() { p.Labels = map[string]string{"x": "y"} }); err != nil {
 		t.Fatal(err)
@@ -83,6 +90,7 @@ func checkStreamed(t *testing.T, s *harktest.Server, streaming bool) {
 			streams++
 		}
 	}
+
 	if (lists == 0) != streaming || (streams > 0) != streaming {
 		t.Errorf("%d lists and %d streaming lists with streaming %v", lists, streams, streaming)
 	}
@@ -116,11 +124,15 @@ func TestServer_letsDynamicAndMetadataInformersSync(t *testing.T) {
 		metadataFactory.Start(stop)
 		metadataFactory.WaitForCacheSync(stop)
 
-		for what, lister := range map[string]cache.GenericLister{"dynamic": whole.Lister(), "metadata": names.Lister()} {
+		for what, lister := range map[string]cache.GenericLister{
+			"dynamic":  whole.Lister(),
+			"metadata": names.Lister(),
+		} {
 			if _, err := lister.ByNamespace("default").Get("a"); err != nil {
 				t.Errorf("%s informer: %v", what, err)
 			}
 		}
+
 		close(stop)
 		dynamicFactory.Shutdown()
 		metadataFactory.Shutdown()

@@ -29,11 +29,15 @@ func TestNew_rejectsInvalidOptions(t *testing.T) {
 		if err == nil {
 			s.Close()
 		}
-		if err == nil || !strings.HasPrefix(err.Error(), "harktest: ") || !strings.Contains(err.Error(), field) {
+		if err == nil || !strings.HasPrefix(err.Error(), "harktest: ") ||
+			!strings.Contains(err.Error(), field) {
 			t.Errorf("New with a wrong %s = %v; want an error that names it", field, err)
 		}
 	}
-	if err := harktest.Start(t).RunStory(t.Context(), harktest.StoryOptions{Nodes: -1}); err == nil || !strings.Contains(err.Error(), "Nodes is -1") {
+
+	if err := harktest.Start(t).RunStory(t.Context(), harktest.StoryOptions{
+		Nodes: -1,
+	}); err == nil || !strings.Contains(err.Error(), "Nodes is -1") {
 		t.Errorf("RunStory with -1 nodes = %v; want an error that names Nodes", err)
 	}
 }
@@ -45,6 +49,7 @@ func TestStartVersion_mayBeHigh(t *testing.T) {
 	if s.Version() <= before || before <= 1<<62 {
 		t.Errorf("versions go from %d to %d; want them to rise", before, s.Version())
 	}
+
 	defer func() {
 		if got := fmt.Sprint(recover()); !strings.Contains(got, "StartVersion") {
 			t.Errorf("Restart from a version that overflows: %v; want a panic that names StartVersion", got)
@@ -80,6 +85,7 @@ func TestInject_panicsOnAnInvalidFault(t *testing.T) {
 			s.Inject(f)
 		}()
 	}
+
 	if code, body := request(t, s, http.MethodGet, "/api/v1/namespaces/default", ""); code != http.StatusOK {
 		t.Errorf("a request after them = %d %s; want no active fault", code, body)
 	}
@@ -97,6 +103,7 @@ func TestFault_makesAStatusWithoutACodeAnInternalError(t *testing.T) {
 		query := map[bool]string{true: "?watch=1"}[f.Verb == "watch" || f.EventError]
 		code, body := request(t, s, http.MethodGet, "/api/v1/pods"+query, "")
 		lift()
+
 		want := http.StatusInternalServerError
 		if f.EventError {
 			want = http.StatusOK
@@ -105,8 +112,10 @@ func TestFault_makesAStatusWithoutACodeAnInternalError(t *testing.T) {
 			t.Errorf("%+v: %d %s; want %d with code 500 and the reason", f, code, body, want)
 		}
 	}
+
 	defer s.Inject(harktest.Fault{Code: http.StatusTeapot, Status: &metav1.Status{Reason: "Teapot"}})()
-	if code, body := request(t, s, http.MethodGet, "/api/v1/pods", ""); code != http.StatusTeapot || !strings.Contains(body, `"code":418`) {
+	if code, body := request(t, s, http.MethodGet, "/api/v1/pods", ""); code != http.StatusTeapot ||
+		!strings.Contains(body, `"code":418`) {
 		t.Errorf("a Status without a code and a Fault with one: %d %s; want 418", code, body)
 	}
 }

@@ -36,11 +36,13 @@ func TestStory_showsTheLifeOfAPodToKubectl(t *testing.T) {
 	other := pod("default", "other")
 	other.Spec.NodeName = "elsewhere" // the story ignores pods with a node
 	create(t, s, other)
+
 	dir := t.TempDir()
 	config := filepath.Join(dir, "kubeconfig")
 	if err := s.WriteKubeconfig(config); err != nil {
 		t.Fatal(err)
 	}
+
 	c, cancel := context.WithTimeout(t.Context(), kubectlTimeout)
 	defer cancel()
 	command := func(arguments ...string) *exec.Cmd {
@@ -48,6 +50,7 @@ func TestStory_showsTheLifeOfAPodToKubectl(t *testing.T) {
 		cmd.Env = append(os.Environ(), "HOME="+dir)
 		return cmd
 	}
+
 	watch := command("get", "pods", "-w", "--output-watch-events")
 	out, err := watch.StdoutPipe()
 	if err != nil {
@@ -56,10 +59,14 @@ func TestStory_showsTheLifeOfAPodToKubectl(t *testing.T) {
 	if err := watch.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	then := map[int][]string{ // the command to run after a number of output lines
 		2: {"run", "tmp", "--image=nginx:1.27"}, // kubectl has listed, and gets all later changes
 		5: {"delete", "pod", "tmp"},             // after the pod is running
 	}
+
+	// Keep the first four columns of the eight expected lines. The later columns
+	// include the age, which varies.
 	var got []string
 	for lines := bufio.NewScanner(out); len(got) < 8 && lines.Scan(); {
 		got = append(got, strings.Join(strings.Fields(lines.Text())[:4], " "))
@@ -69,10 +76,18 @@ func TestStory_showsTheLifeOfAPodToKubectl(t *testing.T) {
 			}
 		}
 	}
+
 	cancel()
 	_ = watch.Wait() // the process was killed
+
 	diff(t, "output of kubectl get pods -w", got, []string{
-		"EVENT NAME READY STATUS", "ADDED other 0/1 Pending", "ADDED tmp 0/1 Pending", "MODIFIED tmp 0/1 Pending", "MODIFIED tmp 1/1 Running",
-		"MODIFIED tmp 1/1 Terminating", "MODIFIED tmp 1/1 Terminating", "DELETED tmp 1/1 Terminating",
+		"EVENT NAME READY STATUS",
+		"ADDED other 0/1 Pending",
+		"ADDED tmp 0/1 Pending",
+		"MODIFIED tmp 0/1 Pending",
+		"MODIFIED tmp 1/1 Running",
+		"MODIFIED tmp 1/1 Terminating",
+		"MODIFIED tmp 1/1 Terminating",
+		"DELETED tmp 1/1 Terminating",
 	})
 }

@@ -61,7 +61,12 @@ func httpClient(t *testing.T, s *harktest.Server) *http.Client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	transport := &http.Transport{TLSClientConfig: tlsConfig, ForceAttemptHTTP2: true, DialContext: s.Config().Dial}
+
+	transport := &http.Transport{
+		TLSClientConfig:   tlsConfig,
+		ForceAttemptHTTP2: true,
+		DialContext:       s.Config().Dial,
+	}
 	t.Cleanup(transport.CloseIdleConnections)
 	return &http.Client{Transport: transport}
 }
@@ -76,6 +81,7 @@ func create(t *testing.T, s *harktest.Server, objects ...harktest.Object) {
 }
 
 // request sends one raw request and returns the status code and the body.
+// headers has names and values in turn.
 func request(t *testing.T, s *harktest.Server, method, path, body string, headers ...string) (int, string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, s.URL()+path, strings.NewReader(body))
@@ -88,11 +94,13 @@ func request(t *testing.T, s *harktest.Server, method, path, body string, header
 			r.Host = headers[i+1]
 		}
 	}
+
 	response, err := httpClient(t, s).Do(r)
 	if err != nil {
 		t.Fatalf("%s %s: %v", method, path, err)
 	}
 	defer response.Body.Close()
+
 	data, err := io.ReadAll(response.Body)
 	if err != nil {
 		t.Fatalf("%s %s: body: %v", method, path, err)

@@ -17,17 +17,25 @@ func TestPutAndDrop_skipValidation(t *testing.T) {
 	now := metav1.Now()
 	dying := func(phase corev1.PodPhase) *corev1.Pod {
 		return &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "new", Name: "p", UID: "u", DeletionTimestamp: &now, Finalizers: []string{"example.com/x"}},
-			Status:     corev1.PodStatus{Phase: phase},
+			ObjectMeta: metav1.ObjectMeta{
+				Namespace:         "new",
+				Name:              "p",
+				UID:               "u",
+				DeletionTimestamp: &now,
+				Finalizers:        []string{"example.com/x"},
+			},
+			Status: corev1.PodStatus{Phase: phase},
 		}
 	}
+
 	var versions []string
 	for _, phase := range []corev1.PodPhase{corev1.PodPending, corev1.PodRunning} {
 		if err := server.Put(dying(phase)); err != nil {
 			t.Fatal(err)
 		}
 		got := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "new", Name: "p"}}
-		if err := server.Get(t.Context(), got); err != nil || got.Status.Phase != phase || got.UID != "u" || got.DeletionTimestamp == nil {
+		if err := server.Get(t.Context(), got); err != nil ||
+			got.Status.Phase != phase || got.UID != "u" || got.DeletionTimestamp == nil {
 			t.Errorf("%v, %v; want the stored object in phase %s", got, err, phase)
 		}
 		versions = append(versions, got.ResourceVersion)
@@ -35,6 +43,8 @@ func TestPutAndDrop_skipValidation(t *testing.T) {
 	if versions[0] == versions[1] {
 		t.Errorf("one version for two states: %v", versions)
 	}
+
+	// Dropping an object that is already gone is no error.
 	gone := dying("")
 	for range 2 {
 		if err := server.Drop(gone); err != nil {

@@ -18,7 +18,12 @@ import (
 )
 
 func TestServer_answersOverEveryProtocol(t *testing.T) {
-	for name, o := range map[string]harktest.Options{"plain": {}, "TLS": {TLS: true}, "in memory": {InMemory: true}, "in memory with TLS": {InMemory: true, TLS: true}} {
+	for name, o := range map[string]harktest.Options{
+		"plain":              {},
+		"TLS":                {TLS: true},
+		"in memory":          {InMemory: true},
+		"in memory with TLS": {InMemory: true, TLS: true},
+	} {
 		t.Run(name, func(t *testing.T) {
 			server := harktest.StartWith(t, o)
 			client := clientset(t, server, "application/json")
@@ -30,12 +35,15 @@ func TestServer_answersOverEveryProtocol(t *testing.T) {
 	}
 }
 
-func TestInMemory_closesTheConnectionOfAWatch(t *testing.T) { // or else Go 1.27 hangs in virtual time
+// If the connection of a watch were kept for reuse, Go 1.27 would hang in
+// virtual time.
+func TestInMemory_closesTheConnectionOfAWatch(t *testing.T) {
 	server := harktest.StartWith(t, harktest.Options{InMemory: true})
 	client, err := rest.HTTPClientFor(server.Config())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for query, wantsClose := range map[string]bool{"": false, "?watch=true": true} {
 		response, err := client.Get(server.URL() + "/api/v1/pods" + query)
 		if err != nil {
@@ -54,6 +62,7 @@ func TestServer_speaksUnencryptedHTTP2(t *testing.T) {
 	protocols.SetUnencryptedHTTP2(true)
 	transport := &http.Transport{Protocols: protocols}
 	defer transport.CloseIdleConnections()
+
 	response, err := (&http.Client{Transport: transport}).Get(server.URL() + "/readyz")
 	if err != nil {
 		t.Fatal(err)
@@ -83,16 +92,19 @@ func TestWriteKubeconfig_leadsToTheServer(t *testing.T) {
 		if err := server.WriteKubeconfig(path); err != nil {
 			t.Fatal(err)
 		}
+
 		info, err := os.Stat(path)
 		if err != nil || info.Mode().Perm() != 0o600 {
 			t.Errorf("kubeconfig's mode = %v, %v; want 0600", info.Mode(), err)
 		}
+
 		config, err := clientcmd.BuildConfigFromFlags("", path)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if config.Host != server.URL() || string(config.CAData) != string(server.Config().CAData) {
-			t.Errorf("TLS %v: kubeconfig leads to %s with %d bytes of CA; want %s", tls, config.Host, len(config.CAData), server.URL())
+			t.Errorf("TLS %v: kubeconfig leads to %s with %d bytes of CA; want %s",
+				tls, config.Host, len(config.CAData), server.URL())
 		}
 	}
 }
@@ -107,9 +119,12 @@ func TestClose_endsRequestsInFlightAndMayBeRepeated(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// The loop ends only if Close has ended the watch.
 	server.Close()
 	for range watch.ResultChan() {
 	}
+
 	server.Close()
 	if _, err := client.CoreV1().Pods("").List(context.Background(), metav1.ListOptions{}); err == nil {
 		t.Error("a closed server answered a list")
@@ -128,12 +143,16 @@ func TestServer_hasTheNamespacesOfEveryCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var names []string
 	for _, n := range list {
 		names = append(names, fmt.Sprintf("%s %s %v", n.Name, n.Status.Phase, n.Spec.Finalizers))
 	}
 	diff(t, "namespaces", names, []string{
-		"default Active [kubernetes]", "kube-node-lease Active [kubernetes]", "kube-public Active [kubernetes]", "kube-system Active [kubernetes]",
+		"default Active [kubernetes]",
+		"kube-node-lease Active [kubernetes]",
+		"kube-public Active [kubernetes]",
+		"kube-system Active [kubernetes]",
 	})
 }
 
@@ -141,16 +160,24 @@ func TestRequests_returnsTheLatestRequests(t *testing.T) {
 	server := harktest.StartWith(t, harktest.Options{RequestLimit: 2})
 	client := clientset(t, server, "application/json")
 	ctx := context.Background()
+
 	_, _ = client.CoreV1().Nodes().Get(ctx, "forgotten", metav1.GetOptions{})
 	_, _ = client.CoreV1().Pods("default").List(ctx, metav1.ListOptions{Limit: 7})
-	if _, err := client.CoreV1().Pods("default").UpdateStatus(ctx, pod("default", "a"), metav1.UpdateOptions{}); !apierrors.IsNotFound(err) {
+	if _, err := client.CoreV1().Pods("default").UpdateStatus(ctx, pod("default", "a"),
+		metav1.UpdateOptions{}); !apierrors.IsNotFound(err) {
 		t.Fatalf("UpdateStatus of a missing pod = %v; want NotFound", err)
 	}
+
 	var got []string
 	for _, r := range server.Requests() {
-		got = append(got, fmt.Sprintf("%s %s %s/%s/%s limit=%s %d", r.Verb, r.Resource, r.Namespace, r.Name, r.Subresource, r.Query.Get("limit"), r.Code))
+		got = append(got, fmt.Sprintf("%s %s %s/%s/%s limit=%s %d",
+			r.Verb, r.Resource, r.Namespace, r.Name, r.Subresource, r.Query.Get("limit"), r.Code))
 	}
-	diff(t, "requests", got, []string{"list pods default// limit=7 200", "update pods default/a/status limit= 404"})
+	diff(t, "requests", got, []string{
+		"list pods default// limit=7 200",
+		"update pods default/a/status limit= 404",
+	})
+
 	server.ForgetRequests()
 	if n := len(server.Requests()); n != 0 {
 		t.Errorf("requests after ForgetRequests = %d; want 0", n)

@@ -34,7 +34,9 @@ func podLine(p *corev1.Pod) string {
 			ready++
 		}
 	}
-	line := fmt.Sprintf("%s %s %s %d/%d", p.Status.Phase, p.Spec.NodeName, p.Status.PodIP, ready, len(p.Spec.Containers))
+
+	line := fmt.Sprintf("%s %s %s %d/%d",
+		p.Status.Phase, p.Spec.NodeName, p.Status.PodIP, ready, len(p.Spec.Containers))
 	if p.DeletionTimestamp != nil {
 		line += " terminating"
 	}
@@ -48,16 +50,20 @@ func TestStory_schedulesStartsAndStopsAPod(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer w.Stop()
+
 		start := time.Now()
 		var got []string
 		next := func() {
 			e := <-w.ResultChan()
-			got = append(got, fmt.Sprintf("%v %s %s", time.Since(start), e.Type, podLine(e.Object.(*corev1.Pod))))
+			got = append(got, fmt.Sprintf("%v %s %s",
+				time.Since(start), e.Type, podLine(e.Object.(*corev1.Pod))))
 		}
+
 		create(t, s, pod("default", "tmp"))
 		next()
 		next()
 		next()
+
 		start = time.Now()
 		if err := s.Delete(ctx, pod("default", "tmp")); err != nil {
 			t.Fatal(err)
@@ -65,6 +71,7 @@ func TestStory_schedulesStartsAndStopsAPod(t *testing.T) {
 		next()
 		next()
 		next()
+
 		diff(t, "the pod's life", got, []string{
 			"0s ADDED Pending   0/1",
 			"200ms MODIFIED Pending node-1  0/1",
@@ -73,6 +80,7 @@ func TestStory_schedulesStartsAndStopsAPod(t *testing.T) {
 			"500ms MODIFIED Running node-1 10.244.0.1 1/1 terminating", // with a grace period of 0
 			"500ms DELETED Running node-1 10.244.0.1 1/1 terminating",
 		})
+
 		events, err := harktest.List[*corev1.Event](s, "default")
 		if err != nil || len(events) != 5 {
 			t.Errorf("%d Events, %v; want Scheduled, Pulled, Created, Started, Killing", len(events), err)
@@ -81,11 +89,17 @@ func TestStory_schedulesStartsAndStopsAPod(t *testing.T) {
 }
 
 func TestStoryOptions_setDelaysAndNodes(t *testing.T) {
-	withStory(t, harktest.StoryOptions{Nodes: 3, ScheduleDelay: time.Hour, StartDelay: time.Minute, StopDelay: time.Second}, func(t *testing.T, s *harktest.Server) {
+	withStory(t, harktest.StoryOptions{
+		Nodes:         3,
+		ScheduleDelay: time.Hour,
+		StartDelay:    time.Minute,
+		StopDelay:     time.Second,
+	}, func(t *testing.T, s *harktest.Server) {
 		for i := range 3 {
 			create(t, s, pod("default", fmt.Sprint(i)))
 		}
 		time.Sleep(time.Hour + time.Minute + time.Millisecond)
+
 		nodes := map[string]bool{}
 		pods, err := harktest.List[*corev1.Pod](s, "default")
 		if err != nil {
@@ -129,40 +143,54 @@ func TestStory_scalesAndRollsOutADeployment(t *testing.T) {
 			if err := s.Get(ctx, d); err != nil {
 				t.Fatal(err)
 			}
-			got := fmt.Sprint(d.Status.Replicas, d.Status.ReadyReplicas, d.Status.UpdatedReplicas, d.Status.AvailableReplicas, d.Status.ObservedGeneration == d.Generation)
+
+			got := fmt.Sprint(d.Status.Replicas, d.Status.ReadyReplicas, d.Status.UpdatedReplicas,
+				d.Status.AvailableReplicas, d.Status.ObservedGeneration == d.Generation)
 			if want := fmt.Sprint(replicas, replicas, replicas, replicas, true); got != want {
 				t.Errorf("%s: status %s; want %s", what, got, want)
 			}
+
 			pods, err := harktest.List[*corev1.Pod](s, "default")
 			if err != nil || len(pods) != int(replicas) {
 				t.Errorf("%s: %d pods, %v; want %d", what, len(pods), err, replicas)
 			}
 			for _, p := range pods {
 				if p.Spec.Containers[0].Image != image || p.Status.Phase != corev1.PodRunning {
-					t.Errorf("%s: pod %s has %s and is %s; want %s, Running", what, p.Name, p.Spec.Containers[0].Image, p.Status.Phase, image)
+					t.Errorf("%s: pod %s has %s and is %s; want %s, Running",
+						what, p.Name, p.Spec.Containers[0].Image, p.Status.Phase, image)
 				}
 			}
 		}
+
 		check("created", 2, "nginx:1.27")
+
 		if err := s.Change(ctx, d, func() { *d.Spec.Replicas = 3 }); err != nil {
 			t.Fatal(err)
 		}
 		check("scaled up", 3, "nginx:1.27")
-		if err := s.Change(ctx, d, func() { d.Spec.Template.Spec.Containers[0].Image = "nginx:2" }); err != nil {
+
+		if err := s.Change(ctx, d, func() {
+			d.Spec.Template.Spec.Containers[0].Image = "nginx:2"
+		}); err != nil {
 			t.Fatal(err)
 		}
 		check("rolled out", 3, "nginx:2")
+
 		if err := s.Change(ctx, d, func() { *d.Spec.Replicas = 1 }); err != nil {
 			t.Fatal(err)
 		}
 		check("scaled down", 1, "nginx:2")
+
 		if err := s.Delete(ctx, pod("default", livePods(t, s, "default")[0])); err != nil {
 			t.Fatal(err)
 		}
 		check("a pod deleted", 1, "nginx:2")
+
 		// Going back to an earlier template, as kubectl rollout undo does, makes a new revision.
 		for i, image := range []string{"nginx:2", "nginx:1.27", "nginx:2"} {
-			if err := s.Change(ctx, d, func() { d.Spec.Template.Spec.Containers[0].Image = image }); err != nil {
+			if err := s.Change(ctx, d, func() {
+				d.Spec.Template.Spec.Containers[0].Image = image
+			}); err != nil {
 				t.Fatal(err)
 			}
 			check("rolled back", 1, image)
@@ -175,17 +203,21 @@ func TestStory_scalesAndRollsOutADeployment(t *testing.T) {
 
 func TestStory_deletesOwnedObjectsWithTheirOwners(t *testing.T) {
 	for policy, want := range map[metav1.DeletionPropagation]int{
-		metav1.DeletePropagationBackground: 0, metav1.DeletePropagationForeground: 0, metav1.DeletePropagationOrphan: 2,
+		metav1.DeletePropagationBackground: 0,
+		metav1.DeletePropagationForeground: 0,
+		metav1.DeletePropagationOrphan:     2,
 	} {
 		t.Run(string(policy), func(t *testing.T) {
 			withStory(t, harktest.StoryOptions{}, func(t *testing.T, s *harktest.Server) {
 				d := deployment("web", 2)
 				create(t, s, d)
 				settle()
+
 				if err := s.Delete(ctx, d, metav1.DeleteOptions{PropagationPolicy: &policy}); err != nil {
 					t.Fatal(err)
 				}
 				settle()
+
 				if err := s.Get(ctx, d); !apierrors.IsNotFound(err) {
 					t.Errorf("the owner: %v; want NotFound", err)
 				}
@@ -207,8 +239,11 @@ func TestStory_deletesOwnedObjectsWithTheirOwners(t *testing.T) {
 func TestStory_collectsAnObjectOfAMissingOwner(t *testing.T) {
 	withStory(t, harktest.StoryOptions{}, func(t *testing.T, s *harktest.Server) {
 		m := configMap("default", "a", nil)
-		m.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "ConfigMap", Name: "b", UID: "gone"}}
+		m.OwnerReferences = []metav1.OwnerReference{
+			{APIVersion: "v1", Kind: "ConfigMap", Name: "b", UID: "gone"},
+		}
 		create(t, s, m)
+
 		settle()
 		if err := s.Get(ctx, m); !apierrors.IsNotFound(err) {
 			t.Errorf("Get = %v; want NotFound", err)
@@ -256,12 +291,17 @@ func TestStory_noticesADeletionAfterFallingBehind(t *testing.T) {
 func TestStory_emptiesADeletedNamespace(t *testing.T) {
 	withStory(t, harktest.StoryOptions{}, func(t *testing.T, s *harktest.Server) {
 		n := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "x"}}
-		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "x", Name: "c", Finalizers: []string{"kubernetes.io/pvc-protection"}}}
+		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
+			Namespace:  "x",
+			Name:       "c",
+			Finalizers: []string{"kubernetes.io/pvc-protection"},
+		}}
 		create(t, s, n, configMap("x", "a", nil), pod("x", "p"), claim)
 		d := deployment("web", 2)
 		d.Namespace = "x"
 		create(t, s, d)
 		settle()
+
 		if err := s.Delete(ctx, n); err != nil {
 			t.Fatal(err)
 		}
@@ -280,9 +320,11 @@ func TestRunStory_endsWithItsContext(t *testing.T) {
 	stopped := errors.New("enough")
 	storyCtx, cancel := context.WithCancelCause(context.Background())
 	cancel(stopped)
+
 	if err := s.RunStory(storyCtx, harktest.StoryOptions{}); !errors.Is(err, stopped) {
 		t.Errorf("RunStory = %v; want the context's cause", err)
 	}
+
 	nodes, err := harktest.List[*corev1.Node](s, "")
 	if err != nil || len(nodes) != 1 || !strings.HasPrefix(nodes[0].Name, "node-") {
 		t.Errorf("nodes = %v, %v; want node-1", nodes, err)
@@ -301,12 +343,17 @@ func TestBeforeReaction_holdsTheReactionUntilItReturns(t *testing.T) {
 				}
 			}
 		}
-		s := harktest.StartWith(t, harktest.Options{InMemory: true, Story: &harktest.StoryOptions{BeforeReaction: before}})
+		s := harktest.StartWith(t, harktest.Options{
+			InMemory: true,
+			Story:    &harktest.StoryOptions{BeforeReaction: before},
+		})
+
 		create(t, s, deployment("web", 1))
 		settle()
 		if pods := livePods(t, s, "default"); len(pods) != 0 {
 			t.Errorf("pods %v before BeforeReaction has returned", pods)
 		}
+
 		close(proceed)
 		settle()
 		if pods := livePods(t, s, "default"); len(pods) != 1 {

@@ -39,21 +39,25 @@ func TestServer_takesGoTypesOfDefinitions(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	s := harktest.Start(t)
 	_, err := s.Load(strings.NewReader(shelves))
 	check(err)
 	shelf := func(name string) *Shelf { return &Shelf{ObjectMeta: metav1.ObjectMeta{Name: name}} }
+
 	a := shelf("a")
 	check(s.Create(ctx, a))
 	if fmt.Sprint(a.Boards) != "[{80} {1}]" {
 		t.Errorf("boards = %v; want the defaults", a.Boards)
 	}
+
 	check(s.Preload(shelf("b")))
 	check(s.Put(shelf("c")))
 	all, err := harktest.List[*Shelf](s, "")
 	if len(all) != 3 {
 		t.Fatal(all, err)
 	}
+
 	for _, o := range all {
 		check(s.Change(ctx, o, func() { o.Boards = []board{{}} }))
 		check(s.Patch(ctx, o, types.MergePatchType, []byte(`{}`)))
@@ -61,6 +65,10 @@ func TestServer_takesGoTypesOfDefinitions(t *testing.T) {
 			t.Errorf("boards of %s = %v", o.Name, o.Boards)
 		}
 	}
+
+	// With a Shelf in two groups, the name of the Go type no longer tells the
+	// kind. An object that came from the server has its apiVersion, so it still
+	// works.
 	_, err = s.Load(strings.NewReader(strings.ReplaceAll(shelves, "example.com", "example.org")))
 	check(err)
 	if err := s.Get(ctx, shelf("a")); !strings.Contains(fmt.Sprint(err), "set apiVersion and kind") {

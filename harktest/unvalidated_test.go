@@ -34,6 +34,7 @@ func FuzzServer_handlesInvalidObjects(f *testing.F) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			random := rand.New(rand.NewPCG(seed, 0))
 			for _, list := range lists {
 				for _, r := range list.APIResources {
@@ -48,16 +49,21 @@ func FuzzServer_handlesInvalidObjects(f *testing.F) {
 }
 
 // writeInvalidObjects sends an empty object and random ones to a resource and its subresources.
-func writeInvalidObjects(t *testing.T, s *harktest.Server, random *rand.Rand, list *metav1.APIResourceList, r metav1.APIResource) {
+func writeInvalidObjects(
+	t *testing.T, s *harktest.Server, random *rand.Rand,
+	list *metav1.APIResourceList, r metav1.APIResource,
+) {
 	prototype, err := scheme.Scheme.New(schema.FromAPIVersionAndKind(list.GroupVersion, r.Kind))
 	if err != nil {
 		return // the kind has no Go type
 	}
+
 	collection := strings.Replace("/apis/"+list.GroupVersion, "/apis/v1", "/api/v1", 1)
 	if r.Namespaced {
 		collection += "/namespaces/default"
 	}
 	collection += "/" + r.Name
+
 	for i, density := range []float64{0, 0.5, 0.9} {
 		name := fmt.Sprintf("%s-%d", strings.NewReplacer("/", "-", ".", "-").Replace(list.GroupVersion), i)
 		object := func() string {
@@ -71,9 +77,13 @@ func writeInvalidObjects(t *testing.T, s *harktest.Server, random *rand.Rand, li
 			}
 			return string(data)
 		}
-		if code, body := request(t, s, http.MethodPost, collection, object()); code >= 500 || density == 0 && code != http.StatusCreated {
+
+		// A random object may be refused, but the empty one must be accepted.
+		if code, body := request(t, s, http.MethodPost, collection, object()); code >= 500 ||
+			density == 0 && code != http.StatusCreated {
 			t.Errorf("POST %s = %d %s", collection, code, body)
 		}
+
 		for _, sub := range list.APIResources {
 			rest, found := strings.CutPrefix(sub.Name+"/", r.Name+"/")
 			if !found {
@@ -82,23 +92,29 @@ func writeInvalidObjects(t *testing.T, s *harktest.Server, random *rand.Rand, li
 			path := collection + "/" + name + "/" + rest
 			request(t, s, http.MethodPatch, path, object(), "Content-Type", mergePatch)
 			request(t, s, http.MethodGet, path, "")
-			mustCode(t, s, http.StatusOK, http.MethodGet, collection, "", "Accept", "application/json;as=Table;g=meta.k8s.io;v=v1")
+			mustCode(t, s, http.StatusOK, http.MethodGet, collection, "",
+				"Accept", "application/json;as=Table;g=meta.k8s.io;v=v1")
 		}
 	}
 }
 
 // fillRandomly sets each field of a value with the probability density.
 func fillRandomly(v reflect.Value, random *rand.Rand, density float64) {
-	if _, special := v.Addr().Interface().(json.Marshaler); special && v.Kind() == reflect.Struct || random.Float64() >= density {
+	if _, special := v.Addr().Interface().(json.Marshaler); special && v.Kind() == reflect.Struct ||
+		random.Float64() >= density {
 		return // only some values of times and quantities can be encoded
 	}
+
 	switch v.Kind() {
 	case reflect.Bool:
 		v.SetBool(true)
 	case reflect.Int32, reflect.Int64:
 		v.SetInt(random.Int64N(5) - 1)
 	case reflect.String:
-		words := []string{"a", "not valid/%", "None", "NodePort", "LoadBalancer", "ExternalName", "RollingUpdate", "Running", "node-1"}
+		words := []string{
+			"a", "not valid/%", "None", "NodePort", "LoadBalancer", "ExternalName",
+			"RollingUpdate", "Running", "node-1",
+		}
 		v.SetString(words[random.IntN(len(words))])
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))

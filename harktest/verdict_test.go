@@ -22,21 +22,26 @@ import (
 	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
-// twins returns a scenario with a defect, or its mended twin.
+// twins returns a scenario whose controller has a defect, or the same scenario
+// with the defect fixed.
 type twins func(isMended bool) harktest.Scenario
 
-// renewing writes a new value for each size. The defect is to record the size first.
+// renewing writes a new value for each size. The defect is to record the size
+// first, so that the value is never renewed after a crash between the two
+// writes.
 func renewing(value func() string) twins {
 	return func(isMended bool) harktest.Scenario {
 		return living(func(j job) error {
 			if j.app.Annotations["seen"] == j.app.Data["size"] {
 				return nil
 			}
+
 			if !isMended && j.app.Annotations != nil {
 				if err := copySize(j); err != nil {
 					return err
 				}
 			}
+
 			if err := j.annotate("renewed", value()); err != nil {
 				return err
 			}
@@ -45,7 +50,8 @@ func renewing(value func() string) twins {
 	}
 }
 
-// readingOnce takes any error of a read for "there is nothing to do".
+// readingOnce reads an object before it writes. The defect is to treat a failed
+// read as if there were nothing to do.
 func readingOnce(isMended bool) harktest.Scenario {
 	return living(func(j job) error {
 		_, err := j.api.Namespaces().Get(j.ctx, "default", metav1.GetOptions{})
@@ -59,7 +65,8 @@ func readingOnce(isMended bool) harktest.Scenario {
 	})
 }
 
-// forcing repeats an update without its precondition.
+// forcing updates the ConfigMap. The defect is to repeat the update without its
+// resourceVersion after a conflict, which overwrites the other writer's change.
 func forcing(isMended bool) harktest.Scenario {
 	s := living(func(j job) error {
 		err := copySize(j)
@@ -73,7 +80,8 @@ func forcing(isMended bool) harktest.Scenario {
 	return s
 }
 
-// provisioning makes a disk before its finalizer is stored.
+// provisioning keeps a disk outside of the cluster. The defect is to create the
+// disk before the finalizer is stored, so that an early deletion leaks it.
 func provisioning(isMended bool) harktest.Scenario {
 	hasDisk := false
 	s := living(nil)
@@ -99,7 +107,8 @@ func provisioning(isMended bool) harktest.Scenario {
 	return s
 }
 
-// numbering gives the Secret of each size the next number, which it counts in its cache.
+// numbering gives the Secret of each size the next number. The defect is to
+// count the Secrets in the cache, which may be stale.
 func numbering(isMended bool) harktest.Scenario {
 	s := living(func(j job) error {
 		cached, _ := j.secrets.List(labels.Everything())
@@ -113,6 +122,7 @@ func numbering(isMended bool) harktest.Scenario {
 		}
 		return j.create("size"+j.app.Data["size"], map[string]string{"number": fmt.Sprint(next)})
 	})
+
 	s.Steps = s.Steps[:2]
 	s.Invariant = func(s *harktest.Server) error {
 		all, err := harktest.List[*corev1.Secret](s, "default")
@@ -124,17 +134,20 @@ func numbering(isMended bool) harktest.Scenario {
 	return s
 }
 
-// sharing gives a database another password than the Secret has, after a retry.
+// sharing gives one password to a database and to a Secret. The defect is that a
+// retry gives the database a new password, while the Secret keeps the first one.
 func sharing(isMended bool) harktest.Scenario {
 	var password string
 	s := living(func(j job) error {
 		if j.app.Annotations["seen"] != "" {
 			return nil
 		}
+
 		password = "hunter" + rand.Text()
 		if err := j.create("login", map[string]string{"password": "db://" + password}); err != nil {
 			return err
 		}
+
 		if isMended {
 			stored, err := j.api.Secrets("default").Get(j.ctx, "login", metav1.GetOptions{})
 			if err != nil {
@@ -144,6 +157,7 @@ func sharing(isMended bool) harktest.Scenario {
 		}
 		return copySize(j)
 	})
+
 	s.Steps = s.Steps[:1]
 	s.Setup = func(*harktest.Server) error { password = ""; return nil }
 	s.Outside = func() any { return map[string]string{"password": password} }
@@ -157,7 +171,10 @@ func TestCheck_tellsADefectFromItsMendedTwin(t *testing.T) {
 		twins   twins
 		symptom string
 	}{
-		"a lost time":           {renewing(func() string { return time.Now().Format(time.RFC3339) }), "differs " + annotations + ".renewed after a crash"},
+		"a lost time": {
+			renewing(func() string { return time.Now().Format(time.RFC3339) }),
+			"differs " + annotations + ".renewed after a crash",
+		},
 		"a lost random value":   {renewing(rand.Text), "differs " + annotations + ".renewed after a crash"},
 		"a refused read":        {readingOnce, "differs " + annotations + ".seen after a failed read"},
 		"a forced update":       {forcing, "overwritten " + annotations + " after a failed write"},
@@ -167,6 +184,7 @@ func TestCheck_tellsADefectFromItsMendedTwin(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			harktest.Check(t, c.twins(true))
+
 			faulty := c.twins(false)
 			faulty.Accept = []string{"*"}
 			hasSymptom := func(a harktest.Alarm) bool { return slices.Contains(a.Symptoms, c.symptom) }
@@ -190,13 +208,19 @@ func TestCheck_hidesTheValuesOfSecrets(t *testing.T) {
 	s.Setup = func(*harktest.Server) error { tokens = map[string]string{}; return nil }
 	s.Outside = func() any { return tokens }
 	s.Accept = []string{"*"}
+
 	report := harktest.Check(t, s)
+	// This is "hunter" in base64, the form in which JSON has the data of a Secret.
 	const inBase64 = "aHVudGVy"
-	if text := fmt.Sprint(report); len(report.Alarms) == 0 || strings.Contains(text, "hunter") || strings.Contains(text, inBase64) {
+	if text := fmt.Sprint(report); len(report.Alarms) == 0 ||
+		strings.Contains(text, "hunter") || strings.Contains(text, inBase64) {
 		t.Errorf("got %s", text)
 	}
 }
 
+// One controller reports an error and gives up. The other one retries, and
+// succeeds after 100 seconds, which is longer than a step. Only the first is
+// failing.
 func TestCheck_tellsLastingErrorsFromSlowProgress(t *testing.T) {
 	for _, isTerminal := range []bool{false, true} {
 		s := living(func(j job) error {
@@ -213,6 +237,7 @@ func TestCheck_tellsLastingErrorsFromSlowProgress(t *testing.T) {
 		})
 		s.Steps = s.Steps[:1]
 		s.Accept = []string{"*"}
+
 		isFailing := func(a harktest.Alarm) bool { return a.Name == "failing (not ready)" }
 		if slices.ContainsFunc(harktest.Check(t, s).Alarms, isFailing) != isTerminal {
 			t.Errorf("want the alarm: %t", isTerminal)
@@ -223,12 +248,17 @@ func TestCheck_tellsLastingErrorsFromSlowProgress(t *testing.T) {
 func TestCheck_sendsNoEventToADeadProcess(t *testing.T) {
 	s := living(copySize)
 	s.Steps = s.Steps[:1]
+
 	run := s.Controller
 	s.Controller = func(ctx context.Context, config *rest.Config) error {
-		w, err := kubernetes.NewForConfigOrDie(config).CoreV1().ConfigMaps("default").Watch(context.WithoutCancel(ctx), metav1.ListOptions{})
+		// The watch outlives ctx, so only Check can keep events from it after a
+		// crash.
+		w, err := kubernetes.NewForConfigOrDie(config).CoreV1().ConfigMaps("default").
+			Watch(context.WithoutCancel(ctx), metav1.ListOptions{})
 		if err != nil {
 			return err
 		}
+
 		go func() {
 			defer w.Stop()
 			if _, isEvent := (<-w.ResultChan()).Object.(*corev1.ConfigMap); isEvent && ctx.Err() != nil {
@@ -250,7 +280,9 @@ func TestCheck_saysWhatEachStepHasDone(t *testing.T) {
 
 func TestCheck_notesWhereALongValueVariesWithoutAFault(t *testing.T) {
 	runs := 0
-	s := living(func(j job) error { return j.annotate("long", strings.Repeat("same ", 50)+fmt.Sprint(runs == 1)) })
+	s := living(func(j job) error {
+		return j.annotate("long", strings.Repeat("same ", 50)+fmt.Sprint(runs == 1))
+	})
 	s.Steps = s.Steps[:1]
 	s.Setup = func(*harktest.Server) error { runs++; return nil }
 	wantNote(t, harktest.Check(t, s), `same false" instead of `)
@@ -259,17 +291,22 @@ func TestCheck_notesWhereALongValueVariesWithoutAFault(t *testing.T) {
 func TestCheck_delaysOnlyTheWatchesOfTheController(t *testing.T) {
 	s := living(copySize)
 	s.Steps = s.Steps[:1]
+
 	s.Others = func(ctx context.Context, s *harktest.Server) {
-		w, err := kubernetes.NewForConfigOrDie(s.Config()).CoreV1().ConfigMaps("default").Watch(ctx, metav1.ListOptions{})
+		w, err := kubernetes.NewForConfigOrDie(s.Config()).CoreV1().ConfigMaps("default").
+			Watch(ctx, metav1.ListOptions{})
 		if err != nil {
 			t.Error(err)
 			return
 		}
 		defer w.Stop()
-		if app, ok := (<-w.ResultChan()).Object.(*corev1.ConfigMap); !ok || time.Since(app.CreationTimestamp.Time) > time.Second {
+
+		if app, ok := (<-w.ResultChan()).Object.(*corev1.ConfigMap); !ok ||
+			time.Since(app.CreationTimestamp.Time) > time.Second {
 			t.Error("the event of the creation is late")
 		}
 	}
+
 	harktest.Check(t, s)
 }
 
