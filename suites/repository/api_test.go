@@ -29,6 +29,7 @@ func publicPackages(t *testing.T) []string {
 		if err != nil || !d.IsDir() {
 			return err
 		}
+
 		switch d.Name() {
 		case "internal", "testdata", "node_modules", ".git":
 			return fs.SkipDir
@@ -36,6 +37,7 @@ func publicPackages(t *testing.T) []string {
 		if slices.Contains(withoutAPI, filepath.ToSlash(path)) {
 			return fs.SkipDir
 		}
+
 		if sources, _ := filepath.Glob(filepath.Join(path, "*.go")); len(sources) > 0 {
 			dirs = append(dirs, path)
 		}
@@ -53,6 +55,7 @@ func parsePackage(t *testing.T, dir string) *doc.Package {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var files []*ast.File
 	set := token.NewFileSet()
 	for _, source := range sources {
@@ -65,6 +68,7 @@ func parsePackage(t *testing.T, dir string) *doc.Package {
 		}
 		files = append(files, file)
 	}
+
 	p, err := doc.NewFromFiles(set, files, module+"/"+dir)
 	if err != nil {
 		t.Fatal(err)
@@ -80,6 +84,7 @@ func TestAPI_isListed(t *testing.T) {
 	if _, err := os.Stat("controllerruntime/go.mod"); err != nil {
 		t.Skip("needs a clone")
 	}
+
 	var lines []string
 	for _, dir := range publicPackages(t) {
 		p := parsePackage(t, dir)
@@ -92,12 +97,14 @@ func TestAPI_isListed(t *testing.T) {
 	}
 	slices.Sort(lines)
 	got := strings.Join(lines, "")
+
 	if *update {
 		must(t, os.WriteFile("contributing/api.txt", []byte(got), 0o644))
 	}
 	want, err := os.ReadFile("contributing/api.txt")
 	if diff := cmp.Diff(string(want), got); err != nil || diff != "" {
-		t.Errorf("the API has changed. If that is intended: go test ./suites/repository -run TestAPI -update\n%s", diff)
+		t.Errorf("the API has changed. If that is intended: "+
+			"go test ./suites/repository -run TestAPI -update\n%s", diff)
 	}
 }
 
@@ -108,9 +115,14 @@ func declarations(p *doc.Package) (lines []string) {
 		_ = printer.Fprint(&text, token.NewFileSet(), node)
 		lines = append(lines, prefix+strings.Join(strings.Fields(text.String()), " "))
 	}
+
 	functions, values := p.Funcs, slices.Concat(p.Consts, p.Vars)
 	for _, t := range p.Types {
-		functions, values = slices.Concat(functions, t.Funcs, t.Methods), slices.Concat(values, t.Consts, t.Vars)
+		functions, values = slices.Concat(functions, t.Funcs, t.Methods),
+			slices.Concat(values, t.Consts, t.Vars)
+
+		// A struct or interface is printed without its body, so that each member
+		// gets a line of its own.
 		spec := *t.Decl.Specs[0].(*ast.TypeSpec)
 		var members []*ast.Field
 		switch body := spec.Type.(type) {
@@ -120,6 +132,7 @@ func declarations(p *doc.Package) (lines []string) {
 			members, spec.Type = body.Methods.List, ast.NewIdent("interface")
 		}
 		add("type ", &spec)
+
 		for _, m := range members {
 			if len(m.Names) == 0 {
 				add("type "+t.Name+" embeds ", m.Type)
@@ -129,6 +142,7 @@ func declarations(p *doc.Package) (lines []string) {
 			}
 		}
 	}
+
 	for _, f := range functions {
 		add("", f.Decl)
 	}
@@ -178,7 +192,8 @@ func exposedInternalNames(file *ast.File) (names []string) {
 		switch n := n.(type) {
 		case *ast.FuncDecl:
 			n.Body = nil
-			return n.Recv == nil || ast.IsExported(strings.TrimPrefix(types.ExprString(n.Recv.List[0].Type), "*"))
+			return n.Recv == nil ||
+				ast.IsExported(strings.TrimPrefix(types.ExprString(n.Recv.List[0].Type), "*"))
 		case *ast.ValueSpec:
 			n.Values = nil // a sentinel error may be defined elsewhere
 		case *ast.SelectorExpr:

@@ -70,9 +70,12 @@ var optional = []string{
 	"internal/dash", "observe/dash", "observe/metrics", "observe/tracing", "controllerruntime/harkctrl",
 }
 
-// plain are the packages that know neither Kubernetes' libraries, nor the network, files or logs.
+// plain are the packages that must not import Kubernetes' libraries, or the
+// standard packages for the network, files and logs.
 var plain = []string{
-	"internal/encoding/dedup", "internal/encoding/wire", "watch", "internal/informer/reflector/protocol", "internal/informer/delta", "internal/informer/store", "internal/informer/reflector", "internal/informer",
+	"internal/encoding/dedup", "internal/encoding/wire", "watch",
+	"internal/informer/reflector/protocol", "internal/informer/delta", "internal/informer/store",
+	"internal/informer/reflector", "internal/informer",
 	"internal/scope", "internal/scope/placement", "internal/election/lease",
 }
 
@@ -80,7 +83,8 @@ var plain = []string{
 func layerOf(dir string) (line int, entry string) {
 	for line, entries := range layers {
 		for _, entry := range entries {
-			if tree, ok := strings.CutSuffix(entry, "..."); entry == dir || ok && strings.HasPrefix(dir+"/", tree) {
+			if tree, ok := strings.CutSuffix(entry, "..."); entry == dir ||
+				ok && strings.HasPrefix(dir+"/", tree) {
 				return line, entry
 			}
 		}
@@ -97,23 +101,29 @@ func TestImports_followTheLayers(t *testing.T) {
 			t.Errorf("%s has no place in layers", dir)
 			continue
 		}
+
 		isAlwaysLinked := line <= library && !slices.Contains(optional, dir)
 		for _, imported := range imports {
 			own, isOwn := strings.CutPrefix(imported, module)
 			first, _, _ := strings.Cut(imported, "/")
 			other, otherEntry := layerOf(filepath.ToSlash(filepath.Clean("." + own)))
+
 			switch {
-			case isOwn && (other >= line && otherEntry != entry || slices.Contains(plain, dir) && otherEntry == "internal/workqueue"):
+			case isOwn && (other >= line && otherEntry != entry ||
+				slices.Contains(plain, dir) && otherEntry == "internal/workqueue"):
 				t.Errorf("%s imports %s, which is not below it", dir, imported)
 			case isOwn && isAlwaysLinked && slices.Contains(optional, otherEntry):
 				t.Errorf("%s imports %s, which must stay optional", dir, imported)
 			case strings.HasPrefix(imported, "sigs.k8s.io/structured-merge-diff/"):
-				t.Errorf("%s imports %s, whose major version differs between the supported versions of Kubernetes", dir, imported)
+				t.Errorf("%s imports %s, whose major version differs "+
+					"between the supported versions of Kubernetes", dir, imported)
 			case isOwn, strings.HasSuffix(imported, "/protowire"):
 			case dir == "internal/logs" && imported == "github.com/go-logr/logr": // client-go links it anyway
-			case slices.Contains(plain, dir) && (strings.Contains(first, ".") || first == "net" || first == "log" || first == "os"):
+			case slices.Contains(plain, dir) &&
+				(strings.Contains(first, ".") || first == "net" || first == "log" || first == "os"):
 				t.Errorf("%s imports %s, but must stay plain", dir, imported)
-			case isAlwaysLinked && strings.Contains(first, ".") && !strings.HasSuffix(first, "k8s.io") && first != "golang.org":
+			case isAlwaysLinked && strings.Contains(first, ".") &&
+				!strings.HasSuffix(first, "k8s.io") && first != "golang.org":
 				t.Errorf("%s imports %s, for which every user of the library would pay", dir, imported)
 			}
 		}
@@ -130,6 +140,7 @@ func importsByPackage(t *testing.T, root string) map[string][]string {
 		if slices.Contains([]string{"testdata", "node_modules", ".git"}, d.Name()) {
 			return fs.SkipDir
 		}
+
 		p, err := build.ImportDir(path, 0)
 		if _, none := err.(*build.NoGoError); none {
 			return nil

@@ -65,20 +65,25 @@ func TestDocs_showOnlyCodeThatIsCompiled(t *testing.T) {
 	for _, file := range []string{
 		"example_test.go", "docs_test.go", "examples/pods/main.go", "examples/fleet/controller.go",
 		"examples/fleet/types.go", "controllerruntime/harkctrl/example_test.go",
-		"examples/fleet/check_test.go", "examples/operator/check_test.go", "controllerruntime/internal/check/check_test.go",
+		"examples/fleet/check_test.go", "examples/operator/check_test.go",
+		"controllerruntime/internal/check/check_test.go",
 		"controllerruntime/example/internal/controller/check_test.go", "harktest/check_test.go",
 	} {
 		compiled += withoutLayout(readFile(t, file))
 	}
+
 	for _, page := range pages(t) {
-		if page == tutorial || page == chineseTutorial { // TestRecipes_followTheTutorial compiles their code
+		// TestRecipes_followTheTutorial compiles the code of these two.
+		if page == tutorial || page == chineseTutorial {
 			continue
 		}
+
 		for _, block := range goBlock.FindAllStringSubmatch(readFile(t, page), -1) {
 			pieces := omittedCode.Split(goImport.ReplaceAllString(block[1], ""), -1)
 			for _, imports := range goImport.FindAllStringSubmatch(block[1], -1) {
 				pieces = append(pieces, strings.Fields(strings.Trim(imports[1], "()"))...)
 			}
+
 			for _, piece := range pieces {
 				if !strings.Contains(compiled, withoutLayout(piece)) {
 					t.Errorf("%s: no example has:\n%s", page, piece)
@@ -104,6 +109,7 @@ func TestREADMEs_fitTheirColumn(t *testing.T) {
 	}
 }
 
+// columnsOf returns the width of a line on the screen.
 func columnsOf(line string) (columns int) {
 	for _, r := range line {
 		switch {
@@ -122,7 +128,8 @@ func TestIndex_namesEveryPage(t *testing.T) {
 	enterRoot(t)
 	index := readFile(t, "docs/README.md")
 	for _, page := range pages(t) {
-		if name := strings.TrimPrefix(page, "docs/"); !strings.HasPrefix(name, "README") && !strings.Contains(index, "("+name+")") {
+		if name := strings.TrimPrefix(page, "docs/"); !strings.HasPrefix(name, "README") &&
+			!strings.Contains(index, "("+name+")") {
 			t.Errorf("docs/README.md does not link %s", name)
 		}
 	}
@@ -136,10 +143,11 @@ var (
 	notInAnchor = regexp.MustCompile(`[^\pL\pN_ -]`)
 )
 
-// anchorsOf returns those that GitHub gives to the headings of a page.
+// anchorsOf returns the anchors that GitHub gives to the headings of a page.
 func anchorsOf(text string) (anchors []string) {
 	for _, m := range heading.FindAllStringSubmatch(text, -1) {
-		anchors = append(anchors, strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
+		anchors = append(anchors,
+			strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
 	}
 	return anchors
 }
@@ -176,6 +184,7 @@ func TestCases_eachHaveARowAndTests(t *testing.T) {
 	if len(rows) == 0 {
 		t.Error("there are no cases")
 	}
+
 	for number, tests := range rows {
 		for _, name := range tests {
 			if m := caseTest.FindStringSubmatch(name); m == nil || "C"+m[1] != number {
@@ -183,6 +192,7 @@ func TestCases_eachHaveARowAndTests(t *testing.T) {
 			}
 		}
 	}
+
 	for _, name := range allTests(t) {
 		if m := caseTest.FindStringSubmatch(name); m != nil && !slices.Contains(rows["C"+m[1]], name) {
 			t.Errorf("C%s does not name %s", m[1], name)
@@ -197,11 +207,13 @@ func namedTests(t *testing.T, file, prefix string) map[string][]string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	all, rows := allTests(t), map[string][]string{}
 	for line := range strings.Lines(string(text)) {
 		if !strings.HasPrefix(line, prefix) {
 			continue
 		}
+
 		row := strings.Fields(line)[1]
 		for _, m := range namedTest.FindAllStringSubmatch(line, -1) {
 			rows[row] = append(rows[row], m[1])
@@ -224,6 +236,7 @@ func allTests(t *testing.T) []string {
 		if err != nil || !strings.HasSuffix(file, "_test.go") {
 			return err
 		}
+
 		text, err := os.ReadFile(file)
 		pkg := path.Base(path.Dir(file))
 		for _, m := range testFunc.FindAllSubmatch(text, -1) {
@@ -245,7 +258,8 @@ func TestChinesePages_breakNoSentence(t *testing.T) {
 	all, err := fs.Glob(os.DirFS("."), "docs/zh/*.md")
 	must(t, err)
 	for _, page := range append(all, "README.zh.md", "lessons/README.zh.md") {
-		for _, lines := range brokenChinese.FindAllString(fencedCode.ReplaceAllString(readFile(t, page), ""), -1) {
+		for _, lines := range brokenChinese.FindAllString(
+			fencedCode.ReplaceAllString(readFile(t, page), ""), -1) {
 			t.Errorf("%s: join these lines:\n%s", page, lines)
 		}
 	}

@@ -17,8 +17,10 @@ func TestModules_moveNoOtherRequirementOfAProgram(t *testing.T) {
 	if testing.Short() {
 		t.Skip("asks the module proxy")
 	}
+
 	t.Run("client-go", func(t *testing.T) {
-		checkRequirementsStay(t, "k8s.io/client-go v0.36.0", "k8s.io/client-go/kubernetes", module, module+"/harktest")
+		checkRequirementsStay(t, "k8s.io/client-go v0.36.0", "k8s.io/client-go/kubernetes",
+			module, module+"/harktest")
 	})
 	t.Run("controller-runtime", func(t *testing.T) {
 		if _, err := os.Stat("controllerruntime/go.mod"); err != nil {
@@ -35,6 +37,7 @@ func checkRequirementsStay(t *testing.T, required, imported string, added ...str
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	dir := t.TempDir()
 	write := func(name, text string) {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
@@ -48,17 +51,22 @@ func checkRequirementsStay(t *testing.T, required, imported string, added ...str
 			t.Fatalf("go %v: %v\n%s", args, err, out)
 		}
 	}
+
 	write("go.mod", "module example.com/small\n\ngo 1.26.0\n\nrequire "+required+"\n")
 	write("main.go", "package main\n\nimport _ \""+imported+"\"\n\nfunc main() {}\n")
 	run("mod", "tidy")
 	before := requirements(t, dir)
+
 	for _, pkg := range added {
 		write(filepath.Base(pkg)+".go", "package main\n\nimport _ \""+pkg+"\"\n")
 	}
 	run("mod", "edit", "-replace="+module+"/controllerruntime="+filepath.Join(root, "controllerruntime"))
-	run("mod", "edit", "-require=github.com/gocampus/hark@v0.0.0", "-replace=github.com/gocampus/hark="+root)
+	run("mod", "edit", "-require=github.com/gocampus/hark@v0.0.0",
+		"-replace=github.com/gocampus/hark="+root)
 	run("mod", "tidy")
 	after := requirements(t, dir)
+
+	// Without this check, the loop below would pass if nothing had been resolved.
 	if len(before) < 10 || after["github.com/gocampus/hark"] == "" {
 		t.Fatalf("before %v, after %v", before, after)
 	}
@@ -76,6 +84,7 @@ func requirements(t *testing.T, dir string) map[string]string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	versions := map[string]string{}
 	for line := range strings.Lines(string(text)) {
 		fields := strings.Fields(strings.TrimPrefix(line, "require "))
@@ -92,6 +101,7 @@ func goList(t *testing.T, args ...string) []string {
 	if _, err := os.Stat("cmd/hark/go.mod"); err != nil || os.Getenv("GOWORK") == "off" {
 		t.Skip("needs the workspace")
 	}
+
 	cmd := exec.Command("go", append([]string{"list"}, args...)...)
 	cmd.Stderr = t.Output()
 	out, err := cmd.Output()
@@ -104,7 +114,9 @@ func goList(t *testing.T, args ...string) []string {
 func TestModules_keepKubeAPIServerOutOfTheLibraryAndTheTool(t *testing.T) {
 	enterRoot(t)
 	for _, pkg := range goList(t, "-deps", "-test", "-tags=exercise", "./...", "./cmd/hark/...") {
-		for _, heavy := range []string{"k8s.io/apiserver/", "k8s.io/apiextensions-apiserver/", "k8s.io/kubernetes/"} {
+		for _, heavy := range []string{
+			"k8s.io/apiserver/", "k8s.io/apiextensions-apiserver/", "k8s.io/kubernetes/",
+		} {
 			if strings.HasPrefix(pkg, heavy) {
 				t.Fatalf("%s is compiled", pkg)
 			}
@@ -124,16 +136,20 @@ func TestModules_keepTheWholeClientsetOutOfTheTool(t *testing.T) {
 	}
 }
 
-// Users can upgrade one module alone. That may break a package that imports internal packages of another module, so
-// docs/reference/compatibility.md names each such package.
+// Users can upgrade one module alone. That may break a package that imports
+// internal packages of another module, so docs/reference/compatibility.md names
+// each such package.
 func TestModules_nameThePackagesThatUseInternalsOfAnother(t *testing.T) {
 	enterRoot(t)
 	page, err := os.ReadFile("docs/reference/compatibility.md")
 	must(t, err)
 	_, warning, _ := strings.Cut(string(page), "at the same version")
 	warning, _, _ = strings.Cut(warning, "\n\n")
+
 	for dir, imports := range importsByPackage(t, "controllerruntime") {
-		usesInternals := slices.ContainsFunc(imports, func(imported string) bool { return strings.HasPrefix(imported, module+"/internal/") })
+		usesInternals := slices.ContainsFunc(imports, func(imported string) bool {
+			return strings.HasPrefix(imported, module+"/internal/")
+		})
 		if usesInternals && !strings.Contains(warning, filepath.Base(dir)) {
 			t.Errorf("%s imports internal packages of the library", dir)
 		}

@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-var buildRecipes = flag.Bool("recipes", false, "build modules by the commands in the docs; asks the module proxy")
+var buildRecipes = flag.Bool("recipes", false,
+	"build modules by the commands in the docs; asks the module proxy")
 
 var indentedBlock = regexp.MustCompile(`(?m)(^    .*\n)+`)
 
@@ -22,7 +23,8 @@ func recipe(t *testing.T) string {
 	t.Helper()
 	clone, err := os.Getwd()
 	must(t, err)
-	return strings.ReplaceAll(indentedBlock.FindString(readFile(t, "docs/start/install.md")), "/path/to/hark", clone)
+	return strings.ReplaceAll(indentedBlock.FindString(readFile(t, "docs/start/install.md")),
+		"/path/to/hark", clone)
 }
 
 // libraryFiles returns the files of a new program.
@@ -34,7 +36,8 @@ func libraryFiles(t *testing.T, main string) map[string]string {
 func operatorFiles(t *testing.T, page string) map[string]string {
 	imports, statement, _ := strings.Cut(goBlock.FindStringSubmatch(readFile(t, page))[1], "\n\n")
 	return map[string]string{
-		"go.mod": "module example.com/operator\n\ngo 1.26.0\n\nrequire sigs.k8s.io/controller-runtime v0.24.0\n",
+		"go.mod": "module example.com/operator\n\ngo 1.26.0\n\n" +
+			"require sigs.k8s.io/controller-runtime v0.24.0\n",
 		"main.go": `package main
 
 import ctrl "sigs.k8s.io/controller-runtime"
@@ -61,6 +64,7 @@ func TestRecipes_buildAModuleOutsideTheClone(t *testing.T) {
 			if !*buildRecipes {
 				t.Skip("run make recipes")
 			}
+
 			dir := t.TempDir()
 			for name, text := range files(t, page) {
 				must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))

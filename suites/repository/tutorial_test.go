@@ -40,11 +40,14 @@ func TestTutorial_hasTheSameCodeInChinese(t *testing.T) {
 	enterRoot(t)
 	english, chinese := codeBlocks(t, tutorial), codeBlocks(t, chineseTutorial)
 	if len(english) != len(chinese) {
-		t.Fatalf("%s has %d code blocks, and %s has %d", tutorial, len(english), chineseTutorial, len(chinese))
+		t.Fatalf("%s has %d code blocks, and %s has %d",
+			tutorial, len(english), chineseTutorial, len(chinese))
 	}
+
 	for i, want := range english {
 		got := chinese[i]
-		if got.language != want.language || explanation.ReplaceAllString(got.text, "") != explanation.ReplaceAllString(want.text, "") {
+		if got.language != want.language ||
+			explanation.ReplaceAllString(got.text, "") != explanation.ReplaceAllString(want.text, "") {
 			t.Errorf("%s has:\n%s\n%s has:\n%s", chineseTutorial, got.text, tutorial, want.text)
 		}
 	}
@@ -54,17 +57,20 @@ func TestTutorial_hasTheSameCodeInChinese(t *testing.T) {
 //
 //   - A block that begins with a file's name in a comment is that file.
 //   - A diff block edits files.
-//   - An sh block is run, unless it needs Docker or a cluster. It must print the text block that follows it, or else nothing.
+//   - An sh block is run, unless it needs Docker or a cluster. It must print
+//     the text block that follows it, or else nothing.
 //
 // Without -recipes it only writes and edits the files: make recipes sets the flag.
 func TestRecipes_followTheTutorial(t *testing.T) {
 	enterRoot(t)
+
 	// The first commands make this folder and enter it.
 	parent := t.TempDir()
 	dir := filepath.Join(parent, "site-operator")
 	if !*buildRecipes {
 		must(t, os.Mkdir(dir, 0o700))
 	}
+
 	workDir := parent
 	hasHark := false
 	blocks := codeBlocks(t, tutorial)
@@ -81,23 +87,29 @@ func TestRecipes_followTheTutorial(t *testing.T) {
 			if i+1 < len(blocks) && blocks[i+1].language == "text" {
 				output = blocks[i+1].text
 			}
-			if !hasHark && strings.HasPrefix(block.text, "go mod tidy") { // the section before it links to the recipe
+
+			// Before this block, the tutorial sends the reader to the recipe that adds
+			// Hark to the module.
+			if !hasHark && strings.HasPrefix(block.text, "go mod tidy") {
 				runCommands(t, workDir, "{\n"+recipe(t)+"} 2>/dev/null", "")
 				hasHark = true
 			}
+
 			runCommands(t, workDir, block.text, output)
 			workDir = dir
 		}
 	}
 }
 
-// applyDiff edits the files in dir. Each hunk must fit exactly one place, so that a reader cannot pick the wrong one.
+// applyDiff edits the files in dir. Each hunk must fit exactly one place, so
+// that a reader cannot pick the wrong one.
 func applyDiff(t *testing.T, dir, diff string) {
 	t.Helper()
 	hunks := hunkHeader.Split(diff, -1)
 	if hunks[0] != "" {
 		t.Fatalf("this edit does not name its file:\n%s", diff)
 	}
+
 	for i, header := range hunkHeader.FindAllStringSubmatch(diff, -1) {
 		var before, after string
 		for line := range strings.Lines(hunks[i+1]) {
@@ -108,6 +120,7 @@ func applyDiff(t *testing.T, dir, diff string) {
 				after += line[1:]
 			}
 		}
+
 		file := filepath.Join(dir, header[1])
 		text := readFile(t, file)
 		if places := strings.Count(text, before); places != 1 {
@@ -117,13 +130,15 @@ func applyDiff(t *testing.T, dir, diff string) {
 	}
 }
 
-// runCommands compares the output of commands with want. They must fail if and only if want shows a failed test.
+// runCommands compares the output of commands with want. They must fail if and
+// only if want shows a failed test.
 func runCommands(t *testing.T, dir, commands, want string) {
 	t.Helper()
 	cmd := exec.Command("bash", "-ec", commands)
 	cmd.Dir = dir
 	// Without -vet=off, the first go test would analyse all of client-go.
 	cmd.Env = append(os.Environ(), "GOWORK=off", "GOFLAGS=-mod=readonly -vet=off")
+
 	output, err := cmd.CombinedOutput()
 	got := downloadLine.ReplaceAllString(string(output), "")
 	shouldFail := strings.Contains(want, "--- FAIL")
