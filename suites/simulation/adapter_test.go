@@ -47,18 +47,29 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c := &controller{client: client, registry: prometheus.NewRegistry(), combination: &r.combination}
 	logger := slog.New(logHandler{replica: r})
 	if r.Shared {
 		c.factory = informer.NewFactory(client, informer.Options{Logger: logger})
 	}
 	if r.Shards > 0 {
-		c.elector, err = replicas.New(client, replicas.Options{Namespace: "default", Name: leaseName, RenewDeadline: renewDeadline,
-			Identity: r.name, Shards: r.Shards, ByNamespace: r.ByNamespace, DivideCache: r.DivideCache, RetryPeriod: r.RetryPeriod, Logger: logger})
+		c.elector, err = replicas.New(client, replicas.Options{
+			Namespace:     "default",
+			Name:          leaseName,
+			RenewDeadline: renewDeadline,
+			Identity:      r.name,
+			Shards:        r.Shards,
+			ByNamespace:   r.ByNamespace,
+			DivideCache:   r.DivideCache,
+			RetryPeriod:   r.RetryPeriod,
+			Logger:        logger,
+		})
 		if err != nil {
 			return nil, err
 		}
 	}
+
 	c.writer.objects, err = dynamic.NewForConfigAndClient(client.Config(), client.HTTP())
 	if err != nil {
 		return nil, err
@@ -84,6 +95,7 @@ func newController(r *replica, config *rest.Config) (*controller, error) {
 		}
 		shared.Observers = append(shared.Observers, collector)
 	}
+
 	c.Controller = hark.New(hark.NewManager(client, shared), controllerOptions(r))
 	return c, nil
 }
@@ -98,31 +110,45 @@ func (c *controller) managerOptions(r *replica, logger *slog.Logger) hark.Manage
 
 func controllerOptions(r *replica) hark.Options[corev1.ConfigMap] {
 	o := hark.Options[corev1.ConfigMap]{
-		LabelSelector: selector(r, parents), Watches: watches(r), Resync: r.Resync, Workers: r.Workers,
+		LabelSelector: selector(r, parents),
+		Watches:       watches(r),
+		Resync:        r.Resync,
+		Workers:       r.Workers,
 		Queue: hark.QueueOptions{
 			Backoff: workqueue.Backoff{Base: firstBackoff, Max: maxBackoff}, MaxTries: r.MaxTries,
 			Debounce: r.Debounce, Pace: &hark.Pace{Burst: r.PaceBurst, Rest: paceRest},
 		},
-		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
+		Reconcile: func(
+			ctx context.Context, c *hark.Cache, k hark.Key, object *corev1.ConfigMap,
+		) (hark.Result, error) {
 			if object == nil {
-				return r.reconcile(ctx, r.cacheOf(ctx, c), &reconcile{presence: absent, parent: state{id: id{parents, k.Namespace, k.Name}}})
+				return r.reconcile(ctx, r.cacheOf(ctx, c), &reconcile{
+					presence: absent,
+					parent:   state{id: id{parents, k.Namespace, k.Name}},
+				})
 			}
 			return r.reconcile(ctx, r.cacheOf(ctx, c), callFor(object, present))
 		},
 	}
+
 	if r.Finalizer {
 		o.Finalizer.Name = finalizer
 		o.Finalizer.SelectedOnly = r.SelectedOnly
-		o.Finalizer.Cleanup = func(ctx context.Context, c *hark.Cache, _ hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
+		o.Finalizer.Cleanup = func(
+			ctx context.Context, c *hark.Cache, _ hark.Key, object *corev1.ConfigMap,
+		) (hark.Result, error) {
 			return r.reconcile(ctx, r.cacheOf(ctx, c), callFor(object, cleanup))
 		}
 	}
 	if r.Needed {
-		o.Finalizer.Needed = func(object *corev1.ConfigMap) bool { return r.needsFinalizer(stateOf(parents, object)) }
+		o.Finalizer.Needed = func(object *corev1.ConfigMap) bool {
+			return r.needsFinalizer(stateOf(parents, object))
+		}
 	}
 	if r.FormerName {
 		o.Finalizer.FormerNames = []string{formerFinalizer}
 	}
+
 	if r.RetryLimit > 0 {
 		o.Queue.RetryLimit = rate.NewLimiter(rate.Limit(r.RetryLimit), 1)
 	}
@@ -135,6 +161,7 @@ func controllerOptions(r *replica) hark.Options[corev1.ConfigMap] {
 			return parent.Labels["value"]
 		}
 	}
+
 	if f := filters[corev1.ConfigMap](r, parents); f != nil {
 		o.Filter = f[0]
 	}
@@ -147,8 +174,9 @@ func controllerOptions(r *replica) hark.Options[corev1.ConfigMap] {
 	return o
 }
 
-// newGuestController returns a controller that shares the informers and the Elector of its host. Only guests watch Pods.
-// It has a Manager of its own, so that the log and the observers of the host do not see it.
+// newGuestController returns a controller that shares the informers and the
+// Elector of its host. Only guests watch Pods. It has a Manager of its own, so
+// that the log and the observers of the host do not see it.
 func newGuestController(g *guest) *hark.Controller[corev1.ConfigMap] {
 	host := g.host
 	o := hark.Options[corev1.ConfigMap]{
@@ -158,7 +186,9 @@ func newGuestController(g *guest) *hark.Controller[corev1.ConfigMap] {
 			g.noteIndexCall()
 			return []string{stateOf(parents, object).target}
 		})},
-		Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
+		Reconcile: func(
+			ctx context.Context, _ *hark.Cache, k hark.Key, object *corev1.ConfigMap,
+		) (hark.Result, error) {
 			parent := state{id: id{parents, k.Namespace, k.Name}}
 			if object != nil && object.DeletionTimestamp == nil {
 				parent = stateOf(parents, object)
@@ -166,6 +196,7 @@ func newGuestController(g *guest) *hark.Controller[corev1.ConfigMap] {
 			return hark.Result{}, g.reconcile(ctx, parent)
 		},
 	}
+
 	shared := host.controller.managerOptions(host, slog.New(slog.DiscardHandler))
 	return hark.New(hark.NewManager(host.controller.client, shared), o)
 }
@@ -200,7 +231,8 @@ func callFor(object *corev1.ConfigMap, presence string) *reconcile {
 	return &reconcile{presence: presence, parent: stateOf(parents, object), finalizers: object.Finalizers}
 }
 
-// childView and inputView have what a state needs. Only the first can do with a watch of the metadata.
+// childView and inputView have the fields that a state needs. A watch of the
+// metadata is enough for childView, whereas Type makes inputView need more.
 type (
 	childView struct {
 		kube.View[corev1.ServiceAccount]
@@ -223,7 +255,14 @@ type viewMetadata struct {
 }
 
 func (m *viewMetadata) metadata() metav1.Object {
-	return &metav1.ObjectMeta{Namespace: m.Namespace, Name: m.Name, UID: m.UID, CreationTimestamp: m.Created, Labels: m.Labels, OwnerReferences: m.Owners}
+	return &metav1.ObjectMeta{
+		Namespace:         m.Namespace,
+		Name:              m.Name,
+		UID:               m.UID,
+		CreationTimestamp: m.Created,
+		Labels:            m.Labels,
+		OwnerReferences:   m.Owners,
+	}
 }
 
 // metadataOf returns the metadata of a whole object or a view.
@@ -249,9 +288,11 @@ func watchesAs[Child, Input any](r *replica) (all []hark.Watch) {
 		}
 		all = append(all, w)
 	}
+
 	if r.Mapping == "" {
 		return all
 	}
+
 	w := hark.Watches(func(ctx context.Context, c *hark.Cache, input *Input) (keys []hark.Key, err error) {
 		mapped, err := r.mapInput(r.cacheOf(ctx, c), stateOf(inputs, input))
 		for _, parent := range mapped {
@@ -269,6 +310,7 @@ func watchesAs[Child, Input any](r *replica) (all []hark.Watch) {
 		w = w.Optional()
 	}
 	w = w.WithLabelSelector(selector(r, inputs))
+
 	if r.SplitWatch {
 		return append(all, w.InNamespaces(r.Namespaces[:1]...), w.InNamespaces(r.Namespaces[1:]...))
 	}
@@ -286,11 +328,17 @@ func filters[T any](r *replica, kind string) []func(old, new *T) bool {
 	if !slices.Contains(r.Filters, kind) {
 		return nil
 	}
-	return []func(old, new *T) bool{func(old, new *T) bool { return r.passesFilter(stateOf(kind, old), stateOf(kind, new)) }}
+	return []func(old, new *T) bool{
+		func(old, new *T) bool {
+			return r.passesFilter(stateOf(kind, old), stateOf(kind, new))
+		},
+	}
 }
 
 func targetIndex[T any](kind string) hark.Index {
-	return hark.IndexField("target", func(object *T) []string { return []string{stateOf(kind, object).target} })
+	return hark.IndexField("target", func(object *T) []string {
+		return []string{stateOf(kind, object).target}
+	})
 }
 
 func keyOf(i id) hark.Key { return hark.Key{Namespace: i.namespace, Name: i.name} }
@@ -353,8 +401,15 @@ func (c *controller) cache() cache { return c.combination.cacheOf(context.Backgr
 
 func (c *controller) status() figures {
 	s := opaque.Unwrap(c).Status()
-	f := figures{succeeded: int(s.Counts.Succeeded), failed: int(s.Counts.Failures), panicked: int(s.Counts.Panics),
-		parked: s.Queue.Parked, running: len(s.Running), queued: s.Queue.Queued}
+	f := figures{
+		succeeded: int(s.Counts.Succeeded),
+		failed:    int(s.Counts.Failures),
+		panicked:  int(s.Counts.Panics),
+		parked:    s.Queue.Parked,
+		running:   len(s.Running),
+		queued:    s.Queue.Queued,
+	}
+
 	for _, informer := range s.Informers {
 		f.objects += informer.Objects
 	}
@@ -380,6 +435,7 @@ func (c *controller) metrics() (figures, error) {
 			sums[name] += int(m.GetCounter().GetValue() + m.GetGauge().GetValue())
 		}
 	}
+
 	return figures{
 		succeeded: sums["controller_runtime_reconcile_total success"],
 		failed:    sums["controller_runtime_reconcile_errors_total"],
@@ -412,7 +468,11 @@ func get[T any](c cache, k hark.Key) (*T, error) {
 }
 
 func (c cache) controlledBy(parent state) ([]state, error) {
-	return c.list(children, hark.ControlledBy(&metav1.ObjectMeta{Namespace: parent.namespace, Name: parent.name, UID: parent.uid}))
+	return c.list(children, hark.ControlledBy(&metav1.ObjectMeta{
+		Namespace: parent.namespace,
+		Name:      parent.name,
+		UID:       parent.uid,
+	}))
 }
 
 func (c cache) targeting(kind string, target id, indexed bool) ([]state, error) {
@@ -452,7 +512,9 @@ func (c cache) listIn(kind, namespace string) ([]state, error) {
 	return c.list(kind, hark.InNamespace(namespace))
 }
 
-// checkWhole returns an error for the identity of an object. That has the labels, and so all of a state.
+// checkWhole returns an error if a read has returned only the identity of an
+// object. Comparing states would not show that, because the identity includes
+// the labels, in which a state is stored.
 func checkWhole(object any) error {
 	if m := metadataOf(object); m.GetCreationTimestamp().Time.IsZero() {
 		return errors.New(m.GetName() + " lacks its content")
@@ -479,6 +541,7 @@ func listAs[T any](c cache, kind string, options []hark.ListOption) (states []st
 	if c.readOnly {
 		list = hark.ListReadOnly[T]
 	}
+
 	objects, err := list(c.ctx, c.Cache, options...)
 	for _, object := range objects {
 		states = append(states, stateOf(kind, object))

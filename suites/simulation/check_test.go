@@ -23,11 +23,13 @@ func (h *history) checkStart(r *reconcile, since time.Duration) {
 	if h.Finalizer {
 		h.checkFinalizer(r)
 	}
+
 	for _, earlier := range h.reconciles[r.parent.id] {
 		if earlier.outcome == running {
 			h.violations.add("two reconciles at once", "%v; and %v", earlier, r)
 		}
 	}
+
 	if r.presence != absent {
 		h.checkStored(r, r.parent)
 	} else if h.isSelectedSince(r.parent.id, since) {
@@ -55,12 +57,13 @@ func (h *history) checkStored(r *reconcile, s state) {
 	}
 }
 
-// checkEnd checks that a reconcile has read nothing older than the earlier ones of its key handled. since is the
-// start of its replica.
+// checkEnd checks that a reconcile has read nothing older than what the earlier
+// reconciles of its key have handled. since is the start of its replica.
 func (h *history) checkEnd(r *reconcile, since time.Duration) {
 	if r.presence == cleanup || r.readNothing { // checkFinalizer has checked the order of clean-ups
 		return
 	}
+
 	read := map[id]int{}
 	if r.presence == present {
 		for _, s := range append([]state{r.parent}, r.related...) {
@@ -71,15 +74,21 @@ func (h *history) checkEnd(r *reconcile, since time.Duration) {
 			read[s.id] = s.serial
 		}
 	}
+
 	for _, i := range h.ids {
 		if r.presence != present && i != r.parent.id {
 			continue
 		}
+
 		pair := [2]id{r.parent.id, i}
 		floor, serial := h.floors[pair], read[i]
-		if serial == 0 && r.presence == present && h.matchesSince(i, since, func(s state) bool { return h.reads(r.parent, s) }) {
+		if serial == 0 && r.presence == present &&
+			h.matchesSince(i, since, func(s state) bool { return h.reads(r.parent, s) }) {
 			h.violations.add("live object missing in a read", "%v lacks %v", r, i)
 		}
+
+		// An object that was not read has no serial. Use that of the first write that
+		// explains its absence.
 		if serial == 0 && floor > 0 {
 			serial = h.firstAbsence(r.parent, i, floor)
 		}
@@ -113,11 +122,13 @@ func (h *history) checkFinalStatesExcept(v violations, namespace string) {
 		if p.namespace == namespace || !h.inScope(p.namespace) {
 			continue
 		}
+
 		want := h.current(func(s state) bool { return h.reads(p, s) })
 		switch r := h.lastReconcile(p.id); {
 		case r == nil:
 			v.add("change lost", "%v was never reconciled", p)
-		case r.presence != present || !maps.Equal(h.afterFilters(want), h.afterFilters(append([]state{r.parent}, r.related...))):
+		case r.presence != present ||
+			!maps.Equal(h.afterFilters(want), h.afterFilters(append([]state{r.parent}, r.related...))):
 			v.add("change lost", "the server has %v; the last reconcile is %v", want, r)
 		case r.outcome == waiting:
 			v.add("end of a wait lost", "%v", r)
@@ -171,9 +182,11 @@ func (h *history) checkRequests(v violations) {
 		if h.Finalizer && !h.selects(h.newest(request.id)) {
 			continue // Reconcile gets only living objects
 		}
-		if h.mayHaveLeft(request.namespace, request.at) && !(h.inScope(request.namespace) && h.selects(h.newest(request.id))) {
+		if h.mayHaveLeft(request.namespace, request.at) &&
+			!(h.inScope(request.namespace) && h.selects(h.newest(request.id))) {
 			continue // a namespace that returns queues only the keys of its objects
 		}
+
 		r := h.lastReconcile(request.id)
 		followed := r != nil && r.at >= request.at
 		if !followed && h.lasts(request.term) {
@@ -196,7 +209,8 @@ func (h *history) hasOwnWatches() bool { return h.Scope != "" || len(h.Namespace
 
 // mayLeaveOutNamespace reports whether a term may have begun without a namespace whose requests were failing.
 func (h *history) mayLeaveOutNamespace() bool {
-	return h.hasOwnWatches() && h.Shards > 0 && h.happened(h.now()-recoveryTime, forever, watchFault, linkFault)
+	return h.hasOwnWatches() && h.Shards > 0 &&
+		h.happened(h.now()-recoveryTime, forever, watchFault, linkFault)
 }
 
 // mayBeStale reports whether requests may have been failing for so long that a cache is stale now.
@@ -204,10 +218,12 @@ func (h *history) mayBeStale() bool {
 	if h.hasOwnWatches() && h.happened(h.now()-recoveryTime, forever, rightsLost) {
 		return true
 	}
-	return h.happened(h.now()-recoveryTime, forever, watchFault, linkFault) && h.happened(0, h.now()-staleAfter, watchFault, linkFault)
+	return h.happened(h.now()-recoveryTime, forever, watchFault, linkFault) &&
+		h.happened(0, h.now()-staleAfter, watchFault, linkFault)
 }
 
-// mayStartWithoutKind reports whether a controller, a term or a namespace may have begun although the requests for a kind fail.
+// mayStartWithoutKind reports whether a controller, a term or a namespace may
+// have begun although the requests for a kind fail.
 func (h *history) mayStartWithoutKind() bool {
 	mayGoWithout := h.Tracked || h.Shards > 0 || h.Scope != "" || h.hasOwnWatches()
 	return mayGoWithout && h.happened(h.now()-recoveryTime, forever, watchFault, linkFault, rightsLost)
@@ -216,7 +232,8 @@ func (h *history) mayStartWithoutKind() bool {
 // checkCache checks the cache of a replica at rest.
 func (h *history) checkCache(v violations, replica string, got []state) {
 	want := h.currentOf(replica, h.selects)
-	if len(got) != len(want) || slices.ContainsFunc(want, func(s state) bool { return !slices.Contains(got, s) }) {
+	if len(got) != len(want) ||
+		slices.ContainsFunc(want, func(s state) bool { return !slices.Contains(got, s) }) {
 		v.add("wrong cache", "%s has %v; the server has %v", replica, got, want)
 	}
 }
@@ -243,22 +260,28 @@ func (h *history) checkFigures(v violations, source, replica string, got figures
 				parkedOutside++
 			}
 		}
-		if r := h.lastReconcile(i); isPart && r.replica == replica && r.outcome == parked && h.selects(h.newest(i)) {
+		if r := h.lastReconcile(i); isPart && r.replica == replica &&
+			r.outcome == parked && h.selects(h.newest(i)) {
 			stillParked++
 		}
 	}
+
+	// Some figures are known only within a range. Clamping the reported value to
+	// that range changes it only if it is wrong.
 	failures := count[failed] + count[panicked] + count[parked]
 	want := figures{
 		succeeded: min(max(got.succeeded, count[succeeded]-h.failedRequests[replica]), count[succeeded]),
 		failed:    min(max(got.failed, failures), failures+count[interrupted]+h.failedRequests[replica]),
 		panicked:  count[panicked],
-		parked:    min(max(got.parked, stillParked), count[parked]-parkedOutside), // removals may stay parked too
-		objects:   len(h.currentOf(replica, h.selects)) + len(h.currentOf(replica, h.isWatchedForFinalizer)),
-		leases:    leases,
+		// The keys of removed objects may stay parked too.
+		parked:  min(max(got.parked, stillParked), count[parked]-parkedOutside),
+		objects: len(h.currentOf(replica, h.selects)) + len(h.currentOf(replica, h.isWatchedForFinalizer)),
+		leases:  leases,
 	}
 	if h.Scope == bySelector {
 		want.objects += len(h.entered)
 	}
+
 	if got != want {
 		v.add("wrong "+source, "%s says %+v, want %+v", replica, got, want)
 	}
@@ -271,10 +294,12 @@ func (r *replica) checkExhausted(i id, err error) {
 		failures = r.failedRequests[r.name]
 	}
 	for _, call := range r.reconciles[i] {
-		if call.replica == r.name && slices.Contains([]string{failed, panicked, parked, interrupted}, call.outcome) {
+		if call.replica == r.name &&
+			slices.Contains([]string{failed, panicked, parked, interrupted}, call.outcome) {
 			failures++
 		}
 	}
+
 	if failures < r.MaxTries {
 		r.violations.add("parked without failures", "%s has parked %v after %d: %v", r.name, i, failures, err)
 	}
@@ -285,19 +310,24 @@ func (r *replica) checkStop(err error) {
 	stop := r.stopping
 	took := stop.to - stop.from
 	closingSince := stop.from
-	if r.Shards > 1 && r.happened(stop.from-r.DrainTimeout-startTime, stop.from, joined) { // a hand-over may have used up the time to drain
+
+	// A hand-over of shards to a new replica may have used up the time to drain.
+	if r.Shards > 1 && r.happened(stop.from-r.DrainTimeout-startTime, stop.from, joined) {
 		closingSince -= r.DrainTimeout
 	}
+
 	switch {
 	case len(r.givenUp) > 0 && !isUnfinished(err):
-		r.violations.add("wrong result of Run", "%s returned %v; it gave up clean-ups at %v", r.name, err, r.givenUp)
+		r.violations.add("wrong result of Run",
+			"%s returned %v; it gave up clean-ups at %v", r.name, err, r.givenUp)
 	case r.happened(stop.from-recoveryTime, stop.to, watchFault, linkFault):
 	case took > r.DrainTimeout+startTime:
 		r.violations.add("slow stop", "%s took %v", r.name, took)
 	case took >= r.DrainTimeout, err == nil:
 	case len(r.givenUp) == 0:
 		r.violations.add("wrong result of Run", "%s returned %v after %v", r.name, err, took)
-	case slices.Max(r.givenUp) >= stop.from && !r.cleanupFailedSince(closingSince): // it waits only for a few retries
+	// A stop waits only for a few retries, so it may give up a failing clean-up.
+	case slices.Max(r.givenUp) >= stop.from && !r.cleanupFailedSince(closingSince):
 		r.violations.add("stop gave up early", "%s returned %v after %v", r.name, err, took)
 	}
 }

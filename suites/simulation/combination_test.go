@@ -76,7 +76,9 @@ type combination struct {
 	Shards      int // 0 means no Leases, and one process at a time
 	ByNamespace bool
 	RetryPeriod time.Duration
-	Large       bool // each object is so large that a term begins with a proof instead of a list
+	// Large makes each object so large that a new term catches up without a list:
+	// see padding.
+	Large bool
 }
 
 type random struct{ *rand.Rand }
@@ -116,17 +118,21 @@ func drawCombination(r random) combination {
 		Replicas:      1,
 		Shards:        pick(r, 0, 0, 0, 1, 1, 1, 2, 4),
 	}
+
 	c.Writes = r.oneIn(3)
 	c.SplitWatch = c.Mapping != "" && len(c.Namespaces) > 1 && r.oneIn(2)
 	c.FailingMapping = c.Mapping != "" && r.oneIn(4)
 	if r.oneIn(20) {
 		c.LongReconcile = 80 * time.Second
 	}
+
 	if c.Shards > 0 {
 		c.Replicas = pick(r, 1, 1, 2, 2, 2, 3, 4)
 		c.ByNamespace = c.Shards > 1 && r.oneIn(4)
-		c.RetryPeriod = pick(r, 2*time.Second, 3300*time.Millisecond, 3300*time.Millisecond) // renewals take much of the CPU
+		// Most seeds get the longer period, because renewals take much of the CPU.
+		c.RetryPeriod = pick(r, 2*time.Second, 3300*time.Millisecond, 3300*time.Millisecond)
 	}
+
 	c.Finalizer = r.IntN(5) < 2
 	c.FormerName = c.Finalizer && r.oneIn(3)
 	c.Shared = r.oneIn(4)
@@ -141,6 +147,7 @@ func drawCombination(r random) combination {
 	c.AllowStale = r.oneIn(4)
 	c.QPS = pick[float32](r, -1, -1, 5)
 	c.MaxTries = pick(r, 0, 0, 0, 1, 3)
+
 	if c.OnDemand {
 		c.Filters = slices.DeleteFunc(c.Filters, func(kind string) bool { return kind == inputs })
 		c.Indexes = false
@@ -153,19 +160,24 @@ func (c *combination) drawScope(r random) {
 	if !*allScoped && !r.oneIn(4) {
 		return
 	}
+
 	c.DivideCache = c.Shards > 0 && r.oneIn(2)
 	if c.DivideCache {
 		c.Shards = pick(r, 2, 3, 4)
 		c.ByNamespace = true
 	}
+
 	c.Namespaces = nil
 	c.SplitWatch = false
 	if c.DivideCache && r.oneIn(2) {
 		return
 	}
+
 	c.Scope = pick(r, bySelector, bySet)
 	c.RolesOnly = r.oneIn(3)
-	if r.oneIn(2) && (!c.RolesOnly || r.oneIn(3)) { // their watches take much of the CPU
+	// Fillers are rarer with RolesOnly, where each needs watches of its own, and
+	// those take much of the CPU.
+	if r.oneIn(2) && (!c.RolesOnly || r.oneIn(3)) {
 		c.Fillers = pick(r, ownWatches-1, ownWatches+1, ownWatches+1, ownWatches+4)
 		c.Replicas = min(c.Replicas, 2)
 	}
@@ -201,7 +213,8 @@ func (c *combination) disturbedKinds() []string {
 	return c.kinds()
 }
 
-// watchesNamespace reports whether the controller has informers for a namespace, at least while that is in the scope.
+// watchesNamespace reports whether the controller has informers for a
+// namespace, at least while that is in the scope.
 func (c *combination) watchesNamespace(namespace string) bool {
 	return c.Namespaces == nil || slices.Contains(c.Namespaces, namespace)
 }

@@ -9,7 +9,7 @@ import (
 
 // These bounds hold for any history, so they are generous. The probes have the exact ones.
 
-// sentRequest is a request that Hark has made up.
+// sentRequest is a request that Hark has sent by itself: see isHarksOwn.
 type sentRequest struct {
 	at     time.Duration
 	method string
@@ -20,17 +20,20 @@ type sentRequest struct {
 
 func (r sentRequest) String() string { return fmt.Sprintf("%s %s at %v", r.method, r.url, r.at) }
 
-// isHarksOwn reports whether a request is for objects, and no write of a reconcile. Leases and discovery do not count.
+// isHarksOwn reports whether a request is for objects, and is not a write by a
+// reconcile. Requests for Leases and discovery do not count.
 func isHarksOwn(r *http.Request) bool {
 	kind, _ := targetOf(r)
 	return kind != "" && r.Context().Value(ownWriteKey{}) == nil
 }
 
-// countRequest records requests at the client's end, so also those that a fault stops.
+// countRequest records requests at the client's end of the link, so that those
+// which a fault stops count too.
 func (r *replica) countRequest(next http.RoundTripper, request *http.Request) (*http.Response, error) {
 	if isHarksOwn(request) {
 		kind, _ := targetOf(request)
-		isSmall := !strings.HasSuffix(request.URL.Path, kind) || strings.Contains(request.URL.RawQuery, "metadata.name")
+		isSmall := !strings.HasSuffix(request.URL.Path, kind) ||
+			strings.Contains(request.URL.RawQuery, "metadata.name")
 		r.locked(func() {
 			r.sent = append(r.sent, sentRequest{r.now(), request.Method, request.URL.RequestURI(), isSmall})
 		})
@@ -42,10 +45,14 @@ func (r *replica) countRequest(next http.RoundTripper, request *http.Request) (*
 func (h *history) checkCosts() {
 	// Each of these may let a process list its kinds, and reconcile all keys.
 	starts := h.Replicas*max(h.Shards, 1) + len(h.incidents) + len(h.guests) + h.scopeChanges
+
 	calls := 0
 	for i, all := range h.reconciles {
 		calls += len(all)
-		limit := h.serial + h.enqueues + 2*starts // any change can concern the key, by a full buffer or a failed mapping
+
+		// Any change can concern the key, because a full buffer or a failed mapping
+		// requeues all keys.
+		limit := h.serial + h.enqueues + 2*starts
 		if h.Resync > 0 {
 			limit += int(h.now() / h.Resync)
 		}
@@ -54,6 +61,7 @@ func (h *history) checkCosts() {
 				limit++
 			}
 		}
+
 		if len(all) > limit {
 			h.violations.add("too many reconciles", "%v has %d, want at most %d", i, len(all), limit)
 		}
@@ -67,13 +75,16 @@ func (h *history) checkCosts() {
 			large++
 		}
 	}
+
 	retries := h.faultSeconds() // of one request
 	watches := (len(h.kinds()) + 2) * (len(namespaces) + h.Fillers)
+
 	// Without streaming lists a watch begins with three requests, and a term adds two. The
 	// deletion of a collection may cost a list of its namespace.
 	if limit := watches*(5*starts+retries) + h.serial; large > limit {
 		h.violations.add("too many lists and watches", "%d, want at most %d", large, limit)
 	}
+
 	if h.DivideCache { // an informer without a shard lists and watches a name that does not exist
 		small -= 3 * h.Replicas * len(h.kinds())
 	}

@@ -1,49 +1,68 @@
-// Package simulation is a test. It runs whole controllers on harktest, in virtual time and through
-// the public API. It is in this module because it checks the Prometheus metrics too.
+// Package simulation has only tests. They run whole controllers on harktest, in
+// virtual time and through the public API.
 //
 //	make simulate SEEDS=10000
 //	make simulate SEED=42
 //
-// A seed draws a combination of features (combination_test.go), and a history of changes and faults
-// (scenario_test.go). Each replica (replica_test.go) has its own connection (network_test.go). Further
-// controllers come and go on its informers and its Elector (guest_test.go). In a quarter of the seeds, namespaces
-// or the shards of a divided cache come and go too (scope_test.go). The flag -scoped adds them to each seed.
-// Some seeds begin with probes, which measure exact times and requests (probe_test.go).
-// Only adapter_test.go uses the controller's API.
+// A seed draws a combination of features (combination_test.go), and a history
+// of changes and faults (scenario_test.go). Each replica (replica_test.go) has
+// its own connection (network_test.go). Further controllers, the guests, come
+// and go on its informers and its Elector (guest_test.go). In a quarter of the
+// seeds, namespaces or the shards of a divided cache come and go too
+// (scope_test.go). The flag -scoped adds them to every seed. Some seeds begin
+// with probes, which measure exact times and requests (probe_test.go). Only
+// adapter_test.go uses the controller's API.
 //
-// The checker (check_test.go) compares what the reconciles have read with what the server has
-// stored (history_test.go). It demands:
+// The checker (check_test.go) compares what the reconciles have read with what
+// the server has stored (history_test.go). The controller is "at rest" when all
+// faults and all work have ended. The checker demands:
 //
-//   - At rest, the last reconcile of each key has seen the final state of all that is mapped to it, or that
-//     it reads under Reads, also on demand.
-//   - A reconcile follows each failure, RequeueAfter and Enqueue, while the term lasts.
-//   - No key is reconciled twice at once, also beside a stuck reconcile of a process that has stopped.
-//   - A wait for the cache is no failure, and a reconcile follows it. MaxTries parks no key that has failed less often.
-//   - The numbers of reconciles and requests are bounded by the changes and faults (cost_test.go).
-//   - A reconcile begins only under a Lease that was renewed in time. Its context ends with that right
-//     (term_test.go).
-//   - No reconcile reads an older state than an earlier one has handled, on any replica. So a standby whose watch
-//     is late catches up before it works.
-//   - No read goes back behind a write of its process, of any sort, also if the response is lost (write_test.go).
-//     A list may lack the pending write of another key.
-//   - An optional kind that is missing or forbidden stops no key, and its objects are never read as gone.
-//   - Reconcile gets nil only if the object was deleted, unselected or not created yet.
-//   - A term that has reconciled an object also reconciles its removal, unless it ends or the namespace leaves first.
-//   - No read gives an existing object as gone, also in a namespace that enters, leaves or is another shard's.
-//   - No reconcile begins in a namespace that has left two seconds ago, unless a fault delays that event.
-//   - At rest, a process has exactly the objects of its namespaces and shards, and no watch for others. Reads of
-//     others are errors.
-//   - A forbidden namespace stops no other one.
-//   - With a finalizer, each reconciled object gets its clean-up, whatever happens. No living object gets
-//     one, none stays terminating, and the finalizers of others stay (finalizer_test.go). The clean-ups of a
+//   - At rest, the last reconcile of each key has seen the final state of all
+//     that is mapped to it, or that it reads under Reads, also on demand.
+//   - A reconcile follows each failure, RequeueAfter and Enqueue, while the
+//     term lasts.
+//   - No key is reconciled twice at once, also beside a stuck reconcile of a
+//     process that has stopped.
+//   - Waiting for the cache does not count as a failure, and a reconcile
+//     follows it. A key is parked by MaxTries only after that many failures.
+//   - The numbers of reconciles and requests are bounded by the changes and
+//     faults (cost_test.go).
+//   - A reconcile begins only under a Lease that was renewed in time. Its
+//     context ends when that is no longer so (term_test.go).
+//   - No reconcile reads an older state than an earlier one has handled, on any
+//     replica. So a standby whose watch is late catches up before it works.
+//   - No read returns a state from before a write of its process, of any sort,
+//     even if the response is lost (write_test.go). A list may lack the pending
+//     write of another key.
+//   - An optional kind that is missing or forbidden stops no key, and its
+//     objects are never read as gone.
+//   - Reconcile gets nil only if the object was deleted, unselected or not
+//     created yet.
+//   - A term that has reconciled an object also reconciles its removal, unless
+//     it ends or the namespace leaves first.
+//   - No read reports an existing object as gone, even in a namespace that
+//     enters, leaves or belongs to another shard.
+//   - No reconcile begins in a namespace that has left two seconds ago, unless
+//     a fault delays that event.
+//   - At rest, a process has exactly the objects of its namespaces and shards,
+//     and no watch for others. Reads of others are errors.
+//   - A forbidden namespace does not stop the work in the others.
+//   - With a finalizer, each reconciled object gets its clean-up, whatever
+//     happens. No living object gets one, none stays terminating, and the
+//     finalizers of others stay (finalizer_test.go). The clean-ups of a
 //     namespace that has left wait for its return.
-//   - With Needed, only an object that has needed the finalizer gets it, and keeps it. With SelectedOnly, nothing is
-//     watched or cleaned up outside of the selector.
-//   - With AnyOwner, the change of a child also reconciles an owner that is not its controller.
-//   - With EveryReplica, a controller sees all changes in each process, whoever has the Leases.
-//   - An object that vanishes despite its finalizer gets its clean-up from the term that has reconciled it.
-//     A clean stop runs it too, or reports it in the log and with ErrUnfinished.
-//   - A controller that stops blinds no other one. It leaves no handler, index or watch behind.
+//   - With Needed, only an object that has needed the finalizer gets it, and
+//     keeps it. With SelectedOnly, nothing is watched or cleaned up outside of
+//     the selector.
+//   - With AnyOwner, the change of a child also reconciles an owner that is not
+//     its controller.
+//   - With EveryReplica, a controller sees all changes in each process, whoever
+//     has the Leases.
+//   - An object that vanishes despite its finalizer gets its clean-up from the
+//     term that has reconciled it. A clean stop runs it too, or reports it in
+//     the log and with ErrUnfinished.
+//   - When a controller stops, the others keep getting their events. It leaves
+//     no handler, index or watch behind.
 //   - Work goes on while one replica is healthy.
 //   - Status, metrics and the result of Run agree with what happened.
 //   - No goroutine is left.
@@ -51,20 +70,25 @@
 // The probes demand:
 //
 //   - RequeueAfter is exact.
-//   - The pace slows down a key that keeps waking itself, but neither its first steps nor another writer's changes.
-//   - A key that fails and patches its object runs at most twice as often as its backoff says. A parked one pauses for a minute.
+//   - The pace slows down a key that keeps waking itself, but neither its first
+//     steps nor another writer's changes.
+//   - A key that fails and patches its object runs at most twice as often as
+//     its backoff says. A parked one pauses for a minute.
 //   - A key that fails and changes a child runs again at once.
 //   - A change right after a read runs the reader again.
-//   - A write causes no list of a kind, and ends no watch. Only a lost response costs a small list, which is
-//     repeated after Retry-After. Other keys do not wait for that.
+//   - A write causes no list of a kind, and ends no watch. Only a lost response
+//     costs a small list, which is repeated after Retry-After. Other keys do
+//     not wait for that.
 //   - A stale cache refuses reads, unless AllowStale is set.
 //   - A key runs as soon as its wait ends.
-//   - A reconcile that finishes on controller-runtime also finishes here, while the
-//     fault lasts (liveness_test.go). A stale cache is the deliberate exception.
+//   - A reconcile that finishes on controller-runtime also finishes here, while
+//     the fault lasts (liveness_test.go). A stale cache is the deliberate
+//     exception.
 //
-// A seed does not fix the order of goroutines, or the jitter of backoffs. So SEED runs its seed up
-// to 20 times, until it fails.
+// A seed does not fix the order of goroutines, or the jitter of backoffs. So
+// SEED runs its seed up to 20 times, until it fails.
 //
-// The timers of a paused process go on, because a bubble has one clock. So the simulation cannot show that
-// the clock is read after a pause. Package replicas tests that.
+// The timers of a paused process go on, because a bubble has one clock. So the
+// simulation cannot show that the clock is read after a pause. Package replicas
+// tests that.
 package simulation

@@ -23,7 +23,8 @@ func ownFinalizers(names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isOwnFinalizer(name) })
 }
 
-// needsFinalizer is Finalizer.Needed. It depends on the serial, so a change that filters ignore can change it too.
+// needsFinalizer is Finalizer.Needed. It depends on the serial, so a change
+// that filters ignore can change it too.
 func (c *combination) needsFinalizer(s state) bool { return !c.Needed || s.serial%3 == 0 }
 
 // isAbandoned reports whether SelectedOnly keeps the controller from a state.
@@ -77,6 +78,7 @@ func (s *scenario) createWithOtherFinalizer() {
 	i := s.drawParent()
 	s.edit(i, remove)
 	time.Sleep(2 * time.Second)
+
 	s.edit(i, touch)
 	time.Sleep(pick(s.random, 0, 500*time.Microsecond))
 	s.holdForAWhile(i)
@@ -86,14 +88,17 @@ func (s *scenario) createWithOtherFinalizer() {
 func (s *scenario) holdForAWhile(i id) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	parent := s.newest(i)
 	if !parent.exists() || slices.Contains(s.finalizersOf(parent), otherFinalizer) {
 		return
 	}
 	s.changeFinalizers(parent, func(names []string) []string { return append(names, otherFinalizer) })
+
 	time.AfterFunc(pick[time.Duration](s.random, 300, 2000, 7000)*time.Millisecond, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
+
 		if !slices.Contains(s.finalizersOf(parent), otherFinalizer) {
 			s.violations.add("other finalizer lost", "%v", parent)
 			return
@@ -109,16 +114,20 @@ func (s *scenario) raceDeletion() {
 	i := s.drawParent()
 	s.edit(i, remove)
 	time.Sleep(2 * time.Second)
-	// A replica deletes children under the history's lock. Virtual time would stand still if that took time.
+
+	// Only the deletions of parents are delayed. A replica deletes children under
+	// the history's lock, and virtual time would stand still if it slept there.
 	delay := pick[time.Duration](s.random, 1, 300, 2000) * time.Millisecond
 	lift := s.server.Inject(harktest.Fault{Verb: "delete", Resource: parents, RemovalDelay: delay})
 	defer lift()
+
 	s.edit(i, touch)
 	var parent state
 	s.locked(func() { parent = s.newest(i) })
 	if !parent.exists() {
 		return
 	}
+
 	parent.deleted = true
 	s.locked(func() {
 		s.finalizerHistories[parent.uid].tampered = true
@@ -128,6 +137,7 @@ func (s *scenario) raceDeletion() {
 		s.t.Errorf("delete %v: %v", i, err)
 	}
 	s.locked(func() { s.noteExposure(parent) })
+
 	if s.random.oneIn(2) {
 		s.edit(i, touch)
 	}
@@ -140,12 +150,14 @@ func (s *scenario) deleteByRequest(i id) error {
 	if err != nil {
 		return err
 	}
+
 	url := config.Host + "/api/v1/namespaces/" + i.namespace + "/" + parents + "/" + i.name
 	request, err := http.NewRequestWithContext(context.Background(), http.MethodDelete, url, nil)
 	if err != nil {
 		return err
 	}
 	request.Close = true
+
 	response, err := client.Do(request)
 	if err != nil {
 		return err
@@ -160,6 +172,7 @@ func (s *scenario) removeFinalizerByHand() {
 		s.edit(i, remove)
 		time.Sleep(pick(s.random, 0, 10*time.Millisecond))
 	}
+
 	s.locked(func() { s.strip(s.newest(i)) })
 	s.edit(i, pick(s.random, touch, remove, remove))
 	if s.random.oneIn(2) {
@@ -178,7 +191,8 @@ func (s *scenario) dropParents() {
 	})
 }
 
-// stopAfterVanishing stops a replica that alone knows of some clean-ups. One may take longer than the stop allows.
+// stopAfterVanishing stops a replica that alone knows of some clean-ups. One
+// may take longer than the stop allows.
 func (s *scenario) stopAfterVanishing() {
 	r := pick(s.random, s.live...)
 	s.locked(func() { r.delay = pick(s.random, 0, 2*time.Second) })
@@ -192,10 +206,12 @@ func (s *scenario) unselectUnseen() {
 	if !slices.Contains(s.Selectors, parents) {
 		return
 	}
+
 	const length = 5 * time.Second
 	i := s.drawParent()
 	s.edit(i, remove)
 	time.Sleep(2 * time.Second)
+
 	s.recordFault(watchFault, length, "the watches of all %s are frozen", parents)
 	for _, r := range s.live {
 		for _, stream := range r.link.streams(parents) {
@@ -204,6 +220,7 @@ func (s *scenario) unselectUnseen() {
 			}
 		}
 	}
+
 	s.edit(i, touch)
 	time.Sleep(2 * time.Second)
 	s.edit(i, exclude)
@@ -233,8 +250,11 @@ func (h *history) hasFinalizer(s state) bool {
 
 func (h *history) changeFinalizers(s state, change func([]string) []string) {
 	object := s.object()
-	err := h.server.Change(context.Background(), object, func() { object.SetFinalizers(change(object.GetFinalizers())) })
-	h.logf("set the finalizers of %v to %v: %v", s, object.GetFinalizers(), err) // a terminating object may be gone
+	err := h.server.Change(context.Background(), object, func() {
+		object.SetFinalizers(change(object.GetFinalizers()))
+	})
+	// An error is only logged, because a terminating object may be gone by now.
+	h.logf("set the finalizers of %v to %v: %v", s, object.GetFinalizers(), err)
 }
 
 // strip removes the controller's finalizer, as an impatient administrator does.
@@ -242,6 +262,7 @@ func (h *history) strip(s state) {
 	if !h.hasFinalizer(s) {
 		return
 	}
+
 	h.finalizerHistories[s.uid].tampered = true
 	h.changeFinalizers(s, func(names []string) []string { return slices.DeleteFunc(names, isOwnFinalizer) })
 	if s.deleted {
@@ -251,7 +272,9 @@ func (h *history) strip(s state) {
 	}
 }
 
-// releaseAbandoned lets the objects go whose deletion waits for nobody, so that their names can be used again.
+// releaseAbandoned removes the finalizer from the deleted objects that
+// SelectedOnly keeps the controller from cleaning up, so that their names can
+// be used again.
 func (h *history) releaseAbandoned() {
 	for _, i := range h.ids {
 		if s := h.newest(i); s.deleted && h.isAbandoned(s) {
@@ -278,13 +301,18 @@ func (h *history) noteExposure(s state) {
 	if !l.tampered || h.hasFinalizer(s) {
 		return
 	}
+
 	e := &exposure{at: h.now()}
 	l.exposed = e
+
 	t := h.termOf(s.id)
 	if h.Shards <= 1 && !h.happened(e.at, e.at, stopped) { // only a stop hands this term over
 		e.witness = t
 		return
 	}
+
+	// The term may be ending right now, so it counts as a witness only if it still
+	// lasts a second later.
 	time.AfterFunc(time.Second, func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
@@ -300,8 +328,10 @@ func (h *history) noteGivenUp(key string) {
 		if i.String() != parents+"/"+key {
 			continue
 		}
+
 		if !slices.ContainsFunc(h.writes[i], func(w write) bool { return w.deleted }) {
-			h.violations.add("live object given as removed", "the clean-up of %v is given up at %v", i, h.now())
+			h.violations.add("live object given as removed",
+				"the clean-up of %v is given up at %v", i, h.now())
 		}
 		for _, w := range h.writes[i] {
 			if e := h.finalizerHistories[w.uid].exposed; e != nil {
@@ -319,6 +349,7 @@ func (h *history) checkFinalizer(r *reconcile) {
 		h.violations.add("nil despite a finalizer", "%v", r)
 		return
 	}
+
 	p := r.parent
 	cleanedUp := false
 	for _, earlier := range h.reconciles[p.id] {
@@ -333,14 +364,18 @@ func (h *history) checkFinalizer(r *reconcile) {
 			h.violations.add("call for a replaced object", "%v; after %v", r, earlier)
 		}
 	}
+
 	if r.presence == present && !r.hasFinalizer() && !h.needsFinalizer(p) {
 		h.checkNeverHadFinalizer(h.violations, p)
 		return
 	}
+
 	h.checkWasNeeded(h.violations, p)
-	if r.presence == cleanup && !h.finalizerHistories[p.uid].tampered && h.anyState(p, func(s state) bool { return s.deleted && h.isAbandoned(s) }) {
+	if r.presence == cleanup && !h.finalizerHistories[p.uid].tampered &&
+		h.anyState(p, func(s state) bool { return s.deleted && h.isAbandoned(s) }) {
 		h.violations.add("clean-up despite SelectedOnly", "%v", r)
 	}
+
 	mayLack := cleanedUp || h.finalizerHistories[p.uid].tampered
 	if !mayLack && !h.hasFinalizer(p) {
 		h.violations.add("call without the finalizer", "%v", r)
@@ -348,6 +383,7 @@ func (h *history) checkFinalizer(r *reconcile) {
 	if r.presence == present && !slices.Equal(ownFinalizers(r.finalizers), []string{finalizer}) {
 		h.violations.add("call without the finalizer", "%v has %v", r, r.finalizers)
 	}
+
 	if now := h.newest(p.id); r.presence == cleanup && now.exists() && now.uid == p.uid {
 		h.violations.add("clean-up of a living object", "%v", r)
 	}
@@ -355,7 +391,9 @@ func (h *history) checkFinalizer(r *reconcile) {
 
 // anyState reports whether the object with the UID of a state has had a state that matches.
 func (h *history) anyState(of state, matches func(state) bool) bool {
-	return slices.ContainsFunc(h.writes[of.id], func(w write) bool { return w.uid == of.uid && matches(w.state) })
+	return slices.ContainsFunc(h.writes[of.id], func(w write) bool {
+		return w.uid == of.uid && matches(w.state)
+	})
 }
 
 // checkWasNeeded checks an object that has got the finalizer.
@@ -365,7 +403,8 @@ func (h *history) checkWasNeeded(v violations, s state) {
 	}
 }
 
-// checkNeverHadFinalizer checks a living object without the finalizer. Only an administrator may have removed it.
+// checkNeverHadFinalizer checks a living object without the finalizer. Only an
+// administrator may have removed it.
 func (h *history) checkNeverHadFinalizer(v violations, s state) {
 	l := h.finalizerHistories[s.uid]
 	if !l.tampered && (l.inherited || h.lastProtectedCall(s) != nil) {
@@ -379,6 +418,7 @@ func (h *history) checkCleanups(v violations) {
 		if i.kind != parents {
 			continue
 		}
+
 		if h.isTerminating(i) && h.inScope(i.namespace) && !h.isAbandoned(h.newest(i)) {
 			v.add("object stays terminating", "%v", i)
 		}
@@ -400,6 +440,7 @@ func (h *history) checkLivingFinalizers(v violations, s state) {
 	} else {
 		h.checkWasNeeded(v, s)
 	}
+
 	isReconciled := h.selects(s) && h.inScope(s.namespace)
 	isNeeded := len(own) > 0 || h.needsFinalizer(s)
 	if isReconciled && isNeeded && !slices.Equal(own, []string{finalizer}) {
@@ -407,8 +448,8 @@ func (h *history) checkLivingFinalizers(v violations, s state) {
 	}
 }
 
-// lastProtectedCall returns the last reconcile of the object with the UID of a state, if the object had the finalizer
-// then. Otherwise it returns nil.
+// lastProtectedCall returns the last reconcile of the object with the UID of a
+// state, if the object had the finalizer then. Otherwise it returns nil.
 func (h *history) lastProtectedCall(s state) *reconcile {
 	for _, r := range slices.Backward(h.reconciles[s.id]) {
 		if r.parent.uid != s.uid || r.presence != present {
@@ -429,6 +470,8 @@ func (h *history) checkCleanup(v violations, s state) {
 	}) {
 		return
 	}
+
+	// The empty cases are those in which a missing clean-up is excused.
 	l, last := h.finalizerHistories[s.uid], h.lastProtectedCall(s)
 	switch e := l.exposed; {
 	case e == nil:
@@ -437,7 +480,9 @@ func (h *history) checkCleanup(v violations, s state) {
 		}
 	case last == nil, e.givenUp:
 	case last.parent.serial < l.released, h.mayHaveLeft(s.namespace, last.at):
-	case h.anyState(s, func(later state) bool { return later.serial > last.parent.serial && h.isAbandoned(later) }):
+	case h.anyState(s, func(later state) bool {
+		return later.serial > last.parent.serial && h.isAbandoned(later)
+	}):
 	case h.lasts(last.term), h.endedCleanly(last.term, e):
 		v.add("clean-up of a vanished object lost", "%v at %v, after %v", s, e.at, last)
 	}
@@ -446,5 +491,6 @@ func (h *history) checkCleanup(v violations, s state) {
 // endedCleanly reports whether a term that has ended had the chance to run a clean-up, or to report it.
 func (h *history) endedCleanly(t term, e *exposure) bool {
 	stoppedAtOnce := h.happened(e.at, e.at, stopped) // before the watch could deliver the event
-	return e.witness == t && !stoppedAtOnce && !h.happened(e.at-recoveryTime, forever, watchFault, linkFault, killed)
+	return e.witness == t && !stoppedAtOnce &&
+		!h.happened(e.at-recoveryTime, forever, watchFault, linkFault, killed)
 }

@@ -10,8 +10,9 @@ import (
 // guestKind is a kind that only guests watch.
 const guestKind = "pods"
 
-// guest is a further controller on the informers and the Elector of a replica. It comes and goes on its own.
-// Without an Elector it may outlive the controller of its host. With one it would keep Leases, so both stop together.
+// guest is a further controller on the informers and the Elector of a replica.
+// It comes and goes on its own. Without an Elector it may outlive the
+// controller of its host. With one it would keep Leases, so both stop together.
 type guest struct {
 	*history
 	name   string
@@ -19,20 +20,31 @@ type guest struct {
 	cancel func()
 	done   chan struct{} // closed when Run has returned
 
-	// history.mu guards these fields.
-	seen    map[id]*reconcile // the last ones that have succeeded; they have only the id without a living object
+	// history.mu guards the fields below.
+
+	// seen has the last successful reconcile of each key. Without a living object,
+	// its parent has only the id.
+	seen    map[id]*reconcile
 	running map[id]bool
 	leaving bool
 }
 
 func (s *scenario) addGuest() {
 	ctx, cancel := context.WithCancel(context.Background())
-	g := &guest{history: s.history, name: fmt.Sprint("guest", len(s.guests)+1), host: pick(s.random, s.live...),
-		cancel: cancel, done: make(chan struct{}), seen: map[id]*reconcile{}, running: map[id]bool{}}
+	g := &guest{
+		history: s.history,
+		name:    fmt.Sprint("guest", len(s.guests)+1),
+		host:    pick(s.random, s.live...),
+		cancel:  cancel,
+		done:    make(chan struct{}),
+		seen:    map[id]*reconcile{},
+		running: map[id]bool{},
+	}
 	s.locked(func() {
 		s.guests = append(s.guests, g)
 		s.logf("%s comes to %s", g.name, g.host.name)
 	})
+
 	go func() {
 		defer close(g.done)
 		err := newGuestController(g).Run(ctx)
@@ -73,6 +85,7 @@ func (g *guest) leave() {
 		g.leaving = true
 	})
 	g.cancel()
+
 	select {
 	case <-g.done:
 	case <-time.After(patience):
@@ -103,7 +116,9 @@ func (g *guest) reconcile(ctx context.Context, parent state) error {
 			g.checkInScope(call)
 		}
 	})
+
 	err := sleep(ctx, guestReconcileTime)
+
 	g.locked(func() {
 		delete(g.running, parent.id)
 		if err == nil {
@@ -121,6 +136,7 @@ func (g *guest) checkRightToWork(call *reconcile) {
 	if !g.needsLease() || g.host.dead {
 		return
 	}
+
 	g.checkLease(call)
 	for _, other := range g.guests {
 		elsewhere := other.host != g.host && !other.host.dead
@@ -148,6 +164,7 @@ func (s *scenario) checkGuests(v violations) {
 			v.add("guest leaves something behind", "a handler of %s", g.name)
 		}
 	}
+
 	for _, r := range s.all {
 		if !hosts[r] && len(r.link.streams(guestKind)) > 0 {
 			v.add("guest leaves something behind", "a watch of %s", r.name)
@@ -159,18 +176,22 @@ func (g *guest) checkSeen(v violations) {
 	if g.host.dead {
 		return
 	}
+
 	for _, i := range g.ids {
 		holder := g.termOf(i).holder
 		elsewhere := g.needsLease() && holder != g.host.name
 		if i.kind != parents || elsewhere || !g.inScope(i.namespace) {
 			continue
 		}
+
 		var got state
-		sameTerm := true // a new term passes no deletion on
+		// A new term is not told of earlier deletions.
+		sameTerm := true
 		if last := g.seen[i]; last != nil {
 			got = last.parent
 			sameTerm = (!g.needsLease() || g.lasts(last.term)) && !g.mayHaveLeft(i.namespace, last.at)
 		}
+
 		switch want := g.newest(i); {
 		case g.selects(want) && got != want, !g.selects(want) && got.exists() && sameTerm:
 			v.add("guest misses a change", "%s has seen %v; the server has %v", g.name, got, want)

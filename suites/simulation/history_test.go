@@ -45,17 +45,31 @@ func (s state) isOwnedBy(parent state) bool { return s.owner == parent.uid || s.
 
 func (s state) String() string { return fmt.Sprintf("%v#%d", s.id, s.serial) }
 
+// object encodes a state in labels and owner references. stateOf decodes it.
 func (s state) object() harktest.Object {
 	meta := metav1.ObjectMeta{Namespace: s.namespace, Name: s.name, Labels: map[string]string{
 		"serial": strconv.Itoa(s.serial), "target": s.target,
 		"value": strconv.FormatBool(s.value), "excluded": strconv.FormatBool(s.excluded),
 	}}
+
 	if s.owner != "" {
-		meta.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "ConfigMap", Name: s.target, UID: s.owner, Controller: new(true)}}
+		meta.OwnerReferences = []metav1.OwnerReference{{
+			APIVersion: "v1",
+			Kind:       "ConfigMap",
+			Name:       s.target,
+			UID:        s.owner,
+			Controller: new(true),
+		}}
 	}
 	if s.coOwner != "" {
-		meta.OwnerReferences = append(meta.OwnerReferences, metav1.OwnerReference{APIVersion: "v1", Kind: "ConfigMap", Name: s.name, UID: s.coOwner})
+		meta.OwnerReferences = append(meta.OwnerReferences, metav1.OwnerReference{
+			APIVersion: "v1",
+			Kind:       "ConfigMap",
+			Name:       s.name,
+			UID:        s.coOwner,
+		})
 	}
+
 	switch s.kind {
 	case parents:
 		return &corev1.ConfigMap{ObjectMeta: meta}
@@ -71,6 +85,7 @@ func stateOf(kind string, object any) state {
 	s := state{id: id{kind, o.GetNamespace(), o.GetName()}, excluded: labels["excluded"] == "true"}
 	s.uid, s.value, s.target = o.GetUID(), labels["value"] == "true", labels["target"]
 	s.serial, _ = strconv.Atoi(labels["serial"]) // the checker rejects 0
+
 	for _, owner := range o.GetOwnerReferences() {
 		if owner.Controller != nil {
 			s.owner = owner.UID
@@ -139,7 +154,8 @@ type request struct {
 }
 
 func (r *reconcile) String() string {
-	return fmt.Sprintf("%s at %v: %v %s, with %v, %s", r.replica, r.at, r.parent, r.presence, r.related, r.outcome)
+	return fmt.Sprintf("%s at %v: %v %s, with %v, %s",
+		r.replica, r.at, r.parent, r.presence, r.related, r.outcome)
 }
 
 // The kinds of incidents.
@@ -161,7 +177,8 @@ type incident struct {
 // forever is longer than any simulation.
 const forever = 24 * time.Hour
 
-// history has the server, and records all that happens. Its methods need mu.
+// history has the server, and records all that happens. The caller of its
+// methods holds mu.
 type history struct {
 	combination
 	t       *testing.T
@@ -207,7 +224,9 @@ func (h *history) now() time.Duration { return time.Since(h.start) }
 // logf adds a line to the history. It is formatted only if the seed fails.
 func (h *history) logf(format string, args ...any) {
 	at := h.now()
-	h.log = append(h.log, func() string { return fmt.Sprintf("%8.3f ", at.Seconds()) + fmt.Sprintf(format, args...) })
+	h.log = append(h.log, func() string {
+		return fmt.Sprintf("%8.3f ", at.Seconds()) + fmt.Sprintf(format, args...)
+	})
 }
 
 func (h *history) addIncident(kind string, length time.Duration, detail string) *incident {
@@ -245,7 +264,8 @@ func (h *history) selectedParents() []state {
 	return h.current(func(s state) bool { return s.kind == parents && h.selects(s) })
 }
 
-// padding makes a list of one object too large for the reflector to prefer it to a proof.
+// padding makes even one object exceed the reflector's maxSmallList. A new term
+// then proves by short watches that its cache is current, instead of listing.
 var padding = map[string]string{"padding": strings.Repeat("x", 50_000)}
 
 // store creates, updates or deletes an object, and returns the server's response.
@@ -255,6 +275,7 @@ func (h *history) store(s state, finalizers ...string) harktest.Object {
 	if h.Large {
 		object.SetAnnotations(padding)
 	}
+
 	var verb string
 	var err error
 	switch {
@@ -267,8 +288,11 @@ func (h *history) store(s state, finalizers ...string) harktest.Object {
 		object.SetFinalizers(finalizers)
 		err = h.server.Create(ctx, object)
 		s.uid = object.GetUID()
-		h.finalizerHistories[s.uid] = &finalizerHistory{inherited: slices.Contains(finalizers, formerFinalizer)}
+		h.finalizerHistories[s.uid] = &finalizerHistory{
+			inherited: slices.Contains(finalizers, formerFinalizer),
+		}
 	case h.Finalizer && s.kind == parents:
+		// Change only the labels, because an Update would drop the finalizers.
 		verb = "update"
 		err = h.server.Change(ctx, object, func() { object.SetLabels(s.object().GetLabels()) })
 	default:
@@ -278,6 +302,7 @@ func (h *history) store(s state, finalizers ...string) harktest.Object {
 	if err != nil {
 		h.t.Errorf("%s %v: %v", verb, s, err)
 	}
+
 	h.recordWrite(verb, s)
 	return object
 }
@@ -291,5 +316,6 @@ func (h *history) recordWrite(verb string, s state) {
 		h.ids = append(h.ids, s.id)
 	}
 	h.writes[s.id] = append(h.writes[s.id], write{s, h.now()})
-	h.logf("%s %v uid=%.8s value=%t target=%s owner=%.8s coOwner=%.8s excluded=%t", verb, s, s.uid, s.value, s.target, s.owner, s.coOwner, s.excluded)
+	h.logf("%s %v uid=%.8s value=%t target=%s owner=%.8s coOwner=%.8s excluded=%t",
+		verb, s, s.uid, s.value, s.target, s.owner, s.coOwner, s.excluded)
 }

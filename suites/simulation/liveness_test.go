@@ -91,13 +91,15 @@ func (p *probe) expectFinish(s *script, kind string, meanwhile func()) {
 			p.violations.add("write given up needlessly", "%v", s.calls)
 		}
 	})
+
 	for _, lift := range lifts {
 		lift()
 	}
 	time.Sleep(lag + step)
 }
 
-// noteMissedWrite gets each message of the log.
+// noteMissedWrite is called with each message of the log, and sets
+// script.hasWarned.
 func (r *replica) noteMissedWrite(message string) {
 	if !strings.Contains(message, "may miss a write") {
 		return

@@ -72,7 +72,9 @@ func (l *link) remaining(fault, kind string) time.Duration {
 }
 
 func (l *link) streams(kind string) []*flaky.Stream {
-	return slices.DeleteFunc(l.network.Streams(), func(s *flaky.Stream) bool { return kind != "" && path.Base(s.URL.Path) != kind })
+	return slices.DeleteFunc(l.network.Streams(), func(s *flaky.Stream) bool {
+		return kind != "" && path.Base(s.URL.Path) != kind
+	})
 }
 
 // streamsIn returns the streams of a kind for one namespace. "" selects those for all namespaces.
@@ -108,6 +110,7 @@ func (l *link) admit(next http.RoundTripper, r *http.Request) (*http.Response, e
 	if l.remaining(slow, "") > 0 {
 		delay += slowDelay
 	}
+
 	switch err := sleep(r.Context(), delay); {
 	case err != nil:
 		return nil, err
@@ -129,7 +132,8 @@ func (l *link) delayReads(next http.RoundTripper, r *http.Request) (*http.Respon
 	response, err := next.RoundTrip(r)
 	if err == nil {
 		flaky.OnRead(response, func(int) {
-			_ = sleep(r.Context(), min(lagDelay, l.remaining(lagging, path.Base(r.URL.Path)))) // the network reports the end
+			// If the request is canceled, the network reports that.
+			_ = sleep(r.Context(), min(lagDelay, l.remaining(lagging, path.Base(r.URL.Path))))
 		})
 	}
 	return response, err

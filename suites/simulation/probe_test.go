@@ -7,8 +7,9 @@ import (
 	"github.com/gocampus/hark/internal/testing/flaky"
 )
 
-// In a random history a busy worker or a fault can explain any delay. So a probe measures times and requests before
-// the history begins: the controller is at rest, reconciles take no time, and one key follows a script.
+// In a random history a busy worker or a fault can explain any delay. So a
+// probe measures times and requests before the history begins: the controller
+// is at rest, reconciles take no time, and one key follows a script.
 
 var (
 	probed      = id{parents, namespaces[0], "n0"}
@@ -17,12 +18,14 @@ var (
 	probedInput = id{inputs, probed.namespace, probed.name}
 
 	probes = []func(*probe){
-		(*probe).requeue, (*probe).loop, (*probe).flap, (*probe).failAndWrite, (*probe).loseResponse, (*probe).failWatch,
+		(*probe).requeue, (*probe).loop, (*probe).flap,
+		(*probe).failAndWrite, (*probe).loseResponse, (*probe).failWatch,
 	}
 	childProbes = []func(*probe){(*probe).stepByChild, (*probe).loseResponseOfChild}
 )
 
-// paceRest is the rest of a key after combination.PaceBurst reconciles for its own changes.
+// paceRest is how long a key pauses after combination.PaceBurst reconciles that
+// its own changes have caused.
 const paceRest = time.Second
 
 // script says what the next reconciles of the probed key do. history.mu guards it.
@@ -30,7 +33,8 @@ type script struct {
 	runs    int // that are left
 	outcome string
 	lasts   time.Duration // after its reads
-	// write is the sort by which each of them changes the parent, or with writesChild probedChild. It may be "".
+	// write is the sort of write that each reconcile makes, or "" for none. It
+	// changes the parent, or probedChild if writesChild is set.
 	write         string
 	writesChild   bool
 	losesResponse bool
@@ -46,6 +50,7 @@ func (s *script) begin(call *reconcile) (outcome string, lasts time.Duration) {
 	if call.parent.id != probed || s.runs == 0 {
 		return succeeded, 0
 	}
+
 	s.runs--
 	s.calls = append(s.calls, call)
 	return s.outcome, s.lasts
@@ -55,11 +60,19 @@ func (s *script) writesOf(call *reconcile, related []state) []*ownWrite {
 	if s.write == "" || !slices.Contains(s.calls, call) {
 		return nil
 	}
+
 	object := call.parent
 	if s.writesChild {
 		object = related[slices.IndexFunc(related, func(o state) bool { return o.id == probedChild })]
 	}
-	w := &ownWrite{sort: s.write, from: object, to: object, losesResponse: s.losesResponse, responseDelay: s.responseDelay}
+
+	w := &ownWrite{
+		sort:          s.write,
+		from:          object,
+		to:            object,
+		losesResponse: s.losesResponse,
+		responseDelay: s.responseDelay,
+	}
 	flip(&w.to)
 	return []*ownWrite{w}
 }
@@ -68,20 +81,23 @@ func (s *script) writesOf(call *reconcile, related []state) []*ownWrite {
 type probe struct {
 	*scenario
 	worker *replica // that has the probed key
-	// latency is the time that the user's filters and observers and Debounce may put between a change and its reconcile.
+	// latency is the time that the user's filters and observers and Debounce may
+	// put between a change and its reconcile.
 	latency time.Duration
-	// smallRequests is the number of requests that Hark may send. None of them may be a list of a kind, or a watch.
-	// A negative number allows any.
+	// smallRequests is the number of requests for single objects that Hark may
+	// send. It may send no others. A negative number turns the check off.
 	smallRequests int
 }
 
-// probe runs one probe for each kind that the controller reads, unless requeues of all keys or moving shards would disturb it.
+// probe runs one probe for each kind that the controller reads, unless requeues
+// of all keys or moving shards would disturb it.
 func (s *scenario) probe() {
 	sharesShards := s.Shards > 1 && s.Replicas > 1
 	mayRequeueAll := s.Resync > 0 || s.FailingMapping && s.Writes
 	if mayRequeueAll || sharesShards || !s.inScope(probed.namespace) {
 		return
 	}
+
 	if s.Mapping != "" {
 		s.measure((*probe).changeInputAfterRead, probedInput)
 	}
@@ -94,7 +110,8 @@ func (s *scenario) probe() {
 
 // measure relates some objects to the probed key, waits for rest, and runs a probe.
 func (s *scenario) measure(run func(*probe), related ...id) {
-	s.locked(func() { s.calm = true }) // or a reconcile might delete them
+	// Unless they are calm, reconciles might delete the related objects.
+	s.locked(func() { s.calm = true })
 	for _, i := range append([]id{probed, bystander}, related...) {
 		s.edit(i, func(o *state) {
 			flip(o) // another writer's change resets the pace
@@ -102,25 +119,35 @@ func (s *scenario) measure(run func(*probe), related ...id) {
 			o.target = i.name
 		})
 	}
+
 	s.rest()
 	if s.hasFailed() {
 		return
 	}
-	if s.Needed && !(s.hasFinalizerNow(probed) && s.hasFinalizerNow(bystander)) { // its patch would be a further request
+
+	// A patch that adds the finalizer during the probe would count as a needless
+	// request.
+	if s.Needed && !(s.hasFinalizerNow(probed) && s.hasFinalizerNow(bystander)) {
 		return
 	}
+
 	p := &probe{scenario: s, latency: s.Debounce + 2*s.HookTime}
 	if slices.Contains(s.Filters, parents) {
 		p.latency += 2 * s.MappingTime
 	}
+
 	var sent int
 	s.locked(func() {
 		s.logf("a probe begins")
-		p.worker = s.live[slices.IndexFunc(s.live, func(r *replica) bool { return r.name == s.termOf(probed).holder })]
+		p.worker = s.live[slices.IndexFunc(s.live, func(r *replica) bool {
+			return r.name == s.termOf(probed).holder
+		})]
 		s.script = &script{}
 		sent = len(s.sent)
 	})
+
 	run(p)
+
 	s.locked(func() {
 		s.logf("the probe ends")
 		s.script = nil
@@ -145,10 +172,12 @@ func (p *probe) fail(kind, format string, args ...any) {
 	p.locked(func() { p.violations.add(kind, format, args...) })
 }
 
-// play lets the probed key follow a script to its end, and returns those reconciles. It returns nil after a violation.
+// play lets the probed key follow a script to its end, and returns those
+// reconciles. It returns nil after a violation.
 func (p *probe) play(s script) (calls []*reconcile) {
 	p.locked(func() { p.script = &s })
 	p.enqueueAt(p.worker, probed, 0)
+
 	for start := p.now(); p.now()-start < 3*time.Minute; {
 		time.Sleep(10 * time.Millisecond)
 		p.locked(func() {
@@ -160,6 +189,7 @@ func (p *probe) play(s script) (calls []*reconcile) {
 			return calls
 		}
 	}
+
 	p.locked(func() { p.violations.add("key stops", "%d reconciles are missing after %v", s.runs, s.calls) })
 	return nil
 }
@@ -172,17 +202,20 @@ func pausesOf(calls []*reconcile) (pauses []time.Duration) {
 	return pauses
 }
 
-// expectReconcile waits for the latency. A reconcile that has begun at a time or later must have succeeded by then.
+// expectReconcile waits for the latency. By then, a reconcile of the newest
+// state must have begun, no earlier than since, and must have succeeded.
 func (p *probe) expectReconcile(i id, since time.Duration, violation string) {
 	time.Sleep(p.latency + time.Millisecond)
 	p.locked(func() {
-		if last := p.lastReconcile(i); last.at < since || last.outcome != succeeded || last.parent != p.newest(i) {
+		if last := p.lastReconcile(i); last.at < since || last.outcome != succeeded ||
+			last.parent != p.newest(i) {
 			p.violations.add(violation, "at %v the last reconcile of %v is %v", p.now(), p.newest(i), last)
 		}
 	})
 }
 
-// expectPromptChange changes an object as another writer.
+// expectPromptChange changes an object as another writer, and demands a
+// reconcile within the latency.
 func (p *probe) expectPromptChange(i id, violation string) {
 	since := p.now()
 	p.edit(i, flip)
@@ -198,10 +231,15 @@ func (p *probe) requeue() {
 	}
 }
 
-// loop demands that a key that keeps waking itself rests after PaceBurst reconciles, and that another writer's
-// change ends the rest.
+// loop demands that a key that keeps waking itself rests after PaceBurst
+// reconciles, and that another writer's change ends the rest.
 func (p *probe) loop() {
-	pauses := pausesOf(p.play(script{runs: p.PaceBurst + 3, outcome: succeeded, write: pick(p.random, patches...)}))
+	pauses := pausesOf(p.play(script{
+		runs:    p.PaceBurst + 3,
+		outcome: succeeded,
+		write:   pick(p.random, patches...),
+	}))
+
 	for n, pause := range pauses {
 		switch {
 		case n < p.PaceBurst && pause > p.latency:
@@ -210,6 +248,7 @@ func (p *probe) loop() {
 			p.fail("hot loop", "the pauses are %v", pauses)
 		}
 	}
+
 	p.expectPromptChange(probed, "another writer is slowed")
 }
 
@@ -220,14 +259,18 @@ func (p *probe) flap() {
 	}
 }
 
-// failAndWrite demands that a key that patches its object and fails runs at most twice as often as its backoff says.
+// failAndWrite demands that a key that patches its object and fails runs at
+// most twice as often as its backoff says.
 func (p *probe) failAndWrite() {
 	const runs = 10
 	if p.MaxTries > 0 || pick(p.random, false, true) {
 		p.parkAndWrite()
 		return
 	}
+
 	calls := p.play(script{runs: runs, outcome: failed, write: pick(p.random, patches...)})
+
+	// least is the backoff between half as many reconciles.
 	var least time.Duration
 	for n := range runs/2 - 1 {
 		least += min(firstBackoff<<n, maxBackoff)
@@ -237,8 +280,9 @@ func (p *probe) failAndWrite() {
 	}
 }
 
-// parkAndWrite demands that a parked key that patches its object goes on, because each patch may hide a change of
-// another writer. But its third reconcile waits for a minute.
+// parkAndWrite demands that a parked key that patches its object goes on,
+// because each patch may hide a change of another writer. But its third
+// reconcile waits for a minute.
 func (p *probe) parkAndWrite() {
 	calls := p.play(script{runs: 3, outcome: parked, write: pick(p.random, patches...)})
 	if calls != nil && calls[2].at-calls[1].ended < time.Minute {
@@ -246,96 +290,121 @@ func (p *probe) parkAndWrite() {
 	}
 }
 
-// loseResponse loses the response to a write, and refuses the requests for its result for a while. They must keep to
-// Retry-After. Only the written object waits, and no longer than it must.
+// loseResponse loses the response to a write, and for a while refuses the
+// requests by which Hark asks for its result. They must respect Retry-After.
+// Only the written object may wait, and no longer than it must.
 func (p *probe) loseResponse() {
 	const refusals = 3
 	if p.MaxTries == 1 { // the lost response is a failure
 		return
 	}
+
 	p.smallRequests = refusals + 1
+	// The finalizer's additional informer asks for the result too.
 	if p.isWatchedForFinalizer(state{id: probed}) {
 		p.smallRequests *= 2
 	}
+
+	// The fault ends halfway between the last refusal and the next request.
 	p.worker.link.inject(throttled, "", p.HookTime+p.Debounce+refusals*flaky.RetryAfter-flaky.RetryAfter/2)
 	calls := p.play(script{runs: 1, outcome: failed, write: pick(p.random, patches...), losesResponse: true})
 	if calls == nil {
 		return
 	}
+
 	known := calls[0].ended + refusals*flaky.RetryAfter
 	time.Sleep(flaky.RetryAfter + flaky.RetryAfter/2) // the probed key no longer needs the worker
 	p.expectPromptChange(bystander, "pending write holds up another key")
+
 	time.Sleep(known - p.now())
 	p.expectReconcile(probed, known, "late end of a wait")
 }
 
-// failWatch lets the watch of a kind fail until its cache is stale. Reads must then fail, and the probed key must run
-// as soon as they work again. With AllowStale nothing waits.
+// failWatch lets the watch of a kind fail until its cache is stale. Reads must
+// then fail, and the probed key must run as soon as they work again. With
+// AllowStale nothing waits.
 func (p *probe) failWatch() {
 	if p.Shards > 0 { // the replica would give up its Lease
 		return
 	}
+
 	p.smallRequests = -1
 	kind := pick(p.random, p.kinds()...)
 	isRefused := func() bool {
 		_, err := p.worker.controller.cache().listIn(kind, probed.namespace)
 		return isNotSynced(err)
 	}
+
 	p.inject(p.worker, broken, kind, staleAfter+10*time.Second)
 	time.Sleep(staleAfter + 5*time.Second)
 	if isRefused() == p.AllowStale {
 		p.fail("wrong answer of a stale cache", "a read of %s is refused: %t", kind, p.AllowStale)
 	}
+
 	asked := p.now()
 	p.enqueueAt(p.worker, probed, 0)
 	if p.AllowStale {
 		p.expectReconcile(probed, asked, "wait despite AllowStale")
 		return
 	}
+
 	time.Sleep(time.Second)
 	p.locked(func() {
 		if last := p.lastReconcile(probed); last.at >= asked && last.outcome != waiting {
 			p.violations.add("wrong answer of a stale cache", "%v", last)
 		}
 	})
+
 	for isRefused() && p.now()-asked < patience {
 		time.Sleep(250 * time.Millisecond)
 	}
 	p.expectReconcile(probed, asked, "late end of a wait")
 }
 
-// changeInputAfterRead demands that a key runs again if an input changes between its read and the end of the reconcile.
+// changeInputAfterRead demands that a key runs again if an input changes
+// between its read and the end of the reconcile.
 func (p *probe) changeInputAfterRead() {
 	p.smallRequests = -1
 	p.locked(func() { p.script = &script{runs: 1, outcome: succeeded, lasts: time.Second} })
 	p.enqueueAt(p.worker, probed, 0)
 	time.Sleep(p.latency + time.Millisecond)
+
 	p.edit(probedInput, flip)
 	p.rest()
 }
 
-// stepByChild demands that a key that changes a child and fails runs again at once, also if the event overtakes
-// the response.
+// stepByChild demands that a key that changes a child and fails runs again at
+// once, even if the event overtakes the response.
 func (p *probe) stepByChild() {
 	if p.MaxTries > 0 {
 		return
 	}
+
 	p.smallRequests = -1
 	delay := pick(p.random, 0, time.Millisecond)
-	pauses := pausesOf(p.play(script{runs: p.PaceBurst, outcome: failed, write: mergePatch, writesChild: true, responseDelay: delay}))
+	pauses := pausesOf(p.play(script{
+		runs:          p.PaceBurst,
+		outcome:       failed,
+		write:         mergePatch,
+		writesChild:   true,
+		responseDelay: delay,
+	}))
 	if len(pauses) > 0 && slices.Max(pauses) > p.latency {
 		p.fail("honest steps are slowed", "the pauses are %v", pauses)
 	}
 }
 
-// loseResponseOfChild demands that another key can list the children while the result of a write to one is not known.
+// loseResponseOfChild demands that another key can list the children while the
+// result of a write to one is not known.
 func (p *probe) loseResponseOfChild() {
 	if p.OnDemand {
 		return
 	}
+
 	p.smallRequests = -1
 	p.worker.link.inject(throttled, "", 3*flaky.RetryAfter+p.latency)
 	p.play(script{runs: 1, outcome: failed, write: mergePatch, writesChild: true, losesResponse: true})
+
 	time.Sleep(flaky.RetryAfter)
 	p.expectPromptChange(bystander, "pending write holds up another key")
 	time.Sleep(4 * flaky.RetryAfter)

@@ -41,6 +41,7 @@ var (
 func (r *replica) run(ctx context.Context) {
 	defer close(r.done)
 	err := r.controller.Run(ctx)
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
@@ -100,10 +101,13 @@ func (r *replica) spend(d time.Duration) {
 
 // reconcile reads all that is mapped to a parent, takes some time, and ends as drawn.
 func (r *replica) reconcile(ctx context.Context, c cache, call *reconcile) (result, error) {
+	// A reconcile does not return while its process is paused.
 	defer r.spend(0)
+
 	parent, presence := call.parent, call.presence
 	outcome, before, after := r.begin(call)
 	_ = sleep(ctx, before) // the second sleep returns the error
+
 	if r.isScoped() && call.script == nil {
 		r.readOtherNamespaces(c)
 	}
@@ -112,23 +116,28 @@ func (r *replica) reconcile(ctx context.Context, c cache, call *reconcile) (resu
 	if presence == present {
 		related, readErr = r.readRelated(c, parent)
 	}
+
 	mayWrite := r.Writes || call.script != nil
 	if mayWrite && presence == present && readErr == nil {
 		parent, err = r.write(ctx, parent, r.drawWrites(call, related))
 		if err != nil {
 			outcome = failed
 		}
+		// Read again, to check that the cache shows these writes.
 		related, readErr = r.readRelated(c, parent)
 	}
+
 	if readErr != nil {
 		outcome = r.outcomeAfter(readErr, call, outcome)
 		related = nil
 		call.readNothing = true
 	}
+
 	if err = sleep(ctx, after); err != nil {
 		outcome = interrupted
 		time.Sleep(call.hang)
 	}
+
 	r.locked(func() {
 		if r.dead {
 			return
@@ -141,6 +150,7 @@ func (r *replica) reconcile(ctx context.Context, c cache, call *reconcile) (resu
 		}
 		r.checkEnd(call, r.started)
 	})
+
 	switch outcome {
 	case requeued:
 		return result{RequeueAfter: requeueTime}, nil
@@ -158,17 +168,24 @@ func (r *replica) reconcile(ctx context.Context, c cache, call *reconcile) (resu
 	return result{}, err
 }
 
-// outcomeAfter checks the error of a read, and returns the outcome in the place of the drawn one.
+// outcomeAfter checks that the error of a read is allowed, and returns the
+// outcome that replaces the drawn one.
 func (r *replica) outcomeAfter(readErr error, call *reconcile, drawn string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	mayHavePendingWrite := r.Writes || call.script != nil && call.script.writesChild
-	mayWait := mayHavePendingWrite || r.Optional || r.mayBeStale() && !r.AllowStale || r.mayLeaveOutNamespace() || r.mayStartWithoutKind()
+	mayWait := mayHavePendingWrite || r.Optional ||
+		r.mayBeStale() && !r.AllowStale ||
+		r.mayLeaveOutNamespace() || r.mayStartWithoutKind()
 	switch {
 	case r.dead:
-	case isNotSynced(readErr) && isKindMissing(readErr): // both together would be a failure, so it goes on
+	// Returning both errors together would count as a failure, so the reconcile
+	// goes on.
+	case isNotSynced(readErr) && isKindMissing(readErr):
 	case isNotSynced(readErr) && mayWait:
-		if r.script != nil || !r.random.oneIn(3) { // a key that goes on without the answer must run again too
+		// Some reconciles ignore the error, because their keys must run again too.
+		if r.script != nil || !r.random.oneIn(3) {
 			return waiting
 		}
 	case isFetchError(readErr):
@@ -184,34 +201,43 @@ func (r *replica) outcomeAfter(readErr error, call *reconcile, drawn string) str
 func (r *replica) begin(call *reconcile) (outcome string, before, after time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	outcome = succeeded
 	if r.dead {
 		return outcome, 0, 0
 	}
+
 	call.replica = r.name
 	call.term = r.termOf(call.parent.id)
 	call.at = r.now()
 	call.outcome = running
 	r.logf("    %v", call)
+
 	r.checkStart(call, r.started)
 	if call.presence == present {
 		r.checkOwnWrites(call.parent, []state{call.parent}, r.written, parents)
 	}
+
 	r.reconciles[call.parent.id] = append(r.reconciles[call.parent.id], call)
 	r.lastCall = r.now()
 	r.calls++
+
 	if r.script != nil {
 		call.script = r.script
 		outcome, after = r.script.begin(call)
 		return outcome, 0, after
 	}
+
 	if r.Failures && !r.calm && r.random.oneIn(4) {
 		outcome = pick(r.random, failed, failed, failed, panicked, requeued, requeued, parked, postponed)
-		if call.presence == cleanup && (outcome == parked || outcome == postponed) { // it would stay terminating
+		// After these outcomes, the object would stay terminating.
+		if call.presence == cleanup && (outcome == parked || outcome == postponed) {
 			outcome = requeued
 		}
 	}
-	before, after = pick(r.random, 0, r.ReconcileTime/4), pick(r.random, r.ReconcileTime/4, r.ReconcileTime*3/4)
+
+	before, after = pick(r.random, 0, r.ReconcileTime/4),
+		pick(r.random, r.ReconcileTime/4, r.ReconcileTime*3/4)
 	if r.calls == 5 && r.name == "r1" && !r.calm {
 		after += r.LongReconcile
 	}
@@ -227,6 +253,7 @@ func (r *replica) begin(call *reconcile) (outcome string, before, after time.Dur
 
 func (r *replica) readRelated(c cache, parent state) ([]state, error) {
 	written := r.confirmedWrites()
+
 	var owned, mapped []state
 	var ownedErr, mappedErr error
 	switch {
@@ -236,12 +263,14 @@ func (r *replica) readRelated(c cache, parent state) ([]state, error) {
 	case r.Owns:
 		owned, ownedErr = c.controlledBy(parent)
 	}
+
 	switch r.Mapping {
 	case byTarget:
 		mapped, mappedErr = c.targeting(inputs, parent.id, r.Indexes)
 	case byLookup:
 		mapped, mappedErr = c.input(parent.namespace, parent.target)
 	}
+
 	related, err := append(owned, mapped...), errors.Join(ownedErr, mappedErr)
 	if err == nil {
 		r.locked(func() { r.checkOwnWrites(parent, related, written, children, inputs) })
@@ -258,6 +287,7 @@ func (r *replica) passesFilter(old, new state) bool {
 // mapInput returns the parents of an input.
 func (r *replica) mapInput(c cache, input state) ([]state, error) {
 	r.spend(r.MappingTime)
+
 	outcome := succeeded
 	r.locked(func() {
 		r.lastCall = r.now()
@@ -266,6 +296,7 @@ func (r *replica) mapInput(c cache, input state) ([]state, error) {
 			r.logf("%s: the mapping of %v %s", r.name, input, outcome)
 		}
 	})
+
 	switch {
 	case outcome == failed:
 		return nil, errDrawn
@@ -293,13 +324,18 @@ func (l logHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 
 func (l logHandler) Handle(_ context.Context, record slog.Record) error {
 	l.noteMissedWrite(record.Message)
+
 	attrs := slices.AppendSeq(slices.Clone(l.attrs), record.Attrs)
-	attrs = slices.DeleteFunc(attrs, func(a slog.Attr) bool { return a.Key == "stack" || a.Key == "controller" })
+	attrs = slices.DeleteFunc(attrs, func(a slog.Attr) bool {
+		return a.Key == "stack" || a.Key == "controller"
+	})
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.dead {
 		return nil
 	}
+
 	l.logf("%s logs: %s %v", l.name, record.Message, attrs)
 	switch record.Message {
 	case "reconcile failed":
@@ -311,15 +347,19 @@ func (l logHandler) Handle(_ context.Context, record slog.Record) error {
 		}
 	case "object is gone, and its clean-up is given up":
 		l.givenUp = append(l.givenUp, l.now())
-		l.noteGivenUp(attrs[slices.IndexFunc(attrs, func(a slog.Attr) bool { return a.Key == "key" })].Value.String())
+		l.noteGivenUp(attrs[slices.IndexFunc(attrs, func(a slog.Attr) bool {
+			return a.Key == "key"
+		})].Value.String())
 	}
 	return nil
 }
 
 func hasNotSynced(a slog.Attr) bool {
 	err, _ := a.Value.Any().(error)
-	return isNotSynced(err) && !isKindMissing(err) && !isFetchError(err) // beside one of these it is a failure
+	// Together with one of the other errors, ErrNotSynced is a real failure.
+	return isNotSynced(err) && !isKindMissing(err) && !isFetchError(err)
 }
 
-// isInterruption reports the outcome of a reconcile that has lost its Lease or its time to drain. That counts no try.
+// isInterruption reports whether an attribute says that a reconcile has lost
+// its Lease or run out of time to drain. That does not count as a try.
 func isInterruption(a slog.Attr) bool { return a.Key == "outcome" && a.Value.String() == interrupted }

@@ -25,6 +25,7 @@ type scenario struct {
 
 type action func(*scenario)
 
+// An action that is listed twice is drawn twice as often.
 var (
 	changes = []action{
 		(*scenario).change, (*scenario).burst, (*scenario).changeAndRevert, (*scenario).createAndDelete,
@@ -35,19 +36,25 @@ var (
 		(*scenario).addOtherFinalizer, (*scenario).createWithOtherFinalizer, (*scenario).raceDeletion,
 		(*scenario).removeFinalizerByHand, (*scenario).deleteUnselected, (*scenario).unselectUnseen,
 	}
-	guestChanges = []action{(*scenario).addGuest, (*scenario).addGuest, (*scenario).removeGuest, (*scenario).removeGuest}
+	guestChanges = []action{
+		(*scenario).addGuest, (*scenario).addGuest, (*scenario).removeGuest, (*scenario).removeGuest,
+	}
 	scopeChanges = []action{
-		(*scenario).toggleNamespace, (*scenario).toggleNamespace, (*scenario).leaveAndReturn, (*scenario).leaveAndReturn,
+		(*scenario).toggleNamespace, (*scenario).toggleNamespace,
+		(*scenario).leaveAndReturn, (*scenario).leaveAndReturn,
 		(*scenario).leaveBusy, (*scenario).toggleFillers,
 	}
+
 	sharedWatchFaults = []action{(*scenario).enterSlowly, (*scenario).moveToLateWatch}
-	roleFaults        = []action{(*scenario).roleComesLate, (*scenario).roleGoesFirst, (*scenario).forbidOneNamespace}
-	rollouts          = []action{(*scenario).scaleUp, (*scenario).stopOne, (*scenario).replaceOne}
-	faults            = []action{
+	roleFaults        = []action{
+		(*scenario).roleComesLate, (*scenario).roleGoesFirst, (*scenario).forbidOneNamespace,
+	}
+	rollouts = []action{(*scenario).scaleUp, (*scenario).stopOne, (*scenario).replaceOne}
+	faults   = []action{
 		(*scenario).cutWatches, (*scenario).expireWatches, (*scenario).skipOwnWrite, (*scenario).disturbKind,
 		(*scenario).slowServer, (*scenario).cutOffOne, (*scenario).handOverToStale, (*scenario).killOne,
-		(*scenario).cutOffBusy, (*scenario).pauseOne, (*scenario).delayEvents, (*scenario).delayEvents, (*scenario).stopStuck,
-		(*scenario).throttle, (*scenario).throttle, (*scenario).failForLong,
+		(*scenario).cutOffBusy, (*scenario).pauseOne, (*scenario).delayEvents, (*scenario).delayEvents,
+		(*scenario).stopStuck, (*scenario).throttle, (*scenario).throttle, (*scenario).failForLong,
 	}
 )
 
@@ -58,14 +65,31 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 	c.drawScope(newRandom(seed, 2))
 	c.drawVariants(newRandom(seed, 4))
 	c.Large = c.Shards > 0 && newRandom(seed, 3).oneIn(5)
-	s := &scenario{random: r, history: &history{
-		combination: c, t: t, start: time.Now(),
-		server: harktest.StartWith(t, harktest.Options{InMemory: true, NoStreamingLists: c.NoStreaming, RequestLimit: 1}),
-		writes: map[id][]write{}, reconciles: map[id][]*reconcile{}, floors: map[[2]id]int{}, violations: violations{},
-		failedRequests: map[string]int{}, finalizerHistories: map[types.UID]*finalizerHistory{},
-		gate: &gate{rolesOnly: c.RolesOnly},
-		set:  newNamespaceSet(), entered: map[string]bool{}, absences: map[string]*incident{},
-	}}
+
+	s := &scenario{
+		random: r,
+		history: &history{
+			combination: c,
+			t:           t,
+			start:       time.Now(),
+			server: harktest.StartWith(t, harktest.Options{
+				InMemory:         true,
+				NoStreamingLists: c.NoStreaming,
+				RequestLimit:     1,
+			}),
+			writes:             map[id][]write{},
+			reconciles:         map[id][]*reconcile{},
+			floors:             map[[2]id]int{},
+			violations:         violations{},
+			failedRequests:     map[string]int{},
+			finalizerHistories: map[types.UID]*finalizerHistory{},
+			gate:               &gate{rolesOnly: c.RolesOnly},
+			set:                newNamespaceSet(),
+			entered:            map[string]bool{},
+			absences:           map[string]*incident{},
+		},
+	}
+
 	s.createScope()
 	for range 4 * c.Names {
 		s.edit(s.drawID(), flip)
@@ -75,6 +99,7 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 	}
 	time.Sleep(pick(r, 0, time.Second, 5*time.Second))
 	s.completeScope()
+
 	if r.oneIn(2) {
 		s.probe()
 	}
@@ -89,7 +114,9 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 	if c.Scope != "" {
 		changes = slices.Concat(changes, scopeChanges, scopeChanges)
 	}
-	// A seed has only some kinds of incidents, because one can repair or excuse the damage of another.
+
+	// A seed gets only some kinds of incidents, because one incident can repair or
+	// excuse the damage of another.
 	incidents := subset(r, 3, rollouts...)
 	if c.Finalizer && r.oneIn(3) {
 		incidents = append(incidents, (*scenario).stopAfterVanishing)
@@ -104,7 +131,8 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 		incidents = slices.Concat(incidents, sharedWatchFaults, sharedWatchFaults)
 	}
 	if c.Scope != "" {
-		incidents = append(incidents, subset[action](r, 3, (*scenario).enterSlowly, (*scenario).breakNamespace)...)
+		incidents = append(incidents,
+			subset[action](r, 3, (*scenario).enterSlowly, (*scenario).breakNamespace)...)
 	}
 	if c.DivideCache && c.Shared {
 		incidents = append(incidents, (*scenario).handOverToNewGuest)
@@ -118,6 +146,8 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 	if !r.oneIn(3) {
 		incidents = append(incidents, subset(r, 3, faults...)...)
 	}
+
+	// Each round makes some changes and incidents, and ends with the checks.
 	for range 1 + r.IntN(3) {
 		for range 2 + r.IntN(6) {
 			if len(incidents) > 0 && r.oneIn(4) {
@@ -132,27 +162,37 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 			break
 		}
 	}
-	if c.Scope != "" && !s.hasFailed() { // the clean-ups of a namespace wait for its return
+
+	// The clean-ups of a namespace that has left wait for its return, so they can
+	// be checked only after that.
+	if c.Scope != "" && !s.hasFailed() {
 		s.setInScope(true, namespaces...)
 		s.rest()
 	}
-	if c.Finalizer && !s.hasFailed() { // the parents that have left the selection still have the finalizer
+
+	// The parents that have left the selection still have the finalizer, so
+	// deleting them must cause clean-ups too.
+	if c.Finalizer && !s.hasFailed() {
 		s.editAll(func(o state) bool { return o.kind == parents && !s.selects(o) }, remove)
 		s.rest()
 	}
+
 	if c.Shards > 0 && !s.hasFailed() && r.oneIn(3) {
 		s.outage()
 	}
+
 	s.locked(s.checkCosts)
 	s.stopAll()
 	for _, g := range s.guests {
 		g.leave()
 	}
 	s.locked(func() { report(s.history) })
+
 	for _, r := range s.all {
 		r.cancel()
 	}
-	time.Sleep(time.Minute) // synctest reports the goroutines that are left after it
+	// synctest reports the goroutines that are still there after this minute.
+	time.Sleep(time.Minute)
 }
 
 func (s *scenario) hasFailed() bool {
@@ -186,10 +226,12 @@ func (s *scenario) edit(i id, changes ...func(*state)) {
 			if !existed {
 				next = state{id: i, content: content{target: s.drawName()}}
 			}
+
 			change(&next)
 			if i.kind == children {
 				s.setOwners(&next)
 			}
+
 			switch {
 			case existed:
 				s.store(next)
@@ -228,7 +270,7 @@ func (s *scenario) leaveSelection() {
 	s.edit(s.drawID(), exclude, pick(s.random, exclude, flip, remove))
 }
 
-// flap changes one object more often than the pace allows.
+// flap changes one object more often than the largest PaceBurst, which is 10.
 func (s *scenario) flap() { s.edit(s.drawID(), slices.Repeat([]func(*state){flip}, 13)...) }
 
 // flicker shows a short-lived state to a reconcile while the handler is busy with another object.
@@ -236,6 +278,7 @@ func (s *scenario) flicker() {
 	i := s.drawID()
 	s.edit(id{i.kind, i.namespace, "other"}, touch)
 	time.Sleep(time.Millisecond)
+
 	undo, parent := flip, id{parents, i.namespace, i.name}
 	s.edit(i, func(o *state) {
 		if !o.exists() {
@@ -246,10 +289,12 @@ func (s *scenario) flicker() {
 		}
 		flip(o)
 	})
+
 	time.Sleep(time.Millisecond)
 	for _, r := range s.live {
 		s.enqueueAt(r, parent, 0)
 	}
+
 	time.Sleep(6 * time.Millisecond)
 	s.edit(i, undo)
 }
@@ -279,10 +324,14 @@ func (s *scenario) enqueueLater() {
 	}
 }
 
+// enqueueAt calls Enqueue on a replica. If the replica accepts the key and
+// holds its term, checkRequests demands a reconcile, unless the delay is
+// forever.
 func (s *scenario) enqueueAt(r *replica, i id, after time.Duration) {
 	var call request
 	s.locked(func() { call = request{i, s.termOf(i), s.now()} })
 	accepted := r.controller.enqueue(i, after)
+
 	s.locked(func() {
 		s.enqueues++
 		s.logf("%s: Enqueue of %v after %v, accepted: %t", r.name, i, after, accepted)
@@ -296,13 +345,25 @@ func (s *scenario) enqueueAt(r *replica, i id, after time.Duration) {
 
 func (s *scenario) startReplica(l *link) *replica {
 	ctx, cancel := context.WithCancel(context.Background())
-	r := &replica{history: s.history, name: fmt.Sprint("r", len(s.all)+1), link: l,
-		started: s.now(), cancel: cancel, done: make(chan struct{}), written: map[written]int{}, random: newRandom(s.random.Uint64(), 1)}
+	r := &replica{
+		history: s.history,
+		name:    fmt.Sprint("r", len(s.all)+1),
+		link:    l,
+		started: s.now(),
+		cancel:  cancel,
+		done:    make(chan struct{}),
+		written: map[written]int{},
+		random:  newRandom(s.random.Uint64(), 1),
+	}
+
+	// Each transport wraps the previous one, so a request passes them from the
+	// last to the first.
 	config := s.server.Config()
 	flaky.Install(config, flaky.Intercept(r.storeWrite))
 	flaky.Install(config, flaky.Intercept(s.gate.admit))
 	l.connect(config)
 	flaky.Install(config, flaky.Intercept(r.countRequest))
+
 	var err error
 	r.controller, err = newController(r, config)
 	if err != nil {
@@ -311,6 +372,7 @@ func (s *scenario) startReplica(l *link) *replica {
 	if s.shardOf == nil {
 		s.shardOf = r.controller.shardOf
 	}
+
 	s.locked(func() { s.newestReplica = r })
 	s.all = append(s.all, r)
 	s.live = append(s.live, r)
@@ -323,13 +385,16 @@ func (s *scenario) join(l *link) {
 	s.locked(func() { s.addIncident(joined, 0, r.name) })
 }
 
-// end stops or kills a replica. It replaces the last one.
+// end stops or kills a replica. If that was the last one, it starts a new one.
 func (s *scenario) end(r *replica, how func(*replica)) {
 	s.live = slices.DeleteFunc(s.live, func(other *replica) bool { return other == r })
 	how(r)
+
+	// Without Leases, nothing else would keep two processes from working at once.
 	if s.Shards == 0 {
 		s.waitFor(r)
 	}
+
 	if len(s.live) == 0 {
 		s.join(newLink())
 	}
@@ -347,6 +412,7 @@ func (s *scenario) stopAll() {
 	for _, r := range s.live {
 		r.stop()
 	}
+
 	s.live = nil
 	for _, r := range s.all {
 		s.waitFor(r)
@@ -387,6 +453,7 @@ func (s *scenario) inject(r *replica, fault, kind string, length time.Duration) 
 	} else {
 		s.recordFault(watchFault, length, "%s of %s are %s", kind, r.name, fault)
 	}
+
 	if fault == forbidden {
 		s.recordFault(rightsLost, length, "%s of %s", kind, r.name)
 	}
@@ -409,6 +476,7 @@ func (s *scenario) inGap(kind string, change func()) {
 		s.freeze(r, kind, 3*time.Second)
 	}
 	change()
+
 	s.recordFault(watchFault, 0, "the server compacts, and %s are cut", kind)
 	s.server.Compact()
 	for _, r := range s.live {
@@ -444,6 +512,7 @@ func (s *scenario) delayEvents() {
 	delay := pick(s.random, 100*time.Millisecond, 5*time.Second)
 	s.recordFault(watchFault, length+delay, "the events of %s are %v late", kind, delay)
 	time.AfterFunc(length, s.server.Inject(harktest.Fault{Verb: "watch", Resource: kind, EventDelay: delay}))
+
 	s.burst()
 	s.enqueue()
 }
@@ -454,11 +523,13 @@ func (s *scenario) removeOptionalKind() {
 	for _, r := range s.live {
 		s.inject(r, fault, inputs, length)
 	}
+
 	time.Sleep(pick(s.random, 0, 2*time.Second))
 	s.burst()
 }
 
-// throttle lets the server refuse the requests that Hark makes up, while the reconciles have work.
+// throttle refuses Hark's own requests with 429 while the reconciles have work.
+// The writes of the reconciles still pass.
 func (s *scenario) throttle() {
 	length := s.drawLength()
 	for _, r := range s.live {
@@ -473,6 +544,7 @@ func (s *scenario) failForLong() {
 	for _, r := range s.live {
 		s.inject(r, broken, kind, staleAfter+5*time.Second)
 	}
+
 	s.change()
 	time.Sleep(staleAfter - time.Second)
 	s.burst()
@@ -495,17 +567,20 @@ func (s *scenario) cutOffBusy() {
 	s.locked(func() { r.delay = 20 * time.Second })
 	s.editAll(func(o state) bool { return o.kind == parents }, flip)
 	time.Sleep(500 * time.Millisecond)
+
 	s.inject(r, pick(s.random, refused, silent), "", pick[time.Duration](s.random, 12, 25)*time.Second)
 	s.burst()
 }
 
-// stopStuck stops a replica during a reconcile that ignores the end of its context for 5 s, as G15 allows.
+// stopStuck stops a replica during a reconcile that ignores the end of its
+// context for almost 5 s, which G15 in docs/reference/guarantees.md allows.
 func (s *scenario) stopStuck() {
 	r := pick(s.random, s.live...)
 	s.locked(func() {
 		r.delay = s.DrainTimeout + 5*time.Second
 		r.hang = 5*time.Second - time.Millisecond
 	})
+
 	s.editAll(func(o state) bool { return o.kind == parents }, flip)
 	time.Sleep(500 * time.Millisecond)
 	s.end(r, (*replica).stop)
@@ -517,6 +592,7 @@ func (s *scenario) pauseOne() {
 	r, length := pick(s.random, s.live...), pick[time.Duration](s.random, 6, 12, 25)*time.Second
 	s.editAll(func(o state) bool { return o.kind == parents }, flip)
 	time.Sleep(pick(s.random, 500*time.Microsecond, 100*time.Millisecond))
+
 	s.locked(func() {
 		s.logf("%s is paused", r.name)
 		r.pausedUntil = s.now() + length
@@ -530,6 +606,7 @@ func (s *scenario) handOverToStale() {
 	r, length := pick(s.random, s.live...), s.drawLength()
 	s.deleteParents()
 	time.Sleep(time.Second)
+
 	if s.random.oneIn(2) {
 		s.inject(r, refused, "", length)
 	} else {
@@ -537,24 +614,29 @@ func (s *scenario) handOverToStale() {
 	}
 	s.burst()
 	time.Sleep(length)
+
 	s.end(s.live[(slices.Index(s.live, r)+1)%len(s.live)], (*replica).stop)
 }
 
-// handOverToLateWatch stops a replica that has just handled changes. The watches of a new standby lack them, and show no
-// failure. Its further watches may be slow too.
+// handOverToLateWatch stops the replicas that have just handled changes. The
+// open watches of a new standby have not delivered those changes, and show no
+// failure. The watches that it opens later may be slow too.
 func (s *scenario) handOverToLateWatch() {
 	const length = 20 * time.Second
 	s.join(newLink())
 	time.Sleep(5 * time.Second)
+
 	standby := s.live[len(s.live)-1]
 	s.freeze(standby, parents, length)
 	if s.random.oneIn(2) {
 		s.inject(standby, lagging, parents, length)
 	}
+
 	for range 2 {
 		s.editAll(func(o state) bool { return o.kind == parents }, flip)
 		time.Sleep(2 * time.Second)
 	}
+
 	for len(s.live) > 1 {
 		s.end(s.live[0], (*replica).stop)
 	}
@@ -575,20 +657,27 @@ const (
 func (s *scenario) eventually(check func(violations)) {
 	s.locked(func() { s.calm = true })
 	defer s.locked(func() { s.calm = false })
-	var last violations // a resync may disturb a single check
+
+	// last is what gets recorded if no check passes.
+	var last violations
 	for start := s.now(); s.now()-start < patience; {
 		s.unparkExhausted()
 		time.Sleep(quietTime)
 		synctest.Wait()
+
 		found := violations{}
 		check(found)
 		if len(found) == 0 {
 			return
 		}
+
+		// A resync may disturb a single check. Near the end, that must not replace
+		// the finding that has kept the other checks from passing.
 		if last == nil || found[restless] == "" || s.now()-start < patience/2 {
 			last = found
 		}
 	}
+
 	s.locked(func() {
 		maps.Copy(last, s.violations)
 		s.violations = last
@@ -616,16 +705,21 @@ const restless = "no rest"
 
 // rest waits until all faults and all work have ended, and checks the result.
 func (s *scenario) rest() {
-	time.Sleep(time.Second) // the last changes meet failures too
+	// eventually turns the drawn failures off. Wait first, so that the reconciles
+	// of the last changes can fail too.
+	time.Sleep(time.Second)
+
 	s.eventually(func(v violations) {
 		s.locked(func() {
-			if s.now()-s.lastCall < quietTime || s.happened(s.now(), forever, watchFault, linkFault, stopped) {
+			if s.now()-s.lastCall < quietTime ||
+				s.happened(s.now(), forever, watchFault, linkFault, stopped) {
 				v.add(restless, "the last call was at %v", s.lastCall)
 			}
 		})
 		if len(v) > 0 {
 			return
 		}
+
 		s.locked(func() {
 			s.checkFinalStates(v)
 			s.checkRequests(v)
@@ -635,31 +729,40 @@ func (s *scenario) rest() {
 				s.checkRemovals(v)
 			}
 		})
-		if len(v) > 0 { // Status delivers the keys that are due, and would hide a wrong timer
+
+		// The remaining checks call Status, which delivers the keys that are due.
+		// That would hide a wrong timer.
+		if len(v) > 0 {
 			return
 		}
 		s.checkReplicas(v)
 		s.checkGuests(v)
 	})
+
 	s.locked(func() {
 		s.logf("checked at rest")
 		s.releaseAbandoned()
 	})
 }
 
+// checkReplicas compares the cache, the status and the metrics of each live
+// replica with the server and the history.
 func (s *scenario) checkReplicas(v violations) {
 	leases, err := harktest.List[*coordinationv1.Lease](s.server, "")
 	if err != nil {
 		s.t.Error(err)
 	}
+
 	held, total := map[string]int{}, 0
 	for _, lease := range leases {
 		if holder := lease.Spec.HolderIdentity; holder != nil {
 			held[*holder]++
 		}
 	}
+
 	for _, r := range s.live {
 		total += held[r.name]
+
 		var cached []state
 		for _, kind := range s.kinds() {
 			states, err := r.controller.cache().list(kind)
@@ -668,6 +771,7 @@ func (s *scenario) checkReplicas(v violations) {
 			}
 			cached = append(cached, states...)
 		}
+
 		s.checkParts(v, r)
 		status := r.controller.status()
 		s.locked(func() {
@@ -675,10 +779,13 @@ func (s *scenario) checkReplicas(v violations) {
 			s.checkFigures(v, "status", r.name, status, held[r.name])
 		})
 	}
+
 	if total != s.Shards {
 		v.add("Lease without a live holder", "the holders are %v", held)
 	}
-	if !s.Metrics || len(v) > 0 { // metrics take much CPU
+
+	// Gathering metrics takes much CPU, so it waits until all else is right.
+	if !s.Metrics || len(v) > 0 {
 		return
 	}
 	for _, r := range s.live {
@@ -693,10 +800,13 @@ func (s *scenario) checkReplicas(v violations) {
 // outage leaves one replica healthy for good, or makes the server slow. Work must go on.
 func (s *scenario) outage() {
 	const neverSynced = "never synced"
-	fault, kind := pick(s.random, refused, silent, forbidden, killed, neverSynced, slow), pick(s.random, s.kinds()...)
-	if s.Optional && kind == inputs { // a replica works without that kind, and keeps its Leases
+	fault, kind := pick(s.random, refused, silent, forbidden, killed, neverSynced, slow),
+		pick(s.random, s.kinds()...)
+	// A replica works without an optional kind, and so would keep its Leases.
+	if s.Optional && kind == inputs {
 		kind = parents
 	}
+
 	if fault == neverSynced {
 		s.stopAll()
 		l := newLink()
@@ -705,6 +815,8 @@ func (s *scenario) outage() {
 		s.join(l)
 		time.Sleep(20 * time.Second)
 	}
+
+	// The newest replica is the one that stays healthy.
 	if len(s.live) == 1 {
 		s.join(newLink())
 	}
@@ -722,6 +834,7 @@ func (s *scenario) outage() {
 		s.inject(s.live[len(s.live)-1], slow, "", forever)
 		time.Sleep(20 * time.Second) // longer than a Lease
 	}
+
 	s.edit(id{parents, namespaces[0], s.drawName()}, touch)
 	s.editAll(func(o state) bool { return !isManaged(o) }, flip)
 	s.eventually(func(v violations) {

@@ -15,7 +15,8 @@ import (
 	"github.com/gocampus/hark/internal/testing/flaky"
 )
 
-// With combination.Scope, namespaces enter and leave. With combination.DivideCache, they move with their shards.
+// With combination.Scope, namespaces enter and leave. With
+// combination.DivideCache, they move with their shards.
 
 // The ways to choose the namespaces.
 const (
@@ -54,11 +55,13 @@ func (h *history) isPartOf(replica, namespace string) bool {
 // outside returns the kind of incident that lasts while a namespace is not in the scope.
 func outside(namespace string) string { return namespace + " is outside" }
 
-// mayHaveLeft reports whether a process may have dropped a namespace since a time, and with it the keys without an object.
+// mayHaveLeft reports whether a process may have dropped a namespace since a
+// time, and with it the keys without an object.
 func (h *history) mayHaveLeft(namespace string, since time.Duration) bool {
 	if h.Scope == "" {
 		return false
 	}
+
 	delay := time.Second
 	if h.happened(since-recoveryTime, forever, watchFault, linkFault) {
 		delay = 2 * recoveryTime
@@ -73,11 +76,13 @@ func (s *scenario) createScope() {
 	if s.Scope == "" {
 		return
 	}
+
 	for _, name := range append(s.fillers(), spare) {
 		if err := s.server.Create(context.Background(), namespaceObject(name)); err != nil {
 			s.t.Fatal(err)
 		}
 	}
+
 	s.setInScope(false, namespaces...)
 	s.setInScope(true, namespaces[:pick(s.random, 0, 1, 1, 1, 3)]...)
 	s.setInScope(s.random.oneIn(2), s.fillers()...)
@@ -99,6 +104,7 @@ func namespaceObject(name string) *corev1.Namespace {
 func (s *scenario) setInScope(enters bool, names ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.logf("in the scope: %t, %v", enters, names)
 	s.scopeChanges++
 	for _, name := range names {
@@ -112,6 +118,7 @@ func (s *scenario) setInScope(enters bool, names ...string) {
 			s.label(name, enters)
 		}
 	}
+
 	if err := s.set.Set(slices.Collect(maps.Keys(s.entered))...); err != nil {
 		s.t.Error(err)
 	}
@@ -119,7 +126,9 @@ func (s *scenario) setInScope(enters bool, names ...string) {
 
 func (h *history) label(name string, isWatched bool) {
 	object := namespaceObject(name)
-	err := h.server.Change(context.Background(), object, func() { object.Labels = map[string]string{scopeLabel: fmt.Sprint(isWatched)} })
+	err := h.server.Change(context.Background(), object, func() {
+		object.Labels = map[string]string{scopeLabel: fmt.Sprint(isWatched)}
+	})
 	if err != nil {
 		h.t.Error(err)
 	}
@@ -142,7 +151,8 @@ func (s *scenario) drawNamespace() string { return namespaces[pick(s.random, 0, 
 // changeIn changes some objects of a namespace.
 func (s *scenario) changeIn(namespace string) {
 	for range 1 + s.random.IntN(4) {
-		s.edit(id{pick(s.random, s.kinds()...), namespace, s.drawName()}, pick(s.random, flip, flip, flip, remove))
+		s.edit(id{pick(s.random, s.kinds()...), namespace, s.drawName()},
+			pick(s.random, flip, flip, flip, remove))
 	}
 }
 
@@ -151,7 +161,8 @@ func (s *scenario) toggleNamespace() {
 	s.setInScope(!s.inScope(name), name)
 }
 
-// leaveAndReturn takes a namespace away while it has work, perhaps only for a moment. It changes at each step.
+// leaveAndReturn takes a namespace away while it has work, perhaps only for a
+// moment. Its objects change at each step.
 func (s *scenario) leaveAndReturn() {
 	name := s.drawNamespace()
 	for range pick(s.random, 1, 1, 3) {
@@ -175,10 +186,12 @@ func (s *scenario) leaveBusy() {
 	})
 	s.edit(id{parents, name, s.drawName()}, flip)
 	time.Sleep(200 * time.Millisecond)
+
 	s.setInScope(false, name)
 	time.Sleep(pick(s.random, time.Second, lateStart+time.Second))
 	s.changeIn(name)
 	time.Sleep(time.Second)
+
 	s.setInScope(!s.random.oneIn(4), name)
 }
 
@@ -187,11 +200,13 @@ func (s *scenario) enterSlowly() {
 	name, kind := s.drawNamespace(), pick(s.random, s.kinds()...)
 	s.setInScope(false, name)
 	time.Sleep(2 * time.Second)
+
 	const length = 3 * time.Second
 	s.recordFault(watchFault, length, "the requests for %s in %s are slow", kind, name)
 	s.gate.set(slow, kind, name, length)
 	s.setInScope(true, name)
 	time.Sleep(100 * time.Millisecond)
+
 	s.changeIn(name)
 	s.edit(id{kind, name, s.drawName()}, flip)
 }
@@ -201,6 +216,7 @@ func (s *scenario) breakNamespace() {
 	name, kind, length := s.drawNamespace(), pick(s.random, s.kinds()...), s.drawLength()
 	s.setInScope(s.random.oneIn(3), name)
 	time.Sleep(time.Second)
+
 	s.recordFault(watchFault, length, "the requests for %s in %s fail", kind, name)
 	s.gate.set(broken, kind, name, length)
 	s.setInScope(true, name)
@@ -212,10 +228,12 @@ func (s *scenario) handOverToNewGuest() {
 	const length = 8 * time.Second
 	s.scaleUp()
 	time.Sleep(5 * time.Second)
+
 	s.recordFault(watchFault, length, "the requests for %s are slow", guestKind)
 	s.gate.set(slow, guestKind, "", length)
 	s.addGuest()
 	time.Sleep(time.Second)
+
 	s.stopOne()
 }
 
@@ -226,7 +244,8 @@ func (s *scenario) toggleFillers() {
 	s.setInScope(!s.inScope(names[len(names)-1]), names...)
 }
 
-// moveToLateWatch lets a namespace leave, perhaps from a watch of its own. It returns to the shared watch, which is behind.
+// moveToLateWatch lets a namespace leave, perhaps from a watch of its own. It
+// returns to the shared watch, which is behind.
 func (s *scenario) moveToLateWatch() {
 	const length = 8 * time.Second
 	name := namespaces[0]
@@ -238,8 +257,10 @@ func (s *scenario) moveToLateWatch() {
 			}
 		}
 	}
+
 	s.changeIn(name)
 	time.Sleep(2 * time.Second)
+
 	s.setInScope(false, name)
 	time.Sleep(time.Second)
 	s.setInScope(true, name)
@@ -255,13 +276,15 @@ type gate struct {
 
 func (g *gate) admit(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 	kind, namespace := targetOf(r)
-	needsClusterRole := namespace == "" && slices.Contains([]string{parents, children, inputs, guestKind}, kind)
+	needsClusterRole := namespace == "" &&
+		slices.Contains([]string{parents, children, inputs, guestKind}, kind)
 	if g.rolesOnly && needsClusterRole || g.remaining(forbidden, kind, namespace) > 0 {
 		return flaky.Refuse(r, http.StatusForbidden, "Forbidden"), nil
 	}
 	if g.remaining(broken, kind, namespace) > 0 {
 		return flaky.Refuse(r, http.StatusInternalServerError, "InternalError"), nil
 	}
+
 	if err := sleep(r.Context(), g.remaining(slow, kind, namespace)); err != nil {
 		return nil, err
 	}
@@ -281,14 +304,17 @@ func targetOf(r *http.Request) (kind, namespace string) {
 	}
 }
 
-// revokeRole forbids some kinds in a namespace. The open watches may run on, as on a real server. It returns the incidents.
+// revokeRole forbids some kinds in a namespace. The open watches may run on, as
+// on a real server. It returns the incidents.
 func (s *scenario) revokeRole(namespace string, length time.Duration) (incidents []*incident) {
 	kinds := pick(s.random, s.kinds(), []string{pick(s.random, s.kinds()...)})
 	s.locked(func() {
 		for _, kind := range []string{watchFault, rightsLost} {
-			incidents = append(incidents, s.addIncident(kind, length, fmt.Sprintf("%v in %s are forbidden for %v", kinds, namespace, length)))
+			incidents = append(incidents, s.addIncident(kind, length,
+				fmt.Sprintf("%v in %s are forbidden for %v", kinds, namespace, length)))
 		}
 	})
+
 	cuts := !s.random.oneIn(4)
 	for _, kind := range kinds {
 		s.gate.set(forbidden, kind, namespace, length)
@@ -307,6 +333,7 @@ func (s *scenario) roleComesLate() {
 	name := s.drawNamespace()
 	s.setInScope(false, name)
 	time.Sleep(pick(s.random, 0, 2*time.Second))
+
 	s.revokeRole(name, s.drawLength())
 	s.setInScope(true, name)
 	s.changeIn(name)
@@ -317,11 +344,13 @@ func (s *scenario) roleGoesFirst() {
 	s.changeIn(name)
 	s.revokeRole(name, s.drawLength())
 	time.Sleep(pick(s.random, 0, 3*time.Second))
+
 	s.changeIn(name)
 	s.setInScope(s.random.oneIn(2), name)
 }
 
-// forbidOneNamespace takes a Role away until the other namespaces have done their work. A new process may start meanwhile.
+// forbidOneNamespace takes a Role away until the other namespaces have done
+// their work. A new process may start meanwhile.
 func (s *scenario) forbidOneNamespace() {
 	name := s.drawNamespace()
 	incidents := s.revokeRole(name, forever)
@@ -329,6 +358,7 @@ func (s *scenario) forbidOneNamespace() {
 	if s.random.oneIn(2) {
 		s.stopOne()
 	}
+
 	s.editAll(func(o state) bool { return !isManaged(o) }, flip)
 	s.eventually(func(v violations) {
 		found := violations{}
@@ -337,6 +367,7 @@ func (s *scenario) forbidOneNamespace() {
 			v.add("forbidden namespace stops another", "%s", example)
 		}
 	})
+
 	for _, kind := range s.kinds() {
 		s.gate.set(forbidden, kind, name, 0)
 	}
@@ -364,10 +395,14 @@ func (h *history) checkInScope(r *reconcile) {
 	}
 }
 
-// readOtherNamespaces reads parents of any namespace in a reconcile. That may fail, but must give no object as gone.
+// readOtherNamespaces reads the parents of any namespace during a reconcile.
+// Such a read may fail, but must not report a living object as gone.
 func (r *replica) readOtherNamespaces(c cache) {
 	var i id
-	r.locked(func() { i = id{parents, pick(r.random, namespaces...), fmt.Sprint("n", r.random.IntN(r.Names))} })
+	r.locked(func() {
+		i = id{parents, pick(r.random, namespaces...), fmt.Sprint("n", r.random.IntN(r.Names))}
+	})
+
 	isGone := c.isNotFound(i)
 	some, someErr := c.listIn(parents, i.namespace)
 	all, allErr := c.list(parents)
@@ -377,21 +412,25 @@ func (r *replica) readOtherNamespaces(c cache) {
 	if r.dead || !r.isSelectedSince(i, r.started) {
 		return
 	}
+
 	isIt := func(s state) bool { return s.id == i }
 	lacksInAll := allErr == nil && !slices.ContainsFunc(all, isIt)
 	switch {
 	case isGone, someErr == nil && !slices.ContainsFunc(some, isIt):
 		r.violations.add("live object missing in a read", "%s lacks %v at %v", r.name, i, r.now())
 	case lacksInAll && !r.happened(r.started, r.now(), outside(i.namespace)):
-		r.violations.add("live object missing in a read", "%s lacks %v in a List of all at %v", r.name, i, r.now())
+		r.violations.add("live object missing in a read",
+			"%s lacks %v in a List of all at %v", r.name, i, r.now())
 	}
 }
 
-// checkParts checks at rest that a process can read only its parts, and watches no others.
+// checkParts checks at rest that a process can read only the namespaces of its
+// scope and its shards, and watches no others.
 func (s *scenario) checkParts(v violations, r *replica) {
 	if !s.isScoped() {
 		return
 	}
+
 	isPart := map[string]bool{}
 	hasParts := false
 	s.locked(func() {
@@ -400,6 +439,7 @@ func (s *scenario) checkParts(v violations, r *replica) {
 			hasParts = hasParts || isPart[name]
 		}
 	})
+
 	for _, kind := range s.kinds() {
 		for _, name := range namespaces {
 			_, err := r.controller.cache().listIn(kind, name)
@@ -407,6 +447,7 @@ func (s *scenario) checkParts(v violations, r *replica) {
 				v.add("wrong parts", "%s reads %s in %s: %v", r.name, kind, name, err)
 			}
 		}
+
 		for _, stream := range r.link.streams(kind) {
 			_, namespace := targetOf(stream.Request)
 			servesShards := s.Scope == ""

@@ -37,7 +37,9 @@ var results = struct {
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(800)                           // the live heap is small
 	klog.SetSlogLogger(slog.New(slog.DiscardHandler)) // client-go logs each response that is cut
+
 	code := m.Run()
+
 	for _, kind := range slices.Sorted(maps.Keys(results.seeds)) {
 		failed := slices.Sorted(slices.Values(results.seeds[kind]))
 		fmt.Printf("%5d seeds: %s, such as %v\n", len(failed), kind, failed[:min(len(failed), 8)])
@@ -50,11 +52,14 @@ func TestMain(m *testing.M) {
 
 func TestController_keepsItsGuarantees(t *testing.T) {
 	if seed, ok := randtest.Requested(t); ok {
+		// A seed does not fix the order of goroutines, so a failure may take several
+		// runs to come back.
 		for n := 0; n < 20 && !t.Failed(); n++ {
 			runSeed(t, seed)
 		}
 		return
 	}
+
 	var next atomic.Uint64
 	var workers sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
@@ -77,6 +82,7 @@ func runSeed(t *testing.T, seed uint64) {
 				results.passed++
 			}
 		}()
+
 		synctest.Test(t, func(t *testing.T) { simulate(t, seed, func(h *history) { report(t, seed, h) }) })
 	})
 }
@@ -85,8 +91,10 @@ func report(t *testing.T, seed uint64, h *history) {
 	if len(h.violations) == 0 {
 		return
 	}
+
 	results.Lock()
 	defer results.Unlock()
+
 	lines := []string{fmt.Sprintf("make simulate SEED=%d", seed), fmt.Sprintf("%+v", h.combination)}
 	if *allScoped {
 		lines[0] = randtest.Command(t, seed) + " -scoped"
@@ -95,6 +103,7 @@ func report(t *testing.T, seed uint64, h *history) {
 		results.seeds[kind] = append(results.seeds[kind], seed)
 		lines = append(lines, "VIOLATION "+kind+": "+h.violations[kind])
 	}
+
 	results.printed++
 	if results.printed <= maxHistories {
 		for _, line := range h.log {

@@ -40,6 +40,7 @@ func (h *history) currentTerm(shard int) term {
 	if h.Shards == 0 {
 		return term{holder: h.newestReplica.name}
 	}
+
 	lease := h.lease(shard)
 	return term{
 		shard:            shard,
@@ -64,8 +65,10 @@ func (h *history) checkLease(r *reconcile) {
 	if h.Shards == 0 {
 		return
 	}
+
 	lease := h.lease(r.term.shard)
-	if ptr.Deref(lease.HolderIdentity, "") != r.replica || time.Since(lease.RenewTime.Time) > renewDeadline+time.Millisecond {
+	if ptr.Deref(lease.HolderIdentity, "") != r.replica ||
+		time.Since(lease.RenewTime.Time) > renewDeadline+time.Millisecond {
 		h.violations.add("work without the Lease", "%v, at %v", r, h.now())
 	}
 }
