@@ -10,6 +10,9 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
+// After an outage, the informer lists one object to check whether the server
+// was restored from a backup. It must notice the restore even if that check
+// fails or is slow at first.
 func TestInformer_repeatsTheCheckForARestore(t *testing.T) {
 	faults := map[string]harktest.Fault{
 		"503":  {Verb: "list", Code: 503, Times: 1},
@@ -20,6 +23,8 @@ func TestInformer_repeatsTheCheckForARestore(t *testing.T) {
 	playAll(t, everyWay, faults, func(t *testing.T, w *world, fault harktest.Fault) {
 		w.create("a=0")
 		i, _ := w.startRecorded(informer.Options{})
+
+		// Raise the informer's version, so that the restored server's is lower.
 		for n := range 10 {
 			w.set(fmt.Sprint("a=", n+1))
 		}
@@ -41,6 +46,7 @@ func TestInformer_followsBySlowListsIfItMayNotWatch(t *testing.T) {
 	play(t, everyWay, func(t *testing.T, w *world) {
 		w.create("a=0")
 		i, _ := w.startRecorded(informer.Options{})
+
 		w.Inject(harktest.Fault{Verb: "watch", Code: 403})
 		w.Inject(harktest.Fault{Verb: "list", Delay: 20 * time.Second})
 		w.CloseWatches()

@@ -17,11 +17,16 @@ import (
 
 // expired has the forms in which a server rejects an expired resourceVersion.
 var expired = map[string]harktest.Fault{
-	"as an event":           {Code: 410, EventError: true},
-	"as the answer":         {Code: 410},
-	"as an event, Gone":     {Code: 410, Reason: metav1.StatusReasonGone, EventError: true},
-	"by its code alone":     {Status: &metav1.Status{Status: "Failure", Code: 410}},
-	"as an answer, Expired": {Status: &metav1.Status{Status: "Failure", Code: 410, Reason: metav1.StatusReasonExpired, Message: "too old resource version: 5 (100)"}},
+	"as an event":       {Code: 410, EventError: true},
+	"as the answer":     {Code: 410},
+	"as an event, Gone": {Code: 410, Reason: metav1.StatusReasonGone, EventError: true},
+	"by its code alone": {Status: &metav1.Status{Status: "Failure", Code: 410}},
+	"as an answer, Expired": {Status: &metav1.Status{
+		Status:  "Failure",
+		Code:    410,
+		Reason:  metav1.StatusReasonExpired,
+		Message: "too old resource version: 5 (100)",
+	}},
 }
 
 // relist returns the expected request for a state that is at least as new as rv.
@@ -47,10 +52,12 @@ func TestCase09_ExpiredWatchListsAtTheLastVersion(t *testing.T) {
 		l.take()
 		old := w.rv()
 		w.ForgetRequests()
+
 		fault.Verb, fault.Times = "watch", 1
 		w.Inject(fault)
 		w.CloseWatches()
 		rig.Settle(time.Minute)
+
 		want := []string{"watch rv=" + old, w.relist(old)}
 		if !w.way.streaming {
 			want = append(want, "watch rv="+old)
@@ -71,6 +78,9 @@ func TestCase09_ExpiredListLeadsToAConsistentRead(t *testing.T) {
 		l.take()
 		old := w.rv()
 		w.ForgetRequests()
+
+		// The relist must fail too. It is a second watch if the server streams, and a
+		// list otherwise.
 		fault.Verb, fault.Times = "watch", 1
 		again := fault
 		again.EventError = false
@@ -83,6 +93,7 @@ func TestCase09_ExpiredListLeadsToAConsistentRead(t *testing.T) {
 		w.Inject(fault)
 		w.CloseWatches()
 		rig.Settle(time.Minute)
+
 		want := []string{"watch rv=" + old, w.relist(old), w.consistent()}
 		if !w.way.streaming {
 			want = append(want, "watch rv="+w.rv())
@@ -99,8 +110,12 @@ func TestCase09_ServerThatExpiresEveryWatchGetsFewRequests(t *testing.T) {
 	play(t, lists, func(t *testing.T, w *world) {
 		w.create("a=1")
 		w.Inject(harktest.Fault{Verb: "watch", Code: 410, EventError: true})
+
 		i := w.start(informer.Options{})
 		rig.Settle(time.Hour)
+
+		// Each try is a list and a watch. After six shorter pauses the backoff is
+		// 30 s, which jitter can shorten to 24 s.
 		requested := w.requested("configmaps")
 		if n := len(requested); n > 2*(6+60*60/24) {
 			t.Errorf("%d requests in an hour", n)
@@ -125,21 +140,26 @@ func TestCase09_ExpiredContinueTokenStartsAFullList(t *testing.T) {
 				w.Inject(harktest.Fault{Verb: "list", Skip: page, Times: 1, Delay: 10 * time.Second})
 				i, l := w.startRecorded(pagesOf2)
 				rig.Settle(5 * time.Second)
+
 				w.set("a=2")
 				w.delete("b")
 				w.create("aa=1")
 				w.Compact()
 				rig.Settle(time.Minute)
+
 				events := l.take()
 				if slices.Index(events, "DELETED b=1 initial?") > slices.Index(events, "ADDED aa=1 initial") {
 					t.Errorf("got %q; want the deletion of b before the objects of the second list", events)
 				}
 				slices.Sort(events)
-				expect(t, "events", events, "ADDED a=1 initial, ADDED aa=1 initial, ADDED b=1 initial, ADDED c=1 initial, "+
-					"ADDED d=1 initial, ADDED e=1 initial, DELETED b=1 initial?, MODIFIED a=1>2 initial")
+				expect(t, "events", events,
+					"ADDED a=1 initial, ADDED aa=1 initial, ADDED b=1 initial, ADDED c=1 initial, "+
+						"ADDED d=1 initial, ADDED e=1 initial, DELETED b=1 initial?, MODIFIED a=1>2 initial")
 				expect(t, "store", content(i), "a=2, aa=1, c=1, d=1, e=1")
+
 				want := strings.Repeat("list rv= limit=2 continue, ", page)
-				expect(t, "requests", w.requested("configmaps"), "list rv= limit=2, "+want+"list rv=, watch rv="+w.rv())
+				expect(t, "requests", w.requested("configmaps"),
+					"list rv= limit=2, "+want+"list rv=, watch rv="+w.rv())
 			})
 		})
 	}
@@ -150,9 +170,11 @@ func TestCase09_ContinueTokenIsRefusedTwice(t *testing.T) {
 	play(t, lists, func(t *testing.T, w *world) {
 		w.create("a=1", "b=1", "c=1")
 		w.Inject(harktest.Fault{Verb: "list", Skip: 1, Times: 2, Code: 410})
+
 		_, l := w.startRecorded(pagesOf2)
 		rig.Settle(time.Minute)
 		expect(t, "events", l.take(), "ADDED a=1 initial, ADDED b=1 initial, ADDED c=1 initial")
-		expect(t, "requests", w.requested("configmaps"), "list rv= limit=2, list rv= limit=2 continue, list rv=, list rv=, watch rv="+w.rv())
+		expect(t, "requests", w.requested("configmaps"),
+			"list rv= limit=2, list rv= limit=2 continue, list rv=, list rv=, watch rv="+w.rv())
 	})
 }

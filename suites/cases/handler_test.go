@@ -14,24 +14,43 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// whileBlocked has changes during a handler's call for x. The handler already knows o and p.
+// whileBlocked has changes that happen while a handler is blocked in its call
+// for x. The handler already knows o and p.
 var whileBlocked = map[string]struct {
 	do     func(*world)
 	events string
 	store  string
 }{
 	"added, deleted": {
-		func(w *world) { w.create("n=1"); w.delete("n") }, "", "o=1, p=1, x=2"},
+		func(w *world) { w.create("n=1"); w.delete("n") },
+		"",
+		"o=1, p=1, x=2",
+	},
 	"added, changed, deleted": {
-		func(w *world) { w.create("n=1"); w.set("n=2"); w.delete("n") }, "", "o=1, p=1, x=2"},
+		func(w *world) { w.create("n=1"); w.set("n=2"); w.delete("n") },
+		"",
+		"o=1, p=1, x=2",
+	},
 	"added, deleted, made again": {
-		func(w *world) { w.create("n=1"); w.delete("n"); w.create("n=2") }, "ADDED n=2 watch", "n=2, o=1, p=1, x=2"},
+		func(w *world) { w.create("n=1"); w.delete("n"); w.create("n=2") },
+		"ADDED n=2 watch",
+		"n=2, o=1, p=1, x=2",
+	},
 	"changed, deleted": {
-		func(w *world) { w.set("o=2"); w.delete("o") }, "DELETED o=2 watch", "p=1, x=2"},
+		func(w *world) { w.set("o=2"); w.delete("o") },
+		"DELETED o=2 watch",
+		"p=1, x=2",
+	},
 	"deleted, made again": {
-		func(w *world) { w.delete("o"); w.create("o=9") }, "DELETED o=1 watch, ADDED o=9 watch", "o=9, p=1, x=2"},
+		func(w *world) { w.delete("o"); w.create("o=9") },
+		"DELETED o=1 watch, ADDED o=9 watch",
+		"o=9, p=1, x=2",
+	},
 	"deleted, made again, deleted": {
-		func(w *world) { w.delete("o"); w.create("o=9"); w.delete("o") }, "DELETED o=1 watch", "p=1, x=2"},
+		func(w *world) { w.delete("o"); w.create("o=9"); w.delete("o") },
+		"DELETED o=1 watch",
+		"p=1, x=2",
+	},
 	"two at once": {
 		func(w *world) {
 			w.create("n=1")
@@ -41,7 +60,9 @@ var whileBlocked = map[string]struct {
 			w.create("o=9")
 			w.set("p=3")
 		},
-		"DELETED o=1 watch, ADDED o=9 watch, MODIFIED p=1>3 watch", "o=9, p=3, x=2"},
+		"DELETED o=1 watch, ADDED o=9 watch, MODIFIED p=1>3 watch",
+		"o=9, p=3, x=2",
+	},
 }
 
 // The changes of each object are merged into the fewest events.
@@ -61,10 +82,13 @@ func TestCase04_ChangesWhileTheConsumerIsBlocked(t *testing.T) {
 				}, informer.HandlerOptions{MaxPending: -1})
 				w.run(i)
 				synctest.Wait()
+
 				w.set("x=2")
 				l.take()
+
 				input.do(w)
 				synctest.Wait()
+
 				close(block)
 				expect(t, "events", l.take(), input.events)
 				expect(t, "store", content(i), input.store)
@@ -89,22 +113,32 @@ func TestCase05_ResyncDoesNotUndoAPendingChange(t *testing.T) {
 		}, informer.HandlerOptions{MaxPending: -1, Resync: time.Minute})
 		w.run(i)
 		rig.Settle(30 * time.Second)
+
 		blocked.Store(true)
 		w.set("same=2") // blocks the handler
 		rig.Settle(0)
 		l.take()
+
 		w.delete("gone", "again")
 		w.set("o=2")
 		w.create("again=9")
 		rig.Settle(3 * time.Minute) // three resyncs
+
 		close(block)
 		events := strings.Join(l.take(), ", ")
-		for _, want := range []string{"DELETED gone=1 watch", "MODIFIED o=1>2 watch", "DELETED again=1 watch, ADDED again=9 watch", "MODIFIED same=2>2 resync"} {
+		for _, want := range []string{
+			"DELETED gone=1 watch",
+			"MODIFIED o=1>2 watch",
+			"DELETED again=1 watch, ADDED again=9 watch",
+			"MODIFIED same=2>2 resync",
+		} {
 			if !strings.Contains(events, want) {
 				t.Errorf("events %s; want %s", events, want)
 			}
 		}
-		if strings.Contains(events, "gone=1>") || strings.Contains(events, "o=1>1") || strings.Contains(events, "again=1>") {
+		if strings.Contains(events, "gone=1>") ||
+			strings.Contains(events, "o=1>1") ||
+			strings.Contains(events, "again=1>") {
 			t.Errorf("events %s: a resync delivered an old state", events)
 		}
 		expect(t, "store", content(i), "again=9, o=2, same=2")
@@ -112,7 +146,11 @@ func TestCase05_ResyncDoesNotUndoAPendingChange(t *testing.T) {
 }
 
 func TestCase17_PanicInAHandlerDoesNotStopItsSync(t *testing.T) {
-	values := map[string]any{"a text": "cannot handle b", "an error": errors.New("cannot handle b"), "nil": nil}
+	values := map[string]any{
+		"a text":   "cannot handle b",
+		"an error": errors.New("cannot handle b"),
+		"nil":      nil,
+	}
 	playAll(t, everyWay, values, func(t *testing.T, w *world, value any) {
 		w.create("a=1", "b=1", "c=1")
 		var l, reported recorder
@@ -128,12 +166,14 @@ func TestCase17_PanicInAHandlerDoesNotStopItsSync(t *testing.T) {
 			}
 			l.note(e)
 		}, informer.HandlerOptions{Name: "picky"})
+
 		w.run(i)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		rig.Must(t, r.WaitSync(ctx))
 		expect(t, "events", l.take(), "ADDED a=1 initial, ADDED c=1 initial")
 		expect(t, "reported", reported.take(), "b")
+
 		w.set("b=2")
 		w.set("c=2")
 		expect(t, "then", l.take(), "MODIFIED c=1>2 watch")
@@ -154,16 +194,20 @@ func TestCase26_HandlerSyncIsNotStoreSync(t *testing.T) {
 		quick := w.handle(i, func(informer.Event) {}, informer.HandlerOptions{Name: "quick"})
 		w.run(i)
 		rig.Settle(time.Second)
+
 		err := slow.WaitSync(within(t, time.Second))
-		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), `"slow" is still handling initial events, 2 wait`) {
+		if !errors.Is(err, context.DeadlineExceeded) ||
+			!strings.Contains(err.Error(), `"slow" is still handling initial events, 2 wait`) {
 			t.Errorf("WaitSync = %v; want the number of waiting events", err)
 		}
+
 		w.set("c=2") // merged into the third initial event
 		w.create("d=1")
 		for range 3 {
 			synctest.Wait()
 			if !status(i).Synced || !quick.Status().Synced || slow.Status().Synced {
-				t.Fatalf("synced: store %v, quick %v, slow %v; want true, true, false", status(i).Synced, quick.Status().Synced, slow.Status().Synced)
+				t.Fatalf("synced: store %v, quick %v, slow %v; want true, true, false",
+					status(i).Synced, quick.Status().Synced, slow.Status().Synced)
 			}
 			step <- struct{}{}
 		}
@@ -171,11 +215,13 @@ func TestCase26_HandlerSyncIsNotStoreSync(t *testing.T) {
 		if !slow.Status().Synced {
 			t.Error("not synced after the third was handled")
 		}
+
 		late := w.handle(i, func(informer.Event) { <-step }, informer.HandlerOptions{Name: "late"})
 		synctest.Wait()
 		if late.Status().Synced {
 			t.Error("a late handler is synced before it has handled anything")
 		}
+
 		close(step)
 		rig.Must(t, late.WaitSync(t.Context()))
 	})
@@ -184,11 +230,15 @@ func TestCase26_HandlerSyncIsNotStoreSync(t *testing.T) {
 // Events wait for the handler when it is closed, or when the informer stops.
 func TestCase28_NoCallStartsAfterClose(t *testing.T) {
 	ends := map[string]func(stop func() error, r *informer.Handler){
-		"closed":                  func(_ func() error, r *informer.Handler) { r.Close(); <-r.Done() },
-		"stopped":                 func(stop func() error, _ *informer.Handler) { stop() },
-		"closed, then stopped":    func(stop func() error, r *informer.Handler) { r.Close(); stop() },
-		"both at once":            func(stop func() error, r *informer.Handler) { go r.Close(); stop() },
-		"closed twice at once":    func(_ func() error, r *informer.Handler) { go r.Close(); r.Close(); <-r.Done() },
+		"closed":               func(_ func() error, r *informer.Handler) { r.Close(); <-r.Done() },
+		"stopped":              func(stop func() error, _ *informer.Handler) { stop() },
+		"closed, then stopped": func(stop func() error, r *informer.Handler) { r.Close(); stop() },
+		"both at once":         func(stop func() error, r *informer.Handler) { go r.Close(); stop() },
+		"closed twice at once": func(_ func() error, r *informer.Handler) {
+			go r.Close()
+			r.Close()
+			<-r.Done()
+		},
 		"stopped, closed at last": func(stop func() error, r *informer.Handler) { stop(); r.Close() },
 	}
 	playAll(t, everyWay, ends, func(t *testing.T, w *world, end func(func() error, *informer.Handler)) {
@@ -206,15 +256,18 @@ func TestCase28_NoCallStartsAfterClose(t *testing.T) {
 			running--
 		}, informer.HandlerOptions{MaxPending: 1000, Resync: 500 * time.Millisecond})
 		rig.Settle(1500 * time.Millisecond)
+
 		for range 20 {
 			w.set("a=2")
 			w.set("a=3")
 		}
+
 		end(stop, r)
 		ended = true
 		if running != 0 {
 			t.Errorf("%d calls are running after the end", running)
 		}
+
 		w.set("a=4")
 		rig.Settle(time.Minute)
 		if calls == 0 {
@@ -230,6 +283,7 @@ func TestCase28_HandlerClosesItself(t *testing.T) {
 		calls := 0
 		var r *informer.Handler
 		r = w.handle(i, func(informer.Event) { calls++; r.Close() }, informer.HandlerOptions{})
+
 		w.run(i)
 		rig.Settle(time.Second)
 		w.set("a=2")
@@ -249,6 +303,7 @@ func TestCase28_HandlerClosesDuringARelist(t *testing.T) {
 		r := w.handle(i, l.note, informer.HandlerOptions{})
 		rig.Settle(time.Second)
 		l.take()
+
 		w.gap(true, func() {
 			w.set("a=2")
 			r.Close()

@@ -32,6 +32,7 @@ func (h *hook) run(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.Con
 		h.failures.change(func(n *int) { *n++ })
 		return hark.Result{}, h.fail()
 	}
+
 	n := "gone"
 	if m != nil {
 		n = m.Data["n"]
@@ -46,7 +47,10 @@ func (h *hook) run(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.Con
 func (h *hook) firstRuns() []string { return slices.Sorted(slices.Values(h.runs.take())) }
 
 func (h *hook) start(w *world) (stop func() error) {
-	h.controller = hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{Workers: 1, Reconcile: h.run})
+	h.controller = hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{
+		Workers:   1,
+		Reconcile: h.run,
+	})
 	return rig.Start(w.t, h.controller)
 }
 
@@ -63,11 +67,13 @@ func TestCase45_FailingHookDoesNotBlockOthers(t *testing.T) {
 		h.start(w)
 		rig.Settle(time.Minute)
 		expect(t, "first runs", h.firstRuns(), "b=1 of 3, c=1 of 3")
+
 		for n := 2; n < 6; n++ {
 			w.set(fmt.Sprintf("b=%d", n))
 			rig.Settle(time.Second)
 		}
 		expect(t, "runs", h.runs.take(), "b=2 of 3, b=3 of 3, b=4 of 3, b=5 of 3")
+
 		rig.Settle(time.Hour)
 		if n := h.failures.get(); n < 1 || n > 30 {
 			t.Errorf("the failing key ran %d times in an hour; want 1 to 30", n)
@@ -105,6 +111,7 @@ func TestCase45_SnapshotsAreNeverSilentlyEmpty(t *testing.T) {
 		if err := stop(); err == nil || !strings.Contains(err.Error(), "configmaps") {
 			t.Errorf("Run = %v; want an error that names the missing kind", err)
 		}
+
 		stop = h.start(w)
 		rig.Settle(time.Minute)
 		lift()
@@ -122,12 +129,16 @@ func TestCase45_SnapshotsStayWholeDuringARelist(t *testing.T) {
 		h.start(w)
 		rig.Settle(time.Second)
 		h.runs.take()
+
+		// The first four requests after the outage are cut, and the others are very
+		// slow.
 		w.gap(true, func() {}, harktest.Fault{Resource: "configmaps", Times: 4, CutAfterBytes: 100},
 			harktest.Fault{Resource: "configmaps", BytesPerSecond: 40})
 		for range 20 {
 			h.controller.Enqueue(hark.Key{Namespace: "default", Name: "b"}, 0)
 			rig.Settle(time.Second)
 		}
+
 		runs := h.runs.take()
 		if len(runs) != 20 {
 			t.Errorf("%d runs; want 20", len(runs))
@@ -149,15 +160,21 @@ func TestCase45_MonitorIsLostAndMadeAgain(t *testing.T) {
 			w.Inject(harktest.Fault{Resource: "configmaps", Times: 1, Delay: 10 * time.Second})
 			shared, stop := w.acquire(set, w.resolve("configmaps"))
 			var events recorder
-			_, err := shared.Informer.Handle(func(e informer.Event) { events.add(e.Key.Name + "=" + number(e.New)) }, informer.HandlerOptions{})
+			_, err := shared.Informer.Handle(
+				func(e informer.Event) { events.add(e.Key.Name + "=" + number(e.New)) },
+				informer.HandlerOptions{},
+			)
 			rig.Must(t, err)
+
 			rig.Settle(5 * time.Second)
 			if shared.Informer.Store().Len() != 0 {
 				t.Error("the store is not empty before the list")
 			}
+
 			rig.Must(t, shared.Informer.WaitSync(t.Context()))
 			rig.Settle(time.Second)
 			expect(t, "objects", slices.Sorted(slices.Values(events.take())), fmt.Sprintf("b=%d, c=1", n+1))
+
 			stop()
 			w.set(fmt.Sprintf("b=%d", n+2))
 		}

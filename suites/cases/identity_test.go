@@ -25,22 +25,27 @@ func TestCase14_StoppedInformerIsNotReused(t *testing.T) {
 		set := w.shared()
 		first, releaseFirst := w.acquire(set, w.kind)
 		rig.Must(t, first.Informer.WaitSync(within(t, time.Second)))
+
 		second, releaseSecond := w.acquire(set, w.kind)
 		releaseFirst()
 		w.set("a=2")
 		synctest.Wait()
 		if second != first || second.Informer.Status().Reflector.ResourceVersion != w.rv() {
-			t.Errorf("the second user's store is at %s; want %s", second.Informer.Status().Reflector.ResourceVersion, w.rv())
+			t.Errorf("the second user's store is at %s; want %s",
+				second.Informer.Status().Reflector.ResourceVersion, w.rv())
 		}
+
 		releaseSecond()
 		if err := first.Informer.Check(informer.Read{}); !errors.Is(err, informer.ErrStopped) {
 			t.Errorf("CheckReadable = %v; want ErrStopped", err)
 		}
+
 		w.set("a=3")
 		third, _ := w.acquire(set, w.kind)
 		rig.Must(t, third.Informer.WaitSync(within(t, time.Second)))
 		if third.Informer.Status().Reflector.ResourceVersion != w.rv() {
-			t.Errorf("the third user's store is at %s; want %s", third.Informer.Status().Reflector.ResourceVersion, w.rv())
+			t.Errorf("the third user's store is at %s; want %s",
+				third.Informer.Status().Reflector.ResourceVersion, w.rv())
 		}
 	})
 }
@@ -49,10 +54,13 @@ func TestCase14_StoppedInformerReturnsErrStopped(t *testing.T) {
 	play(t, bothOf, func(t *testing.T, w *world) {
 		i := w.newInformer(informer.Options{})
 		rig.Start(t, i)()
+
 		if err := i.Run(t.Context()); !errors.Is(err, informer.ErrStopped) {
 			t.Errorf("Run = %v; want ErrStopped", err)
 		}
-		if _, err := i.Handle(func(informer.Event) {}, informer.HandlerOptions{}); !errors.Is(err, informer.ErrStopped) {
+		if _, err := i.Handle(
+			func(informer.Event) {}, informer.HandlerOptions{},
+		); !errors.Is(err, informer.ErrStopped) {
 			t.Errorf("Handle = %v; want ErrStopped", err)
 		}
 	})
@@ -69,10 +77,12 @@ func TestCase15_AnotherUIDIsDeleteAndAdd(t *testing.T) {
 		w.handle(i, slow.note, informer.HandlerOptions{Resync: 10 * time.Second})
 		w.run(i)
 		rig.Settle(5 * time.Second)
+
 		w.gap(forget, func() { w.delete("o"); w.create("o=2"); w.delete("o"); w.create("o=3") })
 		w.delete("o") // and during the watch
 		w.create("o=4")
 		rig.Settle(time.Minute)
+
 		for what, l := range map[string]*uids{"quick": quick, "slow": slow} {
 			if l.wrong != "" {
 				t.Errorf("%s handler: %s", what, l.wrong)
@@ -98,6 +108,7 @@ func (l *uids) note(e informer.Event) {
 	if e.Key.Name != "o" {
 		return
 	}
+
 	switch {
 	case e.Old == nil && l.current == "":
 		l.added++
@@ -117,9 +128,18 @@ func TestCase24_DeletionOfAnUnknownObject(t *testing.T) {
 		fault harktest.Fault
 		want  string
 	}{
-		"the addition is lost":     {harktest.Fault{DropEvents: 1}, "ADDED n=1 watch"},
-		"the deletion comes twice": {harktest.Fault{AfterEvents: 1, DoubleEvents: 1}, "ADDED o=1 watch, DELETED o=1 watch, ADDED n=1 watch"},
-		"everything comes twice":   {harktest.Fault{DoubleEvents: 3}, "ADDED o=1 watch, DELETED o=1 watch, ADDED n=1 watch"},
+		"the addition is lost": {
+			harktest.Fault{DropEvents: 1},
+			"ADDED n=1 watch",
+		},
+		"the deletion comes twice": {
+			harktest.Fault{AfterEvents: 1, DoubleEvents: 1},
+			"ADDED o=1 watch, DELETED o=1 watch, ADDED n=1 watch",
+		},
+		"everything comes twice": {
+			harktest.Fault{DoubleEvents: 3},
+			"ADDED o=1 watch, DELETED o=1 watch, ADDED n=1 watch",
+		},
 	}
 	for what, input := range inputs {
 		t.Run(what, func(t *testing.T) {
@@ -128,10 +148,12 @@ func TestCase24_DeletionOfAnUnknownObject(t *testing.T) {
 				i, l := w.startRecorded(informer.Options{})
 				rig.Settle(time.Second)
 				l.take()
+
 				input.fault.Verb, input.fault.Times = "watch", 1
 				w.Inject(input.fault)
 				w.CloseWatches()
 				rig.Settle(time.Second)
+
 				w.create("o=1")
 				w.delete("o")
 				w.create("n=1")
@@ -152,19 +174,30 @@ func TestCase24_DeletionsReachAControllerByKey(t *testing.T) {
 		owner := rig.ConfigMap("owner", "n", "1")
 		rig.Must(t, w.Create(t.Context(), owner))
 		w.create("gone=1")
-		owned := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "owned",
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap"))}}}
+		owned := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+			Namespace: "default",
+			Name:      "owned",
+			OwnerReferences: []metav1.OwnerReference{
+				*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap")),
+			},
+		}}
 		rig.Must(t, w.Create(t.Context(), owned))
+
 		var runs recorder
 		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
-			Watches: []hark.Watch{hark.Owns[corev1.Secret]()}, Workers: 1,
-			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+			Workers: 1,
+			Reconcile: func(
+				_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap,
+			) (hark.Result, error) {
 				runs.add(fmt.Sprintf("%s %v", k.Name, m != nil))
 				return hark.Result{}, nil
-			}})
+			},
+		})
 		rig.Start(t, c)
 		rig.Settle(time.Second)
 		runs.take()
+
 		w.gap(true, func() {
 			w.delete("gone")
 			rig.Must(t, w.Delete(t.Context(), owned))

@@ -34,13 +34,18 @@ func TestCase21_OneObjectKeepsNoListAlive(t *testing.T) {
 			lift()
 		},
 	}
-	listAndRemove(t, everyWay[0], 10, deletions) // warm up: allocates what stays in pools and caches
+
+	// A small run first allocates what stays in pools and caches, so that it is
+	// not counted below.
+	listAndRemove(t, everyWay[0], 10, deletions)
+
 	for what, remove := range removals {
 		for _, way := range everyWay[:randtest.Scaled(len(everyWay))] {
 			t.Run(what+", "+way.String(), func(t *testing.T) {
 				before := heap()
 				i, held := listAndRemove(t, way, manyObjects, remove)
 				kept := heap() - before
+
 				if held < manyObjects*bigObject || kept > held/20 {
 					t.Errorf("%d KB of %d KB are still in use", kept>>10, held>>10)
 				}
@@ -63,18 +68,29 @@ func bigMap(n int) harktest.Object {
 
 // listAndRemove lists n objects, deletes all but one, and stops the server and the client. It
 // returns the informer and the size of all n objects in bytes.
-func listAndRemove(t *testing.T, way way, n int, removal func(s *harktest.Server, remove func())) (*informer.Informer, int) {
+func listAndRemove(
+	t *testing.T, way way, n int, removal func(s *harktest.Server, remove func()),
+) (*informer.Informer, int) {
 	server, err := harktest.New(harktest.Options{NoStreamingLists: !way.streaming})
 	rig.Must(t, err)
 	defer server.Close()
 	for k := range n {
 		rig.Must(t, server.Preload(bigMap(k)))
 	}
+
 	client := rig.Connect(t, server.Config())
 	kind, err := client.Resolve(t.Context(), "configmaps")
 	rig.Must(t, err)
-	i := informer.New(listwatch.New(client, kind, listwatch.Options{Namespace: "default", JSON: way.encoding == wire.JSON}), informer.Options{
-		Indexes: map[string]informer.IndexFunc{"number": byNumber}, Reflector: reflector.Options{MinBackoff: 10 * time.Millisecond}})
+	i := informer.New(
+		listwatch.New(client, kind, listwatch.Options{
+			Namespace: "default", JSON: way.encoding == wire.JSON,
+		}),
+		informer.Options{
+			Indexes:   map[string]informer.IndexFunc{"number": byNumber},
+			Reflector: reflector.Options{MinBackoff: 10 * time.Millisecond},
+		},
+	)
+
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {
@@ -82,10 +98,12 @@ func listAndRemove(t *testing.T, way way, n int, removal func(s *harktest.Server
 		_ = i.Run(ctx)
 	}()
 	rig.Must(t, i.WaitSync(t.Context()))
+
 	held := 0
 	for o := range i.Store().All() {
 		held += o.Size()
 	}
+
 	removal(server, func() {
 		for k := range n {
 			if k != n/2 {
@@ -96,6 +114,7 @@ func listAndRemove(t *testing.T, way way, n int, removal func(s *harktest.Server
 	for i.Status().Reflector.ResourceVersion != fmt.Sprint(server.Version()) {
 		time.Sleep(10 * time.Millisecond)
 	}
+
 	cancel()
 	<-done
 	return i, held

@@ -19,13 +19,16 @@ func TestCase53_OutageInWhichTheVersionExpired(t *testing.T) {
 		w.create("a=1", "b=1")
 		var i *informer.Informer
 		var outage cell[bool]
-		i = w.newInformer(informer.Options{Reflector: reflector.Options{OnStatus: func(s reflector.Status) {
-			if n := i.Store().Len(); outage.get() && s.Reason == nil && n != 1 {
-				t.Errorf("phase %s without a reason; the store still has %d objects", s.Phase, n)
-			}
-		}}})
+		i = w.newInformer(informer.Options{Reflector: reflector.Options{
+			OnStatus: func(s reflector.Status) {
+				if n := i.Store().Len(); outage.get() && s.Reason == nil && n != 1 {
+					t.Errorf("phase %s without a reason; the store still has %d objects", s.Phase, n)
+				}
+			},
+		}})
 		w.run(i)
 		rig.Settle(time.Minute)
+
 		outage.change(func(on *bool) { *on = true })
 		up := w.GoDown()
 		time.Sleep(5 * time.Minute)
@@ -35,6 +38,7 @@ func TestCase53_OutageInWhichTheVersionExpired(t *testing.T) {
 		w.ForgetRequests()
 		rig.Settle(time.Minute)
 		expect(t, "store", content(i), "b=1")
+
 		var first, last time.Time
 		for _, r := range w.Requests() {
 			if r.Resource == "configmaps" && first.IsZero() {
@@ -55,10 +59,12 @@ func TestCase54_OverloadedServerGetsFewRequests(t *testing.T) {
 		w.create("a=1")
 		i := w.start(informer.Options{})
 		rig.Settle(time.Hour)
+
 		w.Inject(harktest.Fault{Verb: "watch", Code: 503, Delay: 6 * time.Second})
 		w.CloseWatches()
 		w.ForgetRequests()
 		rig.Settle(time.Hour)
+
 		if n := len(w.requested("configmaps")); n < 120 || n > 260 || status(i).Counts.Relists > 0 {
 			t.Errorf("%d requests in an hour; want a watch and a check about every 36 s, and no relist", n)
 		}
@@ -75,6 +81,7 @@ func TestCase55_WatchesThatEndAfterOneEvent(t *testing.T) {
 		w.create("a=1")
 		i := w.start(informer.Options{})
 		rig.Settle(time.Minute)
+
 		w.Inject(harktest.Fault{Verb: "watch", AfterEvents: 1, EventError: true, Code: 500})
 		w.CloseWatches()
 		w.ForgetRequests()
@@ -84,9 +91,11 @@ func TestCase55_WatchesThatEndAfterOneEvent(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 			synctest.Wait()
 		}
+
 		if n := len(w.requested("configmaps")); n > 20 {
 			t.Errorf("%d requests in 10 s", n)
 		}
+
 		rig.Settle(time.Hour)
 		expect(t, "store", content(i), "a=3")
 	})

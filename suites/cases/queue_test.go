@@ -23,18 +23,22 @@ func TestCase31_DrainRunsWhatIsQueued(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			q := workqueue.New(workqueue.Options[string]{})
 			var ran cell[[]string]
-			stop := rig.Start(t, workqueue.NewPool(q, func(_ context.Context, item string) (workqueue.Result, error) {
+			stop := rig.Start(t, workqueue.NewPool(q, func(
+				_ context.Context, item string,
+			) (workqueue.Result, error) {
 				time.Sleep(time.Second)
 				ran.change(func(items *[]string) { *items = append(*items, item) })
 				return workqueue.Result{}, nil
 			}, workqueue.PoolOptions[string]{Workers: workers}))
 			synctest.Wait()
+
 			var all []string
 			for n := range 10 {
 				all = append(all, fmt.Sprint(n))
 				q.Add(fmt.Sprint(n))
 			}
 			q.AddAfter("far", time.Hour) // dropped
+
 			if left, err := q.Drain(t.Context()); left != nil || err != nil {
 				t.Errorf("Drain = %v, %v", left, err)
 			}
@@ -58,24 +62,30 @@ func TestCase31_DrainThatTakesTooLongNamesTheRest(t *testing.T) {
 		for n := range 5 {
 			q.Add(fmt.Sprint(n))
 		}
+
+		// The deadline comes in the middle of the third item.
 		ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
 		defer cancel()
 		left, err := q.Drain(ctx)
 		if !slices.Equal(left, []string{"2", "3", "4"}) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("Drain = %v, %v; want the three remaining items", left, err)
 		}
+
 		if err := stop(); err != nil {
 			t.Errorf("Run = %v", err)
 		}
 	})
 }
 
-// The queue delivers the item again after this call. It must not run twice at once.
+// The worker function calls Done too early, so the queue delivers the item
+// again while it still runs. The pool must not run it twice at once.
 func TestCase32_FunctionThatCallsDoneItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := workqueue.New(workqueue.Options[string]{})
 		var running, most, runs cell[int]
-		stop := rig.Start(t, workqueue.NewPool(q, func(_ context.Context, item string) (workqueue.Result, error) {
+		stop := rig.Start(t, workqueue.NewPool(q, func(
+			_ context.Context, item string,
+		) (workqueue.Result, error) {
 			running.change(func(n *int) { *n++ })
 			most.change(func(n *int) { *n = max(*n, running.get()) })
 			q.Done(item) // the pool calls Done too
@@ -84,15 +94,18 @@ func TestCase32_FunctionThatCallsDoneItself(t *testing.T) {
 			runs.change(func(n *int) { *n++ })
 			return workqueue.Result{}, nil
 		}, workqueue.PoolOptions[string]{Workers: 4}))
+
 		for range 100 { // most are added during a run
 			q.Add("x")
 			time.Sleep(300 * time.Millisecond)
 		}
+
 		before := runs.get()
 		time.Sleep(time.Minute)
 		if err := stop(); err != nil {
 			t.Errorf("Run = %v", err)
 		}
+
 		if most.get() != 1 {
 			t.Errorf("%d runs of one item at once; want 1", most.get())
 		}
@@ -113,6 +126,7 @@ func TestCase33_AddEndsABackoff(t *testing.T) {
 		}
 		q.AddRateLimited("x")
 		q.AddAfter("x", time.Hour)
+
 		start, before := time.Now(), q.Stats().Delivered
 		q.Add("x")
 		item, _ := q.Get()
@@ -120,6 +134,7 @@ func TestCase33_AddEndsABackoff(t *testing.T) {
 		if waited := time.Since(start); waited != 0 {
 			t.Errorf("the change waited for %v", waited)
 		}
+
 		time.Sleep(2 * time.Hour)
 		synctest.Wait()
 		if n := q.Stats().Delivered - before; n != 1 || q.Len() != 0 {
@@ -134,10 +149,14 @@ func TestCase35_ManyFirstFailuresDoNotQueueUp(t *testing.T) {
 		for n := range 1000 {
 			rig.Must(t, w.Preload(rig.ConfigMap(fmt.Sprintf("m%d", n), "n", "1")))
 		}
+
 		tries, start := map[string]int{}, time.Time{}
 		var last time.Duration
-		c := hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{Workers: 1,
-			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+		c := hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{
+			Workers: 1,
+			Reconcile: func(
+				_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap,
+			) (hark.Result, error) {
 				if start.IsZero() {
 					start = time.Now()
 				}
@@ -147,11 +166,14 @@ func TestCase35_ManyFirstFailuresDoNotQueueUp(t *testing.T) {
 				}
 				last = time.Since(start)
 				return hark.Result{}, nil
-			}})
+			},
+		})
+
 		rig.Start(t, c)
 		rig.Settle(time.Hour)
 		if len(tries) != 1000 || last > time.Second {
-			t.Errorf("%d objects were run, the last one %v after the first failure; want 1000 within a second", len(tries), last)
+			t.Errorf("%d objects were run, the last one %v after the first failure; "+
+				"want 1000 within a second", len(tries), last)
 		}
 	})
 }
@@ -170,10 +192,12 @@ func TestCase46_ChangesDuringAPauseDoNotProlongIt(t *testing.T) {
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				runs.change(func(times *[]time.Time) { *times = append(*times, time.Now()) })
 				return hark.Result{}, errors.New("bad")
-			}})
+			},
+		})
 		rig.Start(t, c)
 		rig.Settle(time.Second)
 		first := runs.get()[0]
+
 		for n := range 10 {
 			w.set(fmt.Sprintf("o=%d", n+1))
 			rig.Settle(time.Second)
@@ -181,12 +205,16 @@ func TestCase46_ChangesDuringAPauseDoNotProlongIt(t *testing.T) {
 		if n := len(runs.get()); n != 11 {
 			t.Errorf("%d runs after ten changes; want 11", n)
 		}
+
+		// The pauses are 1, 2 and 4 minutes, as if there had been no changes.
 		rig.Settle(10 * time.Minute)
 		var later []time.Duration
 		for _, at := range runs.get()[11:] {
 			later = append(later, at.Sub(first))
 		}
-		if want := []time.Duration{time.Minute, 3 * time.Minute, 7 * time.Minute}; !slices.EqualFunc(later, want, isJittered) {
+		if want := []time.Duration{
+			time.Minute, 3 * time.Minute, 7 * time.Minute,
+		}; !slices.EqualFunc(later, want, isJittered) {
 			t.Errorf("retries %v after the first failure; want %v", later, want)
 		}
 	})
@@ -198,15 +226,18 @@ func TestCase39_AClassRisesAndNeverFalls(t *testing.T) {
 		add := func(item string, class workqueue.Class, after time.Duration) {
 			q.AddWith(item, workqueue.AddOptions{Class: class, After: after})
 		}
+
 		add("e", workqueue.Routine, 0)
 		add("a", workqueue.Routine, 0)
 		add("b", workqueue.Change, 0)
 		add("c", workqueue.Routine, time.Second)
 		add("d", workqueue.Urgent, 2*time.Second)
+
 		add("a", workqueue.Change, 0)            // raised while queued
 		add("b", workqueue.Routine, 0)           // not lowered
 		add("c", workqueue.Urgent, time.Second)  // raised while delayed
 		add("d", workqueue.Routine, time.Second) // earlier, not lowered
+
 		time.Sleep(time.Second)
 		var got []string
 		for range 5 {
@@ -227,6 +258,7 @@ func TestCase41_ManyUnimportantItemsAreAllRun(t *testing.T) {
 			routine[fmt.Sprint(n)] = true
 			q.AddWith(fmt.Sprint(n), workqueue.AddOptions{Class: workqueue.Routine})
 		}
+
 		start := time.Now()
 		for n := 0; len(routine) > 0; n++ {
 			q.Add(fmt.Sprintf("change %d", n))
@@ -238,8 +270,10 @@ func TestCase41_ManyUnimportantItemsAreAllRun(t *testing.T) {
 				t.Fatalf("%d items have not run after a minute", len(routine))
 			}
 		}
+
 		if took := time.Since(start).Round(time.Second); took != 50*time.Second {
-			t.Errorf("the last one was run after %v; want 50 s: 10 s for changes, and then a quarter of the time", took)
+			t.Errorf("the last one was run after %v; want 50 s: "+
+				"10 s for changes, and then a quarter of the time", took)
 		}
 	})
 }
@@ -249,8 +283,10 @@ func TestCase42_DelaysNeedNoGoroutine(t *testing.T) {
 	for n := range 20 {
 		q := workqueue.New(workqueue.Options[int]{})
 		for item := range 1000 {
+			// Multiplying by a prime shuffles the delays.
 			q.AddAfter(item, time.Hour+time.Duration(item*7919%1000)*time.Minute)
 		}
+
 		if n%2 == 0 {
 			q.ShutDown()
 		} else {
@@ -261,6 +297,7 @@ func TestCase42_DelaysNeedNoGoroutine(t *testing.T) {
 			t.Fatalf("%+v after shutdown; want nothing delayed", s)
 		}
 	}
+
 	if after := runtime.NumGoroutine(); after > before {
 		t.Errorf("%d goroutines after, %d before", after, before)
 	}

@@ -17,17 +17,35 @@ var resent = map[string]struct {
 	store  string
 }{
 	"one gone, one changed, one as before": {
-		[]string{"a=1", "b=1", "c=1"}, func(w *world) { w.delete("a"); w.set("b=2") }, "b=2, c=1"},
+		[]string{"a=1", "b=1", "c=1"},
+		func(w *world) { w.delete("a"); w.set("b=2") },
+		"b=2, c=1",
+	},
 	"one gone, the other changed": {
-		[]string{"a=1", "b=1"}, func(w *world) { w.delete("a"); w.set("b=2") }, "b=2"},
+		[]string{"a=1", "b=1"},
+		func(w *world) { w.delete("a"); w.set("b=2") },
+		"b=2",
+	},
 	"one gone, the newest as before": {
-		[]string{"a=1", "b=1"}, func(w *world) { w.delete("a") }, "b=1"},
+		[]string{"a=1", "b=1"},
+		func(w *world) { w.delete("a") },
+		"b=1",
+	},
 	"one gone, one new, one as before": {
-		[]string{"a=1", "b=1"}, func(w *world) { w.delete("b"); w.create("c=1") }, "a=1, c=1"},
+		[]string{"a=1", "b=1"},
+		func(w *world) { w.delete("b"); w.create("c=1") },
+		"a=1, c=1",
+	},
 	"one made again, one gone": {
-		[]string{"a=1", "b=1"}, func(w *world) { w.delete("a", "b"); w.create("b=2") }, "b=2"},
+		[]string{"a=1", "b=1"},
+		func(w *world) { w.delete("a", "b"); w.create("b=2") },
+		"b=2",
+	},
 	"only changes": {
-		[]string{"a=1", "b=1", "c=1"}, func(w *world) { w.set("a=2"); w.set("c=2") }, "a=2, b=1, c=2"},
+		[]string{"a=1", "b=1", "c=1"},
+		func(w *world) { w.set("a=2"); w.set("c=2") },
+		"a=2, b=1, c=2",
+	},
 }
 
 // The server accepts the old version and sends Added for each of its objects, on one watch or on
@@ -45,10 +63,14 @@ func TestCase51_ServerSendsItsStateOnResume(t *testing.T) {
 				rig.Settle(time.Hour)
 				l.take()
 				w.ForgetRequests()
-				w.gap(false, func() { input.gap(w) }, harktest.Fault{Verb: "watch", IgnoreVersion: true, Times: times})
+
+				w.gap(false, func() { input.gap(w) },
+					harktest.Fault{Verb: "watch", IgnoreVersion: true, Times: times})
 				expect(t, "store", content(i), input.store)
+
 				w.create("live=1")
 				expect(t, "store after a live change", content(i), input.store+", live=1")
+
 				rig.Settle(time.Hour)
 				if n := len(w.answered("configmaps")); n > 60 {
 					t.Errorf("%d requests in an hour", n)

@@ -15,8 +15,14 @@ func TestCase52_RestoredServerGivesAVersionOutAgain(t *testing.T) {
 		change func(w *world)
 		events string
 	}{
-		"the same object": {func(w *world) { w.set("a=2") }, "MODIFIED a=1>2 relist"},
-		"another object":  {func(w *world) { w.delete("a"); w.create("a=2") }, "DELETED a=1 relist?, ADDED a=2 relist"},
+		"the same object": {
+			func(w *world) { w.set("a=2") },
+			"MODIFIED a=1>2 relist",
+		},
+		"another object": {
+			func(w *world) { w.delete("a"); w.create("a=2") },
+			"DELETED a=1 relist?, ADDED a=2 relist",
+		},
 	}
 	playAll(t, everyWay, inputs, func(t *testing.T, w *world, input struct {
 		change func(w *world)
@@ -26,14 +32,17 @@ func TestCase52_RestoredServerGivesAVersionOutAgain(t *testing.T) {
 		i, l := w.startRecorded(informer.Options{})
 		l.take()
 		before := object(t, i, "a").ResourceVersion()
+
 		w.gap(true, func() {
 			input.change(w)
+			// The world began at version 1000 too, so a gets its old version again.
 			w.Restart(harktest.RestartOptions{Renumber: true, StartVersion: 1000})
 			w.create("b=1") // the server's version is now higher than the informer's
 		})
 		if after := object(t, i, "a").ResourceVersion(); after != before {
 			t.Fatalf("a has version %s; the test wants it to be %s again", after, before)
 		}
+
 		expect(t, "events", l.take(), input.events+", ADDED b=1 relist")
 		expect(t, "store", content(i), "a=2, b=1")
 	})
@@ -48,6 +57,7 @@ func TestCase52_OneVersionIsDeliveredOnce(t *testing.T) {
 		w.create("a=1")
 		w.set("a=2")
 		l.take()
+
 		w.gap(true, func() { w.create("b=1") })
 		expect(t, "events", l.take(), "ADDED b=1 relist")
 	})

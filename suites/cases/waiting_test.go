@@ -54,25 +54,33 @@ func within(t *testing.T, d time.Duration) context.Context {
 // wait, and the informer recovers without a restart.
 func TestCase12_ForbiddenIsAStateWithAReason(t *testing.T) {
 	refusals := map[string]harktest.Fault{
-		"forbidden":    {Code: 403, Message: `configmaps is forbidden: User "u" cannot list resource "configmaps" in API group "" at the cluster scope`},
+		"forbidden": {
+			Code:    403,
+			Message: `configmaps is forbidden: User "u" cannot list resource "configmaps" in API group "" at the cluster scope`,
+		},
 		"unauthorized": {Code: 401},
 	}
 	playAll(t, bothOf, refusals, func(t *testing.T, w *world, fault harktest.Fault) {
 		w.create("a=1")
 		fault.Resource, fault.Times = "configmaps", 20
 		w.Inject(fault)
+
 		set := w.shared()
 		refused, fine := w.use(set, w.kind), w.use(set, w.resolve("secrets"))
 		rig.Must(t, fine.Informer.WaitSync(within(t, time.Second)))
+
 		err := refused.Informer.WaitSync(within(t, 30*time.Second))
 		known, ok := errors.AsType[*watch.Error](err)
 		if !ok || known.Code != fault.Code || !errors.Is(err, context.DeadlineExceeded) ||
 			!strings.Contains(err.Error(), fault.Message) {
 			t.Errorf("WaitSync = %v; want the deadline and the reason", err)
 		}
+
+		// Each of the 20 refusals is followed by a backoff of at most 36 s.
 		rig.Must(t, refused.Informer.WaitSync(within(t, 20*36*time.Second)))
 		rig.Settle(time.Second)
-		if s := refused.Informer.Status().Reflector; s.Reason != nil || s.Phase != reflector.PhaseWatching || refused.Informer.Store().Len() == 0 {
+		if s := refused.Informer.Status().Reflector; s.Reason != nil || s.Phase != reflector.PhaseWatching ||
+			refused.Informer.Store().Len() == 0 {
 			t.Errorf("status %+v; want no failure", s)
 		}
 		checkPauses(t, w, 30*time.Second)
@@ -93,9 +101,11 @@ func checkPauses(t *testing.T, w *world, bound time.Duration) {
 		}
 		last = r.Start
 	}
+
 	if len(all) < 20 {
 		t.Fatalf("pauses %v; want 20 or more", all)
 	}
+	// Jitter varies each pause by up to 20 %.
 	if longest := slices.Max(all); longest < bound*8/10 || longest > bound*12/10 {
 		t.Errorf("the longest pause is %s; want about %s", longest, bound)
 	}
@@ -107,18 +117,22 @@ func TestCase12_PermissionIsLostAndGivenAgain(t *testing.T) {
 		w.create("a=1")
 		i := w.start(informer.Options{})
 		rig.Settle(time.Second)
+
 		lift := w.Inject(harktest.Fault{Resource: "configmaps", Code: 403})
 		w.CloseWatches()
 		rig.Settle(time.Hour)
 		w.set("a=2")
 		w.Compact()
-		if s := status(i); !s.Synced || s.Phase != reflector.PhaseWaiting || s.Reason.Type != watch.ErrorForbidden {
+
+		if s := status(i); !s.Synced || s.Phase != reflector.PhaseWaiting ||
+			s.Reason.Type != watch.ErrorForbidden {
 			t.Errorf("status %+v; want waiting, because it is forbidden", s)
 		}
 		if retry := status(i).Retry; !retry.After(time.Now()) {
 			t.Errorf("the next try is at %v; want a time to come", retry)
 		}
 		expect(t, "store, kept meanwhile", content(i), "a=1")
+
 		lift()
 		rig.Settle(2 * time.Minute)
 		expect(t, "store", content(i), "a=2")
@@ -144,9 +158,11 @@ func TestCase23_StopInterruptsEverythingAtOnce(t *testing.T) {
 		}
 		fault.Resource = "configmaps"
 		w.Inject(fault)
+
 		i := w.newInformer(informer.Options{})
 		stop := rig.Start(t, i)
 		rig.Settle(5*time.Minute + 7*time.Second)
+
 		before := time.Now()
 		stop()
 		if passed := time.Since(before); passed != 0 {
@@ -171,18 +187,25 @@ func TestCase29_OneBadKindDoesNotBlockItsSiblings(t *testing.T) {
 	}
 	playAll(t, bothOf, faults, func(t *testing.T, w *world, fault harktest.Fault) {
 		w.create("a=1")
-		rig.Must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"}, Data: map[string][]byte{"s": make([]byte, 1000)}}))
+		rig.Must(t, w.Create(t.Context(), &corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"},
+			Data:       map[string][]byte{"s": make([]byte, 1000)},
+		}))
 		fault.Resource = "secrets"
 		w.Inject(fault)
+
 		set := w.shared()
 		maps, bad, pods := w.use(set, w.kind), w.use(set, w.resolve("secrets")), w.use(set, w.resolve("pods"))
 		rig.Must(t, maps.Informer.WaitSync(within(t, time.Second)))
 		rig.Must(t, pods.Informer.WaitSync(within(t, time.Second)))
+
 		w.set("a=2")
 		synctest.Wait()
 		if maps.Informer.Status().Reflector.ResourceVersion != w.rv() {
-			t.Errorf("the good informer is at %s; want %s", maps.Informer.Status().Reflector.ResourceVersion, w.rv())
+			t.Errorf("the good informer is at %s; want %s",
+				maps.Informer.Status().Reflector.ResourceVersion, w.rv())
 		}
+
 		rig.Must(t, pods.Informer.WaitSync(within(t, time.Minute)))
 		if bad.Informer.WaitSync(within(t, time.Minute)) == nil {
 			t.Error("WaitSync of the bad kind = nil")
@@ -198,6 +221,7 @@ func TestCase29_UnknownKindDoesNotBlockItsSiblings(t *testing.T) {
 		set := w.shared()
 		bad, good := w.use(set, widgetKind), w.use(set, w.kind)
 		rig.Must(t, good.Informer.WaitSync(within(t, time.Second)))
+
 		known, ok := errors.AsType[*watch.Error](bad.Informer.WaitSync(within(t, time.Minute)))
 		if !ok || known.Type != watch.ErrorNotFound {
 			t.Errorf("WaitSync of the unknown kind = %v; want NotFound", known)

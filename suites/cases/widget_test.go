@@ -37,8 +37,12 @@ func widgetDefinition() *unstructured.Unstructured {
 		"spec": map[string]any{
 			"group": "example.com", "scope": "Namespaced",
 			"names": map[string]any{"plural": "widgets", "kind": "Widget"},
-			"versions": []any{map[string]any{"name": "v1", "served": true, "storage": true,
-				"schema": map[string]any{"openAPIV3Schema": map[string]any{"type": "object"}}}},
+			"versions": []any{map[string]any{
+				"name":    "v1",
+				"served":  true,
+				"storage": true,
+				"schema":  map[string]any{"openAPIV3Schema": map[string]any{"type": "object"}},
+			}},
 		},
 	}}
 }
@@ -50,7 +54,7 @@ var widgetKind = kube.Kind{
 	Singular: "widget", Namespaced: true, Watchable: true,
 }
 
-// make creates objects, also custom ones.
+// make creates objects of any kind, including custom resources.
 func (w *world) make(objects ...*unstructured.Unstructured) {
 	w.t.Helper()
 	for _, o := range objects {

@@ -62,7 +62,9 @@ func play(t *testing.T, ways []way, test func(t *testing.T, w *world)) {
 }
 
 // playAll calls play for each input.
-func playAll[I any](t *testing.T, ways []way, inputs map[string]I, test func(t *testing.T, w *world, input I)) {
+func playAll[I any](
+	t *testing.T, ways []way, inputs map[string]I, test func(t *testing.T, w *world, input I),
+) {
 	t.Helper()
 	for what, input := range inputs {
 		t.Run(what, func(t *testing.T) {
@@ -73,7 +75,11 @@ func playAll[I any](t *testing.T, ways []way, inputs map[string]I, test func(t *
 
 func newWorld(t *testing.T, way way) *world {
 	w := &world{t: t, way: way}
-	w.Rig = rig.NewWith(t, harktest.Options{InMemory: true, StartVersion: 1000, NoStreamingLists: !way.streaming})
+	w.Rig = rig.NewWith(t, harktest.Options{
+		InMemory:         true,
+		StartVersion:     1000,
+		NoStreamingLists: !way.streaming,
+	})
 	w.kind = w.resolve("configmaps")
 	return w
 }
@@ -117,10 +123,12 @@ func (w *world) gap(forget bool, changes func(), then ...harktest.Fault) {
 	lift := w.Inject(harktest.Fault{Refuse: true})
 	w.Restart(harktest.RestartOptions{})
 	synctest.Wait()
+
 	changes()
 	if forget {
 		w.Compact()
 	}
+
 	lift()
 	for _, fault := range then {
 		w.Inject(fault)
@@ -197,7 +205,9 @@ func (w *world) run(i *informer.Informer) *informer.Informer {
 	return i
 }
 
-func (w *world) handle(i *informer.Informer, f func(informer.Event), o informer.HandlerOptions) *informer.Handler {
+func (w *world) handle(
+	i *informer.Informer, f func(informer.Event), o informer.HandlerOptions,
+) *informer.Handler {
 	w.t.Helper()
 	r, err := i.Handle(f, o)
 	rig.Must(w.t, err)

@@ -25,6 +25,7 @@ func (w *world) written(text string) *corev1.ConfigMap {
 	maps := w.Clientset().CoreV1().ConfigMaps("default")
 	m, err := maps.Get(w.t.Context(), name, metav1.GetOptions{})
 	rig.Must(w.t, err)
+
 	m.Data["n"] = n
 	m, err = maps.Update(w.t.Context(), m, metav1.UpdateOptions{})
 	rig.Must(w.t, err)
@@ -56,13 +57,16 @@ func TestCase25_LateResponseToAWriteDoesNotRollBack(t *testing.T) {
 				w.create("o=1")
 				i := w.start(informer.Options{})
 				rig.Settle(time.Second)
+
 				response := w.written("o=2")
 				input.do(w)
 				rig.Settle(time.Second)
+
 				if w.assume(i, response) {
 					t.Error("the late response was stored")
 				}
 				expect(t, "store", content(i), input.want)
+
 				rig.Settle(time.Hour)
 				expect(t, "store, later", content(i), input.want)
 			})
@@ -78,23 +82,29 @@ func TestCase25_ResponseIsVisibleWhileTheWatchIsSilent(t *testing.T) {
 		i, l := w.startRecorded(informer.Options{})
 		rig.Settle(time.Second)
 		l.take()
+
 		lift := w.Inject(harktest.Fault{Verb: "watch", Silent: true})
 		w.CloseWatches()
 		rig.Settle(time.Second)
+
 		for _, text := range []string{"o=2", "p=2", "q=2"} {
 			if !w.assume(i, w.written(text)) {
 				t.Errorf("the response to %s was not stored", text)
 			}
 		}
 		expect(t, "store", content(i), "o=2, p=2, q=2")
+
 		w.set("p=3") // another client; the watch does not deliver it
 		w.delete("q")
 		expect(t, "store", content(i), "o=2, p=2, q=2")
 		expect(t, "events", l.take(), "")
+
 		lift()
 		rig.Settle(time.Minute)
 		expect(t, "store", content(i), "o=2, p=3")
-		expect(t, "events", l.take(), "MODIFIED o=1>2 watch, MODIFIED p=1>2 watch, MODIFIED q=1>2 watch, MODIFIED p=2>3 watch, DELETED q=2 watch")
+		expect(t, "events", l.take(),
+			"MODIFIED o=1>2 watch, MODIFIED p=1>2 watch, MODIFIED q=1>2 watch, "+
+				"MODIFIED p=2>3 watch, DELETED q=2 watch")
 	})
 }
 
@@ -104,6 +114,7 @@ func TestCase25_ResponseOutsideTheSelectionIsDropped(t *testing.T) {
 	play(t, everyWay, func(t *testing.T, w *world) {
 		i := w.run(informer.New(w.source(listwatch.Options{Namespace: "kube-system"}), informer.Options{}))
 		rig.Settle(time.Second)
+
 		m := rig.ConfigMap("stray", "n", "1")
 		rig.Must(t, w.Create(t.Context(), m))
 		w.assume(i, m)
@@ -118,26 +129,35 @@ func TestCase25_ControllerReadsItsOwnWrites(t *testing.T) {
 	play(t, everyWay, func(t *testing.T, w *world) {
 		maps := w.Clientset().CoreV1().ConfigMaps("default")
 		var writes cell[int]
-		c := hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{Workers: 1,
-			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+		c := hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{
+			Workers: 1,
+			Reconcile: func(
+				ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap,
+			) (hark.Result, error) {
 				if m == nil || m.Data["done"] != "" {
 					return hark.Result{}, nil
 				}
+
 				writes.change(func(n *int) { *n++ }) // also counts a write that fails with a conflict
 				m.Data["done"] = "yes"
 				_, err := maps.Update(ctx, m, metav1.UpdateOptions{})
 				return hark.Result{RequeueAfter: time.Second}, err
-			}})
+			},
+		})
 		rig.Start(t, c)
 		rig.Settle(time.Second)
-		lift := w.Inject(harktest.Fault{Verb: "watch", Silent: true, AfterEvents: 1}) // it delivers o, and then nothing
+
+		// The next watch delivers the creation of o, and then nothing.
+		lift := w.Inject(harktest.Fault{Verb: "watch", Silent: true, AfterEvents: 1})
 		w.CloseWatches()
 		rig.Settle(time.Second)
+
 		w.create("o=1")
 		rig.Settle(time.Minute)
 		if n := writes.get(); n != 1 {
 			t.Errorf("%d writes; want 1", n)
 		}
+
 		lift()
 		rig.Settle(10 * time.Minute)
 		if n := writes.get(); n != 1 {
