@@ -27,6 +27,7 @@ func episode(t *testing.T, seed uint64) report {
 	for _, f := range followers {
 		running.Go(func() { _ = f.informer.Run(ctx) })
 	}
+
 	for n := range *changes {
 		w.change(n)
 		if w.rng.IntN(12) == 0 {
@@ -42,10 +43,12 @@ func episode(t *testing.T, seed uint64) report {
 			time.Sleep(time.Duration(w.rng.IntN(1500)) * time.Millisecond)
 		}
 	}
+
 	w.settle()
 	time.Sleep(2 * time.Hour)
 	synctest.Wait()
 	result := check(t, w, followers)
+
 	cancel()
 	running.Wait()
 	return result
@@ -62,20 +65,37 @@ func newFollowers(t *testing.T, w *world, seed uint64) []*follower {
 	if err != nil {
 		t.Fatal(err)
 	}
-	strict := seed%4 != 0
-	all := &follower{name: "all", selects: func(watch.Key, truth) bool { return true }}
-	all.informer = informer.New(listwatch.New(client, kind, listwatch.Options{}), informer.Options{Reflector: shortTimes(false)})
-	all.handle(t, "quick", 0, strict, informer.HandlerOptions{MaxPending: 1 << 16})
-	all.handle(t, "slow", 3*time.Second, strict, informer.HandlerOptions{MaxPending: -1, Resync: 10 * time.Minute})
 
-	one := &follower{name: "one namespace, listed as JSON", selects: func(k watch.Key, _ truth) bool { return k.Namespace == "default" }}
-	one.informer = informer.New(listwatch.New(client, kind, listwatch.Options{Namespace: "default", JSON: true}),
-		informer.Options{Reflector: shortTimes(true)})
+	// Every fourth episode renumbers the server's versions, so they may go back.
+	strict := seed%4 != 0
+
+	all := &follower{name: "all", selects: func(watch.Key, truth) bool { return true }}
+	all.informer = informer.New(
+		listwatch.New(client, kind, listwatch.Options{}),
+		informer.Options{Reflector: shortTimes(false)},
+	)
+	all.handle(t, "quick", 0, strict, informer.HandlerOptions{MaxPending: 1 << 16})
+	all.handle(t, "slow", 3*time.Second, strict,
+		informer.HandlerOptions{MaxPending: -1, Resync: 10 * time.Minute})
+
+	one := &follower{
+		name:    "one namespace, listed as JSON",
+		selects: func(k watch.Key, _ truth) bool { return k.Namespace == "default" },
+	}
+	one.informer = informer.New(
+		listwatch.New(client, kind, listwatch.Options{Namespace: "default", JSON: true}),
+		informer.Options{Reflector: shortTimes(true)},
+	)
 	one.handle(t, "quick", 0, strict, informer.HandlerOptions{MaxPending: 1 << 16})
 
 	red := &follower{name: "red", selects: func(_ watch.Key, o truth) bool { return o.team == "red" }}
-	red.informer = informer.New(listwatch.New(client, kind, listwatch.Options{LabelSelector: "team=red"}), informer.Options{Reflector: shortTimes(false)})
-	red.handle(t, "busy", 50*time.Millisecond, strict, informer.HandlerOptions{MaxPending: 3, Resync: time.Minute})
+	red.informer = informer.New(
+		listwatch.New(client, kind, listwatch.Options{LabelSelector: "team=red"}),
+		informer.Options{Reflector: shortTimes(false)},
+	)
+	red.handle(t, "busy", 50*time.Millisecond, strict,
+		informer.HandlerOptions{MaxPending: 3, Resync: time.Minute})
+
 	return []*follower{all, one, red}
 }
 
@@ -110,6 +130,7 @@ func checkStore(t *testing.T, w *world, f *follower) {
 		}
 		got[o.Key()] = truth{n: m.Data["n"], team: m.Labels["team"], uid: string(m.UID)}
 	}
+
 	for k, want := range w.truth {
 		if f.selects(k, want) && got[k] != want {
 			t.Errorf("%s: store has %+v of %s; the server has %+v", f.name, got[k], k, want)
@@ -120,6 +141,7 @@ func checkStore(t *testing.T, w *world, f *follower) {
 			t.Errorf("%s: store has %+v of %s, which the server does not have", f.name, o, k)
 		}
 	}
+
 	if t.Failed() {
 		t.Logf("%s: %+v", f.name, f.informer.Status())
 	}
@@ -135,6 +157,7 @@ func checkFold(t *testing.T, f *follower, fold *fold) (events int) {
 			t.Errorf("%s: %s", fold.name, problem)
 		}
 	}
+
 	if n := f.informer.Store().Len(); n != len(fold.objects) {
 		t.Errorf("%s: events lead to %d objects; the store has %d", fold.name, len(fold.objects), n)
 	}

@@ -20,9 +20,16 @@ type follower struct {
 }
 
 // handle adds a handler that sleeps in each call.
-func (f *follower) handle(t *testing.T, name string, pause time.Duration, strict bool, o informer.HandlerOptions) {
-	fold := &fold{name: f.name + " " + name, pause: pause, strict: strict,
-		objects: map[watch.Key]*wire.Object{}, highest: map[string]uint64{}}
+func (f *follower) handle(
+	t *testing.T, name string, pause time.Duration, strict bool, o informer.HandlerOptions,
+) {
+	fold := &fold{
+		name:    f.name + " " + name,
+		pause:   pause,
+		strict:  strict,
+		objects: map[watch.Key]*wire.Object{},
+		highest: map[string]uint64{},
+	}
 	o.Name = name
 	if _, err := f.informer.Handle(fold.handle, o); err != nil {
 		t.Fatal(err)
@@ -45,6 +52,7 @@ type fold struct {
 
 func (f *fold) handle(e informer.Event) {
 	time.Sleep(f.pause)
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.events++
@@ -71,6 +79,7 @@ func (f *fold) check(e informer.Event) {
 	if !follows {
 		f.problem("%s %s > %s does not follow from %v", e.Type, e.Old, e.New, before)
 	}
+
 	if e.New == nil || !f.strict {
 		return
 	}

@@ -26,6 +26,7 @@ func (r *report) add(other report) {
 	for kind, n := range other.faults {
 		r.faults[kind] += n
 	}
+
 	r.episodes++
 	r.met += other.met
 	r.changes += other.changes
@@ -51,10 +52,14 @@ func (r report) String() string {
 	for _, n := range r.faults {
 		total += n
 	}
-	fmt.Fprintf(&b, "%d episodes, %d changes, %d events on watches, %d items in lists\n", r.episodes, r.changes, r.counts.Events, r.counts.Items)
+
+	fmt.Fprintf(&b, "%d episodes, %d changes, %d events on watches, %d items in lists\n",
+		r.episodes, r.changes, r.counts.Events, r.counts.Items)
 	fmt.Fprintf(&b, "%d events delivered to handlers\n", r.events)
-	fmt.Fprintf(&b, "%d watches, %d lists and pages, %d relists, %d timeouts, %d bad objects, %d contradictions\n",
-		r.counts.Watches, r.counts.Lists, r.counts.Relists, r.counts.Timeouts, r.counts.BadObjects, r.counts.Contradictions)
+	fmt.Fprintf(&b, "%d watches, %d lists and pages, %d relists, "+
+		"%d timeouts, %d bad objects, %d contradictions\n",
+		r.counts.Watches, r.counts.Lists, r.counts.Relists,
+		r.counts.Timeouts, r.counts.BadObjects, r.counts.Contradictions)
 	fmt.Fprintf(&b, "%d requests met a fault; %d faults were injected:", r.met, total)
 	for _, kind := range slices.Sorted(maps.Keys(r.faults)) {
 		fmt.Fprintf(&b, " %s %d,", kind, r.faults[kind])

@@ -20,6 +20,7 @@ var (
 func TestSoak_convergesUnderRandomFaults(t *testing.T) {
 	seed := randtest.Seed(t)
 	over := alarm(*lastFlag)
+
 	var total report
 	for n := 0; *episodes == 0 || n < *episodes; n++ {
 		if over.Load() && n > 0 || t.Failed() {
@@ -31,6 +32,7 @@ func TestSoak_convergesUnderRandomFaults(t *testing.T) {
 		}
 		seed++
 	}
+
 	t.Logf("seeds up to %d\n%s", seed-1, total)
 }
 

@@ -43,18 +43,35 @@ var (
 
 func newWorld(t *testing.T, seed uint64) *world {
 	return &world{
-		t: t, rng: rand.New(rand.NewPCG(seed, 0)),
-		server: harktest.StartWith(t, harktest.Options{InMemory: true, StartVersion: 10_000, NoStreamingLists: seed%4 == 3}),
-		truth:  map[watch.Key]truth{}, faults: map[string]int{}, honest: seed%2 == 1,
+		t:   t,
+		rng: rand.New(rand.NewPCG(seed, 0)),
+		server: harktest.StartWith(t, harktest.Options{
+			InMemory:         true,
+			StartVersion:     10_000,
+			NoStreamingLists: seed%4 == 3,
+		}),
+		truth:  map[watch.Key]truth{},
+		faults: map[string]int{},
+		honest: seed%2 == 1,
 	}
 }
 
+// change creates, updates or deletes a random object, on the server and in the
+// model. n is the number of the change.
 func (w *world) change(n int) {
-	k := watch.Key{Namespace: namespaces[w.rng.IntN(len(namespaces))], Name: fmt.Sprintf("m%d", w.rng.IntN(names))}
-	m := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: k.Namespace, Name: k.Name, Labels: map[string]string{"team": teams[w.rng.IntN(len(teams))]}},
-		Data:       map[string]string{"n": fmt.Sprint(n)},
+	k := watch.Key{
+		Namespace: namespaces[w.rng.IntN(len(namespaces))],
+		Name:      fmt.Sprintf("m%d", w.rng.IntN(names)),
 	}
+	m := &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: k.Namespace,
+			Name:      k.Name,
+			Labels:    map[string]string{"team": teams[w.rng.IntN(len(teams))]},
+		},
+		Data: map[string]string{"n": fmt.Sprint(n)},
+	}
+
 	_, exists := w.truth[k]
 	var err error
 	switch {
@@ -70,6 +87,7 @@ func (w *world) change(n int) {
 	if err != nil {
 		w.t.Fatalf("change %d of %s: %v", n, k, err)
 	}
+
 	if m != nil {
 		w.truth[k] = truth{n: m.Data["n"], team: m.Labels["team"], uid: string(m.UID)}
 	}
@@ -93,9 +111,11 @@ func (w *world) settle() {
 		lift()
 	}
 	w.lifts = nil
+
 	if w.honest {
 		return
 	}
+
 	up := w.server.GoDown()
 	other := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "other"}}
 	if err := w.server.Create(w.t.Context(), other); err != nil {
@@ -135,6 +155,7 @@ func inject(name, verb string, f harktest.Fault) kindOfFault {
 			f.AfterEvents = w.rng.IntN(5)
 		}
 		w.lifts = append(w.lifts, w.server.Inject(f))
+
 		if w.rng.IntN(3) == 0 {
 			w.server.CloseWatches() // makes the clients send requests
 		}
@@ -149,7 +170,8 @@ var requestFaults = []kindOfFault{
 	inject("watch 429", "watch", harktest.Fault{Code: 429, RetryAfter: 3 * time.Second}),
 	inject("watch 500", "watch", harktest.Fault{Code: 500}),
 	inject("watch 500 event", "watch", harktest.Fault{Code: 500, EventError: true}),
-	inject("watch 504 too large", "watch", harktest.Fault{Code: 504, Message: "Too large resource version: 100, current: 50"}),
+	inject("watch 504 too large", "watch",
+		harktest.Fault{Code: 504, Message: "Too large resource version: 100, current: 50"}),
 	inject("watch refused", "watch", harktest.Fault{Refuse: true}),
 	inject("watch half-open", "watch", harktest.Fault{Silent: true}),
 	inject("watch slow", "watch", harktest.Fault{BytesPerSecond: 2000}),
@@ -165,7 +187,8 @@ var requestFaults = []kindOfFault{
 	inject("list 410", "list", harktest.Fault{Code: 410}),
 	inject("list 429", "list", harktest.Fault{Code: 429, RetryAfter: time.Second}),
 	inject("list 503", "list", harktest.Fault{Code: 503}),
-	inject("list 504 too large", "list", harktest.Fault{Code: 504, Message: "Too large resource version: 100, current: 50"}),
+	inject("list 504 too large", "list",
+		harktest.Fault{Code: 504, Message: "Too large resource version: 100, current: 50"}),
 	inject("list refused", "list", harktest.Fault{Refuse: true}),
 	inject("list half-open", "list", harktest.Fault{Silent: true}),
 	inject("list cut", "list", harktest.Fault{CutAfterBytes: 700}),
