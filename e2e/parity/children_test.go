@@ -14,8 +14,9 @@ import (
 
 // The reconcilers of this file create and delete what belongs to a Task.
 
-// missingChildren creates each child that is not found, as kubebuilder's Memcached tutorial does. Its Tasks exist
-// before the controller starts, so the start is measured too.
+// missingChildren creates each child that is not found, as kubebuilder's
+// Memcached tutorial does. Its Tasks exist before the controller starts, so the
+// start is measured too.
 var missingChildren = scenario{
 	name:    "missing-children",
 	watches: []watch{owns[corev1.ConfigMap]()},
@@ -37,6 +38,7 @@ var missingChildren = scenario{
 		for _, task := range tasks {
 			w.create(task)
 		}
+
 		begin := time.Now()
 		w.launch()
 		w.awaitStatus(tasks...)
@@ -50,7 +52,9 @@ var appliedChildren = scenario{
 	name:    "applied-children",
 	watches: []watch{owns[corev1.ConfigMap]()},
 	reconcile: func(ctx context.Context, c client.Client, task *Task) (time.Duration, error) {
-		owner := metav1apply.OwnerReference().WithAPIVersion(taskKind.GroupVersion().String()).WithKind(taskKind.Kind).
+		owner := metav1apply.OwnerReference().
+			WithAPIVersion(taskKind.GroupVersion().String()).
+			WithKind(taskKind.Kind).
 			WithName(task.Name).WithUID(task.UID).WithController(true)
 		child := corev1apply.ConfigMap(task.Name, task.Namespace).WithOwnerReferences(owner).
 			WithData(map[string]string{"value": task.Spec.Value})
@@ -66,6 +70,7 @@ var appliedChildren = scenario{
 			w.create(task)
 		}
 		time.Sleep(10 * time.Second)
+
 		changeTasks(w, tasks, TaskState{Value: "b"})
 	},
 }
@@ -79,6 +84,7 @@ var surplusChildren = scenario{
 		if err := listChildren(ctx, c, task, &children); err != nil {
 			return 0, err
 		}
+
 		if task.Spec.Count == 0 {
 			for _, child := range children.Items {
 				if err := c.Delete(ctx, &child); client.IgnoreNotFound(err) != nil {
@@ -97,11 +103,13 @@ var surplusChildren = scenario{
 			}
 		}
 		w.start()
+
 		changeTasks(w, tasks, TaskState{})
 	},
 }
 
-// finalizer keeps a resource outside of the cluster, and removes it under a finalizer, as the Kubebuilder Book shows.
+// finalizer keeps a resource outside of the cluster, and removes it under a
+// finalizer, as the Kubebuilder Book shows.
 var finalizer = scenario{
 	name: "finalizer",
 	reconcile: func(ctx context.Context, c client.Client, task *Task) (time.Duration, error) {
@@ -111,6 +119,7 @@ var finalizer = scenario{
 			controllerutil.RemoveFinalizer(task, name)
 			return 0, client.IgnoreNotFound(c.Update(ctx, task))
 		}
+
 		if added := controllerutil.AddFinalizer(task, name); added {
 			if err := c.Update(ctx, task); err != nil {
 				return 0, err
@@ -120,6 +129,7 @@ var finalizer = scenario{
 	},
 	play: func(w *world) {
 		w.start()
+
 		tasks := newTasks(16, TaskState{Value: "ready"})
 		begin := time.Now()
 		for _, task := range tasks {
@@ -127,6 +137,7 @@ var finalizer = scenario{
 		}
 		w.awaitStatus(tasks...)
 		w.record("time of the creation", begin)
+
 		time.Sleep(5 * time.Second)
 		begin = time.Now()
 		for _, task := range tasks {

@@ -32,12 +32,14 @@ var schedule = scenario{
 		return time.Until(due.Add(time.Hour)), nil
 	},
 	play: func(w *world) {
+		// Virtual time begins at midnight, so this is two minutes before a full hour.
 		time.Sleep(58 * time.Minute)
 		w.start()
 		tasks := newTasks(6, TaskState{})
 		for _, task := range tasks {
 			w.create(task)
 		}
+
 		for range 2 {
 			due := time.Now().Truncate(time.Hour).Add(time.Hour)
 			time.Sleep(time.Until(due))
@@ -73,6 +75,7 @@ var renewal = scenario{
 		if left := time.Until(renewalTime(secret)); left > 0 {
 			return left, nil
 		}
+
 		expiry := time.Now().Add(certificateLifetime)
 		secret.Data = map[string][]byte{"expiry": []byte(expiry.Format(time.RFC3339))}
 		if apierrors.IsNotFound(err) {
@@ -86,6 +89,7 @@ var renewal = scenario{
 		w.create(task)
 		secret := &corev1.Secret{ObjectMeta: childOf(task, "tls")}
 		w.awaitCreation(secret)
+
 		for range 4 {
 			due := renewalTime(secret)
 			time.Sleep(time.Until(due))
@@ -95,8 +99,9 @@ var renewal = scenario{
 	},
 }
 
-// polling asks a cloud twice a second whether a resource is ready, as Crossplane's providers do at a slower rate.
-// The resource takes a little under 20 s.
+// polling asks a cloud twice a second whether a resource is ready, as
+// Crossplane's providers do at a slower rate. The resource takes a little under
+// 20 s.
 var polling = scenario{
 	name: "polling",
 	reconcile: func(ctx context.Context, c client.Client, task *Task) (time.Duration, error) {
@@ -107,6 +112,7 @@ var polling = scenario{
 	},
 	play: func(w *world) {
 		w.start()
+
 		begin := time.Now()
 		tasks := newTasks(4, TaskState{Value: "ready"})
 		for _, task := range tasks {

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// tolerance is the factor by which Hark may exceed each figure of the peer.
+	// tolerance is the factor by which Hark may exceed each figure of the peer,
+	// which is stock controller-runtime.
 	tolerance = 1.1
 	// smallRequestBytes is enough for a request that returns one pod.
 	smallRequestBytes = 1 << 10
@@ -31,10 +32,12 @@ type figure struct {
 	hark, peer, limit float64
 }
 
+// load returns the share of the limit that Hark has used.
 func (f figure) load() float64 { return f.hark / f.limit }
 
-// allowance returns the small requests that Hark may add, and their time. If only Hark has met the 429, one of
-// them was refused, and Hark may repeat it after the pause. The jitter of that pause is within the tolerance.
+// allowance returns the small requests that Hark may add, and their time. If
+// only Hark has met the 429, one of them was refused, and Hark may repeat it
+// after the pause. The jitter of that pause is within the tolerance.
 func (c comparison) allowance() (requests int, took time.Duration) {
 	requests = c.hark.unversioned
 	if requests > 0 && c.hark.refused && !c.peer.refused {
@@ -44,11 +47,17 @@ func (c comparison) allowance() (requests int, took time.Duration) {
 	return requests, took + time.Duration(requests)*roundTrip
 }
 
-// jitter returns the small requests by which two runs of one side can differ, because the pauses after a 403 are random.
+// jitter returns the small requests by which two runs of one side can differ,
+// because the pauses after a 403 are random.
 func (c comparison) jitter() int { return c.peer.forbidden / 3 }
 
 func newFigure[N int | time.Duration](name string, hark, peer, allowed N) figure {
-	return figure{name: name, hark: float64(hark), peer: float64(peer), limit: tolerance*float64(peer) + float64(allowed)}
+	return figure{
+		name:  name,
+		hark:  float64(hark),
+		peer:  float64(peer),
+		limit: tolerance*float64(peer) + float64(allowed),
+	}
 }
 
 // time returns the timing in which Hark is nearest to its limit, or furthest above it.
@@ -74,7 +83,8 @@ func (c comparison) requests() figure {
 
 func (c comparison) bytes() figure {
 	allowed, _ := c.allowance()
-	return newFigure("bytes", c.hark.bytes, c.peer.bytes, (allowed+c.jitter()+c.guaranteeCost)*smallRequestBytes)
+	return newFigure("bytes", c.hark.bytes, c.peer.bytes,
+		(allowed+c.jitter()+c.guaranteeCost)*smallRequestBytes)
 }
 
 // load returns the greatest share of a limit that Hark has used.
@@ -93,6 +103,7 @@ func (c comparison) failures() []string {
 			failures = append(failures, f.name)
 		}
 	}
+
 	if len(c.hark.warnings) > 0 {
 		messages := slices.Compact(slices.Sorted(slices.Values(c.hark.warnings)))
 		failures = append(failures, fmt.Sprintf("%d× %s", len(c.hark.warnings), strings.Join(messages, " ")))
@@ -102,16 +113,23 @@ func (c comparison) failures() []string {
 
 // isWorseThan compares the numbers of broken rules, and then the loads.
 func (c comparison) isWorseThan(other comparison) bool {
-	return cmp.Or(cmp.Compare(len(c.failures()), len(other.failures())), cmp.Compare(c.load(), other.load())) > 0
+	return cmp.Or(
+		cmp.Compare(len(c.failures()), len(other.failures())),
+		cmp.Compare(c.load(), other.load()),
+	) > 0
 }
 
 func TestComparison_allowsATenthAndTheSmallRequests(t *testing.T) {
 	newOutcome := func() outcome {
 		return outcome{
 			traffic: traffic{classes: map[string]int{"PUT pods": 100}, bytes: 100_000},
-			timings: []timing{{name: "own", took: time.Second}, {name: "others", took: time.Second, unrelated: true}},
+			timings: []timing{
+				{name: "own", took: time.Second},
+				{name: "others", took: time.Second, unrelated: true},
+			},
 		}
 	}
+
 	for _, test := range []struct {
 		name   string
 		change func(*outcome)

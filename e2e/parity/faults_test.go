@@ -35,6 +35,7 @@ func TestLastingFaults(t *testing.T) {
 			}
 		})
 	}
+
 	t.Run(scaleWithoutWatch.name, func(t *testing.T) {
 		addRows(&scaleWithoutWatch, "one replica", compareSides(t, &scaleWithoutWatch, condition{}))
 	})
@@ -47,7 +48,9 @@ type deployment struct {
 	stopRound  int // the round before which the leader stops, or 0
 }
 
-// A refusal does not end the open watches. So the leader meets it in round 24, and the standby in round 28.
+// A refusal does not end the open watches, which last for watchSeconds. So the
+// leader first meets it in round 24, and the standby in round 28. The leader
+// stops either before or after both.
 var deployments = []deployment{
 	{"one replica", false, 0},
 	{"two replicas", true, 0},
@@ -63,13 +66,17 @@ const (
 	standbyDelay = 40 * time.Second
 )
 
-// besideFault measures Tasks that read no pods, under a controller that owns pods. Other Tasks read them, and are
-// enough to occupy all workers.
+// besideFault measures Tasks that read no pods, under a controller that owns
+// pods. Other Tasks do read pods, and there are enough of them to occupy all
+// workers.
 func besideFault(name string, fault harktest.Fault, d deployment) *scenario {
 	catchUpCost := 0
-	if d.stopRound > 0 { // a new leader lists its small kinds. That ends their watches, so it also meets the fault earlier
+	// A new leader lists its small kinds. That ends their watches, so it also
+	// meets the fault earlier.
+	if d.stopRound > 0 {
 		catchUpCost = 20
 	}
+
 	return &scenario{
 		guaranteeCost: catchUpCost,
 		name:          name,
@@ -88,11 +95,13 @@ func besideFault(name string, fault harktest.Fault, d deployment) *scenario {
 				w.create(reader)
 				w.create(newPod(childOf(reader, 0)))
 			}
+
 			w.start()
 			time.Sleep(standbyDelay)
 			if d.hasStandby {
 				w.start()
 			}
+
 			w.server.Inject(fault)
 			ticks := time.Tick(roundTime)
 			for round := 1; round <= rounds; round++ {
@@ -100,10 +109,12 @@ func besideFault(name string, fault harktest.Fault, d deployment) *scenario {
 					<-ticks
 					w.stopLeader()
 				}
+
 				<-ticks
 				for _, reader := range readers {
 					w.change(reader, func() { reader.Spec.Count = round })
 				}
+
 				begin := time.Now()
 				task := newTask(fmt.Sprint("other-", round), TaskState{Value: "ready"})
 				w.create(task)
@@ -114,7 +125,8 @@ func besideFault(name string, fault harktest.Fault, d deployment) *scenario {
 	}
 }
 
-// scaleWithoutWatch lists the Deployments of a namespace and scales one, under a Role that lacks the verb watch.
+// scaleWithoutWatch lists the Deployments of a namespace and scales one, under
+// a Role that lacks the verb watch.
 var scaleWithoutWatch = scenario{
 	name:          "scale-without-watch",
 	watches:       []watch{owns[appsv1.Deployment]()},
@@ -126,6 +138,7 @@ var scaleWithoutWatch = scenario{
 		if err := c.List(ctx, &all, client.InNamespace(task.Namespace)); err != nil {
 			return 0, err
 		}
+
 		wanted := int32(task.Spec.Count)
 		for _, d := range all.Items {
 			if d.Labels[ownerLabel] != task.Name || *d.Spec.Replicas == wanted {
@@ -146,6 +159,7 @@ var scaleWithoutWatch = scenario{
 			w.create(&appsv1.Deployment{ObjectMeta: childOf(task, "app")})
 		}
 		w.start()
+
 		for _, replicas := range []int{8, 2, 5} {
 			time.Sleep(2 * time.Minute) // each side lists again in this time
 			changeTasks(w, tasks, TaskState{Count: replicas})

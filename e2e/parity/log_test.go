@@ -10,15 +10,19 @@ import (
 	"github.com/gocampus/hark/internal/testing/flaky"
 )
 
-// ownFailure begins the text of each error that a reconciler has met by itself, and not by a read of Hark's cache.
+// ownFailure begins the text of each error that a reconciler has met by itself,
+// and not by a read of Hark's cache.
 const ownFailure = "the reconciler has failed"
 
 // stopSequence is what controller-runtime's manager logs whenever a leader stops, with any cache.
 const stopSequence = `after stop sequence was engaged" side=hark err="leader election lost"`
 
-// harkWarning matches a record of slog.TextHandler that is a warning by Hark. logr has no level for warnings, so
-// all that harkctrl and its informers log by default counts. Records of controller-runtime have other loggers.
-var harkWarning = regexp.MustCompile(`level=(WARN|ERROR) .* side=hark\b| logger=harkctrl\b| logger=\S*cache .*informer=`)
+// harkWarning matches a record of slog.TextHandler that is a warning by Hark.
+// logr has no level for warnings, so all that harkctrl and its informers log by
+// default counts. Records of controller-runtime have other loggers.
+var harkWarning = regexp.MustCompile(
+	`level=(WARN|ERROR) .* side=hark\b| logger=harkctrl\b| logger=\S*cache .*informer=`,
+)
 
 var logMessage = regexp.MustCompile(`msg=("[^"]*"|\S*)`)
 
@@ -45,12 +49,14 @@ func (l *warningLog) Write(record []byte) (int, error) {
 	if *printLogs {
 		fmt.Print(line)
 	}
+
 	if !harkWarning.MatchString(line) || strings.Contains(line, ownFailure) {
 		return len(record), nil
 	}
 	if strings.Contains(line, stopSequence) {
 		return len(record), nil
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.faultyKind != "" && strings.Contains(line, l.faultyKind) {
@@ -60,6 +66,7 @@ func (l *warningLog) Write(record []byte) (int, error) {
 		l.refusalLogged = true
 		return len(record), nil
 	}
+
 	l.messages = append(l.messages, logMessage.FindStringSubmatch(line)[1])
 	return len(record), nil
 }

@@ -93,21 +93,24 @@ func (n *network) intercept(next http.RoundTripper, r *http.Request) (*http.Resp
 	return response, nil
 }
 
-// isForElection reports whether a request belongs to leader election. These are free, because their number would hide all others.
+// isForElection reports whether a request belongs to leader election. Those are
+// not counted, because their number would hide all others.
 func isForElection(r *http.Request) bool {
 	class := classOf(r)
 	return strings.HasSuffix(class, " leases") || class == "POST events"
 }
 
-// allowDiscovery is called for each replica.
+// allowDiscovery makes the next discovery request free. It is called for each
+// new replica.
 func (n *network) allowDiscovery() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.discovered = false
 }
 
-// skew returns a few nanoseconds, and more for each request. Without it, requests and late events would arrive at
-// the same instants, and the scheduler would decide which events a queue merges.
+// skew returns a few nanoseconds, a little more with each request. Without it,
+// requests and late events would arrive at the same instants, and the scheduler
+// would decide which events a queue merges.
 func (n *network) skew() time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -115,8 +118,9 @@ func (n *network) skew() time.Duration {
 	return n.lastSkew
 }
 
-// isFirstDiscovery reports whether Hark asks for the kind Task for the first time. That request is free, because
-// the peer's mapper knows the kinds in advance.
+// isFirstDiscovery reports whether Hark asks for the kind Task for the first
+// time. That request is free, because the peer's mapper knows the kinds in
+// advance.
 func (n *network) isFirstDiscovery(r *http.Request) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -131,6 +135,7 @@ func (n *network) send(next http.RoundTripper, r *http.Request) (*http.Response,
 	if refused := n.countRequest(r); refused {
 		return flaky.Throttle(r), nil
 	}
+
 	response, err := next.RoundTrip(r)
 	if err == nil && response.StatusCode == http.StatusForbidden {
 		n.mu.Lock()
@@ -140,11 +145,13 @@ func (n *network) send(next http.RoundTripper, r *http.Request) (*http.Response,
 	if err != nil || r.Method == http.MethodGet {
 		return response, err
 	}
+
 	if response.StatusCode == http.StatusCreated && strings.HasSuffix(r.URL.Path, "/eviction") {
 		n.mu.Lock()
 		n.traffic.unversioned++
 		n.mu.Unlock()
 	}
+
 	select {
 	case n.written <- struct{}{}:
 	default:
@@ -158,6 +165,7 @@ func (n *network) countRequest(r *http.Request) (refused bool) {
 	defer n.mu.Unlock()
 	n.traffic.classes[class]++
 	n.traffic.bytes += len(r.URL.RequestURI()) + int(max(r.ContentLength, 0))
+
 	if n.refusal != (refusal{class, n.traffic.classes[class]}) {
 		return false
 	}
@@ -191,10 +199,12 @@ func classOf(r *http.Request) string {
 	if len(parts) <= prefix {
 		return discovery
 	}
+
 	parts = parts[prefix:]
 	if parts[0] == "namespaces" && len(parts) > 2 {
 		parts = parts[2:]
 	}
+
 	switch {
 	case r.URL.Query().Has("watch"):
 		return "WATCH " + parts[0]
@@ -204,13 +214,15 @@ func classOf(r *http.Request) string {
 	return r.Method + " " + parts[0]
 }
 
-// withFixedWatchTimeout removes the chance from the number of watches in a long run.
+// withFixedWatchTimeout replaces the random timeout of a watch, so that the
+// number of watches in a long run does not depend on chance.
 func withFixedWatchTimeout(r *http.Request) *http.Request {
 	query := r.URL.Query()
 	seconds, _ := strconv.Atoi(query.Get("timeoutSeconds"))
 	if !query.Has("watch") || seconds <= watchSeconds {
 		return r
 	}
+
 	query.Set("timeoutSeconds", strconv.Itoa(watchSeconds))
 	r = r.Clone(r.Context())
 	r.URL.RawQuery = query.Encode()

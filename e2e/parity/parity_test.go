@@ -46,7 +46,10 @@ var rows []row
 func TestMain(m *testing.M) {
 	ctrl.SetLogger(logr.FromSlogHandler(warnings.handler()))
 	klog.SetLogger(logr.Discard())
-	utilruntime.ErrorHandlers = utilruntime.ErrorHandlers[:1] // the first logs; the other mixes real and virtual time
+
+	// Keep only the handler that logs. The other one mixes real and virtual time.
+	utilruntime.ErrorHandlers = utilruntime.ErrorHandlers[:1]
+
 	code := m.Run()
 	if passed := printRows(); passed < len(rows) {
 		code = 1
@@ -63,13 +66,16 @@ func TestParity(t *testing.T) {
 	}
 }
 
-// The adapter's writes bypass its cache here, because a reconciler that sees them does other things.
+// The adapter's writes bypass its cache here, because a reconciler that reads
+// its own writes would act differently from the peer's.
 func TestWrapper_reconcilesAtExactlyTheTimesOfThePeer(t *testing.T) {
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
 			for _, c := range []condition{{}, {lateWatch: true}} {
 				want := reconcileTimes(t, s, peer, c)
-				if got := reconcileTimes(t, s, side{"wrapper", buildWithUnseenWrites}, c); !slices.Equal(got, want) {
+				if got := reconcileTimes(
+					t, s, side{"wrapper", buildWithUnseenWrites}, c,
+				); !slices.Equal(got, want) {
 					t.Errorf("%+v: reconciles at\n%v, want\n%v", c, got, want)
 				}
 			}
@@ -86,6 +92,7 @@ func reconcileTimes(t *testing.T, s *scenario, on side, c condition) (times []st
 		mu.Unlock()
 		return s.reconcile(ctx, c, task)
 	}
+
 	run(t, &timed, on, c)
 	return times
 }
@@ -121,13 +128,16 @@ func compareSides(t *testing.T, s *scenario, c condition) []comparison {
 		}
 		return o
 	}
+
 	peerOutcome := runOn(peer)
 	if peerOutcome.missing != "" {
-		t.Fatalf("the scenario is wrong: under %+v the peer reaches no end state for %s", c, peerOutcome.missing)
+		t.Fatalf("the scenario is wrong: under %+v the peer reaches no end state for %s",
+			c, peerOutcome.missing)
 	}
 	if len(peerOutcome.timings) == 0 {
 		t.Fatal("the scenario is wrong: it records no time")
 	}
+
 	var comparisons []comparison
 	for _, on := range harkSides {
 		compared := comparison{hark: runOn(on), peer: peerOutcome, refusal: c.refusal}
@@ -152,6 +162,7 @@ func refusals(undisturbed []comparison) []refusal {
 			}
 		}
 	}
+
 	var all []refusal
 	for _, class := range slices.Sorted(maps.Keys(fewest)) {
 		all = append(all, refusal{class, (fewest[class] + 1) / 2})
@@ -161,7 +172,12 @@ func refusals(undisturbed []comparison) []refusal {
 
 func addRows(s *scenario, condition string, comparisons []comparison) {
 	for i, c := range comparisons {
-		rows = append(rows, row{scenario: s.name, side: harkSides[i].name, condition: condition, comparison: c})
+		rows = append(rows, row{
+			scenario:   s.name,
+			side:       harkSides[i].name,
+			condition:  condition,
+			comparison: c,
+		})
 	}
 }
 
@@ -177,9 +193,11 @@ func printRows() (passed int) {
 			lines = append(lines, r.String())
 		}
 	}
+
 	if len(lines) > 0 {
 		table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-		fmt.Fprintln(table, "reconciler\tside\tcondition\ttime: Hark / peer\trequests\tKiB\tof the limit\tresult")
+		fmt.Fprintln(table, "reconciler\tside\tcondition\ttime: Hark / peer\t"+
+			"requests\tKiB\tof the limit\tresult")
 		fmt.Fprintln(table, strings.Join(lines, "\n"))
 		table.Flush()
 	}
@@ -192,6 +210,7 @@ func (r row) String() string {
 	if r.refusal != (refusal{}) {
 		condition += " for " + r.refusal.String()
 	}
+
 	took := r.time()
 	times := formatTime(took.hark) + " / " + formatTime(took.peer)
 	load := fmt.Sprintf("%.0f %%", 100*r.load())
@@ -199,10 +218,12 @@ func (r row) String() string {
 		load = "-"
 		times = "never / " + formatTime(took.peer)
 	}
+
 	result := "ok"
 	if failures := r.failures(); len(failures) > 0 {
 		result = "FAIL: " + strings.Join(failures, "; ")
 	}
+
 	return fmt.Sprintf("%s\t%s\t%s\t%s\t%d / %d\t%d / %d\t%s\t%s", r.scenario, r.side, condition, times,
 		r.hark.requests(), r.peer.requests(), r.hark.bytes>>10, r.peer.bytes>>10, load, result)
 }

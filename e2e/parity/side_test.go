@@ -25,8 +25,9 @@ import (
 	"github.com/gocampus/hark/replicas"
 )
 
-// side is one way to run a reconciler. On all sides the reconciler writes through a client of controller-runtime,
-// so it has the same rate limiters: one for each kind.
+// side is one way to run a reconciler. On all sides the reconciler writes
+// through a client of controller-runtime, so it has the same rate limiters: one
+// for each kind.
 type side struct {
 	name  string
 	build func(*rest.Config, *scenario) (run func(context.Context) error, err error)
@@ -49,10 +50,12 @@ func buildStock(config *rest.Config, s *scenario) (func(context.Context) error, 
 	if err != nil {
 		return nil, err
 	}
-	return manager.Start, newBuilder(manager, controller.Options{}, manager.GetClient(), s).Complete(reconcilerOf(manager.GetClient(), s))
+	return manager.Start, newBuilder(manager, controller.Options{}, manager.GetClient(), s).
+		Complete(reconcilerOf(manager.GetClient(), s))
 }
 
-// adapterWith has the setup of the peer, and the wrapper. All warnings of its manager count as Hark's, also controller-runtime's own.
+// adapterWith builds the peer's setup on harkctrl, with the wrapper. All
+// warnings of its manager count as Hark's, even controller-runtime's own.
 func adapterWith(o controller.Options) func(*rest.Config, *scenario) (func(context.Context) error, error) {
 	return func(config *rest.Config, s *scenario) (func(context.Context) error, error) {
 		options := managerOptions(s)
@@ -71,7 +74,12 @@ func buildWithUnseenWrites(config *rest.Config, s *scenario) (func(context.Conte
 	if err != nil {
 		return nil, err
 	}
-	c, err := client.New(config, client.Options{Scheme: scheme, Mapper: newMapper(), Cache: &client.CacheOptions{Reader: manager.GetCache()}})
+
+	c, err := client.New(config, client.Options{
+		Scheme: scheme,
+		Mapper: newMapper(),
+		Cache:  &client.CacheOptions{Reader: manager.GetCache()},
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +91,9 @@ func setUpWrapped(manager ctrl.Manager, options controller.Options, c client.Cli
 	if err != nil {
 		return err
 	}
-	return newBuilder(manager, options, c, s).WatchesRawSource(wrapper.Source()).Complete(wrapper.Reconciler())
+	return newBuilder(manager, options, c, s).
+		WatchesRawSource(wrapper.Source()).
+		Complete(wrapper.Reconciler())
 }
 
 const leaseName = "parity"
@@ -102,18 +112,22 @@ func managerOptions(s *scenario) ctrl.Options {
 }
 
 // newBuilder returns a builder with the watches of a scenario.
-func newBuilder(manager ctrl.Manager, options controller.Options, c client.Client, s *scenario) *builder.Builder {
+func newBuilder(
+	manager ctrl.Manager, options controller.Options, c client.Client, s *scenario,
+) *builder.Builder {
 	options.MaxConcurrentReconciles = workers
 	options.SkipNameValidation = new(true)
 	if s.hasStandby {
 		warmCache(manager, s)
 	}
+
 	b := ctrl.NewControllerManagedBy(manager).WithOptions(options)
 	if s.ignoresStatus {
 		b.For(&Task{}, builder.WithPredicates(predicate.GenerationChangedPredicate{}))
 	} else {
 		b.For(&Task{})
 	}
+
 	for _, w := range s.watches {
 		if w.newHandler == nil {
 			b.Owns(w.object)
@@ -124,8 +138,9 @@ func newBuilder(manager ctrl.Manager, options controller.Options, c client.Clien
 	return b
 }
 
-// warmCache makes a standby fill its cache, as Hark's does. Otherwise it could not take over while a kind is forbidden.
-// The option EnableWarmup would stop the virtual clock, because it waits under a mutex.
+// warmCache makes a standby fill its cache, as Hark's does. Otherwise it could
+// not take over while a kind is forbidden. The option EnableWarmup would stop
+// the virtual clock, because it waits under a mutex.
 func warmCache(manager ctrl.Manager, s *scenario) {
 	for _, w := range append([]watch{{object: &Task{}}}, s.watches...) {
 		_, err := manager.GetCache().GetInformer(context.Background(), w.object)
@@ -139,6 +154,7 @@ func reconcilerOf(c client.Client, s *scenario) reconcile.Func {
 		if err := c.Get(ctx, r.NamespacedName, &task); err != nil {
 			return ctrl.Result{}, client.IgnoreNotFound(err)
 		}
+
 		after, err := s.reconcile(ctx, c, &task)
 		return ctrl.Result{RequeueAfter: after}, markOwnFailure(err)
 	}
@@ -153,6 +169,7 @@ func buildController(config *rest.Config, s *scenario) (func(context.Context) er
 	if err != nil {
 		return nil, err
 	}
+
 	options := hark.Options[Task]{
 		Reconcile: func(ctx context.Context, cache *hark.Cache, _ hark.Key, task *Task) (hark.Result, error) {
 			if task == nil {
@@ -168,20 +185,26 @@ func buildController(config *rest.Config, s *scenario) (func(context.Context) er
 	for _, w := range s.watches {
 		options.Watches = append(options.Watches, w.hark)
 	}
+
 	var elector *replicas.Elector
 	if s.hasStandby {
-		elector, err = replicas.New(kubeClient, replicas.Options{Namespace: metav1.NamespaceDefault, Name: leaseName})
+		elector, err = replicas.New(kubeClient, replicas.Options{
+			Namespace: metav1.NamespaceDefault,
+			Name:      leaseName,
+		})
 		if err != nil {
 			return nil, err
 		}
 	}
+
 	manager := hark.NewManager(kubeClient, hark.ManagerOptions{Replicas: elector, Logger: harkLogger()})
 	hark.New(manager, options)
 	return manager.Run, nil
 }
 
-// errCacheRead is wrapped by the errors of reads from Hark's cache. A warning of one is false, because the
-// peer's cache answers.
+// errCacheRead is wrapped by the errors of reads from Hark's cache. A warning
+// about such an error counts against Hark, because the peer's cache would have
+// answered.
 var errCacheRead = errors.New("read the cache")
 
 func markCacheRead(err error) error {
@@ -202,7 +225,9 @@ func markOwnFailure(err error) error {
 // markingClient adds errCacheRead to the errors of its reads.
 type markingClient struct{ client.Client }
 
-func (c markingClient) Get(ctx context.Context, key client.ObjectKey, into client.Object, options ...client.GetOption) error {
+func (c markingClient) Get(
+	ctx context.Context, key client.ObjectKey, into client.Object, options ...client.GetOption,
+) error {
 	return markCacheRead(c.Client.Get(ctx, key, into, options...))
 }
 
@@ -216,7 +241,9 @@ type cachedClient struct {
 	cache *hark.Cache
 }
 
-func (c cachedClient) Get(ctx context.Context, key client.ObjectKey, into client.Object, _ ...client.GetOption) error {
+func (c cachedClient) Get(
+	ctx context.Context, key client.ObjectKey, into client.Object, _ ...client.GetOption,
+) error {
 	return c.cache.Get(ctx, hark.Key{Namespace: key.Namespace, Name: key.Name}, into)
 }
 

@@ -18,6 +18,7 @@ func reportError(ctx context.Context, c client.Client, task *Task) (time.Duratio
 	if task.Spec.Value != "invalid" {
 		return 0, setStatus(ctx, c, task, task.Spec)
 	}
+
 	failure := errors.New("the value is invalid")
 	task.Status = TaskState{Value: failure.Error(), Time: metav1.Now()}
 	return 0, errors.Join(failure, c.Status().Update(ctx, task))
@@ -31,15 +32,26 @@ func playRepair(w *world) {
 	for _, task := range tasks {
 		w.create(task)
 	}
+
 	time.Sleep(time.Minute)
 	changeTasks(w, tasks, TaskState{Value: "valid"})
 }
 
-// errorInStatus has the filter with which an expert keeps the status from ending the backoff.
-var errorInStatus = scenario{name: "error-in-status", reconcile: reportError, ignoresStatus: true, play: playRepair}
+// errorInStatus filters out status updates, as an experienced author would, so
+// that writing the error does not end the backoff.
+var errorInStatus = scenario{
+	name:          "error-in-status",
+	reconcile:     reportError,
+	ignoresStatus: true,
+	play:          playRepair,
+}
 
 // errorInStatusUnfiltered lacks that filter. It does not loop, because a time in the API has whole seconds.
-var errorInStatusUnfiltered = scenario{name: "error-in-status-unfiltered", reconcile: reportError, play: playRepair}
+var errorInStatusUnfiltered = scenario{
+	name:      "error-in-status-unfiltered",
+	reconcile: reportError,
+	play:      playRepair,
+}
 
 // sharedSecret passes a credential on to all Tasks, as operators with one account at a provider do. A user
 // creates a Task just after the credential was rotated.
@@ -49,13 +61,18 @@ var sharedSecret = scenario{
 	ignoresStatus: true,
 	reconcile: func(ctx context.Context, c client.Client, task *Task) (time.Duration, error) {
 		var secret corev1.Secret
-		if err := c.Get(ctx, client.ObjectKey{Namespace: task.Namespace, Name: "account"}, &secret); err != nil {
+		if err := c.Get(ctx, client.ObjectKey{
+			Namespace: task.Namespace, Name: "account",
+		}, &secret); err != nil {
 			return 0, err
 		}
 		return 0, setStatus(ctx, c, task, TaskState{Value: string(secret.Data["token"])})
 	},
 	play: func(w *world) {
-		secret := &corev1.Secret{ObjectMeta: named("account"), Data: map[string][]byte{"token": []byte("old")}}
+		secret := &corev1.Secret{
+			ObjectMeta: named("account"),
+			Data:       map[string][]byte{"token": []byte("old")},
+		}
 		w.create(secret)
 		tasks := newTasks(200, TaskState{Value: "new"})
 		for _, task := range tasks {
@@ -63,14 +80,17 @@ var sharedSecret = scenario{
 			w.check(w.server.Preload(task.DeepCopy()))
 		}
 		w.start()
+
 		rotated := time.Now()
 		w.change(secret, func() { secret.Data["token"] = []byte("new") })
 		time.Sleep(103 * time.Millisecond)
+
 		created := time.Now()
 		newcomer := newTask("newcomer", TaskState{Value: "new"})
 		w.create(newcomer)
 		w.awaitStatus(newcomer)
 		w.record("delay of the new object", created)
+
 		w.awaitStatus(tasks...)
 		w.record("time", rotated)
 	},

@@ -28,6 +28,7 @@ var rollout = scenario{
 				return 0, nil
 			}
 		}
+
 		if n := len(pods.Items); n < task.Spec.Count {
 			return 0, client.IgnoreAlreadyExists(c.Create(ctx, newPod(childOf(task, n))))
 		}
@@ -35,22 +36,27 @@ var rollout = scenario{
 	},
 	play: func(w *world) {
 		w.start()
+
 		begin := time.Now()
 		task := newTask("database", TaskState{Count: 30})
 		w.create(task)
+
 		for i := range task.Spec.Count {
 			pod := newPod(childOf(task, i))
 			w.awaitCreation(pod)
 			time.Sleep(50 * time.Millisecond)
-			w.check(client.IgnoreNotFound(w.server.ChangeStatus(w.t.Context(), pod, func() { pod.Status.Phase = corev1.PodRunning })))
+			w.check(client.IgnoreNotFound(w.server.ChangeStatus(w.t.Context(), pod, func() {
+				pod.Status.Phase = corev1.PodRunning
+			})))
 		}
+
 		w.awaitStatus(task)
 		w.record("time", begin)
 	},
 }
 
-// stepsWithErrors creates one child in each reconcile, and then fails because it is not ready. The event of that child
-// must end the backoff.
+// stepsWithErrors creates one child in each reconcile, and then fails because
+// it is not ready. The event of that child must end the backoff.
 var stepsWithErrors = scenario{
 	name:    "steps-with-errors",
 	watches: []watch{owns[corev1.Pod]()},
@@ -59,6 +65,7 @@ var stepsWithErrors = scenario{
 		if err := listChildren(ctx, c, task, &pods); err != nil {
 			return 0, err
 		}
+
 		if n := len(pods.Items); n < task.Spec.Count {
 			return 0, errors.Join(errors.New("not ready yet"), c.Create(ctx, newPod(childOf(task, n))))
 		}
@@ -66,6 +73,7 @@ var stepsWithErrors = scenario{
 	},
 	play: func(w *world) {
 		w.start()
+
 		begin := time.Now()
 		task := newTask("database", TaskState{Count: 20})
 		w.create(task)
@@ -77,6 +85,7 @@ var stepsWithErrors = scenario{
 // playSteps waits until one Task has made 500 steps.
 func playSteps(w *world) {
 	w.start()
+
 	begin := time.Now()
 	task := newTask("workflow", TaskState{Count: 500})
 	w.create(task)
@@ -109,6 +118,7 @@ var requeueSteps = scenario{
 		if int(backlogDone.Load()) == task.Spec.Count {
 			return 0, setStatus(ctx, c, task, task.Spec)
 		}
+
 		time.Sleep(10 * time.Millisecond)
 		backlogDone.Add(1)
 		return time.Nanosecond, nil
@@ -134,6 +144,7 @@ var oneKey = scenario{
 		task := newTask("gateway", TaskState{})
 		w.create(task)
 		w.start()
+
 		for i := range 30 {
 			begin := time.Now()
 			w.create(&corev1.ConfigMap{ObjectMeta: named(fmt.Sprint("route-", i))})

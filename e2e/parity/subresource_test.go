@@ -23,14 +23,17 @@ func evictChildren(ctx context.Context, c client.Client, task *Task) (time.Durat
 	if err := listChildren(ctx, c, task, &pods); err != nil {
 		return 0, err
 	}
+
 	if len(pods.Items) == 0 {
 		return 0, setStatus(ctx, c, task, task.Spec)
 	}
 	if task.Spec.Value != "drained" {
 		return 0, nil
 	}
+
 	for _, pod := range pods.Items {
-		if err := c.SubResource("eviction").Create(ctx, &pod, &policyv1.Eviction{}); client.IgnoreNotFound(err) != nil {
+		if err := c.SubResource("eviction").
+			Create(ctx, &pod, &policyv1.Eviction{}); client.IgnoreNotFound(err) != nil {
 			return 0, err
 		}
 	}
@@ -44,6 +47,7 @@ func createNode(w *world) *Task {
 	for i := range 20 {
 		w.create(newPod(childOf(node, i)))
 	}
+
 	for i := range 200 {
 		w.check(w.server.Preload(newPod(named(fmt.Sprint("other-", i)))))
 	}
@@ -57,6 +61,7 @@ var drain = scenario{
 	play: func(w *world) {
 		node := createNode(w)
 		w.start()
+
 		begin := time.Now()
 		w.change(node, func() { node.Spec.Value = "drained" })
 		w.awaitStatus(node)
@@ -73,6 +78,7 @@ var drainBesideTenant = scenario{
 		w.create(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "tenant"}})
 		node := createNode(w)
 		w.start()
+
 		w.change(node, func() { node.Spec.Value = "drained" })
 		for _, task := range newTasks(8, TaskState{Value: "ready"}) {
 			time.Sleep(100 * time.Millisecond)
@@ -95,9 +101,11 @@ var autoscaler = scenario{
 		if err := c.Get(ctx, client.ObjectKeyFromObject(deployment), deployment); err != nil {
 			return 0, err
 		}
+
 		if wanted := int32(task.Spec.Count); *deployment.Spec.Replicas != wanted {
 			scale := &autoscalingv1.Scale{Spec: autoscalingv1.ScaleSpec{Replicas: wanted}}
-			if err := c.SubResource("scale").Update(ctx, deployment, client.WithSubResourceBody(scale)); err != nil {
+			if err := c.SubResource("scale").
+				Update(ctx, deployment, client.WithSubResourceBody(scale)); err != nil {
 				return 0, err
 			}
 		}
@@ -110,13 +118,15 @@ var autoscaler = scenario{
 			w.create(&appsv1.Deployment{ObjectMeta: childOf(task, "app")})
 		}
 		w.start()
+
 		for _, replicas := range []int{8, 2} {
 			changeTasks(w, tasks, TaskState{Count: replicas})
 		}
 	},
 }
 
-// changeTasks gives Tasks a new spec, records the time until their status has it, and lets the controller rest.
+// changeTasks gives Tasks a new spec, records the time until their status has
+// it, and lets the controller rest.
 func changeTasks(w *world, tasks []*Task, spec TaskState) {
 	begin := time.Now()
 	for _, task := range tasks {
@@ -124,6 +134,7 @@ func changeTasks(w *world, tasks []*Task, spec TaskState) {
 	}
 	w.awaitStatus(tasks...)
 	w.record("time", begin)
+
 	time.Sleep(5 * time.Second)
 }
 
@@ -134,12 +145,16 @@ var pruning = scenario{
 	watches:       []watch{owns[corev1.Secret]()},
 	ignoresStatus: true,
 	reconcile: func(ctx context.Context, c client.Client, task *Task) (time.Duration, error) {
-		outdated, err := labels.Parse(fmt.Sprintf("%s=%s,revision!=%s", ownerLabel, task.Name, task.Spec.Value))
+		outdated, err := labels.Parse(
+			fmt.Sprintf("%s=%s,revision!=%s", ownerLabel, task.Name, task.Spec.Value))
 		if err != nil {
 			return 0, err
 		}
+
 		selector := client.MatchingLabelsSelector{Selector: outdated}
-		if err := c.DeleteAllOf(ctx, &corev1.Secret{}, client.InNamespace(task.Namespace), selector); err != nil {
+		if err := c.DeleteAllOf(
+			ctx, &corev1.Secret{}, client.InNamespace(task.Namespace), selector,
+		); err != nil {
 			return 0, err
 		}
 		return 0, setStatus(ctx, c, task, task.Spec)
@@ -149,6 +164,7 @@ var pruning = scenario{
 			release := map[string][]byte{"release": make([]byte, 4<<10)}
 			w.create(&corev1.Secret{ObjectMeta: named(fmt.Sprint("release-", i)), Data: release})
 		}
+
 		tasks := newTasks(12, TaskState{Value: "1"})
 		var secrets []*corev1.Secret
 		for _, task := range tasks {
@@ -159,9 +175,12 @@ var pruning = scenario{
 			secrets = append(secrets, secret)
 		}
 		w.start()
+
+		// These changes keep the revision, so their deletions select nothing.
 		for count := range 2 {
 			changeTasks(w, tasks, TaskState{Value: "1", Count: count + 1})
 		}
+
 		changeTasks(w, tasks, TaskState{Value: "2"})
 		for _, secret := range secrets {
 			w.awaitDeletion(secret)
@@ -179,10 +198,12 @@ var metadataPatches = scenario{
 		if err := listChildren(ctx, c, task, &pods); err != nil {
 			return 0, err
 		}
+
 		for _, pod := range pods.Items {
 			if pod.Annotations["revision"] == task.Spec.Value {
 				continue
 			}
+
 			metadata := &metav1.PartialObjectMetadata{ObjectMeta: pod.ObjectMeta}
 			metadata.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Pod"))
 			patch := client.MergeFrom(metadata.DeepCopy())
@@ -200,6 +221,7 @@ var metadataPatches = scenario{
 			w.create(newPod(childOf(task, 0)))
 		}
 		w.start()
+
 		changeTasks(w, tasks, TaskState{Value: "1"})
 	},
 }

@@ -38,9 +38,11 @@ func mapsTo[T any](task *Task) watch {
 		return []reconcile.Request{{NamespacedName: client.ObjectKeyFromObject(task)}}
 	}
 	return watch{
-		hark:       hark.Watches(harkKeys),
-		object:     newObject[T](),
-		newHandler: func(client.Reader) handler.EventHandler { return handler.EnqueueRequestsFromMapFunc(requests) },
+		hark:   hark.Watches(harkKeys),
+		object: newObject[T](),
+		newHandler: func(client.Reader) handler.EventHandler {
+			return handler.EnqueueRequestsFromMapFunc(requests)
+		},
 	}
 }
 
@@ -48,13 +50,21 @@ func mapsTo[T any](task *Task) watch {
 // these requests a low priority in controller-runtime, so that they delay no direct change.
 func shares[T any]() watch {
 	newHandler := func(c client.Reader) handler.EventHandler {
-		update := func(ctx context.Context, e event.UpdateEvent, q workqueue.TypedRateLimitingInterface[reconcile.Request]) {
+		update := func(
+			ctx context.Context,
+			e event.UpdateEvent,
+			q workqueue.TypedRateLimitingInterface[reconcile.Request],
+		) {
 			var tasks TaskList
 			utilruntime.Must(c.List(ctx, &tasks, client.InNamespace(e.ObjectNew.GetNamespace())))
+
 			var requests []reconcile.Request
 			for _, task := range tasks.Items {
-				requests = append(requests, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(&task)})
+				requests = append(requests, reconcile.Request{
+					NamespacedName: client.ObjectKeyFromObject(&task),
+				})
 			}
+
 			low := priorityqueue.AddOpts{Priority: new(handler.LowPriority)}
 			q.(priorityqueue.PriorityQueue[reconcile.Request]).AddWithOpts(low, requests...)
 		}

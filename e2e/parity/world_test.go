@@ -29,7 +29,8 @@ type scenario struct {
 	hasStandby bool
 	// faultyKind is the resource that play breaks, or "". Warnings that name it are true.
 	faultyKind string
-	// guaranteeCost is the number of small requests that hark.Controller may add for a guarantee that the peer lacks.
+	// guaranteeCost is the number of small requests that hark.Controller may add
+	// for a guarantee that the peer lacks.
 	guaranteeCost int
 	// play acts as the users and the other controllers. It starts the controller, waits for the end
 	// state, and records the times that matter.
@@ -57,7 +58,8 @@ const (
 type timing struct {
 	name string
 	took time.Duration
-	// unrelated says that the time is that of objects which no write without a version concerns.
+	// unrelated is set if the timed objects have nothing to do with the
+	// unversioned writes, so that Hark gets no extra time for those.
 	unrelated bool
 }
 
@@ -91,6 +93,7 @@ func run(t *testing.T, s *scenario, on side, c condition) (result outcome) {
 		if c.lateWatch {
 			server.Inject(harktest.Fault{Verb: "watch", EventDelay: watchDelay})
 		}
+
 		config := server.Config()
 		flaky.Install(config, flaky.Intercept(w.network.intercept))
 		if c.rateLimit {
@@ -113,10 +116,16 @@ func run(t *testing.T, s *scenario, on side, c condition) (result outcome) {
 				}
 			})
 		}
+
 		warnings.reset(s.faultyKind)
 		s.play(w)
 		time.Sleep(quietTime)
-		result = outcome{traffic: w.network.snapshot(), timings: w.timings, warnings: warnings.all(), missing: w.missing}
+		result = outcome{
+			traffic:  w.network.snapshot(),
+			timings:  w.timings,
+			warnings: warnings.all(),
+			missing:  w.missing,
+		}
 	})
 	return result
 }
@@ -180,8 +189,8 @@ func (w *world) delete(object client.Object) {
 	time.Sleep(betweenChanges)
 }
 
-// betweenChanges passes after each change by a user. So a controller sees the changes in a certain order, and its
-// workers do not act at the same instant.
+// betweenChanges passes after each change by a user. So a controller sees the
+// changes in a certain order, and its workers do not act at the same instant.
 const betweenChanges = 7 * time.Microsecond
 
 // await returns when an object exists and reached is true. It reads the object into its argument.
@@ -204,8 +213,8 @@ func (w *world) awaitStatus(tasks ...*Task) {
 	}
 }
 
-// awaitWrite reads an object after each write of the controller, until reached is true. When one state is
-// missing, it waits for no other.
+// awaitWrite reads an object after each write of the controller, until reached
+// is true. Once one wait has timed out, all later ones return at once.
 func (w *world) awaitWrite(object client.Object, reached func(exists bool) bool) {
 	timeout := time.After(patience)
 	for w.missing == "" {
@@ -214,6 +223,7 @@ func (w *world) awaitWrite(object client.Object, reached func(exists bool) bool)
 		if reached(!apierrors.IsNotFound(err)) {
 			return
 		}
+
 		select {
 		case <-w.network.written:
 		case <-timeout:
