@@ -35,7 +35,11 @@ func must[T any](value T, err error) T {
 }
 
 func configMap(namespace, name, color string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: map[string]string{"color": color}}}
+	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+		Namespace: namespace,
+		Name:      name,
+		Labels:    map[string]string{"color": color},
+	}}
 }
 
 // withFactory runs a test in virtual time, with a factory for the namespace default.
@@ -43,8 +47,13 @@ func withFactory(t *testing.T, test func(*testing.T, *harktest.Server, *kube.Cli
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
 		must(0, server.Put(configMap("default", "a", "red"), configMap("kube-system", "a", "red")))
+
 		client := must(kube.New(server.Config(), kube.Options{}))
-		o := informer.Options{Namespaces: informer.NamedNamespaces("default"), Resync: time.Hour, Logger: slog.New(slog.DiscardHandler)}
+		o := informer.Options{
+			Namespaces: informer.NamedNamespaces("default"),
+			Resync:     time.Hour,
+			Logger:     slog.New(slog.DiscardHandler),
+		}
 		test(t, server, client, informer.NewFactory(client, o))
 	})
 }
@@ -66,20 +75,27 @@ func TestHandler_getsTypedEvents(t *testing.T) {
 				got = append(got, "add "+m.Labels["color"])
 				m.Labels["color"] = "changed by a handler"
 			},
-			OnUpdate: func(old, new *corev1.ConfigMap) { got = append(got, old.Labels["color"]+">"+new.Labels["color"]) },
+			OnUpdate: func(old, new *corev1.ConfigMap) {
+				got = append(got, old.Labels["color"]+">"+new.Labels["color"])
+			},
 			OnDelete: func(m *corev1.ConfigMap) { got = append(got, "delete "+m.Labels["color"]) },
 			OnKey:    func(hark.Key) { keys++ },
 		}))
 		start(t, f.Run)
+
+		// An hour after the start, the resync repeats the updated object.
 		must(0, server.Update(t.Context(), configMap("default", "a", "blue")))
 		time.Sleep(time.Hour + time.Second)
-		lift := server.Inject(harktest.Fault{Verb: "watch", Code: 410}) // only a list shows the deletion
+
+		// Watches are refused now, so only a list can show the deletion.
+		lift := server.Inject(harktest.Fault{Verb: "watch", Code: 410})
 		server.CloseWatches()
 		synctest.Wait()
 		must(0, server.Drop(configMap("default", "a", "")))
 		time.Sleep(time.Minute)
 		lift()
 		synctest.Wait()
+
 		if want := "add red, red>blue, blue>blue, delete blue"; strings.Join(got, ", ") != want || keys != 4 {
 			t.Errorf("got %q and %d keys; want %s", got, keys, want)
 		}
@@ -92,15 +108,24 @@ func TestFactory_sharesOneWatchWithAController(t *testing.T) {
 		count := informer.Handler[corev1.ConfigMap]{OnKey: func(hark.Key) { calls.Add(1) }}
 		must(must(informer.For[corev1.ConfigMap](t.Context(), f)).AddHandler(count))
 		start(t, f.Run)
-		manager := hark.NewManager(client, hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Cache: hark.CacheOptions{Factory: f}})
+
+		manager := hark.NewManager(client, hark.ManagerOptions{
+			Namespaces: informer.NamedNamespaces("default"),
+			Cache:      hark.CacheOptions{Factory: f},
+		})
 		start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				calls.Add(1)
 				return hark.Result{}, nil
-			}}).Run)
+			},
+		}).Run)
+
 		must(must(informer.For[corev1.ConfigMap](t.Context(), f)).AddHandler(count))
 		synctest.Wait()
-		requests := slices.DeleteFunc(server.Requests(), func(r harktest.Request) bool { return r.Resource != "configmaps" })
+
+		requests := slices.DeleteFunc(server.Requests(), func(r harktest.Request) bool {
+			return r.Resource != "configmaps"
+		})
 		if calls.Load() != 3 || len(requests) != 1 {
 			t.Errorf("%d users got the object, with %d requests; want 3 and 1", calls.Load(), len(requests))
 		}
@@ -111,28 +136,37 @@ func TestInformer_reads(t *testing.T) {
 	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *informer.Factory) {
 		maps := must(informer.For[corev1.ConfigMap](t.Context(), f))
 		_, early := maps.Get(t.Context(), hark.Key{Namespace: "default", Name: "a"})
+
 		start(t, f.Run)
 		_, missing := maps.Get(t.Context(), hark.Key{Namespace: "default", Name: "b"})
 		_, outside := maps.Get(t.Context(), hark.Key{Namespace: "kube-system", Name: "a"})
 		_, outsideList := maps.List(t.Context(), "kube-system", nil)
 		if !errors.Is(early, informer.ErrNotSynced) || !apierrors.IsNotFound(missing) ||
-			!errors.Is(outside, informer.ErrOutsideSelection) || !errors.Is(outsideList, informer.ErrOutsideSelection) {
+			!errors.Is(outside, informer.ErrOutsideSelection) ||
+			!errors.Is(outsideList, informer.ErrOutsideSelection) {
 			t.Errorf("errors: %v; %v; %v; %v", early, missing, outside, outsideList)
 		}
+
 		initial := func(m *corev1.ConfigMap) []string { return []string{m.Labels["color"][:1]} }
 		must(0, server.Put(configMap("default", "b", "rose"), configMap("default", "c", "blue")))
 		byInitial := must(maps.AddIndex("initial", initial)) // while the changes arrive
 		synctest.Wait()
+
 		red := must(maps.List(t.Context(), "default", labels.SelectorFromSet(labels.Set{"color": "red"})))
-		if all, r := must(maps.List(t.Context(), "", nil)), must(byInitial.List(t.Context(), "r")); len(all) != 3 || len(r) != 2 || len(red) != 1 {
+		if all, r := must(maps.List(t.Context(), "", nil)), must(byInitial.List(t.Context(), "r")); len(all) != 3 ||
+			len(r) != 2 || len(red) != 1 {
 			t.Errorf("%d objects, %d with r, %d red; want 3, 2, 1", len(all), len(r), len(red))
 		}
+
 		if _, err := maps.AddIndex("initial", initial); err == nil {
 			t.Error("a second index of the same name is accepted")
 		}
-		must(0, server.Put(configMap("default", "a", ""))) // initial panics
+
+		// The index function panics on an empty color.
+		must(0, server.Put(configMap("default", "a", "")))
 		synctest.Wait()
-		if r, err := byInitial.List(t.Context(), "r"); len(r) != 1 || !strings.Contains(fmt.Sprint(err), "lacks default/a") {
+		if r, err := byInitial.List(t.Context(), "r"); len(r) != 1 ||
+			!strings.Contains(fmt.Sprint(err), "lacks default/a") {
 			t.Errorf("List = %d objects, %v; want one and an error", len(r), err)
 		}
 	})
@@ -144,15 +178,27 @@ func TestFactory_saysWhatIsMissing(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		go func() { _ = f.Run(ctx) }()
+
 		must(informer.For[corev1.Pod](ctx, f))
 		_, unknownType := informer.For[struct{}](ctx, f)
-		_, selector := informer.Select[corev1.Pod](ctx, f, schema.GroupVersionKind{}, informer.SelectOptions{LabelSelector: "a in ("})
-		_, unknownKind := informer.Select[struct{}](ctx, f, schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"}, informer.SelectOptions{})
+		_, selector := informer.Select[corev1.Pod](ctx, f, schema.GroupVersionKind{},
+			informer.SelectOptions{LabelSelector: "a in ("})
+
+		// This call waits for the kind until ctx ends, which also stops the
+		// factory.
+		_, unknownKind := informer.Select[struct{}](ctx, f,
+			schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"},
+			informer.SelectOptions{})
 		synctest.Wait()
 		_, late := informer.For[corev1.Secret](t.Context(), f)
+
 		for want, err := range map[string]error{
-			"not an API type": unknownType, "label selector": selector, "Widget": unknownKind, "no pods for you": f.WaitSync(ctx),
-			informer.ErrStopped.Error(): late, "twice": f.Run(ctx),
+			"not an API type":           unknownType,
+			"label selector":            selector,
+			"Widget":                    unknownKind,
+			"no pods for you":           f.WaitSync(ctx),
+			informer.ErrStopped.Error(): late,
+			"twice":                     f.Run(ctx),
 		} {
 			if !strings.Contains(fmt.Sprint(err), want) {
 				t.Errorf("%v; want %s", err, want)
@@ -163,14 +209,21 @@ func TestFactory_saysWhatIsMissing(t *testing.T) {
 
 func TestGet_isNotFoundForADeletionUnderASelector(t *testing.T) {
 	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *informer.Factory) {
-		red := must(informer.Select[corev1.ConfigMap](t.Context(), f, schema.GroupVersionKind{}, informer.SelectOptions{LabelSelector: "color=red"}))
+		red := must(informer.Select[corev1.ConfigMap](t.Context(), f, schema.GroupVersionKind{},
+			informer.SelectOptions{LabelSelector: "color=red"}))
 		start(t, f.Run)
+
 		must(0, server.Drop(configMap("default", "a", "")))
 		synctest.Wait()
-		if _, err := red.Get(t.Context(), hark.Key{Namespace: "default", Name: "a"}); !apierrors.IsNotFound(err) || !errors.Is(err, informer.ErrOutsideSelection) {
+		if _, err := red.Get(
+			t.Context(), hark.Key{Namespace: "default", Name: "a"},
+		); !apierrors.IsNotFound(err) || !errors.Is(err, informer.ErrOutsideSelection) {
 			t.Errorf("Get of a deleted object = %v; want NotFound, and ErrOutsideSelection", err)
 		}
-		if _, err := red.Get(t.Context(), hark.Key{Namespace: "kube-system", Name: "a"}); apierrors.IsNotFound(err) || !errors.Is(err, informer.ErrOutsideSelection) {
+
+		if _, err := red.Get(
+			t.Context(), hark.Key{Namespace: "kube-system", Name: "a"},
+		); apierrors.IsNotFound(err) || !errors.Is(err, informer.ErrOutsideSelection) {
 			t.Errorf("Get outside of the factory's namespace = %v; want only ErrOutsideSelection", err)
 		}
 	})
@@ -180,7 +233,10 @@ func TestIndex_outlivesTheIndexesOfAController(t *testing.T) {
 	withFactory(t, func(t *testing.T, server *harktest.Server, client *kube.Client, f *informer.Factory) {
 		color := func(m *corev1.ConfigMap) []string { return []string{m.Labels["color"]} }
 		ctx, stop := context.WithCancel(t.Context())
-		manager := hark.NewManager(client, hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Cache: hark.CacheOptions{Factory: f}})
+		manager := hark.NewManager(client, hark.ManagerOptions{
+			Namespaces: informer.NamedNamespaces("default"),
+			Cache:      hark.CacheOptions{Factory: f},
+		})
 		go hark.New(manager, hark.Options[corev1.ConfigMap]{
 			Indexes: []hark.Index{hark.IndexField("color", color)},
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
@@ -188,14 +244,18 @@ func TestIndex_outlivesTheIndexesOfAController(t *testing.T) {
 			},
 		}).Run(ctx)
 		synctest.Wait()
+
 		byColor := must(must(informer.For[corev1.ConfigMap](t.Context(), f)).AddIndex("color", color))
 		start(t, f.Run)
+
 		stop()
 		synctest.Wait()
 		before := len(must(byColor.List(t.Context(), "red")))
+
 		must(0, server.Update(t.Context(), configMap("default", "a", "blue")))
 		synctest.Wait()
-		if red, blue := len(must(byColor.List(t.Context(), "red"))), len(must(byColor.List(t.Context(), "blue"))); before != 1 || red != 0 || blue != 1 {
+		if red, blue := len(must(byColor.List(t.Context(), "red"))),
+			len(must(byColor.List(t.Context(), "blue"))); before != 1 || red != 0 || blue != 1 {
 			t.Errorf("%d red, then %d red and %d blue; want 1, 0 and 1", before, red, blue)
 		}
 	})
@@ -204,30 +264,41 @@ func TestIndex_outlivesTheIndexesOfAController(t *testing.T) {
 func TestSelect_doesNotWaitForAnOptionalKind(t *testing.T) {
 	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *informer.Factory) {
 		gvk := schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Gizmo"}
-		gizmos := must(informer.Select[unstructured.Unstructured](t.Context(), f, gvk, informer.SelectOptions{Optional: true}))
+		gizmos := must(informer.Select[unstructured.Unstructured](t.Context(), f, gvk,
+			informer.SelectOptions{Optional: true}))
+
 		var added, missed atomic.Int32
 		must(gizmos.AddHandler(informer.Handler[unstructured.Unstructured]{
-			OnAdd:           func(*unstructured.Unstructured) { added.Add(1) },
-			OnDelete:        func(*unstructured.Unstructured) { t.Error("a kind that goes has caused a deletion") },
+			OnAdd: func(*unstructured.Unstructured) { added.Add(1) },
+			OnDelete: func(*unstructured.Unstructured) {
+				t.Error("a kind that goes has caused a deletion")
+			},
 			OnMissedChanges: func() { missed.Add(1) },
 		}))
 		start(t, f.Run)
 		must(0, f.WaitSync(t.Context()))
+
 		wantMissing := func() {
 			t.Helper()
-			if _, err := gizmos.Get(t.Context(), watch.Key{Namespace: "default", Name: "a"}); !errors.Is(err, informer.ErrKindMissing) || apierrors.IsNotFound(err) {
+			if _, err := gizmos.Get(
+				t.Context(), watch.Key{Namespace: "default", Name: "a"},
+			); !errors.Is(err, informer.ErrKindMissing) || apierrors.IsNotFound(err) {
 				t.Errorf("Get = %v; want ErrKindMissing", err)
 			}
 		}
 		wantMissing()
 
 		must(0, server.Register(harktest.Kind{GroupVersionKind: gvk}))
-		gizmo := &unstructured.Unstructured{Object: map[string]any{"metadata": map[string]any{"namespace": "default", "name": "a"}}}
+		gizmo := &unstructured.Unstructured{Object: map[string]any{
+			"metadata": map[string]any{"namespace": "default", "name": "a"},
+		}}
 		gizmo.SetGroupVersionKind(gvk)
 		must(0, server.Create(t.Context(), gizmo))
 		time.Sleep(time.Minute)
-		if found := must(gizmos.List(t.Context(), "", nil)); len(found) != 1 || added.Load() != 1 || missed.Load() != 1 {
-			t.Errorf("%d objects, %d additions, %d calls of OnMissedChanges; want one of each", len(found), added.Load(), missed.Load())
+		if found := must(gizmos.List(t.Context(), "", nil)); len(found) != 1 ||
+			added.Load() != 1 || missed.Load() != 1 {
+			t.Errorf("%d objects, %d additions, %d calls of OnMissedChanges; want one of each",
+				len(found), added.Load(), missed.Load())
 		}
 
 		server.Inject(harktest.Fault{Code: 404}) // also for discovery

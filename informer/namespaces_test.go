@@ -23,9 +23,15 @@ import (
 func TestNamespaceSet_addsAndDropsObjectsWithoutADeletion(t *testing.T) {
 	withFactory(t, func(t *testing.T, server *harktest.Server, client *kube.Client, _ *informer.Factory) {
 		set := informer.NewNamespaceSet()
-		f := informer.NewFactory(client, informer.Options{Namespaces: set.Namespaces(), Logger: slog.New(slog.DiscardHandler)})
+		f := informer.NewFactory(client, informer.Options{
+			Namespaces: set.Namespaces(),
+			Logger:     slog.New(slog.DiscardHandler),
+		})
 		maps := must(informer.For[corev1.ConfigMap](t.Context(), f))
-		byColor := must(maps.AddIndex("color", func(m *corev1.ConfigMap) []string { return []string{m.Labels["color"]} }))
+		byColor := must(maps.AddIndex("color", func(m *corev1.ConfigMap) []string {
+			return []string{m.Labels["color"]}
+		}))
+
 		var got []string
 		must(maps.AddHandler(informer.Handler[corev1.ConfigMap]{
 			OnEvent: func(e informer.Event) { got = append(got, string(e.Type)+" "+e.Key.Namespace) },
@@ -33,6 +39,7 @@ func TestNamespaceSet_addsAndDropsObjectsWithoutADeletion(t *testing.T) {
 		}))
 		start(t, f.Run)
 		must(0, f.WaitSync(t.Context()))
+
 		setNamespaces := func(want string, namespaces ...string) {
 			t.Helper()
 			got = nil
@@ -44,11 +51,13 @@ func TestNamespaceSet_addsAndDropsObjectsWithoutADeletion(t *testing.T) {
 				t.Errorf("Set(%q) gave %q; want %s", namespaces, got, want)
 			}
 		}
+
 		setNamespaces("ADDED default", "default")
 		setNamespaces("ADDED kube-system, left default", "kube-system")
 		if red := must(byColor.List(t.Context(), "red")); len(red) != 1 || red[0].Namespace != "kube-system" {
 			t.Errorf("the index has %v; want the object in kube-system", red)
 		}
+
 		_, getErr := maps.Get(t.Context(), watch.Key{Namespace: "default", Name: "a"})
 		_, listErr := maps.List(t.Context(), "default", nil)
 		for _, err := range []error{getErr, listErr} {
@@ -59,10 +68,12 @@ func TestNamespaceSet_addsAndDropsObjectsWithoutADeletion(t *testing.T) {
 
 		server.Inject(harktest.Fault{Namespace: "default", Code: http.StatusForbidden})
 		setNamespaces("", "default", "kube-system")
-		if all, err := maps.List(t.Context(), "", nil); len(all) != 1 || !errors.Is(err, informer.ErrNotSynced) {
+		if all, err := maps.List(t.Context(), "", nil); len(all) != 1 ||
+			!errors.Is(err, informer.ErrNotSynced) {
 			t.Errorf("List of all = %d objects, %v; want the other one and ErrNotSynced", len(all), err)
 		}
-		if watches := opaque.Unwrap(maps).Informer.Status().Watches; len(watches) != 2 || !watches[0].Unavailable || watches[1].Reason != nil {
+		if watches := opaque.Unwrap(maps).Informer.Status().Watches; len(watches) != 2 ||
+			!watches[0].Unavailable || watches[1].Reason != nil {
 			t.Errorf("the watches are %+v; want that only the first is unavailable", watches)
 		}
 	})
