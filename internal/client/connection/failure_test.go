@@ -21,21 +21,32 @@ import (
 
 // FuzzStatusIn reads any bytes as the body of a refusal. The result is a Status or an excerpt.
 func FuzzStatusIn(f *testing.F) {
-	refused := metav1.Status{Code: 429, Message: "slowly", Details: &metav1.StatusDetails{RetryAfterSeconds: -7}}
+	refused := metav1.Status{
+		Code:    429,
+		Message: "slowly",
+		Details: &metav1.StatusDetails{RetryAfterSeconds: -7},
+	}
 	for _, format := range scheme.Codecs.SupportedMediaTypes() {
-		raw, err := runtime.Encode(scheme.Codecs.EncoderForVersion(format.Serializer, schema.GroupVersion{Version: "v1"}), &refused)
+		raw, err := runtime.Encode(
+			scheme.Codecs.EncoderForVersion(format.Serializer, schema.GroupVersion{Version: "v1"}),
+			&refused,
+		)
 		if err != nil {
 			f.Fatal(err)
 		}
 		f.Add(raw)
 	}
 	f.Add([]byte("kind: Status\nmessage: &a [*a]"))
+
 	f.Fuzz(func(t *testing.T, body []byte) {
 		status, text := parseStatus(body)
 		if text != "" && !equality.Semantic.DeepEqual(status, metav1.Status{}) {
 			t.Errorf("statusIn(%q) = %v and %q", body, status, text)
 		}
-		if err := (Request{Verb: "list", What: "pods"}).refusalError(refusal{status: status, text: text}); err.Message == "" || err.RetryAfter < 0 {
+
+		if err := (Request{Verb: "list", What: "pods"}).refusalError(
+			refusal{status: status, text: text},
+		); err.Message == "" || err.RetryAfter < 0 {
 			t.Errorf("%q: %+v", body, err)
 		}
 	})
@@ -82,6 +93,8 @@ func FuzzAnExcerptIsShortAndOnOneLine(f *testing.F) {
 	f.Add([]byte("\x1b[31m\xff\u2028"))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		got := excerpt(body)
+
+		// Quoting turns a rune into at most 10 bytes, such as \U0010ffff.
 		if strings.ContainsAny(got, "\n\r\x1b") || len(got) > maxExcerpt*10+8 {
 			t.Errorf("excerpt(%q) = %q", body, got)
 		}
