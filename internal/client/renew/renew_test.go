@@ -23,7 +23,7 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// server accepts only requests with one Authorization header.
+// server answers 401 unless the Authorization header equals accepts.
 type server struct {
 	accepts string
 	seen    []string
@@ -42,7 +42,9 @@ func (s *server) RoundTrip(r *http.Request) (*http.Response, error) {
 func (*server) CloseIdleConnections() {}
 
 // connect returns a function that sends a request and returns the status code.
-func connect(t *testing.T, s *server, first *rest.Config, load func() (*rest.Config, error)) func(method, authorization string) int {
+func connect(
+	t *testing.T, s *server, first *rest.Config, load func() (*rest.Config, error),
+) func(method, authorization string) int {
 	t.Helper()
 	first.Transport = s
 	Credentials(first, load)
@@ -50,6 +52,7 @@ func connect(t *testing.T, s *server, first *rest.Config, load func() (*rest.Con
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return func(method, authorization string) int {
 		t.Helper()
 		var body io.Reader
@@ -63,6 +66,7 @@ func connect(t *testing.T, s *server, first *rest.Config, load func() (*rest.Con
 		if authorization != "" {
 			request.Header.Set("Authorization", authorization)
 		}
+
 		response, err := client.Do(request)
 		if err != nil {
 			t.Fatal(err)
@@ -75,17 +79,21 @@ func connect(t *testing.T, s *server, first *rest.Config, load func() (*rest.Con
 func TestCredentials_areLoadedAtMostOnceASecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		loads := 0
-		token := func(value string) *rest.Config { return &rest.Config{Host: "server.test", BearerToken: value} }
+		token := func(value string) *rest.Config {
+			return &rest.Config{Host: "server.test", BearerToken: value}
+		}
 		do := connect(t, &server{accepts: "Bearer new"}, token("old"), func() (*rest.Config, error) {
 			loads++
 			return token("old"), nil
 		})
+
 		for range 100 {
 			do("GET", "")
 		}
 		if loads != 1 {
 			t.Errorf("100 refused requests in one moment loaded %d times; want once", loads)
 		}
+
 		time.Sleep(time.Second)
 		do("GET", "")
 		if loads != 2 {
@@ -103,15 +111,46 @@ func TestCredentials_followTheLoadedConfiguration(t *testing.T) {
 		method, authorization string
 		codes                 [2]int // of the rejected request and of the next one
 	}{
-		{name: "new token", loaded: token("server.test", "new"), method: "GET", codes: [2]int{200, 200}},
-		{name: "request with a body", loaded: token("server.test", "new"), method: "POST", codes: [2]int{401, 200}},
-		{name: "another server", loaded: token("other.test", "new"), method: "GET", codes: [2]int{401, 401}},
-		{name: "unreadable", err: errors.New("no file"), method: "GET", codes: [2]int{401, 401}},
-		{name: "credentials of the caller", loaded: token("server.test", "new"), method: "GET", authorization: "Bearer own", codes: [2]int{401, 401}},
+		{
+			name:   "new token",
+			loaded: token("server.test", "new"),
+			method: "GET",
+			codes:  [2]int{200, 200},
+		},
+		{
+			name:   "request with a body",
+			loaded: token("server.test", "new"),
+			method: "POST",
+			codes:  [2]int{401, 200},
+		},
+		{
+			name:   "another server",
+			loaded: token("other.test", "new"),
+			method: "GET",
+			codes:  [2]int{401, 401},
+		},
+		{
+			name:   "unreadable",
+			err:    errors.New("no file"),
+			method: "GET",
+			codes:  [2]int{401, 401},
+		},
+		{
+			name:          "credentials of the caller",
+			loaded:        token("server.test", "new"),
+			method:        "GET",
+			authorization: "Bearer own",
+			codes:         [2]int{401, 401},
+		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			do := connect(t, &server{accepts: "Bearer new"}, token("server.test", "old"), func() (*rest.Config, error) { return tc.loaded, tc.err })
-			if codes := [2]int{do(tc.method, tc.authorization), do(tc.method, tc.authorization)}; codes != tc.codes {
+			do := connect(t, &server{accepts: "Bearer new"}, token("server.test", "old"),
+				func() (*rest.Config, error) { return tc.loaded, tc.err })
+
+			if codes := [2]int{
+				do(tc.method, tc.authorization),
+				do(tc.method, tc.authorization),
+			}; codes != tc.codes {
 				t.Errorf("answers %v; want %v", codes, tc.codes)
 			}
 		})
@@ -122,7 +161,8 @@ func TestCredentials_replacePasswords(t *testing.T) {
 	user := func(password string) *rest.Config {
 		return &rest.Config{Host: "server.test", Username: "u", Password: password}
 	}
-	do := connect(t, &server{accepts: authorizationHeader(user("new"))}, user("old"), func() (*rest.Config, error) { return user("new"), nil })
+	do := connect(t, &server{accepts: authorizationHeader(user("new"))}, user("old"),
+		func() (*rest.Config, error) { return user("new"), nil })
 	if code := do("GET", ""); code != http.StatusOK {
 		t.Errorf("the answer is %d; want %d", code, http.StatusOK)
 	}
@@ -137,9 +177,13 @@ func TestCredentials_replaceClientCertificates(t *testing.T) {
 	s.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert}
 	s.StartTLS()
 	defer s.Close()
+
 	user := func(name string) *rest.Config {
 		certificate, key := certificateOf(t, name)
-		return &rest.Config{Host: s.URL, TLSClientConfig: rest.TLSClientConfig{Insecure: true, CertData: certificate, KeyData: key}}
+		return &rest.Config{
+			Host:            s.URL,
+			TLSClientConfig: rest.TLSClientConfig{Insecure: true, CertData: certificate, KeyData: key},
+		}
 	}
 	config := user("old")
 	Credentials(config, func() (*rest.Config, error) { return user("new"), nil })
@@ -148,6 +192,7 @@ func TestCredentials_replaceClientCertificates(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer utilnet.CloseIdleConnectionsFor(client.Transport)
+
 	response, err := client.Get(s.URL)
 	if err != nil {
 		t.Fatal(err)
@@ -205,18 +250,23 @@ func certificateOf(t *testing.T, name string) (certificate, key []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}, NotAfter: time.Now().Add(time.Hour),
+		SerialNumber: big.NewInt(1),
+		Subject:      pkix.Name{CommonName: name},
+		NotAfter:     time.Now().Add(time.Hour),
 	}
 	signed, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	encoded, err := x509.MarshalPKCS8PrivateKey(private)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encoded})
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encoded})
 }
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
