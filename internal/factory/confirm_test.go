@@ -27,6 +27,9 @@ func TestList_waitsOnlyForThePendingWritesOfItsKey(t *testing.T) {
 			}
 			return rig.ListPods(ctx, c)
 		}, hark.Owns[corev1.Pod]())
+
+		// Neither the watch nor a list can confirm the eviction, so it stays
+		// pending.
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "pods", EventDelay: time.Hour})
 		w.Inject(harktest.Fault{Verb: "list", Resource: "pods", Code: 429})
 		for _, name := range []string{"writer", "other"} {
@@ -44,12 +47,15 @@ func TestPendingWrite_endsByTheWatchWhileListsFail(t *testing.T) {
 		done := rig.StartCalling(t, w, func(ctx context.Context, c *hark.Cache, k hark.Key) error {
 			return rig.ErrorOf(hark.Get[corev1.Pod](ctx, c, k))
 		}, hark.Owns[corev1.Pod]())
+
+		// Only the watch can confirm the eviction, and it takes exactly a second.
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "pods", EventDelay: time.Second})
 		w.Inject(harktest.Fault{Verb: "list", Resource: "pods", Code: 429})
 		rig.Must(t, rig.Evict(t.Context(), w, "default", "a"))
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		rig.Settle(time.Second - time.Millisecond)
 		done.Want(t, "")
+
 		rig.Settle(time.Millisecond)
 		done.Want(t, "a")
 	})
@@ -63,9 +69,12 @@ func TestPendingWrite_endsIfNoEvidenceCanCome(t *testing.T) {
 		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing})
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
+
 		w.Inject(harktest.Fault{Verb: "patch", Code: 504})
 		w.Inject(harktest.Fault{Verb: "list", Code: 429, RetryAfter: 5 * time.Minute})
 		_ = rig.SetData(t.Context(), w.Clientset().CoreV1(), "", "n", 1) // it fails
+
+		// A minute is longer than informer.WaitLimit, after which reads go on.
 		rig.Settle(time.Minute)
 		rig.Must(t, rig.ErrorOf(hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), rig.KeyA)))
 	})
@@ -77,17 +86,23 @@ func TestPendingWrite_doesNotWaitForAWatchThatFails(t *testing.T) {
 			w := rig.New(t)
 			api := w.Clientset().AppsV1().Deployments("default")
 			d := rig.CreateDeployment(t, api)
-			c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: []hark.Watch{hark.Owns[appsv1.Deployment]()}})
+			c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
+				Reconcile: rig.DoNothing,
+				Watches:   []hark.Watch{hark.Owns[appsv1.Deployment]()},
+			})
 			rig.Start(t, c)
 			rig.Settle(time.Minute)
+
 			w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Hour})
 			w.Inject(harktest.Fault{Verb: "watch", Code: 403})
 			if failsFirst {
 				w.CloseWatches()
 				rig.Settle(10 * time.Minute)
 			}
+
 			rig.Must(t, rig.UpdateScale(t.Context(), api, d, 7))
 			w.CloseWatches()
+
 			start := time.Now()
 			read, err := hark.Get[appsv1.Deployment](t.Context(), c.Cache(), rig.KeyA)
 			if err != nil || *read.Spec.Replicas != 7 || time.Since(start) > 0 {
@@ -98,17 +113,24 @@ func TestPendingWrite_doesNotWaitForAWatchThatFails(t *testing.T) {
 }
 
 func TestFailedWrite_causesNoListOfANamespace(t *testing.T) {
-	for _, fault := range []harktest.Fault{{Code: 500, Message: "denied"}, {Code: 503}, {Code: 504}, {Refuse: true}} {
+	for _, fault := range []harktest.Fault{
+		{Code: 500, Message: "denied"}, {Code: 503}, {Code: 504}, {Refuse: true},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := rig.New(t)
 			rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing}))
 			rig.Settle(time.Minute)
+
 			for _, fault.Verb = range []string{"create", "deletecollection"} {
 				w.Inject(fault)
 			}
+
 			api := w.Clientset().CoreV1().ConfigMaps("default")
-			_, _ = api.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "a-"}}, metav1.CreateOptions{})
+			_, _ = api.Create(t.Context(),
+				&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "a-"}},
+				metav1.CreateOptions{})
 			_ = api.DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{})
+
 			rig.Settle(time.Minute)
 			if lists := rig.CountRequests(w, rig.IsSmallList); lists > 0 {
 				t.Errorf("code %d: %d lists", fault.Code, lists)
@@ -117,7 +139,8 @@ func TestFailedWrite_causesNoListOfANamespace(t *testing.T) {
 	}
 }
 
-// The late cache still has an earlier object of the name, which is no sign of the creation.
+// The cache is behind, and still has an earlier object of the same name. That
+// object must not be taken as proof that the creation has arrived.
 func TestPendingWrite_ofALostCreationIsNotEndedByItsPredecessor(t *testing.T) {
 	for _, listsFail := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -132,6 +155,7 @@ func TestPendingWrite_ofALostCreationIsNotEndedByItsPredecessor(t *testing.T) {
 			c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing})
 			rig.Start(t, c)
 			rig.Settle(time.Minute)
+
 			w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Second})
 			rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("a")))
 			next := rig.ConfigMap("a", "v", "new")
@@ -139,8 +163,12 @@ func TestPendingWrite_ofALostCreationIsNotEndedByItsPredecessor(t *testing.T) {
 				w.Inject(harktest.Fault{Verb: "list", Code: 429})
 				next.Labels = map[string]string{"v": "new"}
 			}
-			_, _ = w.Clientset().CoreV1().ConfigMaps("default").Create(t.Context(), next, metav1.CreateOptions{}) // it fails
-			if read, err := hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), rig.KeyA); err != nil || read.Data["v"] != "new" {
+
+			// The server creates the object, but the call fails without its response.
+			_, _ = w.Clientset().CoreV1().ConfigMaps("default").
+				Create(t.Context(), next, metav1.CreateOptions{})
+			if read, err := hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), rig.KeyA); err != nil ||
+				read.Data["v"] != "new" {
 				t.Errorf("lists fail: %v: Get returned %v, %v; want the new object", listsFail, read, err)
 			}
 		})

@@ -29,16 +29,25 @@ func must[T any](value T, err error) T {
 
 var testNamespaces = []string{"default", "kube-system", "kube-public"}
 
-// drawMap returns a ConfigMap whose label lN has N+2 values, or is missing.
+// drawMap returns a ConfigMap with one of 100 owners and random labels. The
+// label lN has one of N+2 values, or is missing. There are more labels than can
+// get an index.
 func drawMap(random *rand.Rand, n int) *corev1.ConfigMap {
-	m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: testNamespaces[n%3], Name: fmt.Sprint("m", n), Labels: map[string]string{}}}
+	m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+		Namespace: testNamespaces[n%3],
+		Name:      fmt.Sprint("m", n),
+		Labels:    map[string]string{},
+	}}
 	for label := range selectors.MaxLabels + 4 {
 		if value := random.IntN(label + 3); value > 0 {
 			m.Labels[fmt.Sprint("l", label)] = fmt.Sprint(value)
 		}
 	}
+
 	owner := types.UID(fmt.Sprint("owner", random.IntN(100)))
-	m.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Owner", Name: "o", UID: owner, Controller: new(true)}}
+	m.OwnerReferences = []metav1.OwnerReference{
+		{APIVersion: "v1", Kind: "Owner", Name: "o", UID: owner, Controller: new(true)},
+	}
 	return m
 }
 
@@ -53,12 +62,14 @@ func withMaps(t *testing.T, test func(*testing.T, *harktest.Server, *Shared, *ra
 			for n := range 1200 {
 				must(0, server.Put(drawMap(random, n)))
 			}
+
 			client := must(kube.New(server.Config(), kube.Options{}))
 			defer client.CloseIdle()
 			kind := must(client.KindFor(t.Context(), corev1.SchemeGroupVersion.WithKind("ConfigMap")))
 			i := New(client, slog.New(slog.DiscardHandler)).Acquire(kind, listwatch.Options{}, rule)
 			defer i.Release()
 			i.Start()
+
 			must(0, i.Informer.WaitSync(t.Context()))
 			synctest.Wait() // a read adds no index while the list is being committed
 			test(t, server, i, random)
@@ -71,27 +82,34 @@ func TestCandidates_haveEachMatchOnce(t *testing.T) {
 		for range 300 {
 			must(0, server.Put(drawMap(random, random.IntN(1300))))
 			synctest.Wait()
+
 			term := func() string {
-				forms := []string{"l%d=1", "l%d==2", "l%d in (1,2,1)", "l%d!=1", "l%d", "!l%d", "l%d notin (2)"}
+				forms := []string{
+					"l%d=1", "l%d==2", "l%d in (1,2,1)", "l%d!=1", "l%d", "!l%d", "l%d notin (2)",
+				}
 				return fmt.Sprintf(forms[random.IntN(len(forms))], random.IntN(selectors.MaxLabels+4))
 			}
 			selector := must(labels.Parse(term() + "," + term()))
 			namespace := []string{"", "default"}[random.IntN(2)]
 			owner := []string{"", "", "owner1"}[random.IntN(3)]
+
 			candidates := slices.Collect(i.Candidates(namespace, owner, nil, selector))
 			times := map[string]int{}
 			for _, o := range candidates {
 				times[o.Key().String()]++
 			}
+
 			for o := range i.Informer.Store().All() {
 				isThere := namespace == "" || o.Key().Namespace == namespace
 				isOwned := owner == "" || o.Owner().UID == owner
 				matches := isThere && isOwned && selector.Matches(o.Labels())
 				if matches && times[o.Key().String()] != 1 {
-					t.Fatalf("%q, %q, %s: %s is a candidate %d times", namespace, owner, selector, o.Key(), times[o.Key().String()])
+					t.Fatalf("%q, %q, %s: %s is a candidate %d times",
+						namespace, owner, selector, o.Key(), times[o.Key().String()])
 				}
 			}
 		}
+
 		if indexes := i.selectorIndexes.Len(); indexes != selectors.MaxLabels+1 {
 			t.Errorf("%d indexes; want the bound and that of the owner", indexes)
 		}
@@ -100,6 +118,8 @@ func TestCandidates_haveEachMatchOnce(t *testing.T) {
 
 func TestCandidates_comeFromTheSmallestIndex(t *testing.T) {
 	withMaps(t, func(t *testing.T, _ *harktest.Server, i *Shared, _ *rand.Rand) {
+		// The order of the cases matters, because the indexes that one adds stay
+		// for the next.
 		for _, c := range []struct {
 			namespace, owner, selector string
 			most, indexes              int
@@ -109,7 +129,8 @@ func TestCandidates_comeFromTheSmallestIndex(t *testing.T) {
 			{"", "", "l0=1,l11=1", 120, 3},
 			{"default", "", "l11=none", 0, 3},
 		} {
-			found := len(slices.Collect(i.Candidates(c.namespace, c.owner, nil, must(labels.Parse(c.selector)))))
+			found := len(slices.Collect(
+				i.Candidates(c.namespace, c.owner, nil, must(labels.Parse(c.selector)))))
 			if indexes := i.selectorIndexes.Len(); found > c.most || indexes != c.indexes {
 				t.Errorf("%+v: %d candidates and %d indexes", c, found, indexes)
 			}
