@@ -16,9 +16,10 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// TestInformer_makesStoreAndHandlersConvergeUnderFaults runs informers with a server that changes, compacts and fails
-// at random. In the end each store must equal the server, and the events of each handler must lead to
-// the store's content. No handler may get an older version of an object.
+// TestInformer_makesStoreAndHandlersConvergeUnderFaults runs informers with a
+// server that changes, compacts and fails at random. In the end each store must
+// equal the server, and the events of each handler must lead to the store's
+// content. No handler may get an older version of an object.
 func TestInformer_makesStoreAndHandlersConvergeUnderFaults(t *testing.T) {
 	for _, streaming := range []bool{true, false} {
 		t.Run(fmt.Sprint("streaming ", streaming), func(t *testing.T) {
@@ -35,10 +36,12 @@ func converge(t *testing.T, seed uint64, streaming bool) {
 	i := New(server, Options{Reflector: reflector.Options{
 		NoStreaming: !streaming, PageSize: 5, MaxBackoff: 2 * time.Second,
 	}})
+
 	folds := []*fold{{t: t}, {t: t, pause: time.Second}, {t: t}}
 	handle(t, i, folds[0].handle, HandlerOptions{Name: "every", MaxPending: 1000})
 	handle(t, i, folds[1].handle, HandlerOptions{MaxPending: -1, Name: "slow", Resync: time.Minute})
 	run(t, i)
+
 	for n := range 20_000 {
 		server.Mutate(30)
 		if rng.IntN(3) == 0 {
@@ -48,8 +51,11 @@ func converge(t *testing.T, seed uint64, streaming bool) {
 			handle(t, i, folds[2].handle, HandlerOptions{Name: "late", MaxPending: 3})
 		}
 	}
+
+	// Give the informer and its handlers ample time to catch up without faults.
 	server.SetFaults(0)
 	time.Sleep(time.Hour)
+
 	want := server.Content()
 	expect(t, "store", content(i.Store()), want)
 	for n, f := range folds {
@@ -70,22 +76,27 @@ type fold struct {
 
 func (f *fold) handle(e Event) {
 	time.Sleep(f.pause)
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.objects == nil {
 		f.objects, f.highest = map[watch.Key]*wire.Object{}, map[string]uint64{}
 	}
+
 	before := f.objects[e.Key]
 	switch {
 	case e.Type == watch.EventAdded && before != nil,
 		e.Type == watch.EventModified && (before == nil || !before.Equal(e.Old)),
 		e.Type == watch.EventDeleted && (before == nil || before.UID() != e.Old.UID()):
-		f.t.Errorf("%s %s > %s, previous state: %s", e.Type, watchtest.Text(e.Old), watchtest.Text(e.New), watchtest.Text(before))
+		f.t.Errorf("%s %s > %s, previous state: %s",
+			e.Type, watchtest.Text(e.Old), watchtest.Text(e.New), watchtest.Text(before))
 	}
+
 	if e.New == nil {
 		delete(f.objects, e.Key)
 		return
 	}
+
 	version := e.New.Version().Number()
 	if version < f.highest[e.New.UID()] {
 		f.t.Errorf("%s went back from version %d", watchtest.Text(e.New), f.highest[e.New.UID()])

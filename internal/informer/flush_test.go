@@ -14,7 +14,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// stuck is a source that answers only the first requests.
+// stuck is a source that answers only the first requests. Later ones block
+// until their context ends.
 type stuck struct {
 	protocol.Source
 	answers atomic.Int32 // number of remaining answers
@@ -51,7 +52,9 @@ func later(step watchtest.Step) watchtest.Step {
 // TestHandlers_getTheirEventsBeforeTheNextRequest checks that handlers do not wait for the answer
 // to the next request.
 func TestHandlers_getTheirEventsBeforeTheNextRequest(t *testing.T) {
-	initial, b, expires := watchtest.List("5", "a@5"), later(watchtest.Added("b@6")), later(watchtest.Error(watch.ErrorExpired))
+	initial, b, expires := watchtest.List("5", "a@5"),
+		later(watchtest.Added("b@6")),
+		later(watchtest.Error(watch.ErrorExpired))
 	for name, test := range map[string]struct {
 		answers []watchtest.Answer
 		want    string // the last event
@@ -69,8 +72,14 @@ func TestHandlers_getTheirEventsBeforeTheNextRequest(t *testing.T) {
 			"DELETED a@5 > - relist final state unknown",
 		},
 		"a list of which one item cannot be read": {
-			[]watchtest.Answer{initial, watchtest.Watch(expires),
-				{Meta: watchtest.List("9").Meta, Steps: []watchtest.Step{b, {Err: &watch.Error{Type: watch.ErrorBadObject}}}}},
+			[]watchtest.Answer{
+				initial,
+				watchtest.Watch(expires),
+				{
+					Meta:  watchtest.List("9").Meta,
+					Steps: []watchtest.Step{b, {Err: &watch.Error{Type: watch.ErrorBadObject}}},
+				},
+			},
 			"ADDED - > b@6 relist",
 		},
 	} {
@@ -82,6 +91,7 @@ func TestHandlers_getTheirEventsBeforeTheNextRequest(t *testing.T) {
 				var events recorder
 				handle(t, i, events.handle, HandlerOptions{})
 				run(t, i)
+
 				time.Sleep(time.Minute)
 				if got := events.take(); len(got) == 0 || got[len(got)-1] != test.want {
 					t.Errorf("events %q; want %q at the end", got, test.want)
@@ -104,13 +114,19 @@ func TestHandlers_getTheirEventsBeforeACallback(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var events recorder
 				var before []string
+				// look blocks the first callback for a second, and then records the
+				// events that the handler has got so far.
 				look := func() {
 					if before == nil {
 						time.Sleep(time.Second)
 						before = append([]string{}, events.take()...)
 					}
 				}
-				source := watchtest.New(watchtest.List("5", "a@5"), watchtest.Watch(later(watchtest.Added("b@6")), last))
+
+				source := watchtest.New(
+					watchtest.List("5", "a@5"),
+					watchtest.Watch(later(watchtest.Added("b@6")), last),
+				)
 				i := New(source, Options{Reflector: reflector.Options{
 					NoStreaming: true,
 					OnBadObject: func(*watch.Error) { look() },
@@ -122,9 +138,12 @@ func TestHandlers_getTheirEventsBeforeACallback(t *testing.T) {
 				}})
 				handle(t, i, events.handle, HandlerOptions{})
 				run(t, i)
+
 				time.Sleep(time.Minute)
 				synctest.Wait()
-				expect(t, "events before the callback returned", before, []string{"ADDED - > a@5 initial", "ADDED - > b@6 watch"})
+				expect(t, "events before the callback returned", before, []string{
+					"ADDED - > a@5 initial", "ADDED - > b@6 watch",
+				})
 			})
 		})
 	}

@@ -24,13 +24,18 @@ func TestHandlers_allGetTheSameEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		more := make(chan struct{})
 		i := New(watchtest.New(watchtest.Stream("5", []string{"a@1", "b/1@2"},
-			at(watchtest.Modified("a@6"), more), watchtest.Added("b/2@7"), watchtest.Added("c@8"), watchtest.Deleted("c@9"))), Options{})
+			at(watchtest.Modified("a@6"), more),
+			watchtest.Added("b/2@7"),
+			watchtest.Added("c@8"),
+			watchtest.Deleted("c@9"),
+		)), Options{})
 		recorders := make([]recorder, 2)
 		var registrations []*Handler
 		for n, o := range []HandlerOptions{{}, {MaxPending: 100}} {
 			registrations = append(registrations, handle(t, i, recorders[n].handle, o))
 		}
 		run(t, i)
+
 		for _, r := range registrations {
 			if err := r.WaitSync(t.Context()); err != nil {
 				t.Fatal(err)
@@ -40,17 +45,23 @@ func TestHandlers_allGetTheSameEvents(t *testing.T) {
 		for n := range recorders {
 			expect(t, fmt.Sprintf("initial events of handler %d", n), recorders[n].take(), initial)
 		}
+
 		close(more)
 		synctest.Wait()
 		for n := range recorders {
-			expect(t, fmt.Sprintf("events of handler %d", n), recorders[n].take(), []string{"MODIFIED a@1 > a@6 watch",
-				"DELETED b/1@2 > - watch final state unknown", "ADDED - > b/2@7 watch", "ADDED - > c@8 watch", "DELETED c@9 > - watch"})
+			expect(t, fmt.Sprintf("events of handler %d", n), recorders[n].take(), []string{
+				"MODIFIED a@1 > a@6 watch",
+				"DELETED b/1@2 > - watch final state unknown",
+				"ADDED - > b/2@7 watch",
+				"ADDED - > c@8 watch",
+				"DELETED c@9 > - watch",
+			})
 		}
 	})
 }
 
-// TestHandlers_convergeWhileOthersAreAddedAndClosed has handlers that are registered, closed and panic at
-// random, and a server that fails at random.
+// TestHandlers_convergeWhileOthersAreAddedAndClosed has handlers that are
+// registered, closed and panic at random, and a server that fails at random.
 func TestHandlers_convergeWhileOthersAreAddedAndClosed(t *testing.T) {
 	randtest.Run(t, 1, func(t *testing.T, seed uint64) {
 		synctest.Test(t, func(t *testing.T) {
@@ -61,6 +72,7 @@ func TestHandlers_convergeWhileOthersAreAddedAndClosed(t *testing.T) {
 			c := crew{t: t, rng: rng, informer: i}
 			c.join()
 			run(t, i)
+
 			for range 10_000 {
 				server.Mutate(30)
 				c.act()
@@ -68,15 +80,20 @@ func TestHandlers_convergeWhileOthersAreAddedAndClosed(t *testing.T) {
 					time.Sleep(time.Duration(rng.IntN(500)) * time.Millisecond)
 				}
 			}
+
+			// Give the informer and its handlers ample time to catch up without
+			// faults.
 			server.SetFaults(0)
 			time.Sleep(time.Hour)
 			c.check(server.Content())
-			t.Logf("%d handlers, %d of them closed, %d failures", c.joined, c.joined-len(c.members), c.failures)
+			t.Logf("%d handlers, %d of them closed, %d failures",
+				c.joined, c.joined-len(c.members), c.failures)
 		})
 	})
 }
 
-// crew has handlers that are registered and closed at random.
+// crew is a set of handlers. Its method act registers and closes them at
+// random.
 type crew struct {
 	t        *testing.T
 	rng      *rand.Rand
@@ -86,7 +103,8 @@ type crew struct {
 	failures int
 }
 
-// member is one handler of a crew.
+// member is one handler of a crew. Those of kind 1 panic now and then, those of
+// kind 3 are slow, and the others only check their events.
 type member struct {
 	fold   fold
 	kind   int
@@ -126,8 +144,10 @@ func (k *member) handle(e Event) {
 	if k.closed {
 		k.fold.t.Error("a call after Close")
 	}
+
 	k.calls++
 	k.fold.handle(e)
+
 	if k.kind != 1 || k.rng.IntN(20) > 0 {
 		return
 	}
@@ -141,7 +161,8 @@ func (c *crew) check(want []string) {
 		expect(c.t, fmt.Sprintf("fold of handler %d", n), k.fold.content(), want)
 		s := k.r.Status()
 		if !s.Synced || s.Pending != 0 || s.Delivered != k.calls || s.Panics != k.failed {
-			c.t.Errorf("status %+v; want synced, nothing pending, %d delivered, %d panics", s, k.calls, k.failed)
+			c.t.Errorf("status %+v; want synced, nothing pending, %d delivered, %d panics",
+				s, k.calls, k.failed)
 		}
 		c.failures += int(k.failed)
 	}
@@ -151,25 +172,38 @@ func TestHandle_givesALateHandlerTheStoredObjectsThenEveryChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		more := make(chan struct{})
 		i := New(watchtest.New(watchtest.Stream("5", []string{"a@1", "b@2"},
-			watchtest.Modified("a@6"), at(watchtest.Modified("a@7"), more), watchtest.Deleted("b@8"))), Options{})
+			watchtest.Modified("a@6"),
+			at(watchtest.Modified("a@7"), more),
+			watchtest.Deleted("b@8"),
+		)), Options{})
 		run(t, i)
 		synctest.Wait()
+
 		block := make(chan struct{})
 		var late recorder
 		r := handle(t, i, func(e Event) { <-block; late.handle(e) }, HandlerOptions{})
+
 		close(more) // the changes wait for the first call
 		synctest.Wait()
 		if r.Status().Synced {
 			t.Error("synced before the first call has returned")
 		}
+
 		close(block)
 		if err := r.WaitSync(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
+
+		// The initial events come in no particular order.
 		got := late.take()
 		slices.Sort(got[:2])
-		expect(t, "late", got, []string{"ADDED - > a@6 initial", "ADDED - > b@2 initial", "MODIFIED a@6 > a@7 watch", "DELETED b@8 > - watch"})
+		expect(t, "late", got, []string{
+			"ADDED - > a@6 initial",
+			"ADDED - > b@2 initial",
+			"MODIFIED a@6 > a@7 watch",
+			"DELETED b@8 > - watch",
+		})
 		if s := r.Status(); s.Pending != 0 || s.Delivered != 4 {
 			t.Errorf("status %+v; want nothing pending, 4 delivered", s)
 		}
@@ -185,6 +219,7 @@ func TestRegistration_isNotSyncedBeforeTheStore(t *testing.T) {
 		handle(t, i, func(Event) {}, HandlerOptions{})
 		run(t, i)
 		synctest.Wait()
+
 		var l recorder
 		r := handle(t, i, l.handle, HandlerOptions{})
 		synctest.Wait()
@@ -192,6 +227,7 @@ func TestRegistration_isNotSyncedBeforeTheStore(t *testing.T) {
 		if r.Status().Synced {
 			t.Error("synced before the store")
 		}
+
 		close(end)
 		if err := r.WaitSync(t.Context()); err != nil {
 			t.Error(err)
@@ -204,12 +240,16 @@ func TestHandlers_areNotAffectedByThePanicOfAnother(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		more := make(chan struct{})
 		var reported []string
-		i := New(watchtest.New(watchtest.Stream("5", []string{"a@1", "b@2"}, at(watchtest.Added("c@6"), more), watchtest.Added("d@7"))),
+		i := New(
+			watchtest.New(watchtest.Stream("5", []string{"a@1", "b@2"},
+				at(watchtest.Added("c@6"), more), watchtest.Added("d@7"))),
 			Options{OnPanic: func(p *PanicError) {
 				reported = append(reported, fmt.Sprintf("%s %s %v", p.Handler, p.Event.Key.Name, p.Value))
-			}})
+			}},
+		)
 		run(t, i)
 		synctest.Wait()
+
 		for _, name := range []string{"panics", "works"} {
 			var l recorder
 			r := handle(t, i, func(e Event) {
@@ -218,15 +258,24 @@ func TestHandlers_areNotAffectedByThePanicOfAnother(t *testing.T) {
 					panic("no")
 				}
 			}, HandlerOptions{Name: name})
+
+			// This check runs at the end of the test, when all events have been
+			// handled.
 			defer func() {
 				got := l.take()
 				slices.Sort(got)
-				expect(t, name, got, []string{"ADDED - > a@1 initial", "ADDED - > b@2 initial", "ADDED - > c@6 watch", "ADDED - > d@7 watch"})
+				expect(t, name, got, []string{
+					"ADDED - > a@1 initial",
+					"ADDED - > b@2 initial",
+					"ADDED - > c@6 watch",
+					"ADDED - > d@7 watch",
+				})
 				if s := r.Status(); (s.Panics == 4) != (name == "panics") || s.Delivered != 4 || !s.Synced {
 					t.Errorf("%s: %+v", name, s)
 				}
 			}()
 		}
+
 		synctest.Wait()
 		close(more)
 		synctest.Wait()
@@ -243,6 +292,7 @@ func TestClose_endsAHandlerThatThenCallsGoexit(t *testing.T) {
 		r := handle(t, i, func(Event) { calls++; <-block; runtime.Goexit() }, HandlerOptions{})
 		run(t, i)
 		synctest.Wait()
+
 		r.Close()
 		close(block)
 		<-r.Done()

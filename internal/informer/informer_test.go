@@ -54,6 +54,7 @@ func run(t *testing.T, i *Informer) (stop func()) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- i.Run(ctx) }()
+
 	stop = sync.OnceFunc(func() {
 		cancel(errEnd)
 		if err := <-done; err != nil {
@@ -92,12 +93,14 @@ func expect(t *testing.T, what string, got, want []string) {
 func TestHandlers_getTheInitialStateAndEveryChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := watchtest.New(watchtest.Stream("10", []string{"a@3", "b@4"},
-			watchtest.Modified("a@11"), watchtest.Added("c@12"), watchtest.Deleted("b@13"), watchtest.Bookmark("20")))
+			watchtest.Modified("a@11"), watchtest.Added("c@12"),
+			watchtest.Deleted("b@13"), watchtest.Bookmark("20")))
 		i := New(source, Options{})
 		var l recorder
 		handle(t, i, l.handle, HandlerOptions{MaxPending: 100})
 		run(t, i)
 		synctest.Wait()
+
 		expect(t, "events", l.take(), []string{
 			"ADDED - > a@3 initial", "ADDED - > b@4 initial",
 			"MODIFIED a@3 > a@11 watch", "ADDED - > c@12 watch", "DELETED b@13 > - watch",
@@ -111,29 +114,43 @@ func TestHandlers_getTheInitialStateAndEveryChange(t *testing.T) {
 
 func TestInformer_deliversTheSameByListAndWatchAsByAStreamingList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		source := watchtest.New(watchtest.Refuse(watch.ErrorInvalid), watchtest.List("10", "a@3", "b@4"),
-			watchtest.Watch(watchtest.Modified("a@11")))
+		source := watchtest.New(
+			watchtest.Refuse(watch.ErrorInvalid),
+			watchtest.List("10", "a@3", "b@4"),
+			watchtest.Watch(watchtest.Modified("a@11")),
+		)
 		i := New(source, Options{})
 		var l recorder
 		handle(t, i, l.handle, HandlerOptions{MaxPending: 100})
 		run(t, i)
 		synctest.Wait()
-		expect(t, "events", l.take(), []string{"ADDED - > a@3 initial", "ADDED - > b@4 initial", "MODIFIED a@3 > a@11 watch"})
-		expect(t, "requests", source.Requests(), []string{`watch rv="" initial`, `list rv="" limit=500`, `watch rv="10"`})
+
+		expect(t, "events", l.take(), []string{
+			"ADDED - > a@3 initial", "ADDED - > b@4 initial", "MODIFIED a@3 > a@11 watch",
+		})
+		expect(t, "requests", source.Requests(),
+			[]string{`watch rv="" initial`, `list rv="" limit=500`, `watch rv="10"`})
 	})
 }
 
 func TestCase04_AddAndDeleteWhileTheConsumerIsBlocked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		i := New(watchtest.New(watchtest.Stream("4", []string{"x@1"}, watchtest.Added("o@5"), watchtest.Deleted("o@6"))), Options{})
+		i := New(
+			watchtest.New(watchtest.Stream("4", []string{"x@1"},
+				watchtest.Added("o@5"), watchtest.Deleted("o@6"))),
+			Options{},
+		)
 		block := make(chan struct{})
 		var l recorder
 		handle(t, i, func(e Event) { <-block; l.handle(e) }, HandlerOptions{})
 		run(t, i)
 		synctest.Wait()
+
 		close(block)
 		synctest.Wait()
-		expect(t, "events", l.take(), []string{"ADDED - > x@1 initial", "ADDED - > o@5 watch", "DELETED o@6 > - watch"})
+		expect(t, "events", l.take(), []string{
+			"ADDED - > x@1 initial", "ADDED - > o@5 watch", "DELETED o@6 > - watch",
+		})
 		expect(t, "store", content(i.Store()), []string{"x@1"})
 	})
 }
@@ -142,13 +159,24 @@ func TestCase11_OneBadObjectLeavesTheOthersUsable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		bad := watchtest.Step{Err: &watch.Error{Type: watch.ErrorBadObject, Message: "item 2"}}
 		answer := watchtest.Answer{
-			Steps: []watchtest.Step{watchtest.Added("one@1"), bad, watchtest.Added("three@3"), watchtest.InitialEnd("5"),
-				bad, watchtest.Modified("three@6"), watchtest.Added("two@7")},
+			Steps: []watchtest.Step{
+				watchtest.Added("one@1"),
+				bad,
+				watchtest.Added("three@3"),
+				watchtest.InitialEnd("5"),
+				bad,
+				watchtest.Modified("three@6"),
+				watchtest.Added("two@7"),
+			},
 		}
+
 		reports := 0
-		i := New(watchtest.New(answer), Options{Reflector: reflector.Options{OnBadObject: func(*watch.Error) { reports++ }}})
+		i := New(watchtest.New(answer), Options{
+			Reflector: reflector.Options{OnBadObject: func(*watch.Error) { reports++ }},
+		})
 		run(t, i)
 		synctest.Wait()
+
 		expect(t, "store", content(i.Store()), []string{"one@1", "three@6", "two@7"})
 		if n := i.Status().Reflector.Counts.BadObjects; n != 2 || reports != 2 {
 			t.Errorf("%d bad objects counted, %d reported; want 2 of each", n, reports)
@@ -166,6 +194,7 @@ func TestClose_doesNotDeadlockWithinTheHandler(t *testing.T) {
 		close(ready)
 		run(t, i)
 		synctest.Wait()
+
 		if got := l.take(); len(got) != 1 {
 			t.Errorf("events %q; want only the one in which the handler closed itself", got)
 		}
@@ -175,11 +204,14 @@ func TestClose_doesNotDeadlockWithinTheHandler(t *testing.T) {
 func TestClose_ofTwoHandlersByEachOtherDoesNotDeadlock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		i := New(watchtest.New(watchtest.Stream("5", []string{"a@1"})), Options{})
+
+		// Each handler closes the other while both are in the middle of a call.
 		var one, two *Handler
 		var both sync.WaitGroup
 		both.Add(2)
 		one = handle(t, i, func(Event) { both.Done(); both.Wait(); two.Close() }, HandlerOptions{})
 		two = handle(t, i, func(Event) { both.Done(); both.Wait(); one.Close() }, HandlerOptions{})
+
 		run(t, i)
 		synctest.Wait()
 		<-one.Done()
@@ -196,6 +228,7 @@ func TestHandle_givesALateHandlerTheStoredObjectsWithoutARequest(t *testing.T) {
 		i := New(source, Options{})
 		run(t, i)
 		synctest.Wait()
+
 		var l recorder
 		r := handle(t, i, l.handle, HandlerOptions{})
 		if err := r.WaitSync(t.Context()); err != nil {
@@ -204,6 +237,7 @@ func TestHandle_givesALateHandlerTheStoredObjectsWithoutARequest(t *testing.T) {
 		got := l.take()
 		slices.Sort(got)
 		expect(t, "initial events", got, []string{"ADDED - > a@1 initial", "ADDED - > b@2 initial"})
+
 		close(more)
 		synctest.Wait()
 		expect(t, "then", l.take(), []string{"MODIFIED a@1 > a@9 watch"})
@@ -221,9 +255,11 @@ func TestResync_replaysTheCacheToOneHandlerWithoutARequest(t *testing.T) {
 		handle(t, i, resyncing.handle, HandlerOptions{Resync: 30 * time.Second})
 		handle(t, i, plain.handle, HandlerOptions{})
 		run(t, i)
+
 		time.Sleep(65 * time.Second)
 		expect(t, "resyncing", resyncing.take(), []string{
-			"ADDED - > a@1 initial", "MODIFIED a@1 > a@1 resync", "MODIFIED a@1 > a@1 resync"})
+			"ADDED - > a@1 initial", "MODIFIED a@1 > a@1 resync", "MODIFIED a@1 > a@1 resync",
+		})
 		expect(t, "plain", plain.take(), []string{"ADDED - > a@1 initial"})
 		if n := len(source.Requests()); n != 1 {
 			t.Errorf("%d requests; a resync makes none", n)
@@ -238,12 +274,15 @@ func TestInformer_letsASlowHandlerDelayNeitherTheReaderNorOthers(t *testing.T) {
 			changes = append(changes, watchtest.Modified(fmt.Sprintf("a@%d", 10+v)))
 		}
 		i := New(watchtest.New(watchtest.Stream("5", []string{"a@1"}, changes...)), Options{})
+
 		block := make(chan struct{})
 		var slow, quick recorder
+		// A negative MaxPending merges all waiting changes of a key into one event.
 		stuck := handle(t, i, func(e Event) { <-block; slow.handle(e) }, HandlerOptions{MaxPending: -1})
 		handle(t, i, quick.handle, HandlerOptions{MaxPending: 2000})
 		run(t, i)
 		synctest.Wait()
+
 		expect(t, "store", content(i.Store()), []string{"a@1009"})
 		if n := len(quick.take()); n != 1001 {
 			t.Errorf("the other handler got %d events; want all 1001", n)
@@ -251,6 +290,7 @@ func TestInformer_letsASlowHandlerDelayNeitherTheReaderNorOthers(t *testing.T) {
 		if n := stuck.Status().Pending; n > 1 {
 			t.Errorf("%d events wait for the slow handler of one key; want at most 1", n)
 		}
+
 		close(block)
 		synctest.Wait()
 		if got := slow.take(); !strings.HasSuffix(got[len(got)-1], "> a@1009 watch") {
@@ -262,16 +302,23 @@ func TestInformer_letsASlowHandlerDelayNeitherTheReaderNorOthers(t *testing.T) {
 func TestInformer_deliversRepeatedEventsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := watchtest.New(
-			watchtest.Stream("5", []string{"a@5"}, watchtest.Modified("a@6"), watchtest.Modified("a@6"),
-				watchtest.Deleted("a@7"), watchtest.Deleted("a@7"), watchtest.Added("a@5"), watchtest.Added("b@8")),
+			watchtest.Stream("5", []string{"a@5"},
+				watchtest.Modified("a@6"), watchtest.Modified("a@6"),
+				watchtest.Deleted("a@7"), watchtest.Deleted("a@7"),
+				watchtest.Added("a@5"), watchtest.Added("b@8")),
 			watchtest.Stream("9", []string{"b@8"}))
 		i := New(source, Options{})
 		var l recorder
 		handle(t, i, l.handle, HandlerOptions{MaxPending: 100})
 		run(t, i)
 		time.Sleep(time.Minute)
+
 		expect(t, "events", l.take(), []string{
-			"ADDED - > a@5 initial", "MODIFIED a@5 > a@6 watch", "DELETED a@7 > - watch", "ADDED - > b@8 watch"})
+			"ADDED - > a@5 initial",
+			"MODIFIED a@5 > a@6 watch",
+			"DELETED a@7 > - watch",
+			"ADDED - > b@8 watch",
+		})
 		expect(t, "store", content(i.Store()), []string{"b@8"})
 		if n := i.Status().Reflector.Counts.Relists; n != 1 {
 			t.Errorf("%d relists; want 1", n)
@@ -287,7 +334,8 @@ func TestInformer_deliversRepeatedEventsOnce(t *testing.T) {
 func TestInformer_dropsEventsRepeatedDuringAList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := watchtest.New(
-			watchtest.Stream("9", []string{"a@5", "b@9"}, watchtest.Modified("b@10"), watchtest.Deleted("a@11"),
+			watchtest.Stream("9", []string{"a@5", "b@9"},
+				watchtest.Modified("b@10"), watchtest.Deleted("a@11"),
 				watchtest.Error(watch.ErrorExpired)),
 			watchtest.Watch(watchtest.Added("b@10"), watchtest.Modified("b@12"),
 				watchtest.Added("a@5"), watchtest.Modified("a@6"), watchtest.Deleted("b@9"),
@@ -298,11 +346,19 @@ func TestInformer_dropsEventsRepeatedDuringAList(t *testing.T) {
 		handle(t, i, l.handle, HandlerOptions{MaxPending: 100})
 		run(t, i)
 		time.Sleep(time.Minute)
+
 		expect(t, "events", l.take(), []string{
-			"ADDED - > a@5 initial", "ADDED - > b@9 initial", "MODIFIED b@9 > b@10 watch", "DELETED a@11 > - watch",
-			"MODIFIED b@10 > b@12 relist", "ADDED - > c@13 relist"})
+			"ADDED - > a@5 initial",
+			"ADDED - > b@9 initial",
+			"MODIFIED b@9 > b@10 watch",
+			"DELETED a@11 > - watch",
+			"MODIFIED b@10 > b@12 relist",
+			"ADDED - > c@13 relist",
+		})
 		expect(t, "store", content(i.Store()), []string{"b@12", "c@13"})
-		expect(t, "requests", source.Requests(), []string{`watch rv="" initial`, `watch rv="11" initial`, `list rv="12"`, `watch rv="13"`})
+		expect(t, "requests", source.Requests(), []string{
+			`watch rv="" initial`, `watch rv="11" initial`, `list rv="12"`, `watch rv="13"`,
+		})
 		if n := i.Status().Reflector.Counts.Contradictions; n != 1 {
 			t.Errorf("Contradictions = %d; want 1", n)
 		}
@@ -315,6 +371,7 @@ func TestInformer_returnsErrStoppedAfterItStops(t *testing.T) {
 		stop := run(t, i)
 		synctest.Wait()
 		stop()
+
 		if err := i.Run(t.Context()); !errors.Is(err, ErrStopped) {
 			t.Errorf("second Run = %v; want ErrStopped", err)
 		}
@@ -334,9 +391,15 @@ func TestStatus_showsEachPhase(t *testing.T) {
 			}
 			seen = append(seen, text)
 		}}
-		i := New(watchtest.New(watchtest.Refuse(watch.ErrorUnavailable), watchtest.Refuse(watch.ErrorUnavailable),
-			watchtest.Stream("5", nil, watchtest.Bookmark("6")).ThenEnd(&watch.Error{Type: watch.ErrorUnavailable, Message: "cut"}),
-			watchtest.Watch()), Options{Reflector: o})
+
+		i := New(watchtest.New(
+			watchtest.Refuse(watch.ErrorUnavailable),
+			watchtest.Refuse(watch.ErrorUnavailable),
+			watchtest.Stream("5", nil, watchtest.Bookmark("6")).
+				ThenEnd(&watch.Error{Type: watch.ErrorUnavailable, Message: "cut"}),
+			watchtest.Watch(),
+		), Options{Reflector: o})
+
 		stop := run(t, i)
 		time.Sleep(10 * time.Second)
 		stop()
@@ -358,6 +421,7 @@ func TestInformer_reportsAGoexitAndCallsTheHandlerAgain(t *testing.T) {
 			l.handle(e)
 		}, HandlerOptions{})
 		run(t, i)
+
 		if err := r.WaitSync(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -375,6 +439,7 @@ func TestWaitSync_endsWithItsHandlerOrInformer(t *testing.T) {
 		r := handle(t, i, func(Event) {}, HandlerOptions{})
 		closing := handle(t, i, func(Event) {}, HandlerOptions{})
 		stop := run(t, i)
+
 		errs := make(chan error, 3)
 		go func() { errs <- closing.WaitSync(t.Context()) }()
 		synctest.Wait()
@@ -382,6 +447,7 @@ func TestWaitSync_endsWithItsHandlerOrInformer(t *testing.T) {
 		if err := <-errs; err == nil {
 			t.Errorf("of a closed handler: %v; want an error", err)
 		}
+
 		go func() { errs <- i.WaitSync(t.Context()) }()
 		go func() { errs <- r.WaitSync(t.Context()) }()
 		synctest.Wait()
@@ -394,11 +460,14 @@ func TestWaitSync_endsWithItsHandlerOrInformer(t *testing.T) {
 	})
 }
 
-// TestInformer_doesNotTakeAnUnreadableItemForADeletion has a list with a malformed item. No object may be
-// deleted because it is missing there. A later complete list may delete it.
+// TestInformer_doesNotTakeAnUnreadableItemForADeletion has a list with a
+// malformed item. No object may be deleted because it is missing there. A later
+// complete list may delete it.
 func TestInformer_doesNotTakeAnUnreadableItemForADeletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		bad := watchtest.Step{Err: &watch.Error{Type: watch.ErrorBadObject, Message: "item 2 is no object"}}
+		bad := watchtest.Step{
+			Err: &watch.Error{Type: watch.ErrorBadObject, Message: "item 2 is no object"},
+		}
 		source := watchtest.New(
 			watchtest.Stream("5", []string{"a@3", "b@4", "c@5"}).ThenEnd(io.ErrUnexpectedEOF),
 			watchtest.Refuse(watch.ErrorExpired),
@@ -408,14 +477,20 @@ func TestInformer_doesNotTakeAnUnreadableItemForADeletion(t *testing.T) {
 		var l recorder
 		handle(t, i, l.handle, HandlerOptions{MaxPending: 10})
 		run(t, i)
+
 		time.Sleep(10 * time.Second)
 		expect(t, "store after the bad list", content(i.Store()), []string{"a@3", "b@4", "c@5"})
 		if s := i.Status().Reflector; s.Reason == nil || s.Reason.Message != "item 2 is no object" {
 			t.Errorf("reason %v; want the malformed item", s.Reason)
 		}
+
+		// The malformed item makes the informer list again after 30 s.
 		time.Sleep(time.Minute)
 		expect(t, "store after a clean one", content(i.Store()), []string{"a@3", "b@8"})
-		expect(t, "events", l.take()[3:], []string{"DELETED c@5 > - relist final state unknown", "MODIFIED b@4 > b@8 relist"})
+		expect(t, "events", l.take()[3:], []string{
+			"DELETED c@5 > - relist final state unknown",
+			"MODIFIED b@4 > b@8 relist",
+		})
 		if s := i.Status().Reflector; s.Reason != nil {
 			t.Errorf("reason %v; want none", s.Reason)
 		}
@@ -426,9 +501,13 @@ func TestInformer_doesNotTakeAnUnreadableItemForADeletion(t *testing.T) {
 func TestInformer_listsAfterAnUnreadableEvent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		bad := watchtest.Step{Err: &watch.Error{Type: watch.ErrorBadObject}}
-		source := watchtest.New(watchtest.Stream("5", []string{"a@5"}, bad, watchtest.Modified("b@7")), watchtest.Stream("8", []string{"a@6", "b@7"}))
+		source := watchtest.New(
+			watchtest.Stream("5", []string{"a@5"}, bad, watchtest.Modified("b@7")),
+			watchtest.Stream("8", []string{"a@6", "b@7"}),
+		)
 		i := New(source, Options{})
 		run(t, i)
+
 		time.Sleep(time.Minute)
 		expect(t, "store", content(i.Store()), []string{"a@6", "b@7"})
 	})
@@ -438,8 +517,11 @@ func TestInformer_listsAfterAnUnreadableEvent(t *testing.T) {
 // arrived before the informer waits again. Without Event.More they get each event at once.
 func TestHandlers_getABatchBeforeTheNextWait(t *testing.T) {
 	for name, tail := range map[string]watchtest.Answer{
-		"silence":     watchtest.Watch(),
-		"a wait":      watchtest.Watch(watchtest.Step{Wait: time.Hour, Event: protocol.Event{Type: protocol.EventBookmark, ResourceVersion: "9"}}),
+		"silence": watchtest.Watch(),
+		"a wait": watchtest.Watch(watchtest.Step{
+			Wait:  time.Hour,
+			Event: protocol.Event{Type: protocol.EventBookmark, ResourceVersion: "9"},
+		}),
 		"an end":      watchtest.Watch().ThenEnd(io.EOF),
 		"a break":     watchtest.Watch().ThenEnd(errors.New("broken")),
 		"a bad frame": watchtest.Watch(watchtest.Step{Err: &watch.Error{Type: watch.ErrorBadObject}}),
@@ -448,12 +530,15 @@ func TestHandlers_getABatchBeforeTheNextWait(t *testing.T) {
 		for _, more := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s, more %t", name, more), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					answer := watchtest.Watch(append([]watchtest.Step{watchtest.Added("b@6"), watchtest.Added("c@7")}, tail.Steps...)...)
+					answer := watchtest.Watch(append(
+						[]watchtest.Step{watchtest.Added("b@6"), watchtest.Added("c@7")}, tail.Steps...,
+					)...)
 					answer.End = tail.End
 					var source protocol.Source = watchtest.New(watchtest.List("5", "a@5"), answer)
 					if !more {
 						source = oneByOne{source}
 					}
+
 					i := New(source, Options{Reflector: reflector.Options{NoStreaming: true}})
 					var events recorder
 					if _, err := i.Handle(events.handle, HandlerOptions{}); err != nil {
@@ -461,6 +546,7 @@ func TestHandlers_getABatchBeforeTheNextWait(t *testing.T) {
 					}
 					run(t, i)
 					synctest.Wait()
+
 					want := []string{"ADDED - > a@5 initial", "ADDED - > b@6 watch", "ADDED - > c@7 watch"}
 					if diff := cmp.Diff(want, events.take()); diff != "" {
 						t.Errorf("(-want +got)\n%s", diff)
@@ -493,6 +579,7 @@ func TestCatchUp_failsAfterRun(t *testing.T) {
 		stop := run(t, i)
 		synctest.Wait()
 		stop()
+
 		if err := i.CatchUp(t.Context()); !errors.Is(err, ErrStopped) {
 			t.Errorf("CatchUp = %v; want ErrStopped", err)
 		}

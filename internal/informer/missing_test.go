@@ -31,9 +31,13 @@ func script(parts ...[]watchtest.Answer) []watchtest.Answer {
 	return all
 }
 
-// before is a list and a watch until the kind is deleted.
+// before is the part of a script before the kind is deleted: a streaming list
+// whose watch then breaks.
 func before() []watchtest.Answer {
-	return []watchtest.Answer{watchtest.Stream("100", []string{"x@90", "y@95"}, watchtest.Bookmark("110")).ThenEnd(errors.New("reset"))}
+	return []watchtest.Answer{
+		watchtest.Stream("100", []string{"x@90", "y@95"}, watchtest.Bookmark("110")).
+			ThenEnd(errors.New("reset")),
+	}
 }
 
 // TestCase13_MissingKindCostsFewRequestsAndComesBack has a kind that comes back after an hour with lower
@@ -50,6 +54,9 @@ func TestCase13_MissingKindCostsFewRequestsAndComesBack(t *testing.T) {
 		run(t, i)
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
+
+		// The backoff grows to about 30 s, which makes about 120 requests in an
+		// hour.
 		states = nil
 		asked := len(source.Requests())
 		time.Sleep(time.Hour)
@@ -60,18 +67,27 @@ func TestCase13_MissingKindCostsFewRequestsAndComesBack(t *testing.T) {
 		if len(states) != 0 {
 			t.Errorf("states %q while the kind is missing; want none", states)
 		}
+
 		s := i.Status().Reflector
-		if s.Phase != reflector.PhaseWaiting || s.Reason == nil || s.Reason.Type != watch.ErrorNotFound || !s.Retry.After(time.Now()) {
+		if s.Phase != reflector.PhaseWaiting || s.Reason == nil ||
+			s.Reason.Type != watch.ErrorNotFound || !s.Retry.After(time.Now()) {
 			t.Errorf("status %+v; want waiting for a kind that is not found", s)
 		}
 		expect(t, "store", content(i.Store()), []string{"x@90", "y@95"})
+
+		// The kind comes back, with another x and without y.
 		l.take()
 		source.Then(watchtest.List("7", "x/new@5"), watchtest.Watch(watchtest.Modified("x/new@8")))
 		time.Sleep(time.Until(s.Retry) + time.Minute)
 		synctest.Wait()
-		expect(t, "events", l.take(), []string{"DELETED y@95 > - relist final state unknown", "DELETED x@90 > - relist final state unknown",
-			"ADDED - > x/new@5 relist", "MODIFIED x/new@5 > x/new@8 watch"})
-		if s := i.Status().Reflector; s.Reason != nil || s.Phase != reflector.PhaseWatching || s.ResourceVersion != "8" {
+		expect(t, "events", l.take(), []string{
+			"DELETED y@95 > - relist final state unknown",
+			"DELETED x@90 > - relist final state unknown",
+			"ADDED - > x/new@5 relist",
+			"MODIFIED x/new@5 > x/new@8 watch",
+		})
+		if s := i.Status().Reflector; s.Reason != nil ||
+			s.Phase != reflector.PhaseWatching || s.ResourceVersion != "8" {
 			t.Errorf("status %+v; want no failure", s)
 		}
 	})
@@ -79,14 +95,18 @@ func TestCase13_MissingKindCostsFewRequestsAndComesBack(t *testing.T) {
 
 func TestCase13_InformerWaitsForAKindThatNeverExisted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		i := New(watchtest.New(script(gone(5), []watchtest.Answer{watchtest.List("7", "x@5"), watchtest.Watch()})...), Options{})
+		i := New(watchtest.New(script(
+			gone(5), []watchtest.Answer{watchtest.List("7", "x@5"), watchtest.Watch()},
+		)...), Options{})
 		run(t, i)
+
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		err := i.WaitSync(ctx)
 		if known, ok := errors.AsType[*watch.Error](err); !ok || known.Type != watch.ErrorNotFound {
 			t.Errorf("WaitSync = %v; want NotFound", err)
 		}
+
 		if err := i.WaitSync(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -122,6 +142,8 @@ func TestOptionalKind_dropsOwnWritesWhenItDisappears(t *testing.T) {
 		run(t, i)
 		synctest.Wait()
 
+		// The kind disappears after a second, before the watch has delivered these
+		// writes.
 		i.Assume(watchtest.Object("a@11"))
 		i.AddPendingWrite(PendingWrite{Key: watchtest.Key("b")})
 		time.Sleep(WaitLimit - time.Second)

@@ -17,8 +17,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// TestInformer_restoresDeletedObjectsOnlyFromACompleteList checks lists that contain a deleted object. Handlers must
-// not get it before the list is complete.
+// TestInformer_restoresDeletedObjectsOnlyFromACompleteList checks lists that
+// contain a deleted object. Handlers must not get it before the list is
+// complete.
 func TestInformer_restoresDeletedObjectsOnlyFromACompleteList(t *testing.T) {
 	start := []string{"ADDED - > a@5 initial", "ADDED - > b@9 initial", "DELETED a@11 > - watch"}
 	for _, test := range []struct {
@@ -27,16 +28,29 @@ func TestInformer_restoresDeletedObjectsOnlyFromACompleteList(t *testing.T) {
 		events []string
 		store  []string
 	}{
-		{"not in the complete list", watchtest.List("12", "b@9"), nil, []string{"b@9"}},
-		{"restored server", watchtest.List("10", "b@9", "a@5"), []string{"ADDED - > a@5 relist"}, []string{"a@5", "b@9"}},
+		{
+			"not in the complete list",
+			watchtest.List("12", "b@9"),
+			nil,
+			[]string{"b@9"},
+		},
+		{
+			"restored server",
+			watchtest.List("10", "b@9", "a@5"),
+			[]string{"ADDED - > a@5 relist"},
+			[]string{"a@5", "b@9"},
+		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				source := watchtest.New(
-					watchtest.Stream("9", []string{"a@5", "b@9"}, watchtest.Deleted("a@11"), watchtest.Error(watch.ErrorExpired)),
-					watchtest.Watch(watchtest.Added("b@9"), watchtest.Added("a@5")).ThenEnd(io.EOF), // unfinished
+					watchtest.Stream("9", []string{"a@5", "b@9"},
+						watchtest.Deleted("a@11"), watchtest.Error(watch.ErrorExpired)),
+					watchtest.Watch(watchtest.Added("b@9"), watchtest.Added("a@5")).
+						ThenEnd(io.EOF), // unfinished
 					watchtest.List("9", "a@5", "b@9"), // older than asked for
-					watchtest.Watch(watchtest.Added("a@5"), watchtest.Added("b@9"), watchtest.Modified("c@10")).ThenEnd(io.EOF),
+					watchtest.Watch(watchtest.Added("a@5"), watchtest.Added("b@9"),
+						watchtest.Modified("c@10")).ThenEnd(io.EOF),
 					test.last,
 					watchtest.Watch())
 				i := New(source, Options{})
@@ -44,8 +58,15 @@ func TestInformer_restoresDeletedObjectsOnlyFromACompleteList(t *testing.T) {
 				handle(t, i, l.handle, HandlerOptions{MaxPending: 100})
 				run(t, i)
 				time.Sleep(time.Minute)
-				expect(t, "requests", source.Requests(), []string{`watch rv="" initial`,
-					`watch rv="11" initial`, `list rv="11"`, `watch rv="" initial`, `list rv="" limit=500`, `watch rv="` + test.last.Meta.ResourceVersion + `"`})
+
+				expect(t, "requests", source.Requests(), []string{
+					`watch rv="" initial`,
+					`watch rv="11" initial`,
+					`list rv="11"`,
+					`watch rv="" initial`,
+					`list rv="" limit=500`,
+					`watch rv="` + test.last.Meta.ResourceVersion + `"`,
+				})
 				expect(t, "events", l.take(), append(start[:3:3], test.events...))
 				expect(t, "store", content(i.Store()), test.store)
 			})
@@ -59,7 +80,8 @@ func TestInformer_acceptsNoOlderListAfterAnUnfinishedOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := watchtest.New(
 			watchtest.Stream("9", []string{"a@5", "b@9"}, watchtest.Error(watch.ErrorExpired)),
-			watchtest.Watch(watchtest.Added("a@5"), watchtest.Added("b@12"), watchtest.Deleted("a@13")).ThenEnd(io.EOF),
+			watchtest.Watch(watchtest.Added("a@5"), watchtest.Added("b@12"), watchtest.Deleted("a@13")).
+				ThenEnd(io.EOF),
 			watchtest.List("15", "b@12", "c@15").ThenEnd(&watch.Error{Type: watch.ErrorUnavailable}),
 			watchtest.List("13", "b@12"), // from another server, which is behind
 			watchtest.List("15", "b@12", "c@15"),
@@ -69,32 +91,50 @@ func TestInformer_acceptsNoOlderListAfterAnUnfinishedOne(t *testing.T) {
 		handle(t, i, l.handle, HandlerOptions{MaxPending: 100})
 		run(t, i)
 		time.Sleep(time.Minute)
-		expect(t, "requests", source.Requests(), []string{`watch rv="" initial`,
-			`watch rv="9" initial`, `list rv="13"`, `list rv="15"`, `list rv="" limit=500`, `watch rv="15"`})
-		expect(t, "events", l.take(), []string{"ADDED - > a@5 initial", "ADDED - > b@9 initial",
-			"DELETED a@5 > - relist final state unknown", "MODIFIED b@9 > b@12 relist", "ADDED - > c@15 relist"})
+
+		expect(t, "requests", source.Requests(), []string{
+			`watch rv="" initial`,
+			`watch rv="9" initial`,
+			`list rv="13"`,
+			`list rv="15"`,
+			`list rv="" limit=500`,
+			`watch rv="15"`,
+		})
+		expect(t, "events", l.take(), []string{
+			"ADDED - > a@5 initial",
+			"ADDED - > b@9 initial",
+			"DELETED a@5 > - relist final state unknown",
+			"MODIFIED b@9 > b@12 relist",
+			"ADDED - > c@15 relist",
+		})
 	})
 }
 
-// The items of a relist are held until the list is complete. Here they change before.
+// The items of a relist are held back until the list is complete. Here, events
+// change some of them before that.
 func TestStoreSink_appliesChangesOfHeldItemsDuringAList(t *testing.T) {
 	i := New(watchtest.New(), Options{})
 	var l recorder
 	r := handle(t, i, l.handle, HandlerOptions{MaxPending: 100})
 	sinkOf(i).Begin(true)
 	sinkOf(i).Commit(wire.ParseVersion("20"), false)
+
 	sinkOf(i).Begin(false)
 	for _, text := range []string{"a@5", "b@6", "c@7", "d/D1@8", "new@21"} {
 		if sinkOf(i).Put(watchtest.Object(text)) {
 			t.Errorf("%s is stale before the end of the list", text)
 		}
 	}
+
+	// The events for a@14 and d/D0@3 are older than what is held, so they are
+	// ignored.
 	sinkOf(i).Apply(watch.EventModified, watchtest.Object("a@15"))
 	sinkOf(i).Apply(watch.EventModified, watchtest.Object("a@14"))
 	sinkOf(i).Apply(watch.EventDeleted, watchtest.Object("b@16"))
 	sinkOf(i).Apply(watch.EventModified, watchtest.Object("c@22"))
 	sinkOf(i).Apply(watch.EventDeleted, watchtest.Object("d/D0@3"))
 	expect(t, "store", content(i.Store()), nil)
+
 	sinkOf(i).Commit(wire.ParseVersion("22"), false)
 	expect(t, "store", content(i.Store()), []string{"a@15", "c@22", "d/D1@8", "new@21"})
 	if n := r.Status().Pending; n != 4 {
@@ -129,6 +169,7 @@ func list(i *Informer, version string, objects ...string) {
 func TestRelist_isOneStepForReaders(t *testing.T) {
 	i := New(watchtest.New(), Options{})
 	list(i, "3", "a@1", "b@2", "c@3")
+
 	calls := 0
 	err := i.AddIndex("reader", func(dst []string, _ *wire.Object) ([]string, error) {
 		calls++
@@ -146,7 +187,8 @@ func TestRelist_isOneStepForReaders(t *testing.T) {
 	}
 }
 
-// takeEvents empties the FIFO of a handler whose informer does not run.
+// takeEvents empties the FIFO of a handler whose informer does not run. It
+// writes each event as "old>new", with "-" for no object.
 func takeEvents(t *testing.T, h *Handler) string {
 	var events []string
 	for h.fifo.Len() > 0 {
@@ -166,7 +208,8 @@ func TestRelist_deliversDeletionsThenSkippedStatesThenCurrentOnes(t *testing.T) 
 		{"a dead object", "old@1", "z@11 b@13", "b@13", "old@1>- ->z@11 z@11>- ->b@13"},
 		{"changed, then deleted", "z@1", "z@11 a@13", "a@14", "z@1>z@11 z@11>- ->a@13 a@13>a@14"},
 		{"keys in turn", "", "b@11 a@12 b@13", "a@14 b@15", "->b@11 ->a@12 b@11>b@13 a@12>a@14 b@13>b@15"},
-		{"one name twice", "", "a/U1@11 b@13 a/U2@15", "", "->a/U1@11 a/U1@11>- ->b@13 b@13>- ->a/U2@15 a/U2@15>-"},
+		{"one name twice", "", "a/U1@11 b@13 a/U2@15", "",
+			"->a/U1@11 a/U1@11>- ->b@13 b@13>- ->a/U2@15 a/U2@15>-"},
 	} {
 		i := New(watchtest.New(), Options{})
 		h := handle(t, i, func(Event) {}, HandlerOptions{})
@@ -193,6 +236,7 @@ func TestRelist_reportsMissedChangesOnlyAfterALongOutage(t *testing.T) {
 				watchtest.Stream("1", []string{"a@1"}, expired),
 				watchtest.Stream(last, []string{"a@" + last}),
 			), Options{})
+
 			var events recorder
 			var hasMissed atomic.Bool
 			handle(t, i, events.handle, HandlerOptions{OnMissedChanges: func() { hasMissed.Store(true) }})
@@ -216,12 +260,15 @@ func TestStoreSink_replacesNewerObjectsAtTheEndOfAConsistentList(t *testing.T) {
 	i := New(watchtest.New(), Options{})
 	var l recorder
 	r := handle(t, i, l.handle, HandlerOptions{MaxPending: 100})
+
 	sinkOf(i).Begin(true)
 	before := []string{"a@20", "b@20", "c@20", "d@20", "e@20"}
 	for _, text := range before {
 		sinkOf(i).Put(watchtest.Object(text))
 	}
 	sinkOf(i).Commit(wire.ParseVersion("20"), false)
+
+	// The first of these two lists breaks off, and must change nothing.
 	for _, end := range []bool{false, true} {
 		sinkOf(i).Begin(true)
 		for _, text := range []string{"a@1", "b@2", "c@3", "d/D2@4", "e@5"} {
@@ -233,12 +280,14 @@ func TestStoreSink_replacesNewerObjectsAtTheEndOfAConsistentList(t *testing.T) {
 		if !end {
 			continue
 		}
+
 		sinkOf(i).Apply(watch.EventModified, watchtest.Object("b@6"))
 		sinkOf(i).Apply(watch.EventModified, watchtest.Object("b@7"))
 		sinkOf(i).Apply(watch.EventDeleted, watchtest.Object("c@8"))
 		sinkOf(i).Apply(watch.EventModified, watchtest.Object("e@20"))
 		sinkOf(i).Commit(wire.ParseVersion("9"), false)
 	}
+
 	expect(t, "store", content(i.Store()), []string{"a@1", "b@7", "d/D2@4", "e@20"})
 	if n := r.Status().Pending; n != 5+5 {
 		t.Errorf("%d events wait for the handler; want 5, one each for a, b and c, and two for d", n)
@@ -259,7 +308,8 @@ func TestRelist_isNotStaleBecauseAnEarlierOneWas(t *testing.T) {
 	}
 }
 
-// The objects of a real reader are borrowed, unlike those of watchtest, so the next event overwrites them.
+// The objects of a real reader are borrowed, unlike those of watchtest, so the
+// next event overwrites them.
 func TestRelist_keepsTheFinalStateOfADeletionDuringTheList(t *testing.T) {
 	i := New(watchtest.New(), Options{})
 	h := handle(t, i, func(Event) {}, HandlerOptions{})
@@ -270,6 +320,7 @@ func TestRelist_keepsTheFinalStateOfADeletionDuringTheList(t *testing.T) {
 {"type":"ADDED","object":{"metadata":{"namespace":"ns","name":"b","uid":"B","resourceVersion":"12"}}}
 `
 	reader := wire.NewWatchReader(strings.NewReader(body), wire.JSON, wire.Options{})
+
 	sinkOf(i).Begin(true)
 	sinkOf(i).Put(watchtest.Object("a/A@1"))
 	for range 2 {
@@ -313,6 +364,7 @@ func TestOnMissedChanges_reportsThatAMissingKindIsNowForbidden(t *testing.T) {
 		var calls atomic.Int32
 		handle(t, i, func(Event) {}, HandlerOptions{OnMissedChanges: func() { calls.Add(1) }})
 		run(t, i)
+
 		time.Sleep(5 * time.Minute)
 		if n := calls.Load(); n != 1 {
 			t.Errorf("%d calls; want one, when the reason changes", n)

@@ -21,7 +21,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// sharing is an informer of ConfigMaps whose scope can have enough namespaces for a shared watch. Each has the object first.
+// sharing is an informer of ConfigMaps whose scope can have enough namespaces
+// for a shared watch. Each namespace has a ConfigMap named "first".
 type sharing struct {
 	*informer.Informer
 	t       *testing.T
@@ -32,18 +33,27 @@ type sharing struct {
 }
 
 func startSharing(t *testing.T) *sharing {
-	s := &sharing{t: t, server: harktest.StartWith(t, harktest.Options{InMemory: true}), scope: scope.NewNamespaceSet("of the test")}
+	s := &sharing{
+		t:      t,
+		server: harktest.StartWith(t, harktest.Options{InMemory: true}),
+		scope:  scope.NewNamespaceSet("of the test"),
+	}
 	for n := range placement.MaxOwnWatches + 2 {
 		s.names = append(s.names, fmt.Sprint("ns-", n))
 		rig.Must(t, s.server.Put(configMap(watch.Key{Namespace: s.names[n], Name: "first"})))
 	}
+
 	config := s.server.Config()
 	s.network = flaky.New(flaky.Options{})
 	config.Wrap(s.network.Wrap)
 	client := rig.Connect(t, config)
 	kind, err := kube.KindOf[corev1.ConfigMap](t.Context(), client)
 	rig.Must(t, err)
-	s.Informer = informer.New(listwatch.New(client, kind, listwatch.Options{}), informer.Options{Scope: scope.Scope{Namespaces: s.scope}})
+
+	s.Informer = informer.New(
+		listwatch.New(client, kind, listwatch.Options{}),
+		informer.Options{Scope: scope.Scope{Namespaces: s.scope}},
+	)
 	go func() { _ = s.Run(t.Context()) }()
 	return s
 }
@@ -82,6 +92,7 @@ func TestScope_showsNoOlderStateOfANamespaceThatMovesToALateWatch(t *testing.T) 
 		s := startSharing(t)
 		s.setScope(s.names[:1]) // it gets a watch of its own
 		s.setScope(s.names)     // the others share one
+
 		s.freezeSharedWatch()
 		k := watch.Key{Namespace: s.names[0], Name: "second"}
 		rig.Must(t, s.server.Put(configMap(k)))
@@ -89,6 +100,9 @@ func TestScope_showsNoOlderStateOfANamespaceThatMovesToALateWatch(t *testing.T) 
 		if !s.has(k) {
 			t.Fatalf("the watch of the namespace has not brought %s", k)
 		}
+
+		// The namespace leaves and returns, now to the shared watch, which has not
+		// seen the new object.
 		s.setScope(s.names[1:])
 		s.setScope(s.names)
 		if !s.has(k) {
@@ -101,10 +115,16 @@ func TestScope_showsNoDeletedItemOfANamespaceThatReturnsToALateWatch(t *testing.
 	synctest.Test(t, func(t *testing.T) {
 		s := startSharing(t)
 		s.setScope(s.names)
+
 		s.freezeSharedWatch()
 		k := watch.Key{Namespace: s.names[0], Name: "first"}
 		rig.Must(t, s.server.Delete(t.Context(), configMap(k)))
-		s.AddPendingWrite(informer.PendingWrite{Key: k, Version: 1, IsShownBy: func(o *wire.Object) bool { return o == nil }})
+		s.AddPendingWrite(informer.PendingWrite{
+			Key:       k,
+			Version:   1,
+			IsShownBy: func(o *wire.Object) bool { return o == nil },
+		})
+
 		s.setScope(s.names[1:])
 		s.setScope(s.names)
 		if s.has(k) && s.Check(informer.Read{Key: k}) == nil {

@@ -56,13 +56,19 @@ func (s *letterShards) take(shard int) {
 func TestScope_listsAShardThatEntersDuringTheFirstList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		shards := &letterShards{held: []int{0}, changed: make(chan struct{})}
-		i := New(slowSource{watchtest.New(watchtest.Stream("5", nil), watchtest.Stream("6", nil))}, Options{Scope: scope.Scope{Shards: shards}})
+		i := New(
+			slowSource{watchtest.New(watchtest.Stream("5", nil), watchtest.Stream("6", nil))},
+			Options{Scope: scope.Scope{Shards: shards}},
+		)
 		run(t, i)
 		synctest.Wait()
+
 		shards.take(1)
 		time.Sleep(time.Minute)
-		if _, err := i.BeginRead(t.Context(), Read{Key: watch.Key{Namespace: "b"}}); err != nil || !chans.IsClosed(i.Synced()) {
-			t.Errorf("BeginRead: %v, synced: %t; want a synced informer with the shard", err, chans.IsClosed(i.Synced()))
+		if _, err := i.BeginRead(t.Context(), Read{Key: watch.Key{Namespace: "b"}}); err != nil ||
+			!chans.IsClosed(i.Synced()) {
+			t.Errorf("BeginRead: %v, synced: %t; want a synced informer with the shard",
+				err, chans.IsClosed(i.Synced()))
 		}
 	})
 }
@@ -71,9 +77,13 @@ func TestBeginRead_keepsThePartsUntilItsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		set := scope.NewNamespaceSet("of the test")
 		set.Set([]string{"a"})
-		i := New(slowSource{watchtest.New(watchtest.Stream("5", nil))}, Options{Scope: scope.Scope{Namespaces: set}})
+		i := New(
+			slowSource{watchtest.New(watchtest.Stream("5", nil))},
+			Options{Scope: scope.Scope{Namespaces: set}},
+		)
 		run(t, i)
 		time.Sleep(time.Minute)
+
 		end, err := i.BeginRead(t.Context(), Read{})
 		if err != nil {
 			t.Fatal(err)
@@ -81,6 +91,7 @@ func TestBeginRead_keepsThePartsUntilItsEnd(t *testing.T) {
 		set.Set(nil)
 		synctest.Wait()
 		expect(t, "parts during the read", i.Parts(), []string{"a"})
+
 		end()
 		synctest.Wait()
 		expect(t, "parts after it", i.Parts(), nil)
@@ -90,10 +101,14 @@ func TestBeginRead_keepsThePartsUntilItsEnd(t *testing.T) {
 func TestScope_takesOneListForShardsThatEnterEverMoreSlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		shards := &letterShards{changed: make(chan struct{})}
-		source := slowSource{watchtest.New(watchtest.Stream("5", nil), watchtest.Stream("6", nil), watchtest.Stream("7", nil))}
+		source := slowSource{watchtest.New(
+			watchtest.Stream("5", nil), watchtest.Stream("6", nil), watchtest.Stream("7", nil),
+		)}
 		i := New(source, Options{Scope: scope.Scope{Shards: shards}})
 		run(t, i)
 		time.Sleep(5 * time.Second)
+
+		// The shards enter one by one, with growing gaps in milliseconds.
 		for shard, gap := range []time.Duration{200, 500, 1000, 0} {
 			shards.take(shard)
 			time.Sleep(gap * time.Millisecond)
@@ -116,7 +131,8 @@ func (missingSource) Watch(context.Context, protocol.WatchOptions) (protocol.Str
 	return nil, &watch.Error{Type: watch.ErrorNotFound, Code: 404}
 }
 
-// clusterSource is a kind that is not found in any namespace. Once it is confirmed, it has no namespaces.
+// clusterSource is a cluster-scoped kind, so requests for a namespace get 404.
+// It claims to be namespaced until isConfirmed is set.
 type clusterSource struct {
 	slowSource
 	isConfirmed *atomic.Bool
@@ -131,21 +147,30 @@ func TestOnMissedChanges_reportsAnOptionalKindThatAnotherWatcherFinds(t *testing
 		set.Set([]string{"a", "b"})
 		source := clusterSource{slowSource{watchtest.New(watchtest.Stream("5", nil))}, new(atomic.Bool)}
 		i := New(source, Options{Scope: scope.Scope{Namespaces: set}, Optional: true})
+
 		var overflows atomic.Int32
-		if _, err := i.Handle(func(Event) {}, HandlerOptions{OnMissedChanges: func() { overflows.Add(1) }}); err != nil {
+		if _, err := i.Handle(func(Event) {}, HandlerOptions{
+			OnMissedChanges: func() { overflows.Add(1) },
+		}); err != nil {
 			t.Fatal(err)
 		}
 		run(t, i)
+
 		time.Sleep(time.Minute)
 		set.Set([]string{"a"})
 		time.Sleep(time.Minute)
 		if i.Check(Read{Partial: true}) == nil || overflows.Load() != 0 {
-			t.Fatalf("Check = %v after %d calls; want a missing kind, and no call", i.Check(Read{Partial: true}), overflows.Load())
+			t.Fatalf("Check = %v after %d calls; want a missing kind, and no call",
+				i.Check(Read{Partial: true}), overflows.Load())
 		}
+
+		// The wait stays below the idle timeout of 150 s, after which the end of
+		// the script would count as a silent server.
 		source.isConfirmed.Store(true)
-		time.Sleep(2 * time.Minute) // later, the end of the script would count as a silent server
+		time.Sleep(2 * time.Minute)
 		if i.Check(Read{Partial: true}) != nil || overflows.Load() != 1 {
-			t.Errorf("Check = %v after %d calls; want the kind, and one call", i.Check(Read{Partial: true}), overflows.Load())
+			t.Errorf("Check = %v after %d calls; want the kind, and one call",
+				i.Check(Read{Partial: true}), overflows.Load())
 		}
 	})
 }

@@ -40,6 +40,7 @@ func TestApply_reportsEventsThatContradictTheStore(t *testing.T) {
 			sinkOf(i).Begin(true)
 			sinkOf(i).Put(watchtest.Object("o/U2@9"))
 			sinkOf(i).Commit(wire.ParseVersion("20"), false)
+
 			if follows := sinkOf(i).Apply(test.event, watchtest.Object(test.object)); follows != test.follows {
 				t.Errorf("follows = %v; want %v", follows, test.follows)
 			}

@@ -23,18 +23,23 @@ func TestCase25_ReadsSeeAWriteBeforeTheWatchDeliversIt(t *testing.T) {
 		handle(t, i, early.handle, HandlerOptions{Resync: 40 * time.Second})
 		run(t, i)
 		synctest.Wait()
+
 		if !i.Assume(watchtest.Object("o@7")) || !i.Assume(watchtest.Object("new@8")) {
 			t.Fatal("a response was not stored")
 		}
 		expect(t, "store", content(i.Store()), []string{"new@8", "o@7"})
+
 		handle(t, i, late.handle, HandlerOptions{})
 		time.Sleep(50 * time.Second)
-		expect(t, "early handler", early.take(), []string{"ADDED - > o@5 initial", "MODIFIED o@5 > o@5 resync"})
+		expect(t, "early handler", early.take(),
+			[]string{"ADDED - > o@5 initial", "MODIFIED o@5 > o@5 resync"})
 		expect(t, "late handler", late.take(), []string{"ADDED - > o@5 initial"})
+
 		close(more)
 		synctest.Wait()
 		expect(t, "early handler", early.take(), []string{"MODIFIED o@5 > o@7 watch"})
 		expect(t, "store", content(i.Store()), []string{"new@8", "o@7"})
+
 		time.Sleep(2 * time.Minute)
 		expect(t, "late handler", late.take(), []string{
 			"MODIFIED o@5 > o@7 watch", "DELETED o@9 > - watch",
@@ -53,18 +58,21 @@ func TestCase25_ListThatIsOlderThanAWriteIsNotStale(t *testing.T) {
 	sinkOf(i).Put(watchtest.Object("o@5"))
 	sinkOf(i).Commit(wire.ParseVersion("5"), false)
 	i.Assume(watchtest.Object("o@8"))
+
 	sinkOf(i).Begin(false)
 	if stale := sinkOf(i).Put(watchtest.Object("o@6")); stale {
 		t.Error("a list newer than the watch is stale")
 	}
 	sinkOf(i).Commit(wire.ParseVersion("7"), false)
 	expect(t, "store", content(i.Store()), []string{"o@8"})
+
 	sinkOf(i).Apply(watch.EventDeleted, watchtest.Object("o@9"))
 	sinkOf(i).Advance(wire.ParseVersion("9"))
 	expect(t, "store", content(i.Store()), nil)
 }
 
-// TestCase25_NoResponseIsStoredWhileADeletionIsApplied calls Assume between Reach and Advance.
+// The response to an earlier write arrives after Apply has deleted the object,
+// but before Advance has raised the version of the store.
 func TestCase25_NoResponseIsStoredWhileADeletionIsApplied(t *testing.T) {
 	i := New(watchtest.New(), Options{})
 	sinkOf(i).Begin(true)
@@ -72,10 +80,12 @@ func TestCase25_NoResponseIsStoredWhileADeletionIsApplied(t *testing.T) {
 		sinkOf(i).Put(watchtest.Object(text))
 	}
 	sinkOf(i).Commit(wire.ParseVersion("5"), false)
+
 	sinkOf(i).Apply(watch.EventDeleted, watchtest.Object("o@9"))
 	if i.Assume(watchtest.Object("o@7")) {
 		t.Error("a response from before the deletion was stored")
 	}
+
 	sinkOf(i).Advance(wire.ParseVersion("9"))
 	expect(t, "store", content(i.Store()), []string{"p@4"})
 }
@@ -95,6 +105,7 @@ func TestAssume_endsIfAWorkingWatchNeverConfirmsIt(t *testing.T) {
 		if !isBelieved() {
 			t.Error("an outage has ended the assumption")
 		}
+
 		for range 10 {
 			time.Sleep(time.Minute)
 			w.Advance(wire.ParseVersion("6"))
