@@ -15,7 +15,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// change parses "old > new" in watchtest's notation.
+// change parses "old > new" in watchtest's notation, with "-" for no object.
+// "final a@2" may follow for the final state of a deletion, or "resync" for the
+// cause.
 func change(text string) Change {
 	cause := watch.CauseWatch
 	text, resync := strings.CutSuffix(text, " resync")
@@ -24,6 +26,7 @@ func change(text string) Change {
 	}
 	text, final, _ := strings.Cut(text, " final ")
 	before, after, _ := strings.Cut(text, " > ")
+
 	c := Change{Old: object(before), New: object(after), Final: object(final), Cause: cause}
 	for _, o := range []*wire.Object{c.New, c.Old} {
 		if o != nil {
@@ -76,7 +79,8 @@ func TestEventList_coalescesChangesOfOneKey(t *testing.T) {
 		{"add, delete (C4)", []string{"- > a@1", "a@1 > - final a@2"}, nil},
 		{"update, update", []string{"a@1 > a@2", "a@2 > a@3"}, []string{"MODIFIED a@1 > a@3 merged 1"}},
 		{"update, delete", []string{"a@1 > a@2", "a@2 > - final a@3"}, []string{"DELETED a@3 > - merged 1"}},
-		{"update, then missing in a list", []string{"a@1 > a@2", "a@2 > -"}, []string{"DELETED a@2 > - final state unknown merged 1"}},
+		{"update, then missing in a list", []string{"a@1 > a@2", "a@2 > -"},
+			[]string{"DELETED a@2 > - final state unknown merged 1"}},
 		{"update, then another UID in a list", []string{"a/1@1 > a/1@2", "a/1@2 > a/2@3"},
 			[]string{"DELETED a/1@2 > - final state unknown", "ADDED - > a/2@3 merged 1"}},
 		{"delete seen in a list", []string{"a@1 > -"}, []string{"DELETED a@1 > - final state unknown"}},
@@ -88,13 +92,18 @@ func TestEventList_coalescesChangesOfOneKey(t *testing.T) {
 			[]string{"DELETED a/1@2 > - merged 2"}},
 		{"delete, add, update", []string{"a/1@1 > - final a/1@2", "- > a/2@3", "a/2@3 > a/2@4"},
 			[]string{"DELETED a/1@2 > -", "ADDED - > a/2@4 merged 2"}},
-		{"delete, add of the same UID", []string{"a@1 > - final a@2", "- > a@3"}, []string{"MODIFIED a@1 > a@3 merged 1"}},
+		{"delete, add of the same UID", []string{"a@1 > - final a@2", "- > a@3"},
+			[]string{"MODIFIED a@1 > a@3 merged 1"}},
 		{"delete, add of the same version", []string{"a@1 > -", "- > a@1"}, nil},
 		{"resync alone", []string{"a@1 > a@1 resync"}, []string{"MODIFIED a@1 > a@1 resync"}},
-		{"resync behind an update (C5)", []string{"a@5 > a@6", "a@5 > a@5 resync"}, []string{"MODIFIED a@5 > a@6"}},
-		{"resync behind a delete (C5)", []string{"a@5 > - final a@6", "a@5 > a@5 resync"}, []string{"DELETED a@6 > -"}},
-		{"update behind a resync", []string{"a@5 > a@5 resync", "a@5 > a@6"}, []string{"MODIFIED a@5 > a@6 merged 1"}},
-		{"delete behind a resync", []string{"a@5 > a@5 resync", "a@5 > - final a@6"}, []string{"DELETED a@6 > - merged 1"}},
+		{"resync behind an update (C5)", []string{"a@5 > a@6", "a@5 > a@5 resync"},
+			[]string{"MODIFIED a@5 > a@6"}},
+		{"resync behind a delete (C5)", []string{"a@5 > - final a@6", "a@5 > a@5 resync"},
+			[]string{"DELETED a@6 > -"}},
+		{"update behind a resync", []string{"a@5 > a@5 resync", "a@5 > a@6"},
+			[]string{"MODIFIED a@5 > a@6 merged 1"}},
+		{"delete behind a resync", []string{"a@5 > a@5 resync", "a@5 > - final a@6"},
+			[]string{"DELETED a@6 > - merged 1"}},
 		{"nothing to nothing", []string{"- > -"}, nil},
 		{"order is that of the keys' first change", []string{"- > a@1", "- > b@2", "a@1 > a@3"},
 			[]string{"ADDED - > a@3 merged 1", "ADDED - > b@2"}},
@@ -104,6 +113,7 @@ func TestEventList_coalescesChangesOfOneKey(t *testing.T) {
 			for _, text := range tc.changes {
 				p.push(change(text))
 			}
+
 			if diff := cmp.Diff(tc.want, drain(p)); diff != "" {
 				t.Errorf("(-want +got)\n%s", diff)
 			}
@@ -113,9 +123,12 @@ func TestEventList_coalescesChangesOfOneKey(t *testing.T) {
 
 func TestPending_keepsEachChangeUpToTheBound(t *testing.T) {
 	p := newEventList(2)
-	for _, text := range []string{"- > a@1", "a@1 > a@2", "a@2 > - final a@3", "- > a/2@4", "a/2@4 > a/2@5", "- > b@6"} {
+	for _, text := range []string{
+		"- > a@1", "a@1 > a@2", "a@2 > - final a@3", "- > a/2@4", "a/2@4 > a/2@5", "- > b@6",
+	} {
 		p.push(change(text))
 	}
+
 	want := []string{
 		"ADDED - > a@1", "MODIFIED a@1 > a@2",
 		"DELETED a@3 > -", "ADDED - > a/2@5 merged 2", // beyond the bound: merged into waiting events
@@ -133,13 +146,16 @@ func TestPending_mergesWhenOldVersionsAreLarge(t *testing.T) {
 	large := strings.Repeat("x", maxOutdated/8)
 	var old *wire.Object
 	for version := range versions {
-		now, err := wire.NewObject(wire.JSON, []byte(fmt.Sprintf(`{"metadata":{"name":"a","uid":"a","resourceVersion":"%d"},"data":"`, version+1)+large+`"}`))
+		now, err := wire.NewObject(wire.JSON, []byte(
+			fmt.Sprintf(`{"metadata":{"name":"a","uid":"a","resourceVersion":"%d"},"data":"`,
+				version+1)+large+`"}`))
 		if err != nil {
 			t.Fatal(err)
 		}
 		p.push(Change{Key: now.Key(), Old: old, New: now, Cause: watch.CauseWatch})
 		old = now
 	}
+
 	events, merged, last := 0, 0, ""
 	for e, ok := p.pop(); ok; e, ok = p.pop() {
 		if e.Type != Mark {
@@ -147,8 +163,11 @@ func TestPending_mergesWhenOldVersionsAreLarge(t *testing.T) {
 		}
 	}
 	if events < 8 || events > 10 || events+merged != versions || last != watchtest.Text(old) {
-		t.Errorf("%d events with %d merged changes, the last is %s; want about 9 of %d", events, merged, last, versions)
+		t.Errorf("%d events with %d merged changes, the last is %s; want about 9 of %d",
+			events, merged, last, versions)
 	}
+
+	// Reading has freed the old versions, so changes are no longer merged.
 	p.push(Change{Key: old.Key(), Old: old, Cause: watch.CauseWatch})
 	p.push(Change{Key: old.Key(), New: old, Cause: watch.CauseWatch})
 	if p.length != 2 {
@@ -160,7 +179,8 @@ func TestPending_mergesWhenOldVersionsAreLarge(t *testing.T) {
 func largeObjects(t *testing.T) func(name string, version int) *wire.Object {
 	data := strings.Repeat("x", maxOutdated/8)
 	return func(name string, version int) *wire.Object {
-		raw := fmt.Appendf(nil, `{"metadata":{"name":%q,"uid":"u","resourceVersion":"%d"},"data":"%s"}`, name, version, data)
+		raw := fmt.Appendf(nil, `{"metadata":{"name":%q,"uid":"u","resourceVersion":"%d"},"data":"%s"}`,
+			name, version, data)
 		object, err := wire.NewObject(wire.JSON, raw)
 		if err != nil {
 			t.Fatal(err)
@@ -178,6 +198,7 @@ func TestEventList_countsTheDecodedFormOfViews(t *testing.T) {
 		p.push(Change{Key: now.Key(), Old: old, New: now})
 		old = now
 	}
+
 	if p.length != 5 {
 		t.Errorf("%d events wait; want the newest, and 4 whose bytes and views reach the bound", p.length)
 	}
@@ -190,6 +211,7 @@ func TestEventList_countsTheFinalStatesOfDeletedObjects(t *testing.T) {
 		p.push(Change{Key: created.Key(), New: created})
 		p.push(Change{Key: created.Key(), Old: created, Final: large(fmt.Sprint(n), 2)})
 	}
+
 	if p.length != 8 {
 		t.Errorf("%d events wait; want those of 4 objects, whose two states reach the bound", p.length)
 	}
@@ -212,6 +234,7 @@ func TestEventList_countsNothingForOneChangeOfEachObject(t *testing.T) {
 				p.push(c)
 			}
 		}
+
 		p.push(change("- > b@1"))
 		p.push(change("b@1 > b@2"))
 		if p.overflow {
@@ -226,9 +249,11 @@ func TestPop_ofADeletionStillMergesLaterChanges(t *testing.T) {
 	if e, _ := p.pop(); describe(e) != "DELETED a/1@1 > - final state unknown" {
 		t.Fatalf("first step: %s", describe(e))
 	}
+
 	p.push(change("a/2@2 > - final a/2@3"))
 	if got := drain(p); got != nil {
-		t.Fatalf("after the deletion of the second object: %v; want no event, because the handler never got it", got)
+		t.Fatalf("after the deletion of the second object: %v; "+
+			"want no event, because the handler never got it", got)
 	}
 }
 
@@ -253,14 +278,15 @@ func TestEventList_keepsAMarkAfterEarlierChanges(t *testing.T) {
 	p.link(&entry{isMark: true, reached: make(chan struct{})})
 	p.push(change("a@1 > a@2"))
 	p.push(change("- > c@3"))
+
 	want := []string{"ADDED - > a@2 merged 1", "ADDED - > b@1", "mark", "ADDED - > c@3"}
 	if diff := cmp.Diff(want, drain(p)); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
 }
 
-// A model has the newest states, and a map that results from the events. Changes and calls of Pop
-// are random. In the end both maps are equal.
+// Changes are pushed and events are popped at random. In the end, applying the
+// events to a map must give the newest state of each object.
 func TestEventList_leadsToTheNewestState(t *testing.T) {
 	for _, bound := range []int{0, 1, 7, 1000} {
 		t.Run(fmt.Sprint("bound ", bound), func(t *testing.T) {
@@ -268,6 +294,7 @@ func TestEventList_leadsToTheNewestState(t *testing.T) {
 			for range 20_000 {
 				h.step()
 			}
+
 			h.popAll()
 			if diff := cmp.Diff(texts(h.truth), texts(h.handled)); diff != "" {
 				t.Fatalf("events lead to another state (-want +got)\n%s", diff)
@@ -276,6 +303,8 @@ func TestEventList_leadsToTheNewestState(t *testing.T) {
 	}
 }
 
+// history drives an eventList at random. truth holds the newest states, and
+// handled the states that the popped events lead to.
 type history struct {
 	t       *testing.T
 	rng     *rand.Rand
@@ -288,14 +317,21 @@ type history struct {
 
 func newHistory(t *testing.T, seed uint64, bound int) *history {
 	rng := rand.New(rand.NewPCG(seed, 0))
-	return &history{t: t, rng: rng, keys: 6 + rng.IntN(24), p: newEventList(bound),
-		truth: map[watch.Key]*wire.Object{}, handled: map[watch.Key]*wire.Object{}}
+	return &history{
+		t:       t,
+		rng:     rng,
+		keys:    6 + rng.IntN(24),
+		p:       newEventList(bound),
+		truth:   map[watch.Key]*wire.Object{},
+		handled: map[watch.Key]*wire.Object{},
+	}
 }
 
 func (h *history) step() {
 	if h.rng.IntN(100) == 0 {
 		h.popAll()
 	}
+
 	name := fmt.Sprintf("k%d", h.rng.IntN(h.keys))
 	k := watchtest.Key(name)
 	old := h.truth[k]
@@ -314,6 +350,7 @@ func (h *history) step() {
 	default:
 		h.change(k, old, watchtest.Object(fmt.Sprintf("%s/%s@%d", name, old.UID(), h.version)))
 	}
+
 	h.check()
 }
 
@@ -323,6 +360,7 @@ func (h *history) change(k watch.Key, old, now *wire.Object) {
 		c.Final = watchtest.Object(fmt.Sprintf("%s/%s@%d", k.Name, old.UID(), h.version))
 	}
 	h.p.push(c)
+
 	if now == nil {
 		delete(h.truth, k)
 		return
@@ -371,7 +409,7 @@ func (h *history) apply(e Event) {
 	}
 }
 
-// check checks the invariants of pending.
+// check checks the invariants of the eventList.
 func (h *history) check() {
 	p, n := h.p, 0
 	last := map[watch.Key]*entry{}
@@ -390,6 +428,7 @@ func (h *history) check() {
 		}
 		last[e.key] = e
 	}
+
 	if old != p.outdated {
 		h.t.Fatalf("%d bytes of old versions; old says %d", old, p.outdated)
 	}

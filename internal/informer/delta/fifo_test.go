@@ -19,6 +19,7 @@ func TestPop_blocksUntilSomethingIsPushed(t *testing.T) {
 			got <- describe(event)
 		}()
 		synctest.Wait()
+
 		q.Push(change("- > a@1"))
 		q.Wake()
 		if text := <-got; text != "ADDED - > a@1" {
@@ -40,6 +41,7 @@ func TestPush_doesNotWakeTheReader(t *testing.T) {
 		}
 		go pop()
 		synctest.Wait()
+
 		q.Wake() // has no effect on an empty queue
 		q.Push(change("- > a@1"))
 		q.Push(change("- > b@2"))
@@ -47,10 +49,12 @@ func TestPush_doesNotWakeTheReader(t *testing.T) {
 		if len(popped) != 0 {
 			t.Error("woken by Push")
 		}
+
 		q.Wake()
 		if text := <-popped; text != "ADDED - > a@1" {
 			t.Errorf("popped %s", text)
 		}
+
 		pop() // does not sleep
 		if text := <-popped; text != "ADDED - > b@2" {
 			t.Errorf("popped %s", text)
@@ -78,11 +82,13 @@ func TestClose_dropsEventsAndWakesTheReader(t *testing.T) {
 			done <- err
 		}()
 		synctest.Wait()
+
 		q.Close()
 		q.Close()
 		if err := <-done; !errors.Is(err, ErrClosed) {
 			t.Errorf("Pop = %v; want ErrClosed", err)
 		}
+
 		q.Push(change("- > a@1"))
 		q.Mark(nil)
 		if n := q.Len(); n != 0 {
