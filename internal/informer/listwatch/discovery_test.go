@@ -28,6 +28,7 @@ func (s *discoveryServer) roundTrip(r *http.Request) (*http.Response, error) {
 		const list = `{"kind":"DeploymentList","metadata":{"resourceVersion":"1"},"items":[]}`
 		return answer(s.listCode, wire.ContentTypeJSON, list), nil
 	}
+
 	if err := sleep.For(r.Context(), s.discoveryDelay); err != nil {
 		return nil, err
 	}
@@ -35,7 +36,8 @@ func (s *discoveryServer) roundTrip(r *http.Request) (*http.Response, error) {
 	return answer(s.discoveryCode, wire.ContentTypeJSON, resources), nil
 }
 
-// afterOneList runs a test with a required and an optional kind that have worked.
+// afterOneList runs a test for a required and for an optional kind, each after
+// one successful list.
 func afterOneList(t *testing.T, test func(*testing.T, *discoveryServer, *Source)) {
 	for _, isOptional := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -73,9 +75,13 @@ func TestSource_recoversWhileDiscoveryFails(t *testing.T) {
 func TestSource_learnsFromASlowDiscoveryThatAKindIsGone(t *testing.T) {
 	afterOneList(t, func(t *testing.T, server *discoveryServer, source *Source) {
 		*server = discoveryServer{listCode: 404, discoveryCode: 404, discoveryDelay: 15 * time.Second}
+
+		// The time limit for discovery starts at 5 s, and doubles whenever it is
+		// exceeded. These lists raise it above the delay.
 		for range 4 {
 			_ = listError(t.Context(), source)
 		}
+
 		for range 3 {
 			if err := listError(t.Context(), source); !errors.Is(err, protocol.ErrKindGone) {
 				t.Errorf("got %v; want that the kind is gone", err)

@@ -36,8 +36,10 @@ func TestStatus_hasTheRightErrorType(t *testing.T) {
 		{410, metav1.StatusReasonGone, "", "", watch.ErrorExpired},
 		{410, none, "", "", watch.ErrorExpired},
 		{200, metav1.StatusReasonExpired, "", "", watch.ErrorExpired},
-		{504, metav1.StatusReasonTimeout, "Timeout: Too large resource version: 9, current: 5", "ResourceVersionTooLarge", watch.ErrorTooLargeVersion},
-		{504, metav1.StatusReasonTimeout, "Timeout: Too large resource version: 9, current: 5", "", watch.ErrorTooLargeVersion},
+		{504, metav1.StatusReasonTimeout, "Timeout: Too large resource version: 9, current: 5",
+			"ResourceVersionTooLarge", watch.ErrorTooLargeVersion},
+		{504, metav1.StatusReasonTimeout, "Timeout: Too large resource version: 9, current: 5",
+			"", watch.ErrorTooLargeVersion},
 		{504, none, "Too large resource version: 9, current: 5", "", watch.ErrorTooLargeVersion},
 		{504, metav1.StatusReasonTimeout, "request did not complete", "", watch.ErrorUnavailable},
 		{500, none, "Too large resource version", "", watch.ErrorUnavailable},
@@ -67,6 +69,7 @@ func TestStatus_hasTheRightErrorType(t *testing.T) {
 		if tc.cause != "" {
 			status.Details = &metav1.StatusDetails{Causes: []metav1.StatusCause{{Type: tc.cause}}}
 		}
+
 		t.Run(fmt.Sprintf("%d %s %s", tc.code, tc.reason, tc.text), func(t *testing.T) {
 			both(t, func(t *testing.T, mediaType string) {
 				if tc.code >= 300 {
@@ -85,11 +88,13 @@ func checkAnswer(t *testing.T, mediaType string, status metav1.Status, want watc
 		w.WriteHeader(int(status.Code))
 		io.WriteString(w, failure(t, mediaType, status))
 	})
+
 	err := watchError(t, listError(t.Context(), New(client, podKind, Options{})))
 	if err.Type != want || err.Code != int(status.Code) {
 		t.Errorf("the list fails with %s, code %d; want %s", err.Type, err.Code, want)
 	}
-	if !strings.HasPrefix(err.Message, "list pods in all namespaces: ") || !strings.Contains(err.Message, status.Message) {
+	if !strings.HasPrefix(err.Message, "list pods in all namespaces: ") ||
+		!strings.Contains(err.Message, status.Message) {
 		t.Errorf("the message is %q; want the request and what the server said", err.Message)
 	}
 }
@@ -106,8 +111,10 @@ func checkErrorEvent(t *testing.T, mediaType string, status metav1.Status, want 
 		t.Fatal(err)
 	}
 	defer stream.Close()
+
 	event, err := stream.Next()
-	if err != nil || event.Type != protocol.EventError || event.Err.Type != want || event.Err.Code != int(status.Code) {
+	if err != nil || event.Type != protocol.EventError ||
+		event.Err.Type != want || event.Err.Code != int(status.Code) {
 		t.Errorf("the event is %+v, %v; want an ERROR that is %s", event, err, want)
 	}
 }
@@ -122,9 +129,13 @@ func TestWatch_quotesAnErrorEventWithoutAStatus(t *testing.T) {
 		if err != nil || event.Type != protocol.EventError || event.Err == nil {
 			t.Fatalf("the event is %+v, %v; want an ERROR", event, err)
 		}
+
 		const want = "watch pods in all namespaces: the server answered with an error and no reason: "
-		if event.Err.Type != watch.ErrorUnavailable || !strings.HasPrefix(event.Err.Message, want) || !strings.Contains(event.Err.Message, "strange") {
-			t.Errorf("the error is %s, %q; want unavailable, %q and the object", event.Err.Type, event.Err.Message, want)
+		if event.Err.Type != watch.ErrorUnavailable ||
+			!strings.HasPrefix(event.Err.Message, want) ||
+			!strings.Contains(event.Err.Message, "strange") {
+			t.Errorf("the error is %s, %q; want unavailable, %q and the object",
+				event.Err.Type, event.Err.Message, want)
 		}
 	})
 }
@@ -134,8 +145,11 @@ func TestForbidden_keepsTheServersMessage(t *testing.T) {
 	client := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", wire.ContentTypeJSON)
 		w.WriteHeader(http.StatusForbidden)
-		io.WriteString(w, failure(t, wire.ContentTypeJSON, metav1.Status{Code: 403, Reason: metav1.StatusReasonForbidden, Message: words}))
+		io.WriteString(w, failure(t, wire.ContentTypeJSON, metav1.Status{
+			Code: 403, Reason: metav1.StatusReasonForbidden, Message: words,
+		}))
 	})
+
 	err := listError(t.Context(), New(client, podKind, Options{Namespace: "default"}))
 	if got := watchError(t, err).Message; got != words {
 		t.Errorf("the message is %q; want %q", got, words)
@@ -170,6 +184,7 @@ func TestRetryAfter_isReadFromTheResponse(t *testing.T) {
 						Details: &metav1.StatusDetails{RetryAfterSeconds: tc.details},
 					}))
 				})
+
 				err := watchError(t, listError(t.Context(), New(client, podKind, Options{})))
 				if err.RetryAfter != tc.want || err.Type != watch.ErrorTooManyRequests {
 					t.Errorf("%s, wait %s; want %s", err.Type, err.RetryAfter, tc.want)
@@ -189,20 +204,27 @@ func TestList_quotesAResponseThatIsNotFromAnAPIServer(t *testing.T) {
 		kind        watch.ErrorType
 		want        string
 	}{
-		{"a proxy's page", 502, "text/html", "<html><head><Title>\n502 Bad  Gateway</title></head><body>…</body>", watch.ErrorUnavailable,
+		{"a proxy's page", 502, "text/html",
+			"<html><head><Title>\n502 Bad  Gateway</title></head><body>…</body>",
+			watch.ErrorUnavailable,
 			`list pods in all namespaces: the server answered 502 Bad Gateway: "502 Bad Gateway"`},
 		{"plain text", 503, "text/plain", "upstream connect error\n\x1b[31mreset\n", watch.ErrorUnavailable,
 			`list pods in all namespaces: the server answered 503 Service Unavailable: "upstream connect error \x1b[31mreset"`},
 		{"nothing", 500, "", "", watch.ErrorUnavailable,
 			`list pods in all namespaces: the server answered 500 Internal Server Error`},
-		{"a path that is not served", 404, "text/plain; charset=utf-8", "404 page not found\n", watch.ErrorNotFound,
+		{"a path that is not served", 404, "text/plain; charset=utf-8",
+			"404 page not found\n", watch.ErrorNotFound,
 			`list pods in all namespaces: the server could not find the requested resource`},
-		{"an unknown code", 599, "text/plain", "?", watch.ErrorUnavailable, `list pods in all namespaces: the server answered 599: "?"`},
+		{"an unknown code", 599, "text/plain", "?", watch.ErrorUnavailable,
+			`list pods in all namespaces: the server answered 599: "?"`},
 		{"a long text", 500, "text/plain", long, watch.ErrorUnavailable,
-			`list pods in all namespaces: the server answered 500 Internal Server Error: "` + long[:160] + `…"`},
-		{"a Status that does not end", 403, "application/json", `{"kind":"Status","message":"no`, watch.ErrorForbidden,
+			`list pods in all namespaces: the server answered 500 Internal Server Error: "` +
+				long[:160] + `…"`},
+		{"a Status that does not end", 403, "application/json", `{"kind":"Status","message":"no`,
+			watch.ErrorForbidden,
 			`list pods in all namespaces: the server answered 403 Forbidden: "{\"kind\":\"Status\",\"message\":\"no"`},
-		{"JSON that is no Status", 404, "application/json", `{"error":"no such cluster"}`, watch.ErrorNotFound,
+		{"JSON that is no Status", 404, "application/json", `{"error":"no such cluster"}`,
+			watch.ErrorNotFound,
 			`list pods in all namespaces: the server answered 404 Not Found: "{\"error\":\"no such cluster\"}"`},
 		{"a login page", 200, "text/html; charset=utf-8", "<title>Sign in</title>", watch.ErrorMalformed,
 			`list pods in all namespaces: the answer is text/html; charset=utf-8 and not an API object: "Sign in"`},
@@ -216,9 +238,11 @@ func TestList_quotesAResponseThatIsNotFromAnAPIServer(t *testing.T) {
 				w.WriteHeader(tc.code)
 				io.WriteString(w, tc.body)
 			})
+
 			err := watchError(t, listError(t.Context(), New(client, podKind, Options{})))
 			if err.Type != tc.kind || err.Message != tc.want || err.Code != tc.code {
-				t.Errorf("the error is %s, %d, %s; want %s, %s", err.Type, err.Code, err.Message, tc.kind, tc.want)
+				t.Errorf("the error is %s, %d, %s; want %s, %s",
+					err.Type, err.Code, err.Message, tc.kind, tc.want)
 			}
 		})
 	}
@@ -235,6 +259,7 @@ func TestList_limitsWhatItReadsOfAnErrorResponse(t *testing.T) {
 				}
 			}
 		})
+
 		err := watchError(t, listError(t.Context(), New(client, podKind, Options{})))
 		if len(err.Message) > 400 {
 			t.Errorf("%d: the message has %d bytes", code, len(err.Message))
@@ -243,6 +268,7 @@ func TestList_limitsWhatItReadsOfAnErrorResponse(t *testing.T) {
 }
 
 func TestSource_reportsNetworkErrorsAsUnavailableWithTheirCause(t *testing.T) {
+	// Closing a listener leaves an address that refuses connections.
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -250,6 +276,7 @@ func TestSource_reportsNetworkErrorsAsUnavailableWithTheirCause(t *testing.T) {
 	address := listener.Addr().String()
 	listener.Close()
 	secure := serve(t, nil).Config().Host // speaks plain HTTP
+
 	for _, tc := range []struct {
 		name  string
 		host  string
@@ -267,7 +294,8 @@ func TestSource_reportsNetworkErrorsAsUnavailableWithTheirCause(t *testing.T) {
 			if err.Type != watch.ErrorUnavailable || !tc.cause(err.Err) || err.Code != 0 {
 				t.Errorf("the error is %s, code %d, cause %v; want unavailable", err.Type, err.Code, err.Err)
 			}
-			if !strings.HasPrefix(err.Message, "list pods in all namespaces: ") || !strings.HasSuffix(err.Message, tc.want) {
+			if !strings.HasPrefix(err.Message, "list pods in all namespaces: ") ||
+				!strings.HasSuffix(err.Message, tc.want) {
 				t.Errorf("the message is %q; want the request, then %q", err.Message, tc.want)
 			}
 		})
@@ -290,18 +318,22 @@ func TestSource_followsARedirectOnlyOnTheSameHost(t *testing.T) {
 			http.Redirect(w, r, login.Config().Host+"/login?state=secret", http.StatusFound)
 		}
 	})
+
 	if err := listError(t.Context(), New(client, podKind, Options{Namespace: "near"})); err != io.EOF {
 		t.Errorf("a redirect on the host: %v; want a list", err)
 	}
+
 	for namespace, want := range map[string]string{
 		"loop": `list pods in namespace "loop": the server answered 302 Found: a redirect that is not followed, to /api/v1/namespaces/loop/pods`,
-		"far":  `list pods in namespace "far": the server answered 302 Found: a redirect that is not followed, to ` + login.Config().Host + "/login",
+		"far": `list pods in namespace "far": the server answered 302 Found: a redirect that is not followed, to ` +
+			login.Config().Host + "/login",
 	} {
 		err := watchError(t, listError(t.Context(), New(client, podKind, Options{Namespace: namespace})))
 		if err.Type != watch.ErrorUnavailable || err.Message != want {
 			t.Errorf("the error is %s, %q; want unavailable, %q", err.Type, err.Message, want)
 		}
 	}
+
 	if asked {
 		t.Error("credentials would have gone to another host")
 	}
@@ -322,10 +354,18 @@ func TestRequests_endWithoutAResponseInTime(t *testing.T) {
 		a.Body = silentBody{r}
 		return a, nil
 	}
-	for name, behaviour := range map[string]transport{"no headers": silent, "no end of a refusal": slowRefusal, "no end of a page": slowPage} {
+
+	for name, behaviour := range map[string]transport{
+		"no headers":          silent,
+		"no end of a refusal": slowRefusal,
+		"no end of a page":    slowPage,
+	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				for timeout, o := range map[time.Duration]kube.Options{2 * time.Minute: {}, 3 * time.Second: {ResponseTimeout: 3 * time.Second}} {
+				for timeout, o := range map[time.Duration]kube.Options{
+					2 * time.Minute: {},
+					3 * time.Second: {ResponseTimeout: 3 * time.Second},
+				} {
 					client := connect(t, &rest.Config{Host: "server.test", Transport: behaviour}, o)
 					start := time.Now()
 					err := watchError(t, listError(t.Context(), New(client, nodeKind, Options{})))
@@ -343,9 +383,14 @@ func TestRequests_endWithoutAResponseInTime(t *testing.T) {
 
 func TestList_namesAProxyThatRefuses(t *testing.T) {
 	proxy, _ := url.Parse("http://127.0.0.1:1")
-	client := connect(t, &rest.Config{Host: "http://server.test", Proxy: http.ProxyURL(proxy)}, kube.Options{})
+	client := connect(t, &rest.Config{
+		Host:  "http://server.test",
+		Proxy: http.ProxyURL(proxy),
+	}, kube.Options{})
+
 	_, err := New(client, podKind, Options{}).List(t.Context(), protocol.ListOptions{})
-	if e := watchError(t, err); !strings.Contains(e.Message, "no connection to the proxy: dial tcp 127.0.0.1:1: ") {
+	if e := watchError(t, err); !strings.Contains(e.Message,
+		"no connection to the proxy: dial tcp 127.0.0.1:1: ") {
 		t.Errorf("the error is %q; want the proxy named", e.Message)
 	}
 }

@@ -23,11 +23,15 @@ import (
 )
 
 func TestClient_worksWithoutEachOptionalPart(t *testing.T) {
-	for _, part := range []string{"protobuf", "apidiscovery", "limit=", "allowWatchBookmarks", "resourceVersionMatch"} {
+	for _, part := range []string{
+		"protobuf", "apidiscovery", "limit=", "allowWatchBookmarks", "resourceVersionMatch",
+	} {
 		for _, code := range []int{400, 403, 500, 502} {
 			t.Run(fmt.Sprint(part, code), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					config := harktest.StartWith(t, harktest.Options{InMemory: true, NoStreamingLists: true}).Config()
+					config := harktest.StartWith(t, harktest.Options{
+						InMemory: true, NoStreamingLists: true,
+					}).Config()
 					config.Wrap(func(next http.RoundTripper) http.RoundTripper {
 						return transport(func(r *http.Request) (*http.Response, error) {
 							if strings.Contains(r.URL.RawQuery+r.Header.Get("Accept"), part) {
@@ -36,6 +40,7 @@ func TestClient_worksWithoutEachOptionalPart(t *testing.T) {
 							return next.RoundTrip(r)
 						})
 					})
+
 					client := connect(t, config, kube.Options{})
 					kind, err := client.Resolve(t.Context(), "pods")
 					if err != nil {
@@ -44,6 +49,7 @@ func TestClient_worksWithoutEachOptionalPart(t *testing.T) {
 					pods := informer.New(New(client, kind, Options{}), informer.Options{})
 					ctx, cancel := context.WithCancel(t.Context())
 					go pods.Run(ctx)
+
 					time.Sleep(10 * time.Second)
 					if s := pods.Status().Reflector; s.Phase != reflector.PhaseWatching || s.Reason != nil {
 						t.Errorf("%s: %v", s.Phase, s.Reason)
@@ -70,13 +76,16 @@ func TestSource_fallbackEndsWithTheOutage(t *testing.T) {
 		for _, verb := range []string{"list", "watch"} {
 			synctest.Test(t, func(t *testing.T) {
 				var sent []string
-				source := New(connect(t, &rest.Config{Host: "server.test", Transport: transport(func(r *http.Request) (*http.Response, error) {
-					sent = append(sent, r.URL.RawQuery+" "+r.Header.Get("Accept"))
-					if len(sent) <= len(c.codes) {
-						return answer(c.codes[len(sent)-1], acceptJSON, ""), nil
-					}
-					return answer(200, acceptJSON, ""), nil
-				})}, kube.Options{}), podKind, Options{MetadataOnly: c.metadata})
+				source := New(connect(t, &rest.Config{
+					Host: "server.test",
+					Transport: transport(func(r *http.Request) (*http.Response, error) {
+						sent = append(sent, r.URL.RawQuery+" "+r.Header.Get("Accept"))
+						if len(sent) <= len(c.codes) {
+							return answer(c.codes[len(sent)-1], acceptJSON, ""), nil
+						}
+						return answer(200, acceptJSON, ""), nil
+					}),
+				}, kube.Options{}), podKind, Options{MetadataOnly: c.metadata})
 
 				for range 3 {
 					time.Sleep(c.wait)
@@ -86,7 +95,12 @@ func TestSource_fallbackEndsWithTheOutage(t *testing.T) {
 						stream.Close()
 					}
 				}
-				if sent[len(sent)-1] != sent[0] || c.codes[0] == 503 && !strings.Contains(sent[2], metadataKind) {
+
+				// The last request must be a full one again, like the first. A 503 is
+				// likely an outage, so even the plain third request must ask only for
+				// metadata.
+				if sent[len(sent)-1] != sent[0] ||
+					c.codes[0] == 503 && !strings.Contains(sent[2], metadataKind) {
 					t.Errorf("%s after %v:\n%s", verb, c.codes, strings.Join(sent, "\n"))
 				}
 			})
@@ -100,7 +114,13 @@ func TestLookup_believesA404OnlyIfDiscoveryAgrees(t *testing.T) {
 		kind    kube.Kind
 		refused string
 		gone    bool
-	}{{podKind, "/pods", false}, {definitionKind, "/customresource", false}, {widgetKind, "/", false}, {widgetKind, "/apis", false}, {widgetKind, "/widgets", true}} {
+	}{
+		{podKind, "/pods", false},
+		{definitionKind, "/customresource", false},
+		{widgetKind, "/", false},
+		{widgetKind, "/apis", false},
+		{widgetKind, "/widgets", true},
+	} {
 		config := server.Config()
 		config.Wrap(func(next http.RoundTripper) http.RoundTripper {
 			return transport(func(r *http.Request) (*http.Response, error) {
@@ -110,7 +130,9 @@ func TestLookup_believesA404OnlyIfDiscoveryAgrees(t *testing.T) {
 				return next.RoundTrip(r)
 			})
 		})
-		_, _, err := New(connect(t, config, kube.Options{}), c.kind, Options{}).Lookup(t.Context(), watch.Key{Name: "a"})
+
+		_, _, err := New(connect(t, config, kube.Options{}), c.kind, Options{}).
+			Lookup(t.Context(), watch.Key{Name: "a"})
 		if (err == nil) != c.gone {
 			t.Errorf("%s with 404 for %s: %v", c.kind, c.refused, err)
 		}
@@ -123,12 +145,16 @@ func TestDecode_setsTheKindOfAnOwnStruct(t *testing.T) {
 	if !o.MetadataOnly {
 		t.Error("For has cleared MetadataOnly")
 	}
-	listed, _ := items(t, New(connect(t, &rest.Config{Host: "server.test", Transport: transport(func(*http.Request) (*http.Response, error) {
-		return answer(200, acceptJSON, `{"metadata":{},"items":[{"metadata":{"name":"a"}}]}`), nil
-	})}, kube.Options{}), podKind, o),
 
+	listed, _ := items(t, New(connect(t, &rest.Config{
+		Host: "server.test",
+		Transport: transport(func(*http.Request) (*http.Response, error) {
+			return answer(200, acceptJSON, `{"metadata":{},"items":[{"metadata":{"name":"a"}}]}`), nil
+		}),
+	}, kube.Options{}), podKind, o),
 		protocol.ListOptions{})
-	if err := codec.Decode(podKind.GVK, listed[0], &own); err != nil || own.GroupVersionKind() != podKind.GVK {
+	if err := codec.Decode(podKind.GVK, listed[0], &own); err != nil ||
+		own.GroupVersionKind() != podKind.GVK {
 		t.Errorf("Decode = %+v, %v", own, err)
 	}
 }
@@ -139,6 +165,7 @@ func TestSource_followsABuiltInKindToItsServedVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	removed.GVR.Version, removed.GVK.Version = "v1beta2", "v1beta2"
 	source := New(client, removed, Options{AnyVersion: true})
 	items(t, source, protocol.ListOptions{})
@@ -159,13 +186,18 @@ func TestStatus_hasAReasonUntilAnUnreadableObjectIsRead(t *testing.T) {
 				return next.RoundTrip(r)
 			})
 		})
+
 		pods := informer.New(New(connect(t, config, kube.Options{}), podKind, Options{}), informer.Options{})
 		go pods.Run(t.Context())
+
 		for time.Sleep(time.Second); time.Now().Before(repair); time.Sleep(time.Second) {
 			if pods.Status().Reflector.Reason == nil {
 				t.Fatalf("no reason %s before the repair", time.Until(repair))
 			}
 		}
+
+		// The pause between lists that are repeated for an unreadable object grows
+		// to at most ten minutes.
 		time.Sleep(10 * time.Minute)
 		if reason := pods.Status().Reflector.Reason; reason != nil {
 			t.Errorf("after the repair: %v", reason)

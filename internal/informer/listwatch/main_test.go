@@ -31,15 +31,18 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var (
 	podKind = kube.Kind{
-		GVR: corev1.SchemeGroupVersion.WithResource("pods"), GVK: corev1.SchemeGroupVersion.WithKind("Pod"),
+		GVR:      corev1.SchemeGroupVersion.WithResource("pods"),
+		GVK:      corev1.SchemeGroupVersion.WithKind("Pod"),
 		Singular: "pod", Namespaced: true, Protobuf: true, Watchable: true,
 	}
 	nodeKind = kube.Kind{
-		GVR: corev1.SchemeGroupVersion.WithResource("nodes"), GVK: corev1.SchemeGroupVersion.WithKind("Node"),
+		GVR:      corev1.SchemeGroupVersion.WithResource("nodes"),
+		GVK:      corev1.SchemeGroupVersion.WithKind("Node"),
 		Singular: "node", Protobuf: true, Watchable: true,
 	}
 	deploymentKind = kube.Kind{
-		GVR: appsv1.SchemeGroupVersion.WithResource("deployments"), GVK: appsv1.SchemeGroupVersion.WithKind("Deployment"),
+		GVR:      appsv1.SchemeGroupVersion.WithResource("deployments"),
+		GVK:      appsv1.SchemeGroupVersion.WithKind("Deployment"),
 		Singular: "deployment", Namespaced: true, Protobuf: true, Watchable: true,
 	}
 	widgetKind = kube.Kind{
@@ -95,6 +98,7 @@ func items(t testing.TB, source protocol.Source, o protocol.ListOptions) ([]*wir
 		t.Fatal(err)
 	}
 	defer list.Close()
+
 	var all []*wire.Object
 	for {
 		object, err := list.Next()
@@ -116,6 +120,7 @@ func listError(ctx context.Context, source protocol.Source) error {
 		return err
 	}
 	defer list.Close()
+
 	for {
 		if _, err := list.Next(); err != nil {
 			return err
@@ -143,7 +148,10 @@ func pod(name, version string) *corev1.Pod {
 				FieldsV1: metav1.NewFieldsV1(`{"f:metadata":{}}`),
 			}},
 		},
-		Spec:   corev1.PodSpec{NodeName: "node-1", Containers: []corev1.Container{{Name: "c", Image: "nginx:1.27"}}},
+		Spec: corev1.PodSpec{
+			NodeName:   "node-1",
+			Containers: []corev1.Container{{Name: "c", Image: "nginx:1.27"}},
+		},
 		Status: corev1.PodStatus{Phase: corev1.PodRunning},
 	}
 }
@@ -170,12 +178,19 @@ func encode(t testing.TB, mediaType string, object runtime.Object) []byte {
 }
 
 // writeEvent writes one frame of a watch as the API server does.
-func writeEvent(t testing.TB, w io.Writer, mediaType string, event apiwatch.EventType, object runtime.Object) {
+func writeEvent(
+	t testing.TB, w io.Writer, mediaType string, event apiwatch.EventType, object runtime.Object,
+) {
 	t.Helper()
 	info := serializer(t, mediaType)
-	frames := streaming.NewEncoder(info.StreamSerializer.Framer.NewFrameWriter(w), info.StreamSerializer.Serializer)
+	frames := streaming.NewEncoder(
+		info.StreamSerializer.Framer.NewFrameWriter(w), info.StreamSerializer.Serializer,
+	)
 	embedded := scheme.Codecs.EncoderForVersion(info.Serializer, corev1.SchemeGroupVersion)
-	if err := restwatch.NewEncoder(frames, embedded).Encode(&apiwatch.Event{Type: event, Object: object}); err != nil {
+
+	if err := restwatch.NewEncoder(frames, embedded).Encode(&apiwatch.Event{
+		Type: event, Object: object,
+	}); err != nil {
 		t.Error(err) // Fatal is not allowed in this goroutine
 	}
 }
@@ -197,17 +212,26 @@ func failure(t testing.TB, mediaType string, status metav1.Status) string {
 }
 
 var definitionKind = kube.Kind{
-	GVR:      schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"},
-	GVK:      schema.GroupVersionKind{Group: "apiextensions.k8s.io", Version: "v1", Kind: "CustomResourceDefinition"},
+	GVR: schema.GroupVersionResource{
+		Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions",
+	},
+	GVK: schema.GroupVersionKind{
+		Group: "apiextensions.k8s.io", Version: "v1", Kind: "CustomResourceDefinition",
+	},
 	Singular: "customresourcedefinition", Watchable: true,
 }
 
 // widgetDefinition defines widgetKind, and a version v2 as well.
 func widgetDefinition(servesV1 bool) *unstructured.Unstructured {
 	version := func(name string, served bool) any {
-		return map[string]any{"name": name, "served": served, "storage": name == "v2",
-			"schema": map[string]any{"openAPIV3Schema": map[string]any{"type": "object"}}}
+		return map[string]any{
+			"name":    name,
+			"served":  served,
+			"storage": name == "v2",
+			"schema":  map[string]any{"openAPIV3Schema": map[string]any{"type": "object"}},
+		}
 	}
+
 	return &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
 		"metadata": map[string]any{"name": "widgets.example.com"},

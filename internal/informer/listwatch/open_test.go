@@ -32,11 +32,16 @@ func (silentBody) Close() error { return nil }
 
 func TestWatch_mayBeQuietForLongerThanTheRequestTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		client := connect(t, &rest.Config{Host: "server.test", Timeout: 3 * time.Second, Transport: transport(func(r *http.Request) (*http.Response, error) {
-			a := answer(http.StatusOK, "application/json;stream=watch", "")
-			a.Body = silentBody{r}
-			return a, nil
-		})}, kube.Options{})
+		client := connect(t, &rest.Config{
+			Host:    "server.test",
+			Timeout: 3 * time.Second,
+			Transport: transport(func(r *http.Request) (*http.Response, error) {
+				a := answer(http.StatusOK, "application/json;stream=watch", "")
+				a.Body = silentBody{r}
+				return a, nil
+			}),
+		}, kube.Options{})
+
 		ctx, cancel := context.WithTimeoutCause(t.Context(), time.Hour, errors.New("an hour is over"))
 		defer cancel()
 		stream, err := New(client, podKind, Options{}).Watch(ctx, protocol.WatchOptions{})
@@ -44,19 +49,26 @@ func TestWatch_mayBeQuietForLongerThanTheRequestTimeout(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer stream.Close()
+
 		start := time.Now()
 		if _, err := stream.Next(); err != context.Cause(ctx) || time.Since(start) != time.Hour {
-			t.Errorf("Next ended after %s with %v; want the cause of ctx, unwrapped, after an hour", time.Since(start), err)
+			t.Errorf("Next ended after %s with %v; want the cause of ctx, unwrapped, after an hour",
+				time.Since(start), err)
 		}
 	})
 }
 
 func TestList_needsAResponseWithinTheConfiguredTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		client := connect(t, &rest.Config{Host: "server.test", Timeout: 3 * time.Second, Transport: transport(func(r *http.Request) (*http.Response, error) {
-			<-r.Context().Done()
-			return nil, r.Context().Err()
-		})}, kube.Options{})
+		client := connect(t, &rest.Config{
+			Host:    "server.test",
+			Timeout: 3 * time.Second,
+			Transport: transport(func(r *http.Request) (*http.Response, error) {
+				<-r.Context().Done()
+				return nil, r.Context().Err()
+			}),
+		}, kube.Options{})
+
 		start := time.Now()
 		listError(t.Context(), New(client, podKind, Options{}))
 		if waited := time.Since(start); waited != 3*time.Second {
@@ -71,6 +83,7 @@ func TestSource_returnsTheCauseOfAnEndedContext(t *testing.T) {
 		<-r.Context().Done()
 		return nil, r.Context().Err()
 	})
+
 	t.Run("before the answer", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancelCause(t.Context())
@@ -84,14 +97,21 @@ func TestSource_returnsTheCauseOfAnEndedContext(t *testing.T) {
 			}
 		})
 	})
+
 	t.Run("in the queue of the rate limit", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancelCause(t.Context())
-			client := connect(t, &rest.Config{Host: "server.test", QPS: 0.001, Burst: 1, Transport: transport(func(*http.Request) (*http.Response, error) {
-				return answer(http.StatusNotFound, "text/plain", ""), nil
-			})}, kube.Options{})
+			client := connect(t, &rest.Config{
+				Host:  "server.test",
+				QPS:   0.001,
+				Burst: 1,
+				Transport: transport(func(*http.Request) (*http.Response, error) {
+					return answer(http.StatusNotFound, "text/plain", ""), nil
+				}),
+			}, kube.Options{})
 			source := New(client, podKind, Options{})
 			watchError(t, listError(ctx, source)) // takes the only token
+
 			go func() {
 				time.Sleep(time.Second)
 				cancel(stop)
@@ -124,6 +144,7 @@ func TestRequests_followTheConfiguredRateLimit(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				start := time.Now()
 				for range 12 {
 					watchError(t, listError(t.Context(), New(client, podKind, Options{})))
@@ -138,11 +159,18 @@ func TestRequests_followTheConfiguredRateLimit(t *testing.T) {
 
 func TestRequests_failIfTheRateLimitExceedsTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		client := connect(t, &rest.Config{Host: "server.test", QPS: 0.001, Burst: 1, Transport: transport(func(*http.Request) (*http.Response, error) {
-			return answer(http.StatusNotFound, "text/plain", ""), nil
-		})}, kube.Options{})
+		client := connect(t, &rest.Config{
+			Host:  "server.test",
+			QPS:   0.001,
+			Burst: 1,
+			Transport: transport(func(*http.Request) (*http.Response, error) {
+				return answer(http.StatusNotFound, "text/plain", ""), nil
+			}),
+		}, kube.Options{})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
+
+		// The first list takes the only token, and the next token is 1,000 s away.
 		source := New(client, podKind, Options{})
 		listError(ctx, source)
 		if err := watchError(t, listError(ctx, source)); err.Type != watch.ErrorUnavailable {
@@ -173,11 +201,15 @@ func TestList_alwaysClosesTheBody(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			body := &closeCounter{Reader: answer(0, "", tc.body).Body}
-			client := connect(t, &rest.Config{Host: "server.test", Transport: transport(func(*http.Request) (*http.Response, error) {
-				a := answer(tc.code, tc.contentType, "")
-				a.Body = body
-				return a, nil
-			})}, kube.Options{})
+			client := connect(t, &rest.Config{
+				Host: "server.test",
+				Transport: transport(func(*http.Request) (*http.Response, error) {
+					a := answer(tc.code, tc.contentType, "")
+					a.Body = body
+					return a, nil
+				}),
+			}, kube.Options{})
+
 			list, err := New(client, podKind, Options{}).List(t.Context(), protocol.ListOptions{})
 			for err == nil {
 				_, err = list.Next()
@@ -185,6 +217,7 @@ func TestList_alwaysClosesTheBody(t *testing.T) {
 			if body.closed != 1 {
 				t.Errorf("after %v the body was closed %d times; want once", err, body.closed)
 			}
+
 			if list != nil {
 				list.Close()
 				if _, again := list.Next(); again != err || body.closed != 1 {
@@ -195,18 +228,24 @@ func TestList_alwaysClosesTheBody(t *testing.T) {
 	}
 }
 
+// The response arrives just when the timeout has canceled the request.
 func TestRequests_rejectAResponseAtTheTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		body := &closeCounter{Reader: answer(0, "", "{}").Body}
-		client := connect(t, &rest.Config{Host: "server.test", Transport: transport(func(r *http.Request) (*http.Response, error) {
-			<-r.Context().Done()
-			a := answer(http.StatusOK, wire.ContentTypeJSON, "")
-			a.Body = body
-			return a, nil
-		})}, kube.Options{})
+		client := connect(t, &rest.Config{
+			Host: "server.test",
+			Transport: transport(func(r *http.Request) (*http.Response, error) {
+				<-r.Context().Done()
+				a := answer(http.StatusOK, wire.ContentTypeJSON, "")
+				a.Body = body
+				return a, nil
+			}),
+		}, kube.Options{})
+
 		stream, err := New(client, podKind, Options{}).Watch(t.Context(), protocol.WatchOptions{})
 		if stream != nil || watchError(t, err).Type != watch.ErrorUnavailable || body.closed != 1 {
-			t.Errorf("Watch = %v, %v, body closed %d times; want no stream, unavailable, once", stream, err, body.closed)
+			t.Errorf("Watch = %v, %v, body closed %d times; want no stream, unavailable, once",
+				stream, err, body.closed)
 		}
 	})
 }
@@ -223,15 +262,21 @@ func (w *warnings) HandleWarningHeaderWithContext(_ context.Context, _ int, _ st
 func TestSource_passesWarningsOfTheServerToTheHandler(t *testing.T) {
 	var plain, contextual warnings
 	logger := ktesting.NewLogger(t, ktesting.NewConfig(ktesting.BufferLogs(true)))
-	for _, config := range []*rest.Config{{WarningHandler: &plain}, {WarningHandlerWithContext: &contextual}, {}} {
+	for _, config := range []*rest.Config{
+		{WarningHandler: &plain},
+		{WarningHandlerWithContext: &contextual},
+		{},
+	} {
 		config.Host = "server.test"
 		config.Transport = transport(func(*http.Request) (*http.Response, error) {
 			a := answer(http.StatusNotFound, "text/plain", "")
 			a.Header.Set("Warning", `299 - "v1 ComponentStatus is deprecated"`)
 			return a, nil
 		})
-		listError(klog.NewContext(t.Context(), logger), New(connect(t, config, kube.Options{}), podKind, Options{}))
+		listError(klog.NewContext(t.Context(), logger),
+			New(connect(t, config, kube.Options{}), podKind, Options{}))
 	}
+
 	want := warnings{"v1 ComponentStatus is deprecated"}
 	if log := logger.GetSink().(ktesting.Underlier).GetBuffer().Data(); len(log) != 1 {
 		t.Errorf("without a handler the log has %v; want the warning", log)
@@ -242,15 +287,24 @@ func TestSource_passesWarningsOfTheServerToTheHandler(t *testing.T) {
 }
 
 func TestRequests_haveAUserAgent(t *testing.T) {
-	for configured, want := range map[string]string{"": rest.DefaultKubernetesUserAgent(), "shop/1": "shop/1"} {
+	for configured, want := range map[string]string{
+		"":       rest.DefaultKubernetesUserAgent(),
+		"shop/1": "shop/1",
+	} {
 		var got string
-		client := connect(t, &rest.Config{Host: "server.test", UserAgent: configured, BearerToken: "t", Transport: transport(func(r *http.Request) (*http.Response, error) {
-			got = r.Header.Get("User-Agent")
-			if r.Header.Get("Authorization") != "Bearer t" {
-				t.Error("the token of the configuration was not sent")
-			}
-			return answer(http.StatusNotFound, "text/plain", ""), nil
-		})}, kube.Options{})
+		client := connect(t, &rest.Config{
+			Host:        "server.test",
+			UserAgent:   configured,
+			BearerToken: "t",
+			Transport: transport(func(r *http.Request) (*http.Response, error) {
+				got = r.Header.Get("User-Agent")
+				if r.Header.Get("Authorization") != "Bearer t" {
+					t.Error("the token of the configuration was not sent")
+				}
+				return answer(http.StatusNotFound, "text/plain", ""), nil
+			}),
+		}, kube.Options{})
+
 		listError(t.Context(), New(client, podKind, Options{}))
 		if got != want {
 			t.Errorf("User-Agent is %q; want %q", got, want)

@@ -41,8 +41,12 @@ func create(t testing.TB, server *harktest.Server, objects ...harktest.Object) {
 
 func newPod(name string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{"app": name}},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "nginx:1.27"}}},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "default",
+			Name:      name,
+			Labels:    map[string]string{"app": name},
+		},
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "nginx:1.27"}}},
 	}
 }
 
@@ -57,11 +61,16 @@ func mustResolve(t testing.TB, client *kube.Client, arg string) kube.Kind {
 
 func TestResolve_findsKindsByAggregatedDiscovery(t *testing.T) {
 	server, client := apiOf(t, harktest.Options{})
-	for arg, want := range map[string]kube.Kind{"po": podKind, "nodes": nodeKind, "Deployment.v1.apps": deploymentKind} {
+	for arg, want := range map[string]kube.Kind{
+		"po":                 podKind,
+		"nodes":              nodeKind,
+		"Deployment.v1.apps": deploymentKind,
+	} {
 		if got := mustResolve(t, client, arg); got != want {
 			t.Errorf("Resolve(%q) = %+v; want %+v", arg, got, want)
 		}
 	}
+
 	server.ForgetRequests()
 	mustResolve(t, client, "rs")
 	if n := len(server.Requests()); n != 0 {
@@ -75,7 +84,11 @@ func TestSource_readsAKindOnceItIsDefined(t *testing.T) {
 		if _, err := client.Resolve(t.Context(), "widgets"); err == nil {
 			t.Fatal("widgets are there before their definition")
 		}
-		if err := server.Register(harktest.Kind{GroupVersionKind: widgetKind.GVK, ShortNames: []string{"wd"}}); err != nil {
+
+		if err := server.Register(harktest.Kind{
+			GroupVersionKind: widgetKind.GVK,
+			ShortNames:       []string{"wd"},
+		}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Second) // the default of RediscoverInterval
@@ -83,17 +96,20 @@ func TestSource_readsAKindOnceItIsDefined(t *testing.T) {
 		if kind != widgetKind {
 			t.Errorf("Resolve = %+v; want %+v", kind, widgetKind)
 		}
+
 		widget := &unstructured.Unstructured{Object: map[string]any{"spec": map[string]any{"size": int64(3)}}}
 		widget.SetGroupVersionKind(kind.GVK)
 		widget.SetNamespace("default")
 		widget.SetName("w")
 		create(t, server, widget)
+
 		all, _ := items(t, New(client, kind, Options{}), protocol.ListOptions{})
 		got := &unstructured.Unstructured{}
 		if err := codec.Decode(kind.GVK, all[0], got); err != nil {
 			t.Fatal(err)
 		}
-		if size, _, _ := unstructured.NestedInt64(got.Object, "spec", "size"); size != 3 || got.GetKind() != "Widget" {
+		if size, _, _ := unstructured.NestedInt64(got.Object, "spec", "size"); size != 3 ||
+			got.GetKind() != "Widget" {
 			t.Errorf("the widget is %v; want size 3", got.Object)
 		}
 	})
@@ -124,22 +140,35 @@ func TestWatch_readsAStreamingListOverEveryProtocol(t *testing.T) {
 				server, client := apiOf(t, o)
 				a, b := newPod("a"), newPod("b")
 				create(t, server, a, b)
+
 				source := New(client, podKind, Options{Namespace: "default", JSON: encoding == wire.JSON})
-				stream, err := source.Watch(t.Context(), protocol.WatchOptions{SendInitialEvents: true, Timeout: time.Hour})
+				stream, err := source.Watch(t.Context(),
+					protocol.WatchOptions{SendInitialEvents: true, Timeout: time.Hour})
 				if err != nil {
 					t.Fatal(err)
 				}
 				defer stream.Close()
 				got := script(t, stream, 3)
-				if err := server.ChangeStatus(t.Context(), a, func() { a.Status.Phase = corev1.PodRunning }); err != nil {
+
+				if err := server.ChangeStatus(t.Context(), a, func() {
+					a.Status.Phase = corev1.PodRunning
+				}); err != nil {
 					t.Fatal(err)
 				}
 				now := int64(0)
-				if err := server.Delete(t.Context(), b, metav1.DeleteOptions{GracePeriodSeconds: &now}); err != nil {
+				if err := server.Delete(t.Context(), b,
+					metav1.DeleteOptions{GracePeriodSeconds: &now}); err != nil {
 					t.Fatal(err)
 				}
 				got = append(got, script(t, stream, 2)...)
-				want := []string{"ADDED default/a", "ADDED default/b", "BOOKMARK end=true", "MODIFIED default/a", "DELETED default/b"}
+
+				want := []string{
+					"ADDED default/a",
+					"ADDED default/b",
+					"BOOKMARK end=true",
+					"MODIFIED default/a",
+					"DELETED default/b",
+				}
 				if diff := cmp.Diff(got, want); diff != "" {
 					t.Errorf("the stream is (-got +want):\n%s", diff)
 				}
@@ -163,6 +192,7 @@ func TestList_leavesSelectorsToTheServer(t *testing.T) {
 			t.Errorf("%+v: %d pods; want %d", tc.options, len(got), tc.want)
 		}
 	}
+
 	err := watchError(t, listError(t.Context(), New(client, podKind, Options{LabelSelector: "a in ("})))
 	if err.Type != watch.ErrorInvalid {
 		t.Errorf("a selector that does not parse: %s (%v); want invalid", err.Type, err)
@@ -174,6 +204,7 @@ func TestList_readsPagesToTheEnd(t *testing.T) {
 	for i := range 7 {
 		create(t, server, newPod(fmt.Sprintf("p%d", i)))
 	}
+
 	source := New(client, podKind, Options{})
 	var names []string
 	o := protocol.ListOptions{Limit: 3}
@@ -187,6 +218,7 @@ func TestList_readsPagesToTheEnd(t *testing.T) {
 			break
 		}
 	}
+
 	if diff := cmp.Diff(names, []string{"p0", "p1", "p2", "p3", "p4", "p5", "p6"}); diff != "" {
 		t.Errorf("the pages hold (-got +want):\n%s", diff)
 	}
@@ -200,6 +232,7 @@ func TestList_readsALongListWithAndWithoutCompression(t *testing.T) {
 			p.Annotations = map[string]string{"note": strings.Repeat("x", 1000)}
 			create(t, server, p)
 		}
+
 		config := server.Config()
 		config.DisableCompression = plain
 		client := connect(t, config, kube.Options{})
@@ -212,6 +245,9 @@ func TestList_readsALongListWithAndWithoutCompression(t *testing.T) {
 func TestSource_classifiesVersionsThatTheServerCannotServe(t *testing.T) {
 	server, client := apiOf(t, harktest.Options{})
 	create(t, server, newPod("a"), newPod("b"))
+
+	// Read a first page for its continue token, which the compaction then makes
+	// too old.
 	source := New(client, podKind, Options{})
 	list, err := source.List(t.Context(), protocol.ListOptions{Limit: 1})
 	if err != nil {
@@ -223,18 +259,22 @@ func TestSource_classifiesVersionsThatTheServerCannotServe(t *testing.T) {
 	}
 	create(t, server, newPod("c"))
 	server.Compact()
+
 	checkRefused := func(name string, err error, want watch.ErrorType) {
 		t.Helper()
 		if e := watchError(t, err); e.Type != want {
 			t.Errorf("%s: %s (%v); want %s", name, e.Type, e, want)
 		}
 	}
+
 	_, token := list.Meta()
 	_, err = source.List(t.Context(), protocol.ListOptions{Continue: token, Limit: 1})
 	checkRefused("a token that is too old", err, watch.ErrorExpired)
+
 	_, err = source.List(t.Context(), protocol.ListOptions{ResourceVersion: "1000000"})
 	checkRefused("a version that is too large", err, watch.ErrorTooLargeVersion)
 
+	// A server may refuse the request, or accept it and send an ERROR event.
 	stream, err := source.Watch(t.Context(), protocol.WatchOptions{ResourceVersion: "1"})
 	if err == nil {
 		defer stream.Close()
@@ -255,7 +295,12 @@ func TestSource_classifiesFaultsOfTheServer(t *testing.T) {
 	}{
 		{"forbidden", harktest.Fault{Code: 403}, watch.ErrorForbidden},
 		{"unauthorized", harktest.Fault{Code: 401}, watch.ErrorUnauthorized},
-		{"too many requests", harktest.Fault{Code: 429, RetryAfter: 7 * time.Second}, watch.ErrorTooManyRequests},
+		{
+			"too many requests",
+
+			harktest.Fault{Code: 429, RetryAfter: 7 * time.Second},
+			watch.ErrorTooManyRequests,
+		},
 		{"an internal error", harktest.Fault{Code: 500}, watch.ErrorUnavailable},
 		{"no answer at all", harktest.Fault{Refuse: true}, watch.ErrorUnavailable},
 		{"a cut within the body", harktest.Fault{CutAfterBytes: 40}, watch.ErrorUnavailable},
@@ -265,9 +310,11 @@ func TestSource_classifiesFaultsOfTheServer(t *testing.T) {
 			create(t, server, newPod("a"))
 			tc.fault.Verb, tc.fault.Resource = "list", "pods"
 			defer server.Inject(tc.fault)()
+
 			err := watchError(t, listError(t.Context(), New(client, podKind, Options{})))
 			if err.Type != tc.want || err.RetryAfter != tc.fault.RetryAfter {
-				t.Errorf("%s, wait %s (%v); want %s, %s", err.Type, err.RetryAfter, err, tc.want, tc.fault.RetryAfter)
+				t.Errorf("%s, wait %s (%v); want %s, %s",
+					err.Type, err.RetryAfter, err, tc.want, tc.fault.RetryAfter)
 			}
 		})
 	}
@@ -280,8 +327,23 @@ func TestWatch_classifiesFaultsWithinTheStream(t *testing.T) {
 		want  watch.ErrorType
 	}{
 		{"a cut within an event", harktest.Fault{AfterEvents: 1, CutEvent: true}, watch.ErrorUnavailable},
-		{"an object that does not decode", harktest.Fault{AfterEvents: 1, MalformedEvent: true}, watch.ErrorBadObject},
-		{"an expired version, as an event", harktest.Fault{AfterEvents: 1, EventError: true, Code: 410, Reason: metav1.StatusReasonExpired}, watch.ErrorExpired},
+		{
+			"an object that does not decode",
+
+			harktest.Fault{AfterEvents: 1, MalformedEvent: true},
+			watch.ErrorBadObject,
+		},
+		{
+			"an expired version, as an event",
+
+			harktest.Fault{
+				AfterEvents: 1,
+				EventError:  true,
+				Code:        410,
+				Reason:      metav1.StatusReasonExpired,
+			},
+			watch.ErrorExpired,
+		},
 	} {
 		for _, encoding := range []wire.Encoding{wire.Protobuf, wire.JSON} {
 			t.Run(tc.name+" "+encoding.String(), func(t *testing.T) {
@@ -289,14 +351,18 @@ func TestWatch_classifiesFaultsWithinTheStream(t *testing.T) {
 				create(t, server, newPod("a"), newPod("b"), newPod("c"))
 				tc.fault.Verb = "watch"
 				defer server.Inject(tc.fault)()
-				stream, err := New(client, podKind, Options{JSON: encoding == wire.JSON}).Watch(t.Context(), protocol.WatchOptions{SendInitialEvents: true})
+
+				stream, err := New(client, podKind, Options{JSON: encoding == wire.JSON}).
+					Watch(t.Context(), protocol.WatchOptions{SendInitialEvents: true})
 				if err != nil {
 					t.Fatal(err)
 				}
 				defer stream.Close()
+
 				if event, err := stream.Next(); err != nil || event.Object.Key().Name != "a" {
 					t.Fatalf("the first event is %+v, %v; want a", event, err)
 				}
+
 				event, err := stream.Next()
 				if event.Err != nil {
 					err = event.Err
@@ -304,6 +370,8 @@ func TestWatch_classifiesFaultsWithinTheStream(t *testing.T) {
 				if e := watchError(t, err); e.Type != tc.want {
 					t.Errorf("%s (%v); want %s", e.Type, e, tc.want)
 				}
+
+				// Only a bad object leaves the rest of the stream readable.
 				if tc.want == watch.ErrorBadObject {
 					if event, err := stream.Next(); err != nil || event.Object.Key().Name != "c" {
 						t.Errorf("the event after it is %+v, %v; want c", event, err)
@@ -321,6 +389,7 @@ func TestList_reportsARefusedConnectionAsUnavailable(t *testing.T) {
 	if err.Type != watch.ErrorUnavailable || !strings.Contains(err.Message, "was refused") {
 		t.Errorf("%s, %q; want unavailable, and that it was refused", err.Type, err.Message)
 	}
+
 	if err := up(); err != nil {
 		t.Fatal(err)
 	}
@@ -333,6 +402,7 @@ func TestList_timesOutOnASilentServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, client := apiOf(t, harktest.Options{InMemory: true})
 		defer server.Inject(harktest.Fault{Verb: "list", Silent: true})()
+
 		start := time.Now()
 		err := watchError(t, listError(t.Context(), New(client, podKind, Options{})))
 		if err.Type != watch.ErrorUnavailable || time.Since(start) != 2*time.Minute {
@@ -341,7 +411,8 @@ func TestList_timesOutOnASilentServer(t *testing.T) {
 	})
 }
 
-// TestSource_givesTheSameObjectsInBothEncodings compares decoded objects with those of client-go's dynamic client.
+// TestSource_givesTheSameObjectsInBothEncodings compares decoded objects with
+// those of client-go's dynamic client.
 func TestSource_givesTheSameObjectsInBothEncodings(t *testing.T) {
 	server, client := apiOf(t, harktest.Options{TrackManagedFields: true})
 	one := int32(1)
@@ -350,23 +421,36 @@ func TestSource_givesTheSameObjectsInBothEncodings(t *testing.T) {
 		Spec: appsv1.DeploymentSpec{
 			Replicas: &one,
 			Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}},
-			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app": "web"}}, Spec: newPod("x").Spec},
+			Template: corev1.PodTemplateSpec{
+				ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app": "web"}},
+				Spec:       newPod("x").Spec,
+			},
 		},
 	}
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"}, Data: map[string][]byte{"k": {0, 255}}}
+	secret := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"},
+		Data:       map[string][]byte{"k": {0, 255}},
+	}
 	create(t, server, newPod("a"), deployment, secret)
+
 	others, err := dynamic.NewForConfigAndClient(client.Config(), client.HTTP())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for arg, name := range map[string]string{"pods": "a", "deployments": "web", "secrets": "s"} {
 		kind := mustResolve(t, client, arg)
-		want, err := others.Resource(kind.GVR).Namespace("default").Get(t.Context(), name, metav1.GetOptions{})
+		want, err := others.Resource(kind.GVR).Namespace("default").
+			Get(t.Context(), name, metav1.GetOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, encoding := range []wire.Encoding{wire.Protobuf, wire.JSON} {
-			source := New(client, kind, Options{JSON: encoding == wire.JSON, FieldSelector: "metadata.name=" + name})
+			source := New(client, kind, Options{
+				JSON:          encoding == wire.JSON,
+				FieldSelector: "metadata.name=" + name,
+			})
 			all, _ := items(t, source, protocol.ListOptions{})
 			got := &unstructured.Unstructured{}
 			if err := codec.Decode(kind.GVK, all[0], got); err != nil {

@@ -33,6 +33,7 @@ func TestList_readsItemsAndMetadataInBothEncodings(t *testing.T) {
 			w.Header().Set("Content-Type", mediaType)
 			w.Write(encode(t, mediaType, list))
 		})
+
 		got, meta := items(t, New(client, podKind, Options{}), protocol.ListOptions{})
 		if len(got) != 2 || got[1].Key().String() != "default/b" || got[1].ResourceVersion() != "2" {
 			t.Errorf("the items are %v; want a@1 and b@2", got)
@@ -48,6 +49,7 @@ func TestList_keepsManagedFieldsByDefault(t *testing.T) {
 		w.Header().Set("Content-Type", wire.ContentTypeProtobuf)
 		w.Write(encode(t, wire.ContentTypeProtobuf, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
 	})
+
 	for _, keep := range []bool{false, true} {
 		got, _ := items(t, New(client, podKind, Options{DropManagedFields: !keep}), protocol.ListOptions{})
 		decoded, err := codec.As[corev1.Pod](got[0])
@@ -68,6 +70,7 @@ func TestRequests_haveTheParametersOfTheAPI(t *testing.T) {
 		return func(t *testing.T, s *Source) { s.Watch(t.Context(), o) }
 	}
 	everything := Options{Namespace: "shop", LabelSelector: "app in (a,b)", FieldSelector: "metadata.name=x"}
+
 	for _, tc := range []struct {
 		name    string
 		prefix  string
@@ -82,8 +85,10 @@ func TestRequests_haveTheParametersOfTheAPI(t *testing.T) {
 			"/api/v1/pods", "resourceVersion=0"},
 		{"a state not older", "", podKind, Options{}, list(protocol.ListOptions{ResourceVersion: "9"}),
 			"/api/v1/pods", "resourceVersion=9"},
-		{"a first page", "", podKind, Options{}, list(protocol.ListOptions{Limit: 500}), "/api/v1/pods", "limit=500"},
-		{"a first page not older", "", podKind, Options{}, list(protocol.ListOptions{Limit: 500, ResourceVersion: "9"}),
+		{"a first page", "", podKind, Options{}, list(protocol.ListOptions{Limit: 500}),
+			"/api/v1/pods", "limit=500"},
+		{"a first page not older", "", podKind, Options{},
+			list(protocol.ListOptions{Limit: 500, ResourceVersion: "9"}),
 			"/api/v1/pods", "limit=500&resourceVersion=9&resourceVersionMatch=NotOlderThan"},
 		{"a further page, whose token has the version", "", podKind, Options{},
 			list(protocol.ListOptions{Limit: 500, Continue: "tok&en", ResourceVersion: "9"}),
@@ -91,19 +96,28 @@ func TestRequests_haveTheParametersOfTheAPI(t *testing.T) {
 		{"selectors and a namespace", "", podKind, everything, list(protocol.ListOptions{}),
 			"/api/v1/namespaces/shop/pods", "fieldSelector=metadata.name=x&labelSelector=app in (a,b)"},
 		{"a named group", "", widgetKind, everything, list(protocol.ListOptions{}),
-			"/apis/example.com/v1/namespaces/shop/widgets", "fieldSelector=metadata.name=x&labelSelector=app in (a,b)"},
-		{"a cluster-scoped kind has no namespace", "", nodeKind, Options{Namespace: "shop"}, list(protocol.ListOptions{}),
+			"/apis/example.com/v1/namespaces/shop/widgets",
+			"fieldSelector=metadata.name=x&labelSelector=app in (a,b)"},
+		{"a cluster-scoped kind has no namespace", "", nodeKind, Options{Namespace: "shop"},
+			list(protocol.ListOptions{}),
 			"/api/v1/nodes", ""},
 		{"a server behind a path", "/clusters/c1/", podKind, Options{}, list(protocol.ListOptions{}),
 			"/clusters/c1/api/v1/pods", ""},
-		{"a watch from a version", "", podKind, Options{}, watching(protocol.WatchOptions{ResourceVersion: "9", Timeout: 5 * time.Minute}),
+		{"a watch from a version", "", podKind, Options{},
+			watching(protocol.WatchOptions{ResourceVersion: "9", Timeout: 5 * time.Minute}),
 			"/api/v1/pods", "allowWatchBookmarks=true&resourceVersion=9&timeoutSeconds=300&watch=1"},
-		{"a streaming list", "", podKind, everything, watching(protocol.WatchOptions{SendInitialEvents: true}),
-			"/api/v1/namespaces/shop/pods", "allowWatchBookmarks=true&fieldSelector=metadata.name=x&labelSelector=app in (a,b)" +
+		{"a streaming list", "", podKind, everything,
+			watching(protocol.WatchOptions{SendInitialEvents: true}),
+			"/api/v1/namespaces/shop/pods",
+			"allowWatchBookmarks=true&fieldSelector=metadata.name=x&labelSelector=app in (a,b)" +
 				"&resourceVersionMatch=NotOlderThan&sendInitialEvents=true&watch=1"},
-		{"a streaming list not older", "", podKind, Options{}, watching(protocol.WatchOptions{SendInitialEvents: true, ResourceVersion: "9"}),
-			"/api/v1/pods", "allowWatchBookmarks=true&resourceVersion=9&resourceVersionMatch=NotOlderThan&sendInitialEvents=true&watch=1"},
-		{"a part of a second is a second", "", podKind, Options{}, watching(protocol.WatchOptions{Timeout: time.Millisecond}),
+		{"a streaming list not older", "", podKind, Options{},
+			watching(protocol.WatchOptions{SendInitialEvents: true, ResourceVersion: "9"}),
+			"/api/v1/pods",
+			"allowWatchBookmarks=true&resourceVersion=9" +
+				"&resourceVersionMatch=NotOlderThan&sendInitialEvents=true&watch=1"},
+		{"a part of a second is a second", "", podKind, Options{},
+			watching(protocol.WatchOptions{Timeout: time.Millisecond}),
 			"/api/v1/pods", "allowWatchBookmarks=true&timeoutSeconds=1&watch=1"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -115,12 +129,16 @@ func TestRequests_haveTheParametersOfTheAPI(t *testing.T) {
 					return answer(http.StatusServiceUnavailable, "text/plain", ""), nil
 				}),
 			}, kube.Options{})
+
 			tc.send(t, New(client, tc.kind, tc.options))
 			query, err := url.QueryUnescape(got.URL.RawQuery)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff([]string{got.Method, got.URL.Path, query}, []string{"GET", tc.path, tc.query}); diff != "" {
+			if diff := cmp.Diff(
+				[]string{got.Method, got.URL.Path, query},
+				[]string{"GET", tc.path, tc.query},
+			); diff != "" {
 				t.Errorf("the request is (-got +want):\n%s", diff)
 			}
 		})
@@ -148,10 +166,14 @@ func TestRequests_haveTheAcceptHeaderOfKindAndOptions(t *testing.T) {
 		{widgetKind, false, "application/json"},
 	} {
 		var got string
-		client := connect(t, &rest.Config{Host: "server.test", Transport: transport(func(r *http.Request) (*http.Response, error) {
-			got = r.Header.Get("Accept")
-			return answer(http.StatusServiceUnavailable, "text/plain", ""), nil
-		})}, kube.Options{})
+		client := connect(t, &rest.Config{
+			Host: "server.test",
+			Transport: transport(func(r *http.Request) (*http.Response, error) {
+				got = r.Header.Get("Accept")
+				return answer(http.StatusServiceUnavailable, "text/plain", ""), nil
+			}),
+		}, kube.Options{})
+
 		New(client, tc.kind, Options{JSON: tc.json}).List(t.Context(), protocol.ListOptions{})
 		if got != tc.want {
 			t.Errorf("%s, JSON %v: Accept is %q; want %q", tc.kind, tc.json, got, tc.want)
@@ -171,6 +193,7 @@ func TestList_usesOnlyJSONAfterProtobufWasRejected(t *testing.T) {
 			w.Header().Set("Content-Type", "application/json")
 			w.Write(encode(t, wire.ContentTypeJSON, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
 		})
+
 		source := New(client, podKind, Options{})
 		for range 2 {
 			if got, _ := items(t, source, protocol.ListOptions{}); len(got) != 1 {
@@ -195,6 +218,7 @@ func TestList_readsACompressedBody(t *testing.T) {
 			z.Write(encode(t, mediaType, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
 			z.Close()
 		})
+
 		if got, _ := items(t, New(client, podKind, Options{}), protocol.ListOptions{}); len(got) != 1 {
 			t.Errorf("%d items; want 1", len(got))
 		}
@@ -206,13 +230,16 @@ func TestList_reportsACutCompressedBodyAsUnavailable(t *testing.T) {
 	z := gzip.NewWriter(&whole)
 	z.Write(encode(t, wire.ContentTypeJSON, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
 	z.Close()
+
 	client := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", wire.ContentTypeJSON)
 		w.Header().Set("Content-Encoding", "gzip")
 		w.Write(whole.Bytes()[:whole.Len()/2])
 	})
+
 	err := listError(t.Context(), New(client, podKind, Options{}))
-	if e := watchError(t, err); e.Type != watch.ErrorUnavailable || !strings.Contains(e.Message, "connection was lost") {
+	if e := watchError(t, err); e.Type != watch.ErrorUnavailable ||
+		!strings.Contains(e.Message, "connection was lost") {
 		t.Errorf("the error is %s, %q; want unavailable, and that the connection was lost", e.Type, e.Message)
 	}
 }
@@ -226,6 +253,7 @@ func TestList_reusesTheConnectionForTheNextPage(t *testing.T) {
 			w.(http.Flusher).Flush() // chunked, so that the end of the body is a read of its own
 			w.Write(encode(t, mediaType, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
 		})
+
 		source := New(client, podKind, Options{})
 		for range 3 {
 			items(t, source, protocol.ListOptions{})

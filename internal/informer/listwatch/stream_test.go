@@ -52,6 +52,7 @@ func TestWatch_deliversEventsInBothEncodings(t *testing.T) {
 			writeEvent(t, w, mediaType, "BOOKMARK", bookmark("7", false))
 			writeEvent(t, w, mediaType, "DELETED", pod("a", "8"))
 		})
+
 		stream := open(t, client)
 		var got []string
 		for {
@@ -62,6 +63,7 @@ func TestWatch_deliversEventsInBothEncodings(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			line := string(event.Type) + " " + event.ResourceVersion
 			if event.Object != nil {
 				line += event.Object.Key().String() + "@" + event.Object.ResourceVersion()
@@ -71,10 +73,18 @@ func TestWatch_deliversEventsInBothEncodings(t *testing.T) {
 			}
 			got = append(got, line)
 		}
-		want := []string{"ADDED default/a@1", "BOOKMARK 5 end", "MODIFIED default/a@6", "BOOKMARK 7", "DELETED default/a@8"}
+
+		want := []string{
+			"ADDED default/a@1",
+			"BOOKMARK 5 end",
+			"MODIFIED default/a@6",
+			"BOOKMARK 7",
+			"DELETED default/a@8",
+		}
 		if diff := cmp.Diff(got, want); diff != "" {
 			t.Errorf("the events are (-got +want):\n%s", diff)
 		}
+
 		if _, err := stream.Next(); err != io.EOF {
 			t.Errorf("Next after the end: %v; want io.EOF again", err)
 		}
@@ -115,10 +125,12 @@ func TestWatch_reportsATruncatedStream(t *testing.T) {
 						panic(http.ErrAbortHandler)
 					}
 				})
+
 				stream := open(t, client)
 				if event, err := stream.Next(); err != nil || event.Object.ResourceVersion() != "1" {
 					t.Fatalf("the first event is %+v, %v", event, err)
 				}
+
 				_, err := stream.Next()
 				if tc.want != nil {
 					if err != tc.want {
@@ -126,8 +138,10 @@ func TestWatch_reportsATruncatedStream(t *testing.T) {
 					}
 					return
 				}
-				if e := watchError(t, err); e.Type != watch.ErrorUnavailable || !strings.Contains(e.Message, "connection was lost") {
-					t.Errorf("the end is %s, %q; want unavailable, and that the connection was lost", e.Type, e.Message)
+				if e := watchError(t, err); e.Type != watch.ErrorUnavailable ||
+					!strings.Contains(e.Message, "connection was lost") {
+					t.Errorf("the end is %s, %q; want unavailable, and that the connection was lost",
+						e.Type, e.Message)
 				}
 				if _, again := stream.Next(); again != err {
 					t.Errorf("Next after the end: %v; want %v again", again, err)
@@ -144,12 +158,14 @@ func TestWatch_goesOnAfterABadFrame(t *testing.T) {
 			w.Header().Set("Content-Type", mediaType)
 			w.Write(frames(t, mediaType, pod("a", "1"), nameless, pod("c", "3")))
 		})
+
 		stream := open(t, client)
 		stream.Next()
 		_, err := stream.Next()
 		if e := watchError(t, err); e.Type != watch.ErrorBadObject {
 			t.Errorf("the second frame: %s; want a bad object", e.Type)
 		}
+
 		if event, err := stream.Next(); err != nil || event.Object.Key().Name != "c" {
 			t.Errorf("the third event is %+v, %v; want c", event, err)
 		}
@@ -164,15 +180,18 @@ func TestWatch_reportsAFrameOverTheLimitAsABadObject(t *testing.T) {
 			w.Header().Set("Content-Type", mediaType)
 			w.Write(frames(t, mediaType, huge, pod("a", "3")))
 		})
-		stream, err := New(client, podKind, Options{MaxObject: 4 << 10}).Watch(t.Context(), protocol.WatchOptions{})
+		stream, err := New(client, podKind, Options{MaxObject: 4 << 10}).
+			Watch(t.Context(), protocol.WatchOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer stream.Close()
+
 		_, err = stream.Next()
 		if e := watchError(t, err); e.Type != watch.ErrorBadObject {
 			t.Errorf("the huge frame: %s (%v); want a bad object", e.Type, err)
 		}
+
 		if event, err := stream.Next(); err != nil || event.Object.Key().Name != "a" {
 			t.Errorf("the next event is %+v, %v; want a", event, err)
 		}
@@ -186,13 +205,18 @@ func TestWatch_reportsBytesThatAreNotFrames(t *testing.T) {
 		want      watch.ErrorType
 	}{
 		{wire.ContentTypeJSON, "<html>not what the header says</html>", watch.ErrorMalformed},
-		{wire.ContentTypeProtobuf, "\x00\x00\x00\x04\xff\xff\xff\xff", watch.ErrorBadObject}, // its end is known
-		{wire.ContentTypeProtobuf, "\xff\xff\xff\xff", watch.ErrorUnavailable},               // ends too early
+
+		// The length of this frame is valid, so only its object is bad.
+		{wire.ContentTypeProtobuf, "\x00\x00\x00\x04\xff\xff\xff\xff", watch.ErrorBadObject},
+
+		// This length announces more bytes than the stream has.
+		{wire.ContentTypeProtobuf, "\xff\xff\xff\xff", watch.ErrorUnavailable},
 	} {
 		client := serve(t, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", tc.mediaType)
 			io.WriteString(w, tc.body)
 		})
+
 		_, err := open(t, client).Next()
 		if e := watchError(t, err); e.Type != tc.want {
 			t.Errorf("%s %q: %s (%v); want %s", tc.mediaType, tc.body, e.Type, err, tc.want)
@@ -211,6 +235,7 @@ func TestClose_makesABlockedNextReturn(t *testing.T) {
 	if _, err := stream.Next(); err != nil {
 		t.Fatal(err)
 	}
+
 	blocked := make(chan error)
 	go func() {
 		_, err := stream.Next()
@@ -220,6 +245,7 @@ func TestClose_makesABlockedNextReturn(t *testing.T) {
 	if err := watchError(t, <-blocked); err.Type != watch.ErrorUnavailable || !errors.Is(err, net.ErrClosed) {
 		t.Errorf("the blocked Next returned %s, %v; want that it was closed", err.Type, err)
 	}
+
 	if _, err := stream.Next(); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("Next after Close: %v; want net.ErrClosed", err)
 	}
@@ -234,6 +260,7 @@ func TestWatch_endsWithItsContextWhenHalfOpen(t *testing.T) {
 		w.(http.Flusher).Flush()
 		<-r.Context().Done()
 	})
+
 	timeout := errors.New("timeout")
 	ctx, cancel := context.WithCancelCause(t.Context())
 	stream, err := New(client, podKind, Options{}).Watch(ctx, protocol.WatchOptions{})
@@ -241,6 +268,7 @@ func TestWatch_endsWithItsContextWhenHalfOpen(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stream.Close()
+
 	go cancel(timeout)
 	if _, err := stream.Next(); err != timeout {
 		t.Errorf("Next: %v; want the cause of the context, unwrapped", err)
@@ -252,13 +280,17 @@ func TestClose_neverOverlapsARead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for range 200 {
 			guarded := &guardedBody{t: t}
-			client := connect(t, &rest.Config{Host: "server.test", Transport: transport(func(r *http.Request) (*http.Response, error) {
-				a := answer(http.StatusOK, wire.ContentTypeJSON, "")
-				guarded.ctx = r.Context
-				a.Body = guarded
-				return a, nil
-			})}, kube.Options{})
+			client := connect(t, &rest.Config{
+				Host: "server.test",
+				Transport: transport(func(r *http.Request) (*http.Response, error) {
+					a := answer(http.StatusOK, wire.ContentTypeJSON, "")
+					guarded.ctx = r.Context
+					a.Body = guarded
+					return a, nil
+				}),
+			}, kube.Options{})
 			stream := open(t, client)
+
 			var all sync.WaitGroup
 			all.Go(func() {
 				for {
@@ -270,6 +302,7 @@ func TestClose_neverOverlapsARead(t *testing.T) {
 			all.Go(func() { stream.Close() })
 			all.Go(func() { stream.Close() })
 			all.Wait()
+
 			if guarded.closed != 1 {
 				t.Fatalf("the body was closed %d times; want once", guarded.closed)
 			}
@@ -291,15 +324,22 @@ func (c *closingBody) Read(p []byte) (int, error) {
 }
 
 func TestClose_freesTheConnectionDuringAReadThatSucceeds(t *testing.T) {
-	body := &closingBody{closeCounter: closeCounter{Reader: bytes.NewReader(frames(t, wire.ContentTypeJSON, pod("a", "1")))}}
-	client := connect(t, &rest.Config{Host: "server.test", Transport: transport(func(*http.Request) (*http.Response, error) {
-		a := answer(http.StatusOK, wire.ContentTypeJSON, "")
-		a.Body = body
-		return a, nil
-	})}, kube.Options{})
+	body := &closingBody{closeCounter: closeCounter{
+		Reader: bytes.NewReader(frames(t, wire.ContentTypeJSON, pod("a", "1"))),
+	}}
+	client := connect(t, &rest.Config{
+		Host: "server.test",
+		Transport: transport(func(*http.Request) (*http.Response, error) {
+			a := answer(http.StatusOK, wire.ContentTypeJSON, "")
+			a.Body = body
+			return a, nil
+		}),
+	}, kube.Options{})
 	body.stream = open(t, client)
+
 	if event, err := body.stream.Next(); err != nil || event.Object.Key().Name != "a" || body.closed != 1 {
-		t.Errorf("Next returned %+v, %v and the body was closed %d times; want the event, and once", event, err, body.closed)
+		t.Errorf("Next returned %+v, %v and the body was closed %d times; want the event, and once",
+			event, err, body.closed)
 	}
 	if _, err := body.stream.Next(); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("the next Next: %v; want that it was closed", err)
@@ -320,12 +360,14 @@ func (g *guardedBody) Read(p []byte) (int, error) {
 		g.t.Error("Read met Close")
 	}
 	defer g.mu.Unlock()
+
 	if err := g.ctx().Err(); err != nil {
 		return 0, err
 	}
 	if g.closed > 0 {
 		g.t.Error("Read after Close")
 	}
+
 	if len(g.frame) == 0 {
 		g.frame = frames(g.t, wire.ContentTypeJSON, pod("a", "1"))
 	}
@@ -367,17 +409,22 @@ func TestWatch_allocatesNoMoreThanItsReader(t *testing.T) {
 				t.Fatal(err)
 			}
 		})
-		client := connect(t, &rest.Config{Host: "server.test", Transport: transport(func(*http.Request) (*http.Response, error) {
-			a := answer(http.StatusOK, mediaType, "")
-			a.Body = &endless{frame: raw}
-			return a, nil
-		})}, kube.Options{})
+
+		client := connect(t, &rest.Config{
+			Host: "server.test",
+			Transport: transport(func(*http.Request) (*http.Response, error) {
+				a := answer(http.StatusOK, mediaType, "")
+				a.Body = &endless{frame: raw}
+				return a, nil
+			}),
+		}, kube.Options{})
 		stream := open(t, client)
 		wrapped := testing.AllocsPerRun(1000, func() {
 			if _, err := stream.Next(); err != nil {
 				t.Fatal(err)
 			}
 		})
+
 		t.Logf("%.0f allocations an event", wrapped)
 		if wrapped > bare {
 			t.Errorf("an event takes %.1f allocations; the reader alone %.1f", wrapped, bare)

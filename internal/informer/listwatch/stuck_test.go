@@ -21,14 +21,18 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// TestWatch_endsThoughThePeerReadsNothing has a server that answers a watch over HTTP/2, then sends PINGs
-// and reads nothing. So the client cannot write.
+// TestWatch_endsThoughThePeerReadsNothing has a server that answers a watch
+// over HTTP/2, then sends PINGs and reads nothing. So the client cannot write.
 func TestWatch_endsThoughThePeerReadsNothing(t *testing.T) {
-	listener, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{selfSigned(t)}, NextProtos: []string{"h2"}})
+	listener, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{
+		Certificates: []tls.Certificate{selfSigned(t)},
+		NextProtos:   []string{"h2"},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer listener.Close()
+
 	var written atomic.Int64
 	go func() {
 		if c, err := listener.Accept(); err == nil {
@@ -36,6 +40,7 @@ func TestWatch_endsThoughThePeerReadsNothing(t *testing.T) {
 			floodPings(c, &written)
 		}
 	}()
+
 	client := connect(t, &rest.Config{
 		Host: "https://" + listener.Addr().String(), TLSClientConfig: rest.TLSClientConfig{Insecure: true},
 	}, kube.Options{})
@@ -44,15 +49,19 @@ func TestWatch_endsThoughThePeerReadsNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ended := make(chan error)
 	go func() {
 		_, err := stream.Next()
 		ended <- err
 	}()
-	for before := int64(-1); written.Load() != before; { // until the client is stuck
+
+	// The client is stuck once the server could not write a PING for a second.
+	for before := int64(-1); written.Load() != before; {
 		before = written.Load()
 		time.Sleep(time.Second)
 	}
+
 	cancel()
 	select {
 	case err := <-ended:
@@ -75,6 +84,7 @@ func floodPings(c net.Conn, written *atomic.Int64) {
 	if f.WriteSettings() != nil {
 		return
 	}
+
 	for {
 		frame, err := f.ReadFrame()
 		if err != nil {
@@ -85,10 +95,15 @@ func floodPings(c net.Conn, written *atomic.Int64) {
 			e := hpack.NewEncoder(&block)
 			_ = e.WriteField(hpack.HeaderField{Name: ":status", Value: "200"})
 			_ = e.WriteField(hpack.HeaderField{Name: "content-type", Value: "application/json"})
-			_ = f.WriteHeaders(http2.HeadersFrameParam{StreamID: headers.StreamID, BlockFragment: block.Bytes(), EndHeaders: true})
+			_ = f.WriteHeaders(http2.HeadersFrameParam{
+				StreamID:      headers.StreamID,
+				BlockFragment: block.Bytes(),
+				EndHeaders:    true,
+			})
 			break
 		}
 	}
+
 	for f.WritePing(false, [8]byte{1}) == nil {
 		written.Add(1)
 	}
@@ -99,6 +114,7 @@ func selfSigned(t *testing.T) tls.Certificate {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour)}
 	der, err := x509.CreateCertificate(nil, template, template, public, private)
 	if err != nil {

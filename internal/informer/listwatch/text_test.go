@@ -19,14 +19,20 @@ func TestList_letsTheStoreCompressConfigMaps(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	var text strings.Builder
 	for range 200_000 {
-		fmt.Fprintf(&text, "%s: %d\n", []string{"port", "size", "weight", "limit"}[random.IntN(4)], random.IntN(10_000))
+		fmt.Fprintf(&text, "%s: %d\n",
+			[]string{"port", "size", "weight", "limit"}[random.IntN(4)], random.IntN(10_000))
 	}
-	item := corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a", ResourceVersion: "1"}, Data: map[string]string{"text": text.String()}}
+
+	item := corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a", ResourceVersion: "1"},
+		Data:       map[string]string{"text": text.String()},
+	}
 	body := encode(t, wire.ContentTypeProtobuf, &corev1.ConfigMapList{Items: []corev1.ConfigMap{item}})
 	client := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", wire.ContentTypeProtobuf)
 		w.Write(body)
 	})
+
 	kind := podKind
 	kind.GVK.Kind = "ConfigMap"
 	kind.GVR.Resource = "configmaps"
@@ -40,6 +46,7 @@ func TestList_letsTheStoreCompressConfigMaps(t *testing.T) {
 		runtime.ReadMemStats(&stats)
 		return int(stats.HeapAlloc)
 	}
+
 	before := liveHeap()
 	stored := new(wire.Compactor).Compact(whole, nil)
 	if taken := liveHeap() - before; taken > whole.Size()*2/3 {

@@ -22,16 +22,23 @@ func TestWatch_usesTheConfigurationsTransportWithoutItsRateLimit(t *testing.T) {
 	server.EnableHTTP2 = true
 	server.StartTLS()
 	defer server.Close()
+
 	for want, config := range map[string]*rest.Config{
 		"HTTP/2.0 gzip": {},
-		"HTTP/1.1 ":     {TLSClientConfig: rest.TLSClientConfig{NextProtos: []string{"http/1.1"}}, DisableCompression: true},
+		"HTTP/1.1 ": {
+			TLSClientConfig:    rest.TLSClientConfig{NextProtos: []string{"http/1.1"}},
+			DisableCompression: true,
+		},
 	} {
-		config.Host, config.Insecure, config.RateLimiter = server.URL, true, flowcontrol.NewFakeNeverRateLimiter()
-		stream, err := New(connect(t, config, kube.Options{}), podKind, Options{}).Watch(t.Context(), protocol.WatchOptions{})
+		config.Host, config.Insecure, config.RateLimiter =
+			server.URL, true, flowcontrol.NewFakeNeverRateLimiter()
+		stream, err := New(connect(t, config, kube.Options{}), podKind, Options{}).
+			Watch(t.Context(), protocol.WatchOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		_ = stream.Close()
+
 		if got := <-came; got != want {
 			t.Errorf("the watch came by %q; want %q", got, want)
 		}
