@@ -48,12 +48,14 @@ func TestScenarios(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no scenarios: %v", err)
 	}
+
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
 			text, err := os.ReadFile(file)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			got := playScenario(t, string(text))
 			if *rewrite {
 				if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
@@ -75,14 +77,23 @@ type player struct {
 	pause time.Duration
 }
 
+// playScenario plays the inputs in text, and returns it with the effects that
+// the machine has now produced.
 func playScenario(t *testing.T, text string) string {
+	// These are the default times without their jitter, so that the output is the
+	// same in each run.
 	tuning := settingsOf(Options{})
 	tuning.backoff = func(failures int) time.Duration {
 		return exponentialBackoff(800*time.Millisecond, 30*time.Second, failures)
 	}
-	tuning.retry = func(retries int) time.Duration { return gradualBackoff(800*time.Millisecond, 30*time.Second, retries) }
-	tuning.reread = func(times int) time.Duration { return exponentialBackoff(30*time.Second, 10*time.Minute, times) }
+	tuning.retry = func(retries int) time.Duration {
+		return gradualBackoff(800*time.Millisecond, 30*time.Second, retries)
+	}
+	tuning.reread = func(times int) time.Duration {
+		return exponentialBackoff(30*time.Second, 10*time.Minute, times)
+	}
 	tuning.watchTimeout = func() time.Duration { return 5 * time.Minute }
+
 	p := &player{m: machine{settings: tuning}, now: time.Unix(1_000_000, 0)}
 	var out strings.Builder
 	for line := range strings.Lines(text) {
@@ -90,6 +101,7 @@ func playScenario(t *testing.T, text string) string {
 		if strings.HasPrefix(line, ">") {
 			continue
 		}
+
 		fmt.Fprintln(&out, line)
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue
@@ -121,6 +133,7 @@ func (p *player) play(t *testing.T, words []string) []string {
 		p.now = p.now.Add(d)
 		return nil
 	}
+
 	switch words[0] {
 	case "item":
 		p.m.recordListed(watch.EventAdded, watchtest.Object(words[1]))
@@ -130,10 +143,14 @@ func (p *player) play(t *testing.T, words []string) []string {
 	case "refused":
 		p.m.answeredAt = time.Time{}
 	}
+
+	// A scenario must follow each pause by "waited", and use that word nowhere
+	// else. Only the calls may come at any time.
 	isCall := words[0] == "catch-up" || words[0] == "refresh"
 	if !isCall && (words[0] == "waited") != (p.pause > 0) {
 		t.Errorf("%q, and the pause is %s", words, p.pause)
 	}
+
 	p.pause = 0
 	var out effects
 	p.m.step(parseInput(t, words), p.now, &out)
@@ -143,6 +160,7 @@ func (p *player) play(t *testing.T, words []string) []string {
 			p.m.recordResponse(p.now)
 		}
 	}
+
 	if err := p.m.check(); err != nil {
 		t.Errorf("after %q: %v", words, err)
 	}
@@ -173,6 +191,7 @@ func parseInput(t *testing.T, words []string) input {
 		}
 		return ""
 	}
+
 	switch words[0] {
 	case "start":
 		return input{kind: started}
@@ -199,12 +218,21 @@ func parseInput(t *testing.T, words []string) input {
 		retry, _ := time.ParseDuration(word(2))
 		return input{kind: failed, err: &watch.Error{Type: parseKind(t, word(1)), RetryAfter: retry}}
 	case "ERROR":
-		return input{kind: received, event: &protocol.Event{Type: protocol.EventError, Err: &watch.Error{Type: parseKind(t, word(1))}}}
+		return input{kind: received, event: &protocol.Event{
+			Type: protocol.EventError,
+			Err:  &watch.Error{Type: parseKind(t, word(1))},
+		}}
 	case "BOOKMARK":
 		return input{kind: received, event: &protocol.Event{
-			Type: protocol.EventBookmark, ResourceVersion: version(word(1)), InitialEventsEnd: word(2) == "end"}}
+			Type:             protocol.EventBookmark,
+			ResourceVersion:  version(word(1)),
+			InitialEventsEnd: word(2) == "end",
+		}}
 	}
-	return input{kind: received, event: &protocol.Event{Type: watch.EventType(words[0]), Object: watchtest.Object(word(1))}}
+	return input{kind: received, event: &protocol.Event{
+		Type:   watch.EventType(words[0]),
+		Object: watchtest.Object(word(1)),
+	}}
 }
 
 // version returns "" for "none".
@@ -230,7 +258,10 @@ func (p *player) describe(out *effects) []string {
 	for _, e := range out.list[:out.n] {
 		lines = append(lines, describeEffect(e))
 	}
-	running := slices.ContainsFunc(out.list[:out.n], func(e effect) bool { return e.kind == openList || e.kind == openWatch })
+
+	running := slices.ContainsFunc(out.list[:out.n], func(e effect) bool {
+		return e.kind == openList || e.kind == openWatch
+	})
 	if running {
 		lines = append(lines, fmt.Sprintf("deadline in %s", p.m.deadline.Sub(p.now)))
 	}

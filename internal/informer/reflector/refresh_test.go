@@ -32,17 +32,20 @@ func TestRefresh_returnsAfterAListWithAnUnreadableObject(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		go r.Run(ctx)
+
 		if err := r.Refresh(ctx); err != nil {
 			t.Fatal(err)
 		}
 	})
 }
 
-// startLarge runs a reflector whose first list takes a second, and is too large to be preferred to a proof.
+// startLarge runs a reflector whose first list takes a second, and is too large
+// to be preferred to a proof.
 func startLarge(t *testing.T, answers ...watchtest.Answer) (*Reflector, *watchtest.Source) {
 	items := slices.Repeat([]string{"a@1"}, maxSmallList/watchtest.Object("a@1").Size()+1)
 	list := watchtest.Stream("5", items)
 	list.Steps[0].Wait = time.Second
+
 	source := watchtest.New(append([]watchtest.Answer{list}, answers...)...)
 	r := New(source, discardSink{}, Options{})
 	go r.Run(t.Context())
@@ -91,6 +94,8 @@ func TestCatchUp_neitherInterruptsNorTrustsAListThatBeganEarlier(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, source := startLarge(t, watchtest.List("9"), bookmarkWatch("9"))
 		synctest.Wait()
+
+		// The first list takes a second, and the proof after it another.
 		wantCatchUp(t, r, 2*time.Second)
 		wantRequests(t, source, streamRequest, versionRequest, `watch rv="5"`, `watch rv="9"`)
 	})
@@ -98,13 +103,20 @@ func TestCatchUp_neitherInterruptsNorTrustsAListThatBeganEarlier(t *testing.T) {
 
 func TestCatchUp_sharesTheNextProofWithOtherCallsDuringAProof(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, source := startLarge(t, watchtest.List("9"), bookmarkWatch("9"), watchtest.Watch(), watchtest.List("12"), bookmarkWatch("12"))
+		r, source := startLarge(t,
+			watchtest.List("9"), bookmarkWatch("9"), watchtest.Watch(),
+			watchtest.List("12"), bookmarkWatch("12"))
 		time.Sleep(time.Minute)
+
+		// A proof takes a second. Two calls come halfway through the first one, so
+		// they wait for its rest and then for a second proof.
 		go wantCatchUp(t, r, time.Second)
 		time.Sleep(time.Second / 2)
 		go wantCatchUp(t, r, 3*time.Second/2)
 		wantCatchUp(t, r, 3*time.Second/2)
-		wantRequests(t, source, streamRequest, versionRequest, `watch rv="5"`, `watch rv="9"`, versionRequest, `watch rv="9"`, `watch rv="12"`)
+		wantRequests(t, source, streamRequest,
+			versionRequest, `watch rv="5"`, `watch rv="9"`,
+			versionRequest, `watch rv="9"`, `watch rv="12"`)
 	})
 }
 
@@ -124,6 +136,7 @@ func TestCatchUp_failsWhenRunEnds(t *testing.T) {
 		defer cancel()
 		go r.Run(ctx)
 		synctest.Wait()
+
 		if err := r.CatchUp(t.Context()); !errors.Is(err, ErrStopped) {
 			t.Errorf("got %v; want ErrStopped", err)
 		}
