@@ -14,7 +14,10 @@ import (
 const benchPods = 2000
 
 // forms runs a benchmark with many pods in a ReplicaSet and with one.
-func forms(b *testing.B, bench func(b *testing.B, s *Store, w *Writer, pods podgen.Options, encoding wire.Encoding)) {
+func forms(
+	b *testing.B,
+	bench func(b *testing.B, s *Store, w *Writer, pods podgen.Options, encoding wire.Encoding),
+) {
 	for _, encoding := range []wire.Encoding{wire.Protobuf, wire.JSON} {
 		for _, siblings := range []int{50, 1} {
 			b.Run(fmt.Sprintf("%s/siblings=%d", encoding, siblings), func(b *testing.B) {
@@ -50,14 +53,17 @@ func BenchmarkUpdate(b *testing.B) {
 			bodies = append(bodies, body)
 		}
 		fill(b, w, o, encoding)
+
 		var r *wire.ListReader
 		left, round := 0, 0
 		for b.Loop() {
 			if left == 0 {
-				r = wire.NewListReader(bytes.NewReader(bodies[round%2]), encoding, wire.Options{KeepManagedFields: true})
+				r = wire.NewListReader(bytes.NewReader(bodies[round%2]), encoding,
+					wire.Options{KeepManagedFields: true})
 				left, round = benchPods, round+1
 				w.BeginList(true)
 			}
+
 			left--
 			object, err := r.Next()
 			if err != nil {
@@ -72,6 +78,7 @@ func BenchmarkUpdate(b *testing.B) {
 func BenchmarkRead(b *testing.B) {
 	forms(b, func(b *testing.B, s *Store, w *Writer, o podgen.Options, encoding wire.Encoding) {
 		fill(b, w, o, encoding)
+
 		var buffer []byte
 		for {
 			for _, object := range s.Snapshot() {
@@ -88,6 +95,7 @@ func BenchmarkRead(b *testing.B) {
 func BenchmarkLabel(b *testing.B) {
 	forms(b, func(b *testing.B, s *Store, w *Writer, o podgen.Options, encoding wire.Encoding) {
 		fill(b, w, o, encoding)
+
 		for {
 			for _, object := range s.Snapshot() {
 				if !b.Loop() {

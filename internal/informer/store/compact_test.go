@@ -16,7 +16,8 @@ func podObject(i, generation int) *wire.Object {
 	return readPod(i, podgen.Options{Siblings: 10, Generation: generation}, wire.Protobuf)
 }
 
-// client-go needs 19.9 KB for one of these pods.
+// client-go needs 19.9 KB for one of these pods. The store may take a twentieth
+// of that if a ReplicaSet has 50 pods, and a tenth if it has one.
 func TestStore_keepsPodsSmall(t *testing.T) {
 	const n = 2000
 	for siblings, most := range map[int]int64{50: 19_900 / 20, 1: 19_900 / 10} {
@@ -41,12 +42,15 @@ func TestStore_keepsHeldVersionsReadableAfterItIsDropped(t *testing.T) {
 			}
 		}
 	}
+
 	for i := range 60 {
 		held, want = append(held, w.Delete(podObject(i, 0).Key())), append(want, podObject(i, 5))
 	}
+
 	w = nil
 	for i, o := range held {
-		if !bytes.Equal(o.AppendBytes(nil), want[i].AppendBytes(nil)) || o.UID() != want[i].UID() || o.ResourceVersion() != want[i].ResourceVersion() {
+		if !bytes.Equal(o.AppendBytes(nil), want[i].AppendBytes(nil)) ||
+			o.UID() != want[i].UID() || o.ResourceVersion() != want[i].ResourceVersion() {
 			t.Fatalf("%s differs from %s", o, want[i])
 		}
 	}
@@ -58,8 +62,10 @@ func TestStore_keepsOneKeyForAllVersions(t *testing.T) {
 	for i := range 10 {
 		w.Put(podObject(i, 0))
 	}
+
 	old := w.GetStored(podObject(1, 0).Key()).Key()
-	if got := w.Put(podObject(1, 1)).New.Key(); got != old || unsafe.StringData(got.Name) != unsafe.StringData(old.Name) {
+	if got := w.Put(podObject(1, 1)).New.Key(); got != old ||
+		unsafe.StringData(got.Name) != unsafe.StringData(old.Name) {
 		t.Errorf("the new version has its own copy of the key %s", got)
 	}
 }
@@ -76,6 +82,7 @@ func TestStore_isReadWhileItIsWritten(t *testing.T) {
 			all = append(all, o)
 		}
 	}
+
 	s, w := New(Options{Indexes: map[string]IndexFunc{"owner": Owner(), "app": Label("app")}})
 	done := make(chan struct{})
 	var readers sync.WaitGroup
@@ -99,6 +106,7 @@ func TestStore_isReadWhileItIsWritten(t *testing.T) {
 			}
 		})
 	}
+
 	for _, o := range all {
 		w.Put(o)
 	}
@@ -107,9 +115,11 @@ func TestStore_isReadWhileItIsWritten(t *testing.T) {
 	}
 	close(done)
 	readers.Wait()
+
 	if s.Len() != pods/2 {
 		t.Errorf("%d pods are left; want %d", s.Len(), pods/2)
 	}
+	// Ten pods share an owner, and twenty pods are left.
 	if got := len(values(s, "owner")); got != 2 {
 		t.Errorf("they have %d owners; want 2", got)
 	}
@@ -120,6 +130,7 @@ func TestStore_returnsAssumedStatesOfCompactedObjects(t *testing.T) {
 	s, w := New(Options{})
 	w.Put(podObject(1, 0))
 	w.Advance(podObject(1, 0).Version())
+
 	response := podObject(1, 1)
 	if !w.Assume(response) {
 		t.Fatal("the response was not stored")
@@ -127,9 +138,11 @@ func TestStore_returnsAssumedStatesOfCompactedObjects(t *testing.T) {
 	if got, _ := s.Get(response.Key()); !got.Equal(response) {
 		t.Errorf("reads see %s; want %s", got, response)
 	}
+
 	plan := w.Put(podObject(1, 1))
 	w.Advance(response.Version())
-	if got, _ := s.Get(response.Key()); got != plan.New || plan.Outcome != Stored || fmt.Sprint(plan.Old) == fmt.Sprint(plan.New) {
+	if got, _ := s.Get(response.Key()); got != plan.New ||
+		plan.Outcome != Stored || fmt.Sprint(plan.Old) == fmt.Sprint(plan.New) {
 		t.Errorf("reads see %s after %v", got, plan)
 	}
 }

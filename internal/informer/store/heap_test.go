@@ -44,7 +44,9 @@ func readPod(i int, o podgen.Options, encoding wire.Encoding) *wire.Object {
 	if err != nil {
 		panic(err)
 	}
-	object, err := wire.NewListReader(bytes.NewReader(body), encoding, wire.Options{KeepManagedFields: true}).Next()
+
+	object, err := wire.NewListReader(bytes.NewReader(body), encoding,
+		wire.Options{KeepManagedFields: true}).Next()
 	if err != nil {
 		panic(err)
 	}

@@ -21,10 +21,12 @@ func TestDelete_freesTheMemoryOfRemovedObjects(t *testing.T) {
 	o.Indexes = map[string]IndexFunc{"name": Label("name")}
 	s, w := New(o)
 	before := heap()
+
 	for i := range n {
 		w.Put(watchtest.Object(fmt.Sprintf("k%d@1", i), "filler", strings.Repeat("x", 1000)))
 	}
 	full := heap() - before
+
 	for i := range n - 1 {
 		w.Delete(watchtest.Key(fmt.Sprintf("k%d", i)))
 	}
@@ -44,15 +46,19 @@ func TestShrink_freesTheMapsAfterHalfOfTheObjectsHaveGone(t *testing.T) {
 	for i := range n / 2 {
 		w.Delete(watchtest.Key(fmt.Sprintf("k%d", i)))
 	}
+
 	before := heap()
 	w.Shrink()
 	const keySize = 32
 	if freed := before - heap(); s.Len() != n/2 || freed < n/2*keySize {
-		t.Errorf("%d objects are left, and %d bytes are freed; want %d, and the room of the other keys", s.Len(), freed, n/2)
+		t.Errorf("%d objects are left, and %d bytes are freed; want %d, and the room of the other keys",
+			s.Len(), freed, n/2)
 	}
 	runtime.KeepAlive(w)
 }
 
+// heap returns the size of the live heap. It collects twice, because pools keep
+// their items during the first collection.
 func heap() int64 {
 	runtime.GC()
 	runtime.GC()
@@ -69,7 +75,8 @@ func randomBytes(seed, n int) []byte {
 
 func secret(t *testing.T, name string, version int, data ...[]byte) *wire.Object {
 	s := corev1.Secret{Data: map[string][]byte{"data": bytes.Join(data, nil)}}
-	s.Name, s.ResourceVersion, s.Labels = name, fmt.Sprint(version), map[string]string{"app.kubernetes.io/name": "the same for all"}
+	s.Name, s.ResourceVersion, s.Labels = name, fmt.Sprint(version),
+		map[string]string{"app.kubernetes.io/name": "the same for all"}
 	raw, _ := s.Marshal()
 	o, err := wire.NewObject(wire.Protobuf, raw)
 	if err != nil {
@@ -78,7 +85,9 @@ func secret(t *testing.T, name string, version int, data ...[]byte) *wire.Object
 	return o
 }
 
-// In each round one object stays. It has a part of the data of others, which are deleted or shrink.
+// The store keeps an object as a patch to a similar one, its base. In each
+// round one object survives that shares a part of its data with four others,
+// which are then deleted or shrink. It must not keep all their data alive.
 func TestStore_survivorsKeepLittleOfDeletedObjects(t *testing.T) {
 	const rounds, large = 40, 100_000
 	for _, part := range []int{0, 200, large / 10, large / 3, large * 2 / 3, large * 3 / 4} {
@@ -89,12 +98,14 @@ func TestStore_survivorsKeepLittleOfDeletedObjects(t *testing.T) {
 			for i := range 4 {
 				w.Put(secret(t, fmt.Sprint(round, "-", i), 1, data))
 			}
+
 			w.Put(secret(t, fmt.Sprint(round), 1, data[:part], randomBytes(1000+round, part/10)))
 			w.Put(secret(t, fmt.Sprint(round, "-0"), 2, data[:20]))
 			for i := range 3 {
 				w.Delete(watch.Key{Name: fmt.Sprint(round, "-", i+1)})
 			}
 		}
+
 		if held, stats := heap()-before, s.Stats(); held > int64(stats.Bytes*3/2+2000*stats.Objects) {
 			t.Errorf("part %d: %d objects of %d bytes keep %d", part, stats.Objects, stats.Bytes, held)
 		}
@@ -109,7 +120,8 @@ func TestStore_addsLittleToDataThatDoesNotCompress(t *testing.T) {
 		s, w := New(Options{})
 		for version, changed := range []int{0, 10, size / 20, size / 3, size} {
 			for i := range 4 << 20 / size {
-				w.Put(secret(t, fmt.Sprint(i), version+1, randomBytes(i, size-changed), randomBytes(1000*version+i, changed)))
+				w.Put(secret(t, fmt.Sprint(i), version+1,
+					randomBytes(i, size-changed), randomBytes(1000*version+i, changed)))
 			}
 			if held, want := heap()-before, int64(s.Stats().Bytes); held > want+want/20 {
 				t.Errorf("%d bytes each, %d of them changed: %d bytes take %d", size, changed, want, held)
@@ -119,7 +131,8 @@ func TestStore_addsLittleToDataThatDoesNotCompress(t *testing.T) {
 	}
 }
 
-// A survivor that repeats itself has a small patch for any base. That is no reason to keep the base.
+// An object with repetitive data makes a small patch to any base, even an
+// unrelated one. That is no reason to keep the base alive.
 func TestStore_keepsNoBaseThatIsNotUsed(t *testing.T) {
 	const rounds, size = 40, 100_000
 	before := heap()
@@ -129,12 +142,15 @@ func TestStore_keepsNoBaseThatIsNotUsed(t *testing.T) {
 		w.Put(secret(t, fmt.Sprint(round), 1, bytes.Repeat(randomBytes(1000+round, 50), size/50)))
 		w.Delete(watch.Key{Name: "deleted"})
 	}
+
 	if held := heap() - before; held > rounds*size/20 {
 		t.Errorf("%d bytes are kept", held)
 	}
 	runtime.KeepAlive(w)
 }
 
+// The object "busy" changes in each round. The objects that resemble it must
+// not each keep another of its versions alive.
 func TestStore_sharesOneVersionOfABusyBase(t *testing.T) {
 	const rounds, size = 200, 8000
 	before, common := heap(), randomBytes(0, size)
@@ -143,6 +159,7 @@ func TestStore_sharesOneVersionOfABusyBase(t *testing.T) {
 		w.Put(secret(t, "busy", round+1, common, randomBytes(1000+round, size/20)))
 		w.Put(secret(t, fmt.Sprint(round), 1, common))
 	}
+
 	if held := heap() - before; held > rounds*size/5 {
 		t.Errorf("%d bytes are kept", held)
 	}

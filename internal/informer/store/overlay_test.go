@@ -35,8 +35,12 @@ func visible(s *Store) string {
 func TestCase25_ResponseToAWriteIsVisibleUntilTheWatchCatchesUp(t *testing.T) {
 	for _, tc := range []struct {
 		name string
-		do   string // "o@7": a response; "+o@9", "-o@9": events of the watch; "=9": a bookmark;
-		// "!o@7": absent at that version; "~o@5": removed
+
+		// do has a word for each step. "o@7" is the response to a write. "+o@9" and
+		// "-o@9" are events of the watch, and "=9" is a bookmark. "!o@7" assumes
+		// that o is absent at that version, and "~o@5" that it was removed.
+		do string
+
 		want string // the version that reads see after each step
 	}{
 		{"response first", "o@7 +o@7", "o@7 o@7"},
@@ -72,12 +76,14 @@ func TestCase25_ResponseToAWriteIsVisibleUntilTheWatchCatchesUp(t *testing.T) {
 			do(w, word)
 			got = append(got, visible(s))
 		}
+
 		if got := strings.Join(got, " "); got != tc.want {
 			t.Errorf("%s: %s = %s; want %s", tc.name, tc.do, got, tc.want)
 		}
 	}
 }
 
+// do performs one step in the notation of the test above.
 func do(w *Writer, word string) {
 	text := word[1:]
 	switch word[0] {
@@ -106,6 +112,7 @@ func TestCase25_AResponseOutlivesAnOlderFirstList(t *testing.T) {
 		w.Put(watchtest.Object("o@5"))
 		w.Advance(wire.ParseVersion(version))
 		w.Assume(watchtest.Object("o@6"))
+
 		if got := visible(s); got != want {
 			t.Errorf("after a list at the version %s, reads see %s; want %s", version, got, want)
 		}
@@ -124,6 +131,7 @@ func TestAssumeRemoval_keepsABoundedNumberOfTombstones(t *testing.T) {
 	if s.Len() != 0 {
 		t.Errorf("%d removed objects are visible while the watch is late", s.Len())
 	}
+
 	for i := range objects {
 		do(w, fmt.Sprintf("-o%d@%d", i, objects+1+i))
 	}
@@ -135,9 +143,11 @@ func TestAssumeRemoval_keepsABoundedNumberOfTombstones(t *testing.T) {
 func TestAssume_showsTheObjectInEveryRead(t *testing.T) {
 	s, w := reachedStore()
 	w.Put(watchtest.Object("other@4", "color", "red"))
-	if !w.Assume(watchtest.Object("o@7", "color", "blue")) || !w.Assume(watchtest.Object("new@8", "color", "blue")) {
+	if !w.Assume(watchtest.Object("o@7", "color", "blue")) ||
+		!w.Assume(watchtest.Object("new@8", "color", "blue")) {
 		t.Fatal("Assume = false")
 	}
+
 	for what, tc := range map[string]struct{ got, want []string }{
 		"all":     {content(s), []string{"new@8", "o@7", "other@4"}},
 		"red":     {names(s, "color", "red"), []string{"other@4"}},
@@ -149,15 +159,19 @@ func TestAssume_showsTheObjectInEveryRead(t *testing.T) {
 			t.Errorf("%s (-want +got)\n%s", what, diff)
 		}
 	}
+
 	if n := s.Len(); n != 3 || s.Stats().Objects != 3 || s.Stats().Assumed != 2 {
 		t.Errorf("Len = %d, %+v; want 3 objects, 2 assumed", n, s.Stats())
 	}
-	if got := watchtest.Text(w.GetStored(watchtest.Key("o"))); got != "o@5" || w.GetStored(watchtest.Key("new")) != nil {
+	if got := watchtest.Text(w.GetStored(watchtest.Key("o"))); got != "o@5" ||
+		w.GetStored(watchtest.Key("new")) != nil {
 		t.Errorf("Watched = %s; want o@5, and nil for new", got)
 	}
+
 	w.Advance(wire.ParseVersion("8")) // the watch did not deliver them
 	if got := content(s); !slices.Equal(got, []string{"o@5", "other@4"}) || s.Stats().Assumed != 0 {
-		t.Errorf("store has %v, %d assumed, after the watch has passed their versions", got, s.Stats().Assumed)
+		t.Errorf("store has %v, %d assumed, after the watch has passed their versions",
+			got, s.Stats().Assumed)
 	}
 }
 
@@ -180,7 +194,7 @@ func TestAssume_countsAFailingIndexFunction(t *testing.T) {
 	}
 }
 
-// write is one write. The object is nil for a deletion.
+// write is an entry in the server's history. The object is nil for a deletion.
 type write struct {
 	version int
 	key     watch.Key
@@ -205,6 +219,7 @@ func TestAssume_agreesWithAModel(t *testing.T) {
 		m := &assuming{rng: rand.New(rand.NewPCG(seed, 0)), store: s, writer: w}
 		m.write()
 		m.relist()
+
 		for step := range 200 {
 			m.step()
 			if diff := m.diff(); diff != "" {
@@ -242,6 +257,7 @@ func (m *assuming) write() {
 	name := fmt.Sprintf("k%d", m.rng.IntN(5))
 	k := watchtest.Key(name)
 	old := state(m.history)[k]
+
 	p := write{version: version, key: k}
 	switch {
 	case old == nil:
@@ -252,6 +268,7 @@ func (m *assuming) write() {
 	m.history = append(m.history, p)
 }
 
+// state returns the objects that exist after the writes in history.
 func state(history []write) map[watch.Key]*wire.Object {
 	objects := map[watch.Key]*wire.Object{}
 	for _, p := range history {
@@ -268,6 +285,7 @@ func (m *assuming) deliver() {
 	if m.watched == len(m.history) {
 		return
 	}
+
 	p := m.history[m.watched]
 	m.watched++
 	if p.object != nil {
@@ -285,11 +303,13 @@ func (m *assuming) relist() {
 	if !consistent {
 		version -= m.rng.IntN(version - m.watched + 1)
 	}
+
 	m.writer.BeginList(consistent)
 	for range m.rng.IntN(4) {
 		m.write()
 		m.assume()
 	}
+
 	for _, object := range state(m.history[:version]) {
 		putObject(m.writer, object, consistent)
 	}
@@ -316,12 +336,15 @@ func (m *assuming) assume() {
 // diff compares every read with the model.
 func (m *assuming) diff() string {
 	want := state(m.history[:m.watched])
-	for _, p := range slices.SortedFunc(slices.Values(m.handed), func(a, b write) int { return a.version - b.version }) {
+	for _, p := range slices.SortedFunc(slices.Values(m.handed), func(a, b write) int {
+		return a.version - b.version
+	}) {
 		if p.version > m.watched {
 			want[p.key] = p.object
 		}
 	}
 	maps.DeleteFunc(want, func(_ watch.Key, o *wire.Object) bool { return o == nil })
+
 	got, byIndex := map[string]string{}, map[string]string{}
 	for k := range want {
 		o, _ := m.store.Get(k)
@@ -333,6 +356,7 @@ func (m *assuming) diff() string {
 	for _, value := range values(m.store, "parity") {
 		byIndex[value] = strings.Join(names(m.store, "parity", value), " ")
 	}
+
 	expected, expectedByIndex := map[string]string{}, map[string]string{}
 	for k, o := range want {
 		expected[k.Name], expected["all "+k.Name] = watchtest.Text(o), watchtest.Text(o)
@@ -340,6 +364,7 @@ func (m *assuming) diff() string {
 	for value, objects := range parities(want) {
 		expectedByIndex[value] = strings.Join(objects, " ")
 	}
+
 	if n := m.store.Len(); n != len(want) {
 		return fmt.Sprintf("Len = %d; want %d", n, len(want))
 	}
@@ -377,6 +402,7 @@ func TestAssume_neverLetsReadsGoBackInARaceWithEvents(t *testing.T) {
 			w.Advance(wire.ParseVersion(fmt.Sprint(version)))
 		}
 	})
+
 	stop := make(chan struct{})
 	for range 2 {
 		reading.Go(func() {
@@ -396,6 +422,7 @@ func TestAssume_neverLetsReadsGoBackInARaceWithEvents(t *testing.T) {
 			}
 		})
 	}
+
 	writing.Wait()
 	close(stop)
 	reading.Wait()
@@ -412,6 +439,7 @@ func observeRemoval(w *Writer, last *wire.Object) {
 func TestAssumeRemoval_yieldsToALaterConsistentList(t *testing.T) {
 	s, w := reachedStore()
 	do(w, "~o@5")
+
 	w.BeginList(true)
 	putObject(w, watchtest.Object("o@5"), true)
 	w.EndList(wire.ParseVersion("9"), nil, nil)

@@ -20,6 +20,7 @@ func eachPod(t *testing.T, n, generation int, then func(*wire.Object)) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	r := wire.NewListReader(bytes.NewReader(body), wire.Protobuf, wire.Options{KeepManagedFields: true})
 	for {
 		o, err := r.Next()
@@ -48,13 +49,17 @@ func TestPut_copiesOnlyNewVersions(t *testing.T) {
 	if s.Len() != 50 {
 		t.Fatalf("%d objects; want 50", s.Len())
 	}
+
 	for _, object := range s.Snapshot() {
-		if i := slices.IndexFunc(pods(50, podgen.Options{Siblings: 10}), func(p *corev1.Pod) bool { return p.Name == object.Key().Name }); i < 0 {
+		if i := slices.IndexFunc(pods(50, podgen.Options{Siblings: 10}), func(p *corev1.Pod) bool {
+			return p.Name == object.Key().Name
+		}); i < 0 {
 			t.Errorf("%s was never put", object)
 		} else if want := readPod(i, podgen.Options{Siblings: 10}, wire.Protobuf); !object.Equal(want) {
 			t.Errorf("%s does not read as it was sent", object)
 		}
 	}
+
 	eachPod(t, 50, 0, func(o *wire.Object) {
 		there, _ := s.Get(o.Key())
 		if plan := w.Put(o); plan.Outcome != Known || plan.Old != there {
@@ -67,6 +72,7 @@ func TestPut_reusesTheKeyOfTheOldVersion(t *testing.T) {
 	var o Options
 	s, w := New(o)
 	eachPod(t, 50, 0, func(o *wire.Object) { w.Put(o) })
+
 	eachPod(t, 50, 1, func(o *wire.Object) {
 		there, _ := s.Get(o.Key())
 		plan := w.Put(o)

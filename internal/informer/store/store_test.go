@@ -38,11 +38,13 @@ func TestPut_keepsTheNewestVersion(t *testing.T) {
 			if tc.have != "" {
 				w.Put(watchtest.Object(tc.have))
 			}
+
 			w.BeginList(tc.force)
 			plan := putObject(w, watchtest.Object(tc.put), tc.force)
 			got, _ := s.Get(watchtest.Key("a"))
 			if plan.Outcome != tc.outcome || watchtest.Text(got) != tc.want {
-				t.Errorf("outcome %v, have %s; want %v, %s", plan.Outcome, watchtest.Text(got), tc.outcome, tc.want)
+				t.Errorf("outcome %v, have %s; want %v, %s",
+					plan.Outcome, watchtest.Text(got), tc.outcome, tc.want)
 			}
 		})
 	}
@@ -56,6 +58,7 @@ func TestStats_haveTheSizeOfAllObjects(t *testing.T) {
 	}
 	w.Delete(watchtest.Key("c"))
 	w.Delete(watchtest.Key("d"))
+
 	want := 0
 	for _, o := range s.Snapshot() {
 		want += o.Size()
@@ -70,6 +73,7 @@ func TestUnlisted_returnsObjectsMissingInAList(t *testing.T) {
 	for _, text := range []string{"a@1", "b@2", "c@3"} {
 		w.Put(watchtest.Object(text))
 	}
+
 	w.BeginList(false)
 	w.Put(watchtest.Object("a@1")) // unchanged
 	w.Put(watchtest.Object("c@5")) // changed
@@ -87,6 +91,7 @@ func TestSnapshot_survivesDeletions(t *testing.T) {
 	for i := range 10 {
 		w.Put(watchtest.Object(fmt.Sprintf("k%d@1", i)))
 	}
+
 	n := 0
 	for _, o := range s.Snapshot() {
 		w.Delete(o.Key()) // during the iteration
@@ -97,6 +102,8 @@ func TestSnapshot_survivesDeletions(t *testing.T) {
 	}
 }
 
+// byVersionDigit indexes an object under the last digit of its version, and
+// twice under "all". It fails for the digit 8, and panics for 9.
 func byVersionDigit(dst []string, o *wire.Object) ([]string, error) {
 	switch rv := o.ResourceVersion(); rv[len(rv)-1] {
 	case '8':
@@ -113,6 +120,7 @@ func TestPut_storesAnObjectWhoseIndexFunctionFails(t *testing.T) {
 	for _, text := range []string{"a@1", "b@8", "c@9"} {
 		w.Put(watchtest.Object(text))
 	}
+
 	stats := s.Stats()
 	if stats.Objects != 3 || stats.IndexFailures != 2 || stats.LastIndexError == nil {
 		t.Errorf("Stats = %+v; want 3 objects and 2 failures", stats)
@@ -120,12 +128,14 @@ func TestPut_storesAnObjectWhoseIndexFunctionFails(t *testing.T) {
 	if got := names(s, "digit", "all"); !slices.Equal(got, []string{"a@1"}) {
 		t.Errorf("index has %v; want a@1", got)
 	}
+
 	w.Put(watchtest.Object("b@11")) // the next version is indexed
 	if got := names(s, "digit", "1"); !slices.Equal(got, []string{"a@1", "b@11"}) {
 		t.Errorf("index has %v after b was repaired", got)
 	}
 }
 
+// names returns the objects that an index has under a value, sorted.
 func names(s *Store, index, value string) []string {
 	var got []string
 	for _, o := range s.Select([]Term{{index, []string{value}}}, 0) {
@@ -145,7 +155,9 @@ func values(s *Store, index string) []string {
 		}
 	}
 	slices.Sort(all)
-	return slices.DeleteFunc(slices.Compact(all), func(value string) bool { return names(s, index, value) == nil })
+	return slices.DeleteFunc(slices.Compact(all), func(value string) bool {
+		return names(s, index, value) == nil
+	})
 }
 
 // A restored server can use a version again for other content. The store must accept it from a
@@ -153,10 +165,12 @@ func values(s *Store, index string) []string {
 func TestPut_acceptsOtherContentOfTheSameVersion(t *testing.T) {
 	s, w := New(Options{})
 	w.Put(watchtest.Object("a@7", "color", "red"))
+
 	w.BeginList(true)
 	if got := putObject(w, watchtest.Object("a@7", "color", "red"), true).Outcome; got != Known {
 		t.Errorf("the same bytes: %v; want Known", got)
 	}
+
 	w.BeginList(true)
 	if got := putObject(w, watchtest.Object("a@7", "color", "blue"), true).Outcome; got != Stored {
 		t.Errorf("other bytes: %v; want Stored", got)
@@ -171,13 +185,16 @@ func TestPut_acceptsOtherContentOfTheSameVersion(t *testing.T) {
 func TestPut_keepsTheNewestVersionInOneList(t *testing.T) {
 	s, w := New(Options{})
 	w.Put(watchtest.Object("a@7"))
+
 	w.BeginList(true)
 	var got []Outcome
 	for _, text := range []string{"a@5", "a@3", "a@6", "a@5"} {
 		got = append(got, putObject(w, watchtest.Object(text), true).Outcome)
 	}
+
 	o, _ := s.Get(watchtest.Key("a"))
-	if want := []Outcome{Stored, Stale, Stored, Stale}; !slices.Equal(got, want) || watchtest.Text(o) != "a@6" {
+	if want := []Outcome{Stored, Stale, Stored, Stale}; !slices.Equal(got, want) ||
+		watchtest.Text(o) != "a@6" {
 		t.Errorf("outcomes %v, have %s; want %v, a@6", got, watchtest.Text(o), want)
 	}
 }
@@ -186,8 +203,13 @@ func TestPut_keepsTheNewestVersionInOneList(t *testing.T) {
 func TestStore_agreesWithAMapUnderRandomWrites(t *testing.T) {
 	var o Options
 	rng := randtest.New(t)
-	o.Indexes = map[string]IndexFunc{"namespace": Namespace(), "color": Label("color"), "digit": byVersionDigit}
+	o.Indexes = map[string]IndexFunc{
+		"namespace": Namespace(),
+		"color":     Label("color"),
+		"digit":     byVersionDigit,
+	}
 	s, w := New(o)
+
 	model := map[watch.Key]*wire.Object{}
 	colors := map[watch.Key]string{}
 	for version := range 20_000 {
@@ -203,10 +225,13 @@ func TestStore_agreesWithAMapUnderRandomWrites(t *testing.T) {
 			color := []string{"red", "green", "blue"}[rng.IntN(3)]
 			object := watchtest.Object(fmt.Sprintf("%s@%d", name, version), "color", color)
 			if plan := w.Put(object); !equal(plan.Old, model[k]) || !plan.New.Equal(object) {
-				t.Fatalf("Put(%s) = %s > %s; model has %s", watchtest.Text(object), watchtest.Text(plan.Old), watchtest.Text(plan.New), watchtest.Text(model[k]))
+				t.Fatalf("Put(%s) = %s > %s; model has %s",
+					watchtest.Text(object), watchtest.Text(plan.Old), watchtest.Text(plan.New),
+					watchtest.Text(model[k]))
 			}
 			model[k], colors[k] = object, color
 		}
+
 		if version%50 == 0 {
 			compare(t, s, model, colors)
 		}
@@ -224,6 +249,7 @@ func compare(t *testing.T, s *Store, model map[watch.Key]*wire.Object, colors ma
 		want["all"] = append(want["all"], text)
 		want["color "+colors[k]] = append(want["color "+colors[k]], text)
 		want["namespace ns"] = append(want["namespace ns"], text)
+		// byVersionDigit fails for the digits 8 and 9.
 		if rv := o.ResourceVersion(); rv[len(rv)-1] < '8' {
 			want["digit "+rv[len(rv)-1:]] = append(want["digit "+rv[len(rv)-1:]], text)
 			want["digit all"] = append(want["digit all"], text)
@@ -231,6 +257,7 @@ func compare(t *testing.T, s *Store, model map[watch.Key]*wire.Object, colors ma
 			want["digit "+Unindexed] = append(want["digit "+Unindexed], text)
 		}
 	}
+
 	got := map[string][]string{}
 	for _, o := range s.Snapshot() {
 		got["all"] = append(got["all"], watchtest.Text(o))
@@ -240,6 +267,7 @@ func compare(t *testing.T, s *Store, model map[watch.Key]*wire.Object, colors ma
 			got[index+" "+value] = names(s, index, value)
 		}
 	}
+
 	for _, m := range []map[string][]string{want, got} {
 		for _, list := range m {
 			slices.Sort(list)
@@ -254,6 +282,7 @@ func TestIndexed_findsAValueThatMovesToAnotherIndex(t *testing.T) {
 	s, w := New(Options{Indexes: map[string]IndexFunc{"first": Label("first"), "second": Label("second")}})
 	w.Put(watchtest.Object("a@1", "first", "x"))
 	w.Put(watchtest.Object("a@2", "second", "x"))
+
 	if got := names(s, "first", "x"); len(got) != 0 {
 		t.Errorf("the old index has %v", got)
 	}
