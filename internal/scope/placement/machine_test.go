@@ -24,19 +24,22 @@ var (
 	sharings    = map[string]Sharing{"never": Never, "when-many": WhenMany, "always": Always}
 )
 
-// TestScenarios runs the files in testdata. Each input is followed by its effects, and by the parts in each state. The
-// shared watch is "*", and n01..n17 stands for 17 names.
+// TestScenarios runs the files in testdata. Each input is followed by its
+// effects, and by the parts in each state. The shared watch is "*", and
+// n01..n17 stands for 17 names.
 func TestScenarios(t *testing.T) {
 	paths, _ := filepath.Glob("testdata/*.txt")
 	if len(paths) == 0 {
 		t.Fatal("no scenarios")
 	}
+
 	for _, path := range paths {
 		t.Run(filepath.Base(path), func(t *testing.T) {
 			want, err := os.ReadFile(path)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			got := play(t, string(want))
 			if *rewrite {
 				err = os.WriteFile(path, []byte(got), 0o644)
@@ -50,6 +53,8 @@ func TestScenarios(t *testing.T) {
 	}
 }
 
+// play plays the inputs of a scenario, and returns it with the indented lines
+// replaced by what the machine has now produced.
 func play(t *testing.T, scenario string) string {
 	var out strings.Builder
 	var m *Machine
@@ -59,6 +64,7 @@ func play(t *testing.T, scenario string) string {
 			continue
 		}
 		out.WriteString(line)
+
 		words := strings.Fields(line)
 		switch {
 		case len(words) == 0, words[0] == "#":
@@ -100,13 +106,16 @@ func input(t *testing.T, m *Machine, verb, argument string, now time.Time) (effe
 	names := strings.Split(argument, ",")
 	switch verb {
 	case "enter":
-		return m.Update(nil, slices.DeleteFunc(names, func(name string) bool { return name == "nothing" }), now)
+		return m.Update(nil, slices.DeleteFunc(names, func(name string) bool {
+			return name == "nothing"
+		}), now)
 	case "leave":
 		return m.Update(names, nil, now)
 	case "lose-namespaces":
 		m.ShareAlways()
 		return m.Update(m.Parts(), names, now)
 	}
+
 	each := map[string]func(string) []Effect{
 		"release":     m.Release,
 		"begin":       func(w string) []Effect { return m.ListBegan(w, true) },
@@ -121,12 +130,15 @@ func input(t *testing.T, m *Machine, verb, argument string, now time.Time) (effe
 	if each == nil {
 		t.Fatalf("unknown input %q", verb)
 	}
+
 	for _, name := range names {
 		effects = append(effects, each(name)...)
 	}
 	return effects
 }
 
+// describe writes a ">" line for each kind of effect, and a "=" line with the
+// states of the parts.
 func describe(out *strings.Builder, m *Machine, effects []Effect) {
 	var kinds []EffectKind // in the order of their first occurrence
 	subjects := map[EffectKind][]string{}
@@ -142,6 +154,7 @@ func describe(out *strings.Builder, m *Machine, effects []Effect) {
 	for _, kind := range kinds {
 		fmt.Fprintf(out, "    > %s %s\n", effectNames[kind], abbreviate(subjects[kind]))
 	}
+
 	groups := map[string][]string{}
 	for _, name := range m.Parts() {
 		group := stateNames[m.Part(name).State]
@@ -173,7 +186,8 @@ func abbreviate(names []string) string {
 	return strings.Join(names, ",")
 }
 
-// model plays the informer around a machine, and checks the invariant by what its watches have really stored.
+// model takes the place of the informer around a Machine. It tracks what each
+// watch has really stored, and checks the invariant against that.
 type model struct {
 	*testing.T
 	m       *Machine
@@ -191,27 +205,40 @@ type modelWatch struct {
 func TestMachine_keepsItsInvariantAndEndsReady(t *testing.T) {
 	randtest.Run(t, 300, func(t *testing.T, seed uint64) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		w := &model{T: t, m: New(Sharing(random.IntN(3))), inScope: map[string]bool{}, watches: map[string]*modelWatch{}, visible: map[string]bool{}}
+		w := &model{
+			T:       t,
+			m:       New(Sharing(random.IntN(3))),
+			inScope: map[string]bool{},
+			watches: map[string]*modelWatch{},
+			visible: map[string]bool{},
+		}
+
 		now := time.Unix(0, 0)
 		w.update(random, now)
 		for range 200 {
 			now = now.Add(10 * time.Second)
 			w.stepAtRandom(random, now)
 		}
+
+		// Once the faults have ended, every part in the scope must become Ready.
 		for range 10 {
 			w.stepWithoutFaults()
 		}
+
 		for name := range w.inScope {
 			if state := w.m.Part(name).State; state != Ready {
 				t.Errorf("%s is %s at the end", name, stateNames[state])
 			}
 		}
 		if !w.m.IsSynced() || len(w.m.Parts()) != len(w.inScope) || len(w.watches) > len(w.inScope)+1 {
-			t.Errorf("synced: %t, %d parts and %d watches for %d namespaces", w.m.IsSynced(), len(w.m.Parts()), len(w.watches), len(w.inScope))
+			t.Errorf("synced: %t, %d parts and %d watches for %d namespaces",
+				w.m.IsSynced(), len(w.m.Parts()), len(w.watches), len(w.inScope))
 		}
 	})
 }
 
+// update lets random namespaces enter or leave the scope. A change of up to 40
+// at once can be enough for a shared watch.
 func (w *model) update(random *rand.Rand, now time.Time) {
 	changed := map[string]bool{}
 	for range []int{1, 1, 3, 40}[random.IntN(4)] {
@@ -220,8 +247,11 @@ func (w *model) update(random *rand.Rand, now time.Time) {
 		w.inScope[name] = random.IntN(3) > 0
 	}
 	maps.DeleteFunc(w.inScope, func(_ string, isIn bool) bool { return !isIn })
+
 	left := slices.Sorted(maps.Keys(changed))
-	w.perform(w.m.Update(left, slices.DeleteFunc(slices.Clone(left), func(name string) bool { return !w.inScope[name] }), now))
+	w.perform(w.m.Update(left, slices.DeleteFunc(slices.Clone(left), func(name string) bool {
+		return !w.inScope[name]
+	}), now))
 }
 
 func (w *model) stepAtRandom(random *rand.Rand, now time.Time) {
@@ -229,8 +259,11 @@ func (w *model) stepAtRandom(random *rand.Rand, now time.Time) {
 		w.update(random, now)
 		return
 	}
+
+	// The shared watch sorts first, so the second factor picks it at least half
+	// of the time.
 	names := slices.Sorted(maps.Keys(w.watches))
-	name := names[random.IntN(len(names))*random.IntN(2)] // the shared one is first
+	name := names[random.IntN(len(names))*random.IntN(2)]
 	watch := w.watches[name]
 	switch choice := random.IntN(12); {
 	case choice < 3:
@@ -284,6 +317,7 @@ func (w *model) begin(name string, isRecent bool) {
 	watch.isListing = true
 	watch.mustRelist = false
 	watch.inList = map[string]bool{}
+
 	effects := w.m.ListBegan(name, isRecent)
 	for _, part := range w.m.Parts() {
 		if p := w.m.Part(part); p.Watch == name && p.State.IsStored() {
@@ -320,6 +354,8 @@ func (w *model) perform(effects []Effect) {
 			w.performForPart(e.Kind, watch, part)
 		}
 	}
+
+	// The invariant must hold after each input.
 	for _, name := range w.m.Parts() {
 		p := w.m.Part(name)
 		watch := w.watches[p.Watch]
