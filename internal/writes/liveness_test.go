@@ -63,11 +63,14 @@ func TestPendingWrite_letsAReconcileFinishThatWritesAndReads(t *testing.T) {
 		"unwrapped error": {lag: 6 * second, hidesErr: true, within: second, maxWrites: 2},
 		"refused lists":   {lag: second, lists: &refusedLists, within: 2 * second, maxWrites: 2},
 		"late watch, refused lists": {
-			lag: 30 * second, lists: &refusedLists, within: 65 * second, maxWrites: 3, mayMiss: true},
+			lag: 30 * second, lists: &refusedLists, within: 65 * second, maxWrites: 3, mayMiss: true,
+		},
 		"late watch, slow lists": {
-			lag: 30 * second, lists: &slowLists, within: 55 * second, maxWrites: 3, mayMiss: true},
+			lag: 30 * second, lists: &slowLists, within: 55 * second, maxWrites: 3, mayMiss: true,
+		},
 		"lost responses, refused lists": {
-			losesResponse: true, lists: &refusedLists, within: 45 * second, maxWrites: 2, mayMiss: true},
+			losesResponse: true, lists: &refusedLists, within: 45 * second, maxWrites: 2, mayMiss: true,
+		},
 	} {
 		run := func(t *testing.T) {
 			w := rig.New(t).Through(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
@@ -91,6 +94,7 @@ func TestPendingWrite_letsAReconcileFinishThatWritesAndReads(t *testing.T) {
 				}
 				return err
 			}
+
 			var s rig.Starts
 			var done rig.Lines
 			options := rig.Calling(&done, writeAndRead, hark.Owns[corev1.Pod]())
@@ -143,6 +147,7 @@ func TestPendingWrite_letsManyDrainersFinishBesideHealthyKeys(t *testing.T) {
 			}
 			return err
 		}
+
 		for i := range drainers {
 			rig.CreatePod(t, w, "default", fmt.Sprint("p", i))
 			rig.Must(t, rig.Evict(t.Context(), w, "default", fmt.Sprint("p", i)))
@@ -176,6 +181,9 @@ func TestPendingWrite_ofAnotherGoroutineStarvesNoReader(t *testing.T) {
 	}
 }
 
+// readBesideHeartbeat writes to an object once a second from outside the
+// controller. The watch lags by more than that, so it never has the newest
+// write. The object must be reconciled all the same.
 func readBesideHeartbeat(t *testing.T, lag time.Duration, refusesLists bool) {
 	w := rig.New(t)
 	var done rig.Lines
@@ -230,6 +238,7 @@ func TestPendingWrite_ofAnotherFormStarvesNoReader(t *testing.T) {
 				}
 				return err
 			}
+
 			toA := func(*hark.Cache, *metav1.PartialObjectMetadata) []hark.Key { return []hark.Key{rig.KeyA} }
 			ofMetadata := rig.Watches(toA).OfKind(corev1.SchemeGroupVersion.WithKind("Secret"))
 			rig.StartCalling(t, w, read, ofMetadata, hark.Owns[corev1.Secret]())

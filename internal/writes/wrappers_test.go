@@ -17,6 +17,8 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
+// A wrapper turns the deletion into a dry run, so the cache must keep the
+// object.
 func TestOwnWrites_areSeenBelowTheWrappersOfTheConfig(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
@@ -31,6 +33,7 @@ func TestOwnWrites_areSeenBelowTheWrappersOfTheConfig(t *testing.T) {
 			return next.RoundTrip(r)
 		}))
 		w.Client = rig.Connect(t, config)
+
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing})
 		rig.Start(t, c)
@@ -54,7 +57,9 @@ func TestOwnWrites_logOnceThatAWrapperChangesTheAddress(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := rig.New(t)
 			config := w.Config()
-			config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+			config.Wrap(flaky.Intercept(func(
+				next http.RoundTripper, r *http.Request,
+			) (*http.Response, error) {
 				r = r.Clone(r.Context())
 				test.change(r.URL)
 				return next.RoundTrip(r)
@@ -94,7 +99,9 @@ func TestOwnWrites_showADeletionThatHasLostARace(t *testing.T) {
 			return next.RoundTrip(r)
 		})
 		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
-			Reconcile: rig.DoNothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})
+			Reconcile: rig.DoNothing,
+			Watches:   []hark.Watch{hark.Owns[corev1.Pod]()},
+		})
 		rig.Start(t, c)
 		rig.Settle(time.Second)
 		w.Inject(lateWatch("pods", time.Hour))

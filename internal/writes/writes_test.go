@@ -17,29 +17,43 @@ import (
 )
 
 func TestOwnWrites_areReadAtOnce(t *testing.T) {
-	for name, contentType := range map[string]string{"json": runtime.ContentTypeJSON, "protobuf": runtime.ContentTypeProtobuf} {
+	for name, contentType := range map[string]string{
+		"json":     runtime.ContentTypeJSON,
+		"protobuf": runtime.ContentTypeProtobuf,
+	} {
 		t.Run(name, func(t *testing.T) {
 			server := harktest.StartWith(t, harktest.Options{TrackManagedFields: true})
-			writetest.Run(t, server.Config(), writetest.Options{ContentType: contentType, Namespace: name, Eviction: true})
+			writetest.Run(t, server.Config(), writetest.Options{
+				ContentType: contentType,
+				Namespace:   name,
+				Eviction:    true,
+			})
 		})
 	}
 }
 
-// The server selects by source.component.
+// The field selector "source" names a struct, but the server compares its value
+// with source.component.
 func TestOwnWrites_areReadUnderASelectorThatNamesAnObject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		w.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Hour})
-		c := hark.New(w.Manager(), hark.Options[corev1.Event]{FieldSelector: "source=kubelet",
+		c := hark.New(w.Manager(), hark.Options[corev1.Event]{
+			FieldSelector: "source=kubelet",
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Event) (hark.Result, error) {
 				return hark.Result{}, nil
-			}})
+			},
+		})
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
+
 		event := &corev1.Event{
-			ObjectMeta: metav1.ObjectMeta{Name: "a"}, InvolvedObject: corev1.ObjectReference{Namespace: "default"}, Source: corev1.EventSource{Component: "kubelet"},
+			ObjectMeta:     metav1.ObjectMeta{Name: "a"},
+			InvolvedObject: corev1.ObjectReference{Namespace: "default"},
+			Source:         corev1.EventSource{Component: "kubelet"},
 		}
-		rig.Must(t, rig.ErrorOf(w.Clientset().CoreV1().Events("default").Create(t.Context(), event, metav1.CreateOptions{})))
+		rig.Must(t, rig.ErrorOf(w.Clientset().CoreV1().Events("default").
+			Create(t.Context(), event, metav1.CreateOptions{})))
 		rig.Must(t, rig.ErrorOf(hark.Get[corev1.Event](t.Context(), c.Cache(), rig.KeyA)))
 	})
 }
