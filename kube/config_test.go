@@ -34,6 +34,7 @@ func isolate(t *testing.T) (home string) {
 	t.Setenv("KUBECONFIG", "")
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
 	t.Setenv("KUBERNETES_SERVICE_PORT", "")
+
 	// client-go works the path out once, when the program starts.
 	old := clientcmd.RecommendedHomeFile
 	clientcmd.RecommendedHomeFile = filepath.Join(home, ".kube", "config")
@@ -65,7 +66,8 @@ func TestLoadConfig_followsTheRulesOfKubectl(t *testing.T) {
 		{"$KUBECONFIG before it", true, true, false, ConfigOptions{}, "https://one.env:6443", "default"},
 		{"a path before both", true, true, true, ConfigOptions{}, "https://one.explicit:6443", "default"},
 		{"a context", true, false, false, ConfigOptions{Context: "two"}, "https://two.test:6443", "shop"},
-		{"a namespace", true, false, false, ConfigOptions{Context: "two", Namespace: "x"}, "https://two.test:6443", "x"},
+		{"a namespace", true, false, false, ConfigOptions{Context: "two", Namespace: "x"},
+			"https://two.test:6443", "x"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			home := isolate(t)
@@ -76,14 +78,17 @@ func TestLoadConfig_followsTheRulesOfKubectl(t *testing.T) {
 				t.Setenv("KUBECONFIG", write(t, filepath.Join(home, "env"), other))
 			}
 			if tc.explicit {
-				tc.options.Kubeconfig = write(t, filepath.Join(home, "explicit"), strings.ReplaceAll(kubeconfigText, ".test", ".explicit"))
+				tc.options.Kubeconfig = write(t, filepath.Join(home, "explicit"),
+					strings.ReplaceAll(kubeconfigText, ".test", ".explicit"))
 			}
+
 			config, namespace, err := LoadConfig(tc.options)
 			if err != nil {
 				t.Fatal(err)
 			}
 			if config.Host != tc.host || namespace != tc.namespace || config.BearerToken != "secret" {
-				t.Errorf("it is %s, namespace %s; want %s, namespace %s", config.Host, namespace, tc.host, tc.namespace)
+				t.Errorf("it is %s, namespace %s; want %s, namespace %s",
+					config.Host, namespace, tc.host, tc.namespace)
 			}
 		})
 	}
@@ -113,13 +118,17 @@ func TestLoadConfig_listsWhereItLooked(t *testing.T) {
 	if missing.Error() != want {
 		t.Errorf("the error is %q; want %q", missing, want)
 	}
-	t.Setenv("KUBECONFIG", filepath.Join(home, "gone")+string(filepath.ListSeparator)+write(t, filepath.Join(home, "empty"), ""))
+
+	t.Setenv("KUBECONFIG", filepath.Join(home, "gone")+string(filepath.ListSeparator)+
+		write(t, filepath.Join(home, "empty"), ""))
 	_, _, err = LoadConfig(ConfigOptions{})
-	want = "no configuration for a Kubernetes cluster: $KUBECONFIG " + home + "/gone (does not exist); $KUBECONFIG " + home +
+	want = "no configuration for a Kubernetes cluster: $KUBECONFIG " + home +
+		"/gone (does not exist); $KUBECONFIG " + home +
 		"/empty (names no cluster); in-cluster service account (not in a pod)"
 	if err == nil || err.Error() != want {
 		t.Errorf("the error is %v; want %q", err, want)
 	}
+
 	_, _, err = LoadConfig(ConfigOptions{Kubeconfig: filepath.Join(home, "empty")})
 	if err == nil || !strings.Contains(err.Error(), "kubeconfig "+home+"/empty (names no cluster)") {
 		t.Errorf("the error is %v; want the file named", err)
@@ -130,6 +139,7 @@ func TestLoadConfig_namesTheInvalidPart(t *testing.T) {
 	home := isolate(t)
 	write(t, clientcmd.RecommendedHomeFile, kubeconfigText)
 	gone, garbled := filepath.Join(home, "gone"), write(t, filepath.Join(home, "garbled"), "clusters: {")
+
 	for _, tc := range []struct {
 		options ConfigOptions
 		want    string
@@ -150,10 +160,17 @@ func TestLoadConfig_namesTheInvalidPart(t *testing.T) {
 
 func TestNew_rejectsAnInvalidConfiguration(t *testing.T) {
 	for name, config := range map[string]*rest.Config{
-		"none":             nil,
-		"no address":       {Host: "http://a b/"},
-		"no certificate":   {Host: "https://server.test", TLSClientConfig: rest.TLSClientConfig{CAFile: "/does/not/exist"}},
-		"two transports":   {Host: "https://server.test", Transport: transport(nil), TLSClientConfig: rest.TLSClientConfig{Insecure: true}},
+		"none":       nil,
+		"no address": {Host: "http://a b/"},
+		"no certificate": {
+			Host:            "https://server.test",
+			TLSClientConfig: rest.TLSClientConfig{CAFile: "/does/not/exist"},
+		},
+		"two transports": {
+			Host:            "https://server.test",
+			Transport:       transport(nil),
+			TLSClientConfig: rest.TLSClientConfig{Insecure: true},
+		},
 		"two credentials":  {Host: "https://server.test", Username: "u", Password: "p", BearerToken: "t"},
 		"a path in a host": {Host: "server.test/a/b"},
 	} {
@@ -169,11 +186,13 @@ func TestNew_copiesTheConfiguration(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	config.Host = "https://elsewhere.test"
 	client.Config().Host = "https://elsewhere.test"
 	if got := client.Config().Host; got != "https://server.test" {
 		t.Errorf("the host is %s after the configuration changed", got)
 	}
+
 	if client.HTTP().Timeout != 0 {
 		t.Error("the http.Client has a timeout, which would cut watches")
 	}

@@ -44,6 +44,7 @@ func TestDiscovery_saysWhereARedirectLeads(t *testing.T) {
 	client := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, "http://login.test/form?token=secret", http.StatusFound)
 	})
+
 	_, err := client.Resolve(t.Context(), "pods")
 	want := "discover what the server serves: a redirect that is not followed, to http://login.test/form"
 	if e := watchError(t, err); e.Message != want {
@@ -60,7 +61,8 @@ func TestKindFor_agreesWithDiscoveryOnStableKinds(t *testing.T) {
 		for name := range strings.FieldsSeq(kinds.namespaced + " " + kinds.cluster) {
 			gvk := schema.FromAPIVersionAndKind(version, name)
 			got, _ := client.KindFor(t.Context(), gvk)
-			if want, err := client.Resolve(t.Context(), name+"."+gvk.Version+"."+gvk.Group); got != want || err != nil {
+			if want, err := client.Resolve(t.Context(),
+				name+"."+gvk.Version+"."+gvk.Group); got != want || err != nil {
 				t.Errorf("KindFor = %#v; discovery has %#v, %v", got, want, err)
 			}
 		}
@@ -73,6 +75,7 @@ func TestHasProtobuf_holdsOnlyForKindsThatClientGoKnows(t *testing.T) {
 			t.Errorf("hasProtobuf(%s) = %v; want %v", kind.GVK, got, kind.Protobuf)
 		}
 	}
+
 	if hasProtobuf(schema.GroupVersionKind{Group: "apps", Version: "v9", Kind: "Deployment"}) {
 		t.Error("a version newer than client-go has protobuf")
 	}

@@ -19,11 +19,13 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var (
 	podKind = Kind{
-		GVR: corev1.SchemeGroupVersion.WithResource("pods"), GVK: corev1.SchemeGroupVersion.WithKind("Pod"),
+		GVR:      corev1.SchemeGroupVersion.WithResource("pods"),
+		GVK:      corev1.SchemeGroupVersion.WithKind("Pod"),
 		Singular: "pod", Namespaced: true, Protobuf: true, Watchable: true,
 	}
 	nodeKind = Kind{
-		GVR: corev1.SchemeGroupVersion.WithResource("nodes"), GVK: corev1.SchemeGroupVersion.WithKind("Node"),
+		GVR:      corev1.SchemeGroupVersion.WithResource("nodes"),
+		GVK:      corev1.SchemeGroupVersion.WithKind("Node"),
 		Singular: "node", Protobuf: true, Watchable: true,
 	}
 	widgetKind = Kind{

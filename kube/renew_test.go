@@ -31,8 +31,10 @@ func guard(t *testing.T, token string) *guarded {
 			http.Error(w, "Unauthorized", http.StatusUnauthorized)
 			return
 		}
+
 		w.Header().Set("Content-Type", "application/json")
-		_, _ = fmt.Fprint(w, `{"kind":"PodList","apiVersion":"v1","metadata":{"resourceVersion":"1"},"items":[]}`)
+		_, _ = fmt.Fprint(w,
+			`{"kind":"PodList","apiVersion":"v1","metadata":{"resourceVersion":"1"},"items":[]}`)
 	}))
 	t.Cleanup(g.Close)
 	return g
@@ -78,11 +80,14 @@ func TestLoadConfig_followsRenewedCredentials(t *testing.T) {
 	if err := list(t, client); err != nil {
 		t.Fatal(err)
 	}
+
 	server.token.Store("second")
 	server.kubeconfig(t, path, "second")
 	if err := list(t, client); err != nil {
 		t.Errorf("after the renewal: %v", err)
 	}
+
+	// The client keeps the new token, so the next list is not refused first.
 	before := server.requests.Load()
 	if err := list(t, client); err != nil || server.requests.Load() != before+1 {
 		t.Errorf("the next list: %v after %d requests; want 1", err, server.requests.Load()-before)
@@ -120,6 +125,7 @@ func TestLoadConfig_observesRequestsAfterTheCertificatesHaveChanged(t *testing.T
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
+
 	if !isObserved {
 		t.Error("the request has bypassed the hub")
 	}

@@ -24,8 +24,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// apiServer answers discovery without aggregation: each group version has a request and can fail alone.
-// Short names of Deployments are also full names of other resources, which have priority.
+// apiServer answers discovery without aggregation, so each group version takes
+// a request of its own and can fail alone. Two short names of its Deployments
+// are also the full names of another resource, which has priority.
 type apiServer struct {
 	mu     sync.Mutex
 	groups []string // group versions in the server's order
@@ -37,14 +38,24 @@ type apiServer struct {
 var readWrite = metav1.Verbs{"get", "list", "watch", "create", "delete"}
 
 func resource(name, singular, kind string, namespaced bool, short ...string) metav1.APIResource {
-	return metav1.APIResource{Name: name, SingularName: singular, Kind: kind, Namespaced: namespaced, ShortNames: short, Verbs: readWrite}
+	return metav1.APIResource{
+		Name:         name,
+		SingularName: singular,
+		Kind:         kind,
+		Namespaced:   namespaced,
+		ShortNames:   short,
+		Verbs:        readWrite,
+	}
 }
 
 func newAPIServer() *apiServer {
 	review := resource("tokenreviews", "tokenreview", "TokenReview", false)
 	review.Verbs = metav1.Verbs{"create"}
 	return &apiServer{
-		groups: []string{"apps/v1", "authentication.k8s.io/v1", "events.k8s.io/v1", "example.com/v2", "example.com/v1", "metrics.k8s.io/v1beta1"},
+		groups: []string{
+			"apps/v1", "authentication.k8s.io/v1", "events.k8s.io/v1",
+			"example.com/v2", "example.com/v1", "metrics.k8s.io/v1beta1",
+		},
 		lists: map[string][]metav1.APIResource{
 			"v1": {
 				resource("pods", "pod", "Pod", true, "po"),
@@ -52,12 +63,17 @@ func newAPIServer() *apiServer {
 				resource("nodes", "node", "Node", false, "no"),
 				resource("events", "event", "Event", true, "ev"),
 			},
-			"apps/v1":                  {resource("deployments", "deployment", "Deployment", true, "deploy", "gears", "gear")},
+			"apps/v1": {
+				resource("deployments", "deployment", "Deployment", true, "deploy", "gears", "gear"),
+			},
 			"authentication.k8s.io/v1": {review},
 			"events.k8s.io/v1":         {resource("events", "event", "Event", true, "ev")},
 			"example.com/v2":           {resource("widgets", "widget", "Widget", true, "wd")},
-			"example.com/v1":           {resource("widgets", "widget", "Widget", true, "wd"), resource("gears", "", "Gear", false)},
-			"metrics.k8s.io/v1beta1":   {resource("pods", "", "PodMetrics", true)},
+			"example.com/v1": {
+				resource("widgets", "widget", "Widget", true, "wd"),
+				resource("gears", "", "Gear", false),
+			},
+			"metrics.k8s.io/v1beta1": {resource("pods", "", "PodMetrics", true)},
 		},
 		broken: map[string]int{},
 	}
@@ -66,9 +82,11 @@ func newAPIServer() *apiServer {
 func (s *apiServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if code := s.broken[r.URL.Path]; code != 0 {
 		return answer(code, "text/plain", "no"), nil
 	}
+
 	var object any
 	switch r.URL.Path {
 	case "/api":
@@ -84,6 +102,7 @@ func (s *apiServer) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		object = metav1.APIResourceList{GroupVersion: name, APIResources: list}
 	}
+
 	raw, err := json.Marshal(object)
 	return answer(http.StatusOK, "application/json", string(raw)), err
 }
@@ -134,15 +153,24 @@ var (
 func TestResolve_acceptsAllNamesThatKubectlAccepts(t *testing.T) {
 	client := newAPIServer().client(t)
 	for want, args := range map[Kind][]string{
-		podKind:        {"pods", "pod", "po", "PO", "Pod", "PODS", "pods.v1.", "Pod.v1."},
-		nodeKind:       {"nodes", "no", "Node"},
-		deploymentKind: {"deployments", "deploy", "deployment", "Deployment", "deployments.apps", "deploy.apps", "deployments.v1.apps", "deploy.v1.apps", "Deployment.apps", "Deployment.v1.apps"},
-		widget2Kind:    {"widgets", "wd", "widgets.example.com", "widgets.v2.example.com", "Widget.example.com", "wd.example"},
-		gearKind:       {"gears", "gear", "Gear", "gears.example.com"},
-		metricsKind:    {"pods.metrics.k8s.io", "PodMetrics", "PodMetrics.metrics.k8s.io"},
-		widgetKind:     {"widgets.v1.example.com", "wd.v1.example.com", "Widget.v1.example.com"},
-		kindOfGroup("v1", "events", "event", "Event", true, true):               {"events", "ev"},
-		kindOfGroup("events.k8s.io/v1", "events", "event", "Event", true, true): {"events.events.k8s.io", "ev.events.k8s.io", "events.v1.events.k8s.io"},
+		podKind:  {"pods", "pod", "po", "PO", "Pod", "PODS", "pods.v1.", "Pod.v1."},
+		nodeKind: {"nodes", "no", "Node"},
+		deploymentKind: {
+			"deployments", "deploy", "deployment", "Deployment",
+			"deployments.apps", "deploy.apps", "deployments.v1.apps", "deploy.v1.apps",
+			"Deployment.apps", "Deployment.v1.apps",
+		},
+		widget2Kind: {
+			"widgets", "wd",
+			"widgets.example.com", "widgets.v2.example.com", "Widget.example.com", "wd.example",
+		},
+		gearKind:    {"gears", "gear", "Gear", "gears.example.com"},
+		metricsKind: {"pods.metrics.k8s.io", "PodMetrics", "PodMetrics.metrics.k8s.io"},
+		widgetKind:  {"widgets.v1.example.com", "wd.v1.example.com", "Widget.v1.example.com"},
+		kindOfGroup("v1", "events", "event", "Event", true, true): {"events", "ev"},
+		kindOfGroup("events.k8s.io/v1", "events", "event", "Event", true, true): {
+			"events.events.k8s.io", "ev.events.k8s.io", "events.v1.events.k8s.io",
+		},
 	} {
 		for _, arg := range args {
 			got, err := client.Resolve(t.Context(), arg)
@@ -183,6 +211,7 @@ func TestResolve_returnsKubectlsErrorForAnUnknownKind(t *testing.T) {
 func TestResolve_sharesOneDiscovery(t *testing.T) {
 	server := newAPIServer()
 	client := server.client(t)
+
 	var all sync.WaitGroup
 	for _, arg := range []string{"pods", "deploy", "widgets", "nodes"} {
 		all.Go(func() {
@@ -192,6 +221,7 @@ func TestResolve_sharesOneDiscovery(t *testing.T) {
 		})
 	}
 	all.Wait()
+
 	if server.asked != 1 {
 		t.Errorf("discovery was asked %d times; want once", server.asked)
 	}
@@ -205,19 +235,26 @@ func TestResolve_limitsHowOftenItRepeatsDiscovery(t *testing.T) {
 			t.Helper()
 			_, err := client.Resolve(t.Context(), "cogs")
 			if (err == nil) != found || server.asked != wantAsked {
-				t.Errorf("found: %v after %d discoveries; want %v after %d", err == nil, server.asked, found, wantAsked)
+				t.Errorf("found: %v after %d discoveries; want %v after %d",
+					err == nil, server.asked, found, wantAsked)
 			}
 		}
+
 		resolve(1, false)
 		for range 10 {
 			resolve(1, false)
 		}
+
 		server.set(func() {
-			server.lists["example.com/v2"] = append(server.lists["example.com/v2"], resource("cogs", "cog", "Cog", true))
+			server.lists["example.com/v2"] = append(server.lists["example.com/v2"],
+				resource("cogs", "cog", "Cog", true))
 		})
 		resolve(1, false) // not yet
+
+		// Five seconds is the default of RediscoverInterval.
 		time.Sleep(5 * time.Second)
 		resolve(2, true)
+
 		time.Sleep(time.Hour)
 		resolve(2, true) // a known kind causes no request
 	})
@@ -231,17 +268,22 @@ func TestResolve_findsOtherKindsIfOneGroupFails(t *testing.T) {
 		if kind, err := client.Resolve(t.Context(), "pods"); err != nil || kind != podKind {
 			t.Errorf("pods: %+v, %v", kind, err)
 		}
+
 		_, err := client.Resolve(t.Context(), "podmetrics")
 		missing, ok := errors.AsType[*NoKindError](err)
-		if !ok || !errors.Is(missing, &discovery.ErrGroupDiscoveryFailed{}) || !strings.Contains(err.Error(), "metrics.k8s.io/v1beta1") {
+		if !ok || !errors.Is(missing, &discovery.ErrGroupDiscoveryFailed{}) ||
+			!strings.Contains(err.Error(), "metrics.k8s.io/v1beta1") {
 			t.Errorf("podmetrics: %v; want the group named that does not answer", err)
 		}
+
 		server.set(func() { delete(server.broken, "/apis/metrics.k8s.io/v1beta1") })
 		time.Sleep(5 * time.Second)
 		if kind, err := client.Resolve(t.Context(), "podmetrics"); err != nil || kind != metricsKind {
 			t.Errorf("podmetrics, when the group answers again: %+v, %v", kind, err)
 		}
-		// The group fails again. Its kinds stay known.
+
+		// The group fails again in the discovery that the unknown name "frobs"
+		// causes. Its kinds stay known.
 		server.set(func() { server.broken["/apis/metrics.k8s.io/v1beta1"] = http.StatusServiceUnavailable })
 		time.Sleep(5 * time.Second)
 		if _, err := client.Resolve(t.Context(), "frobs"); err == nil {
@@ -257,15 +299,18 @@ func TestResolve_triesAgainAfterAFailedDiscovery(t *testing.T) {
 	server := newAPIServer()
 	client := server.client(t)
 	for code, want := range map[int]watch.ErrorType{
-		http.StatusForbidden: watch.ErrorForbidden, http.StatusUnauthorized: watch.ErrorUnauthorized,
+		http.StatusForbidden:           watch.ErrorForbidden,
+		http.StatusUnauthorized:        watch.ErrorUnauthorized,
 		http.StatusInternalServerError: watch.ErrorUnavailable,
 	} {
 		server.set(func() { server.broken["/apis"] = code })
 		_, err := client.Resolve(t.Context(), "pods")
-		if e := watchError(t, err); e.Type != want || !strings.HasPrefix(e.Message, "discover what the server serves: ") {
+		if e := watchError(t, err); e.Type != want ||
+			!strings.HasPrefix(e.Message, "discover what the server serves: ") {
 			t.Errorf("%d: %s, %q; want %s", code, e.Type, e.Message, want)
 		}
 	}
+
 	server.set(func() { clear(server.broken) })
 	if kind, err := client.Resolve(t.Context(), "pods"); err != nil || kind != podKind {
 		t.Errorf("pods, when discovery works again: %+v, %v", kind, err)
@@ -274,15 +319,21 @@ func TestResolve_triesAgainAfterAFailedDiscovery(t *testing.T) {
 
 func TestResolve_endsDiscoveryWithoutAResponseInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		client := connect(t, &rest.Config{Host: "server.test", Transport: transport(func(r *http.Request) (*http.Response, error) {
-			<-r.Context().Done()
-			return nil, r.Context().Err()
-		})}, Options{ResponseTimeout: 10 * time.Second})
+		client := connect(t, &rest.Config{
+			Host: "server.test",
+			Transport: transport(func(r *http.Request) (*http.Response, error) {
+				<-r.Context().Done()
+				return nil, r.Context().Err()
+			}),
+		}, Options{ResponseTimeout: 10 * time.Second})
+
 		start := time.Now()
 		_, err := client.Resolve(t.Context(), "pods")
-		if e := watchError(t, err); e.Message != "discover what the server serves: no answer within 10s" || time.Since(start) != 10*time.Second {
+		if e := watchError(t, err); e.Message != "discover what the server serves: no answer within 10s" ||
+			time.Since(start) != 10*time.Second {
 			t.Errorf("after %s: %v", time.Since(start), err)
 		}
+
 		stop := errors.New("stop")
 		ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, stop)
 		defer cancel()
@@ -294,12 +345,16 @@ func TestResolve_endsDiscoveryWithoutAResponseInTime(t *testing.T) {
 
 func TestResolve_endsWithItsContextDuringASharedDiscovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		client := connect(t, &rest.Config{Host: "server.test", Transport: transport(func(r *http.Request) (*http.Response, error) {
-			<-r.Context().Done()
-			return nil, r.Context().Err()
-		})}, Options{})
+		client := connect(t, &rest.Config{
+			Host: "server.test",
+			Transport: transport(func(r *http.Request) (*http.Response, error) {
+				<-r.Context().Done()
+				return nil, r.Context().Err()
+			}),
+		}, Options{})
 		go client.Resolve(t.Context(), "pods")
 		synctest.Wait()
+
 		stop := errors.New("stop")
 		ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, stop)
 		defer cancel()
@@ -315,25 +370,35 @@ func TestKindOf_returnsTheServedVersionOfAGoType(t *testing.T) {
 	if kind, err := KindOf[appsv1.Deployment](t.Context(), client); err != nil || kind != deploymentKind {
 		t.Errorf("KindOf = %+v, %v; want deployments.apps", kind, err)
 	}
-	if _, err := KindOf[string](t.Context(), client); err == nil || !strings.Contains(err.Error(), "*string is not an API type") {
+
+	if _, err := KindOf[string](t.Context(), client); err == nil ||
+		!strings.Contains(err.Error(), "*string is not an API type") {
 		t.Errorf("a string: %v", err)
 	}
 	if _, err := KindOf[metav1.PartialObjectMetadata](t.Context(), client); err == nil {
 		t.Error("PartialObjectMetadata has a kind")
 	}
+
 	_, err := KindOf[corev1.ComponentStatus](t.Context(), client)
-	if missing, ok := errors.AsType[*NoKindError](err); !ok || missing.Error() != `the server doesn't have a resource type "ComponentStatus" in version "v1"` {
+	if missing, ok := errors.AsType[*NoKindError](err); !ok ||
+		missing.Error() != `the server doesn't have a resource type "ComponentStatus" in version "v1"` {
 		t.Errorf("a kind that the server lacks: %v", err)
 	}
 }
 
 func TestResolve_limitsTheSizeOfDiscovery(t *testing.T) {
-	body := &io.LimitedReader{R: &endless{frame: bytes.Repeat([]byte(" "), 4096)}, N: 200 << 20} // blanks, which a gzip bomb is made of
-	client := connect(t, &rest.Config{Host: "server.test", Transport: transport(func(*http.Request) (*http.Response, error) {
-		response := answer(http.StatusOK, "application/json", "")
-		response.Body = io.NopCloser(body)
-		return response, nil
-	})}, Options{})
+	// The response is 200 MiB of blanks, which is what a gzip bomb would expand
+	// to.
+	body := &io.LimitedReader{R: &endless{frame: bytes.Repeat([]byte(" "), 4096)}, N: 200 << 20}
+	client := connect(t, &rest.Config{
+		Host: "server.test",
+		Transport: transport(func(*http.Request) (*http.Response, error) {
+			response := answer(http.StatusOK, "application/json", "")
+			response.Body = io.NopCloser(body)
+			return response, nil
+		}),
+	}, Options{})
+
 	_, err := client.Resolve(t.Context(), "pods")
 	want := "discover what the server serves: an answer over the limit of 16 MiB; is this an API server?"
 	if e := watchError(t, err); e.Type != watch.ErrorMalformed || e.Message != want {
