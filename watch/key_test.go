@@ -39,10 +39,12 @@ func TestKey_isOneStringInJSON(t *testing.T) {
 	if err != nil || string(data) != `{"Key":"default/tmp"}` {
 		t.Fatalf("Marshal = %s, %v", data, err)
 	}
+
 	var back doc
 	if err := json.Unmarshal(data, &back); err != nil || back.Key != (Key{"default", "tmp"}) {
 		t.Fatalf("Unmarshal = %+v, %v", back, err)
 	}
+
 	if err := json.Unmarshal([]byte(`{"Key":"a/b/c"}`), &back); err == nil {
 		t.Fatal("Unmarshal of a bad key succeeded")
 	}
@@ -61,6 +63,7 @@ func FuzzParse(f *testing.F) {
 	for _, text := range []string{"", "a", "a/b", "a/b/c", "/", "默认/甲"} {
 		f.Add(text)
 	}
+
 	f.Fuzz(func(t *testing.T, text string) {
 		k, err := ParseKey(text)
 		if err != nil {
