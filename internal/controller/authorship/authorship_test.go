@@ -22,7 +22,8 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// newSlowRig returns a rig whose events, or else whose responses to writes, are a second late.
+// newSlowRig returns a rig with a delay of one second: on watch events if
+// lateEvents is set, and otherwise on the responses to writes.
 func newSlowRig(t *testing.T, lateEvents bool) rig.Rig {
 	return rig.New(t).Through(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 		response, err := next.RoundTrip(r)
@@ -37,18 +38,20 @@ func newSlowRig(t *testing.T, lateEvents bool) rig.Rig {
 	})
 }
 
-// ownWrite is a write of a reconcile. n is new for each reconcile.
+// ownWrite is a write that a reconcile makes. It stores n in the ConfigMap "a".
 type ownWrite func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap, n string) error
 
 func patchA(patchType types.PatchType, format string) ownWrite {
 	return func(ctx context.Context, api corev1client.CoreV1Interface, _ *corev1.ConfigMap, n string) error {
-		return rig.ErrorOf(api.ConfigMaps("default").Patch(ctx, "a", patchType, fmt.Appendf(nil, format, n), metav1.PatchOptions{}))
+		return rig.ErrorOf(api.ConfigMaps("default").Patch(
+			ctx, "a", patchType, fmt.Appendf(nil, format, n), metav1.PatchOptions{}))
 	}
 }
 
 func applyA(ctx context.Context, api corev1client.CoreV1Interface, _ *corev1.ConfigMap, n string) error {
 	applied := applycorev1.ConfigMap("a", "default").WithData(map[string]string{"n": n})
-	return rig.ErrorOf(api.ConfigMaps("default").Apply(ctx, applied, metav1.ApplyOptions{FieldManager: "test", Force: true}))
+	return rig.ErrorOf(api.ConfigMaps("default").Apply(
+		ctx, applied, metav1.ApplyOptions{FieldManager: "test", Force: true}))
 }
 
 var patches = map[string]ownWrite{
@@ -57,12 +60,14 @@ var patches = map[string]ownWrite{
 	"apply":       applyA,
 }
 
-// An update is certain to have made its change.
+// The reconcile writes with an update. Unlike with a patch, the controller can
+// then be certain that the change is its own.
 func TestOwnChanges_endNoBackoffAndWakeNoParkedKey(t *testing.T) {
 	update := func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap, n string) error {
 		m.Data["n"] = n
 		return rig.ErrorOf(api.ConfigMaps("default").Update(ctx, m, metav1.UpdateOptions{}))
 	}
+
 	for _, lateEvents := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) { testOwnChanges(t, newSlowRig(t, lateEvents), update) })
 	}
@@ -71,16 +76,22 @@ func TestOwnChanges_endNoBackoffAndWakeNoParkedKey(t *testing.T) {
 func testOwnChanges(t *testing.T, w rig.Rig, write ownWrite) {
 	rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a", "n", "0")))
 	api := w.Clientset().CoreV1()
+
 	var s rig.Starts
 	c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
-		Queue: hark.QueueOptions{MaxTries: 2, Backoff: workqueue.Backoff{Base: time.Minute}}, Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
-		Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+		Queue:   hark.QueueOptions{MaxTries: 2, Backoff: workqueue.Backoff{Base: time.Minute}},
+		Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+		Reconcile: func(
+			ctx context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap,
+		) (hark.Result, error) {
 			s.Add(k)
 			if err := write(ctx, api, m, time.Now().String()); err != nil {
 				t.Error(err)
 			}
 			return hark.Result{}, errors.New("no")
-		}})
+		},
+	})
+
 	rig.Start(t, c)
 	rig.Settle(time.Hour)
 	if _, times := s.Take(); len(times) != 2 || times[1].Sub(times[0]) < time.Minute || len(c.Parked()) != 1 {
@@ -104,16 +115,21 @@ func TestOwnChanges_hideNoChangeOfAnotherWriter(t *testing.T) {
 				m := rig.ConfigMap("a", "n", "0")
 				rig.Must(t, w.Create(t.Context(), m))
 				rig.Must(t, write(t.Context(), api, m, "constant"))
+
 				var seen rig.Lines
 				rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
-					Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, got *corev1.ConfigMap) (hark.Result, error) {
+					Reconcile: func(
+						ctx context.Context, _ *hark.Cache, _ hark.Key, got *corev1.ConfigMap,
+					) (hark.Result, error) {
 						seen.Add("v=" + got.Data["v"])
 						if got.Data["v"] == "" {
 							rig.Must(t, w.Change(ctx, m, func() { m.Data["v"] = "repaired" }))
 						}
 						rig.Must(t, write(ctx, api, got, "constant"))
 						return hark.Result{}, hark.Permanent(errors.New("no"))
-					}}))
+					},
+				}))
+
 				rig.Settle(time.Minute)
 				seen.Want(t, "v=, v=repaired")
 				if t.Failed() {
@@ -131,13 +147,19 @@ func TestOwnChanges_hideNoChangeThatOvertakesAResponse(t *testing.T) {
 		m := rig.ConfigMap("a", "n", "0")
 		rig.Must(t, w.Create(t.Context(), m))
 		api := w.Clientset().CoreV1()
+
 		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
-			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, got *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(
+				ctx context.Context, _ *hark.Cache, _ hark.Key, got *corev1.ConfigMap,
+			) (hark.Result, error) {
 				seen.Add("v=" + got.Data["v"])
 				rig.Must(t, patches["merge patch"](ctx, api, got, "constant"))
 				return hark.Result{}, hark.Permanent(errors.New("no"))
-			}}))
+			},
+		}))
+
+		// The server has applied the patch by now, but its response takes a second.
 		rig.Settle(500 * time.Millisecond)
 		rig.Must(t, w.Change(t.Context(), m, func() { m.Data["v"] = "repaired" }))
 		rig.Settle(time.Minute)
@@ -150,18 +172,29 @@ func TestOwnChanges_areThoseOfOneControllerAndKey(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a", "n", "0")))
 		api := w.Clientset().CoreV1()
+
 		var seen rig.Lines
 		manager := w.Manager()
-		hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "waiting",
-			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+		hark.New(manager, hark.Options[corev1.ConfigMap]{
+			Name: "waiting",
+			Reconcile: func(
+				_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap,
+			) (hark.Result, error) {
 				seen.Add(m.Data["n"])
 				return hark.Result{}, hark.Permanent(errors.New("not approved"))
-			}})
-		hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "approving",
-			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			},
+		})
+		hark.New(manager, hark.Options[corev1.ConfigMap]{
+			Name: "approving",
+			Reconcile: func(
+				ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap,
+			) (hark.Result, error) {
 				time.Sleep(time.Second)
-				return hark.Result{}, hark.Permanent(errors.Join(errors.New("done"), applyA(ctx, api, m, "approved")))
-			}})
+				return hark.Result{}, hark.Permanent(
+					errors.Join(errors.New("done"), applyA(ctx, api, m, "approved")))
+			},
+		})
+
 		rig.Start(t, manager)
 		rig.Settle(time.Minute)
 		seen.Want(t, "0, approved")
@@ -173,12 +206,18 @@ func TestOwnChanges_doNotKeepACleanupWaiting(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		api := w.Clientset().CoreV1()
+
 		var s rig.Starts
-		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: s.Taking(0, nil)},
-			Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
+			Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: s.Taking(0, nil)},
+			Reconcile: func(
+				ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap,
+			) (hark.Result, error) {
 				rig.Must(t, api.ConfigMaps(k.Namespace).Delete(ctx, k.Name, metav1.DeleteOptions{}))
 				return hark.Result{}, hark.Permanent(errors.New("invalid, and so deleted"))
-			}}))
+			},
+		}))
+
 		rig.Settle(time.Minute)
 		if names, _ := s.Take(); len(names) != 1 {
 			t.Errorf("%d clean-ups; want 1", len(names))

@@ -34,21 +34,31 @@ func TestController_warnsOnceOfWritesThatItCannotSee(t *testing.T) {
 	read := func(ctx context.Context, config *rest.Config) error {
 		resource := corev1.SchemeGroupVersion.WithResource("configmaps")
 		untyped := dynamic.NewForConfigOrDie(config).Resource(resource).Namespace("default")
-		return errors.Join(rig.ErrorOf(apiOf(config).List(ctx, metav1.ListOptions{})), rig.ErrorOf(untyped.Get(ctx, "m0", metav1.GetOptions{})))
+		return errors.Join(
+			rig.ErrorOf(apiOf(config).List(ctx, metav1.ListOptions{})),
+			rig.ErrorOf(untyped.Get(ctx, "m0", metav1.GetOptions{})),
+		)
 	}
+
 	for name, test := range map[string]struct {
 		send     sendFunc
 		warnings int
 	}{
-		"another client writes": {func(ctx context.Context, w, _ rig.Rig) error { return create(ctx, w.Config()) }, 1},
+		"another client writes": {func(ctx context.Context, w, _ rig.Rig) error {
+			return create(ctx, w.Config())
+		}, 1},
 		"another client deletes": {func(ctx context.Context, w, _ rig.Rig) error {
 			return apiOf(w.Config()).DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{})
 		}, 1},
 		"both clients write": {func(ctx context.Context, w, _ rig.Rig) error {
 			return errors.Join(create(ctx, w.Client.Config()), create(ctx, w.Config()))
 		}, 1},
-		"the right client writes": {func(ctx context.Context, w, _ rig.Rig) error { return create(ctx, w.Client.Config()) }, 0},
-		"another client reads":    {func(ctx context.Context, w, _ rig.Rig) error { return read(ctx, w.Config()) }, 0},
+		"the right client writes": {func(ctx context.Context, w, _ rig.Rig) error {
+			return create(ctx, w.Client.Config())
+		}, 0},
+		"another client reads": {func(ctx context.Context, w, _ rig.Rig) error {
+			return read(ctx, w.Config())
+		}, 0},
 		"a POST to another host": {func(ctx context.Context, w, other rig.Rig) error {
 			config := other.Config()
 			config.Host = strings.Replace(config.Host, "://", "://other.", 1)
@@ -59,7 +69,9 @@ func TestController_warnsOnceOfWritesThatItCannotSee(t *testing.T) {
 	} {
 		for _, protocol := range []string{"HTTP/1.1", "HTTP/2.0"} {
 			t.Run(name+" by "+protocol, func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) { rig.WantEqual(t, countWarnings(t, protocol, test.send), test.warnings) })
+				synctest.Test(t, func(t *testing.T) {
+					rig.WantEqual(t, countWarnings(t, protocol, test.send), test.warnings)
+				})
 			})
 		}
 	}
@@ -75,14 +87,20 @@ func countWarnings(t *testing.T, protocol string, send sendFunc) int {
 	rig.WantEqual(t, response.Proto, protocol)
 
 	rig.CreateMany(t, w, "default", "m", 5)
+
 	var log rig.Starts
-	c := hark.New(rig.LoggingManager(w, log.Logger()), hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
-		Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+	c := hark.New(rig.LoggingManager(w, log.Logger()), hark.Options[corev1.ConfigMap]{
+		Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+		Reconcile: func(
+			ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap,
+		) (hark.Result, error) {
 			if err := send(ctx, w, other); err != nil {
 				t.Error(err)
 			}
 			return hark.Result{}, nil
-		}})
+		},
+	})
+
 	rig.Start(t, c)
 	rig.Settle(time.Minute)
 	return len(log.Logged("not made from kube.Client.Config"))
