@@ -27,7 +27,10 @@ import (
 
 const theirs = "example.com/theirs"
 
-// finalized has a selected ConfigMap, and the options of a controller that records its calls.
+// finalized is a fixture with one selected ConfigMap, and the options of a
+// controller that records its calls. Cleanup records "a deleted". Reconcile
+// records "reconcile true" if the object has the finalizer, and otherwise
+// "reconcile false".
 type finalized struct {
 	rig.Rig
 	t       *testing.T
@@ -40,23 +43,35 @@ type finalized struct {
 
 func testFinalizer(t *testing.T, test func(*testing.T, *finalized)) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &finalized{Rig: rig.New(t), t: t, object: rig.ConfigMap("a"), cleanup: func() (hark.Result, error) { return hark.Result{}, nil }}
+		f := &finalized{
+			Rig:     rig.New(t),
+			t:       t,
+			object:  rig.ConfigMap("a"),
+			cleanup: func() (hark.Result, error) { return hark.Result{}, nil },
+		}
 		f.object.Labels = map[string]string{"on": "yes"}
 		rig.Must(t, f.Create(t.Context(), f.object))
+
 		f.options = hark.Options[corev1.ConfigMap]{
 			Finalizer: hark.Finalizer[corev1.ConfigMap]{
 				Name: rig.Finalizer,
-				Cleanup: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				Cleanup: func(
+					_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap,
+				) (hark.Result, error) {
 					f.calls.Add(m.Name + " deleted")
 					return f.cleanup()
 				},
 			},
 			LabelSelector: "on=yes",
-			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-				f.calls.Add(fmt.Sprint("reconcile ", m != nil && strings.Contains(fmt.Sprint(m.Finalizers), rig.Finalizer)))
+			Reconcile: func(
+				_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap,
+			) (hark.Result, error) {
+				f.calls.Add(fmt.Sprint("reconcile ",
+					m != nil && strings.Contains(fmt.Sprint(m.Finalizers), rig.Finalizer)))
 				return hark.Result{}, nil
 			},
 		}
+
 		test(t, f)
 	})
 }
@@ -76,11 +91,14 @@ func (f *finalized) setFinalizers(names ...string) {
 	rig.Must(f.t, f.Change(f.t.Context(), m, func() { m.Finalizers = names }))
 }
 
-// want checks the calls of the next two minutes, and then the finalizers, or "gone".
+// want lets two minutes pass, and checks the calls since the last check, in
+// sorted order. It then checks the object's finalizers, where "gone" means that
+// the object does not exist.
 func (f *finalized) want(calls, finalizers string) {
 	f.t.Helper()
 	rig.Settle(2 * time.Minute)
 	f.calls.Want(f.t, calls)
+
 	got := "gone"
 	if m := rig.ConfigMap("a"); !apierrors.IsNotFound(f.Get(f.t.Context(), m)) {
 		got = strings.Join(m.Finalizers, " ")
@@ -102,14 +120,19 @@ func TestFinalizer_staysUntilTheCleanupHasSucceeded(t *testing.T) {
 			}
 			return hark.Result{}, nil
 		}
+
 		stop := f.start()
 		f.want("reconcile true", rig.Finalizer)
+
 		rig.Must(t, stop())
 		f.delete()
 		f.options.Queue.MaxTries = 2
 		c := hark.New(f.Manager(), f.options)
 		rig.Start(t, c)
 		f.want("a deleted, a deleted", rig.Finalizer)
+
+		// The third call asks for a requeue after three minutes, so the fourth
+		// falls into the second of these waits.
 		c.Unpark(c.Parked()[0].Key)
 		f.want("a deleted", rig.Finalizer)
 		f.want("a deleted", "gone")
@@ -121,16 +144,22 @@ func rejectAll(_, _ *corev1.ConfigMap) bool { return false }
 func TestFinalizer_keepsOtherFinalizers(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
 		f.options.Filter = rejectAll
-		f.cleanup = func() (hark.Result, error) { f.setFinalizers(rig.Finalizer, theirs); return hark.Result{}, nil }
+		f.cleanup = func() (hark.Result, error) {
+			f.setFinalizers(rig.Finalizer, theirs)
+			return hark.Result{}, nil
+		}
 		f.Inject(harktest.Fault{Verb: "patch", Times: 1, Delay: 2 * time.Second})
 		stop := f.start()
 		rig.Settle(time.Second)
 		f.setFinalizers(theirs) // while the patch is on its way
 		f.want("reconcile true", theirs+" "+rig.Finalizer)
+
 		f.setFinalizers(theirs, "example.com/third")
 		f.want("reconcile true", theirs+" example.com/third "+rig.Finalizer)
+
 		f.delete()
 		f.want("a deleted", theirs)
+
 		rig.Must(t, stop())
 		f.start()
 		f.want("", theirs)
@@ -145,8 +174,10 @@ func TestFinalizer_staysOnANewObjectOfTheName(t *testing.T) {
 			next.Finalizers = []string{rig.Finalizer}
 			return hark.Result{}, f.Create(t.Context(), next)
 		}
+
 		f.start()
 		f.want("reconcile true", rig.Finalizer)
+
 		f.delete()
 		f.want("a deleted", rig.Finalizer)
 	})
@@ -158,6 +189,7 @@ func TestFinalizer_needsTheRightToPatch(t *testing.T) {
 		f.options.Queue.MaxTries = 2
 		c := hark.New(f.Manager(), f.options)
 		rig.Start(t, c)
+
 		f.want("", "")
 		if err := c.Parked()[0].Err; err.Error() != "add finalizer "+rig.Finalizer+": cannot patch" {
 			t.Error(err)
@@ -167,19 +199,25 @@ func TestFinalizer_needsTheRightToPatch(t *testing.T) {
 
 func TestFinalizer_needsAValidNameOfItsOwn(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
-		for name, want := range map[string]string{"orphan": "garbage collector", "a b/c": "such as", rig.Finalizer: "give each its own"} {
+		for name, want := range map[string]string{
+			"orphan":      "garbage collector",
+			"a b/c":       "such as",
+			rig.Finalizer: "give each its own",
+		} {
 			other := f.options
 			other.Name = "other"
 			other.Finalizer.Name = name
 			manager := f.Manager()
 			hark.New(manager, f.options)
 			hark.New(manager, other)
+
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			if err := manager.Run(ctx); !strings.Contains(fmt.Sprint(err), want) {
 				t.Errorf("%s: %v", name, err)
 			}
 			cancel()
 		}
+
 		f.want("", "")
 	})
 }
@@ -191,19 +229,31 @@ func TestFinalizer_needsDecodableObjects(t *testing.T) {
 	})
 }
 
+// finalizeWidgets deletes three widgets, and checks the calls of Reconcile and
+// Cleanup, and which widgets remain. As a rig.Widget, "good" can always be
+// decoded, "bad" never, and "broken" only until it has got its finalizer.
 func finalizeWidgets[T any](t *testing.T, wantCalls, wantLeft string) {
 	w := rig.New(t)
 	rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: rig.WidgetGVK}))
-	rig.Must(t, w.Preload(rig.NewWidget("good", int64(1)), rig.NewWidget("bad", "x"), rig.NewWidget("broken", int64(1))))
+	rig.Must(t, w.Preload(
+		rig.NewWidget("good", int64(1)),
+		rig.NewWidget("bad", "x"),
+		rig.NewWidget("broken", int64(1)),
+	))
+
 	var calls, left rig.Lines
 	record := func(_ context.Context, _ *hark.Cache, k hark.Key, _ *T) (hark.Result, error) {
 		calls.Add(k.Name)
 		return hark.Result{}, nil
 	}
 	rig.Start(t, hark.New(w.Manager(), hark.Options[T]{
-		GVK: rig.WidgetGVK, Finalizer: hark.Finalizer[T]{Name: rig.Finalizer, Cleanup: record}, Reconcile: record, Filter: func(_, _ *T) bool { return false },
+		GVK:       rig.WidgetGVK,
+		Finalizer: hark.Finalizer[T]{Name: rig.Finalizer, Cleanup: record},
+		Reconcile: record,
+		Filter:    func(_, _ *T) bool { return false },
 	}))
 	rig.Settle(time.Minute)
+
 	broken := rig.NewWidget("broken", "x")
 	rig.Must(t, w.Change(t.Context(), broken, func() { broken.Object["spec"] = map[string]any{"size": "x"} }))
 	for _, name := range []string{"good", "bad", "broken"} {
@@ -213,6 +263,7 @@ func finalizeWidgets[T any](t *testing.T, wantCalls, wantLeft string) {
 			left.Add(name)
 		}
 	}
+
 	calls.Want(t, wantCalls)
 	left.Want(t, wantLeft)
 }
@@ -221,13 +272,17 @@ func TestLogger_namesControllerAndKey(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
 		var log strings.Builder
 		f.logger = rig.LogTo(&log)
-		f.options.Reconcile = func(_ context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+		f.options.Reconcile = func(
+			_ context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap,
+		) (hark.Result, error) {
 			c.Logger().Info("hello")
 			return hark.Result{}, nil
 		}
+
 		stop := f.start()
 		rig.Settle(time.Minute)
 		rig.Must(t, stop())
+
 		if !strings.Contains(log.String(), "msg=hello controller=configmap key=default/a\n") {
 			t.Error(log.String())
 		}
@@ -241,8 +296,10 @@ func TestFinalizer_listsOnlyTheSelectedName(t *testing.T) {
 		f.setFinalizers(rig.Finalizer)
 		f.label("no")
 		f.delete()
+
 		f.start()
 		f.want("a deleted", "gone")
+
 		for _, r := range f.Requests() {
 			if r.Verb == "list" && r.Query.Get("fieldSelector") != "metadata.name=a" {
 				t.Errorf("listed %v", r.Query)
@@ -255,8 +312,10 @@ func TestFinalizer_harmsNoUnselectedObjectBeforeItsDeletion(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
 		stop := f.start()
 		f.want("reconcile true", rig.Finalizer)
+
 		f.label("no")
 		f.want("", rig.Finalizer)
+
 		rig.Must(t, stop())
 		stop = f.start()
 		f.want("", rig.Finalizer)
@@ -264,6 +323,7 @@ func TestFinalizer_harmsNoUnselectedObjectBeforeItsDeletion(t *testing.T) {
 		f.cleanup = func() (hark.Result, error) { return hark.Result{RequeueAfter: time.Hour}, nil }
 		f.delete()
 		f.want("a deleted", rig.Finalizer)
+
 		rig.Must(t, stop())
 		f.cleanup = func() (hark.Result, error) { return hark.Result{}, nil }
 		f.start()
@@ -271,7 +331,8 @@ func TestFinalizer_harmsNoUnselectedObjectBeforeItsDeletion(t *testing.T) {
 	})
 }
 
-// The deletion has read the object before the controller adds its finalizer.
+// The server reads the object for a deletion before the controller adds its
+// finalizer, and then removes it despite that finalizer.
 func TestFinalizer_cleansUpAnObjectThatADeletionHasOverlooked(t *testing.T) {
 	for _, selector := range []string{"", "on"} {
 		testFinalizer(t, func(t *testing.T, f *finalized) {
@@ -283,10 +344,14 @@ func TestFinalizer_cleansUpAnObjectThatADeletionHasOverlooked(t *testing.T) {
 				return hark.Result{}, nil
 			}
 			f.options.LabelSelector = selector
+
 			f.Inject(harktest.Fault{Verb: "delete", RemovalDelay: time.Minute})
 			api := kubernetes.NewForConfigOrDie(f.Config())
-			go func() { _ = api.CoreV1().ConfigMaps("default").Delete(t.Context(), "a", metav1.DeleteOptions{}) }()
+			go func() {
+				_ = api.CoreV1().ConfigMaps("default").Delete(t.Context(), "a", metav1.DeleteOptions{})
+			}()
 			rig.Settle(time.Second)
+
 			stop := f.start()
 			f.want("a deleted, a deleted, a deleted, reconcile true", "gone")
 			rig.Must(t, stop())
@@ -300,12 +365,16 @@ func TestFinalizer_cleansUpAtAStopAfterItWasRemovedByHand(t *testing.T) {
 			f.cleanup = func() (hark.Result, error) { return hark.Result{}, errors.New("no") }
 			f.options.Queue.Backoff.Base = time.Hour
 			f.options.LabelSelector = ""
+
 			stop := f.start()
 			f.want("reconcile true", rig.Finalizer)
+
 			f.delete()
 			f.want("a deleted", rig.Finalizer)
+
 			f.setFinalizers()
 			f.want("a deleted", "gone")
+
 			f.cleanup = func() (hark.Result, error) { return hark.Result{}, second }
 			if err := stop(); errors.Is(err, hark.ErrUnfinished) != (second != nil) {
 				t.Errorf("Run = %v after a clean-up with %v", err, second)
@@ -320,12 +389,17 @@ func TestFinalizer_letsANewObjectWaitForAMinuteAtMost(t *testing.T) {
 		f.options.LabelSelector = ""
 		stop := f.start()
 		f.want("reconcile true", rig.Finalizer)
+
 		rig.Must(t, f.Drop(rig.ConfigMap("a")))
 		rig.Settle(time.Second)
 		rig.Must(t, f.Create(t.Context(), rig.ConfigMap("a")))
 		rig.Settle(time.Second)
 		f.calls.Want(t, "a deleted, a deleted")
+
+		// After maxSuccessorWait the clean-up is abandoned, and the new object is
+		// reconciled.
 		f.want("a deleted, reconcile true", rig.Finalizer)
+
 		if err := stop(); !errors.Is(err, hark.ErrUnfinished) {
 			t.Errorf("Run = %v; want ErrUnfinished", err)
 		}
@@ -343,16 +417,24 @@ func TestFinalizer_takesOverFormerNames(t *testing.T) {
 			rig.Must(t, w.Create(t.Context(), object))
 		}
 		rig.Must(t, w.Delete(t.Context(), rig.NewWidget("terminating", nil)))
+
 		var calls rig.Lines
 		record := func(_ context.Context, _ *hark.Cache, k hark.Key, _ *rig.Widget) (hark.Result, error) {
 			calls.Add(k.Name)
 			return hark.Result{}, nil
 		}
 		rig.Start(t, hark.New(w.Manager(), hark.Options[rig.Widget]{
-			GVK: rig.WidgetGVK, Finalizer: hark.Finalizer[rig.Widget]{Name: current, FormerNames: []string{former}, Cleanup: record}, Reconcile: record,
+			GVK: rig.WidgetGVK,
+			Finalizer: hark.Finalizer[rig.Widget]{
+				Name:        current,
+				FormerNames: []string{former},
+				Cleanup:     record,
+			},
+			Reconcile: record,
 		}))
 		rig.Settle(time.Minute)
 		calls.Want(t, "living, terminating")
+
 		for name, want := range map[string]string{"living": theirs + " " + current, "terminating": theirs} {
 			object := rig.NewWidget(name, nil)
 			rig.Must(t, w.Get(t.Context(), object))
@@ -367,10 +449,13 @@ func TestFinalizer_forgetsAnUnselectedObjectThatWasReleased(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
 		f.start()
 		f.want("reconcile true", rig.Finalizer)
+
 		f.label("no")
 		f.want("", rig.Finalizer)
+
 		f.setFinalizers()
 		f.want("", "")
+
 		f.delete()
 		f.want("", "gone")
 	})
@@ -390,8 +475,10 @@ func TestFinalizer_doesNotDelayAStopForALongRequeueAfter(t *testing.T) {
 		f.options.LabelSelector = ""
 		stop := f.start()
 		f.want("reconcile true", rig.Finalizer)
+
 		rig.Must(t, f.Drop(rig.ConfigMap("a")))
 		f.want("a deleted", "gone")
+
 		began := time.Now()
 		if err := stop(); !errors.Is(err, hark.ErrUnfinished) || time.Since(began) > time.Second {
 			t.Errorf("Run = %v after %v; want ErrUnfinished at once", err, time.Since(began))
@@ -406,10 +493,12 @@ func TestFinalizer_cleansUpASelectedObjectThatWasReleased(t *testing.T) {
 		testFinalizer(t, func(t *testing.T, f *finalized) {
 			f.start()
 			f.want("reconcile true", rig.Finalizer)
+
 			f.Inject(harktest.Fault{Verb: "watch", Skip: late % 2, Times: 1, Delay: 10 * time.Second})
 			f.Inject(harktest.Fault{Verb: "patch", Delay: time.Second})
 			f.CloseWatches()
 			rig.Settle(5 * time.Second)
+
 			f.setFinalizers()
 			f.delete()
 			f.want("a deleted", "gone")
@@ -420,11 +509,14 @@ func TestFinalizer_cleansUpASelectedObjectThatWasReleased(t *testing.T) {
 func TestFinalizer_isRemovedWhenTheKindIsServedAgain(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
 		f.cleanup = func() (hark.Result, error) {
+			// The server answers 404 for the next ten seconds.
 			time.AfterFunc(10*time.Second, f.Inject(harktest.Fault{Code: 404}))
 			return hark.Result{}, nil
 		}
+
 		f.start()
 		f.want("reconcile true", rig.Finalizer)
+
 		f.delete()
 		f.want("a deleted", "gone")
 	})
@@ -436,8 +528,10 @@ func TestFinalizer_wakesTheParkedCleanupOfAnUnselectedObject(t *testing.T) {
 		f.label("no")
 		f.setFinalizers(rig.Finalizer)
 		f.delete()
+
 		f.start()
 		f.want("a deleted", rig.Finalizer)
+
 		f.cleanup = func() (hark.Result, error) { return hark.Result{}, nil }
 		m := rig.ConfigMap("a")
 		rig.Must(t, f.Change(t.Context(), m, func() { m.Data = map[string]string{"repaired": "yes"} }))
@@ -445,7 +539,8 @@ func TestFinalizer_wakesTheParkedCleanupOfAnUnselectedObject(t *testing.T) {
 	})
 }
 
-// cutSecondWatch starts a controller with a finalizer and a selector, and then cuts off its watch of the whole kind.
+// cutSecondWatch starts a controller with a finalizer and a selector, and then
+// cuts off its watch of the whole kind.
 func cutSecondWatch(t *testing.T, w rig.Rig, cleanups *rig.Lines) (restore func()) {
 	var isCut atomic.Bool
 	w = w.Through(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
@@ -455,12 +550,15 @@ func cutSecondWatch(t *testing.T, w rig.Rig, cleanups *rig.Lines) (restore func(
 		}
 		return next.RoundTrip(r)
 	})
+
 	manager := hark.NewManager(w.Client, hark.ManagerOptions{Logger: rig.Quiet})
 	rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
 		LabelSelector: "!other",
 		Finalizer: hark.Finalizer[corev1.ConfigMap]{
 			Name: "example.com/dns",
-			Cleanup: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			Cleanup: func(
+				_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap,
+			) (hark.Result, error) {
 				cleanups.Add(k.Name)
 				return hark.Result{}, nil
 			},
@@ -468,22 +566,28 @@ func cutSecondWatch(t *testing.T, w rig.Rig, cleanups *rig.Lines) (restore func(
 		Reconcile: rig.DoNothing,
 	}))
 	rig.Settle(time.Minute)
+
 	isCut.Store(true)
 	w.CloseWatches()
 	return func() { isCut.Store(false) }
 }
 
-// The metadata of the whole kind has the object only from the response to a patch. So no event tells of its end.
+// The cache of the whole kind knows the object only from the response to a
+// patch, so its watch never reports the deletion.
 func TestFinalizer_cleansUpAVanishedObjectThatTheSecondWatchNeverHad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		var cleanups rig.Lines
 		restore := cutSecondWatch(t, w, &cleanups)
+
 		m := rig.ConfigMap("a")
 		rig.Must(t, w.Create(t.Context(), m))
 		rig.Settle(time.Minute)
+
 		rig.Must(t, w.Drop(m))
 		rig.Settle(time.Minute)
+
+		// Compacting past a later write forces the second watch to list again.
 		rig.Must(t, w.Create(t.Context(), rig.Secret("default", "later", "")))
 		w.Compact()
 		restore()
@@ -497,10 +601,12 @@ func TestFinalizer_sparesAnUnselectedObjectThatTheSecondWatchLacks(t *testing.T)
 		w := rig.New(t)
 		var cleanups rig.Lines
 		cutSecondWatch(t, w, &cleanups)
+
 		m := rig.ConfigMap("a")
 		m.Finalizers = []string{"example.com/dns"}
 		rig.Must(t, w.Create(t.Context(), m))
 		rig.Settle(time.Minute)
+
 		rig.Must(t, w.Change(t.Context(), m, func() { m.Labels = map[string]string{"other": "yes"} }))
 		rig.Settle(time.Minute)
 		cleanups.Want(t, "")
@@ -508,16 +614,29 @@ func TestFinalizer_sparesAnUnselectedObjectThatTheSecondWatchLacks(t *testing.T)
 }
 
 func TestFinalizer_isSharedOnlyUnderSelectorsThatExcludeEachOther(t *testing.T) {
-	for selector, isRefused := range map[string]bool{"team=db": false, "!team": false, "tier=gold": true, "team in (db, web)": true, "": true} {
+	for selector, isRefused := range map[string]bool{
+		"team=db":           false,
+		"!team":             false,
+		"tier=gold":         true,
+		"team in (db, web)": true,
+		"":                  true,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := rig.New(t)
-			o := hark.Options[corev1.ConfigMap]{Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/test", Cleanup: rig.DoNothing}, Reconcile: rig.DoNothing}
+			o := hark.Options[corev1.ConfigMap]{
+				Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/test", Cleanup: rig.DoNothing},
+				Reconcile: rig.DoNothing,
+			}
 			rig.Start(t, hark.New(rig.ManagerIn(w, informer.LabeledNamespaces("team=web")), o))
 			rig.Settle(time.Second)
+
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			if err := hark.New(rig.ManagerIn(w, informer.LabeledNamespaces(selector)), o).Run(ctx); (err != nil) != isRefused {
-				t.Errorf("beside %s, Run with the selector %q returns %v; want an error: %t", "team=web", selector, err, isRefused)
+			if err := hark.New(
+				rig.ManagerIn(w, informer.LabeledNamespaces(selector)), o,
+			).Run(ctx); (err != nil) != isRefused {
+				t.Errorf("beside %s, Run with the selector %q returns %v; want an error: %t",
+					"team=web", selector, err, isRefused)
 			}
 		})
 	}
@@ -538,6 +657,7 @@ func TestFinalizer_backsOffWhileItsPatchHasNoEffect(t *testing.T) {
 				}
 				return next.RoundTrip(r)
 			})
+
 			m := rig.ConfigMap("a")
 			if isRemoval {
 				m.Finalizers = []string{"example.com/x"}
@@ -546,12 +666,17 @@ func TestFinalizer_backsOffWhileItsPatchHasNoEffect(t *testing.T) {
 			if isRemoval {
 				rig.Must(t, w.Delete(t.Context(), m))
 			}
+
 			var s rig.Starts
 			rig.Start(t, hark.New(rig.LoggingManager(w, s.Logger()), hark.Options[corev1.ConfigMap]{
-				Reconcile: rig.DoNothing, Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: rig.DoNothing}}))
+				Reconcile: rig.DoNothing,
+				Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: rig.DoNothing},
+			}))
 			rig.Settle(time.Minute)
+
 			if patches.Load() > 30 || len(s.Logged("webhook")) == 0 {
-				t.Errorf("%d patches in a minute, log %.200q; want a backoff, and a hint", patches.Load(), s.Logged(""))
+				t.Errorf("%d patches in a minute, log %.200q; want a backoff, and a hint",
+					patches.Load(), s.Logged(""))
 			}
 		})
 	}
@@ -562,11 +687,17 @@ func TestFinalizer_countsNoTryWhileTheServerIsOverloaded(t *testing.T) {
 		w := rig.New(t)
 		rig.CreateMany(t, w, "default", "m", 3)
 		lift := w.Inject(harktest.Fault{Verb: "patch", Code: 429})
+
 		var s rig.Starts
 		c := hark.New(rig.LoggingManager(w, s.Logger()), hark.Options[corev1.ConfigMap]{
-			Queue: hark.QueueOptions{MaxTries: 1}, Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: rig.DoNothing}, Reconcile: s.Taking(0, nil)})
+			Queue:     hark.QueueOptions{MaxTries: 1},
+			Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: rig.DoNothing},
+			Reconcile: s.Taking(0, nil),
+		})
 		rig.Start(t, c)
 		rig.Settle(5 * time.Minute)
+
+		// The longest pause of controller.OutageBackoff is 30 s.
 		lift()
 		rig.Settle(30 * time.Second)
 		if names, _ := s.Take(); len(names) != 3 || len(s.Logged("ERROR")) > 0 || len(s.Logged("WARN")) != 1 {

@@ -17,6 +17,7 @@ func TestFinalizer_retriesACleanupAtAStopAfterAnEarlierReconcileIsParked(t *test
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+
 		cleanups := 0
 		manager := hark.NewManager(w.Client, hark.ManagerOptions{Logger: rig.Quiet})
 		stop := rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
@@ -36,8 +37,11 @@ func TestFinalizer_retriesACleanupAtAStopAfterAnEarlierReconcileIsParked(t *test
 			},
 		}))
 		rig.Settle(time.Second)
+
+		// The object vanishes while its reconcile is still running.
 		rig.Must(t, w.Drop(rig.ConfigMap("a")))
 		rig.Settle(time.Second)
+
 		rig.Must(t, stop())
 		if cleanups != 2 {
 			t.Errorf("%d clean-ups; want 2", cleanups)

@@ -17,7 +17,8 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// testNeeded is testFinalizer for a controller that wants its finalizer only on objects with the data needed=yes.
+// testNeeded is testFinalizer for a controller that wants its finalizer only on
+// objects with the data needed=yes.
 func testNeeded(t *testing.T, test func(*testing.T, *finalized)) {
 	for _, selector := range []string{"", "on=yes"} {
 		testFinalizer(t, func(t *testing.T, f *finalized) {
@@ -42,12 +43,17 @@ func TestNeeded_sparesOtherObjectsTheFinalizerAndTheCleanup(t *testing.T) {
 	testNeeded(t, func(t *testing.T, f *finalized) {
 		stop := f.start()
 		f.want("reconcile false", "")
+
 		f.setNeeded("no")
 		f.want("reconcile false", "")
+
 		f.delete()
 		f.want("", "gone")
+
 		rig.Must(t, stop())
-		rig.WantEqual(t, rig.CountMapRequests(f.Rig, func(r harktest.Request) bool { return r.Verb == "patch" }), 0)
+		rig.WantEqual(t, rig.CountMapRequests(f.Rig, func(r harktest.Request) bool {
+			return r.Verb == "patch"
+		}), 0)
 	})
 }
 
@@ -56,6 +62,7 @@ func TestNeeded_runsNothingForAnotherObjectThatIsTerminating(t *testing.T) {
 		f.setFinalizers(theirs)
 		f.start()
 		f.want("reconcile false", theirs)
+
 		f.delete()
 		f.want("", theirs)
 	})
@@ -66,12 +73,16 @@ func TestNeeded_passesTheFilterOnlyToAddTheFinalizer(t *testing.T) {
 		f.options.Filter = rejectAll
 		f.start()
 		f.want("reconcile false", "")
+
 		f.setNeeded("no")
 		f.want("", "")
+
 		f.setNeeded("yes")
 		f.want("reconcile true", rig.Finalizer)
+
 		f.setNeeded("no")
 		f.want("", rig.Finalizer)
+
 		f.delete()
 		f.want("a deleted", "gone")
 	})
@@ -82,14 +93,19 @@ func TestNeeded_keepsTheBackoffOfOtherObjects(t *testing.T) {
 		api := f.Clientset().CoreV1()
 		var tries atomic.Int32
 		f.options.Queue.Backoff.Base = 10 * time.Minute
-		f.options.Reconcile = func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+		f.options.Reconcile = func(
+			ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap,
+		) (hark.Result, error) {
 			f.calls.Add("failed")
 			time.Sleep(time.Second) // so that time passes if the key runs again and again
 			m.Data = map[string]string{"tries": fmt.Sprint(tries.Add(1))}
-			return hark.Result{}, errors.Join(rig.ErrBroken, rig.ErrorOf(api.ConfigMaps("default").Update(ctx, m, metav1.UpdateOptions{})))
+			return hark.Result{}, errors.Join(rig.ErrBroken,
+				rig.ErrorOf(api.ConfigMaps("default").Update(ctx, m, metav1.UpdateOptions{})))
 		}
+
 		f.start()
 		f.want("failed", "")
+
 		rig.Settle(10 * time.Minute)
 		f.want("failed", "")
 	})
@@ -101,11 +117,13 @@ func TestNeeded_parksTheKeyAfterAPanicUntilTheObjectChanges(t *testing.T) {
 		c := hark.New(f.Manager(), f.options)
 		rig.Start(t, c)
 		f.want("reconcile false", "")
+
 		f.setNeeded("panic")
 		f.want("", "")
 		if parked := c.Parked(); len(parked) != 1 || !strings.Contains(parked[0].Err.Error(), "cannot tell") {
 			t.Errorf("parked are %+v; want the key with the panic", parked)
 		}
+
 		f.setNeeded("no")
 		f.want("reconcile false", "")
 	})

@@ -24,10 +24,15 @@ func startNodeAgent(t *testing.T, w rig.Rig, node string, seen *rig.Lines) {
 			return hark.Result{}, nil
 		}
 	}
+
 	c := hark.New(rig.LoggingManager(w, rig.LogWarningsTo(seen)), hark.Options[corev1.Pod]{
 		FieldSelector: "spec.nodeName=" + node,
 		Reconcile:     note("reconciles"),
-		Finalizer:     hark.Finalizer[corev1.Pod]{Name: rig.Finalizer, Cleanup: note("cleans"), SelectedOnly: true},
+		Finalizer: hark.Finalizer[corev1.Pod]{
+			Name:         rig.Finalizer,
+			Cleanup:      note("cleans"),
+			SelectedOnly: true,
+		},
 	})
 	rig.Start(t, c)
 	rig.Settle(time.Second)
@@ -52,6 +57,7 @@ func TestSelectedOnly_receivesNothingOfOtherNodes(t *testing.T) {
 			}
 			return response, err
 		})
+
 		var seen rig.Lines
 		startNodeAgent(t, w, "here", &seen)
 		createPodOn(t, w, "here", "a")
@@ -72,9 +78,13 @@ func TestSelectedOnly_letsTheAgentsOfAllNodesUseOneName(t *testing.T) {
 		var seen rig.Lines
 		startNodeAgent(t, w, "here", &seen)
 		startNodeAgent(t, w, "there", &seen)
-		a, b, c := createPodOn(t, w, "here", "a"), createPodOn(t, w, "there", "b"), createPodOn(t, w, "down", "c")
+
+		a, b, c := createPodOn(t, w, "here", "a"),
+			createPodOn(t, w, "there", "b"),
+			createPodOn(t, w, "down", "c")
 		rig.Must(t, w.Change(t.Context(), c, func() { c.Finalizers = []string{rig.Finalizer} }))
 		seen.Want(t, "here reconciles a, there reconciles b")
+
 		for pod, want := range map[*corev1.Pod]int{a: 0, b: 0, c: 1} {
 			rig.Must(t, w.Delete(t.Context(), pod))
 			rig.Settle(time.Second)
@@ -93,13 +103,16 @@ func TestSelectedOnly_warnsOfAnObjectThatLeavesAndDoesNotCleanItUp(t *testing.T)
 		f.options.Finalizer.SelectedOnly = true
 		f.start()
 		f.want("reconcile true", rig.Finalizer)
+
 		f.label("no")
 		f.want("", rig.Finalizer)
 		f.delete()
 		f.want("", rig.Finalizer)
-		if warned := log.Logged("WARN"); len(warned) != 1 || !strings.Contains(warned[0], "key=default/a finalizer="+rig.Finalizer) {
+		if warned := log.Logged("WARN"); len(warned) != 1 ||
+			!strings.Contains(warned[0], "key=default/a finalizer="+rig.Finalizer) {
 			t.Errorf("the warnings are %q; want one with the key and the finalizer", warned)
 		}
+
 		f.label("yes")
 		f.want("a deleted", "gone")
 	})
