@@ -24,8 +24,9 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// TestController_reconcilesEveryKeyAfterItsLastChange changes objects at random, breaks watches, and lets runs fail.
-// In the end each key must have run successfully with its last version. No two runs of a key may
+// TestController_reconcilesEveryKeyAfterItsLastChange changes objects at
+// random, breaks watches, and lets reconciles fail. In the end each key must
+// have run successfully with its last version. No two reconciles of a key may
 // overlap.
 func TestController_reconcilesEveryKeyAfterItsLastChange(t *testing.T) {
 	everyKeyIsRun(t, randtest.Seed(t))
@@ -35,10 +36,16 @@ func everyKeyIsRun(t *testing.T, seed uint64) {
 	synctest.Test(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		w := rig.New(t)
-		r := recorder{rng: rand.New(rand.NewPCG(seed, 1)), done: map[hark.Key]string{}, running: map[hark.Key]bool{}}
+		r := recorder{
+			rng:     rand.New(rand.NewPCG(seed, 1)),
+			done:    map[hark.Key]string{},
+			running: map[hark.Key]bool{},
+		}
 		stop := rig.Start(t, hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{
-			Reconcile: r.reconcile, Workers: 4,
+			Reconcile: r.reconcile,
+			Workers:   4,
 		}))
+
 		want := map[hark.Key]string{}
 		for n := range 2000 {
 			name := fmt.Sprintf("m%d", rng.IntN(20))
@@ -55,15 +62,18 @@ func everyKeyIsRun(t *testing.T, seed uint64) {
 			}
 			time.Sleep(time.Duration(rng.IntN(50)) * time.Millisecond)
 		}
+
 		rig.Settle(time.Hour) // longer than the remaining backoffs
 		for k, version := range want {
 			if r.done[k] != version {
-				t.Errorf("%s: the last successful run saw version %q; the last change made %q", k, r.done[k], version)
+				t.Errorf("%s: the last successful run saw version %q; the last change made %q",
+					k, r.done[k], version)
 			}
 		}
 		if len(r.problems) > 0 {
 			t.Errorf("%d problems, such as: %s", len(r.problems), r.problems[0])
 		}
+
 		if err := stop(); err != nil {
 			t.Errorf("Run = %v", err)
 		}
@@ -71,6 +81,8 @@ func everyKeyIsRun(t *testing.T, seed uint64) {
 	})
 }
 
+// mutate creates, updates or deletes a ConfigMap. It stores the new
+// resourceVersion in want, or "" after a deletion.
 func mutate(t *testing.T, w rig.Rig, rng *rand.Rand, name string, n int, want map[hark.Key]string) {
 	t.Helper()
 	k := hark.Key{Namespace: "default", Name: name}
@@ -99,7 +111,9 @@ type recorder struct {
 	failures int
 }
 
-func (r *recorder) reconcile(ctx context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+func (r *recorder) reconcile(
+	ctx context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap,
+) (hark.Result, error) {
 	r.mu.Lock()
 	if r.running[k] {
 		r.problems = append(r.problems, fmt.Sprintf("two runs of %s at once", k))
@@ -108,7 +122,9 @@ func (r *recorder) reconcile(ctx context.Context, _ *hark.Cache, k hark.Key, m *
 	r.runs++
 	pause, fail := time.Duration(r.rng.IntN(100))*time.Millisecond, r.rng.IntN(3) == 0
 	r.mu.Unlock()
+
 	time.Sleep(pause)
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.running[k] = false
@@ -129,24 +145,31 @@ func TestRun_sharesAWatch(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a", "color", "red")))
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("b", "color", "blue")))
+
 		var seen rig.Lines
 		manager := w.Manager()
 		addController := func(name string, value func(m *corev1.ConfigMap) []string) {
 			hark.New(manager, hark.Options[corev1.ConfigMap]{
-				Name: name, Indexes: []hark.Index{hark.IndexField("value", value)},
-				Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				Name:    name,
+				Indexes: []hark.Index{hark.IndexField("value", value)},
+				Reconcile: func(
+					_ context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap,
+				) (hark.Result, error) {
 					for _, m := range rig.List[corev1.ConfigMap](t, c, hark.MatchingField("value", k.Name)) {
 						seen.Add(name + " " + k.Name + " " + m.Data["color"])
 					}
 					return hark.Result{}, nil
-				}})
+				},
+			})
 		}
 		addController("one", func(m *corev1.ConfigMap) []string { return []string{m.Name} })
 		addController("two", func(m *corev1.ConfigMap) []string { return []string{"a", "b"} })
+
 		stop := rig.Start(t, manager)
 		synctest.Wait()
 		rig.Must(t, stop())
 		synctest.Wait() // the server has seen the end of the watch
+
 		watches := 0
 		for _, r := range w.Requests() {
 			if r.Verb == "watch" {
@@ -164,6 +187,7 @@ func TestRun_namesTheControllerThatFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+
 		entered := make(chan struct{})
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -172,18 +196,27 @@ func TestRun_namesTheControllerThatFailed(t *testing.T) {
 			synctest.Wait() // the other controller has synced
 			cancel()
 		}()
+
 		manager := w.ManagerWith(hark.ManagerOptions{DrainTimeout: time.Second})
-		hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "stuck",
-			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+		hark.New(manager, hark.Options[corev1.ConfigMap]{
+			Name: "stuck",
+			Reconcile: func(
+				ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap,
+			) (hark.Result, error) {
 				close(entered)
 				<-ctx.Done()
 				return hark.Result{}, ctx.Err()
-			}})
+			},
+		})
 		other := hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "other", Reconcile: rig.DoNothing})
+
 		err := manager.Run(ctx)
-		if !errors.Is(err, hark.ErrUnfinished) || !strings.Contains(err.Error(), "controller stuck") || strings.Contains(err.Error(), "other") {
+		if !errors.Is(err, hark.ErrUnfinished) ||
+			!strings.Contains(err.Error(), "controller stuck") ||
+			strings.Contains(err.Error(), "other") {
 			t.Errorf("Run = %v; want the run that did not end, and nothing of the other controller", err)
 		}
+
 		if err := other.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "twice") {
 			t.Errorf("second Run = %v; want an error", err)
 		}
@@ -196,10 +229,14 @@ func TestOwns_runsTheOwner(t *testing.T) {
 		first, second := rig.ConfigMap("first"), rig.ConfigMap("second")
 		rig.Must(t, w.Create(t.Context(), first))
 		rig.Must(t, w.Create(t.Context(), second))
+
 		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
-			Watches: []hark.Watch{hark.Owns[corev1.Secret]()}, Workers: 1,
-			Reconcile: func(_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+			Workers: 1,
+			Reconcile: func(
+				_ context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap,
+			) (hark.Result, error) {
 				owned := 0
 				for range rig.List[corev1.Secret](t, c, hark.ControlledBy(m)) {
 					owned++
@@ -210,21 +247,33 @@ func TestOwns_runsTheOwner(t *testing.T) {
 		}))
 		synctest.Wait()
 		seen.Want(t, "first 0, second 0")
+
 		ownedBy := func(owners ...metav1.OwnerReference) *corev1.Secret {
-			return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "owned", OwnerReferences: owners}}
+			return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+				Namespace:       "default",
+				Name:            "owned",
+				OwnerReferences: owners,
+			}}
 		}
 		reference := func(m *corev1.ConfigMap, group string) metav1.OwnerReference {
-			return *metav1.NewControllerRef(m, schema.GroupVersionKind{Group: group, Version: "v1", Kind: "ConfigMap"})
+			return *metav1.NewControllerRef(m, schema.GroupVersionKind{
+				Group: group, Version: "v1", Kind: "ConfigMap",
+			})
 		}
+
 		rig.Must(t, w.Create(t.Context(), ownedBy(reference(first, ""))))
 		synctest.Wait()
 		seen.Want(t, "first 1")
+
 		rig.Must(t, w.Update(t.Context(), ownedBy(reference(second, "")))) // the former owner is run too
 		synctest.Wait()
 		seen.Want(t, "first 0, second 1")
-		rig.Must(t, w.Update(t.Context(), ownedBy(reference(first, "example.com")))) // another kind of that name
+
+		// This owner is of a kind with the same name in another group.
+		rig.Must(t, w.Update(t.Context(), ownedBy(reference(first, "example.com"))))
 		synctest.Wait()
 		seen.Want(t, "second 0")
+
 		rig.Must(t, w.Delete(t.Context(), ownedBy()))
 		synctest.Wait()
 		seen.Want(t, "")
@@ -238,6 +287,7 @@ func TestWatches_ofOneKindAddUp(t *testing.T) {
 		base := rig.ConfigMap("base")
 		rig.Must(t, w.Create(t.Context(), base))
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("user", "needs", "base", "secret", "token")))
+
 		users := func(field string) func(*hark.Cache, metav1.Object) []hark.Key {
 			return func(c *hark.Cache, o metav1.Object) (keys []hark.Key) {
 				for _, m := range rig.List[corev1.ConfigMap](t, c, hark.MatchingField(field, o.GetName())) {
@@ -249,32 +299,45 @@ func TestWatches_ofOneKindAddUp(t *testing.T) {
 		index := func(field string) hark.Index {
 			return hark.IndexField(field, func(m *corev1.ConfigMap) []string { return []string{m.Data[field]} })
 		}
+
 		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
 			Resync:  time.Hour,
 			Filter:  func(_, new *corev1.ConfigMap) bool { return new.Name != "base" },
 			Indexes: []hark.Index{index("needs"), index("secret")},
 			Watches: []hark.Watch{
-				rig.Watches(func(c *hark.Cache, m *corev1.ConfigMap) []hark.Key { return users("needs")(c, m) }),
+				rig.Watches(func(c *hark.Cache, m *corev1.ConfigMap) []hark.Key {
+					return users("needs")(c, m)
+				}),
 				hark.Owns[corev1.Secret](),
 				rig.Watches(func(c *hark.Cache, s *corev1.Secret) []hark.Key { return users("secret")(c, s) }),
 			},
-			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(
+				_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap,
+			) (hark.Result, error) {
 				seen.Add(k.Name)
 				return hark.Result{}, nil
 			},
 		}))
 		rig.Settle(time.Second)
 		seen.Want(t, "base, user")
+
 		rig.Must(t, w.Change(t.Context(), base, func() { base.Data = map[string]string{"a": "b"} }))
 		synctest.Wait()
 		seen.Want(t, "user") // the filter is for the changed object's own key
 
-		token := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "token", OwnerReferences: []metav1.OwnerReference{
-			*metav1.NewControllerRef(base, corev1.SchemeGroupVersion.WithKind("ConfigMap"))}}}
+		token := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+			Namespace: "default",
+			Name:      "token",
+			OwnerReferences: []metav1.OwnerReference{
+				*metav1.NewControllerRef(base, corev1.SchemeGroupVersion.WithKind("ConfigMap")),
+			},
+		}}
 		rig.Must(t, w.Create(t.Context(), token))
 		synctest.Wait()
 		seen.Want(t, "base, user")
+
+		// The resync comes after an hour, and is spread over ten minutes.
 		rig.Settle(70 * time.Minute)
 		seen.Want(t, "base, user")
 	})
@@ -285,21 +348,28 @@ func TestPermanent_parksTheKeyUntilItChanges(t *testing.T) {
 		w := rig.New(t)
 		m := rig.ConfigMap("bad", "is", "bad")
 		rig.Must(t, w.Create(t.Context(), m))
+
 		runs := 0
 		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
-			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(
+				_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap,
+			) (hark.Result, error) {
 				runs++
 				if m.Data["is"] == "bad" {
 					return hark.Result{}, hark.Permanent(errors.New("it is bad"))
 				}
 				return hark.Result{}, nil
-			}})
+			},
+		})
+
 		rig.Start(t, c)
 		rig.Settle(time.Hour)
 		parked := c.Parked()
-		if runs != 1 || len(parked) != 1 || parked[0].Key.Name != "bad" || opaque.Unwrap(c).Status().Queue.Parked != 1 {
+		if runs != 1 || len(parked) != 1 || parked[0].Key.Name != "bad" ||
+			opaque.Unwrap(c).Status().Queue.Parked != 1 {
 			t.Fatalf("%d runs, parked %+v; want one run, and the key parked", runs, parked)
 		}
+
 		if !c.Unpark(parked[0].Key) {
 			t.Error("Unpark = false for a parked key")
 		}
@@ -307,7 +377,8 @@ func TestPermanent_parksTheKeyUntilItChanges(t *testing.T) {
 		rig.Must(t, w.Change(t.Context(), m, func() { m.Data["is"] = "good" }))
 		rig.Settle(time.Second)
 		if runs != 3 || len(c.Parked()) != 0 {
-			t.Errorf("%d runs, parked %+v; want a run for Unpark and one for the change, and nothing parked", runs, c.Parked())
+			t.Errorf("%d runs, parked %+v; want a run for Unpark and one for the change, and nothing parked",
+				runs, c.Parked())
 		}
 	})
 }
@@ -316,18 +387,27 @@ func TestGVK_setsTheKindOfUnstructuredObjects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a", "color", "red")))
+
 		var seen *unstructured.Unstructured
-		c := hark.New(w.Manager(), hark.Options[unstructured.Unstructured]{GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap"),
-			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, u *unstructured.Unstructured) (hark.Result, error) {
+		c := hark.New(w.Manager(), hark.Options[unstructured.Unstructured]{
+			GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap"),
+			Reconcile: func(
+				_ context.Context, _ *hark.Cache, _ hark.Key, u *unstructured.Unstructured,
+			) (hark.Result, error) {
 				seen = u
 				return hark.Result{}, nil
-			}})
+			},
+		})
 		rig.Start(t, c)
 		synctest.Wait()
-		if color, _, _ := unstructured.NestedString(seen.Object, "data", "color"); color != "red" || seen.GetKind() != "ConfigMap" {
+
+		if color, _, _ := unstructured.NestedString(seen.Object, "data", "color"); color != "red" ||
+			seen.GetKind() != "ConfigMap" {
 			t.Errorf("saw %v", seen)
 		}
-		if found, _ := hark.Get[unstructured.Unstructured](t.Context(), c.Cache(), hark.Key{Namespace: "default", Name: "a"}); !reflect.DeepEqual(found, seen) {
+		if found, _ := hark.Get[unstructured.Unstructured](
+			t.Context(), c.Cache(), hark.Key{Namespace: "default", Name: "a"},
+		); !reflect.DeepEqual(found, seen) {
 			t.Errorf("Get = %v; want what Reconcile saw", found)
 		}
 	})
@@ -342,24 +422,31 @@ func TestReadOnly_sharesADecodedObject(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := rig.New(t)
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a", "color", "red")))
+
 			var seen []*corev1.ConfigMap
 			c := hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{
-				Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, own *corev1.ConfigMap) (hark.Result, error) {
+				Reconcile: func(
+					ctx context.Context, c *hark.Cache, k hark.Key, own *corev1.ConfigMap,
+				) (hark.Result, error) {
 					own.Data["color"] = "modified" // no other reader may see this
 					m, err := get(ctx, c, k)
 					seen = append(seen, m)
 					return hark.Result{}, err
-				}})
+				},
+			})
 			rig.Start(t, c)
 			synctest.Wait()
+
 			rig.Must(t, c.Enqueue(rig.KeyA, 0))
 			synctest.Wait()
 			if len(seen) != 2 || (seen[0] == seen[1]) != readOnly {
 				t.Fatalf("read only %t: %d runs saw %p", readOnly, len(seen), seen)
 			}
+
 			rig.Must(t, w.Update(t.Context(), rig.ConfigMap("a", "color", "blue")))
 			synctest.Wait()
-			if len(seen) != 3 || seen[2].Data["color"] != "blue" || seen[0].Data["color"] != "red" || seen[2].Kind != "ConfigMap" {
+			if len(seen) != 3 || seen[2].Data["color"] != "blue" || seen[0].Data["color"] != "red" ||
+				seen[2].Kind != "ConfigMap" {
 				t.Errorf("read only %t: after a change %d runs saw %v", readOnly, len(seen), seen)
 			}
 		})
@@ -369,21 +456,31 @@ func TestReadOnly_sharesADecodedObject(t *testing.T) {
 func TestRun_returnsTheReasonIfCachesAreNotSynced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		w.Inject(harktest.Fault{Resource: "configmaps", Code: 403, Message: `configmaps is forbidden: User "x" cannot list resource "configmaps"`})
+		w.Inject(harktest.Fault{
+			Resource: "configmaps",
+			Code:     403,
+			Message:  `configmaps is forbidden: User "x" cannot list resource "configmaps"`,
+		})
+
 		var log strings.Builder
 		c := hark.New(rig.LoggingManager(w, rig.LogTo(&log)), hark.Options[corev1.ConfigMap]{
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				return hark.Result{}, errors.New("ran before the caches were synced")
-			}})
+			},
+		})
 		stop := rig.Start(t, c)
 		rig.Settle(time.Minute)
+
 		err := stop()
-		if err == nil || !strings.Contains(err.Error(), "cannot list resource") || !strings.Contains(err.Error(), "configmaps in all namespaces") {
+		if err == nil ||
+			!strings.Contains(err.Error(), "cannot list resource") ||
+			!strings.Contains(err.Error(), "configmaps in all namespaces") {
 			t.Errorf("Run = %v; want what was waited for and why", err)
 		}
 		if n := strings.Count(log.String(), "cannot list resource"); n != 1 {
 			t.Errorf("the reason was logged %d times; want once:\n%s", n, log.String())
 		}
+
 		if err := c.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "twice") {
 			t.Errorf("second Run = %v; want an error", err)
 		}
@@ -394,24 +491,33 @@ func TestRun_failsForUnstructuredWithoutAGVK(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		err := hark.New(w.Manager(), hark.Options[unstructured.Unstructured]{
-			Reconcile: func(context.Context, *hark.Cache, hark.Key, *unstructured.Unstructured) (hark.Result, error) {
+			Reconcile: func(
+				context.Context, *hark.Cache, hark.Key, *unstructured.Unstructured,
+			) (hark.Result, error) {
 				return hark.Result{}, nil
-			}}).Run(t.Context())
+			},
+		}).Run(t.Context())
 		if err == nil || !strings.Contains(err.Error(), "Unstructured") {
 			t.Errorf("Run = %v; want an error for the missing GVK", err)
 		}
 	})
 }
 
-// A retry would not cure these.
+// Run fails at once, because no retry would make these selections valid.
 func TestRun_rejectsInvalidSelections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		pods := hark.Reads[corev1.Pod]().WithFieldSelector("spec.nodeName")
 		for want, c := range map[string]*hark.Controller[corev1.ConfigMap]{
-			`v1.ConfigMap: label selector "a in (b"`: hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, LabelSelector: "a in (b"}),
-			`v1.Pod: field selector "spec.nodeName"`: hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: []hark.Watch{pods}}),
-			`namespace "shop,team": a lower`:         hark.New(w.Manager("shop,team"), rig.Idle),
+			`v1.ConfigMap: label selector "a in (b"`: hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
+				Reconcile:     rig.DoNothing,
+				LabelSelector: "a in (b",
+			}),
+			`v1.Pod: field selector "spec.nodeName"`: hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
+				Reconcile: rig.DoNothing,
+				Watches:   []hark.Watch{pods},
+			}),
+			`namespace "shop,team": a lower`: hark.New(w.Manager("shop,team"), rig.Idle),
 		} {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			if err := c.Run(ctx); err == nil || ctx.Err() != nil || !strings.Contains(err.Error(), want) {
@@ -427,34 +533,42 @@ func TestRun_keepsTheReasonAtTheEnd(t *testing.T) {
 		w := rig.New(t)
 		var log strings.Builder
 		lift := w.Inject(harktest.Fault{Code: 503})
-		stop := rig.Start(t, hark.New(rig.LoggingManager(w, rig.LogTo(&log)), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing}))
+		stop := rig.Start(t, hark.New(rig.LoggingManager(w, rig.LogTo(&log)),
+			hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing}))
 		synctest.Wait()
+
 		lift()
 		w.Inject(harktest.Fault{Silent: true})
 		rig.Settle(10 * time.Second) // the next try waits for its response
-		if err := stop(); err == nil || !strings.Contains(err.Error(), "shutting down") || strings.Contains(log.String(), "recovered") {
+		if err := stop(); err == nil || !strings.Contains(err.Error(), "shutting down") ||
+			strings.Contains(log.String(), "recovered") {
 			t.Errorf("Run = %v, and the log is:\n%s", err, log.String())
 		}
 	})
 }
 
-// A test often ends its server while the controller still ends.
+// A user's test often closes its server while the controller is still stopping.
 func TestRun_isQuietAtTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+
 		var log strings.Builder
 		end := make(chan struct{})
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() {
 			ended <- hark.New(rig.LoggingManager(w, rig.LogTo(&log)), hark.Options[corev1.ConfigMap]{
-				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+				Reconcile: func(
+					context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap,
+				) (hark.Result, error) {
 					<-end
 					return hark.Result{}, nil
-				}}).Run(ctx)
+				},
+			}).Run(ctx)
 		}()
 		synctest.Wait()
+
 		cancel()
 		w.Close()
 		synctest.Wait()
@@ -470,15 +584,23 @@ func TestResync_runsKeysThatAreNotParked(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("good")))
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("bad")))
+
 		runs := map[string]int{}
-		rig.Start(t, hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{Resync: time.Minute, Workers: 1,
-			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+		rig.Start(t, hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{
+			Resync:  time.Minute,
+			Workers: 1,
+			Reconcile: func(
+				_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap,
+			) (hark.Result, error) {
 				runs[k.Name]++
 				if k.Name == "bad" {
 					return hark.Result{}, hark.Permanent(errors.New("it is bad"))
 				}
 				return hark.Result{}, nil
-			}}))
+			},
+		}))
+
+		// The tenth resync may come up to half an interval late.
 		rig.Settle(10*time.Minute + 31*time.Second)
 		if runs["bad"] != 1 || runs["good"] != 11 {
 			t.Errorf("runs %v; want 1 of bad and 11 of good", runs)
@@ -489,11 +611,19 @@ func TestResync_runsKeysThatAreNotParked(t *testing.T) {
 func TestWatches_logsAPanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		rig.Must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"}}))
+		rig.Must(t, w.Create(t.Context(), &corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"},
+		}))
+
 		var log strings.Builder
-		rig.Start(t, hark.New(rig.LoggingManager(w, rig.LogTo(&log)), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing,
-			Watches: []hark.Watch{rig.Watches(func(*hark.Cache, *corev1.Secret) []hark.Key { panic("no keys today") })}}))
+		rig.Start(t, hark.New(rig.LoggingManager(w, rig.LogTo(&log)), hark.Options[corev1.ConfigMap]{
+			Reconcile: rig.DoNothing,
+			Watches: []hark.Watch{rig.Watches(func(*hark.Cache, *corev1.Secret) []hark.Key {
+				panic("no keys today")
+			})},
+		}))
 		synctest.Wait()
+
 		if !strings.Contains(log.String(), "no keys today") {
 			t.Errorf("log: %s", log.String())
 		}
@@ -504,25 +634,31 @@ func TestController_waitsUntilTheServerIsUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		up := w.GoDown()
+
 		var log strings.Builder
 		runs := 0
 		rig.Start(t, hark.New(rig.LoggingManager(w, rig.LogTo(&log), "default"), hark.Options[corev1.ConfigMap]{
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				runs++
 				return hark.Result{}, nil
-			}}))
+			},
+		}))
 		rig.Settle(time.Minute)
+
 		rig.Must(t, up())
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		rig.Settle(time.Minute)
-		if runs != 1 || strings.Count(log.String(), "watch failed, retrying") != 1 || !strings.Contains(log.String(), "watch recovered") || !strings.Contains(log.String(), "controller started") {
+		if runs != 1 ||
+			strings.Count(log.String(), "watch failed, retrying") != 1 ||
+			!strings.Contains(log.String(), "watch recovered") ||
+			!strings.Contains(log.String(), "controller started") {
 			t.Errorf("%d runs, log:\n%s", runs, log.String())
 		}
 	})
 }
 
-// TestController_logsFailuresOfEveryKind has failures of the main kind and of a further one, with one
-// and with two controllers.
+// The failing kind is either the controller's own or one that it owns. A
+// failure is logged once, even if two controllers share the watch.
 func TestController_logsFailuresOfEveryKind(t *testing.T) {
 	for _, shared := range []bool{false, true} {
 		for _, resource := range []string{"configmaps", "pods"} {
@@ -536,20 +672,27 @@ func TestController_logsFailuresOfEveryKind(t *testing.T) {
 func logsFailures(t *testing.T, resource string, shared bool) {
 	w := rig.New(t)
 	allow := w.Inject(harktest.Fault{Resource: resource, Code: 403, Message: "no permission for " + resource})
+
 	var log strings.Builder
 	manager := rig.LoggingManager(w, rig.LogTo(&log))
 	hark.New(manager, hark.Options[corev1.ConfigMap]{
-		Reconcile: rig.DoNothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})
+		Reconcile: rig.DoNothing,
+		Watches:   []hark.Watch{hark.Owns[corev1.Pod]()},
+	})
 	if shared {
 		hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "other", Reconcile: rig.DoNothing})
 	}
 	stop := rig.Start(t, manager)
 	rig.Settle(8 * time.Second)
+
 	const started = `msg="controller started" controller=configmap`
-	failed := fmt.Sprintf(`msg="watch failed, retrying" watch="%s in all namespaces (v1)" reason="list %s in all namespaces: no permission`, resource, resource)
+	failed := fmt.Sprintf(
+		`msg="watch failed, retrying" watch="%s in all namespaces (v1)" reason="list %s in all namespaces: no permission`,
+		resource, resource)
 	if n := strings.Count(log.String(), failed); n != 1 || strings.Contains(log.String(), started) {
 		t.Errorf("%d lines with %s; want 1 in:\n%s", n, failed, log.String())
 	}
+
 	allow()
 	rig.Settle(time.Minute)
 	if !strings.Contains(log.String(), `msg="watch recovered"`) || !strings.Contains(log.String(), started) {
@@ -562,11 +705,16 @@ func TestController_logsTheStackOfAPanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+
 		var log strings.Builder
 		rig.Start(t, hark.New(rig.LoggingManager(w, rig.LogTo(&log), "default"), hark.Options[corev1.ConfigMap]{
-			Queue: hark.QueueOptions{MaxTries: 1}, Reconcile: writesToANilMap}))
+			Queue:     hark.QueueOptions{MaxTries: 1},
+			Reconcile: writesToANilMap,
+		}))
 		synctest.Wait()
-		if !strings.Contains(log.String(), "assignment to entry in nil map") || !strings.Contains(log.String(), "controller_test.writesToANilMap") {
+
+		if !strings.Contains(log.String(), "assignment to entry in nil map") ||
+			!strings.Contains(log.String(), "controller_test.writesToANilMap") {
 			t.Errorf("want the panic and its stack in:\n%s", log.String())
 		}
 	})

@@ -35,24 +35,31 @@ func (h *countedHosts) UnmarshalJSON(raw []byte) error {
 
 func TestGet_decodesTheJSONOfACustomResourceAtMostTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, gvk, k := rig.New(t), schema.FromAPIVersionAndKind("example.com/v1", "Site"), hark.Key{Namespace: "default", Name: "a"}
+		w, gvk, k := rig.New(t), schema.FromAPIVersionAndKind("example.com/v1", "Site"),
+			hark.Key{Namespace: "default", Name: "a"}
 		rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: gvk}))
-		_, err := w.Load(strings.NewReader(`{"apiVersion": "example.com/v1", "kind": "Site", "metadata": {"namespace": "default", "name": "a"}, "hosts": ["one"]}`))
+		_, err := w.Load(strings.NewReader(
+			`{"apiVersion": "example.com/v1", "kind": "Site", "metadata": {"namespace": "default", "name": "a"}, "hosts": ["one"]}`))
 		rig.Must(t, err)
+
 		factory := informer.NewFactory(w.Client, informer.Options{Logger: rig.Quiet})
 		sites, err := informer.Select[countedSite](t.Context(), factory, gvk, informer.SelectOptions{})
 		rig.Must(t, err)
-		c := hark.New(rig.ManagerSharing(w, factory), hark.Options[countedSite]{GVK: gvk,
+		c := hark.New(rig.ManagerSharing(w, factory), hark.Options[countedSite]{
+			GVK: gvk,
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *countedSite) (hark.Result, error) {
 				return hark.Result{}, nil
-			}})
+			},
+		})
 		rig.Start(t, factory)
 		rig.Start(t, c)
 		synctest.Wait()
 
 		for name, get := range map[string]func() (*countedSite, error){
-			"controller": func() (*countedSite, error) { return hark.Get[countedSite](t.Context(), c.Cache(), k) },
-			"informer":   func() (*countedSite, error) { return sites.Get(t.Context(), k) },
+			"controller": func() (*countedSite, error) {
+				return hark.Get[countedSite](t.Context(), c.Cache(), k)
+			},
+			"informer": func() (*countedSite, error) { return sites.Get(t.Context(), k) },
 		} {
 			hostDecodings.Store(0)
 			for range 5 {
@@ -61,8 +68,10 @@ func TestGet_decodesTheJSONOfACustomResourceAtMostTwice(t *testing.T) {
 				if site.Hosts[0] != "one" || site.Kind != "Site" {
 					t.Errorf("the %s returns %v", name, site)
 				}
+				// The next Get must not see this change.
 				site.Hosts[0] = "changed"
 			}
+
 			if n := hostDecodings.Load(); n > 2 {
 				t.Errorf("the %s has decoded the JSON %d times", name, n)
 			}

@@ -40,8 +40,10 @@ func TestController_reconcilesObjectsOfTheGreatestDepth(t *testing.T) {
 	}
 }
 
-// reconcileDeepWidgets has a listed and a watched widget with the 10,000 levels that an API server accepts. They
-// also come as the responses to the patches of the finalizer.
+// reconcileDeepWidgets reconciles two widgets that are nested 10,000 levels
+// deep, the most that an API server accepts. One arrives in the list, and the
+// other in the watch. Both also come back in the responses to the finalizer's
+// patches.
 func reconcileDeepWidgets[T any](t *testing.T, o harktest.Options) {
 	w := rig.NewWith(t, o)
 	rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: rig.WidgetGVK}))
@@ -53,7 +55,9 @@ func reconcileDeepWidgets[T any](t *testing.T, o harktest.Options) {
 		}
 		rig.Must(t, w.Create(t.Context(), object))
 	}
+
 	create("listed")
+
 	seen := make(chan string, 100)
 	record := func(_ context.Context, _ *hark.Cache, k hark.Key, object *T) (hark.Result, error) {
 		if object != nil {
@@ -61,10 +65,16 @@ func reconcileDeepWidgets[T any](t *testing.T, o harktest.Options) {
 		}
 		return hark.Result{}, nil
 	}
-	rig.Start(t, hark.New(w.Manager(), hark.Options[T]{GVK: rig.WidgetGVK, Finalizer: hark.Finalizer[T]{Name: rig.Finalizer, Cleanup: record}, Reconcile: record}))
+	rig.Start(t, hark.New(w.Manager(), hark.Options[T]{
+		GVK:       rig.WidgetGVK,
+		Finalizer: hark.Finalizer[T]{Name: rig.Finalizer, Cleanup: record},
+		Reconcile: record,
+	}))
 	time.Sleep(time.Second)
+
 	create("watched")
 	time.Sleep(time.Second)
+
 	var names []string
 	for len(seen) > 0 {
 		names = append(names, <-seen)

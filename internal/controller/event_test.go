@@ -34,6 +34,7 @@ func samplePods(t testing.TB) []*corev1.Pod {
 		t.Fatal(err)
 	}
 	defer file.Close()
+
 	var pods []*corev1.Pod
 	lines := bufio.NewScanner(file)
 	lines.Buffer(nil, 1<<20)
@@ -57,12 +58,17 @@ func frame(t testing.TB, eventType watch.EventType, object k8sruntime.ProtobufMa
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	unknown := k8sruntime.Unknown{TypeMeta: k8sruntime.TypeMeta{APIVersion: "v1", Kind: "Pod"}, Raw: raw}
 	enveloped, err := unknown.Marshal()
 	if err != nil {
 		t.Fatal(err)
 	}
-	event := metav1.WatchEvent{Type: string(eventType), Object: k8sruntime.RawExtension{Raw: append([]byte("k8s\x00"), enveloped...)}}
+
+	event := metav1.WatchEvent{
+		Type:   string(eventType),
+		Object: k8sruntime.RawExtension{Raw: append([]byte("k8s\x00"), enveloped...)},
+	}
 	message, err := event.Marshal()
 	if err != nil {
 		t.Fatal(err)
@@ -96,8 +102,13 @@ func (s *bytesStream) Next() (protocol.Event, error) {
 		<-s.ctx.Done()
 		return protocol.Event{}, context.Cause(s.ctx)
 	}
-	return protocol.Event{Type: watch.EventType(e.Type), Object: e.Object,
-		ResourceVersion: e.ResourceVersion, InitialEventsEnd: e.InitialEventsEnd, More: e.More}, err
+	return protocol.Event{
+		Type:             watch.EventType(e.Type),
+		Object:           e.Object,
+		ResourceVersion:  e.ResourceVersion,
+		InitialEventsEnd: e.InitialEventsEnd,
+		More:             e.More,
+	}, err
 }
 
 func (s *bytesStream) Close() error { return nil }
@@ -105,9 +116,11 @@ func (s *bytesStream) Close() error { return nil }
 // TestEvent_needsNoDecodeAndFewAllocations counts allocations from the server's bytes to the worker's
 // key. Decoding a pod takes about 300 allocations, so the limit shows that no pod is decoded.
 func TestEvent_needsNoDecodeAndFewAllocations(t *testing.T) {
-	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+	if info, ok := debug.ReadBuildInfo(); ok &&
+		slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
 		t.Skip("the race detector adds allocations")
 	}
+
 	const events = 5000
 	gate, body := updates(t, events)
 	i := informer.New(bytesSource{io.MultiReader(body...)}, informer.Options{})
@@ -127,9 +140,11 @@ func TestEvent_needsNoDecodeAndFewAllocations(t *testing.T) {
 	close(gate.open)
 	awaitVersion(i, lastVersion(events))
 	perEvent := float64(mallocs()-before) / events
+
 	cancel()
 	<-done
 	queue.ShutDown()
+
 	t.Logf("%.2f allocations an event", perEvent)
 	if perEvent > 4 {
 		t.Errorf("%.2f allocations an event; want at most 4", perEvent)
@@ -173,9 +188,13 @@ func updates(t testing.TB, n int) (gate, []io.Reader) {
 		pod.ResourceVersion = strconv.Itoa(firstVersion)
 		tail.frames = append(tail.frames, frame(t, watch.EventModified, pod))
 	}
-	end := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{ResourceVersion: "1000001",
-		Annotations: map[string]string{metav1.InitialEventsAnnotationKey: "true"}}}
+
+	end := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
+		ResourceVersion: "1000001",
+		Annotations:     map[string]string{metav1.InitialEventsAnnotationKey: "true"},
+	}}
 	head.Write(frame(t, protocol.EventBookmark, end))
+
 	g := gate{make(chan struct{}), make(chan struct{})}
 	return g, []io.Reader{&head, g, tail}
 }
@@ -203,6 +222,8 @@ func (r *updateReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
+// next takes the next frame, and overwrites its resourceVersion in place. All
+// versions have seven digits, so the length of the frame stays the same.
 func (r *updateReader) next() {
 	frame := r.frames[r.left%len(r.frames)]
 	at := bytes.Index(frame, versionField)
@@ -230,16 +251,19 @@ func BenchmarkEvent(b *testing.B) {
 	if _, err := i.Handle(func(e informer.Event) { queue.Add(e.Key) }, informer.HandlerOptions{}); err != nil {
 		b.Fatal(err)
 	}
+
 	go work(queue, make(chan watch.Key))
 	ctx, cancel := context.WithCancel(b.Context())
 	done := make(chan error)
 	go func() { done <- i.Run(ctx) }()
 	<-g.reached
+
 	b.ReportAllocs()
 	b.ResetTimer()
 	close(g.open)
 	awaitVersion(i, lastVersion(b.N))
 	b.StopTimer()
+
 	cancel()
 	<-done
 	queue.ShutDown()

@@ -32,7 +32,8 @@ type replica struct {
 	*hark.Controller[corev1.ConfigMap]
 	stop func() error
 	seen rig.Lines // see describe
-	// cut is a resource or group whose new requests fail, or with "hang " before it get no answer.
+	// cut holds the name of a resource or group whose new requests fail. With the
+	// prefix "hang ", as in "hang secrets", they get no answer instead.
 	cut atomic.Value
 }
 
@@ -41,7 +42,10 @@ func startReplica(t *testing.T, w rig.Rig, shards int, cut string, o hark.Option
 	return startReplicaWith(t, w, shards, cut, hark.ManagerOptions{}, o)
 }
 
-func startReplicaWith(t *testing.T, w rig.Rig, shards int, cut string, shared hark.ManagerOptions, o hark.Options[corev1.ConfigMap]) *replica {
+func startReplicaWith(
+	t *testing.T, w rig.Rig, shards int, cut string,
+	shared hark.ManagerOptions, o hark.Options[corev1.ConfigMap],
+) *replica {
 	r := &replica{}
 	r.cut.Store(cut)
 	w = w.Through(func(next http.RoundTripper, request *http.Request) (*http.Response, error) {
@@ -53,16 +57,25 @@ func startReplicaWith(t *testing.T, w rig.Rig, shards int, cut string, shared ha
 		}
 		return next.RoundTrip(request)
 	})
+
 	shared.Logger = cmp.Or(shared.Logger, rig.Quiet)
-	o.Watches = append(o.Watches, hark.Reads(func(_, _ *corev1.Secret) bool { return false })) // a late event would cause a further reconcile
+	// The filter drops all updates, because a late event would cause a further
+	// reconcile.
+	o.Watches = append(o.Watches, hark.Reads(func(_, _ *corev1.Secret) bool { return false }))
 	var err error
-	shared.Replicas, err = replicas.New(w.Client, replicas.Options{Name: "x", Shards: shards, Logger: shared.Logger})
+	shared.Replicas, err = replicas.New(w.Client, replicas.Options{
+		Name: "x", Shards: shards, Logger: shared.Logger,
+	})
 	rig.Must(t, err)
+
 	work := o.Reconcile
-	o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+	o.Reconcile = func(
+		ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap,
+	) (hark.Result, error) {
 		r.seen.Add(describe(k, m))
 		return work(ctx, c, k, m)
 	}
+
 	r.Controller = hark.New(hark.NewManager(w.Client, shared), o)
 	r.stop = rig.Start(t, r.Controller)
 	rig.Settle(time.Second)
@@ -77,11 +90,15 @@ func TestTerm_beginsWithCurrentCaches(t *testing.T) {
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap(name, "v", "old")))
 		}
 		leader := startReplica(t, w, 1, "", rig.Idle)
-		w.Inject(harktest.Fault{Resource: "configmaps", Verb: "watch", Times: 1, AfterEvents: 4, DropEvents: 100})
+
+		w.Inject(harktest.Fault{
+			Resource: "configmaps", Verb: "watch", Times: 1, AfterEvents: 4, DropEvents: 100,
+		})
 		rig.Must(t, w.Create(t.Context(), rig.Secret("default", "first", "changed")))
 		w.Inject(harktest.Fault{Resource: "secrets", Verb: "watch", Times: 1, AfterEvents: 1, DropEvents: 100})
 		var counts sync.Map
 		standby := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: countSecrets(&counts)})
+
 		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("again")))
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("again", "v", "new")))
 		rig.Must(t, w.Update(t.Context(), rig.ConfigMap("changed", "v", "new")))
@@ -91,6 +108,7 @@ func TestTerm_beginsWithCurrentCaches(t *testing.T) {
 		if len(rig.List[corev1.Secret](t, standby.Cache())) != 1 {
 			t.Fatal("the standby is not behind")
 		}
+
 		rig.Must(t, leader.stop())
 		rig.Settle(time.Second)
 		standby.seen.DropRepeats() // the term does not wait for the mapping of the second Secret
@@ -107,13 +125,15 @@ func TestTerm_listsALargeKindOnlyIfNoBookmarkProvesItsCache(t *testing.T) {
 			wantLists := func(want int) {
 				t.Helper()
 				lists := slices.DeleteFunc(w.Requests(), func(r harktest.Request) bool {
-					isList := r.Verb == "list" && r.Query.Get("limit") != "1" || r.Query.Has("sendInitialEvents")
+					isList := r.Verb == "list" && r.Query.Get("limit") != "1" ||
+						r.Query.Has("sendInitialEvents")
 					return r.Resource != "configmaps" || !isList
 				})
 				if len(lists) != want {
 					t.Errorf("with bookmarks %t: %d lists, want %d", hasBookmarks, len(lists), want)
 				}
 			}
+
 			large := rig.ConfigMap("large", "v", "old")
 			large.Annotations = map[string]string{"padding": strings.Repeat("x", 100_000)}
 			rig.Must(t, w.Create(t.Context(), large))
@@ -122,14 +142,18 @@ func TestTerm_listsALargeKindOnlyIfNoBookmarkProvesItsCache(t *testing.T) {
 			leader.seen.Want(t, "large present old")
 			wantLists(1)
 
-			w.Inject(harktest.Fault{Resource: "configmaps", Verb: "watch", Times: 1, AfterEvents: 1, DropEvents: 100})
+			w.Inject(harktest.Fault{
+				Resource: "configmaps", Verb: "watch", Times: 1, AfterEvents: 1, DropEvents: 100,
+			})
 			standby := startReplica(t, w, 1, "", rig.Idle)
 			rig.Must(t, w.Update(t.Context(), rig.ConfigMap("large", "v", "new")))
+
 			lists := 2
 			if !hasBookmarks {
 				w.Inject(harktest.Fault{Resource: "configmaps", Verb: "watch", Times: 2, NoBookmarks: true})
 				lists++
 			}
+
 			rig.Must(t, leader.stop())
 			rig.Settle(7 * time.Second)
 			standby.seen.Want(t, "large present new")
@@ -150,6 +174,7 @@ func TestTerm_goesToAReplicaThatCanSync(t *testing.T) {
 				if !opaque.Unwrap(broken).Status().Replicas.Leases[0].Working {
 					t.Errorf("alone, with %q cut at the start: it does not work", cutAtStart)
 				}
+
 				healthy := startReplica(t, w, shards, "", rig.Idle)
 				rig.Settle(10 * time.Second)
 				for _, name := range []string{"a", "b", "c", "d"} {
@@ -162,23 +187,31 @@ func TestTerm_goesToAReplicaThatCanSync(t *testing.T) {
 	}
 }
 
-// Such a cache follows the server by lists alone. That is better than no work.
+// A cache that may not watch follows the server by lists alone. Working with it
+// is better than having no leader at all.
 func TestTerm_beginsIfNoReplicaMayWatch(t *testing.T) {
 	for _, shards := range []int{1, 4} {
 		synctest.Test(t, func(t *testing.T) {
 			w := rig.New(t)
 			w.Inject(harktest.Fault{Resource: "secrets", Verb: "watch", Code: http.StatusForbidden})
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+
 			first := startReplica(t, w, shards, "", rig.Idle)
 			rig.Settle(30 * time.Second)
 			first.seen.Want(t, "a present")
+
 			second := startReplica(t, w, shards, "", rig.Idle)
 			rig.Settle(time.Minute) // it may ask for Leases before its first watch has failed
 			before := opaque.Unwrap(second).Status().Replicas.Leases
 			rig.Settle(5 * time.Minute)
-			if after := opaque.Unwrap(second).Status().Replicas.Leases; !slices.EqualFunc(before, after, func(a, b membership.LeaseStatus) bool { return a.Since.Equal(b.Since) }) {
+			if after := opaque.Unwrap(second).Status().Replicas.Leases; !slices.EqualFunc(
+				before, after,
+				func(a, b membership.LeaseStatus) bool { return a.Since.Equal(b.Since) },
+			) {
 				t.Errorf("the Leases keep moving: %v, then %v", before, after)
 			}
+
+			// The first replica can no longer renew its Leases.
 			first.cut.Store("coordination")
 			rig.Settle(30 * time.Second)
 			second.seen.Want(t, "a present")
@@ -190,17 +223,24 @@ func TestHandOver_waitsOnlyForRunningReconciles(t *testing.T) {
 	for drain, want := range map[time.Duration]error{time.Minute: nil, time.Second: hark.ErrUnfinished} {
 		synctest.Test(t, func(t *testing.T) {
 			w := rig.New(t)
-			first := startReplicaWith(t, w, 1, "", hark.ManagerOptions{DrainTimeout: drain}, hark.Options[corev1.ConfigMap]{Workers: 1,
-				Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
-					select {
-					case <-time.After(10 * time.Second):
-					case <-ctx.Done():
-					}
-					return hark.Result{}, ctx.Err()
-				}})
+			first := startReplicaWith(t, w, 1, "", hark.ManagerOptions{DrainTimeout: drain},
+				hark.Options[corev1.ConfigMap]{
+					Workers: 1,
+					Reconcile: func(
+						ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap,
+					) (hark.Result, error) {
+						select {
+						case <-time.After(10 * time.Second):
+						case <-ctx.Done():
+						}
+						return hark.Result{}, ctx.Err()
+					},
+				})
+
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("b")))
 			second := startReplica(t, w, 1, "", rig.Idle)
+
 			if err := first.stop(); !errors.Is(err, want) {
 				t.Errorf("Run = %v; want %v", err, want)
 			}
@@ -217,16 +257,22 @@ func TestTerm_reconcilesKeysWithoutObjects(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		rig.Must(t, w.Create(t.Context(), rig.Secret("default", "s", "s")))
+
 		lift := w.Inject(harktest.Fault{Resource: "leases", Code: 403})
-		r := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: []hark.Watch{rig.Watches(toTeam)}})
+		r := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{
+			Reconcile: rig.DoNothing,
+			Watches:   []hark.Watch{rig.Watches(toTeam)},
+		})
 		if err := r.Enqueue(rig.KeyA, 0); !errors.Is(err, hark.ErrNotWorking) {
 			t.Errorf("Enqueue on a standby = %v", err)
 		}
+
 		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("a")))
 		rig.Settle(10 * time.Minute)
 		if opaque.Unwrap(r).Status().Counts.Runs != 0 {
 			t.Errorf("a standby counts %d reconciles", opaque.Unwrap(r).Status().Counts.Runs)
 		}
+
 		lift()
 		rig.Settle(time.Minute)
 		r.seen.Want(t, "s absent")
@@ -239,16 +285,28 @@ func TestHandOver_doesNotWaitForAnObserver(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := rig.New(t)
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+
 			blocked := rig.Hooks{Ended: func(context.Context, *telemetry.Reconcile) { time.Sleep(time.Hour) }}
 			want := "a present"
 			if hook == "Started" {
-				blocked, want = rig.Hooks{Started: func(ctx context.Context, _ *telemetry.Reconcile) context.Context { time.Sleep(time.Hour); return ctx }}, ""
+				blocked, want = rig.Hooks{
+					Started: func(ctx context.Context, _ *telemetry.Reconcile) context.Context {
+						time.Sleep(time.Hour)
+						return ctx
+					},
+				}, ""
 			}
-			leader := startReplicaWith(t, w, 1, "", hark.ManagerOptions{Observers: []observe.Observer{telemetry.Public(blocked)}}, rig.Idle)
+
+			leader := startReplicaWith(t, w, 1, "", hark.ManagerOptions{
+				Observers: []observe.Observer{telemetry.Public(blocked)},
+			}, rig.Idle)
 			standby := startReplica(t, w, 1, "", rig.Idle)
+
 			go func() { _ = leader.stop() }()
 			rig.Settle(time.Second)
 			standby.seen.Want(t, "a present")
+
+			// Let the observer finish its sleep.
 			rig.Settle(2 * time.Hour)
 			leader.seen.Want(t, want)
 		})
@@ -260,9 +318,11 @@ func TestTerm_goesToAnotherReplicaIfItsListsHang(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		leader, stuck := startReplica(t, w, 1, "", rig.Idle), startReplica(t, w, 1, "", rig.Idle)
+
 		stuck.cut.Store("hang secrets")
 		rig.Must(t, leader.stop())
 		rig.Settle(time.Second)
+
 		healthy := startReplica(t, w, 1, "", rig.Idle)
 		rig.Settle(25 * time.Second)
 		stuck.seen.Want(t, "a present") // it reads no Secret
@@ -270,13 +330,15 @@ func TestTerm_goesToAnotherReplicaIfItsListsHang(t *testing.T) {
 	})
 }
 
-// No other process has worked, so the caches need no list, which one kind would not get.
+// No other process has led in the meantime, so the term resumes without listing
+// its caches again. A list of Secrets would fail here.
 func TestTerm_resumesAfterALateRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("gone")))
 		r := startReplica(t, w, 1, "", rig.Idle)
 		r.seen.Want(t, "gone present")
+
 		r.cut.Store("secrets")
 		lift := w.Inject(harktest.Fault{Resource: "leases", Code: 503})
 		rig.Settle(time.Minute)
@@ -284,6 +346,7 @@ func TestTerm_resumesAfterALateRenewal(t *testing.T) {
 		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("gone")))
 		rig.Settle(time.Second)
 		r.seen.Want(t, "")
+
 		lift()
 		rig.Settle(10 * time.Second)
 		r.seen.Want(t, "a present, gone absent")

@@ -24,7 +24,7 @@ import (
 
 var secretGVK = corev1.SchemeGroupVersion.WithKind("Secret")
 
-// ofKind returns an object or a list, after it has set its kind.
+// ofKind sets the kind of an object or a list, and returns it.
 func ofKind[T runtime.Object](object T, gvk schema.GroupVersionKind) T {
 	object.GetObjectKind().SetGroupVersionKind(gvk)
 	return object
@@ -34,9 +34,15 @@ func ofKind[T runtime.Object](object T, gvk schema.GroupVersionKind) T {
 func secretForms() map[string]struct{ object, list runtime.Object } {
 	listGVK := corev1.SchemeGroupVersion.WithKind("SecretList")
 	return map[string]struct{ object, list runtime.Object }{
-		"typed":        {&corev1.Secret{}, &corev1.SecretList{}},
-		"unstructured": {ofKind(&unstructured.Unstructured{}, secretGVK), ofKind(&unstructured.UnstructuredList{}, listGVK)},
-		"metadata":     {ofKind(&metav1.PartialObjectMetadata{}, secretGVK), ofKind(&metav1.PartialObjectMetadataList{}, listGVK)},
+		"typed": {&corev1.Secret{}, &corev1.SecretList{}},
+		"unstructured": {
+			ofKind(&unstructured.Unstructured{}, secretGVK),
+			ofKind(&unstructured.UnstructuredList{}, listGVK),
+		},
+		"metadata": {
+			ofKind(&metav1.PartialObjectMetadata{}, secretGVK),
+			ofKind(&metav1.PartialObjectMetadataList{}, listGVK),
+		},
 	}
 }
 
@@ -56,16 +62,26 @@ func TestCache_replacesTheObjectOrListThatItGets(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w, ctx := rig.New(t), t.Context()
-				rig.Must(t, w.Put(rig.Secret("default", "b", "blue"), rig.Secret("default", "a", "red"), rig.ConfigMap("a")))
-				controller := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: []hark.Watch{
-					hark.ReadsObject(form.object),
-					hark.ReadsObject(ofKind(&unstructured.Unstructured{}, configMapGVK)),
-					hark.ReadsObject(ofKind(&metav1.PartialObjectMetadata{}, configMapGVK)),
-				}})
+				rig.Must(t, w.Put(
+					rig.Secret("default", "b", "blue"),
+					rig.Secret("default", "a", "red"),
+					rig.ConfigMap("a"),
+				))
+
+				controller := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
+					Reconcile: rig.DoNothing,
+					Watches: []hark.Watch{
+						hark.ReadsObject(form.object),
+						hark.ReadsObject(ofKind(&unstructured.Unstructured{}, configMapGVK)),
+						hark.ReadsObject(ofKind(&metav1.PartialObjectMetadata{}, configMapGVK)),
+					},
+				})
+
 				c := controller.Cache()
 				if err := c.Get(ctx, rig.KeyA, form.object); !errors.Is(err, hark.ErrNotSynced) {
 					t.Errorf("Get before Run: %v; want ErrNotSynced", err)
 				}
+
 				rig.Start(t, controller)
 				<-controller.Synced()
 
@@ -74,16 +90,24 @@ func TestCache_replacesTheObjectOrListThatItGets(t *testing.T) {
 					o := form.object.(metav1.Object)
 					rig.WantEqual(t, o.GetLabels(), map[string]string{"team": "red"})
 					rig.WantEqual(t, form.object.GetObjectKind().GroupVersionKind(), secretGVK)
+
+					// The next Get must neither see this label nor leave it in place.
 					modified := o.GetLabels()
 					modified["modified"] = "yes"
 					o.SetLabels(modified)
 				}
-				if err := c.Get(ctx, hark.Key{Namespace: "default", Name: "missing"}, form.object); !apierrors.IsNotFound(err) {
+
+				if err := c.Get(
+					ctx, hark.Key{Namespace: "default", Name: "missing"}, form.object,
+				); !apierrors.IsNotFound(err) {
 					t.Errorf("Get: %v; want not found", err)
 				}
+
 				rig.Must(t, c.List(ctx, form.list))
 				rig.WantEqual(t, teamsIn(t, form.list), "a=red b=blue")
 				rig.Must(t, c.List(ctx, form.list, hark.MatchingLabels(map[string]string{"team": "blue"})))
+
+				// A List that fails leaves the previous items in place.
 				rig.WantError(t, c.List(ctx, form.list, hark.MatchingField("color", "red")), "no index")
 				rig.WantEqual(t, teamsIn(t, form.list), "b=blue")
 			})
@@ -96,12 +120,16 @@ func TestCache_refusesWhatItCannotFill(t *testing.T) {
 		controller := hark.New(rig.New(t).Manager(), rig.Idle)
 		rig.Start(t, controller)
 		<-controller.Synced()
+
 		c, ctx := controller.Cache(), t.Context()
 		for name, form := range secretForms() {
-			if get, list := c.Get(ctx, rig.KeyA, form.object), c.List(ctx, form.list); !errors.Is(get, hark.ErrNotWatched) || !errors.Is(list, hark.ErrNotWatched) {
+			if get, list := c.Get(ctx, rig.KeyA, form.object),
+				c.List(ctx, form.list); !errors.Is(get, hark.ErrNotWatched) ||
+				!errors.Is(list, hark.ErrNotWatched) {
 				t.Errorf("%s: Get = %v, List = %v; want ErrNotWatched", name, get, list)
 			}
 		}
+
 		rig.WantError(t, c.Get(ctx, rig.KeyA, nil), "a pointer to an object")
 		rig.WantError(t, c.Get(ctx, rig.KeyA, (*corev1.ConfigMap)(nil)), "a pointer to an object")
 		rig.WantError(t, c.List(ctx, &corev1.ConfigMap{}), "hark: list")
@@ -114,22 +142,32 @@ func TestOwnsObjectAndReadsObject_runTheOwnerAndTheReader(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w, owner := rig.New(t), rig.ConfigMap("owner")
-				rig.Must(t, errors.Join(w.Create(t.Context(), owner), w.Create(t.Context(), rig.ConfigMap("reader"))))
+				rig.Must(t, errors.Join(
+					w.Create(t.Context(), owner),
+					w.Create(t.Context(), rig.ConfigMap("reader")),
+				))
+
 				var seen rig.Lines
 				rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
 					Watches: []hark.Watch{hark.OwnsObject(form.object), hark.ReadsObject(form.object)},
-					Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+					Reconcile: func(
+						ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap,
+					) (hark.Result, error) {
 						if k.Name == "reader" {
-							k.Name += fmt.Sprint(" found ", c.Get(ctx, rig.KeyA, form.object.DeepCopyObject()) == nil)
+							k.Name += fmt.Sprint(" found ",
+								c.Get(ctx, rig.KeyA, form.object.DeepCopyObject()) == nil)
 						}
 						seen.Add(k.Name)
 						return hark.Result{}, nil
-					}}))
+					},
+				}))
 				rig.Settle(time.Second)
 				seen.Want(t, "owner, reader found false")
+
 				rig.Must(t, w.Create(t.Context(), rig.ChildOf(owner, "child")))
 				rig.Settle(time.Second)
 				seen.Want(t, "owner")
+
 				rig.Must(t, w.Create(t.Context(), rig.Secret("default", "a", "red")))
 				rig.Settle(time.Second)
 				seen.Want(t, "reader found true")
@@ -146,9 +184,19 @@ func TestAnyOwner_runsEveryOwnerOfTheKind(t *testing.T) {
 				var all, controlling rig.Starts
 				manager := w.Manager()
 				owns := hark.OwnsObject(form.object)
-				hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "all", Watches: []hark.Watch{owns.AnyOwner()}, Reconcile: all.Taking(0, nil)})
-				hark.New(manager, hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{owns}, Reconcile: controlling.Taking(0, nil)})
+				hark.New(manager, hark.Options[corev1.ConfigMap]{
+					Name:      "all",
+					Watches:   []hark.Watch{owns.AnyOwner()},
+					Reconcile: all.Taking(0, nil),
+				})
+				hark.New(manager, hark.Options[corev1.ConfigMap]{
+					Watches:   []hark.Watch{owns},
+					Reconcile: controlling.Taking(0, nil),
+				})
 				rig.Start(t, manager)
+
+				// after checks the error of a write, and the keys that each controller
+				// then reconciles.
 				after := func(err error, wantAll, wantControlling string) {
 					t.Helper()
 					rig.Must(t, err)
@@ -160,6 +208,7 @@ func TestAnyOwner_runsEveryOwnerOfTheKind(t *testing.T) {
 					}
 				}
 				after(nil, "", "")
+
 				s := rig.Secret("default", "s", "red")
 				s.OwnerReferences = []metav1.OwnerReference{
 					{APIVersion: "v1", Kind: "ConfigMap", Name: "a", UID: "1", Controller: new(true)},
@@ -168,9 +217,13 @@ func TestAnyOwner_runsEveryOwnerOfTheKind(t *testing.T) {
 					{APIVersion: "v1", Kind: "ConfigMap", Name: "b", UID: "4"},
 				}
 				after(w.Create(t.Context(), s), "a b", "a")
+
 				after(w.Change(t.Context(), s, func() {
-					s.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "ConfigMap", Name: "c", UID: "5"}}
+					s.OwnerReferences = []metav1.OwnerReference{
+						{APIVersion: "v1", Kind: "ConfigMap", Name: "c", UID: "5"},
+					}
 				}), "a b c", "a")
+
 				after(w.Delete(t.Context(), s), "c", "")
 			})
 		})
@@ -183,11 +236,14 @@ func TestAnyOwner_panicsWhereItCannotWork(t *testing.T) {
 		watches []hark.Watch
 		want    string
 	}{
-		"Reads":                    {[]hark.Watch{hark.Reads[corev1.Secret]().AnyOwner()}, "not made by Owns"},
-		"Watches":                  {[]hark.Watch{rig.Watches(toTeam).AnyOwner()}, "not made by Owns"},
-		"a view":                   {[]hark.Watch{hark.Owns[address]().AnyOwner()}, "needs all owners"},
-		"on demand":                {[]hark.Watch{owns.AnyOwner().OnDemand()}, "needs all owners"},
-		"beside a Watch on demand": {[]hark.Watch{owns.AnyOwner(), hark.Reads[corev1.Secret]().OnDemand()}, "needs all owners"},
+		"Reads":     {[]hark.Watch{hark.Reads[corev1.Secret]().AnyOwner()}, "not made by Owns"},
+		"Watches":   {[]hark.Watch{rig.Watches(toTeam).AnyOwner()}, "not made by Owns"},
+		"a view":    {[]hark.Watch{hark.Owns[address]().AnyOwner()}, "needs all owners"},
+		"on demand": {[]hark.Watch{owns.AnyOwner().OnDemand()}, "needs all owners"},
+		"beside a Watch on demand": {
+			[]hark.Watch{owns.AnyOwner(), hark.Reads[corev1.Secret]().OnDemand()},
+			"needs all owners",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			defer func() {

@@ -20,23 +20,37 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// widgetDefinition returns a definition whose plural cannot be guessed.
+// widgetDefinition returns the CRD of rig.Widget. Its plural cannot be guessed
+// from the kind.
 func widgetDefinition(scope string) *unstructured.Unstructured {
-	anything := map[string]any{"openAPIV3Schema": map[string]any{"type": "object", "x-kubernetes-preserve-unknown-fields": true}}
+	anything := map[string]any{"openAPIV3Schema": map[string]any{
+		"type":                                 "object",
+		"x-kubernetes-preserve-unknown-fields": true,
+	}}
 	return &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": map[string]any{"name": "widgetry.example.com"},
+		"apiVersion": "apiextensions.k8s.io/v1",
+		"kind":       "CustomResourceDefinition",
+		"metadata":   map[string]any{"name": "widgetry.example.com"},
 		"spec": map[string]any{
-			"group": "example.com", "scope": scope, "names": map[string]any{"kind": "Widget", "plural": "widgetry"},
-			"versions": []any{map[string]any{"name": "v1", "served": true, "storage": true, "schema": anything}},
+			"group": "example.com",
+			"scope": scope,
+			"names": map[string]any{"kind": "Widget", "plural": "widgetry"},
+			"versions": []any{map[string]any{
+				"name": "v1", "served": true, "storage": true, "schema": anything,
+			}},
 		},
 	}}
 }
 
-// readingWidgets returns options for a controller that says what it reads of an optional kind, and then parks the key.
+// readingWidgets returns options for a controller that reads an optional kind,
+// adds the outcome to seen, and then parks the key.
 func readingWidgets(seen *rig.Lines) hark.Options[corev1.ConfigMap] {
 	widgets := hark.Reads[rig.Widget]().Optional().OfKind(rig.WidgetGVK)
-	return hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{widgets},
-		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+	return hark.Options[corev1.ConfigMap]{
+		Watches: []hark.Watch{widgets},
+		Reconcile: func(
+			ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap,
+		) (hark.Result, error) {
 			found, err := hark.Get[rig.Widget](ctx, c, k)
 			switch {
 			case apierrors.IsNotFound(err):
@@ -51,7 +65,8 @@ func readingWidgets(seen *rig.Lines) hark.Options[corev1.ConfigMap] {
 				seen.Add(fmt.Sprint("size ", found.Spec.Size))
 			}
 			return hark.Result{}, hark.Permanent(errors.New("parked"))
-		}}
+		},
+	}
 }
 
 func TestOptional_followsAKindThatComesAndGoes(t *testing.T) {
@@ -59,13 +74,16 @@ func TestOptional_followsAKindThatComesAndGoes(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := rig.New(t)
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+
 			var seen rig.Lines
 			rig.Start(t, hark.New(w.Manager("default"), readingWidgets(&seen)))
 			rig.Settle(time.Second)
 			seen.Want(t, "missing")
+
 			for range 2 {
 				rig.Settle(time.Hour)
 				seen.Want(t, "")
+
 				definition := widgetDefinition(scope)
 				rig.Must(t, w.Create(t.Context(), definition))
 				rig.Settle(longestBackoff)
@@ -76,9 +94,11 @@ func TestOptional_followsAKindThatComesAndGoes(t *testing.T) {
 				rig.Must(t, w.Create(t.Context(), object))
 				rig.Settle(time.Minute)
 				seen.Want(t, "size 1")
+
 				rig.Must(t, w.Delete(t.Context(), object))
 				rig.Settle(time.Minute)
 				seen.Want(t, "not found")
+
 				rig.Must(t, w.Delete(t.Context(), definition))
 				rig.Settle(2 * time.Second)
 				seen.Want(t, "missing")
@@ -87,21 +107,25 @@ func TestOptional_followsAKindThatComesAndGoes(t *testing.T) {
 	}
 }
 
-// The pauses between requeues of all keys do not apply, only the informer's backoff. Whatever the jitter, its second
-// retry comes between 1 s and 3 s after the kind has gone.
+// The pauses between requeues of all keys do not apply here, only the
+// informer's backoff. Whatever the jitter, its second retry comes between 1 s
+// and 3 s after the kind has gone.
 func TestOptional_followsAKindThatReturnsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+
 		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager("default"), readingWidgets(&seen)))
 		rig.Settle(time.Second)
 		seen.Want(t, "missing")
+
 		for range 4 {
 			definition := widgetDefinition("Namespaced")
 			rig.Must(t, w.Create(t.Context(), definition))
 			rig.Settle(2 * time.Second)
 			seen.Want(t, "not found")
+
 			rig.Settle(8 * time.Second) // the longest pause before a fourth relist
 			rig.Must(t, w.Delete(t.Context(), definition))
 			rig.Settle(time.Second)
@@ -115,6 +139,7 @@ func TestOptional_tellsAForbiddenKindFromAMissingOne(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		grant := w.Inject(harktest.Fault{Resource: "widgetry", Code: 403})
+
 		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager("default"), readingWidgets(&seen)))
 		rig.Settle(time.Hour)
@@ -124,6 +149,7 @@ func TestOptional_tellsAForbiddenKindFromAMissingOne(t *testing.T) {
 		rig.Must(t, w.Create(t.Context(), rig.NewWidget("a", int64(1))))
 		rig.Settle(longestBackoff)
 		seen.Want(t, "unknown")
+
 		grant()
 		rig.Settle(time.Minute)
 		seen.DropRepeats() // the key has waited for the kind, and all keys run when it comes
@@ -143,6 +169,7 @@ func TestOptional_isCompleteForTheFirstReconcileAndShowsOwnWrites(t *testing.T) 
 		rig.Must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
 		rig.Must(t, w.Create(t.Context(), rig.NewWidget("a", int64(1))))
 		w.Inject(harktest.Fault{Resource: "widgetry", Delay: 3 * time.Second})
+
 		var seen rig.Lines
 		c := hark.New(w.Manager("default"), readingWidgets(&seen))
 		rig.Start(t, c)
@@ -153,7 +180,8 @@ func TestOptional_isCompleteForTheFirstReconcileAndShowsOwnWrites(t *testing.T) 
 		api, err := dynamic.NewForConfigAndClient(w.Client.Config(), w.Client.HTTP())
 		rig.Must(t, err)
 		resource := schema.GroupVersionResource{Group: "example.com", Version: "v1", Resource: "widgetry"}
-		rig.Must(t, api.Resource(resource).Namespace("default").Delete(t.Context(), "a", metav1.DeleteOptions{}))
+		rig.Must(t, api.Resource(resource).Namespace("default").
+			Delete(t.Context(), "a", metav1.DeleteOptions{}))
 		if _, err := hark.Get[rig.Widget](t.Context(), c.Cache(), rig.KeyA); !apierrors.IsNotFound(err) {
 			t.Errorf("Get after the deletion: %v", err)
 		}
@@ -164,11 +192,13 @@ func TestOptional_keepsNoReplicaFromItsTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+
 		var seen rig.Lines
 		first := startReplica(t, w, 1, "", readingWidgets(&seen))
 		startReplica(t, w, 1, "", readingWidgets(&seen))
 		rig.Settle(time.Hour)
 		seen.Want(t, "missing")
+
 		rig.Must(t, first.stop())
 		rig.Settle(time.Second)
 		seen.Want(t, "missing")
@@ -179,12 +209,14 @@ func TestWatches_beginsSoonAfterTheDefinitionOfARequiredKind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+
 		var seen rig.Lines
 		o := readingWidgets(&seen)
 		o.Watches[0] = hark.Reads[rig.Widget]().OfKind(rig.WidgetGVK)
 		rig.Start(t, hark.New(w.Manager("default"), o))
 		rig.Settle(time.Hour)
 		seen.Want(t, "")
+
 		rig.Must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
 		rig.Settle(longestBackoff)
 		seen.Want(t, "not found")

@@ -21,14 +21,20 @@ func TestRequeueAfter_isExact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.CreateMany(t, w, "default", "job", 10)
+
 		var s rig.Starts
 		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
-			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(
+				_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap,
+			) (hark.Result, error) {
 				s.Add(k)
 				return hark.Result{RequeueAfter: time.Until(time.Now().Truncate(time.Hour).Add(time.Hour))}, nil
-			}}))
+			},
+		}))
+
 		rig.Settle(time.Minute)
 		s.Take()
+
 		rig.Settle(3 * time.Hour)
 		_, times := s.Take()
 		isLate := func(at time.Time) bool { return !at.Equal(at.Truncate(time.Hour)) }
@@ -53,31 +59,39 @@ func TestHotLoop_isSlowedAndNamedOnce(t *testing.T) {
 				w := rig.New(t)
 				rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 				rig.Must(t, w.Create(t.Context(), rig.Secret("default", "a", "")))
+
 				api := w.Clientset().CoreV1()
 				var s rig.Starts
 				toKey := rig.Watches(func(*hark.Cache, *corev1.ConfigMap) []hark.Key {
 					return []hark.Key{{Namespace: "default", Name: c.key}}
 				})
-				rig.Start(t, hark.New(rig.LoggingManager(w, s.Logger()), hark.Options[corev1.Secret]{Watches: []hark.Watch{toKey},
-					Queue: hark.QueueOptions{Pace: &hark.Pace{Burst: 100, Rest: time.Second}},
-					Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.Secret) (hark.Result, error) {
+				rig.Start(t, hark.New(rig.LoggingManager(w, s.Logger()), hark.Options[corev1.Secret]{
+					Watches: []hark.Watch{toKey},
+					Queue:   hark.QueueOptions{Pace: &hark.Pace{Burst: 100, Rest: time.Second}},
+					Reconcile: func(
+						ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.Secret,
+					) (hark.Result, error) {
 						if k.Name != c.key {
 							return hark.Result{}, nil
 						}
 						s.Add(k)
 						time.Sleep(time.Millisecond)
 						return c.result, rig.SetData(ctx, api, "", "n", time.Now())
-					}}))
+					},
+				}))
+
 				rig.Settle(time.Minute)
 				s.Take()
 				rig.Settle(time.Minute)
 				if names, _ := s.Take(); len(names) < 59 || len(names) > 60 {
 					t.Errorf("%d reconciles in the second minute; want one a second", len(names))
 				}
-				if lines := s.Logged("WARN"); len(lines) != 1 || !strings.Contains(lines[0], "object=configmaps/default/a event=MODIFIED fields=data.n") {
+				if lines := s.Logged("WARN"); len(lines) != 1 ||
+					!strings.Contains(lines[0], "object=configmaps/default/a event=MODIFIED fields=data.n") {
 					t.Errorf("the log has %q; want one line with the change", lines)
 				}
 
+				// Another writer's change does not wait for the end of the key's rest.
 				rig.Settle(500 * time.Millisecond)
 				s.Take()
 				changed := time.Now()
@@ -97,20 +111,31 @@ func TestPace_slowsNoHonestWork(t *testing.T) {
 		n, _ := strconv.Atoi(m.Data[name])
 		return n
 	}
+
 	for name, c := range map[string]struct {
-		own     func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap) (hark.Result, error)
-		foreign func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap) error // may be nil
+		own func(
+			ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap,
+		) (hark.Result, error)
+		// foreign is the reconcile of a second controller. It may be nil.
+		foreign func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap) error
 	}{
-		"one step for each reconcile": {own: func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap) (hark.Result, error) {
+		"one step for each reconcile": {own: func(
+			ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap,
+		) (hark.Result, error) {
 			time.Sleep(stepTime)
 			return hark.Result{}, rig.SetData(ctx, api, "", "done", number(m, "done")+1)
 		}},
-		"one step for each requeue": {own: func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap) (hark.Result, error) {
+		"one step for each requeue": {own: func(
+			ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap,
+		) (hark.Result, error) {
 			time.Sleep(stepTime)
-			return hark.Result{RequeueAfter: time.Nanosecond}, rig.SetData(ctx, api, "", "done", number(m, "done")+1)
+			return hark.Result{RequeueAfter: time.Nanosecond},
+				rig.SetData(ctx, api, "", "done", number(m, "done")+1)
 		}},
 		"turns with another controller": {
-			own: func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap) (hark.Result, error) {
+			own: func(
+				ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap,
+			) (hark.Result, error) {
 				return hark.Result{}, rig.SetData(ctx, api, "", "wanted", number(m, "done")+1)
 			},
 			foreign: func(ctx context.Context, api corev1client.CoreV1Interface, m *corev1.ConfigMap) error {
@@ -126,23 +151,32 @@ func TestPace_slowsNoHonestWork(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := rig.New(t)
 				rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+
 				api := w.Clientset().CoreV1()
 				var s rig.Starts
 				manager := rig.LoggingManager(w, s.Logger())
 				controller := hark.New(manager, hark.Options[corev1.ConfigMap]{
-					Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+					Reconcile: func(
+						ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap,
+					) (hark.Result, error) {
 						if number(m, "done") == steps {
 							return hark.Result{}, nil
 						}
 						return c.own(ctx, api, m)
-					}})
+					},
+				})
 				rig.Start(t, controller)
+
 				if c.foreign != nil {
 					rig.Start(t, hark.New(rig.LoggingManager(w, s.Logger()), hark.Options[corev1.ConfigMap]{
-						Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+						Reconcile: func(
+							ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap,
+						) (hark.Result, error) {
 							return hark.Result{}, c.foreign(ctx, api, m)
-						}}))
+						},
+					}))
 				}
+
 				rig.Settle(steps*stepTime + time.Millisecond)
 				if done := number(rig.List[corev1.ConfigMap](t, controller.Cache())[0], "done"); done != steps {
 					t.Errorf("%d steps are done; want %d", done, steps)
@@ -159,15 +193,20 @@ func TestFight_isNamedOnceAndNotSlowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.NewWith(t, harktest.Options{InMemory: true, TrackManagedFields: true})
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a", "size", "1")))
+
 		api := w.Clientset().CoreV1()
 		var s rig.Starts
 		c := hark.New(rig.LoggingManager(w, s.Logger()), hark.Options[corev1.ConfigMap]{
 			Queue: hark.QueueOptions{Pace: &hark.Pace{Burst: 10, Rest: time.Second}},
-			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(
+				ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap,
+			) (hark.Result, error) {
 				return hark.Result{}, rig.SetData(ctx, api, "operator", "size", 3)
-			}})
+			},
+		})
 		rig.Start(t, c)
 		rig.Settle(time.Second)
+
 		for i := range 120 {
 			rig.Must(t, rig.SetData(t.Context(), api, "autoscaler", "size", 4+i%3))
 			rig.Settle(50 * time.Millisecond)
@@ -175,7 +214,9 @@ func TestFight_isNamedOnceAndNotSlowed(t *testing.T) {
 				t.Fatalf("change %d is not answered", i)
 			}
 		}
-		if lines := s.Logged("WARN"); len(lines) != 1 || !strings.Contains(lines[0], "fields=data.size writer=autoscaler") {
+
+		if lines := s.Logged("WARN"); len(lines) != 1 ||
+			!strings.Contains(lines[0], "fields=data.size writer=autoscaler") {
 			t.Errorf("the log has %q; want one line with the field and the writer", lines)
 		}
 	})
@@ -190,28 +231,44 @@ func TestOrder_manyKeysOfOneEventDelayNoChange(t *testing.T) {
 		}
 		return keys
 	})
-	for name, secrets := range map[string]hark.Watch{"Reads": hark.Reads[corev1.Secret](), "a mapping": everyKey} {
+
+	for name, secrets := range map[string]hark.Watch{
+		"Reads":     hark.Reads[corev1.Secret](),
+		"a mapping": everyKey,
+	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := rig.New(t)
 				rig.CreateMany(t, w, "default", "reader", readers)
+
 				var s rig.Starts
-				rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Workers: 1, Watches: []hark.Watch{secrets},
-					Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
+					Workers: 1,
+					Watches: []hark.Watch{secrets},
+					Reconcile: func(
+						ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap,
+					) (hark.Result, error) {
 						s.Add(k)
 						time.Sleep(time.Second)
 						return hark.Result{}, rig.ErrorOf(hark.List[corev1.Secret](ctx, c))
-					}}))
+					},
+				}))
 				rig.Settle(time.Hour)
+
+				// This one event queues all readers.
 				rig.Must(t, w.Create(t.Context(), rig.Secret("default", "shared", "")))
 				rig.Settle(1500 * time.Millisecond)
 				s.Take()
+
 				rig.Must(t, w.Create(t.Context(), rig.ConfigMap("new")))
 				rig.Must(t, w.Update(t.Context(), rig.ConfigMap("reader99", "changed", "yes")))
 				rig.Settle(time.Hour)
+
 				names, _ := s.Take()
 				first := strings.Join(names[:3], " ")
-				if !strings.Contains(first, "new") || !strings.Contains(first, "reader99") || len(names) < readers-1 {
+				if !strings.Contains(first, "new") ||
+					!strings.Contains(first, "reader99") ||
+					len(names) < readers-1 {
 					t.Errorf("%d reconciles, first %s; want all, and first the two changes", len(names), first)
 				}
 			})

@@ -52,30 +52,51 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	shards := 1 + rng.IntN(maxShards)
 	w := rig.New(t)
-	r := recorder{rng: rand.New(rand.NewPCG(seed, 1)), done: map[hark.Key]string{}, running: map[hark.Key]bool{}}
+	r := recorder{
+		rng:     rand.New(rand.NewPCG(seed, 1)),
+		done:    map[hark.Key]string{},
+		running: map[hark.Key]bool{},
+	}
+
 	type process struct {
 		elector *replicas.Elector
 		network *flaky.Network
 		stop    func() error
 	}
 	launch := func() process {
-		network := flaky.New(flaky.Options{Seed: rng.Uint64(), Delay: time.Duration(rng.IntN(300)+1) * time.Millisecond, Loss: 0.1})
+		network := flaky.New(flaky.Options{
+			Seed:  rng.Uint64(),
+			Delay: time.Duration(rng.IntN(300)+1) * time.Millisecond,
+			Loss:  0.1,
+		})
 		t.Cleanup(network.Wait)
 		config := w.Config()
 		flaky.Install(config, network.Wrap)
 		client := rig.Connect(t, config)
-		elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Shards: shards, Logger: rig.Quiet})
+
+		elector, err := replicas.New(client, replicas.Options{
+			Namespace: "default", Name: "x", Shards: shards, Logger: rig.Quiet,
+		})
 		rig.Must(t, err)
-		manager := hark.NewManager(client, hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector, Logger: rig.Quiet})
+		manager := hark.NewManager(client, hark.ManagerOptions{
+			Namespaces: informer.NamedNamespaces("default"),
+			Replicas:   elector,
+			Logger:     rig.Quiet,
+		})
 		return process{elector, network, rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
-			Reconcile: r.reconcile, Workers: 4,
-			Queue: hark.QueueOptions{Backoff: workqueue.Backoff{Base: 10 * time.Millisecond, Max: 10 * time.Second}},
+			Reconcile: r.reconcile,
+			Workers:   4,
+			Queue: hark.QueueOptions{
+				Backoff: workqueue.Backoff{Base: 10 * time.Millisecond, Max: 10 * time.Second},
+			},
 		}))}
 	}
+
 	processes := make([]process, 2+rng.IntN(1+rng.IntN(maxProcesses-1))) // more often few
 	for i := range processes {
 		processes[i] = launch()
 	}
+
 	var pending sync.WaitGroup
 	want := map[hark.Key]string{}
 	for n := range 600 {
@@ -88,8 +109,10 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 				}
 			}
 		}
+
 		mutate(t, w, rng, fmt.Sprintf("m%d", rng.IntN(20)), n, want)
 		time.Sleep(time.Duration(rng.IntN(1000)) * time.Millisecond)
+
 		i := rng.IntN(len(processes))
 		switch p := processes[i]; rng.IntN(30) {
 		case 0:
@@ -106,6 +129,7 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 			})
 		}
 	}
+
 	pending.Wait()
 	rig.Settle(time.Minute)
 	least, most := shards, 0
@@ -119,11 +143,13 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 		least, most = min(least, working), max(most, working)
 	}
 	if most > least+1 {
-		t.Errorf("of %d shards and %d processes, one has %d and another one %d", shards, len(processes), least, most)
+		t.Errorf("of %d shards and %d processes, one has %d and another one %d",
+			shards, len(processes), least, most)
 		for _, p := range processes {
 			t.Logf("%+v", opaque.Unwrap(p.elector).Status())
 		}
 	}
+
 	rig.Settle(time.Minute) // longer than the remaining backoffs
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -143,30 +169,44 @@ func TestReplicas_workOnlyWhereTheLeaseIs(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("b")))
+
 		var seen rig.Lines
 		launch := func(name string) (stop func() error) {
-			elector, err := replicas.New(w.Client, replicas.Options{Namespace: "default", Name: "x", Identity: name, Logger: rig.Quiet})
+			elector, err := replicas.New(w.Client, replicas.Options{
+				Namespace: "default", Name: "x", Identity: name, Logger: rig.Quiet,
+			})
 			rig.Must(t, err)
-			manager := w.ManagerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector})
+			manager := w.ManagerWith(hark.ManagerOptions{
+				Namespaces: informer.NamedNamespaces("default"),
+				Replicas:   elector,
+			})
 			return rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
-				Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+				Reconcile: func(
+					_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap,
+				) (hark.Result, error) {
 					seen.Add(fmt.Sprintf("%s %s %t", name, k.Name, m != nil))
 					return hark.Result{}, nil
-				}}))
+				},
+			}))
 		}
+
 		stop := launch("one")
 		rig.Settle(time.Second)
 		launch("two")
 		rig.Settle(time.Minute)
 		seen.Want(t, "one a true, one b true")
+
 		lift := w.Inject(harktest.Fault{Resource: "leases", Code: 503})
-		rig.Settle(11 * time.Second) // nobody may work
+		// After the renew deadline of 10 s, nobody may work.
+		rig.Settle(11 * time.Second)
 		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("b")))
 		rig.Settle(time.Second)
 		seen.Want(t, "")
+
 		if stop() == nil {
 			t.Error("the Lease could not be released, and Run does not say so")
 		}
+
 		lift()
 		rig.Settle(20 * time.Second)
 		seen.Want(t, "two a true")
@@ -180,23 +220,31 @@ func TestReplicas_serveSeveralControllers(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("m")))
 		rig.Must(t, w.Create(t.Context(), rig.Secret("default", "s", "red")))
+
 		var seen rig.Lines
 		launch := func(name string) (stop context.CancelFunc) {
-			elector, err := replicas.New(w.Client, replicas.Options{Name: "x", Identity: name, Logger: rig.Quiet})
+			elector, err := replicas.New(w.Client, replicas.Options{
+				Name: "x", Identity: name, Logger: rig.Quiet,
+			})
 			rig.Must(t, err)
 			manager := w.ManagerWith(hark.ManagerOptions{Replicas: elector})
 			hark.New(manager, hark.Options[corev1.ConfigMap]{
 				FieldSelector: "metadata.name=m",
-				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+				Reconcile: func(
+					context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap,
+				) (hark.Result, error) {
 					seen.Add(name + " ConfigMap")
 					return hark.Result{}, nil
-				}})
+				},
+			})
 			hark.New(manager, hark.Options[corev1.Secret]{
 				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Secret) (hark.Result, error) {
 					time.Sleep(10 * time.Second)
 					seen.Add(name + " Secret")
 					return hark.Result{}, nil
-				}})
+				},
+			})
+
 			ctx, cancel := context.WithCancel(context.Background())
 			done := make(chan struct{})
 			go func() {
@@ -208,16 +256,22 @@ func TestReplicas_serveSeveralControllers(t *testing.T) {
 			t.Cleanup(func() { cancel(); <-done })
 			return cancel
 		}
+
 		stop := launch("one")
 		rig.Settle(time.Second)
 		launch("two")
 		rig.Settle(time.Second)
 		seen.Want(t, "one ConfigMap")
+
+		// The reconcile of the Secret has 8 s to go, and holds up the failover of
+		// both controllers.
 		stop()
 		rig.Settle(5 * time.Second)
 		seen.Want(t, "")
+
 		rig.Settle(5 * time.Second)
 		seen.Want(t, "one Secret, two ConfigMap")
+
 		rig.Settle(10 * time.Second)
 		seen.Want(t, "two Secret")
 	})
@@ -229,28 +283,42 @@ func TestReplicas_keepWhatWaitsWhileSuspended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("gone")))
-		elector, err := replicas.New(w.Client, replicas.Options{Namespace: "default", Name: "x", Logger: rig.Quiet})
+		elector, err := replicas.New(w.Client, replicas.Options{
+			Namespace: "default", Name: "x", Logger: rig.Quiet,
+		})
 		rig.Must(t, err)
+
 		var seen rig.Lines
-		manager := w.ManagerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector})
+		manager := w.ManagerWith(hark.ManagerOptions{
+			Namespaces: informer.NamedNamespaces("default"),
+			Replicas:   elector,
+		})
 		rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
 			Workers: 1,
-			Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(
+				ctx context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap,
+			) (hark.Result, error) {
 				seen.Add(fmt.Sprintf("%s %t", k.Name, m != nil))
 				if k.Name == "slow" && len(m.Data) == 0 {
 					<-ctx.Done()
 				}
 				return hark.Result{}, nil
-			}}))
+			},
+		}))
 		rig.Settle(time.Second)
+
+		// The key "slow" occupies the only worker until the Lease is lost.
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("slow")))
 		rig.Settle(time.Second)
 		seen.Want(t, "gone true, slow true")
+
 		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("gone")))
 		rig.Settle(time.Second)
+
 		lift := w.Inject(harktest.Fault{Resource: "leases", Code: 503})
 		rig.Settle(20 * time.Second)
 		seen.Want(t, "")
+
 		rig.Must(t, w.Update(t.Context(), rig.ConfigMap("slow", "is", "quick")))
 		lift()
 		rig.Settle(10 * time.Second)
@@ -267,33 +335,48 @@ func TestReplicas_runTheOwnerOfAnOwnedObject(t *testing.T) {
 		for i := range owners {
 			owner := rig.ConfigMap(fmt.Sprintf("m%d", i))
 			rig.Must(t, w.Create(t.Context(), owner))
-			secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprintf("s%d", i), OwnerReferences: []metav1.OwnerReference{
-				*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap")),
-			}}}
+			secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+				Namespace: "default",
+				Name:      fmt.Sprintf("s%d", i),
+				OwnerReferences: []metav1.OwnerReference{
+					*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap")),
+				},
+			}}
 			rig.Must(t, w.Create(t.Context(), secret))
 			secrets = append(secrets, secret)
 		}
+
 		var mu sync.Mutex
 		runs := map[hark.Key]string{} // the processes that ran it
 		for _, name := range []string{"a", "b"} {
-			elector, err := replicas.New(w.Client, replicas.Options{Name: "x", Identity: name, Shards: 6, Logger: rig.Quiet})
+			elector, err := replicas.New(w.Client, replicas.Options{
+				Name: "x", Identity: name, Shards: 6, Logger: rig.Quiet,
+			})
 			rig.Must(t, err)
-			manager := w.ManagerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Replicas: elector})
+			manager := w.ManagerWith(hark.ManagerOptions{
+				Namespaces: informer.NamedNamespaces("default"),
+				Replicas:   elector,
+			})
 			rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
 				Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
-				Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+				Reconcile: func(
+					_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap,
+				) (hark.Result, error) {
 					mu.Lock()
 					defer mu.Unlock()
 					runs[k] += name
 					return hark.Result{}, nil
-				}}))
+				},
+			}))
 		}
 		rig.Settle(time.Minute)
+
 		clear(runs)
 		for _, s := range secrets {
 			rig.Must(t, w.Change(t.Context(), s, func() { s.Data = map[string][]byte{"new": nil} }))
 		}
 		rig.Settle(time.Second)
+
 		by := map[string]int{}
 		for _, name := range runs {
 			by[name]++
@@ -304,18 +387,25 @@ func TestReplicas_runTheOwnerOfAnOwnedObject(t *testing.T) {
 	})
 }
 
-// Nobody waits for Run. If the server closed first, Run would try to release its Lease after the bubble's clock has stopped.
+// Nobody waits for Run. If the server closed first, Run would try to release
+// its Lease after the bubble's clock has stopped.
 func TestReplicas_endBeforeTheServerOfATest(t *testing.T) {
 	for range 20 {
 		synctest.Test(t, func(t *testing.T) {
-			client, err := kube.New(harktest.StartWith(t, harktest.Options{InMemory: true}).Config(), kube.Options{})
+			client, err := kube.New(
+				harktest.StartWith(t, harktest.Options{InMemory: true}).Config(), kube.Options{})
 			rig.Must(t, err)
+
 			for range 2 {
-				elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Logger: rig.Quiet})
+				elector, err := replicas.New(client, replicas.Options{
+					Namespace: "default", Name: "x", Logger: rig.Quiet,
+				})
 				rig.Must(t, err)
 				manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector, Logger: rig.Quiet})
 				c := hark.New(manager, hark.Options[corev1.Namespace]{
-					Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Namespace) (hark.Result, error) {
+					Reconcile: func(
+						context.Context, *hark.Cache, hark.Key, *corev1.Namespace,
+					) (hark.Result, error) {
 						return hark.Result{}, nil
 					},
 				})
@@ -325,6 +415,7 @@ func TestReplicas_endBeforeTheServerOfATest(t *testing.T) {
 					}
 				}()
 			}
+
 			time.Sleep(time.Minute)
 		})
 	}

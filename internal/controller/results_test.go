@@ -45,7 +45,9 @@ func wantEndWithContext(t *testing.T, want error, reads map[string]func(context.
 
 func readsOfPods(c *hark.Cache) map[string]func(context.Context) error {
 	return map[string]func(context.Context) error{
-		"Get":        func(ctx context.Context) error { return rig.ErrorOf(hark.Get[corev1.Pod](ctx, c, rig.KeyA)) },
+		"Get": func(ctx context.Context) error {
+			return rig.ErrorOf(hark.Get[corev1.Pod](ctx, c, rig.KeyA))
+		},
 		"List":       func(ctx context.Context) error { return rig.ErrorOf(hark.List[corev1.Pod](ctx, c)) },
 		"Cache.Get":  func(ctx context.Context) error { return c.Get(ctx, rig.KeyA, &corev1.Pod{}) },
 		"Cache.List": func(ctx context.Context) error { return c.List(ctx, &corev1.PodList{}) },
@@ -56,11 +58,16 @@ func TestRead_onDemandEndsWithItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.CreatePod(t, w, "default", "a")
-		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: []hark.Watch{hark.Reads[corev1.Pod]().OnDemand()}})
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
+			Reconcile: rig.DoNothing,
+			Watches:   []hark.Watch{hark.Reads[corev1.Pod]().OnDemand()},
+		})
 		rig.Start(t, c)
 		rig.Settle(time.Second)
+
 		lift := w.Inject(harktest.Fault{Resource: "pods", Delay: time.Minute})
 		wantEndWithContext(t, context.DeadlineExceeded, readsOfPods(c.Cache()))
+
 		lift()
 		rig.Must(t, rig.ErrorOf(hark.Get[corev1.Pod](t.Context(), c.Cache(), rig.KeyA)))
 	})
@@ -71,24 +78,34 @@ func TestRead_afterAnEvictionEndsWithItsContext(t *testing.T) {
 		w := rig.New(t)
 		rig.CreatePod(t, w, "default", "a")
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "pods", EventDelay: time.Hour})
+
 		f := informer.NewFactory(w.Client, informer.Options{Logger: rig.Quiet})
 		pods, err := informer.For[corev1.Pod](t.Context(), f)
 		rig.Must(t, err)
 		rig.Start(t, f)
-		c := hark.New(rig.ManagerSharing(w, f), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: []hark.Watch{hark.Owns[corev1.Pod]()}})
+		c := hark.New(rig.ManagerSharing(w, f), hark.Options[corev1.ConfigMap]{
+			Reconcile: rig.DoNothing,
+			Watches:   []hark.Watch{hark.Owns[corev1.Pod]()},
+		})
 		rig.Start(t, c)
 		<-c.Synced()
+
+		// The response to an eviction has no Pod, so reads wait for the watch or
+		// for a list. Both are slow here.
 		w.Inject(harktest.Fault{Verb: "list", Resource: "pods", Delay: time.Minute})
 		rig.Must(t, rig.Evict(t.Context(), w, "default", "a"))
+
 		reads := readsOfPods(c.Cache())
 		reads["Informer.Get"] = func(ctx context.Context) error { return rig.ErrorOf(pods.Get(ctx, rig.KeyA)) }
-		reads["Informer.List"] = func(ctx context.Context) error { return rig.ErrorOf(pods.List(ctx, "default", nil)) }
+		reads["Informer.List"] = func(ctx context.Context) error {
+			return rig.ErrorOf(pods.List(ctx, "default", nil))
+		}
 		wantEndWithContext(t, hark.ErrNotSynced, reads)
 		wantEndWithContext(t, context.DeadlineExceeded, reads)
 	})
 }
 
-// "a-b/x" is less than "a/x" as a text, but its namespace is greater.
+// As a string, "a-b/x" sorts before "a/x", but its namespace sorts after "a".
 func TestList_sortsByNamespaceAndName(t *testing.T) {
 	const want = "a/1 a/10 a/2 a/x a-b/1 a-b/10 a-b/2 a-b/x b/1 b/10 b/2 b/x"
 	synctest.Test(t, func(t *testing.T) {
@@ -99,11 +116,13 @@ func TestList_sortsByNamespaceAndName(t *testing.T) {
 				rig.Must(t, w.Put(rig.Secret(namespace, name, "red")))
 			}
 		}
+
 		check := func(objects []*corev1.Secret, err error) {
 			t.Helper()
 			rig.Must(t, err)
 			rig.WantEqual(t, keysOf(objects), want)
 		}
+
 		ctx, secrets, red := t.Context(), hark.Reads[corev1.Secret](), labels.Set{"team": "red"}
 		for _, watches := range [][]hark.Watch{
 			{secrets},
@@ -112,17 +131,23 @@ func TestList_sortsByNamespaceAndName(t *testing.T) {
 			{secrets.OnDemand()},
 			{secrets.InNamespaces(namespaces...).OnDemand()},
 		} {
-			c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: watches})
+			c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
+				Reconcile: rig.DoNothing,
+				Watches:   watches,
+			})
 			rig.Start(t, c)
 			<-c.Synced()
 			check(hark.List[corev1.Secret](ctx, c.Cache()))
 			check(hark.ListReadOnly[corev1.Secret](ctx, c.Cache(), hark.MatchingLabels(red)))
 		}
+
 		for _, scope := range []informer.Namespaces{{}, informer.NamedNamespaces(namespaces...)} {
 			f := informer.NewFactory(w.Client, informer.Options{Namespaces: scope, Logger: rig.Quiet})
 			i, err := informer.For[corev1.Secret](ctx, f)
 			rig.Must(t, err)
-			byTeam, err := i.AddIndex("team", func(s *corev1.Secret) []string { return []string{s.Labels["team"]} })
+			byTeam, err := i.AddIndex("team", func(s *corev1.Secret) []string {
+				return []string{s.Labels["team"]}
+			})
 			rig.Must(t, err)
 			rig.Start(t, f)
 			rig.Must(t, f.WaitSync(ctx))
@@ -149,17 +174,20 @@ func TestView_isCopiedUnlessTheReadIsReadOnly(t *testing.T) {
 		i, err := informer.For[labeled](ctx, f)
 		rig.Must(t, err)
 		rig.Start(t, f)
+
 		modify := func(v *labeled, err error) {
 			t.Helper()
 			rig.Must(t, err)
 			rig.WantEqual(t, v.Metadata.Labels["team"], "red")
 			v.Metadata.Labels["team"] = "modified"
 		}
+
 		c := hark.New(rig.ManagerSharing(w, f), hark.Options[labeled]{
 			Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, v *labeled) (hark.Result, error) {
 				v.Metadata.Labels["team"] = "modified by Reconcile"
 				return hark.Result{}, nil
-			}})
+			},
+		})
 		rig.Start(t, c)
 		rig.Settle(time.Second)
 

@@ -31,12 +31,19 @@ var webTeam = informer.LabeledNamespaces(teamWeb)
 
 // dividingElector returns an Elector that divides the cache.
 func dividingElector(t *testing.T, w rig.Rig, shards int) *replicas.Elector {
-	elector, err := replicas.New(w.Client, replicas.Options{Name: "test", Shards: shards, ByNamespace: true, DivideCache: true, Logger: rig.Quiet})
+	elector, err := replicas.New(w.Client, replicas.Options{
+		Name:        "test",
+		Shards:      shards,
+		ByNamespace: true,
+		DivideCache: true,
+		Logger:      rig.Quiet,
+	})
 	rig.Must(t, err)
 	return elector
 }
 
-// createTenant creates a namespace with the ConfigMap a.
+// createTenant creates a namespace with the ConfigMap a. If labelled is set,
+// webTeam selects the namespace.
 func createTenant(t *testing.T, w rig.Rig, name string, labelled bool) {
 	t.Helper()
 	rig.Must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}))
@@ -72,9 +79,12 @@ func isListOfAll(r harktest.Request) bool {
 	return !isNarrow && (r.Verb == "list" || r.Query.Has("sendInitialEvents"))
 }
 
-// withRolesOnly returns the rig for an account that may read only the Namespaces of the whole cluster.
+// withRolesOnly returns the rig for an account whose only cluster-wide
+// permission is for the Namespaces themselves.
 func withRolesOnly(w rig.Rig) rig.Rig {
-	return forbidding(w, func(r *http.Request) bool { return !strings.HasPrefix(r.URL.Path, "/api/v1/namespaces") })
+	return forbidding(w, func(r *http.Request) bool {
+		return !strings.HasPrefix(r.URL.Path, "/api/v1/namespaces")
+	})
 }
 
 // forbidding returns the rig for an account that may not make some requests.
@@ -90,24 +100,32 @@ func forbidding(w rig.Rig, isForbidden func(*http.Request) bool) rig.Rig {
 // notingValues returns options for a controller that notes the namespace and the value of each reconcile.
 func notingValues(seen *rig.Lines) hark.Options[corev1.ConfigMap] {
 	return hark.Options[corev1.ConfigMap]{
-		Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+		Reconcile: func(
+			_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap,
+		) (hark.Result, error) {
 			if m == nil {
 				seen.Add(k.Namespace + " gone")
 			} else {
 				seen.Add(k.Namespace + m.Data["v"])
 			}
 			return hark.Result{}, nil
-		}}
+		},
+	}
 }
 
-// inEachPlacement runs a test for a namespace with a watch of its own, and for one that shares the watch of 20 others.
+// inEachPlacement runs a test for each way in which a namespace may be watched.
+// Alone, it has a watch of its own. Beside 20 others, which is more than
+// placement.MaxOwnWatches, it shares their watch, unless RBAC forbids that.
 func inEachPlacement(t *testing.T, test func(*testing.T, rig.Rig)) {
 	for name, others := range map[string]int{"own watch": 0, "shared watch": 20, "roles only": 20} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := rig.New(t)
 				for n := range others {
-					namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("other-", n), Labels: map[string]string{"team": "web"}}}
+					namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
+						Name:   fmt.Sprint("other-", n),
+						Labels: map[string]string{"team": "web"},
+					}}
 					rig.Must(t, w.Create(t.Context(), namespace))
 				}
 				if name == "roles only" {
@@ -127,16 +145,19 @@ func TestScope_followsLabelsWithoutADeletion(t *testing.T) {
 	inEachPlacement(t, func(t *testing.T, w rig.Rig) {
 		createTenant(t, w, "stays", true)
 		createTenant(t, w, "comes", false)
+
 		var seen rig.Lines
 		c := hark.New(rig.ManagerIn(w, webTeam), notingValues(&seen))
 		rig.Start(t, c)
 		rig.Settle(time.Second)
 		seen.Want(t, "stays")
+
 		watches, lists := rig.CountMapRequests(w, isOpenWatch), rig.CountMapRequests(w, isListOfAll)
 		for range 2 {
 			labelTenant(t, w, "comes", true)
 			rig.Settle(time.Second)
 			seen.Want(t, "comes")
+
 			setValue(t, w, "comes", "1")
 			rig.Settle(time.Second)
 			seen.Want(t, "comes1")
@@ -146,16 +167,22 @@ func TestScope_followsLabelsWithoutADeletion(t *testing.T) {
 			setValue(t, w, "comes", "")
 			rig.Settle(time.Minute)
 			seen.Want(t, "")
-			_, err := hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), hark.Key{Namespace: "comes", Name: "a"})
+
+			_, err := hark.Get[corev1.ConfigMap](
+				t.Context(), c.Cache(), hark.Key{Namespace: "comes", Name: "a"})
 			_, listErr := hark.List[corev1.ConfigMap](t.Context(), c.Cache(), hark.InNamespace("comes"))
 			for _, err := range []error{err, listErr, c.Enqueue(hark.Key{Namespace: "comes", Name: "a"}, 0)} {
 				if !errors.Is(err, hark.ErrOutsideSelection) || apierrors.IsNotFound(err) {
 					t.Errorf("outside of the scope: %v; want only ErrOutsideSelection", err)
 				}
 			}
-			if objectsOf(c) != 1 || rig.CountMapRequests(w, isOpenWatch) != watches || rig.CountMapRequests(w, isListOfAll) != lists {
+
+			if objectsOf(c) != 1 ||
+				rig.CountMapRequests(w, isOpenWatch) != watches ||
+				rig.CountMapRequests(w, isListOfAll) != lists {
 				t.Errorf("%d objects, %d watches, %d lists of all; want 1, %d and %d",
-					objectsOf(c), rig.CountMapRequests(w, isOpenWatch), rig.CountMapRequests(w, isListOfAll), watches, lists)
+					objectsOf(c), rig.CountMapRequests(w, isOpenWatch), rig.CountMapRequests(w, isListOfAll),
+					watches, lists)
 			}
 		}
 	})
@@ -164,9 +191,12 @@ func TestScope_followsLabelsWithoutADeletion(t *testing.T) {
 func TestScope_keepsANamespaceForItsRunningReconcile(t *testing.T) {
 	inEachPlacement(t, func(t *testing.T, w rig.Rig) {
 		createTenant(t, w, "goes", true)
+
 		var seen rig.Lines
 		o := notingValues(&seen)
-		o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+		o.Reconcile = func(
+			ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap,
+		) (hark.Result, error) {
 			time.Sleep(time.Minute)
 			_, err := hark.Get[corev1.ConfigMap](ctx, c, k)
 			seen.Add(fmt.Sprint(err, " ", len(rig.List[corev1.ConfigMap](t, c, hark.InNamespace(k.Namespace)))))
@@ -175,6 +205,7 @@ func TestScope_keepsANamespaceForItsRunningReconcile(t *testing.T) {
 		c := hark.New(rig.ManagerIn(w, webTeam), o)
 		rig.Start(t, c)
 		rig.Settle(time.Second)
+
 		labelTenant(t, w, "goes", false)
 		rig.Settle(time.Hour)
 		seen.Want(t, "<nil> 1")
@@ -187,15 +218,19 @@ func TestScope_keepsANamespaceForItsRunningReconcile(t *testing.T) {
 func TestScope_losesNoChangeOfANamespaceThatLeavesAndReturnsDuringAReconcile(t *testing.T) {
 	inEachPlacement(t, func(t *testing.T, w rig.Rig) {
 		createTenant(t, w, "flaps", true)
+
 		var seen rig.Lines
 		o := notingValues(&seen)
 		note := o.Reconcile
-		o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+		o.Reconcile = func(
+			ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap,
+		) (hark.Result, error) {
 			time.Sleep(time.Minute)
 			return note(ctx, c, k, m)
 		}
 		rig.Start(t, hark.New(rig.ManagerIn(w, webTeam), o))
 		rig.Settle(time.Second)
+
 		labelTenant(t, w, "flaps", false)
 		rig.Settle(time.Second)
 		setValue(t, w, "flaps", "1")
@@ -215,11 +250,14 @@ func TestScope_aForbiddenNamespaceStopsOnlyItsKeys(t *testing.T) {
 			return w.Inject(harktest.Fault{Resource: "secrets", Namespace: "late", Code: http.StatusForbidden})
 		}
 		grant := forbid()
+
 		var seen rig.Lines
 		o := notingValues(&seen)
 		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]()}
 		note := o.Reconcile
-		o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+		o.Reconcile = func(
+			ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap,
+		) (hark.Result, error) {
 			if _, err := hark.List[corev1.Secret](ctx, c, hark.InNamespace(k.Namespace)); err != nil {
 				return hark.Result{}, err
 			}
@@ -227,25 +265,34 @@ func TestScope_aForbiddenNamespaceStopsOnlyItsKeys(t *testing.T) {
 		}
 		c := hark.New(rig.ElectedManager(t, w, webTeam), o)
 		rig.Start(t, c)
+
 		for round, want := range []string{"allowed", ""} {
 			rig.Settle(time.Minute)
 			seen.Want(t, want)
+
 			setValue(t, w, "late", fmt.Sprint(round))
 			setValue(t, w, "allowed", fmt.Sprint(round))
 			rig.Settle(time.Minute)
 			seen.Want(t, fmt.Sprint("allowed", round))
-			if reason := opaque.Unwrap(c).Status().Informers[1].Reflector.Reason; reason == nil || !strings.Contains(reason.Message, `"late"`) {
+
+			if reason := opaque.Unwrap(c).Status().Informers[1].Reflector.Reason; reason == nil ||
+				!strings.Contains(reason.Message, `"late"`) {
 				t.Errorf("the status has the reason %v; want the namespace", reason)
 			}
-			if _, err := hark.Get[corev1.Secret](t.Context(), c.Cache(), hark.Key{Namespace: "late", Name: "s"}); !errors.Is(err, hark.ErrNotSynced) {
+			if _, err := hark.Get[corev1.Secret](
+				t.Context(), c.Cache(), hark.Key{Namespace: "late", Name: "s"},
+			); !errors.Is(err, hark.ErrNotSynced) {
 				t.Errorf("Get: %v; want ErrNotSynced", err)
 			}
+
 			grant()
+			// A failing namespace is retried after at most 10 s, plus jitter.
 			rig.Settle(13 * time.Second)
 			seen.DropRepeats() // its wait ends, and its namespace opens
 			seen.Want(t, fmt.Sprint("late", round))
 
-			grant = forbid() // the Role goes first
+			// In the next round, the namespace loses a permission that it had.
+			grant = forbid()
 			w.CloseWatches()
 		}
 	})
@@ -261,8 +308,10 @@ func TestScope_aThousandNamespacesShareAWatch(t *testing.T) {
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				reconciles.Add(1)
 				return hark.Result{}, nil
-			}}))
+			},
+		}))
 		rig.Settle(time.Second)
+
 		for n := range 1000 {
 			name := fmt.Sprint("ns-", n)
 			createTenant(t, w, name, false)
@@ -270,9 +319,15 @@ func TestScope_aThousandNamespacesShareAWatch(t *testing.T) {
 			rig.Must(t, set.Set(append(set.Names(), name)...))
 			rig.Settle(time.Second)
 		}
-		if watches, lists := rig.CountMapRequests(w, isOpenWatch), rig.CountMapRequests(w, isListOfAll); reconciles.Load() != 1000 || watches > 17 || lists > 1 {
-			t.Errorf("%d reconciles, %d watches, %d lists of all; want 1000, 17 and 1", reconciles.Load(), watches, lists)
+
+		// There may be placement.MaxOwnWatches watches, and the shared one.
+		if watches, lists := rig.CountMapRequests(w, isOpenWatch),
+			rig.CountMapRequests(w, isListOfAll); reconciles.Load() != 1000 ||
+			watches > 17 || lists > 1 {
+			t.Errorf("%d reconciles, %d watches, %d lists of all; want 1000, 17 and 1",
+				reconciles.Load(), watches, lists)
 		}
+
 		rig.Must(t, set.Set())
 		rig.Settle(time.Second)
 		if watches := rig.CountMapRequests(w, isOpenWatch); watches > 0 {
@@ -283,7 +338,10 @@ func TestScope_aThousandNamespacesShareAWatch(t *testing.T) {
 
 // A namespace joins the shared watch by a list of its own, which takes time or fails.
 func TestScope_losesNoChangeDuringTheListOfANamespace(t *testing.T) {
-	for name, fault := range map[string]harktest.Fault{"slow": {Delay: 5 * time.Second}, "expired": {Code: http.StatusGone, Delay: 5 * time.Second}} {
+	for name, fault := range map[string]harktest.Fault{
+		"slow":    {Delay: 5 * time.Second},
+		"expired": {Code: http.StatusGone, Delay: 5 * time.Second},
+	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := rig.New(t)
@@ -293,6 +351,9 @@ func TestScope_losesNoChangeDuringTheListOfANamespace(t *testing.T) {
 				for _, name := range []string{"changed", "deleted", "others"} {
 					createTenant(t, w, name, false)
 				}
+
+				// One namespace more than placement.MaxOwnWatches starts the shared
+				// watch.
 				for n := range 17 {
 					rig.Must(t, set.Set(append(set.Names(), fmt.Sprint("ns-", n))...))
 					rig.Settle(time.Second)
@@ -310,6 +371,7 @@ func TestScope_losesNoChangeDuringTheListOfANamespace(t *testing.T) {
 				rig.Must(t, w.Delete(t.Context(), mapIn("deleted")))
 				rig.Settle(time.Second)
 				seen.Want(t, "others1")
+
 				rig.Settle(time.Minute)
 				seen.Want(t, "changed1")
 			})
@@ -321,11 +383,16 @@ func TestScope_runsTheReadersInOtherNamespaces(t *testing.T) {
 	inEachPlacement(t, func(t *testing.T, w rig.Rig) {
 		createTenant(t, w, "reader", true)
 		rig.Must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "read"}}))
-		rig.Must(t, w.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "read", Name: "s"}}))
+		rig.Must(t, w.Create(t.Context(), &corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "read", Name: "s"},
+		}))
+
 		var seen rig.Lines
 		o := notingValues(&seen)
 		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]()}
-		o.Reconcile = func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+		o.Reconcile = func(
+			ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap,
+		) (hark.Result, error) {
 			secrets, err := hark.List[corev1.Secret](ctx, c)
 			if err == nil {
 				seen.Add(fmt.Sprint(len(secrets)))
@@ -333,6 +400,7 @@ func TestScope_runsTheReadersInOtherNamespaces(t *testing.T) {
 			return hark.Result{}, err
 		}
 		rig.Start(t, hark.New(rig.ManagerIn(w, webTeam), o))
+
 		for _, want := range []string{"0", "1", "0"} {
 			labelTenant(t, w, "read", want == "1")
 			rig.Settle(time.Minute)
@@ -346,14 +414,18 @@ func TestScope_worksWithAnOptionalKind(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := rig.New(t)
 			createTenant(t, w, "a", true)
+
 			var seen rig.Lines
 			c := hark.New(rig.ManagerIn(w, webTeam), readingWidgets(&seen))
 			rig.Start(t, c)
 			rig.Settle(time.Second)
 			seen.Want(t, "missing")
+
 			rig.Must(t, w.Create(t.Context(), widgetDefinition(scope)))
 			rig.Settle(time.Minute)
-			if _, err := hark.Get[rig.Widget](t.Context(), c.Cache(), hark.Key{Namespace: namespace, Name: "a"}); !apierrors.IsNotFound(err) {
+			if _, err := hark.Get[rig.Widget](
+				t.Context(), c.Cache(), hark.Key{Namespace: namespace, Name: "a"},
+			); !apierrors.IsNotFound(err) {
 				t.Errorf("%s: %v; want not found", scope, err)
 			}
 			if all := seen.All(); len(all) == 0 || all[len(all)-1] != "not found" {
@@ -366,10 +438,13 @@ func TestScope_worksWithAnOptionalKind(t *testing.T) {
 func TestScope_namesTheFinalizersThatItLeavesAndCleansUpAtTheReturn(t *testing.T) {
 	inEachPlacement(t, func(t *testing.T, w rig.Rig) {
 		createTenant(t, w, "goes", true)
+
 		var seen, logged rig.Lines
 		o := notingValues(&seen)
 		o.Finalizer.Name = "example.com/dns"
-		o.Finalizer.Cleanup = func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+		o.Finalizer.Cleanup = func(
+			context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap,
+		) (hark.Result, error) {
 			seen.Add("clean-up")
 			return hark.Result{}, nil
 		}
@@ -377,12 +452,14 @@ func TestScope_namesTheFinalizersThatItLeavesAndCleansUpAtTheReturn(t *testing.T
 		stop := rig.Start(t, hark.New(manager, o))
 		rig.Settle(time.Second)
 		seen.Want(t, "goes")
+
 		labelTenant(t, w, "goes", false)
 		rig.Settle(time.Second)
 		rig.Must(t, w.Delete(t.Context(), mapIn("goes")))
 		rig.Settle(time.Hour)
 		seen.Want(t, "")
-		logged.Want(t, "namespace is no longer watched namespace=goes finalizer=example.com/dns count=1 names=a")
+		logged.Want(t,
+			"namespace is no longer watched namespace=goes finalizer=example.com/dns count=1 names=a")
 
 		labelTenant(t, w, "goes", true)
 		rig.Settle(time.Second)
@@ -404,9 +481,15 @@ func TestScope_refusesAnInvalidSelector(t *testing.T) {
 }
 
 // startShardedReplica starts a process that divides the cache.
-func startShardedReplica(t *testing.T, w rig.Rig, shards int, namespaces informer.Namespaces, o hark.Options[corev1.ConfigMap]) (*hark.Controller[corev1.ConfigMap], func() error) {
+func startShardedReplica(
+	t *testing.T, w rig.Rig, shards int,
+	namespaces informer.Namespaces, o hark.Options[corev1.ConfigMap],
+) (*hark.Controller[corev1.ConfigMap], func() error) {
 	w.Client = rig.Connect(t, w.Config())
-	c := hark.New(w.ManagerWith(hark.ManagerOptions{Namespaces: namespaces, Replicas: dividingElector(t, w, shards)}), o)
+	c := hark.New(w.ManagerWith(hark.ManagerOptions{
+		Namespaces: namespaces,
+		Replicas:   dividingElector(t, w, shards),
+	}), o)
 	return c, rig.Start(t, c)
 }
 
@@ -421,13 +504,23 @@ func TestDivideCache_movesObjectsWithTheirShardsInFewLists(t *testing.T) {
 					for n := range tenants {
 						createTenant(t, w, fmt.Sprint("ns-", n), true)
 					}
+
 					o := hark.Options[corev1.ConfigMap]{
-						Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
-							if _, err := hark.List[corev1.ConfigMap](ctx, c); m == nil || !errors.Is(err, hark.ErrOutsideSelection) {
-								t.Errorf("%s: got %v, and a List of all %v; want the object and ErrOutsideSelection", k, m, err)
+						Reconcile: func(
+							ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap,
+						) (hark.Result, error) {
+							if _, err := hark.List[corev1.ConfigMap](ctx, c); m == nil ||
+								!errors.Is(err, hark.ErrOutsideSelection) {
+								t.Errorf("%s: got %v, and a List of all %v; "+
+									"want the object and ErrOutsideSelection",
+									k, m, err)
 							}
 							return hark.Result{}, nil
-						}}
+						},
+					}
+
+					// Three replicas start, and a rolling update then replaces them one
+					// by one. Only the lists of that rollout are counted.
 					var live []*hark.Controller[corev1.ConfigMap]
 					var stops []func() error
 					for n := range 6 {
@@ -442,6 +535,7 @@ func TestDivideCache_movesObjectsWithTheirShardsInFewLists(t *testing.T) {
 							live = live[1:]
 							rig.Settle(10 * time.Second)
 						}
+
 						total := 0
 						for _, c := range live {
 							total += objectsOf(c)
@@ -450,6 +544,7 @@ func TestDivideCache_movesObjectsWithTheirShardsInFewLists(t *testing.T) {
 							t.Errorf("%d processes have %d objects; want %d", len(live), total, tenants)
 						}
 					}
+
 					if lists := rig.CountMapRequests(w, isListOfAll); lists > 15 {
 						t.Errorf("the rollout took %d lists; want at most 15", lists)
 					}
@@ -459,16 +554,23 @@ func TestDivideCache_movesObjectsWithTheirShardsInFewLists(t *testing.T) {
 	}
 }
 
-// A further controller begins its first list while its process has no shard, and gets one before the list ends.
+// A further controller begins its first list while its process has no shard,
+// and gets one before the list ends.
 func TestDivideCache_syncsIfAShardComesDuringTheFirstList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		createTenant(t, w, "a", false)
 		w.Inject(harktest.Fault{Resource: "configmaps", Times: 1, Delay: 10 * time.Second})
+
 		var seen rig.Lines
 		elector := dividingElector(t, w, 2)
 		rig.Start(t, hark.New(w.ManagerWith(hark.ManagerOptions{Replicas: elector}), notingValues(&seen)))
-		opaque.Unwrap(elector).Join(func(_ context.Context, term *membership.Term) { <-term.Ending() }).SetReady(nil)
+
+		// This member stands for a controller that is ready, so the process takes
+		// the Leases.
+		opaque.Unwrap(elector).Join(func(_ context.Context, term *membership.Term) {
+			<-term.Ending()
+		}).SetReady(nil)
 		rig.Settle(time.Minute)
 		seen.Want(t, "a")
 	})
@@ -478,6 +580,7 @@ func TestScope_aReplicaWithoutAnyRoleLeavesTheLeaseToAnother(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		createTenant(t, w, "a", true)
+
 		var seen rig.Lines
 		for _, account := range []rig.Rig{forbidding(w, isForConfigMaps), w} {
 			rig.Start(t, hark.New(rig.ElectedManager(t, account, webTeam), notingValues(&seen)))
@@ -494,11 +597,15 @@ func TestScope_aFailingNamespaceDoesNotKeepAReplicaFromWork(t *testing.T) {
 		w := rig.New(t)
 		createTenant(t, w, "broken", true)
 		createTenant(t, w, "sound", true)
-		repair := w.Inject(harktest.Fault{Resource: "configmaps", Namespace: "broken", Code: http.StatusInternalServerError})
+		repair := w.Inject(harktest.Fault{
+			Resource: "configmaps", Namespace: "broken", Code: http.StatusInternalServerError,
+		})
+
 		var seen rig.Lines
 		rig.Start(t, hark.New(rig.ElectedManager(t, w, webTeam), notingValues(&seen)))
 		rig.Settle(time.Minute)
 		seen.Want(t, "sound")
+
 		repair()
 		rig.Settle(time.Minute)
 		seen.Want(t, "broken")
@@ -512,11 +619,15 @@ func TestScope_listsALateNamespaceConsistentlyAfterAFailure(t *testing.T) {
 		var seen rig.Lines
 		rig.Start(t, hark.New(rig.ManagerIn(w, webTeam), notingValues(&seen)))
 		rig.Settle(time.Second)
+
 		w.Inject(harktest.Fault{Resource: "configmaps", Code: http.StatusInternalServerError, Times: 2})
 		createTenant(t, w, "late", true)
 		rig.Settle(time.Minute)
 		seen.Want(t, "late")
-		if n := rig.CountMapRequests(w, func(r harktest.Request) bool { return r.Query.Get("resourceVersion") == "0" }); n > 0 {
+
+		if n := rig.CountMapRequests(w, func(r harktest.Request) bool {
+			return r.Query.Get("resourceVersion") == "0"
+		}); n > 0 {
 			t.Errorf("%d requests accept any version", n)
 		}
 	})
@@ -528,11 +639,15 @@ func TestDivideCache_replicasWithoutARoleDoNotPassAShardBackAndForth(t *testing.
 		w := rig.New(t)
 		var controllers []*hark.Controller[corev1.ConfigMap]
 		for _, account := range []rig.Rig{w, forbidding(w, isForConfigMaps), forbidding(w, isForConfigMaps)} {
-			manager := account.ManagerWith(hark.ManagerOptions{Namespaces: webTeam, Replicas: dividingElector(t, account, 2)})
+			manager := account.ManagerWith(hark.ManagerOptions{
+				Namespaces: webTeam,
+				Replicas:   dividingElector(t, account, 2),
+			})
 			controllers = append(controllers, hark.New(manager, notingValues(new(rig.Lines))))
 			rig.Start(t, controllers[len(controllers)-1])
 			rig.Settle(10 * time.Second)
 		}
+
 		for n := range tenants {
 			createTenant(t, w, fmt.Sprint("ns-", n), true)
 		}
@@ -550,8 +665,10 @@ func TestDivideCache_takesOneListForTheOnlyShard(t *testing.T) {
 		c, stop := startShardedReplica(t, w, 1, informer.Namespaces{}, hark.Options[corev1.ConfigMap]{
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 				return hark.Result{}, nil
-			}})
+			},
+		})
 		rig.Settle(10 * time.Second)
+
 		if lists, objects := rig.CountMapRequests(w, isListOfAll), objectsOf(c); lists != 1 || objects != 1 {
 			t.Errorf("%d lists and %d objects; want one of each", lists, objects)
 		}
@@ -569,6 +686,7 @@ func TestTerm_keepsItsLeaseWhileHandlersFinishALongList(t *testing.T) {
 			m.Data = map[string]string{"v": strings.Repeat("x", 10_000)}
 			rig.Must(t, w.Create(t.Context(), m))
 		}
+
 		startReplica := func(handlerTime time.Duration) (*hark.Controller[corev1.ConfigMap], func() error) {
 			elector, err := replicas.New(w.Client, replicas.Options{Name: "test", Logger: rig.Quiet})
 			rig.Must(t, err)
@@ -580,20 +698,26 @@ func TestTerm_keepsItsLeaseWhileHandlersFinishALongList(t *testing.T) {
 					}
 					return true
 				},
-				Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+				Reconcile: func(
+					context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap,
+				) (hark.Result, error) {
 					return hark.Result{}, nil
-				}})
+				},
+			})
 			stop := rig.Start(t, c)
 			rig.Settle(5 * time.Second)
 			return c, stop
 		}
+
 		_, stopHolder := startReplica(0)
 		next, stopNext := startReplica(28 * time.Second)
+
 		w.Inject(harktest.Fault{Resource: "configmaps", BytesPerSecond: 10_000})            // a list takes 20 s
 		w.Inject(harktest.Fault{Resource: "configmaps", Verb: "list", Times: 1, Code: 500}) // the proof fails
 		setValue(t, w, "shop", "slow")
 		rig.Settle(time.Millisecond)
 		rig.Must(t, stopHolder())
+
 		for second := range 30 {
 			rig.Settle(time.Second)
 			l := opaque.Unwrap(next).Status().Replicas.Leases[0]
@@ -630,6 +754,7 @@ func TestScope_followsAnOptionalKindInEachNamespaceAtOnce(t *testing.T) {
 		rig.Must(t, w.Create(t.Context(), definition))
 		rig.Settle(2 * time.Second)
 		seen.WantLast(t, "not found")
+
 		rig.Settle(time.Hour)
 		rig.Must(t, w.Delete(t.Context(), definition))
 		rig.Settle(2 * time.Second)
@@ -643,9 +768,11 @@ func TestDivideCache_listsOnlyTheNamespaceThatGetsTheLabel(t *testing.T) {
 		for n := range 20 {
 			createTenant(t, w, fmt.Sprint("early-", n), true)
 		}
+
 		var seen rig.Lines
 		startShardedReplica(t, w, 4, webTeam, notingValues(&seen))
 		rig.Settle(time.Minute)
+
 		seen = rig.Lines{}
 		w.ForgetRequests()
 		for n := range 3 {
@@ -654,6 +781,7 @@ func TestDivideCache_listsOnlyTheNamespaceThatGetsTheLabel(t *testing.T) {
 			rig.Settle(100 * time.Millisecond)
 			seen.Want(t, name)
 		}
+
 		rig.Settle(time.Minute)
 		if lists := rig.CountMapRequests(w, isListOfAll); lists > 0 {
 			t.Errorf("the labels took %d lists of all namespaces; want none", lists)
@@ -665,10 +793,12 @@ func TestDivideCache_listsOnlyTheNamespaceThatGetsTheLabel(t *testing.T) {
 func TestScope_keepsItsNamespacesAndWatchesIfTheServerForbidsAllForAMoment(t *testing.T) {
 	inEachPlacement(t, func(t *testing.T, w rig.Rig) {
 		createTenant(t, w, "a", true)
+
 		var seen rig.Lines
 		rig.Start(t, hark.New(rig.ManagerIn(w, webTeam), notingValues(&seen)))
 		rig.Settle(time.Minute)
 		seen.Want(t, "a")
+
 		before := rig.CountMapRequests(w, isOpenWatch)
 		for range 2 {
 			lift := w.Inject(harktest.Fault{Code: http.StatusForbidden})

@@ -16,8 +16,9 @@ import (
 	"github.com/gocampus/hark/replicas"
 )
 
-// An object outside of Options.Namespace exists, but the controller does not receive it. So its key must
-// not run: Reconcile would take the object for a deleted one.
+// An object outside of ManagerOptions.Namespaces exists, but the controller
+// does not receive it. So its key must not run: Reconcile would take the object
+// for a deleted one.
 func TestController_runsOnlyKeysOfItsNamespace(t *testing.T) {
 	for _, elects := range []bool{false, true} {
 		t.Run(fmt.Sprintf("with a Lease %t", elects), func(t *testing.T) {
@@ -29,25 +30,36 @@ func TestController_runsOnlyKeysOfItsNamespace(t *testing.T) {
 					elector, err = replicas.New(w.Client, replicas.Options{Name: "x", Logger: rig.Quiet})
 					rig.Must(t, err)
 				}
+
 				for _, namespace := range []string{"shop", "web"} {
-					rig.Must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}))
+					rig.Must(t, w.Create(t.Context(), &corev1.Namespace{
+						ObjectMeta: metav1.ObjectMeta{Name: namespace},
+					}))
 					m := rig.ConfigMap("m")
 					m.Namespace = namespace
 					rig.Must(t, w.Create(t.Context(), m))
 				}
+
 				var seen rig.Lines
-				manager := w.ManagerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces("shop"), Replicas: elector})
+				manager := w.ManagerWith(hark.ManagerOptions{
+					Namespaces: informer.NamedNamespaces("shop"),
+					Replicas:   elector,
+				})
 				c := hark.New(manager, hark.Options[corev1.ConfigMap]{
 					Watches: []hark.Watch{rig.Watches(func(_ *hark.Cache, n *corev1.Namespace) []hark.Key {
 						return []hark.Key{{Namespace: n.Name, Name: "m"}}
 					})},
-					Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+					Reconcile: func(
+						_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap,
+					) (hark.Result, error) {
 						seen.Add(fmt.Sprintf("%s %t", k, m != nil))
 						return hark.Result{}, nil
-					}})
+					},
+				})
 				rig.Start(t, c)
 				rig.Settle(time.Minute)
 				seen.Want(t, "shop/m true")
+
 				c.Enqueue(hark.Key{Namespace: "web", Name: "m"}, 0)
 				c.Enqueue(hark.Key{Namespace: "shop", Name: "m"}, 0)
 				rig.Settle(time.Second)
@@ -67,24 +79,33 @@ func TestOwns_runsOnlySelectedOwners(t *testing.T) {
 			m.Labels = map[string]string{"team": team}
 			rig.Must(t, w.Create(t.Context(), m))
 			s := rig.Secret("default", team, "new")
-			s.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(m, corev1.SchemeGroupVersion.WithKind("ConfigMap"))}
+			s.OwnerReferences = []metav1.OwnerReference{
+				*metav1.NewControllerRef(m, corev1.SchemeGroupVersion.WithKind("ConfigMap")),
+			}
 			rig.Must(t, w.Create(t.Context(), s))
 			secrets = append(secrets, s)
 		}
+
 		var seen rig.Lines
 		rig.Start(t, hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{
-			LabelSelector: "team=red", Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
-			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			LabelSelector: "team=red",
+			Watches:       []hark.Watch{hark.Owns[corev1.Secret]()},
+			Reconcile: func(
+				_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap,
+			) (hark.Result, error) {
 				seen.Add(fmt.Sprintf("%s %t", k.Name, m != nil))
 				return hark.Result{}, nil
-			}}))
+			},
+		}))
 		rig.Settle(time.Second)
 		seen.Want(t, "red true")
+
 		for _, s := range secrets {
 			rig.Must(t, w.Change(t.Context(), s, func() { s.Data = map[string][]byte{"new": nil} }))
 		}
 		rig.Settle(time.Second)
 		seen.Want(t, "red true")
+
 		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("red")))
 		rig.Settle(time.Second)
 		seen.Want(t, "red false")

@@ -22,7 +22,8 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// breakWatches ends all watches, and refuses those that match a fault and their lists until mend is called.
+// breakWatches ends all watches. Until mend is called, new watches and lists
+// that match the fault fail with it.
 func breakWatches(w rig.Rig, f harktest.Fault) (mend func()) {
 	f.Verb = "watch"
 	liftWatches := w.Inject(f)
@@ -56,25 +57,35 @@ func TestStaleCache_neverSaysNotFoundAndLetsItsKeysWait(t *testing.T) {
 					c := hark.New(manager, rig.ReadingSecret(&seen))
 					rig.Start(t, c)
 					rig.Settle(time.Minute)
+
+					// A cache becomes stale when its watch has failed for 40 s.
 					mend := breakWatches(w, harktest.Fault{Resource: "secrets", Code: code})
 					rig.Settle(45 * time.Second)
 					rig.Must(t, w.Create(t.Context(), rig.Secret("default", "a", "")))
 					rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 					rig.Settle(time.Minute)
 					seen.Want(t, "")
-					if _, err := hark.List[corev1.Secret](t.Context(), c.Cache(), hark.InNamespace("default")); !errors.Is(err, hark.ErrNotSynced) {
+
+					if _, err := hark.List[corev1.Secret](
+						t.Context(), c.Cache(), hark.InNamespace("default"),
+					); !errors.Is(err, hark.ErrNotSynced) {
 						t.Errorf("List returned %v; want ErrNotSynced", err)
 					}
 					status := opaque.Unwrap(c).Status()
-					if !strings.Contains(status.Waiting, "secrets") || rig.Readyz(manager) != http.StatusServiceUnavailable {
+					if !strings.Contains(status.Waiting, "secrets") ||
+						rig.Readyz(manager) != http.StatusServiceUnavailable {
 						t.Errorf("the status says %q, and /readyz %d", status.Waiting, rig.Readyz(manager))
 					}
+
 					mend()
 					rig.Settle(40 * time.Second) // the longest pause of a watch
 					seen.DropRepeats()
 					seen.Want(t, "default/a found true")
-					if len(s.Logged("ERROR")) > 0 || opaque.Unwrap(c).Status().Counts.Failures > 0 || rig.Readyz(manager) != http.StatusOK {
-						t.Errorf("counts %+v, /readyz %d, log %q; want no failure", opaque.Unwrap(c).Status().Counts, rig.Readyz(manager), s.Logged(""))
+					if len(s.Logged("ERROR")) > 0 ||
+						opaque.Unwrap(c).Status().Counts.Failures > 0 ||
+						rig.Readyz(manager) != http.StatusOK {
+						t.Errorf("counts %+v, /readyz %d, log %q; want no failure",
+							opaque.Unwrap(c).Status().Counts, rig.Readyz(manager), s.Logged(""))
 					}
 				})
 			})
@@ -91,14 +102,17 @@ func TestStaleCache_ofOneNamespaceStopsNoOther(t *testing.T) {
 		c := hark.New(manager, rig.ReadingSecret(&seen))
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
+
 		breakWatches(w, harktest.Fault{Resource: "secrets", Namespace: "kube-system", Code: 403})
 		rig.Settle(time.Minute)
+
 		rig.CreateMany(t, w, "default", "m", 1)
 		rig.CreateMany(t, w, "kube-system", "m", 1)
 		rig.Settle(time.Second)
 		seen.Want(t, "default/m0 found false")
 		if rig.Readyz(manager) != http.StatusOK || len(s.Logged("cache is stale")) != 1 {
-			t.Errorf("/readyz says %d, and the log %q; want 200, and one line", rig.Readyz(manager), s.Logged(""))
+			t.Errorf("/readyz says %d, and the log %q; want 200, and one line",
+				rig.Readyz(manager), s.Logged(""))
 		}
 	})
 }
@@ -107,15 +121,18 @@ func TestStaleCache_ofTheOwnKindKeepsItsKeysFromRunning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+
 		var calls atomic.Int32
 		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.Counting(&calls)})
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
+
 		mend := breakWatches(w, harktest.Fault{Code: 503})
 		rig.Settle(time.Minute)
 		rig.Must(t, c.Enqueue(rig.KeyA, 0))
 		rig.Settle(time.Minute)
 		during := calls.Load()
+
 		mend()
 		rig.Settle(45 * time.Second)
 		if during != 1 || calls.Load() != 2 {
@@ -125,16 +142,22 @@ func TestStaleCache_ofTheOwnKindKeepsItsKeysFromRunning(t *testing.T) {
 }
 
 func TestStaleCache_isNotOneThatFollowsByLists(t *testing.T) {
-	for _, fault := range []harktest.Fault{{Code: 401}, {Code: 403}, {Code: 404}, {Code: 429, RetryAfter: time.Second}, {Code: 500}} {
+	for _, fault := range []harktest.Fault{
+		{Code: 401}, {Code: 403}, {Code: 404}, {Code: 429, RetryAfter: time.Second}, {Code: 500},
+	} {
 		t.Run(fmt.Sprint(fault.Code), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := rig.New(t)
 				c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing})
 				rig.Start(t, c)
 				rig.Settle(time.Minute)
+
 				fault.Verb = "watch"
 				w.Inject(fault)
 				w.CloseWatches()
+
+				// The cache must stay readable throughout, also when the lists become
+				// slow, and then when an object keeps changing.
 				for i := range 600 {
 					rig.Settle(time.Second)
 					rig.Must(t, rig.ErrorOf(hark.List[corev1.ConfigMap](t.Context(), c.Cache())))
@@ -176,14 +199,20 @@ func TestRestore_hidesNoObjectThatTheProcessHadDeleted(t *testing.T) {
 		w := rig.New(t)
 		m := rig.ConfigMap("a", "v", "backup")
 		rig.Must(t, w.Create(t.Context(), m))
+
 		var last atomic.Value
 		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
-			Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(
+				_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap,
+			) (hark.Result, error) {
 				last.Store(describe(k, m))
 				return hark.Result{}, nil
-			}}))
+			},
+		}))
 		rig.Settle(time.Minute)
-		rig.Must(t, w.Clientset().CoreV1().ConfigMaps("default").Delete(t.Context(), "a", metav1.DeleteOptions{}))
+
+		rig.Must(t, w.Clientset().CoreV1().ConfigMaps("default").
+			Delete(t.Context(), "a", metav1.DeleteOptions{}))
 		rig.Settle(time.Minute)
 
 		mend := breakWatches(w, harktest.Fault{Code: 503})
@@ -203,17 +232,24 @@ func TestRestore_hidesNoObjectThatTheProcessHadDeleted(t *testing.T) {
 func TestRestore_thatOneInformerFindsMakesTheOthersList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
+		// These writes raise the resourceVersion above that of the restored server.
 		for i := range 50 {
 			rig.Must(t, w.Put(rig.ConfigMap("a", "n", fmt.Sprint(i))))
 		}
 		phantom := rig.Secret("default", "phantom", "")
 		rig.Must(t, w.Create(t.Context(), phantom))
-		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, Watches: []hark.Watch{hark.Owns[corev1.Secret]()}})
+
+		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
+			Reconcile: rig.DoNothing,
+			Watches:   []hark.Watch{hark.Owns[corev1.Secret]()},
+		})
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
+
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", Silent: true, Times: 1})
 		w.CloseWatches()
 		rig.Settle(time.Second)
+
 		rig.Must(t, w.Drop(phantom))
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "secrets", Silent: true, Times: 1})
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "configmaps", Code: 410, Times: 1})
@@ -229,18 +265,22 @@ func TestRestore_thatOneInformerFindsMakesTheOthersList(t *testing.T) {
 func TestRestore_isFoundWhenTheServerReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
+		// These writes raise the resourceVersion above that of the restored server.
 		for i := range 50 {
 			rig.Must(t, w.Put(rig.ConfigMap("phantom", "n", fmt.Sprint(i))))
 		}
+
 		c := hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing})
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
+
 		up := w.GoDown()
 		rig.Settle(5 * time.Second)
 		rig.Must(t, w.Drop(rig.ConfigMap("phantom")))
 		w.Restart(harktest.RestartOptions{Renumber: true, StartVersion: 1})
 		rig.Must(t, up())
 		rig.Settle(10 * time.Second)
+
 		for i := range 100 {
 			rig.Must(t, w.Put(rig.Secret("default", "other", fmt.Sprint(i))))
 		}
@@ -259,13 +299,16 @@ func TestAllowStale_goesOnWithAnOldCache(t *testing.T) {
 		c := hark.New(manager, rig.ReadingSecret(&seen))
 		rig.Start(t, c)
 		rig.Settle(time.Minute)
+
 		breakWatches(w, harktest.Fault{Resource: "secrets", Code: 403})
 		rig.Settle(time.Minute)
+
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		rig.Settle(time.Second)
 		seen.Want(t, "default/a found false")
 		if rig.Readyz(manager) != http.StatusOK || !opaque.Unwrap(c).Status().Informers[1].Reflector.Stale {
-			t.Errorf("/readyz says %d, and the status %+v; want 200, and a stale cache", rig.Readyz(manager), opaque.Unwrap(c).Status().Informers[1].Reflector)
+			t.Errorf("/readyz says %d, and the status %+v; want 200, and a stale cache",
+				rig.Readyz(manager), opaque.Unwrap(c).Status().Informers[1].Reflector)
 		}
 	})
 }

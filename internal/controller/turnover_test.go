@@ -48,6 +48,7 @@ func measureUsage(watches *atomic.Int32) usage {
 	runtime.GC() // the first one only ages the pools
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
+
 	stacks := make([]byte, 4<<20)
 	stacks = stacks[:runtime.Stack(stacks, true)]
 	return usage{strings.Count(string(stacks), "synctest bubble"), int(watches.Load()), int(m.HeapAlloc)}
@@ -57,11 +58,16 @@ func measureUsage(watches *atomic.Int32) usage {
 func TestRun_leavesNothingAfterAThousandControllers(t *testing.T) {
 	randtest.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
+		// The server keeps few requests and changes, because it shares the measured
+		// heap.
 		server := harktest.StartWith(t, harktest.Options{InMemory: true, RequestLimit: 1, History: 10})
 		rig.Must(t, server.Create(t.Context(), rig.ConfigMap("a")))
+
 		var watches, calls atomic.Int32
 		config := server.Config()
-		flaky.Install(config, flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+		flaky.Install(config, flaky.Intercept(func(
+			next http.RoundTripper, r *http.Request,
+		) (*http.Response, error) {
 			if r.URL.Query().Has("watch") {
 				watches.Add(1)
 				context.AfterFunc(r.Context(), func() { watches.Add(-1) })
@@ -69,6 +75,7 @@ func TestRun_leavesNothingAfterAThousandControllers(t *testing.T) {
 			return next.RoundTrip(r)
 		}))
 		client := rig.Connect(t, config)
+
 		board, registry := dash.New(dash.Options{}), prometheus.NewRegistry()
 		collector, err := metrics.New(registry, metrics.Options{})
 		rig.Must(t, err)
@@ -81,35 +88,48 @@ func TestRun_leavesNothingAfterAThousandControllers(t *testing.T) {
 			for range rounds {
 				round++
 				name := fmt.Sprint("guest", round)
-				o := hark.Options[corev1.ConfigMap]{Name: name, Reconcile: rig.Counting(&calls), Watches: []hark.Watch{hark.Owns[corev1.Secret]().InNamespaces(name)}}
+				o := hark.Options[corev1.ConfigMap]{
+					Name:      name,
+					Reconcile: rig.Counting(&calls),
+					Watches:   []hark.Watch{hark.Owns[corev1.Secret]().InNamespaces(name)},
+				}
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 				rig.Must(t, hark.New(manager, o).Run(ctx))
-				if hark.New(manager, hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing, LabelSelector: "!!"}).Run(ctx) == nil {
+				if hark.New(manager, hark.Options[corev1.ConfigMap]{
+					Reconcile:     rig.DoNothing,
+					LabelSelector: "!!",
+				}).Run(ctx) == nil {
 					t.Fatal("Run accepts an invalid selector")
 				}
 				cancel()
+
 				if int(calls.Load()) != round {
 					t.Fatalf("%d reconciles in %d rounds", calls.Load(), round)
 				}
 			}
 			return measureUsage(&watches)
 		}
+
 		check := func(before, after usage) {
 			t.Helper()
 			t.Logf("%+v, and then %+v", before, after)
 			const maxGrowth = 200 << 10 // about 400 bytes for a round
-			if after.goroutines > before.goroutines || after.watches != before.watches || after.heap > before.heap+maxGrowth {
+			if after.goroutines > before.goroutines ||
+				after.watches != before.watches ||
+				after.heap > before.heap+maxGrowth {
 				t.Error("the rounds have left something")
 			}
 		}
 
 		stop := rig.Start(t, hark.New(manager, rig.Idle))
 		check(run(20), run(480))
+
 		rig.Must(t, stop())
 		check(run(20), run(480))
 		if n := watches.Load(); n != 0 {
 			t.Errorf("%d watches are open", n)
 		}
+
 		families, err := registry.Gather()
 		rig.Must(t, err)
 		page := httptest.NewRecorder()
@@ -124,6 +144,7 @@ func TestRun_addsAControllerWithoutRightsAndTheOthersWorkOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+
 		var first, second atomic.Int32
 		manager := hark.NewManager(w.Client, sharedOptions(t, w.Client))
 		o := hark.Options[corev1.ConfigMap]{Reconcile: rig.Counting(&first)}
@@ -142,6 +163,7 @@ func TestRun_addsAControllerWithoutRightsAndTheOthersWorkOn(t *testing.T) {
 		if first.Load() != 2 || second.Load() != 0 {
 			t.Errorf("%d and %d reconciles; want 2 and 0", first.Load(), second.Load())
 		}
+
 		allow()
 		rig.Settle(time.Minute)
 		if first.Load() != 2 || second.Load() != 2 {
@@ -156,16 +178,19 @@ func TestTerm_goesToAControllerThatCanOnlyList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+
 		var calls atomic.Int32
 		shared := sharedOptions(t, w.Client)
 		manager := hark.NewManager(w.Client, shared)
 		o := rig.Idle
 		rig.Start(t, hark.New(manager, o))
+
 		w.Inject(harktest.Fault{Resource: "pods", Verb: "watch", Code: 403})
 		_, err := informer.For[corev1.Pod](t.Context(), shared.Cache.Factory)
 		rig.Must(t, err)
 		rig.Start(t, shared.Cache.Factory)
 		rig.Settle(time.Minute) // so the watch fails already when the controller starts
+
 		o.Reconcile = rig.Counting(&calls)
 		o.Watches = []hark.Watch{hark.Owns[corev1.Pod]()}
 		rig.Start(t, hark.New(manager, o))
@@ -181,10 +206,12 @@ func TestStuckReconcile_keepsTheLeaseAfterItsControllerHasLeft(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := rig.New(t)
 			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("stuck")))
+
 			shared := sharedOptions(t, w.Client)
 			manager := hark.NewManager(w.Client, shared)
 			o := rig.Idle
 			stopLast := rig.Start(t, hark.New(manager, o))
+
 			release := make(chan struct{})
 			var s rig.Starts
 			o.Reconcile = s.HangUntil(release)
@@ -193,6 +220,7 @@ func TestStuckReconcile_keepsTheLeaseAfterItsControllerHasLeft(t *testing.T) {
 			if err := stopStuck(); !errors.Is(err, hark.ErrUnfinished) {
 				t.Errorf("Run returned %v", err)
 			}
+
 			if returns {
 				close(release)
 			} else {
@@ -202,7 +230,8 @@ func TestStuckReconcile_keepsTheLeaseAfterItsControllerHasLeft(t *testing.T) {
 			err := stopLast()
 			released := opaque.Unwrap(shared.Replicas).Status().Leases[0].Holder == ""
 			if released != returns || (err == nil) != returns {
-				t.Errorf("the reconcile has returned: %t; the Lease is released: %t; Run returned %v", returns, released, err)
+				t.Errorf("the reconcile has returned: %t; the Lease is released: %t; Run returned %v",
+					returns, released, err)
 			}
 		})
 	}
@@ -212,22 +241,27 @@ func TestRun_letsOneControllerAtATimeUseAFinalizerOnAnObject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+
 		var s rig.Starts
 		release := make(chan struct{})
 		in := func(namespaces ...string) *hark.Controller[corev1.ConfigMap] {
 			return hark.New(w.Manager(namespaces...), hark.Options[corev1.ConfigMap]{
-				Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: rig.DoNothing}, Reconcile: s.HangUntil(release)})
+				Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: rig.DoNothing},
+				Reconcile: s.HangUntil(release),
+			})
 		}
 		synced := func(c *hark.Controller[corev1.ConfigMap]) bool {
 			rig.Settle(time.Second)
 			return opaque.Unwrap(c).Status().Synced
 		}
+
 		first, elsewhere := in("default"), in("other")
 		stopFirst := rig.Start(t, first)
 		rig.Start(t, elsewhere)
 		if !synced(first) || !synced(elsewhere) {
 			t.Error("controllers in different namespaces do not both run")
 		}
+
 		for _, c := range []*hark.Controller[corev1.ConfigMap]{in(), in("third", "default")} {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			if err := c.Run(ctx); err == nil || !strings.Contains(err.Error(), "example.com/x") {
@@ -235,15 +269,18 @@ func TestRun_letsOneControllerAtATimeUseAFinalizerOnAnObject(t *testing.T) {
 			}
 			cancel()
 		}
+
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("stuck")))
 		rig.Settle(time.Second)
 		go func() { _ = stopFirst() }()
 		rig.Settle(time.Second)
+
 		successor := in("default")
 		rig.Start(t, successor)
 		if synced(successor) {
 			t.Error("the successor runs while the first controller still reconciles")
 		}
+
 		close(release)
 		if !synced(successor) {
 			t.Error("the successor does not run")

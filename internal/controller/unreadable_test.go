@@ -59,7 +59,9 @@ func TestTerm_beginsDespiteAnUnreadableObject(t *testing.T) {
 				var reconciles atomic.Int32
 				options := hark.Options[unstructured.Unstructured]{
 					GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap"),
-					Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *unstructured.Unstructured) (hark.Result, error) {
+					Reconcile: func(
+						_ context.Context, _ *hark.Cache, k hark.Key, _ *unstructured.Unstructured,
+					) (hark.Result, error) {
 						switch k.Name {
 						case "a":
 							reconciles.Add(1)
@@ -69,13 +71,20 @@ func TestTerm_beginsDespiteAnUnreadableObject(t *testing.T) {
 						return hark.Result{}, nil
 					},
 				}
-				shared := hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"), Logger: rig.Quiet}
+
+				shared := hark.ManagerOptions{
+					Namespaces: informer.NamedNamespaces("default"),
+					Logger:     rig.Quiet,
+				}
 				if elected {
-					elector, err := replicas.New(w.Client, replicas.Options{Namespace: "default", Name: "x", Logger: rig.Quiet})
+					elector, err := replicas.New(w.Client, replicas.Options{
+						Namespace: "default", Name: "x", Logger: rig.Quiet,
+					})
 					rig.Must(t, err)
 					shared.Replicas = elector
 				}
 				rig.Start(t, hark.New(hark.NewManager(w.Client, shared), options))
+
 				rig.Settle(2 * time.Second)
 				if reconciles.Load() == 0 {
 					t.Error("the readable object was not reconciled")
