@@ -56,6 +56,7 @@ func TestLogr_getsTheKeyAndErrorsAsErrors(t *testing.T) {
 				w := rig.New(t)
 				rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 				w.Inject(harktest.Fault{Resource: "configmaps", Code: 403, Times: 2})
+
 				var seen rig.Lines
 				logger := logr.New(sink{seen: &seen})
 				var o hark.ManagerOptions
@@ -63,17 +64,22 @@ func TestLogr_getsTheKeyAndErrorsAsErrors(t *testing.T) {
 					o.Logger = slog.New(logr.ToSlogHandler(logger))
 					logger = logr.Discard()
 				}
-				c := hark.New(hark.NewManager(w.Client, o), hark.Options[corev1.ConfigMap]{Reconcile: logAndFail})
+
+				c := hark.New(hark.NewManager(w.Client, o),
+					hark.Options[corev1.ConfigMap]{Reconcile: logAndFail})
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
 				rig.Must(t, c.Run(klog.NewContext(ctx, logger)))
+
 				const key = "[controller configmap key default/a]"
 				log := strings.Join(seen.All(), "\n")
 				for _, want := range []string{
 					"info by klog" + key, "error by logr" + key + " broken", "info by slog" + key,
 					"error reconcile failed" + key + " ", "error watch failed, retrying[] ",
 				} {
-					if !strings.Contains(log, want) || strings.Contains(log, "hidden") || strings.Contains(log, "<nil>") {
+					if !strings.Contains(log, want) ||
+						strings.Contains(log, "hidden") ||
+						strings.Contains(log, "<nil>") {
 						t.Errorf("the log lacks %q, or has too much:\n%s", want, log)
 					}
 				}
@@ -86,11 +92,16 @@ func TestLogr_writesToTheSlogLoggerOfTheOptions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+
 		var log strings.Builder
-		stop := rig.Start(t, hark.New(rig.LoggingManager(w, rig.LogTo(&log)), hark.Options[corev1.ConfigMap]{Reconcile: logAndFail}))
+		stop := rig.Start(t, hark.New(rig.LoggingManager(w, rig.LogTo(&log)),
+			hark.Options[corev1.ConfigMap]{Reconcile: logAndFail}))
 		rig.Settle(time.Minute)
 		rig.Must(t, stop())
-		for _, want := range []string{`INFO msg="by klog"`, `ERROR msg="by logr"`, `ERROR msg="reconcile failed"`} {
+
+		for _, want := range []string{
+			`INFO msg="by klog"`, `ERROR msg="by logr"`, `ERROR msg="reconcile failed"`,
+		} {
 			want += " controller=configmap key=default/a"
 			if !strings.Contains(log.String(), want) {
 				t.Errorf("the log lacks %q:\n%s", want, &log)

@@ -21,12 +21,17 @@ import (
 func TestProbes_showWhyAControllerIsNotReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		lift := w.Inject(harktest.Fault{Resource: "pods", Code: http.StatusForbidden, Message: "pods is forbidden"})
+		lift := w.Inject(harktest.Fault{
+			Resource: "pods", Code: http.StatusForbidden, Message: "pods is forbidden",
+		})
 		manager := w.Manager()
-		controller := hark.New(manager, hark.Options[corev1.Pod]{Name: "example",
+		controller := hark.New(manager, hark.Options[corev1.Pod]{
+			Name: "example",
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Pod) (hark.Result, error) {
 				return hark.Result{}, nil
-			}})
+			},
+		})
+
 		get := func(path string, code int, text string) {
 			t.Helper()
 			answer := httptest.NewRecorder()
@@ -35,12 +40,16 @@ func TestProbes_showWhyAControllerIsNotReady(t *testing.T) {
 				t.Errorf("%s: %d %s; want %d %s", path, answer.Code, answer.Body, code, text)
 			}
 		}
+
 		get("/readyz", http.StatusServiceUnavailable, "example: waiting for the call of Run")
+
 		stop := rig.Start(t, manager)
 		time.Sleep(time.Second)
-		get("/readyz", http.StatusServiceUnavailable, "example: waiting for the first list of pods in all namespaces (v1): ")
+		get("/readyz", http.StatusServiceUnavailable,
+			"example: waiting for the first list of pods in all namespaces (v1): ")
 		get("/readyz", http.StatusServiceUnavailable, "pods is forbidden")
 		get("/healthz", http.StatusOK, "ok")
+
 		lift()
 		<-controller.Synced()
 		get("/readyz", http.StatusOK, "ok")
@@ -53,15 +62,22 @@ func TestProbes_showWhichKindIsMissing(t *testing.T) {
 		w := rig.New(t)
 		manager := w.Manager()
 		hark.New(manager, hark.Options[unstructured.Unstructured]{
-			Name: "example", GVK: schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"},
-			Reconcile: func(context.Context, *hark.Cache, hark.Key, *unstructured.Unstructured) (hark.Result, error) {
+			Name: "example",
+			GVK:  schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"},
+			Reconcile: func(
+				context.Context, *hark.Cache, hark.Key, *unstructured.Unstructured,
+			) (hark.Result, error) {
 				return hark.Result{}, nil
-			}})
+			},
+		})
 		rig.Start(t, manager)
 		time.Sleep(time.Minute)
+
 		answer := httptest.NewRecorder()
 		manager.Probes().ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/readyz", nil))
-		if want := `example: waiting for the first list of Widget.example.com: `; !strings.HasPrefix(answer.Body.String(), want) || !strings.Contains(answer.Body.String(), "the server doesn't have") {
+		if want := `example: waiting for the first list of Widget.example.com: `; !strings.HasPrefix(
+			answer.Body.String(), want,
+		) || !strings.Contains(answer.Body.String(), "the server doesn't have") {
 			t.Errorf("/readyz: %s; want %s and the reason", answer.Body, want)
 		}
 	})
@@ -74,18 +90,24 @@ func TestProbes_showThatExistingObjectsAreHandled(t *testing.T) {
 			time.Sleep(time.Minute)
 			return nil
 		}
+
 		manager := w.Manager()
-		controller := hark.New(manager, hark.Options[corev1.Pod]{Name: "example", Watches: []hark.Watch{rig.Watches(slow)},
+		controller := hark.New(manager, hark.Options[corev1.Pod]{
+			Name:    "example",
+			Watches: []hark.Watch{rig.Watches(slow)},
 			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Pod) (hark.Result, error) {
 				return hark.Result{}, nil
-			}})
+			},
+		})
 		stop := rig.Start(t, manager)
 		time.Sleep(30 * time.Second)
+
 		answer := httptest.NewRecorder()
 		manager.Probes().ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/readyz", nil))
 		if got, want := answer.Body.String(), "example: handling the existing objects\n"; got != want {
 			t.Errorf("/readyz: %q; want %q", got, want)
 		}
+
 		<-controller.Synced()
 		rig.Must(t, stop())
 	})

@@ -19,7 +19,9 @@ import (
 )
 
 // startFactory runs a factory with an informer of ConfigMaps. stop waits for the end of Run.
-func startFactory(t *testing.T, w rig.Rig) (f *informer.Factory, maps *informer.Informer[corev1.ConfigMap], stop func() error) {
+func startFactory(
+	t *testing.T, w rig.Rig,
+) (f *informer.Factory, maps *informer.Informer[corev1.ConfigMap], stop func() error) {
 	f = informer.NewFactory(w.Client, informer.Options{Logger: rig.Quiet})
 	maps, err := informer.For[corev1.ConfigMap](t.Context(), f)
 	rig.Must(t, err)
@@ -37,18 +39,24 @@ func TestFactory_outlivesItsFirstController(t *testing.T) {
 		first := hark.New(firstManager, hark.Options[corev1.ConfigMap]{Reconcile: rig.DoNothing})
 		secondManager := rig.ManagerSharing(w, f)
 		second := hark.New(secondManager, hark.Options[corev1.ConfigMap]{Reconcile: rig.Counting(&calls)})
+
 		stopFirst := rig.Start(t, first)
 		rig.Settle(time.Second)
 		rig.Start(t, second)
 		rig.Settle(time.Second)
+
 		rig.Must(t, stopFirst())
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		rig.Settle(time.Second)
 
-		if _, err := hark.Get[corev1.ConfigMap](t.Context(), second.Cache(), rig.KeyA); err != nil || calls.Load() != 1 || rig.Readyz(secondManager) != http.StatusOK {
-			t.Errorf("the second controller: Get = %v, %d reconciles, /readyz %d", err, calls.Load(), rig.Readyz(secondManager))
+		if _, err := hark.Get[corev1.ConfigMap](t.Context(), second.Cache(), rig.KeyA); err != nil ||
+			calls.Load() != 1 ||
+			rig.Readyz(secondManager) != http.StatusOK {
+			t.Errorf("the second controller: Get = %v, %d reconciles, /readyz %d",
+				err, calls.Load(), rig.Readyz(secondManager))
 		}
-		if _, err := hark.Get[corev1.ConfigMap](t.Context(), first.Cache(), rig.KeyA); !errors.Is(err, hark.ErrStopped) || rig.Readyz(firstManager) == http.StatusOK {
+		if _, err := hark.Get[corev1.ConfigMap](t.Context(), first.Cache(), rig.KeyA); !errors.Is(err, hark.ErrStopped) ||
+			rig.Readyz(firstManager) == http.StatusOK {
 			t.Errorf("the stopped controller: Get = %v, /readyz %d", err, rig.Readyz(firstManager))
 		}
 	})
@@ -61,13 +69,20 @@ func TestFactory_endsBeforeItsController(t *testing.T) {
 		var calls, events atomic.Int32
 		_, err := maps.AddHandler(informer.Handler[corev1.ConfigMap]{OnKey: func(hark.Key) { events.Add(1) }})
 		rig.Must(t, err)
-		rig.Start(t, hark.New(rig.ManagerSharing(w, f), hark.Options[corev1.ConfigMap]{Reconcile: rig.Counting(&calls)}))
+
+		rig.Start(t, hark.New(rig.ManagerSharing(w, f), hark.Options[corev1.ConfigMap]{
+			Reconcile: rig.Counting(&calls),
+		}))
 		rig.Settle(time.Second)
+
 		rig.Must(t, stopFactory())
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 		rig.Settle(time.Second)
-		if _, err := maps.Get(t.Context(), rig.KeyA); !errors.Is(err, informer.ErrStopped) || calls.Load() != 1 || events.Load() != 0 {
-			t.Errorf("Get = %v, %d reconciles, %d events; want ErrStopped, 1 and 0", err, calls.Load(), events.Load())
+		if _, err := maps.Get(t.Context(), rig.KeyA); !errors.Is(err, informer.ErrStopped) ||
+			calls.Load() != 1 ||
+			events.Load() != 0 {
+			t.Errorf("Get = %v, %d reconciles, %d events; want ErrStopped, 1 and 0",
+				err, calls.Load(), events.Load())
 		}
 	})
 }
@@ -77,22 +92,28 @@ func TestRun_leavesNothingInAFactory(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a", "v", "1")))
 		f, maps, _ := startFactory(t, w)
+
 		var calls atomic.Int32
 		options := hark.Options[corev1.ConfigMap]{
 			Reconcile: rig.DoNothing,
 			Filter:    func(_, _ *corev1.ConfigMap) bool { return calls.Add(1) > 0 },
-			Indexes:   []hark.Index{hark.IndexField("v", func(*corev1.ConfigMap) []string { calls.Add(1); return nil })},
+			Indexes: []hark.Index{hark.IndexField("v", func(*corev1.ConfigMap) []string {
+				calls.Add(1)
+				return nil
+			})},
 		}
 		for range 5 {
 			stop := rig.Start(t, hark.New(rig.ManagerSharing(w, f), options))
 			rig.Settle(time.Second)
 			rig.Must(t, stop())
 		}
+
 		calls.Store(0)
 		rig.Must(t, w.Update(t.Context(), rig.ConfigMap("a", "v", "2")))
 		rig.Settle(time.Second)
 		if handlers := opaque.Unwrap(maps).Informer.Status().Handlers; len(handlers) > 0 || calls.Load() > 0 {
-			t.Errorf("%d handlers are left, and an update calls %d filters and indexes", len(handlers), calls.Load())
+			t.Errorf("%d handlers are left, and an update calls %d filters and indexes",
+				len(handlers), calls.Load())
 		}
 	})
 }
@@ -100,16 +121,24 @@ func TestRun_leavesNothingInAFactory(t *testing.T) {
 func TestRun_endsAllControllersIfOneCannotWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		options := hark.Options[corev1.ConfigMap]{Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: rig.DoNothing}, Reconcile: rig.DoNothing}
+		options := hark.Options[corev1.ConfigMap]{
+			Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/x", Cleanup: rig.DoNothing},
+			Reconcile: rig.DoNothing,
+		}
 		rig.Start(t, hark.New(w.Manager(), options))
 		rig.Settle(time.Second)
+
+		// The second of these controllers cannot work, because its finalizer is in
+		// use.
 		manager := w.Manager()
 		hark.New(manager, hark.Options[corev1.ConfigMap]{Name: "healthy", Reconcile: rig.DoNothing})
 		hark.New(manager, options)
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
-		if err := manager.Run(ctx); ctx.Err() != nil || err == nil || !strings.Contains(err.Error(), "finalizers") {
+		if err := manager.Run(ctx); ctx.Err() != nil ||
+			err == nil ||
+			!strings.Contains(err.Error(), "finalizers") {
 			t.Errorf("Run = %v, and its context has %v", err, ctx.Err())
 		}
 	})
