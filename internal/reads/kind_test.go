@@ -14,8 +14,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// trackLists returns a kind that count keys have listed, each by its own query. All queries have the same index key,
-// and match an object with the label app, unless it has the label no-KEY. calls counts the calls of their selectors.
+// trackLists returns a kind that count keys have listed, each by its own query.
+// All queries have the same index key, and match an object with the label app,
+// unless it has the label no-KEY. calls counts the calls of their selectors.
 func trackLists(t testing.TB, count int, calls *int, fields ...Field) *Kind {
 	t.Helper()
 	tracker := New(nil)
@@ -26,17 +27,22 @@ func trackLists(t testing.TB, count int, calls *int, fields ...Field) *Kind {
 			t.Fatal(err)
 		}
 		r := keyNamed(fmt.Sprint(n))
-		kind.RecordList(tracker.Begin(r), &Query{Selectors: []labels.Selector{countingSelector{selector, calls}}, Fields: fields})
+		kind.RecordList(tracker.Begin(r), &Query{
+			Selectors: []labels.Selector{countingSelector{selector, calls}},
+			Fields:    fields,
+		})
 		tracker.EndRun(r, true)
 	}
 	return kind
 }
 
-// update returns the event of an object with labels before and after it.
+// update returns the event for a change of an object's labels.
 func update(t testing.TB, before, after labels.Set) informer.Event {
 	t.Helper()
 	encode := func(set labels.Set) *wire.Object {
-		object, err := codec.Encode(&metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: "x", Labels: set}})
+		object, err := codec.Encode(&metav1.PartialObjectMetadata{
+			ObjectMeta: metav1.ObjectMeta{Name: "x", Labels: set},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -56,7 +62,8 @@ func TestReadersOfChangedLists_asksNoListIfTheLabelsStay(t *testing.T) {
 
 func TestReadersOfChangedLists_findsTheListsThatAnObjectEntersOrLeaves(t *testing.T) {
 	kind := trackLists(t, 1000, new(int))
-	keys, err := kind.ReadersOfChangedLists(update(t, labels.Set{"app": "a", "no-1": ""}, labels.Set{"app": "a", "no-2": ""}))
+	keys, err := kind.ReadersOfChangedLists(
+		update(t, labels.Set{"app": "a", "no-1": ""}, labels.Set{"app": "a", "no-2": ""}))
 	if err != nil || len(keys) != 2 || keys[0].Name != "1" || keys[1].Name != "2" {
 		t.Errorf("got %v, %v; want the keys 1 and 2", keys, err)
 	}
@@ -71,9 +78,12 @@ func TestReaders_callsAnIndexOnceAndAsksEachListOnce(t *testing.T) {
 		return slices.Repeat([]string{"same"}, 50), nil
 	}}
 	kind := trackLists(t, lists, &selectorCalls, Field{index, "same"})
+
+	// An update has two states, so "once" means two calls.
 	keys, err := kind.Readers(update(t, labels.Set{"app": "a"}, labels.Set{"app": "b"}))
 	if err != nil || len(keys) != lists || indexCalls != 2 || selectorCalls != 2*lists {
-		t.Errorf("got %d keys and %v, after %d calls of the index and %d of selectors", len(keys), err, indexCalls, selectorCalls)
+		t.Errorf("got %d keys and %v, after %d calls of the index and %d of selectors",
+			len(keys), err, indexCalls, selectorCalls)
 	}
 }
 
@@ -84,6 +94,7 @@ func TestReaders_findsTheListsThatRemainOfOneAnchor(t *testing.T) {
 		kind.tracker.Begin(r)
 		kind.tracker.EndRun(r, true) // it has read nothing
 	}
+
 	keys, err := kind.Readers(update(t, nil, labels.Set{"app": "a"}))
 	var names []string
 	for _, k := range keys {
@@ -100,7 +111,12 @@ func BenchmarkReadersOfChangedLists(b *testing.B) {
 	for n := range 5000 {
 		many[fmt.Sprint("label-", n)] = ""
 	}
-	for name, after := range map[string]labels.Set{"same labels": {"app": "a"}, "other labels": {"app": "b"}, "many labels": many} {
+
+	for name, after := range map[string]labels.Set{
+		"same labels":  {"app": "a"},
+		"other labels": {"app": "b"},
+		"many labels":  many,
+	} {
 		event := update(b, labels.Set{"app": "a"}, after)
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {

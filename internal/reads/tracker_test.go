@@ -19,11 +19,16 @@ func keyNamed(name string) resourcekey.Key { return resourcekey.Key{Key: watch.K
 func TestTracker_allocatesNothingForRepeatedReads(t *testing.T) {
 	tracker := New(nil)
 	kind := tracker.AddKind(KindOptions{})
-	query := &Query{Namespace: "shop", Owner: "uid", Selectors: []labels.Selector{labels.SelectorFromSet(labels.Set{"app": "web"})}}
+	query := &Query{
+		Namespace: "shop",
+		Owner:     "uid",
+		Selectors: []labels.Selector{labels.SelectorFromSet(labels.Set{"app": "web"})},
+	}
 	var names []watch.Key
 	for n := range 100 {
 		names = append(names, watch.Key{Namespace: "shop", Name: fmt.Sprint(n)})
 	}
+
 	r := keyNamed("a")
 	allocations := testing.AllocsPerRun(100, func() {
 		run := tracker.Begin(r)
@@ -33,6 +38,7 @@ func TestTracker_allocatesNothingForRepeatedReads(t *testing.T) {
 		kind.RecordList(run, query)
 		tracker.EndRun(r, true)
 	})
+
 	if allocations > 0 {
 		t.Errorf("a repeated reconcile takes %v allocations", allocations)
 	}
@@ -66,10 +72,15 @@ func TestReaders_asksFewOfManyLists(t *testing.T) {
 				t.Fatal(err)
 			}
 			r := keyNamed(fmt.Sprint(n))
-			kind.RecordList(tracker.Begin(r), &Query{Selectors: []labels.Selector{countingSelector{selector, &calls}}})
+			kind.RecordList(tracker.Begin(r), &Query{
+				Selectors: []labels.Selector{countingSelector{selector, &calls}},
+			})
 			tracker.EndRun(r, true)
 		}
-		object, err := codec.Encode(&metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: "x", Labels: labels.Set{"app": "web", "site": "s7"}}})
+
+		object, err := codec.Encode(&metav1.PartialObjectMetadata{
+			ObjectMeta: metav1.ObjectMeta{Name: "x", Labels: labels.Set{"app": "web", "site": "s7"}},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

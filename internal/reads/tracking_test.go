@@ -43,16 +43,23 @@ func startReading(t *testing.T, w rig.Rig, o hark.Options[corev1.ConfigMap], rea
 	return startReadingWith(t, w, hark.ManagerOptions{}, o, read)
 }
 
-func startReadingWith(t *testing.T, w rig.Rig, shared hark.ManagerOptions, o hark.Options[corev1.ConfigMap], read readFunc) *reading {
+func startReadingWith(
+	t *testing.T, w rig.Rig,
+	shared hark.ManagerOptions, o hark.Options[corev1.ConfigMap], read readFunc,
+) *reading {
 	r := &reading{Rig: w, t: t}
 	if o.Watches == nil {
 		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]()}
 	}
+
 	shared.Observers = append(shared.Observers, telemetry.Public(r))
-	o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+	o.Reconcile = func(
+		ctx context.Context, c *hark.Cache, k hark.Key, m *corev1.ConfigMap,
+	) (hark.Result, error) {
 		r.runs.Add(k.Name)
 		return hark.Result{}, read(ctx, c, m)
 	}
+
 	rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
 	r.Controller = hark.New(w.ManagerWith(shared), o)
 	r.stop = rig.Start(t, r.Controller)
@@ -91,16 +98,21 @@ func TestReads_followsAnObjectFromBeforeItsCreation(t *testing.T) {
 			return ctx
 		}}
 		shared := hark.ManagerOptions{Observers: []observe.Observer{telemetry.Public(started)}}
-		r := startReadingWith(t, rig.New(t), shared, hark.Options[corev1.ConfigMap]{}, func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
+
+		r := startReadingWith(t, rig.New(t), shared, hark.Options[corev1.ConfigMap]{}, func(
+			ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap,
+		) error {
 			_, _ = getSecret(ctx, c, "x")
 			return nil
 		})
 		r.wantReads("Secret default/x")
+
 		r.after(r.Create(t.Context(), rig.Secret("default", "other", "red")))
 		r.after(r.Create(t.Context(), rig.Secret("default", "x", "red")), "a")
 		r.after(r.Update(t.Context(), rig.Secret("default", "x", "blue")), "a")
 		r.after(r.Delete(t.Context(), rig.Secret("default", "x", "")), "a")
 		causes.Want(t, "a false, x true, x true, x true")
+
 		r.after(r.Delete(t.Context(), rig.ConfigMap("a")), "a")
 		r.wantReads("")
 		r.after(r.Create(t.Context(), rig.Secret("default", "x", "red")))
@@ -115,6 +127,7 @@ func TestReads_followsObjectsThatEnterAndLeaveAList(t *testing.T) {
 	}
 	owner := rig.ConfigMap("owner")
 	owner.UID = "red"
+
 	for name, options := range map[string][]hark.ListOption{
 		"label":          {parse("team=red")},
 		"two labels":     {parse("all=yes,team=red"), hark.InNamespace("default")},
@@ -126,20 +139,28 @@ func TestReads_followsObjectsThatEnterAndLeaveAList(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				index := hark.IndexField("team", func(s *corev1.Secret) []string { return []string{string(s.Data["for"])} })
+				index := hark.IndexField("team", func(s *corev1.Secret) []string {
+					return []string{string(s.Data["for"])}
+				})
 				o := hark.Options[corev1.ConfigMap]{Indexes: []hark.Index{index}}
-				r := startReading(t, rig.New(t), o, func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
+				r := startReading(t, rig.New(t), o, func(
+					ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap,
+				) error {
 					_, err := hark.List[corev1.Secret](ctx, c, options...)
 					return err
 				})
+
 				of := func(team string) *corev1.Secret {
 					s := rig.Secret("default", "x", team)
 					s.Labels["all"] = "yes"
 					if team == "red" {
-						s.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("Node"))}
+						s.OwnerReferences = []metav1.OwnerReference{
+							*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("Node")),
+						}
 					}
 					return s
 				}
+
 				r.after(r.Create(t.Context(), of("blue")))
 				r.after(r.Update(t.Context(), of("red")), "a")
 				r.after(r.Update(t.Context(), of("blue")), "a")
@@ -154,7 +175,9 @@ func TestReads_followsObjectsThatEnterAndLeaveAList(t *testing.T) {
 func TestReads_losesNoChangeDuringTheReconcile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		r := startReading(t, w, hark.Options[corev1.ConfigMap]{}, func(ctx context.Context, c *hark.Cache, m *corev1.ConfigMap) (err error) {
+		r := startReading(t, w, hark.Options[corev1.ConfigMap]{}, func(
+			ctx context.Context, c *hark.Cache, m *corev1.ConfigMap,
+		) (err error) {
 			if m.Data["read"] == "" {
 				return nil
 			}
@@ -164,6 +187,7 @@ func TestReads_losesNoChangeDuringTheReconcile(t *testing.T) {
 			}
 			return err
 		})
+
 		r.after(r.Update(t.Context(), rig.ConfigMap("a", "read", "x")), "a", "a")
 	})
 }
@@ -172,7 +196,9 @@ func TestReads_areReplacedByASuccessAndKeptByAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		caches := make(chan *hark.Cache, 10)
 		o := hark.Options[corev1.ConfigMap]{Queue: hark.QueueOptions{MaxTries: 1}}
-		r := startReading(t, rig.New(t), o, func(ctx context.Context, c *hark.Cache, m *corev1.ConfigMap) error {
+		r := startReading(t, rig.New(t), o, func(
+			ctx context.Context, c *hark.Cache, m *corev1.ConfigMap,
+		) error {
 			caches <- c
 			if m == nil {
 				_, err := getSecret(ctx, c, "gone")
@@ -186,33 +212,51 @@ func TestReads_areReplacedByASuccessAndKeptByAFailure(t *testing.T) {
 			}
 			return nil
 		})
+
 		r.after(r.Update(t.Context(), rig.ConfigMap("a", "read", "x y x")), "a")
 		r.wantReads("Secret default/x; Secret default/y")
+
+		// A failure adds to the earlier reads.
 		r.after(r.Update(t.Context(), rig.ConfigMap("a", "read", "y z", "fail", "yes")), "a")
 		r.wantReads("Secret default/x; Secret default/y; Secret default/z")
 		r.after(r.Create(t.Context(), rig.Secret("default", "x", "red")), "a") // it wakes the parked key
+
+		// A success replaces them, so x no longer wakes the key.
 		r.after(r.Update(t.Context(), rig.ConfigMap("a", "read", "z")), "a")
 		r.after(r.Delete(t.Context(), rig.Secret("default", "x", "red")))
+
+		// Reads after the end of a reconcile, or outside of one, are not tracked.
 		for len(caches) > 0 {
 			_, _ = getSecret(t.Context(), <-caches, "late")
 		}
 		_, _ = getSecret(t.Context(), r.Cache(), "outside")
 		r.wantReads("Secret default/z")
-		r.after(r.Delete(t.Context(), rig.ConfigMap("a")), "a") // and is parked without an object
+
+		// This reconcile fails, but a parked key without an object keeps no reads.
+		r.after(r.Delete(t.Context(), rig.ConfigMap("a")), "a")
 		r.wantReads("")
 	})
 }
 
 func TestReads_wakeAParkedCleanupAndGoWithTheObject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := hark.Options[corev1.ConfigMap]{Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/test"}, Queue: hark.QueueOptions{MaxTries: 1}}
-		o.Finalizer.Cleanup = func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+		o := hark.Options[corev1.ConfigMap]{
+			Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/test"},
+			Queue:     hark.QueueOptions{MaxTries: 1},
+		}
+		o.Finalizer.Cleanup = func(
+			ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap,
+		) (hark.Result, error) {
 			_, err := getSecret(ctx, c, "x")
 			return hark.Result{}, err
 		}
-		r := startReading(t, rig.New(t), o, func(context.Context, *hark.Cache, *corev1.ConfigMap) error { return nil })
+		r := startReading(t, rig.New(t), o, func(context.Context, *hark.Cache, *corev1.ConfigMap) error {
+			return nil
+		})
+
 		r.after(r.Delete(t.Context(), rig.ConfigMap("a")))
 		r.wantReads("Secret default/x")
+
 		r.after(r.Create(t.Context(), rig.Secret("default", "x", "red")))
 		r.wantReads("")
 		if left := rig.List[corev1.ConfigMap](t, r.Cache(), hark.InNamespace("default")); len(left) > 0 {
@@ -225,18 +269,29 @@ func TestReads_ofTheOwnKindWithAFilter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var changes rig.Lines
 		watch := hark.Reads(func(old, new *corev1.ConfigMap) bool { return old.Data["x"] != new.Data["x"] })
-		shared := hark.ManagerOptions{Namespaces: informer.NamedNamespaces("default"),
-			Observers: []observe.Observer{telemetry.Public(rig.Hooks{Changed: func(c telemetry.Cause) { changes.Add(c.Key.Name) }})}}
-		o := hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{watch}, Filter: func(_, _ *corev1.ConfigMap) bool { return false }}
-		r := startReadingWith(t, rig.New(t), shared, o, func(ctx context.Context, c *hark.Cache, m *corev1.ConfigMap) error {
+		shared := hark.ManagerOptions{
+			Namespaces: informer.NamedNamespaces("default"),
+			Observers: []observe.Observer{telemetry.Public(rig.Hooks{
+				Changed: func(c telemetry.Cause) { changes.Add(c.Key.Name) },
+			})},
+		}
+		o := hark.Options[corev1.ConfigMap]{
+			Watches: []hark.Watch{watch},
+			Filter:  func(_, _ *corev1.ConfigMap) bool { return false },
+		}
+		r := startReadingWith(t, rig.New(t), shared, o, func(
+			ctx context.Context, c *hark.Cache, m *corev1.ConfigMap,
+		) error {
 			if m.Name == "a" {
 				_, _ = hark.Get[corev1.ConfigMap](ctx, c, hark.Key{Namespace: "default", Name: "b"})
 			}
 			return nil
 		})
+
 		rig.Must(t, r.Create(t.Context(), rig.ConfigMap("b")))
 		rig.Settle(time.Second)
 		r.runs.Want(t, "a, b")
+
 		r.after(r.Update(t.Context(), rig.ConfigMap("b", "y", "1")))
 		r.after(r.Update(t.Context(), rig.ConfigMap("b", "x", "1")), "a")
 		changes.Want(t, "b, b, b")
@@ -245,23 +300,34 @@ func TestReads_ofTheOwnKindWithAFilter(t *testing.T) {
 
 func TestReads_hideTheValuesInAnIndexOfSecrets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		index := hark.IndexField("token", func(s *corev1.Secret) []string { return []string{string(s.Data["for"])} })
+		index := hark.IndexField("token", func(s *corev1.Secret) []string {
+			return []string{string(s.Data["for"])}
+		})
 		o := hark.Options[corev1.ConfigMap]{Indexes: []hark.Index{index}}
-		r := startReading(t, rig.New(t), o, func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
-			_, err := hark.List[corev1.Secret](ctx, c, hark.InNamespace("default"), hark.MatchingLabels(map[string]string{"a": "b"}), hark.MatchingField("token", "swordfish"))
+		r := startReading(t, rig.New(t), o, func(
+			ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap,
+		) error {
+			_, err := hark.List[corev1.Secret](ctx, c,
+				hark.InNamespace("default"),
+				hark.MatchingLabels(map[string]string{"a": "b"}),
+				hark.MatchingField("token", "swordfish"))
 			return err
 		})
+
 		r.wantReads("Secret default/ a=b, token=REDACTED")
 	})
 }
 
 func TestReads_goWithTheTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := startReading(t, rig.New(t), hark.Options[corev1.ConfigMap]{}, func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
+		r := startReading(t, rig.New(t), hark.Options[corev1.ConfigMap]{}, func(
+			ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap,
+		) error {
 			_, _ = getSecret(ctx, c, "x")
 			return nil
 		})
 		r.wantReads("Secret default/x")
+
 		rig.Must(t, r.stop())
 		r.wantReads("")
 	})
