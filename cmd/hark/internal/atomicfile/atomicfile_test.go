@@ -15,6 +15,7 @@ import (
 func TestWrite_createsAndReplacesFiles(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "file")
+
 	for _, c := range []struct {
 		content string
 		mode    fs.FileMode
@@ -28,21 +29,27 @@ func TestWrite_createsAndReplacesFiles(t *testing.T) {
 			t.Errorf("mode %v, %v; want %v", info.Mode(), err, c.mode)
 		}
 	}
+
 	holdsOnly(t, dir, "file")
 }
 
 func TestWrite_keepsLinks(t *testing.T) {
 	dir, others := t.TempDir(), t.TempDir()
 	link, second := filepath.Join(others, "link"), filepath.Join(others, "second")
-	if err := errors.Join(os.Symlink("link", second), os.Symlink(filepath.Join(dir, "file"), link)); err != nil {
+	if err := errors.Join(
+		os.Symlink("link", second),
+		os.Symlink(filepath.Join(dir, "file"), link),
+	); err != nil {
 		t.Skip(err)
 	}
+
 	for _, content := range []string{"made", "replaced"} { // the first write creates the file
 		if err := Write(second, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		holds(t, filepath.Join(dir, "file"), content)
 	}
+
 	if to, err := os.Readlink(second); err != nil || to != "link" {
 		t.Errorf("the link leads to %q, %v; want it as it was", to, err)
 	}
@@ -50,7 +57,8 @@ func TestWrite_keepsLinks(t *testing.T) {
 	holdsOnly(t, dir, "file")
 }
 
-// a/dir links to real/sub, whose parent is real. A cleaned path would lead to a/g instead.
+// Every path leads to real/g, because a/dir links to real/sub, whose parent is
+// real. Cleaning the path before following the link would lead to a/g instead.
 func TestWrite_resolvesParentFoldersBehindLinks(t *testing.T) {
 	for path, links := range map[string]map[string]string{
 		"a/dir/f":             {"real/sub/f": "../g"},
@@ -64,21 +72,29 @@ func TestWrite_resolvesParentFoldersBehindLinks(t *testing.T) {
 		t.Run(path, func(t *testing.T) {
 			dir := t.TempDir()
 			at := func(name string) string { return filepath.Join(dir, name) }
-			err := errors.Join(os.MkdirAll(at("real/sub"), 0o700), os.Mkdir(at("a"), 0o700), os.WriteFile(at("a/g"), []byte("another"), 0o600),
-				os.Symlink("../real/sub", at("a/dir")))
+			err := errors.Join(
+				os.MkdirAll(at("real/sub"), 0o700),
+				os.Mkdir(at("a"), 0o700),
+				os.WriteFile(at("a/g"), []byte("another"), 0o600),
+				os.Symlink("../real/sub", at("a/dir")),
+			)
 			for link, to := range links {
 				err = errors.Join(err, os.Symlink(strings.Replace(to, "DIR", dir, 1), at(link)))
 			}
 			if err != nil {
 				t.Skip(err)
 			}
+
 			if err := Write(dir+"/"+path, []byte("new"), 0o600); err != nil {
 				t.Fatal(err)
 			}
 			holds(t, at("real/g"), "new")
 			holds(t, at("a/g"), "another")
+
+			// The same must hold for a relative path.
 			t.Chdir(at("a"))
-			if err := Write(strings.Replace("../"+path, "../a/", "./", 1), []byte("newer"), 0o600); err != nil {
+			if err := Write(strings.Replace("../"+path, "../a/", "./", 1),
+				[]byte("newer"), 0o600); err != nil {
 				t.Fatal(err)
 			}
 			holds(t, at("real/g"), "newer")
@@ -90,10 +106,15 @@ func TestWrite_resolvesParentFoldersBehindLinks(t *testing.T) {
 func TestWrite_rejectsALinkThroughAMissingFolder(t *testing.T) {
 	dir := t.TempDir()
 	link, file := filepath.Join(dir, "link"), filepath.Join(dir, "file")
-	if err := errors.Join(os.Symlink("none/../file", link), os.WriteFile(file, []byte("another"), 0o600)); err != nil {
+	if err := errors.Join(
+		os.Symlink("none/../file", link),
+		os.WriteFile(file, []byte("another"), 0o600),
+	); err != nil {
 		t.Skip(err)
 	}
-	if err := Write(link, []byte("new"), 0o600); !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), link) {
+
+	if err := Write(link, []byte("new"), 0o600); !errors.Is(err, fs.ErrNotExist) ||
+		!strings.Contains(err.Error(), link) {
 		t.Errorf("%v; want an error that names %s", err, link)
 	}
 	holds(t, file, "another")
@@ -106,6 +127,9 @@ func TestWrite_acceptsLongNames(t *testing.T) {
 			t.Fatal(err)
 		}
 		holds(t, path, "new")
+
+		// The name of the temporary file is shortened, which must not split a
+		// character.
 		_, beside, err := createTemp(path)
 		if err != nil {
 			t.Fatal(err)
@@ -124,17 +148,20 @@ func TestWrite_followsAsManyLinksAsTheSystem(t *testing.T) {
 			t.Skip(err)
 		}
 	}
+
 	if err := Write(at(maxLinks), []byte("new"), 0o600); err != nil {
 		t.Error(err)
 	}
 	holds(t, at(0), "new")
 }
 
-// Links in /proc lead to open files. Their text may name another file.
+// Links in /proc lead to open files, but the path that such a link shows may
+// belong to another file.
 func TestWrite_rejectsLinksToOpenFiles(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("there is no /proc")
 	}
+
 	dir := t.TempDir()
 	file, err := os.Create(filepath.Join(dir, "file"))
 	if err != nil {
@@ -145,14 +172,19 @@ func TestWrite_rejectsLinksToOpenFiles(t *testing.T) {
 	if err := os.Symlink(fmt.Sprintf("/proc/self/fd/%d", file.Fd()), link); err != nil {
 		t.Fatal(err)
 	}
-	if err := Write(link, []byte("new"), 0o600); err == nil || !strings.Contains(err.Error(), link+": "+errProcLink.Error()) {
+
+	if err := Write(link, []byte("new"), 0o600); err == nil ||
+		!strings.Contains(err.Error(), link+": "+errProcLink.Error()) {
 		t.Errorf("%v; want that %s has no path", err, link)
 	}
+
 	t.Chdir(dir)
-	if err := Write("/proc/self/cwd/file", []byte("new"), 0o600); err != nil { // here the text is correct
+	// The link cwd shows the true path of its folder, so it is accepted.
+	if err := Write("/proc/self/cwd/file", []byte("new"), 0o600); err != nil {
 		t.Error(err)
 	}
 	holds(t, "file", "new")
+
 	if err := os.Rename(dir, dir+"2"); err != nil {
 		t.Fatal(err)
 	}
@@ -180,7 +212,10 @@ func TestWrite_returnsErrorsWithThePath(t *testing.T) {
 	if err := errors.Join(os.Symlink("loop", loop), os.Mkdir(occupied, 0o700)); err != nil {
 		t.Skip(err)
 	}
-	for _, path := range []string{loop, filepath.Join(dir, "none", "file"), occupied, occupied + "/", dir + "/.", dir + "/none/"} {
+
+	for _, path := range []string{
+		loop, filepath.Join(dir, "none", "file"), occupied, occupied + "/", dir + "/.", dir + "/none/",
+	} {
 		var failed *fs.PathError
 		if err := Write(path, []byte("new"), 0o600); !errors.As(err, &failed) || failed.Path != path {
 			t.Errorf("Write(%s): %v; want an error that names it", path, err)
@@ -195,6 +230,7 @@ func TestWrite_returnsErrorsWithTheTargetOfALink(t *testing.T) {
 	if err := os.Symlink(target, link); err != nil {
 		t.Skip(err)
 	}
+
 	err := Write(link, []byte("new"), 0o600)
 	if !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), link+": which leads to "+target) {
 		t.Errorf("%v; want that %s leads to %s, which does not exist", err, link, target)
@@ -206,6 +242,7 @@ func TestReplace_keepsTheFileAfterAnError(t *testing.T) {
 	if err := Write(path, []byte("old"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	target, beside, err := createTemp(path)
 	if err != nil {
 		t.Fatal(err)
@@ -213,6 +250,7 @@ func TestReplace_keepsTheFileAfterAnError(t *testing.T) {
 	if err := beside.Close(); err != nil { // writes to a closed file fail, as on a full disk
 		t.Fatal(err)
 	}
+
 	if err := writeAndRename(target, beside, []byte("new"), 0o600); err == nil {
 		t.Error("a failed write returned no error")
 	}
@@ -226,13 +264,15 @@ func holds(t *testing.T, path, want string) {
 	}
 }
 
-// holdsOnly checks that a folder has only one file.
+// holdsOnly checks the names in a folder. want has them sorted, and separated
+// by spaces.
 func holdsOnly(t *testing.T, dir, want string) {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var names []string
 	for _, e := range entries {
 		names = append(names, e.Name())
