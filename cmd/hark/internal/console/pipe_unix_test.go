@@ -20,6 +20,7 @@ func TestReaderCheck_noticesAClosedPipeWithoutAWrite(t *testing.T) {
 	defer writer.Close()
 	ctx, stop := WhileRead(t.Context(), writer)
 	defer stop()
+
 	_ = reader.Close()
 	select {
 	case <-ctx.Done():
@@ -39,8 +40,10 @@ func TestReaderCheck_leavesNothing(t *testing.T) {
 	}
 	defer reader.Close()
 	defer writer.Close()
+
 	_, stop := WhileRead(t.Context(), writer)
 	stop()
+
 	file, err := os.Create(filepath.Join(t.TempDir(), "file"))
 	if err != nil {
 		t.Fatal(err)
@@ -51,6 +54,7 @@ func TestReaderCheck_leavesNothing(t *testing.T) {
 		t.Error("a file has lost its reader")
 	}
 	stop()
+
 	if _, err := writer.WriteString("x"); err != nil {
 		t.Errorf("the pipe was harmed: %v", err)
 	}
