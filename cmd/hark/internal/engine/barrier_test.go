@@ -26,14 +26,15 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
-// newRelating starts an engine without sources. follow adds the selected ConfigMaps, and the selected Secrets for
-// each relation.
+// newRelating starts an engine without sources. follow adds the selected
+// ConfigMaps, and the selected Secrets for each relation.
 func newRelating(t *testing.T, s settings) (f selecting, follow func()) {
 	f = selecting{server: harktest.StartWith(t, harktest.Options{InMemory: true}), world: begin(t, s, nil)}
 	return f, func() {
 		client := rig.Connect(f.t, f.server.Config())
 		for _, r := range s.Relations {
-			source := listwatch.New(client, kind("", "Secret", "secrets"), listwatch.Options{LabelSelector: "on", AllowStale: s.AllowStale})
+			source := listwatch.New(client, kind("", "Secret", "secrets"),
+				listwatch.Options{LabelSelector: "on", AllowStale: s.AllowStale})
 			i := informer.New(source, informer.Options{AllowStale: s.AllowStale})
 			f.do(f.engine.AddRelated(r, source, i))
 			go i.Run(t.Context())
@@ -48,8 +49,15 @@ func childOf(r *hook.Request, name string) *corev1.Secret {
 	if r.Object == nil {
 		owner.Object = r.Last
 	}
+
 	secret := &corev1.Secret{ObjectMeta: selectedMap(name).ObjectMeta}
-	secret.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "ConfigMap", Name: r.Key.Name, UID: owner.GetUID(), Controller: new(true)}}
+	secret.OwnerReferences = []metav1.OwnerReference{{
+		APIVersion: "v1",
+		Kind:       "ConfigMap",
+		Name:       r.Key.Name,
+		UID:        owner.GetUID(),
+		Controller: new(true),
+	}}
 	return secret
 }
 
@@ -63,15 +71,17 @@ type writer struct {
 	mu     sync.Mutex
 	random *rand.Rand
 	writes int
-	// own has the version of the last write to each ConfigMap. children has those of the selected Secrets that the
-	// runs of each ConfigMap have made. Nobody else writes them.
+	// own has the version of the last write to each ConfigMap. children has the
+	// versions of the selected Secrets that the runs of each ConfigMap have
+	// created. Nobody else writes these objects.
 	own      map[string]string
 	children map[string]map[string]string
 	left     map[string]bool // the ConfigMaps that a run has deleted or unselected
 }
 
-// Runs create, change, unselect and delete objects, under watches that are late by different times. They also fail
-// and requeue. Each run must get all that the earlier runs of its key have written.
+// Runs create, change, unselect and delete objects, while each watch lags by a
+// different time. They also fail and requeue. Each run must see everything that
+// the earlier runs of its key have written.
 func TestEngine_agreesWithAModelOfItsWrites(t *testing.T) {
 	for seed := range randtest.Scaled[uint64](12) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -81,19 +91,28 @@ func TestEngine_agreesWithAModelOfItsWrites(t *testing.T) {
 }
 
 func modelOfWrites(t *testing.T, seed uint64) {
-	s := settings{Workers: 3, Relations: []Relation{All, Namespace, Owned}, Backoff: workqueue.Backoff{Max: time.Second}}
+	s := settings{
+		Workers:   3,
+		Relations: []Relation{All, Namespace, Owned},
+		Backoff:   workqueue.Backoff{Max: time.Second},
+	}
 	if seed%2 == 1 {
 		s.Finalizer = "example.com/f"
 	}
-	hasManyObjects := seed%3 == 0 // so most lists are of a part
+
+	// With many objects, most lists of the barrier cover only a part of the
+	// source.
+	hasManyObjects := seed%3 == 0
 	if hasManyObjects {
 		s.Relations = s.Relations[1:]
 	}
+
 	f, follow := newRelating(t, s)
 	w := &writer{
 		selecting: f, random: rand.New(rand.NewPCG(seed, 3)),
 		own: map[string]string{}, children: map[string]map[string]string{}, left: map[string]bool{},
 	}
+
 	for i := range 6 {
 		name := fmt.Sprint("k", i)
 		w.children[name] = map[string]string{}
@@ -107,12 +126,17 @@ func modelOfWrites(t *testing.T, seed uint64) {
 			f.do(f.server.Create(t.Context(), other.DeepCopy()))
 		}
 	}
+
 	for _, resource := range []string{"configmaps", "secrets"} {
-		f.server.Inject(harktest.Fault{Resource: resource, EventDelay: time.Duration(w.random.IntN(3000)) * time.Millisecond})
+		f.server.Inject(harktest.Fault{
+			Resource:   resource,
+			EventDelay: time.Duration(w.random.IntN(3000)) * time.Millisecond,
+		})
 	}
 	f.does(w.run)
 	follow()
 	f.server.Inject(harktest.Fault{Verb: "list", Skip: 30, Times: 3, Code: http.StatusForbidden})
+
 	time.Sleep(12 * time.Second)
 	f.end()
 	if n := len(f.requests()); n < 20 {
@@ -123,6 +147,7 @@ func modelOfWrites(t *testing.T, seed uint64) {
 func (w *writer) run(_ context.Context, r *hook.Request) (hook.Result, error) {
 	ctx := w.t.Context() // it also writes while the engine stops
 	time.Sleep(200 * time.Millisecond)
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.check(r)
@@ -130,12 +155,14 @@ func (w *writer) run(_ context.Context, r *hook.Request) (hook.Result, error) {
 		w.writeChild(ctx, r)
 	}
 	w.writeObject(ctx, r)
+
 	if w.random.IntN(4) == 0 {
 		return hook.Result{}, errWrong
 	}
 	return hook.Result{RequeueAfter: time.Duration(1+w.random.IntN(1500)) * time.Millisecond}, nil
 }
 
+// check verifies that a request includes all earlier writes of its key.
 func (w *writer) check(r *hook.Request) {
 	name := r.Key.Name
 	object := r.Object
@@ -144,12 +171,14 @@ func (w *writer) check(r *hook.Request) {
 	} else if object != nil && w.left[name] {
 		w.t.Errorf("%s: the object is back", describe(r))
 	}
+
 	if object != nil {
 		got, _ := strconv.Atoi(metadataOf(object).GetResourceVersion())
 		if written, _ := strconv.Atoi(w.own[name]); got < written {
 			w.t.Errorf("%s: version %d; want %d", describe(r), got, written)
 		}
 	}
+
 	for relation, objects := range r.Related {
 		got := map[string]string{}
 		for _, o := range objects {
@@ -167,10 +196,13 @@ func (w *writer) isCleanup(r *hook.Request) bool {
 	return r.Object == nil && w.engine.finalizer != nil
 }
 
+// writeChild creates, deletes, unselects or changes a random Secret of the key,
+// and records the result in children.
 func (w *writer) writeChild(ctx context.Context, r *hook.Request) {
 	children := w.children[r.Key.Name]
 	child := childOf(r, fmt.Sprint(r.Key.Name, "-", w.random.IntN(8)))
 	child.OwnerReferences[0].Kind = "Other" // the server collects no garbage of an unknown kind
+
 	w.writes++
 	var err error
 	switch exists := w.server.Get(ctx, child) == nil; {
@@ -182,22 +214,27 @@ func (w *writer) writeChild(ctx context.Context, r *hook.Request) {
 	case w.random.IntN(3) == 0:
 		err = w.server.Change(ctx, child, func() { child.Labels = nil })
 	default:
-		err = w.server.Change(ctx, child, func() { child.Labels = map[string]string{"on": strconv.Itoa(w.writes)} })
+		err = w.server.Change(ctx, child, func() {
+			child.Labels = map[string]string{"on": strconv.Itoa(w.writes)}
+		})
 	}
 	if err != nil {
 		w.t.Error(err)
 	}
+
 	children[child.Name] = child.ResourceVersion
 	if len(child.Labels) == 0 {
 		delete(children, child.Name)
 	}
 }
 
+// writeObject may delete, unselect or change the key's own ConfigMap.
 func (w *writer) writeObject(ctx context.Context, r *hook.Request) {
 	m := selectedMap(r.Key.Name)
 	if w.server.Get(ctx, m) != nil {
 		return
 	}
+
 	w.writes++
 	var err error
 	switch choice := w.random.IntN(20); {
@@ -213,6 +250,7 @@ func (w *writer) writeObject(ctx context.Context, r *hook.Request) {
 	if err != nil {
 		w.t.Error(err)
 	}
+
 	w.own[m.Name] = m.ResourceVersion
 }
 
@@ -232,6 +270,7 @@ func TestBarrier_costsNothingForFirstRunsAndLittleForABacklog(t *testing.T) {
 		})
 		follow()
 		lists := f.countLists()
+
 		for i := range objects {
 			f.do(f.server.Create(t.Context(), selectedMap(fmt.Sprint("k", i))))
 		}
@@ -240,6 +279,9 @@ func TestBarrier_costsNothingForFirstRunsAndLittleForABacklog(t *testing.T) {
 		if n := lists(); n != 0 {
 			t.Errorf("%d lists for the first runs", n)
 		}
+
+		// Five lists by name would cost as much as one list of all objects. So the
+		// barrier widens the fifth, which then serves the other keys.
 		time.Sleep(time.Minute)
 		f.expectRuns(2 * objects)
 		if n := lists(); n != 6 {
@@ -254,11 +296,15 @@ func TestBarrier_holdsForANewObjectOfTheName(t *testing.T) {
 		f.server.Inject(harktest.Fault{Resource: "secrets", EventDelay: time.Hour})
 		f.does(func(ctx context.Context, r *hook.Request) (hook.Result, error) {
 			if r.Object == nil {
-				return hook.Result{}, f.server.Create(ctx, &corev1.Secret{ObjectMeta: selectedMap("note").ObjectMeta})
+				return hook.Result{}, f.server.Create(ctx,
+					&corev1.Secret{ObjectMeta: selectedMap("note").ObjectMeta})
 			}
 			return hook.Result{}, nil
 		})
 		follow()
+
+		// The object is created, deleted and created again. The run for the
+		// deletion creates a Secret, which the watch does not deliver in time.
 		for range 2 {
 			f.do(f.server.Create(t.Context(), selectedMap("a")))
 			time.Sleep(time.Second)
@@ -267,6 +313,7 @@ func TestBarrier_holdsForANewObjectOfTheName(t *testing.T) {
 				time.Sleep(time.Second)
 			}
 		}
+
 		if r := f.expectRuns(3)[2]; len(r.Related["namespace"]) != 1 {
 			t.Errorf("the new object gets %v; want the Secret of the run for the deletion", r.Related)
 		}
@@ -278,30 +325,42 @@ func TestBarrier_keepsTheWorkOfAnObjectThatIsBrieflyUnselected(t *testing.T) {
 		f := beginSelecting(t, settings{}, func(context.Context, *hook.Request) (hook.Result, error) {
 			return hook.Result{RequeueAfter: 5 * time.Second}, nil
 		}, selectedMap("a"))
+
+		// No event arrives from here on, so only the barrier sees the object leave
+		// the selection and return.
 		f.server.Inject(harktest.Fault{EventDelay: time.Hour})
 		f.change("a", unselect)
 		time.Sleep(5 * time.Second)
 		f.expectRuns(1)
+
 		f.change("a", func(m *corev1.ConfigMap) { m.Labels = selectedMap("a").Labels })
 		time.Sleep(recheckPause)
 		f.expectRuns(2)
 	})
 }
 
-// The type goes and returns between two watches, so only the barrier can find it missing.
+// The CRD is deleted and created again between two watches, so only the barrier
+// can find it missing.
 func TestBarrier_doesNotLeaveARunWithAnOptionalTypeThatIsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, _ := newRelating(t, settings{Relations: []Relation{All}})
 		anything := map[string]any{"openAPIV3Schema": map[string]any{"type": "object"}}
 		definition := &unstructured.Unstructured{Object: map[string]any{
-			"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": map[string]any{"name": "widgets.example.com"},
+			"apiVersion": "apiextensions.k8s.io/v1",
+			"kind":       "CustomResourceDefinition",
+			"metadata":   map[string]any{"name": "widgets.example.com"},
 			"spec": map[string]any{
-				"group": "example.com", "scope": "Namespaced", "names": map[string]any{"kind": "Widget", "plural": "widgets"},
-				"versions": []any{map[string]any{"name": "v1", "served": true, "storage": true, "schema": anything}},
+				"group": "example.com",
+				"scope": "Namespaced",
+				"names": map[string]any{"kind": "Widget", "plural": "widgets"},
+				"versions": []any{
+					map[string]any{"name": "v1", "served": true, "storage": true, "schema": anything},
+				},
 			},
 		}}
 		f.do(f.server.Create(t.Context(), definition.DeepCopy()))
 		f.do(f.server.Create(t.Context(), selectedMap("a")))
+
 		client := rig.Connect(f.t, f.server.Config())
 		source := listwatch.New(client, widgets, listwatch.Options{JSON: true, Optional: true})
 		i := informer.New(source, informer.Options{Optional: true})
@@ -319,7 +378,8 @@ func TestBarrier_doesNotLeaveARunWithAnOptionalTypeThatIsBack(t *testing.T) {
 
 		runs := f.requests()
 		if last := runs[len(runs)-1]; len(runs) < 2 || last.Optional["all"]["widgets"] == nil {
-			t.Errorf("the last of %d runs has %#v; want a run for the change, with an empty list", len(runs), last.Optional)
+			t.Errorf("the last of %d runs has %#v; want a run for the change, with an empty list",
+				len(runs), last.Optional)
 		}
 	})
 }

@@ -28,11 +28,18 @@ type selecting struct {
 }
 
 func selectedMap(name string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{"on": ""}}}
+	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+		Namespace: "default", Name: name, Labels: map[string]string{"on": ""},
+	}}
 }
 
 // beginFinalized is like beginSelecting with a finalizer, and lets a minute pass.
-func beginFinalized(t *testing.T, s settings, work func(context.Context, *hook.Request) (hook.Result, error), names ...string) selecting {
+func beginFinalized(
+	t *testing.T,
+	s settings,
+	work func(context.Context, *hook.Request) (hook.Result, error),
+	names ...string,
+) selecting {
 	s.Finalizer = "example.com/f"
 	var objects []*corev1.ConfigMap
 	for _, name := range names {
@@ -43,7 +50,14 @@ func beginFinalized(t *testing.T, s settings, work func(context.Context, *hook.R
 	return f
 }
 
-func beginSelecting(t *testing.T, s settings, work func(context.Context, *hook.Request) (hook.Result, error), objects ...*corev1.ConfigMap) selecting {
+// beginSelecting starts a server with the given objects, and an engine that
+// watches its selected ConfigMaps.
+func beginSelecting(
+	t *testing.T,
+	s settings,
+	work func(context.Context, *hook.Request) (hook.Result, error),
+	objects ...*corev1.ConfigMap,
+) selecting {
 	f := selecting{server: harktest.StartWith(t, harktest.Options{InMemory: true})}
 	f.world = begin(t, s, work)
 	for _, object := range objects {
@@ -55,7 +69,8 @@ func beginSelecting(t *testing.T, s settings, work func(context.Context, *hook.R
 
 func (f selecting) addSource() {
 	client := rig.Connect(f.t, f.server.Config())
-	source := listwatch.New(client, kind("", "ConfigMap", "configmaps"), listwatch.Options{LabelSelector: "on"})
+	source := listwatch.New(client, kind("", "ConfigMap", "configmaps"),
+		listwatch.Options{LabelSelector: "on"})
 	i := informer.New(source, informer.Options{})
 	f.do(f.engine.AddPrimary(source, i))
 	go i.Run(f.t.Context())
@@ -67,6 +82,7 @@ func (f selecting) do(err error) {
 	rig.Must(f.t, err)
 }
 
+// change updates a ConfigMap, and gives the engine a second to react.
 func (f selecting) change(name string, change func(*corev1.ConfigMap)) {
 	m := selectedMap(name)
 	f.do(f.server.Change(f.t.Context(), m, func() { change(m) }))
@@ -75,6 +91,7 @@ func (f selecting) change(name string, change func(*corev1.ConfigMap)) {
 
 func unselect(m *corev1.ConfigMap) { m.Labels = nil }
 
+// types returns the types of all runs so far, separated by spaces.
 func (f selecting) types() string {
 	var types []string
 	for _, r := range f.requests() {
@@ -94,10 +111,13 @@ func TestCleanup_doesNotWaitForARunForLeavingTheSelection(t *testing.T) {
 				}
 				return hook.Result{}, nil
 			}, "a")
+
 			f.change("a", unselect)
 			f.do(f.server.Delete(t.Context(), selectedMap("a")))
 			time.Sleep(time.Minute)
-			if got := f.types(); got != "ADDED UNSELECTED DELETED" || f.server.Get(t.Context(), selectedMap("a")) == nil {
+
+			if got := f.types(); got != "ADDED UNSELECTED DELETED" ||
+				f.server.Get(t.Context(), selectedMap("a")) == nil {
 				t.Errorf("runs: %s; want one of each type, and that the object is gone", got)
 			}
 		})
@@ -120,6 +140,7 @@ func TestFinalizer_doesNotShortenTheBackoffOfARun(t *testing.T) {
 			s := settings{On: map[watch.EventType]bool{failing: true}, Lane: yieldingLane}
 			s.Backoff.Base = time.Hour
 			f := beginFinalized(t, s, alwaysFails)
+
 			f.do(f.server.Create(t.Context(), held.DeepCopy()))
 			time.Sleep(time.Second)
 			f.change("a", unselect)
@@ -134,18 +155,22 @@ func TestStop_runsWaitingCleanupsOrNamesThem(t *testing.T) {
 	for grace, wantLeft := range map[time.Duration]int{time.Minute: 0, 1500 * time.Millisecond: 2} {
 		synctest.Test(t, func(t *testing.T) {
 			names := []string{"a", "b", "c", "d"}
-			f := beginFinalized(t, settings{Workers: 1, Grace: grace}, func(context.Context, *hook.Request) (hook.Result, error) {
-				time.Sleep(time.Second)
-				return hook.Result{}, nil
-			}, names...)
+			f := beginFinalized(t, settings{Workers: 1, Grace: grace},
+				func(context.Context, *hook.Request) (hook.Result, error) {
+					time.Sleep(time.Second)
+					return hook.Result{}, nil
+				}, names...)
+
 			for _, name := range names {
 				f.do(f.server.Delete(t.Context(), selectedMap(name)))
 			}
 			synctest.Wait()
+
 			if s := f.end(); s.Undone() < wantLeft || s.Clean() != (wantLeft == 0) || s.Done+s.Undone() != 4 {
 				t.Errorf("--grace %v: summary %+v; want %d left", grace, s, wantLeft)
 			}
-			if s := f.result; s.HasFailures() || len(s.FailingKeys) > 0 || s.NotRun != len(s.WaitingCleanups) || s.NotRun < wantLeft {
+			if s := f.result; s.HasFailures() || len(s.FailingKeys) > 0 ||
+				s.NotRun != len(s.WaitingCleanups) || s.NotRun < wantLeft {
 				t.Errorf("--grace %v: summary %+v; want that the clean-ups count as not run", grace, s)
 			}
 		})
@@ -168,10 +193,23 @@ func TestState_replacesAFormerFinalizerOfAParkedObject(t *testing.T) {
 		object.Finalizers = []string{"example.com/former"}
 		f := selecting{server: harktest.StartWith(t, harktest.Options{InMemory: true})}
 		rig.Must(t, f.server.Create(t.Context(), object))
-		saved := SavedKey{Resource: "configmaps", Namespace: "default", Name: "a", ResourceVersion: object.ResourceVersion, Tries: 1, Parked: time.Now()}
-		f.world = begin(t, settings{Finalizer: "example.com/f", FormerFinalizers: []string{"example.com/former"}, State: &State{Keys: []SavedKey{saved}}}, nil)
+
+		saved := SavedKey{
+			Resource:        "configmaps",
+			Namespace:       "default",
+			Name:            "a",
+			ResourceVersion: object.ResourceVersion,
+			Tries:           1,
+			Parked:          time.Now(),
+		}
+		f.world = begin(t, settings{
+			Finalizer:        "example.com/f",
+			FormerFinalizers: []string{"example.com/former"},
+			State:            &State{Keys: []SavedKey{saved}},
+		}, nil)
 		f.addSource()
 		time.Sleep(time.Minute)
+
 		f.do(f.server.Get(t.Context(), object))
 		if got := strings.Join(object.Finalizers, " "); got != "example.com/f" {
 			t.Errorf("finalizers: %s; want only the new name", got)
@@ -184,6 +222,7 @@ func TestFinalizer_replacesAFormerNameThatAParkedObjectGets(t *testing.T) {
 		former := []string{"example.com/former"}
 		f := beginFinalized(t, settings{MaxTries: 1, FormerFinalizers: former}, alwaysFails, "a")
 		f.change("a", func(m *corev1.ConfigMap) { m.Finalizers = former })
+
 		object := selectedMap("a")
 		f.do(f.server.Get(t.Context(), object))
 		if got := strings.Join(object.Finalizers, " "); got != "example.com/f" || f.types() != "ADDED" {
@@ -198,8 +237,10 @@ func TestRequeueAfter_ofAnUnselectedRunEndsWhenTheObjectReturns(t *testing.T) {
 		f := beginSelecting(t, s, func(context.Context, *hook.Request) (hook.Result, error) {
 			return hook.Result{RequeueAfter: time.Minute}, nil
 		}, selectedMap("a"))
+
 		f.change("a", unselect)
 		time.Sleep(90 * time.Second)
+
 		f.change("a", func(m *corev1.ConfigMap) { m.Labels = selectedMap("a").Labels })
 		time.Sleep(time.Hour)
 		if got := f.types(); got != "UNSELECTED UNSELECTED" {
@@ -210,7 +251,9 @@ func TestRequeueAfter_ofAnUnselectedRunEndsWhenTheObjectReturns(t *testing.T) {
 
 func TestState_runsNoProgramForDeletionsForAnotherObjectOfTheName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		state := &State{Keys: []SavedKey{{Resource: "pods", Namespace: "default", Name: "a", UID: "earlier", Tries: 1}}}
+		state := &State{Keys: []SavedKey{
+			{Resource: "pods", Namespace: "default", Name: "a", UID: "earlier", Tries: 1},
+		}}
 		w := begin(t, settings{On: map[watch.EventType]bool{watch.EventDeleted: true}, State: state}, nil)
 		w.deliver(pods, "a", watch.CauseInitial)
 		w.expectRuns(0)
@@ -226,6 +269,7 @@ func TestDebounce_doesNotStarveDeletions(t *testing.T) {
 			w.remove(pods, "a")
 			time.Sleep(300 * time.Millisecond)
 		}
+
 		if len(w.requests()) == 0 {
 			t.Error("nothing has run")
 		}
@@ -239,8 +283,12 @@ func TestEngine_runsALaterDeletionBehindAFailingOne(t *testing.T) {
 			w.set(pods, "a")
 			w.remove(pods, "a")
 		}
+
+		// The failing deletion holds up the second object only for
+		// newObjectPatience, which is a minute.
 		time.Sleep(70 * time.Second)
 		synctest.Wait()
+
 		runs := w.requests()
 		if last := fmt.Sprint(runs[len(runs)-1].Last["spec"]); last != "2" {
 			t.Errorf("the last run is for object %s; want 2", last)

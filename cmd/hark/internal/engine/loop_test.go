@@ -10,16 +10,26 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
-// by returns managedFields whose last writer is a manager.
+// by returns managedFields in which manager has written the status at the given
+// time, and kubectl the spec long ago.
 func by(manager, at string) map[string]any {
 	return map[string]any{"managedFields": []any{
-		map[string]any{"manager": "kubectl", "operation": "Update", "time": "1999-01-01T00:00:00Z", "fieldsV1": map[string]any{"f:spec": map[string]any{}}},
-		map[string]any{"manager": manager, "operation": "Apply", "time": at, "fieldsV1": map[string]any{"f:status": map[string]any{}}},
+		map[string]any{
+			"manager": "kubectl", "operation": "Update", "time": "1999-01-01T00:00:00Z",
+			"fieldsV1": map[string]any{"f:spec": map[string]any{}},
+		},
+		map[string]any{
+			"manager": manager, "operation": "Apply", "time": at,
+			"fieldsV1": map[string]any{"f:status": map[string]any{}},
+		},
 	}}
 }
 
-// writing returns a program that changes its object in each run.
-func writing(w **world, fields func() map[string]any) func(context.Context, *hook.Request) (hook.Result, error) {
+// writing returns a program that changes its object in each run. w is a pointer
+// to a variable, because the program is needed before the world exists.
+func writing(
+	w **world, fields func() map[string]any,
+) func(context.Context, *hook.Request) (hook.Result, error) {
 	return func(context.Context, *hook.Request) (hook.Result, error) {
 		time.Sleep(10 * time.Millisecond)
 		if f := fields(); f != nil {
@@ -35,7 +45,8 @@ var smallPace = workqueue.Pace{Burst: 10, Rest: time.Second}
 // nowBy returns the fields of a change that a manager makes now.
 func nowBy(manager string) map[string]any { return by(manager, time.Now().UTC().Format(time.RFC3339)) }
 
-// ownWrites has the two ways in which a program's change can look.
+// ownWrites has the two ways in which a program's change can look: with its
+// field manager, or without managedFields.
 var ownWrites = map[Author]func() map[string]any{
 	Own:     func() map[string]any { return nowBy("hark-run") },
 	Unknown: func() map[string]any { return map[string]any{} },
@@ -48,7 +59,10 @@ func TestHotLoop_isReportedOnceAndSlowedDown(t *testing.T) {
 			w = begin(t, settings{Pace: smallPace}, writing(&w, fields))
 			w.set(pods, "a", by("kubectl", "1999-01-01T00:00:01Z"))
 			time.Sleep(time.Minute)
-			runs := w.expectRuns(70) // the first, ten for its own changes, and then one in 1.01 s
+
+			// There is the first run, a burst of ten for its own changes, and then
+			// one every 1.01 s: a rest of a second, and 10 ms for the run.
+			runs := w.expectRuns(70)
 			if len(w.loops) != 1 || len(w.fights) != 0 {
 				t.Errorf("%d loops and %d fights; want one loop", len(w.loops), len(w.fights))
 			}
@@ -62,12 +76,15 @@ func TestHotLoop_isReportedOnceAndSlowedDown(t *testing.T) {
 func TestRequeueAfter_isExactAndNoHotLoop(t *testing.T) {
 	for _, after := range []time.Duration{time.Millisecond, time.Hour} {
 		synctest.Test(t, func(t *testing.T) {
-			w := begin(t, settings{Pace: smallPace, Jitter: true}, func(context.Context, *hook.Request) (hook.Result, error) {
-				return hook.Result{RequeueAfter: after}, nil
-			})
+			w := begin(t, settings{Pace: smallPace, Jitter: true},
+				func(context.Context, *hook.Request) (hook.Result, error) {
+					return hook.Result{RequeueAfter: after}, nil
+				})
+
 			w.set(pods, "a")
 			time.Sleep(50*after - 1)
 			w.expectRuns(50)
+
 			time.Sleep(time.Nanosecond)
 			w.expectRuns(51)
 			if len(w.loops) != 0 {
@@ -85,6 +102,7 @@ func TestHotLoop_neverSlowsAnotherWriter(t *testing.T) {
 			w.expectRuns(i + 1)
 			time.Sleep(70 * time.Millisecond)
 		}
+
 		if len(w.loops)+len(w.fights) != 0 {
 			t.Errorf("loops %+v, fights %+v; want none", w.loops, w.fights)
 		}
@@ -96,6 +114,7 @@ func TestHotLoop_isNotMistakenForABusyWriter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const interval = 70 * time.Millisecond
 		w := begin(t, settings{Pace: smallPace}, nil)
+
 		for version := int64(1); version <= 100; version++ {
 			w.set(pods, "a", nowBy("other"))
 			time.Sleep(interval)
@@ -104,6 +123,7 @@ func TestHotLoop_isNotMistakenForABusyWriter(t *testing.T) {
 				t.Fatalf("the runs are %v behind change %d", lag, version)
 			}
 		}
+
 		if len(w.loops)+len(w.fights) != 0 {
 			t.Errorf("loops %+v, fights %+v; want none", w.loops, w.fights)
 		}
@@ -114,17 +134,21 @@ func TestFight_isReportedOnceAndNotSlowedDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w *world
 		status := func(value string) map[string]any { return map[string]any{"spec": 0, "status": value} }
-		w = begin(t, settings{Pace: smallPace, Named: true}, func(_ context.Context, r *hook.Request) (hook.Result, error) {
-			if r.Object["status"] != "mine" {
-				w.set(pods, "a", nowBy("hark-run"), status("mine"))
-			}
-			return hook.Result{}, nil
-		})
+		w = begin(t, settings{Pace: smallPace, Named: true},
+			func(_ context.Context, r *hook.Request) (hook.Result, error) {
+				if r.Object["status"] != "mine" {
+					w.set(pods, "a", nowBy("hark-run"), status("mine"))
+				}
+				return hook.Result{}, nil
+			})
+
+		// Each round has one run for the rival's change, and one for the program's.
 		for i := range 80 {
 			w.set(pods, "a", nowBy("rival"), status("theirs"))
 			w.expectRuns(2 * (i + 1))
 			time.Sleep(10 * time.Millisecond)
 		}
+
 		if len(w.fights) != 1 || w.fights[0].Writer != "rival" || len(w.loops) != 0 {
 			t.Errorf("fights %+v, loops %+v; want one fight with rival", w.fights, w.loops)
 		}
@@ -136,22 +160,30 @@ func TestEngine_keepsTheBackoffOfAProgramThatWritesItsError(t *testing.T) {
 		for _, fields := range ownWrites {
 			synctest.Test(t, func(t *testing.T) {
 				var w *world
-				s := settings{Backoff: workqueue.Backoff{Base: time.Minute, Max: time.Minute}, Pace: smallPace}
+				s := settings{
+					Backoff: workqueue.Backoff{Base: time.Minute, Max: time.Minute},
+					Pace:    smallPace,
+				}
 				w = begin(t, s, func(context.Context, *hook.Request) (hook.Result, error) {
 					if len(w.requests()) < 99 { // a loop must not hang the test
 						w.set(pods, "a", fields())
 					}
 					return hook.Result{}, failure
 				})
+
 				w.set(pods, "a", by("kubectl", "1999-01-01T00:00:01Z"))
 				time.Sleep(10*time.Minute + 30*time.Second)
 				runs := len(w.requests())
 				if runs > 2*11 || len(w.loops) != 0 {
-					t.Errorf("%v: %d runs, loops %+v; want at most two runs for each pause", failure, runs, w.loops)
+					t.Errorf("%v: %d runs, loops %+v; want at most two runs for each pause",
+						failure, runs, w.loops)
 				}
-				if s := w.engine.Summary(); (len(s.ParkedKeys) == 1) == (failure == errWrong) || s.Undone() != 1 {
+				if s := w.engine.Summary(); (len(s.ParkedKeys) == 1) == (failure == errWrong) ||
+					s.Undone() != 1 {
 					t.Errorf("%v: summary %+v", failure, s)
 				}
+
+				// Somebody else's change still gets a run at once.
 				w.does(nil)
 				w.set(pods, "a", nowBy("kubectl"))
 				w.expectRuns(runs + 1)
@@ -175,9 +207,11 @@ func TestEngine_losesNoChangeOfAWriterWithTheSameFieldManager(t *testing.T) {
 					}
 					return hook.Result{}, failure
 				})
+
 				w.synced()
 				w.set(pods, "a", by("kubectl", "1999-01-01T00:00:01Z"))
 				w.expectRuns(2)
+
 				time.Sleep(delay)
 				w.set(pods, "a", nowBy("hark-run"), map[string]any{"status": "mended"})
 				time.Sleep(time.Minute + time.Second)

@@ -44,6 +44,8 @@ func TestOrder_firstListRunsNewestFirstAndAfterChanges(t *testing.T) {
 				objects = append(objects, selectedMap(name))
 			}
 			f := beginSelecting(t, settings{Workers: 1, Relations: relations}, takes(time.Second), objects...)
+
+			// The new object arrives during the second run.
 			time.Sleep(1500 * time.Millisecond)
 			f.do(f.server.Create(t.Context(), selectedMap("new")))
 			time.Sleep(time.Minute)
@@ -61,6 +63,8 @@ func TestOrder_resyncIsSpreadRoutineWork(t *testing.T) {
 			w.set(pods, fmt.Sprint(i))
 		}
 		w.expectRuns(100)
+
+		// The runs of a resync do not start at once, but within half of its period.
 		for i := range 100 {
 			w.resync(pods, fmt.Sprint(i))
 		}
@@ -79,11 +83,14 @@ func TestRequeue_goesBeforeChangesAndIgnoresDebounce(t *testing.T) {
 		for _, name := range []string{"a", "b", "c"} {
 			w.set(pods, name)
 		}
+
+		// After the debounce, a is running, and b and c are queued.
 		time.Sleep(time.Minute + time.Millisecond)
 		w.set(pods, "d")
 		if err := w.engine.Requeue(controller.Key{Resource: "pods", Key: keyOf("d")}); err != nil {
 			t.Fatal(err)
 		}
+
 		time.Sleep(time.Hour)
 		if got := strings.Join(w.names(), " "); got != "a d b c" {
 			t.Errorf("runs %s; want d after the running one", got)
@@ -92,7 +99,9 @@ func TestRequeue_goesBeforeChangesAndIgnoresDebounce(t *testing.T) {
 }
 
 func TestOrder_valuesOfALabelShareTheWorkers(t *testing.T) {
-	tenant := func(name string) map[string]any { return map[string]any{"labels": map[string]any{"tenant": name}} }
+	tenant := func(name string) map[string]any {
+		return map[string]any{"labels": map[string]any{"tenant": name}}
+	}
 	for label, want := range map[string]int{"": 10, "tenant": 1} {
 		synctest.Test(t, func(t *testing.T) {
 			w := begin(t, settings{Workers: 1, LaneLabel: label}, takes(time.Second))
@@ -100,6 +109,7 @@ func TestOrder_valuesOfALabelShareTheWorkers(t *testing.T) {
 				w.set(pods, fmt.Sprint(i), tenant("busy"))
 			}
 			w.set(pods, "quiet", tenant("quiet"))
+
 			time.Sleep(time.Minute)
 			if got := slices.Index(w.names(), "quiet"); got != want {
 				t.Errorf("label %q: the quiet tenant waits for %d runs; want %d", label, got, want)
@@ -114,8 +124,11 @@ func TestRetryLimit_delaysOnlyRetries(t *testing.T) {
 		for i := range 100 {
 			w.deliver(pods, fmt.Sprint(i), watch.CauseInitial)
 		}
+
+		// All 100 first tries run at once, followed by one retry a second.
 		time.Sleep(10 * time.Second)
 		w.expectRuns(110)
+
 		w.set(pods, "new")
 		w.expectRuns(111)
 	})
@@ -124,18 +137,23 @@ func TestRetryLimit_delaysOnlyRetries(t *testing.T) {
 func TestStuck_isOnlyARunThatOutlastsStuckGrace(t *testing.T) {
 	for duration, wantStuck := range map[time.Duration]int{65 * time.Second: 0, time.Hour: 1} {
 		synctest.Test(t, func(t *testing.T) {
-			w := begin(t, settings{Grace: time.Minute, StuckGrace: 10 * time.Second}, func(ctx context.Context, _ *hook.Request) (hook.Result, error) {
-				time.Sleep(duration)
-				return hook.Result{}, ctx.Err()
-			})
+			w := begin(t, settings{Grace: time.Minute, StuckGrace: 10 * time.Second},
+				func(ctx context.Context, _ *hook.Request) (hook.Result, error) {
+					time.Sleep(duration)
+					return hook.Result{}, ctx.Err()
+				})
 			w.synced()
 			w.set(pods, "a")
 			synctest.Wait()
+
 			start := time.Now()
 			s := w.end()
-			if took := time.Since(start); took != min(duration, 70*time.Second) || s.Interrupted != 1 || len(w.stuck) != wantStuck {
+			if took := time.Since(start); took != min(duration, 70*time.Second) ||
+				s.Interrupted != 1 || len(w.stuck) != wantStuck {
 				t.Errorf("a run of %v: end after %v, stuck %v, summary %+v", duration, took, w.stuck, s)
 			}
+
+			// A stuck run outlives the engine, and must end before the bubble does.
 			time.Sleep(duration)
 		})
 	}

@@ -18,16 +18,27 @@ import (
 )
 
 // replica starts an engine that competes for the Lease x.
-func replica(t *testing.T, server *harktest.Server, s settings, work func(context.Context, *hook.Request) (hook.Result, error)) *world {
+func replica(
+	t *testing.T,
+	server *harktest.Server,
+	s settings,
+	work func(context.Context, *hook.Request) (hook.Result, error),
+) *world {
 	t.Helper()
 	client, err := kube.New(server.Config(), kube.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Replicas, err = election.New(client, election.Options{Namespace: "default", Name: "x", Logger: slog.New(slog.DiscardHandler)})
+
+	s.Replicas, err = election.New(client, election.Options{
+		Namespace: "default",
+		Name:      "x",
+		Logger:    slog.New(slog.DiscardHandler),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	w := begin(t, s, work)
 	w.synced()
 	time.Sleep(time.Second)
@@ -38,13 +49,20 @@ func replica(t *testing.T, server *harktest.Server, s settings, work func(contex
 func TestEngine_runsEachUpdateOnceInAHandOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
-		s := settings{On: map[watch.EventType]bool{watch.EventModified: true}, Debounce: 10 * time.Second, Grace: time.Minute}
+		s := settings{
+			On:       map[watch.EventType]bool{watch.EventModified: true},
+			Debounce: 10 * time.Second,
+			Grace:    time.Minute,
+		}
 		first, second := replica(t, server, s, nil), replica(t, server, s, nil)
+
+		// The first event of each name is an addition, which On ignores.
 		for _, name := range []string{"old", "old", "waits", "waits"} {
 			time.Sleep(10 * time.Second)
 			first.set(pods, name)
 			second.set(pods, name)
 		}
+
 		time.Sleep(5 * time.Second)
 		first.end()
 		time.Sleep(time.Minute)
@@ -58,6 +76,8 @@ func TestEngine_runsKeysOfAStoppedProcess(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
 		other := replica(t, server, settings{}, nil)
 		w := replica(t, server, settings{}, nil)
+
+		// w is the standby, so it receives these events but runs nothing.
 		w.deliver(pods, "changed", watch.CauseInitial)
 		w.deliver(pods, "quiet", watch.CauseInitial)
 		for _, name := range []string{"long gone", "gone"} {
@@ -69,6 +89,7 @@ func TestEngine_runsKeysOfAStoppedProcess(t *testing.T) {
 		w.set(pods, "just gone")
 		w.remove(pods, "just gone")
 		w.expectRuns(0)
+
 		other.end()
 		time.Sleep(time.Second)
 		runs := w.expectRuns(2)
@@ -85,24 +106,28 @@ func TestEngine_runsKeysOfAStoppedProcess(t *testing.T) {
 func TestEngine_suspendsRunsWithoutTheLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
-		w := replica(t, server, settings{MaxTries: 1}, func(ctx context.Context, r *hook.Request) (hook.Result, error) {
-			if r.Key.Name == "parked" {
-				return hook.Result{}, errWrong
-			}
-			<-ctx.Done()
-			return hook.Result{}, context.Cause(ctx)
-		})
+		w := replica(t, server, settings{MaxTries: 1},
+			func(ctx context.Context, r *hook.Request) (hook.Result, error) {
+				if r.Key.Name == "parked" {
+					return hook.Result{}, errWrong
+				}
+				<-ctx.Done()
+				return hook.Result{}, context.Cause(ctx)
+			})
 		w.set(pods, "long")
 		w.set(pods, "parked")
 		w.expectRuns(2)
+
 		lift := server.Inject(harktest.Fault{Resource: "leases", Code: 503})
 		time.Sleep(time.Minute)
 		w.set(pods, "late")
 		w.expectRuns(2)
 		ends := w.outcomes()
-		if last := ends[len(ends)-1]; len(ends) != 2 || last.Outcome != workqueue.Interrupted || !errors.Is(last.Err, election.ErrLeaseLost) {
+		if last := ends[len(ends)-1]; len(ends) != 2 ||
+			last.Outcome != workqueue.Interrupted || !errors.Is(last.Err, election.ErrLeaseLost) {
 			t.Errorf("the runs ended with %+v", ends)
 		}
+
 		w.does(nil)
 		lift()
 		time.Sleep(time.Minute)
@@ -116,10 +141,14 @@ func TestEngine_suspendsRunsWithoutTheLease(t *testing.T) {
 func TestEngine_namesUpdatesThatItLeavesInAHandOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
-		w := replica(t, server, settings{On: map[watch.EventType]bool{watch.EventModified: true}, Grace: time.Minute}, alwaysFails)
+		w := replica(t, server, settings{
+			On:    map[watch.EventType]bool{watch.EventModified: true},
+			Grace: time.Minute,
+		}, alwaysFails)
 		w.set(pods, "a")
 		w.set(pods, "a")
 		time.Sleep(10 * time.Second)
+
 		w.end()
 		if len(w.left) != 1 {
 			t.Errorf("left: %v; want the key", w.left)
@@ -127,10 +156,12 @@ func TestEngine_namesUpdatesThatItLeavesInAHandOver(t *testing.T) {
 	})
 }
 
-// slowParent cancels its children a second after its own end. Any context takes a moment for that.
+// slowParent cancels its children a second after its own end. That widens the
+// short gap which every context has between the two.
 type slowParent struct{ context.Context }
 
-func (slowParent) Value(any) any { return nil } // so package context uses AfterFunc
+// Value hides the embedded context, so that package context uses AfterFunc.
+func (slowParent) Value(any) any { return nil }
 
 func (p slowParent) AfterFunc(f func()) (stop func() bool) {
 	return context.AfterFunc(p.Context, func() {
@@ -142,10 +173,14 @@ func (p slowParent) AfterFunc(f func()) (stop func() bool) {
 func TestSummary_keepsAParkedKeyIfTheElectorStopsFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
-		s := settings{MaxTries: 1, WrapContext: func(ctx context.Context) context.Context { return slowParent{ctx} }}
+		s := settings{
+			MaxTries:    1,
+			WrapContext: func(ctx context.Context) context.Context { return slowParent{ctx} },
+		}
 		w := replica(t, server, s, alwaysFails)
 		w.set(pods, "parked")
 		w.expectRuns(1)
+
 		if s := w.end(); len(s.ParkedKeys) != 1 || len(w.engine.Failures()) != 1 {
 			t.Errorf("the summary is %+v, and the state has %v; want the key in both", s, w.engine.Failures())
 		}

@@ -36,19 +36,26 @@ type scoping struct {
 }
 
 // beginScoping starts with all tenants in the scope.
-func beginScoping(t *testing.T, s settings, work func(context.Context, *hook.Request) (hook.Result, error)) scoping {
+func beginScoping(
+	t *testing.T,
+	s settings,
+	work func(context.Context, *hook.Request) (hook.Result, error),
+) scoping {
 	s.Relations = []Relation{Namespace}
 	f := scoping{scope: scope.NewNamespaceSet("of the test")}
 	f.server = harktest.StartWith(t, harktest.Options{InMemory: true})
 	f.world = begin(t, s, work)
 	f.scope.Set(tenants)
+
 	client := rig.Connect(f.t, f.server.Config())
 	secrets := listwatch.New(client, kind("", "Secret", "secrets"), listwatch.Options{})
 	related := informer.New(secrets, informer.Options{Scope: scope.Scope{Namespaces: f.scope}})
 	f.do(f.engine.AddRelated(Namespace, secrets, related))
+
 	configMaps := listwatch.New(client, kind("", "ConfigMap", "configmaps"), listwatch.Options{})
 	primary := informer.New(configMaps, informer.Options{Scope: scope.Scope{Namespaces: f.scope}})
 	f.do(f.engine.AddPrimary(configMaps, primary))
+
 	go related.Run(t.Context())
 	go primary.Run(t.Context())
 	f.synced()
@@ -58,13 +65,17 @@ func beginScoping(t *testing.T, s settings, work func(context.Context, *hook.Req
 
 // forbid refuses a kind in a namespace, and ends the open watches.
 func (f scoping) forbid(resource, namespace string) (lift func()) {
-	lift = f.server.Inject(harktest.Fault{Resource: resource, Namespace: namespace, Code: http.StatusForbidden})
+	lift = f.server.Inject(harktest.Fault{
+		Resource: resource, Namespace: namespace, Code: http.StatusForbidden,
+	})
 	f.server.CloseWatches()
 	return lift
 }
 
-// Namespaces enter, leave and are forbidden while their objects change, and the program is slow and fails. No run may
-// take an existing object for gone. In the end each object has had a good run with its state and the related one.
+// Namespaces enter and leave the scope, or are forbidden, while their objects
+// change. The program is slow and sometimes fails. No run may treat an existing
+// object as gone. In the end, each object must have had a successful run with
+// its last state and all Secrets of its namespace.
 func TestEngine_agreesWithAModelOfItsScope(t *testing.T) {
 	for seed := range randtest.Scaled[uint64](20) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -75,10 +86,16 @@ func TestEngine_agreesWithAModelOfItsScope(t *testing.T) {
 
 func modelOfScope(t *testing.T, seed uint64) {
 	s := settings{Workers: 2, Backoff: workqueue.Backoff{Max: time.Second}}
-	s.On = map[watch.EventType]bool{watch.EventAdded: true, watch.EventModified: true, watch.EventDeleted: true, hook.Unselected: true}
+	s.On = map[watch.EventType]bool{
+		watch.EventAdded:    true,
+		watch.EventModified: true,
+		watch.EventDeleted:  true,
+		hook.Unselected:     true,
+	}
 	if seed%2 == 1 {
 		s.Finalizer = "example.com/f"
 	}
+
 	var (
 		mu      sync.Mutex // guards the variables below
 		luck    = rand.New(rand.NewPCG(seed, 4))
@@ -87,17 +104,20 @@ func modelOfScope(t *testing.T, seed uint64) {
 	)
 	f := beginScoping(t, s, func(_ context.Context, r *hook.Request) (hook.Result, error) {
 		time.Sleep(300 * time.Millisecond)
+
 		mu.Lock()
 		defer mu.Unlock()
 		if r.Object == nil && !deleted[string(metadataOf(r.Last).GetUID())] {
 			t.Errorf("%s: %s, but the object exists", r.Key, r.Type)
 		}
+
 		if luck.IntN(4) == 0 {
 			return hook.Result{}, errWrong
 		}
 		if r.Object != nil {
 			object := metadataOf(r.Object)
-			good[string(object.GetUID())] = fmt.Sprint(object.GetLabels()["step"], " ", len(r.Related["namespace"]))
+			good[string(object.GetUID())] = fmt.Sprint(object.GetLabels()["step"], " ",
+				len(r.Related["namespace"]))
 		}
 		return hook.Result{}, nil
 	})
@@ -105,20 +125,27 @@ func modelOfScope(t *testing.T, seed uint64) {
 	ctx := t.Context()
 	random := rand.New(rand.NewPCG(seed, 5))
 	secrets := map[string]int{}
-	unreported := map[watch.Key]int{} // deletions
+	// The deletions of each key, less those that the engine reports as given up.
+	unreported := map[watch.Key]int{}
 	lift := func() {}
 	for step := range 80 {
 		namespace := tenants[random.IntN(len(tenants))]
-		m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: fmt.Sprint("k", random.IntN(2))}}
+		m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+			Namespace: namespace, Name: fmt.Sprint("k", random.IntN(2)),
+		}}
 		switch action := random.IntN(10); {
 		case action < 2:
-			f.scope.Set(slices.DeleteFunc(slices.Clone(tenants), func(string) bool { return random.IntN(3) == 0 }))
+			f.scope.Set(slices.DeleteFunc(slices.Clone(tenants), func(string) bool {
+				return random.IntN(3) == 0
+			}))
 		case action == 2:
 			lift()
 			lift = f.forbid([]string{"configmaps", "secrets"}[random.IntN(2)], namespace)
 			time.Sleep(5 * time.Second)
 		case action == 3:
-			f.do(f.server.Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: fmt.Sprint("s", step)}}))
+			f.do(f.server.Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+				Namespace: namespace, Name: fmt.Sprint("s", step),
+			}}))
 			secrets[namespace]++
 		case apierrors.IsNotFound(f.server.Get(ctx, m)):
 			f.do(f.server.Create(ctx, m))
@@ -129,10 +156,14 @@ func modelOfScope(t *testing.T, seed uint64) {
 			unreported[watch.Key{Namespace: namespace, Name: m.Name}]++
 			f.do(ignoreNotFound(f.server.Delete(ctx, m)))
 		default:
-			f.do(ignoreNotFound(f.server.Change(ctx, m, func() { m.Labels = map[string]string{"step": strconv.Itoa(step)} })))
+			f.do(ignoreNotFound(f.server.Change(ctx, m, func() {
+				m.Labels = map[string]string{"step": strconv.Itoa(step)}
+			})))
 		}
 		time.Sleep(time.Duration(random.IntN(3)) * 200 * time.Millisecond)
 	}
+
+	// With all namespaces allowed and in the scope, the engine can catch up.
 	lift()
 	f.scope.Set(tenants)
 	time.Sleep(5 * time.Minute)
@@ -141,6 +172,7 @@ func modelOfScope(t *testing.T, seed uint64) {
 	if summary.NotRun+len(summary.FailingKeys) > 0 {
 		t.Errorf("work is left: %+v", summary)
 	}
+
 	f.end()
 	for _, k := range f.left {
 		unreported[k.Key]--
@@ -148,6 +180,7 @@ func modelOfScope(t *testing.T, seed uint64) {
 			t.Errorf("%s: more deletions were given up than made", k)
 		}
 	}
+
 	for _, namespace := range tenants {
 		for _, name := range []string{"k0", "k1"} {
 			m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
@@ -156,7 +189,8 @@ func modelOfScope(t *testing.T, seed uint64) {
 			}
 			want := fmt.Sprint(m.Labels["step"], " ", secrets[namespace])
 			if got := good[string(m.UID)]; got != want || m.DeletionTimestamp != nil {
-				t.Errorf("%s/%s: the last good run saw %q; want %q; deleted at %v", namespace, name, got, want, m.DeletionTimestamp)
+				t.Errorf("%s/%s: the last good run saw %q; want %q; deleted at %v",
+					namespace, name, got, want, m.DeletionTimestamp)
 			}
 		}
 	}
@@ -185,6 +219,7 @@ func TestScope_runsADeletionWhenItsNamespaceIsListedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := beginScoping(t, settings{}, nil)
 		lift := f.deleteBehindClosedGate()
+
 		lift()
 		time.Sleep(time.Minute)
 		if got := f.expectRuns(2)[1].Type; got != watch.EventDeleted {
@@ -197,25 +232,33 @@ func TestScope_namesADeletionThatLeavesWithItsNamespace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := beginScoping(t, settings{}, nil)
 		f.deleteBehindClosedGate()
+
 		f.scope.Set(nil)
 		time.Sleep(time.Minute)
+
 		summary := f.end()
 		if len(f.left) != 1 || len(summary.ParkedKeys) != 1 || f.engine.mailboxes.Len() != 0 {
-			t.Errorf("left %v, %d mailboxes, %+v; want one key that is given up", f.left, f.engine.mailboxes.Len(), summary)
+			t.Errorf("left %v, %d mailboxes, %+v; want one key that is given up",
+				f.left, f.engine.mailboxes.Len(), summary)
 		}
 	})
 }
 
 func TestScope_countsAFailureUntilItsObjectReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := beginScoping(t, settings{MaxTries: 1}, func(context.Context, *hook.Request) (hook.Result, error) { return hook.Result{}, errWrong })
+		f := beginScoping(t, settings{MaxTries: 1},
+			func(context.Context, *hook.Request) (hook.Result, error) {
+				return hook.Result{}, errWrong
+			})
 		f.do(f.server.Create(t.Context(), selectedMap("a")))
 		time.Sleep(time.Minute)
+
 		f.scope.Set(nil)
 		time.Sleep(time.Minute)
 		if summary := f.engine.Summary(); len(summary.ParkedKeys) != 1 {
 			t.Errorf("outside of the scope: %+v; want one parked key", summary)
 		}
+
 		f.does(nil)
 		f.scope.Set(tenants)
 		time.Sleep(time.Minute)
@@ -230,11 +273,13 @@ func TestScope_runsForARelatedChangeWhileItsKindWasForbidden(t *testing.T) {
 		f := beginScoping(t, settings{}, nil)
 		f.do(f.server.Create(t.Context(), selectedMap("a")))
 		time.Sleep(time.Minute)
+
 		lift := f.forbid("secrets", "default")
 		time.Sleep(time.Minute)
 		f.do(f.server.Create(t.Context(), &corev1.Secret{ObjectMeta: selectedMap("s").ObjectMeta}))
 		lift()
 		time.Sleep(time.Minute)
+
 		if got := f.expectRuns(2)[1].Related["namespace"]; len(got) != 1 {
 			t.Errorf("related objects %v; want the Secret", got)
 		}

@@ -24,7 +24,12 @@ func alwaysFails(context.Context, *hook.Request) (hook.Result, error) { return h
 
 func TestState_keepsParkedKeysAndFailuresOverARestart(t *testing.T) {
 	var kept *State
-	options := settings{MaxTries: 5, Backoff: workqueue.Backoff{Base: time.Hour, Max: 100 * time.Hour}, Save: func(s *State) error { kept = s; return nil }}
+	options := settings{
+		MaxTries: 5,
+		Backoff:  workqueue.Backoff{Base: time.Hour, Max: 100 * time.Hour},
+		Save:     func(s *State) error { kept = s; return nil },
+	}
+
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, options, func(_ context.Context, r *hook.Request) (hook.Result, error) {
 			if r.Key.Name != "fails" {
@@ -32,12 +37,14 @@ func TestState_keepsParkedKeysAndFailuresOverARestart(t *testing.T) {
 			}
 			return hook.Result{}, errWrong
 		})
+
 		for _, name := range []string{"fails", "parked", "changes", "goes"} {
 			w.set(pods, name)
 		}
 		synctest.Wait()
 		w.set(pods, "fails")
 		w.expectRuns(5)
+
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
 		if kept == nil || len(kept.Keys) != 4 {
@@ -45,6 +52,9 @@ func TestState_keepsParkedKeysAndFailuresOverARestart(t *testing.T) {
 		}
 		w.end()
 	})
+
+	// After the restart, "fails" goes on with its third try and "parked" stays
+	// parked. "goes" was deleted in the meantime.
 	options.State = kept
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, options, alwaysFails)
@@ -56,6 +66,7 @@ func TestState_keepsParkedKeysAndFailuresOverARestart(t *testing.T) {
 		w.deliver(pods, "fails", watch.CauseInitial)
 		w.synced()
 		synctest.Wait()
+
 		var requests []string
 		for _, r := range w.requests() {
 			requests = append(requests, describe(r))
@@ -71,6 +82,7 @@ func TestState_keepsParkedKeysAndFailuresOverARestart(t *testing.T) {
 		}
 		w.end()
 	})
+
 	for _, k := range kept.Keys {
 		if k.Name == "goes" {
 			t.Error("the state of a deleted object is kept")
@@ -84,10 +96,21 @@ func TestState_keepsParkedKeysAndFailuresOverARestart(t *testing.T) {
 func TestState_keepsKeysThatNeedAChangeOverARestart(t *testing.T) {
 	parked := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	kept := &State{Keys: []SavedKey{
-		{Resource: "pods", Namespace: "default", Name: "fails", ResourceVersion: "7", Tries: 2, Failures: 2, Error: "no"},
-		{Resource: "pods", Namespace: "default", Name: "parked", ResourceVersion: "2", Tries: 1, Failures: 1, Error: "no", Parked: parked},
+		{
+			Resource: "pods", Namespace: "default", Name: "fails", ResourceVersion: "7",
+			Tries: 2, Failures: 2, Error: "no",
+		},
+		{
+			Resource: "pods", Namespace: "default", Name: "parked", ResourceVersion: "2",
+			Tries: 1, Failures: 1, Error: "no", Parked: parked,
+		},
 	}}
-	options := settings{On: map[watch.EventType]bool{watch.EventModified: true}, State: kept, Save: func(s *State) error { kept = s; return nil }}
+	options := settings{
+		On:    map[watch.EventType]bool{watch.EventModified: true},
+		State: kept,
+		Save:  func(s *State) error { kept = s; return nil },
+	}
+
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, options, nil)
 		w.deliver(pods, "fails", watch.CauseInitial)
@@ -99,6 +122,7 @@ func TestState_keepsKeysThatNeedAChangeOverARestart(t *testing.T) {
 			t.Errorf("summary %+v; want one that is still parked", s)
 		}
 	})
+
 	if len(kept.Keys) != 1 || kept.Keys[0].Name != "parked" {
 		t.Errorf("kept %+v; want only the parked key", kept.Keys)
 	}
@@ -107,11 +131,15 @@ func TestState_keepsKeysThatNeedAChangeOverARestart(t *testing.T) {
 func TestRetryParked_runsObjectsThatHaveNotChanged(t *testing.T) {
 	var kept *State
 	options := settings{
-		On:    map[watch.EventType]bool{watch.EventModified: true}, // an existing object causes no run
-		State: &State{Keys: []SavedKey{{Resource: "pods", Namespace: "default", Name: "a", ResourceVersion: "1", Tries: 5, Failures: 5, Parked: time.Unix(1, 0)}}},
-		Save:  func(s *State) error { kept = s; return nil },
+		On: map[watch.EventType]bool{watch.EventModified: true}, // an existing object causes no run
+		State: &State{Keys: []SavedKey{{
+			Resource: "pods", Namespace: "default", Name: "a", ResourceVersion: "1",
+			Tries: 5, Failures: 5, Parked: time.Unix(1, 0),
+		}}},
+		Save: func(s *State) error { kept = s; return nil },
 	}
 	options.State.RetryParked()
+
 	synctest.Test(t, func(t *testing.T) {
 		w := begin(t, options, nil)
 		w.deliver(pods, "a", watch.CauseInitial)
@@ -121,6 +149,7 @@ func TestRetryParked_runsObjectsThatHaveNotChanged(t *testing.T) {
 			t.Errorf("summary %+v; want 1 done", s)
 		}
 	})
+
 	if len(kept.Keys) != 0 {
 		t.Errorf("kept %+v; want nothing", kept.Keys)
 	}
@@ -132,10 +161,12 @@ func TestLockState_refusesASecondProcess(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_, err = LockState(path)
 	if used, ok := errors.AsType[*InUseError](err); !ok || used.Process != strconv.Itoa(os.Getpid()) {
 		t.Errorf("second lock: %v; want that this process uses it", err)
 	}
+
 	unlock()
 	unlock, err = LockState(path)
 	if err != nil {
@@ -149,11 +180,16 @@ func TestSave_isReportedAndRetriedAfterAFailure(t *testing.T) {
 		saves, complaints := 0, 0
 		full := errors.New("no space left")
 		w := begin(t, settings{
-			Save: func(*State) error { saves++; return full }, OnSaveError: func(error) { complaints++ },
+			Save:        func(*State) error { saves++; return full },
+			OnSaveError: func(error) { complaints++ },
 		}, alwaysFails)
+
 		w.set(pods, "a")
 		time.Sleep(10 * time.Second)
 		w.end()
+
+		// The error of the last save is returned by Run, and not passed to
+		// OnSaveError.
 		if w.err == nil || complaints < 5 || saves != complaints+1 {
 			t.Errorf("error %v, %d saves, %d complaints", w.err, saves, complaints)
 		}
@@ -165,15 +201,23 @@ func TestReadState_readsWhatWriteStateWrote(t *testing.T) {
 	if s, err := ReadState(path); err != nil || len(s.Keys) != 0 {
 		t.Errorf("no file: %+v, %v; want an empty state", s, err)
 	}
-	want := &State{Scope: &Scope{Cluster: "https://127.0.0.1:1", Types: "pods,nodes", Selector: "a=b"}, Keys: []SavedKey{
-		{Resource: "pods", Namespace: "default", Name: "a", ResourceVersion: "7", Tries: 3, Failures: 2, Error: "no\n\"x\"", Parked: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)},
-		{Resource: "nodes", Name: "b", Tries: 1},
-	}}
+
+	want := &State{
+		Scope: &Scope{Cluster: "https://127.0.0.1:1", Types: "pods,nodes", Selector: "a=b"},
+		Keys: []SavedKey{
+			{
+				Resource: "pods", Namespace: "default", Name: "a", ResourceVersion: "7",
+				Tries: 3, Failures: 2, Error: "no\n\"x\"", Parked: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC),
+			},
+			{Resource: "nodes", Name: "b", Tries: 1},
+		},
+	}
 	for range 2 { // the second time over the first file
 		if err := WriteState(path, want); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	got, err := ReadState(path)
 	if d := cmp.Diff(want, got); d != "" || err != nil {
 		t.Errorf("%v (-want +got):\n%s", err, d)
@@ -189,11 +233,13 @@ func TestWriteState_keepsALinkToTheFile(t *testing.T) {
 	if err := os.Symlink("state", link); err != nil {
 		t.Skip(err)
 	}
+
 	for range 2 { // the file does not exist at first
 		if err := WriteState(link, &State{}); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	if to, err := os.Readlink(link); err != nil || to != "state" {
 		t.Errorf("the link leads to %q, %v; want it as it was", to, err)
 	}
@@ -209,7 +255,13 @@ func TestReadState_rejectsADevice(t *testing.T) {
 }
 
 func TestParseState_rejectsInvalidFiles(t *testing.T) {
-	for _, content := range []string{"{]", `{"schema":"other"}`, `{"keys":[]}`, `{"schema":"` + stateSchema + `","keys":[{}]}`, "a diary"} {
+	for _, content := range []string{
+		"{]",
+		`{"schema":"other"}`,
+		`{"keys":[]}`,
+		`{"schema":"` + stateSchema + `","keys":[{}]}`,
+		"a diary",
+	} {
 		if _, err := parseState([]byte(content)); !errors.Is(err, ErrNoState) {
 			t.Errorf("%s: %v; want ErrNoState", content, err)
 		}
@@ -217,7 +269,8 @@ func TestParseState_rejectsInvalidFiles(t *testing.T) {
 }
 
 func FuzzAStateFileNeverPanics(f *testing.F) {
-	f.Add([]byte(`{"schema":"` + stateSchema + `","keys":[{"resource":"pods","name":"a","tries":1,"parked":"2026-01-02T03:04:05Z"}]}`))
+	f.Add([]byte(`{"schema":"` + stateSchema +
+		`","keys":[{"resource":"pods","name":"a","tries":1,"parked":"2026-01-02T03:04:05Z"}]}`))
 	f.Fuzz(func(t *testing.T, content []byte) {
 		s, err := parseState(content)
 		if (err == nil) != (s != nil) {
@@ -226,6 +279,7 @@ func FuzzAStateFileNeverPanics(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		path := filepath.Join(t.TempDir(), "state")
 		if err := WriteState(path, s); err != nil {
 			t.Skip(err) // JSON cannot encode such a time
@@ -250,6 +304,7 @@ func TestState_doesNotPassAFailedDeletionToANewObject(t *testing.T) {
 		w.set(pods, "a")
 		w.set(pods, "b")
 		w.expectRuns(1)
+
 		if kept := w.engine.Failures(); len(kept) != 0 {
 			t.Errorf("kept %+v", kept)
 		}
@@ -261,8 +316,12 @@ func TestState_doesNotPassAFailedDeletionToANewObject(t *testing.T) {
 
 func TestState_wakesAParkedObjectThatWasUpdatedMeanwhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begin(t, settings{On: map[watch.EventType]bool{watch.EventModified: true}, State: &State{Keys: []SavedKey{
-			{Resource: "pods", Namespace: "default", Name: "a", ResourceVersion: "0", Parked: time.Unix(1, 0)}}}}, nil)
+		w := begin(t, settings{
+			On: map[watch.EventType]bool{watch.EventModified: true},
+			State: &State{Keys: []SavedKey{
+				{Resource: "pods", Namespace: "default", Name: "a", ResourceVersion: "0", Parked: time.Unix(1, 0)},
+			}},
+		}, nil)
 		w.deliver(pods, "a", watch.CauseInitial)
 		w.expectRuns(1)
 	})

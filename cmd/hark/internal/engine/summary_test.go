@@ -38,6 +38,7 @@ func TestSummary_countsAFailingObjectOnlyIfItMayStillExist(t *testing.T) {
 		return hook.Result{}, errWrong
 	}
 	remove := func(f selecting) { f.do(f.server.Delete(f.t.Context(), selectedMap("a"))) }
+
 	for name, c := range map[string]struct {
 		leave            func(selecting)
 		undone, problems int
@@ -59,13 +60,15 @@ func TestSummary_countsAFailingObjectOnlyIfItMayStillExist(t *testing.T) {
 			remove(f)
 		}},
 	} {
-		for _, after := range []time.Duration{time.Second, time.Minute} { // during the run, and during the pause
+		// The object leaves either during its run, or during the backoff after it.
+		for _, after := range []time.Duration{time.Second, time.Minute} {
 			t.Run(fmt.Sprint(name, " after ", after), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					s := settings{Once: true, MaxTries: 2}
 					s.Backoff.Base = time.Hour
 					s.Backoff.Max = time.Hour
 					f := beginSelecting(t, s, failsSlowly, selectedMap("a"))
+
 					time.Sleep(after)
 					c.leave(f)
 					expectCounts(t, f.finished(), 0, c.undone)
@@ -90,8 +93,16 @@ func TestSummary_countsAnUnselectedObjectByItsCleanup(t *testing.T) {
 		"the run fails":      {fails: []watch.EventType{watch.EventAdded}, done: 1},
 		"the clean-up fails": {fails: []watch.EventType{watch.EventDeleted}, doneBefore: 1, undone: 1},
 		"unselect succeeds":  {settings: settings{On: onUnselect}, doneBefore: 1, done: 1},
-		"unselect fails":     {settings: settings{On: onUnselect}, fails: []watch.EventType{hook.Unselected}, done: 1},
-		"unselect is parked": {settings: settings{On: onUnselect, MaxTries: 1}, fails: []watch.EventType{hook.Unselected}, done: 1},
+		"unselect fails": {
+			settings: settings{On: onUnselect},
+			fails:    []watch.EventType{hook.Unselected},
+			done:     1,
+		},
+		"unselect is parked": {
+			settings: settings{On: onUnselect, MaxTries: 1},
+			fails:    []watch.EventType{hook.Unselected},
+			done:     1,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -99,6 +110,7 @@ func TestSummary_countsAnUnselectedObjectByItsCleanup(t *testing.T) {
 				f.change("a", unselect)
 				synctest.Wait()
 				expectCounts(t, f.engine.Summary(), c.doneBefore, 1-c.doneBefore)
+
 				f.do(f.server.Delete(t.Context(), selectedMap("a")))
 				time.Sleep(time.Minute)
 				expectCounts(t, f.end(), c.done, c.undone)
@@ -111,6 +123,7 @@ func TestSummary_countsAnUnselectedObjectWhoseCleanupCannotBeginOnce(t *testing.
 	synctest.Test(t, func(t *testing.T) {
 		f := beginFinalized(t, settings{}, nil, "a")
 		f.change("a", unselect)
+
 		f.server.Inject(harktest.Fault{Verb: "list", Code: 500})
 		f.do(f.server.Delete(t.Context(), selectedMap("a")))
 		time.Sleep(time.Minute)
@@ -133,6 +146,9 @@ func TestSummary_keepsTheResultOfAnObjectThatLosesItsFinalizerWhileUnselected(t 
 	synctest.Test(t, func(t *testing.T) {
 		f := beginFinalized(t, settings{}, nil, "a")
 		f.change("a", unselect)
+
+		// The first object is deleted without a cleanup. It must still count as
+		// done after the second object of its name has had one.
 		f.change("a", func(m *corev1.ConfigMap) { m.Finalizers = nil })
 		f.do(f.server.Delete(t.Context(), selectedMap("a")))
 		f.do(f.server.Create(t.Context(), selectedMap("a")))

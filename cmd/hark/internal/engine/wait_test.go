@@ -19,7 +19,8 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
-// oneTry would park a key for the first try that counts.
+// With oneTry, any try that counts as a failure parks its key, so that a test
+// notices it.
 var oneTry = settings{MaxTries: 1, Backoff: workqueue.Backoff{Base: time.Hour, Max: time.Hour}}
 
 func setData(m *corev1.ConfigMap) { m.Data = map[string]string{"at": time.Now().String()} }
@@ -30,7 +31,8 @@ func (f selecting) expectWaiting(want int) {
 	synctest.Wait()
 	status := f.engine.Status()
 	if status.Queue.Waiting != want || status.Counts.Failures != 0 || len(f.engine.Failures()) != 0 {
-		f.t.Errorf("queue %+v, %d failures, state %+v; want %d waiting keys", status.Queue, status.Counts.Failures, f.engine.Failures(), want)
+		f.t.Errorf("queue %+v, %d failures, state %+v; want %d waiting keys",
+			status.Queue, status.Counts.Failures, f.engine.Failures(), want)
 	}
 	if slices.ContainsFunc(f.outcomes(), func(r *controller.Reconcile) bool { return r.Err != nil }) {
 		f.t.Error("a failure is reported")
@@ -50,6 +52,7 @@ func TestBarrier_countsNoTryForARefusedRequest(t *testing.T) {
 		f := beginSelecting(t, oneTry, nil, selectedMap("a"), selectedMap("b"), selectedMap("c"))
 		f.expectRuns(3)
 		time.Sleep(time.Second)
+
 		lift := f.server.Inject(harktest.Fault{Verb: "list", Code: http.StatusForbidden})
 		for _, name := range []string{"a", "b", "c"} {
 			f.change(name, setData)
@@ -62,6 +65,7 @@ func TestBarrier_countsNoTryForARefusedRequest(t *testing.T) {
 		if !slices.Equal(f.problems, []string{controller.RequestsFail}) {
 			t.Errorf("problems %q; want one for all keys", f.problems)
 		}
+
 		lift()
 		time.Sleep(controller.OutageBackoff.Max)
 		if r := f.expectRuns(6)[5]; r.Causes[0].Diff == nil || r.Attempt != 1 {
@@ -77,10 +81,15 @@ func TestBarrier_honoursRetryAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := beginSelecting(t, oneTry, nil, selectedMap("a"))
 		f.expectRuns(1)
-		f.server.Inject(harktest.Fault{Verb: "list", Times: 1, Code: http.StatusTooManyRequests, RetryAfter: 7 * time.Second})
+
+		f.server.Inject(harktest.Fault{
+			Verb: "list", Times: 1, Code: http.StatusTooManyRequests, RetryAfter: 7 * time.Second,
+		})
 		f.change("a", setData)
+		// change has already waited for the first of the seven seconds.
 		time.Sleep(6*time.Second - 1)
 		f.expectRuns(1)
+
 		time.Sleep(time.Nanosecond)
 		f.expectRuns(2)
 		f.expectWaiting(0)
@@ -97,9 +106,11 @@ func TestBarrier_failsWithOnce(t *testing.T) {
 			f.server.Inject(harktest.Fault{Verb: "list", Code: http.StatusTooManyRequests})
 			return hook.Result{}, errWrong
 		})
+
 		f.do(f.server.Create(t.Context(), selectedMap("a")))
 		follow()
-		if s := f.finished(); len(s.ParkedKeys) != 1 || !strings.Contains(s.ParkedKeys[0].Error, "not started") {
+		if s := f.finished(); len(s.ParkedKeys) != 1 ||
+			!strings.Contains(s.ParkedKeys[0].Error, "not started") {
 			t.Errorf("summary %+v; want a parked key that says why the program has not started", s)
 		}
 	})
@@ -109,11 +120,15 @@ func TestRemoval_waitsForARefusedLookup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := beginSelecting(t, oneTry, nil, selectedMap("a"))
 		f.expectRuns(1)
+
 		lift := f.server.Inject(harktest.Fault{Verb: "list", Code: http.StatusTooManyRequests})
 		f.do(f.server.Delete(t.Context(), selectedMap("a")))
 		f.do(f.server.Create(t.Context(), selectedMap("a")))
+		// Waiting is no failure, so the deletion is kept even beyond
+		// newObjectPatience.
 		time.Sleep(2 * newObjectPatience)
 		f.expectWaiting(1)
+
 		lift()
 		time.Sleep(controller.OutageBackoff.Max)
 		if got := f.types(); got != "ADDED DELETED ADDED" {
@@ -125,6 +140,8 @@ func TestRemoval_waitsForARefusedLookup(t *testing.T) {
 func TestFinalizer_waitsForAnOverloadedServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := beginFinalized(t, oneTry, nil)
+
+		// One step makes the engine add its finalizer, and the other remove it.
 		steps := []func() error{
 			func() error { return f.server.Create(t.Context(), selectedMap("a")) },
 			func() error { return f.server.Delete(t.Context(), selectedMap("a")) },
@@ -137,6 +154,7 @@ func TestFinalizer_waitsForAnOverloadedServer(t *testing.T) {
 			lift()
 			time.Sleep(time.Minute)
 		}
+
 		if got := f.types(); got != "ADDED DELETED" || f.server.Get(t.Context(), selectedMap("a")) == nil {
 			t.Errorf("runs: %s; want one of each, and no object", got)
 		}
@@ -152,21 +170,25 @@ func TestRelated_givesNoListFromAStaleCache(t *testing.T) {
 		s.Relations = []Relation{Namespace}
 		f, follow := newRelating(t, s)
 		follow()
+
 		lift := f.forbid("secrets")
 		f.do(f.server.Create(t.Context(), &corev1.Secret{ObjectMeta: selectedMap("s").ObjectMeta}))
 		f.do(f.server.Create(t.Context(), selectedMap("a")))
 		time.Sleep(11 * time.Minute)
+
 		f.expectRuns(0)
 		f.expectWaiting(1)
 		if why := f.engine.Status().Waiting; !strings.Contains(why, "stale cache of secrets") {
 			t.Errorf("the status says %q", why)
 		}
-		if keys := (view{f.engine, "configmaps"}).Keys(); len(keys) != 1 || keys[0].State != telemetry.Waiting {
+		if keys := (view{f.engine, "configmaps"}).Keys(); len(keys) != 1 ||
+			keys[0].State != telemetry.Waiting {
 			t.Errorf("keys %+v", keys)
 		}
 		if s := f.engine.Summary(); s.NotRun != 1 || s.Runs != 0 {
 			t.Errorf("summary %+v; want one object that is not run", s)
 		}
+
 		lift()
 		for f.engine.Status().Waiting != "" {
 			time.Sleep(100 * time.Millisecond)
@@ -185,6 +207,7 @@ func TestRelated_goesOnWithAStaleCacheIfAllowed(t *testing.T) {
 		f.do(f.server.Create(t.Context(), selectedMap("a")))
 		follow()
 		f.expectRuns(1)
+
 		f.forbid("secrets")
 		f.change("a", setData)
 		if r := f.expectRuns(2)[1]; len(r.Related["namespace"]) != 1 || f.engine.Status().Waiting != "" {
@@ -193,10 +216,12 @@ func TestRelated_goesOnWithAStaleCacheIfAllowed(t *testing.T) {
 	})
 }
 
-// The right to list is enough for --once, however long it takes.
+// The permission to list is enough for --once, however long it takes.
 func TestRelated_isNotStaleIfOnlyListsAreAllowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, follow := newRelating(t, settings{Relations: []Relation{Namespace}, Once: true, MaxTries: 1, Workers: 1})
+		f, follow := newRelating(t, settings{
+			Relations: []Relation{Namespace}, Once: true, MaxTries: 1, Workers: 1,
+		})
 		f.server.Inject(harktest.Fault{Verb: "watch", Code: http.StatusForbidden})
 		f.does(func(context.Context, *hook.Request) (hook.Result, error) {
 			time.Sleep(13 * time.Second)
@@ -205,6 +230,7 @@ func TestRelated_isNotStaleIfOnlyListsAreAllowed(t *testing.T) {
 		for i := range 30 {
 			f.do(f.server.Create(t.Context(), selectedMap(fmt.Sprint("k", i))))
 		}
+
 		follow()
 		if s := f.finished(); !s.Clean() {
 			t.Errorf("summary %+v", s)
@@ -218,11 +244,13 @@ func TestFinalizer_keepsTheCleanupOfAVanishedObjectThatWaits(t *testing.T) {
 		f.do(f.server.Create(t.Context(), selectedMap("a")))
 		follow()
 		time.Sleep(time.Second)
+
 		lift := f.forbid("secrets")
 		f.change("a", func(m *corev1.ConfigMap) { m.Labels["other"] = "" })
 		f.do(f.server.Drop(selectedMap("a")))
 		f.do(f.server.Create(t.Context(), selectedMap("a")))
 		time.Sleep(10 * time.Minute)
+
 		lift()
 		time.Sleep(2 * time.Minute)
 		if got := f.types(); got != "ADDED DELETED ADDED" || len(f.left) != 0 {
@@ -237,25 +265,40 @@ func TestRelated_fanOutDoesNotDelayANewObject(t *testing.T) {
 		fields["managedFields"] = fields["managedFields"].([]any)[1:] // the only writer
 		synctest.Test(t, func(t *testing.T) {
 			const readers = 100
-			w := begin(t, settings{Workers: 1, Named: true}, func(context.Context, *hook.Request) (hook.Result, error) {
-				time.Sleep(10 * time.Millisecond)
-				return hook.Result{}, nil
-			})
+			w := begin(t, settings{Workers: 1, Named: true},
+				func(context.Context, *hook.Request) (hook.Result, error) {
+					time.Sleep(10 * time.Millisecond)
+					return hook.Result{}, nil
+				})
+
 			var keys []controller.Key
 			for i := range readers {
 				w.set(pods, fmt.Sprint("k", i), fields)
 				keys = append(keys, controller.Key{Resource: "pods", Key: keyOf(fmt.Sprint("k", i))})
 			}
 			time.Sleep(time.Minute)
-			shared := telemetry.Cause{Reason: telemetry.ReasonWatch, Received: time.Now(), Kind: &widgets, Key: keyOf("shared"), Type: "ADDED", New: w.states[keys[0]]}
+
+			// One change of a related object queues all keys.
+			shared := telemetry.Cause{
+				Reason:   telemetry.ReasonWatch,
+				Received: time.Now(),
+				Kind:     &widgets,
+				Key:      keyOf("shared"),
+				Type:     "ADDED",
+				New:      w.states[keys[0]],
+			}
 			if got := w.engine.manager.learnAuthor(&shared); (got == Own) != (author == Own) {
 				t.Fatalf("the author is %d; want %d", got, author)
 			}
 			w.engine.postRelated(keys, shared)
+
+			// The new object arrives during the second of their runs.
 			time.Sleep(15 * time.Millisecond)
 			w.set(pods, "new")
 			time.Sleep(time.Minute)
-			place := slices.IndexFunc(w.expectRuns(2*readers+1), func(r *hook.Request) bool { return r.Key.Name == "new" })
+			place := slices.IndexFunc(w.expectRuns(2*readers+1), func(r *hook.Request) bool {
+				return r.Key.Name == "new"
+			})
 			if place-readers > 4 {
 				t.Errorf("author %d: the new object runs behind %d others", author, place-readers)
 			}

@@ -48,7 +48,8 @@ func kind(group, name, resource string) kube.Kind {
 	}
 }
 
-// world is the feed and the program of an engine, for a test.
+// world surrounds an engine in a test. It delivers events in place of the
+// informers, acts as the program, and records what the engine reports.
 type world struct {
 	t      *testing.T
 	engine *Engine
@@ -98,16 +99,40 @@ type settings struct {
 
 func (s settings) options() Options {
 	if s.On == nil {
-		s.On = map[watch.EventType]bool{watch.EventAdded: true, watch.EventModified: true, watch.EventDeleted: true}
+		s.On = map[watch.EventType]bool{
+			watch.EventAdded:    true,
+			watch.EventModified: true,
+			watch.EventDeleted:  true,
+		}
 	}
+
 	o := Options{
 		Options: controller.Options{
-			Workers: s.Workers, MaxTries: s.MaxTries, Timeout: s.Timeout, DrainTimeout: s.Grace, Replicas: s.Replicas,
-			StuckGrace: s.StuckGrace, Queue: controller.QueueOptions(), FieldManager: "hark-run", OnProblem: func(string, error) {},
+			Workers:      s.Workers,
+			MaxTries:     s.MaxTries,
+			Timeout:      s.Timeout,
+			DrainTimeout: s.Grace,
+			Replicas:     s.Replicas,
+			StuckGrace:   s.StuckGrace,
+			Queue:        controller.QueueOptions(),
+			FieldManager: "hark-run",
+			OnProblem:    func(string, error) {},
 		},
-		Once: s.Once, LaneLabel: s.LaneLabel, Relations: s.Relations, Resync: s.Resync, ManagerNamed: s.Named, EdgeTriggered: !s.On[watch.EventAdded],
-		Finalizer: s.Finalizer, FormerFinalizers: s.FormerFinalizers, On: s.On, When: s.When, State: s.State, Save: s.Save, OnSaveError: s.OnSaveError,
+		Once:             s.Once,
+		LaneLabel:        s.LaneLabel,
+		Relations:        s.Relations,
+		Resync:           s.Resync,
+		ManagerNamed:     s.Named,
+		EdgeTriggered:    !s.On[watch.EventAdded],
+		Finalizer:        s.Finalizer,
+		FormerFinalizers: s.FormerFinalizers,
+		On:               s.On,
+		When:             s.When,
+		State:            s.State,
+		Save:             s.Save,
+		OnSaveError:      s.OnSaveError,
 	}
+
 	o.Lane = s.Lane
 	o.Queue.Backoff = s.Backoff
 	o.Queue.RetryLimit = s.RetryLimit
@@ -117,6 +142,7 @@ func (s settings) options() Options {
 	return o
 }
 
+// synced tells the engine that all sources have been added and listed.
 func (w *world) synced() { _ = w.engine.Sync(w.t.Context()) }
 
 func (w *world) tell(k kube.Kind, event informer.Event) {
@@ -124,7 +150,8 @@ func (w *world) tell(k kube.Kind, event informer.Event) {
 	w.engine.deliver(&k, nil, event)
 }
 
-// waitForEnd is the feed.
+// waitForEnd is the feed function for Engine.Run. It only blocks, because the
+// test delivers the events itself.
 func (w *world) waitForEnd(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -148,13 +175,25 @@ func (p program) Run(ctx context.Context, r *hook.Request) (hook.Result, error) 
 	return work(ctx, r)
 }
 
-// begin starts an engine in a synctest bubble.
+// begin starts an engine, and must be called in a synctest bubble. work is the
+// program; if it is nil, every run succeeds.
 func begin(t *testing.T, s settings, work func(context.Context, *hook.Request) (hook.Result, error)) *world {
 	t.Helper()
-	w := &world{t: t, work: work, states: map[controller.Key]*wire.Object{}, ended: make(chan struct{}), feed: make(chan error, 1)}
+	w := &world{
+		t:      t,
+		work:   work,
+		states: map[controller.Key]*wire.Object{},
+		ended:  make(chan struct{}),
+		feed:   make(chan error, 1),
+	}
+
 	o := s.options()
 	o.Program = program{w}
-	o.AfterEnd = func(r *controller.Reconcile) { w.mu.Lock(); defer w.mu.Unlock(); w.ends = append(w.ends, r) }
+	o.AfterEnd = func(r *controller.Reconcile) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.ends = append(w.ends, r)
+	}
 	o.OnStuck = func(r workqueue.Running[controller.Key]) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -170,10 +209,23 @@ func begin(t *testing.T, s settings, work func(context.Context, *hook.Request) (
 		defer w.mu.Unlock()
 		w.loops = append(w.loops, k)
 	}
-	o.OnWhenError = func(_ controller.Key, err error) { w.mu.Lock(); defer w.mu.Unlock(); w.when = append(w.when, err) }
-	o.OnLeft = func(keys []controller.Key) { w.mu.Lock(); defer w.mu.Unlock(); w.left = append(w.left, keys...) }
+	o.OnWhenError = func(_ controller.Key, err error) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.when = append(w.when, err)
+	}
+	o.OnLeft = func(keys []controller.Key) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.left = append(w.left, keys...)
+	}
 	o.OnFinalizersLeft = func([]controller.Key) {}
-	o.OnProblem = func(what string, _ error) { w.mu.Lock(); defer w.mu.Unlock(); w.problems = append(w.problems, what) }
+	o.OnProblem = func(what string, _ error) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.problems = append(w.problems, what)
+	}
+
 	w.engine = New(o)
 	ctx, cancel := context.WithCancelCause(t.Context())
 	w.cancel = cancel
@@ -190,6 +242,7 @@ func begin(t *testing.T, s settings, work func(context.Context, *hook.Request) (
 		}
 		w.result, w.err = w.engine.Run(running, w.waitForEnd)
 	}()
+
 	synctest.Wait()
 	t.Cleanup(func() { w.end() })
 	return w
@@ -208,21 +261,31 @@ func (w *world) finished() Summary {
 	return w.result
 }
 
-// set changes an object and delivers the event. The object has the given fields.
+// set creates or changes an object, and delivers the watch event. Each call
+// takes the next resourceVersion, counted from 1 across all objects. That
+// number is also the object's spec, unless fields sets another.
 func (w *world) set(k kube.Kind, name string, fields ...map[string]any) {
 	w.deliver(k, name, watch.CauseWatch, fields...)
 }
 
+// deliver is like set, with a given cause.
 func (w *world) deliver(k kube.Kind, name string, cause watch.Cause, fields ...map[string]any) {
 	w.t.Helper()
 	w.delivering.Lock()
 	defer w.delivering.Unlock()
+
 	w.version++
 	uid := name + strconv.Itoa(w.version)
 	if old := w.states[controller.Key{Resource: k.String(), Key: keyOf(name)}]; old != nil {
 		uid = old.UID()
 	}
-	metadata := map[string]any{"namespace": "default", "name": name, "resourceVersion": strconv.Itoa(w.version), "uid": uid}
+
+	metadata := map[string]any{
+		"namespace":       "default",
+		"name":            name,
+		"resourceVersion": strconv.Itoa(w.version),
+		"uid":             uid,
+	}
 	object := map[string]any{"metadata": metadata, "spec": w.version}
 	for _, some := range fields {
 		for field, value := range some {
@@ -233,6 +296,7 @@ func (w *world) deliver(k kube.Kind, name string, cause watch.Cause, fields ...m
 			}
 		}
 	}
+
 	raw, err := json.Marshal(object)
 	if err != nil {
 		w.t.Fatal(err)
@@ -241,9 +305,12 @@ func (w *world) deliver(k kube.Kind, name string, cause watch.Cause, fields ...m
 	if err != nil {
 		w.t.Fatal(err)
 	}
+
 	state := scanned
 	id := controller.Key{Resource: k.String(), Key: keyOf(name)}
-	event := informer.Event{Type: watch.EventModified, Key: id.Key, Old: w.states[id], New: state, Cause: cause}
+	event := informer.Event{
+		Type: watch.EventModified, Key: id.Key, Old: w.states[id], New: state, Cause: cause,
+	}
 	if event.Old == nil {
 		event.Type = watch.EventAdded
 	}
@@ -266,7 +333,9 @@ func (w *world) resync(k kube.Kind, name string) {
 	defer w.delivering.Unlock()
 	id := controller.Key{Resource: k.String(), Key: keyOf(name)}
 	state := w.states[id]
-	w.tell(k, informer.Event{Type: watch.EventModified, Key: id.Key, Old: state, New: state, Cause: watch.CauseResync})
+	w.tell(k, informer.Event{
+		Type: watch.EventModified, Key: id.Key, Old: state, New: state, Cause: watch.CauseResync,
+	})
 }
 
 // does replaces the program's function.
