@@ -46,7 +46,8 @@ func TestConnectionReporter_reportsALostConnectionOnce(t *testing.T) {
 	refused := failing(reflector.PhaseWaiting, watch.ErrorUnavailable, "refused")
 	got := messages(&connectionReporter{kind: pods}, text.English,
 		well, refused,
-		failing(reflector.PhaseWatching, watch.ErrorUnavailable, "refused"), refused, refused, // failed attempts
+		failing(reflector.PhaseWatching, watch.ErrorUnavailable, "refused"),
+		refused, refused, // failed attempts
 		well, well, refused, well)
 	want := []string{
 		"Pod: connection lost, reconnecting: refused",
@@ -77,8 +78,10 @@ func TestConnectionReporter_reportsAShortDisconnectionToo(t *testing.T) {
 func TestConnectionReporter_reportsANewReason(t *testing.T) {
 	got := messages(&connectionReporter{kind: pods, namespace: "shop"}, text.Chinese,
 		failing(reflector.PhaseWaiting, watch.ErrorUnavailable, "refused"),
-		failing(reflector.PhaseWaiting, watch.ErrorForbidden, `pods is forbidden: User "u" cannot list resource "pods"`),
-		failing(reflector.PhaseWaiting, watch.ErrorForbidden, `pods is forbidden: User "u" cannot list resource "pods"`),
+		failing(reflector.PhaseWaiting, watch.ErrorForbidden,
+			`pods is forbidden: User "u" cannot list resource "pods"`),
+		failing(reflector.PhaseWaiting, watch.ErrorForbidden,
+			`pods is forbidden: User "u" cannot list resource "pods"`),
 		well)
 	want := []string{
 		"Pod：连接断开，正在重连：refused",
@@ -94,7 +97,8 @@ func TestConnectionReporter_reportsANewReason(t *testing.T) {
 
 func TestConnectionReporter_omitsErrorsWithAWorkaround(t *testing.T) {
 	got := messages(&connectionReporter{kind: pods}, text.English,
-		failing(reflector.PhaseStreaming, watch.ErrorInvalid, "sendInitialEvents is forbidden"), // an old server without streaming lists
+		// This is the answer of an old server without streaming lists.
+		failing(reflector.PhaseStreaming, watch.ErrorInvalid, "sendInitialEvents is forbidden"),
 		failing(reflector.PhaseListing, watch.ErrorInvalid, "sendInitialEvents is forbidden"),
 		well,
 		reflector.Status{Phase: reflector.PhaseStopped})
@@ -110,11 +114,24 @@ func TestConnectionReporter_namesTheMissingVerbAndTheScope(t *testing.T) {
 		message string
 		want    string
 	}{
-		{connectionReporter{kind: pods, namespace: "shop"}, `cannot watch resource "pods"`, "try: kubectl auth can-i watch pods -n shop"},
-		{connectionReporter{kind: pods}, `cannot list resource "pods"`, "try: kubectl auth can-i list pods -A"},
-		{connectionReporter{kind: nodes, namespace: "shop"}, `cannot list resource "nodes"`, "try: kubectl auth can-i list nodes"},
+		{
+			connectionReporter{kind: pods, namespace: "shop"},
+			`cannot watch resource "pods"`,
+			"try: kubectl auth can-i watch pods -n shop",
+		},
+		{
+			connectionReporter{kind: pods},
+			`cannot list resource "pods"`,
+			"try: kubectl auth can-i list pods -A",
+		},
+		{
+			connectionReporter{kind: nodes, namespace: "shop"},
+			`cannot list resource "nodes"`,
+			"try: kubectl auth can-i list nodes",
+		},
 	} {
-		got := messages(&tc.link, text.English, failing(reflector.PhaseWaiting, watch.ErrorForbidden, tc.message))
+		got := messages(&tc.link, text.English,
+			failing(reflector.PhaseWaiting, watch.ErrorForbidden, tc.message))
 		if len(got) != 2 || got[1] != tc.want {
 			t.Errorf("said %q; want %q", got, tc.want)
 		}
@@ -124,12 +141,16 @@ func TestConnectionReporter_namesTheMissingVerbAndTheScope(t *testing.T) {
 func TestConnectionReporter_hasAMessageAndAHintForEveryErrorType(t *testing.T) {
 	for kind := watch.ErrorUnavailable; kind < watch.ErrorBadObject; kind++ {
 		for _, lang := range []text.Lang{text.English, text.Chinese} {
-			got := messages(&connectionReporter{kind: pods}, lang, failing(reflector.PhaseWaiting, kind, "the reason"))
-			if len(got) != 2 || !strings.Contains(got[0], "the reason") || !strings.Contains(got[0], "Pod") || strings.ContainsAny(got[0], "{}") {
+			got := messages(&connectionReporter{kind: pods}, lang,
+				failing(reflector.PhaseWaiting, kind, "the reason"))
+			if len(got) != 2 || !strings.Contains(got[0], "the reason") ||
+				!strings.Contains(got[0], "Pod") || strings.ContainsAny(got[0], "{}") {
 				t.Errorf("%s in %s: %q", kind, lang, got)
 			}
 		}
 	}
+
+	// A new error type must be added to the loop above.
 	if kind := watch.ErrorBadObject + 1; !strings.HasPrefix(kind.String(), "error kind") {
 		t.Errorf("%s is not in this test", kind)
 	}
@@ -145,13 +166,19 @@ func TestIsPermanent_holdsOnlyForAFirstRejection(t *testing.T) {
 		{failing(reflector.PhaseWaiting, watch.ErrorForbidden, ""), false},
 		{failing(reflector.PhaseWaiting, watch.ErrorUnavailable, ""), false},
 		{failing(reflector.PhaseStreaming, watch.ErrorInvalid, ""), false},
-		{reflector.Status{Phase: reflector.PhaseWaiting, Synced: true, Reason: &watch.Error{Type: watch.ErrorUnauthorized}}, false},
+		{reflector.Status{
+			Phase:  reflector.PhaseWaiting,
+			Synced: true,
+			Reason: &watch.Error{Type: watch.ErrorUnauthorized},
+		}, false},
 		{well, false},
 	} {
 		if got := isPermanent(tc.status, false); got != tc.want {
 			t.Errorf("final(%+v) = %v; want %v", tc.status, got, tc.want)
 		}
-		waits := tc.status.Reason == nil || tc.status.Phase == reflector.PhaseStreaming || tc.status.Reason.Type == watch.ErrorUnavailable
+
+		waits := tc.status.Reason == nil || tc.status.Phase == reflector.PhaseStreaming ||
+			tc.status.Reason.Type == watch.ErrorUnavailable
 		if got := isPermanent(tc.status, true); got == waits {
 			t.Errorf("final(%+v) without waiting = %v; want %v", tc.status, got, !waits)
 		}
@@ -160,7 +187,10 @@ func TestIsPermanent_holdsOnlyForAFirstRejection(t *testing.T) {
 
 func TestFieldSelector_addsTheName(t *testing.T) {
 	for _, tc := range [][3]string{
-		{"", "", ""}, {"a=b", "", "a=b"}, {"", "tmp", "metadata.name=tmp"}, {"a=b", "tmp", "metadata.name=tmp,a=b"},
+		{"", "", ""},
+		{"a=b", "", "a=b"},
+		{"", "tmp", "metadata.name=tmp"},
+		{"a=b", "tmp", "metadata.name=tmp,a=b"},
 	} {
 		if got := fieldSelector(tc[0], tc[1]); got != tc[2] {
 			t.Errorf("fieldSelector(%q, %q) = %q; want %q", tc[0], tc[1], got, tc[2])
@@ -171,11 +201,19 @@ func TestFieldSelector_addsTheName(t *testing.T) {
 // While the server is down, each reason is printed once, with a hint where to look.
 func TestConnectionReporter_printsEachReasonOnceWithAHint(t *testing.T) {
 	failed := func(err error) reflector.Status {
-		return reflector.Status{Phase: reflector.PhaseWaiting, Reason: &watch.Error{Type: watch.ErrorUnavailable, Message: "watch pods: " + err.Error(), Err: err}}
+		return reflector.Status{
+			Phase: reflector.PhaseWaiting,
+			Reason: &watch.Error{
+				Type:    watch.ErrorUnavailable,
+				Message: "watch pods: " + err.Error(),
+				Err:     err,
+			},
+		}
 	}
 	address := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 8001}
 	cut := failed(fmt.Errorf("wire: at byte 6977: the stream cannot be read: %w", io.ErrUnexpectedEOF))
 	refused := failed(&net.OpError{Op: "dial", Addr: address, Err: syscall.ECONNREFUSED})
+
 	for lang, want := range map[text.Lang][]string{
 		text.English: {
 			"Pod: connection lost, reconnecting: the response ended too early",
@@ -210,7 +248,11 @@ func TestConnectionReporter_printsEachReasonOnceWithAHint(t *testing.T) {
 }
 
 func TestReasonOf_keepsTheMessageOfTheServer(t *testing.T) {
-	unavailable := &watch.Error{Type: watch.ErrorUnavailable, Code: 503, Message: "the server is currently unable to handle the request"}
+	unavailable := &watch.Error{
+		Type:    watch.ErrorUnavailable,
+		Code:    503,
+		Message: "the server is currently unable to handle the request",
+	}
 	if got := reasonOf(unavailable, text.English); got.message != unavailable.Message || got.unreachable {
 		t.Errorf("%+v; want the server's words", got)
 	}

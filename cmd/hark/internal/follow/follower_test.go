@@ -54,6 +54,7 @@ func begin(t *testing.T, o Options) *following {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var mu sync.Mutex
 	var said strings.Builder
 	o.Client = client
@@ -62,13 +63,17 @@ func begin(t *testing.T, o Options) *following {
 		defer mu.Unlock()
 		said.WriteString(line + "\n")
 	}
+
 	ctx, cancel := context.WithCancelCause(t.Context())
 	f := &following{server: server, cancel: cancel, done: make(chan error, 1), said: func() string {
 		mu.Lock()
 		defer mu.Unlock()
 		return said.String()
 	}}
-	target := Target{Resolve: func(ctx context.Context) (kube.Kind, error) { return client.Resolve(ctx, "configmaps") }}
+
+	target := Target{Resolve: func(ctx context.Context) (kube.Kind, error) {
+		return client.Resolve(ctx, "configmaps")
+	}}
 	target.Namespace = "default"
 	go func() { f.done <- New(o).Run(ctx, []Target{target}) }()
 	t.Cleanup(client.CloseIdle)
@@ -88,25 +93,40 @@ func receive[T any](t *testing.T, from <-chan T) T {
 
 func configMap(n int) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "c"}, Data: map[string]string{"n": strconv.Itoa(n)},
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "c"},
+		Data:       map[string]string{"n": strconv.Itoa(n)},
 	}
 }
 
 // If the reader blocks, memory stays limited: changes of one object are merged and counted.
 func TestFollower_mergesAndCountsChangesForASlowOutput(t *testing.T) {
 	const changes, waiting = 200, 8
-	out := &valve{reached: make(chan struct{}), open: make(chan struct{}), lines: make(chan string, changes+1)}
-	f := begin(t, Options{Printer: printer.New(printer.Options{Format: printer.JSON}), Out: out, Waiting: waiting})
+	out := &valve{
+		reached: make(chan struct{}),
+		open:    make(chan struct{}),
+		lines:   make(chan string, changes+1),
+	}
+	f := begin(t, Options{
+		Printer: printer.New(printer.Options{Format: printer.JSON}),
+		Out:     out,
+		Waiting: waiting,
+	})
+
+	// The first event blocks the output, so the following changes pile up.
 	object := configMap(0)
 	if err := f.server.Create(t.Context(), object); err != nil {
 		t.Fatal(err)
 	}
 	receive(t, out.reached)
 	for n := 1; n <= changes; n++ {
-		if err := f.server.Change(t.Context(), object, func() { object.Data["n"] = strconv.Itoa(n) }); err != nil {
+		if err := f.server.Change(t.Context(), object, func() {
+			object.Data["n"] = strconv.Itoa(n)
+		}); err != nil {
 			t.Fatal(err)
 		}
 	}
+
+	// A second object marks the end of the output.
 	end := configMap(0)
 	end.Name = "end"
 	if err := f.server.Create(t.Context(), end); err != nil {
@@ -129,12 +149,15 @@ func TestFollower_mergesAndCountsChangesForASlowOutput(t *testing.T) {
 		}
 		events, merged, last = events+1, merged+event.Merged, event.Object.Data.N
 	}
+
 	if events+merged != changes+1 || last != strconv.Itoa(changes) {
-		t.Errorf("%d events with %d merged changes, the last is %s; want %d changes in all", events, merged, last, changes)
+		t.Errorf("%d events with %d merged changes, the last is %s; want %d changes in all",
+			events, merged, last, changes)
 	}
 	if merged > 0 != (f.said() == text.English.Say(text.ChangesMerged)+"\n") {
 		t.Errorf("%d merged; said %q", merged, f.said())
 	}
+
 	f.cancel(errEnough)
 	if err := receive(t, f.done); !errors.Is(err, errEnough) {
 		t.Errorf("Run: %v; want the cause of its context", err)
@@ -147,6 +170,7 @@ func TestRun_returnsTheErrorOfTheOutput(t *testing.T) {
 	reader, writer := io.Pipe()
 	_ = reader.Close()
 	f := begin(t, Options{Printer: printer.New(printer.Options{}), Out: writer})
+
 	if err := f.server.Create(t.Context(), configMap(0)); err != nil {
 		t.Fatal(err)
 	}
@@ -161,8 +185,12 @@ func TestRun_returnsTheErrorOfATarget(t *testing.T) {
 		t.Fatal(err)
 	}
 	f := New(Options{Client: client, Printer: printer.New(printer.Options{}), Out: io.Discard})
+
 	err = f.Run(t.Context(), []Target{
-		{Resolve: func(ctx context.Context) (kube.Kind, error) { <-ctx.Done(); return kube.Kind{}, context.Cause(ctx) }},
+		{Resolve: func(ctx context.Context) (kube.Kind, error) {
+			<-ctx.Done()
+			return kube.Kind{}, context.Cause(ctx)
+		}},
 		{Resolve: func(context.Context) (kube.Kind, error) { return kube.Kind{}, errEnough }},
 	})
 	if !errors.Is(err, errEnough) {
@@ -180,6 +208,7 @@ func TestFollower_reportsADuplicateTargetAsReady(t *testing.T) {
 		target := Target{Resolve: func(ctx context.Context) (kube.Kind, error) {
 			return client.Resolve(ctx, "configmaps")
 		}}
+
 		var ready atomic.Int32
 		f := New(Options{
 			Client:  client,

@@ -20,10 +20,16 @@ func TestFollower_reportsEachStaleCacheOnce(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var notices atomic.Int32
-		f := New(Options{Client: client, Handle: func(kube.Kind, informer.Event) {}, OnStale: func(string) { notices.Add(1) }})
+		f := New(Options{
+			Client:  client,
+			Handle:  func(kube.Kind, informer.Event) {},
+			OnStale: func(string) { notices.Add(1) },
+		})
 		resolve := func(ctx context.Context) (kube.Kind, error) { return client.Resolve(ctx, "secrets") }
 		go f.Run(t.Context(), []Target{{Resolve: resolve}})
+
 		for outage := range int32(2) {
 			time.Sleep(2 * time.Minute)
 			lift := server.Inject(harktest.Fault{Resource: "secrets", Code: http.StatusForbidden})
