@@ -11,8 +11,10 @@ import (
 
 func TestLooksLikeAnswer_acceptsOnlyAnExactAnswer(t *testing.T) {
 	for line, want := range map[string]bool{
-		`{}`: true, ` { } `: true, `{"park":"x"}`: true, `{"requeueAfter":"1s"}`: true, `{"retry":true}`: true, `{"error":""}`: true,
-		``: false, `{`: false, `{} {}`: false, `[]`: false, `null`: false, `{"park":1}`: false, `{"other":1}`: false, `{"park":"x","a":1}`: false,
+		`{}`: true, ` { } `: true, `{"park":"x"}`: true, `{"requeueAfter":"1s"}`: true,
+		`{"retry":true}`: true, `{"error":""}`: true,
+		``: false, `{`: false, `{} {}`: false, `[]`: false, `null`: false,
+		`{"park":1}`: false, `{"other":1}`: false, `{"park":"x","a":1}`: false,
 		`{"error":"x","error":null}`: false, `{"error":"x","Error":null}`: false,
 		`done`: false, `{}}`: false, `{"error":"` + strings.Repeat("x", maxAnswer) + `"}`: false,
 	} {
@@ -23,9 +25,16 @@ func TestLooksLikeAnswer_acceptsOnlyAnExactAnswer(t *testing.T) {
 }
 
 func FuzzAnswersNeverPanic(f *testing.F) {
-	for _, line := range []string{`{}`, `{"park":null}`, `{"requeueAfter":"-1s"}`, `{"retry":false,"error":"x"}`, "{\"park\":\"\\ud800\"}"} {
+	for _, line := range []string{
+		`{}`,
+		`{"park":null}`,
+		`{"requeueAfter":"-1s"}`,
+		`{"retry":false,"error":"x"}`,
+		"{\"park\":\"\\ud800\"}",
+	} {
 		f.Add([]byte(line))
 	}
+
 	f.Fuzz(func(t *testing.T, line []byte) {
 		a, err := parseAnswer(line, strings.Clone)
 		if err != nil {
@@ -40,6 +49,7 @@ func FuzzAnswersNeverPanic(f *testing.F) {
 func FuzzSplitAnswers_losesOnlySpace(f *testing.F) {
 	f.Add("{}{\n}\nx y\n{\"a\":\n")
 	f.Add(`{"a":"` + strings.Repeat("x", 3*maxAnswer))
+
 	f.Fuzz(func(t *testing.T, text string) {
 		scanner := bufio.NewScanner(strings.NewReader(text))
 		scanner.Buffer(nil, 2*maxAnswer)
@@ -48,6 +58,7 @@ func FuzzSplitAnswers_losesOnlySpace(f *testing.F) {
 		for scanner.Scan() {
 			tokens.Write(scanner.Bytes())
 		}
+
 		withoutSpace := strings.NewReplacer(" ", "", "\t", "", "\r", "", "\n", "").Replace
 		if withoutSpace(tokens.String()) != withoutSpace(text) {
 			t.Errorf("%.200q became %.200q: %v", text, tokens.String(), scanner.Err())
@@ -60,6 +71,7 @@ func FuzzLines_passEverythingOn(f *testing.F) {
 	f.Add([]byte("a\nb\r\n\n{\"park\":\"x\"}\n"), uint64(1))
 	f.Add([]byte("{\"park\":\"x\"}\n{\"park\":\"y\"}"), uint64(2))
 	f.Add(bytes.Repeat([]byte("x"), 2*maxLine), uint64(3))
+
 	f.Fuzz(func(t *testing.T, output []byte, seed uint64) {
 		passed := func(cut func(rest int) int) (string, string) {
 			var out bytes.Buffer
@@ -72,12 +84,14 @@ func FuzzLines_passEverythingOn(f *testing.F) {
 			l.close()
 			return out.String(), strings.Join(l.last, "\n")
 		}
+
 		random := rand.New(rand.NewPCG(seed, 0))
 		whole, last := passed(func(rest int) int { return rest })
 		pieces, lastOfPieces := passed(func(rest int) int { return 1 + random.IntN(rest) })
 		if whole != pieces || last != lastOfPieces {
 			t.Errorf("in one write %.200q, %q\nin pieces %.200q, %q", whole, last, pieces, lastOfPieces)
 		}
+
 		same := func(s string) string { return strings.NewReplacer("\n", "", "\r", "").Replace(s) }
 		if got, want := same(whole), same(string(output)); got != want {
 			t.Errorf("%.200q became %.200q", want, got)

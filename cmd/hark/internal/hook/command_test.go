@@ -42,6 +42,7 @@ func TestCommand_findsNamesInCode(t *testing.T) {
 }
 
 func TestCommand_parksUnsafeNames(t *testing.T) {
+	// Arguments are separated by |. An empty want means that the name is refused.
 	for _, tc := range []struct{ args, name, want string }{
 		{"delete|{name}", "--all", ""},
 		{"delete|{name}.yaml", "-rf", ""},
@@ -62,7 +63,10 @@ func TestCommand_parksUnsafeNames(t *testing.T) {
 		{"{name}", "a=b", ""},
 		{"{name}", "a＂b", ""}, // Windows may convert it to a quote
 	} {
-		args, err := Command{Path: "/bin/kubectl", Args: strings.Split(tc.args, "|")}.ArgsFor(Key{Name: tc.name})
+		args, err := Command{
+			Path: "/bin/kubectl",
+			Args: strings.Split(tc.args, "|"),
+		}.ArgsFor(Key{Name: tc.name})
 		if (err != nil) != (tc.want == "") || err == nil && !slices.Equal(args, strings.Split(tc.want, "|")) {
 			t.Errorf("%s for %s: %q, %v", tc.args, tc.name, args, err)
 		}
@@ -72,13 +76,21 @@ func TestCommand_parksUnsafeNames(t *testing.T) {
 func TestCommand_jobIsTheProgramOrItsScript(t *testing.T) {
 	for want, commands := range map[string][][]string{
 		"a.py": {
-			{"/v1/a.py", "-v", "1", "b.yaml"}, {"python3", "-u", "a.py", "-c", "b.yaml"}, {"uv", "run", "a.py"},
+			{"/v1/a.py", "-v", "1", "b.yaml"},
+			{"python3", "-u", "a.py", "-c", "b.yaml"},
+			{"uv", "run", "a.py"},
 			{"env", "A=b.c", "timeout", "1.5", "/bin/python3.12", "/v2/a.py"},
 		},
-		"": {{"sh", "-c", "./a.sh"}, {"kubectl", "apply", "-f", "a.yaml"}, {"sudo", "kubectl", "-f", "a.yaml"}, {"python3", "-m", "a"}},
+		"": {
+			{"sh", "-c", "./a.sh"},
+			{"kubectl", "apply", "-f", "a.yaml"},
+			{"sudo", "kubectl", "-f", "a.yaml"},
+			{"python3", "-m", "a"},
+		},
 	} {
 		for _, words := range commands {
-			if got, named := (Command{Path: words[0], Args: words[1:]}).ProgramName(); named != (want != "") || named && got != want {
+			if got, named := (Command{Path: words[0], Args: words[1:]}).ProgramName(); named != (want != "") ||
+				named && got != want {
 				t.Errorf("%q: %s, %t; want %q", words, got, named, want)
 			}
 		}
@@ -86,8 +98,11 @@ func TestCommand_jobIsTheProgramOrItsScript(t *testing.T) {
 }
 
 func TestCommand_parksUnsafeNamespaces(t *testing.T) {
-	_, err := Command{Args: []string{"-c", "echo {namespace}"}}.ArgsFor(Key{Namespace: "$(reboot)", Name: "a"})
-	if _, parks := errors.AsType[*ParkError](err); !parks || !strings.Contains(err.Error(), "$HARK_NAMESPACE") {
+	_, err := Command{Args: []string{"-c", "echo {namespace}"}}.ArgsFor(Key{
+		Namespace: "$(reboot)", Name: "a",
+	})
+	if _, parks := errors.AsType[*ParkError](err); !parks ||
+		!strings.Contains(err.Error(), "$HARK_NAMESPACE") {
 		t.Errorf("error %v; want to park, with the name of the variable", err)
 	}
 }

@@ -20,7 +20,7 @@ import (
 // roleVariable makes the test binary run as a program instead of the tests.
 const roleVariable = "HARK_HOOK_TEST_ROLE"
 
-// roles has these programs.
+// roles holds the programs that roleVariable can name.
 var roles = map[string]func(){}
 
 func TestMain(m *testing.M) {
@@ -92,8 +92,12 @@ func question(name string) *Request {
 	deadline := time.Date(2026, 1, 2, 3, 4, 5, 6, time.UTC)
 	return &Request{
 		Schema: Schema, Type: watch.EventModified, Attempt: 2, Merged: 1, Deadline: &deadline,
-		Key:    Key{APIVersion: "v1", Kind: "Pod", Resource: "pods", Namespace: "default", Name: name},
-		Object: map[string]any{"kind": "Pod", "metadata": map[string]any{"name": name, "resourceVersion": "7"}, "text": "<&>"},
+		Key: Key{APIVersion: "v1", Kind: "Pod", Resource: "pods", Namespace: "default", Name: name},
+		Object: map[string]any{
+			"kind":     "Pod",
+			"metadata": map[string]any{"name": name, "resourceVersion": "7"},
+			"text":     "<&>",
+		},
 		Causes: []Cause{
 			{Type: watch.EventModified, Cause: "watch", ResourceVersion: "6", Diff: &changes},
 			{Type: watch.EventModified, Cause: "watch", ResourceVersion: "7", Own: true, Diff: &changes},

@@ -76,7 +76,11 @@ func TestOnce_combinesExitCodeAndAnswer(t *testing.T) {
 		{code: 100, err: "exit code 100: said"},
 		{code: 1, err: "exit code 1: said"},
 		{code: 42, err: "exit code 42: said"},
-		{code: 0, answer: "{\n  \"requeueAfter\": \"30s\"\n}\n", result: Result{RequeueAfter: 30 * time.Second}},
+		{
+			code:   0,
+			answer: "{\n  \"requeueAfter\": \"30s\"\n}\n",
+			result: Result{RequeueAfter: 30 * time.Second},
+		},
 		{code: 0, answer: `{"park":"no such team"}` + "\r\n", err: "no such team"},
 		{code: 0, answer: `{"retry":true}`, err: ErrAgain.Error()},
 		{code: 0, answer: `{"error":"went wrong"}`, err: "went wrong"},
@@ -89,24 +93,40 @@ func TestOnce_combinesExitCodeAndAnswer(t *testing.T) {
 		{code: 100, answer: `{"park":1}`, err: "exit code 100: said; " + wrongType},
 		{code: 100, answer: `{"park":""}`, err: "exit code 100: said"},
 		{code: 75, answer: `{"requeueAfter":"30s"}`, err: ErrAgain.Error()},
-		{code: 0, answer: `{"requeueAfter":"soon"}`, err: `requeueAfter is "soon"; want a positive time in ms, s, m or h, such as 30s`},
-		{code: 1, answer: `{"retryAfter":"soon"}`, err: `exit code 1: said; retryAfter is "soon"; want a positive time in ms, s, m or h, such as 30s`},
+		{
+			code:   0,
+			answer: `{"requeueAfter":"soon"}`,
+			err:    `requeueAfter is "soon"; want a positive time in ms, s, m or h, such as 30s`,
+		},
+		{
+			code:   1,
+			answer: `{"retryAfter":"soon"}`,
+			err:    `exit code 1: said; retryAfter is "soon"; want a positive time in ms, s, m or h, such as 30s`,
+		},
 		{code: 0, answer: `{"retryAfter":"1s"}`, err: noReason},
-		{code: 0, answer: `{"retryAfter":"1s","park":"no"}`, err: errBadAnswer.Error() + ": park and retryAfter exclude each other"},
+		{
+			code:   0,
+			answer: `{"retryAfter":"1s","park":"no"}`,
+			err:    errBadAnswer.Error() + ": park and retryAfter exclude each other",
+		},
 	} {
 		var out collected
 		once := &Once{Command: command("exit", strconv.Itoa(tc.code), tc.answer, "hello"), Output: &out}
 		result, err := once.Run(t.Context(), question("web"))
+
 		message := ""
 		if err != nil {
 			message = err.Error()
 		}
 		if result != tc.result || message != tc.err {
-			t.Errorf("exit %d %q: %+v, error %q\nwant %+v, %q", tc.code, tc.answer, result, message, tc.result, tc.err)
+			t.Errorf("exit %d %q: %+v, error %q\nwant %+v, %q",
+				tc.code, tc.answer, result, message, tc.result, tc.err)
 		}
+
 		if out.stdout() != "hello\n" {
 			t.Errorf("stdout passed on as %q", out.stdout())
 		}
+
 		_, parks := errors.AsType[*ParkError](err)
 		if wantPark := tc.code == 100 || strings.HasPrefix(tc.err, "no such"); parks != wantPark {
 			t.Errorf("exit %d %q parks: %t; want %t", tc.code, tc.answer, parks, wantPark)
@@ -120,10 +140,14 @@ func TestOnce_combinesExitCodeAndAnswer(t *testing.T) {
 func TestOnce_givesTheProgramTheWholeRequest(t *testing.T) {
 	var out collected
 	r := question("we$b {name}")
-	once := &Once{Command: command("show", "{namespace}/{kind} {}", "$HOME;*", "{other}", "--", "{name}"), Output: &out}
+	once := &Once{
+		Command: command("show", "{namespace}/{kind} {}", "$HOME;*", "{other}", "--", "{name}"),
+		Output:  &out,
+	}
 	if _, err := once.Run(t.Context(), r); err != nil {
 		t.Fatal(err)
 	}
+
 	lines := strings.Split(strings.TrimSuffix(out.stdout(), "\n"), "\n")
 	want := []string{
 		`{"schema":"hark.run/v1","key":{"apiVersion":"v1","kind":"Pod","resource":"pods","namespace":"default","name":"we$b {name}"},` +
@@ -132,9 +156,19 @@ func TestOnce_givesTheProgramTheWholeRequest(t *testing.T) {
 			`{"type":"MODIFIED","cause":"watch","resourceVersion":"7","time":"0001-01-01T00:00:00Z","own":true,"diff":[{"path":"spec.x","old":1,"new":2}]},` +
 			`{"type":"MODIFIED","cause":"resync","resourceVersion":"7","time":"0001-01-01T00:00:00Z","diff":[]}],` +
 			`"merged":1,"attempt":2,"deadline":"2026-01-02T03:04:05.000000006Z"}`,
-		"HARK_SCHEMA=hark.run/v1", "HARK_KEY=pods/default/we$b {name}", "HARK_TYPE=MODIFIED", "HARK_API_VERSION=v1",
-		"HARK_KIND=Pod", "HARK_RESOURCE=pods", "HARK_NAMESPACE=default", "HARK_NAME=we$b {name}", "HARK_RESOURCE_VERSION=7",
-		"HARK_CAUSE=watch,resync", "HARK_MERGED=1", "HARK_ATTEMPT=2", "HARK_DEADLINE=2026-01-02T03:04:05.000000006Z",
+		"HARK_SCHEMA=hark.run/v1",
+		"HARK_KEY=pods/default/we$b {name}",
+		"HARK_TYPE=MODIFIED",
+		"HARK_API_VERSION=v1",
+		"HARK_KIND=Pod",
+		"HARK_RESOURCE=pods",
+		"HARK_NAMESPACE=default",
+		"HARK_NAME=we$b {name}",
+		"HARK_RESOURCE_VERSION=7",
+		"HARK_CAUSE=watch,resync",
+		"HARK_MERGED=1",
+		"HARK_ATTEMPT=2",
+		"HARK_DEADLINE=2026-01-02T03:04:05.000000006Z",
 		"[default/Pod {} $HOME;* {other} -- we$b {name}]",
 	}
 	if d := cmp.Diff(want, lines); d != "" {
@@ -149,14 +183,18 @@ func TestRequest_hasNullAndTheLastStateForADeletedObject(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var request map[string]any
 	if err := json.Unmarshal(line, &request); err != nil {
 		t.Fatal(err)
 	}
-	if object, has := request["object"]; object != nil || !has || request["last"] == nil || request["deadline"] != nil {
+	if object, has := request["object"]; object != nil ||
+		!has || request["last"] == nil || request["deadline"] != nil {
 		t.Errorf("request %s", line)
 	}
-	if env := strings.Join(r.environment(), "\n"); !strings.Contains(env, "HARK_RESOURCE_VERSION=7\n") || !strings.HasSuffix(env, "HARK_DEADLINE=") {
+
+	if env := strings.Join(r.environment(), "\n"); !strings.Contains(env, "HARK_RESOURCE_VERSION=7\n") ||
+		!strings.HasSuffix(env, "HARK_DEADLINE=") {
 		t.Errorf("environment %s", env)
 	}
 }
@@ -176,6 +214,7 @@ func TestOnce_losesNoByteOfBinaryOutput(t *testing.T) {
 	if _, err := once.Run(t.Context(), question("web")); err != nil {
 		t.Fatal(err)
 	}
+
 	// Long lines are split, and a "\r" before a line end is removed. All other bytes are the same.
 	same := func(s string) string { return strings.NewReplacer("\n", "", "\r", "").Replace(s) }
 	if got, want := same(out.stdout()), same(string(everyByte())); got != want {

@@ -43,14 +43,19 @@ func TestStream_labelsOutputWithItsOwnObject(t *testing.T) {
 	var out labelled
 	s := &Stream{Command: command("reporting"), Output: &out}
 	defer s.Close()
+
 	for i := range 200 {
 		if got := ask(t, s, fmt.Sprint("c", i)); got != "done" {
 			t.Fatal(got)
 		}
 	}
+
+	// The error must not quote the output of earlier runs.
 	if got := ask(t, s, "die"); got != "exit code 3" {
 		t.Errorf("%q; want only the exit code", got)
 	}
+
+	// Each run prints two lines, one on stderr and one on stdout.
 	for i, line := range out.lines {
 		if want := fmt.Sprintf("c%d: saw c%d", i/2, i/2); line != want {
 			t.Errorf("%q; want %q", line, want)
@@ -66,12 +71,15 @@ func FuzzOutputReader_splitsAtMarks(f *testing.F) {
 	f.Add([]byte("a\n|b|\n|"), uint64(1))
 	f.Add([]byte("\x00\x00|\x00"), uint64(2))
 	f.Add([]byte(strings.Repeat("x", 70_000)+"|y"), uint64(3))
+
 	f.Fuzz(func(t *testing.T, output []byte, seed uint64) { // "|" represents a mark
 		var passed bytes.Buffer
 		e, err := newOutputReader(lineWriter{pass: func(block []byte) { passed.Write(block) }})
 		if err != nil {
 			t.Fatal(err)
 		}
+
+		// The reference gets each part in one write, without a pipe.
 		var want bytes.Buffer
 		plain := lineWriter{pass: func(block []byte) { want.Write(block) }}
 		random := rand.New(rand.NewPCG(seed, 0))
@@ -85,6 +93,7 @@ func FuzzOutputReader_splitsAtMarks(f *testing.F) {
 					t.Fatalf("%.100q before mark %d; want %.100q", passed.Bytes(), i, want.Bytes())
 				}
 			}
+
 			_, _ = plain.Write(part)
 			for rest := part; len(rest) > 0; {
 				n := 1 + random.IntN(len(rest))
@@ -94,6 +103,7 @@ func FuzzOutputReader_splitsAtMarks(f *testing.F) {
 				rest = rest[n:]
 			}
 		}
+
 		e.close()
 		plain.close()
 		if !bytes.Equal(passed.Bytes(), want.Bytes()) {

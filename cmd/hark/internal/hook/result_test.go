@@ -14,7 +14,9 @@ import (
 )
 
 func init() {
-	roles["logsName"] = func() { // logs text of a tenant, and answers with the name's first line
+	// This role logs the name, which stands for text that a tenant controls, and
+	// answers with its first line as the error.
+	roles["logsName"] = func() {
 		each(func(name string) string {
 			fmt.Println(name)
 			fmt.Fprintln(os.Stderr, name)
@@ -60,6 +62,7 @@ func TestOnce_takesNoResultFromTheOutput(t *testing.T) {
 		var out collected
 		once := &Once{Command: command("exit", "0", "", "working on x\n"+line+"\n"), Output: &out}
 		result, err := once.Run(t.Context(), question("web"))
+
 		if result != (Result{}) || err != nil {
 			t.Errorf("%s: %+v, %v; want done", line, result, err)
 		}
@@ -73,11 +76,15 @@ func TestOnce_takesNoResultFromTheOutput(t *testing.T) {
 }
 
 func TestStream_ignoresAndReportsStrayAnswers(t *testing.T) {
-	for role, want := range map[string][]string{"answersLate": {"a", "b", "c"}, "answersTwice": {"first", "first", "first"}} {
+	for role, want := range map[string][]string{
+		"answersLate":  {"a", "b", "c"},
+		"answersTwice": {"first", "first", "first"},
+	} {
 		s, out := newStream(t, role)
 		if got := []string{ask(t, s, "a"), ask(t, s, "b"), ask(t, s, "c")}; !slices.Equal(got, want) {
 			t.Errorf("%s: %q; want %q", role, got, want)
 		}
+
 		s.Close()
 		if !slices.Equal(out.warned(), []Warning{StrayAnswer, StrayAnswer, StrayAnswer}) {
 			t.Errorf("%s: warnings %v; want three stray answers", role, out.warned())
@@ -87,6 +94,8 @@ func TestStream_ignoresAndReportsStrayAnswers(t *testing.T) {
 
 func TestStream_warnsOnceOfAnswersOnStdout(t *testing.T) {
 	s, out := newStream(t, "answersOnStdout")
+
+	// The program never answers, so end the run once its output has arrived.
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
 		defer cancel()
@@ -94,6 +103,7 @@ func TestStream_warnsOnceOfAnswersOnStdout(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 	}()
+
 	if _, err := s.Run(ctx, question("a")); !errors.Is(err, ErrSilent) {
 		t.Errorf("error %v; want no answer", err)
 	}
@@ -103,6 +113,7 @@ func TestStream_warnsOnceOfAnswersOnStdout(t *testing.T) {
 }
 
 func TestStream_readsTheAnswerOfAProgramThatHasEnded(t *testing.T) {
+	// The answer races with the end of the program, so try several times.
 	for range 10 {
 		s, _ := newStream(t, "answersAndEnds")
 		if got := ask(t, s, "a"); got != "the last word" {
@@ -114,10 +125,12 @@ func TestStream_readsTheAnswerOfAProgramThatHasEnded(t *testing.T) {
 func TestRun_leavesNoResultFiles(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("TMPDIR", dir)
+
 	s, out := newStream(t, "answersAndEnds")
 	ask(t, s, "a")
 	s.Close()
 	_, _ = (&Once{Command: s.Command, Output: out}).Run(t.Context(), question("a"))
+
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("left %v, %v", left, err)
 	}
@@ -153,7 +166,8 @@ func TestOnce_saysWhatIsWrongWithAnAnswer(t *testing.T) {
 		`{"retry":true,"error":"x"}`: "retry and error exclude each other",
 	} {
 		once := &Once{Command: command("exit", "0", answer, ""), Output: &collected{}}
-		if _, err := once.Run(t.Context(), question("web")); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := once.Run(t.Context(), question("web")); err == nil ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v; want %s", answer, err, want)
 		}
 	}

@@ -91,26 +91,40 @@ func ask(t *testing.T, s *Stream, name string) string {
 func TestStream_turnsAnswersIntoOutcomes(t *testing.T) {
 	invalid := errBadAnswer.Error() + ": "
 	s, out := newStream(t, "answer")
+
 	for _, tc := range [][2]string{
-		{"a", "done"}, {"requeue", "requeue 30s"}, {"park", "park: no such team"}, {"retry", "again"},
-		{"error", "went wrong"}, {"both", invalid + "park and error exclude each other"}, {"log", "done"}, {"a", "done"},
-		{"worker", "worker 1 of hark.run/v1, stream 1"}, {"indented", "park: no such team"},
-		{"malformed", invalid + "JSON syntax error"}, {"long", invalid + "it is longer than 64 KiB"}, {"a", "done"},
+		{"a", "done"},
+		{"requeue", "requeue 30s"},
+		{"park", "park: no such team"},
+		{"retry", "again"},
+		{"error", "went wrong"},
+		{"both", invalid + "park and error exclude each other"},
+		{"log", "done"},
+		{"a", "done"},
+		{"worker", "worker 1 of hark.run/v1, stream 1"},
+		{"indented", "park: no such team"},
+		{"malformed", invalid + "JSON syntax error"},
+		{"long", invalid + "it is longer than 64 KiB"},
+		{"a", "done"},
 	} {
 		got, _, _ := strings.Cut(ask(t, s, tc[0]), " near byte")
 		if got != tc[1] {
 			t.Errorf("%s: %s; want %s", tc[0], got, tc[1])
 		}
 	}
+
 	s.Close()
-	if want := "a line\n{\"level\":\"info\"}\n{\n"; out.stdout() != want || out.stderr() != "the end of 13\n" {
-		t.Errorf("passed on %q and %q; want %q, and that one program answered all", out.stdout(), out.stderr(), want)
+	if want := "a line\n{\"level\":\"info\"}\n{\n"; out.stdout() != want ||
+		out.stderr() != "the end of 13\n" {
+		t.Errorf("passed on %q and %q; want %q, and that one program answered all",
+			out.stdout(), out.stderr(), want)
 	}
 }
 
 func TestStream_failsAtACrashAndStartsANewProgram(t *testing.T) {
 	s, _ := newStream(t, "answer")
 	first := ask(t, s, "pid")
+
 	for _, tc := range [][2]string{
 		{"crash", "exit code 7: out of cheese"}, {"a", "done"}, {"leave", errNoAnswer.Error()}, {"a", "done"},
 	} {
@@ -119,6 +133,7 @@ func TestStream_failsAtACrashAndStartsANewProgram(t *testing.T) {
 			t.Errorf("%s: %s; want %s", tc[0], got, tc[1])
 		}
 	}
+
 	if second := ask(t, s, "pid"); second == first {
 		t.Errorf("the program is still %s", first)
 	}
@@ -131,9 +146,11 @@ func TestStream_waitsLongerAfterEachCrash(t *testing.T) {
 			t.Errorf("%s; want exit code 4", got)
 		}
 	}
+
 	streamSlot := s.acquireSlot()
 	defer s.releaseSlot(streamSlot)
-	if next := restartBackoff.Delay(streamSlot.crashes - 1); streamSlot.crashes != 3 || next != 200*time.Millisecond {
+	if next := restartBackoff.Delay(streamSlot.crashes - 1); streamSlot.crashes != 3 ||
+		next != 200*time.Millisecond {
 		t.Errorf("%d crashes, the next start after %s; want 3 and 200ms", streamSlot.crashes, next)
 	}
 }
@@ -141,9 +158,11 @@ func TestStream_waitsLongerAfterEachCrash(t *testing.T) {
 func TestStream_timesOutWithoutAnAnswer(t *testing.T) {
 	s, _ := newStream(t, "answer")
 	before := ask(t, s, "pid")
+
 	if _, err := s.Run(soon(t), question("silent")); !errors.Is(err, errTime) || !errors.Is(err, ErrSilent) {
 		t.Errorf("error %v; want the cause, and the question of flushing", err)
 	}
+
 	if after := ask(t, s, "pid"); after == before || after == "done" {
 		t.Errorf("answered by %s, after %s; want another program", after, before)
 	}
@@ -174,10 +193,12 @@ func TestStream_replacesAProgramThatClosesItsInput(t *testing.T) {
 func TestStream_givesConcurrentRunsTheirOwnPrograms(t *testing.T) {
 	const workers = 4
 	s, _ := newStream(t, "answer")
+
 	pids := make(chan string, workers)
 	var running sync.WaitGroup
 	for range workers {
-		streamSlot := s.acquireSlot() // all at the same time
+		// No slot is released before the end of the test, so each run gets its own.
+		streamSlot := s.acquireSlot()
 		running.Go(func() {
 			if err := s.ensureRunning(t.Context(), streamSlot); err != nil {
 				t.Error(err)
@@ -194,6 +215,7 @@ func TestStream_givesConcurrentRunsTheirOwnPrograms(t *testing.T) {
 	}
 	running.Wait()
 	close(pids)
+
 	different := map[string]bool{}
 	for pid := range pids {
 		different[pid] = true
