@@ -45,21 +45,26 @@ func recordedEvents(t *testing.T) []Event {
 			Kind: kind, Key: k, ResourceVersion: rv, Old: decode(t, old), Object: decode(t, new),
 		}
 	}
+
 	created := `{"metadata":{"name":"tmp","namespace":"default"},"spec":{"containers":[{"name":"web"}]},"status":{"phase":"Pending"}}`
 	pending := `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"tmp","namespace":"default","resourceVersion":"11"},"spec":{"containers":[{"name":"web"}]},
 		"status":{"phase":"Pending","containerStatuses":[{"name":"web","state":{"waiting":{"reason":"ContainerCreating"}}}]}}`
 	running := `{"metadata":{"name":"tmp","namespace":"default","resourceVersion":"12","labels":{"a/b":"<c>"}},"spec":{"containers":[{"name":"web"}]},
 		"status":{"phase":"Running","containerStatuses":[{"name":"web","ready":true,"state":{"running":{}}}],"conditions":[{"type":"Ready","status":"True"}]}}`
+
 	events := []Event{
 		event(watch.EventAdded, watch.CauseInitial, pod, "default/tmp", "10", "", created),
 		event(watch.EventModified, watch.CauseWatch, pod, "default/tmp", "11", created, pending),
 		event(watch.EventModified, watch.CauseWatch, pod, "default/tmp", "12", pending, running),
 		event(watch.EventModified, watch.CauseRelist, deployment, "default/web", "20",
-			`{"spec":{"replicas":1},"status":{"readyReplicas":1}}`, `{"spec":{"replicas":3},"status":{"readyReplicas":1}}`),
+			`{"spec":{"replicas":1},"status":{"readyReplicas":1}}`,
+			`{"spec":{"replicas":3},"status":{"readyReplicas":1}}`),
 		event(watch.EventModified, watch.CauseWatch, secret, "default/s", "30",
-			`{"data":{"password":"aHVudGVyMg==","user":"cm9vdA=="}}`, `{"data":{"password":"c2VjcmV0","user":"cm9vdA=="}}`),
+			`{"data":{"password":"aHVudGVyMg==","user":"cm9vdA=="}}`,
+			`{"data":{"password":"c2VjcmV0","user":"cm9vdA=="}}`),
 		event(watch.EventModified, watch.CauseWatch, widget, "cluster-wide", "40",
-			`{"status":{"phase":"\u001b[2Jevil\n"}}`, `{"status":{"phase":"\u001b[2Jevil\n","long":"`+strings.Repeat("长", 80)+`"}}`),
+			`{"status":{"phase":"\u001b[2Jevil\n"}}`,
+			`{"status":{"phase":"\u001b[2Jevil\n","long":"`+strings.Repeat("长", 80)+`"}}`),
 		event(watch.EventModified, watch.CauseWatch, pod, "default/odd", "50", "", ""),
 		event(watch.EventType("RENAMED"), watch.CauseWatch, pod, "default/odd", "51", "", `{}`),
 		event(watch.EventDeleted, watch.CauseWatch, pod, "default/tmp", "13", "", running),
@@ -67,10 +72,15 @@ func recordedEvents(t *testing.T) []Event {
 		event(watch.EventAdded, watch.CauseInitial, pod, "default/dying", "61", "", running),
 		event(watch.EventModified, watch.CauseWatch, pod, "default/dying", "62", pending, running),
 		event(watch.EventDeleted, watch.CauseWatch, pod, "default/dying", "63", "", running),
-		event(watch.EventAdded, watch.CauseInitial, deployment, "default/old", "64", "", `{"spec":{"replicas":3},"status":{"readyReplicas":2}}`),
-		event(watch.EventAdded, watch.CauseWatch, deployment, "default/new", "65", "", `{"spec":{"replicas":3}}`),
-		event(watch.EventAdded, watch.CauseRelist, note, "default/tmp.1", "66", "", `{"reason":"Pulled","message":"Container image \"nginx\" already present"}`),
+		event(watch.EventAdded, watch.CauseInitial, deployment, "default/old", "64", "",
+			`{"spec":{"replicas":3},"status":{"readyReplicas":2}}`),
+		event(watch.EventAdded, watch.CauseWatch, deployment, "default/new", "65", "",
+			`{"spec":{"replicas":3}}`),
+		event(watch.EventAdded, watch.CauseRelist, note, "default/tmp.1", "66", "",
+			`{"reason":"Pulled","message":"Container image \"nginx\" already present"}`),
 	}
+
+	// These are the three events of default/dying.
 	for i := 10; i < 13; i++ {
 		events[i].Deleting = true
 	}
@@ -81,6 +91,7 @@ func recordedEvents(t *testing.T) []Event {
 			}
 		}
 	}
+
 	events[2].Merged = 3
 	events[6].Err = errors.New("spec.containers: got a number, want a list")
 	return events
@@ -135,6 +146,7 @@ func TestPrinter_printsEventsAsRecorded(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			want, err := os.ReadFile(file)
 			if err != nil {
 				t.Fatal(err)
@@ -161,10 +173,13 @@ func TestPrinter_showsTheStatusOfKubectl(t *testing.T) {
 
 func TestPrinter_printsJSONOnOneLineWithTheSchemaFirst(t *testing.T) {
 	events := recordedEvents(t)
-	lines := strings.Split(strings.TrimSuffix(printAll(t, Options{Format: JSON, Diff: true}, events), "\n"), "\n")
+	lines := strings.Split(
+		strings.TrimSuffix(printAll(t, Options{Format: JSON, Diff: true}, events), "\n"), "\n",
+	)
 	if len(lines) != len(events) {
 		t.Fatalf("got %d lines; want %d", len(lines), len(events))
 	}
+
 	for _, line := range lines {
 		if !strings.HasPrefix(line, `{"schema":"hark.event/v1",`) || !json.Valid([]byte(line)) {
 			t.Errorf("bad line %s", line)
@@ -199,6 +214,7 @@ func TestNeeds_listsAllPartsThatArePrinted(t *testing.T) {
 					lean[i].Old = nil
 				}
 			}
+
 			if d := cmp.Diff(printAll(t, options, recordedEvents(t)), printAll(t, options, lean)); d != "" {
 				t.Errorf("%s, diff %v: (-all +needed):\n%s", format, diff, d)
 			}
@@ -207,12 +223,14 @@ func TestNeeds_listsAllPartsThatArePrinted(t *testing.T) {
 }
 
 func TestPrinter_distinguishesKindsWithTheSameName(t *testing.T) {
-	core, grouped := Kind{Group: "", Version: "v1", Kind: "Event"}, Kind{Group: "events.k8s.io", Version: "v1", Kind: "Event"}
+	core, grouped := Kind{Group: "", Version: "v1", Kind: "Event"},
+		Kind{Group: "events.k8s.io", Version: "v1", Kind: "Event"}
 	at := time.Date(2026, 3, 1, 1, 2, 3, 0, time.UTC)
 	got := printAll(t, Options{ShowKind: true, Kinds: []Kind{core, grouped}}, []Event{
 		{Time: at, Type: watch.EventAdded, Kind: core, Key: watch.Key{Namespace: "a", Name: "b"}},
 		{Time: at, Type: watch.EventAdded, Kind: grouped, Key: watch.Key{Namespace: "a", Name: "b"}},
 	})
+
 	want := "[01:02:03] Added    Event               a/b\n[01:02:03] Added    Event.events.k8s.io a/b\n"
 	if d := cmp.Diff(want, got); d != "" {
 		t.Errorf("-want +got:\n%s", d)
@@ -225,7 +243,9 @@ func TestParseFormat_rejectsUnknownFormats(t *testing.T) {
 			t.Errorf("ParseFormat(%q) = %q, %v", format, got, err)
 		}
 	}
-	if _, err := ParseFormat("wide"); err == nil || !strings.Contains(err.Error(), `"wide", allowed formats are: text,json,yaml,name`) {
+
+	if _, err := ParseFormat("wide"); err == nil ||
+		!strings.Contains(err.Error(), `"wide", allowed formats are: text,json,yaml,name`) {
 		t.Errorf("ParseFormat(wide): %v", err)
 	}
 }
@@ -236,6 +256,7 @@ func TestDocument_isDescribedInTheDocs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for field := range reflect.TypeFor[eventJSON]().Fields() {
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		if !regexp.MustCompile("(?m)^\\| [^|]*`" + name + "`").Match(page) {
@@ -244,16 +265,26 @@ func TestDocument_isDescribedInTheDocs(t *testing.T) {
 	}
 }
 
-// The API server accepts an object of 10,000 levels. The document around it has more than encoding/json reads.
+// The API server accepts an object of 10,000 levels. The document around it is
+// then nested more deeply than encoding/json can read.
 func TestAppend_printsAnObjectOfTheGreatestDepth(t *testing.T) {
-	if _, err := json.Marshal([]any{decode(t, `{"spec":`+strings.Repeat("[", 9999)+"1"+strings.Repeat("]", 9999)+"}")}); err != nil {
+	if _, err := json.Marshal([]any{
+		decode(t, `{"spec":`+strings.Repeat("[", 9999)+"1"+strings.Repeat("]", 9999)+"}"),
+	}); err != nil {
 		t.Skip("since Go 1.27, encoding/json does not write such a document either")
 	}
+
 	deep := func(leaf string) map[string]any {
 		return decode(t, `{"spec":`+strings.Repeat("[", 9999)+leaf+strings.Repeat("]", 9999)+"}")
 	}
 	for _, format := range Formats() {
-		event := Event{Type: watch.EventModified, Kind: widget, Key: watch.Key{Name: "deep"}, Old: deep("1"), Object: deep("2")}
+		event := Event{
+			Type:   watch.EventModified,
+			Kind:   widget,
+			Key:    watch.Key{Name: "deep"},
+			Old:    deep("1"),
+			Object: deep("2"),
+		}
 		out, err := New(Options{Format: format, Diff: true, Explain: true}).Append(nil, event)
 		if err != nil || len(out) == 0 || len(out) > 100_000 {
 			t.Errorf("%s: %d bytes, %v", format, len(out), err)

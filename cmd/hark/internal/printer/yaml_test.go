@@ -15,7 +15,9 @@ import (
 // printYAML prints an object, and checks that a parser reads the same from the output.
 func printYAML(t *testing.T, object func() map[string]any) string {
 	t.Helper()
-	out := printAll(t, Options{Format: YAML}, []Event{{Type: watch.EventAdded, Kind: widget, Object: object()}})
+	out := printAll(t, Options{Format: YAML}, []Event{
+		{Type: watch.EventAdded, Kind: widget, Object: object()},
+	})
 	var read struct{ Object map[string]any }
 	if err := yaml.Unmarshal([]byte(out), &read); err != nil || !reflect.DeepEqual(read.Object, object()) {
 		t.Errorf("read %.300v, %v from %.300q", read.Object, err, out)
@@ -24,13 +26,22 @@ func printYAML(t *testing.T, object func() map[string]any) string {
 }
 
 func FuzzYAML_escapesWhatIsNotPrintable(f *testing.F) {
-	for _, value := range []string{"a\u202eb", "a\n\u2066\nb\n", "\u2028", "\U000e0041", "\x1b\u009b\r", strings.Repeat("\u200b \\ ", 90)} {
+	for _, value := range []string{
+		"a\u202eb",
+		"a\n\u2066\nb\n",
+		"\u2028",
+		"\U000e0041",
+		"\x1b\u009b\r",
+		strings.Repeat("\u200b \\ ", 90),
+	} {
 		f.Add(value)
 	}
+
 	f.Fuzz(func(t *testing.T, value string) {
 		if !utf8.ValidString(value) {
 			t.Skip()
 		}
+
 		out := printYAML(t, func() map[string]any { return map[string]any{"k" + value: []any{value}} })
 		if out != text.PrintableLines(out) {
 			t.Errorf("%q", out)
