@@ -77,6 +77,8 @@ func start(t *testing.T, s Spec) *Process {
 	return p
 }
 
+// ended returns a context that is already canceled, with which Wait stops the
+// program at once.
 func ended() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -90,6 +92,7 @@ func TestWait_killsGrandchildrenThatIgnoreTerm(t *testing.T) {
 	s.Stdout = &out
 	p := start(t, s)
 	grandchild := line.grab()
+
 	_ = p.Wait(ended(), 50*time.Millisecond)
 	expectEnd(t, grandchild)
 }
@@ -101,6 +104,7 @@ func TestWait_sendsTermBeforeItKills(t *testing.T) {
 	s.Stdout = &out
 	p := start(t, s)
 	line.grab()
+
 	_ = p.Wait(ended(), patience)
 	if p.Err() != nil || out.String() != "asked\n" {
 		t.Errorf("it ended with %v and said %q; want that it was asked", p.Err(), out.String())
@@ -114,11 +118,13 @@ func TestWait_endsChildrenThatOutliveTheirProgram(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer turn.Close()
+
 	var out safeBuffer
 	s := program("leaver", line.env())
 	s.Stdin, s.Stdout = turn, &out
 	p := start(t, s)
 	grandchild := line.grab()
+
 	_ = going.Close()
 	if err := p.Wait(t.Context(), patience); err != nil {
 		t.Errorf("Wait: %v; want the program's own end, which was good", err)
@@ -138,6 +144,7 @@ func playOn(t *testing.T, role string, line *lifeline, meanwhile func()) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	meanwhile()
 	_ = going.Close()
 	_ = cmd.Wait()
@@ -147,6 +154,7 @@ func TestProcess_endsWithAKilledParent(t *testing.T) {
 	line := newLifeline(t)
 	playOn(t, "owner", line, func() {
 		grandchild := line.grab()
+		// The check must wait until playOn has let the parent kill itself.
 		t.Cleanup(func() { expectEnd(t, grandchild) })
 	})
 }
@@ -163,11 +171,14 @@ func TestWatchdog_endsProgramsOfAStoppedProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	program := line.grab()
+
+	// Closing its input makes the process stop itself with SIGSTOP.
 	_ = going.Close()
 	expectEnd(t, program)
 	if err := cmd.Process.Signal(syscall.Signal(0)); err != nil {
 		t.Errorf("the stopped process is gone, too: %v", err)
 	}
+
 	_ = cmd.Process.Kill()
 	_ = cmd.Wait()
 }

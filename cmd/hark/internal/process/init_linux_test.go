@@ -41,10 +41,13 @@ func expectReaped(script string) {
 	if cmd.ProcessState.ExitCode() != 3 {
 		log.Fatalf("%s: %v; want exit code 3", script, err)
 	}
+
 	orphan, err := strconv.Atoi(strings.TrimSpace(string(out)))
 	if err != nil {
 		log.Fatal(err)
 	}
+
+	// Signal 0 also succeeds for a zombie, and fails once it has been reaped.
 	deadline := time.Now().Add(patience)
 	for syscall.Kill(orphan, 0) == nil {
 		if time.Now().After(deadline) {
@@ -65,6 +68,7 @@ func startAsProcess1(t *testing.T, role string) *exec.Cmd {
 	if os.Getuid() != 0 {
 		cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWUSER
 	}
+
 	stdout, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -83,6 +87,8 @@ func TestInit_reapsOrphansAndTakesNoExitStatus(t *testing.T) {
 }
 
 func TestInit_passesOnTheSignalAndTheExitCode(t *testing.T) {
+	// 143 is 128 + SIGTERM, the exit code for a program that the signal has
+	// killed.
 	for role, want := range map[string]int{"signal receiver": 7, "killed": 143} {
 		cmd := startAsProcess1(t, role)
 		if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {

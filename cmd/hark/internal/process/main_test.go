@@ -10,7 +10,7 @@ import (
 // roleVariable makes the test binary run as a program instead of the tests.
 const roleVariable = "HARK_PROCESS_TEST_ROLE"
 
-// roles has these programs.
+// roles holds the programs that roleVariable can name.
 var roles = map[string]func(){}
 
 func TestMain(m *testing.M) {

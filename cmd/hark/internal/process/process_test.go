@@ -31,6 +31,7 @@ func TestProcess_passesInputAndOutputThrough(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if err := p.Wait(t.Context(), time.Second); err != nil || out.String() != "hello\n" {
 		t.Errorf("Wait: %v, output %q", err, &out)
 	}
@@ -41,6 +42,7 @@ func TestWait_returnsTheExitCode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	err = p.Wait(t.Context(), time.Second)
 	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 3 {
 		t.Errorf("Wait: %v; want exit code 3", err)
@@ -54,6 +56,7 @@ func TestWait_allowsAProgramToIgnoreItsInput(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if err := p.Wait(t.Context(), time.Second); err != nil {
 		t.Errorf("Wait: %v", err)
 	}
@@ -72,6 +75,7 @@ func TestWait_endsTheProgramWithItsContext(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(errEnough)
 	if err := p.Wait(ctx, time.Second); err != errEnough {
@@ -112,6 +116,7 @@ func (l *lifeline) grab() net.Conn {
 		l.t.Fatal(err)
 	}
 	l.t.Cleanup(func() { _ = conn.Close() })
+
 	if _, err := io.ReadFull(conn, make([]byte, 1)); err != nil {
 		l.t.Fatal(err)
 	}
@@ -128,10 +133,10 @@ func expectEnd(t *testing.T, conn net.Conn) {
 	}
 }
 
-// hold connects to the test until the program ends. The variable keeps the connection from being
-// collected.
+// held keeps the garbage collector from closing the connection of hold.
 var held net.Conn
 
+// hold connects a program to the lifeline of its test, until the program ends.
 func hold() {
 	conn, err := net.Dial("tcp", os.Getenv(lifelineVariable))
 	if err != nil {

@@ -35,14 +35,18 @@ func init() {
 	}
 }
 
+// killGuard kills the guard of this process, and returns whether it has ended.
+// Wait4 fails for the guards of other processes, which are not its children.
 func killGuard() bool {
 	names, _ := filepath.Glob("/proc/[0-9]*/cmdline")
 	for _, name := range names {
 		line, _ := os.ReadFile(name)
 		pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(name)))
-		if _, err := syscall.Wait4(pid, nil, syscall.WNOHANG, nil); err != nil || string(line) != guardName+"\x00" {
+		if _, err := syscall.Wait4(pid, nil, syscall.WNOHANG, nil); err != nil ||
+			string(line) != guardName+"\x00" {
 			continue // not the guard
 		}
+
 		_ = syscall.Kill(pid, syscall.SIGKILL)
 		ended, _ := syscall.Wait4(pid, nil, 0, nil)
 		return ended == pid
@@ -62,6 +66,7 @@ func TestProcess_endsProgramsThatLeftItsGroup(t *testing.T) {
 	line := newLifeline(t)
 	p := start(t, program("script", line.env()))
 	called := line.grab()
+
 	_ = p.Wait(ended(), 50*time.Millisecond)
 	expectEnd(t, called)
 }
