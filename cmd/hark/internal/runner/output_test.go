@@ -30,6 +30,7 @@ func TestReporter_givesEachWarningOneHint(t *testing.T) {
 		var said strings.Builder
 		env := cmdutil.NewEnv(cmdutil.Process{Err: &said, Getenv: func(string) string { return "" }})
 		warn(&reporter{env: env, hasTimeout: true, reported: map[string]bool{}})
+
 		if strings.Count(said.String(), "\ntry: ") != 1 {
 			t.Errorf("%s: %q; want one hint", name, &said)
 		}
