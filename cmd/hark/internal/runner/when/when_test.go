@@ -9,10 +9,15 @@ import (
 // pod returns a decoded pod.
 func pod(phase string, restarts int64) map[string]any {
 	return map[string]any{
-		"kind":     "Pod",
-		"metadata": map[string]any{"name": "web", "labels": map[string]any{"app": "web", "tier.example.com/x": "1"}},
-		"spec":     map[string]any{"containers": []any{map[string]any{"name": "main", "image": "nginx:1.27"}}},
-		"status":   map[string]any{"phase": phase, "restarts": restarts, "load": 0.5},
+		"kind": "Pod",
+		"metadata": map[string]any{
+			"name":   "web",
+			"labels": map[string]any{"app": "web", "tier.example.com/x": "1"},
+		},
+		"spec": map[string]any{
+			"containers": []any{map[string]any{"name": "main", "image": "nginx:1.27"}},
+		},
+		"status": map[string]any{"phase": phase, "restarts": restarts, "load": 0.5},
 	}
 }
 
@@ -40,6 +45,7 @@ func TestMatch_seesTheObjectAndItsOldState(t *testing.T) {
 			t.Errorf("%s: %v", text, err)
 			continue
 		}
+
 		got, err := e.Match(pod("Running", 2), pod("Pending", 1))
 		if got != want {
 			t.Errorf("%s = %t, %v; want %t", text, got, err, want)
@@ -56,6 +62,7 @@ func TestMatch_seesAMissingStateAsNull(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, tc := range []struct {
 		object, old map[string]any
 		want        bool
@@ -81,6 +88,7 @@ func TestCompile_showsThePositionOfAnError(t *testing.T) {
 }
 
 func TestMatch_stopsExpensiveExpressions(t *testing.T) {
+	// Ten nested loops over ten elements take ten billion steps.
 	long := "[0,1,2,3,4,5,6,7,8,9]"
 	text := "true"
 	for _, name := range []string{"a", "b", "c", "d", "e", "f", "g", "h", "i", "j"} {
@@ -90,6 +98,7 @@ func TestMatch_stopsExpensiveExpressions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := e.Match(pod("x", 1), nil); err == nil || !strings.Contains(err.Error(), "time limit") {
 		t.Errorf("ten billion steps: %v; want the time limit", err)
 	}
@@ -99,27 +108,37 @@ func TestMatch_refusesTheProductOfTwoLargeSizes(t *testing.T) {
 	sized := func(n int) map[string]any {
 		return map[string]any{"list": slices.Repeat([]any{"a"}, n), "text": strings.Repeat("a", n)}
 	}
+
 	for _, text := range []string{
-		"sets.equivalent(object.list, old.list)", "object.list.distinct().size() == 1", "object.text.matches(old.text)",
-		"object.text.indexOf(old.text) == 0", "object.text.replace('a', old.text) != ''", "object.list.join(old.text) != ''",
+		"sets.equivalent(object.list, old.list)",
+		"object.list.distinct().size() == 1",
+		"object.text.matches(old.text)",
+		"object.text.indexOf(old.text) == 0",
+		"object.text.replace('a', old.text) != ''",
+		"object.list.join(old.text) != ''",
 	} {
 		e, err := Compile(text)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if matched, err := e.Match(sized(3), sized(3)); !matched {
 			t.Errorf("%s for small values: false, %v", text, err)
 		}
-		if _, err := e.Match(sized(10_001), sized(10_001)); err == nil || !strings.Contains(err.Error(), "too large") {
+		if _, err := e.Match(sized(10_001), sized(10_001)); err == nil ||
+			!strings.Contains(err.Error(), "too large") {
 			t.Errorf("%s for large values: %v", text, err)
 		}
 	}
 }
 
 func FuzzCompileAndMatchNeverPanic(f *testing.F) {
-	for _, text := range []string{`object.a == 1`, `old == null`, `object.?a.b[0] < 3.0`, `"x".split("")`, `object`, `[`} {
+	for _, text := range []string{
+		`object.a == 1`, `old == null`, `object.?a.b[0] < 3.0`, `"x".split("")`, `object`, `[`,
+	} {
 		f.Add(text)
 	}
+
 	f.Fuzz(func(t *testing.T, text string) {
 		if len(text) > 1000 {
 			return
@@ -131,7 +150,11 @@ func FuzzCompileAndMatchNeverPanic(f *testing.F) {
 }
 
 func TestExpr_keepsValuesOfSecretsOutOfErrors(t *testing.T) {
-	secret := map[string]any{"apiVersion": "v1", "kind": "Secret", "data": map[string]any{"p": "aHVudGVy", "n": "1"}}
+	secret := map[string]any{
+		"apiVersion": "v1",
+		"kind":       "Secret",
+		"data":       map[string]any{"p": "aHVudGVy", "n": "1"},
+	}
 	for text, want := range map[string]string{
 		`timestamp(object.data.p) > timestamp("2020-01-01T00:00:00Z")`: "a value does not fit; the values of a Secret are not shown",
 		`int(string(base64.decode(object.data.p))) > 1`:                "a value does not fit; the values of a Secret are not shown",
@@ -144,6 +167,7 @@ func TestExpr_keepsValuesOfSecretsOutOfErrors(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, states := range [][2]map[string]any{{secret, nil}, {secret, secret}} {
 			if _, err := e.Match(states[0], states[1]); err == nil || err.Error() != want {
 				t.Errorf("%s: %v; want %s", text, err, want)
