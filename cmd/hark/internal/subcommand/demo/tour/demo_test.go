@@ -19,10 +19,12 @@ import (
 func TestEventWaiter_meetsAnExpectationOnce(t *testing.T) {
 	var a eventWaiter
 	added := a.expect(func(e informer.Event) bool { return e.Type == watch.EventAdded })
+
 	a.markPrinted(informer.Event{Type: watch.EventModified})
 	if closed(added) {
 		t.Fatal("met by something else")
 	}
+
 	a.markPrinted(informer.Event{Type: watch.EventAdded})
 	a.markPrinted(informer.Event{Type: watch.EventAdded})
 	if !closed(added) {
@@ -65,6 +67,7 @@ func TestPrintedVersions_waitsUntilAVersionIsPrinted(t *testing.T) {
 		s.advance(pods, 0)
 		s.advance(pods, 5)
 		s.wait(t.Context(), pods, 5) // was already shown
+
 		acted := make(chan struct{})
 		go func() {
 			s.wait(t.Context(), pods, 7)
@@ -77,11 +80,13 @@ func TestPrintedVersions_waitsUntilAVersionIsPrinted(t *testing.T) {
 				t.Fatalf("acted upon version 7 when %d was shown", version)
 			}
 		}
+
 		s.advance(pods, 8)
 		synctest.Wait()
 		if !closed(acted) {
 			t.Error("did not act although version 8 was shown")
 		}
+
 		started := time.Now()
 		s.wait(t.Context(), pods, 9)
 		if took := time.Since(started); took != printTimeout {
@@ -97,6 +102,7 @@ func TestTaskGroup_ignoresTheEndOfTheDemo(t *testing.T) {
 		<-ctx.Done()
 		return fmt.Errorf("GET pods: %w", ctx.Err()) // HTTP clients return ctx.Err, not the cause
 	})
+
 	cancel(errors.New("the time is up"))
 	tasks.running.Wait()
 	if err := tasks.firstError(); err != nil {
@@ -106,7 +112,8 @@ func TestTaskGroup_ignoresTheEndOfTheDemo(t *testing.T) {
 
 func TestCheckSettings_failsInTheLanguageOfTheDemo(t *testing.T) {
 	p := &player{options: Options{Lang: text.Chinese}}
-	_, err := p.reconcileSettings(t.Context(), nil, watch.Key{}, &corev1.ConfigMap{Data: map[string]string{workersField: "three"}})
+	_, err := p.reconcileSettings(t.Context(), nil, watch.Key{},
+		&corev1.ConfigMap{Data: map[string]string{workersField: "three"}})
 	if want := `data.workers："three" 不是数字`; fmt.Sprint(err) != want {
 		t.Errorf("got %v; want %s", err, want)
 	}
