@@ -51,6 +51,7 @@ func catalogue(t *testing.T) (all []Message) {
 			return true
 		})
 	}
+
 	if len(all) < 50 {
 		t.Fatalf("the catalogue has %d messages: it cannot be all", len(all))
 	}
@@ -70,7 +71,8 @@ func parseFolder(t *testing.T, root string) []*ast.File {
 	t.Helper()
 	var files []*ast.File
 	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+		if err != nil || entry.IsDir() ||
+			!strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
@@ -123,6 +125,7 @@ func TestMessages_areUsedWithAllTheirPlaceholders(t *testing.T) {
 			if expression, ok := node.(ast.Expr); ok {
 				used[messageName(expression)] = true
 			}
+
 			call, ok := node.(*ast.CallExpr)
 			if !ok || len(call.Args) == 0 {
 				return true
@@ -131,6 +134,7 @@ func TestMessages_areUsedWithAllTheirPlaceholders(t *testing.T) {
 			if !isMessage {
 				return true
 			}
+
 			calls++
 			got, known := given(call.Args[1:])
 			if known && !slices.Equal(got, want) {
@@ -139,6 +143,7 @@ func TestMessages_areUsedWithAllTheirPlaceholders(t *testing.T) {
 			return true
 		})
 	}
+
 	if calls < 30 {
 		t.Fatalf("only %d calls were found: the test looks in the wrong place", calls)
 	}

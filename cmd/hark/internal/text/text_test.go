@@ -73,7 +73,8 @@ func TestSay_makesWordsAgreeWithTheirNumbers(t *testing.T) {
 		{"0", "1", "0 runs of 1 key: they were good", "1 个键共 0 次"},
 		{"11", "{n:a|b}", "11 runs of {n:a|b} keys: they were good", "{n:a|b} 个键共 11 次"},
 	} {
-		if en, zh := English.Say(m, "n", c.n, "m", c.m), Chinese.Say(m, "n", c.n, "m", c.m); en != c.en || zh != c.zh {
+		if en, zh := English.Say(m, "n", c.n, "m", c.m), Chinese.Say(m, "n", c.n, "m", c.m); en != c.en ||
+			zh != c.zh {
 			t.Errorf("%q, %q; want %q, %q", en, zh, c.en, c.zh)
 		}
 	}
@@ -112,8 +113,10 @@ func TestDetect_followsTheFlagThenTheLocale(t *testing.T) {
 	}{
 		{"nothing said", "", nil, English},
 		{"LANG", "", map[string]string{"LANG": "zh_CN.UTF-8"}, Chinese},
-		{"LC_MESSAGES beats LANG", "", map[string]string{"LANG": "en_US.UTF-8", "LC_MESSAGES": "zh_CN"}, Chinese},
-		{"LC_ALL beats all", "", map[string]string{"LANG": "zh_CN", "LC_MESSAGES": "zh_CN", "LC_ALL": "C"}, English},
+		{"LC_MESSAGES beats LANG", "",
+			map[string]string{"LANG": "en_US.UTF-8", "LC_MESSAGES": "zh_CN"}, Chinese},
+		{"LC_ALL beats all", "",
+			map[string]string{"LANG": "zh_CN", "LC_MESSAGES": "zh_CN", "LC_ALL": "C"}, English},
 		{"an empty LC_ALL says nothing", "", map[string]string{"LC_ALL": "", "LANG": "zh_TW.Big5"}, Chinese},
 		{"the flag beats the locale", "en", map[string]string{"LC_ALL": "zh_CN.UTF-8"}, English},
 		{"another language", "", map[string]string{"LANG": "de_DE.UTF-8"}, English},
@@ -136,7 +139,9 @@ func TestParseLang_rejectsUnknownLanguages(t *testing.T) {
 			t.Errorf("ParseLang(%q) = %q; want an error", value, got)
 		}
 	}
-	for value, want := range map[string]Lang{"en": English, "zh": Chinese, "zh-CN": Chinese, "EN_gb": English} {
+	for value, want := range map[string]Lang{
+		"en": English, "zh": Chinese, "zh-CN": Chinese, "EN_gb": English,
+	} {
 		if got, err := ParseLang(value); got != want || err != nil {
 			t.Errorf("ParseLang(%q) = %q, %v; want %q", value, got, err, want)
 		}
