@@ -24,8 +24,12 @@ func (named) Status() telemetry.Status { return telemetry.Status{Name: "pods"} }
 // traceOne traces a failed reconcile with one variable in the environment.
 func traceOne(ctx context.Context, name, value string) (parent string, failures []error) {
 	env := map[string]string{name: value}
-	o, stop := Observer(func(name string) string { return env[name] }, func(err error) { failures = append(failures, err) })
+	o, stop := Observer(
+		func(name string) string { return env[name] },
+		func(err error) { failures = append(failures, err) },
+	)
 	defer stop()
+
 	if o != nil {
 		hooks, r := o.Attach(named{}), &telemetry.Reconcile{Kind: &kube.Kind{}}
 		ctx = hooks.Started(ctx, r)
@@ -46,13 +50,17 @@ func TestObserver_sendsASpanForEachRun(t *testing.T) {
 		token = r.Header.Get("Token")
 	}))
 	defer server.Close()
+
 	t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "token=a%20b")
 	parent, failures := traceOne(t.Context(), "OTEL_EXPORTER_OTLP_ENDPOINT", server.URL)
 	if len(got.ResourceSpans) != 1 || token != "a b" || failures != nil {
 		t.Fatalf("got %v with token %q: %v", &got, token, failures)
 	}
+
 	span := got.ResourceSpans[0].ScopeSpans[0].Spans[0]
-	if span.Name != "reconcile pods" || !strings.HasPrefix(span.Status.Message, "exit code 1") || parent != fmt.Sprintf("00-%x-%x-01", span.TraceId, span.SpanId) {
+	if span.Name != "reconcile pods" ||
+		!strings.HasPrefix(span.Status.Message, "exit code 1") ||
+		parent != fmt.Sprintf("00-%x-%x-01", span.TraceId, span.SpanId) {
 		t.Errorf("got %v and TRACEPARENT=%s", span, parent)
 	}
 }
@@ -61,7 +69,9 @@ func TestObserver_reportsAWrongEndpointOnce(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()
 	for to, want := range map[string]string{server.URL: "404", "localhost:4318": "must be a URL"} {
-		if _, failures := traceOne(t.Context(), "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", to); len(failures) != 1 || !strings.Contains(failures[0].Error(), want) {
+		if _, failures := traceOne(
+			t.Context(), "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", to,
+		); len(failures) != 1 || !strings.Contains(failures[0].Error(), want) {
 			t.Errorf("%s: %v; want one error with %q", to, failures, want)
 		}
 	}
