@@ -12,6 +12,7 @@ import (
 )
 
 func TestAuthor_ownsTheChangedField(t *testing.T) {
+	// Each entry is the name of a manager, a space, and its fields.
 	writers := func(entries ...string) (list []metav1.ManagedFieldsEntry) {
 		for _, e := range entries {
 			manager, fields, _ := strings.Cut(e, " ")
@@ -23,12 +24,14 @@ func TestAuthor_ownsTheChangedField(t *testing.T) {
 		}
 		return list
 	}
+
 	label := `label {"f:metadata":{"f:labels":{"f:team":{}}}}`
 	note := `note {"f:metadata":{"f:annotations":{".":{},"f:example.com/note":{}}}}`
 	other := `other {"f:metadata":{"f:annotations":{"f:other":{}}}}`
 	kubelet := `kubelet {"f:status":{"f:conditions":{"k:{\"type\":\"Ready\"}":{".":{},"f:status":{}}},"f:phase":{}}}`
 	gate := `gate {"f:status":{"f:conditions":{"k:{\"type\":\"Gate\"}":{".":{},"f:status":{}}}}}`
 	ports := `ports {"f:spec":{"f:ports":{"k:{\"port\":80,\"protocol\":\"TCP\"}":{"f:port":{}}}}}`
+
 	for _, test := range []struct {
 		writers []metav1.ManagedFieldsEntry
 		changed string
@@ -54,12 +57,21 @@ func TestAuthor_ownsTheChangedField(t *testing.T) {
 		for path := range strings.FieldsSeq(test.changed) {
 			changes = append(changes, dashapi.FieldChange{Path: path})
 		}
-		if got := authorOf(&kube.Kind{GVK: schema.GroupVersionKind{Version: "v1", Kind: "Pod"}}, test.writers, changes); got != test.want {
+		if got := authorOf(
+			&kube.Kind{GVK: schema.GroupVersionKind{Version: "v1", Kind: "Pod"}},
+			test.writers,
+			changes,
+		); got != test.want {
 			t.Errorf("%s: %q; want %q", test.changed, got, test.want)
 		}
 	}
+
 	claim := &kube.Kind{GVK: schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Claim"}}
-	if got := authorOf(claim, []metav1.ManagedFieldsEntry{{Manager: "only"}}, []dashapi.FieldChange{{Path: "spec.nodeName"}}); got != "only" {
+	if got := authorOf(
+		claim,
+		[]metav1.ManagedFieldsEntry{{Manager: "only"}},
+		[]dashapi.FieldChange{{Path: "spec.nodeName"}},
+	); got != "only" {
 		t.Errorf("the node of another kind: %q; want only", got)
 	}
 }

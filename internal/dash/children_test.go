@@ -21,17 +21,23 @@ import (
 func TestDashboard_forgetsAnUnwatchedChild(t *testing.T) {
 	type step func(ctx context.Context, own, other typed.SecretInterface) error
 	label := func(ctx context.Context, secrets typed.SecretInterface, app string) error {
-		_, err := secrets.Patch(ctx, "db", types.MergePatchType, []byte(`{"metadata":{"labels":{"app":"`+app+`"}}}`), metav1.PatchOptions{})
+		_, err := secrets.Patch(ctx, "db", types.MergePatchType,
+			[]byte(`{"metadata":{"labels":{"app":"`+app+`"}}}`), metav1.PatchOptions{})
 		return err
 	}
-	otherLabels := func(ctx context.Context, _, other typed.SecretInterface) error { return label(ctx, other, "web") }
-	ownUnlabels := func(ctx context.Context, own, _ typed.SecretInterface) error { return label(ctx, own, "typo") }
+	otherLabels := func(ctx context.Context, _, other typed.SecretInterface) error {
+		return label(ctx, other, "web")
+	}
+	ownUnlabels := func(ctx context.Context, own, _ typed.SecretInterface) error {
+		return label(ctx, own, "typo")
+	}
 	otherDeletes := func(ctx context.Context, _, other typed.SecretInterface) error {
 		return other.Delete(ctx, "db", metav1.DeleteOptions{})
 	}
 	ownDeletes := func(ctx context.Context, own, _ typed.SecretInterface) error {
 		return own.Delete(ctx, "db", metav1.DeleteOptions{})
 	}
+
 	for name, test := range map[string]struct {
 		steps []step
 		want  int
@@ -48,17 +54,22 @@ func TestDashboard_forgetsAnUnwatchedChild(t *testing.T) {
 				o.Watches = []hark.Watch{hark.Owns[corev1.Secret]().WithLabelSelector("app=web").OnDemand()}
 				run(w, o)
 				rig.Settle(time.Second)
+
 				own := kubernetes.NewForConfigOrDie(w.client.Config()).CoreV1().Secrets("shop")
 				other := kubernetes.NewForConfigOrDie(w.server.Config()).CoreV1().Secrets("shop")
-				child := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "db", OwnerReferences: []metav1.OwnerReference{
-					*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap")),
-				}}}
+				child := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+					Name: "db",
+					OwnerReferences: []metav1.OwnerReference{
+						*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap")),
+					},
+				}}
 				if _, err := own.Create(t.Context(), child, metav1.CreateOptions{}); err != nil {
 					t.Fatal(err)
 				}
 				if got := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a").UnwatchedChildren; len(got) != 1 {
 					t.Fatalf("%+v; want the child", got)
 				}
+
 				for _, step := range test.steps {
 					rig.Must(t, step(t.Context(), own, other))
 					rig.Settle(time.Second)

@@ -35,8 +35,8 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// world has a server and a dashboard. The field data.do of a ConfigMap controls its runs: see
-// reconcile.
+// world has a server and a dashboard. The field data.do of a ConfigMap says
+// what its reconciles do: see the method reconcile.
 type world struct {
 	t          *testing.T
 	server     *harktest.Server
@@ -49,7 +49,12 @@ type world struct {
 
 func newWorld(t *testing.T, o dash.Options, objects ...harktest.Object) *world {
 	t.Helper()
-	w := &world{t: t, server: harktest.StartWith(t, harktest.Options{InMemory: true, TrackManagedFields: true}), board: dash.New(o), let: make(chan struct{})}
+	w := &world{
+		t:      t,
+		server: harktest.StartWith(t, harktest.Options{InMemory: true, TrackManagedFields: true}),
+		board:  dash.New(o),
+		let:    make(chan struct{}),
+	}
 	w.create(shop())
 	w.create(objects...)
 	return w
@@ -63,21 +68,28 @@ func (w *world) create(objects ...harktest.Object) {
 	}
 }
 
-// run runs a controller until the test ends.
+// run runs a controller until the test ends. Its backoff is always a minute,
+// plus jitter.
 func run[T any](w *world, o hark.Options[T]) (end func() error) {
 	w.t.Helper()
 	config := w.server.Config()
 	config.UserAgent = "tester/1.0"
 	client := rig.Connect(w.t, config)
 	w.client = client
+
 	o.Queue.Backoff = workqueue.Backoff{Base: time.Minute, Max: time.Minute}
-	shared := hark.ManagerOptions{Namespaces: w.namespaces, Observers: []observe.Observer{telemetry.Public(w.board)}, Logger: rig.Quiet}
+	shared := hark.ManagerOptions{
+		Namespaces: w.namespaces,
+		Observers:  []observe.Observer{telemetry.Public(w.board)},
+		Logger:     rig.Quiet,
+	}
 	if w.elector != nil {
 		w.elector.Logger = shared.Logger
 		elector, err := replicas.New(client, *w.elector)
 		rig.Must(w.t, err)
 		shared.Replicas = elector
 	}
+
 	return rig.Start(w.t, hark.New(hark.NewManager(client, shared), o))
 }
 
@@ -86,7 +98,9 @@ func (w *world) settings() hark.Options[corev1.ConfigMap] {
 	return hark.Options[corev1.ConfigMap]{Name: "settings", Reconcile: w.reconcile}
 }
 
-func (w *world) reconcile(ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+func (w *world) reconcile(
+	ctx context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap,
+) (hark.Result, error) {
 	if m == nil {
 		return hark.Result{}, nil
 	}
@@ -106,10 +120,14 @@ func (w *world) reconcile(ctx context.Context, _ *hark.Cache, _ hark.Key, m *cor
 }
 
 func configMap(name, do string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}, Data: map[string]string{"do": do}}
+	return &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name},
+		Data:       map[string]string{"do": do},
+	}
 }
 
-// request sends a request and returns the response.
+// request sends a request to the dashboard, and returns the response. header
+// holds pairs of a name and a value, and the last value of a name wins.
 func (w *world) request(method, path, body string, header ...string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	r.Host = "127.0.0.1:8088"
@@ -119,6 +137,7 @@ func (w *world) request(method, path, body string, header ...string) *httptest.R
 		}
 		r.Header.Set(header[i], header[i+1])
 	}
+
 	answer := httptest.NewRecorder()
 	w.board.ServeHTTP(answer, r)
 	return answer
@@ -135,7 +154,9 @@ func (w *world) patchAsController(ctx context.Context, name string) {
 	patch := []byte(`{"data":{"seen":"` + time.Now().String() + `"}}`)
 	api, err := kubernetes.NewForConfigAndClient(w.client.Config(), w.client.HTTP())
 	if err == nil {
-		_, err = api.CoreV1().ConfigMaps("shop").Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{})
+		_, err = api.CoreV1().ConfigMaps("shop").Patch(
+			ctx, name, types.MergePatchType, patch, metav1.PatchOptions{},
+		)
 	}
 	if err != nil && ctx.Err() == nil {
 		w.t.Error(err)
@@ -148,7 +169,10 @@ func (w *world) patch(m *corev1.ConfigMap, manager, patch string) {
 	config.UserAgent = manager + "/1.0"
 	api, err := kubernetes.NewForConfig(config)
 	rig.Must(w.t, err)
-	if _, err := api.CoreV1().ConfigMaps(m.Namespace).Patch(w.t.Context(), m.Name, types.MergePatchType, []byte(patch), metav1.PatchOptions{}); err != nil {
+
+	if _, err := api.CoreV1().ConfigMaps(m.Namespace).Patch(
+		w.t.Context(), m.Name, types.MergePatchType, []byte(patch), metav1.PatchOptions{},
+	); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -166,10 +190,13 @@ func get[T any](w *world, path string) T {
 
 func TestDashboard_showsEachKeyInItsState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, dash.Options{Program: "shop"}, configMap("a", ""), configMap("b", "fail"), configMap("c", "give-up"), configMap("d", "again"), configMap("e", "wait"))
+		w := newWorld(t, dash.Options{Program: "shop"},
+			configMap("a", ""), configMap("b", "fail"), configMap("c", "give-up"),
+			configMap("d", "again"), configMap("e", "wait"))
 		defer close(w.let)
 		run(w, w.settings())
 		rig.Settle(time.Second)
+
 		list := get[dashapi.KeyList](w, "/api/keys")
 		var got []string
 		for _, k := range list.Keys {
@@ -181,7 +208,10 @@ func TestDashboard_showsEachKeyInItsState(t *testing.T) {
 		}
 		slices.Sort(got[3:])
 		slices.Sort(want[3:])
-		if !slices.Equal(got, want) || list.Total != 5 || list.Counts != (dashapi.KeyCounts{Running: 1, Retrying: 1, Parked: 1, Scheduled: 1, Done: 1, Failing: 1}) {
+		if !slices.Equal(got, want) || list.Total != 5 ||
+			list.Counts != (dashapi.KeyCounts{
+				Running: 1, Retrying: 1, Parked: 1, Scheduled: 1, Done: 1, Failing: 1,
+			}) {
 			t.Errorf("%q, total %d, %+v; want %q", got, list.Total, list.Counts, want)
 		}
 
@@ -190,16 +220,20 @@ func TestDashboard_showsEachKeyInItsState(t *testing.T) {
 			t.Fatalf("state %+v; want a controller and an informer of the program shop", state)
 		}
 		c, i := state.Controllers[0], state.Informers[0]
-		if c.Name != "settings" || c.Kind != "configmaps" || c.Keys.Running != 1 || c.Keys.Parked != 1 || c.Workers != 2 || c.State != "keeping-up" {
+		if c.Name != "settings" || c.Kind != "configmaps" || c.Keys.Running != 1 ||
+			c.Keys.Parked != 1 || c.Workers != 2 || c.State != "keeping-up" {
 			t.Errorf("controller %+v; want settings, with one running and one parked key", c)
 		}
-		if i.ID != "configmaps" || i.State != "watching" || i.Objects != 5 || i.Handlers[0].Controller != "settings" {
+		if i.ID != "configmaps" || i.State != "watching" ||
+			i.Objects != 5 || i.Handlers[0].Controller != "settings" {
 			t.Errorf("informer %+v; want it to watch 5 configmaps", i)
 		}
 		if state.Server != "v1.37.2" {
 			t.Errorf("server %q; want v1.37.2", state.Server)
 		}
-		if len(state.Attention) != 2 || state.Attention[0].Code != "parked" || state.Attention[1].Code != "retrying" || state.Attention[1].Error != "connection refused" || state.Attention[0].Key != "settings/shop/c" {
+		if len(state.Attention) != 2 ||
+			state.Attention[0].Code != "parked" || state.Attention[1].Code != "retrying" ||
+			state.Attention[1].Error != "connection refused" || state.Attention[0].Key != "settings/shop/c" {
 			t.Errorf("attention %+v; want a parked and a retrying key", state.Attention)
 		}
 		if len(state.Runs) != 4 {
@@ -214,6 +248,7 @@ func TestDashboard_showsTheCausesOfARun(t *testing.T) {
 		w := newWorld(t, dash.Options{}, m)
 		run(w, w.settings())
 		rig.Settle(time.Second)
+
 		w.change(m, "fail")
 		rig.Settle(10*time.Minute - time.Second) // nine pauses of 60 to 66 s
 		k := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a")
@@ -227,31 +262,36 @@ func TestDashboard_showsTheCausesOfARun(t *testing.T) {
 		if backoff := k.Runs[0].Causes[0].Backoff; backoff < 60 || backoff > 66 {
 			t.Errorf("backoff %v; want a minute with its jitter", backoff)
 		}
+
 		first := k.Runs[8]
 		if first.Try != 1 || first.Outcome != "retried" || len(first.Causes) != 1 {
 			t.Fatalf("first run %+v; want a retried one with one cause", first)
 		}
 		c := first.Causes[0]
-		if c.Type != "watch" || c.Event != "modified" || c.Kind != "ConfigMap" || c.Name != "a" || c.By != "alice" || len(c.Diff) != 1 ||
+		if c.Type != "watch" || c.Event != "modified" || c.Kind != "ConfigMap" ||
+			c.Name != "a" || c.By != "alice" || len(c.Diff) != 1 ||
 			c.Diff[0].Path != "data.do" || string(c.Diff[0].New) != `"fail"` {
 			t.Errorf("cause %+v; want alice's change of data.do", c)
 		}
 	})
 }
 
-// managedFields have times in whole seconds, and do not say who deletes.
+// The times in managedFields have whole seconds, so they cannot tell the two
+// writers apart. Nor do managedFields say who has deleted an object.
 func TestDashboard_namesWhoChangedAField(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := configMap("a", "")
 		w := newWorld(t, dash.Options{}, m)
 		run(w, w.settings())
 		rig.Settle(time.Second)
+
 		w.patch(m, "zoe", `{"metadata":{"labels":{"team":"x"}}}`)
 		rig.Settle(time.Millisecond)
 		w.change(m, "changed")
 		rig.Settle(time.Millisecond)
 		rig.Must(t, w.server.Delete(t.Context(), m))
 		rig.Settle(time.Second)
+
 		var got []string
 		for _, r := range get[dashapi.Status](w, "/api/state").Runs {
 			for _, c := range r.Causes {
@@ -264,13 +304,15 @@ func TestDashboard_namesWhoChangedAField(t *testing.T) {
 	})
 }
 
-// A run that fails during the pause of the failure before it does not count for the backoff.
+// A run that fails during the backoff of an earlier failure does not lengthen
+// the backoff, but it still counts as a try.
 func TestDashboard_numbersAKeyAsItsLastRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := configMap("a", "fail")
 		w := newWorld(t, dash.Options{}, m)
 		run(w, w.settings())
 		rig.Settle(70 * time.Second) // two tries
+
 		for try := 3; try < 6; try++ {
 			m.Data["more"] = strconv.Itoa(try)
 			rig.Must(t, w.server.Update(t.Context(), m))
@@ -289,16 +331,20 @@ func TestDashboard_findsTheRunsOfADeletedObject(t *testing.T) {
 		w := newWorld(t, dash.Options{}, m, configMap("b", ""))
 		run(w, w.settings())
 		rig.Settle(time.Second)
+
 		rig.Must(t, w.server.Delete(t.Context(), m))
 		rig.Settle(time.Second)
 		if list := get[dashapi.KeyList](w, "/api/keys"); len(list.Keys) != 1 {
 			t.Errorf("keys %+v; want b", list.Keys)
 		}
-		if list := get[dashapi.KeyList](w, "/api/keys?q=shop/a"); len(list.Keys) != 1 || list.Keys[0].ID != "settings/shop/a" {
+		if list := get[dashapi.KeyList](w, "/api/keys?q=shop/a"); len(list.Keys) != 1 ||
+			list.Keys[0].ID != "settings/shop/a" {
 			t.Errorf("found %+v; want a", list.Keys)
 		}
+
 		k := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a")
-		if k.State != "done" || k.Object != nil || len(k.Runs) != 2 || k.Runs[0].Causes[0].Event != "deleted" {
+		if k.State != "done" || k.Object != nil ||
+			len(k.Runs) != 2 || k.Runs[0].Causes[0].Event != "deleted" {
 			t.Errorf("%+v; want two runs and no object", k)
 		}
 	})
@@ -311,6 +357,7 @@ func TestDashboard_showsTheCauseOfRunningAndQueuedKeys(t *testing.T) {
 		defer close(w.let)
 		run(w, w.settings())
 		rig.Settle(time.Second)
+
 		for _, k := range get[dashapi.KeyList](w, "/api/keys").Keys {
 			if k.Cause == nil || k.Cause.Type != "initial" {
 				t.Errorf("%s %s: %+v; want initial", k.ID, k.State, k.Cause)
@@ -326,8 +373,10 @@ func TestDashboard_showsResyncsAsSuch(t *testing.T) {
 		o.Resync = time.Minute
 		run(w, o)
 		rig.Settle(90 * time.Second)
+
 		k := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a")
-		if len(k.Runs) != 2 || len(k.Runs[0].Causes) != 1 || k.Runs[0].Causes[0].Type != "resync" || k.Runs[0].Causes[0].Kind != "" {
+		if len(k.Runs) != 2 || len(k.Runs[0].Causes) != 1 ||
+			k.Runs[0].Causes[0].Type != "resync" || k.Runs[0].Causes[0].Kind != "" {
 			t.Errorf("runs %+v; want a second one by a resync, without an object that changed", k.Runs)
 		}
 		if c := get[dashapi.Status](w, "/api/state").Controllers[0]; !c.LastHandled.IsZero() {
@@ -340,10 +389,17 @@ func TestDashboard_rejectsOtherHosts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{Hosts: []string{"Dash.example.com"}})
 		for host, want := range map[string]int{
-			"127.0.0.1:8088": 200, "[::1]:8088": 200, "localhost:8088": 200, "LOCALHOST": 200, "dash.example.com": 200,
-			"evil.example.com:8088": 403, "127.0.0.1.evil.example.com": 403, "": 403,
+			"127.0.0.1:8088":             200,
+			"[::1]:8088":                 200,
+			"localhost:8088":             200,
+			"LOCALHOST":                  200,
+			"dash.example.com":           200,
+			"evil.example.com:8088":      403,
+			"127.0.0.1.evil.example.com": 403,
+			"":                           403,
 		} {
-			answer := w.request(http.MethodGet, "/api/state", "", "Host", host, "Origin", "http://evil.example.com")
+			answer := w.request(http.MethodGet, "/api/state", "",
+				"Host", host, "Origin", "http://evil.example.com")
 			if answer.Code != want || answer.Header().Get("Access-Control-Allow-Origin") != "" {
 				t.Errorf("Host %q: %d, %v; want %d and no CORS", host, answer.Code, answer.Header(), want)
 			}
@@ -390,8 +446,10 @@ func TestDashboard_explainsInvalidRequests(t *testing.T) {
 		w.namespaces = informer.NamedNamespaces("shop")
 		run(w, w.settings())
 		rig.Settle(time.Second)
+
 		for path, want := range map[string]string{
-			"/api/keys/settings/shop/b":  "the cache has no ConfigMap shop/b among those that settings watches (namespace shop)",
+			"/api/keys/settings/shop/b": "the cache has no ConfigMap shop/b " +
+				"among those that settings watches (namespace shop)",
 			"/api/keys/other/shop/a":     `shows no controller \"other\"`,
 			"/api/keys/settings":         "want CONTROLLER/NAMESPACE/NAME",
 			"/api/keys?state=bad":        "state must be of running, queued",
@@ -412,12 +470,18 @@ func TestDashboard_explainsInvalidRequests(t *testing.T) {
 
 func TestDashboard_requeuesWithTheToken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, dash.Options{Actions: true, Hosts: []string{"dash.example.com"}}, configMap("a", "give-up"), configMap("b", "wait"), configMap("c", "again"))
+		w := newWorld(t, dash.Options{Actions: true, Hosts: []string{"dash.example.com"}},
+			configMap("a", "give-up"), configMap("b", "wait"), configMap("c", "again"))
 		defer close(w.let)
 		run(w, w.settings())
 		rig.Settle(time.Second)
+
 		const body = `{"keys":["settings/shop/a","settings/shop/b","settings/shop/c","settings/shop/d","x"]}`
-		good := []string{"Authorization", "Bearer " + w.board.Token(), "Content-Type", "application/json", "Origin", "http://127.0.0.1:8088"}
+		good := []string{
+			"Authorization", "Bearer " + w.board.Token(),
+			"Content-Type", "application/json",
+			"Origin", "http://127.0.0.1:8088",
+		}
 		for _, wrong := range []struct {
 			code   int
 			header []string
@@ -429,29 +493,40 @@ func TestDashboard_requeuesWithTheToken(t *testing.T) {
 			{http.StatusForbidden, []string{"Sec-Fetch-Site", "cross-site"}},
 			{http.StatusUnsupportedMediaType, []string{"Content-Type", "text/plain"}},
 		} {
-			if answer := w.request(http.MethodPost, "/api/requeue", body, append(slices.Clone(good), wrong.header...)...); answer.Code != wrong.code {
+			if answer := w.request(
+				http.MethodPost, "/api/requeue", body, append(slices.Clone(good), wrong.header...)...,
+			); answer.Code != wrong.code {
 				t.Errorf("%v: %d %s; want %d", wrong.header, answer.Code, answer.Body, wrong.code)
 			}
 		}
+
 		if answer := w.request(http.MethodGet, "/api/requeue", "", good...); answer.Code != http.StatusMethodNotAllowed {
 			t.Errorf("GET: %d; want 405", answer.Code)
 		}
-		for _, origin := range []string{"http://127.0.0.1:8088", "https://dash.example.com"} { // the second one by a proxy that changes Host
-			if answer := w.request(http.MethodPost, "/api/requeue", "{}", append(slices.Clone(good), "Origin", origin)...); answer.Code != http.StatusBadRequest {
+		// The second origin is that of a proxy which changes the Host header.
+		for _, origin := range []string{"http://127.0.0.1:8088", "https://dash.example.com"} {
+			if answer := w.request(
+				http.MethodPost, "/api/requeue", "{}", append(slices.Clone(good), "Origin", origin)...,
+			); answer.Code != http.StatusBadRequest {
 				t.Errorf("no keys, from %s: %d; want 400", origin, answer.Code)
 			}
 		}
+
+		// None of the refused requests has caused a run.
 		if runs := len(get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a").Runs); runs != 1 {
 			t.Fatalf("%d runs before the request; want 1", runs)
 		}
+
 		answer := w.request(http.MethodPost, "/api/requeue", body, good...)
 		want := `{"requeued":2,"left":[{"key":"settings/shop/b","why":"running"},{"key":"settings/shop/d","why":"unknown"},{"key":"x","why":"unknown"}]}`
 		if answer.Code != http.StatusOK || strings.TrimSpace(answer.Body.String()) != want {
 			t.Errorf("%d %s; want %s", answer.Code, answer.Body, want)
 		}
+
 		rig.Settle(time.Second)
 		for _, id := range []string{"a", "c"} {
-			if k := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/"+id); len(k.Runs) != 2 || k.Runs[0].Causes[0].Type != "manual" {
+			if k := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/"+id); len(k.Runs) != 2 ||
+				k.Runs[0].Causes[0].Type != "manual" {
 				t.Errorf("%s: %+v; want a second run with the cause manual", id, k.Runs)
 			}
 		}
@@ -461,7 +536,8 @@ func TestDashboard_requeuesWithTheToken(t *testing.T) {
 func TestDashboard_isReadOnlyByDefault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{})
-		answer := w.request(http.MethodPost, "/api/requeue", `{"keys":["a/b/c"]}`, "Authorization", "Bearer "+w.board.Token(), "Content-Type", "application/json")
+		answer := w.request(http.MethodPost, "/api/requeue", `{"keys":["a/b/c"]}`,
+			"Authorization", "Bearer "+w.board.Token(), "Content-Type", "application/json")
 		if answer.Code != http.StatusForbidden || len(get[dashapi.Status](w, "/api/state").Actions) != 0 {
 			t.Errorf("%d %s; want 403 and no actions", answer.Code, answer.Body)
 		}
@@ -480,11 +556,15 @@ func TestDashboard_sendsItsStateOnceASecond(t *testing.T) {
 			w.board.ServeHTTP(answer, r)
 			close(done)
 		}()
+
 		rig.Settle(2500 * time.Millisecond)
 		stop()
 		<-done
+
+		// The state is sent at once, and again after one and two seconds.
 		body := answer.Body.String()
-		if n := strings.Count(body, "event: state\ndata: {\"schema\":\"hark.dash/v1\""); n != 3 || !strings.HasPrefix(body, "retry: 2000\n\n") ||
+		if n := strings.Count(body, "event: state\ndata: {\"schema\":\"hark.dash/v1\""); n != 3 ||
+			!strings.HasPrefix(body, "retry: 2000\n\n") ||
 			answer.Header().Get("Content-Type") != "text/event-stream" {
 			t.Errorf("%d events in 2.5 s; want 3: %v\n%s", n, answer.Header(), body)
 		}
@@ -509,18 +589,24 @@ func TestDashboard_explainsWhyAControllerHasNotStarted(t *testing.T) {
 				begun := time.Now()
 				run(w, w.settings())
 				rig.Settle(10 * time.Minute)
+
 				state := get[dashapi.Status](w, "/api/state")
-				if len(state.Attention) != 1 || state.Attention[0].Code != c.code || !slices.Equal(state.Attention[0].Controllers, []string{"settings"}) ||
+				if len(state.Attention) != 1 || state.Attention[0].Code != c.code ||
+					!slices.Equal(state.Attention[0].Controllers, []string{"settings"}) ||
 					state.Attention[0].Since.Sub(begun) > 3*time.Minute {
 					t.Errorf("attention %+v; want %s from the beginning", state.Attention, c.code)
 				}
-				if c := state.Controllers[0]; c.State != "not-started" || !slices.Equal(c.WaitsFor, []string{"configmaps"}) {
+				if c := state.Controllers[0]; c.State != "not-started" ||
+					!slices.Equal(c.WaitsFor, []string{"configmaps"}) {
 					t.Errorf("%+v; want it to wait for configmaps", c)
 				}
+
 				lift()
 				rig.Settle(10 * time.Minute)
-				if state := get[dashapi.Status](w, "/api/state"); len(state.Attention) != 0 || state.Controllers[0].State != "idle" {
-					t.Errorf("after the fault: %+v, %s; want no attention, idle", state.Attention, state.Controllers[0].State)
+				if state := get[dashapi.Status](w, "/api/state"); len(state.Attention) != 0 ||
+					state.Controllers[0].State != "idle" {
+					t.Errorf("after the fault: %+v, %s; want no attention, idle",
+						state.Attention, state.Controllers[0].State)
 				}
 			})
 		})
@@ -532,15 +618,20 @@ func TestDashboard_namesOnlyTheMissingKind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{})
 		lift := w.server.Inject(harktest.Fault{Code: 500}) // the server is down at first
-		widgets := hark.Reads[unstructured.Unstructured]().OfKind(schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"})
+		widgets := hark.Reads[unstructured.Unstructured]().OfKind(schema.GroupVersionKind{
+			Group: "example.com", Version: "v1", Kind: "Widget",
+		})
 		o := w.settings()
 		o.Watches = append(o.Watches, widgets)
 		run(w, o)
+
 		rig.Settle(time.Minute)
 		lift()
 		rig.Settle(10 * time.Minute)
+
 		state := get[dashapi.Status](w, "/api/state")
-		if len(state.Attention) != 1 || state.Attention[0].Code != "missing" || state.Attention[0].Informer != "widgets.example.com" {
+		if len(state.Attention) != 1 || state.Attention[0].Code != "missing" ||
+			state.Attention[0].Informer != "widgets.example.com" {
 			t.Errorf("attention %+v; want only the missing widgets.example.com", state.Attention)
 		}
 	})
@@ -549,16 +640,21 @@ func TestDashboard_namesOnlyTheMissingKind(t *testing.T) {
 func TestDashboard_missingOptionalKindIsNoProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{})
-		widgets := hark.Reads[unstructured.Unstructured]().Optional().OfKind(schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"})
+		widgets := hark.Reads[unstructured.Unstructured]().Optional().OfKind(schema.GroupVersionKind{
+			Group: "example.com", Version: "v1", Kind: "Widget",
+		})
 		o := w.settings()
 		o.Watches = append(o.Watches, widgets)
 		run(w, o)
 		rig.Settle(10 * time.Minute)
+
 		state := get[dashapi.Status](w, "/api/state")
 		if len(state.Attention) != 0 {
 			t.Errorf("attention %+v; want none", state.Attention)
 		}
-		if !slices.ContainsFunc(state.Informers, func(i dashapi.Informer) bool { return i.State == "optional" }) {
+		if !slices.ContainsFunc(state.Informers, func(i dashapi.Informer) bool {
+			return i.State == "optional"
+		}) {
 			t.Errorf("informers %+v; want one in the state optional", state.Informers)
 		}
 	})
@@ -579,17 +675,24 @@ func TestDashboard_findsTheKeyThatRunsInALoop(t *testing.T) {
 			return hark.Result{}, nil
 		}
 		run(w, o)
+
 		rig.Settle(25 * time.Second)
-		if l := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a").Loop; l == nil || l.Runs < 28 || l.Runs > 32 {
+		if l := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a").Loop; l == nil ||
+			l.Runs < 28 || l.Runs > 32 {
 			t.Errorf("a young loop: %+v; want 30 runs a minute", l)
 		}
+
+		// After the burst, each run of 2 s is followed by a rest of 1 s.
 		rig.Settle(5 * time.Minute)
 		state := get[dashapi.Status](w, "/api/state")
-		if len(state.Attention) != 1 || state.Attention[0].Key != "settings/shop/a" || state.Attention[0].Field != "data.seen" ||
+		if len(state.Attention) != 1 || state.Attention[0].Key != "settings/shop/a" ||
+			state.Attention[0].Field != "data.seen" ||
 			state.Attention[0].Runs != 20 || state.Attention[0].By != "tester" {
-			t.Errorf("attention %+v; want a loop that is slowed down to 20 runs a minute that changes data.seen", state.Attention)
+			t.Errorf("attention %+v; want a loop that is slowed down to 20 runs a minute that changes data.seen",
+				state.Attention)
 		}
-		if k := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a"); k.Loop == nil || k.Loop.Field != "data.seen" {
+		if k := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a"); k.Loop == nil ||
+			k.Loop.Field != "data.seen" {
 			t.Errorf("loop %+v; want one that changes data.seen", k.Loop)
 		}
 	})
@@ -598,17 +701,27 @@ func TestDashboard_findsTheKeyThatRunsInALoop(t *testing.T) {
 func TestDashboard_neverShowsValuesOfSecrets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		secret := &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "a", Annotations: map[string]string{"copy": "old-password"}},
-			Data:       map[string][]byte{"password": []byte("old-password")},
+			ObjectMeta: metav1.ObjectMeta{
+				Namespace:   "shop",
+				Name:        "a",
+				Annotations: map[string]string{"copy": "old-password"},
+			},
+			Data: map[string][]byte{"password": []byte("old-password")},
 		}
 		w := newWorld(t, dash.Options{}, secret)
-		run(w, hark.Options[corev1.Secret]{Name: "secrets", Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, s *corev1.Secret) (hark.Result, error) {
-			if s == nil {
-				return hark.Result{}, errors.New("it is deleted")
-			}
-			return hark.Result{}, errors.New("login with " + string(s.Data["password"]) + " failed")
-		}})
+		run(w, hark.Options[corev1.Secret]{
+			Name: "secrets",
+			Reconcile: func(
+				_ context.Context, _ *hark.Cache, _ hark.Key, s *corev1.Secret,
+			) (hark.Result, error) {
+				if s == nil {
+					return hark.Result{}, errors.New("it is deleted")
+				}
+				return hark.Result{}, errors.New("login with " + string(s.Data["password"]) + " failed")
+			},
+		})
 		rig.Settle(time.Second)
+
 		if err := w.server.Change(t.Context(), secret, func() {
 			secret.Data["password"] = []byte("new-password")
 			secret.Annotations = nil
@@ -616,9 +729,13 @@ func TestDashboard_neverShowsValuesOfSecrets(t *testing.T) {
 			t.Fatal(err)
 		}
 		rig.Settle(time.Second)
+
+		// Neither password may appear, whether as plain text or in base64.
 		for _, path := range []string{"/api/keys/secrets/shop/a", "/api/keys", "/api/state"} {
 			body := w.request(http.MethodGet, path, "").Body.String()
-			for _, value := range []string{"old-password", "new-password", "b2xkLXBhc3N3b3Jk", "bmV3LXBhc3N3b3Jk"} {
+			for _, value := range []string{
+				"old-password", "new-password", "b2xkLXBhc3N3b3Jk", "bmV3LXBhc3N3b3Jk",
+			} {
 				if strings.Contains(body, value) {
 					t.Errorf("%s has %s: %s", path, value, body)
 				}
@@ -627,6 +744,7 @@ func TestDashboard_neverShowsValuesOfSecrets(t *testing.T) {
 				t.Errorf("%s: nothing is redacted: %s", path, body)
 			}
 		}
+
 		rig.Must(t, w.server.Delete(t.Context(), secret))
 		rig.Settle(time.Second)
 		if body := w.request(http.MethodGet, "/api/state", "").Body.String(); !strings.Contains(body, "it is deleted") {
@@ -635,22 +753,27 @@ func TestDashboard_neverShowsValuesOfSecrets(t *testing.T) {
 	})
 }
 
-// A run may use a Secret that has not led to it.
+// A reconcile may read a Secret that is not among its causes.
 func TestDashboard_hidesValuesOfSecretsThatAreRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{}, configMap("a", ""), &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "login"}, Data: map[string][]byte{"password": []byte("hunter22")},
+			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "login"},
+			Data:       map[string][]byte{"password": []byte("hunter22")},
 		})
 		o := w.settings()
 		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]()}
 		o.Reconcile = func(ctx context.Context, c *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 			login, _ := hark.Get[corev1.Secret](ctx, c, hark.Key{Namespace: k.Namespace, Name: "login"})
-			return hark.Result{}, hark.Permanent(errors.New("login with " + string(login.Data["password"]) + " failed"))
+			return hark.Result{}, hark.Permanent(
+				errors.New("login with " + string(login.Data["password"]) + " failed"),
+			)
 		}
 		run(w, o)
 		rig.Settle(time.Second)
+
 		state := get[dashapi.Status](w, "/api/state")
-		if len(state.Attention) != 1 || state.Attention[0].Code != "parked" || state.Attention[0].Error != "login with REDACTED failed" {
+		if len(state.Attention) != 1 || state.Attention[0].Code != "parked" ||
+			state.Attention[0].Error != "login with REDACTED failed" {
 			t.Errorf("attention %+v; want a parked key without the password", state.Attention)
 		}
 	})
@@ -670,18 +793,28 @@ func TestDashboard_hidesOldValuesOfSecrets(t *testing.T) {
 					Data:       map[string][]byte{"password": []byte("old-password")},
 				}
 				w := newWorld(t, dash.Options{}, secret)
-				run(w, hark.Options[corev1.Secret]{Name: "secrets", Reconcile: func(_ context.Context, _ *hark.Cache, _ hark.Key, s *corev1.Secret) (hark.Result, error) {
-					if s == nil {
-						return hark.Result{}, nil
-					}
-					time.Sleep(2 * time.Second)
-					return hark.Result{}, errors.New("login with " + string(s.Data["password"]) + " failed")
-				}})
+				run(w, hark.Options[corev1.Secret]{
+					Name: "secrets",
+					Reconcile: func(
+						_ context.Context, _ *hark.Cache, _ hark.Key, s *corev1.Secret,
+					) (hark.Result, error) {
+						if s == nil {
+							return hark.Result{}, nil
+						}
+						time.Sleep(2 * time.Second)
+						return hark.Result{}, errors.New("login with " + string(s.Data["password"]) + " failed")
+					},
+				})
+
+				// The Secret changes in the middle of the reconcile, whose error then
+				// has a password that is no longer in the cache.
 				rig.Settle(time.Second)
 				rig.Must(t, change(w, secret))
 				rig.Settle(1500 * time.Millisecond)
+
 				body := w.request(http.MethodGet, "/api/state", "").Body.String()
-				if !strings.Contains(body, "login with REDACTED failed") || strings.Contains(body, "old-password") {
+				if !strings.Contains(body, "login with REDACTED failed") ||
+					strings.Contains(body, "old-password") {
 					t.Errorf("the old password is not redacted: %s", body)
 				}
 			})
@@ -697,10 +830,12 @@ func TestDashboard_showsChangesThatAFilterDropped(t *testing.T) {
 		o.Filter = func(_, _ *corev1.ConfigMap) bool { return false }
 		run(w, o)
 		rig.Settle(time.Second)
+
 		for _, do := range []string{"x", "y", "z"} {
 			w.change(m, do)
 			rig.Settle(time.Second)
 		}
+
 		k := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a")
 		if k.Dropped == nil || k.Dropped.Count != 3 || len(k.Runs) != 1 {
 			t.Errorf("dropped %+v, runs %+v; want 3 dropped changes and one run", k.Dropped, k.Runs)
@@ -714,15 +849,23 @@ func TestDashboard_listsTheLastDroppedChangesOnce(t *testing.T) {
 		w := newWorld(t, dash.Options{}, m)
 		o := w.settings()
 		o.Filter = func(_, _ *corev1.ConfigMap) bool { return false }
-		o.Watches = []hark.Watch{hark.Owns[corev1.ConfigMap]().WithLabelSelector("!other"), hark.Owns[corev1.Secret]()}
+		o.Watches = []hark.Watch{
+			hark.Owns[corev1.ConfigMap]().WithLabelSelector("!other"),
+			hark.Owns[corev1.Secret](),
+		}
 		run(w, o)
 		rig.Settle(time.Second)
+
 		for n := range 10 {
 			w.change(m, strconv.Itoa(n))
 			rig.Settle(time.Second)
 		}
-		w.create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "a"}}) // the same key in another kind
+		// This Secret has the key of the ConfigMap, but must not appear on its
+		// page.
+		w.create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "a"}})
 		rig.Settle(time.Second)
+
+		// The dashboard keeps the last 8 dropped changes of a key.
 		var got []string
 		for _, c := range get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a").Dropped.Unreconciled {
 			got = append(got, c.By+string(c.Diff[0].New))
@@ -742,8 +885,10 @@ func TestDashboard_keepsTheCauseOfAFailureAmongManyDroppedChanges(t *testing.T) 
 		o.Filter = func(_, new *corev1.ConfigMap) bool { return new.Name == m.Name }
 		run(w, o)
 		rig.Settle(time.Second)
+
 		w.change(m, "give-up")
 		rig.Settle(time.Second)
+
 		for n := range 40 { // more bytes than the dashboard keeps
 			busy := configMap("busy-"+strconv.Itoa(n), "")
 			w.create(busy)
@@ -751,7 +896,9 @@ func TestDashboard_keepsTheCauseOfAFailureAmongManyDroppedChanges(t *testing.T) 
 			w.change(busy, strings.Repeat("x", 500_000))
 		}
 		rig.Settle(time.Second)
-		if c := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a").Runs[0].Causes[0]; c.By != "alice" || len(c.Diff) != 1 {
+
+		if c := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a").Runs[0].Causes[0]; c.By != "alice" ||
+			len(c.Diff) != 1 {
 			t.Errorf("%+v; want alice's change of data.do", c)
 		}
 	})
@@ -770,33 +917,44 @@ func TestDashboard_saysHowLongABacklogWillLast(t *testing.T) {
 			return hark.Result{}, nil
 		}
 		run(w, o)
+
 		rig.Settle(5 * time.Second)
 		if c := get[dashapi.Status](w, "/api/state").Controllers[0]; c.State != "keeping-up" {
 			t.Errorf("after 5 s: %+v; want keeping-up", c)
 		}
+
+		// After 35 s, the two workers have finished two of the 12 keys, and are
+		// running two more.
 		rig.Settle(30 * time.Second)
 		state := get[dashapi.Status](w, "/api/state")
-		if c := state.Controllers[0]; c.State != "catching-up" || c.Keys.Queued != 8 || c.History.Depth[len(c.History.Depth)-1] != 8 {
+		if c := state.Controllers[0]; c.State != "catching-up" || c.Keys.Queued != 8 ||
+			c.History.Depth[len(c.History.Depth)-1] != 8 {
 			t.Errorf("after 35 s: %+v; want catching-up, with 8 queued keys", c)
 		}
-		if len(state.Attention) != 0 || len(state.Notices) != 1 || state.Notices[0].Left < 60 || state.Notices[0].Left > 150 {
-			t.Errorf("attention %+v, notices %+v; want only that it takes about 80 s more", state.Attention, state.Notices)
+		if len(state.Attention) != 0 || len(state.Notices) != 1 ||
+			state.Notices[0].Left < 60 || state.Notices[0].Left > 150 {
+			t.Errorf("attention %+v, notices %+v; want only that it takes about 80 s more",
+				state.Attention, state.Notices)
 		}
+
 		rig.Settle(5 * time.Minute)
-		if state := get[dashapi.Status](w, "/api/state"); len(state.Attention) != 0 || state.Controllers[0].State != "idle" {
+		if state := get[dashapi.Status](w, "/api/state"); len(state.Attention) != 0 ||
+			state.Controllers[0].State != "idle" {
 			t.Errorf("at the end: %+v; want none", state.Attention)
 		}
 	})
 }
 
-// Hanging runs keep their keys from being queued again, so the queue stays short. The dashboard
-// must show the problem anyway.
+// A key is not queued again while its reconcile hangs, so the queue stays
+// short. The dashboard must show the problem anyway.
 func TestDashboard_findsAControllerThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, dash.Options{}, configMap("a", "wait"), configMap("b", "wait"), configMap("c", "wait"))
+		w := newWorld(t, dash.Options{},
+			configMap("a", "wait"), configMap("b", "wait"), configMap("c", "wait"))
 		defer close(w.let)
 		run(w, w.settings())
 		rig.Settle(time.Hour)
+
 		c := get[dashapi.Status](w, "/api/state").Controllers[0]
 		if c.Keys.Running != 2 || c.Keys.Queued != 1 || c.State != "all-stuck" {
 			t.Errorf("%+v; want all-stuck, with 2 running keys and one queued", c)
@@ -819,18 +977,21 @@ func TestDashboard_showsOneLineForEachCauseOfErrors(t *testing.T) {
 				w.create(configMap(name, strings.ReplaceAll(message, "NAME", name)))
 			}
 		}
+
 		o := w.settings()
 		o.Reconcile = func(_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
 			return hark.Result{}, errors.New(m.Data["do"])
 		}
 		run(w, o)
 		rig.Settle(time.Second)
+
 		lines := get[dashapi.Status](w, "/api/state").Attention
 		var keys []int
 		for _, a := range lines {
 			keys = append(keys, a.Keys)
 		}
-		if !slices.Equal(keys, []int{6, 5, 4, 3, 2}) || lines[4].More != 3 || lines[2].Error != `secrets "xk" not found` {
+		if !slices.Equal(keys, []int{6, 5, 4, 3, 2}) || lines[4].More != 3 ||
+			lines[2].Error != `secrets "xk" not found` {
 			t.Errorf("attention %+v; want the five most frequent causes, and 3 more keys", lines)
 		}
 	})
@@ -839,7 +1000,8 @@ func TestDashboard_showsOneLineForEachCauseOfErrors(t *testing.T) {
 func TestDashboard_groupsPanicsAndHidesTheirSecrets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{}, configMap("a", ""), configMap("b", ""), &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "login"}, Data: map[string][]byte{"password": []byte("hunter22")},
+			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "login"},
+			Data:       map[string][]byte{"password": []byte("hunter22")},
 		})
 		o := w.settings()
 		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]()}
@@ -849,12 +1011,16 @@ func TestDashboard_groupsPanicsAndHidesTheirSecrets(t *testing.T) {
 		}
 		run(w, o)
 		rig.Settle(time.Second)
+
 		for _, path := range []string{"/api/keys/settings/shop/a", "/api/keys", "/api/state"} {
-			if body := w.request(http.MethodGet, path, "").Body.String(); strings.Contains(body, "hunter22") || !strings.Contains(body, "rejects REDACTED") {
+			if body := w.request(http.MethodGet, path, "").Body.String(); strings.Contains(body, "hunter22") ||
+				!strings.Contains(body, "rejects REDACTED") {
 				t.Errorf("%s: %s; want the panic without the password", path, body)
 			}
 		}
-		if a := get[dashapi.Status](w, "/api/state").Attention; len(a) != 1 || a[0].Code != "panic" || a[0].Keys != 2 {
+
+		if a := get[dashapi.Status](w, "/api/state").Attention; len(a) != 1 ||
+			a[0].Code != "panic" || a[0].Keys != 2 {
 			t.Errorf("attention %+v; want one line for both panics", a)
 		}
 	})
@@ -866,6 +1032,7 @@ func TestDashboard_namesEachNamespace(t *testing.T) {
 		w.namespaces = informer.NamedNamespaces("a", "b", "c")
 		run(w, w.settings())
 		rig.Settle(time.Second)
+
 		s := get[dashapi.Status](w, "/api/state")
 		if len(s.Informers) != 1 || s.Informers[0].Scope != "namespaces a, b, c" {
 			t.Errorf("%+v; want one informer that names all three", s.Informers)
@@ -882,11 +1049,14 @@ func TestDashboard_namesViewsAndShowsThemBesideTheWholeKind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		type podView struct{ kube.View[corev1.Pod] }
 		w := newWorld(t, dash.Options{})
-		metadata := hark.Reads[metav1.PartialObjectMetadata]().OfKind(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
+		metadata := hark.Reads[metav1.PartialObjectMetadata]().OfKind(
+			corev1.SchemeGroupVersion.WithKind("ConfigMap"),
+		)
 		o := w.settings()
 		o.Watches = []hark.Watch{hark.Reads[settingsView](), metadata, hark.Reads[podView]()}
 		run(w, o)
 		rig.Settle(time.Second)
+
 		var ids []string
 		for _, i := range get[dashapi.Status](w, "/api/state").Informers {
 			ids = append(ids, i.ID)
@@ -911,6 +1081,7 @@ func TestDashboard_callsNoUnselectedObjectDeleted(t *testing.T) {
 		o.LabelSelector = "!ignored"
 		run(w, o)
 		rig.Settle(time.Second)
+
 		w.patch(m, "alice", `{"metadata":{"labels":{"ignored":"yes"}}}`)
 		rig.Settle(time.Second)
 		if r := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a").Runs[0]; r.Absence != "not found" {
@@ -927,6 +1098,7 @@ func TestDashboard_marksAnObjectThatIsBeingDeleted(t *testing.T) {
 		run(w, w.settings())
 		rig.Must(t, w.server.Delete(t.Context(), held))
 		rig.Settle(time.Second)
+
 		keys := get[dashapi.KeyList](w, "/api/keys?sort=key").Keys
 		if len(keys) != 2 || !keys[0].Terminating || keys[1].Terminating {
 			t.Errorf("%+v; want two keys, and the first one terminating", keys)

@@ -70,6 +70,8 @@ func TestDashboard_needsMemoryOnlyForLivingObjects(t *testing.T) {
 			t.Error("want 4 MiB at most")
 		}
 
+		// Object 0 is still being retried, and object 1 was deleted long ago. The
+		// third was deleted less than keepDeleted ago.
 		for n, want := range map[int]bool{0: true, 1: false, objects - livingObjects - 50: true} {
 			k, err := d.keyDetails(fmt.Sprint("churn/-/", n))
 			if hasRuns := err == nil && len(k.Runs) > 0; hasRuns != want {

@@ -26,9 +26,15 @@ func newMany(n int) *many {
 	m := &many{}
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for i := range n {
+		// Multiplying by primes shuffles the names and the times, so that the keys
+		// are not already sorted.
 		k := watch.Key{Namespace: fmt.Sprintf("ns-%d", i%10), Name: fmt.Sprintf("object-%d", i*7919%n)}
 		m.objects = append(m.objects, k)
-		switch s := (telemetry.KeyStatus{Key: k, Since: start.Add(time.Duration(i*31%97) * time.Second), Tries: i % 7}); {
+		switch s := (telemetry.KeyStatus{
+			Key:   k,
+			Since: start.Add(time.Duration(i*31%97) * time.Second),
+			Tries: i % 7,
+		}); {
 		case i%10 == 0:
 			s.State, s.Error = telemetry.Parked, "broken"
 			m.keys = append(m.keys, s)
@@ -41,9 +47,15 @@ func newMany(n int) *many {
 }
 
 func (m *many) Status() telemetry.Status {
-	return telemetry.Status{Name: "many", Synced: true, Kind: kube.Kind{GVK: schema.GroupVersionKind{Kind: "Widget"}}}
+	return telemetry.Status{
+		Name:   "many",
+		Synced: true,
+		Kind:   kube.Kind{GVK: schema.GroupVersionKind{Kind: "Widget"}},
+	}
 }
+
 func (m *many) Keys() []telemetry.KeyStatus { return slices.Clone(m.keys) }
+
 func (m *many) Objects(yield func(watch.Key) bool) {
 	for _, k := range m.objects {
 		if !yield(k) {
@@ -51,6 +63,7 @@ func (m *many) Objects(yield func(watch.Key) bool) {
 		}
 	}
 }
+
 func (m *many) Object(watch.Key) (*wire.Object, bool) { return nil, false }
 func (m *many) Requeue(watch.Key) error               { return nil }
 
@@ -72,6 +85,7 @@ func TestKeys_pagesHaveEachKeyOnceAndInOrder(t *testing.T) {
 	d := New(Options{})
 	d.addController("a", newMany(500))
 	d.addController("b", newMany(300))
+
 	for _, sort := range allSorts {
 		for _, desc := range []string{"", "1"} {
 			whole := listKeys(t, d, "limit=500&sort="+sort+"&desc="+desc)
@@ -80,6 +94,7 @@ func TestKeys_pagesHaveEachKeyOnceAndInOrder(t *testing.T) {
 			for _, k := range append(whole.Keys, rest.Keys...) {
 				want = append(want, k.ID)
 			}
+
 			for after := ""; ; {
 				page := listKeys(t, d, "limit=37&sort="+sort+"&desc="+desc+"&after="+after)
 				for _, k := range page.Keys {
@@ -90,9 +105,12 @@ func TestKeys_pagesHaveEachKeyOnceAndInOrder(t *testing.T) {
 					break
 				}
 			}
+
 			distinct := slices.Compact(slices.Sorted(slices.Values(got)))
 			if len(distinct) != 800 || !slices.Equal(got, want) || rest.Next != "" {
-				t.Errorf("sort %s, desc %q: %d keys, %d distinct; want the 800 keys of the large pages, in their order", sort, desc, len(got), len(distinct))
+				t.Errorf("sort %s, desc %q: %d keys, %d distinct; "+
+					"want the 800 keys of the large pages, in their order",
+					sort, desc, len(got), len(distinct))
 			}
 		}
 	}
@@ -103,12 +121,21 @@ func TestKeys_countsMatchTheFilteredLists(t *testing.T) {
 	d.addController("a", newMany(1000))
 	filters := "&namespace=ns-0&q=OBJECT-1&kind=Widget&controller=a"
 	all := listKeys(t, d, filters)
-	for state, count := range map[string]int{parked: all.Counts.Parked, queued: all.Counts.Queued, done: all.Counts.Done} {
-		if page := listKeys(t, d, "state="+state+filters); page.Matched != count || page.Counts != all.Counts || page.Total != 1000 {
-			t.Errorf("state %s: %d match, counts %+v; want %d matches", state, page.Matched, page.Counts, count)
+
+	for state, count := range map[string]int{
+		parked: all.Counts.Parked,
+		queued: all.Counts.Queued,
+		done:   all.Counts.Done,
+	} {
+		if page := listKeys(t, d, "state="+state+filters); page.Matched != count ||
+			page.Counts != all.Counts || page.Total != 1000 {
+			t.Errorf("state %s: %d match, counts %+v; want %d matches",
+				state, page.Matched, page.Counts, count)
 		}
 	}
-	if all.Matched == 0 || listKeys(t, d, "q=broken").Matched != 100 || listKeys(t, d, "controller=b").Matched != 0 {
+
+	if all.Matched == 0 || listKeys(t, d, "q=broken").Matched != 100 ||
+		listKeys(t, d, "controller=b").Matched != 0 {
 		t.Errorf("%d match; want some, 100 for q=broken and none for controller=b", all.Matched)
 	}
 }
@@ -119,6 +146,7 @@ func TestKeys_allocatesLittleForIdleKeys(t *testing.T) {
 	m := newMany(100_000)
 	m.keys = m.keys[:100]
 	d.addController("a", m)
+
 	q, _ := parseQuery(url.Values{})
 	if allocations := testing.AllocsPerRun(3, func() { d.listKeys(q) }); allocations > 5000 {
 		t.Errorf("%.0f allocations for a page of 100,000 keys; want at most 5,000", allocations)
@@ -135,6 +163,7 @@ func BenchmarkKeys(b *testing.B) {
 			}
 			r := d.addController("a", m)
 			q, _ := parseQuery(url.Values{"q": {"object-99"}})
+
 			for b.Loop() {
 				r.invalidateSnapshot()
 				d.listKeys(q)

@@ -22,10 +22,13 @@ func TestRecentSums_keepTheLargestOf10000Names(t *testing.T) {
 		recent.add(now, fmt.Sprint("quiet-", i), 1)
 		recent.add(now, "busy", 0.5)
 	}
+
 	total := recent.total(now)
 	if len(total.byName) > 2*keptNames || total.largestFirst()[0] != "busy" {
-		t.Errorf("%d names, the largest is %s; want a few, and busy", len(total.byName), total.largestFirst()[0])
+		t.Errorf("%d names, the largest is %s; want a few, and busy",
+			len(total.byName), total.largestFirst()[0])
 	}
+
 	total.keepLargest(1)
 	if total.byName["busy"] != 5000 || total.others != 10_000 {
 		t.Errorf("sums %+v; want 5000 and 10000", total)
@@ -34,13 +37,17 @@ func TestRecentSums_keepTheLargestOf10000Names(t *testing.T) {
 
 func TestWriterCounts_estimateAFloodFromASample(t *testing.T) {
 	changeBy := func(manager string) telemetry.Cause {
-		object, err := codec.Encode(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "a", ManagedFields: []metav1.ManagedFieldsEntry{{Manager: manager}}}})
+		object, err := codec.Encode(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+			Name:          "a",
+			ManagedFields: []metav1.ManagedFieldsEntry{{Manager: manager}},
+		}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return telemetry.Cause{Reason: telemetry.ReasonWatch, Kind: &kube.Kind{}, New: object}
 	}
 	bot, person := changeBy("bot"), changeBy("person")
+
 	synctest.Test(t, func(t *testing.T) {
 		var writers writerCounts
 		for range 10_000 {
@@ -49,8 +56,10 @@ func TestWriterCounts_estimateAFloodFromASample(t *testing.T) {
 			}
 			time.Sleep(5 * time.Millisecond)
 		}
+
 		// The standard deviation of the estimate is about 1,600.
-		if got := writers.changes.total(time.Now()).byName; got["bot"] < 18_000 || got["bot"] > 42_000 || !writers.isSampled(time.Now()) {
+		if got := writers.changes.total(time.Now()).byName; got["bot"] < 18_000 ||
+			got["bot"] > 42_000 || !writers.isSampled(time.Now()) {
 			t.Errorf("changes %v; want an estimate of 30,000 for bot", got)
 		}
 
@@ -65,7 +74,8 @@ func TestWriterCounts_estimateAFloodFromASample(t *testing.T) {
 	})
 }
 
-// newTenants returns a dashboard with ten queued keys in each of 10,000 namespaces, and more in the namespace busy.
+// newTenants returns a dashboard with ten queued keys in each of 10,000
+// namespaces, and 500 in the namespace busy.
 func newTenants() *Dashboard {
 	m := &many{}
 	for i := range 100_500 {
@@ -75,6 +85,7 @@ func newTenants() *Dashboard {
 		}
 		m.keys = append(m.keys, telemetry.KeyStatus{Key: k, State: telemetry.Queued})
 	}
+
 	d := New(Options{})
 	d.addController("a", m)
 	return d

@@ -18,8 +18,14 @@ func TestInformerDocument_countsAStaleCacheFromTheFirstFailure(t *testing.T) {
 	failing := now.Add(-time.Hour)
 	var status telemetry.Informer
 	status.Reflector = reflector.Status{
-		Phase: reflector.PhaseListing, Since: now, Synced: true, Stale: true, Reason: &watch.Error{Type: watch.ErrorExpired}, Failing: failing,
+		Phase:   reflector.PhaseListing,
+		Since:   now,
+		Synced:  true,
+		Stale:   true,
+		Reason:  &watch.Error{Type: watch.ErrorExpired},
+		Failing: failing,
 	}
+
 	if i := informerDocument(status); i.State != "stale" || !i.Since.Equal(failing) {
 		t.Errorf("%s since %v; want stale since %v", i.State, i.Since, failing)
 	}
@@ -32,12 +38,16 @@ func TestLeaseFindings_countFromTheLeaseThatWasLostFirst(t *testing.T) {
 		{Lease: "x", Vacant: true, Reason: "RequestFailed", Changed: now},
 		{Lease: "x-1", Vacant: true, Reason: "RequestFailed", Changed: first},
 	}}
-	if found := leaseFindings([]dashapi.Controller{c}, false, now); len(found) != 1 || !found[0].Since.Equal(first) {
+
+	if found := leaseFindings([]dashapi.Controller{c}, false, now); len(found) != 1 ||
+		!found[0].Since.Equal(first) {
 		t.Errorf("%+v; want one problem since %v", found, first)
 	}
 }
 
 func TestTrimMoves_keepsAFailoverBehindManyBalancingMoves(t *testing.T) {
+	// The moves are listed newest first, and want has the indexes of those that
+	// stay.
 	for reasons, want := range map[string]string{
 		"Balanced Released": "0 1",
 		"Balanced Balanced Balanced Created Created Created Created":    "0 1 2 3 4",
@@ -49,6 +59,7 @@ func TestTrimMoves_keepsAFailoverBehindManyBalancingMoves(t *testing.T) {
 		for i, reason := range strings.Fields(reasons) {
 			moves = append(moves, dashapi.Move{Lease: strconv.Itoa(i), Reason: reason})
 		}
+
 		var kept []string
 		for _, m := range trimMoves(moves) {
 			kept = append(kept, m.Lease)
@@ -61,7 +72,8 @@ func TestTrimMoves_keepsAFailoverBehindManyBalancingMoves(t *testing.T) {
 
 func TestTrimMoves_keepsTheMoveOfALeaseThatWasDeleted(t *testing.T) {
 	recreated := dashapi.Move{From: "a", To: "b", Reason: "Created"}
-	moves := append([]dashapi.Move{recreated}, slices.Repeat([]dashapi.Move{{Reason: "Expired"}}, maxMoves)...)
+	moves := append([]dashapi.Move{recreated},
+		slices.Repeat([]dashapi.Move{{Reason: "Expired"}}, maxMoves)...)
 	if newest := trimMoves(moves)[0]; newest != recreated {
 		t.Errorf("the newest move is %+v; want %+v", newest, recreated)
 	}
