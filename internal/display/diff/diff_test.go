@@ -47,7 +47,9 @@ func TestCompare(t *testing.T) {
 			`{"metadata":{"resourceVersion":"1","managedFields":[{"manager":"a"}],"generation":1}}`,
 			`{"metadata":{"resourceVersion":"2","managedFields":[],"generation":2}}`,
 			`[{"path":"metadata.generation","old":1,"new":2}]`},
-		{"resourceVersion elsewhere is reported", `{"spec":{"resourceVersion":"1"}}`, `{"spec":{"resourceVersion":"2"}}`,
+		{"resourceVersion elsewhere is reported",
+			`{"spec":{"resourceVersion":"1"}}`,
+			`{"spec":{"resourceVersion":"2"}}`,
 			`[{"path":"spec.resourceVersion","old":"1","new":"2"}]`},
 		{"odd names are quoted", `{"metadata":{"labels":{"app.kubernetes.io/name":"a","":1}}}`,
 			`{"metadata":{"labels":{"app.kubernetes.io/name":"b","":2}}}`,
@@ -59,17 +61,25 @@ func TestCompare(t *testing.T) {
 		{"conditions are matched by type", `{"c":[{"type":"Ready","status":"False"}]}`,
 			`{"c":[{"type":"Scheduled"},{"type":"Ready","status":"True"}]}`,
 			`[{"path":"c[type=Ready].status","old":"False","new":"True"},{"path":"c[type=Scheduled]","new":{"type":"Scheduled"}}]`},
-		{"a list that was empty", `{"c":[]}`, `{"c":[{"name":"a"}]}`, `[{"path":"c[name=a]","new":{"name":"a"}}]`},
+		{"a list that was empty", `{"c":[]}`, `{"c":[{"name":"a"}]}`,
+			`[{"path":"c[name=a]","new":{"name":"a"}}]`},
 		{"a repeated name does not identify an element, but a port may",
-			`{"p":[{"name":"x","port":1},{"name":"x","port":2}]}`, `{"p":[{"name":"x","port":2},{"name":"y","port":1}]}`,
+			`{"p":[{"name":"x","port":1},{"name":"x","port":2}]}`,
+			`{"p":[{"name":"x","port":2},{"name":"y","port":1}]}`,
 			`[{"path":"p[port=1].name","old":"x","new":"y"},{"path":"p[*].port","old":[1,2],"new":[2,1]}]`},
-		{"elements without an identifying field are matched by position", `{"m":[{"v":1},{"v":2}]}`, `{"m":[{"v":1},{"v":3},{"v":4}]}`,
+		{"elements without an identifying field are matched by position",
+			`{"m":[{"v":1},{"v":2}]}`,
+			`{"m":[{"v":1},{"v":3},{"v":4}]}`,
 			`[{"path":"m[1].v","old":2,"new":3},{"path":"m[2]","new":{"v":4}}]`},
-		{"another order is reported", `{"i":[{"name":"a"},{"name":"b"}]}`, `{"i":[{"name":"b"},{"name":"a"}]}`,
+		{"another order is reported",
+			`{"i":[{"name":"a"},{"name":"b"}]}`,
+			`{"i":[{"name":"b"},{"name":"a"}]}`,
 			`[{"path":"i[*].name","old":["a","b"],"new":["b","a"]}]`},
 		{"plain lists are one value", `{"args":["-v","1"]}`, `{"args":["-v","2"]}`,
 			`[{"path":"args","old":["-v","1"],"new":["-v","2"]}]`},
-		{"a selector's value is quoted where it must be", `{"v":[{"mountPath":"/a","x":1}]}`, `{"v":[{"mountPath":"/a","x":2}]}`,
+		{"a selector's value is quoted where it must be",
+			`{"v":[{"mountPath":"/a","x":1}]}`,
+			`{"v":[{"mountPath":"/a","x":2}]}`,
 			`[{"path":"v[mountPath=\"/a\"].x","old":1,"new":2}]`},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -77,6 +87,7 @@ func TestCompare(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			gotTree, wantTree := anything(t, got), anything(t, []byte(tc.want))
 			if d := cmp.Diff(wantTree, gotTree); d != "" {
 				t.Errorf("Compare (-want +got):\n%s", d)
@@ -90,7 +101,9 @@ func TestChange_marshalsWithoutEscapingHTML(t *testing.T) {
 	if err != nil || string(got) != `[{"path":"a","new":"x"}]` {
 		t.Errorf("Marshal = %s, %v", got, err)
 	}
-	if got, err := (Change{Path: "a", Old: "<&>", New: nil}).MarshalJSON(); err != nil || string(got) != `{"path":"a","old":"<&>","new":null}` {
+
+	if got, err := (Change{Path: "a", Old: "<&>", New: nil}).MarshalJSON(); err != nil ||
+		string(got) != `{"path":"a","old":"<&>","new":null}` {
 		t.Errorf("MarshalJSON = %s, %v", got, err)
 	}
 }
@@ -152,6 +165,7 @@ func TestCompare_agreesWithASetOfLeaves(t *testing.T) {
 	r := randtest.New(t)
 	for range 5000 {
 		old, new := randomObject(r, 3), randomObject(r, 3)
+
 		gotOld, gotNew := map[string]any{}, map[string]any{}
 		for _, c := range Compare(old, new) {
 			if c.Op != Added {
@@ -161,6 +175,7 @@ func TestCompare_agreesWithASetOfLeaves(t *testing.T) {
 				leaves(c.Path, c.New, gotNew)
 			}
 		}
+
 		wantOld, wantNew := map[string]any{}, map[string]any{}
 		leaves("", old, wantOld)
 		leaves("", new, wantNew)
@@ -170,10 +185,14 @@ func TestCompare_agreesWithASetOfLeaves(t *testing.T) {
 				delete(wantNew, path)
 			}
 		}
+
 		// An empty object or list has no leaf. Only the model has a leaf for a list that became
 		// empty.
 		for _, m := range []map[string]any{gotOld, gotNew, wantOld, wantNew} {
-			maps.DeleteFunc(m, func(_ string, v any) bool { list, ok := v.([]any); return ok && len(list) == 0 })
+			maps.DeleteFunc(m, func(_ string, v any) bool {
+				list, ok := v.([]any)
+				return ok && len(list) == 0
+			})
 		}
 		if d := cmp.Diff(wantOld, gotOld) + cmp.Diff(wantNew, gotNew); d != "" {
 			t.Fatalf("old %v\nnew %v\n(-want +got):\n%s", old, new, d)
