@@ -15,6 +15,7 @@ func TestOf_equalsTheStatusOfKubectl(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var cases []struct {
 		Name, Want string
 		Deleted    bool
@@ -27,6 +28,7 @@ func TestOf_equalsTheStatusOfKubectl(t *testing.T) {
 	if len(cases) == 0 {
 		t.Fatal("no cases")
 	}
+
 	for _, c := range cases {
 		pod := &corev1.Pod{Spec: c.Spec, Status: c.Status}
 		if c.Deleted {
