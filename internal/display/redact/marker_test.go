@@ -24,7 +24,9 @@ func TestMarker_showsOnlyThatAFieldChanged(t *testing.T) {
 		values, _ := secret["data"].(map[string]any)
 		return values
 	}
-	first, second := mark("u", `{"a":"c2VjcmV0LW9uZQ==","b":"c2VjcmV0LW9uZQ==","none":null}`), mark("u", `{"a":"c2VjcmV0LXR3bw==","b":"c2VjcmV0LW9uZQ=="}`)
+
+	first, second := mark("u", `{"a":"c2VjcmV0LW9uZQ==","b":"c2VjcmV0LW9uZQ==","none":null}`),
+		mark("u", `{"a":"c2VjcmV0LXR3bw==","b":"c2VjcmV0LW9uZQ=="}`)
 	switch {
 	case first["a"] == second["a"]:
 		t.Error("a changed value has the same mark")
@@ -35,9 +37,12 @@ func TestMarker_showsOnlyThatAFieldChanged(t *testing.T) {
 	case first["none"] != nil:
 		t.Errorf("null became %v", first["none"])
 	}
-	if _, err := base64.StdEncoding.DecodeString(first["a"].(string)); err != nil || !isMask(first["a"].(string)) {
+
+	if _, err := base64.StdEncoding.DecodeString(first["a"].(string)); err != nil ||
+		!isMask(first["a"].(string)) {
 		t.Errorf("mark %q: %v", first["a"], err)
 	}
+
 	other := NewMarker()
 	secret := decoded(t, `{"metadata":{"uid":"u"},"data":{"a":"c2VjcmV0LW9uZQ=="}}`)
 	other.Secret(secret)

@@ -37,6 +37,7 @@ func secret(password string) map[string]any {
 func TestSecret_hidesEveryValueAndEveryCopy(t *testing.T) {
 	s := secret(encoded)
 	Secret(s)
+
 	want := map[string]any{
 		"kind": "Secret",
 		"type": "Opaque",
@@ -58,11 +59,13 @@ func TestPair_marksDifferencesWithoutShowingThem(t *testing.T) {
 	old, new := secret(encoded), secret(base64.StdEncoding.EncodeToString([]byte("another password")))
 	new["data"].(map[string]any)["added"] = encoded
 	Pair(old, new)
+
 	for _, s := range []map[string]any{old, new} {
 		if shown := fmt.Sprint(s); strings.Contains(shown, plain) || strings.Contains(shown, encoded) {
 			t.Errorf("a value is shown: %s", shown)
 		}
 	}
+
 	got := []any{
 		old["data"].(map[string]any)["password"], new["data"].(map[string]any)["password"],
 		new["data"].(map[string]any)["user"], new["data"].(map[string]any)["added"],
@@ -71,6 +74,7 @@ func TestPair_marksDifferencesWithoutShowingThem(t *testing.T) {
 	if d := cmp.Diff([]any{Mask, MaskChanged, Mask, Mask, MaskChanged}, got); d != "" {
 		t.Errorf("(-want +got):\n%s", d)
 	}
+
 	// Secret removes the marks before the newer version is printed.
 	Secret(new)
 	if shown := fmt.Sprint(new); strings.Contains(shown, MaskChanged) {
@@ -85,6 +89,7 @@ func TestPair_hidesCopiesOfTheOtherVersionsValues(t *testing.T) {
 			"metadata":   map[string]any{"annotations": map[string]any{"note": "it is " + annotation}},
 		}
 	}
+
 	old, new := of("first-value", "second-value"), of("second-value", "first-value")
 	Pair(old, new)
 	if shown := fmt.Sprint(old, new); strings.Contains(shown, "-value") {
@@ -113,7 +118,10 @@ func TestSecret_hidesValuesOfAnyShape(t *testing.T) {
 		{"data": []any{plain}},
 		{"data": map[string]any{"a": map[string]any{"b": plain}}},
 		{"stringData": map[string]any{"a": []any{plain}}},
-		{"data": map[string]any{"a": plain}, "metadata": map[string]any{"annotations": map[string]any{"x": []any{plain}}}},
+		{
+			"data":     map[string]any{"a": plain},
+			"metadata": map[string]any{"annotations": map[string]any{"x": []any{plain}}},
+		},
 		{"metadata": map[string]any{"annotations": map[string]any{lastApply: plain}}},
 	} {
 		before := fmt.Sprint(odd)
@@ -122,6 +130,8 @@ func TestSecret_hidesValuesOfAnyShape(t *testing.T) {
 			t.Errorf("Secret(%s) shows %s", before, shown)
 		}
 	}
+
+	// Missing objects and missing data must not cause a panic.
 	Secret(nil)
 	Pair(nil, map[string]any{"data": nil})
 }
@@ -134,10 +144,20 @@ func TestApplies_holdsOnlyForSecretsOfTheCoreGroup(t *testing.T) {
 
 func TestText_hidesValuesInEachFormOfAnError(t *testing.T) {
 	const pem = "-----BEGIN KEY-----\nMIIEvQIBADAN\nBgkqhkiG9w0B\n"
-	s := map[string]any{"stringData": map[string]any{"short": "hunter", "long": "hunter2hunter2", "key": pem, "odd": `pass"word\`}}
+	s := map[string]any{"stringData": map[string]any{
+		"short": "hunter",
+		"long":  "hunter2hunter2",
+		"key":   pem,
+		"odd":   `pass"word\`,
+	}}
+
 	for _, text := range []string{
-		"login with hunter2hunter2 failed", "login with hunter failed", "no key: " + pem, fmt.Sprintf("no key: %q", pem),
-		"last line: BgkqhkiG9w0B", fmt.Sprintf("login with %q failed", `pass"word\`),
+		"login with hunter2hunter2 failed",
+		"login with hunter failed",
+		"no key: " + pem,
+		fmt.Sprintf("no key: %q", pem),
+		"last line: BgkqhkiG9w0B",
+		fmt.Sprintf("login with %q failed", `pass"word\`),
 	} {
 		got := Text(text, s)
 		for _, leak := range []string{"hunter", "2", "MII", "Bgkq", "pass"} {

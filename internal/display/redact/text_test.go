@@ -14,6 +14,8 @@ func secretWith(value string) map[string]any {
 	return map[string]any{"data": map[string]any{"v": base64.StdEncoding.EncodeToString([]byte(value))}}
 }
 
+// printedValues pairs the value of a Secret with a form in which a program may
+// print it, or a part of it.
 var printedValues = map[string]struct{ value, printed string }{
 	"query":          {"se cret+/=", "se+cret%2B%2F%3D"},
 	"path":           {"se cret+/=", "se%20cret+/%3d"},
@@ -50,6 +52,7 @@ func TestSecret_findsCopiesInLabelsAndAnnotations(t *testing.T) {
 			"labels":      map[string]any{"app": "web", "copy": c.printed},
 			"annotations": map[string]any{"app": "web", "copy": "v: |\n  " + c.printed},
 		}
+
 		redact.Secret(secret)
 		if got := fmt.Sprint(secret["metadata"]); strings.Count(got, "[app:web copy:REDACTED]") != 2 {
 			t.Errorf("%s: %s", name, got)
@@ -61,6 +64,7 @@ func FuzzText_hidesAQuotedValue(f *testing.F) {
 	for _, c := range printedValues {
 		f.Add(c.value, c.printed)
 	}
+
 	f.Fuzz(func(t *testing.T, value, rest string) {
 		value = "(((" + value + ")))"
 		if got := redact.Text(fmt.Sprintf("%q%s", value, rest), secretWith(value)); strings.HasPrefix(got, `"(`) {
