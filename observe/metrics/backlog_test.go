@@ -24,7 +24,9 @@ import (
 func TestCollector_staysTrueAndSmallUnderABacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		collector, registry := newCollector(t)
-		queue := workqueue.New(workqueue.Options[watch.Key]{Lane: func(k watch.Key) string { return k.Namespace }})
+		queue := workqueue.New(workqueue.Options[watch.Key]{
+			Lane: func(k watch.Key) string { return k.Namespace },
+		})
 		release := make(chan struct{})
 		defer close(release)
 		work := func(_ context.Context, k watch.Key) (workqueue.Result, error) {
@@ -36,7 +38,11 @@ func TestCollector_staysTrueAndSmallUnderABacklog(t *testing.T) {
 			}
 			return workqueue.Result{}, nil
 		}
-		pool := workqueue.PoolOptions[watch.Key]{Workers: 1, Timeout: time.Second, Logger: slog.New(slog.DiscardHandler)}
+		pool := workqueue.PoolOptions[watch.Key]{
+			Workers: 1,
+			Timeout: time.Second,
+			Logger:  slog.New(slog.DiscardHandler),
+		}
 		go observePool(collector, queue, work, pool).Run(t.Context())
 		series := countSeries(t, registry)
 
@@ -45,10 +51,14 @@ func TestCollector_staysTrueAndSmallUnderABacklog(t *testing.T) {
 		}
 		queue.Add(watch.Key{Name: "fails"})
 		synctest.Wait()
+
+		// This key blocks the only worker, so the retry and all later keys stay
+		// queued.
 		queue.Add(watch.Key{Name: "hangs"})
 		synctest.Wait()
 		for i := range 10_000 {
-			queue.AddWith(watch.Key{Namespace: fmt.Sprint("waits-", i), Name: "a"}, workqueue.AddOptions{Class: workqueue.Routine})
+			queue.AddWith(watch.Key{Namespace: fmt.Sprint("waits-", i), Name: "a"},
+				workqueue.AddOptions{Class: workqueue.Routine})
 		}
 		time.Sleep(5 * time.Second)
 
@@ -103,13 +113,15 @@ func countSeries(t *testing.T, registry *prometheus.Registry) int {
 	return n
 }
 
-// Prometheus estimates a quantile from the bounds of its bucket, so these must be close to a long wait.
+// Prometheus estimates a quantile from the bounds of its bucket, so even a long
+// wait needs a bucket whose bounds are close to it.
 func TestCollector_showsAWaitOfSixMinutes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		collector, registry := newCollector(t)
 		queue := workqueue.New(workqueue.Options[watch.Key]{})
 		work := func(context.Context, watch.Key) (workqueue.Result, error) { return workqueue.Result{}, nil }
 		pool := observePool(collector, queue, work, workqueue.PoolOptions[watch.Key]{})
+
 		queue.Add(watch.Key{Name: "a"})
 		time.Sleep(6 * time.Minute)
 		go pool.Run(t.Context())
@@ -119,6 +131,7 @@ func TestCollector_showsAWaitOfSixMinutes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var classic, native float64 // the upper bounds of the buckets that have the wait
 		for _, family := range families {
 			if family.GetName() != "workqueue_queue_duration_seconds" {
@@ -131,11 +144,14 @@ func TestCollector_showsAWaitOfSixMinutes(t *testing.T) {
 				}
 			}
 			for _, span := range h.GetPositiveSpan() {
+				// The native bucket with index i ends at 2^(i * 2^-schema).
 				native = math.Exp2(math.Ldexp(float64(span.GetOffset()), -int(h.GetSchema())))
 			}
 		}
+
 		if classic != 1000 || native < 360 || native > 1.1*360 {
-			t.Errorf("the wait is in the classic bucket up to %g s, and in the native one up to %g s", classic, native)
+			t.Errorf("the wait is in the classic bucket up to %g s, and in the native one up to %g s",
+				classic, native)
 		}
 	})
 }
@@ -145,7 +161,9 @@ func TestCollector_neverLowersTheAdds(t *testing.T) {
 		collector, registry := newCollector(t)
 		source := &fixedStatus{}
 		opaque.Unwrap(collector).Attach(source)
-		for _, queue := range []workqueue.Stats{{Delivered: 2, Queued: 3}, {Delivered: 2}} { // as after the loss of a Lease
+
+		// The three queued keys vanish without a run, as after the loss of a Lease.
+		for _, queue := range []workqueue.Stats{{Delivered: 2, Queued: 3}, {Delivered: 2}} {
 			source.queue = queue
 			expect(t, registry, "workqueue_adds_total", `workqueue_adds_total{controller="x",name="x"} 5`)
 		}

@@ -11,7 +11,9 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-var metricName = regexp.MustCompile(`\b(?:hark|workqueue|controller_runtime|rest_client|leader_election)_[a-z_]+`)
+var metricName = regexp.MustCompile(
+	`\b(?:hark|workqueue|controller_runtime|rest_client|leader_election)_[a-z_]+`,
+)
 
 // The dashboard and the alerts must use only existing metrics.
 func TestDeploy_usesExistingMetrics(t *testing.T) {
@@ -19,6 +21,7 @@ func TestDeploy_usesExistingMetrics(t *testing.T) {
 	for _, m := range slices.Concat(standardMetrics, ownMetrics) {
 		known = append(known, m.name)
 	}
+
 	for _, expr := range append(boardQueries(t), alertQueries(t)...) {
 		names := metricName.FindAllString(expr, -1)
 		if len(names) == 0 {
@@ -45,6 +48,7 @@ func boardQueries(t *testing.T) (queries []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, panel := range board.Panels {
 		for _, target := range panel.Targets {
 			queries = append(queries, target.Expr)
@@ -66,6 +70,7 @@ func alertQueries(t *testing.T) (queries []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, group := range rules.Groups {
 		for _, rule := range group.Rules {
 			if rule.Alert == "" {

@@ -28,7 +28,9 @@ import (
 func TestCollector_countsWaitingKeysAsNoReconciles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		rig.Must(t, w.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"}}))
+		rig.Must(t, w.Create(t.Context(), &corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"},
+		}))
 		collector, registry := newCollector(t)
 		manager := w.ManagerWith(hark.ManagerOptions{Observers: []observe.Observer{collector}})
 		hark.New(manager, hark.Options[corev1.ConfigMap]{
@@ -39,13 +41,18 @@ func TestCollector_countsWaitingKeysAsNoReconciles(t *testing.T) {
 		})
 		go manager.Run(t.Context())
 		time.Sleep(time.Second)
+
 		w.Inject(harktest.Fault{Resource: "configmaps", Code: 403})
 		w.CloseWatches()
 		time.Sleep(time.Hour)
-		expect(t, registry, "hark_informer_stale", `hark_informer_stale{informer="configmaps in all namespaces (v1)"} 1`)
+
+		expect(t, registry, "hark_informer_stale",
+			`hark_informer_stale{informer="configmaps in all namespaces (v1)"} 1`)
 		expect(t, registry, "hark_waiting_keys", `hark_waiting_keys{controller="example"} 1`)
-		expect(t, registry, "controller_runtime_reconcile_errors_total", `controller_runtime_reconcile_errors_total{controller="example"} 0`)
-		if text := gathered(t, registry); !strings.Contains(text, `controller_runtime_reconcile_total{controller="example",result="requeue_after"} 1`+"\n") {
+		expect(t, registry, "controller_runtime_reconcile_errors_total",
+			`controller_runtime_reconcile_errors_total{controller="example"} 0`)
+		if text := gathered(t, registry); !strings.Contains(text,
+			`controller_runtime_reconcile_total{controller="example",result="requeue_after"} 1`+"\n") {
 			t.Errorf("want one reconcile in\n%s", text)
 		}
 	})
@@ -55,8 +62,11 @@ func TestCollector_hasTheNamesOfControllerRuntime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
 		for _, name := range []string{"good", "bad", "hopeless", "later", "slow"} {
-			rig.Must(t, server.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}}))
+			rig.Must(t, server.Create(t.Context(), &corev1.ConfigMap{
+				ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
+			}))
 		}
+
 		collector, registry := newCollector(t)
 		config, err := metrics.CountRequests(server.Config(), registry)
 		rig.Must(t, err)
@@ -64,7 +74,9 @@ func TestCollector_hasTheNamesOfControllerRuntime(t *testing.T) {
 		manager := hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{collector}})
 		controller := hark.New(manager, hark.Options[corev1.ConfigMap]{
 			Name: "example", Workers: 3, Timeout: time.Second,
-			Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			Reconcile: func(
+				ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap,
+			) (hark.Result, error) {
 				time.Sleep(3 * time.Millisecond)
 				switch k.Name {
 				case "bad":
@@ -88,17 +100,23 @@ func TestCollector_hasTheNamesOfControllerRuntime(t *testing.T) {
 		<-controller.Synced()
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
+
 		status := opaque.Unwrap(controller).Status()
 		if status.Counts.Failures < 4 {
 			t.Errorf("%d failures; want some of bad, one of hopeless, one of slow", status.Counts.Failures)
 		}
 		expect(t, registry, "hark_controller_synced", `hark_controller_synced{controller="example"} 1`)
-		expect(t, registry, "controller_runtime_terminal_reconcile_errors_total", `controller_runtime_terminal_reconcile_errors_total{controller="example"} 2`)
-		expect(t, registry, "controller_runtime_reconcile_timeouts_total", `controller_runtime_reconcile_timeouts_total{controller="example"} 1`)
-		expect(t, registry, "controller_runtime_max_concurrent_reconciles", `controller_runtime_max_concurrent_reconciles{controller="example"} 3`)
+		expect(t, registry, "controller_runtime_terminal_reconcile_errors_total",
+			`controller_runtime_terminal_reconcile_errors_total{controller="example"} 2`)
+		expect(t, registry, "controller_runtime_reconcile_timeouts_total",
+			`controller_runtime_reconcile_timeouts_total{controller="example"} 1`)
+		expect(t, registry, "controller_runtime_max_concurrent_reconciles",
+			`controller_runtime_max_concurrent_reconciles{controller="example"} 3`)
 		expect(t, registry, "hark_parked_keys", `hark_parked_keys{controller="example"} 2`)
 		expect(t, registry, "hark_failing_keys", `hark_failing_keys{controller="example"} 1`)
-		expect(t, registry, "hark_informer_objects", `hark_informer_objects{informer="configmaps in all namespaces (v1)"} 5`)
+		expect(t, registry, "hark_informer_objects",
+			`hark_informer_objects{informer="configmaps in all namespaces (v1)"} 5`)
+
 		text := gathered(t, registry)
 		for _, want := range []string{
 			`controller_runtime_reconcile_total{controller="example",result="success"} 1`,
@@ -112,6 +130,7 @@ func TestCollector_hasTheNamesOfControllerRuntime(t *testing.T) {
 				t.Errorf("there is no %s in\n%s", want, text)
 			}
 		}
+
 		if problems, err := testutil.GatherAndLint(registry); err != nil {
 			t.Error(err)
 		} else {
@@ -121,6 +140,7 @@ func TestCollector_hasTheNamesOfControllerRuntime(t *testing.T) {
 				}
 			}
 		}
+
 		stop()
 		if err := <-done; err != nil && !errors.Is(err, context.Canceled) {
 			t.Error(err)
@@ -133,40 +153,53 @@ func TestCollector_exportsTheHolderOfEachLease(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
 		start := func(identity string) (registry *prometheus.Registry, stop func() error) {
 			client := rig.Connect(t, server.Config())
-			elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "x", Shards: 2, Identity: identity})
+			elector, err := replicas.New(client, replicas.Options{
+				Namespace: "default", Name: "x", Shards: 2, Identity: identity,
+			})
 			rig.Must(t, err)
 			collector, registry := newCollector(t)
-			manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector, Observers: []observe.Observer{collector}})
+			manager := hark.NewManager(client, hark.ManagerOptions{
+				Replicas:  elector,
+				Observers: []observe.Observer{collector},
+			})
 			newController(manager, "first")
 			newController(manager, "second")
+
 			expect(t, registry, "leader_election_master_status",
 				`leader_election_master_status{name="x"} 0`, `leader_election_master_status{name="x-1"} 0`)
 			expect(t, registry, "hark_lease_status_reason",
-				`hark_lease_status_reason{name="x",reason="NotStarted"} 1`, `hark_lease_status_reason{name="x-1",reason="NotStarted"} 1`)
+				`hark_lease_status_reason{name="x",reason="NotStarted"} 1`,
+				`hark_lease_status_reason{name="x-1",reason="NotStarted"} 1`)
 			expect(t, registry, "hark_lease_holder_info")
 			return registry, rig.Start(t, manager)
 		}
+
 		begun := time.Now().Unix()
 		a, stopA := start("a")
 		time.Sleep(time.Minute)
 		b, stopB := start("b")
 		defer stopB()
 		time.Sleep(time.Minute)
+
 		expect(t, a, "leader_election_master_status",
 			`leader_election_master_status{name="x"} 1`, `leader_election_master_status{name="x-1"} 0`)
 		for _, registry := range []*prometheus.Registry{a, b} {
 			expect(t, registry, "hark_lease_status_reason")
 			expect(t, registry, "hark_lease_holder_info",
-				`hark_lease_holder_info{holder="a",name="x"} 1`, `hark_lease_holder_info{holder="b",name="x-1"} 1`)
+				`hark_lease_holder_info{holder="a",name="x"} 1`,
+				`hark_lease_holder_info{holder="b",name="x-1"} 1`)
 			expect(t, registry, "hark_lease_acquired_timestamp_seconds",
 				fmt.Sprintf(`hark_lease_acquired_timestamp_seconds{name="x"} %g`, float64(begun)),
 				fmt.Sprintf(`hark_lease_acquired_timestamp_seconds{name="x-1"} %g`, float64(begun+60)))
 		}
+
 		server.Inject(harktest.Fault{Resource: "leases", Code: 403})
 		stopA()
 		time.Sleep(time.Minute)
 		expect(t, b, "hark_lease_status_reason",
-			`hark_lease_status_reason{name="x",reason="Forbidden"} 1`, `hark_lease_status_reason{name="x-1",reason="Forbidden"} 1`)
+			`hark_lease_status_reason{name="x",reason="Forbidden"} 1`,
+			`hark_lease_status_reason{name="x-1",reason="Forbidden"} 1`)
+
 		if problems, err := testutil.GatherAndLint(b); err != nil || len(problems) > 0 {
 			t.Errorf("%v %v", problems, err)
 		}
@@ -188,21 +221,33 @@ func newController(manager *hark.Manager, name string) *hark.Controller[corev1.C
 func TestCollector_countsRetriesOfControllersWithOneName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
-		rig.Must(t, server.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"}}))
+		rig.Must(t, server.Create(t.Context(), &corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"},
+		}))
 		collector, registry := newCollector(t)
-		for range 2 { // the second pair replaces the stopped one
+
+		// In the second round, two new controllers take over the labels of the
+		// stopped ones.
+		for range 2 {
 			ctx, stop := context.WithCancel(t.Context())
 			var want []string
 			for _, label := range []string{"x", "x-2"} {
 				client := rig.Connect(t, server.Config())
-				c := newController(hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{collector}}), "x")
+				c := newController(hark.NewManager(client, hark.ManagerOptions{
+					Observers: []observe.Observer{collector},
+				}), "x")
 				go func() { _ = c.Run(ctx) }()
-				for _, result := range []string{`"error"} 0`, `"requeue"} 1`, `"requeue_after"} 0`, `"success"} 1`} {
-					want = append(want, `controller_runtime_reconcile_total{controller="`+label+`",result=`+result)
+				for _, result := range []string{
+					`"error"} 0`, `"requeue"} 1`, `"requeue_after"} 0`, `"success"} 1`,
+				} {
+					want = append(want,
+						`controller_runtime_reconcile_total{controller="`+label+`",result=`+result)
 				}
 			}
+
 			time.Sleep(time.Minute)
 			expect(t, registry, "controller_runtime_reconcile_total", want...)
+
 			stop()
 			time.Sleep(time.Minute)
 		}
@@ -218,7 +263,8 @@ func newCollector(t *testing.T) (*metrics.Collector, *prometheus.Registry) {
 	return collector, registry
 }
 
-// expect checks the lines of a metric, without its comments.
+// expect checks the lines of a metric, without its comments. Without any wanted
+// lines, it checks that the metric has no series.
 func expect(t *testing.T, registry *prometheus.Registry, name string, want ...string) {
 	t.Helper()
 	var lines []string

@@ -18,9 +18,15 @@ import (
 // newRegistryOfAManager returns a registry with some metrics of controller-runtime.
 func newRegistryOfAManager() *prometheus.Registry {
 	registry := prometheus.NewPedanticRegistry()
-	depth := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "workqueue_depth", Help: "Depth"}, []string{"name", "controller", "priority"})
+	depth := prometheus.NewGaugeVec(
+		prometheus.GaugeOpts{Name: "workqueue_depth", Help: "Depth"},
+		[]string{"name", "controller", "priority"},
+	)
 	depth.WithLabelValues("stock", "stock", "0").Set(7)
-	requests := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "rest_client_requests_total", Help: "Requests"}, []string{"code", "method", "host"})
+	requests := prometheus.NewCounterVec(
+		prometheus.CounterOpts{Name: "rest_client_requests_total", Help: "Requests"},
+		[]string{"code", "method", "host"},
+	)
 	registry.MustRegister(depth, requests)
 	return registry
 }
@@ -37,11 +43,14 @@ func observeController(t *testing.T, registry *prometheus.Registry, o metrics.Op
 func TestNew_prefixesTheStandardNamesIfOneIsTaken(t *testing.T) {
 	registry := newRegistryOfAManager()
 	observeController(t, registry, metrics.Options{})
+
 	expect(t, registry, "workqueue_depth", `workqueue_depth{controller="stock",name="stock",priority="0"} 7`)
 	expect(t, registry, "hark_workqueue_depth",
-		`hark_workqueue_depth{controller="x",name="x",priority="-100"} 0`, `hark_workqueue_depth{controller="x",name="x",priority="0"} 0`)
+		`hark_workqueue_depth{controller="x",name="x",priority="-100"} 0`,
+		`hark_workqueue_depth{controller="x",name="x",priority="0"} 0`)
 	expect(t, registry, "controller_runtime_active_workers")
-	expect(t, registry, "hark_controller_runtime_active_workers", `hark_controller_runtime_active_workers{controller="x"} 0`)
+	expect(t, registry, "hark_controller_runtime_active_workers",
+		`hark_controller_runtime_active_workers{controller="x"} 0`)
 	expect(t, registry, "hark_parked_keys", `hark_parked_keys{controller="x"} 0`)
 }
 
@@ -52,7 +61,8 @@ func TestNew_returnsTheCollectorThatTheRegistryHas(t *testing.T) {
 	} {
 		observeController(t, registry, metrics.Options{})
 		observeController(t, registry, metrics.Options{})
-		expect(t, registry, "hark_parked_keys", `hark_parked_keys{controller="x"} 0`, `hark_parked_keys{controller="x-2"} 0`)
+		expect(t, registry, "hark_parked_keys",
+			`hark_parked_keys{controller="x"} 0`, `hark_parked_keys{controller="x-2"} 0`)
 		expect(t, registry, unused)
 	}
 }
@@ -61,7 +71,8 @@ func TestOmitStandard_exportsOnlyTheOwnMetrics(t *testing.T) {
 	registry := prometheus.NewPedanticRegistry()
 	observeController(t, registry, metrics.Options{OmitStandard: true})
 	expect(t, registry, "hark_parked_keys", `hark_parked_keys{controller="x"} 0`)
-	if text := gathered(t, registry); strings.Contains(text, "workqueue_") || strings.Contains(text, "controller_runtime_") {
+	if text := gathered(t, registry); strings.Contains(text, "workqueue_") ||
+		strings.Contains(text, "controller_runtime_") {
 		t.Errorf("there are standard metrics in\n%s", text)
 	}
 }
@@ -70,11 +81,14 @@ func TestCountRequests_prefixesItsNameIfItIsTaken(t *testing.T) {
 	registry := newRegistryOfAManager()
 	config, err := metrics.CountRequests(&rest.Config{}, registry)
 	rig.Must(t, err)
+
 	transport := config.WrapTransport(http.NewFileTransport(http.Dir(t.TempDir())))
 	response, err := transport.RoundTrip(httptest.NewRequest(http.MethodGet, "http://server/missing", nil))
 	rig.Must(t, err)
 	defer response.Body.Close()
-	expect(t, registry, "hark_rest_client_requests_total", `hark_rest_client_requests_total{code="404",host="server",method="GET"} 1`)
+	expect(t, registry, "hark_rest_client_requests_total",
+		`hark_rest_client_requests_total{code="404",host="server",method="GET"} 1`)
+
 	if _, err := metrics.CountRequests(&rest.Config{}, registry); err == nil {
 		t.Error("CountRequests returns no error though both names are taken")
 	}

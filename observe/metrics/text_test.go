@@ -13,7 +13,9 @@ import (
 func gathered(t *testing.T, registry *prometheus.Registry) string {
 	t.Helper()
 	answer := httptest.NewRecorder()
-	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(
+		answer, httptest.NewRequest(http.MethodGet, "/metrics", nil),
+	)
 	if answer.Code != http.StatusOK {
 		t.Fatalf("/metrics: %d %s", answer.Code, answer.Body)
 	}
