@@ -28,18 +28,26 @@ func TestObserver_makesLinkedSpansWithoutValuesOfSecrets(t *testing.T) {
 		changing, change := provider.Tracer("test").Start(t.Context(), "change")
 		w := rig.New(t)
 		if err := w.Create(t.Context(), &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a", Annotations: tracing.Annotate(changing, nil)},
-			Data:       map[string][]byte{"password": []byte("hunter22")},
+			ObjectMeta: metav1.ObjectMeta{
+				Namespace:   "default",
+				Name:        "a",
+				Annotations: tracing.Annotate(changing, nil),
+			},
+			Data: map[string][]byte{"password": []byte("hunter22")},
 		}); err != nil {
 			t.Fatal(err)
 		}
+
+		// The first reconcile fails, the second panics, and the third succeeds.
 		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 		defer stop()
 		var within []trace.SpanContext
 		manager := w.ManagerWith(hark.ManagerOptions{Observers: []observe.Observer{tracing.New(provider)}})
 		err := hark.New(manager, hark.Options[corev1.Secret]{
 			Name: "example",
-			Reconcile: func(ctx context.Context, _ *hark.Cache, _ hark.Key, s *corev1.Secret) (hark.Result, error) {
+			Reconcile: func(
+				ctx context.Context, _ *hark.Cache, _ hark.Key, s *corev1.Secret,
+			) (hark.Result, error) {
 				old := string(s.Data["password"])
 				s.Data["password"] = []byte("a-new-one") // it may modify its object
 				err := fmt.Errorf("neither %s nor %s", old, s.Data["password"])
@@ -56,13 +64,18 @@ func TestObserver_makesLinkedSpansWithoutValuesOfSecrets(t *testing.T) {
 		if err != nil || len(spans.Ended()) != 3 {
 			t.Fatalf("%d spans, %v; want 3", len(spans.Ended()), err)
 		}
+
 		for i, s := range spans.Ended() {
-			if s.Name() != "reconcile example" || !s.SpanContext().Equal(within[i]) || s.Events()[0].Name != "ADDED" ||
+			if s.Name() != "reconcile example" || !s.SpanContext().Equal(within[i]) ||
+				s.Events()[0].Name != "ADDED" ||
 				len(s.Links()) != 1 || s.Links()[0].SpanContext.SpanID() != change.SpanContext().SpanID() {
 				t.Errorf("span %+v; want that of the reconcile, with its cause and a link", s)
 			}
+
 			got, failed := fmt.Sprint(s.Status(), s.Events()), i < 2
-			if (s.Status().Code == codes.Error) != failed || strings.Contains(got, "hunter22") || strings.Contains(got, "neither REDACTED nor REDACTED") != failed {
+			if (s.Status().Code == codes.Error) != failed ||
+				strings.Contains(got, "hunter22") ||
+				strings.Contains(got, "neither REDACTED nor REDACTED") != failed {
 				t.Errorf("span %d: %s", i, got)
 			}
 		}
