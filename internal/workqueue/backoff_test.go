@@ -15,11 +15,14 @@ func TestBackoff_doublesFrom10MillisecondsTo1000Seconds(t *testing.T) {
 		}
 		want *= 2
 	}
+
+	// The 18th pause would be 1,311 s, so it is the first to be capped.
 	for _, failures := range []int{18, 19, 63, 64, 65, 1000, math.MaxInt} {
 		if got := b.Delay(failures); got != 1000*time.Second {
 			t.Errorf("Delay(%d) = %v; want 1000s", failures, got)
 		}
 	}
+
 	for _, failures := range []int{0, -1, math.MinInt} {
 		if got := b.Delay(failures); got != 10*time.Millisecond {
 			t.Errorf("Delay(%d) = %v; want 10ms", failures, got)

@@ -17,7 +17,9 @@ type engine struct {
 }
 
 var engines = []engine{
-	{"hark", func() clientgo.TypedRateLimitingInterface[string] { return workqueue.New(workqueue.Options[string]{}) }},
+	{"hark", func() clientgo.TypedRateLimitingInterface[string] {
+		return workqueue.New(workqueue.Options[string]{})
+	}},
 	{"hark-times", func() clientgo.TypedRateLimitingInterface[string] {
 		return workqueue.New(workqueue.Timed(workqueue.Options[string]{}))
 	}},
@@ -82,13 +84,15 @@ func BenchmarkBurst(b *testing.B) {
 	})
 }
 
-// BenchmarkParallel handles 1,000 items in eight goroutines, and adds each again.
+// BenchmarkParallel handles 1,000 items in four goroutines per CPU, and adds
+// each again.
 func BenchmarkParallel(b *testing.B) {
 	items := itemNames(1000)
 	benchmark(b, func(b *testing.B, q clientgo.TypedRateLimitingInterface[string]) {
 		for _, item := range items {
 			q.Add(item)
 		}
+
 		b.SetParallelism(4)
 		b.ResetTimer()
 		b.RunParallel(func(pb *testing.PB) {
@@ -126,10 +130,14 @@ func BenchmarkLanes(b *testing.B) {
 	names := itemNames(10_000)
 	for _, lanes := range []int{1, len(names)} {
 		b.Run(fmt.Sprint(lanes), func(b *testing.B) {
-			q := workqueue.New(workqueue.Options[int]{Lane: func(item int) string { return names[item%lanes] }})
+			q := workqueue.New(workqueue.Options[int]{
+				Lane: func(item int) string { return names[item%lanes] },
+			})
+			// Even items get the class Change (0), and odd ones Routine (-1).
 			for item := range names {
 				q.AddWith(item, workqueue.AddOptions{Class: workqueue.Class(-item % 2)})
 			}
+
 			for b.Loop() {
 				item, _ := q.Get()
 				q.Done(item)
@@ -146,6 +154,7 @@ func BenchmarkSnapshot(b *testing.B) {
 	for _, item := range itemNames(100_000) {
 		q.AddAfter(item, time.Hour)
 	}
+
 	b.ReportAllocs()
 	for b.Loop() {
 		q.Snapshot()

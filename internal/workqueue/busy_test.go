@@ -10,14 +10,23 @@ import (
 	"time"
 )
 
-// startBusy runs a pool with two workers for some items, and returns it with its reports that all workers are busy.
-func startBusy(t *testing.T, after time.Duration, work func(item string), items ...string) (*Pool[string], <-chan []Running[string]) {
+// startBusy runs a pool with two workers for the items. The channel receives
+// the calls of OnAllBusy, which come when no worker has finished for the given
+// time.
+func startBusy(
+	t *testing.T, after time.Duration, work func(item string), items ...string,
+) (*Pool[string], <-chan []Running[string]) {
 	reports := make(chan []Running[string], 100)
 	pool := NewPool(New(Options[string]{}), func(_ context.Context, item string) (Result, error) {
 		work(item)
 		return Result{}, nil
-	}, PoolOptions[string]{Logger: slog.New(slog.DiscardHandler), OnAllBusy: func(runs []Running[string]) { reports <- runs }, DrainTimeout: time.Hour})
+	}, PoolOptions[string]{
+		Logger:       slog.New(slog.DiscardHandler),
+		OnAllBusy:    func(runs []Running[string]) { reports <- runs },
+		DrainTimeout: time.Hour,
+	})
 	pool.detector.AllBusyAfter = after
+
 	for _, item := range items {
 		pool.Queue().Add(item)
 	}
@@ -27,6 +36,7 @@ func startBusy(t *testing.T, after time.Duration, work func(item string), items 
 	return pool, reports
 }
 
+// sleepAsNamed sleeps for the duration that is the item's name, such as "4m".
 func sleepAsNamed(item string) {
 	duration, _ := time.ParseDuration(item)
 	time.Sleep(duration)
@@ -36,10 +46,14 @@ func TestPool_describesWorkersThatAreAllBusyOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		pool, reports := startBusy(t, 30*time.Second, sleepAsNamed, "4m", "10s", "3m")
+
+		// One worker takes the third item after 10 s, so the 30 s count from
+		// then.
 		time.Sleep(39 * time.Second)
 		if since := pool.Stats().AllBusySince; !since.IsZero() || len(reports) > 0 {
 			t.Errorf("all are busy since %v, though one has finished 29 s ago", since)
 		}
+
 		time.Sleep(2 * time.Minute)
 		if since := pool.Stats().AllBusySince; since.Sub(began) != 10*time.Second || len(reports) != 1 {
 			t.Fatalf("all are busy since %v, with %d reports; want one", since, len(reports))
@@ -56,6 +70,8 @@ func TestPool_takesWorkThatIsAlwaysSlowForNotStuck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		pool, _ := startBusy(t, 30*time.Second, sleepAsNamed, "8m")
 		time.Sleep(9 * time.Minute)
+
+		// After a run of 8 minutes, one of 9 is not yet stuck, but one of 18 is.
 		pool.Queue().Add("20m")
 		for _, isStuck := range []bool{false, true} {
 			time.Sleep(9 * time.Minute)
@@ -66,6 +82,8 @@ func TestPool_takesWorkThatIsAlwaysSlowForNotStuck(t *testing.T) {
 	})
 }
 
+// This test uses real time, because the clock of a synctest bubble stands still
+// while a goroutine waits for a mutex.
 func TestPool_takesWorkersForStuckOnlyIfAllWaitForAMutex(t *testing.T) {
 	for name, holder := range map[string]string{"a deadlock": "nobody", "one works with the mutex": "a"} {
 		t.Run(name, func(t *testing.T) {
@@ -82,8 +100,11 @@ func TestPool_takesWorkersForStuckOnlyIfAllWaitForAMutex(t *testing.T) {
 			}, "a", "b")
 			defer mu.Unlock()
 			defer close(done)
+
 			runs := <-reports
-			for holder == "nobody" && !runs[0].Stuck { // a worker was not yet scheduled
+			// The first report may come before both workers have reached the
+			// mutex.
+			for holder == "nobody" && !runs[0].Stuck {
 				runs = <-reports
 			}
 			if want := holder == "nobody"; runs[0].Stuck != want || runs[1].Stuck != want {

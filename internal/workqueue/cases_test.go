@@ -19,6 +19,7 @@ func TestCase31_ADrainWaitsForQueuedItemsAndForEveryDrainer(t *testing.T) {
 		q := workqueue.New(workqueue.Options[string]{})
 		q.Add("a")
 		q.Add("b")
+
 		var drained sync.WaitGroup
 		returned := 0
 		var mu sync.Mutex
@@ -30,6 +31,8 @@ func TestCase31_ADrainWaitsForQueuedItemsAndForEveryDrainer(t *testing.T) {
 				returned++
 			})
 		}
+
+		// Neither drain may return before the last item is done.
 		for range 2 {
 			synctest.Wait()
 			mu.Lock()
@@ -49,6 +52,7 @@ func TestCase31_ADrainWithAContextReturnsTheRemainingItems(t *testing.T) {
 		q := workqueue.New(workqueue.Options[string]{})
 		q.Add("a")
 		q.Add("b")
+
 		cause := errors.New("out of time")
 		ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, cause)
 		defer cancel()
@@ -63,6 +67,7 @@ func TestCase31_AnEmptyQueueIsDrainedDespiteAnEndedContext(t *testing.T) {
 	q := workqueue.New(workqueue.Options[string]{})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
+
 	for range 100 {
 		if left, err := q.Drain(ctx); left != nil || err != nil {
 			t.Fatalf("Drain = %v, %v; want nothing", left, err)
@@ -80,6 +85,7 @@ func TestCase32_DoneOfAnItemThatIsNotProcessedHasNoEffect(t *testing.T) {
 	if got := q.Len(); got != 1 {
 		t.Fatalf("Len = %d; want 1: two workers would run x", got)
 	}
+
 	q.Add("y")
 	q.Done("y")
 	if got := q.Len(); got != 2 || q.Stats().Misused != 2 {
@@ -94,11 +100,13 @@ func TestCase34_ADelayCanBePostponed(t *testing.T) {
 			q := workqueue.New(workqueue.Options[string]{})
 			q.AddAfter("x", 10*time.Second)
 			q.AddWith("x", workqueue.AddOptions{After: 60 * time.Second, Replace: replace})
+
 			item, _ := q.Get()
 			if got := time.Since(start); got != want {
 				t.Errorf("Replace %t: delivered after %v; want %v", replace, got, want)
 			}
 			q.Done(item)
+
 			time.Sleep(time.Hour)
 			if got := q.Len(); got != 0 {
 				t.Errorf("Replace %t: delivered twice", replace)
@@ -111,6 +119,7 @@ func TestCase35_EachItemHasItsOwnBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := workqueue.New(workqueue.Options[int]{})
 		defer q.ShutDown()
+
 		start := time.Now()
 		for item := range 4_000 {
 			q.AddRateLimited(item)
@@ -124,11 +133,15 @@ func TestCase35_EachItemHasItsOwnBackoff(t *testing.T) {
 		for item := range 4_000 {
 			q.Done(item)
 		}
-		for range 15 { // only the item that fails often is delayed
+
+		// Item 0 keeps failing, which must not lengthen the second pause of item
+		// 50.
+		for range 15 {
 			q.AddRateLimited(0)
 			item, _ := q.Get()
 			q.Done(item)
 		}
+
 		q.AddRateLimited(0)
 		q.AddRateLimited(50)
 		again := time.Now()
@@ -150,6 +163,7 @@ func TestCase38_EveryGetReturnsAtShutdown(t *testing.T) {
 			mu.Unlock()
 			q.Done(item)
 		}
+
 		for range 8 {
 			getters.Go(func() {
 				for {
@@ -161,6 +175,8 @@ func TestCase38_EveryGetReturnsAtShutdown(t *testing.T) {
 				}
 			})
 		}
+
+		// One more getter waits with a context that may end at any moment.
 		ctx, cancel := context.WithCancel(t.Context())
 		getters.Go(func() {
 			if item, err := q.GetContext(ctx); err == nil {
@@ -168,6 +184,8 @@ func TestCase38_EveryGetReturnsAtShutdown(t *testing.T) {
 			}
 		})
 		others.Go(cancel)
+
+		// Both kinds of shutdown race with the producers.
 		for i := range 4 {
 			others.Go(func() {
 				for j := range 50 {
@@ -182,10 +200,12 @@ func TestCase38_EveryGetReturnsAtShutdown(t *testing.T) {
 				}
 			})
 		}
+
 		others.Wait()
 		getters.Wait()
 		q.ShutDown()
-		if s := q.Stats(); uint64(got) != s.Delivered || s.Processing != 0 || s.Queued != 0 || s.Added != s.Delivered {
+		if s := q.Stats(); uint64(got) != s.Delivered || s.Processing != 0 ||
+			s.Queued != 0 || s.Added != s.Delivered {
 			t.Fatalf("%d got; %+v; want every added item delivered", got, s)
 		}
 	}
@@ -194,6 +214,8 @@ func TestCase38_EveryGetReturnsAtShutdown(t *testing.T) {
 func TestClientGo_hasTheDocumentedDifferences(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := clientgo.NewTypedRateLimitingQueue(clientgo.DefaultTypedControllerRateLimiter[string]())
+
+		// In client-go, a second Done queues the item a second time.
 		q.Add("x")
 		q.Get()
 		q.Add("x")
@@ -202,6 +224,8 @@ func TestClientGo_hasTheDocumentedDifferences(t *testing.T) {
 		if got := q.Len(); got != 2 {
 			t.Errorf("C32: Len = %d; want 2, else the documentation is out of date", got)
 		}
+
+		// An Add does not cancel the item's delayed delivery.
 		q.AddAfter("y", time.Hour)
 		q.Add("y")
 		for range 3 {
@@ -213,6 +237,7 @@ func TestClientGo_hasTheDocumentedDifferences(t *testing.T) {
 		if got := q.Len(); got != 1 {
 			t.Errorf("C33: Len = %d; want 1, else the documentation is out of date", got)
 		}
+
 		q.ShutDownWithDrain() // returns although y is queued
 		q.ShutDown()
 	})

@@ -106,6 +106,7 @@ func parallel(q comparedQueue, items []string) {
 			}
 		})
 	}
+
 	for half := range slices.Chunk(items, len(items)/2) {
 		all.Go(func() {
 			for _, item := range half {
@@ -113,6 +114,7 @@ func parallel(q comparedQueue, items []string) {
 			}
 		})
 	}
+
 	done.Wait()
 	q.ShutDown()
 	all.Wait()
@@ -126,9 +128,11 @@ func measure(ops int, run func()) cost {
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
+
 	began := processorTime()
 	run()
 	spent := processorTime() - began
+
 	runtime.ReadMemStats(&after)
 	return cost{
 		nanoseconds: float64(spent) / float64(ops),
@@ -156,6 +160,7 @@ func BenchmarkAgainstClientgo(b *testing.B) {
 				"clientgo": newClientgo,
 			}
 			queues := map[string]comparedQueue{"hark": makers["hark"](), "clientgo": makers["clientgo"]()}
+
 			costs := map[string][]cost{}
 			for b.Loop() {
 				for name, q := range queues {
@@ -171,6 +176,7 @@ func BenchmarkAgainstClientgo(b *testing.B) {
 			for _, q := range queues {
 				q.ShutDown()
 			}
+
 			hark, client := median(costs["hark"]), median(costs["clientgo"])
 			b.ReportMetric(0, "ns/op") // would be the time of both queues together
 			for name, c := range map[string]cost{"hark": hark, "clientgo": client} {

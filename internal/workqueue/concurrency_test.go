@@ -48,13 +48,17 @@ func (l *ledger) check(t *testing.T) {
 // its last change.
 func TestQueue_losesNoChangeAndRunsNoItemTwiceAtOnce(t *testing.T) {
 	for name, options := range map[string]workqueue.Options[int]{
-		"plain":           {Backoff: workqueue.Backoff{Base: time.Microsecond, Max: time.Millisecond}},
-		"times and lanes": {Lane: func(item int) string { return fmt.Sprint(item % 5) }, Backoff: workqueue.Backoff{Base: time.Microsecond, Max: time.Millisecond}},
+		"plain": {Backoff: workqueue.Backoff{Base: time.Microsecond, Max: time.Millisecond}},
+		"times and lanes": {
+			Lane:    func(item int) string { return fmt.Sprint(item % 5) },
+			Backoff: workqueue.Backoff{Base: time.Microsecond, Max: time.Millisecond},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			q := workqueue.New(options)
 			var book ledger
 			var producers, workers sync.WaitGroup
+
 			seed := randtest.Seed(t)
 			for i := range uint64(4) {
 				producers.Go(func() { produce(q, &book, rand.New(rand.NewPCG(seed, i)), 3000) })
@@ -63,11 +67,13 @@ func TestQueue_losesNoChangeAndRunsNoItemTwiceAtOnce(t *testing.T) {
 				workers.Go(func() { consume(q, &book, rand.New(rand.NewPCG(seed, 4+i)), i%2 == 0) })
 			}
 			producers.Wait()
+
 			for q.Stats().Delayed > 0 { // a drain would drop delayed items
 				runtime.Gosched()
 			}
 			q.ShutDownWithDrain()
 			workers.Wait()
+
 			book.check(t)
 			if s := q.Stats(); s.Misused != 0 || s.Processing != 0 {
 				t.Errorf("%+v", s)
@@ -76,6 +82,7 @@ func TestQueue_losesNoChangeAndRunsNoItemTwiceAtOnce(t *testing.T) {
 	}
 }
 
+// produce changes random items, and adds each to the queue by a random method.
 func produce(q *workqueue.Queue[int], book *ledger, rng *rand.Rand, changes int) {
 	for range changes {
 		item := rng.IntN(len(book.changed))
@@ -86,13 +93,18 @@ func produce(q *workqueue.Queue[int], book *ledger, rng *rand.Rand, changes int)
 		case 1:
 			q.AddRateLimited(item)
 		case 2:
-			q.AddWith(item, workqueue.AddOptions{Class: workqueue.Class(rng.IntN(3) - 1), After: time.Duration(rng.IntN(100)) * time.Microsecond, Replace: true})
+			q.AddWith(item, workqueue.AddOptions{
+				Class:   workqueue.Class(rng.IntN(3) - 1),
+				After:   time.Duration(rng.IntN(100)) * time.Microsecond,
+				Replace: true,
+			})
 		case 3:
 			q.Forget(item)
 			q.Add(item)
 		default:
 			q.Add(item)
 		}
+
 		if rng.IntN(200) == 0 {
 			q.Snapshot()
 		}
@@ -108,6 +120,7 @@ func consume(q *workqueue.Queue[int], book *ledger, rng *rand.Rand, impatient bo
 		}
 		item, err := q.GetContext(ctx)
 		cancel()
+
 		switch {
 		case errors.Is(err, workqueue.ErrShutDown):
 			return
@@ -124,9 +137,13 @@ func TestQueueGetContext_returnsTheCauseOfItsContext(t *testing.T) {
 		cause := errors.New("enough")
 		ctx, cancel := context.WithCancelCause(t.Context())
 		time.AfterFunc(time.Minute, func() { cancel(cause) })
+
 		if item, err := q.GetContext(ctx); err != cause || item != "" {
 			t.Fatalf("GetContext = %q, %v; want %v", item, err, cause)
 		}
+
+		// An ended context wins even if an item is ready, and the item stays
+		// queued.
 		q.Add("a")
 		if item, err := q.GetContext(ctx); err != cause {
 			t.Fatalf("GetContext with an ended context = %q, %v; want %v", item, err, cause)
@@ -134,6 +151,7 @@ func TestQueueGetContext_returnsTheCauseOfItsContext(t *testing.T) {
 		if item, err := q.GetContext(t.Context()); item != "a" || err != nil {
 			t.Fatalf("GetContext = %q, %v; want a", item, err)
 		}
+
 		q.ShutDown()
 		if item, err := q.GetContext(t.Context()); !errors.Is(err, workqueue.ErrShutDown) {
 			t.Fatalf("GetContext after ShutDown = %q, %v; want ErrShutDown", item, err)

@@ -34,16 +34,19 @@ func forSeeds(t *testing.T, seeds int, test func(*rand.Rand) error) {
 	})
 }
 
-// window is the time in which an item must become queued, by all that was asked for since its last delivery.
+// window is the period in which an item must become queued, given all the
+// requests for it since its last delivery.
 type window struct {
 	earliest, latest time.Time
+
 	// The retry limit may delay a retry beyond latest, unless the item was also wanted at once.
 	isRetry, wantedNow bool
 }
 
 func (w window) mayBeLimited() bool { return w.isRetry && !w.wantedNow }
 
-// windowModel knows of each item only whether it is wanted, and when. It knows no order.
+// windowModel tracks whether each item has been requested, and for when. It
+// does not model the order of the items.
 type windowModel struct {
 	options    workqueue.Options[string]
 	queue      *workqueue.Queue[string]
@@ -57,18 +60,25 @@ func (m *windowModel) logf(format string, args ...any) {
 	m.trace = append(m.trace, time.Now().Format("04:05.000 ")+fmt.Sprintf(format, args...))
 }
 
+// add adds an item to the queue, and works out its window.
 func (m *windowModel) add(item string, o workqueue.AddOptions) {
 	m.logf("add %s %+v", item, o)
 	m.queue.AddWith(item, o)
+
 	now := time.Now()
 	w := window{earliest: now.Add(o.After), latest: now.Add(o.After + o.Spread), isRetry: o.RateLimited}
 	w.wantedNow = o.After+o.Spread == 0 && !o.RateLimited
 	switch {
 	case o.RateLimited:
+		// Jitter adds up to 10 % to the backoff.
 		w.latest = now.Add(m.options.Backoff.Max * 11 / 10)
 	case w.wantedNow && o.Class != workqueue.Urgent:
+		// Further changes can extend the debounce to ten times its length.
 		w.latest = now.Add(10 * m.options.Debounce)
 	}
+
+	// When two requests merge, the earlier times win. The exception is a retry
+	// that the limit may have held back, whose deadline may be long past.
 	if earlier, isWanted := m.wanted[item]; isWanted {
 		w.earliest = slices.MinFunc([]time.Time{w.earliest, earlier.earliest}, time.Time.Compare)
 		if leavesLimit := w.wantedNow && earlier.mayBeLimited(); !leavesLimit {
@@ -80,10 +90,13 @@ func (m *windowModel) add(item string, o workqueue.AddOptions) {
 	m.wanted[item] = w
 }
 
+// get takes the next item, and fails if the queue should not have handed it
+// out.
 func (m *windowModel) get() error {
 	expected := m.queue.Snapshot().Queued[0].Item
 	item, _ := m.queue.Get()
 	m.logf("get %s", item)
+
 	w, isWanted := m.wanted[item]
 	switch {
 	case !isWanted:
@@ -95,6 +108,7 @@ func (m *windowModel) get() error {
 	case item != expected:
 		return fmt.Errorf("got %s, but the snapshot has expected %s", item, expected)
 	}
+
 	delete(m.wanted, item)
 	m.processing[item] = true
 	return nil
@@ -112,8 +126,13 @@ func (m *windowModel) check() error {
 	snapshot := m.queue.Snapshot()
 	for item, w := range m.wanted {
 		isDue := !m.processing[item] && !time.Now().Before(w.latest)
-		isQueued := slices.ContainsFunc(snapshot.Queued, func(e workqueue.Entry[string]) bool { return e.Item == item })
-		isLimited := slices.ContainsFunc(snapshot.Delayed, func(e workqueue.Entry[string]) bool { return e.Item == item && e.Limited })
+		isQueued := slices.ContainsFunc(snapshot.Queued, func(e workqueue.Entry[string]) bool {
+			return e.Item == item
+		})
+		isLimited := slices.ContainsFunc(snapshot.Delayed, func(e workqueue.Entry[string]) bool {
+			return e.Item == item && e.Limited
+		})
+
 		isExcused := isLimited && w.mayBeLimited()
 		if isDue && !isQueued && !isExcused {
 			return fmt.Errorf("%s is not queued, %v after its time", item, time.Since(w.latest))
@@ -122,10 +141,12 @@ func (m *windowModel) check() error {
 	return checkStats(snapshot)
 }
 
+// step does one random operation, on nine items in three lanes.
 func (m *windowModel) step(random *rand.Rand) error {
 	item := fmt.Sprintf("%d/%d", random.IntN(3), random.IntN(3))
 	class := workqueue.Class(random.IntN(3) - 1)
 	delay := time.Duration(1+random.IntN(3000)) * time.Millisecond
+
 	switch random.IntN(12) {
 	case 0, 1:
 		m.add(item, workqueue.AddOptions{Class: class})
@@ -160,11 +181,13 @@ func (m *windowModel) step(random *rand.Rand) error {
 	return nil
 }
 
-// finish works until nothing is wanted. Only the queue's timer wakes it.
+// finish processes the remaining items, and checks that the queue then forgets
+// them all. It blocks in GetContext, so it depends on the queue's timer.
 func (m *windowModel) finish() error {
 	for item := range m.processing {
 		m.done(item)
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	for len(m.wanted) > 0 {
@@ -175,6 +198,7 @@ func (m *windowModel) finish() error {
 		delete(m.wanted, item)
 		m.done(item)
 	}
+
 	for item := range m.ended {
 		m.queue.Forget(item)
 	}
@@ -194,11 +218,16 @@ func TestQueue_losesNoItemWithAnyOptions(t *testing.T) {
 		if random.IntN(2) == 0 {
 			o.RetryLimit = rate.NewLimiter(1, 2)
 		}
+
 		m := &windowModel{
-			options: o, queue: workqueue.New(o),
-			wanted: map[string]window{}, processing: map[string]bool{}, ended: map[string]time.Time{},
+			options:    o,
+			queue:      workqueue.New(o),
+			wanted:     map[string]window{},
+			processing: map[string]bool{},
+			ended:      map[string]time.Time{},
 		}
 		defer m.queue.ShutDown()
+
 		for range 300 {
 			if err := cmp.Or(m.step(random), m.check()); err != nil {
 				return fmt.Errorf("%w\n%+v\n%s", err, o, strings.Join(m.trace, "\n"))
@@ -208,16 +237,22 @@ func TestQueue_losesNoItemWithAnyOptions(t *testing.T) {
 	})
 }
 
-// load has items whose names tell their durations, and counts the worker time.
+// load simulates workers, and adds up the time that each lane has used. Its
+// items are named "lane/serial/duration".
 type load struct {
-	queue   *workqueue.Queue[string]
-	serial  int
-	running map[string]time.Time // the ends
+	queue  *workqueue.Queue[string]
+	serial int
+	// running holds the time at which each current run will end.
+	running map[string]time.Time
 	used    map[string]time.Duration
 }
 
 func newLoad() *load {
-	return &load{queue: workqueue.New(controllerOptions(namespaceOf)), running: map[string]time.Time{}, used: map[string]time.Duration{}}
+	return &load{
+		queue:   workqueue.New(controllerOptions(namespaceOf)),
+		running: map[string]time.Time{},
+		used:    map[string]time.Duration{},
+	}
 }
 
 func (l *load) add(lane string, class workqueue.Class, takes time.Duration) string {
@@ -227,7 +262,8 @@ func (l *load) add(lane string, class workqueue.Class, takes time.Duration) stri
 	return item
 }
 
-// next keeps the workers busy until an item has ended, and returns that.
+// next gives an item to each free worker, waits for the first run to end, and
+// returns its item.
 func (l *load) next(workers int) string {
 	for len(l.running) < workers && l.queue.Len() > 0 {
 		item, _ := l.queue.Get()
@@ -235,19 +271,25 @@ func (l *load) next(workers int) string {
 		l.running[item] = time.Now().Add(takes)
 		l.used[namespaceOf(item)] += takes
 	}
-	item := slices.MinFunc(slices.Sorted(maps.Keys(l.running)), func(a, b string) int { return l.running[a].Compare(l.running[b]) })
+
+	item := slices.MinFunc(slices.Sorted(maps.Keys(l.running)), func(a, b string) int {
+		return l.running[a].Compare(l.running[b])
+	})
 	time.Sleep(time.Until(l.running[item]))
 	delete(l.running, item)
 	l.queue.Done(item)
 	return item
 }
 
-// Each item that ends is followed by another one, so the workers never catch up. Some come in ever new lanes.
+// Each finished item is replaced by a new one, so the workers never catch up.
+// With some seeds, every new item has a lane of its own.
 func TestQueue_starvesNoItem(t *testing.T) {
 	const (
 		backlog = 20
 		longest = 4 * time.Second
-		// At worst an item is the last of its lane, and that has a quarter of the share of one of backlog lanes.
+
+		// At worst an item is the last of the six in the slow lane. Its class
+		// gets a quarter of the time, which up to backlog lanes share.
 		limit = 4 * backlog * 6 * longest
 	)
 	forSeeds(t, 20, func(random *rand.Rand) error {
@@ -255,21 +297,25 @@ func TestQueue_starvesNoItem(t *testing.T) {
 		defer l.queue.ShutDown()
 		workers := 1 + random.IntN(4)
 		newLanes := random.IntN(2) == 0
+
 		waiting := map[string]time.Time{}
 		for range 3 {
 			for _, class := range []workqueue.Class{workqueue.Routine, workqueue.Change} {
 				waiting[l.add("slow", class, longest)] = time.Now()
 			}
 		}
+
 		for start := time.Now(); time.Since(start) < 2*limit; {
 			for len(waiting) < backlog {
 				lane := fmt.Sprint(random.IntN(3))
 				if newLanes {
 					lane = fmt.Sprint("new", l.serial)
 				}
+				// One item in ten is Routine (-1), and the others are changes (0).
 				class := workqueue.Class(-random.IntN(10) / 9)
 				waiting[l.add(lane, class, longest/time.Duration(1+random.IntN(4)))] = time.Now()
 			}
+
 			delete(waiting, l.next(workers))
 			for item, since := range waiting {
 				if time.Since(since) > limit {
@@ -277,6 +323,7 @@ func TestQueue_starvesNoItem(t *testing.T) {
 				}
 			}
 		}
+
 		if _, lanes := l.queue.Remembered(); lanes > 10*backlog {
 			return fmt.Errorf("the queue keeps %d lanes for %d items", lanes, backlog)
 		}
@@ -284,29 +331,43 @@ func TestQueue_starvesNoItem(t *testing.T) {
 	})
 }
 
+// Routine work gets a quarter of the time, and three lanes of changes share the
+// rest. So each lane gets a quarter, however long its runs take.
 func TestQueue_sharesWorkerTime(t *testing.T) {
 	forSeeds(t, 10, func(random *rand.Rand) error {
 		l := newLoad()
 		defer l.queue.ShutDown()
 		workers := 1 + random.IntN(10)
-		classes := map[string]workqueue.Class{"a": workqueue.Change, "b": workqueue.Change, "c": workqueue.Change, "r": workqueue.Routine}
+		classes := map[string]workqueue.Class{
+			"a": workqueue.Change,
+			"b": workqueue.Change,
+			"c": workqueue.Change,
+			"r": workqueue.Routine,
+		}
 		typical := map[string]time.Duration{}
 		add := func(lane string) {
 			l.add(lane, classes[lane], typical[lane]/2+time.Duration(random.Int64N(int64(typical[lane]))))
 		}
+
+		// Each lane has more items than there are workers, so it is never empty.
 		for _, lane := range slices.Sorted(maps.Keys(classes)) {
-			typical[lane] = []time.Duration{500 * time.Millisecond, 3 * time.Second, 20 * time.Second}[random.IntN(3)]
+			typical[lane] = []time.Duration{
+				500 * time.Millisecond, 3 * time.Second, 20 * time.Second,
+			}[random.IntN(3)]
 			for range 2 * workers {
 				add(lane)
 			}
 		}
+
 		total := 2 * time.Hour
 		for start := time.Now(); time.Since(start) < total/time.Duration(workers); {
 			add(namespaceOf(l.next(workers)))
 		}
+
 		for lane, used := range l.used {
 			if share := float64(used) / float64(total); share < 0.22 || share > 0.28 {
-				return fmt.Errorf("%d workers, runs of %v: lane %s has %.2f of the time; want a quarter", workers, typical, lane, share)
+				return fmt.Errorf("%d workers, runs of %v: lane %s has %.2f of the time; want a quarter",
+					workers, typical, lane, share)
 			}
 		}
 		return nil
@@ -320,9 +381,12 @@ func TestQueue_runsAQuickLaneNextBesideManySlowOnes(t *testing.T) {
 		for i := range 1000 {
 			l.add(fmt.Sprint("slow", i%100), workqueue.Change, 10*time.Second)
 		}
-		for range 100 { // until each lane has had a run, the queue cannot know that they are slow
+
+		// The queue cannot know that a lane is slow until it has had a run.
+		for range 100 {
 			l.next(1)
 		}
+
 		for range 5 {
 			for range 130 {
 				l.next(1)
@@ -341,12 +405,18 @@ func TestQueue_runsAChangeNextAfterASlowOne(t *testing.T) {
 		for range 10_000 {
 			l.add("list", workqueue.Routine, 100*time.Millisecond)
 		}
+
 		for range 10 {
-			for _, item := range []string{l.add("slow", workqueue.Change, 8*time.Second), l.add("quick", workqueue.Change, time.Millisecond)} {
+			for _, item := range []string{
+				l.add("slow", workqueue.Change, 8*time.Second),
+				l.add("quick", workqueue.Change, time.Millisecond),
+			} {
 				if got := l.next(1); namespaceOf(got) == "list" {
 					t.Fatalf("%s ran before %s", got, item)
 				}
 			}
+
+			// Routine work catches up with its share before the next round.
 			for range 50 {
 				l.next(1)
 			}
@@ -356,12 +426,20 @@ func TestQueue_runsAChangeNextAfterASlowOne(t *testing.T) {
 
 func TestJitter_lengthensOnlyTheBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for delay, most := range map[time.Duration]time.Duration{time.Second: 1100 * time.Millisecond, time.Hour: 61 * time.Minute} {
-			q := workqueue.New(workqueue.Options[int]{Jitter: true, Backoff: workqueue.Backoff{Base: delay, Max: delay}})
+		// Jitter adds up to 10 %, but no more than a minute.
+		for delay, most := range map[time.Duration]time.Duration{
+			time.Second: 1100 * time.Millisecond,
+			time.Hour:   61 * time.Minute,
+		} {
+			q := workqueue.New(workqueue.Options[int]{
+				Jitter:  true,
+				Backoff: workqueue.Backoff{Base: delay, Max: delay},
+			})
 			for item := range 1000 {
 				q.AddAfter(item, delay)
 				q.AddRateLimited(-1 - item)
 			}
+
 			var pauses []time.Duration
 			for _, e := range q.Snapshot().Delayed {
 				if e.Failures > 0 {
@@ -370,9 +448,13 @@ func TestJitter_lengthensOnlyTheBackoff(t *testing.T) {
 					t.Fatalf("a delay of %v takes %v", delay, time.Until(e.Due))
 				}
 			}
+
+			// The snapshot is sorted by due time. The pauses must span at least
+			// half of the allowed range.
 			first, last := pauses[0], pauses[len(pauses)-1]
 			if first < delay || last > most || last-first < (most-delay)/2 {
-				t.Errorf("a pause of %v takes %v to %v; want all of %v to %v", delay, first, last, delay, most)
+				t.Errorf("a pause of %v takes %v to %v; want all of %v to %v",
+					delay, first, last, delay, most)
 			}
 			q.ShutDown()
 		}
@@ -383,6 +465,7 @@ func TestSpread_givesEachItemItsOwnPhase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := workqueue.New(controllerOptions[int](nil))
 		defer q.ShutDown()
+
 		var rounds [2]map[int]time.Duration
 		for i := range rounds {
 			rounds[i] = map[int]time.Duration{}
@@ -390,6 +473,7 @@ func TestSpread_givesEachItemItsOwnPhase(t *testing.T) {
 			for item := range 1000 {
 				q.AddWith(item, workqueue.AddOptions{Spread: time.Minute})
 			}
+
 			perSecond := map[time.Duration]int{}
 			for range 1000 {
 				item, _ := q.Get()
@@ -397,10 +481,14 @@ func TestSpread_givesEachItemItsOwnPhase(t *testing.T) {
 				perSecond[time.Since(start)/time.Second]++
 				q.Done(item)
 			}
-			if busiest := slices.Max(slices.Collect(maps.Values(perSecond))); busiest > 60 || time.Since(start) > time.Minute {
+
+			// An even spread would be about 17 items a second.
+			if busiest := slices.Max(slices.Collect(maps.Values(perSecond))); busiest > 60 ||
+				time.Since(start) > time.Minute {
 				t.Errorf("%d items in one second, and the last one after %v", busiest, time.Since(start))
 			}
 		}
+
 		if !maps.Equal(rounds[0], rounds[1]) {
 			t.Error("the phases have changed")
 		}
@@ -411,6 +499,7 @@ func TestDebounce_delaysAChangeTenTimesAtMost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := workqueue.New(workqueue.Options[string]{Debounce: time.Second})
 		defer q.ShutDown()
+
 		start := time.Now()
 		for q.Len() == 0 && time.Since(start) < time.Minute {
 			q.Add("a")
@@ -430,8 +519,11 @@ func TestRetryLimit_followsAChangedLimit(t *testing.T) {
 		for item := range 100 {
 			q.AddRateLimited(item)
 		}
+
+		// Only the limiter's initial token is available in the first hour.
 		time.Sleep(time.Hour)
 		before := q.Len()
+
 		limit.SetLimit(10)
 		time.Sleep(5 * time.Second)
 		if after := q.Len(); before != 1 || after < 40 || after > 52 {
@@ -456,9 +548,12 @@ func TestQueue_runsThePollOfANewItemDuringTheFirstList(t *testing.T) {
 		for range 10_000 {
 			l.add("a", workqueue.Routine, 100*time.Millisecond)
 		}
+
 		item := l.add("a", workqueue.Change, 100*time.Millisecond)
 		for range 3 {
-			l.queue.AddAfter(item, 30*time.Second) // merged into the first delivery; later as after a run
+			// In the first round this merges with the queued change. In the others
+			// it acts as a RequeueAfter of the previous run.
+			l.queue.AddAfter(item, 30*time.Second)
 			start := time.Now()
 			for l.next(1) != item {
 			}

@@ -18,6 +18,8 @@ func TestQueue_freesTheMemoryOfABacklog(t *testing.T) {
 	const backlog = 200_000
 	empty := liveHeap()
 	q := workqueue.New(workqueue.Options[int]{})
+
+	// One item stays queued, so the queue must shrink without becoming empty.
 	for item := range backlog + 1 {
 		q.Add(item)
 	}
@@ -28,6 +30,8 @@ func TestQueue_freesTheMemoryOfABacklog(t *testing.T) {
 	if kept := liveHeap() - empty; kept > 4*backlog {
 		t.Errorf("the queue keeps %d bytes for each item that is done", kept/backlog)
 	}
+
+	// The remaining item must still be deduplicated.
 	q.Add(backlog)
 	if q.Len() != 1 {
 		t.Errorf("Len = %d after adding the last item again; want 1", q.Len())

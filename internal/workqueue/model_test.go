@@ -59,10 +59,15 @@ func (m *model) add(name string, o workqueue.AddOptions, now time.Duration) {
 			due = it.pause
 		}
 	}
+
+	// The pending delivery stays if the new request would not move it.
 	switch {
-	case it.ready && (due == 0 || !o.Replace), it.delayed && due >= it.due && !o.Replace, it.delayed && due == it.due:
+	case it.ready && (due == 0 || !o.Replace),
+		it.delayed && due >= it.due && !o.Replace,
+		it.delayed && due == it.due:
 		return
 	}
+
 	it.ready, it.delayed = false, false
 	if due == 0 {
 		m.enqueue(it)
@@ -75,6 +80,7 @@ func (m *model) enqueue(it *modelItem) {
 	it.ready, it.delayed, it.arrived = true, false, m.tick()
 }
 
+// promote queues the delayed items that are due, the earliest first.
 func (m *model) promote(now time.Duration) {
 	var due []*modelItem
 	for _, it := range m.items {
@@ -82,14 +88,19 @@ func (m *model) promote(now time.Duration) {
 			due = append(due, it)
 		}
 	}
-	slices.SortFunc(due, func(a, b *modelItem) int { return cmp.Or(cmp.Compare(a.due, b.due), a.arrived-b.arrived) })
+
+	slices.SortFunc(due, func(a, b *modelItem) int {
+		return cmp.Or(cmp.Compare(a.due, b.due), a.arrived-b.arrived)
+	})
 	for _, it := range due {
 		m.enqueue(it)
 	}
 }
 
 func (m *model) get() string {
-	queued := slices.DeleteFunc(slices.Clone(m.items), func(it *modelItem) bool { return !it.ready || it.processing })
+	queued := slices.DeleteFunc(slices.Clone(m.items), func(it *modelItem) bool {
+		return !it.ready || it.processing
+	})
 	it := slices.MinFunc(queued, func(a, b *modelItem) int { return a.arrived - b.arrived })
 	it.ready, it.processing = false, true
 	return it.name
@@ -117,6 +128,7 @@ func checkStats(s workqueue.Snapshot[string]) error {
 			oldest = e.Queued
 		}
 	}
+
 	if s.Stats.Queued != len(s.Queued) || !s.Stats.OldestQueued.Equal(oldest) {
 		return fmt.Errorf("%+v; want Queued %d, OldestQueued %v", s.Stats, len(s.Queued), oldest)
 	}
@@ -130,7 +142,8 @@ func (m *model) view() view {
 	v := view{}
 	for _, it := range m.items {
 		if it.ready || it.delayed || it.processing {
-			v.add(it.name, it.ready && !it.processing, it.processing, it.ready && it.processing, it.delayed, it.due, it.failures)
+			v.add(it.name, it.ready && !it.processing, it.processing, it.ready && it.processing,
+				it.delayed, it.due, it.failures)
 		}
 	}
 	return v
@@ -140,13 +153,15 @@ func (v view) add(name string, queued, processing, again, delayed bool, due time
 	if !delayed {
 		due = 0
 	}
-	v[name] = fmt.Sprintf("queued %t processing %t again %t due %v failures %d", queued, processing, again, due, failures)
+	v[name] = fmt.Sprintf("queued %t processing %t again %t due %v failures %d",
+		queued, processing, again, due, failures)
 }
 
 func viewOf(s workqueue.Snapshot[string], start time.Time) view {
 	v := view{}
 	for _, e := range slices.Concat(s.Queued, s.Delayed, s.Processing) {
-		v.add(e.Item, !e.Queued.IsZero(), !e.Started.IsZero(), e.Again, !e.Due.IsZero(), e.Due.Sub(start), e.Failures)
+		v.add(e.Item, !e.Queued.IsZero(), !e.Started.IsZero(), e.Again,
+			!e.Due.IsZero(), e.Due.Sub(start), e.Failures)
 	}
 	return v
 }
@@ -161,15 +176,19 @@ func TestQueue_agreesWithAModel(t *testing.T) {
 	})
 }
 
+// walk applies the same random operations to a queue and to the model, and
+// stops at the first difference. It returns the operations so far.
 func walk(random *rand.Rand) (trace []string, err error) {
 	backoff := workqueue.Backoff{Base: 3 * time.Millisecond, Max: 40 * time.Millisecond}
 	start := time.Now()
 	q := workqueue.New(workqueue.Timed(workqueue.Options[string]{Backoff: backoff}))
 	defer q.ShutDown()
 	m := &model{failed: backoff}
+
 	for range 300 {
 		now := time.Since(start)
 		m.promote(now)
+
 		name := string(rune('a' + random.IntN(6)))
 		switch random.IntN(9) {
 		case 0, 1, 2:
@@ -209,6 +228,7 @@ func walk(random *rand.Rand) (trace []string, err error) {
 			time.Sleep(time.Duration(random.IntN(8)) * time.Millisecond)
 			m.promote(time.Since(start))
 		}
+
 		if err := checkStats(q.Snapshot()); err != nil {
 			return trace, err
 		}

@@ -19,7 +19,11 @@ func changeBy(author workqueue.Author) (o workqueue.AddOptions) {
 }
 
 func TestOutcome_endsWithThoseOfAController(t *testing.T) {
-	for o, want := range map[workqueue.Outcome]string{workqueue.Interrupted: "interrupted", workqueue.Skipped: "skipped", workqueue.Waiting: "waiting"} {
+	for o, want := range map[workqueue.Outcome]string{
+		workqueue.Interrupted: "interrupted",
+		workqueue.Skipped:     "skipped",
+		workqueue.Waiting:     "waiting",
+	} {
 		if o.String() != want {
 			t.Errorf("outcome %d is %s; want %s", o, o, want)
 		}
@@ -29,6 +33,7 @@ func TestOutcome_endsWithThoseOfAController(t *testing.T) {
 func TestAddWith_allocatesNothingForAQueuedItem(t *testing.T) {
 	q := workqueue.New(controllerOptions[string](nil))
 	defer q.ShutDown()
+
 	add := func() {
 		var o workqueue.AddOptions
 		o.Batch = "many"

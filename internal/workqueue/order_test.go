@@ -35,7 +35,8 @@ func (q orderQueue) begin(want string) {
 	}
 }
 
-// runUntil runs items of 100 ms, up to and including one. It returns the number of the others.
+// runUntil runs items for 100 ms each, until the given one has run. It returns
+// how many others came before it.
 func (q orderQueue) runUntil(item string) (others int) {
 	for ; ; others++ {
 		got, _ := q.Get()
@@ -70,7 +71,10 @@ func TestQueue_runsChangesFirstAfterASlowOneBesideRoutineWork(t *testing.T) {
 		q.addMany("list", workqueue.Routine, 10_000)
 		q.Add("a/slow")
 		q.begin("a/slow")
-		q.runUntil("list/3000") // a second worker gives routine work half of the time
+
+		// While the slow change runs, a second worker does routine work, which so
+		// gets half of the time.
+		q.runUntil("list/3000")
 		q.Add("b/first")
 		q.runUntil("b/first")
 		q.Done("a/slow")
@@ -85,12 +89,15 @@ func TestQueue_runsChangesFirstAfterASlowOneBesideRoutineWork(t *testing.T) {
 func TestQueue_chargesNoLaneForTimeThatNoOtherWanted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newOrderQueue(t)
+
 		q.Add("b/slow")
 		q.begin("b/slow")
 		q.Add("a/slow")
 		q.begin("a/slow")
 		time.Sleep(time.Second)
 		q.Done("b/slow")
+
+		// Lane a uses a minute of worker time while no other lane has work.
 		q.Add("a/quick")
 		q.runUntil("a/quick")
 		time.Sleep(time.Minute)
@@ -115,12 +122,16 @@ func TestQueue_takesTheRetryOfALateOrSlowChangeForAChange(t *testing.T) {
 				q := newOrderQueue(t)
 				q.Add("a/change")
 				q.addMany("a", workqueue.Routine, 1000)
+
 				time.Sleep(c.waits)
 				q.begin("a/change")
 				time.Sleep(c.takes)
 				q.AddRateLimited("a/change")
 				q.Done("a/change")
-				if others := q.runUntil("a/change"); others > 200 { // routine work first gets its share
+
+				// Routine work may first get its share, but the retry must not wait
+				// for all 1,000 items.
+				if others := q.runUntil("a/change"); others > 200 {
 					t.Errorf("%d routine runs came before the retry", others)
 				}
 			})

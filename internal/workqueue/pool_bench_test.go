@@ -19,6 +19,7 @@ func BenchmarkRun(b *testing.B) {
 	for i := range items {
 		items[i] = fmt.Sprintf("default/name-%d", i)
 	}
+
 	var done sync.WaitGroup
 	burst := func(b *testing.B, add func(string)) {
 		b.ReportAllocs()
@@ -33,6 +34,7 @@ func BenchmarkRun(b *testing.B) {
 		}
 		done.Wait()
 	}
+
 	for name, timeout := range map[string]time.Duration{"hark": 0, "hark-timeout": time.Hour} {
 		b.Run(name, func(b *testing.B) {
 			q := workqueue.New(workqueue.Options[string]{})
@@ -42,11 +44,13 @@ func BenchmarkRun(b *testing.B) {
 			}, workqueue.PoolOptions[string]{Timeout: timeout})
 			var running sync.WaitGroup
 			running.Go(func() { _ = pool.Run(b.Context()) })
+
 			burst(b, q.Add)
 			q.ShutDown()
 			running.Wait()
 		})
 	}
+
 	b.Run("clientgo", func(b *testing.B) {
 		q := clientgo.NewTypedRateLimitingQueue(clientgo.DefaultTypedControllerRateLimiter[string]())
 		var workers sync.WaitGroup
@@ -63,6 +67,7 @@ func BenchmarkRun(b *testing.B) {
 				}
 			})
 		}
+
 		burst(b, q.Add)
 		q.ShutDown()
 		workers.Wait()

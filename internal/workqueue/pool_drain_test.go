@@ -34,6 +34,7 @@ func TestPool_letsRunsFinishWhenItStops(t *testing.T) {
 		b.queue.Add("20s")
 		b.queue.Add("30s") // stays queued: there are two workers
 		time.Sleep(time.Second)
+
 		b.stop()
 		if err := <-b.ended; err != nil || time.Since(b.start) != 20*time.Second {
 			t.Errorf("Run = %v after %v; want nil after 20s", err, time.Since(b.start))
@@ -52,6 +53,7 @@ func TestDrainTimeout_interruptsTheRunsAndNamesThem(t *testing.T) {
 		b.queue.Add("3s")
 		b.queue.Add("10h")
 		time.Sleep(time.Second)
+
 		b.stop()
 		err := <-b.ended
 		e, ok := errors.AsType[*workqueue.DrainError[string]](err)
@@ -61,6 +63,7 @@ func TestDrainTimeout_interruptsTheRunsAndNamesThem(t *testing.T) {
 		if want := "workqueue: stopped with 1 undone: 10h"; err.Error() != want {
 			t.Errorf("%q; want %q", err, want)
 		}
+		// The pool was stopped after 1 s, and the drain took 5 s.
 		if got := time.Since(b.start); got != 6*time.Second {
 			t.Errorf("it took %v; want 6s", got)
 		}
@@ -73,6 +76,7 @@ func TestDrainTimeout_interruptsTheRunsAndNamesThem(t *testing.T) {
 		if got := b.queue.NumRequeues("10h"); got != 0 || b.queue.Len() != 1 {
 			t.Errorf("NumRequeues = %d, Len = %d; want 0, 1", got, b.queue.Len())
 		}
+
 		b.queue.ShutDown()
 		if b.pool.Run(t.Context()) == nil {
 			t.Error("a second Run = nil; want an error")
@@ -86,6 +90,7 @@ func TestDrainTimeout_doesNotNameAnInterruptedRunThatSucceeds(t *testing.T) {
 			<-ctx.Done()
 			return workqueue.Result{}, nil
 		}, workqueue.PoolOptions[string]{DrainTimeout: -1})
+
 		b.queue.Add("a")
 		synctest.Wait()
 		b.mustEnd(t)
@@ -99,16 +104,20 @@ func TestDrainTimeout_doesNotNameAnInterruptedRunThatSucceeds(t *testing.T) {
 // A run exceeds its own timeout, and then the pool stops. The run counts as failed.
 func TestTimeout_countsAsAFailureDuringADrain(t *testing.T) {
 	for name, fail := range map[string]func() error{
-		"error": func() error { return errors.New("late") }, "panic": func() error { panic("late") }, "goexit": func() error { runtime.Goexit(); return nil },
+		"error":  func() error { return errors.New("late") },
+		"panic":  func() error { panic("late") },
+		"goexit": func() error { runtime.Goexit(); return nil },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t, func(context.Context, string) (workqueue.Result, error) {
 				time.Sleep(5500 * time.Millisecond)
 				return workqueue.Result{}, fail()
 			}, workqueue.PoolOptions[string]{Timeout: 2 * time.Second, MaxTries: 1, DrainTimeout: -1})
+
 			b.queue.Add("a")
 			time.Sleep(5 * time.Second)
 			b.mustEnd(t)
+
 			if got := b.pool.Parked(); len(got) != 1 || b.queue.Len() != 0 {
 				t.Errorf("%s: Parked = %+v, Len = %d; want a parked and not queued", name, got, b.queue.Len())
 			}
@@ -120,9 +129,11 @@ func TestRun_endsWithTheQueueAndRefusesToRunTwiceAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, script(succeed), workqueue.PoolOptions[string]{})
 		synctest.Wait()
+
 		if err := b.pool.Run(t.Context()); err == nil {
 			t.Errorf("a second Run = %v; want an error", err)
 		}
+
 		b.queue.Add("a")
 		b.queue.ShutDown()
 		if err := <-b.ended; err != nil {
@@ -138,7 +149,9 @@ func TestDrainError_namesTenItemsAtMost(t *testing.T) {
 	for i := range 12 {
 		e.Left = append(e.Left, fmt.Sprint(i))
 	}
-	if want := "workqueue: stopped with 12 undone: 0, 1, 2, 3, 4, 5, 6, 7, 8, 9 and 2 more"; e.Error() != want {
+
+	if want := "workqueue: stopped with 12 undone: " +
+		"0, 1, 2, 3, 4, 5, 6, 7, 8, 9 and 2 more"; e.Error() != want {
 		t.Errorf("%q; want %q", e, want)
 	}
 }
@@ -149,9 +162,11 @@ func TestPermanent_parksTheItemDuringADrainToo(t *testing.T) {
 			<-ctx.Done()
 			return workqueue.Result{}, workqueue.Permanent(errors.New("the spec is invalid"))
 		}, workqueue.PoolOptions[string]{})
+
 		b.queue.Add("a")
 		synctest.Wait()
 		b.mustEnd(t)
+
 		if got := b.pool.Parked(); len(got) != 1 || b.queue.Len() != 0 {
 			t.Errorf("Parked = %+v, Len = %d; want a parked and not queued", got, b.queue.Len())
 		}

@@ -37,7 +37,10 @@ func newBench(t *testing.T, fn function, options workqueue.PoolOptions[string]) 
 	return newBenchOf(t, workqueue.Options[string]{}, fn, options)
 }
 
-func newBenchOf(t *testing.T, queue workqueue.Options[string], fn function, options workqueue.PoolOptions[string]) *bench {
+// newBenchOf is like newBench, but also takes the options of the queue.
+func newBenchOf(
+	t *testing.T, queue workqueue.Options[string], fn function, options workqueue.PoolOptions[string],
+) *bench {
 	b := &bench{queue: workqueue.New(queue), start: time.Now(), ended: make(chan error, 1)}
 	options.OnEnd = func(r workqueue.Attempt[string]) {
 		b.mu.Lock()
@@ -46,6 +49,7 @@ func newBenchOf(t *testing.T, queue workqueue.Options[string], fn function, opti
 	}
 	options.Logger = cmp.Or(options.Logger, slog.New(slog.DiscardHandler))
 	b.pool = workqueue.NewPool(b.queue, fn, options)
+
 	ctx, stop := context.WithCancel(t.Context())
 	b.stop = stop
 	go func() { b.ended <- b.pool.Run(ctx) }()
@@ -79,11 +83,13 @@ func (b *bench) all() []workqueue.Attempt[string] {
 func (b *bench) history() []string {
 	var lines []string
 	for _, r := range b.all() {
-		lines = append(lines, fmt.Sprintf("%s %s try %d %s", r.Started.Sub(b.start), r.Item, r.Tries, r.Outcome))
+		lines = append(lines, fmt.Sprintf("%s %s try %d %s",
+			r.Started.Sub(b.start), r.Item, r.Tries, r.Outcome))
 	}
 	return lines
 }
 
+// expect compares the history with lines such as "10ms a try 2 retried".
 func (b *bench) expect(t *testing.T, want ...string) {
 	t.Helper()
 	if got := b.history(); !slices.Equal(got, want) {
@@ -111,15 +117,23 @@ func later() (workqueue.Result, error)   { return workqueue.Result{RequeueAfter:
 func TestPool_retriesAFailingItemWithBackoffUntilItSucceeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, script(fail, fail, fail, succeed), workqueue.PoolOptions[string]{})
+
 		b.queue.Add("a")
 		synctest.Wait()
-		if e := b.queue.Snapshot().Delayed[0]; e.Failed.Err.Error() != "no" || e.Failures != 1 || !e.Failed.Started.Equal(b.start) {
+		if e := b.queue.Snapshot().Delayed[0]; e.Failed.Err.Error() != "no" || e.Failures != 1 ||
+			!e.Failed.Started.Equal(b.start) {
 			t.Errorf("the queue shows %+v; want the error of the first run", e)
 		}
+
 		time.Sleep(time.Hour)
-		b.expect(t, "0s a try 1 retried", "10ms a try 2 retried", "30ms a try 3 retried", "70ms a try 4 succeeded")
+		b.expect(t,
+			"0s a try 1 retried",
+			"10ms a try 2 retried",
+			"30ms a try 3 retried",
+			"70ms a try 4 succeeded")
 		s := b.pool.Stats()
-		if s.Runs != 4 || s.Failures != 3 || s.Retried != 3 || s.Succeeded != 1 || len(s.Running) != 0 || b.queue.NumRequeues("a") != 0 {
+		if s.Runs != 4 || s.Failures != 3 || s.Retried != 3 || s.Succeeded != 1 ||
+			len(s.Running) != 0 || b.queue.NumRequeues("a") != 0 {
 			t.Errorf("%+v", s)
 		}
 		b.mustEnd(t)
@@ -128,14 +142,20 @@ func TestPool_retriesAFailingItemWithBackoffUntilItSucceeds(t *testing.T) {
 
 func TestCase36_SuccessResetsTheBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, script(fail, fail, fail, fail, fail, later, fail, succeed, fail, succeed), workqueue.PoolOptions[string]{})
+		b := newBench(t, script(fail, fail, fail, fail, fail, later, fail, succeed, fail, succeed),
+			workqueue.PoolOptions[string]{})
+
 		for range 2 {
 			b.queue.Add("a")
 			time.Sleep(10 * time.Second)
 		}
+
+		// The first pause is 10 ms again after the requeue, and after the
+		// success.
 		b.expect(t,
 			"0s a try 1 retried", "10ms a try 2 retried", "30ms a try 3 retried", "70ms a try 4 retried",
-			"150ms a try 5 retried", "310ms a try 6 requeued", "1.31s a try 1 retried", "1.32s a try 2 succeeded",
+			"150ms a try 5 retried", "310ms a try 6 requeued",
+			"1.31s a try 1 retried", "1.32s a try 2 succeeded",
 			"10s a try 1 retried", "10.01s a try 2 succeeded")
 		b.mustEnd(t)
 	})
@@ -146,6 +166,7 @@ func TestPool_ignoresRequeueAfterWithAnError(t *testing.T) {
 		b := newBench(t, script(func() (workqueue.Result, error) {
 			return workqueue.Result{RequeueAfter: time.Hour}, errors.New("no")
 		}, succeed), workqueue.PoolOptions[string]{})
+
 		b.queue.Add("a")
 		time.Sleep(2 * time.Hour)
 		b.expect(t, "0s a try 1 retried", "10ms a try 2 succeeded")
@@ -161,11 +182,14 @@ func TestPool_delaysNoOtherItemForAFailingOne(t *testing.T) {
 			}
 			return workqueue.Result{}, nil
 		}, workqueue.PoolOptions[string]{Workers: 1})
+
 		b.queue.Add("bad")
 		for i := range 100 {
 			b.queue.Add(fmt.Sprint(i))
 			time.Sleep(time.Minute)
 		}
+
+		// The other items were added on the minute, and must have started then.
 		for _, r := range b.all() {
 			if delay := r.Started.Sub(b.start) % time.Minute; r.Item != "bad" && delay != 0 {
 				t.Errorf("%s had to wait for %v", r.Item, delay)
@@ -181,6 +205,7 @@ func TestPool_delaysNoOtherItemForAFailingOne(t *testing.T) {
 func TestPool_doesNotPauseBetweenItems(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, script(succeed), workqueue.PoolOptions[string]{Workers: 1})
+
 		for i := range 1000 {
 			b.queue.Add(fmt.Sprint(i))
 		}
@@ -198,25 +223,30 @@ func TestPermanent_parksTheItem(t *testing.T) {
 		permanently := func() (workqueue.Result, error) {
 			return workqueue.Result{}, fmt.Errorf("reconcile: %w", workqueue.Permanent(cause))
 		}
-		b := newBench(t, script(fail, permanently, fail, permanently, succeed), workqueue.PoolOptions[string]{})
+		b := newBench(t, script(fail, permanently, fail, permanently, succeed),
+			workqueue.PoolOptions[string]{})
+
 		b.queue.Add("a")
 		time.Sleep(time.Hour)
 		b.expect(t, "0s a try 1 retried", "10ms a try 2 parked")
 		parked := b.pool.Parked()
-		if len(parked) != 1 || parked[0].Item != "a" || !errors.Is(parked[0].Err, cause) || parked[0].Tries != 2 ||
-			parked[0].Started.Sub(b.start) != 10*time.Millisecond {
+		if len(parked) != 1 || parked[0].Item != "a" || !errors.Is(parked[0].Err, cause) ||
+			parked[0].Tries != 2 || parked[0].Started.Sub(b.start) != 10*time.Millisecond {
 			t.Fatalf("Parked = %+v", parked)
 		}
 
 		// A change runs it again with new tries, and then it is parked again.
 		b.queue.Add("a")
 		time.Sleep(time.Hour)
-		if parked := b.pool.Parked(); len(parked) != 1 || parked[0].Started.Sub(b.start) != time.Hour+10*time.Millisecond {
+		if parked := b.pool.Parked(); len(parked) != 1 ||
+			parked[0].Started.Sub(b.start) != time.Hour+10*time.Millisecond {
 			t.Fatalf("Parked after a change = %+v", parked)
 		}
 		if !b.pool.IsParked("a") || b.pool.IsParked("b") {
 			t.Error("IsParked of a, b = false or true; want true, false")
 		}
+
+		// After a success it is no longer parked.
 		b.pool.Queue().Add("a")
 		synctest.Wait()
 		if parked := b.pool.Parked(); len(parked) != 0 || b.pool.IsParked("a") {
@@ -240,6 +270,7 @@ func TestPool_keepsAChangeDuringARunThatEndsInParking(t *testing.T) {
 			}
 			return workqueue.Result{}, nil
 		}, workqueue.PoolOptions[string]{})
+
 		b.queue.Add("a")
 		b.expect(t, "0s a try 1 parked", "0s a try 1 succeeded")
 		b.mustEnd(t)
@@ -260,6 +291,7 @@ func TestMaxTries_worksWithoutAnObserver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := workqueue.New(workqueue.Options[string]{})
 		pool := workqueue.NewPool(q, script(fail), workqueue.PoolOptions[string]{MaxTries: 3})
+
 		q.Add("a")
 		time.AfterFunc(time.Hour, q.ShutDown)
 		if err := pool.Run(t.Context()); err != nil {
@@ -271,7 +303,7 @@ func TestMaxTries_worksWithoutAnObserver(t *testing.T) {
 	})
 }
 
-// faultyError is an error whose methods panic.
+// faultyError is an error whose Error method panics.
 type faultyError struct{}
 
 func (*faultyError) Error() string { panic("no text") }
@@ -289,12 +321,17 @@ func TestPool_turnsAPanicIntoAnErrorWithAStack(t *testing.T) {
 				return workqueue.Result{}, nil
 			},
 			succeed), workqueue.PoolOptions[string]{})
+
 		b.queue.Add("a")
 		time.Sleep(time.Hour)
-		b.expect(t, "0s a try 1 retried", "10ms a try 2 retried", "30ms a try 3 retried", "70ms a try 4 retried", "150ms a try 5 succeeded")
+		b.expect(t,
+			"0s a try 1 retried", "10ms a try 2 retried", "30ms a try 3 retried",
+			"70ms a try 4 retried", "150ms a try 5 succeeded")
+
 		for i, want := range []string{"oops", "cause", "no text", "nil map"} {
 			e, ok := errors.AsType[*workqueue.PanicError](b.all()[i].Err)
-			if !ok || !strings.Contains(e.Error(), want) || !strings.Contains(string(e.Stack), "outcome_test.go") {
+			if !ok || !strings.Contains(e.Error(), want) ||
+				!strings.Contains(string(e.Stack), "outcome_test.go") {
 				t.Errorf("run %d: %v", i, b.all()[i].Err)
 			}
 		}
@@ -314,10 +351,12 @@ func TestPool_keepsTheWorkerAfterGoexit(t *testing.T) {
 			func() (workqueue.Result, error) { runtime.Goexit(); return workqueue.Result{}, nil },
 			func() (workqueue.Result, error) { runtime.Goexit(); return workqueue.Result{}, nil },
 			succeed), workqueue.PoolOptions[string]{Workers: 1})
+
 		b.queue.Add("a")
 		time.Sleep(time.Hour)
 		b.expect(t, "0s a try 1 retried", "10ms a try 2 retried", "30ms a try 3 succeeded")
-		if s, err := b.pool.Stats(), b.all()[0].Err; s.Failures != 2 || s.Panics != 0 || !strings.Contains(err.Error(), "Goexit") {
+		if s, err := b.pool.Stats(), b.all()[0].Err; s.Failures != 2 || s.Panics != 0 ||
+			!strings.Contains(err.Error(), "Goexit") {
 			t.Errorf("%+v, %v", s, err)
 		}
 		b.mustEnd(t)
@@ -335,18 +374,26 @@ func TestPermanent_returnsNilForNil(t *testing.T) {
 func TestPool_countsOneFailureAPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, script(fail), workqueue.PoolOptions[string]{MaxTries: 5})
+
 		b.queue.Add("a")
 		for range 9 {
 			time.Sleep(time.Millisecond)
 			b.queue.Add("a")
 		}
+
+		// The fifth counted failure parks the item at 150 ms, so this change
+		// starts again with try 1.
 		time.Sleep(200 * time.Millisecond)
 		b.queue.Add("a")
 		synctest.Wait()
+
 		b.expect(t,
-			"0s a try 1 retried", "1ms a try 2 retried", "2ms a try 3 retried", "3ms a try 4 retried", "4ms a try 5 retried",
-			"5ms a try 6 retried", "6ms a try 7 retried", "7ms a try 8 retried", "8ms a try 9 retried", "9ms a try 10 retried",
-			"10ms a try 11 retried", "30ms a try 12 retried", "70ms a try 13 retried", "150ms a try 14 parked",
+			"0s a try 1 retried", "1ms a try 2 retried", "2ms a try 3 retried",
+			"3ms a try 4 retried", "4ms a try 5 retried",
+			"5ms a try 6 retried", "6ms a try 7 retried", "7ms a try 8 retried",
+			"8ms a try 9 retried", "9ms a try 10 retried",
+			"10ms a try 11 retried", "30ms a try 12 retried", "70ms a try 13 retried",
+			"150ms a try 14 parked",
 			"209ms a try 1 retried")
 		b.mustEnd(t)
 	})

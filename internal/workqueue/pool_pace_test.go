@@ -35,29 +35,46 @@ func (l *logBuffer) String() string {
 func (l *logBuffer) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
 
 func TestPool_slowsOnlyALoopOfOwnChanges(t *testing.T) {
-	const quick, slowed = 6000, 1 + 1000 + 49 // runs of 10 ms in a minute
+	// These are the numbers of 10 ms runs in a minute. A slowed loop has its
+	// first run, the burst of DefaultPace, and then about one run a second.
+	const quick, slowed = 6000, 1 + 1000 + 49
+
 	own := changeBy(workqueue.PerhapsSelf)
 	for name, c := range map[string]struct {
 		add    *workqueue.AddOptions
 		result workqueue.Result
 		want   int
 	}{
-		"an own change":                   {add: &own, want: slowed},
-		"an own change and a long delay":  {add: &own, result: workqueue.Result{RequeueAfter: time.Minute}, want: slowed},
-		"an own change and a short delay": {add: &own, result: workqueue.Result{RequeueAfter: time.Nanosecond}, want: quick},
-		"another writer's change":         {add: &workqueue.AddOptions{}, want: quick},
-		"RequeueAfter":                    {result: workqueue.Result{RequeueAfter: time.Nanosecond}, want: quick},
+		"an own change": {add: &own, want: slowed},
+		"an own change and a long delay": {
+			add:    &own,
+			result: workqueue.Result{RequeueAfter: time.Minute},
+			want:   slowed,
+		},
+		"an own change and a short delay": {
+			add:    &own,
+			result: workqueue.Result{RequeueAfter: time.Nanosecond},
+			want:   quick,
+		},
+		"another writer's change": {add: &workqueue.AddOptions{}, want: quick},
+		"RequeueAfter": {
+			result: workqueue.Result{RequeueAfter: time.Nanosecond},
+			want:   quick,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var b *bench
-				b = newBenchOf(t, controllerOptions[string](nil), func(context.Context, string) (workqueue.Result, error) {
-					if c.add != nil {
-						b.queue.AddWith("a", *c.add)
-					}
-					time.Sleep(10 * time.Millisecond)
-					return c.result, nil
-				}, workqueue.PoolOptions[string]{})
+				b = newBenchOf(t, controllerOptions[string](nil),
+					func(context.Context, string) (workqueue.Result, error) {
+						if c.add != nil {
+							b.queue.AddWith("a", *c.add)
+						}
+						time.Sleep(10 * time.Millisecond)
+						return c.result, nil
+					},
+					workqueue.PoolOptions[string]{})
+
 				b.queue.Add("a")
 				time.Sleep(time.Minute - time.Millisecond)
 				b.mustEnd(t)
@@ -69,18 +86,24 @@ func TestPool_slowsOnlyALoopOfOwnChanges(t *testing.T) {
 	}
 }
 
+// The queue has jitter, which must apply to neither RetryAfter nor
+// RequeueAfter.
 func TestPool_keepsTheTimesThatARunNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBenchOf(t, controllerOptions[string](nil), func(_ context.Context, item string) (workqueue.Result, error) {
-			if item == "fails" {
-				return workqueue.Result{}, workqueue.RetryAfter(errors.New("no"), time.Hour)
-			}
-			return workqueue.Result{RequeueAfter: time.Hour}, nil
-		}, workqueue.PoolOptions[string]{})
+		b := newBenchOf(t, controllerOptions[string](nil),
+			func(_ context.Context, item string) (workqueue.Result, error) {
+				if item == "fails" {
+					return workqueue.Result{}, workqueue.RetryAfter(errors.New("no"), time.Hour)
+				}
+				return workqueue.Result{RequeueAfter: time.Hour}, nil
+			},
+			workqueue.PoolOptions[string]{})
+
 		b.queue.Add("fails")
 		b.queue.Add("succeeds")
 		time.Sleep(10 * time.Hour)
 		b.mustEnd(t)
+
 		for _, run := range b.all() {
 			if late := run.Started.Sub(b.start) % time.Hour; late != 0 {
 				t.Fatalf("%s runs %v after the hour", run.Item, late)
@@ -103,6 +126,7 @@ func TestPool_keepsTheBackoffOfAnItemThatPerhapsWakesItself(t *testing.T) {
 		"permanent":    {err: workqueue.Permanent(errNo), parked: 1, least: 8, most: 9},
 		"out of tries": {err: errNo, maxTries: 3, parked: 1, least: 8, most: 14},
 	} {
+		// The lag is the time from the start of a run until its change arrives.
 		for _, lag := range []time.Duration{0, time.Millisecond, 3 * time.Second} {
 			synctest.Test(t, func(t *testing.T) {
 				var b *bench
@@ -111,10 +135,13 @@ func TestPool_keepsTheBackoffOfAnItemThatPerhapsWakesItself(t *testing.T) {
 					time.Sleep(time.Microsecond)
 					return workqueue.Result{}, c.err
 				}, workqueue.PoolOptions[string]{MaxTries: c.maxTries})
+
 				b.queue.Add("a")
 				time.Sleep(time.Hour)
-				if runs := len(b.all()); runs < c.least || runs > c.most || b.queue.Stats().Parked != c.parked {
-					t.Errorf("%s, lag %v: %d runs, %+v; want %d to %d runs", name, lag, runs, b.queue.Stats(), c.least, c.most)
+				if runs := len(b.all()); runs < c.least || runs > c.most ||
+					b.queue.Stats().Parked != c.parked {
+					t.Errorf("%s, lag %v: %d runs, %+v; want %d to %d runs",
+						name, lag, runs, b.queue.Stats(), c.least, c.most)
 				}
 				b.mustEnd(t)
 			})
@@ -129,14 +156,20 @@ func TestPool_endsTheLongPauseOfAParkedItemForAnotherWriter(t *testing.T) {
 			b.queue.AddWith("a", changeBy(workqueue.PerhapsSelf))
 			return workqueue.Result{}, workqueue.Permanent(errors.New("no"))
 		}, workqueue.PoolOptions[string]{})
-		for round, wantAtOnce := range []int{2, 1} { // the pauses begin anew after another writer's change
+
+		// Only the item's first own change runs it again at once. The pauses
+		// start over after another writer's change, so in both rounds the next
+		// run follows after a minute.
+		for round, wantAtOnce := range []int{2, 1} {
 			before := len(b.all())
 			b.queue.Add("a")
 			synctest.Wait()
 			atOnce := len(b.all()) - before
+
 			time.Sleep(70 * time.Second)
 			if later := len(b.all()) - before - atOnce; atOnce != wantAtOnce || later != 1 {
-				t.Errorf("round %d: %d runs at once, and %d in the next 70 s; want %d and 1", round, atOnce, later, wantAtOnce)
+				t.Errorf("round %d: %d runs at once, and %d in the next 70 s; want %d and 1",
+					round, atOnce, later, wantAtOnce)
 			}
 		}
 		b.mustEnd(t)
@@ -145,12 +178,17 @@ func TestPool_endsTheLongPauseOfAParkedItemForAnotherWriter(t *testing.T) {
 
 func TestPool_takesNoPlainBackoffForALoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBenchOf(t, controllerOptions[string](nil), func(context.Context, string) (workqueue.Result, error) {
-			return workqueue.Result{}, errors.New("no")
-		}, workqueue.PoolOptions[string]{})
+		b := newBenchOf(t, controllerOptions[string](nil),
+			func(context.Context, string) (workqueue.Result, error) {
+				return workqueue.Result{}, errors.New("no")
+			},
+			workqueue.PoolOptions[string]{})
+
 		b.queue.Add("a")
 		time.Sleep(time.Hour)
 		b.mustEnd(t)
+
+		// A retry keeps the class Change only for 10 s after the change.
 		for i, run := range b.all() {
 			wantClass := workqueue.Change
 			if run.Started.Sub(b.start) >= 10*time.Second {
@@ -166,20 +204,29 @@ func TestPool_takesNoPlainBackoffForALoop(t *testing.T) {
 func TestRetryAfter_replacesOnePause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		errNo := errors.New("no")
-		errs := []error{workqueue.RetryAfter(errNo, time.Minute), errNo, workqueue.RetryAfter(errNo, time.Hour)}
+		errs := []error{
+			workqueue.RetryAfter(errNo, time.Minute),
+			errNo,
+			workqueue.RetryAfter(errNo, time.Hour),
+		}
 		b := newBench(t, func(ctx context.Context, _ string) (workqueue.Result, error) {
 			attempt, _ := workqueue.AttemptOf[string](ctx)
 			return workqueue.Result{}, errs[attempt.Tries-1]
 		}, workqueue.PoolOptions[string]{MaxTries: 3})
+
 		b.queue.Add("a")
 		time.Sleep(2 * time.Hour)
 		b.mustEnd(t)
+
+		// The second failure gets the second pause of the usual backoff. The
+		// third parks the item, despite its RetryAfter.
 		var pauses []time.Duration
 		for _, run := range b.all() {
 			pauses = append(pauses, run.Next)
 		}
 		last, _ := b.pool.Failure("a")
-		if !slices.Equal(pauses, []time.Duration{time.Minute, 20 * time.Millisecond, 0}) || last.Outcome != workqueue.Parked || !errors.Is(last.Err, errNo) {
+		if !slices.Equal(pauses, []time.Duration{time.Minute, 20 * time.Millisecond, 0}) ||
+			last.Outcome != workqueue.Parked || !errors.Is(last.Err, errNo) {
 			t.Errorf("pauses %v, then %+v", pauses, last)
 		}
 	})
@@ -189,11 +236,13 @@ func TestPool_isNotWokenByOwnChangesAfterAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b *bench
 		b = newBench(t, func(context.Context, string) (workqueue.Result, error) {
+			// One change arrives during the run, and one during the backoff.
 			own := func() { b.queue.AddWith("a", changeBy(workqueue.Self)) }
 			own()
 			time.AfterFunc(time.Millisecond, own)
 			return workqueue.Result{}, errors.New("no")
 		}, workqueue.PoolOptions[string]{MaxTries: 3})
+
 		b.queue.Add("a")
 		time.Sleep(time.Hour)
 		if s := b.queue.Stats(); len(b.all()) != 3 || s.Parked != 1 || s.Failing != 0 {
@@ -207,32 +256,46 @@ func TestPool_isNotWokenByOwnChangesAfterAFailure(t *testing.T) {
 func hangInACall(release <-chan struct{}) { <-release }
 
 func TestPool_reportsAStuckRun(t *testing.T) {
-	for timeout, stuckAfter := range map[time.Duration]time.Duration{time.Minute: 61 * time.Second, 0: 5 * time.Minute} {
+	// A run is stuck a second (StuckGrace) after its timeout, or after five
+	// minutes if it has none.
+	for timeout, stuckAfter := range map[time.Duration]time.Duration{
+		time.Minute: 61 * time.Second,
+		0:           5 * time.Minute,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			var log logBuffer
 			release := make(chan struct{})
 			b := newBench(t, func(context.Context, string) (workqueue.Result, error) {
-				go func() { <-release }() // it has the worker's label too
+				// This goroutine inherits the worker's profile label, but its stack
+				// is not the one to report.
+				go func() { <-release }()
 				hangInACall(release)
 				return workqueue.Result{}, nil
 			}, workqueue.PoolOptions[string]{Timeout: timeout, Logger: log.logger()})
+
 			b.queue.Add("a")
 			time.Sleep(stuckAfter - time.Millisecond)
 			if b.pool.Stats().Running[0].Stuck {
 				t.Errorf("timeout %v: the run is stuck too early", timeout)
 			}
+
 			time.Sleep(time.Hour)
 			s := b.pool.Stats()
 			if !s.Running[0].Stuck || !strings.Contains(s.Running[0].Stack, "hangInACall\n\t") {
 				t.Errorf("timeout %v: %+v; want it stuck in hangInACall", timeout, s.Running)
 			}
-			if text := log.String(); strings.Count(text, `"work is stuck" item=a`) != 1 || !strings.Contains(text, "pool_pace_test.go:") {
+			if text := log.String(); strings.Count(text, `"work is stuck" item=a`) != 1 ||
+				!strings.Contains(text, "pool_pace_test.go:") {
 				t.Errorf("timeout %v: the log is %s", timeout, text)
 			}
+
 			close(release)
 			b.mustEnd(t)
+			// A timeout, if there is one, counts once, both during the run and
+			// after it.
 			if want := uint64(min(timeout, 1)); s.Timeouts != want || b.pool.Stats().Timeouts != want {
-				t.Errorf("timeout %v: %d timeouts, and %d after the end; want %d", timeout, s.Timeouts, b.pool.Stats().Timeouts, want)
+				t.Errorf("timeout %v: %d timeouts, and %d after the end; want %d",
+					timeout, s.Timeouts, b.pool.Stats().Timeouts, want)
 			}
 		})
 	}
@@ -250,14 +313,20 @@ func TestPoolRun_returnsDespiteAStuckRun(t *testing.T) {
 			<-ctx.Done()
 			return workqueue.Result{}, ctx.Err()
 		}, workqueue.PoolOptions[string]{DrainTimeout: 3 * time.Second, Logger: log.logger()})
+
 		b.queue.Add("stuck")
 		b.queue.Add("polite")
 		synctest.Wait()
+
 		drain, _ := errors.AsType[*workqueue.DrainError[string]](b.end())
-		if drain == nil || !slices.Equal(drain.Left, []string{"polite", "stuck"}) || !slices.Equal(drain.Stuck, []string{"stuck"}) {
+		if drain == nil || !slices.Equal(drain.Left, []string{"polite", "stuck"}) ||
+			!slices.Equal(drain.Stuck, []string{"stuck"}) {
 			t.Errorf("Run returned %+v", drain)
 		}
-		if took := time.Since(b.start); took != 4*time.Second || !strings.Contains(log.String(), "hangInACall") {
+		// Run waits for the DrainTimeout of 3 s, and the default StuckGrace of 1
+		// s.
+		if took := time.Since(b.start); took != 4*time.Second ||
+			!strings.Contains(log.String(), "hangInACall") {
 			t.Errorf("Run returned after %v; want 4 s, and the stack in the log:\n%s", took, &log)
 		}
 	})
@@ -271,13 +340,16 @@ func TestRetryAfter_doesNotDelayTheRetryOfALaterFailure(t *testing.T) {
 			attempt, _ := workqueue.AttemptOf[string](ctx)
 			return workqueue.Result{}, errs[attempt.Tries-1]
 		}, workqueue.PoolOptions[string]{})
+
 		b.queue.Add("a")
 		time.Sleep(time.Minute)
 		b.queue.Add("a")
 		time.Sleep(time.Minute)
 		b.mustEnd(t)
+
 		if runs := b.all(); len(runs) != 3 || runs[1].Next != 20*time.Millisecond {
-			t.Errorf("%d runs, and a pause of %v after the second; want 3, and 20 ms", len(runs), runs[1].Next)
+			t.Errorf("%d runs, and a pause of %v after the second; want 3, and 20 ms",
+				len(runs), runs[1].Next)
 		}
 	})
 }

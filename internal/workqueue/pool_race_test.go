@@ -19,20 +19,27 @@ import (
 // with the last change of each item. Two runs of an item never overlap.
 func TestPool_runsEveryChangeDespiteFailures(t *testing.T) {
 	const items, changes = 40, 4000
-	q := workqueue.New(workqueue.Options[int]{Backoff: workqueue.Backoff{Base: time.Microsecond, Max: 50 * time.Microsecond}})
+	q := workqueue.New(workqueue.Options[int]{
+		Backoff: workqueue.Backoff{Base: time.Microsecond, Max: 50 * time.Microsecond},
+	})
 	var changed, done [items]atomic.Int64
 	var running [items]atomic.Bool
 	var overlaps atomic.Int64
+
 	seed := randtest.Seed(t)
-	var outcomes [items]*rand.Rand // one for each item, because a lock around a shared one would hide races
+	// Each item has its own generator, because the lock around a shared one
+	// would hide races.
+	var outcomes [items]*rand.Rand
 	for item := range outcomes {
 		outcomes[item] = rand.New(rand.NewPCG(seed, uint64(item)))
 	}
+
 	fn := func(_ context.Context, item int) (workqueue.Result, error) {
 		if running[item].Swap(true) {
 			overlaps.Add(1)
 		}
 		defer running[item].Store(false)
+
 		seen := changed[item].Load()
 		switch outcomes[item].IntN(8) {
 		case 0:
@@ -50,7 +57,12 @@ func TestPool_runsEveryChangeDespiteFailures(t *testing.T) {
 		done[item].Store(seen)
 		return workqueue.Result{}, nil
 	}
-	pool := workqueue.NewPool(q, fn, workqueue.PoolOptions[int]{Logger: slog.New(slog.DiscardHandler), Workers: 6, Timeout: time.Hour})
+
+	pool := workqueue.NewPool(q, fn, workqueue.PoolOptions[int]{
+		Logger:  slog.New(slog.DiscardHandler),
+		Workers: 6,
+		Timeout: time.Hour,
+	})
 	ctx, stop := context.WithCancel(t.Context())
 	var producers, pools sync.WaitGroup
 	pools.Go(func() {
@@ -58,6 +70,7 @@ func TestPool_runsEveryChangeDespiteFailures(t *testing.T) {
 			t.Errorf("Run: %v", err)
 		}
 	})
+
 	for i := range uint64(3) {
 		producers.Go(func() {
 			rng := rand.New(rand.NewPCG(seed, items+i))
@@ -69,6 +82,9 @@ func TestPool_runsEveryChangeDespiteFailures(t *testing.T) {
 		})
 	}
 	producers.Wait()
+
+	// Wait until the last change of every item has been handled. Parked items
+	// are not retried, so they must be added again.
 	for settled := false; !settled; runtime.Gosched() {
 		for _, p := range pool.Parked() {
 			if pool.IsParked(p.Item) {
@@ -80,13 +96,17 @@ func TestPool_runsEveryChangeDespiteFailures(t *testing.T) {
 			settled = settled && changed[item].Load() == done[item].Load()
 		}
 	}
+
 	stop()
 	pools.Wait()
 	q.ShutDown()
+
 	if n := overlaps.Load(); n != 0 {
 		t.Errorf("%d runs overlapped with another run of the same item", n)
 	}
-	if s := pool.Stats(); q.Stats().Misused != 0 || s.Runs != s.Succeeded+s.Requeued+s.Retried+s.Parked+s.Interrupted || len(s.Running) != 0 {
+	if s := pool.Stats(); q.Stats().Misused != 0 ||
+		s.Runs != s.Succeeded+s.Requeued+s.Retried+s.Parked+s.Interrupted ||
+		len(s.Running) != 0 {
 		t.Errorf("%+v, misused %d", s, q.Stats().Misused)
 	}
 }

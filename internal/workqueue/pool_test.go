@@ -24,6 +24,7 @@ func TestWorkersProcessAllItems(t *testing.T) {
 		processed[item]++
 		return workqueue.Result{}, nil
 	}, workqueue.PoolOptions[string]{Workers: 3})
+
 	for i := range 20 {
 		q.Add(fmt.Sprintf("default/nginx-%d", i))
 	}
@@ -31,6 +32,7 @@ func TestWorkersProcessAllItems(t *testing.T) {
 	if err := pool.Run(t.Context()); err != nil {
 		t.Fatalf("Run: %v", err)
 	}
+
 	if n := q.Stats().Processing; len(processed) != 20 || n != 0 {
 		t.Fatalf("%d items processed, %d not done; want 20 and 0", len(processed), n)
 	}
@@ -53,10 +55,13 @@ func TestWorkersRetryOnError(t *testing.T) {
 			q.ShutDown()
 			return workqueue.Result{}, nil
 		}, workqueue.PoolOptions[string]{})
+
 		q.Add("bad")
 		if err := pool.Run(t.Context()); err != nil {
 			t.Fatalf("Run: %v", err)
 		}
+
+		// The two retries count as additions too.
 		if s := q.Stats(); attempts != 3 || s.Added != 1+2 || s.Processing != 0 {
 			t.Fatalf("attempts = %d, %+v; want 3 of each, and all done", attempts, s)
 		}
@@ -70,10 +75,12 @@ func TestPool_logsFailuresByDefault(t *testing.T) {
 	var output strings.Builder
 	log.SetOutput(&output) // slog.Default writes there
 	defer log.SetOutput(os.Stderr)
+
 	q := workqueue.New(workqueue.Options[string]{})
 	q.Add("fails")
 	q.Add("panics")
 	q.ShutDown()
+
 	pool := workqueue.NewPool(q, func(_ context.Context, item string) (workqueue.Result, error) {
 		if item == "panics" {
 			panic("no map")
@@ -83,7 +90,11 @@ func TestPool_logsFailuresByDefault(t *testing.T) {
 	if err := pool.Run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"work failed item=fails", "forbidden", "work panicked item=panics", "no map", "pool_test.go"} {
+
+	for _, want := range []string{
+		"work failed item=fails", "forbidden",
+		"work panicked item=panics", "no map", "pool_test.go",
+	} {
 		if !strings.Contains(output.String(), want) {
 			t.Errorf("the log lacks %q:\n%s", want, &output)
 		}

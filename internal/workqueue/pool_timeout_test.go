@@ -19,11 +19,14 @@ func TestTimeout_endsTheContextOfTheRun(t *testing.T) {
 			cause = context.Cause(ctx)
 			return workqueue.Result{}, ctx.Err()
 		}, workqueue.PoolOptions[string]{Timeout: time.Minute, MaxTries: 1})
+
 		b.queue.Add("a")
 		time.Sleep(time.Hour)
 		b.expect(t, "0s a try 1 parked")
+
 		err := b.all()[0].Err
-		if !errors.Is(cause, workqueue.ErrTimeout) || !errors.Is(err, workqueue.ErrTimeout) || !errors.Is(err, context.DeadlineExceeded) {
+		if !errors.Is(cause, workqueue.ErrTimeout) || !errors.Is(err, workqueue.ErrTimeout) ||
+			!errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("cause %v, error %v; want ErrTimeout in both", cause, err)
 		}
 		if !strings.Contains(err.Error(), "1m0s") {
@@ -39,6 +42,7 @@ func TestPool_reportsNoTimeoutOfARunThatEndsInTime(t *testing.T) {
 			time.Sleep(time.Second)
 			return workqueue.Result{}, errors.New("no")
 		}, workqueue.PoolOptions[string]{Timeout: time.Minute, MaxTries: 1})
+
 		b.queue.Add("a")
 		time.Sleep(time.Hour)
 		if err := b.all()[0].Err; errors.Is(err, workqueue.ErrTimeout) {
@@ -60,13 +64,16 @@ func TestPool_runsNoItemTwiceAtOnceIfItIgnoresItsTimeout(t *testing.T) {
 			atOnce--
 			return workqueue.Result{}, nil
 		}, workqueue.PoolOptions[string]{Timeout: time.Minute, Workers: 3})
+
 		b.queue.Add("stuck")
 		time.Sleep(65 * time.Second)
 		b.queue.Add("stuck") // must wait until the current run ends
 		synctest.Wait()
-		if s := b.pool.Stats(); len(s.Running) != 1 || s.Running[0].Item != "stuck" || !s.Running[0].Started.Equal(b.start) {
+		if s := b.pool.Stats(); len(s.Running) != 1 || s.Running[0].Item != "stuck" ||
+			!s.Running[0].Started.Equal(b.start) {
 			t.Errorf("%+v; want stuck in Running", s)
 		}
+
 		time.Sleep(3 * time.Hour)
 		b.expect(t, "0s stuck try 1 succeeded", "1h0m0s stuck try 1 succeeded")
 		b.mustEnd(t)
@@ -79,6 +86,7 @@ func TestPool_setsNoDeadlineWithoutATimeout(t *testing.T) {
 		ctx, stop := context.WithCancel(context.WithValue(t.Context(), key{}, "value"))
 		b := newBench(t, script(succeed), workqueue.PoolOptions[string]{})
 		b.mustEnd(t)
+
 		pool := workqueue.NewPool(b.queue, func(ctx context.Context, _ string) (workqueue.Result, error) {
 			if _, ok := ctx.Deadline(); ok || ctx.Value(key{}) != "value" || ctx.Err() != nil {
 				t.Errorf("deadline %t, value %v, %v", ok, ctx.Value(key{}), ctx.Err())
@@ -98,6 +106,7 @@ func TestCounts_includeALateRunThatSucceeds(t *testing.T) {
 			time.Sleep(time.Minute)
 			return workqueue.Result{}, nil
 		}, workqueue.PoolOptions[string]{Timeout: time.Second})
+
 		b.queue.Add("a")
 		time.Sleep(time.Hour)
 		b.mustEnd(t)

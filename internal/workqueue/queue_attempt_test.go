@@ -15,12 +15,20 @@ func TestAttempt_describesOnlyTheCurrentRun(t *testing.T) {
 		if a, ok := q.Attempt("a"); ok {
 			t.Errorf("a queued item has the run %+v", a)
 		}
+
 		time.Sleep(time.Second)
 		q.Get()
 		started := time.Now()
 		time.Sleep(time.Minute)
 		q.Add("a") // the next run is a change
-		want := workqueue.Attempt[string]{Item: "a", Started: started, Class: workqueue.Routine, Lane: "team", Waited: time.Second}
+
+		want := workqueue.Attempt[string]{
+			Item:    "a",
+			Started: started,
+			Class:   workqueue.Routine,
+			Lane:    "team",
+			Waited:  time.Second,
+		}
 		if a, ok := q.Attempt("a"); !ok || a != want {
 			t.Errorf("Attempt = %+v, %v; want %+v", a, ok, want)
 		}

@@ -22,6 +22,7 @@ func TestQueue_deliversAnItemOnceHoweverOftenItIsAdded(t *testing.T) {
 	if got := q.Len(); got != 2 {
 		t.Fatalf("Len = %d; want 2", got)
 	}
+
 	for _, want := range []string{"a", "b"} {
 		got, shutdown := q.Get()
 		if got != want || shutdown {
@@ -29,6 +30,7 @@ func TestQueue_deliversAnItemOnceHoweverOftenItIsAdded(t *testing.T) {
 		}
 		q.Done(got)
 	}
+
 	q.ShutDown()
 	if got, shutdown := q.Get(); !shutdown {
 		t.Fatalf("Get after ShutDown = %q, %t; want shutdown", got, shutdown)
@@ -37,7 +39,12 @@ func TestQueue_deliversAnItemOnceHoweverOftenItIsAdded(t *testing.T) {
 
 func TestQueue_forgetsTheFailuresOfMostItems(t *testing.T) {
 	const items = 10_000
-	q := workqueue.New(workqueue.Options[int]{Backoff: workqueue.Backoff{Base: time.Hour, Max: time.Hour}})
+	q := workqueue.New(workqueue.Options[int]{
+		Backoff: workqueue.Backoff{Base: time.Hour, Max: time.Hour},
+	})
+
+	// Item -1 stays delayed. Each of the others fails once and then becomes idle
+	// without a Forget, because the Add cuts its pause short.
 	q.AddRateLimited(-1)
 	for item := range items {
 		q.AddRateLimited(item)
@@ -45,6 +52,7 @@ func TestQueue_forgetsTheFailuresOfMostItems(t *testing.T) {
 		q.Get()
 		q.Done(item)
 	}
+
 	kept := 0
 	for item := range items {
 		kept += q.NumRequeues(item)
@@ -60,8 +68,12 @@ func TestQueue_forgetsTheFailuresOfMostItems(t *testing.T) {
 
 func TestAddAfter_neverEndsTheLongestDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := workqueue.New(workqueue.Options[string]{Backoff: workqueue.Backoff{Base: math.MaxInt64, Max: math.MaxInt64}})
+		q := workqueue.New(workqueue.Options[string]{
+			Backoff: workqueue.Backoff{Base: math.MaxInt64, Max: math.MaxInt64},
+		})
+		// Once time has passed, adding the longest delay to it could overflow.
 		time.Sleep(time.Hour)
+
 		q.AddAfter("a", math.MaxInt64)
 		q.AddRateLimited("b")
 		time.Sleep(1000 * time.Hour)

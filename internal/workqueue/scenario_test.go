@@ -24,8 +24,8 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "update the output in testdata")
 
-// A scenario file has commands after "> ", each followed by its output. Lines that begin with # are
-// comments. Scenario.do lists the commands.
+// A scenario file has commands after "> ", each followed by its output. Lines
+// that begin with # are comments. The methods do and doOurs list the commands.
 
 func TestQueue_behavesAsRecorded(t *testing.T) {
 	for _, path := range scenarioFiles(t, "testdata/*.txt") {
@@ -41,10 +41,14 @@ func TestQueue_behavesAsClientGo(t *testing.T) {
 		t.Run(filepath.Base(path), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q := clientgo.NewTypedRateLimitingQueue(
-					clientgo.NewTypedItemExponentialFailureRateLimiter[string](10*time.Millisecond, 1000*time.Second))
+					clientgo.NewTypedItemExponentialFailureRateLimiter[string](
+						10*time.Millisecond, 1000*time.Second))
 				defer q.ShutDown()
 				compareScenario(t, path, runScenario(t, path, q), *rewrite)
 			})
+
+			// Only client-go's output may rewrite the file, because it is the
+			// reference.
 			compareScenario(t, path, runScenario(t, path, nil), false)
 		})
 	}
@@ -59,6 +63,8 @@ func scenarioFiles(t *testing.T, pattern string) []string {
 	return paths
 }
 
+// compareScenario compares got with the file, or overwrites the file if write
+// is set.
 func compareScenario(t *testing.T, path, got string, write bool) {
 	t.Helper()
 	if write {
@@ -67,6 +73,7 @@ func compareScenario(t *testing.T, path, got string, write bool) {
 		}
 		return
 	}
+
 	want, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -95,6 +102,7 @@ func runScenario(t *testing.T, path string, q clientgo.TypedRateLimitingInterfac
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var out strings.Builder
 	play := func(t *testing.T) {
 		s := &scenario{queue: q, start: time.Now()}
@@ -105,6 +113,7 @@ func runScenario(t *testing.T, path string, q clientgo.TypedRateLimitingInterfac
 		s.queue.ShutDown()
 		synctest.Wait()
 	}
+
 	if q != nil {
 		play(t) // already in the synctest bubble of q
 	} else {
@@ -113,6 +122,8 @@ func runScenario(t *testing.T, path string, q clientgo.TypedRateLimitingInterfac
 	return out.String()
 }
 
+// play copies a scenario to out, with fresh output in place of the recorded
+// one.
 func (s *scenario) play(file string, out *strings.Builder) {
 	for line := range strings.Lines(file) {
 		line = strings.TrimSpace(line)
@@ -134,6 +145,7 @@ func (s *scenario) play(file string, out *strings.Builder) {
 func (s *scenario) command(words []string) []string {
 	answers := s.do(words[0], words[1:])
 	synctest.Wait()
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	slices.Sort(s.later) // goroutines add lines in any order
@@ -142,7 +154,7 @@ func (s *scenario) command(words []string) []string {
 	return answers
 }
 
-// do runs the commands for both queues.
+// do runs one command. It handles those that both queues support.
 func (s *scenario) do(verb string, args []string) []string {
 	switch verb {
 	case "add":
@@ -180,7 +192,7 @@ func (s *scenario) do(verb string, args []string) []string {
 	return nil
 }
 
-// doOurs runs the commands for this package's queue.
+// doOurs runs a command that only this package's queue supports.
 func (s *scenario) doOurs(verb string, args []string) []string {
 	switch verb {
 	case "new":
@@ -199,17 +211,21 @@ func (s *scenario) doOurs(verb string, args []string) []string {
 	case "show":
 		return s.show()
 	case "stats":
-		return []string{strings.Trim(strings.Split(fmt.Sprintf("%+v", s.ours.Stats()), " OldestQueued")[0], "{}")}
+		return []string{
+			strings.Trim(strings.Split(fmt.Sprintf("%+v", s.ours.Stats()), " OldestQueued")[0], "{}"),
+		}
 	default:
 		panic("unknown command " + verb)
 	}
 	return nil
 }
 
+// make replaces the queue by a new one, with options such as "debounce=1s".
 func (s *scenario) make(args []string) {
 	if s.ours != nil {
 		s.ours.ShutDown()
 	}
+
 	options := workqueue.Timed(workqueue.Options[string]{})
 	for _, arg := range args {
 		name, value, _ := strings.Cut(arg, "=")
@@ -230,6 +246,7 @@ func (s *scenario) make(args []string) {
 			panic("unknown option " + arg)
 		}
 	}
+
 	s.ours = workqueue.New(options)
 	s.queue = s.ours
 }
@@ -240,6 +257,7 @@ func (s *scenario) get() []string {
 	if s.queue.Len() == 0 && !s.queue.ShuttingDown() {
 		return []string{"nothing"}
 	}
+
 	item, shutdown := s.queue.Get()
 	if shutdown {
 		return []string{"shutdown"}
@@ -247,7 +265,9 @@ func (s *scenario) get() []string {
 	return []string{item}
 }
 
-// work processes up to n items, one after the other. An item takes the time of a duration PREFIX=TIME, or none.
+// work processes up to n items, one after the other. Each of the durations has
+// the form PREFIX=TIME, and says how long the items with that prefix take.
+// Other items take no time.
 func (s *scenario) work(n int, durations []string) []string {
 	var items []string
 	for len(items) < n && s.queue.Len() > 0 {
@@ -273,7 +293,9 @@ func (s *scenario) show() []string {
 		{"queued", snapshot.Queued}, {"delayed", snapshot.Delayed}, {"processing", snapshot.Processing},
 	} {
 		if part.name == "processing" {
-			slices.SortFunc(part.entries, func(a, b workqueue.Entry[string]) int { return cmp.Compare(a.Item, b.Item) })
+			slices.SortFunc(part.entries, func(a, b workqueue.Entry[string]) int {
+				return cmp.Compare(a.Item, b.Item)
+			})
 		}
 		for _, e := range part.entries {
 			lines = append(lines, part.name+" "+s.entry(e))
@@ -293,6 +315,7 @@ func (s *scenario) entry(e workqueue.Entry[string]) string {
 			fmt.Fprintf(&b, " %s=%s", at.name, s.at(at.time))
 		}
 	}
+
 	if e.Again {
 		b.WriteString(" again")
 	}
@@ -317,6 +340,8 @@ func (s *scenario) entry(e workqueue.Entry[string]) string {
 // at returns the time since the start of the scenario.
 func (s *scenario) at(t time.Time) string { return t.Sub(s.start).String() }
 
+// report records the output of a goroutine. It is printed under the command
+// that is running at the time.
 func (s *scenario) report(answer string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
