@@ -61,6 +61,8 @@ func TestAs_decodesAGeneratedTypeWithItsKind(t *testing.T) {
 		if diff := cmp.Diff(got, wantPod()); diff != "" {
 			t.Errorf("As (-got +want):\n%s", diff)
 		}
+
+		// Nothing that the target held before may survive.
 		into := &corev1.Pod{Spec: corev1.PodSpec{Hostname: "left over"}}
 		if err := Decode(podKind, kept, into); err != nil {
 			t.Fatal(err)
@@ -76,6 +78,7 @@ func TestAs_returnsUnstructuredObjectsLikeTheDynamicClient(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	inBoth(t, func(t *testing.T, kept *wire.Object) {
 		got := &unstructured.Unstructured{Object: map[string]any{"left": "over"}}
 		if err := Decode(podKind, kept, got); err != nil {
@@ -93,6 +96,7 @@ func TestAs_returnsUnstructuredNumbersLikeAPIMachinery(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var want unstructured.Unstructured
 	if err := want.UnmarshalJSON([]byte(raw)); err != nil {
 		t.Fatal(err)
@@ -100,6 +104,8 @@ func TestAs_returnsUnstructuredNumbersLikeAPIMachinery(t *testing.T) {
 	if diff := cmp.Diff(got.Object, want.Object); diff != "" {
 		t.Errorf("As (-got +want):\n%s", diff)
 	}
+
+	// A float64 cannot hold this number exactly.
 	if big, _, _ := unstructured.NestedInt64(got.Object, "spec", "big"); big != 1<<53+1 {
 		t.Errorf("spec.big is %d; want %d", big, 1<<53+1)
 	}
@@ -147,7 +153,10 @@ func TestAs_returnsACopyForEachCall(t *testing.T) {
 		first.Labels["app"] = "changed"
 		first.ManagedFields[0].FieldsV1.SetRawString("changed")
 		first.Spec.Containers[0].Image = "changed"
-		for range 100 { // the buffers of decoding are used again
+
+		// Later calls reuse the decoder's buffers, which must not affect the
+		// first result.
+		for range 100 {
 			second, err := As[corev1.Pod](kept)
 			if err != nil {
 				t.Fatal(err)
@@ -156,6 +165,7 @@ func TestAs_returnsACopyForEachCall(t *testing.T) {
 				t.Fatalf("a later result (-got +want):\n%s", diff)
 			}
 		}
+
 		if first.Name != "a" || first.Spec.NodeName != "node-1" {
 			t.Errorf("an earlier result changed: %+v", first)
 		}
@@ -163,32 +173,69 @@ func TestAs_returnsACopyForEachCall(t *testing.T) {
 }
 
 func TestDecode_namesTheObjectAndItsVersionInErrors(t *testing.T) {
-	wrong := keep(t, wire.JSON, []byte(`{"apiVersion":"v1","kind":"Pod","metadata":{"namespace":"default","name":"bad","resourceVersion":"9"},"spec":{"priority":"high"}}`))
+	wrong := keep(t, wire.JSON,
+		[]byte(`{"apiVersion":"v1","kind":"Pod","metadata":{"namespace":"default","name":"bad","resourceVersion":"9"},"spec":{"priority":"high"}}`))
 	broken := object(t, wire.Protobuf, pod("bad", "9")).AppendBytes(nil)
 	broken = append(broken, 0x12, 0x02, 0xff, 0xff) // a spec that is no message
-	unnamed := keep(t, wire.JSON, []byte(`{"metadata":{"namespace":"default","name":"bad","resourceVersion":"9"}}`))
+	unnamed := keep(t, wire.JSON,
+		[]byte(`{"metadata":{"namespace":"default","name":"bad","resourceVersion":"9"}}`))
 	good := object(t, wire.Protobuf, pod("bad", "9"))
+
 	for _, tc := range []struct {
 		name   string
 		decode func() error
 		want   string
 	}{
-		{"a string for a number", func() error { _, err := As[corev1.Pod](wrong); return err }, "into *v1.Pod: "},
-		{"broken protobuf", func() error { _, err := As[corev1.Pod](keep(t, wire.Protobuf, broken)); return err }, "into *v1.Pod: "},
-		{"another type", func() error { return Decode(nodeKind, good, new(corev1.Pod)) }, "the object is v1 Node"},
-		{"a pointer to nothing", func() error { return Decode(podKind, good, (*corev1.Pod)(nil)) }, "a non-nil pointer"},
+		{
+			"a string for a number",
+			func() error { _, err := As[corev1.Pod](wrong); return err },
+			"into *v1.Pod: ",
+		},
+		{
+			"broken protobuf",
+			func() error { _, err := As[corev1.Pod](keep(t, wire.Protobuf, broken)); return err },
+			"into *v1.Pod: ",
+		},
+		{
+			"another type",
+			func() error { return Decode(nodeKind, good, new(corev1.Pod)) },
+			"the object is v1 Node",
+		},
+		{
+			"a pointer to nothing",
+			func() error { return Decode(podKind, good, (*corev1.Pod)(nil)) },
+			"a non-nil pointer",
+		},
 		{"no pointer", func() error { return Decode(podKind, good, corev1.Pod{}) }, "a non-nil pointer"},
 		{"nothing", func() error { return Decode(podKind, good, nil) }, "a non-nil pointer"},
-		{"a type without protobuf", func() error { return Decode(podKind, good, new(gear)) }, "SelectOptions.JSON"},
-		{"unstructured of no kind, protobuf", func() error { _, err := As[unstructured.Unstructured](good); return err }, "does not name its kind"},
-		{"unstructured of no kind, JSON", func() error { _, err := As[unstructured.Unstructured](unnamed); return err }, "does not name its kind"},
-		{"unstructured of an unknown kind", func() error { return Decode(widgetKind, good, new(unstructured.Unstructured)) }, "example.com/v1"},
+		{
+			"a type without protobuf",
+			func() error { return Decode(podKind, good, new(gear)) },
+			"SelectOptions.JSON",
+		},
+		{
+			"unstructured of no kind, protobuf",
+			func() error { _, err := As[unstructured.Unstructured](good); return err },
+			"does not name its kind",
+		},
+		{
+			"unstructured of no kind, JSON",
+			func() error { _, err := As[unstructured.Unstructured](unnamed); return err },
+			"does not name its kind",
+		},
+		{
+			"unstructured of an unknown kind",
+			func() error { return Decode(widgetKind, good, new(unstructured.Unstructured)) },
+			"example.com/v1",
+		},
 	} {
 		err := tc.decode()
-		if err == nil || !strings.Contains(err.Error(), "default/bad at version 9") || !strings.Contains(err.Error(), tc.want) {
+		if err == nil || !strings.Contains(err.Error(), "default/bad at version 9") ||
+			!strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%s: %v; want the object, its version and %q", tc.name, err, tc.want)
 		}
 	}
+
 	if err := Decode(podKind, nil, new(corev1.Pod)); err == nil {
 		t.Error("no object at all was decoded")
 	}
@@ -202,6 +249,7 @@ func FuzzDecodingNeverPanics(f *testing.F) {
 	f.Add(whole, true)
 	f.Add([]byte(`{"kind":"Pod","metadata":{"name":"x","labels":{"a":"b"}},"spec":{"priority":3}}`), false)
 	f.Add([]byte(`{"metadata":{"name":"x"},"apiVersion":1}`), false)
+
 	f.Fuzz(func(t *testing.T, raw []byte, protobuf bool) {
 		encoding := wire.JSON
 		if protobuf {
@@ -211,11 +259,14 @@ func FuzzDecodingNeverPanics(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		kept := scanned
 		typed, err := As[corev1.Pod](kept)
 		if err == nil && typed.Name != kept.Key().Name {
 			t.Errorf("the decoder reads the name %q; the scan %q", typed.Name, kept.Key().Name)
 		}
+
+		// For these types it is enough that Decode does not panic.
 		Decode(podKind, kept, new(unstructured.Unstructured))
 		Decode(podKind, kept, new(metav1.PartialObjectMetadata))
 	})
@@ -231,7 +282,10 @@ func pod(name, version string) *corev1.Pod {
 				FieldsV1: metav1.NewFieldsV1(`{"f:metadata":{}}`),
 			}},
 		},
-		Spec:   corev1.PodSpec{NodeName: "node-1", Containers: []corev1.Container{{Name: "c", Image: "nginx:1.27"}}},
+		Spec: corev1.PodSpec{
+			NodeName:   "node-1",
+			Containers: []corev1.Container{{Name: "c", Image: "nginx:1.27"}},
+		},
 		Status: corev1.PodStatus{Phase: corev1.PodRunning},
 	}
 }

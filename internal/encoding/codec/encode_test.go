@@ -22,6 +22,7 @@ func TestEncode_keepsTheContent(t *testing.T) {
 	if encoded.String() != "ns/a@7" || encoded.UID() != "u" {
 		t.Errorf("encoded as %s, UID %s", encoded, encoded.UID())
 	}
+
 	back, err := As[corev1.Pod](encoded)
 	if err != nil {
 		t.Fatal(err)
@@ -30,13 +31,17 @@ func TestEncode_keepsTheContent(t *testing.T) {
 	if diff := cmp.Diff(pod, back); diff != "" {
 		t.Errorf("decoded (-want +got)\n%s", diff)
 	}
+
 	widget := &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "example.com/v1", "kind": "Widget",
-		"metadata": map[string]any{"name": "w", "resourceVersion": "8"}, "spec": map[string]any{"size": int64(3)}}}
+		"metadata": map[string]any{"name": "w", "resourceVersion": "8"},
+		"spec":     map[string]any{"size": int64(3)},
+	}}
 	encoded, err = Encode(widget)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var other unstructured.Unstructured
 	if err := Decode(widgetKind, encoded, &other); err != nil || cmp.Diff(widget.Object, other.Object) != "" {
 		t.Errorf("decoded %v, %v", other.Object, err)

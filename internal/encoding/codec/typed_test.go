@@ -30,19 +30,26 @@ func podReader(t testing.TB, pods ...*corev1.Pod) *wire.ListReader {
 	if err != nil {
 		t.Fatal(err)
 	}
-	envelope, err := (&apiruntime.Unknown{TypeMeta: apiruntime.TypeMeta{APIVersion: "v1", Kind: "PodList"}, Raw: raw}).Marshal()
+
+	envelope, err := (&apiruntime.Unknown{
+		TypeMeta: apiruntime.TypeMeta{APIVersion: "v1", Kind: "PodList"},
+		Raw:      raw,
+	}).Marshal()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return wire.NewListReader(bytes.NewReader(append([]byte("k8s\x00"), envelope...)), wire.Protobuf, wire.Options{KeepManagedFields: true})
+	return wire.NewListReader(bytes.NewReader(append([]byte("k8s\x00"), envelope...)),
+		wire.Protobuf, wire.Options{KeepManagedFields: true})
 }
 
-// keptPods returns pods in the three forms of a store: in one piece, in two, and compacted.
+// keptPods returns the pods in three forms: made by NewObject, cloned from a
+// reader, and compacted.
 func keptPods(t testing.TB, pods ...*corev1.Pod) (whole, split, compact []*wire.Object) {
 	t.Helper()
 	for _, p := range pods {
 		whole = append(whole, object(t, wire.Protobuf, p))
 	}
+
 	r := podReader(t, pods...)
 	var compactor wire.Compactor
 	for range pods {
@@ -53,6 +60,7 @@ func keptPods(t testing.TB, pods ...*corev1.Pod) (whole, split, compact []*wire.
 		split = append(split, o.Clone())
 		compactor.Compact(o, nil) // the compactor needs some pods to find their common bytes
 	}
+
 	for _, o := range split {
 		smaller := compactor.Compact(o, nil)
 		compact = append(compact, smaller)
@@ -60,12 +68,14 @@ func keptPods(t testing.TB, pods ...*corev1.Pod) (whole, split, compact []*wire.
 	return whole, split, compact
 }
 
-// manyPods returns pods of many sizes, so that some are kept in two pieces.
+// manyPods returns 60 similar pods of different sizes.
 func manyPods() []*corev1.Pod {
 	var pods []*corev1.Pod
 	for i := range 60 {
 		p := pod(fmt.Sprint("web-", i), fmt.Sprint(i))
-		p.OwnerReferences = []metav1.OwnerReference{{Kind: "ReplicaSet", Name: "web", UID: "u", Controller: new(true)}}
+		p.OwnerReferences = []metav1.OwnerReference{
+			{Kind: "ReplicaSet", Name: "web", UID: "u", Controller: new(true)},
+		}
 		p.Annotations = map[string]string{"padding": strings.Repeat("x", 2000+i*32)}
 		p.Status.Message = strings.Repeat("y", i)
 		pods = append(pods, p)
@@ -84,7 +94,9 @@ func TestAs_decodesEachFormOfAStoredObject(t *testing.T) {
 			}
 			want := pods[i].DeepCopy()
 			want.TypeMeta = wantPod().TypeMeta
-			for range 3 { // buffers are used again
+
+			// Decoding another pod reuses the buffers, which must not change got.
+			for range 3 {
 				if _, err := As[corev1.Pod](objects[(i+1)%len(objects)]); err != nil {
 					t.Fatal(err)
 				}
@@ -103,6 +115,9 @@ func TestAs_keepsNoBytesOfTheObjectAlive(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// The key and the decoded pod stay in use, so neither may point into the
+	// bytes.
 	k := o.Key()
 	p, err := As[corev1.Pod](o)
 	collected(t, "the bytes", func() bool { return watched.Value() == nil })
@@ -111,10 +126,12 @@ func TestAs_keepsNoBytesOfTheObjectAlive(t *testing.T) {
 	}
 }
 
-// TestAs_ofABorrowedObjectStaysValid: the next object has the same address.
+// A reader reuses its memory for the next object, which must not change the
+// pods that were decoded before.
 func TestAs_ofABorrowedObjectStaysValid(t *testing.T) {
 	pods := manyPods()
 	r := podReader(t, pods...)
+
 	var decoded []*corev1.Pod
 	for range pods {
 		next, err := r.Next()
@@ -128,6 +145,7 @@ func TestAs_ofABorrowedObjectStaysValid(t *testing.T) {
 		}
 		decoded = append(decoded, own)
 	}
+
 	for i, want := range pods {
 		want.TypeMeta = wantPod().TypeMeta
 		if diff := cmp.Diff(decoded[i], want); diff != "" {
@@ -139,8 +157,15 @@ func TestAs_ofABorrowedObjectStaysValid(t *testing.T) {
 func TestDecode_refusesProtobufForTypesWithoutGeneratedCode(t *testing.T) {
 	type ownPod corev1.Pod
 	for _, into := range []any{
-		new(struct{ metav1.ObjectMeta }), new(struct{ metav1.TypeMeta }), new(struct{ corev1.Pod }), new(struct{ *corev1.Pod }),
-		new(struct{ metav1.PartialObjectMetadata }), new(ownPod), new(metav1.ObjectMeta), new(corev1.PodSpec), new(map[string]any),
+		new(struct{ metav1.ObjectMeta }),
+		new(struct{ metav1.TypeMeta }),
+		new(struct{ corev1.Pod }),
+		new(struct{ *corev1.Pod }),
+		new(struct{ metav1.PartialObjectMetadata }),
+		new(ownPod),
+		new(metav1.ObjectMeta),
+		new(corev1.PodSpec),
+		new(map[string]any),
 	} {
 		err := Decode(podKind, object(t, wire.Protobuf, pod("a", "7")), into)
 		if err == nil || !strings.Contains(err.Error(), "SelectOptions.JSON") {
@@ -151,7 +176,8 @@ func TestDecode_refusesProtobufForTypesWithoutGeneratedCode(t *testing.T) {
 
 func TestDecode_acceptsProtobufForAllBuiltInKinds(t *testing.T) {
 	for gvk, goType := range scheme.Scheme.AllKnownTypes() {
-		if _, isObject := goType.FieldByName("ObjectMeta"); isObject && strings.HasPrefix(goType.PkgPath(), "k8s.io/api/") && !view.HasOwnUnmarshal(goType) {
+		if _, isObject := goType.FieldByName("ObjectMeta"); isObject &&
+			strings.HasPrefix(goType.PkgPath(), "k8s.io/api/") && !view.HasOwnUnmarshal(goType) {
 			t.Errorf("%s is read in JSON", gvk)
 		}
 	}
