@@ -40,14 +40,17 @@ func (h *hosts) UnmarshalJSON(raw []byte) error {
 
 func newSite(t *testing.T, fields string) *wire.Object {
 	t.Helper()
-	object, err := wire.NewObject(wire.JSON, []byte(`{"metadata": {"name": "a", "labels": {"app": "web"}}, `+fields+`}`))
+	object, err := wire.NewObject(wire.JSON,
+		[]byte(`{"metadata": {"name": "a", "labels": {"app": "web"}}, `+fields+`}`))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return object
 }
 
-// readOften compares reads with kind.Decode, and returns how many of them have decoded the JSON.
+// readOften reads an object five times, and compares each result with that of
+// codec.Decode. It then calls change on the result, which later reads must not
+// notice. It returns how many of the reads decoded the JSON.
 func readOften[T any](t *testing.T, c *Cache, object *wire.Object, change func(*T)) int64 {
 	t.Helper()
 	want := new(T)
@@ -55,6 +58,7 @@ func readOften[T any](t *testing.T, c *Cache, object *wire.Object, change func(*
 	if wantErr != nil {
 		want = nil
 	}
+
 	before := decodings.Load()
 	for n := range 5 {
 		got, err := Decode[T](c, sites, object)
@@ -68,6 +72,7 @@ func readOften[T any](t *testing.T, c *Cache, object *wire.Object, change func(*
 	return decodings.Load() - before
 }
 
+// The second read keeps a flat form, from which the later reads are served.
 func TestDecode_decodesAVersionOnlyTwice(t *testing.T) {
 	for fields, want := range map[string]int64{
 		`"hosts": ["a"]`:                        2,
@@ -109,7 +114,9 @@ func TestDecode_isSafeForConcurrentUse(t *testing.T) {
 func TestCache_forgetsFreedObjects(t *testing.T) {
 	var c Cache
 	readOften(t, &c, newSite(t, `"hosts": []`), func(*site) {})
-	for left := 1; left > 0; { // a leak ends in the test's timeout
+
+	// If the entry leaks, this loop runs until the test times out.
+	for left := 1; left > 0; {
 		runtime.GC()
 		c.mu.Lock()
 		left = len(c.entries)
@@ -120,6 +127,7 @@ func TestCache_forgetsFreedObjects(t *testing.T) {
 func TestCache_isFreedBeforeItsObjects(t *testing.T) {
 	c, object := new(Cache), newSite(t, `"hosts": []`)
 	readOften(t, c, object, func(*site) {})
+
 	freed := weak.Make(c)
 	runtime.GC()
 	if freed.Value() != nil {
@@ -132,8 +140,10 @@ func TestCache_isFreedBeforeItsObjects(t *testing.T) {
 func TestCache_leavesNoCleanupsOnItsObjects(t *testing.T) {
 	c, object := new(Cache), newSite(t, `"hosts": []`)
 	readOften(t, c, object, func(*site) {})
+
 	inCleanup := weak.Make(c.codecs[reflect.TypeFor[*site]()])
-	for inCleanup.Value() != nil { // a leak ends in the test's timeout
+	// If a cleanup remains, this loop runs until the test times out.
+	for inCleanup.Value() != nil {
 		runtime.GC()
 	}
 	runtime.KeepAlive(object)
