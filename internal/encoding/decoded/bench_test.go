@@ -29,6 +29,7 @@ func BenchmarkGet(b *testing.B) {
 		b.Fatal(err)
 	}
 	key := object.Key()
+
 	b.Run("hot/hark", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
@@ -37,12 +38,14 @@ func BenchmarkGet(b *testing.B) {
 			}
 		}
 	})
+
 	b.Run("hot/clientgo", func(b *testing.B) {
 		indexer := cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{})
 		if err := indexer.Add(richPod()); err != nil {
 			b.Fatal(err)
 		}
 		pods := v1.NewPodLister(indexer)
+
 		b.ReportAllocs()
 		for b.Loop() {
 			if _, err := pods.Pods(key.Namespace).Get(key.Name); err != nil {
@@ -50,10 +53,13 @@ func BenchmarkGet(b *testing.B) {
 			}
 		}
 	})
+
 	b.Run("cold/hark-view", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			again, err := wire.NewObject(wire.Protobuf, raw) // a part of the cost
+			// Only a new object is cold, so the figure includes the cost of making
+			// one.
+			again, err := wire.NewObject(wire.Protobuf, raw)
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -62,6 +68,7 @@ func BenchmarkGet(b *testing.B) {
 			}
 		}
 	})
+
 	b.Run("cold/hark-as", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
@@ -70,6 +77,7 @@ func BenchmarkGet(b *testing.B) {
 			}
 		}
 	})
+
 	b.Run("cold/generated", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
@@ -87,21 +95,36 @@ func richPod() *corev1.Pod {
 	for i := range 12 {
 		p.Labels[fmt.Sprintf("example.com/label-%d", i)] = strings.Repeat("v", i)
 	}
+
 	for i := range 3 {
 		c := corev1.Container{
-			Name: fmt.Sprintf("container-%d", i), Image: "registry.example.com/team/app:v1.27.3",
+			Name:           fmt.Sprintf("container-%d", i),
+			Image:          "registry.example.com/team/app:v1.27.3",
 			Args:           []string{"--listen=:8080", "--log-level=info", "--leader-elect"},
 			ReadinessProbe: &corev1.Probe{PeriodSeconds: 10, TimeoutSeconds: 1},
 			Resources: corev1.ResourceRequirements{Requests: corev1.ResourceList{
-				corev1.ResourceCPU: quantity.MustParse("100m"), corev1.ResourceMemory: quantity.MustParse("64Mi")}},
+				corev1.ResourceCPU:    quantity.MustParse("100m"),
+				corev1.ResourceMemory: quantity.MustParse("64Mi"),
+			}},
 		}
 		for j := range 15 {
-			c.Env = append(c.Env, corev1.EnvVar{Name: fmt.Sprintf("SETTING_%d", j), Value: "http://collector.example.com:4317"})
-			c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: fmt.Sprintf("volume-%d", j), MountPath: "/etc/app"})
+			c.Env = append(c.Env, corev1.EnvVar{
+				Name:  fmt.Sprintf("SETTING_%d", j),
+				Value: "http://collector.example.com:4317",
+			})
+			c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{
+				Name:      fmt.Sprintf("volume-%d", j),
+				MountPath: "/etc/app",
+			})
 		}
+
 		p.Spec.Containers = append(p.Spec.Containers, c)
 		p.Status.ContainerStatuses = append(p.Status.ContainerStatuses, corev1.ContainerStatus{
-			Name: c.Name, Image: c.Image, ContainerID: "containerd://" + strings.Repeat("0f", 32), Ready: true})
+			Name:        c.Name,
+			Image:       c.Image,
+			ContainerID: "containerd://" + strings.Repeat("0f", 32),
+			Ready:       true,
+		})
 	}
 	return p
 }

@@ -40,7 +40,7 @@ func mustView[T any](t testing.TB, view func(*wire.Object) (*T, error), object *
 	return result
 }
 
-// viewOfPod is Get with the kind of pods.
+// viewOfPod reads a pod through the shared cache of the tests.
 func viewOfPod[T any](object *wire.Object) (*T, error) { return get[T](&views, podKind, object) }
 
 // collected runs the garbage collector until done returns true.
@@ -61,9 +61,11 @@ func TestRead_returnsOneSharedResultEqualToAs(t *testing.T) {
 		if diff := cmp.Diff(first, wantPod()); diff != "" {
 			t.Errorf("Get (-got +want):\n%s", diff)
 		}
+
 		if second := mustView(t, viewOfPod[corev1.Pod], kept); second != first {
 			t.Error("a second Get decoded again while the first result was held")
 		}
+
 		owned, err := codec.As[corev1.Pod](kept)
 		if err != nil || owned == first {
 			t.Errorf("As = the shared result, %v; want one of its own", err)
@@ -78,6 +80,7 @@ func TestRead_keepsAResultForEachType(t *testing.T) {
 			pod := mustView(t, viewOfPod[corev1.Pod], kept)
 			tree := mustView(t, viewOfPod[unstructured.Unstructured], kept)
 			meta := mustView(t, viewOfPod[metav1.PartialObjectMetadata], kept)
+
 			if diff := cmp.Diff(pod, wantPod()); diff != "" {
 				t.Errorf("Pod (-got +want):\n%s", diff)
 			}
@@ -85,10 +88,14 @@ func TestRead_keepsAResultForEachType(t *testing.T) {
 			if tree.GetKind() != "Pod" || tree.GetName() != "a" || node != "node-1" {
 				t.Errorf("Unstructured = %v", tree.Object)
 			}
-			want := &metav1.PartialObjectMetadata{TypeMeta: wantPod().TypeMeta, ObjectMeta: wantPod().ObjectMeta}
+			want := &metav1.PartialObjectMetadata{
+				TypeMeta:   wantPod().TypeMeta,
+				ObjectMeta: wantPod().ObjectMeta,
+			}
 			if diff := cmp.Diff(meta, want); diff != "" {
 				t.Errorf("PartialObjectMetadata (-got +want):\n%s", diff)
 			}
+
 			if again := mustView(t, viewOfPod[corev1.Pod], kept); again != pod {
 				t.Error("other types took the place of the Pod")
 			}
@@ -104,6 +111,9 @@ func TestRead_keepsAResultForEachVersionAndKind(t *testing.T) {
 	if first.ResourceVersion != "7" || second.ResourceVersion != "8" {
 		t.Errorf("versions %s and %s; want 7 and 8", first.ResourceVersion, second.ResourceVersion)
 	}
+
+	// This object does not name its kind, so it gets the kind that it is read
+	// as.
 	unnamed := keep(t, wire.JSON, []byte(`{"metadata":{"name":"w"}}`))
 	widget, err := get[unstructured.Unstructured](&views, widgetKind, unnamed)
 	if err != nil || widget.GetKind() != "Widget" {
@@ -122,9 +132,11 @@ func TestRead_remembersNoError(t *testing.T) {
 			t.Errorf("Get = %v, %v; want an error", got, err)
 		}
 	}
+
 	if got := mustView(t, viewOfPod[corev1.Pod], kept); got.Name != "a" {
 		t.Errorf("Get after errors = %v", got)
 	}
+
 	if _, err := viewOfPod[corev1.Pod](nil); err == nil {
 		t.Error("no object at all was decoded")
 	}
@@ -134,6 +146,7 @@ func TestRead_doesNotKeepTheObjectAlive(t *testing.T) {
 	kept := object(t, wire.Protobuf, pod("a", "7"))
 	watched := weak.Make(kept)
 	held := mustView(t, viewOfPod[corev1.Pod], kept)
+
 	collected(t, "the object", func() bool { return watched.Value() == nil })
 	if diff := cmp.Diff(held, wantPod()); diff != "" {
 		t.Errorf("the result outlives the object (-got +want):\n%s", diff)
@@ -151,6 +164,7 @@ func TestRead_isNotReusedForAnObjectAtTheSameAddress(t *testing.T) {
 			again++
 		}
 		addresses[address] = true
+
 		got := mustView(t, viewOfPod[corev1.Pod], kept)
 		if got.ResourceVersion != fmt.Sprint(i) || mustView(t, viewOfPod[corev1.Pod], kept) != got {
 			t.Fatalf("version %s for %d, which is at a used address: %v", got.ResourceVersion, i, again > 0)
@@ -160,6 +174,7 @@ func TestRead_isNotReusedForAnObjectAtTheSameAddress(t *testing.T) {
 			runtime.GC()
 		}
 	}
+
 	if again == 0 {
 		t.Error("no address was used again")
 	}
@@ -182,6 +197,7 @@ func TestRead_isSharedByConcurrentCallers(t *testing.T) {
 			})
 		}
 		asking.Wait()
+
 		for i := range pods {
 			if pods[i] == nil || pods[i] != pods[0] || metas[i] == nil || metas[i] != metas[0] {
 				t.Fatalf("round %d: %v and %v; want one Pod and one metadata for all", round, pods, metas)
@@ -195,7 +211,9 @@ func TestRead_isSharedByConcurrentCallers(t *testing.T) {
 
 func TestRead_allocatesNothingForACachedResult(t *testing.T) {
 	kept := object(t, wire.Protobuf, pod("a", "7"))
-	held, tree := mustView(t, viewOfPod[corev1.Pod], kept), mustView(t, viewOfPod[unstructured.Unstructured], kept)
+	held, tree := mustView(t, viewOfPod[corev1.Pod], kept),
+		mustView(t, viewOfPod[unstructured.Unstructured], kept)
+
 	if got := testing.AllocsPerRun(100, func() {
 		if again, err := get[corev1.Pod](&views, podKind, kept); err != nil || again != held {
 			t.Fatalf("Get = %p, %v; want %p", again, err, held)
@@ -214,7 +232,7 @@ func TestRead_sharesNothingBetweenCaches(t *testing.T) {
 	}
 }
 
-// A reader gives each object the address of the one before.
+// A ListReader returns all of its objects at the same address.
 func TestRead_ofABorrowedObjectStaysValid(t *testing.T) {
 	const list = `{"metadata":{},"items":[{"metadata":{"name":"a"}},{"metadata":{"name":"b"}}]}`
 	reader := wire.NewListReader(strings.NewReader(list), wire.JSON, wire.Options{})
@@ -226,6 +244,7 @@ func TestRead_ofABorrowedObjectStaysValid(t *testing.T) {
 		}
 		pods = append(pods, mustView(t, viewOfPod[corev1.Pod], next))
 	}
+
 	if pods[0].Name != "a" || pods[1].Name != "b" {
 		t.Errorf("the names are %s and %s; want a and b", pods[0].Name, pods[1].Name)
 	}
@@ -235,8 +254,11 @@ func TestTake_getsOnlyAResultWithoutReaders(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection frees the recent values
 	kept := object(t, wire.Protobuf, pod("a", "7"))
 	take := func() *corev1.Pod {
-		return mustView(t, func(o *wire.Object) (*corev1.Pod, error) { return take[corev1.Pod](&views, podKind, o) }, kept)
+		return mustView(t, func(o *wire.Object) (*corev1.Pod, error) {
+			return take[corev1.Pod](&views, podKind, o)
+		}, kept)
 	}
+
 	var borrowed *corev1.Pod
 	err := Borrow(&views, podKind, kept, func(p *corev1.Pod) error {
 		borrowed = p
@@ -245,15 +267,20 @@ func TestTake_getsOnlyAResultWithoutReaders(t *testing.T) {
 		}
 		return nil
 	})
+
 	if err != nil || take() != borrowed {
 		t.Errorf("Take has decoded again after a Borrow; its error was %v", err)
 	}
+
+	// A reader may hold on to its result, so that one is never given away.
 	shared := mustView(t, viewOfPod[corev1.Pod], kept)
 	if shared == borrowed || take() == shared {
 		t.Error("Get and Take got the same result")
 	}
 }
 
+// A step is a pause, an update, or a read: a get, a short or long list, or a
+// handler's Share. The file heat.go has the rules that the rows exercise.
 func TestValues_keepOnlyWhatIsHot(t *testing.T) {
 	lengths := map[string]int{"get": NoList, "short": 40, "long": longList}
 	for _, test := range []struct {
@@ -281,13 +308,17 @@ func TestValues_keepOnlyWhatIsHot(t *testing.T) {
 			}
 
 			for step := range strings.FieldsSeq(test.steps) {
+				// Free the value unless it is hot, so that the next read must
+				// decode.
 				runtime.GC()
 				switch pause, err := time.ParseDuration(step); {
 				case err == nil:
 					time.Sleep(pause)
 				case step == "update":
 					next := object(t, wire.Protobuf, pod("a", "8"))
-					arrived, _ := values.Share(next, func(*wire.Object) (any, error) { return new(corev1.Pod), nil })
+					arrived, _ := values.Share(next, func(*wire.Object) (any, error) {
+						return new(corev1.Pod), nil
+					})
 					values.PassOn(stored, next)
 					runtime.KeepAlive(arrived)
 					stored = next
@@ -299,6 +330,7 @@ func TestValues_keepOnlyWhatIsHot(t *testing.T) {
 					_, _ = values.Read(stored, lengths[step], decode)
 				}
 			}
+
 			if string(got) != test.want {
 				t.Errorf("%s: %s gave %s; want %s", test.name, test.steps, got, test.want)
 			}
@@ -324,11 +356,14 @@ func TestValues_reuseTheSlotsOfPastControllers(t *testing.T) {
 }
 
 func TestRead_freesTheValueOfADeletedObject(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { // no sweep helps
+	// The bubble's clock stands still, so no sweep can be what frees the value.
+	synctest.Test(t, func(t *testing.T) {
 		stored := object(t, wire.Protobuf, pod("a", "7"))
 		var cache Cache
+		// Two long lists make the object hot, so it keeps its value.
 		_, _ = Read[corev1.Pod](&cache, podKind, stored, ReadOnly, longList)
 		value, err := Read[corev1.Pod](&cache, podKind, stored, ReadOnly, longList)
+
 		watched := weak.Make(value)
 		for n := 0; n < 1000 && watched.Value() != nil; n++ {
 			runtime.GC()
@@ -343,6 +378,7 @@ func TestPassOn_freesTheValueOfAnOldObjectThatLivesOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		values := NewValues(reflect.TypeFor[*corev1.Pod]())
 		old := object(t, wire.Protobuf, pod("a", "7"))
+		// Two long lists make the object hot, so it keeps its value.
 		for range 2 {
 			_, _ = values.Read(old, longList, func(*wire.Object) (any, error) { return new(corev1.Pod), nil })
 		}

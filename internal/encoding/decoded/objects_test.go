@@ -17,13 +17,20 @@ import (
 var (
 	podKind        = kube.Kind{GVK: corev1.SchemeGroupVersion.WithKind("Pod")}
 	deploymentKind = kube.Kind{GVK: appsv1.SchemeGroupVersion.WithKind("Deployment")}
-	widgetKind     = kube.Kind{GVK: schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"}}
+	widgetKind     = kube.Kind{
+		GVK: schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"},
+	}
 )
 
 func pod(name, version string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, ResourceVersion: version, Labels: map[string]string{"app": name}},
-		Spec:       corev1.PodSpec{NodeName: "node-1"},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace:       "default",
+			Name:            name,
+			ResourceVersion: version,
+			Labels:          map[string]string{"app": name},
+		},
+		Spec: corev1.PodSpec{NodeName: "node-1"},
 	}
 }
 
