@@ -49,6 +49,7 @@ func randomNode(r *rand.Rand, depth int) node {
 			func() { n.ByName = map[string]node{text(): randomNode(r, depth-1)} },
 			func() { n.Children = []node{randomNode(r, depth-1), randomNode(r, depth-1)}[:r.IntN(3)] })
 	}
+
 	for _, set := range setters {
 		if r.IntN(len(setters)) < 1+3*depth {
 			set()
@@ -66,11 +67,13 @@ func TestShare_changesNoContent(t *testing.T) {
 		}
 		return string(text)
 	}
+
 	for range 3000 {
 		value := new(randomNode(r, 2))
 		similar := new(randomNode(r, 2))
 		wantValue := encode(value)
 		wantSimilar := encode(similar)
+
 		got := Share(value, similar)
 		if encode(got) != wantValue || !reflect.DeepEqual(got, value) {
 			t.Fatalf("got %s; want %s, beside %s", encode(got), wantValue, wantSimilar)
@@ -84,21 +87,29 @@ func TestShare_changesNoContent(t *testing.T) {
 func TestShare_usesTheEqualParts(t *testing.T) {
 	build := func(name string) *node {
 		return &node{
-			Name: name, Ready: new(true), Data: append(make([]byte, 0, 8), 1), Labels: map[string]string{"app": "web"},
+			Name:   name,
+			Ready:  new(true),
+			Data:   append(make([]byte, 0, 8), 1),
+			Labels: map[string]string{"app": "web"},
+			// Sprint gives each node its own copy of the name, which a constant
+			// would not.
 			Children: []node{{Name: fmt.Sprint("child-", 1), Pair: [2]string{name}}},
 		}
 	}
 	value := build("a")
 	similar := build("b")
+
 	got := Share(value, similar).(*node)
 	for what, isTrue := range map[string]bool{
-		"shares a pointer":                    got.Ready == similar.Ready,
-		"shares a slice":                      &got.Data[0] == &similar.Data[0],
-		"leaves it no spare capacity":         cap(got.Data) == 1,
-		"shares a map":                        reflect.ValueOf(got.Labels).Pointer() == reflect.ValueOf(similar.Labels).Pointer(),
-		"shares a string in an unequal slice": unsafe.StringData(got.Children[0].Name) == unsafe.StringData(similar.Children[0].Name),
-		"copies that slice":                   &got.Children[0] != &value.Children[0],
-		"gives an equal value a new pointer":  Share(build("b"), similar) != any(similar),
+		"shares a pointer":            got.Ready == similar.Ready,
+		"shares a slice":              &got.Data[0] == &similar.Data[0],
+		"leaves it no spare capacity": cap(got.Data) == 1,
+		"shares a map": reflect.ValueOf(got.Labels).Pointer() ==
+			reflect.ValueOf(similar.Labels).Pointer(),
+		"shares a string in an unequal slice": unsafe.StringData(got.Children[0].Name) ==
+			unsafe.StringData(similar.Children[0].Name),
+		"copies that slice":                  &got.Children[0] != &value.Children[0],
+		"gives an equal value a new pointer": Share(build("b"), similar) != any(similar),
 	} {
 		if !isTrue {
 			t.Errorf("want that Share %s", what)
@@ -106,6 +117,7 @@ func TestShare_usesTheEqualParts(t *testing.T) {
 	}
 }
 
+// Such a field may be written on a read, as in a resource.Quantity.
 func TestShare_sharesNoPartWithAnUnexportedField(t *testing.T) {
 	type lazy struct{ text string }
 	type holder struct{ Sizes []lazy }
