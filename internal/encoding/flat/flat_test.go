@@ -41,11 +41,14 @@ func checkRoundTrip(t *testing.T, codec *flat.Codec, object metav1.Object) {
 	if encoded == nil {
 		t.Fatalf("%T was refused: %+v", object, object)
 	}
+
 	decoded := codec.Decode(new(wire.Compactor).Compact(encoded, nil))
-	codec.Decode(encoded) // it reuses the buffer
+	// A further call reuses the buffer, which must not change the first result.
+	codec.Decode(encoded)
 	if !reflect.DeepEqual(decoded, object) {
 		t.Fatalf("got  %+v\nwant %+v", decoded, object)
 	}
+
 	if !codec.Encode(decoded).Equal(encoded) {
 		t.Fatalf("equal values of %T have different bytes", object)
 	}
@@ -86,10 +89,24 @@ func TestCodec_returnsEqualValues(t *testing.T) {
 		hold([]func(){nil}),
 		hold([]complex64{1i}),
 		hold(strings.Fields(strings.Repeat("short "+strings.Repeat("long", 40)+" ", 300))),
-		hold([]any{nil, "", false, int64(1), 1.0, []any(nil), []any{}, map[string]any(nil), map[string]any{"a": nil}}),
-		hold([]time.Time{{}, time.Unix(-1, 1), time.Unix(1, 0).UTC(), time.Unix(1, 0).In(time.FixedZone("", -3600)), time.Unix(1, 0).In(time.FixedZone("X", 1))}),
+		hold([]any{
+			nil, "", false, int64(1), 1.0,
+			[]any(nil), []any{}, map[string]any(nil), map[string]any{"a": nil},
+		}),
+		hold([]time.Time{
+			{},
+			time.Unix(-1, 1),
+			time.Unix(1, 0).UTC(),
+			time.Unix(1, 0).In(time.FixedZone("", -3600)),
+			time.Unix(1, 0).In(time.FixedZone("X", 1)),
+		}),
 		hold(instant(time.Unix(1, 0))),
-		hold([]resource.Quantity{{}, resource.MustParse("1.5Gi"), resource.MustParse("1e3"), resource.MustParse("123456789012345678901234567890")}),
+		hold([]resource.Quantity{
+			{},
+			resource.MustParse("1.5Gi"),
+			resource.MustParse("1e3"),
+			resource.MustParse("123456789012345678901234567890"),
+		}),
 		hold(big.NewInt(-7)),
 		hold(private{-1, map[text][]text{"a": {"b"}}, time.Unix(1, 0)}),
 		hold(struct{ inline }{inline{new(1)}}),
@@ -104,12 +121,14 @@ func TestCodec_refusesWhatACopyMightBreak(t *testing.T) {
 	cycle, manyPaths, cyclicMap := &tree{}, &tree{}, map[string]any{}
 	cycle.Children = []*tree{cycle, cycle}
 	cyclicMap["self"] = cyclicMap
+	// This has no cycle, but 2^60 paths lead to its leaf.
 	for range 60 {
 		manyPaths = &tree{[]*tree{manyPaths, manyPaths}}
 	}
 	type untagged struct {
 		Pointers []*int `json:"-"`
 	}
+
 	for name, object := range map[string]metav1.Object{
 		"cycle":               hold(cycle),
 		"cyclic map":          hold(cyclicMap),
@@ -172,6 +191,7 @@ func TestDecode_keepsTheIdentityOfInternedStrings(t *testing.T) {
 	want := interned{[3]unique.Handle[string]{{}, unique.Make(""), unique.Make("a")}}
 	object := hold(want)
 	codec := flat.NewCodec(reflect.TypeOf(object))
+
 	checkRoundTrip(t, codec, object)
 	if got := codec.Decode(codec.Encode(object)).(*holder[interned]).Value; got != want {
 		t.Errorf("got %v; want %v", got, want)
@@ -201,11 +221,16 @@ func TestCodec_returnsRandomObjectsOfAllBuiltInTypes(t *testing.T) {
 		if _, isObject := reflect.New(goType).Interface().(metav1.Object); !isObject {
 			continue
 		}
+
 		codec := flat.NewCodec(reflect.PointerTo(goType))
 		for seed := range int64(3) {
 			t.Run(fmt.Sprint(gvk.Kind, ",seed=", seed), func(t *testing.T) {
 				object := reflect.New(goType).Interface().(metav1.Object)
-				randfill.NewWithSeed(seed).NumElements(0, 2).Funcs(func(*kuberuntime.Object, randfill.Continue) {}).Fill(object)
+				// Leave each runtime.Object nil, because the codec refuses a value
+				// there.
+				randfill.NewWithSeed(seed).NumElements(0, 2).
+					Funcs(func(*kuberuntime.Object, randfill.Continue) {}).
+					Fill(object)
 				object.SetName("a")
 				checkRoundTrip(t, codec, object)
 			})
@@ -238,15 +263,19 @@ func FuzzCodec(f *testing.F) {
 	f.Add([]byte(`{"Any":{"a":[null,true,"",1,1.5,{},[]]},"Array":[null,{"Bytes":""}],"Children":{"":[{"Raw":[ ]}],"a":[]}}`))
 	f.Add([]byte(`{"Extension":{"a":1},"Numbers":[-0.0,1],"Port":"80","Quantities":["1.5Gi","1e3",7]}`))
 	f.Add([]byte(`{"Times":["2026-01-02T03:04:05.6Z","0000-01-02T03:04:05+05:45","2026-01-02T03:04:05+00:00"]}`))
+
 	codec := flat.NewCodec(reflect.TypeFor[*everything]())
 	f.Fuzz(func(t *testing.T, document []byte) {
 		var first, second everything
+		// The codec refuses values that are nested very deeply.
 		isShallow := strings.Count(string(document), "[")+strings.Count(string(document), "{") < 450
-		if !isShallow || utiljson.Unmarshal(document, &first) != nil || utiljson.Unmarshal(document, &second) != nil {
+		if !isShallow || utiljson.Unmarshal(document, &first) != nil ||
+			utiljson.Unmarshal(document, &second) != nil {
 			return
 		}
 		first.Name = "a"
 		second.Name = "a"
+
 		checkRoundTrip(t, codec, &first)
 		if decoded := codec.Decode(codec.Encode(&first)); !reflect.DeepEqual(decoded, &second) {
 			t.Fatalf("got  %+v\nwant %+v", decoded, &second)
