@@ -32,11 +32,19 @@ type replica struct {
 }
 
 func replicaPod(namespace, name, app, node string) *corev1.Pod {
-	pod := &corev1.Pod{Spec: corev1.PodSpec{NodeName: node, Overhead: corev1.ResourceList{"cpu": resource.MustParse("1")}}}
+	pod := &corev1.Pod{Spec: corev1.PodSpec{
+		NodeName: node,
+		Overhead: corev1.ResourceList{"cpu": resource.MustParse("1")},
+	}}
 	pod.Namespace = namespace
 	pod.Name = name
 	pod.Labels = map[string]string{"app": app}
-	pod.OwnerReferences = []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "ReplicaSet", Name: app, UID: types.UID(app + "-7c9e6679-7425-40de-944b")}}
+	pod.OwnerReferences = []metav1.OwnerReference{{
+		APIVersion: "apps/v1",
+		Kind:       "ReplicaSet",
+		Name:       app,
+		UID:        types.UID(app + "-7c9e6679-7425-40de-944b"),
+	}}
 	return pod
 }
 
@@ -77,18 +85,23 @@ func TestCompact_letsSiblingsShareTheirViews(t *testing.T) {
 	s := newReplicaStore(t)
 	first := s.putPod(t, replicaPod("n", "a", "web", "node-1"), false)
 	s.putPod(t, replicaPod("n", "other", "db", "node-1"), false)
+
 	for _, node := range []string{"node-2", "node-3"} { // a new pod, and its update
 		second := s.putPod(t, replicaPod("n", "b", "web", node), false)
 		a := replicaOf(first)
 		b := replicaOf(second)
-		if !isSameMap(a.Metadata.Labels, b.Metadata.Labels) || &a.Metadata.Owners[0] != &b.Metadata.Owners[0] {
+
+		if !isSameMap(a.Metadata.Labels, b.Metadata.Labels) ||
+			&a.Metadata.Owners[0] != &b.Metadata.Owners[0] {
 			t.Errorf("on %s: labels or owners are not shared", node)
 		}
+		// A Quantity writes to itself when it is printed, so it cannot be shared.
 		if isSameMap(a.Spec.Overhead, b.Spec.Overhead) {
 			t.Errorf("on %s: quantities are shared", node)
 		}
 		if second.StoredSize() > first.StoredSize()/2 {
-			t.Errorf("on %s: the sibling keeps %d bytes, and the first pod %d", node, second.StoredSize(), first.StoredSize())
+			t.Errorf("on %s: the sibling keeps %d bytes, and the first pod %d",
+				node, second.StoredSize(), first.StoredSize())
 		}
 	}
 }
@@ -99,6 +112,7 @@ func TestCompact_sharesWhatAnUpdateAdds(t *testing.T) {
 	orphan.OwnerReferences = nil
 	first := s.putPod(t, replicaPod("n", "a", "web", "node-1"), false)
 	s.putPod(t, orphan, false)
+
 	adopted := s.putPod(t, replicaPod("n", "b", "web", "node-2"), false)
 	if &replicaOf(first).Metadata.Owners[0] != &replicaOf(adopted).Metadata.Owners[0] {
 		t.Error("the owners are not shared")
@@ -110,6 +124,7 @@ func TestDecode_sharesNothingWithTheStore(t *testing.T) {
 	s := newReplicaStore(t)
 	first := s.putPod(t, replicaPod("n", "a", "web", "node-1"), false)
 	second := s.putPod(t, replicaPod("n", "b", "web", "node-2"), false)
+
 	for range 2 { // the second call reuses the first one's pod
 		var own replica
 		if err := s.plan.Decode(second, &own); err != nil || !reflect.DeepEqual(&own, replicaOf(second)) {
@@ -118,6 +133,7 @@ func TestDecode_sharesNothingWithTheStore(t *testing.T) {
 		own.Metadata.Labels["app"] = "modified"
 		own.Metadata.Owners[0].Name = "modified"
 	}
+
 	if got := replicaOf(first).Metadata; got.Labels["app"] != "web" || got.Owners[0].Name != "web" {
 		t.Errorf("the sibling has %+v", got)
 	}
@@ -127,7 +143,8 @@ func TestCompact_sharesNoViewOfASecretWithAnotherNamespace(t *testing.T) {
 	s := newReplicaStore(t)
 	first := s.putPod(t, replicaPod("n", "a", "web", "node-1"), true)
 	second := s.putPod(t, replicaPod("m", "a", "web", "node-1"), true)
-	if isSameMap(replicaOf(first).Metadata.Labels, replicaOf(second).Metadata.Labels) || second.StoredSize() < first.StoredSize()*3/4 {
+	if isSameMap(replicaOf(first).Metadata.Labels, replicaOf(second).Metadata.Labels) ||
+		second.StoredSize() < first.StoredSize()*3/4 {
 		t.Error("the view or the bytes are shared")
 	}
 }
@@ -135,12 +152,16 @@ func TestCompact_sharesNoViewOfASecretWithAnotherNamespace(t *testing.T) {
 func TestCompact_keepsNoViewOfADeletedSibling(t *testing.T) {
 	s := newReplicaStore(t)
 	first := weak.Make(replicaOf(s.putPod(t, replicaPod("n", "a", "web", "node-1"), false)))
-	second := weak.Make(&replicaOf(s.putPod(t, replicaPod("n", "b", "web", "node-2"), false)).Metadata.Owners[0])
+	second := weak.Make(
+		&replicaOf(s.putPod(t, replicaPod("n", "b", "web", "node-2"), false)).Metadata.Owners[0],
+	)
+
 	delete(s.objects, watch.Key{Namespace: "n", Name: "a"})
 	runtime.GC()
 	if first.Value() != nil {
 		t.Error("the view of the deleted pod is in memory")
 	}
+
 	clear(s.objects)
 	runtime.GC()
 	if second.Value() != nil {
@@ -153,13 +174,17 @@ func TestCompact_neverShowsTheDataOfAnotherObject(t *testing.T) {
 	r := randtest.New(t)
 	s := newReplicaStore(t)
 	some := func(prefix string, n int) string { return fmt.Sprint(prefix, r.IntN(n)) }
-	unshared := map[*wire.Object]*wire.Object{} // by stored version
+
+	// For each stored version, remember the same view without compaction.
+	unshared := map[*wire.Object]*wire.Object{}
 	for range 1000 {
-		pod := replicaPod(some("n", 2), some("pod", 10), some("app", 3), strings.Repeat(some("node", 3), 1<<r.IntN(10)))
+		pod := replicaPod(some("n", 2), some("pod", 10), some("app", 3),
+			strings.Repeat(some("node", 3), 1<<r.IntN(10)))
 		if r.IntN(4) == 0 {
 			pod.Labels[some("label", 2)] = some("", 2)
 		}
 		pod.OwnerReferences[0].Controller = []*bool{nil, new(true), new(false)}[r.IntN(3)]
+
 		whole, inJSON := bothEncodings(t, pod)
 		if r.IntN(4) == 0 {
 			whole = inJSON
@@ -169,9 +194,12 @@ func TestCompact_neverShowsTheDataOfAnotherObject(t *testing.T) {
 			delete(s.objects, whole.Key())
 		}
 	}
+
 	for got, want := range unshared {
-		if !reflect.DeepEqual(replicaOf(got), replicaOf(want)) || !bytes.Equal(got.AppendBytes(nil), want.AppendBytes(nil)) {
-			t.Fatalf("got %+v and %q; want %+v and %q", replicaOf(got), got.AppendBytes(nil), replicaOf(want), want.AppendBytes(nil))
+		if !reflect.DeepEqual(replicaOf(got), replicaOf(want)) ||
+			!bytes.Equal(got.AppendBytes(nil), want.AppendBytes(nil)) {
+			t.Fatalf("got %+v and %q; want %+v and %q",
+				replicaOf(got), got.AppendBytes(nil), replicaOf(want), want.AppendBytes(nil))
 		}
 	}
 }

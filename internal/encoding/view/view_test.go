@@ -22,7 +22,8 @@ import (
 	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
-// randomPart returns a type that has some of the fields of t, in the ways that a view may.
+// randomPart returns a random view of t. Like a user's view, it may leave out
+// fields, drop pointers, and use string in place of a named string type.
 func randomPart(r *rand.Rand, t reflect.Type, depth int) reflect.Type {
 	if decodesItself(t) || depth > 8 || depth > 0 && r.IntN(10) == 0 {
 		return t
@@ -74,6 +75,8 @@ type protobufEncoder interface{ Marshal() ([]byte, error) }
 func bothEncodings(t testing.TB, object any) (inProtobuf, inJSON *wire.Object) {
 	raw, err := object.(protobufEncoder).Marshal()
 	inProtobuf = mustObject(t, wire.Protobuf, raw, err)
+
+	// Encode what has survived protobuf, so that the JSON holds nothing more.
 	served := reflect.New(reflect.TypeOf(object).Elem()).Interface()
 	if err := served.(protobufDecoder).Unmarshal(raw); err != nil {
 		t.Fatal(err)
@@ -92,19 +95,23 @@ func TestApply_equalsTheJSONDecoderForEveryBuiltInKind(t *testing.T) {
 			continue
 		}
 		kinds++
+
 		filler.NumElements(1, 1)
 		if gvk.Kind == "Pod" { // longer lists in all kinds would take seconds
 			filler.NumElements(1, 3)
 		}
+
 		for range 2 {
 			filler.Fill(object)
 			object.SetName("a")
 			inProtobuf, inJSON := bothEncodings(t, object)
+
 			viewType := randomPart(r, kindType, 0)
 			plan, err := newPlan(viewType, kindType)
 			if err != nil || !plan.ReadsProtobuf {
 				t.Fatalf("%s: %v, or no protobuf", gvk, err)
 			}
+
 			want := reflect.New(viewType).Interface()
 			if err := json.Unmarshal(inJSON.AppendBytes(nil), want); err != nil {
 				t.Fatal(err)
@@ -118,6 +125,7 @@ func TestApply_equalsTheJSONDecoderForEveryBuiltInKind(t *testing.T) {
 			}
 		}
 	}
+
 	if kinds < 100 {
 		t.Errorf("only %d kinds were checked", kinds)
 	}
@@ -143,10 +151,13 @@ func TestUnchanged_ignoresWhatAQuantityWritesToItself(t *testing.T) {
 		t.Fatal(err)
 	}
 	withLimit := func(limit string) *wire.Object {
-		raw := []byte(`{"metadata":{"name":"a"},"spec":{"volumes":[{"emptyDir":{"sizeLimit":"` + limit + `"}}]}}`)
+		raw := []byte(`{"metadata":{"name":"a"},"spec":{"volumes":[{"emptyDir":{"sizeLimit":"` +
+			limit + `"}}]}}`)
 		return plan.Apply(mustObject(t, wire.JSON, raw, nil))
 	}
+
 	old := withLimit("1.5Gi")
+	// The call of String matters: it caches its result inside the Quantity.
 	t.Log(Kept[sized](old).Spec.Volumes[0].EmptyDir.SizeLimit.String())
 	if !Unchanged(old, withLimit("1.5Gi")) || Unchanged(old, withLimit("2Gi")) {
 		t.Error("Unchanged does not follow the size")
@@ -177,6 +188,7 @@ func TestUnchanged_seesAPrivateFieldBesideAQuantity(t *testing.T) {
 		Size    resource.Quantity `json:"size"`
 		Network parsed            `json:"network"`
 	}
+
 	old := applyToSpec[spec](t, `{"size":"1Gi","network":"a"}`)
 	if Unchanged(old, applyToSpec[spec](t, `{"size":"1Gi","network":"b"}`)) {
 		t.Error("Unchanged has missed the new network")
@@ -189,6 +201,7 @@ func TestUnchanged_seesAPrivateFieldBesideAQuantity(t *testing.T) {
 func TestUnchanged_ignoresWhatAnEmbeddedQuantityWritesToItself(t *testing.T) {
 	type size struct{ resource.Quantity }
 	old := applyToSpec[size](t, `"1Gi"`)
+	// AsDec changes how the Quantity stores its value.
 	Kept[withoutType[size]](old).Spec.AsDec()
 	if !Unchanged(old, applyToSpec[size](t, `"1Gi"`)) || Unchanged(old, applyToSpec[size](t, `"2Gi"`)) {
 		t.Error("Unchanged does not follow the size")
@@ -201,6 +214,8 @@ type source struct{ *rand.Rand }
 func (s source) Int63() int64 { return s.Int64() }
 func (source) Seed(int64)     {}
 
+// checkMetadata checks that masking has kept the metadata that Hark itself
+// reads.
 func checkMetadata(t *testing.T, masked, whole *wire.Object) {
 	t.Helper()
 	describe := func(o *wire.Object) []any {
@@ -234,11 +249,21 @@ type endpoint struct {
 	} `json:"spec"`
 }
 
+// samplePod returns a pod with "unwanted" in fields that endpoint does not
+// have.
 func samplePod() *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "a", Labels: map[string]string{"app": "web"}, Annotations: map[string]string{"note": "unwanted"}},
+		ObjectMeta: metav1.ObjectMeta{
+			Name:        "a",
+			Labels:      map[string]string{"app": "web"},
+			Annotations: map[string]string{"note": "unwanted"},
+		},
 		Spec: corev1.PodSpec{Priority: new(int32(7)), NodeName: "unwanted", Containers: []corev1.Container{{
-			Name: "unwanted", Image: "web:1", Resources: corev1.ResourceRequirements{Limits: corev1.ResourceList{"cpu": resource.MustParse("1")}},
+			Name:  "unwanted",
+			Image: "web:1",
+			Resources: corev1.ResourceRequirements{
+				Limits: corev1.ResourceList{"cpu": resource.MustParse("1")},
+			},
 		}}},
 	}
 }
@@ -248,12 +273,15 @@ func TestApply_keepsNoOtherField(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	inProtobuf, inJSON := bothEncodings(t, samplePod())
 	for _, whole := range []*wire.Object{inProtobuf, inJSON} {
-		if kept := string(plan.Apply(whole).AppendBytes(nil)); strings.Contains(kept, "unwanted") || !strings.Contains(kept, "web:1") {
+		if kept := string(plan.Apply(whole).AppendBytes(nil)); strings.Contains(kept, "unwanted") ||
+			!strings.Contains(kept, "web:1") {
 			t.Errorf("kept %q", kept)
 		}
-		if got := viewOf(plan.Apply(whole)).(*endpoint); got.Metadata.Labels.App != "web" || got.Spec.Priority != 7 {
+		if got := viewOf(plan.Apply(whole)).(*endpoint); got.Metadata.Labels.App != "web" ||
+			got.Spec.Priority != 7 {
 			t.Errorf("got %+v from %v", got, whole.Encoding())
 		}
 	}
@@ -264,8 +292,13 @@ func TestKeeps_isTrueOnlyForAWholeField(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for path, want := range map[string]bool{
-		"spec.priority": true, "metadata.labels.tier": true, "spec": false, "spec.nodeName": false, "status.phase": false,
+		"spec.priority":        true,
+		"metadata.labels.tier": true,
+		"spec":                 false,
+		"spec.nodeName":        false,
+		"status.phase":         false,
 	} {
 		if got := plan.Keeps(path); got != want {
 			t.Errorf("Keeps(%q) = %t; want %t", path, got, want)
@@ -286,6 +319,7 @@ func TestApply_fillsAnEmbeddedStructWithAPrivateName(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	inProtobuf, inJSON := bothEncodings(t, samplePod())
 	for _, whole := range []*wire.Object{inProtobuf, inJSON} {
 		if got := plan.Apply(whole).View().(*placed); got.NodeName != samplePod().Spec.NodeName {
@@ -299,10 +333,12 @@ func FuzzApply(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	inProtobuf, inJSON := bothEncodings(f, samplePod())
 	f.Add(inProtobuf.AppendBytes(nil), false)
 	f.Add(inJSON.AppendBytes(nil), true)
 	f.Add([]byte(`{"metadata":{"name":"a"},"spec" : {"containers":[ null, {"im\u0061ge":"x"} ],"containers":[[{}]]}}`), true)
+
 	f.Fuzz(func(t *testing.T, raw []byte, isJSON bool) {
 		encoding := wire.Protobuf
 		if isJSON {
@@ -312,10 +348,14 @@ func FuzzApply(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		masked := plan.Apply(whole)
 		checkMetadata(t, masked, whole)
+
 		want := new(endpoint)
-		if plan.Decode(whole, want) != nil || !masked.IsMasked() { // the damage may be outside of the view
+		// There is nothing to compare for a damaged object. The damage may be
+		// outside of the view.
+		if plan.Decode(whole, want) != nil || !masked.IsMasked() {
 			return
 		}
 		if got := viewOf(masked); !equality.Semantic.DeepEqual(got, want) {
@@ -335,20 +375,24 @@ type recursive struct {
 
 func TestNew_namesAWrongField(t *testing.T) {
 	for want, viewType := range map[string]reflect.Type{
-		"there is no field spec.node; the JSON names at that place are volumes, ": reflect.TypeFor[ofPod[struct {
+		"there is no field spec.node; " +
+			"the JSON names at that place are volumes, ": reflect.TypeFor[ofPod[struct {
 			Node string `json:"node"`
 		}]](),
-		"there is no field spec.NodeName: give it the tag `json:\"nodeName\"`": reflect.TypeFor[ofPod[struct{ NodeName string }]](),
+		"there is no field spec.NodeName: " +
+			"give it the tag `json:\"nodeName\"`": reflect.TypeFor[ofPod[struct{ NodeName string }]](),
 		"spec.priority has the type int32, but the view has string": reflect.TypeFor[ofPod[struct {
 			Priority string `json:"priority"`
 		}]](),
 		"spec.nodeName has the type string, but the view has *string": reflect.TypeFor[ofPod[struct {
 			NodeName *string `json:"nodeName"`
 		}]](),
-		"spec.containers has the type []v1.Container, but the view has v1.Container": reflect.TypeFor[ofPod[struct {
+		"spec.containers has the type []v1.Container, " +
+			"but the view has v1.Container": reflect.TypeFor[ofPod[struct {
 			Containers corev1.Container `json:"containers"`
 		}]](),
-		"spec.overhead has the type resource.Quantity, but the view has string": reflect.TypeFor[ofPod[struct {
+		"spec.overhead has the type resource.Quantity, " +
+			"but the view has string": reflect.TypeFor[ofPod[struct {
 			Overhead map[string]string `json:"overhead"`
 		}]](),
 		"embedded pointer": reflect.TypeFor[ofPod[struct{ *corev1.PodSpec }]](),
@@ -376,7 +420,9 @@ func TestNew_namesAWrongField(t *testing.T) {
 }
 
 func TestNew_refusesAFieldThatJSONWouldNotFill(t *testing.T) {
-	private := reflect.StructOf([]reflect.StructField{{Name: "size", PkgPath: "view", Type: reflect.TypeFor[int](), Tag: `json:"size"`}})
+	private := reflect.StructOf([]reflect.StructField{
+		{Name: "size", PkgPath: "view", Type: reflect.TypeFor[int](), Tag: `json:"size"`},
+	})
 	twice := reflect.StructOf([]reflect.StructField{
 		{Name: "A", Type: reflect.TypeFor[int](), Tag: `json:"size"`},
 		{Name: "B", Type: reflect.TypeFor[int](), Tag: `json:"size"`},
@@ -391,6 +437,7 @@ func TestNew_refusesAFieldThatJSONWouldNotFill(t *testing.T) {
 		return reflect.StructOf([]reflect.StructField{{Name: "Spec", Type: spec, Tag: `json:"spec"`}})
 	}
 	noType := reflect.TypeFor[unstructured.Unstructured]()
+
 	for _, c := range []struct {
 		view, kind reflect.Type
 		want       string
@@ -428,6 +475,7 @@ func TestCheckSchema_namesAWrongField(t *testing.T) {
 				"extra":{"type":"object","x-kubernetes-preserve-unknown-fields":true}}}}}}}}`), &document); err != nil {
 		t.Fatal(err)
 	}
+
 	for want, viewType := range map[string]reflect.Type{
 		"": reflect.TypeFor[withoutType[struct {
 			Ports []struct {
@@ -436,7 +484,8 @@ func TestCheckSchema_namesAWrongField(t *testing.T) {
 			Sizes map[string]int `json:"sizes"`
 			Extra recursive      `json:"extra"`
 		}]](),
-		"there is no field spec.ports.name; the JSON names at that place are number": reflect.TypeFor[withoutType[struct {
+		"there is no field spec.ports.name; " +
+			"the JSON names at that place are number": reflect.TypeFor[withoutType[struct {
 			Ports []struct {
 				Name string `json:"name"`
 			} `json:"ports"`
@@ -449,7 +498,9 @@ func TestCheckSchema_namesAWrongField(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		isChecked, err := plan.CheckSchema(&document, metav1.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Site"})
+
+		isChecked, err := plan.CheckSchema(&document,
+			metav1.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Site"})
 		if !isChecked || (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("CheckSchema: %t, %v; want %q", isChecked, err, want)
 		}
@@ -466,6 +517,7 @@ func TestCheckSchema_acceptsOnlyATypeThatHoldsEveryValue(t *testing.T) {
 		mixed       = `{"type":"object","properties":{"a":{"type":"string"},"b":{"type":"integer"}}}`
 		texts       = `{"type":"object","additionalProperties":{"type":"string"}}`
 	)
+
 	for _, c := range []struct {
 		schema string
 		spec   any
@@ -503,14 +555,18 @@ func TestCheckSchema_acceptsOnlyATypeThatHoldsEveryValue(t *testing.T) {
 	} {
 		var document Document
 		if err := json.Unmarshal([]byte(`{"components":{"schemas":{"Site":{"type":"object",
-			"x-kubernetes-group-version-kind":[{"kind":"Site"}],"properties":{"spec":`+c.schema+`}}}}}`), &document); err != nil {
+			"x-kubernetes-group-version-kind":[{"kind":"Site"}],"properties":{"spec":`+c.schema+`}}}}}`),
+			&document); err != nil {
 			t.Fatal(err)
 		}
+
 		plan, err := New(reflect.TypeOf(c.spec))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := plan.CheckSchema(&document, metav1.GroupVersionKind{Kind: "Site"}); (err == nil) != c.fits {
+		if _, err := plan.CheckSchema(
+			&document, metav1.GroupVersionKind{Kind: "Site"},
+		); (err == nil) != c.fits {
 			t.Errorf("%T for %s: %v; want it to fit: %t", c.spec, c.schema, err, c.fits)
 		}
 	}
