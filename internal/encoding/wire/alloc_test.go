@@ -30,6 +30,7 @@ func TestObject_allocatesOnlyItselfAndItsKey(t *testing.T) {
 		}); got != 2 {
 			t.Errorf("NewObject allocates %v times; want 2", got)
 		}
+
 		o, err := NewObject(encoding, raw)
 		if err != nil {
 			t.Fatal(err)
@@ -51,8 +52,10 @@ func TestWatchReader_allocatesOnlyForClones(t *testing.T) {
 		for _, pod := range pods(t) {
 			events = append(events, sent{"ADDED", pod}, sent{"MODIFIED", pod}, sent{"DELETED", pod})
 		}
-		r := NewWatchReader(&loop{data: watchStream(t, encoding, events...), n: math.MaxInt}, encoding, Options{})
+		r := NewWatchReader(&loop{data: watchStream(t, encoding, events...), n: math.MaxInt},
+			encoding, Options{})
 		next(t, r)
+
 		if got := testing.AllocsPerRun(200, func() {
 			if _, err := r.Next(); err != nil {
 				t.Fatal(err)
@@ -60,6 +63,7 @@ func TestWatchReader_allocatesOnlyForClones(t *testing.T) {
 		}); got != 0 {
 			t.Errorf("an event allocates %v times; want 0", got)
 		}
+
 		if got := testing.AllocsPerRun(50, func() {
 			if e, err := r.Next(); err != nil || e.Object.Clone() == nil {
 				t.Fatal(err)
@@ -73,6 +77,7 @@ func TestWatchReader_allocatesOnlyForClones(t *testing.T) {
 func TestListReader_allocatesOnlyForClones(t *testing.T) {
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
 		list := podList(t)
+		// The two measurements below read about 250 items together.
 		for len(list.Items) < 300 {
 			list.Items = append(list.Items, list.Items...)
 		}
@@ -80,6 +85,7 @@ func TestListReader_allocatesOnlyForClones(t *testing.T) {
 		if _, err := r.Next(); err != nil {
 			t.Fatal(err)
 		}
+
 		if got := testing.AllocsPerRun(200, func() {
 			if _, err := r.Next(); err != nil {
 				t.Fatal(err)
@@ -87,6 +93,7 @@ func TestListReader_allocatesOnlyForClones(t *testing.T) {
 		}); got != 0 {
 			t.Errorf("an item allocates %v times; want 0", got)
 		}
+
 		if got := testing.AllocsPerRun(50, func() {
 			if o, err := r.Next(); err != nil || o.Clone() == nil {
 				t.Fatal(err)
@@ -94,6 +101,7 @@ func TestListReader_allocatesOnlyForClones(t *testing.T) {
 		}); got != 3 {
 			t.Errorf("an item that is kept allocates %v times; want 3: its bytes, the Object, its key", got)
 		}
+
 		if _, err := readList(r); err != io.EOF {
 			t.Fatal(err)
 		}

@@ -11,6 +11,7 @@ func benchmarkScan(b *testing.B, encoding Encoding) {
 	pod := pods(b)[0]
 	pod.ManagedFields = nil
 	raw := encoded(b, encoding, pod)
+
 	b.SetBytes(int64(len(raw)))
 	b.ReportAllocs()
 	for b.Loop() {
@@ -34,6 +35,7 @@ func (l *loop) Read(p []byte) (int, error) {
 	if l.n == 0 {
 		return 0, io.EOF
 	}
+
 	n := copy(p, l.data[l.pos:])
 	l.pos += n
 	if l.pos == len(l.data) {
@@ -49,6 +51,7 @@ func benchmarkWatch(b *testing.B, encoding Encoding) {
 		events = append(events, sent{"MODIFIED", pod})
 	}
 	body := watchStream(b, encoding, events...)
+
 	b.SetBytes(int64(len(body) / len(events)))
 	b.ReportAllocs()
 	r := NewWatchReader(&loop{data: body, n: math.MaxInt}, encoding, Options{})
@@ -68,6 +71,7 @@ func benchmarkList(b *testing.B, encoding Encoding) {
 		list.Items = append(list.Items, list.Items...)
 	}
 	body := listBody(b, encoding, list)
+
 	b.SetBytes(int64(len(body)))
 	b.ReportAllocs()
 	for b.Loop() {
@@ -83,6 +87,7 @@ func benchmarkList(b *testing.B, encoding Encoding) {
 			b.Fatalf("read %d items of %d", n, len(list.Items))
 		}
 	}
+
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*len(list.Items)), "ns/item")
 }
 

@@ -26,6 +26,7 @@ func TestClone_isIndependentOfTheReadersBuffer(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			own, err := NewObject(encoding, o.AppendBytes(nil))
 			if err != nil {
 				t.Fatal(err)
@@ -35,6 +36,7 @@ func TestClone_isIndependentOfTheReadersBuffer(t *testing.T) {
 		if len(want) != 100 {
 			t.Fatalf("%d objects; want 100", len(want))
 		}
+
 		compact := 0
 		for i := range want {
 			expectSame(t, cloned[i], want[i])
@@ -63,15 +65,19 @@ func TestClone_returnsAnObjectThatIsNotBorrowed(t *testing.T) {
 // at each byte.
 func TestWatchReader_setsMoreIfTheNextEventIsBuffered(t *testing.T) {
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
-		first, second := watchStream(t, encoding, sent{"ADDED", configMap("a")}), watchStream(t, encoding, sent{"ADDED", configMap("b")})
+		first, second := watchStream(t, encoding, sent{"ADDED", configMap("a")}),
+			watchStream(t, encoding, sent{"ADDED", configMap("b")})
 		if encoding == JSON {
 			second = append(second, "\n\n"...)
 		}
+
 		for cut := range len(second) + 1 {
-			buffered, rest := slices.Concat(first, second[:cut]), &countingReader{Reader: bytes.NewReader(second[cut:])}
+			buffered, rest := slices.Concat(first, second[:cut]),
+				&countingReader{Reader: bytes.NewReader(second[cut:])}
 			r := NewWatchReader(io.MultiReader(bytes.NewReader(buffered), rest), encoding, Options{})
 			more := next(t, r).More
 			next(t, r)
+
 			if more && rest.reads > 0 {
 				t.Fatalf("cut at %d of %d: More, and Next had to read", cut, len(second))
 			}
@@ -92,12 +98,14 @@ func (c *countingReader) Read(p []byte) (int, error) {
 	return c.Reader.Read(p)
 }
 
+// podBody returns the body of a list of n generated pods.
 func podBody(tb testing.TB, encoding Encoding, n int) []byte {
 	tb.Helper()
 	var pods []*corev1.Pod
 	for i := range n {
 		pods = append(pods, podgen.Pod(i, podgen.Options{}))
 	}
+
 	body, err := podgen.List(encoding == Protobuf, pods...)
 	if err != nil {
 		tb.Fatal(err)

@@ -44,6 +44,7 @@ func expectSame(tb testing.TB, got, want *Object) {
 	if !bytes.Equal(got.AppendBytes(nil), raw) {
 		tb.Fatalf("reads %q\n stored %q", got.AppendBytes(nil), raw)
 	}
+
 	type results struct {
 		UID, ResourceVersion, Text        string
 		Label, Annotation                 string
@@ -61,6 +62,7 @@ func expectSame(tb testing.TB, got, want *Object) {
 		t.Annotation, t.HasAnnotation = o.Annotation("checksum/config")
 		return t
 	}
+
 	if diff := cmp.Diff(read(want), read(got)); diff != "" {
 		tb.Fatalf("%q (-want +got)\n%s", raw, diff)
 	}
@@ -78,9 +80,11 @@ func TestCompactor_keepsObjectsAsTheyWereStored(t *testing.T) {
 				o := podOf(t, encoding, i, podgen.Options{Siblings: siblings})
 				small, want = append(small, c.keep(o)), append(want, o)
 			}
+
 			for i := range small {
 				expectSame(t, small[i], want[i])
-				if other := (i + 1) % len(small); small[i].Equal(small[other]) || small[i].Equal(want[other]) {
+				if other := (i + 1) % len(small); small[i].Equal(small[other]) ||
+					small[i].Equal(want[other]) {
 					t.Errorf("%s equals %s", small[i], want[other])
 				}
 			}
@@ -108,8 +112,10 @@ func TestCompactor_savesMostBytesOfPods(t *testing.T) {
 			for i := range 400 {
 				objects = append(objects, c.keep(podOf(t, encoding, i, podgen.Options{Siblings: siblings})))
 			}
+
 			if kept, whole := keptBytes(objects); float64(kept) > share*float64(whole) {
-				t.Errorf("pods with %d in a ReplicaSet take %d of %d bytes; want at most %.2f of them", siblings, kept, whole, share)
+				t.Errorf("pods with %d in a ReplicaSet take %d of %d bytes; want at most %.2f of them",
+					siblings, kept, whole, share)
 			}
 		}
 	})
@@ -130,15 +136,19 @@ func TestCompactor_keepsRandomObjects(t *testing.T) {
 		if err != nil {
 			continue
 		}
+
 		at := r.IntN(len(held))
 		small := c.Compact(o, held[at])
 		held[at] = small
 		expectSame(t, small, o)
 		stored++
+
+		// Compact promises at most 1.5 times the object's size, bases included.
 		if kept, whole := keptBytes(held[at : at+1]); kept > whole*3/2 || small.depth() > maxBases {
 			t.Fatalf("%d bytes keep %d, in %d bases", whole, kept, small.depth())
 		}
 	}
+
 	if stored < 1000 {
 		t.Errorf("only %d were objects", stored)
 	}
@@ -156,6 +166,7 @@ func (r *random) protobuf() []byte {
 			dst = append(dst, byte(n)|0x80)
 		}
 	}
+
 	letters := strings.Repeat("the same again and again ", 20)
 	content := func() []byte {
 		start := r.IntN(100)
@@ -167,14 +178,17 @@ func (r *random) protobuf() []byte {
 		}
 		return b
 	}
+
 	meta := field(nil, metaName, fmt.Appendf(nil, "n%d", r.IntN(100)))
 	meta = field(meta, metaNamespace, []byte("ns"))
-	meta = field(meta, metaUID, fmt.Appendf(nil, "uid-%d%s", r.Uint32(), strings.Repeat("x", r.IntN(2)*r.IntN(300))))
+	meta = field(meta, metaUID,
+		fmt.Appendf(nil, "uid-%d%s", r.Uint32(), strings.Repeat("x", r.IntN(2)*r.IntN(300))))
 	meta = field(meta, metaResourceVersion, fmt.Append(nil, r.Uint32()))
 	if r.IntN(2) == 0 {
 		owner := field([]byte{ownerController << 3, 1}, ownerUID, fmt.Appendf(nil, "owner-%d", r.IntN(5)))
 		meta = field(meta, metaOwnerReferences, owner)
 	}
+
 	raw := field(nil, objectMetadata, meta)
 	for range r.IntN(6) {
 		raw = field(raw, 2+byte(r.IntN(3)), content())
@@ -191,6 +205,7 @@ func FuzzPatch(f *testing.F) {
 	f.Add([]byte("sha256:"), []byte("sha256:0123456789abcdef0 0123456789ABCDEF fedcba98765432100f"))
 	f.Add([]byte("abcdefgh"), []byte("abcdefghabcdefgh"))
 	f.Add(bytes.Repeat([]byte("abcd"), 50), bytes.Repeat([]byte("abcd"), 60))
+
 	var m patchEncoder // used again for each input, to test that no state is left
 	f.Fuzz(func(t *testing.T, base, raw []byte) {
 		patch := m.appendPatch(nil, slices.Concat(base, raw), len(base)*3/4, len(base))
@@ -207,6 +222,7 @@ func FuzzCompactObject(f *testing.F) {
 			f.Add(uint8(encoding), raw)
 		}
 	}
+
 	var c Compactor
 	f.Fuzz(func(t *testing.T, encoding uint8, raw []byte) {
 		o, err := NewObject(Encoding(encoding), raw)
@@ -216,6 +232,7 @@ func FuzzCompactObject(f *testing.F) {
 		if len(raw)%2 == 0 {
 			o.MarkText()
 		}
+
 		small := c.Compact(o, nil)
 		expectSame(t, small, o)
 		again := c.Compact(small, nil)
@@ -229,6 +246,7 @@ func TestCompactor_replacesTheBaseWhenAllSiblingsChange(t *testing.T) {
 	note := "the new annotation: " + text(1, 2000)
 	held := map[int]*Object{}
 	last := 0
+
 	for round := range 2 {
 		for i := range 50 {
 			pod := podgen.Pod(i, podgen.Options{Generation: round})
@@ -236,6 +254,7 @@ func TestCompactor_replacesTheBaseWhenAllSiblingsChange(t *testing.T) {
 			if round == 1 {
 				pod.Annotations["note"] = note
 			}
+
 			o := objectOf(t, JSON, encoded(t, JSON, pod))
 			small := c.Compact(o, held[i])
 			held[i] = small
@@ -243,6 +262,7 @@ func TestCompactor_replacesTheBaseWhenAllSiblingsChange(t *testing.T) {
 			last = len(small.data)
 		}
 	}
+
 	if last > len(note)/2 {
 		t.Errorf("the last patch has %d bytes: it repeats the annotation of %d bytes", last, len(note))
 	}
@@ -259,17 +279,23 @@ func TestCompactor_wastesLittleOnDifferentObjects(t *testing.T) {
 			content[j] = byte('0' + rng.IntN(64))
 		}
 		raw, err := json.Marshal(map[string]any{
-			"metadata": map[string]any{"name": fmt.Sprint("n", i), "uid": fmt.Sprint(rng.Uint64()), "resourceVersion": fmt.Sprint(i)},
-			"content":  string(content),
+			"metadata": map[string]any{
+				"name":            fmt.Sprint("n", i),
+				"uid":             fmt.Sprint(rng.Uint64()),
+				"resourceVersion": fmt.Sprint(i),
+			},
+			"content": string(content),
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		o := objectOf(t, JSON, raw)
 		small := c.keep(o)
 		expectSame(t, small, o)
 		objects = append(objects, small)
 	}
+
 	if kept, whole := keptBytes(objects); kept > whole+whole/20 {
 		t.Errorf("%d bytes are kept of %d", kept, whole)
 	}
@@ -291,10 +317,13 @@ func TestCompactor_storesATemplateOnceAcrossOwners(t *testing.T) {
 		var objects []*Object
 		for i := range templates * owners {
 			pod := podgen.Pod(i%templates, podgen.Options{Siblings: 1})
-			pod.Namespace, pod.Labels["app"], pod.OwnerReferences[0].UID = fmt.Sprint("n", i), fmt.Sprint(i), types.UID(text(-i, 36))
+			pod.Namespace, pod.Labels["app"], pod.OwnerReferences[0].UID =
+				fmt.Sprint("n", i), fmt.Sprint(i), types.UID(text(-i, 36))
 			pod.Spec.Containers[0].Args = []string{text(i%templates, size)}
 			objects = append(objects, c.keep(objectOf(t, encoding, encoded(t, encoding, pod))))
 		}
+
+		// Each later owner may add only a tenth of its template's size.
 		first, _ := keptBytes(objects[:templates])
 		if all, _ := keptBytes(objects); all-first > templates*(owners-1)*size/10 {
 			t.Errorf("the first owners take %d bytes, and all %d", first, all)
@@ -310,6 +339,7 @@ func TestCompactor_sharesLabelsAlsoAfterTheyChange(t *testing.T) {
 			pod := podgen.Pod(i, podgen.Options{})
 			pod.Labels["round"] = fmt.Sprint(round)
 			objects[i] = c.Compact(objectOf(t, Protobuf, encoded(t, Protobuf, pod)), objects[i])
+
 			if got := objects[i].Labels(); got != objects[0].Labels() || !maps.Equal(got.Map(), pod.Labels) {
 				t.Fatalf("round %d: pod %d has its own labels %q", round, i, got.Map())
 			}

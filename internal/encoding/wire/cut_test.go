@@ -19,6 +19,7 @@ func cutJSON(raw []byte) (kept []byte, edits []byteEdit, err error) {
 	if err := s.nextDocument(); err != nil {
 		return nil, nil, err
 	}
+
 	var f frame
 	if s.peek() != '{' {
 		return nil, nil, errors.New("not an object")
@@ -36,19 +37,40 @@ func TestCut_leavesEveryOtherByteOfJSON(t *testing.T) {
 		{`{"metadata":{"managedFields":null,"name":"a"}}`, `{"metadata":{"name":"a"}}`},
 		{`{"metadata":{"name":"a","managedFields":[]}}`, `{"metadata":{"name":"a"}}`},
 		{`{"metadata":{"name":"a","managedFields":[],"uid":"b"}}`, `{"metadata":{"name":"a","uid":"b"}}`},
-		{`{"metadata":{ "name" : "a" , "managedFields" : [ ] , "uid" : "b" } }`, `{"metadata":{ "name" : "a"  , "uid" : "b" } }`},
+		{
+			`{"metadata":{ "name" : "a" , "managedFields" : [ ] , "uid" : "b" } }`,
+			`{"metadata":{ "name" : "a"  , "uid" : "b" } }`,
+		},
 		{`{"metadata":{ "managedFields" : 7 , "uid" : "b" }}`, `{"metadata":{  "uid" : "b" }}`},
 		{`{"metadata":{ "managedFields" : "x" }}`, `{"metadata":{  }}`},
 		{`{"metadata":{"managedFields":1,"managedFields":2}}`, `{"metadata":{}}`},
-		{`{"metadata":{"managedFields":1 , "managedFields":2, "name":"a" , "managedFields":3}}`, `{"metadata":{  "name":"a" }}`},
-		{`{"metadata":{"name":"a","managedFields":1,"managedFields":2,"uid":"b"}}`, `{"metadata":{"name":"a","uid":"b"}}`},
+		{
+			`{"metadata":{"managedFields":1 , "managedFields":2, "name":"a" , "managedFields":3}}`,
+			`{"metadata":{  "name":"a" }}`,
+		},
+		{
+			`{"metadata":{"name":"a","managedFields":1,"managedFields":2,"uid":"b"}}`,
+			`{"metadata":{"name":"a","uid":"b"}}`,
+		},
 		{`{"metadata":{"managed\u0046ields":[],"name":"a"}}`, `{"metadata":{"name":"a"}}`},
-		{`{"metadata":{"managedFields":[]},"x":1,"metadata":{"managedFields":[],"a":1}}`, `{"metadata":{},"x":1,"metadata":{"a":1}}`},
+		{
+			`{"metadata":{"managedFields":[]},"x":1,"metadata":{"managedFields":[],"a":1}}`,
+			`{"metadata":{},"x":1,"metadata":{"a":1}}`,
+		},
 		// Only the exact name is removed.
-		{`{"metadata":{"ManagedFields":[],"managedfields":1}}`, `{"metadata":{"ManagedFields":[],"managedfields":1}}`},
-		{`{"managedFields":[],"spec":{"metadata":{"managedFields":[]}}}`, `{"managedFields":[],"spec":{"metadata":{"managedFields":[]}}}`},
+		{
+			`{"metadata":{"ManagedFields":[],"managedfields":1}}`,
+			`{"metadata":{"ManagedFields":[],"managedfields":1}}`,
+		},
+		{
+			`{"managedFields":[],"spec":{"metadata":{"managedFields":[]}}}`,
+			`{"managedFields":[],"spec":{"metadata":{"managedFields":[]}}}`,
+		},
 		{`{"metadata":[{"managedFields":[]}]}`, `{"metadata":[{"managedFields":[]}]}`},
-		{`{"metadata":{"labels":{"managedFields":"x"},"name":"\"managedFields\":1,"}}`, `{"metadata":{"labels":{"managedFields":"x"},"name":"\"managedFields\":1,"}}`},
+		{
+			`{"metadata":{"labels":{"managedFields":"x"},"name":"\"managedFields\":1,"}}`,
+			`{"metadata":{"labels":{"managedFields":"x"},"name":"\"managedFields\":1,"}}`,
+		},
 	} {
 		got, _, err := cutJSON([]byte(tc.in))
 		if err != nil || string(got) != tc.want {
@@ -84,19 +106,25 @@ func TestCut_leavesEveryOtherByteOfProtobuf(t *testing.T) {
 	}{
 		{"no metadata", fields{}.add(2, entry), fields{}.add(2, entry)},
 		{"an entry between others",
-			fields{}.add(1, append(fields{}.add(metaManagedFields, entry).add(metaManagedFields, entry), name...)).add(2, entry),
+			fields{}.add(1,
+				append(fields{}.add(metaManagedFields, entry).add(metaManagedFields, entry), name...)).
+				add(2, entry),
 			fields{}.add(1, name).add(2, entry)},
 		{"entries apart and unknown fields",
-			fields{}.add(9, nil).add(1, fields{}.add(metaManagedFields, entry).addVarint(99, 5).add(metaManagedFields, entry).add(98, entry)),
+			fields{}.add(9, nil).add(1, fields{}.
+				add(metaManagedFields, entry).addVarint(99, 5).
+				add(metaManagedFields, entry).add(98, entry)),
 			fields{}.add(9, nil).add(1, fields{}.addVarint(99, 5).add(98, entry))},
 		{"metadata in two parts",
-			fields{}.add(1, fields{}.add(metaManagedFields, entry)).add(3, nil).add(1, append(name, fields{}.add(metaManagedFields, nil)...)),
+			fields{}.add(1, fields{}.add(metaManagedFields, entry)).add(3, nil).
+				add(1, append(name, fields{}.add(metaManagedFields, nil)...)),
 			fields{}.add(1, nil).add(3, nil).add(1, name)},
 		{"a length of more bytes than needed, and nothing to cut",
 			append([]byte{0x0a, 0x83, 0x00}, name...),
 			append([]byte{0x0a, 0x83, 0x00}, name...)},
 		{"a tag and a length of more bytes than needed",
-			append(append([]byte{0x8a, 0x00, 0x86, 0x80, 0x00}, name...), fields{}.add(metaManagedFields, nil)...),
+			append(append([]byte{0x8a, 0x00, 0x86, 0x80, 0x00}, name...),
+				fields{}.add(metaManagedFields, nil)...),
 			append([]byte{0x8a, 0x00, 0x03}, name...)},
 		{"field 17 elsewhere, or a number",
 			fields{}.add(metaManagedFields, entry).add(1, fields{}.addVarint(metaManagedFields, 1)),
@@ -137,6 +165,7 @@ func cutProtobufModel(raw []byte) (kept []byte, ok bool) {
 			kept = append(kept, field...)
 			continue
 		}
+
 		_, _, tag := protowire.ConsumeTag(field)
 		body, _ := protowire.ConsumeBytes(field[tag:])
 		var meta []byte
@@ -150,6 +179,7 @@ func cutProtobufModel(raw []byte) (kept []byte, ok bool) {
 			}
 			rest = rest[n:]
 		}
+
 		if len(meta) == len(body) {
 			kept = append(kept, field...)
 			continue
@@ -164,6 +194,7 @@ func FuzzCutProtobuf(f *testing.F) {
 		f.Add(raw)
 	}
 	f.Add([]byte{0x8a, 0x00, 0x86, 0x80, 0x00, 0x0a, 0x01, 'a', 0x8a, 0x01, 0x00})
+
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		edits, err := editsProtobuf(raw)
 		want, ok := cutProtobufModel(raw)
@@ -173,11 +204,14 @@ func FuzzCutProtobuf(f *testing.F) {
 		if err != nil { // fields of the metadata have wrong types
 			return
 		}
+
 		got := appendEdited(nil, raw, edits)
 		if !bytes.Equal(got, want) {
 			t.Fatalf("cut of %x\n got %x\nwant %x", raw, got, want)
 		}
 		checkKept(t, raw, got)
+
+		// The API's decoder must see the same object, apart from managedFields.
 		var before, after metav1.PartialObjectMetadata
 		if before.Unmarshal(raw) != nil {
 			return
@@ -192,19 +226,21 @@ func FuzzCutProtobuf(f *testing.F) {
 	})
 }
 
-// checkKept compares the object that a reader returns for raw with an object of the bytes left,
-// which are raw without managedFields.
+// checkKept checks that a reader turns raw into the same object as NewObject
+// makes of left, which is raw without managedFields.
 func checkKept(t *testing.T, raw, left []byte) {
 	t.Helper()
 	want, err := NewObject(Protobuf, left)
 	r := reader{encoding: Protobuf, frame: frame{object: raw}}
 	got, keepErr := r.readObject()
+
 	if (err == nil) != (keepErr == nil) {
 		t.Fatalf("reader of %x: %v; without managedFields: %v", raw, keepErr, err)
 	}
 	if err != nil {
 		return
 	}
+
 	expectSame(t, got, want)
 	if got.head != want.head {
 		t.Fatalf("%x: metadata to %d; want %d", raw, got.head, want.head)
@@ -216,11 +252,13 @@ func FuzzCutJSON(f *testing.F) {
 		f.Add(raw)
 	}
 	f.Add([]byte(`{"metadata":{"managedFields":1 , "managedFields":2, "name":"a" , "managed\u0046ields":3}}`))
+
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		kept, edits, err := cutJSON(raw)
 		if err != nil {
 			return
 		}
+
 		var got, want map[string]any
 		if err := json.Unmarshal(kept, &got); err != nil {
 			t.Fatalf("kept %q of %q: %v", kept, raw, err)
@@ -230,6 +268,8 @@ func FuzzCutJSON(f *testing.F) {
 		if err := whole.Decode(&want); err != nil {
 			t.Fatalf("found an object in %q: %v", raw, err)
 		}
+
+		// The edits must account for every missing byte, and remove nothing else.
 		size := int(whole.InputOffset())
 		for _, e := range edits {
 			size -= e.end - e.start
@@ -238,6 +278,7 @@ func FuzzCutJSON(f *testing.F) {
 		if len(kept) != size {
 			t.Fatalf("kept %d bytes of %q; want %d", len(kept), raw, size)
 		}
+
 		if meta, ok := want["metadata"].(map[string]any); ok {
 			delete(meta, "managedFields")
 		}

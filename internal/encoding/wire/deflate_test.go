@@ -14,7 +14,8 @@ func settings(seed uint64, lines int) string {
 	random := rand.New(rand.NewPCG(seed, 0))
 	var b strings.Builder
 	for range lines {
-		fmt.Fprintf(&b, "%s: %d\n", []string{"port", "size", "weight", "limit"}[random.IntN(4)], random.IntN(10_000))
+		fmt.Fprintf(&b, "%s: %d\n",
+			[]string{"port", "size", "weight", "limit"}[random.IntN(4)], random.IntN(10_000))
 	}
 	return b.String()
 }
@@ -29,6 +30,7 @@ func TestCompactor_compressesOnlyMarkedText(t *testing.T) {
 				if isMarked {
 					o.MarkText()
 				}
+
 				small := new(Compactor).keep(o)
 				expectSame(t, small, o)
 				if isSmaller := small.StoredSize() < o.Size()*2/3; isSmaller != isMarked {
@@ -53,10 +55,12 @@ func TestCompactor_patchesCompressedText(t *testing.T) {
 			expectSame(t, small, o)
 			return small
 		}
+
 		for version := range 10 {
 			m.Data["text"] += settings(uint64(1+version), 500)
 			old = compact(m, old)
 		}
+
 		first := compact(m, old)
 		m.Name = "copy"
 		if second := compact(m, nil); second.StoredSize() > first.Size()/4 {

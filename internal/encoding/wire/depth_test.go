@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// deepObject returns an object with this many levels, its own included. Its innermost strings have brackets.
+// deepObject returns an object with this many levels, its own included. The
+// innermost string contains brackets, which must not count as levels.
 func deepObject(depth int, opening, closing string) string {
 	inner := strings.Repeat(opening, depth-2) + `[ "]]\"}", -1.5, null ]` + strings.Repeat(closing, depth-2)
 	return `{"metadata":{"name":"deep","managedFields":[]},"spec":` + inner + `,"status":{}}`
@@ -28,9 +29,11 @@ func checkDeepObject(t *testing.T, object *Object, err error, isReadable bool) {
 		}
 		return
 	}
+
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	mask := NewMask()
 	mask.KeepJSON("spec", "x")
 	if _, err := object.Masked(mask); err != nil {
@@ -40,11 +43,13 @@ func checkDeepObject(t *testing.T, object *Object, err error, isReadable bool) {
 
 func TestWatchReader_skipsAnObjectThatIsNestedTooDeeply(t *testing.T) {
 	forDepths(func(object string, isReadable bool) {
-		events := `{"type":"ADDED","object":` + object + "}\n" + `{"type":"ADDED","object":{"metadata":{"name":"next"}}}`
+		events := `{"type":"ADDED","object":` + object + "}\n" +
+			`{"type":"ADDED","object":{"metadata":{"name":"next"}}}`
 		for _, stream := range slowly([]byte(events)) {
 			r := NewWatchReader(stream, JSON, Options{})
 			event, err := r.Next()
 			checkDeepObject(t, event.Object, err, isReadable)
+
 			if name := next(t, r).Object.Key().Name; name != "next" {
 				t.Fatalf("the next event is of %q", name)
 			}
@@ -58,6 +63,7 @@ func TestListReader_skipsAnObjectThatIsNestedTooDeeply(t *testing.T) {
 			r := NewListReader(stream, JSON, Options{})
 			item, err := r.Next()
 			checkDeepObject(t, item, err, isReadable)
+
 			if rest, err := readList(r); err != io.EOF || len(rest) != 1 {
 				t.Fatalf("after it %q, %v; want one item", rest, err)
 			}
@@ -73,7 +79,8 @@ func TestListReader_failsIfTheStreamEndsInADeepObject(t *testing.T) {
 	}
 }
 
-// The response of a write takes this way into the store.
+// The response to a write goes through WithoutManagedFields before it is
+// stored.
 func TestWithoutManagedFields_readsAnObjectOfTheGreatestDepth(t *testing.T) {
 	object, err := NewObject(JSON, []byte(deepObject(maxDepth, "[", "]")))
 	if err != nil {

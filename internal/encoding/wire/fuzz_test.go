@@ -17,7 +17,8 @@ const fuzzLimit = 600
 // checkSame compares the results of reading the input at once and byte by byte.
 func checkSame(t *testing.T, input []byte, got, want []string, gotErr, wantErr error) {
 	t.Helper()
-	if diff := cmp.Diff(strings.Join(want, "\n"), strings.Join(got, "\n")); diff != "" || gotErr.Error() != wantErr.Error() {
+	if diff := cmp.Diff(strings.Join(want, "\n"), strings.Join(got, "\n")); diff != "" ||
+		gotErr.Error() != wantErr.Error() {
 		t.Fatalf("%q byte by byte (-want +got):\n%s%v; want %v", input, diff, gotErr, wantErr)
 	}
 }
@@ -35,13 +36,16 @@ func checkEnd(t *testing.T, input []byte, err error) {
 
 func fuzzWatch(f *testing.F, encoding Encoding) {
 	f.Add(watchStream(f, encoding, sent{"ADDED", configMap("a")}, sent{"DELETED", configMap("b")}))
-	f.Add(watchStream(f, encoding, sent{"BOOKMARK", bookmark("1", map[string]string{initialEventsEnd: "true"})}))
+	f.Add(watchStream(f, encoding,
+		sent{"BOOKMARK", bookmark("1", map[string]string{initialEventsEnd: "true"})}))
 	f.Add([]byte(`{"type":"ADDED","object":{"` + strings.Repeat("x", fuzzLimit) + `\n":1}}`))
 	f.Add(watchStream(f, encoding, sent{"ERROR", fullStatus()}, sent{"LATER", configMap("c")}))
+
 	f.Fuzz(func(t *testing.T, body []byte) {
 		o := Options{MaxObject: fuzzLimit}
 		want, wantErr := readAll(NewWatchReader(bytes.NewReader(body), encoding, o))
 		got, gotErr := readAll(NewWatchReader(iotest.OneByteReader(bytes.NewReader(body)), encoding, o))
+
 		checkSame(t, body, got, want, gotErr, wantErr)
 		checkEnd(t, body, gotErr)
 		if encoding == JSON {
@@ -78,12 +82,14 @@ func fuzzList(f *testing.F, encoding Encoding, more ...string) {
 	for _, body := range more {
 		f.Add([]byte(body))
 	}
+
 	f.Fuzz(func(t *testing.T, body []byte) {
 		o := Options{MaxObject: fuzzLimit}
 		r := NewListReader(bytes.NewReader(body), encoding, o)
 		slow := NewListReader(iotest.OneByteReader(bytes.NewReader(body)), encoding, o)
 		want, wantErr := readList(r)
 		got, gotErr := readList(slow)
+
 		checkSame(t, body, got, want, gotErr, wantErr)
 		checkEnd(t, body, gotErr)
 		if r.Meta() != slow.Meta() {
@@ -109,10 +115,12 @@ func checkItems(t *testing.T, body []byte, items int) {
 }
 
 func FuzzListProtobuf(f *testing.F) {
-	content := strange().add(listItems, named("a")).add(listMetadata, fields{}.add(listResourceVersion, []byte("7")))
+	content := strange().add(listItems, named("a")).
+		add(listMetadata, fields{}.add(listResourceVersion, []byte("7")))
 	fuzzList(f, Protobuf, string(protobufList(append(content, strange()...), strange()...)))
 }
 
 func FuzzListJSON(f *testing.F) {
-	fuzzList(f, JSON, ` { "items" : [ {"metadata":{"name":"a","managedFields":[]}} , 7 ] , "metadata" : { "resourceVersion":"7"}, "z":[[]] } `)
+	fuzzList(f, JSON,
+		` { "items" : [ {"metadata":{"name":"a","managedFields":[]}} , 7 ] , "metadata" : { "resourceVersion":"7"}, "z":[[]] } `)
 }

@@ -11,6 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
+// A base stays in memory after its deletion, so no other namespace may refer to
+// a Secret.
 func TestCompactor_keepsTheBasesOfASecretInItsNamespace(t *testing.T) {
 	for _, encoding := range []Encoding{Protobuf, JSON} {
 		var c Compactor
@@ -18,17 +20,26 @@ func TestCompactor_keepsTheBasesOfASecretInItsNamespace(t *testing.T) {
 		withBase := 0
 		for i := range 100 {
 			secret := &corev1.Secret{
-				ObjectMeta: metav1.ObjectMeta{Namespace: fmt.Sprint("n", i%3), Name: fmt.Sprint(i), Labels: map[string]string{"app": fmt.Sprint(i / 2)}},
-				Data:       map[string][]byte{"ca.crt": randomWords(1000, 1000), "password": fmt.Append(nil, i)},
+				ObjectMeta: metav1.ObjectMeta{
+					Namespace: fmt.Sprint("n", i%3),
+					Name:      fmt.Sprint(i),
+					Labels:    map[string]string{"app": fmt.Sprint(i / 2)},
+				},
+				Data: map[string][]byte{
+					"ca.crt":   randomWords(1000, 1000),
+					"password": fmt.Append(nil, i),
+				},
 			}
 			raw, _ := secret.Marshal()
 			if encoding == JSON {
 				raw, _ = json.Marshal(secret)
 			}
+
 			o := objectOf(t, encoding, raw)
 			o.MarkSecret()
 			stored = append(stored, c.keep(o))
 		}
+
 		for _, o := range stored {
 			for base := o.base; base != nil; base = base.base {
 				if base.Key().Namespace != o.Key().Namespace {
@@ -50,6 +61,7 @@ func randomWords(vocabulary, size int) (text []byte) {
 	for i := range words {
 		words[i] = byte(random.Uint32())
 	}
+
 	for len(text) < size {
 		text = append(text, words[7*random.IntN(vocabulary):][:7]...)
 	}
@@ -59,6 +71,7 @@ func randomWords(vocabulary, size int) (text []byte) {
 func TestPatchEncoder_givesUpAnExpensiveSearch(t *testing.T) {
 	text := randomWords(500, 3_000_000)
 	patch := new(patchEncoder).appendPatch(nil, text, 0, 0)
+	// Once the encoder gives up, it copies the rest into the patch as it is.
 	if !bytes.HasSuffix(patch, text[len(text)/2:]) {
 		t.Error("the encoder has searched the second half")
 	}

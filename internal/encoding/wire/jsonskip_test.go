@@ -13,7 +13,8 @@ import (
 )
 
 // tokens are valid and invalid tokens of JSON.
-var tokens = strings.Split("{ } [ ] , : \"\" \"a\" \"kind\" \"a\\n\" \"\\u00e9\" \"\\x\" \"é\" \"a \x01 0 -0 7 -12 01 - 1.5 1. 2e3 1e 300 true false null tru nulls x", " ")
+var tokens = strings.Split("{ } [ ] , : \"\" \"a\" \"kind\" \"a\\n\" \"\\u00e9\" \"\\x\" \"é\" \"a \x01 "+
+	"0 -0 7 -12 01 - 1.5 1. 2e3 1e 300 true false null tru nulls x", " ")
 
 // randomJSON writes a value. Sometimes it writes other tokens, so the result may be invalid.
 func randomJSON(r *rand.Rand, b *bytes.Buffer, depth int) {
@@ -24,6 +25,7 @@ func randomJSON(r *rand.Rand, b *bytes.Buffer, depth int) {
 	}
 	space()
 	defer space()
+
 	kind := r.IntN(8)
 	switch {
 	case r.IntN(12) == 0:
@@ -31,7 +33,10 @@ func randomJSON(r *rand.Rand, b *bytes.Buffer, depth int) {
 			b.WriteString(tokens[r.IntN(len(tokens))])
 		}
 	case depth == 0 || kind < 4:
-		b.WriteString([]string{`"a"`, `"a long \"text\" of more than eight bytes"`, `"plain text"`, "0", "-17", "1.5e-3", "true", "false", "null", `""`}[r.IntN(10)])
+		b.WriteString([]string{
+			`"a"`, `"a long \"text\" of more than eight bytes"`, `"plain text"`,
+			"0", "-17", "1.5e-3", "true", "false", "null", `""`,
+		}[r.IntN(10)])
 	case kind < 6:
 		b.WriteByte('{')
 		space()
@@ -71,6 +76,7 @@ func nestedJSON(r *rand.Rand, b *bytes.Buffer, depth int) {
 			ends = append(ends, ']')
 		}
 	}
+
 	b.WriteString([]string{"0", "{}", "[]", `"a"`}[r.IntN(4)])
 	for i := range ends {
 		if end := ends[depth-1-i]; r.IntN(500) != 0 {
@@ -97,21 +103,29 @@ func TestSkip_fastPathAgreesWithTheSlowPath(t *testing.T) {
 		b.WriteString(",") // ends a number
 		text := b.Bytes()
 
+		// The walking scanner takes the slow path, and the hopping one may take
+		// the fast path.
 		walking := newStreamScanner(iotest.OneByteReader(bytes.NewReader(text)), len(text))
 		walked := walking.skipValue()
 		hopping := scanner{buf: text}
 		hopped := hopping.skipValue()
 		at := walking.base + int64(walking.pos)
-		if hopped != walked || int64(hopping.pos) != at || hopping.depth != walking.depth || errorOf(&hopping) != errorOf(&walking) {
+		if hopped != walked || int64(hopping.pos) != at ||
+			hopping.depth != walking.depth || errorOf(&hopping) != errorOf(&walking) {
 			t.Fatalf("skip of %q: %t at %d of depth %d, %s\nwalking: %t at %d of depth %d, %s", text,
-				hopped, hopping.pos, hopping.depth, errorOf(&hopping), walked, at, walking.depth, errorOf(&walking))
+				hopped, hopping.pos, hopping.depth, errorOf(&hopping),
+				walked, at, walking.depth, errorOf(&walking))
 		}
+
+		// The text is valid JSON only if nothing but the added comma is left.
 		if hopped {
 			hopping.seekToken()
 		}
 		if all := hopped && hopping.pos == len(text)-1; all != valid {
-			t.Fatalf("skip of %q: %t up to %d, %s; json.Valid says %t", text, hopped, hopping.pos, errorOf(&hopping), valid)
+			t.Fatalf("skip of %q: %t up to %d, %s; json.Valid says %t",
+				text, hopped, hopping.pos, errorOf(&hopping), valid)
 		}
+
 		if hopped {
 			good++
 		}
@@ -119,6 +133,7 @@ func TestSkip_fastPathAgreesWithTheSlowPath(t *testing.T) {
 			hops++
 		}
 	}
+
 	if good < 5_000 || good > 18_000 || hops < 2_000 {
 		t.Errorf("%d of 20,000 are valid, %d used only the fast path; want some of each", good, hops)
 	}
@@ -127,7 +142,8 @@ func TestSkip_fastPathAgreesWithTheSlowPath(t *testing.T) {
 // errorOf returns the offset and text of a scanner's error. The text does not depend on the path.
 func errorOf(s *scanner) string {
 	if err, ok := s.err.(*Error); ok {
-		what := strings.Replace(err.What, "stream ends inside a JSON value", "JSON text ends inside a value", 1)
+		what := strings.Replace(err.What,
+			"stream ends inside a JSON value", "JSON text ends inside a value", 1)
 		return fmt.Sprintf("%d: %s", err.Offset, what)
 	}
 	return fmt.Sprint(s.err)

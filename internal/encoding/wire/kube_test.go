@@ -35,6 +35,7 @@ func pods(tb testing.TB) []*corev1.Pod {
 		tb.Fatal(err)
 	}
 	defer file.Close()
+
 	var out []*corev1.Pod
 	lines := bufio.NewScanner(file)
 	lines.Buffer(nil, 1<<20)
@@ -58,6 +59,7 @@ func samples(tb testing.TB) []protoMarshaler {
 	for _, pod := range pods(tb) {
 		out = append(out, pod)
 	}
+
 	managed := out[0].GetManagedFields()
 	deleted := metav1.NewTime(time.Date(2026, 5, 28, 20, 26, 47, 0, time.UTC))
 	meta := func(namespace, name string) metav1.ObjectMeta {
@@ -67,20 +69,44 @@ func samples(tb testing.TB) []protoMarshaler {
 			Annotations: map[string]string{"note": "a \"quoted\"\n<line> \u2028"},
 		}
 	}
+
 	deployment := &appsv1.Deployment{ObjectMeta: meta("default", "web")}
 	deployment.ManagedFields = managed
 	deployment.Spec.Replicas = new(int32)
-	dying := &corev1.ConfigMap{ObjectMeta: meta("default", "dying"), Data: map[string]string{"metadata": `{"name":"decoy"}`}}
-	dying.DeletionTimestamp, dying.DeletionGracePeriodSeconds, dying.Finalizers = &deleted, new(int64), []string{"keep"}
-	secret := &corev1.Secret{ObjectMeta: meta("kube-system", "token"), Data: map[string][]byte{"bytes": {0, 1, 2, 255}}}
+
+	dying := &corev1.ConfigMap{
+		ObjectMeta: meta("default", "dying"),
+		Data:       map[string]string{"metadata": `{"name":"decoy"}`},
+	}
+	dying.DeletionTimestamp, dying.DeletionGracePeriodSeconds, dying.Finalizers =
+		&deleted, new(int64), []string{"keep"}
+
+	secret := &corev1.Secret{
+		ObjectMeta: meta("kube-system", "token"),
+		Data:       map[string][]byte{"bytes": {0, 1, 2, 255}},
+	}
 	secret.ManagedFields = managed[:1]
 	secret.OwnerReferences = []metav1.OwnerReference{
 		{APIVersion: "v1", Kind: "Node", Name: "not-the-controller", UID: "o1", Controller: new(bool)},
-		{APIVersion: "apps/v1", Kind: "ReplicaSet", Name: "the-controller", UID: "o2", Controller: new(true), BlockOwnerDeletion: new(true)},
+		{
+			APIVersion:         "apps/v1",
+			Kind:               "ReplicaSet",
+			Name:               "the-controller",
+			UID:                "o2",
+			Controller:         new(true),
+			BlockOwnerDeletion: new(true),
+		},
 		{APIVersion: "v1", Kind: "Node", Name: "no-word-of-it", UID: "o3"},
 	}
-	event := &corev1.Event{ObjectMeta: meta("default", "web.17"), Reason: "Scheduled", Message: "到节点", LastTimestamp: deleted}
+
+	event := &corev1.Event{
+		ObjectMeta:    meta("default", "web.17"),
+		Reason:        "Scheduled",
+		Message:       "到节点",
+		LastTimestamp: deleted,
+	}
 	event.ManagedFields = managed
+
 	return append(out, deployment, dying, secret, event,
 		&corev1.Node{ObjectMeta: meta("", "node-1"), Status: corev1.NodeStatus{Phase: corev1.NodeRunning}},
 		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "x"}})
@@ -119,8 +145,10 @@ func scanMeta(encoding Encoding, raw []byte) (scanned, error) {
 // metaOf returns the expected result of a scan, from decoded metadata.
 func metaOf(object metav1.Object) scanned {
 	m := scanned{
-		Key: watch.Key{Namespace: object.GetNamespace(), Name: object.GetName()}, UID: string(object.GetUID()),
-		ResourceVersion: object.GetResourceVersion(), Deleting: !object.GetDeletionTimestamp().IsZero(),
+		Key:             watch.Key{Namespace: object.GetNamespace(), Name: object.GetName()},
+		UID:             string(object.GetUID()),
+		ResourceVersion: object.GetResourceVersion(),
+		Deleting:        !object.GetDeletionTimestamp().IsZero(),
 	}
 	if owner := metav1.GetControllerOf(object); owner != nil {
 		m.Owner = Owner{owner.APIVersion, owner.Kind, owner.Name, string(owner.UID)}
@@ -154,6 +182,7 @@ func TestScan_readsPrettyPrintedJSON(t *testing.T) {
 		if err := json.Indent(&pretty, encoded(t, JSON, object), "\t", " \r"); err != nil {
 			t.Fatal(err)
 		}
+
 		got, err := scanMeta(JSON, pretty.Bytes())
 		if err != nil {
 			t.Fatal(err)

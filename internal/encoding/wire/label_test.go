@@ -24,6 +24,7 @@ func TestLabel_agreesWithTheDecoder(t *testing.T) {
 			t.Fatal(err)
 		}
 		small := c.keep(whole)
+
 		for _, name := range names {
 			var decoded metav1.PartialObjectMetadata
 			if err := decoded.Unmarshal(raw); err != nil {
@@ -32,10 +33,16 @@ func TestLabel_agreesWithTheDecoder(t *testing.T) {
 			if got := small.Labels().Map(); !maps.Equal(got, decoded.Labels) {
 				t.Fatalf("the labels of %q are %q; want %q", raw, got, decoded.Labels)
 			}
+
 			want, exists := decoded.Labels[name]
-			for form, o := range map[string]*Object{"whole": whole, "read": cloned(t, whole), "compact": small} {
+			for form, o := range map[string]*Object{
+				"whole":   whole,
+				"read":    cloned(t, whole),
+				"compact": small,
+			} {
 				if value, ok := o.Label(name); value != want || ok != exists {
-					t.Fatalf("%s: label %q of %q = %q, %t; want %q, %t", form, name, raw, value, ok, want, exists)
+					t.Fatalf("%s: label %q of %q = %q, %t; want %q, %t",
+						form, name, raw, value, ok, want, exists)
 				}
 			}
 		}
@@ -74,15 +81,18 @@ func objectWithLabels(rng *rand.Rand) (raw []byte, names []string) {
 			names = append(names, name)
 		}
 	}
+
 	object := fields{}.add(objectMetadata, meta)
 	switch rng.IntN(4) {
 	case 0: // the metadata is the end
 	case 1: // the next field looks like a label
-		object = object.add(metaLabels, fields{}.add(entryKey, []byte("l1")).add(entryValue, []byte("not one")))
+		object = object.add(metaLabels,
+			fields{}.add(entryKey, []byte("l1")).add(entryValue, []byte("not one")))
 	case 2:
 		object = object.add(2, []byte(strings.Repeat("spec", rng.IntN(2000))))
 	case 3: // metadata in two parts
-		object = object.add(2, []byte("spec")).add(objectMetadata, fields{}.add(metaLabels, labelEntry(rng, "l2", "second")))
+		object = object.add(2, []byte("spec")).
+			add(objectMetadata, fields{}.add(metaLabels, labelEntry(rng, "l2", "second")))
 	}
 	return object, names
 }
@@ -112,6 +122,7 @@ func TestLabel_findsUnusualEncodings(t *testing.T) {
 	}
 	plain := fields{}.add(metaLabels, entry("b", "plain"))
 	long := append([]byte{metaLabels<<3 | 2 | 0x80, 0}, plain[1:]...) // the same field
+
 	for name, labels := range map[string][]byte{
 		"first":  append(long, fields{}.add(metaLabels, entry("c", "1"))...),
 		"second": append(fields{}.add(metaLabels, entry("a", "1")), long...),
@@ -125,6 +136,7 @@ func TestLabel_findsUnusualEncodings(t *testing.T) {
 		}
 		checkLabels(t, name, o)
 	}
+
 	o, err := NewObject(JSON, []byte(`{"metadata":{"name":"a","labels":{"":"empty","b":"plain"}}}`))
 	if err != nil {
 		t.Fatal(err)
@@ -144,14 +156,19 @@ func checkLabels(t *testing.T, name string, o *Object) {
 
 func TestLabel_ofJSONAgreesWithADecoder(t *testing.T) {
 	for labels, want := range map[string]string{
-		`{"b":"1","b":"2"}`: "2", `{"b":"1"},"labels":{"a":"2"}`: "1", `{"b":"1"},"labels":null`: "none",
-		`{"b":"1"},"labels":null,"labels":{"b":null}`: "", `[]`: "none", `{"b":1}`: "none",
+		`{"b":"1","b":"2"}`:                           "2",
+		`{"b":"1"},"labels":{"a":"2"}`:                "1",
+		`{"b":"1"},"labels":null`:                     "none",
+		`{"b":"1"},"labels":null,"labels":{"b":null}`: "",
+		`[]`:                                "none",
+		`{"b":1}`:                           "none",
 		`{"\u0062":"\u0000` + "\xff" + `"}`: "\x00\ufffd",
 	} {
 		o, err := NewObject(JSON, []byte(`{"metadata":{"name":"a","labels":`+labels+`}}`))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		got, ok := o.Label("b")
 		if !ok {
 			got = "none"
@@ -162,7 +179,8 @@ func TestLabel_ofJSONAgreesWithADecoder(t *testing.T) {
 	}
 }
 
-// A selector looks up each of its terms, and a tenant may choose the number of both terms and labels.
+// A selector looks up each of its terms, and a tenant can choose how many terms
+// and labels there are. A scan for each term would take quadratic time.
 func TestLabels_lookUpManyLabelsWithoutAScan(t *testing.T) {
 	var entries []byte
 	for n := range 1000 {
@@ -170,6 +188,8 @@ func TestLabels_lookUpManyLabelsWithoutAScan(t *testing.T) {
 	}
 	entries = appendEntry(entries, "label-7", "last")
 	labels := &Labels{entries: stringEntries(entries)}
+
+	// The first lookup builds a map.
 	labels.Has("first")
 	labels.entries = stringEntries(make([]byte, 2*len(entries))) // a further scan would find nothing
 	if value := labels.Get("label-7"); value != "last" || labels.Has("label-1000") {

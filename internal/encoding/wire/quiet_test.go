@@ -18,6 +18,7 @@ func TestWatchReader_releasesALargeBufferWhileItWaits(t *testing.T) {
 	large.Data = map[string]string{"text": strings.Repeat("x", huge)}
 	managed := configMap("managed")
 	managed.Data, managed.ManagedFields = large.Data, []metav1.ManagedFieldsEntry{{Manager: "m"}}
+
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
 		for _, last := range []sent{{"ADDED", large}, {"ADDED", managed}, {"BOOKMARK", managed}} {
 			body := watchStream(t, encoding, last)
@@ -26,8 +27,11 @@ func TestWatchReader_releasesALargeBufferWhileItWaits(t *testing.T) {
 			for range readers {
 				open = append(open, blocked(t, body, encoding))
 			}
+
+			// If each reader kept its buffer, they would hold at least 8 MiB.
 			if held := heapInUse() - before; held > 3*huge {
-				t.Errorf("%d quiet watches hold %d bytes after %s %s", readers, held, last.eventType, last.object.(*corev1.ConfigMap).Name)
+				t.Errorf("%d quiet watches hold %d bytes after %s %s",
+					readers, held, last.eventType, last.object.(*corev1.ConfigMap).Name)
 			}
 			runtime.KeepAlive(open)
 		}
@@ -40,7 +44,9 @@ func blocked(t *testing.T, body []byte, encoding Encoding) *WatchReader {
 	silence, end := io.Pipe()
 	t.Cleanup(func() { end.Close() })
 	asked := make(chan struct{})
-	r := NewWatchReader(io.MultiReader(bytes.NewReader(body), &announced{silence, asked}), encoding, Options{})
+	r := NewWatchReader(io.MultiReader(bytes.NewReader(body), &announced{silence, asked}),
+		encoding, Options{})
+
 	next(t, r)
 	go r.Next()
 	<-asked
@@ -59,6 +65,7 @@ func TestWatchReader_readsAllEventsWithFreeIdleBuffer(t *testing.T) {
 			bursts = append(bursts, bytes.NewReader(body))
 			want = append(want, raw, raw)
 		}
+
 		r := NewWatchReader(io.MultiReader(bursts...), encoding, Options{FreeIdleBuffer: true})
 		for n, raw := range want {
 			if !bytes.Equal(next(t, r).Object.AppendBytes(nil), raw) {
@@ -74,11 +81,13 @@ func TestWatchReader_readsAllEventsWithFreeIdleBuffer(t *testing.T) {
 // A window returns its old buffer to a pool when it gets a larger one. The scanner must then use the
 // new buffer, because other readers write to the old one.
 func TestScanner_followsItsWindowToANewBuffer(t *testing.T) {
+	// The unfinished string fills the first buffer exactly, so the window grows.
 	s := newStreamScanner(strings.NewReader(`"`+strings.Repeat("x", bufferSize-1)), DefaultMaxObject)
 	w := s.src
 	if s.skipValue() || s.err == nil {
 		t.Fatal("read a string without an end")
 	}
+
 	if len(w.buf) != busySize || len(s.buf) != bufferSize || &s.buf[0] != &w.buf[0] {
 		t.Errorf("%d bytes of %d, not those of the window's %d", len(s.buf), bufferSize, len(w.buf))
 	}
@@ -95,6 +104,8 @@ func (a *announced) Read(p []byte) (int, error) {
 	return a.Reader.Read(p)
 }
 
+// heapInUse returns the size of the live heap. It collects several times,
+// because the buffers in a sync.Pool survive one collection.
 func heapInUse() int64 {
 	runtime.GC()
 	runtime.GC()

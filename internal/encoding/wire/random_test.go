@@ -51,11 +51,13 @@ func (r *random) members(value func(key string), keys ...string) {
 }
 
 func (r *random) text() {
-	r.pick(`""`, `"a"`, `"default"`, `"1\u0030"`, `"\ud83d"`, "\"\xff\"", `"\"},{\\"`, `"2026-05-28T20:26:47Z"`)
+	r.pick(`""`, `"a"`, `"default"`, `"1\u0030"`, `"\ud83d"`, "\"\xff\"", `"\"},{\\"`,
+		`"2026-05-28T20:26:47Z"`)
 }
 
 func (r *random) any() {
-	r.pick(`null`, `[]`, `{}`, `17`, `-1e3`, `true`, `false`, `"x"`, `[{"a":[1,"]"]},{}]`, `{"metadata":{"name":"decoy"}}`)
+	r.pick(`null`, `[]`, `{}`, `17`, `-1e3`, `true`, `false`, `"x"`,
+		`[{"a":[1,"]"]},{}]`, `{"metadata":{"name":"decoy"}}`)
 }
 
 // mostly writes a value of the right type, and sometimes any other value.
@@ -141,6 +143,7 @@ func TestScan_agreesWithADecoderOnRandomJSON(t *testing.T) {
 		if raw[0] != '{' {
 			continue
 		}
+
 		got, err := scanMeta(JSON, raw)
 		want, decodeErr := decodeScanned(raw)
 		if (err == nil) != (decodeErr == nil) {
@@ -149,6 +152,7 @@ func TestScan_agreesWithADecoderOnRandomJSON(t *testing.T) {
 		if err != nil {
 			continue
 		}
+
 		accepted++
 		if strings.Count(string(raw), "ownerReferences") > 1 {
 			got.Owner, want.Owner = Owner{}, Owner{} // see FuzzScanJSON
@@ -157,6 +161,7 @@ func TestScan_agreesWithADecoderOnRandomJSON(t *testing.T) {
 			t.Fatalf("Scan of %q (-want +got):\n%s", raw, diff)
 		}
 	}
+
 	if accepted < 4000 {
 		t.Fatalf("only %d objects were accepted: the test tests little", accepted)
 	}
@@ -172,11 +177,13 @@ func TestLabelAndAnnotation_agreeWithADecoderOnRandomJSON(t *testing.T) {
 		if err != nil || kubejson.Unmarshal(raw, &want) != nil {
 			continue
 		}
+
 		for _, name := range []string{"a", "b", ""} {
 			wantLabel, wantHas := want.Labels[name]
 			if got, has := o.Label(name); got != wantLabel || has != wantHas {
 				t.Fatalf("label %s of %q = %q, %v; want %q, %v", name, raw, got, has, wantLabel, wantHas)
 			}
+
 			wantValue, wantHas := want.Annotations[name]
 			if got, has := o.Annotation(name); got != wantValue || has != wantHas {
 				t.Fatalf("annotation %s of %q = %q, %v; want %q, %v", name, raw, got, has, wantValue, wantHas)
@@ -186,6 +193,7 @@ func TestLabelAndAnnotation_agreeWithADecoderOnRandomJSON(t *testing.T) {
 			}
 		}
 	}
+
 	if compared < 100 {
 		t.Fatalf("only %d annotations were compared: the test tests little", compared)
 	}
@@ -199,8 +207,13 @@ func TestReaders_agreeWithADecoderOnRandomJSON(t *testing.T) {
 			docs = append(docs, r.object())
 			stream = append(stream, `{"type":"ADDED","object":`+docs[len(docs)-1]+`}`)
 		}
-		w := NewWatchReader(iotest.OneByteReader(strings.NewReader(strings.Join(stream, "\n"))), JSON, Options{})
-		l := NewListReader(iotest.HalfReader(strings.NewReader(`{"items":[`+strings.Join(docs, ",")+`]}`)), JSON, Options{})
+		w := NewWatchReader(iotest.OneByteReader(strings.NewReader(strings.Join(stream, "\n"))),
+			JSON, Options{})
+		l := NewListReader(
+			iotest.HalfReader(strings.NewReader(`{"items":[`+strings.Join(docs, ",")+`]}`)),
+			JSON, Options{},
+		)
+
 		for i, doc := range docs {
 			want, wantErr := NewObject(JSON, []byte(doc))
 			e, watchErr := w.Next()
@@ -211,16 +224,20 @@ func TestReaders_agreeWithADecoderOnRandomJSON(t *testing.T) {
 			if wantErr != nil {
 				continue
 			}
+
 			kept, _, err := cutJSON([]byte(doc))
 			if err != nil {
 				t.Fatal(err)
 			}
 			for _, o := range []*Object{e.Object, item} {
-				if o.Key() != want.Key() || o.UID() != want.UID() || o.Deleting() != want.Deleting() || string(o.AppendBytes(nil)) != string(kept) {
-					t.Fatalf("object %d of %q = %s %q; want %s %q", i, docs, watch.Key(o.Key()), o.AppendBytes(nil), watch.Key(want.Key()), kept)
+				if o.Key() != want.Key() || o.UID() != want.UID() || o.Deleting() != want.Deleting() ||
+					string(o.AppendBytes(nil)) != string(kept) {
+					t.Fatalf("object %d of %q = %s %q; want %s %q", i, docs,
+						watch.Key(o.Key()), o.AppendBytes(nil), watch.Key(want.Key()), kept)
 				}
 			}
 		}
+
 		if _, err := w.Next(); err != io.EOF {
 			t.Fatalf("watch of %q: at the end %v", docs, err)
 		}

@@ -14,8 +14,8 @@ import (
 	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
-// look makes object number i. Typical objects of one look have most bytes in common. Odd objects
-// have few.
+// A look generates objects of one sort, by number. The objects of a typical
+// look have most bytes in common, and those of an odd look have few.
 type look func(i int) protoMarshaler
 
 func ownerlessPod(i int) protoMarshaler {
@@ -49,9 +49,16 @@ func oddConfigMap(i int) protoMarshaler {
 
 // oddPod returns a small pending pod.
 func oddPod(i int) protoMarshaler {
-	pod := &corev1.Pod{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"}, ObjectMeta: oneOfMany("debug", i)}
+	pod := &corev1.Pod{
+		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"},
+		ObjectMeta: oneOfMany("debug", i),
+	}
 	pod.OwnerReferences = podgen.Pod(0, podgen.Options{}).OwnerReferences
-	pod.Spec.Containers = []corev1.Container{{Name: text(i, 10), Image: text(i+1, 50), Args: []string{text(i+2, i*997%1500)}}}
+	pod.Spec.Containers = []corev1.Container{{
+		Name:  text(i, 10),
+		Image: text(i+1, 50),
+		Args:  []string{text(i+2, i*997%1500)},
+	}}
 	pod.Status.Phase = corev1.PodPending
 	return pod
 }
@@ -64,7 +71,10 @@ func oddOwnerlessPod(i int) protoMarshaler {
 
 func oneOfMany(name string, i int) metav1.ObjectMeta {
 	return metav1.ObjectMeta{
-		Name: fmt.Sprint(name, "-", i), Namespace: fmt.Sprint("team-", i), UID: types.UID("0c5d2a1e-" + text(i, 27)), ResourceVersion: fmt.Sprint(100_000 + i),
+		Name:            fmt.Sprint(name, "-", i),
+		Namespace:       fmt.Sprint("team-", i),
+		UID:             types.UID("0c5d2a1e-" + text(i, 27)),
+		ResourceVersion: fmt.Sprint(100_000 + i),
 	}
 }
 
@@ -82,6 +92,8 @@ func text(seed, n int) string {
 func TestCase60_CompactorSavesMemoryInAnyOrder(t *testing.T) {
 	randtest.SkipIfShort(t)
 	const n = 500
+
+	// Each of these says at which positions the odd objects come.
 	places := map[string]func(i int) bool{
 		"none":          func(int) bool { return false },
 		"first":         func(i int) bool { return i == 0 },
@@ -90,6 +102,7 @@ func TestCase60_CompactorSavesMemoryInAnyOrder(t *testing.T) {
 		"in the middle": func(i int) bool { return i/50 == 3 },
 		"last 50":       func(i int) bool { return i >= n-50 },
 	}
+
 	for name, kind := range map[string]struct {
 		typical, odd look
 		share        float64 // the largest part of the typical objects' bytes that may be kept
@@ -115,8 +128,10 @@ func TestCase60_CompactorSavesMemoryInAnyOrder(t *testing.T) {
 							typical = append(typical, small)
 						}
 					}
+
 					if kept, whole := keptBytes(typical); float64(kept) > kind.share*float64(whole) {
-						t.Errorf("typical objects keep %d of %d bytes; want at most %.2f of them", kept, whole, kind.share)
+						t.Errorf("typical objects keep %d of %d bytes; want at most %.2f of them",
+							kept, whole, kind.share)
 					}
 				})
 			})
@@ -135,9 +150,11 @@ func TestCompactor_keepsTheBaseOfMostObjects(t *testing.T) {
 	for i := range objects {
 		update(i, ownerlessPod(i))
 	}
+
 	for i := range 5000 {
 		update(i%2, rootCertificate(i%2))
 	}
+
 	for i := range objects[2:] {
 		update(2+i, ownerlessPod(2+i))
 	}
@@ -146,15 +163,18 @@ func TestCompactor_keepsTheBaseOfMostObjects(t *testing.T) {
 	}
 }
 
-// Each object may keep an old base in memory. All together must still take little more than uncompacted
-// objects.
+// Each object may keep an outdated base in memory. Together they must still
+// take little more than they would uncompacted.
 func TestCompactor_limitsTheMemoryOfReplacedBases(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 3))
 	looks := []look{ownerlessPod, rootCertificate, oddOwnerlessPod, oddConfigMap, siblingPod, oddPod}
 	c := new(Compactor)
 	objects := make([]*Object, 400)
+
 	for round := range 30 {
 		for i := range objects {
+			// Each object takes one of two looks, and the pair moves on every five
+			// rounds.
 			next := looks[(round/5+rng.IntN(2))%len(looks)](i)
 			objects[i] = c.Compact(objectOf(t, Protobuf, encoded(t, Protobuf, next)), objects[i])
 		}

@@ -27,7 +27,9 @@ func serializers(encoding Encoding) (object, frame runtime.Serializer, framer ru
 			protobuf.NewRawSerializer(scheme.Scheme, scheme.Scheme),
 			protobuf.LengthDelimitedFramer
 	}
-	s := kjson.NewSerializerWithOptions(kjson.DefaultMetaFactory, scheme.Scheme, scheme.Scheme, kjson.SerializerOptions{})
+
+	s := kjson.NewSerializerWithOptions(
+		kjson.DefaultMetaFactory, scheme.Scheme, scheme.Scheme, kjson.SerializerOptions{})
 	return s, s, kjson.Framer
 }
 
@@ -54,6 +56,7 @@ func watchStream(tb testing.TB, encoding Encoding, events ...sent) []byte {
 	objects, frames, framer := serializers(encoding)
 	var body bytes.Buffer
 	stream := streaming.NewEncoder(framer.NewFrameWriter(&body), frames)
+
 	for _, e := range events {
 		var raw bytes.Buffer
 		if err := objects.Encode(withKind(tb, e.object), &raw); err != nil {
@@ -72,6 +75,7 @@ func decoded(tb testing.TB, o *Object, like runtime.Object) runtime.Object {
 	tb.Helper()
 	into := like.DeepCopyObject().(protoMarshaler)
 	into.Reset()
+
 	var err error
 	if o.Encoding() == Protobuf {
 		err = into.Unmarshal(o.AppendBytes(nil))
@@ -90,12 +94,14 @@ func checkObject(t *testing.T, o *Object, want protoMarshaler) {
 	want = want.DeepCopyObject().(protoMarshaler)
 	want.SetManagedFields(nil)
 	got := decoded(t, o, want)
-	// The kind comes in the envelope, or in JSON.
+
+	// Ignore the kind: protobuf has it in the envelope, and not in the object.
 	got.GetObjectKind().SetGroupVersionKind(schema.GroupVersionKind{})
 	want.GetObjectKind().SetGroupVersionKind(schema.GroupVersionKind{})
 	if !equality.Semantic.DeepEqual(got, want) {
 		t.Errorf("%T (-want +got):\n%s", want, cmp.Diff(want, got))
 	}
+
 	meta := scanned{o.Key(), o.UID(), o.ResourceVersion(), o.Deleting(), o.Owner()}
 	if diff := cmp.Diff(metaOf(want), meta); diff != "" {
 		t.Errorf("meta of %T (-want +got):\n%s", want, diff)
@@ -125,6 +131,7 @@ func TestWatchReader_readsTheServersEncoding(t *testing.T) {
 		for i, object := range objects {
 			events = append(events, sent{types[i%3], object})
 		}
+
 		for name, body := range slowly(watchStream(t, encoding, events...)) {
 			t.Run(name, func(t *testing.T) {
 				r := NewWatchReader(body, encoding, Options{})
@@ -133,11 +140,13 @@ func TestWatchReader_readsTheServersEncoding(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					if e.Type != types[i%3] || e.Status != nil || e.ResourceVersion != "" || e.InitialEventsEnd {
+					if e.Type != types[i%3] || e.Status != nil ||
+						e.ResourceVersion != "" || e.InitialEventsEnd {
 						t.Errorf("event = %+v; want %s of an object", e, types[i%3])
 					}
 					checkObject(t, e.Object, object)
 				}
+
 				for range 2 {
 					if e, err := r.Next(); err != io.EOF {
 						t.Fatalf("after the last event: %+v, %v; want io.EOF", e, err)
@@ -160,7 +169,11 @@ func listBody(tb testing.TB, encoding Encoding, list runtime.Object) []byte {
 }
 
 func podList(tb testing.TB) *corev1.PodList {
-	list := &corev1.PodList{ListMeta: metav1.ListMeta{ResourceVersion: "4711", Continue: "token\"", RemainingItemCount: new(int64(99))}}
+	list := &corev1.PodList{ListMeta: metav1.ListMeta{
+		ResourceVersion:    "4711",
+		Continue:           "token\"",
+		RemainingItemCount: new(int64(99)),
+	}}
 	for _, pod := range pods(tb) {
 		pod.TypeMeta = metav1.TypeMeta{}
 		list.Items = append(list.Items, *pod)
@@ -181,11 +194,13 @@ func TestListReader_readsTheServersEncoding(t *testing.T) {
 					}
 					checkObject(t, o, &want.Items[i])
 				}
+
 				for range 2 {
 					if o, err := r.Next(); err != io.EOF {
 						t.Fatalf("after the last item: %v, %v; want io.EOF", o, err)
 					}
 				}
+
 				wantMeta := ListMeta{ResourceVersion: "4711", Continue: "token\""}
 				if diff := cmp.Diff(wantMeta, r.Meta()); diff != "" {
 					t.Errorf("Meta (-want +got):\n%s", diff)

@@ -21,7 +21,16 @@ func TestVersionOlder_comparesOnlyIntegers(t *testing.T) {
 	for _, tc := range []struct {
 		a, b string
 		want bool
-	}{{"9", "10", true}, {"10", "9", false}, {"9", "9", false}, {"", "9", false}, {"9", "", false}, {"a", "9", false}, {"9", "a", false}, {"a", "b", false}} {
+	}{
+		{"9", "10", true},
+		{"10", "9", false},
+		{"9", "9", false},
+		{"", "9", false},
+		{"9", "", false},
+		{"a", "9", false},
+		{"9", "a", false},
+		{"a", "b", false},
+	} {
 		if got := ParseVersion(tc.a).Older(ParseVersion(tc.b)); got != tc.want {
 			t.Errorf("%q is older than %q: %t; want %t", tc.a, tc.b, got, tc.want)
 		}

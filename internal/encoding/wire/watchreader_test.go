@@ -19,11 +19,15 @@ import (
 )
 
 func bookmark(resourceVersion string, annotations map[string]string) *corev1.Pod {
-	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{ResourceVersion: resourceVersion, Annotations: annotations}}
+	return &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{ResourceVersion: resourceVersion, Annotations: annotations},
+	}
 }
 
 func configMap(name string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, ResourceVersion: "5"}}
+	return &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, ResourceVersion: "5"},
+	}
 }
 
 func next(t *testing.T, r *WatchReader) WatchEvent {
@@ -44,6 +48,7 @@ func TestWatchReader_readsBookmarks(t *testing.T) {
 			sent{"BOOKMARK", bookmark("13", nil)},
 			sent{"BOOKMARK", bookmark("", nil)},
 		)), encoding, Options{})
+
 		for _, want := range []WatchEvent{
 			{Type: "BOOKMARK", ResourceVersion: "10", More: true},
 			{Type: "BOOKMARK", ResourceVersion: "11", InitialEventsEnd: true, More: true},
@@ -62,9 +67,12 @@ func TestWatchReader_readsBookmarks(t *testing.T) {
 func TestWatchReader_borrowsOnlyTheObject(t *testing.T) {
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
 		body := watchStream(t, encoding,
-			sent{"BOOKMARK", bookmark("10", nil)}, sent{"SOMETHING", configMap("x")}, sent{"ADDED", configMap("a")},
+			sent{"BOOKMARK", bookmark("10", nil)},
+			sent{"SOMETHING", configMap("x")},
+			sent{"ADDED", configMap("a")},
 			sent{"BOOKMARK", bookmark("9", map[string]string{"filler": strings.Repeat("#", 2000)})})
 		r := NewWatchReader(iotest.OneByteReader(bytes.NewReader(body)), encoding, Options{})
+
 		mark, unknown, added := next(t, r), next(t, r), next(t, r).Object.Clone()
 		next(t, r) // overwrites the buffer
 		if mark.ResourceVersion != "10" || unknown.Type != "SOMETHING" {
@@ -80,8 +88,11 @@ func fullStatus() *metav1.Status {
 
 func TestWatchReader_returnsTheStatusOfAnError(t *testing.T) {
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
-		r := NewWatchReader(bytes.NewReader(watchStream(t, encoding, sent{"ERROR", fullStatus()}, sent{"ADDED", configMap("x")})), encoding, Options{})
+		r := NewWatchReader(bytes.NewReader(watchStream(t, encoding,
+			sent{"ERROR", fullStatus()}, sent{"ADDED", configMap("x")},
+		)), encoding, Options{})
 		want := bytes.TrimSpace(listBody(t, encoding, fullStatus()))
+
 		if e := next(t, r); e.Type != "ERROR" || !bytes.Equal(e.Status, want) {
 			t.Errorf("event = %+v, status %q; want %q", e, e.Status, want)
 		}
@@ -93,7 +104,9 @@ func TestWatchReader_returnsTheStatusOfAnError(t *testing.T) {
 
 func TestWatchReader_passesUnknownTypesThrough(t *testing.T) {
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
-		r := NewWatchReader(bytes.NewReader(watchStream(t, encoding, sent{"PAUSED", configMap("x")}, sent{"added", configMap("x")})), encoding, Options{})
+		r := NewWatchReader(bytes.NewReader(watchStream(t, encoding,
+			sent{"PAUSED", configMap("x")}, sent{"added", configMap("x")},
+		)), encoding, Options{})
 		for _, want := range []string{"PAUSED", "added"} {
 			if e := next(t, r); e.Type != want || e.Object.Key().Name != "x" {
 				t.Errorf("%s with an object = %+v", want, e)
@@ -106,7 +119,8 @@ func TestWatchReader_keepsManagedFieldsWhenAsked(t *testing.T) {
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
 		pod := withKind(t, pods(t)[0])
 		want := encoded(t, encoding, pod)
-		r := NewWatchReader(bytes.NewReader(watchStream(t, encoding, sent{"ADDED", pod})), encoding, Options{KeepManagedFields: true})
+		r := NewWatchReader(bytes.NewReader(watchStream(t, encoding, sent{"ADDED", pod})),
+			encoding, Options{KeepManagedFields: true})
 		if got := next(t, r).Object.AppendBytes(nil); !bytes.Equal(got, want) {
 			t.Errorf("got %d bytes:\n%s\nwant %d:\n%s", len(got), got, len(want), want)
 		}
@@ -130,6 +144,10 @@ func TestWatchReader_continuesAfterAnInvalidFrame(t *testing.T) {
 		good[encoding] = watchStream(t, encoding, sent{"ADDED", configMap("good")})
 	}
 	bad := func(meta fields) fields { return fields{}.add(unknownRaw, fields{}.add(1, meta)) }
+
+	// The protobuf offsets add up what precedes the error: 4 for the frame's
+	// length, 7 for the type ADDED or 10 for BOOKMARK, 4 for the envelope's
+	// prefix, and 2 for the tag and length of each enclosing field.
 	for _, tc := range []struct {
 		encoding Encoding
 		frame    string // in JSON » marks the expected offset
@@ -143,39 +161,56 @@ func TestWatchReader_continuesAfterAnInvalidFrame(t *testing.T) {
 		{JSON, `»{"type":"ADDED"}`, 0, "ADDED event has no object"},
 		{JSON, `»{"type":"DELETED","object":null}`, 0, "DELETED event has no object"},
 		{JSON, `»{"type":"BOOKMARK"}`, 0, "BOOKMARK event has no object"},
-		{JSON, `{"type":"BOOKMARK","object":{"metadata":{"resourceVersion":»1}}}`, 0, "resourceVersion is not a string"},
-		{JSON, `{"type":"BOOKMARK","object":{"metadata":{"annotations":»1}}}`, 0, "a map of the metadata is not an object"},
+		{JSON, `{"type":"BOOKMARK","object":{"metadata":{"resourceVersion":»1}}}`,
+			0, "resourceVersion is not a string"},
+		{JSON, `{"type":"BOOKMARK","object":{"metadata":{"annotations":»1}}}`,
+			0, "a map of the metadata is not an object"},
 		{JSON, `{"type":"ADDED","object":»{"metadata":{"uid":"x"}}}`, 0, "object has no metadata.name"},
 		{JSON, `{"type":"ADDED","object":»{}}`, 0, "object has no metadata.name"},
-		{JSON, `{"object":{"metadata":{"managedFields":[],"name":"a","uid":»7}},"type":"ADDED"}`, 0, "metadata.uid is not a string"},
-		{JSON, `{"object":{"metadata":{"name":"a","uid":»7},"metadata":{}},"type":"ADDED"}`, 0, "is not a string"},
+		{JSON, `{"object":{"metadata":{"managedFields":[],"name":"a","uid":»7}},"type":"ADDED"}`,
+			0, "metadata.uid is not a string"},
+		{JSON, `{"object":{"metadata":{"name":"a","uid":»7},"metadata":{}},"type":"ADDED"}`,
+			0, "is not a string"},
 		{Protobuf, string(protobufFrame(nil)), 0, "event has no type"},
 		{Protobuf, string(protobufFrame(fields{}.add(1, []byte("ADDED")))), 0, "ADDED event has no object"},
-		{Protobuf, string(protobufFrame(fields{}.add(1, []byte("ADDED")).add(2, nil))), 0, "ADDED event has no object"},
-		{Protobuf, string(protobufFrame(fields{}.addVarint(1, 1))), 4, "an event's type has protobuf wire type 0"},
+		{Protobuf, string(protobufFrame(fields{}.add(1, []byte("ADDED")).add(2, nil))),
+			0, "ADDED event has no object"},
+		{Protobuf, string(protobufFrame(fields{}.addVarint(1, 1))),
+			4, "an event's type has protobuf wire type 0"},
 		{Protobuf, string(protobufFrame(fields{0x0a, 0x05})), 4, "malformed protobuf field"},
-		{Protobuf, string(protobufFrame(fields{}.add(1, []byte("ADDED")).add(2, fields{0x0a, 0x05}))), 4 + 7 + 2, "malformed protobuf field"},
-		{Protobuf, string(protobufFrame(fields{}.add(1, []byte("ADDED")).add(2, fields{}.add(1, []byte("{}"))))), 4 + 7 + 4, "without the prefix"},
+		{Protobuf, string(protobufFrame(fields{}.add(1, []byte("ADDED")).add(2, fields{0x0a, 0x05}))),
+			4 + 7 + 2, "malformed protobuf field"},
+		{Protobuf, string(protobufFrame(fields{}.add(1, []byte("ADDED")).
+			add(2, fields{}.add(1, []byte("{}"))))),
+			4 + 7 + 4, "without the prefix"},
 		{Protobuf, string(protobufEvent("ADDED", nil)), 0, "ADDED event has no object"},
-		{Protobuf, string(protobufEvent("ADDED", fields{}.add(unknownRaw, nil))), 4 + 7 + 4 + 4 + 2, "object has no metadata.name"},
-		{Protobuf, string(protobufEvent("ADDED", bad(fields{}.add(metaManagedFields, nil).addVarint(metaName, 1)))), 4 + 7 + 4 + 4 + 2 + 2 + 3, "metadata.name has protobuf wire type 0"},
-		{Protobuf, string(protobufEvent("ADDED", bad(fields{}.add(metaManagedFields, nil)[:2]))), 4 + 7 + 4 + 4 + 2 + 2, "malformed protobuf field"},
-		{Protobuf, string(protobufEvent("BOOKMARK", bad(fields{}.addVarint(metaAnnotations, 1)))), 4 + 10 + 4 + 4 + 2 + 2, "a map of the metadata has protobuf wire type 0"},
+		{Protobuf, string(protobufEvent("ADDED", fields{}.add(unknownRaw, nil))),
+			4 + 7 + 4 + 4 + 2, "object has no metadata.name"},
+		{Protobuf, string(protobufEvent("ADDED",
+			bad(fields{}.add(metaManagedFields, nil).addVarint(metaName, 1)))),
+			4 + 7 + 4 + 4 + 2 + 2 + 3, "metadata.name has protobuf wire type 0"},
+		{Protobuf, string(protobufEvent("ADDED", bad(fields{}.add(metaManagedFields, nil)[:2]))),
+			4 + 7 + 4 + 4 + 2 + 2, "malformed protobuf field"},
+		{Protobuf, string(protobufEvent("BOOKMARK", bad(fields{}.addVarint(metaAnnotations, 1)))),
+			4 + 10 + 4 + 4 + 2 + 2, "a map of the metadata has protobuf wire type 0"},
 	} {
 		frame := []byte(tc.frame)
 		if tc.encoding == JSON {
 			before, after, _ := strings.Cut(tc.frame, "»")
 			frame, tc.offset = []byte(before+after), len(before)
 		}
+
 		first := good[tc.encoding]
 		stream := bytes.Join([][]byte{first, frame, first}, nil)
 		r := NewWatchReader(bytes.NewReader(stream), tc.encoding, Options{})
 		next(t, r)
+
 		e, err := r.Next()
 		if diff := cmp.Diff(WatchEvent{}, e); diff != "" {
 			t.Errorf("%q: an event beside the error: %s", tc.frame, diff)
 		}
 		checkError(t, tc.frame, err, len(first)+tc.offset, true, tc.what)
+
 		if e, err := r.Next(); err != nil || e.Object.Key().Name != "good" {
 			t.Errorf("%q: then %+v, %v; want the good event", tc.frame, e, err)
 		}
@@ -198,6 +233,8 @@ func TestWatchReader_stopsIfItCannotFindTheNextFrame(t *testing.T) {
 		before, after, _ := strings.Cut(tc.frame, "»")
 		r := NewWatchReader(strings.NewReader(string(good)+before+after+string(good)), JSON, Options{})
 		next(t, r)
+
+		// The good event that follows is never reached, and the error repeats.
 		for range 2 {
 			_, err := r.Next()
 			checkError(t, tc.frame, err, len(good)+len(before), false, tc.what)
@@ -216,9 +253,11 @@ func readAll(r *WatchReader) (events []string, err error) {
 		if err != nil {
 			return events, err
 		}
+
 		text := fmt.Sprintf("%s rv=%s end=%v", e.Type, e.ResourceVersion, e.InitialEventsEnd)
 		if e.Object != nil {
-			text += fmt.Sprintf(" %s %+v %q", watch.Key(e.Object.Key()), e.Object.Owner(), e.Object.AppendBytes(nil))
+			text += fmt.Sprintf(" %s %+v %q",
+				watch.Key(e.Object.Key()), e.Object.Owner(), e.Object.AppendBytes(nil))
 		}
 		text += string(e.Status)
 		events = append(events, text)
@@ -233,7 +272,10 @@ func TestWatchReader_reportsATruncatedFrame(t *testing.T) {
 		if err != io.EOF || len(whole) != 3 {
 			t.Fatalf("whole: %q, %v", whole, err)
 		}
-		borders := map[int]int{} // offset of a border: events before it
+
+		// borders maps each offset at which the stream may end cleanly to the
+		// number of events before it.
+		borders := map[int]int{}
 		for i := range len(events) + 1 {
 			n := len(watchStream(t, encoding, events[:i]...))
 			borders[n] = i
@@ -241,14 +283,20 @@ func TestWatchReader_reportsATruncatedFrame(t *testing.T) {
 				borders[n-1] = i // before the line feed
 			}
 		}
+
 		complete := 0
 		for n := range len(body) + 1 {
-			got, err := readAll(NewWatchReader(iotest.HalfReader(bytes.NewReader(body[:n])), encoding, Options{}))
+			got, err := readAll(
+				NewWatchReader(iotest.HalfReader(bytes.NewReader(body[:n])), encoding, Options{}),
+			)
 			at, border := borders[n]
 			if border {
 				complete = at
 			}
-			if diff := cmp.Diff(whole[:complete], got, cmp.Transformer("", func(s []string) string { return strings.Join(s, "\n") })); diff != "" {
+
+			if diff := cmp.Diff(whole[:complete], got, cmp.Transformer("", func(s []string) string {
+				return strings.Join(s, "\n")
+			})); diff != "" {
 				t.Fatalf("cut off at %d (-want +got):\n%s", n, diff)
 			}
 			if border && err != io.EOF {
@@ -265,10 +313,14 @@ func TestWatchReader_returnsTheErrorOfItsStream(t *testing.T) {
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
 		body := watchStream(t, encoding, sent{"ADDED", configMap("a")})
 		for _, n := range []int{0, 3, len(body) - 2, len(body)} {
-			r := NewWatchReader(io.MultiReader(bytes.NewReader(body[:n]), iotest.ErrReader(context.Canceled)), encoding, Options{})
+			r := NewWatchReader(
+				io.MultiReader(bytes.NewReader(body[:n]), iotest.ErrReader(context.Canceled)),
+				encoding, Options{},
+			)
 			if n == len(body) {
 				next(t, r) // complete events are returned first
 			}
+
 			for range 2 {
 				_, err := r.Next()
 				if !errors.Is(err, context.Canceled) {
@@ -295,11 +347,14 @@ func TestReaders_returnAnEventAsSoonAsItIsComplete(t *testing.T) {
 		w := NewWatchReader(io.MultiReader(bytes.NewReader(body), noMore{t}), encoding, Options{})
 		next(t, w)
 		next(t, w)
+
 		list := protobufList(fields{}.add(listItems, named("a")))
 		if encoding == JSON {
 			list = []byte(`{"items":[{"metadata":{"name":"a"}}`)
 		}
-		if _, err := NewListReader(io.MultiReader(bytes.NewReader(list), noMore{t}), encoding, Options{}).Next(); err != nil {
+		if _, err := NewListReader(
+			io.MultiReader(bytes.NewReader(list), noMore{t}), encoding, Options{},
+		).Next(); err != nil {
 			t.Error(err)
 		}
 	})
@@ -328,6 +383,7 @@ func TestReaders_surviveBadStreams(t *testing.T) {
 		} {
 			_, err := NewWatchReader(tc.r, encoding, Options{}).Next()
 			checkError(t, tc.want, err, 0, false, tc.want)
+
 			_, err = NewListReader(tc.r, encoding, Options{}).Next()
 			checkError(t, tc.want, err, 0, false, tc.want)
 		}

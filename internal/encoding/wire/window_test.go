@@ -16,11 +16,13 @@ func TestWindow_returnsTheBytesOfTheStream(t *testing.T) {
 		for i := range data {
 			data[i] = byte(rng.Uint32())
 		}
+
 		w := streamWindow{r: iotest.HalfReader(bytes.NewReader(data))}
 		for pos := 0; ; {
 			if w.offset != int64(pos) {
 				t.Fatalf("offset = %d; want %d", w.offset, pos)
 			}
+
 			if rng.IntN(3) == 0 {
 				n := rng.IntN(40_000)
 				if err := w.discard(int64(n)); err != nil {
@@ -32,6 +34,7 @@ func TestWindow_returnsTheBytesOfTheStream(t *testing.T) {
 				pos += n
 				continue
 			}
+
 			n := rng.IntN(40_000)
 			if err := w.fillAtLeast(n); err != nil {
 				if err != io.EOF || pos+n <= len(data) {
@@ -42,6 +45,7 @@ func TestWindow_returnsTheBytesOfTheStream(t *testing.T) {
 			if !bytes.Equal(w.bytes()[:n], data[pos:pos+n]) {
 				t.Fatalf("%d bytes at %d are not those of the stream", n, pos)
 			}
+
 			used := rng.IntN(n + 1)
 			w.skip(used)
 			pos += used
@@ -61,10 +65,12 @@ func TestWindow_releasesAHugeBufferWhenItIsEmpty(t *testing.T) {
 	if len(w.buf) < len(huge) {
 		t.Fatalf("the buffer has %d bytes; want %d at least", len(w.buf), len(huge))
 	}
+
 	w.skip(len(huge))
 	if err := w.fillAtLeast(4); err != nil || string(w.bytes()) != "next" || len(w.buf) != bufferSize {
 		t.Fatalf("then %q, %v, a buffer of %d bytes; want one of %d", w.bytes(), err, len(w.buf), bufferSize)
 	}
+
 	w.release(io.EOF)
 	if w.buf != nil || w.fill(0) != io.EOF {
 		t.Fatal("a released window still has a buffer, or reads")
@@ -73,7 +79,12 @@ func TestWindow_releasesAHugeBufferWhenItIsEmpty(t *testing.T) {
 
 func TestWindow_hasALargeBufferOnlyForBusyStreams(t *testing.T) {
 	much := bytes.Repeat([]byte("0123456789"), 30_000)
-	w := streamWindow{r: io.MultiReader(bytes.NewReader(much), bytes.NewReader([]byte("a few")), bytes.NewReader([]byte("more")))}
+	w := streamWindow{r: io.MultiReader(
+		bytes.NewReader(much),
+		bytes.NewReader([]byte("a few")),
+		bytes.NewReader([]byte("more")),
+	)}
+
 	const frame = 100
 	for range len(much) / frame {
 		if err := w.fillAtLeast(frame); err != nil {
@@ -84,6 +95,9 @@ func TestWindow_hasALargeBufferOnlyForBusyStreams(t *testing.T) {
 	if len(w.buf) != busySize {
 		t.Errorf("a buffer of %d bytes for many; want %d", len(w.buf), busySize)
 	}
+
+	// The first short read shows that the stream is quiet, and the second one
+	// gets the small buffer.
 	for _, text := range []string{"a few", "more"} {
 		if err := w.fillAtLeast(len(text)); err != nil || string(w.bytes()) != text {
 			t.Fatalf("%q, %v; want %q", w.bytes(), err, text)
@@ -106,6 +120,7 @@ func TestWindow_staysLargeWhileReadsAreLarge(t *testing.T) {
 		}
 		before = len(w.buf)
 	}
+
 	if smaller > 0 {
 		t.Errorf("the buffer became smaller %d times while records of %d bytes came", smaller, record)
 	}
@@ -121,6 +136,7 @@ func (r *records) Read(p []byte) (int, error) {
 		}
 		r.left, r.rest = r.left-1, r.size
 	}
+
 	n := min(len(p), r.rest)
 	r.rest -= n
 	return n, nil
@@ -135,6 +151,7 @@ func TestReaders_releaseTheirBufferAtTheEnd(t *testing.T) {
 		if _, err := r.Next(); err != io.EOF {
 			t.Fatal(err)
 		}
+
 		// Another reader overwrites the buffer. The clone must not change.
 		for range 4 {
 			other := NewWatchReader(bytes.NewReader(bytes.Repeat([]byte("x"), bufferSize)), JSON, Options{})
@@ -142,7 +159,8 @@ func TestReaders_releaseTheirBufferAtTheEnd(t *testing.T) {
 				t.Fatal("read an event from nothing")
 			}
 		}
-		if !bytes.Equal(o.AppendBytes(nil), kept) || o.UID() != "" || o.ResourceVersion() != "5" || o.Key().Name != "a" {
+		if !bytes.Equal(o.AppendBytes(nil), kept) ||
+			o.UID() != "" || o.ResourceVersion() != "5" || o.Key().Name != "a" {
 			t.Errorf("the object changed: %s", o.AppendBytes(nil))
 		}
 	})
