@@ -75,7 +75,10 @@ func TestQueue_followsItsOptions(t *testing.T) {
 
 func TestQueue_addsJitterToItsBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := workqueue.New(workqueue.Options[int]{Backoff: workqueue.Backoff{Base: time.Minute}, Jitter: true})
+		q := workqueue.New(workqueue.Options[int]{
+			Backoff: workqueue.Backoff{Base: time.Minute},
+			Jitter:  true,
+		})
 		defer q.ShutDown()
 		for item := range 100 {
 			q.AddRateLimited(item)
@@ -98,10 +101,14 @@ func TestPool_followsItsOptions(t *testing.T) {
 		var runs []string
 		q := workqueue.New(workqueue.Options[string]{})
 		pool := workqueue.NewPool(q, hang, workqueue.PoolOptions[string]{
-			Workers: 1, Timeout: 10 * time.Second, MaxTries: 2, DrainTimeout: time.Second,
-			Logger: slog.New(slog.NewTextHandler(&log, nil)),
+			Workers:      1,
+			Timeout:      10 * time.Second,
+			MaxTries:     2,
+			DrainTimeout: time.Second,
+			Logger:       slog.New(slog.NewTextHandler(&log, nil)),
 			OnEnd: func(a workqueue.Attempt[string]) {
-				runs = append(runs, fmt.Sprintf("%s: try %d, %v, parked %t", a.Item, a.Tries, a.Duration, a.Parked))
+				runs = append(runs, fmt.Sprintf("%s: try %d, %v, parked %t",
+					a.Item, a.Tries, a.Duration, a.Parked))
 			},
 		})
 
@@ -115,7 +122,11 @@ func TestPool_followsItsOptions(t *testing.T) {
 			t.Errorf("Run: %v; want ErrDrainTimeout", err)
 		}
 
-		want := []string{"a: try 1, 10s, parked false", "a: try 2, 10s, parked true", "b: try 1, 3s, parked false"}
+		want := []string{
+			"a: try 1, 10s, parked false",
+			"a: try 2, 10s, parked true",
+			"b: try 1, 3s, parked false",
+		}
 		if !slices.Equal(runs, want) {
 			t.Errorf("runs %q; want %q", runs, want)
 		}
