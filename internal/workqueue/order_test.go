@@ -72,8 +72,8 @@ func TestQueue_runsChangesFirstAfterASlowOneBesideRoutineWork(t *testing.T) {
 		q.Add("a/slow")
 		q.begin("a/slow")
 
-		// While the slow change runs, a second worker does routine work, which so
-		// gets half of the time.
+		// While the slow change runs, a second worker gives routine work half
+		// of the time.
 		q.runUntil("list/3000")
 		q.Add("b/first")
 		q.runUntil("b/first")
