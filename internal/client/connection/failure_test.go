@@ -41,7 +41,7 @@ func FuzzStatusIn(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		status, text := parseStatus(body)
 		if text != "" && !equality.Semantic.DeepEqual(status, metav1.Status{}) {
-			t.Errorf("statusIn(%q) = %v and %q", body, status, text)
+			t.Errorf("parseStatus(%q) = %v and %q", body, status, text)
 		}
 
 		if err := (Request{Verb: "list", What: "pods"}).refusalError(
@@ -64,7 +64,7 @@ func TestParseRetryAfter_acceptsADateAndIsBounded(t *testing.T) {
 		"1.5":                              0,
 	} {
 		if got := parseRetryAfter(header, now); got != want {
-			t.Errorf("retryAfter(%q) = %s; want %s", header, got, want)
+			t.Errorf("parseRetryAfter(%q) = %s; want %s", header, got, want)
 		}
 	}
 }
@@ -83,7 +83,7 @@ func TestReadErrors_showWhetherARetryCanHelp(t *testing.T) {
 	} {
 		got := r.ReadError(tc.err)
 		if got.Type != tc.want || !errors.Is(got, tc.err) || !strings.HasPrefix(got.Message, "watch pods: ") {
-			t.Errorf("broken(%v) = %s, %q; want %s", tc.err, got.Type, got.Message, tc.want)
+			t.Errorf("ReadError(%v) = %s, %q; want %s", tc.err, got.Type, got.Message, tc.want)
 		}
 	}
 }
