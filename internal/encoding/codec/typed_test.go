@@ -44,7 +44,7 @@ func podReader(t testing.TB, pods ...*corev1.Pod) *wire.ListReader {
 
 // keptPods returns the pods in three forms: made by NewObject, cloned from a
 // reader, and compacted.
-func keptPods(t testing.TB, pods ...*corev1.Pod) (whole, split, compact []*wire.Object) {
+func keptPods(t testing.TB, pods ...*corev1.Pod) (whole, cloned, compact []*wire.Object) {
 	t.Helper()
 	for _, p := range pods {
 		whole = append(whole, object(t, wire.Protobuf, p))
@@ -57,15 +57,15 @@ func keptPods(t testing.TB, pods ...*corev1.Pod) (whole, split, compact []*wire.
 		if err != nil {
 			t.Fatal(err)
 		}
-		split = append(split, o.Clone())
+		cloned = append(cloned, o.Clone())
 		compactor.Compact(o, nil) // the compactor needs some pods to find their common bytes
 	}
 
-	for _, o := range split {
+	for _, o := range cloned {
 		smaller := compactor.Compact(o, nil)
 		compact = append(compact, smaller)
 	}
-	return whole, split, compact
+	return whole, cloned, compact
 }
 
 // manyPods returns 60 similar pods of different sizes.
@@ -85,8 +85,8 @@ func manyPods() []*corev1.Pod {
 
 func TestAs_decodesEachFormOfAStoredObject(t *testing.T) {
 	pods := manyPods()
-	whole, split, compact := keptPods(t, pods...)
-	for form, objects := range map[string][]*wire.Object{"whole": whole, "split": split, "compact": compact} {
+	whole, cloned, compact := keptPods(t, pods...)
+	for form, objects := range map[string][]*wire.Object{"whole": whole, "cloned": cloned, "compact": compact} {
 		for i, o := range objects {
 			got, err := As[corev1.Pod](o)
 			if err != nil {
