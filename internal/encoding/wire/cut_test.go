@@ -252,6 +252,7 @@ func FuzzCutJSON(f *testing.F) {
 		f.Add(raw)
 	}
 	f.Add([]byte(`{"metadata":{"managedFields":1 , "managedFields":2, "name":"a" , "managed\u0046ields":3}}`))
+	f.Add([]byte(`{"a":1e999,"metadata":{"managedFields":1e999}}`))
 
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		kept, edits, err := cutJSON(raw)
@@ -259,12 +260,16 @@ func FuzzCutJSON(f *testing.F) {
 			return
 		}
 
+		// Numbers stay text, because a valid one may not fit into a float64.
 		var got, want map[string]any
-		if err := json.Unmarshal(kept, &got); err != nil {
+		cut := json.NewDecoder(bytes.NewReader(kept))
+		cut.UseNumber()
+		if err := cut.Decode(&got); err != nil || !json.Valid(kept) {
 			t.Fatalf("kept %q of %q: %v", kept, raw, err)
 		}
 		raw = bytes.TrimLeft(raw, " \t\r\n")
 		whole := json.NewDecoder(bytes.NewReader(raw))
+		whole.UseNumber()
 		if err := whole.Decode(&want); err != nil {
 			t.Fatalf("found an object in %q: %v", raw, err)
 		}
@@ -292,7 +297,7 @@ func FuzzCutJSON(f *testing.F) {
 func checkRemoved(t *testing.T, text string) {
 	t.Helper()
 	members := strings.Trim(text, ", \t\r\n")
-	var keys map[string]any
+	var keys map[string]json.RawMessage
 	if err := json.Unmarshal([]byte("{"+members+"}"), &keys); err != nil {
 		t.Fatalf("removed %q: %v", text, err)
 	}

@@ -152,6 +152,17 @@ func TestReaders_releaseTheirBufferAtTheEnd(t *testing.T) {
 			t.Fatal(err)
 		}
 
+		var window *streamWindow
+		switch frames := r.frames.(type) {
+		case *jsonWatchReader:
+			window = frames.src
+		case *protobufWatchReader:
+			window = &frames.streamWindow
+		}
+		if window.buf != nil {
+			t.Errorf("the reader keeps a buffer of %d bytes", len(window.buf))
+		}
+
 		// Another reader overwrites the buffer. The clone must not change.
 		for range 4 {
 			other := NewWatchReader(bytes.NewReader(bytes.Repeat([]byte("x"), bufferSize)), JSON, Options{})
