@@ -127,7 +127,10 @@ func TestScope_showsNoDeletedItemOfANamespaceThatReturnsToALateWatch(t *testing.
 
 		s.setScope(s.names[1:])
 		s.setScope(s.names)
-		if s.has(k) && s.Check(informer.Read{Key: k}) == nil {
+		if err := s.Check(informer.Read{Key: k}); err != nil {
+			t.Errorf("%s cannot be read: %v", k, err)
+		}
+		if s.has(k) {
 			t.Errorf("%s is back with its namespace", k)
 		}
 	})
