@@ -89,6 +89,10 @@ func TestClose_dropsEventsAndWakesTheReader(t *testing.T) {
 			t.Errorf("Pop = %v; want ErrClosed", err)
 		}
 
+		// Events are dropped whether they come before or after Close.
+		q = New(0)
+		q.Push(change("- > b@1"))
+		q.Close()
 		q.Push(change("- > a@1"))
 		q.Mark(nil)
 		if n := q.Len(); n != 0 {
