@@ -268,6 +268,9 @@ func TestList_limitsWhatItReadsOfAnErrorResponse(t *testing.T) {
 }
 
 func TestSource_reportsNetworkErrorsAsUnavailableWithTheirCause(t *testing.T) {
+	// The server starts first, or it could take the port that is freed below.
+	secure := serve(t, nil).Config().Host // speaks plain HTTP
+
 	// Closing a listener leaves an address that refuses connections.
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -275,7 +278,6 @@ func TestSource_reportsNetworkErrorsAsUnavailableWithTheirCause(t *testing.T) {
 	}
 	address := listener.Addr().String()
 	listener.Close()
-	secure := serve(t, nil).Config().Host // speaks plain HTTP
 
 	for _, tc := range []struct {
 		name  string

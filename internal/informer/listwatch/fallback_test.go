@@ -143,7 +143,7 @@ func TestDecode_setsTheKindOfAnOwnStruct(t *testing.T) {
 	var own struct{ metav1.TypeMeta }
 	o := OptionsFor(Options{MetadataOnly: true}, reflect.TypeOf(own))
 	if !o.MetadataOnly {
-		t.Error("For has cleared MetadataOnly")
+		t.Error("OptionsFor has cleared MetadataOnly")
 	}
 
 	listed, _ := items(t, New(connect(t, &rest.Config{

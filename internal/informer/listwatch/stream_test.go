@@ -225,33 +225,42 @@ func TestWatch_reportsBytesThatAreNotFrames(t *testing.T) {
 }
 
 func TestClose_makesABlockedNextReturn(t *testing.T) {
-	client := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Type", wire.ContentTypeJSON)
-		w.Write(frames(t, wire.ContentTypeJSON, pod("a", "1")))
-		w.(http.Flusher).Flush()
-		<-r.Context().Done() // half-open: no more data
+	synctest.Test(t, func(t *testing.T) {
+		event := bytes.NewReader(frames(t, wire.ContentTypeJSON, pod("a", "1")))
+		client := connect(t, &rest.Config{
+			Host: "server.test",
+			Transport: transport(func(r *http.Request) (*http.Response, error) {
+				// After one event, a read blocks until the request ends.
+				silent, w := io.Pipe()
+				context.AfterFunc(r.Context(), func() { w.CloseWithError(r.Context().Err()) })
+				a := answer(http.StatusOK, wire.ContentTypeJSON, "")
+				a.Body = io.NopCloser(io.MultiReader(event, silent))
+				return a, nil
+			}),
+		}, kube.Options{})
+		stream := open(t, client)
+		if _, err := stream.Next(); err != nil {
+			t.Fatal(err)
+		}
+
+		blocked := make(chan error)
+		go func() {
+			_, err := stream.Next()
+			blocked <- err
+		}()
+		synctest.Wait()
+		stream.Close()
+		if err := watchError(t, <-blocked); err.Type != watch.ErrorUnavailable || !errors.Is(err, net.ErrClosed) {
+			t.Errorf("the blocked Next returned %s, %v; want that it was closed", err.Type, err)
+		}
+
+		if _, err := stream.Next(); !errors.Is(err, net.ErrClosed) {
+			t.Errorf("Next after Close: %v; want net.ErrClosed", err)
+		}
+		if err := stream.Close(); err != nil {
+			t.Errorf("a second Close: %v", err)
+		}
 	})
-	stream := open(t, client)
-	if _, err := stream.Next(); err != nil {
-		t.Fatal(err)
-	}
-
-	blocked := make(chan error)
-	go func() {
-		_, err := stream.Next()
-		blocked <- err
-	}()
-	stream.Close()
-	if err := watchError(t, <-blocked); err.Type != watch.ErrorUnavailable || !errors.Is(err, net.ErrClosed) {
-		t.Errorf("the blocked Next returned %s, %v; want that it was closed", err.Type, err)
-	}
-
-	if _, err := stream.Next(); !errors.Is(err, net.ErrClosed) {
-		t.Errorf("Next after Close: %v; want net.ErrClosed", err)
-	}
-	if err := stream.Close(); err != nil {
-		t.Errorf("a second Close: %v", err)
-	}
 }
 
 func TestWatch_endsWithItsContextWhenHalfOpen(t *testing.T) {
@@ -358,6 +367,7 @@ type guardedBody struct {
 func (g *guardedBody) Read(p []byte) (int, error) {
 	if !g.mu.TryLock() {
 		g.t.Error("Read met Close")
+		g.mu.Lock()
 	}
 	defer g.mu.Unlock()
 
@@ -379,6 +389,7 @@ func (g *guardedBody) Read(p []byte) (int, error) {
 func (g *guardedBody) Close() error {
 	if !g.mu.TryLock() {
 		g.t.Error("Close met a Read")
+		g.mu.Lock()
 	}
 	defer g.mu.Unlock()
 	g.closed++
