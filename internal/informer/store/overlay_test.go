@@ -165,7 +165,7 @@ func TestAssume_showsTheObjectInEveryRead(t *testing.T) {
 	}
 	if got := watchtest.Text(w.GetStored(watchtest.Key("o"))); got != "o@5" ||
 		w.GetStored(watchtest.Key("new")) != nil {
-		t.Errorf("Watched = %s; want o@5, and nil for new", got)
+		t.Errorf("GetStored = %s; want o@5, and nil for new", got)
 	}
 
 	w.Advance(wire.ParseVersion("8")) // the watch did not deliver them
