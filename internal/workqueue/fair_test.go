@@ -41,6 +41,9 @@ type window struct {
 
 	// The retry limit may delay a retry beyond latest, unless the item was also wanted at once.
 	isRetry, wantedNow bool
+
+	// isOwn is set if the first request was for the item's own change.
+	isOwn bool
 }
 
 func (w window) mayBeLimited() bool { return w.isRetry && !w.wantedNow }
@@ -68,10 +71,15 @@ func (m *windowModel) add(item string, o workqueue.AddOptions) {
 	now := time.Now()
 	w := window{earliest: now.Add(o.After), latest: now.Add(o.After + o.Spread), isRetry: o.RateLimited}
 	w.wantedNow = o.After+o.Spread == 0 && !o.RateLimited
+	w.isOwn = o.Author != workqueue.Other
+	followsOwn := o.Class == workqueue.Routine && m.wanted[item].isOwn
 	switch {
 	case o.RateLimited:
 		// Jitter adds up to 10 % to the backoff.
 		w.latest = now.Add(m.options.Backoff.Max * 11 / 10)
+	case w.isOwn, w.wantedNow && followsOwn:
+		// The pace may hold back an own change, and routine work does not end that.
+		w.latest = now.Add(max(m.options.Pace.Rest, 10*m.options.Debounce))
 	case w.wantedNow && o.Class != workqueue.Urgent:
 		// Further changes can extend the debounce to ten times its length.
 		w.latest = now.Add(10 * m.options.Debounce)
@@ -86,6 +94,7 @@ func (m *windowModel) add(item string, o workqueue.AddOptions) {
 		}
 		w.isRetry = w.isRetry || earlier.isRetry
 		w.wantedNow = w.wantedNow || earlier.wantedNow
+		w.isOwn = earlier.isOwn
 	}
 	m.wanted[item] = w
 }
@@ -167,6 +176,11 @@ func (m *windowModel) step(random *rand.Rand) error {
 	case 9:
 		for _, item := range slices.Sorted(maps.Keys(m.processing)) {
 			m.done(item)
+
+			// Some items wake themselves, so that the pace has loops to slow down.
+			if _, isWanted := m.wanted[item]; !isWanted && random.IntN(2) == 0 {
+				m.add(item, workqueue.AddOptions{Author: workqueue.SelfOnChild})
+			}
 		}
 	case 10:
 		m.logf("forget or remove %s", item)

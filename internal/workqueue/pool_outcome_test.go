@@ -369,7 +369,7 @@ func TestPermanent_returnsNilForNil(t *testing.T) {
 	}
 }
 
-// An item that always fails is added ten times during its first backoff. Each of these runs fails
+// An item that always fails is added nine times during its first backoff. Each of these runs fails
 // at once. The next backoffs stay the same.
 func TestPool_countsOneFailureAPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

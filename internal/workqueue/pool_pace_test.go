@@ -104,6 +104,9 @@ func TestPool_keepsTheTimesThatARunNames(t *testing.T) {
 		time.Sleep(10 * time.Hour)
 		b.mustEnd(t)
 
+		if n := len(b.all()); n < 20 {
+			t.Errorf("%d runs; want at least ten of each item", n)
+		}
 		for _, run := range b.all() {
 			if late := run.Started.Sub(b.start) % time.Hour; late != 0 {
 				t.Fatalf("%s runs %v after the hour", run.Item, late)
@@ -187,6 +190,10 @@ func TestPool_takesNoPlainBackoffForALoop(t *testing.T) {
 		b.queue.Add("a")
 		time.Sleep(time.Hour)
 		b.mustEnd(t)
+
+		if n := len(b.all()); n < 15 {
+			t.Errorf("%d runs; want at least 15", n)
+		}
 
 		// A retry keeps the class Change only for 10 s after the change.
 		for i, run := range b.all() {

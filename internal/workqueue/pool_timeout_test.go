@@ -83,19 +83,21 @@ func TestPool_runsNoItemTwiceAtOnceIfItIgnoresItsTimeout(t *testing.T) {
 func TestPool_setsNoDeadlineWithoutATimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		type key struct{}
-		ctx, stop := context.WithCancel(context.WithValue(t.Context(), key{}, "value"))
-		b := newBench(t, script(succeed), workqueue.PoolOptions[string]{})
-		b.mustEnd(t)
+		ctx := context.WithValue(t.Context(), key{}, "value")
+		queue := workqueue.New(workqueue.Options[string]{})
+		queue.Add("a")
 
-		pool := workqueue.NewPool(b.queue, func(ctx context.Context, _ string) (workqueue.Result, error) {
+		runs := 0
+		pool := workqueue.NewPool(queue, func(ctx context.Context, _ string) (workqueue.Result, error) {
+			runs++
 			if _, ok := ctx.Deadline(); ok || ctx.Value(key{}) != "value" || ctx.Err() != nil {
 				t.Errorf("deadline %t, value %v, %v", ok, ctx.Value(key{}), ctx.Err())
 			}
+			queue.ShutDown() // makes Run return
 			return workqueue.Result{}, nil
 		}, workqueue.PoolOptions[string]{})
-		defer stop()
-		if err := pool.Run(ctx); err != nil { // the queue is shut down
-			t.Errorf("Run: %v", err)
+		if err := pool.Run(ctx); err != nil || runs != 1 {
+			t.Errorf("Run = %v after %d runs; want nil after one", err, runs)
 		}
 	})
 }
