@@ -301,7 +301,8 @@ func TestFinalizer_listsOnlyTheSelectedName(t *testing.T) {
 		f.want("a deleted", "gone")
 
 		for _, r := range f.Requests() {
-			if r.Verb == "list" && r.Query.Get("fieldSelector") != "metadata.name=a" {
+			isList := r.Verb == "list" || r.Query.Has("sendInitialEvents")
+			if isList && r.Query.Get("fieldSelector") != "metadata.name=a" {
 				t.Errorf("listed %v", r.Query)
 			}
 		}
