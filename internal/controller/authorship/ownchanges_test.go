@@ -252,7 +252,7 @@ func TestOwnChanges_keepTheBackoffWithoutARequest(t *testing.T) {
 						// The default backoff doubles from 10 ms to 1000 s, which allows
 						// about 20 tries in an hour.
 						const byBackoff = 20
-						if n := runs.Load(); n > 2*byBackoff {
+						if n := runs.Load(); n == 0 || n > 2*byBackoff {
 							t.Errorf("%d reconciles in an hour; the backoff allows %d", n, byBackoff)
 						}
 						if lists := rig.CountRequests(w, rig.IsSmallList); lists > 0 {
@@ -347,8 +347,8 @@ func parkKeysThatPatch[T any](resource string, watches ...hark.Watch) func(*test
 			{time.Hour, 9},
 		} {
 			rig.Settle(bound.after - time.Since(began))
-			if n := runs.Load(); n > bound.runsPerKey*keys {
-				t.Errorf("%d reconciles after %v; want at most %d", n, bound.after, bound.runsPerKey*keys)
+			if n := runs.Load(); n < keys || n > bound.runsPerKey*keys {
+				t.Errorf("%d reconciles after %v; want %d to %d", n, bound.after, keys, bound.runsPerKey*keys)
 			}
 		}
 	}
