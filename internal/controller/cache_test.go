@@ -370,7 +370,7 @@ func TestFilter_doesNotStopAResync(t *testing.T) {
 		rig.Start(t, hark.New(rig.LoggingManager(w, rig.LogTo(&log)), hark.Options[corev1.ConfigMap]{
 			Resync: time.Minute,
 			Filter: func(_, new *corev1.ConfigMap) bool {
-				return new.Data["panic"] == "" || panicsWith("no filter today")
+				return new.Data["panic"] != "" && panicsWith("no filter today")
 			},
 			Reconcile: func(
 				_ context.Context, _ *hark.Cache, _ hark.Key, m *corev1.ConfigMap,

@@ -360,7 +360,8 @@ func TestStuckReconcile_doesNotStopItsShardAtAHandOver(t *testing.T) {
 		rig.Settle(time.Second)
 		here, _ := s.Take()
 		there, _ := second.Take()
-		if len(here)+len(there) != 10 || len(there) == 0 {
+		bothWork := len(here) > 0 && len(there) > 0
+		if len(here)+len(there) != 10 || !bothWork {
 			t.Errorf("the first process has reconciled %v, and the second %v; want 10 keys, and some on each",
 				here, there)
 		}

@@ -100,14 +100,9 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 	var pending sync.WaitGroup
 	want := map[hark.Key]string{}
 	for n := range 600 {
-		if n == 400 { // from now on all processes run, and notice every deletion
+		if n == 400 { // from now on no process stops, but networks still fail
 			pending.Wait()
 			rig.Settle(time.Minute)
-			for k, version := range want {
-				if version == "" {
-					delete(want, k)
-				}
-			}
 		}
 
 		mutate(t, w, rng, fmt.Sprintf("m%d", rng.IntN(20)), n, want)

@@ -520,6 +520,7 @@ func TestReconcile_getsTheObjectThatIndexFilterAndMappingHaveDecoded(t *testing.
 				return hark.Result{}, nil
 			},
 		}))
+		synctest.Wait() // an object that arrives during the start may be reconciled twice
 
 		put(1)
 		seen.Want(t, "decodes:1")
