@@ -9,6 +9,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	goruntime "runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -61,7 +62,8 @@ func TestInformer_holdsAnExactCopy(t *testing.T) {
 		w.Put("listed=1")
 		w.Start()
 		w.Put("watched=1")
-		rig.Settle(5 * time.Minute) // nothing stays decoded
+		rig.Settle(5 * time.Minute)
+		goruntime.GC() // frees the values that arrived, so that reads must decode the stored form
 
 		for _, name := range []string{"listed", "watched"} {
 			want, _ := w.Client.CoreV1().ConfigMaps("default").Get(w.Context(), name, metav1.GetOptions{})

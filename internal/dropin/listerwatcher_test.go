@@ -268,8 +268,16 @@ func TestTransform_mayDelayTheFirstListWithoutAnotherRequest(t *testing.T) {
 		}
 		w.Start()
 
+		w.Server.ForgetRequests()
 		w.Server.Inject(harktest.Fault{Verb: "list", Code: 403})
 		rig.Settle(4*time.Minute + time.Second)
 		contract.Expect(w, "true [a=1 b=1]", w.Informer.HasSynced(), w.Cached())
+
+		// A streaming list is a watch, so the fault does not stop it.
+		for _, r := range w.Server.Requests() {
+			if r.Query.Has("sendInitialEvents") {
+				w.Errorf("another streaming list: %v", r.Query)
+			}
+		}
 	})
 }
