@@ -596,7 +596,7 @@ func TestReplicas_changeTheNumberOfShards(t *testing.T) {
 	}
 }
 
-func TestNewReplicas_rejectsInvalidNames(t *testing.T) {
+func TestNew_rejectsInvalidNames(t *testing.T) {
 	client := rig.Connect(t, &rest.Config{Host: "127.0.0.1:1"})
 	for _, o := range []election.Options{
 		{Name: "My_App"},

@@ -36,7 +36,11 @@ func TestTerm_isNotResumedAfterAnotherHolder(t *testing.T) {
 		f.wantShare(a, 2)
 
 		// The first two terms are those from before the outage.
-		for _, term := range f.termsOf("a")[2:] {
+		later := f.termsOf("a")[2:]
+		if len(later) < 2 {
+			t.Errorf("%d terms after the outage; want one for each shard", len(later))
+		}
+		for _, term := range later {
 			if want := term.Shard == 0; term.Resumed != want {
 				t.Errorf("Resumed is %t for shard %d", term.Resumed, term.Shard)
 			}
