@@ -223,6 +223,7 @@ func TestOwns_seesTheEndOfAChildThatOnlyAResponseHasShown(t *testing.T) {
 
 		// The owner must be reconciled anyway, and create the child again.
 		w.pass(time.Hour)
-		w.seen.add("child: %v", w.server.Get(w.Context(), &corev1.Secret{ObjectMeta: named("a")}))
+		w.check(w.server.Get(w.Context(), &corev1.Secret{ObjectMeta: named("a")}))
+		w.seen.add("the child exists")
 	})
 }
