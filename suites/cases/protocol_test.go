@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -164,6 +165,7 @@ func TestCase08_ServerWithNewVersionNumbersIsAccepted(t *testing.T) {
 	playAll(t, everyWay, starts, func(t *testing.T, w *world, start uint64) {
 		w.create("a=1", "b=1", "c=1")
 		i, l := w.startRecorded(informer.Options{})
+		synctest.Wait() // the informer must have a version from before the restore
 
 		w.gap(false, func() {
 			w.set("a=2")
