@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestReadInfo_parsesPaths(t *testing.T) {
+func TestParseRequestInfo_parsesPaths(t *testing.T) {
 	for _, tc := range []struct {
 		method, target string
 		want           RequestInfo
@@ -75,7 +75,7 @@ func TestParseAccept_ordersByQuality(t *testing.T) {
 	}
 }
 
-func FuzzReadInfo(f *testing.F) {
+func FuzzParseRequestInfo(f *testing.F) {
 	f.Add("GET", "/api/v1/namespaces/a/pods/b/status", "watch=1")
 	f.Add("DELETE", "/apis///", "watch")
 	f.Fuzz(func(t *testing.T, method, path, query string) {
