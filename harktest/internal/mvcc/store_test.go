@@ -89,7 +89,7 @@ func TestCommit_usesOneSequenceOfVersionsForAllResources(t *testing.T) {
 	}
 }
 
-func TestAt_returnsOldStates(t *testing.T) {
+func TestSnapshotAt_returnsOldStates(t *testing.T) {
 	s := New[*value](Options{})
 	v1 := put(t, s, "a", 0, "1")
 	v2 := put(t, s, "b", 0, "1")
@@ -101,13 +101,13 @@ func TestAt_returnsOldStates(t *testing.T) {
 	} {
 		snapshot, err := s.SnapshotAt("things", version)
 		if err != nil || names(snapshot) != want {
-			t.Errorf("At(%d) = %q, %v; want %q", version, names(snapshot), err, want)
+			t.Errorf("SnapshotAt(%d) = %q, %v; want %q", version, names(snapshot), err, want)
 		}
 	}
 
 	_, err := s.SnapshotAt("things", v4+1)
 	if future, ok := errors.AsType[*FutureError](err); !ok || future.Current != v4 {
-		t.Errorf("At of the future = %v; want FutureError", err)
+		t.Errorf("SnapshotAt of the future = %v; want FutureError", err)
 	}
 }
 
@@ -141,10 +141,10 @@ func TestCompact_doesNotAffectOpenCursors(t *testing.T) {
 
 	s.Compact(0)
 	if _, err := s.SnapshotAt("things", v1); err == nil {
-		t.Error("At of a compacted version succeeded")
+		t.Error("SnapshotAt of a compacted version succeeded")
 	}
 	if _, err := s.SnapshotAt("things", v2); err != nil {
-		t.Errorf("At of the compaction's version: %v", err)
+		t.Errorf("SnapshotAt of the compaction's version: %v", err)
 	}
 
 	batch, err := cursor.Poll(10)
@@ -193,7 +193,7 @@ func TestCursor_wakesOnlyAtTheNextEventOfItsResource(t *testing.T) {
 	<-batch.Wake
 }
 
-func TestRebase_keepsTheOrderOfChanges(t *testing.T) {
+func TestSimulateRestore_keepsTheOrderOfChanges(t *testing.T) {
 	s := New[*value](Options{Start: 1000})
 	va := put(t, s, "a", 0, "1")
 	put(t, s, "b", 0, "1")
@@ -204,18 +204,18 @@ func TestRebase_keepsTheOrderOfChanges(t *testing.T) {
 	// last.
 	s.SimulateRestore(5, func(v *value) *value { return &value{text: v.text} })
 	if got, want := names(s.LatestSnapshot("things")), "a=2@7 b=1@6"; got != want {
-		t.Errorf("after Rebase = %q; want %q", got, want)
+		t.Errorf("after SimulateRestore = %q; want %q", got, want)
 	}
 
 	if _, err := cursor.Poll(1); !errors.Is(err, ErrReset) {
-		t.Errorf("Poll after Rebase = %v; want ErrReset", err)
+		t.Errorf("Poll after SimulateRestore = %v; want ErrReset", err)
 	}
 
 	if _, err := s.Watch("things", 6, 0); err == nil {
-		t.Error("a watch from before the last version succeeded after Rebase")
+		t.Error("a watch from before the last version succeeded after SimulateRestore")
 	}
 	if _, err := s.Watch("things", 7, 0); err != nil {
-		t.Errorf("a watch from the newest version after Rebase: %v", err)
+		t.Errorf("a watch from the newest version after SimulateRestore: %v", err)
 	}
 }
 
