@@ -92,8 +92,11 @@ func TestDelete_givesPodsOnNodesAGracePeriod(t *testing.T) {
 	// A further deletion can only shorten the grace period.
 	if err := server.Delete(ctx, running, metav1.DeleteOptions{
 		GracePeriodSeconds: new(int64(60)),
-	}); err != nil || *running.DeletionGracePeriodSeconds != 30 {
-		t.Errorf("a longer grace period: %v; want it to be ignored", err)
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if err := server.Get(ctx, running); err != nil || *running.DeletionGracePeriodSeconds != 30 {
+		t.Errorf("after a longer grace period: %+v, %v; want still 30 s", running.ObjectMeta, err)
 	}
 
 	if err := server.Delete(ctx, running, metav1.DeleteOptions{GracePeriodSeconds: new(int64)}); err != nil {

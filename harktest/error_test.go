@@ -243,10 +243,11 @@ func TestServer_answersInTheAcceptedFormat(t *testing.T) {
 		}
 	}
 
-	for _, headers := range [][]string{{"User-Agent", "curl/8"}, {"Accept", "application/json"}} {
-		_, body := request(t, s, http.MethodGet, path+"?pretty=true", "", headers...)
+	// curl gets indented JSON without asking for it.
+	for agent, query := range map[string]string{"curl/8": "", "other": "?pretty=true"} {
+		_, body := request(t, s, http.MethodGet, path+query, "", "User-Agent", agent)
 		if !strings.HasPrefix(body, "{\n  \"kind\": \"ConfigMap\",\n") {
-			t.Errorf("pretty answer = %q", body)
+			t.Errorf("answer to %s = %q; want it indented", agent, body)
 		}
 	}
 }

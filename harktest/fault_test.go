@@ -31,14 +31,16 @@ func TestFault_appliesTheGivenNumberOfTimes(t *testing.T) {
 	for range 4 {
 		_, err := maps.Get(ctx, "a", metav1.GetOptions{})
 		got = append(got, string(apierrors.ReasonForError(err)))
+
+		// A request of another verb neither fails nor counts.
+		if _, err := maps.List(ctx, metav1.ListOptions{}); err != nil {
+			t.Errorf("a fault of get failed a list: %v", err)
+		}
 	}
 	diff(t, "answers", got, []string{"NotFound", "Forbidden", "Forbidden", "NotFound"})
 
 	lift()
 	lift() // has no further effect
-	if _, err := maps.List(ctx, metav1.ListOptions{}); err != nil {
-		t.Errorf("a fault of get failed a list: %v", err)
-	}
 }
 
 func TestFault_matchesItsFields(t *testing.T) {

@@ -77,7 +77,7 @@ func TestForegroundDeletion_endsForEveryOwnerGraph(t *testing.T) {
 					names = append(names, m.Name)
 					for _, ref := range m.OwnerReferences {
 						if strings.Contains(tc.deleted, ref.Name) {
-							t.Errorf("%s is still createOwned by %s, which was deleted", m.Name, ref.Name)
+							t.Errorf("%s is still owned by %s, which was deleted", m.Name, ref.Name)
 						}
 					}
 				}

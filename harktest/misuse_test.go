@@ -55,10 +55,10 @@ func TestDirectAccess_returnsErrorsForInvalidCalls(t *testing.T) {
 			s.Preload(configMap("default", "50%", nil)),
 			`metadata.name: "50%" may not contain '%'`,
 		},
-		"Register without a kind": {s.Register(harktest.Kind{}), "harktest: "},
-		"Register of a long name": {
+		"Register without a kind": {s.Register(harktest.Kind{}), "version, kind and plural are required"},
+		"Register of a taken name": {
 			s.Register(harktest.Kind{GroupVersionKind: corev1.SchemeGroupVersion.WithKind("Pod")}),
-			"harktest: ",
+			"is registered already",
 		},
 		"Update of an absent name": {s.Update(ctx, &corev1.ConfigMap{}), ""},
 	} {

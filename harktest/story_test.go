@@ -98,8 +98,15 @@ func TestStoryOptions_setDelaysAndNodes(t *testing.T) {
 		for i := range 3 {
 			create(t, s, pod("default", fmt.Sprint(i)))
 		}
-		time.Sleep(time.Hour + time.Minute + time.Millisecond)
 
+		first := pod("default", "0")
+		time.Sleep(time.Hour + time.Minute - time.Millisecond)
+		err := s.Get(ctx, first)
+		if err != nil || first.Spec.NodeName == "" || first.Status.Phase != corev1.PodPending {
+			t.Errorf("just before both delays end: %s, %v; want Pending on a node", podLine(first), err)
+		}
+
+		time.Sleep(2 * time.Millisecond)
 		nodes := map[string]bool{}
 		pods, err := harktest.List[*corev1.Pod](s, "default")
 		if err != nil {
@@ -113,6 +120,18 @@ func TestStoryOptions_setDelaysAndNodes(t *testing.T) {
 		}
 		if len(nodes) != 3 {
 			t.Errorf("pods are on %v; want three nodes", nodes)
+		}
+
+		if err := s.Delete(ctx, first); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second - time.Millisecond)
+		if err := s.Get(ctx, first); err != nil {
+			t.Errorf("just before StopDelay ends: %v; want the pod", err)
+		}
+		time.Sleep(2 * time.Millisecond)
+		if err := s.Get(ctx, first); !apierrors.IsNotFound(err) {
+			t.Errorf("after StopDelay: %v; want NotFound", err)
 		}
 	})
 }

@@ -111,7 +111,6 @@ func TestWatch_startsAtTheGivenVersion(t *testing.T) {
 				[]string{"MODIFIED a=2@" + at(2), "ADDED c@" + at(3), "DELETED b@" + at(4)},
 			},
 			{metav1.ListOptions{ResourceVersion: at(4)}, nil},
-			{metav1.ListOptions{ResourceVersion: strconv.FormatUint(v[4]+1, 10)}, nil},
 			{
 				metav1.ListOptions{
 					SendInitialEvents:    &yes,
@@ -167,6 +166,11 @@ func TestWatch_startsAtTheGivenVersion(t *testing.T) {
 				t.Errorf("watch with %+v = %v; want Invalid", o, err)
 			}
 		}
+
+		// A watch from the next version skips the change that gets this version.
+		w := startWatch(t, s, contentType, metav1.ListOptions{ResourceVersion: fmt.Sprint(v[4] + 1)})
+		create(t, s, configMap("default", "d", nil), configMap("default", "e", nil))
+		expect(t, w, fmt.Sprintf("ADDED e@%d", v[4]+2))
 	})
 }
 
