@@ -294,7 +294,8 @@ func TestCase28_HandlerClosesItself(t *testing.T) {
 	})
 }
 
-// An object changes and a handler is closed while the connection is down.
+// An object changes while the connection is down. A handler is closed while the
+// informer waits for the list with that change.
 func TestCase28_HandlerClosesDuringARelist(t *testing.T) {
 	play(t, everyWay, func(t *testing.T, w *world) {
 		w.create("a=1", "b=1")
@@ -304,10 +305,18 @@ func TestCase28_HandlerClosesDuringARelist(t *testing.T) {
 		rig.Settle(time.Second)
 		l.take()
 
-		w.gap(true, func() {
-			w.set("a=2")
-			r.Close()
-		}, harktest.Fault{Verb: "list", Times: 1, Delay: time.Second})
+		// The watch takes 40 s to fail, and the list takes another 40 s. gap returns
+		// after a minute.
+		w.ForgetRequests()
+		slow := harktest.Fault{Resource: "configmaps", Delay: 40 * time.Second}
+		w.gap(true, func() { w.set("a=2") }, slow)
+		if !w.hasBegunList() {
+			t.Error("no relist has begun")
+		}
+		expect(t, "store during the relist", content(i), "a=1, b=1")
+
+		r.Close()
+		rig.Settle(2 * time.Minute)
 		expect(t, "the closed one", l.take(), "")
 		expect(t, "another", other.take(), "ADDED a=1 initial, ADDED b=1 initial, MODIFIED a=1>2 relist")
 	})

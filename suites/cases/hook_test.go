@@ -130,13 +130,20 @@ func TestCase45_SnapshotsStayWholeDuringARelist(t *testing.T) {
 		rig.Settle(time.Second)
 		h.runs.take()
 
-		// The first four requests after the outage are cut, and the others are very
-		// slow.
-		w.gap(true, func() {}, harktest.Fault{Resource: "configmaps", Times: 4, CutAfterBytes: 100},
-			harktest.Fault{Resource: "configmaps", BytesPerSecond: 40})
+		// The next watch has expired, which causes a relist. All lists are very slow,
+		// and the first three are cut. The runs end before the cache is stale.
+		w.Inject(harktest.Fault{Resource: "configmaps", Times: 1, Code: 410})
+		w.Inject(harktest.Fault{Resource: "configmaps", Skip: 1, Times: 3, CutAfterBytes: 100})
+		w.Inject(harktest.Fault{Resource: "configmaps", Skip: 1, BytesPerSecond: 40})
+		w.ForgetRequests()
+		w.CloseWatches()
+
 		for range 20 {
 			h.controller.Enqueue(hark.Key{Namespace: "default", Name: "b"}, 0)
 			rig.Settle(time.Second)
+		}
+		if !w.hasBegunList() {
+			t.Error("no relist has begun")
 		}
 
 		runs := h.runs.take()

@@ -37,7 +37,7 @@ func TestCase14_StoppedInformerIsNotReused(t *testing.T) {
 
 		releaseSecond()
 		if err := first.Informer.Check(informer.Read{}); !errors.Is(err, informer.ErrStopped) {
-			t.Errorf("CheckReadable = %v; want ErrStopped", err)
+			t.Errorf("Check = %v; want ErrStopped", err)
 		}
 
 		w.set("a=3")

@@ -151,6 +151,7 @@ func TestCase35_ManyFirstFailuresDoNotQueueUp(t *testing.T) {
 		}
 
 		tries, start := map[string]int{}, time.Time{}
+		retried := map[string]bool{}
 		var last time.Duration
 		c := hark.New(w.Manager("default"), hark.Options[corev1.ConfigMap]{
 			Workers: 1,
@@ -164,6 +165,7 @@ func TestCase35_ManyFirstFailuresDoNotQueueUp(t *testing.T) {
 				if tries[k.Name] == 1 {
 					return hark.Result{}, errors.New("not yet")
 				}
+				retried[k.Name] = true
 				last = time.Since(start)
 				return hark.Result{}, nil
 			},
@@ -171,9 +173,9 @@ func TestCase35_ManyFirstFailuresDoNotQueueUp(t *testing.T) {
 
 		rig.Start(t, c)
 		rig.Settle(time.Hour)
-		if len(tries) != 1000 || last > time.Second {
-			t.Errorf("%d objects were run, the last one %v after the first failure; "+
-				"want 1000 within a second", len(tries), last)
+		if len(retried) != 1000 || last > time.Second {
+			t.Errorf("%d objects were retried, the last one %v after the first failure; "+
+				"want 1000 within a second", len(retried), last)
 		}
 	})
 }
@@ -280,13 +282,23 @@ func TestCase41_ManyUnimportantItemsAreAllRun(t *testing.T) {
 
 func TestCase42_DelaysNeedNoGoroutine(t *testing.T) {
 	before := runtime.NumGoroutine()
-	for n := range 20 {
+	var queues []*workqueue.Queue[int]
+	for range 20 {
 		q := workqueue.New(workqueue.Options[int]{})
 		for item := range 1000 {
 			// Multiplying by a prime shuffles the delays.
 			q.AddAfter(item, time.Hour+time.Duration(item*7919%1000)*time.Minute)
 		}
+		queues = append(queues, q)
+	}
 
+	// The margin is for goroutines of the runtime, which count while they run a
+	// finalizer.
+	if added := runtime.NumGoroutine() - before; added > len(queues)/2 {
+		t.Errorf("%d queues with delays have added %d goroutines; want none", len(queues), added)
+	}
+
+	for n, q := range queues {
 		if n%2 == 0 {
 			q.ShutDown()
 		} else {

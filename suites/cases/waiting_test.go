@@ -58,7 +58,7 @@ func TestCase12_ForbiddenIsAStateWithAReason(t *testing.T) {
 			Code:    403,
 			Message: `configmaps is forbidden: User "u" cannot list resource "configmaps" in API group "" at the cluster scope`,
 		},
-		"unauthorized": {Code: 401},
+		"unauthorized": {Code: 401, Message: "the token has expired"},
 	}
 	playAll(t, bothOf, refusals, func(t *testing.T, w *world, fault harktest.Fault) {
 		w.create("a=1")

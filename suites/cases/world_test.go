@@ -147,6 +147,18 @@ func (w *world) answered(resource string) []string {
 	return w.requests(resource, func(r harktest.Request) bool { return r.Code != 0 })
 }
 
+// hasBegunList reports whether a list or a streaming list of all ConfigMaps was
+// requested since the last ForgetRequests.
+func (w *world) hasBegunList() bool {
+	isList := func(r harktest.Request) bool {
+		if r.Verb == "list" {
+			return r.Query.Get("limit") != "1" // a list of one only asks for the version
+		}
+		return r.Query.Get("sendInitialEvents") == "true"
+	}
+	return len(w.requests("configmaps", isList)) > 0
+}
+
 func (w *world) requests(resource string, count func(harktest.Request) bool) []string {
 	synctest.Wait()
 	var lines []string

@@ -117,9 +117,13 @@ func TestCase25_ResponseOutsideTheSelectionIsDropped(t *testing.T) {
 
 		m := rig.ConfigMap("stray", "n", "1")
 		rig.Must(t, w.Create(t.Context(), m))
-		w.assume(i, m)
+		if !w.assume(i, m) {
+			t.Error("the response was not stored")
+		}
+		expect(t, "store", content(i), "stray=1")
+
 		rig.Settle(2 * time.Minute)
-		expect(t, "store", content(i), "")
+		expect(t, "store, later", content(i), "")
 	})
 }
 
