@@ -49,7 +49,8 @@ type job struct {
 	secrets listers.SecretNamespaceLister
 }
 
-// onClientGo returns a controller on client-go alone. Each change of a ConfigMap or a Secret reconciles "app".
+// onClientGo returns a controller that uses only client-go. Each change of a
+// ConfigMap or a Secret reconciles "app".
 func onClientGo(reconcile func(job) error) func(context.Context, *rest.Config) error {
 	return func(ctx context.Context, config *rest.Config) error {
 		defer utilnet.CloseIdleConnectionsFor(config.Transport)
@@ -57,15 +58,22 @@ func onClientGo(reconcile func(job) error) func(context.Context, *rest.Config) e
 		factory := informers.NewSharedInformerFactory(api, 0)
 		queue := workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[string]())
 		context.AfterFunc(ctx, queue.ShutDown)
+
 		add := func(any) { queue.Add("app") }
 		maps, secrets := factory.Core().V1().ConfigMaps(), factory.Core().V1().Secrets()
 		for _, i := range []cache.SharedIndexInformer{maps.Informer(), secrets.Informer()} {
-			if _, err := i.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: add, DeleteFunc: add, UpdateFunc: func(_, o any) { add(o) }}); err != nil {
+			if _, err := i.AddEventHandler(cache.ResourceEventHandlerFuncs{
+				AddFunc:    add,
+				DeleteFunc: add,
+				UpdateFunc: func(_, o any) { add(o) },
+			}); err != nil {
 				return err
 			}
 		}
+
 		factory.Start(ctx.Done())
 		factory.WaitForCacheSync(ctx.Done())
+
 		work := func(name string) {
 			defer queue.Done(name)
 			defer utilruntime.HandleCrash()
@@ -76,6 +84,7 @@ func onClientGo(reconcile func(job) error) func(context.Context, *rest.Config) e
 			}
 			queue.Forget(name)
 		}
+
 		for ctx.Err() == nil {
 			if name, isShutDown := queue.Get(); !isShutDown {
 				work(name)
@@ -92,15 +101,19 @@ func (j job) has(name string) bool {
 	return err == nil
 }
 
-// create creates a child, unless it exists. A name that ends with a dash is generated.
+// create creates a Secret that "app" owns, unless it exists. A name that ends
+// with a dash is the prefix of a generated name.
 func (j job) create(name string, data map[string]string) error {
 	secret := &corev1.Secret{StringData: data}
-	secret.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(j.app, corev1.SchemeGroupVersion.WithKind("ConfigMap"))}
+	secret.OwnerReferences = []metav1.OwnerReference{
+		*metav1.NewControllerRef(j.app, corev1.SchemeGroupVersion.WithKind("ConfigMap")),
+	}
 	secret.Name = name
 	if strings.HasSuffix(name, "-") {
 		secret.GenerateName = name
 		secret.Name = ""
 	}
+
 	if j.has(name) {
 		return nil
 	}
@@ -116,6 +129,7 @@ func (j job) annotate(name, value string) error {
 	if j.app.Annotations[name] == value {
 		return nil
 	}
+
 	metav1.SetMetaDataAnnotation(&j.app.ObjectMeta, name, value)
 	updated, err := j.api.ConfigMaps("default").Update(j.ctx, j.app, metav1.UpdateOptions{})
 	if err == nil {
@@ -124,9 +138,14 @@ func (j job) annotate(name, value string) error {
 	return err
 }
 
-// living returns a scenario whose reconcile gets only living objects: it creates "app", changes it and deletes it.
+// living returns a scenario that creates "app", changes it and deletes it.
+// reconcile is called only while "app" exists and is not being deleted. Tests
+// that replace the Controller pass nil.
 func living(reconcile func(job) error) harktest.Scenario {
-	app := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "app"}, Data: map[string]string{"size": "1"}}
+	app := &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "app"},
+		Data:       map[string]string{"size": "1"},
+	}
 	return harktest.Scenario{
 		Controller: onClientGo(func(j job) error {
 			if j.isGone() {
@@ -165,13 +184,16 @@ func copySize(j job) error { return j.annotate("seen", j.app.Data["size"]) }
 
 func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 	randtest.SkipIfShort(t)
-	var cloud []string // of one run
+	var cloud []string // Setup resets it for each run
 	withCloud := func(s harktest.Scenario) harktest.Scenario {
 		s.Setup = func(*harktest.Server) error { cloud = nil; return nil }
 		s.Outside = func() any { return cloud }
 		return s
 	}
-	withInvariant := living(func(j job) error { return errors.Join(j.annotate("ready", "yes"), j.create("key", nil)) })
+
+	withInvariant := living(func(j job) error {
+		return errors.Join(j.annotate("ready", "yes"), j.create("key", nil))
+	})
 	withInvariant.Invariant = func(s *harktest.Server) error {
 		apps, _ := harktest.List[*corev1.ConfigMap](s, "default")
 		secrets, _ := harktest.List[*corev1.Secret](s, "default")
@@ -180,6 +202,7 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 		}
 		return nil
 	}
+
 	ignoresDeletion := living(nil)
 	ignoresDeletion.Controller = onClientGo(func(j job) error {
 		if j.app == nil {
@@ -187,6 +210,7 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 		}
 		return j.create("key", nil)
 	})
+
 	ignoring := living(bothOrNothing)
 	ignoring.Ignore = []string{"secrets/*/certificate"}
 
@@ -195,8 +219,12 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 		alarms   []string
 		plan     string // of the first alarm
 	}{
-		"two writes that belong together": {living(bothOrNothing), []string{"missing secrets/default/certificate"}, "step-1-crash-after-create-secrets-key-1"},
-		"the same, ignored":               {ignoring, nil, ""},
+		"two writes that belong together": {
+			living(bothOrNothing),
+			[]string{"missing secrets/default/certificate"},
+			"step-1-crash-after-create-secrets-key-1",
+		},
+		"the same, ignored": {ignoring, nil, ""},
 		"a stale cache": {living(func(j job) error {
 			if err := copySize(j); err != nil {
 				return err
@@ -263,14 +291,18 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 				return err
 			}
 			for _, namespace := range []string{"kube-public", "kube-system"} {
-				_, _ = j.api.Secrets(namespace).Create(j.ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "copy"}}, metav1.CreateOptions{})
+				_, _ = j.api.Secrets(namespace).Create(j.ctx,
+					&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "copy"}}, metav1.CreateOptions{})
 			}
 			return nil
 		}), []string{"missing secrets/kube-public/copy"}, ""},
 		"a dropped conflict of a deletion": {living(func(j job) error {
 			if old, err := j.secrets.Get("old"); err == nil && j.app.Data["size"] == "2" && !j.has("done") {
-				options := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{ResourceVersion: &old.ResourceVersion}}
-				if err := j.api.Secrets("default").Delete(j.ctx, "old", options); err != nil && !apierrors.IsConflict(err) {
+				options := metav1.DeleteOptions{
+					Preconditions: &metav1.Preconditions{ResourceVersion: &old.ResourceVersion},
+				}
+				if err := j.api.Secrets("default").Delete(j.ctx, "old", options); err != nil &&
+					!apierrors.IsConflict(err) {
 					return err
 				}
 				return j.create("done", nil)
@@ -298,7 +330,11 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 			}
 			return j.create("done", nil)
 		}), []string{"differs configmaps/default/app metadata.annotations.seen"}, "conflict"},
-		"children of a terminating owner": {ignoresDeletion, []string{"surplus secrets/default/key"}, "step-3-foreground-deletion"},
+		"children of a terminating owner": {
+			ignoresDeletion,
+			[]string{"surplus secrets/default/key"},
+			"step-3-foreground-deletion",
+		},
 		"a loop after an error": {living(func(j job) error {
 			if n, err := strconv.Atoi(j.app.Annotations["tries"]); err == nil {
 				return j.annotate("tries", strconv.Itoa(n+1))
@@ -323,47 +359,58 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 			if err := copySize(j); !apierrors.IsNotFound(err) {
 				return err
 			}
-			_, _ = j.api.ConfigMaps("default").Create(j.ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "app"}}, metav1.CreateOptions{})
+			_, _ = j.api.ConfigMaps("default").Create(j.ctx,
+				&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "app"}}, metav1.CreateOptions{})
 			return nil
 		}), []string{"surplus configmaps/default/app"}, "next-step-before"},
 		"an invariant": {withInvariant, []string{"invariant"}, "refuse"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			// Accepted alarms are in the report, but do not fail this test.
 			c.scenario.Accept = []string{"*"}
 			report := harktest.Check(t, c.scenario)
+
 			hasName := func(a harktest.Alarm, want string) bool { return strings.Contains(a.Name, want) }
-			if !slices.EqualFunc(report.Alarms, c.alarms, hasName) || len(c.alarms) > 0 && !regexp.MustCompile(c.plan).MatchString(report.Alarms[0].Plan) {
+			if !slices.EqualFunc(report.Alarms, c.alarms, hasName) ||
+				len(c.alarms) > 0 && !regexp.MustCompile(c.plan).MatchString(report.Alarms[0].Plan) {
 				t.Errorf("want %q by %s", c.alarms, c.plan) // the log has the alarms
 			}
 		})
 	}
 }
 
-// droppingErrors returns a scenario whose controller creates a Secret and a ServiceAccount, and ignores their errors.
+// droppingErrors returns a scenario whose controller creates a Secret and a
+// ServiceAccount, and ignores their errors.
 func droppingErrors() harktest.Scenario {
 	return living(func(j job) error {
 		if j.has("done") {
 			return nil
 		}
 		_ = j.create("key", nil)
-		_, _ = j.api.ServiceAccounts("default").Create(j.ctx, &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "bot"}}, metav1.CreateOptions{})
+		_, _ = j.api.ServiceAccounts("default").Create(j.ctx,
+			&corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "bot"}}, metav1.CreateOptions{})
 		if err := j.create("done", nil); err != nil {
 			return err
 		}
-		time.Sleep(5 * time.Second) // for the cache
+		time.Sleep(5 * time.Second) // until even a late watch has delivered "done"
 		return nil
 	})
 }
 
 func TestCheck_allowsACounterToMissAVersion(t *testing.T) {
 	randtest.SkipIfShort(t)
-	// keeping returns a scenario whose controller keeps a Secret with the data that follow from the old ones and the size.
+
+	// keeping returns a scenario whose controller maintains a Secret. next computes
+	// its data from the old data and the size.
 	keeping := func(next func(old map[string][]byte, size string) map[string][]byte) harktest.Scenario {
 		s := growingTwice(func(j job) error {
 			child, err := j.api.Secrets("default").Get(j.ctx, "child", metav1.GetOptions{})
 			switch {
 			case apierrors.IsNotFound(err):
-				child = &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "child"}, Data: next(nil, j.app.Data["size"])}
+				child = &corev1.Secret{
+					ObjectMeta: metav1.ObjectMeta{Name: "child"},
+					Data:       next(nil, j.app.Data["size"]),
+				}
 				_, err = j.api.Secrets("default").Create(j.ctx, child, metav1.CreateOptions{})
 			case err == nil:
 				child.Data = next(child.Data, j.app.Data["size"])
@@ -374,6 +421,7 @@ func TestCheck_allowsACounterToMissAVersion(t *testing.T) {
 		s.Accept = []string{"*"}
 		return s
 	}
+
 	counting := func(first int) func(map[string][]byte, string) map[string][]byte {
 		return func(old map[string][]byte, size string) map[string][]byte {
 			if string(old["size"]) == size {
@@ -386,6 +434,7 @@ func TestCheck_allowsACounterToMissAVersion(t *testing.T) {
 			return map[string][]byte{"size": []byte(size), "count": []byte(strconv.Itoa(count))}
 		}
 	}
+
 	for name, c := range map[string]struct {
 		next   func(old map[string][]byte, size string) map[string][]byte
 		alarms int
@@ -422,7 +471,10 @@ func TestCheck_allowsAFinalizerToMakeItsHelperAgain(t *testing.T) {
 		alarms []string
 	}{
 		"it has a fixed name": {metav1.ObjectMeta{Name: "helper"}, nil},
-		"it can leak":         {metav1.ObjectMeta{GenerateName: "helper-"}, []string{"surplus secrets/default/helper-*"}},
+		"it can leak": {
+			metav1.ObjectMeta{GenerateName: "helper-"},
+			[]string{"surplus secrets/default/helper-*"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := living(nil)
@@ -433,21 +485,27 @@ func TestCheck_allowsAFinalizerToMakeItsHelperAgain(t *testing.T) {
 				} else if err != nil {
 					return err
 				}
+
 				app.Finalizers = []string{"example.com/cleanup"}
 				if app.DeletionTimestamp != nil {
 					app.Finalizers = nil
-					helper, err := j.api.Secrets("default").Create(j.ctx, &corev1.Secret{ObjectMeta: c.helper}, metav1.CreateOptions{})
+					helper, err := j.api.Secrets("default").Create(j.ctx,
+						&corev1.Secret{ObjectMeta: c.helper}, metav1.CreateOptions{})
 					if err != nil && !apierrors.IsAlreadyExists(err) {
 						return err
 					}
-					if err := j.api.Secrets("default").Delete(j.ctx, cmp.Or(c.helper.Name, helper.Name), metav1.DeleteOptions{}); err != nil {
+					if err := j.api.Secrets("default").Delete(
+						j.ctx, cmp.Or(c.helper.Name, helper.Name), metav1.DeleteOptions{},
+					); err != nil {
 						return err
 					}
 				}
+
 				_, err = j.api.ConfigMaps("default").Update(j.ctx, app, metav1.UpdateOptions{})
 				return err
 			})
 			s.Accept = []string{"*"}
+
 			hasName := func(a harktest.Alarm, want string) bool { return a.Name == want }
 			if !slices.EqualFunc(harktest.Check(t, s).Alarms, c.alarms, hasName) {
 				t.Errorf("want %q", c.alarms) // the log has the alarms
@@ -456,7 +514,8 @@ func TestCheck_allowsAFinalizerToMakeItsHelperAgain(t *testing.T) {
 	}
 }
 
-// duplicating keeps one Secret with a generated name and without an owner. It deletes a second one.
+// duplicating keeps one Secret with a generated name and without an owner. If a
+// stale cache has made it create a second one, it deletes one of them.
 func duplicating(j job) error {
 	all, _ := j.secrets.List(labels.Everything())
 	switch {
@@ -465,7 +524,9 @@ func duplicating(j job) error {
 	case len(all) == 1:
 		return nil
 	}
-	_, err := j.api.Secrets("default").Create(j.ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{GenerateName: "worker-"}}, metav1.CreateOptions{})
+
+	_, err := j.api.Secrets("default").Create(j.ctx,
+		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{GenerateName: "worker-"}}, metav1.CreateOptions{})
 	return errors.Join(err, copySize(j))
 }
 
@@ -488,15 +549,18 @@ func TestCheck_injectsFaultsIntoEachWriteOfANewField(t *testing.T) {
 		if _, err := j.api.Secrets("default").Get(j.ctx, "done", metav1.GetOptions{}); !apierrors.IsNotFound(err) {
 			return err
 		}
+
 		app, err := j.api.ConfigMaps("default").Get(j.ctx, "app", metav1.GetOptions{})
 		if err != nil {
 			return err
 		}
 		j.app = app
+
 		for n := range 8 {
 			if err := j.annotate("progress", strconv.Itoa(n)); err != nil {
 				return err
 			}
+			// Only this update, in the middle of the others, drops its error.
 			if n == 4 {
 				_ = j.annotate("id", "42")
 				if j.app, err = j.api.ConfigMaps("default").Get(j.ctx, "app", metav1.GetOptions{}); err != nil {
@@ -508,7 +572,9 @@ func TestCheck_injectsFaultsIntoEachWriteOfANewField(t *testing.T) {
 	})
 	s.Steps = s.Steps[:1]
 	s.Accept = []string{"*"}
-	if alarms := harktest.Check(t, s).Alarms; len(alarms) != 1 || !strings.HasSuffix(alarms[0].Name, "annotations.id") {
+
+	if alarms := harktest.Check(t, s).Alarms; len(alarms) != 1 ||
+		!strings.HasSuffix(alarms[0].Name, "annotations.id") {
 		t.Error("want an alarm for the sixth of nine updates") // the log has the alarms
 	}
 }
@@ -519,20 +585,25 @@ func TestCheck_confirmsADefectThatHitsAnyNamespace(t *testing.T) {
 		if j.has("done") {
 			return nil
 		}
+
 		namespaces := []string{"kube-public", "kube-system"}
-		if runs%2 == 0 { // as by the order of a map
+		// The order changes from run to run, as that of a map would.
+		if runs%2 == 0 {
 			slices.Reverse(namespaces)
 		}
 		for _, namespace := range namespaces {
-			_, _ = j.api.Secrets(namespace).Create(j.ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "copy"}}, metav1.CreateOptions{})
+			_, _ = j.api.Secrets(namespace).Create(j.ctx,
+				&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "copy"}}, metav1.CreateOptions{})
 		}
+
 		err := j.create("done", nil)
-		time.Sleep(5 * time.Second) // for the cache
+		time.Sleep(5 * time.Second) // until even a late watch has delivered "done"
 		return err
 	})
 	s.Steps = s.Steps[:1]
 	s.Setup = func(*harktest.Server) error { runs++; return nil }
 	s.Accept = []string{"*"}
+
 	if alarms := harktest.Check(t, s).Alarms; len(alarms) != 1 {
 		t.Error("want one alarm") // the log has the alarms
 	}
@@ -550,12 +621,14 @@ func TestCheck_allowsWhatOnlyAMissedVersionExplains(t *testing.T) {
 		s.Setup = func(s *harktest.Server) error { return s.Create(context.Background(), old.DeepCopy()) }
 		harktest.Check(t, s)
 	})
+
 	t.Run("what outlives its owner has the size before", func(t *testing.T) {
 		var size atomic.Value // of a disk, in one run
 		s := living(func(j job) error {
 			size.Store(j.app.Data["size"])
 			return copySize(j)
 		})
+
 		s.Setup = func(*harktest.Server) error { size.Store("none"); return nil }
 		s.Outside = func() any {
 			if current := size.Load(); current != "none" {
@@ -567,7 +640,8 @@ func TestCheck_allowsWhatOnlyAMissedVersionExplains(t *testing.T) {
 	})
 }
 
-// A controller often joins a list from its cache into one text, such as a script or the addresses of its peers.
+// A controller often joins a list from its cache into one text, such as a script
+// or the addresses of its peers.
 func TestCheck_takesNoOrderWithinATextForADifference(t *testing.T) {
 	for _, separator := range []string{"\n", ";", ", "} {
 		runs := 0
@@ -604,15 +678,19 @@ func TestCheck_stopsALoopOfCreations(t *testing.T) {
 		if err := copySize(j); !apierrors.IsInternalError(err) {
 			return err
 		}
+
 		for j.ctx.Err() == nil {
-			_, _ = j.api.Secrets("default").Create(j.ctx, &corev1.Secret{ObjectMeta: meta}, metav1.CreateOptions{})
+			_, _ = j.api.Secrets("default").Create(j.ctx,
+				&corev1.Secret{ObjectMeta: meta}, metav1.CreateOptions{})
 			_ = j.api.Secrets("default").Delete(j.ctx, "draft", metav1.DeleteOptions{})
 		}
 		return nil
 	})
 	s.Steps = s.Steps[:1]
 	s.Accept = []string{"*"}
-	if alarms := harktest.Check(t, s).Alarms; len(alarms) != 1 || !strings.HasPrefix(alarms[0].Name, "restless secrets/") {
+
+	if alarms := harktest.Check(t, s).Alarms; len(alarms) != 1 ||
+		!strings.HasPrefix(alarms[0].Name, "restless secrets/") {
 		t.Error("want one alarm for the loop") // the log has the alarms
 	}
 }
@@ -621,7 +699,10 @@ func TestCheck_findsAHandlerThatTakesNoTombstone(t *testing.T) {
 	source := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "source"}}
 	s := harktest.Scenario{
 		Setup: func(s *harktest.Server) error {
-			return s.Put(source.DeepCopy(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "copy"}})
+			return s.Put(
+				source.DeepCopy(),
+				&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "copy"}},
+			)
 		},
 		Controller: func(ctx context.Context, config *rest.Config) error {
 			api := kubernetes.NewForConfigOrDie(config)
@@ -637,11 +718,17 @@ func TestCheck_findsAHandlerThatTakesNoTombstone(t *testing.T) {
 		Steps:  []harktest.Step{harktest.DeleteStep(source)},
 		Accept: []string{"*"},
 	}
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.count=10", "-test.run", "^"+t.Name()+"$/broken-watch-secrets")
+
+	// Other plans find this defect too. So the test runs itself in a child process,
+	// where -test.run selects only the broken watch.
+	cmd := exec.CommandContext(t.Context(), os.Args[0],
+		"-test.v", "-test.count=10", "-test.run", "^"+t.Name()+"$/broken-watch-secrets")
 	cmd.Env = append(os.Environ(), failingVariable+"=tombstone")
 	if os.Getenv(failingVariable) != "" { // only this plan, because others find it too
 		harktest.Check(t, s)
-	} else if output, err := cmd.CombinedOutput(); strings.Count(string(output), "accepted: surplus configmaps/default/copy") != 10 {
+	} else if output, err := cmd.CombinedOutput(); strings.Count(
+		string(output), "accepted: surplus configmaps/default/copy",
+	) != 10 {
 		t.Errorf("want the alarm in each of 10 runs, got %v:\n%s", err, output)
 	}
 }
@@ -651,8 +738,10 @@ func TestCheck_allowsAnyOfSeveralSiblingsToBeDeleted(t *testing.T) {
 	s.Steps = s.Steps[:2]
 	starts := 0 // in this run
 	s.Setup = func(*harktest.Server) error { starts = 0; return nil }
+
 	s.Controller = func(ctx context.Context, config *rest.Config) error {
 		starts++
+		// After a restart, the controller deletes the other sibling.
 		victim := fmt.Sprint(starts % 2)
 		return onClientGo(func(j job) error {
 			all, err := j.api.Secrets("default").List(ctx, metav1.ListOptions{})
@@ -660,14 +749,20 @@ func TestCheck_allowsAnyOfSeveralSiblingsToBeDeleted(t *testing.T) {
 			case err != nil, j.isGone():
 				return err
 			case len(all.Items) == 0, len(all.Items) == 1 && j.app.Data["size"] == "1":
-				meta := metav1.ObjectMeta{GenerateName: "member-", Labels: map[string]string{"index": fmt.Sprint(len(all.Items))}}
-				_, err = j.api.Secrets("default").Create(ctx, &corev1.Secret{ObjectMeta: meta}, metav1.CreateOptions{})
+				meta := metav1.ObjectMeta{
+					GenerateName: "member-",
+					Labels:       map[string]string{"index": fmt.Sprint(len(all.Items))},
+				}
+				_, err = j.api.Secrets("default").Create(ctx,
+					&corev1.Secret{ObjectMeta: meta}, metav1.CreateOptions{})
 			case len(all.Items) == 2 && j.app.Data["size"] == "2":
-				err = j.api.Secrets("default").DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "index=" + victim})
+				err = j.api.Secrets("default").DeleteCollection(ctx,
+					metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "index=" + victim})
 			}
 			return err
 		})(ctx, config)
 	}
+
 	harktest.Check(t, s)
 }
 
@@ -677,10 +772,14 @@ func TestCheck_tellsOthersFromTheUser(t *testing.T) {
 	s.Others = func(ctx context.Context, s *harktest.Server) {
 		for ; ctx.Err() == nil; time.Sleep(time.Second) {
 			key := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "key"}}
-			_ = s.Change(ctx, key, func() { key.Labels = map[string]string{"signed": "yes"} }) // it may not exist yet
+			// This fails as long as the Secret does not exist.
+			_ = s.Change(ctx, key, func() { key.Labels = map[string]string{"signed": "yes"} })
 		}
 	}
-	if text := harktest.Check(t, s).Alarms[0].Text; !regexp.MustCompile(`others +update secrets/default/key`).MatchString(text) {
+
+	if text := harktest.Check(t, s).Alarms[0].Text; !regexp.MustCompile(
+		`others +update secrets/default/key`,
+	).MatchString(text) {
 		t.Errorf("got %s", text)
 	}
 }
@@ -691,7 +790,9 @@ func TestCheck_runsTheCustomStepAndTheStubOfTheDocs(t *testing.T) {
 	both := harktest.Step{Name: "create the app with its Service", Do: func(ctx context.Context, s *harktest.Server) error {
 		return errors.Join(s.Create(ctx, app.DeepCopy()), s.Create(ctx, web.DeepCopy()))
 	}}
-	harktest.Check(t, harktest.Scenario{ // it fails unless the controller gets an address to write
+
+	// Check fails unless the stub gives the controller an address to write.
+	harktest.Check(t, harktest.Scenario{
 		Controller: living(func(j job) error {
 			service, err := j.api.Services("default").Get(j.ctx, "web", metav1.GetOptions{})
 			if err != nil || len(service.Status.LoadBalancer.Ingress) == 0 {
@@ -721,8 +822,10 @@ func TestCheck_reportsALateWatchFromTheStepThatItHarms(t *testing.T) {
 		return copySize(j)
 	})
 	s.Accept = []string{"*"}
+
 	alarm := harktest.Check(t, s).Alarms[0]
-	if alarm.Plan != "late-watch-secrets" || !strings.Contains(alarm.Text, "from that step on") || strings.Contains(alarm.Text, "create configmaps") {
+	if alarm.Plan != "late-watch-secrets" || !strings.Contains(alarm.Text, "from that step on") ||
+		strings.Contains(alarm.Text, "create configmaps") {
 		t.Errorf("got %s", alarm.Text)
 	}
 }
@@ -733,15 +836,21 @@ func TestCheck_takesNothingRandomForADifference(t *testing.T) {
 		if err != nil {
 			return err
 		}
+
 		if len(all.Items) == 0 {
 			return j.create("token-"+strings.ToLower(rand.Text()), map[string]string{"password": rand.Text()})
 		}
 		if len(all.Items) < 3 {
-			return j.create("key-", map[string]string{"born": fmt.Sprint(time.Now().Unix()), "version": j.app.ResourceVersion})
+			return j.create("key-", map[string]string{
+				"born":    fmt.Sprint(time.Now().Unix()),
+				"version": j.app.ResourceVersion,
+			})
 		}
+
 		var names []string
 		for _, s := range all.Items {
-			names = append(names, fmt.Sprint(s.Name, " ", s.UID, " ", s.CreationTimestamp.Format(time.RFC3339)))
+			names = append(names,
+				fmt.Sprint(s.Name, " ", s.UID, " ", s.CreationTimestamp.Format(time.RFC3339)))
 		}
 		_, err = j.api.ConfigMaps("default").Update(j.ctx, j.app, metav1.UpdateOptions{})
 		return errors.Join(err, j.annotate("children", strings.Join(names, ", ")), copySize(j))
@@ -755,7 +864,8 @@ func TestCheck_losesTheResponseForARandomNameWithALateWatch(t *testing.T) {
 	s := living(nil)
 	s.Steps = s.Steps[:1]
 	s.Controller = func(ctx context.Context, config *rest.Config) error {
-		hasCreated := false // this covers a stale cache, unless the response is lost
+		// This flag makes up for a stale cache, unless the response is lost.
+		hasCreated := false
 		return onClientGo(func(j job) error {
 			if all, _ := j.secrets.List(labels.Everything()); j.isGone() || hasCreated || len(all) > 0 {
 				return nil
@@ -766,8 +876,10 @@ func TestCheck_losesTheResponseForARandomNameWithALateWatch(t *testing.T) {
 		})(ctx, config)
 	}
 	s.Accept = []string{"*"}
+
 	alarms := harktest.Check(t, s).Alarms
-	if len(alarms) != 1 || alarms[0].Name != "surplus secrets/default/key-*" || alarms[0].Plan != "step-1-lose-response-create-secrets-1-late-watch" {
+	if len(alarms) != 1 || alarms[0].Name != "surplus secrets/default/key-*" ||
+		alarms[0].Plan != "step-1-lose-response-create-secrets-1-late-watch" {
 		t.Errorf("got %+v", alarms)
 	}
 }
@@ -776,24 +888,32 @@ func TestCheck_countsRandomKeysOutside(t *testing.T) {
 	type role struct {
 		Name string `json:"name"`
 	}
+
 	for name, c := range map[string]struct {
 		add   func(roles map[string]any, name string)
 		alarm string
 	}{
-		"with values":    {func(roles map[string]any, name string) { roles[name] = "reader" }, "differs outside roles.app-*"},
-		"without values": {func(roles map[string]any, name string) { roles[name] = struct{}{} }, "differs outside roles.app-*"},
+		"with values": {
+			func(roles map[string]any, name string) { roles[name] = "reader" },
+			"differs outside roles.app-*",
+		},
+		"without values": {
+			func(roles map[string]any, name string) { roles[name] = struct{}{} },
+			"differs outside roles.app-*",
+		},
 		"in a list": {func(roles map[string]any, name string) {
 			all, _ := roles["all"].([]role)
 			roles["all"] = append(all, role{name})
 		}, "differs outside roles.all[app-*]"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var roles map[string]any // of one run
+			var roles map[string]any // Setup resets it for each run
 			s := living(func(j job) error {
 				app, err := j.api.ConfigMaps("default").Get(j.ctx, "app", metav1.GetOptions{})
 				if err != nil || app.Annotations["role"] != "" {
 					return err
 				}
+
 				name := "app-" + rand.Text()
 				c.add(roles, name) // it leaks if the next write fails
 				return j.annotate("role", name)
@@ -802,6 +922,7 @@ func TestCheck_countsRandomKeysOutside(t *testing.T) {
 			s.Setup = func(*harktest.Server) error { roles = map[string]any{}; return nil }
 			s.Outside = func() any { return map[string]any{"roles": roles} }
 			s.Accept = []string{"*"}
+
 			if alarms := harktest.Check(t, s).Alarms; len(alarms) != 1 || alarms[0].Name != c.alarm {
 				t.Errorf("want only %q", c.alarm) // the log has the alarms
 			}
@@ -823,10 +944,14 @@ func TestCheck_takesNoTimeOfAScheduleForADifference(t *testing.T) {
 		if j.has("backup") {
 			return nil
 		}
-		time.Sleep(time.Until(time.Now().Truncate(5 * time.Minute).Add(time.Minute + 40*time.Second))) // equal in all runs without a fault
+		// The schedule makes the time equal in all runs without a fault.
+		time.Sleep(time.Until(time.Now().Truncate(5 * time.Minute).Add(time.Minute + 40*time.Second)))
 		now := time.Now().UTC()
 		return j.create("backup", map[string]string{
-			"a": now.Format(time.RFC3339), "b": now.Format(time.RFC1123), "c": fmt.Sprint(now.UnixMilli()), "d": now.Format("20060102150405"),
+			"a": now.Format(time.RFC3339),
+			"b": now.Format(time.RFC1123),
+			"c": fmt.Sprint(now.UnixMilli()),
+			"d": now.Format("20060102150405"),
 		})
 	})
 	s.Steps = s.Steps[:1]
@@ -835,7 +960,8 @@ func TestCheck_takesNoTimeOfAScheduleForADifference(t *testing.T) {
 
 func TestCheck_takesARareChoiceForNoEffectOfAFault(t *testing.T) {
 	runs := 0
-	unlucky := []int{5, 10, 11, 12} // the first plan, and three of the runs that repeat it
+	// These are the run of the first plan, and three of the runs that repeat it.
+	unlucky := []int{5, 10, 11, 12}
 	s := living(func(j job) error { return j.annotate("first", fmt.Sprint(slices.Contains(unlucky, runs))) })
 	s.Setup = func(*harktest.Server) error { runs++; return nil }
 	harktest.Check(t, s)
@@ -853,10 +979,15 @@ func TestCheck_allowsAChildThatTheUserDeletesEarlyToBeMadeAgain(t *testing.T) {
 		}
 		return j.annotate("done", "yes")
 	})
-	s.Steps[1] = harktest.Step{Name: "delete the draft", Do: func(ctx context.Context, s *harktest.Server) error {
-		_ = s.Delete(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "draft"}}) // it may not exist yet
-		return nil
-	}}
+
+	s.Steps[1] = harktest.Step{
+		Name: "delete the draft",
+		Do: func(ctx context.Context, s *harktest.Server) error {
+			// The draft may not exist yet if a fault makes this step come early.
+			_ = s.Delete(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "draft"}})
+			return nil
+		},
+	}
 	harktest.Check(t, s)
 }
 
@@ -867,47 +998,63 @@ func TestCheck_letsTheControllerSeeEachJobRunning(t *testing.T) {
 		api := kubernetes.NewForConfigOrDie(config)
 		backup := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: "backup"}}
 		backup.Spec.Template.Spec.Containers = []corev1.Container{{Name: "main"}}
+
 		for ; ctx.Err() == nil; time.Sleep(time.Second) { // each round repeats what has failed
 			_, _ = api.BatchV1().Jobs("default").Create(ctx, backup, metav1.CreateOptions{})
 			pods, _ := api.CoreV1().Pods("default").List(ctx, metav1.ListOptions{})
 			if len(pods.Items) > 0 && pods.Items[0].Status.Phase == corev1.PodRunning {
-				_, _ = api.CoreV1().Secrets("default").Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "hosts"}}, metav1.CreateOptions{})
+				_, _ = api.CoreV1().Secrets("default").Create(ctx,
+					&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "hosts"}}, metav1.CreateOptions{})
 			}
 		}
 		return nil
 	}
+
 	harktest.Check(t, s)
 }
 
 func TestCheck_keepsADeletedNamespaceUntilAllCachesKnow(t *testing.T) {
 	s := living(copySize)
-	s.Steps = append(s.Steps[:1], harktest.Step{Name: "delete a namespace", Do: func(ctx context.Context, s *harktest.Server) error {
-		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "team"}}
-		err := errors.Join(s.Create(ctx, namespace), s.Delete(ctx, namespace))
-		time.Sleep(3500 * time.Millisecond)
-		return errors.Join(err, s.Get(ctx, namespace))
-	}})
+	s.Steps = append(s.Steps[:1], harktest.Step{
+		Name: "delete a namespace",
+		Do: func(ctx context.Context, s *harktest.Server) error {
+			namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "team"}}
+			err := errors.Join(s.Create(ctx, namespace), s.Delete(ctx, namespace))
+
+			// A late watch is 3 s behind, and the namespace must outlast that.
+			time.Sleep(3500 * time.Millisecond)
+			return errors.Join(err, s.Get(ctx, namespace))
+		},
+	})
 	harktest.Check(t, s)
 }
 
 func TestCheck_givesOutNoAddressOfARealNetwork(t *testing.T) {
 	s := living(copySize)
-	s.Steps = append(s.Steps[:1], harktest.Step{Name: "look at the addresses", Do: func(ctx context.Context, s *harktest.Server) error {
-		meta := metav1.ObjectMeta{Namespace: "default", Name: "web"}
-		pod, service := &corev1.Pod{ObjectMeta: meta}, &corev1.Service{ObjectMeta: meta}
-		err := errors.Join(s.Create(ctx, pod), s.Create(ctx, service))
-		time.Sleep(2 * time.Second)
-		err = errors.Join(err, s.Get(ctx, pod), s.Update(ctx, &corev1.Service{ObjectMeta: meta}), s.Get(ctx, service))
-		addresses := fmt.Sprint(pod.Status.PodIP, " ", pod.Status.HostIP, " ", service.Spec.ClusterIPs)
-		if !regexp.MustCompile(`^192\.0\.2\.\d+ 203\.0\.113\.\d+ \[198\.51\.100\.\d+\]$`).MatchString(addresses) {
-			return errors.Join(err, errors.New(addresses))
-		}
-		return err
-	}})
+	s.Steps = append(s.Steps[:1], harktest.Step{
+		Name: "look at the addresses",
+		Do: func(ctx context.Context, s *harktest.Server) error {
+			meta := metav1.ObjectMeta{Namespace: "default", Name: "web"}
+			pod, service := &corev1.Pod{ObjectMeta: meta}, &corev1.Service{ObjectMeta: meta}
+			err := errors.Join(s.Create(ctx, pod), s.Create(ctx, service))
+			time.Sleep(2 * time.Second)
+			err = errors.Join(err,
+				s.Get(ctx, pod), s.Update(ctx, &corev1.Service{ObjectMeta: meta}), s.Get(ctx, service))
+
+			addresses := fmt.Sprint(pod.Status.PodIP, " ", pod.Status.HostIP, " ", service.Spec.ClusterIPs)
+			// These three ranges are reserved for documentation.
+			if !regexp.MustCompile(`^192\.0\.2\.\d+ 203\.0\.113\.\d+ \[198\.51\.100\.\d+\]$`).
+				MatchString(addresses) {
+				return errors.Join(err, errors.New(addresses))
+			}
+			return err
+		},
+	})
 	harktest.Check(t, s)
 }
 
-// withConditions returns a scenario whose controller creates a Secret, and then sets the conditions of a Service.
+// withConditions returns a scenario whose controller creates a Secret, and then
+// sets the conditions of a Service.
 func withConditions(set func(conditions *[]metav1.Condition, hasFailed bool)) harktest.Scenario {
 	s := living(func(j job) error {
 		failure := j.create("key", nil)
@@ -915,10 +1062,12 @@ func withConditions(set func(conditions *[]metav1.Condition, hasFailed bool)) ha
 		if err != nil {
 			return err
 		}
+
 		set(&service.Status.Conditions, failure != nil)
 		_, err = j.api.Services("default").UpdateStatus(j.ctx, service, metav1.UpdateOptions{})
 		return errors.Join(failure, err)
 	})
+
 	s.Setup = func(s *harktest.Server) error {
 		return s.Put(&corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "app"}})
 	}
@@ -959,14 +1108,21 @@ func TestCheck_waitsForARepairByTime(t *testing.T) {
 			return err
 		}
 		api := kubernetes.NewForConfigOrDie(client.Config()).CoreV1()
-		reconcile := func(ctx context.Context, _ *hark.Cache, _ hark.Key, app *corev1.ConfigMap) (hark.Result, error) {
+
+		reconcile := func(
+			ctx context.Context, _ *hark.Cache, _ hark.Key, app *corev1.ConfigMap,
+		) (hark.Result, error) {
 			if j := (job{ctx: ctx, app: app, api: api}); !j.isGone() {
 				_ = copySize(j) // the next round repeats it
 			}
 			return hark.Result{RequeueAfter: 10 * time.Minute}, nil
 		}
-		return hark.New(hark.NewManager(client, hark.ManagerOptions{}), hark.Options[corev1.ConfigMap]{Reconcile: reconcile}).Run(ctx)
+		return hark.New(
+			hark.NewManager(client, hark.ManagerOptions{}),
+			hark.Options[corev1.ConfigMap]{Reconcile: reconcile},
+		).Run(ctx)
 	}
+
 	harktest.Check(t, s)
 }
 
@@ -981,6 +1137,7 @@ func TestCheck_comparesNoRunAtAFullMinute(t *testing.T) {
 			_ = s.Delete(ctx, backup)
 		}
 	}
+
 	harktest.Check(t, s)
 }
 
@@ -990,13 +1147,16 @@ func TestCheck_allowsAScheduleToDependOnTheLengthOfAStep(t *testing.T) {
 	s.Controller = func(ctx context.Context, config *rest.Config) error {
 		api := kubernetes.NewForConfigOrDie(config).CoreV1()
 		for ; ctx.Err() == nil; time.Sleep(5 * time.Second) {
-			if app, err := api.ConfigMaps("default").Get(ctx, "app", metav1.GetOptions{}); err == nil && app.Data["size"] == "1" {
+			if app, err := api.ConfigMaps("default").Get(ctx, "app", metav1.GetOptions{}); err == nil &&
+				app.Data["size"] == "1" {
 				backup := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: time.Now().Format("backup-1504")}}
-				_, _ = api.Secrets("default").Create(ctx, backup, metav1.CreateOptions{}) // the next round repeats it
+				// If this fails, the next round repeats it.
+				_, _ = api.Secrets("default").Create(ctx, backup, metav1.CreateOptions{})
 			}
 		}
 		return nil
 	}
+
 	harktest.Check(t, s)
 }
 
@@ -1009,16 +1169,23 @@ func TestCheck_allowsARevisionToHaveAnotherNumber(t *testing.T) {
 			if j.isGone() {
 				return nil
 			}
+
 			prefix := "size" + j.app.Data["size"]
 			all, err := revisions.List(ctx, metav1.ListOptions{})
-			if err != nil || slices.ContainsFunc(all.Items, func(r appsv1.ControllerRevision) bool { return strings.HasPrefix(r.Name, prefix) }) {
+			if err != nil || slices.ContainsFunc(all.Items, func(r appsv1.ControllerRevision) bool {
+				return strings.HasPrefix(r.Name, prefix)
+			}) {
 				return err
 			}
-			next := &appsv1.ControllerRevision{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint(prefix, "-", len(all.Items))}}
+
+			next := &appsv1.ControllerRevision{
+				ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint(prefix, "-", len(all.Items))},
+			}
 			_, err = revisions.Create(ctx, next, metav1.CreateOptions{})
 			return err
 		})(ctx, config)
 	}
+
 	harktest.Check(t, s)
 }
 
@@ -1031,6 +1198,7 @@ func withALock() harktest.Scenario {
 			if j.isGone() {
 				return nil
 			}
+
 			mu.Lock()
 			defer mu.Unlock()
 			isNew := j.app.Annotations == nil
@@ -1038,7 +1206,9 @@ func withALock() harktest.Scenario {
 				mu.Lock()
 				defer mu.Unlock()
 				if isNew {
-					utilruntime.HandleError(io.EOF) // it must not sleep
+					// client-go's own handler would sleep here, with the lock held. Check must have
+					// replaced it.
+					utilruntime.HandleError(io.EOF)
 				}
 			}()
 			return copySize(j)
@@ -1047,20 +1217,26 @@ func withALock() harktest.Scenario {
 	return s
 }
 
-// failingChecks are played in a process of their own, because they fail their test or leave goroutines behind.
+// failingChecks are played in a process of their own, because they fail their
+// test or leave goroutines behind. output has the texts that it must print.
 var failingChecks = map[string]struct {
 	scenario func() harktest.Scenario
 	output   []string
 }{
 	"defect": {func() harktest.Scenario { return living(bothOrNothing) }, []string{
 		`In step 1 (create ConfigMap app), the process crashes just after "create secrets key", and starts again 10s later.`,
-		"secrets/default/certificate: 0 exist instead of 1", "create secrets/default/certificate", `Accept: []string{"missing secrets/default/certificate after a crash"}`,
+		"secrets/default/certificate: 0 exist instead of 1",
+		"create secrets/default/certificate",
+		`Accept: []string{"missing secrets/default/certificate after a crash"}`,
 	}},
 	"another symptom": {func() harktest.Scenario {
 		s := droppingErrors()
 		s.Accept = []string{"missing secrets/default/key after a failed write"}
 		return s
-	}, []string{"alarms: 2", `Accept: []string{"missing serviceaccounts/default/bot after a failed write"}`}},
+	}, []string{
+		"alarms: 2",
+		`Accept: []string{"missing serviceaccounts/default/bot after a failed write"}`,
+	}},
 	"lock": {withALock, []string{"--- PASS: TestFailingCheck ", "requests took no time"}},
 	"socket": {func() harktest.Scenario {
 		s := living(nil)
@@ -1075,8 +1251,15 @@ var failingChecks = map[string]struct {
 	}, []string{"cannot run in virtual time", "socket", "Accept("}},
 	"loop": {func() harktest.Scenario {
 		return living(func(j job) error { return j.annotate("time", time.Now().String()) })
-	}, []string{"restless configmaps/default/app", "ordinary run", "has stopped the run", `metadata.annotations.time="2000-`}},
-	"idle": {func() harktest.Scenario { return living(func(job) error { return nil }) }, []string{"has changed nothing"}},
+	}, []string{
+		"restless configmaps/default/app",
+		"ordinary run",
+		"has stopped the run",
+		`metadata.annotations.time="2000-`,
+	}},
+	"idle": {func() harktest.Scenario {
+		return living(func(job) error { return nil })
+	}, []string{"has changed nothing"}},
 	"lookup": {func() harktest.Scenario {
 		return living(func(j job) error {
 			_, _ = net.DefaultResolver.LookupHost(j.ctx, "localhost")
@@ -1100,8 +1283,13 @@ var failingChecks = map[string]struct {
 			utilruntime.HandleError(err)
 			return err
 		})
-	}, []string{"failing (the Secret is not declared) without a fault", "the controller keeps failing: the Secret is not declared"}},
+	}, []string{
+		"failing (the Secret is not declared) without a fault",
+		"the controller keeps failing: the Secret is not declared",
+	}},
 	"stall": {func() harktest.Scenario {
+		// This channel is made outside of the bubble, so waiting for it stops the
+		// virtual clock.
 		outside := make(chan struct{})
 		s := living(func(j job) error {
 			err := copySize(j)
@@ -1112,12 +1300,18 @@ var failingChecks = map[string]struct {
 		})
 		s.Steps = s.Steps[:1]
 		return s
-	}, []string{"step-1-refuse-update-configmaps-app-1 was NOT TESTED", "missing secrets/default/certificate after a crash"}},
+	}, []string{
+		"step-1-refuse-update-configmaps-app-1 was NOT TESTED",
+		"missing secrets/default/certificate after a crash",
+	}},
 	"another family": {func() harktest.Scenario {
 		s := living(bothOrNothing)
 		s.Accept = []string{"missing secrets/default/certificate after a crash"}
 		return s
-	}, []string{": accepted: missing secrets/default/certificate after a crash", "--- FAIL: TestFailingCheck/step-1-lose-response"}},
+	}, []string{
+		": accepted: missing secrets/default/certificate after a crash",
+		"--- FAIL: TestFailingCheck/step-1-lose-response",
+	}},
 	"step": {func() harktest.Scenario {
 		s := living(copySize)
 		s.Steps = s.Steps[1:]
@@ -1125,6 +1319,8 @@ var failingChecks = map[string]struct {
 	}, []string{"step 1 (grow)", "not found", "cluster     create nodes/node-1"}},
 }
 
+// failingVariable is the environment variable that tells a child process which
+// check to run.
 const failingVariable = "HARKTEST_FAILING_CHECK"
 
 func TestFailingCheck(t *testing.T) {
@@ -1141,6 +1337,7 @@ func TestCheck_saysWhyItFails(t *testing.T) {
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run", pattern)
 		cmd.Env = append(os.Environ(), failingVariable+"="+name)
 		output, err := cmd.CombinedOutput()
+
 		for _, text := range want {
 			if err == nil || !strings.Contains(string(output), text) {
 				t.Errorf("want a failure with %q, got %v:\n%s", text, err, output)
@@ -1148,6 +1345,7 @@ func TestCheck_saysWhyItFails(t *testing.T) {
 		}
 		return string(output)
 	}
+
 	for name, c := range failingChecks {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -1155,9 +1353,13 @@ func TestCheck_saysWhyItFails(t *testing.T) {
 			if name != "defect" {
 				return
 			}
-			if strings.Contains(output, "unknown transport") || strings.Contains(output, "watch ended") || strings.Contains(output, " check.go:") {
+
+			if strings.Contains(output, "unknown transport") || strings.Contains(output, "watch ended") ||
+				strings.Contains(output, " check.go:") {
 				t.Errorf("want no warning of client-go, and only lines of the caller, got:\n%s", output)
 			}
+
+			// The command in the report must repeat the alarm with a single fault.
 			patterns := regexp.MustCompile(`go test -count=1 -run '(.*)'`).FindAllStringSubmatch(output, -1)
 			if len(patterns) == 0 {
 				t.Fatalf("want an alarm, got:\n%s", output)
