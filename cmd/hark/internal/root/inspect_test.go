@@ -95,7 +95,7 @@ func TestInspect_showsFailingKeysAndTheirErrors(t *testing.T) {
 		want []string
 	}{
 		{"inspect " + addr, []string{
-			`^web-operator  up \d+ms  \d\d:`,
+			`^web-operator  up [\d.]+m?s  \d\d:`,
 			`! rollout/shop/checkout is parked, not retried any more +60m +spec.image: Required value`,
 			`rollout +has a backlog|rollout +keeping up`,
 			`rollout/shop/checkout +parked +60m +3`,

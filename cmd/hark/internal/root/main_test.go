@@ -48,7 +48,7 @@ func TestNewEnv_takesTheUsageFromTheNameOfTheProgram(t *testing.T) {
 	}
 }
 
-func TestSession_readsTheLanguageFromItsArguments(t *testing.T) {
+func TestNewEnv_readsTheLanguageFromItsArguments(t *testing.T) {
 	for _, tc := range []struct {
 		args string
 		want text.Lang

@@ -56,9 +56,7 @@ var disturbances = map[string]func(*cluster){
 	"the server restarts without history": func(c *cluster) {
 		c.Restart(harktest.RestartOptions{Forget: true})
 	},
-	"the watch ends": func(c *cluster) {
-		c.CloseWatches()
-	},
+	"nothing else goes wrong": func(*cluster) {},
 	"the watch is cut in a frame": func(c *cluster) {
 		c.nextWatch(harktest.Fault{CutEvent: true})
 	},

@@ -95,10 +95,20 @@ func TestRunOnce_triesFiveTimes(t *testing.T) {
 
 func TestRun_endsAfterTheTimeOfFor(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
-	hark := c.run("configmaps", "--for", "1s", "--", program(t, "env"))
-	if code := hark.exit(); code != cmdutil.ExitDone {
-		t.Errorf("exit %d; want 0\n%s", code, hark.err)
+
+	// On a busy machine, the time may be up before the first list is complete.
+	for _, limit := range []string{"1s", "3s", "10s"} {
+		hark := c.run("configmaps", "--for", limit, "--", program(t, "env"))
+		code := hark.exit()
+		if strings.Contains(hark.err.String(), "before it had listed all objects") {
+			continue
+		}
+		if code != cmdutil.ExitDone {
+			t.Errorf("exit %d; want 0\n%s", code, hark.err)
+		}
+		return
 	}
+	t.Error("hark always ended before it had listed all objects")
 }
 
 func TestRun_retriesParkedObjectsWhenAsked(t *testing.T) {

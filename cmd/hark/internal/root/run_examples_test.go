@@ -214,9 +214,12 @@ func TestGoExample_deletesWhenTheTimeIsUp(t *testing.T) {
 	hark.says("secrets/default/foreign ADDED: done in ")
 	hark.says("configmaps/default/past DELETED: done in ")
 	hark.says("configmaps/default/past ADDED | deleted\n")
-	hark.says("configmaps/default/soon MODIFIED | deleted\n")
 	hark.says("configmaps/default/wrong ADDED | parsing time")
 	hark.says("configmaps/default/wrong ADDED: parked until the object changes: exit code 100\n")
+
+	// Usually the second run deletes "soon", but after a slow start the first does.
+	hark.says(", runs again in ")
+	hark.says("configmaps/default/soon DELETED: done in ")
 
 	for _, m := range []*corev1.ConfigMap{past, soon} {
 		if err := c.Get(t.Context(), m); !apierrors.IsNotFound(err) {

@@ -85,11 +85,13 @@ func TestRelatedOptional_followsATypeThatComesAndGoes(t *testing.T) {
 
 			// The list is null while the CRD is missing, and empty while it has no
 			// objects.
-			for _, version := range []string{"v1", "v2"} {
+			for i, version := range []string{"v1", "v2"} {
 				definition := gadgetDefinition(tc.scope, version)
 				c.do(c.Create(t.Context(), definition))
 				endsWith("[]")
-				hark.says("the server has the resource type gadgetry.example.com now")
+				hark.until(hark.err, "notice for "+version, func(said string) bool {
+					return strings.Count(said, "the server has the resource type gadgetry.example.com now") > i
+				})
 
 				gadget := &unstructured.Unstructured{Object: map[string]any{
 					"apiVersion": "example.com/" + version,

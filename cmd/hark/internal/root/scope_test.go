@@ -217,8 +217,10 @@ func TestNamespaceSelector_limitsRelatedObjectsAndAllRequests(t *testing.T) {
 	hark.says("the namespace blog is no longer watched, and its objects keep the finalizer: a (1 in all)")
 
 	// A deletion in a namespace that has left is handled when it is selected
-	// again.
+	// again. The run for a later change gives a premature one time to show.
 	c.do(c.Delete(t.Context(), mapIn("blog")))
+	c.createSecret("shop", "second")
+	hark.prints("shop/a MODIFIED | map[all:[a of-shop second]]")
 	hark.wantNoOutput("DELETED")
 	c.setTeam("blog", "web")
 	hark.prints("blog/a DELETED")
@@ -248,6 +250,11 @@ func TestNamespaceSelector_sharesAWatchAndFiltersRelatedObjects(t *testing.T) {
 
 	c.changeMap("shop", "1")
 	hark.prints("shop/a MODIFIED | map[all:[inside]]")
+
+	isShared := func(r harktest.Request) bool { return r.Resource == "secrets" && r.Namespace == "" }
+	if !slices.ContainsFunc(c.Requests(), isShared) {
+		t.Error("no request for the Secrets of all namespaces; want a shared watch")
+	}
 }
 
 func TestNamespaceSelector_startsNoRunWithAPartOfAllRelatedObjects(t *testing.T) {

@@ -39,7 +39,7 @@ func TestWatch_escapesControlCharactersInYAML(t *testing.T) {
 	c.watch("cm", "-o", "yaml").prints(`"a\x80b\x7F\uFFFF"`)
 }
 
-func TestBriefly_waitsForACredentialPlugin(t *testing.T) {
+func TestWithTimeout_waitsForACredentialPlugin(t *testing.T) {
 	config := harktest.StartWith(t, harktest.Options{Token: "secret"}).Config()
 	config.BearerToken = ""
 
