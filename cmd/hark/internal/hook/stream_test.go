@@ -91,6 +91,7 @@ func ask(t *testing.T, s *Stream, name string) string {
 func TestStream_turnsAnswersIntoOutcomes(t *testing.T) {
 	invalid := errBadAnswer.Error() + ": "
 	s, out := newStream(t, "answer")
+	s.KillAfter = time.Minute // Close must let the program write its last line
 
 	for _, tc := range [][2]string{
 		{"a", "done"},
@@ -141,17 +142,15 @@ func TestStream_failsAtACrashAndStartsANewProgram(t *testing.T) {
 
 func TestStream_waitsLongerAfterEachCrash(t *testing.T) {
 	s, _ := newStream(t, "crasher")
-	for range 3 {
+	start := time.Now()
+	for range 4 {
 		if got := ask(t, s, "a"); got != "exit code 4" {
 			t.Errorf("%s; want exit code 4", got)
 		}
 	}
 
-	streamSlot := s.acquireSlot()
-	defer s.releaseSlot(streamSlot)
-	if next := restartBackoff.Delay(streamSlot.crashes - 1); streamSlot.crashes != 3 ||
-		next != 200*time.Millisecond {
-		t.Errorf("%d crashes, the next start after %s; want 3 and 200ms", streamSlot.crashes, next)
+	if took := time.Since(start); took < 300*time.Millisecond {
+		t.Errorf("three restarts took %s; want pauses of 0, 100ms and 200ms", took)
 	}
 }
 
