@@ -19,6 +19,8 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -106,10 +108,19 @@ func TestFollower_mergesAndCountsChangesForASlowOutput(t *testing.T) {
 		open:    make(chan struct{}),
 		lines:   make(chan string, changes+1),
 	}
+	endArrived := make(chan struct{})
 	f := begin(t, Options{
 		Printer: printer.New(printer.Options{Format: printer.JSON}),
 		Out:     out,
 		Waiting: waiting,
+		Attach: func(_ *listwatch.Source, i *informer.Informer) error {
+			_, err := i.Handle(func(e informer.Event) {
+				if e.Key.Name == "end" {
+					close(endArrived)
+				}
+			}, informer.HandlerOptions{})
+			return err
+		},
 	})
 
 	// The first event blocks the output, so the following changes pile up.
@@ -126,12 +137,14 @@ func TestFollower_mergesAndCountsChangesForASlowOutput(t *testing.T) {
 		}
 	}
 
-	// A second object marks the end of the output.
+	// A second object marks the end of the output. Once the informer has it, all
+	// the changes are waiting.
 	end := configMap(0)
 	end.Name = "end"
 	if err := f.server.Create(t.Context(), end); err != nil {
 		t.Fatal(err)
 	}
+	receive(t, endArrived)
 	close(out.open)
 
 	events, merged, last := 0, 0, ""
@@ -154,8 +167,8 @@ func TestFollower_mergesAndCountsChangesForASlowOutput(t *testing.T) {
 		t.Errorf("%d events with %d merged changes, the last is %s; want %d changes in all",
 			events, merged, last, changes)
 	}
-	if merged > 0 != (f.said() == text.English.Say(text.ChangesMerged)+"\n") {
-		t.Errorf("%d merged; said %q", merged, f.said())
+	if merged == 0 || f.said() != text.English.Say(text.ChangesMerged)+"\n" {
+		t.Errorf("%d merged, and said %q; want some, and one notice", merged, f.said())
 	}
 
 	f.cancel(errEnough)
