@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -87,9 +88,10 @@ func TestState_keepsParkedKeysAndFailuresOverARestart(t *testing.T) {
 		if k.Name == "goes" {
 			t.Error("the state of a deleted object is kept")
 		}
-		if k.Name == "parked" && k.Parked.IsZero() {
-			t.Error("the parked key is not parked after the restart")
-		}
+	}
+	isStillParked := func(k SavedKey) bool { return k.Name == "parked" && !k.Parked.IsZero() }
+	if !slices.ContainsFunc(kept.Keys, isStillParked) {
+		t.Error("the parked key is not parked after the restart")
 	}
 }
 
