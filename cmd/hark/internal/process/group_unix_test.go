@@ -175,8 +175,10 @@ func TestWatchdog_endsProgramsOfAStoppedProcess(t *testing.T) {
 	// Closing its input makes the process stop itself with SIGSTOP.
 	_ = going.Close()
 	expectEnd(t, program)
-	if err := cmd.Process.Signal(syscall.Signal(0)); err != nil {
-		t.Errorf("the stopped process is gone, too: %v", err)
+
+	// Signal 0 would not tell whether the process lives, because a zombie accepts it.
+	if pid, err := syscall.Wait4(cmd.Process.Pid, nil, syscall.WNOHANG, nil); pid != 0 {
+		t.Errorf("the stopped process is gone, too: Wait4 returned %d, %v", pid, err)
 	}
 
 	_ = cmd.Process.Kill()
