@@ -358,7 +358,11 @@ func TestDashboard_showsTheCauseOfRunningAndQueuedKeys(t *testing.T) {
 		run(w, w.settings())
 		rig.Settle(time.Second)
 
-		for _, k := range get[dashapi.KeyList](w, "/api/keys").Keys {
+		keys := get[dashapi.KeyList](w, "/api/keys").Keys
+		if len(keys) != 3 {
+			t.Errorf("%d keys; want 3", len(keys))
+		}
+		for _, k := range keys {
 			if k.Cause == nil || k.Cause.Type != "initial" {
 				t.Errorf("%s %s: %+v; want initial", k.ID, k.State, k.Cause)
 			}

@@ -119,24 +119,27 @@ func TestKeys_pagesHaveEachKeyOnceAndInOrder(t *testing.T) {
 func TestKeys_countsMatchTheFilteredLists(t *testing.T) {
 	d := New(Options{})
 	d.addController("a", newMany(1000))
-	filters := "&namespace=ns-0&q=OBJECT-1&kind=Widget&controller=a"
-	all := listKeys(t, d, filters)
 
-	for state, count := range map[string]int{
-		parked: all.Counts.Parked,
-		queued: all.Counts.Queued,
-		done:   all.Counts.Done,
-	} {
-		if page := listKeys(t, d, "state="+state+filters); page.Matched != count ||
-			page.Counts != all.Counts || page.Total != 1000 {
+	// All keys in ns-0 are parked, and none in ns-1.
+	for state, namespace := range map[string]string{parked: "ns-0", queued: "ns-1", done: "ns-1"} {
+		filters := "&q=OBJECT-1&kind=Widget&controller=a&namespace=" + namespace
+		counts := listKeys(t, d, filters).Counts
+		count := map[string]int{parked: counts.Parked, queued: counts.Queued, done: counts.Done}[state]
+		if count == 0 {
+			t.Errorf("no key in %s counts as %s", namespace, state)
+		}
+
+		page := listKeys(t, d, "state="+state+filters)
+		if page.Matched != count || page.Counts != counts || page.Total != 1000 {
 			t.Errorf("state %s: %d match, counts %+v; want %d matches",
 				state, page.Matched, page.Counts, count)
 		}
 	}
 
-	if all.Matched == 0 || listKeys(t, d, "q=broken").Matched != 100 ||
-		listKeys(t, d, "controller=b").Matched != 0 {
-		t.Errorf("%d match; want some, 100 for q=broken and none for controller=b", all.Matched)
+	for filter, want := range map[string]int{"q=broken": 100, "controller=b": 0} {
+		if got := listKeys(t, d, filter).Matched; got != want {
+			t.Errorf("%s: %d match; want %d", filter, got, want)
+		}
 	}
 }
 
