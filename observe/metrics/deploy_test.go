@@ -22,7 +22,13 @@ func TestDeploy_usesExistingMetrics(t *testing.T) {
 		known = append(known, m.name)
 	}
 
-	for _, expr := range append(boardQueries(t), alertQueries(t)...) {
+	board := boardQueries(t)
+	alerts := alertQueries(t)
+	if len(board) == 0 || len(alerts) == 0 {
+		t.Fatalf("%d queries in the dashboard and %d in alerts; want some in both", len(board), len(alerts))
+	}
+
+	for _, expr := range slices.Concat(board, alerts) {
 		names := metricName.FindAllString(expr, -1)
 		if len(names) == 0 {
 			t.Errorf("%s asks for no metric", expr)
