@@ -73,6 +73,10 @@ func (r Request) TimeoutError(after time.Duration) *watch.Error {
 	}
 }
 
+// ErrConnectionLost is wrapped by the error for a body that has broken off. The
+// cause alone would not tell, because HTTP/2 has private errors for that.
+var ErrConnectionLost = errors.New("the connection was lost")
+
 // ReadError returns the error for a body that cannot be read. Its type is
 // ErrorBadObject if one object is at fault, ErrorMalformed if the content is
 // otherwise wrong, and ErrorUnavailable if the connection broke.
@@ -94,10 +98,12 @@ func (r Request) ReadError(err error) *watch.Error {
 			Err:     err,
 		}
 	}
+
+	lost := fmt.Errorf("%w: %w", ErrConnectionLost, err)
 	return &watch.Error{
 		Type:    watch.ErrorUnavailable,
-		Message: r.String() + ": the connection was lost: " + err.Error(),
-		Err:     err,
+		Message: r.String() + ": " + lost.Error(),
+		Err:     lost,
 	}
 }
 

@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -8,11 +9,13 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -243,6 +246,18 @@ func TestConnectionReporter_printsEachReasonOnceWithAHint(t *testing.T) {
 			failed(os.ErrDeadlineExceeded), well)
 		if d := cmp.Diff(want, got); d != "" {
 			t.Errorf("%s (-want +got):\n%s", lang, d)
+		}
+	}
+}
+
+func TestReasonOf_recognizesTheErrorsOfHarksClient(t *testing.T) {
+	request := connection.Request{Verb: "watch", What: "pods"}
+	for want, err := range map[string]*watch.Error{
+		"the server does not answer":   request.TimeoutError(time.Minute),
+		"the response ended too early": request.ReadError(errors.New("http2: client connection lost")),
+	} {
+		if got := reasonOf(err, text.English).message; got != want {
+			t.Errorf("the reason for %q is %q; want %q", err, got, want)
 		}
 	}
 }

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"io"
 	"net"
-	"strings"
 	"syscall"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -67,12 +67,9 @@ func reasonOf(e *watch.Error, lang text.Lang) failureReason {
 }
 
 // isTimeout reports whether the network or Hark's own client gave up waiting.
-// The client's error is recognized by its text.
 func isTimeout(e *watch.Error) bool {
-	if netErr, ok := errors.AsType[net.Error](e.Err); ok && netErr.Timeout() {
-		return true
-	}
-	return strings.Contains(e.Message, ": no answer within ")
+	netErr, ok := errors.AsType[net.Error](e.Err)
+	return ok && netErr.Timeout()
 }
 
 // isConnectionCut reports whether an established connection was closed or reset.
@@ -80,7 +77,7 @@ func isConnectionCut(e *watch.Error) bool {
 	return errors.Is(e.Err, io.EOF) ||
 		errors.Is(e.Err, io.ErrUnexpectedEOF) ||
 		errors.Is(e.Err, syscall.ECONNRESET) ||
-		strings.Contains(e.Message, ": the connection was lost: ")
+		errors.Is(e.Err, connection.ErrConnectionLost)
 }
 
 // serverOf returns the address in a dial error, or "".
