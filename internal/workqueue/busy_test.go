@@ -85,31 +85,63 @@ func TestPool_takesWorkThatIsAlwaysSlowForNotStuck(t *testing.T) {
 // This test uses real time, because the clock of a synctest bubble stands still
 // while a goroutine waits for a mutex.
 func TestPool_takesWorkersForStuckOnlyIfAllWaitForAMutex(t *testing.T) {
-	for name, holder := range map[string]string{"a deadlock": "nobody", "one works with the mutex": "a"} {
-		t.Run(name, func(t *testing.T) {
-			var mu sync.RWMutex
-			mu.Lock()
-			done := make(chan struct{})
-			_, reports := startBusy(t, 50*time.Millisecond, func(item string) {
-				if item == holder {
-					<-done
-					return
-				}
-				mu.RLock()
-				defer mu.RUnlock()
-			}, "a", "b")
-			defer mu.Unlock()
-			defer close(done)
+	// Each of these waits in another function of the runtime. The test takes held,
+	// and the workers ask for wanted.
+	locks := map[string]func() (held, wanted sync.Locker){
+		"Mutex.Lock": func() (held, wanted sync.Locker) {
+			mu := new(sync.Mutex)
+			return mu, mu
+		},
+		"RWMutex.RLock": func() (held, wanted sync.Locker) {
+			mu := new(sync.RWMutex)
+			return mu, mu.RLocker()
+		},
+		"RWMutex.Lock": func() (held, wanted sync.Locker) {
+			mu := new(sync.RWMutex)
+			return mu.RLocker(), mu
+		},
+	}
 
-			runs := <-reports
-			// The first report may come before both workers have reached the
-			// mutex.
-			for holder == "nobody" && !runs[0].Stuck {
-				runs = <-reports
-			}
-			if want := holder == "nobody"; runs[0].Stuck != want || runs[1].Stuck != want {
-				t.Errorf("%+v; want stuck: %t", runs, want)
+	for name, newLock := range locks {
+		t.Run(name+" in a deadlock", func(t *testing.T) {
+			held, wanted := newLock()
+			held.Lock()
+			defer held.Unlock()
+			_, reports := startBusy(t, 50*time.Millisecond, func(string) {
+				wanted.Lock()
+				defer wanted.Unlock()
+			}, "a", "b")
+
+			// The first reports may come before both workers have reached the mutex.
+			timeout := time.After(time.Minute)
+			for isStuck := false; !isStuck; {
+				select {
+				case runs := <-reports:
+					isStuck = runs[0].Stuck && runs[1].Stuck
+				case <-timeout:
+					t.Fatal("the workers are not reported as stuck")
+				}
 			}
 		})
 	}
+
+	t.Run("one worker may hold the mutex", func(t *testing.T) {
+		var mu sync.Mutex
+		mu.Lock()
+		defer mu.Unlock()
+		done := make(chan struct{})
+		defer close(done)
+		_, reports := startBusy(t, 50*time.Millisecond, func(item string) {
+			if item == "a" {
+				<-done
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+		}, "a", "b")
+
+		if runs := <-reports; runs[0].Stuck || runs[1].Stuck {
+			t.Errorf("%+v; want no stuck worker", runs)
+		}
+	})
 }
