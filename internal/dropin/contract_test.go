@@ -51,8 +51,10 @@ func TestInformer_runsOnce(t *testing.T) {
 		stop()
 		w.Put("b=1")
 		i.RunWithContext(w.Context())
-		_, err := i.AddEventHandler(new(contract.Record))
-		contract.Expect(w, "[a=1] true true true", w.Cached(), i.HasSynced(), i.IsStopped(), err != nil)
+		contract.Expect(w, "[a=1] true true", w.Cached(), i.HasSynced(), i.IsStopped())
+		_, err := i.AddEventHandler(cache.ResourceEventHandlerFuncs{})
+		contract.Expect(w,
+			"handler {<nil> <nil> <nil>} was not added to shared informer because it has stopped already", err)
 		contract.Expect(w, "indexer was not added because it has stopped already", i.AddIndexers(byLetter))
 	})
 }
