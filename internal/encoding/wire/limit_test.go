@@ -34,7 +34,7 @@ func TestWatchReader_skipsAFrameOverTheLimit(t *testing.T) {
 				fmt.Sprintf("frame of %d bytes is longer than the limit of %d", size, size-1))
 
 			if e := next(t, r); e.Object.Key().Name != "a" {
-				t.Errorf("%s: after it %v; want a", name, watch.Key(e.Object.Key()))
+				t.Errorf("%s: after it %v; want a", name, e.Object.Key())
 			}
 			if _, err := r.Next(); err != io.EOF {
 				t.Errorf("%s: at the end %v; want io.EOF", name, err)

@@ -30,7 +30,7 @@ func readList(r *ListReader) (items []string, err error) {
 		if err != nil {
 			return items, err
 		}
-		items = append(items, fmt.Sprintf("%s %+v %q", watch.Key(o.Key()), o.Owner(), o.AppendBytes(nil)))
+		items = append(items, fmt.Sprintf("%s %+v %q", o.Key(), o.Owner(), o.AppendBytes(nil)))
 	}
 }
 

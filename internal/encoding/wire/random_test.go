@@ -233,7 +233,7 @@ func TestReaders_agreeWithADecoderOnRandomJSON(t *testing.T) {
 				if o.Key() != want.Key() || o.UID() != want.UID() || o.Deleting() != want.Deleting() ||
 					string(o.AppendBytes(nil)) != string(kept) {
 					t.Fatalf("object %d of %q = %s %q; want %s %q", i, docs,
-						watch.Key(o.Key()), o.AppendBytes(nil), watch.Key(want.Key()), kept)
+						o.Key(), o.AppendBytes(nil), watch.Key(want.Key()), kept)
 				}
 			}
 		}

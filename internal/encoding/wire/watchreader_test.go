@@ -257,7 +257,7 @@ func readAll(r *WatchReader) (events []string, err error) {
 		text := fmt.Sprintf("%s rv=%s end=%v", e.Type, e.ResourceVersion, e.InitialEventsEnd)
 		if e.Object != nil {
 			text += fmt.Sprintf(" %s %+v %q",
-				watch.Key(e.Object.Key()), e.Object.Owner(), e.Object.AppendBytes(nil))
+				e.Object.Key(), e.Object.Owner(), e.Object.AppendBytes(nil))
 		}
 		text += string(e.Status)
 		events = append(events, text)
