@@ -13,6 +13,7 @@ linters:
     rules:
       - {path: examples/pods, linters: [errcheck]} # its unchecked calls fail only after Run
       - {path: _test\.go, linters: [errcheck]}
+      - {path: kube/view\.go, linters: [unused]} # its marker is found by reflection
       - {path: harktest/, text: "SA1019.*(Endpoints|OrphanDependents)"} # the real server still has them
 issues:
   max-issues-per-linter: 0

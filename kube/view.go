@@ -20,8 +20,9 @@ import "github.com/gocampus/hark/internal/encoding/view"
 // the start. For a kind without a Go type, K is unstructured.Unstructured, and
 // the fields are checked against the server's OpenAPI schema.
 type View[K any] struct {
-	marker[K] //nolint:unused // package view finds it by reflection
+	marker[K]
 }
 
-// marker makes the embedded field of View private.
-type marker[K any] = view.Marker[K] //nolint:unused // View embeds it
+// marker makes the embedded field of View private. No code names that field: the
+// package view finds it by reflection, to learn K.
+type marker[K any] = view.Marker[K]
