@@ -10,12 +10,14 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file computes the pause after a failed request. Most failures double it,
-// to spare a server that is in trouble. Where retries do no harm it grows
-// slowly instead, so that the reflector is back soon after an outage.
+// This file is the part of the reflector's state machine (see machine.go) that
+// computes the pause after a failed request. Most failures double the pause, to
+// spare a server that is in trouble. Where retries do no harm it grows slowly
+// instead, so that the reflector is back soon after an outage.
 
-// retryAfterFailure pauses after a failure. The pause grows slowly if the error
-// allows early retries, and exponentially otherwise.
+// retryAfterFailure counts a failure and pauses before the next request. The
+// pause grows slowly if the error allows early retries, and exponentially
+// otherwise.
 func (m *machine) retryAfterFailure(err *watch.Error, out *effects) {
 	// After a failure, silence may mean a dead connection, so the next watch gets
 	// an idle timeout even if the kind has no bookmarks.
@@ -26,33 +28,38 @@ func (m *machine) retryAfterFailure(err *watch.Error, out *effects) {
 	}
 
 	m.failures++
-	m.retries++
-	delay := max(m.settings.retry(m.retries), capRetryAfter(err.RetryAfter))
+	m.earlyRetries++
+	delay := max(m.settings.retry(m.earlyRetries), capRetryAfter(err.RetryAfter))
 	out.add(effect{kind: pause, delay: delay})
 }
 
-// allowsEarlyRetry reports whether early retries do no harm: the server has
-// named their time, or the network has failed.
+// allowsEarlyRetry reports whether early retries do no harm. That is so if the
+// server has said by Retry-After when to come back, or if the network has
+// failed rather than the server.
 func allowsEarlyRetry(err *watch.Error) bool {
-	// The errors of sockets are recognized by this method.
+	// The machine must not import package net, so it recognizes the errors of
+	// sockets by this method of net.Error.
 	var network interface{ Timeout() bool }
 	isCutOff := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 	return err.RetryAfter > 0 || errors.As(err, &network) || isCutOff
 }
 
-// backOff counts a failure and pauses, twice as long as after the last one.
-// atLeast extends the pause, within the limit of capRetryAfter.
+// backOff counts a failure and pauses, about twice as long as the last time, up
+// to Options.MaxBackoff. The pause is no shorter than capRetryAfter(atLeast),
+// so callers without a minimum pass 0.
 func (m *machine) backOff(atLeast time.Duration, out *effects) {
 	m.failures++
 
-	// Transient failures have their own backoff, and do not lengthen this one.
+	// Failures with an early retry have their own backoff, and do not lengthen
+	// this one.
 	out.add(effect{
 		kind:  pause,
-		delay: max(m.settings.backoff(m.failures-m.retries), capRetryAfter(atLeast)),
+		delay: max(m.settings.backoff(m.failures-m.earlyRetries), capRetryAfter(atLeast)),
 	})
 }
 
-// openAfter opens the next request after a delay, or at once.
+// openAfter opens the next request after a delay, or at once if the delay is
+// not positive. Unlike backOff, it counts no failure.
 func (m *machine) openAfter(delay time.Duration, now time.Time, out *effects) {
 	if delay > 0 {
 		out.add(effect{kind: pause, delay: delay})
@@ -65,7 +72,7 @@ func (m *machine) openAfter(delay time.Duration, now time.Time, out *effects) {
 // starts from its shortest pause.
 func (m *machine) resetFailures() {
 	m.failures = 0
-	m.retries = 0
+	m.earlyRetries = 0
 	m.refusals = 0
 	m.uncheckedSince = time.Time{}
 	m.polling = false
@@ -86,12 +93,14 @@ func exponentialBackoff(least, most time.Duration, failures int) time.Duration {
 	return time.Duration(min(math.Ldexp(float64(least), max(failures-1, 0)), float64(most)))
 }
 
-// quickRetries is the number of retries for which a fault counts as brief.
+// quickRetries is the number of early retries that use the shortest pause.
+// Until they are used up, a fault of the network counts as brief.
 const quickRetries = 10
 
 // gradualBackoff returns least for the first quickRetries, and a seventh more
-// for each further one up to most. So the last pause adds less than a fifth to
-// a long outage.
+// for each further retry, up to most. At this rate a pause is about a seventh
+// of all pauses before it. So even with jitter, the last pause makes a long
+// outage less than a fifth longer.
 func gradualBackoff(least, most time.Duration, retries int) time.Duration {
 	growth := math.Pow(8.0/7, float64(max(retries-quickRetries, 0)))
 	return time.Duration(min(float64(least)*growth, float64(most)))

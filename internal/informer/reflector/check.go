@@ -10,28 +10,36 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// A check lists one object to learn the server's version. After a restore from
-// a backup, that version may be lower than the one to resume from. The server
-// then keeps a watch open and silent, as for a kind without changes. After
-// failed watches, a check also shows whether lists can take their place.
+// This file is the part of the reflector's state machine (see machine.go) that
+// makes checks. A check lists one object, to learn the server's current
+// version. It has two uses:
 //
-// The machine makes the first try. If that fails, the loop repeats the check
-// beside the watch.
+//   - After an outage or a long silence, it detects a restore from a backup.
+//     The server's version may then be lower than the one from which the watch
+//     resumes. The server keeps such a watch open and silent, just as for a
+//     kind without changes, so the watch alone would not reveal the restore.
+//   - After failed watches, it shows whether lists work and can take their
+//     place. machine.watchFailure is set during such a check.
+//
+// The machine makes only the first try. If that fails and a restore is
+// possible, the watch goes on, and check_repeat.go repeats the check beside it.
 
-// checkHeadStart limits a check that holds up a watch which may well work. It
-// is worth a short wait, because the events of a restored server should not be
-// applied to the state from before the restore.
+// checkHeadStart is the time limit of a check that delays a watch which may
+// well work. A short delay is worth it, because the events of a restored server
+// should not be applied to the state from before the restore.
 const checkHeadStart = time.Second
 
-// checkTimeout limits a check after failed watches, and one for CatchUp.
+// checkTimeout is the time limit of a check after failed watches, and of the
+// same request in a proof (see proof.go).
 const checkTimeout = 15 * time.Second
 
-// quietKindFactor is the number of idle times for which a kind without
-// bookmarks may be silent before a check. By default that is half an hour.
+// quietKindFactor times settings.idle is how long a kind without bookmarks may
+// be silent before a check. By default that is half an hour.
 const quietKindFactor = 12
 
-// versionCheckDue reports whether a check precedes the next watch: after a long
-// silence, or a server that was gone.
+// versionCheckDue reports whether a check must precede the next watch, because
+// the server has refused a connection or has been silent for long. A custom
+// source is never checked, because its versions may mean nothing.
 func (m *machine) versionCheckDue() bool {
 	return !m.settings.customSource && (m.wasUnreachable || m.hasBeenSilent())
 }
@@ -44,8 +52,9 @@ func (m *machine) hasBeenSilent() bool {
 		return m.silence >= quietKindFactor*m.settings.idle
 	}
 
-	// Allow a margin, because the idle time includes the wait for the response,
-	// and silence does not.
+	// A watch that has timed out has been silent for a little less than
+	// settings.idle, because m.silence leaves out the wait for the response. The
+	// margin makes one such watch enough.
 	return m.silence >= m.settings.idle*9/10
 }
 
@@ -53,8 +62,8 @@ func (m *machine) hasBeenSilent() bool {
 func (m *machine) openVersionCheck(limit time.Duration, now time.Time, out *effects) {
 	// If watches were silent for so long and no bookmark ever came, this kind
 	// probably has none.
-	m.checksSilence = m.watchFailure == nil && m.hasBeenSilent()
-	m.noBookmarks = !m.sawBookmark && m.checksSilence
+	m.isCheckAfterSilence = m.watchFailure == nil && m.hasBeenSilent()
+	m.noBookmarks = !m.sawBookmark && m.isCheckAfterSilence
 	m.silence = 0
 
 	m.beginRequest(PhaseChecking, now, limit, limit)
@@ -67,8 +76,10 @@ func (m *machine) handleVersionCheck(version wire.Version, now time.Time, out *e
 	m.wasUnreachable = false
 	m.checkFailure = nil
 
-	// Some aggregated servers give all their lists the same version. client-go
-	// follows them, because it lists after each refused watch.
+	// Some aggregated servers refuse watches and give all their lists the same
+	// version, so an equal version does not rule out changes. client-go still
+	// sees these changes, because it lists after each refused watch. With
+	// Options.LikeClientGo the machine must see them too.
 	distrustsVersion := m.settings.likeClientGo && m.isWatchRefused()
 	mayHaveChanged := version != m.resume || distrustsVersion
 
@@ -91,8 +102,9 @@ func (m *machine) handleVersionCheck(version wire.Version, now time.Time, out *e
 	m.openNextRequest(now, out)
 }
 
-// isWatchRefused reports whether the running check follows a watch that has
-// failed neither for overload nor for a brief fault of the network.
+// isWatchRefused reports whether the running check follows a watch whose
+// failure is likely to last. That is any failure except a 429 and a brief fault
+// of the network.
 func (m *machine) isWatchRefused() bool {
 	if m.watchFailure == nil || m.watchFailure.Type == watch.ErrorTooManyRequests {
 		return false
@@ -119,20 +131,26 @@ func (m *machine) handleCheckFailure(err *watch.Error, now time.Time, out *effec
 		m.checkFailure = err
 	}
 
-	// If the check has failed like the watch, both wait for the same fault to
-	// end, and the watch can then resume. Otherwise lists may well work, for
-	// example slowly, so one follows if the next watch fails too.
+	// If the check has failed in the same way as the watch, both suffer from one
+	// fault, and the watch can resume when that ends. If it has failed in another
+	// way, or was only slow, lists may well work. m.polling then makes a list
+	// follow the next failed watch.
 	if m.isWatchRefused() {
 		isOnlySlow := err == errSilent && m.watchFailure != errSilent
 		m.polling = isOnlySlow || err.Type != m.watchFailure.Type
+
+		// If the check has timed out, the wait for it has served as the pause
+		// after the watch. Without a watchFailure, continueAfterCheck adds none.
 		if err == errSilent && m.watchFailure.RetryAfter <= checkTimeout {
-			m.watchFailure = nil // The wait for the check has served as the pause.
+			m.watchFailure = nil
 		}
 	}
 	m.continueAfterCheck(now, out)
 }
 
-// continueAfterCheck follows a check that has failed or has shown nothing new.
+// continueAfterCheck goes on after a check that has failed or has shown nothing
+// new. If a failed watch caused the check, the pause for that failure comes
+// now.
 func (m *machine) continueAfterCheck(now time.Time, out *effects) {
 	failure := m.watchFailure
 	m.watchFailure = nil
@@ -143,12 +161,14 @@ func (m *machine) continueAfterCheck(now time.Time, out *effects) {
 	case m.listDue(now):
 		m.openNextRequest(now, out)
 	default:
+		// openNextRequest would check again, if the cause of this check remains.
 		m.openWatch(now, out)
 	}
 }
 
 // takeFailedCheck returns the error of a check that the caller must repeat
-// beside the running watch, or nil.
+// beside the running watch, or nil. The caller is responsible for that check
+// from then on, so the machine forgets both the failure and the outage.
 func (m *machine) takeFailedCheck() *watch.Error {
 	failure := m.checkFailure
 	if failure == nil || m.phase != PhaseWatching {

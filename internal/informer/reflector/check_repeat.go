@@ -14,29 +14,36 @@ import (
 )
 
 // A check asks for the server's version, to find out whether the server was
-// restored from a backup: see check.go. If it fails, the watch must not wait
-// for it. This file repeats such a check in a goroutine beside the watch.
+// restored from a backup: see check.go. If a check fails, the watch must not
+// wait for its retries, because the watch may well work. So this file repeats
+// the check in a goroutine beside the watch.
 
 const (
-	// checkValidity is how long a check may be repeated before a higher version
-	// no longer rules out a restore, because new writes raise the version again.
+	// checkValidity is the time within which a repeated check must succeed. A
+	// restore lowers the server's version, but new writes raise it again. So a
+	// later answer no longer rules out a restore, and a list follows.
 	checkValidity = 10 * time.Second
-	// slowCheckValidity is the same for a check that succeeds at its first
-	// repetition. Lists may then be slow, and one would hold the watch up.
+	// slowCheckValidity replaces checkValidity if the first repetition succeeds.
+	// The server is then probably just slow to answer lists. It gets more time,
+	// because a slow list would interrupt the watch for long.
 	slowCheckValidity = 30 * time.Second
-	// maxCheckPause limits the pause between two tries of a check.
+	// maxCheckPause limits how far the pause between two tries of a check grows.
 	maxCheckPause = 10 * time.Minute
 )
 
-// repeatFailedCheck starts a goroutine for a check that has failed, if there is
-// one. It is called when the server has answered a watch, so that an outage
-// does not get the retries of both.
+// repeatFailedCheck starts a goroutine that repeats the last check, if that has
+// failed and no such goroutine is running. If the check has timed out after
+// silent watches, it also reports a failure.
+//
+// It is called only when the server has answered a watch. During an outage, the
+// server thus gets the retries of the watch, and no new series of checks.
 func (l *loop) repeatFailedCheck(ctx context.Context) {
 	failure := l.machine.takeFailedCheck()
 
-	// A quiet watch is no failure, and neither is a slow check. But if the server
-	// says nothing to either, the headers of a new watch may be a proxy's.
-	if failure == errSilent && l.machine.checksSilence {
+	// A quiet watch alone is no failure, and neither is a slow check. But if both
+	// stay unanswered, the server is probably unreachable, and the headers of
+	// this new watch may have come from a proxy.
+	if failure == errSilent && l.machine.isCheckAfterSilence {
 		l.isServerSilent = true
 		l.reportFailure(errSilent)
 	}
@@ -68,21 +75,23 @@ func (l *loop) stopRepeatingCheck() {
 	}
 }
 
-// checkUntilAnswered repeats a check that has failed with err. It causes a list
-// if the server may have gone back behind the known version.
+// checkUntilAnswered repeats a check that has failed with err, until it
+// succeeds or ctx ends. known is the version that the reflector had reached. If
+// the server is behind that version, or the answer comes too late to rule that
+// out, checkUntilAnswered causes a list.
 func (r *Reflector) checkUntilAnswered(ctx context.Context, known wire.Version, err error) {
-	tuning := settingsOf(r.options)
+	times := settingsOf(r.options)
 	began := time.Now()
 
 	var version wire.Version
 	validity := slowCheckValidity
 	for failures := 1; err != nil; failures++ {
-		pause := pauseBeforeCheck(tuning.backoff(failures), time.Since(began), err)
-		if sleep.For(ctx, pause) != nil {
+		delay := pauseBeforeCheck(times.backoff(failures), time.Since(began), err)
+		if sleep.For(ctx, delay) != nil {
 			return
 		}
 
-		version, err = r.fetchVersion(ctx, tuning.idle)
+		version, err = r.fetchVersion(ctx, times.idle)
 		if failures > 1 {
 			validity = checkValidity
 		}
@@ -90,20 +99,21 @@ func (r *Reflector) checkUntilAnswered(ctx context.Context, known wire.Version, 
 
 	// An answer that comes late proves nothing: see checkValidity.
 	if version.Older(known) || time.Since(began) > validity {
-		// The error says nothing: the list cancels ctx as soon as it begins, because
-		// it makes this check needless.
+		// The error can be ignored. Refresh is even expected to fail, because the
+		// loop cancels ctx as soon as the list begins: see loop.beginList.
 		_ = r.Refresh(ctx)
 	}
 }
 
-// pauseBeforeCheck returns the pause after a check that failed with err. It
-// grows beyond the usual backoff, because a Role may forbid lists for good.
+// pauseBeforeCheck returns the pause after a check that failed with err. The
+// pause grows beyond the usual backoff, to a quarter of the time for which
+// checks have been failing, because a Role may forbid lists for good.
 func pauseBeforeCheck(backoff, failingFor time.Duration, err error) time.Duration {
-	pause := max(backoff, min(failingFor/4, maxCheckPause))
+	delay := max(backoff, min(failingFor/4, maxCheckPause))
 	if failure, ok := errors.AsType[*watch.Error](err); ok {
-		pause = max(pause, capRetryAfter(failure.RetryAfter))
+		delay = max(delay, capRetryAfter(failure.RetryAfter))
 	}
-	return pause
+	return delay
 }
 
 // fetchVersion asks for the server's version, and waits no longer than limit.
@@ -120,7 +130,8 @@ func (r *Reflector) fetchVersion(ctx context.Context, limit time.Duration) (wire
 	}
 	defer list.Close()
 
-	// The version is known only at the end of the list.
+	// The version is known only at the end of the list. The item is not needed,
+	// so it may be unreadable.
 	for {
 		_, err := list.Next()
 		if err == io.EOF {

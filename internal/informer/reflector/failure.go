@@ -9,6 +9,16 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file is the part of the reflector's state machine (see machine.go) that
+// recovers from a failed request. A failed list is tried again, in a simpler
+// form if that may help: LIST instead of a streaming list, or one response
+// instead of pages. A broken watch resumes where it stopped. If the server
+// refuses that version, a list comes first. backoff.go computes the pauses in
+// between.
+//
+// Two terms recur. The sink holds the copy of the objects: see Sink. A check is
+// a list of one object, which shows the server's version: see check.go.
+
 // These HTTP status codes are repeated here, because the machine must not import
 // the network's packages.
 const (
@@ -16,13 +26,9 @@ const (
 	statusServiceUnavailable  = 503
 )
 
-// This file is the part of the machine that recovers from a failed request. A
-// failed list is tried again, in a simpler form if that may help: LIST instead
-// of a streaming list, or one response instead of pages. A broken watch resumes
-// where it stopped, unless the server refuses that version, which takes a list.
-// backoff.go computes the pauses in between.
-
-// handleFailure decides which request follows a failed one, and when.
+// handleFailure decides which request follows a failed one, and when. All cases
+// after the first two are about a failed list, except that a check which finds
+// the kind gone is treated like a list that does.
 func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 	switch {
 	case m.phase == PhaseWatching:
@@ -53,10 +59,12 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 	}
 }
 
-// handleMissingKind lists again after the backoff. The sink keeps its objects,
-// because a server that is starting answers "not found" too.
+// handleMissingKind handles a list that the server answered with "not found".
+// It plans a consistent list after the backoff, and tells the users of an
+// optional kind. The sink keeps its objects, because a server that is starting
+// answers "not found" too.
 func (m *machine) handleMissingKind(err *watch.Error, now time.Time, out *effects) {
-	m.graceEnd = time.Time{}
+	m.forbiddenGraceEnd = time.Time{}
 	m.wasMissing = true
 	m.suspendIfOptional(err, out)
 
@@ -74,30 +82,38 @@ func (m *machine) retryList(err *watch.Error, out *effects) {
 		m.list.unpaged = true
 	}
 
-	// The server's cache may still answer while etcd does not.
+	// A consistent read needs etcd, so a 5xx may only mean that etcd is down. The
+	// server's cache may still answer, which is better than having no state at
+	// all.
 	isFirstList := m.phase == PhaseListing && !m.synced
-	mayBeEtcd := m.list.minVersion == "" && isServerError(err)
-	m.list.allowCached = isFirstList && mayBeEtcd
+	etcdMayBeDown := m.list.minVersion == "" && isServerError(err)
+	m.list.allowCached = isFirstList && etcdMayBeDown
 
 	m.list.skipStreaming = m.list.allowCached || m.retriesWithoutStreaming(err)
 	m.retryAfterFailure(err, out)
 }
 
-// retriesWithoutStreaming reports whether the retry of a failed list is a LIST.
-// After a single 429 it is not, because that costs an overloaded server more
-// than a streaming list.
+// retriesWithoutStreaming reports whether the retry of a failed list must be a
+// LIST, rather than a streaming list.
 func (m *machine) retriesWithoutStreaming(err *watch.Error) bool {
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		// The server never got the request, so its form was not the cause.
 		return false
 	case m.phase != PhaseStreaming:
+		// A LIST has failed. If the retries come early, keep to LIST, so that
+		// each costs one request rather than a streaming list and its fallback.
 		return allowsEarlyRetry(err)
 	}
+
+	// A streaming list has failed. After a first 429 it gets another try, because
+	// a LIST costs an overloaded server more.
 	return err.Type != watch.ErrorTooManyRequests || m.failures > 0
 }
 
-// suspendIfOptional lets the users of an optional kind go on without it.
+// suspendIfOptional lets the users of an optional kind go on without it, if err
+// is a reason for that. The kind then counts as synced, and the next list is a
+// consistent read.
 func (m *machine) suspendIfOptional(err *watch.Error, out *effects) {
 	if m.isOptionalFor(err) {
 		m.synced = true
@@ -111,23 +127,23 @@ func (m *machine) suspendIfOptional(err *watch.Error, out *effects) {
 func (m *machine) suspendAfterGrace(err *watch.Error, now time.Time, out *effects) {
 	// The first forbidden list starts the grace period. Before the first sync that
 	// period is empty.
-	if m.graceEnd.IsZero() {
-		m.graceEnd = now
+	if m.forbiddenGraceEnd.IsZero() {
+		m.forbiddenGraceEnd = now
 		if m.synced {
-			m.graceEnd = now.Add(m.settings.forbiddenGrace)
+			m.forbiddenGraceEnd = now.Add(m.settings.forbiddenGrace)
 		}
 	}
 
 	// If a kind was missing, and now its list is forbidden but discovery is not,
 	// the kind has just been installed. No grace period applies then.
 	hasAppeared := m.wasMissing && !errors.Is(err, protocol.ErrDiscovery)
-	if hasAppeared || !now.Before(m.graceEnd) {
+	if hasAppeared || !now.Before(m.forbiddenGraceEnd) {
 		m.suspendIfOptional(err, out)
 	}
 }
 
-// isOptionalFor reports whether the users of the kind go on if it is
-// unavailable for this reason.
+// isOptionalFor reports whether the users of the kind go on without it after
+// the failure err: see Options.OnUnavailable and Options.OnlyForbidden.
 func (m *machine) isOptionalFor(err *watch.Error) bool {
 	if m.settings.onlyForbidden && err.Type != watch.ErrorForbidden {
 		return m.isFirstListBroken(err)
@@ -146,9 +162,13 @@ func (m *machine) isFirstListBroken(err *watch.Error) bool {
 	return isServerError(err) && hasNoFallbackLeft
 }
 
-// hasFallbackRequest reports whether another request takes the place of the
-// failed one. Only the failure of that request is reported.
+// hasFallbackRequest reports whether the machine will answer err with another
+// request that takes the place of the failed one. The loop then does not
+// publish err as a failure, but waits for the result of that request. It must
+// be called before step.
 func (m *machine) hasFallbackRequest(err *watch.Error, now time.Time) bool {
+	// A watch or a list follows a failed check, and a failed proof (see
+	// proof.go). But that the kind is gone is an answer in itself.
 	if m.phase == PhaseChecking || m.proof.isRunning() {
 		return !isKindGone(err)
 	}
@@ -188,16 +208,16 @@ func (m *machine) needsListFallback(err *watch.Error) bool {
 	return !asksForPause(err)
 }
 
-// versionRefused reports whether the server refused the requested resourceVersion.
-func versionRefused(kind watch.ErrorType) bool {
-	return kind == watch.ErrorExpired ||
-		kind == watch.ErrorTooLargeVersion ||
-		kind == watch.ErrorInvalid
+// versionRefused reports whether an error may be a refusal of the requested
+// resourceVersion. ErrorInvalid does not say which parameter was refused.
+func versionRefused(t watch.ErrorType) bool {
+	return t == watch.ErrorExpired || t == watch.ErrorTooLargeVersion || t == watch.ErrorInvalid
 }
 
 // handleWatchFailure handles a watch that broke or could not be opened. If the
-// server refuses the version, a list follows. Earlier failures do not make its
-// pause longer, because the server works.
+// server refuses the version, a list follows. Earlier failures do not make the
+// pause before that list longer, because the refusal shows that the server
+// works.
 func (m *machine) handleWatchFailure(err *watch.Error, now time.Time, out *effects) {
 	// Any outage may be a restore from a backup.
 	if errors.Is(err, syscall.ECONNREFUSED) {
@@ -233,9 +253,10 @@ func (m *machine) handleWatchFailure(err *watch.Error, now time.Time, out *effec
 	}
 }
 
-// reopenAfterWatch makes the request after a watch: at once if the watch was
-// healthy, else after a pause. If a list is planned for later, it may come
-// earlier now.
+// reopenAfterWatch chooses the request that follows a watch, which has ended
+// with err. For a regular end err is errEnded, and for a timeout errSilent. The
+// request is sent at once if the watch was healthy, and else after a pause or a
+// check.
 func (m *machine) reopenAfterWatch(err *watch.Error, now time.Time, out *effects) {
 	healthy := m.watchWasHealthy(now) || m.isHealthyWatchCut(err, now)
 	if healthy {
@@ -246,6 +267,8 @@ func (m *machine) reopenAfterWatch(err *watch.Error, now time.Time, out *effects
 		m.polling = true
 		healthy = false
 	}
+	// A list that was planned for much later could wait only because the watch
+	// was still running, so bring it forward.
 	listsAfterEachWatch := m.polling || m.listHadNoVersion()
 	if listsAfterEachWatch || !m.nextListAt.IsZero() {
 		m.scheduleRelist(now, m.settings.backoff)
@@ -264,6 +287,7 @@ func (m *machine) reopenAfterWatch(err *watch.Error, now time.Time, out *effects
 	case listsAfterEachWatch:
 		m.backOff(max(m.nextListAt.Sub(now), err.RetryAfter), out)
 	case m.settings.customSource:
+		// Its versions may mean nothing, so a check would show nothing.
 		m.retryAfterFailure(err, out)
 	default:
 		m.retryWatchOrCheck(err, now, out)
@@ -272,7 +296,7 @@ func (m *machine) reopenAfterWatch(err *watch.Error, now time.Time, out *effects
 
 // isWatchLost reports whether, with Options.LikeClientGo, a list must follow a
 // watch that ended with err. That is so if client-go would list, and a new
-// watch is not certain to bring what this one missed.
+// watch is not certain to deliver the changes that this one has missed.
 func (m *machine) isWatchLost(err *watch.Error, now time.Time) bool {
 	// An API server replays all changes since a real version, so the next watch
 	// misses nothing. The remaining cases follow client-go, which lists after a
@@ -292,8 +316,9 @@ func (m *machine) isWatchLost(err *watch.Error, now time.Time) bool {
 // lists work. It leaves time for a list before the sink is stale.
 const checkInterval = 15 * time.Second
 
-// retryWatchOrCheck follows a watch that failed at once. If that repeats, a
-// check (a list of one object) shows whether lists can take its place.
+// retryWatchOrCheck handles a watch that failed soon after it was opened. At
+// first the watch is retried after a pause. If watches keep failing, a check
+// shows whether lists can take their place.
 func (m *machine) retryWatchOrCheck(err *watch.Error, now time.Time, out *effects) {
 	if m.uncheckedSince.IsZero() {
 		m.uncheckedSince = now
@@ -316,8 +341,10 @@ func (m *machine) retryWatchOrCheck(err *watch.Error, now time.Time, out *effect
 	m.uncheckedSince = now
 	m.watchFailure = err
 
-	// After a passing fault, client-go only retries the watch, so LikeClientGo
-	// must not wait for a slow check. Other sinks need lists before they are stale.
+	// After a brief fault, client-go only retries the watch. So with
+	// Options.LikeClientGo a slow check must not hold that retry up. In all other
+	// cases the check gets its full time, because lists may be the only way to
+	// keep the sink from becoming stale.
 	limit := checkTimeout
 	if m.settings.likeClientGo && !m.isWatchRefused() {
 		limit = checkHeadStart
@@ -325,7 +352,9 @@ func (m *machine) retryWatchOrCheck(err *watch.Error, now time.Time, out *effect
 	m.openVersionCheck(limit, now, out)
 }
 
-// isTransient reports whether the next watch is likely to succeed.
+// isTransient reports whether err is likely to pass by itself, so that it is no
+// sign that the server refuses watches as such. A fault of the network counts
+// only for the first quickRetries tries.
 func (m *machine) isTransient(err *watch.Error) bool {
 	switch {
 	case err.Type == watch.ErrorTooManyRequests, err.Type == watch.ErrorUnauthorized:
@@ -333,7 +362,7 @@ func (m *machine) isTransient(err *watch.Error) bool {
 	case err.RetryAfter > 0, errors.Is(err, syscall.ECONNREFUSED):
 		return true
 	}
-	return allowsEarlyRetry(err) && m.retries < quickRetries
+	return allowsEarlyRetry(err) && m.earlyRetries < quickRetries
 }
 
 // asksForPause reports whether the server wants no further request right now.
@@ -341,10 +370,13 @@ func asksForPause(err *watch.Error) bool {
 	return err.Type == watch.ErrorTooManyRequests || err.RetryAfter != 0
 }
 
+// isServerError reports whether the response had a 5xx status code.
 func isServerError(err *watch.Error) bool { return err.Code >= statusInternalServerError }
 
-// isKindMissing reports whether the server answered "not found".
+// isKindMissing reports whether the server answered "not found". err may be
+// nil.
 func isKindMissing(err *watch.Error) bool { return err != nil && err.Type == watch.ErrorNotFound }
 
-// isKindGone reports whether discovery also confirmed that the kind is missing.
+// isKindGone is stricter than isKindMissing: it reports whether the server's
+// discovery API has confirmed that the kind does not exist. err may be nil.
 func isKindGone(err *watch.Error) bool { return err != nil && errors.Is(err, protocol.ErrKindGone) }

@@ -10,10 +10,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file is the part of the machine that takes a list, in one of two ways. A
-// streaming list is a watch that begins with an ADDED event for each object,
-// and marks their end with a bookmark. The older way is a LIST request for each
-// page. Both lead from beginList to finishList.
+// This file is the part of the reflector's state machine (see machine.go) that
+// takes a list and passes it to the sink, which holds the copy of the objects.
+// A list has one of two forms. A streaming list is a watch that begins with an
+// ADDED event for each object, and marks their end with a bookmark. The older
+// way is a LIST request for each page. Both lead from beginList to finishList.
 
 // listState is the state of one list, streaming or paged.
 type listState struct {
@@ -21,25 +22,29 @@ type listState struct {
 
 	// minVersion is the oldest version that is wanted. "" asks for a consistent read.
 	minVersion string
-	// floor is the newest version that the sink has seen. An older list would undo
-	// changes.
+	// floor is the newest version that the sink has seen, or 0 if it has seen
+	// none that is a number. An older list would undo changes.
 	floor uint64
-	// token and limit are the continue token and the size of the next page.
+	// token is the continue token of the next page, or "" for the first page.
 	token string
+	// limit is the size of the next page. 0 asks for all objects.
 	limit int64
 
 	// What has arrived so far.
 
-	// version is that of the first page.
+	// version is the list's resourceVersion, as its first page has named it.
 	version wire.Version
 	// newest is the highest version of an object in the list.
 	newest uint64
 	// incomplete is set if an object could not be read. Then the end of the list
 	// deletes nothing.
 	incomplete bool
-	// sawBookmark and sawChange are set when a streaming list delivers an ordinary
-	// bookmark or a change before the bookmark that marks its end.
-	sawBookmark, sawChange bool
+	// sawBookmark is set when a streaming list delivers an ordinary bookmark
+	// before the one that marks its end.
+	sawBookmark bool
+	// sawChange is set when a streaming list delivers an event other than ADDED
+	// before its end. The items are over then.
+	sawChange bool
 
 	// How to try again after a failure.
 
@@ -70,7 +75,8 @@ func (m *machine) openList(now time.Time, out *effects) {
 	m.openPage(now, out)
 }
 
-// beginList starts a list from the beginning.
+// beginList starts a list from the beginning. Of an earlier, unfinished try it
+// keeps only the floor, and whether to do without pages.
 func (m *machine) beginList(out *effects) {
 	// An unfinished list may have passed objects to the sink that are newer than
 	// resume, so its versions count for the floor too.
@@ -138,14 +144,15 @@ func (m *machine) handleInitialEvent(in input, now time.Time, out *effects) {
 		// The same request goes on as an ordinary watch.
 		m.phase = PhaseWatching
 		m.hasDelivered = true
-		m.hardDeadline = m.answeredAt.Add(m.timeout + m.settings.grace)
+		m.hardDeadline = m.answeredAt.Add(m.timeout + m.settings.watchOvertime)
 		m.finishList(version, now, out)
 	}
 }
 
 // handleInitialChange handles an item of a streaming list, or a change that
-// follows the items. Items come in any order, and changes in the order of their
-// versions. If a change is out of order, the machine uses LIST instead.
+// follows the items. Items come in any order, but changes must come in the
+// order of their versions. A change that is out of order could undo a newer
+// state, so the machine then starts over with LIST.
 func (m *machine) handleInitialChange(e *protocol.Event, now time.Time, out *effects) {
 	m.list.sawChange = m.list.sawChange || e.Type != watch.EventAdded
 	version := e.Object.Version().Number()
@@ -193,7 +200,8 @@ func (m *machine) rejectList(now time.Time, out *effects) {
 func (m *machine) finishList(version wire.Version, now time.Time, out *effects) {
 	incomplete := m.list.incomplete
 
-	// "0" names no state from which a watch could resume.
+	// The version "0" names no state from which a watch could resume, so treat
+	// the list as one without a version. client-go does watch from "0".
 	if version == anyVersion && !m.settings.likeClientGo {
 		version = wire.Version{}
 	}
@@ -209,7 +217,7 @@ func (m *machine) finishList(version wire.Version, now time.Time, out *effects) 
 
 	// An incomplete list deletes nothing, so another one must follow.
 	if incomplete {
-		m.scheduleRelist(now, m.settings.reread)
+		m.scheduleRelist(now, m.settings.relistInterval)
 	}
 
 	m.extendDeadline(now, m.settings.idle)
@@ -217,14 +225,14 @@ func (m *machine) finishList(version wire.Version, now time.Time, out *effects) 
 }
 
 // forgetSettledFailures clears the failures and doubts that a complete list
-// settles. It leaves polling and refusals alone, because a list does not show
-// that watches work.
+// settles. It leaves m.polling and m.refusals alone, because they are about
+// watches, and a list does not show that watches work.
 func (m *machine) forgetSettledFailures() {
 	m.failures = 0
-	m.retries = 0
+	m.earlyRetries = 0
 	m.watchFailure = nil
 
-	// A restore from a backup cannot have gone unnoticed.
+	// The sink now equals the server, even if that was restored from a backup.
 	m.mayHaveDiverged = false
 	m.wasUnreachable = false
 	m.checkFailure = nil
@@ -232,13 +240,14 @@ func (m *machine) forgetSettledFailures() {
 
 	// The kind exists, and may be listed.
 	m.wasMissing = false
-	m.graceEnd = time.Time{}
+	m.forbiddenGraceEnd = time.Time{}
 }
 
 // pageGrowthLimit is the page size from which pages stop growing.
 const pageGrowthLimit = 1 << 20
 
-// handlePageEnd handles the end of a list or of one page.
+// handlePageEnd handles the end of a LIST response: a page, a whole list, or
+// the answer to a version check (see check.go).
 func (m *machine) handlePageEnd(in input, now time.Time, out *effects) {
 	if m.phase == PhaseChecking {
 		m.handleVersionCheck(in.version, now, out)
@@ -268,10 +277,12 @@ func (m *machine) handlePageEnd(in input, now time.Time, out *effects) {
 	}
 }
 
+// errSamePage is the failure of a list whose continue token does not change.
 var errSamePage = &watch.Error{Type: watch.ErrorMalformed, Message: "the list repeats a page"}
 
-// handleRepeatedPage abandons a list with a page that leads to itself, because
-// it would never end.
+// handleRepeatedPage abandons a list whose page returns the continue token with
+// which it was requested, because that list would never end. A list without
+// pages follows: at once, or after a pause if this was such a list already.
 func (m *machine) handleRepeatedPage(now time.Time, out *effects) {
 	if m.needsUnpagedList(errSamePage) {
 		m.listUnpaged(now, out)
@@ -282,17 +293,19 @@ func (m *machine) handleRepeatedPage(now time.Time, out *effects) {
 	m.backOff(0, out)
 }
 
-// listUnpaged starts the list again, and asks for all objects at once.
+// listUnpaged starts the list again as a consistent read of all objects at
+// once.
 func (m *machine) listUnpaged(now time.Time, out *effects) {
 	m.list.unpaged = true
 	m.consistent = true
 	m.openList(now, out)
 }
 
-// fallBackToList continues with LIST and WATCH. If the streaming list had other
-// bookmarks or changes, the server does not mark the end of initial events. The
-// machine then never asks for a streaming list again.
+// fallBackToList replaces a streaming list that the server has closed before
+// its end by LIST and WATCH.
 func (m *machine) fallBackToList(now time.Time, out *effects) {
+	// Ordinary bookmarks and changes come only after the items. So this server
+	// has sent them all without marking their end, and will do so again.
 	if m.list.sawBookmark || m.list.sawChange {
 		m.noStream = true
 	}

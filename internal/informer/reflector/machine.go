@@ -8,9 +8,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// machine decides when to list, watch and pause. It does no I/O and reads no
-// clock: step takes what happened as an input, and answers with effects for the
-// loop to carry out. For example, without streaming lists:
+// machine decides when a reflector lists, watches and pauses. It does no I/O
+// and reads no clock: step takes what happened as an input, and answers with
+// effects. The type loop carries these out, by sending requests and calling the
+// Sink, which holds the copy of the objects. For example, without streaming
+// lists:
 //
 //	input                       effects
 //	started                     begin, openList
@@ -25,16 +27,19 @@ import (
 type machine struct {
 	settings settings
 
-	// phase is the type of the running request, or during a pause of the last one.
+	// phase says whether the running request is a list, a watch or a version
+	// check (see check.go). During a pause it keeps the value of the last
+	// request.
 	phase Phase
-	// resume is the version up to which the sink has every change. A watch starts
-	// there. It stays zero while listHadNoVersion.
+	// resume is the version up to which the sink has every change, so the next
+	// watch starts there. It is zero before the first list, and while
+	// listHadNoVersion is true.
 	resume wire.Version
 	// noStream is set when a streaming list has failed in a way that will repeat.
 	// From then on the machine uses LIST and WATCH.
 	noStream bool
-	// synced is set once the sink has held one complete state, or an optional kind
-	// was unavailable.
+	// synced is set once the sink has held one complete state, or an optional
+	// kind was found unavailable. It is never cleared.
 	synced bool
 
 	// Lists: see listing.go and relist.go.
@@ -43,17 +48,18 @@ type machine struct {
 	// then a watch may continue.
 	nextListAt time.Time
 	// consistent makes the next list a consistent read, which names no
-	// resourceVersion and returns the newest state.
+	// resourceVersion and returns the newest state. It stays set until a list is
+	// complete, so it also applies to retries.
 	consistent bool
 	// relists counts the lists since the last long time without one (see
 	// relistResetInterval). The pause before the next list grows with it.
 	relists int
-	// listedAt is when the last list was complete.
+	// listedAt is when the last list was complete, or zero before the first.
 	listedAt time.Time
-	// graceEnd is the time from which a forbidden list makes an optional kind
-	// unavailable. It is set from the first such list until a list is complete, or
-	// finds the kind missing.
-	graceEnd time.Time
+	// forbiddenGraceEnd is the time from which a forbidden list makes an optional
+	// kind unavailable: see Options.ForbiddenGrace. The first forbidden list sets
+	// it. It is zero again when a list is complete, or finds the kind missing.
+	forbiddenGraceEnd time.Time
 	// wasMissing is set from a list that finds the kind missing until a list is
 	// complete.
 	wasMissing bool
@@ -61,7 +67,7 @@ type machine struct {
 	list listState
 	// listDuration is how long the last complete list took.
 	listDuration time.Duration
-	// size estimates the next list.
+	// size estimates how many bytes the next list would have.
 	size sizeEstimate
 
 	// Showing without a list that the sink is current: see proof.go.
@@ -79,16 +85,17 @@ type machine struct {
 
 	// Failures: see failure.go and backoff.go.
 
-	// failures is the number of pauses since the last event. The next pause grows
-	// with it.
+	// failures counts the pauses for a failure since a list or watch last worked.
+	// The next pause grows with it.
 	failures int
-	// retries is the number of those failures that were transient.
-	retries int
-	// refusals counts the watches in a row that failed at once, without an event
-	// and for a reason that is not transient.
+	// earlyRetries is how many of those failures allowed an early retry, such as
+	// faults of the network: see allowsEarlyRetry. It never exceeds failures.
+	earlyRetries int
+	// refusals counts the watches that failed at once, without an event and for a
+	// reason that is not transient. It is reset when a watch works.
 	refusals int
-	// polling is set while lists work and watches do not. A list then follows each
-	// failed watch.
+	// polling is set while watches fail and lists may work. A list then follows
+	// each failed watch, so that the sink still gets the changes.
 	polling bool
 
 	// Checks, which ask for the server's version: see check.go.
@@ -99,15 +106,18 @@ type machine struct {
 	// watchFailure is the error of the last watch, during the check that follows
 	// it. It is nil during a check that has another cause.
 	watchFailure *watch.Error
-	// wasUnreachable is set from a watch whose connection was refused until the
-	// server's version is known again. A restore from a backup restarts the
-	// server, and its versions may soon pass the old ones.
+	// wasUnreachable is set when the connection of a watch is refused. The server
+	// may be down for a restore from a backup, and its versions may soon pass the
+	// old ones, so a check must precede the next watch. The flag is cleared when
+	// the server names a version, or takeFailedCheck passes the check on.
 	wasUnreachable bool
 	// checkFailure is the error of a check that could not rule out a restore. It
-	// is set until a check or list succeeds, or takeFailedCheck passes it on.
+	// is set until a check or list succeeds, or until takeFailedCheck hands it to
+	// the loop, which then repeats the check.
 	checkFailure *watch.Error
-	// checksSilence says that silent watches were the cause of the last check.
-	checksSilence bool
+	// isCheckAfterSilence is set if the last check was made because watches had
+	// delivered nothing for too long.
+	isCheckAfterSilence bool
 
 	// The running request, and the silence of watches: see watching.go.
 
@@ -117,20 +127,25 @@ type machine struct {
 	answeredAt time.Time
 	// hasDelivered is set when the running watch has delivered an event.
 	hasDelivered bool
-	// replaying is set while the running watch has delivered only ADDED events.
-	// Some servers begin each watch with all objects.
+	// replaying is set while the running watch has delivered nothing but ADDED
+	// events. These need not be changes, because some servers begin each watch
+	// with all existing objects.
 	replaying bool
-	// silence is how long watches have been open since the last event, list or check.
+	// silence is the total time for which healthy watches have been open without
+	// an event. An event, a list, a check or a proof resets it.
 	silence time.Duration
 	// sawBookmark is set once a watch has delivered a bookmark.
 	sawBookmark bool
-	// noBookmarks is set when the idle time has passed without one. Some kinds
-	// have none, such as Events. Silence is then normal, until the next failure.
+	// noBookmarks is set when watches have been silent for settings.idle, and no
+	// bookmark has ever come. Some kinds have none, such as Events. Silence then
+	// does not end a watch. A bookmark or a retry after a failure clears it.
 	noBookmarks bool
 
 	// timeout is how long the server was asked to keep the running watch open.
 	timeout time.Duration
-	// deadline is when the running request ends unless something arrives.
+	// deadline is when the loop ends the running request with the input timedOut.
+	// Arriving items and events postpone it. Invariant: it is not after
+	// hardDeadline.
 	deadline time.Time
 	// hardDeadline is when the running request ends in any case.
 	hardDeadline time.Time
@@ -163,8 +178,9 @@ type input struct {
 	// version and token are the list's metadata, for pageEnded.
 	version wire.Version
 	token   string
-	// hasOlderObject is set at the end of a list that contains an object older
-	// than that of the sink.
+	// hasOlderObject says that the sink knows a newer state of some object than
+	// the running list has shown. It matters only for the page or bookmark that
+	// ends a list.
 	hasOlderObject bool
 }
 
@@ -173,15 +189,15 @@ type input struct {
 type effectKind uint8
 
 const (
-	openList    effectKind = iota + 1 // with effect.list
-	openWatch                         // with effect.watch
-	begin                             // Sink.Begin
+	openList    effectKind = iota + 1 // Source.List with effect.list
+	openWatch                         // Source.Watch with effect.watch
+	begin                             // Sink.Begin with effect.consistent
 	apply                             // Sink.Put or Sink.Apply with input.event
-	commit                            // Sink.Commit
-	advance                           // Sink.Advance
-	pause                             // for effect.delay
-	reportError                       // report effect.err
-	suspend                           // an optional kind is unavailable for effect.err
+	commit                            // Sink.Commit with effect.version and effect.keep
+	advance                           // Sink.Advance with effect.version
+	pause                             // close the request, and wait for effect.delay
+	reportError                       // publish effect.err as Status.Reason
+	suspend                           // Options.OnUnavailable with effect.err
 
 	// caughtUp says that a proof has succeeded, unless the event that was just
 	// applied contradicts the sink.
@@ -202,7 +218,9 @@ type effect struct {
 }
 
 // effects collects the effects of one step. It is an array, so that an event
-// needs no allocation. No step may add more effects than it has room for.
+// needs no allocation. The longest steps have four effects, such as the event
+// that ends a proof: apply, advance, caughtUp and openWatch. A fifth would make
+// add panic.
 type effects struct {
 	n    int
 	list [4]effect
@@ -223,8 +241,9 @@ func (e *effects) areRoutine() bool {
 	return true
 }
 
-// step handles one input and adds the effects to out. A running request must be
-// closed before an open or pause effect.
+// step handles one input and adds the effects to out. The effects openList,
+// openWatch and pause replace the running request, so the caller must close
+// that request when it carries them out.
 func (m *machine) step(in input, now time.Time, out *effects) {
 	switch {
 	case in.kind == refreshed:
@@ -271,7 +290,8 @@ func (m *machine) listNow(now time.Time, out *effects) {
 	m.openNextRequest(now, out)
 }
 
-// openNextRequest makes the next request: a list if one is due, else a watch.
+// openNextRequest opens a list if one is due, else a check if one is due, and
+// else a watch.
 func (m *machine) openNextRequest(now time.Time, out *effects) {
 	canStream := m.settings.streaming && !m.noStream && !m.list.skipStreaming
 	switch {
@@ -299,22 +319,34 @@ func (m *machine) beginRequest(phase Phase, now time.Time, idle, limit time.Dura
 	m.extendDeadline(now, idle)
 }
 
-// recordResponse records that the server has answered the running request.
+// recordResponse records that the server has answered the running watch or
+// streaming list. The loop calls it directly, because it has no effects.
 func (m *machine) recordResponse(now time.Time) {
 	m.answeredAt = now
+
+	// A server that has answered sends the items without delay, so a shorter
+	// idle time applies from here on.
 	if m.phase == PhaseStreaming {
 		m.extendDeadline(now, m.settings.streamIdle)
 	}
 }
 
-// extendDeadline moves the deadline, but not past the request's limit or the
-// next list.
+// extendDeadline sets the deadline to now plus by, but no later than
+// hardDeadline. A watch without bookmarks gets more time than by, and a watch
+// that precedes a planned list may get less.
 func (m *machine) extendDeadline(now time.Time, by time.Duration) {
 	m.deadline = now.Add(by)
-	isSilenceNormal := m.noBookmarks && m.phase == PhaseWatching
-	if m.hardDeadline.Before(m.deadline) || isSilenceNormal {
+	if m.hardDeadline.Before(m.deadline) {
 		m.deadline = m.hardDeadline
 	}
+
+	// Without bookmarks, silence does not show that the watch is broken.
+	if m.noBookmarks && m.phase == PhaseWatching {
+		m.deadline = m.hardDeadline
+	}
+
+	// The machine has no timer for a planned list. It ends the watch by its
+	// deadline instead, and handleTimeout then begins the list.
 	if m.relistPending() && m.nextListAt.Before(m.deadline) {
 		m.deadline = m.nextListAt
 	}

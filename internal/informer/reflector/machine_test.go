@@ -89,7 +89,7 @@ func playScenario(t *testing.T, text string) string {
 	tuning.retry = func(retries int) time.Duration {
 		return gradualBackoff(800*time.Millisecond, 30*time.Second, retries)
 	}
-	tuning.reread = func(times int) time.Duration {
+	tuning.relistInterval = func(times int) time.Duration {
 		return exponentialBackoff(30*time.Second, 10*time.Minute, times)
 	}
 	tuning.watchTimeout = func() time.Duration { return 5 * time.Minute }

@@ -7,47 +7,58 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Options say how an informer lists and watches. The zero value is ready to use.
+// Options say how a Reflector lists and watches. The zero value is ready to
+// use. "The sink" is the Sink that the Reflector keeps up to date.
 type Options struct {
-	// PageSize is the number of objects in each page of a list. 0 means 500 for
-	// the first page, and eight times more for each further one. A negative value
-	// asks for the whole list at once.
+	// PageSize is the number of objects in each page of a consistent LIST. Other
+	// lists have no pages. 0 means 500 for the first page, and eight times more
+	// for each further one (see pageGrowthLimit). A negative value asks for the
+	// whole list at once.
 	PageSize int64
 	// NoStreaming uses LIST and WATCH instead of a streaming list.
 	NoStreaming bool
-	// Consistent makes the first list a consistent read, with no fallback to
-	// resourceVersion=0 after a failure.
+	// Consistent insists that the first list shows the server's newest state.
+	// Without it, a first list that fails with a server error is retried with
+	// resourceVersion=0, which the server may answer from an outdated cache.
 	Consistent bool
 
 	// WatchTimeout is how long the server is asked to keep a watch open. Each
-	// watch uses a random time between one and two WatchTimeouts. 0 means 5
-	// minutes.
+	// watch uses a random time between one and two WatchTimeouts, and twice that
+	// if its end will probably cost a list. 0 means 5 minutes.
 	WatchTimeout time.Duration
-	// IdleTimeout ends a list or watch that has delivered nothing for this time.
-	// Servers send bookmarks about once a minute. For a kind without bookmarks it
-	// ends only the first watch. 0 means 150 seconds.
+	// IdleTimeout ends a LIST or watch that has delivered nothing for this time.
+	// A working watch is not that quiet, because servers send bookmarks about
+	// once a minute. Once a kind has turned out to have no bookmarks, its watches
+	// may stay silent. 0 means 150 seconds.
 	IdleTimeout time.Duration
-	// MinBackoff and MaxBackoff limit the pause after a failure. The pause doubles
-	// with each failure, and varies by 20 %. After network errors and with
-	// Retry-After it grows slowly. 0 means 800 ms and 30 seconds.
+	// MinBackoff and MaxBackoff limit the pause after a failure, which doubles
+	// with each failure. After network errors and with Retry-After it grows more
+	// slowly. A jitter of 20 % and the server's Retry-After may take a pause
+	// beyond these limits. 0 means 800 ms and 30 seconds.
 	MinBackoff, MaxBackoff time.Duration
 	// StaleAfter is how long requests may fail before the sink counts as stale. It
 	// should exceed MaxBackoff. 0 means 40 seconds.
 	StaleAfter time.Duration
 
-	// OnUnavailable makes the kind optional. It is called whenever a list finds
-	// that the server lacks the kind, forbids it, or cannot reach the aggregated
-	// server that has it. Such a list counts for WaitSync and Refresh, and leaves
-	// the sink as it is. It must return soon.
+	// OnUnavailable makes the kind optional, which means that its users go on
+	// without it. It is called whenever a list finds that the server lacks the
+	// kind (404), forbids it (403), or cannot reach the aggregated server that
+	// has it (503). WaitSync and Refresh then return as after a complete list,
+	// although nothing is committed to the sink. It must return soon.
+	//
+	// The next three options adjust when it is called, and need it to be set.
 	OnUnavailable func(*watch.Error)
-	// OnlyForbidden limits OnUnavailable to lists that are forbidden.
+	// OnlyForbidden limits OnUnavailable to lists that are forbidden, and to the
+	// case of Dispensable.
 	OnlyForbidden bool
-	// ForbiddenGrace delays OnUnavailable until lists have been forbidden for this
-	// time. It does not apply to the first list, or to a kind that has just
-	// appeared.
+	// ForbiddenGrace delays OnUnavailable until lists have been forbidden for
+	// this time. It does not apply before the first sync, or to a kind that was
+	// missing and has just been installed.
 	ForbiddenGrace time.Duration
-	// Dispensable also calls OnUnavailable while the server fails to make the
-	// first list, even from its cache.
+	// Dispensable also calls OnUnavailable if no list has been complete yet, and
+	// the server answers with a 5xx. Unless Consistent is set, the retry with
+	// resourceVersion=0 must have failed too. An informer sets it for the watch
+	// of one namespace, which must not hold up the other namespaces.
 	Dispensable bool
 
 	// LikeClientGo is for informers that stand in for those of client-go. Lists
@@ -60,12 +71,14 @@ type Options struct {
 	// follows a failed watch.
 	CustomSource bool
 
-	// OnStatus is called when Phase, Reason or Synced has changed. It must return
-	// soon. For ErrListStalled, another goroutine than that of Run calls it.
-	// Stale is never set in its argument; use OnStale and IsStale for that.
+	// OnStatus is called when the Phase, Reason or Synced of the Status has
+	// changed. It must return soon. It runs in the goroutine of Run, except that
+	// a timer's goroutine reports ErrListStalled. Stale is never set in its
+	// argument; use OnStale and Reflector.IsStale for that.
 	OnStatus func(Status)
-	// OnStale is called when Status.Stale may have changed, also from
-	// another goroutine than OnStatus. It must return soon.
+	// OnStale is called when the result of Reflector.IsStale may have changed,
+	// and when that of Reflector.IsKindGone is certain. It may run concurrently
+	// with OnStatus, and must return soon.
 	OnStale func()
 	// OnBadObject is called for each object or event that cannot be read and is
 	// skipped. It must return soon.
@@ -82,17 +95,17 @@ type settings struct {
 	smallList  int64 // see maxSmallList
 
 	// Timeouts. An idle time is how long a request may deliver nothing.
-	watchTimeout func() time.Duration
-	grace        time.Duration // after a watch's timeout, until the request is closed
-	idle         time.Duration // of a watch
-	listIdle     time.Duration // of a LIST; also the wait for any list's response
-	streamIdle   time.Duration // of a streaming list
-	listLimit    time.Duration // the longest time of a list
+	watchTimeout  func() time.Duration
+	watchOvertime time.Duration // how long a watch may outlast its timeout
+	idle          time.Duration // of a watch
+	listIdle      time.Duration // of a LIST; also the wait for any list's response
+	streamIdle    time.Duration // of a streaming list
+	listLimit     time.Duration // the longest time of a list
 
 	// Pauses.
-	backoff func(failures int) time.Duration // after a failure
-	retry   func(retries int) time.Duration  // after a transient failure
-	reread  func(times int) time.Duration    // between lists while the watch continues
+	backoff        func(failures int) time.Duration // after a failure
+	retry          func(retries int) time.Duration  // instead, if allowsEarlyRetry
+	relistInterval func(times int) time.Duration    // between lists while the watch continues
 
 	// Optional kinds.
 	optional       bool
@@ -128,11 +141,11 @@ func settingsOf(o Options) settings {
 		pageGrowth: pageGrowth,
 		smallList:  maxSmallList,
 
-		watchTimeout: func() time.Duration { return timeout + rand.N(timeout) },
-		grace:        30 * time.Second,
-		idle:         positiveOr(o.IdleTimeout, 150*time.Second),
-		streamIdle:   15 * time.Second,
-		listLimit:    10 * time.Minute,
+		watchTimeout:  func() time.Duration { return timeout + rand.N(timeout) },
+		watchOvertime: 30 * time.Second,
+		idle:          positiveOr(o.IdleTimeout, 150*time.Second),
+		streamIdle:    15 * time.Second,
+		listLimit:     10 * time.Minute,
 
 		backoff: func(failures int) time.Duration {
 			return jitter(exponentialBackoff(least, most, failures))
@@ -140,7 +153,7 @@ func settingsOf(o Options) settings {
 		retry: func(retries int) time.Duration {
 			return jitter(gradualBackoff(least, most, retries))
 		},
-		reread: func(times int) time.Duration {
+		relistInterval: func(times int) time.Duration {
 			return exponentialBackoff(30*time.Second, 10*time.Minute, times)
 		},
 
@@ -154,6 +167,7 @@ func settingsOf(o Options) settings {
 	}
 	s.listIdle = s.idle
 
+	// Options.LikeClientGo and CustomSource say why these have no timeouts.
 	if o.LikeClientGo {
 		s.listIdle = never
 		s.streamIdle = never
@@ -161,11 +175,12 @@ func settingsOf(o Options) settings {
 	}
 	if o.CustomSource {
 		s.idle = never
-		s.grace = never
+		s.watchOvertime = never
 	}
 	return s
 }
 
+// positiveOr returns d if it is positive, and else the default that is given.
 func positiveOr(d, otherwise time.Duration) time.Duration {
 	if d > 0 {
 		return d

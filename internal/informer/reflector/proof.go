@@ -8,10 +8,12 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// proof is the state of an attempt to show without a list that the sink is
-// current. The machine asks for the server's version (PhaseChecking), and then
-// lets short watches reach it (PhaseWatching). A proof ends with the effect
-// caughtUp, or with a consistent list.
+// proof is the state of an attempt to show that the sink, which holds the copy
+// of the objects, is as new as the server. Reflector.CatchUp needs that, and a
+// proof spares it the list of a large kind. The reflector's state machine asks
+// for the server's version (PhaseChecking), and then lets short watches reach
+// that version (PhaseWatching). A proof ends with the effect caughtUp, or gives
+// way to a consistent list.
 //
 // For example, suppose that the sink is at version 100:
 //
@@ -19,15 +21,16 @@ import (
 //	watch from 100     a change at 110 arrives, so the sink was behind
 //	bookmark at 120    the sink has every change up to the target
 //
-// Invariant: no list is due during a proof.
+// Invariant: no list is planned during a proof, so machine.nextListAt is zero.
 type proof struct {
-	// end is the time after which a list replaces the proof. It is zero unless a
-	// proof is running.
+	// end is the time from which the proof starts no further try, and a list
+	// replaces it. It is zero unless a proof is running.
 	end time.Time
 	// target is the server's version, once the server has named it.
 	target wire.Version
-	// hasBacklog is set when the running watch has delivered a change. If it has
-	// not reached target then, it may just be behind, and gets more time.
+	// hasBacklog is set when the running watch has delivered a change. If such a
+	// watch has not reached target, it may just have more changes to deliver, so
+	// it gets more time. A watch without changes should have sent a bookmark.
 	hasBacklog bool
 }
 
@@ -40,8 +43,8 @@ const (
 	// proofIdle is how long the watch of a proof may be silent. A proxy may hold
 	// events back until the watch ends.
 	proofIdle = proofWatchTimeout + time.Second
-	// minProofLimit is how long a watch that is behind may catch up. If the last
-	// list took longer, it gets that time.
+	// minProofLimit is how long a proof may wait for a watch that is behind. If
+	// the last list took longer than that, the proof gets as long as that list.
 	minProofLimit = 10 * time.Second
 	// proofRetryInterval is how long no proof is tried after a watch without
 	// changes has failed to reach the target: the server sent either no bookmark,
@@ -97,6 +100,7 @@ func (m *machine) stepProof(in input, now time.Time, out *effects) {
 	case failed:
 		m.handleProofFailure(in.err, now, out)
 	case pauseEnded:
+		// The only pause in a proof is that of handleProofFailure.
 		m.askForVersion(now, out)
 	case timedOut:
 		// A watch that had nothing else to deliver should have sent a bookmark.
@@ -108,6 +112,7 @@ func (m *machine) stepProof(in input, now time.Time, out *effects) {
 		out.add(effect{kind: reportError, err: errContradiction})
 		m.listNow(now, out)
 	case unreadable:
+		// The sink may have missed a change.
 		m.listNow(now, out)
 	}
 }
@@ -145,6 +150,8 @@ func (m *machine) openProofWatch(now time.Time, out *effects) {
 
 // handleProofEvent handles an event of a proof's watch.
 func (m *machine) handleProofEvent(e *protocol.Event, now time.Time, out *effects) {
+	// Apply the event as an ordinary watch would, and then see whether it decides
+	// the proof.
 	switch e.Type {
 	case protocol.EventError:
 		m.handleProofFailure(e.Err, now, out)
@@ -189,8 +196,9 @@ func (m *machine) handleProofWatchEnd(now time.Time, out *effects) {
 	m.listNow(now, out)
 }
 
-// handleProofFailure handles a failed request. An overloaded server gets
-// another try, because a list costs it more.
+// handleProofFailure handles a failed request of a proof, usually by a list.
+// After a 429 the proof is retried while its time lasts, because a list would
+// cost the overloaded server more.
 func (m *machine) handleProofFailure(err *watch.Error, now time.Time, out *effects) {
 	if err.Type == watch.ErrorTooManyRequests && now.Before(m.proof.end) {
 		m.retryAfterFailure(err, out)
@@ -199,13 +207,15 @@ func (m *machine) handleProofFailure(err *watch.Error, now time.Time, out *effec
 	m.listNow(now, out)
 }
 
-// finishProof returns to a watch of the usual length.
+// finishProof announces that the proof has succeeded, and returns to a watch of
+// the usual length.
 func (m *machine) finishProof(now time.Time, out *effects) {
 	m.proof = proof{}
 
-	// The proof has compared the sink with the server, as a version check does.
-	// So the silence before it calls for no further check, and the failure that
-	// led to an interrupted check is out of date.
+	// The proof has compared the sink with the server, as a version check does
+	// (see check.go). So the silence before it calls for no further check. If
+	// CatchUp has interrupted a check, the failure behind that check is out of
+	// date.
 	m.silence = 0
 	m.watchFailure = nil
 

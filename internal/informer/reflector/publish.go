@@ -10,9 +10,10 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file maintains the Status. The loop keeps its counters and its newest
-// failure in fields of its own, and publishes them after each step by copying
-// them to the Reflector, where other goroutines can read them.
+// This file maintains the Status of a Reflector. The loop, which is the
+// goroutine of Run, keeps its counters and its newest failure in fields of its
+// own. After each step it publishes them by copying them to the Reflector,
+// where other goroutines can read them.
 
 // Status returns the current state.
 func (r *Reflector) Status() Status {
@@ -25,12 +26,13 @@ func (r *Reflector) Status() Status {
 	return status
 }
 
-// Synced returns a channel that is closed once the sink holds a complete state.
+// Synced returns a channel that is closed when Status.Synced is set.
 func (r *Reflector) Synced() <-chan struct{} { return r.synced }
 
-// WaitSync waits until the sink has held one complete state. If ctx ends first,
-// the error wraps its cause and the newest failure. It is ErrStopped if Run ends
-// first.
+// WaitSync waits until Status.Synced is set: a list is complete, or has found
+// an optional kind unavailable. If ctx ends first, the error wraps its cause
+// and the newest failure, if there is one. If Run ends first, the error is
+// ErrStopped.
 func (r *Reflector) WaitSync(ctx context.Context) error {
 	select {
 	case <-r.synced:
@@ -80,8 +82,9 @@ func (l *loop) publishState() {
 	})
 }
 
-// updateStatus changes the status. It calls OnStatus if the phase, the reason
-// or Synced is new.
+// updateStatus calls change with the status, under r.mu. It then derives Since
+// and Failing, and closes r.synced at the first sync. It calls OnStatus if the
+// phase, the reason or Synced is new.
 func (r *Reflector) updateStatus(change func(*Status)) {
 	r.mu.Lock()
 	before := r.status
@@ -112,14 +115,15 @@ func (r *Reflector) updateStatus(change func(*Status)) {
 	}
 }
 
-// repeatsMissingKind reports whether a failure says nothing new about a missing
-// kind, so that the earlier one remains the reason. OnStatus would otherwise be
-// called for each retry, because reasons are compared by pointer. earlier may
-// be nil.
+// repeatsMissingKind reports whether err only repeats an earlier failure, which
+// has said that the kind is missing. earlier then remains the Status.Reason.
+// Reasons are compared by pointer, so OnStatus would otherwise be called for
+// each retry. earlier may be nil.
 func repeatsMissingKind(earlier, err *watch.Error) bool {
 	if !isKindMissing(earlier) || !isKindMissing(err) {
 		return false
 	}
+	// err is news if it explains more, or if discovery has changed its answer.
 	addsCause := earlier.Err == nil && err.Err != nil
 	return !addsCause && isKindGone(earlier) == isKindGone(err)
 }
@@ -151,8 +155,9 @@ func (l *loop) publishCounts() {
 	r.status.Counts = l.counts
 }
 
-// clearFailure clears the reason. While a list is due, its cause remains the
-// reason.
+// clearFailure forgets the newest failure after a request has worked. While a
+// relist is planned, the sink may still lack a change, so the cause of that
+// relist becomes the reason again. If none was recorded, the reason stays.
 func (l *loop) clearFailure() {
 	if !l.machine.relistPending() {
 		l.reason = nil
@@ -162,7 +167,9 @@ func (l *loop) clearFailure() {
 	}
 }
 
-// recordInput counts the input, and reports a failure before the machine reacts.
+// recordInput counts the input, and reports it if it is a failure. It must be
+// called before the machine's step, because whether something is a failure
+// depends on the request that has delivered it.
 func (l *loop) recordInput(in input, now time.Time) {
 	switch in.kind {
 	case received:
@@ -176,6 +183,8 @@ func (l *loop) recordInput(in input, now time.Time) {
 	}
 }
 
+// recordEvent counts an event or bookmark of a watch, or reports an ERROR
+// event.
 func (l *loop) recordEvent(e *protocol.Event, now time.Time) {
 	switch e.Type {
 	case protocol.EventError:
@@ -189,6 +198,9 @@ func (l *loop) recordEvent(e *protocol.Event, now time.Time) {
 	}
 }
 
+// recordBadObject counts an unreadable item or event, makes it the reason, and
+// passes it to OnBadObject. The request still works, so unlike reportFailure it
+// does not count towards staleness.
 func (l *loop) recordBadObject(err *watch.Error) {
 	l.counts.BadObjects++
 	l.relistReason = err
@@ -200,6 +212,8 @@ func (l *loop) recordBadObject(err *watch.Error) {
 	}
 }
 
+// recordTimeout counts a request that has passed its deadline, and reports a
+// failure unless that was to be expected.
 func (l *loop) recordTimeout(now time.Time) {
 	// A watch that was ended to make way for a list did not fail.
 	if l.machine.phase == PhaseWatching && l.machine.listDue(now) {
@@ -220,8 +234,9 @@ func (l *loop) reportRequestFailure(err *watch.Error, now time.Time) {
 	}
 }
 
-// reportFailure counts a failure towards staleness, and publishes it as
-// Status.Reason.
+// reportFailure publishes err as Status.Reason, and lets it count towards
+// Status.Stale (see stale.go). It flushes the sink first, so that handlers do
+// not wait for OnStatus to get the changes that came before the failure.
 func (l *loop) reportFailure(err *watch.Error) {
 	l.reflector.sink.Flush()
 	l.hasReportedFailure = true
@@ -232,8 +247,8 @@ func (l *loop) reportFailure(err *watch.Error) {
 	l.publishState()
 }
 
-// hasPublishedSync reports whether Status.Synced is set. The machine's own flag
-// is set a little earlier.
+// hasPublishedSync reports whether Status.Synced is set. machine.synced is set
+// earlier, before the loop has committed the first list to the sink.
 func (l *loop) hasPublishedSync() bool { return chans.IsClosed(l.reflector.synced) }
 
 // publishStep updates the status after a step that may have changed more than

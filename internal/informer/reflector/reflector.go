@@ -16,38 +16,43 @@ import (
 // Reflector keeps a Sink equal to a Source: it lists all objects, watches for
 // changes, and recovers when a request fails.
 //
-// The work is split in three. The machine decides what to do next, the loop
-// does it in the goroutine of Run, and the Reflector itself holds what other
-// goroutines see. Its methods are safe for concurrent use.
+// The work is split in three. The type machine decides what to do next, the
+// type loop does it in the goroutine of Run, and the Reflector itself holds
+// what other goroutines see. Its methods are safe for concurrent use.
 type Reflector struct {
 	source  protocol.Source
 	sink    Sink
 	options Options
 
-	synced  chan struct{} // closed when the sink first holds a complete state
+	synced  chan struct{} // closed when Status.Synced is set
 	stopped chan struct{} // closed when Run has ended
 
 	// isStale is the value of Status.Stale.
 	isStale atomic.Bool
-	// goneSince is when discovery first confirmed that the kind is gone. The next
-	// success sets it back to nil.
+	// goneSince is when the server's discovery API first confirmed that it lacks
+	// the kind, or nil. loop.noteSuccess sets it back to nil.
 	goneSince atomic.Pointer[time.Time]
 
 	// mu guards the fields below.
 	mu sync.Mutex
 	// status is what the loop last published. Its ResourceVersion may be out of
-	// date and Stale is not set, so Status takes them from resume and isStale.
+	// date and its Stale is not set, so Status takes them from resume and
+	// isStale.
 	status Status
+	// resume is a copy of machine.resume. Every event changes it, so it is turned
+	// into a string only when Status is called.
 	resume wire.Version
 
-	// refreshes and catchUps are the waiting calls of Refresh and CatchUp.
+	// refreshes holds the waiting calls of Refresh, and catchUps those of
+	// CatchUp.
 	refreshes, catchUps waiters
 	// interrupt ends the request or pause of Run, which then calls serveWaiters.
 	// It is nil before Run.
 	interrupt context.CancelFunc
-	// isInterruptible is set unless a list or proof is running, or the first list
-	// is still to come. If it is not set, releaseWaiters will see a new call of
-	// CatchUp.
+	// isInterruptible says whether CatchUp may call interrupt. It is false before
+	// the first list, and during a list or a proof (see proof.go), whose work
+	// would be lost. A call of CatchUp is not overlooked then, because
+	// releaseWaiters looks for waiting calls when the list or proof ends.
 	isInterruptible bool
 }
 
@@ -76,14 +81,14 @@ func (r *Reflector) Run(ctx context.Context) error {
 	}
 	defer l.shutDown()
 
-	// Refresh and CatchUp interrupt the inner loop by canceling current. The input
-	// of the interrupted request is then dropped, so it does not count as a
-	// failure.
+	// Refresh and CatchUp interrupt the inner loop by canceling untilInterrupt.
+	// The input of the interrupted request is then dropped, so it does not count
+	// as a failure.
 	for ctx.Err() == nil {
-		current, in := r.serveWaiters(ctx)
-		for current.Err() == nil {
-			l.step(current, in)
-			in = l.nextInput(current)
+		untilInterrupt, in := r.serveWaiters(ctx)
+		for untilInterrupt.Err() == nil {
+			l.step(untilInterrupt, in)
+			in = l.nextInput(untilInterrupt)
 		}
 
 		// An interruption also ends a pause.
@@ -114,28 +119,31 @@ type loop struct {
 	isConsistent   bool // it is a consistent read
 
 	// What happened during the running step.
-	hasReportedFailure bool
+	hasReportedFailure bool // reportFailure was called
 	contradicts        bool // the event does not fit the content of the sink
 
 	// The values that are published in the Status: see publish.go.
 	counts         Counts
 	lastReceivedAt time.Time    // when the last item or event arrived
-	reason         *watch.Error // the newest failure
+	reason         *watch.Error // the newest failure, or nil after a recovery
 	relistReason   *watch.Error // why a list is planned while the watch continues
 
 	// stopStaleTimer stops the timer that marks the sink stale: see stale.go. It is
 	// set from a failure until the next success.
 	stopStaleTimer func()
-	// followsByLists is set when a LIST succeeds after a failure, and cleared when
-	// a watch is healthy again.
+	// followsByLists says that lists rather than watches keep the sink up to
+	// date, so that it gets more time before it is stale. It is set when a page
+	// or a version check succeeds after a failure, and cleared when a watch is
+	// healthy again.
 	followsByLists bool
 
-	// cancelCheck ends the last goroutine of repeatFailedCheck, which then closes
-	// checkEnded. Both are nil before the first one.
+	// cancelCheck ends the last goroutine that repeats a failed version check
+	// (see check_repeat.go). That goroutine closes checkEnded when it returns.
+	// Both are nil until the first one is started.
 	cancelCheck context.CancelFunc
 	checkEnded  chan struct{}
-	// isServerSilent is set when neither a watch nor the version check after it
-	// delivered anything, until the next success.
+	// isServerSilent is set when a watch has delivered nothing, and the version
+	// check after it has timed out too. noteSuccess clears it.
 	isServerSilent bool
 }
 
@@ -170,6 +178,8 @@ func (l *loop) nextInput(ctx context.Context) input {
 
 // nextEvent waits for the next event of the watch.
 func (l *loop) nextEvent() input {
+	// After a failure, a watch that stays open is good news even if no event
+	// comes, so the read must also keep an eye on the time.
 	read := l.stream.Next
 	if l.machine.phase == PhaseWatching && l.awaitsRecovery() {
 		read = l.readEventAfterFailure
@@ -190,10 +200,11 @@ func (l *loop) nextEvent() input {
 }
 
 // awaitsRecovery reports whether there is a failure that a working watch would
-// end. The reason for a planned list is not one: it stays until that list.
+// end. The reason for a planned list is no such failure, because only that list
+// can bring what the watch has missed.
 func (l *loop) awaitsRecovery() bool {
-	hasPassingReason := l.reason != nil && !l.machine.relistPending()
-	return l.isFailing() || hasPassingReason
+	watchWouldClearReason := l.reason != nil && !l.machine.relistPending()
+	return l.isFailing() || watchWouldClearReason
 }
 
 // step asks the machine what an input means, and carries out its effects. For
@@ -213,11 +224,13 @@ func (l *loop) step(ctx context.Context, in input) {
 	l.machine.step(in, now, &out)
 
 	// A routine step changes only the counters and the version in the status.
+	// That is decided before the effects, which may set l.reason.
 	isRoutine := in.kind == received && l.reason == nil && out.areRoutine()
 	for i := range out.n {
 		l.performEffect(ctx, &out.list[i], in)
 	}
 
+	// The step may have moved the machine's deadline.
 	if l.watchdog != nil {
 		l.updateWatchdog()
 	}
@@ -226,7 +239,7 @@ func (l *loop) step(ctx context.Context, in input) {
 	}
 
 	// Wake the handlers if the next read may block. Events that have arrived
-	// together share one wake-up.
+	// together share one wake-up. in.event is set if the step is routine.
 	if !isRoutine || !in.event.More {
 		l.reflector.sink.Flush()
 	}
@@ -264,11 +277,15 @@ func (l *loop) performEffect(ctx context.Context, e *effect, in input) {
 	case caughtUp:
 		l.reflector.sink.Flush()
 		l.noteSuccess()
+
+		// The machine does not know yet whether the sink has accepted the last
+		// event of the proof. If it has not, the callers must go on waiting.
 		l.reflector.releaseWaiters(currentIf(!l.contradicts))
 	case suspend:
 		l.reflector.options.OnUnavailable(e.err)
 
-		// That the kind is unavailable is the server's current answer.
+		// The server has just said that the kind is unavailable. No list could tell
+		// the waiting callers anything newer.
 		l.reflector.releaseWaiters(sinkIsCurrent)
 	case pause:
 		l.flushAndCloseRequest()
@@ -286,7 +303,9 @@ func (l *loop) performEffect(ctx context.Context, e *effect, in input) {
 
 // beginList carries out the effect begin.
 func (l *loop) beginList(e *effect) {
-	// The list makes a version check needless, and Begin may change the source.
+	// The list makes a version check needless. The check must also have ended
+	// before Sink.Begin, in which an informer may replace the source that the
+	// check reads.
 	l.stopRepeatingCheck()
 
 	l.hasOlderObject = false
@@ -314,6 +333,8 @@ func (l *loop) applyEvent(e *protocol.Event) {
 		return
 	}
 
+	// A change that does not fit is no contradiction during a list, because the
+	// sink does not hold the complete state yet.
 	follows := l.reflector.sink.Apply(e.Type, e.Object)
 	l.contradicts = !follows && l.machine.phase == PhaseWatching
 }

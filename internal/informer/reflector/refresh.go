@@ -3,12 +3,13 @@ package reflector
 import "context"
 
 // waiters tracks the waiting calls of Refresh, or those of CatchUp. Both bring
-// the sink up to date on demand: Refresh by a list, and CatchUp preferably by a
-// proof that nothing is missing (see proof.go).
+// the sink, which holds the reflector's copy of the objects, up to date on
+// demand: Refresh by a list, and CatchUp preferably by a proof that nothing is
+// missing (see proof.go).
 //
 // A list or proof that began before a call may lack changes that the caller
 // knows of. So each call waits for the next one to begin, and then for it to
-// end.
+// end. In between, the call is said to be served.
 //
 // Reflector.mu guards all fields.
 type waiters struct {
@@ -45,11 +46,16 @@ func (w *waiters) release() {
 
 func (w *waiters) isEmpty() bool { return w.next == nil && len(w.served) == 0 }
 
-// Refresh waits for a consistent list that begins after the call. It ends the
-// watch or the pause for that. Calls during such a list share the next one. The
-// error wraps the cause of ctx, or is ErrStopped.
+// Refresh causes a consistent list that begins after the call, and waits for
+// its end. It interrupts the running request or pause for that. But if a list
+// for earlier calls is running, that list goes on, and all calls that arrive
+// meanwhile share the next one.
+//
+// A list that finds an optional kind unavailable counts too. The error wraps
+// the cause of ctx, or is ErrStopped.
 func (r *Reflector) Refresh(ctx context.Context) error {
 	// The first list does not count, because it may come from the server's cache.
+	// After the sync, r.interrupt is also certain to be set.
 	if err := r.WaitSync(ctx); err != nil {
 		return err
 	}
@@ -69,13 +75,15 @@ func (r *Reflector) Refresh(ctx context.Context) error {
 
 // CatchUp waits until the sink is at least as new as the server was at the
 // call. It proves that without a list if it can: see the package comment. Any
-// consistent list that begins after the call is enough too, and CatchUp
-// interrupts no list. Calls during a proof share the next one. Errors and
-// unavailable kinds are as for Refresh.
+// consistent list that begins after the call is enough too.
+//
+// CatchUp interrupts a watch or a pause, but no list or proof. Calls that
+// arrive during a proof share the next one. Errors and unavailable kinds are as
+// for Refresh.
 func (r *Reflector) CatchUp(ctx context.Context) error {
 	// Join before waiting for the sync, so that the first list can serve this call.
 	r.mu.Lock()
-	current := r.catchUps.join()
+	done := r.catchUps.join()
 	if r.isInterruptible {
 		r.interrupt()
 	}
@@ -84,7 +92,7 @@ func (r *Reflector) CatchUp(ctx context.Context) error {
 	if err := r.WaitSync(ctx); err != nil {
 		return err
 	}
-	return r.await(ctx, current)
+	return r.await(ctx, done)
 }
 
 // await waits until done is closed, Run has ended, or ctx ends.
@@ -99,9 +107,10 @@ func (r *Reflector) await(ctx context.Context, done <-chan struct{}) error {
 	}
 }
 
-// serveWaiters marks all waiting calls as served. It returns a context that the
-// next call may cancel, and the input that makes the machine begin their list
-// or proof.
+// serveWaiters is called by Run at its start and after each interruption. It
+// marks all waiting calls as served, and returns the input that makes the
+// machine begin their list or proof. The returned context ends at the next
+// interruption.
 func (r *Reflector) serveWaiters(ctx context.Context) (context.Context, input) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -123,18 +132,20 @@ func (r *Reflector) serveWaiters(ctx context.Context) (context.Context, input) {
 	return ctx, in
 }
 
-// noteListBegins records the beginning of a list. A consistent one serves the
-// calls of CatchUp so far.
-func (r *Reflector) noteListBegins(servesCalls bool) {
+// noteListBegins keeps CatchUp from interrupting the list that now begins. A
+// consistent list shows the server's newest state, so it also serves the calls
+// of CatchUp so far.
+func (r *Reflector) noteListBegins(isConsistent bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.isInterruptible = false
-	if servesCalls {
+	if isConsistent {
 		r.catchUps.serve()
 	}
 }
 
-// notePause lets CatchUp end a pause, unless the first list follows it.
+// notePause lets CatchUp interrupt the pause that now begins. Before the first
+// sync it may not, because there is nothing to catch up from.
 func (r *Reflector) notePause(isSynced bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -157,12 +168,13 @@ func currentIf(isProven bool) freshness {
 	return sinkMayBeBehind
 }
 
-// releaseWaiters lets the calls return that waited for the list or proof that
-// just ended. A list with an unreadable object counts, as it does for WaitSync,
+// releaseWaiters is called at the end of a list or proof, and lets the calls
+// return that it has served. If other calls are waiting, it interrupts Run for
+// them. A list with an unreadable object counts, as it does for WaitSync,
 // because that object may stay unreadable forever.
 //
-// Calls of Refresh return whatever the result, because no proof runs while one
-// of them is served.
+// result matters only for the calls of CatchUp. While a call of Refresh is
+// served, the only thing that can end is the consistent list for that call.
 func (r *Reflector) releaseWaiters(result freshness) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -12,8 +12,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file contains the I/O of the loop. It opens and closes the requests that
-// the machine asks for, one at a time, and turns what they return into inputs.
+// This file contains the I/O of a reflector's loop. It opens and closes the
+// requests that the state machine (see machine.go) asks for, one at a time, and
+// turns what they return into inputs for that machine.
 
 // errRequestEnded is the cause in the context of a request that is no longer
 // needed.
@@ -22,8 +23,9 @@ var errRequestEnded = errors.New("reflector: request ended")
 // listBatch is the number of list items after which handlers are woken.
 const listBatch = 256
 
-// readPage reads the running list until its page ends or something fails. The
-// items go straight to the sink, without a step of the machine.
+// readPage reads the running list until its page ends, an item is unreadable,
+// or the request fails. The items go straight to the sink, without a step of
+// the machine.
 func (l *loop) readPage() input {
 	for {
 		object, err := l.list.Next()
@@ -46,14 +48,16 @@ func (l *loop) readPage() input {
 	}
 }
 
-// handleItem counts an object of a LIST, and passes it to the sink.
+// handleItem counts an object of a LIST, postpones the request's deadline, and
+// passes the object to the sink.
 func (l *loop) handleItem(object *wire.Object) {
 	l.counts.Items++
 	l.lastReceivedAt = time.Now()
 	l.machine.extendDeadline(l.lastReceivedAt, l.machine.settings.listIdle)
 	l.updateWatchdog()
 
-	// A version check is a list too, but its item is not meant for the sink.
+	// A version check (see check.go) is a list too, but its item is not meant for
+	// the sink.
 	if l.machine.phase == PhaseListing {
 		l.machine.recordListed(watch.EventAdded, object)
 		l.putItem(object)
@@ -66,8 +70,10 @@ func (l *loop) handleItem(object *wire.Object) {
 	}
 }
 
-// readEventAfterFailure reads the next event after a failure. A watch that
-// stays open counts as recovered, even without events.
+// readEventAfterFailure reads the next event after a failure. If none comes
+// within healthyWatch, the watch has stayed open for long enough to count as
+// recovered. The function then clears the failure from the status, and goes on
+// waiting for the event.
 func (l *loop) readEventAfterFailure() (event protocol.Event, err error) {
 	// Next blocks, so it needs its own goroutine while this one watches the time.
 	arrived := make(chan struct{})
@@ -76,8 +82,9 @@ func (l *loop) readEventAfterFailure() (event protocol.Event, err error) {
 		event, err = l.stream.Next()
 	}()
 
-	// While the server is silent, an open watch proves nothing, because a proxy may
-	// have answered it. Start the clock only when the version check has ended.
+	// While the server answers nothing, an open watch proves nothing, because a
+	// proxy may have sent its headers. So start the clock only when the repeated
+	// version check has ended.
 	if l.isServerSilent {
 		select {
 		case <-arrived:
@@ -129,6 +136,7 @@ func (l *loop) inputForError(err error) input {
 		// The watchdog has canceled the request, and err is only the result of that.
 		return input{kind: timedOut}
 	case !ok:
+		// This is the cause of an ended context, or the Source breaks its contract.
 		known = &watch.Error{Type: watch.ErrorUnavailable, Err: err}
 	case known.Type == watch.ErrorBadObject:
 		return input{kind: unreadable, err: known}
@@ -136,8 +144,8 @@ func (l *loop) inputForError(err error) input {
 	return input{kind: failed, err: known}
 }
 
-// openList replaces the running request by a list. An error is left in
-// l.openErr, where nextInput finds it.
+// openList replaces the running request by a list. It blocks until the server
+// has answered. An error is left in l.openErr, where nextInput finds it.
 func (l *loop) openList(ctx context.Context, o protocol.ListOptions) {
 	ctx = l.replaceRequestContext(ctx)
 	l.counts.Lists++
@@ -171,8 +179,8 @@ func (l *loop) openWatch(ctx context.Context, o protocol.WatchOptions) {
 	}
 }
 
-// replaceRequestContext ends the running request and returns the context of the
-// next one.
+// replaceRequestContext ends the running request, starts a watchdog for the
+// next one, and returns the context for that request.
 func (l *loop) replaceRequestContext(ctx context.Context) context.Context {
 	l.flushAndCloseRequest()
 	ctx, l.watchdog = startWatchdog(ctx, l.machine.deadline)
@@ -180,24 +188,31 @@ func (l *loop) replaceRequestContext(ctx context.Context) context.Context {
 	return ctx
 }
 
-// ErrListStalled is the Reason while a list without a timeout makes no progress.
+// stalledListAfter is how long a list without a timeout may deliver nothing
+// before it is reported. The message of ErrListStalled names this time.
+const stalledListAfter = time.Minute
+
+// ErrListStalled is the Status.Reason while a list without a timeout makes no
+// progress.
 var ErrListStalled = &watch.Error{
 	Type:    watch.ErrorUnavailable,
 	Message: "the list has made no progress for a minute; still waiting for it",
 }
 
-// updateWatchdog passes the machine's deadline on. With Options.LikeClientGo,
-// lists have none, but one that hangs must not look healthy.
+// updateWatchdog tells the watchdog when to cancel the running request. With
+// Options.LikeClientGo, a list is never canceled for being slow. One that hangs
+// must not look healthy either, so the watchdog reports it instead.
 func (l *loop) updateWatchdog() {
 	isList := l.machine.phase == PhaseListing || l.machine.phase == PhaseStreaming
 	if isList && l.machine.settings.likeClientGo {
-		l.watchdog.reportAt(time.Now().Add(time.Minute), l.reflector.reportStalledList)
+		l.watchdog.reportAt(time.Now().Add(stalledListAfter), l.reflector.reportStalledList)
 	} else {
 		l.watchdog.cancelAt(l.machine.deadline)
 	}
 }
 
-// reportStalledList sets a Reason that lasts until the loop publishes its state.
+// reportStalledList publishes ErrListStalled, which lasts until the loop next
+// publishes its own state. It runs in the goroutine of the watchdog's timer.
 func (r *Reflector) reportStalledList(d *watchdog) {
 	r.updateStatus(func(s *Status) {
 		// The loop may have gone on since the timer has fired.

@@ -5,34 +5,43 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Sink receives the objects and changes of a source. All methods are called
-// from the goroutine of Run, and must not block for long. An object is valid
-// only during the call: keep a Clone.
+// Sink is the copy of the objects that a Reflector keeps up to date, usually an
+// informer's store. A list reaches it as Begin, a Put for each object, and
+// Commit. The watch that follows reaches it as calls of Apply and Advance.
+//
+// All methods are called from the goroutine of Reflector.Run, and must not
+// block for long. An object is valid only during the call, so a sink that keeps
+// it must Clone it.
 type Sink interface {
-	// Begin starts a list: the objects passed to Put until Commit are the whole
-	// content. A consistent list has the newest state. Another Begin may come before
-	// Commit.
+	// Begin starts a list. The objects that are passed to Put until Commit are
+	// the whole content of the source. consistent says that the list shows the
+	// server's newest state. If the list fails, Begin is called again without a
+	// Commit in between.
 	Begin(consistent bool)
 
-	// Put passes an object of a list. stale is true if the sink knows a newer state
-	// of this object, and may stay true for the rest of the list. The sink keeps
-	// that state until Commit.
-	Put(*wire.Object) (stale bool)
+	// Put passes an object of a list. It returns true if the sink knows a newer
+	// state of this object, which the sink then keeps until Commit. The reflector
+	// only needs to know whether the list had any such object, so Put may go on
+	// returning true for the rest of the list.
+	Put(*wire.Object) (isOlder bool)
 
-	// Commit ends a list. The listed objects replace newer versions, too. All
-	// others are deleted, unless keep is set because an object could not be read.
-	// The sink now has every change up to version.
+	// Commit ends a list, after which the sink has every change up to version.
+	// The listed objects replace the sink's, even where those are newer. Objects
+	// that were not listed are deleted, unless keep is set. keep means that an
+	// item could not be read, so an unlisted object may still exist.
 	Commit(version wire.Version, keep bool)
 
-	// Apply passes a change: ADDED, MODIFIED, DELETED, or an unknown type. follows
-	// is false if the change contradicts the content of the sink. Then the
-	// reflector lists again.
+	// Apply passes a change: ADDED, MODIFIED, DELETED, or an unknown type. A
+	// streaming list may deliver changes too, so Apply may come before Commit.
+	// follows is false if the change contradicts the content of the sink. If that
+	// happens outside of a list, the reflector plans a new list.
 	Apply(watch.EventType, *wire.Object) (follows bool)
 
 	// Advance says that the sink has every change up to version.
 	Advance(version wire.Version)
 
-	// Flush wakes the handlers. It is called after all changes that arrived
-	// together, and after every 256 items of a list.
+	// Flush wakes the event handlers for the changes so far. It is called after
+	// the events that arrived together, after every listBatch items of a LIST,
+	// and whenever a request ends or fails. There may be nothing to flush.
 	Flush()
 }

@@ -6,21 +6,24 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// A sink is stale when requests have failed for so long that it may be far
-// behind the server. The first failure starts a timer that marks it so, and any
-// evidence that the sink follows the server again stops the timer and clears
-// the mark.
+// This file maintains Status.Stale. The sink, which holds a reflector's copy of
+// the objects, is stale when requests have failed for so long that it may be
+// far behind the server. The first failure starts a timer that marks the sink
+// as stale. Any evidence that the sink follows the server again stops the timer
+// and clears the mark.
 
-// defaultStaleAfter is longer than the longest default pause, so one failure
-// never makes a sink stale.
+// defaultStaleAfter is the default of Options.StaleAfter. It exceeds the
+// default MaxBackoff and its jitter, so that a retry comes before the sink is
+// stale, unless the server asks for a longer pause.
 const defaultStaleAfter = 40 * time.Second
 
 // IsStale returns Status.Stale without taking a lock.
 func (r *Reflector) IsStale() bool { return r.isStale.Load() }
 
-// IsKindGone reports whether the server's last answer was that it lacks the
-// kind. A server that starts may say so too, so it is certain only after a
-// while. IsKindGone takes no lock.
+// IsKindGone reports whether the server's discovery API has said that it lacks
+// the kind, with no successful request since. A server that is starting may say
+// so too, so isCertain is set only after defaultStaleAfter, whatever
+// Options.StaleAfter is. IsKindGone takes no lock.
 func (r *Reflector) IsKindGone() (isGone, isCertain bool) {
 	since := r.goneSince.Load()
 	return since != nil, since != nil && time.Since(*since) >= defaultStaleAfter
@@ -29,15 +32,19 @@ func (r *Reflector) IsKindGone() (isGone, isCertain bool) {
 // isFailing reports whether a failure started the timer, with no success since.
 func (l *loop) isFailing() bool { return l.stopStaleTimer != nil }
 
-// noteFailure starts the timer that marks the sink stale, unless it is running
-// already.
+// noteFailure starts the timer that marks the sink stale, if err is the first
+// failure that may leave the sink behind. An error that says that the kind is
+// gone ends the staleness instead.
 func (l *loop) noteFailure(err *watch.Error) {
 	switch {
 	case isKindGone(err):
 		l.noteKindGone()
-	case err == errContradiction, l.isFailing(), !l.machine.synced:
-		// No new timer is needed: the server still answers, or the timer has been
-		// started before, or the sink has no state yet that could be stale.
+	case err == errContradiction:
+		// The server still answers, and a list will repair the sink.
+	case l.isFailing():
+		// An earlier failure has started the timer.
+	case !l.machine.synced:
+		// The sink has no state yet that could be stale.
 	default:
 		l.startStaleTimer(l.staleAfter(err))
 	}
@@ -50,7 +57,8 @@ func (l *loop) noteKindGone() {
 	r.goneSince.CompareAndSwap(nil, new(time.Now()))
 	l.endStaleness()
 
-	// OnStale also announces that IsKindGone has become certain.
+	// Readers may be waiting for IsKindGone to become certain. There is no timer
+	// for that moment, so each retry from then on calls OnStale.
 	if _, isCertain := r.IsKindGone(); isCertain && r.options.OnStale != nil {
 		r.options.OnStale()
 	}
@@ -78,13 +86,15 @@ func (l *loop) startStaleTimer(delay time.Duration) {
 func (l *loop) staleAfter(err *watch.Error) time.Duration {
 	limit := positiveOr(l.reflector.options.StaleAfter, defaultStaleAfter)
 
-	// While lists take the place of watches, allow for the pause before the next.
+	// While lists take the place of watches, a watch fails after each list, and
+	// the next success is a whole pause and list away. Allow time for both.
 	if l.followsByLists {
 		return 2 * limit
 	}
 
 	// A silent request has been failing for minutes by the time it is noticed. So
-	// leave only enough time for the next watch to prove healthy.
+	// leave only enough time to open the next watch, and to see it stay open for
+	// healthyWatch.
 	if err == errSilent {
 		return min(limit, 2*healthyWatch)
 	}
@@ -109,8 +119,9 @@ func (l *loop) endStaleness() {
 	l.reflector.setStale(false)
 }
 
-// provesCurrent reports whether the sink follows the server after an input. It
-// must be called before the machine's step.
+// provesCurrent reports whether an input shows that the sink follows the server
+// again. It must be called before the machine's step. Complete lists show that
+// too, but commitList notes those.
 func (l *loop) provesCurrent(in input, now time.Time) bool {
 	switch l.machine.phase {
 	case PhaseWatching:
@@ -137,8 +148,9 @@ func (r *Reflector) setStale(isStale bool) {
 	}
 }
 
-// noteFollowsByLists records whether lists or watches keep the sink up to date.
-// It must be called before the machine's step.
+// noteFollowsByLists records for staleAfter whether lists or watches keep the
+// sink up to date. It must be called before the machine's step, which may end
+// the request that has delivered the input.
 func (l *loop) noteFollowsByLists(in input, now time.Time) {
 	switch {
 	case in.kind == pageEnded && l.isFailing():

@@ -7,11 +7,13 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Status is the state of an informer's list and watch.
+// Status is the state of a Reflector: what it is doing, and whether it keeps
+// the informer's store up to date.
 type Status struct {
 	Phase Phase
 	Since time.Time // when Phase began
-	// Synced is true once the store has held one complete state.
+	// Synced is true once the store has held one complete state, or an optional
+	// kind was found unavailable. It never becomes false again.
 	Synced bool
 	// ResourceVersion is the version from which a broken watch would resume.
 	ResourceVersion string
@@ -22,18 +24,22 @@ type Status struct {
 	Reason *watch.Error
 	// Failing is when the current failures began. It is zero without a Reason.
 	Failing time.Time
-	// Stale is set when the store may be far behind the server: by default, after
-	// 40 seconds of failures or 160 seconds of silence. The informer sets it
-	// earlier if failures keep a new leader from catching up. It ends with the next
-	// complete list, or when a watch works again. The empty store of a kind whose
-	// CRD was removed is not stale.
+	// Stale is set when the store may be far behind the server. By default, that
+	// is after 40 seconds of failures (Options.StaleAfter), or after about 160
+	// seconds in which the server has sent nothing. In its own copy of the
+	// Status, an informer also sets it while failures keep a new leader from
+	// catching up.
+	//
+	// Stale ends with the next complete list, or when a watch works again. It is
+	// not set while the server confirms that it lacks the kind, for example
+	// because the CRD was removed.
 	Stale bool
-	// Retry is the time of the next try, in PhaseWaiting.
+	// Retry is when the running pause ends. It is zero outside of a pause.
 	Retry time.Time
-	// Failures counts the failures since the last event.
+	// Failures counts the failures since a list or watch last worked.
 	Failures int
 
-	// LastEvent is when the server last sent anything.
+	// LastEvent is when the last list item, event or bookmark arrived, or zero.
 	LastEvent time.Time
 
 	Counts Counts
@@ -41,14 +47,14 @@ type Status struct {
 
 // Counts are totals since Run began.
 type Counts struct {
-	Lists          uint64 // requests for a list or a page of one
+	Lists          uint64 // requests for a list, a page, or the server's version
 	Watches        uint64 // requests for a watch or a streaming list
-	Relists        uint64 // complete lists after the first
+	Relists        uint64 // complete lists after the first sync
 	Events         uint64 // events received, without bookmarks
 	Bookmarks      uint64
-	Items          uint64 // objects received in lists
+	Items          uint64 // objects received by LIST; those of streaming lists are Events
 	BadObjects     uint64 // objects and events that could not be read
-	Contradictions uint64 // times that the server contradicted itself, each followed by a list
+	Contradictions uint64 // answers that contradicted earlier ones, and so caused a list
 	Timeouts       uint64 // requests closed because nothing arrived
 }
 

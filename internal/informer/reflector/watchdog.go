@@ -7,8 +7,10 @@ import (
 	"time"
 )
 
-// watchdog cancels a request that delivers nothing before its deadline. Unlike
-// the deadline of a context, this one can move.
+// watchdog cancels a list or watch that delivers nothing before its deadline,
+// for example because its connection has died unnoticed. Unlike the deadline of
+// a context, this one can move. A watchdog can also report the delay instead,
+// and let the request go on: see reportAt.
 //
 // Every event postpones the deadline, so that must be cheap, and does not reset
 // the timer. Instead, a timer that fires too early is started again.
@@ -49,7 +51,8 @@ func (d *watchdog) reportAt(deadline time.Time, report func(*watchdog)) {
 	d.setDeadline(deadline, report)
 }
 
-// setDeadline resets the timer only if it would otherwise fire too late.
+// setDeadline sets the deadline and what happens at it. It resets the timer
+// only if that is not running, or would fire too late.
 func (d *watchdog) setDeadline(deadline time.Time, report func(*watchdog)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -62,15 +65,17 @@ func (d *watchdog) setDeadline(deadline time.Time, report func(*watchdog)) {
 	}
 }
 
-// fire is the function of the timer.
+// fire is the function of the timer. It calls report without holding mu,
+// because report may call isOverdue.
 func (d *watchdog) fire() {
 	if report := d.handleTimer(); report != nil {
 		report(d)
 	}
 }
 
-// handleTimer starts the timer again if the deadline has moved. Otherwise it
-// cancels the request, or returns the function to call without the lock.
+// handleTimer starts the timer again if the deadline has moved. If the deadline
+// has passed, it either cancels the request, or returns d.report for the caller
+// to call. In all other cases it returns nil.
 func (d *watchdog) handleTimer() (report func(*watchdog)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -103,7 +108,8 @@ func (d *watchdog) hasExpired() bool {
 	return d.expired
 }
 
-// stop ends the request.
+// stop stops the timer, and cancels the request's context with cause. A report
+// that the timer has already begun may still run, and must check isOverdue.
 func (d *watchdog) stop(cause error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -8,9 +8,10 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file is the part of the machine that follows a watch: it applies events,
-// remembers the version from which to resume, and notices when the watch ends
-// or falls silent.
+// This file is the part of the reflector's state machine (see machine.go) that
+// follows a watch: it passes events to the sink, which holds the copy of the
+// objects, remembers the version from which to resume, and notices when the
+// watch ends or falls silent.
 
 // handleEvent handles an event of a watch.
 func (m *machine) handleEvent(in input, now time.Time, out *effects) {
@@ -59,7 +60,9 @@ func (m *machine) handleChange(e *protocol.Event, now time.Time, out *effects) {
 	m.recordProgress(version, now, out)
 }
 
-// recordProgress records that the watch has delivered something, up to a version.
+// recordProgress records that the watch works, because it has delivered an
+// event or bookmark. If the next watch can resume from version, it also
+// advances m.resume and the sink.
 func (m *machine) recordProgress(version wire.Version, now time.Time, out *effects) {
 	m.hasDelivered = true
 	m.silence = 0
@@ -81,10 +84,13 @@ func (m *machine) canResumeFrom(version wire.Version) bool {
 		return false
 	case !m.hasVersion():
 		// A watch without a version begins with the existing objects, in any order,
-		// so resuming from one of them could skip others. LikeClientGo resumes from
-		// the events after them. Otherwise a list precedes the next watch anyway.
+		// so resuming from one of them could skip others. With
+		// Options.LikeClientGo, the events after those objects are used. Without it
+		// no version is needed, because a list precedes the next watch.
 		return m.settings.likeClientGo && !m.replaying
 	}
+	// The version must not go back. If neither is a number, both count as 0, and
+	// the newer event wins.
 	return version.Number() >= m.resume.Number() || m.settings.customSource
 }
 
@@ -97,7 +103,7 @@ func (m *machine) openWatch(now time.Time, out *effects) {
 		m.timeout *= 2
 	}
 
-	m.beginRequest(PhaseWatching, now, m.settings.idle, m.timeout+m.settings.grace)
+	m.beginRequest(PhaseWatching, now, m.settings.idle, m.timeout+m.settings.watchOvertime)
 	out.add(effect{
 		kind:  openWatch,
 		watch: protocol.WatchOptions{ResourceVersion: m.resume.String(), Timeout: m.timeout},
@@ -105,8 +111,10 @@ func (m *machine) openWatch(now time.Time, out *effects) {
 }
 
 // listHadNoVersion reports whether a list must precede each watch, because the
-// last one had no version, as in some aggregated APIs. A watch then begins with
-// all objects, and lacks the deletions since the last one.
+// last list had no version, as in some aggregated APIs. A watch then begins
+// with all existing objects, and does not tell which were deleted since the
+// previous watch. It is always false with Options.LikeClientGo, because
+// client-go does not list in this case.
 func (m *machine) listHadNoVersion() bool { return !m.hasVersion() && !m.settings.likeClientGo }
 
 // hasVersion reports whether resume names a state of the server. "0" means any.
@@ -147,8 +155,9 @@ func (m *machine) watchWasHealthy(now time.Time) bool {
 // healthyWatch is how long a watch must stay open to count as healthy.
 const healthyWatch = 5 * time.Second
 
-// watchEndIsNormal is like watchWasHealthy for a watch that ends without an
-// error from the server. As in client-go, a second since the request is enough.
+// watchEndIsNormal is like watchWasHealthy, but for a watch that ends without
+// an error from the server. As in client-go, it is then enough that the request
+// was sent a second ago.
 func (m *machine) watchEndIsNormal(now time.Time) bool {
 	return m.isWatchOpen() && now.Sub(m.openedAt) >= time.Second
 }
@@ -157,10 +166,11 @@ func (m *machine) watchEndIsNormal(now time.Time) bool {
 func (m *machine) handleTimeout(now time.Time, out *effects) {
 	switch {
 	case m.phase == PhaseStreaming:
-		// The server does not mark the end of the initial events.
+		// The server probably does not mark the end of the initial events.
 		m.noStream = true
 		m.openList(now, out)
 	case m.phase == PhaseWatching && m.listDue(now):
+		// Nothing has failed: extendDeadline has ended the watch for this list.
 		m.openNextRequest(now, out)
 	case m.phase == PhaseWatching:
 		m.handleSilentWatch(now, out)
@@ -176,8 +186,10 @@ func (m *machine) handleSilentWatch(now time.Time, out *effects) {
 		m.mayHaveDiverged = true
 	}
 
-	// If no bookmark ever came, this kind probably has none. Other silent watches
-	// lead to a version check, and openVersionCheck then draws that conclusion.
+	// If no bookmark ever came, this kind probably has none. But a watch that has
+	// delivered nothing at all may also come from a restored server. It leads to
+	// a version check (see check.go), so the conclusion is left to
+	// openVersionCheck.
 	if m.hasDelivered || m.listHadNoVersion() {
 		m.noBookmarks = !m.sawBookmark
 	}
@@ -190,8 +202,9 @@ var errSilent = &watch.Error{
 	Message: "no object was received for too long; closed the request",
 }
 
-// isTimeoutExpected reports whether a deadline passes without a fault of the
-// server.
+// isTimeoutExpected reports whether the deadline that has just passed is no
+// failure worth reporting, because silence is normal for this watch, or another
+// request takes the place of this one. It must be called before step.
 func (m *machine) isTimeoutExpected(now time.Time) bool {
 	// A watch may well be silent if the server has never sent a bookmark.
 	if m.phase == PhaseWatching && !m.proof.isRunning() {
@@ -212,8 +225,8 @@ func (m *machine) isProgress(in input, now time.Time) bool {
 	case received:
 		return true
 	case pageEnded:
-		// Neither a check nor a list that stands in for a failed watch shows that
-		// watches work again.
+		// Neither a version check nor a list that stands in for a failed watch
+		// shows that watches work again.
 		return m.phase != PhaseChecking && !m.polling
 	case closed:
 		return m.watchEndIsNormal(now)

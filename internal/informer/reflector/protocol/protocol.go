@@ -1,5 +1,6 @@
-// Package protocol defines the interface between a reflector and its source of
-// lists and watches.
+// Package protocol defines the interface between a reflector, which decides
+// when to list and watch, and its source, which sends these requests. It is a
+// package of its own so that neither has to import the other.
 package protocol
 
 import (
@@ -37,8 +38,9 @@ type ListOptions struct {
 	// VersionOnly says that the caller wants only the list's resourceVersion, so
 	// the Source may leave the objects out.
 	VersionOnly bool
-	// SkipRateLimit is for a request that replaces a streaming list, which does
-	// not wait for the client's limit either.
+	// SkipRateLimit sends the list without waiting for the client's rate limit.
+	// Reflector.CatchUp sets it for the request with which it avoids a streaming
+	// list, because that list would not have waited either.
 	SkipRateLimit bool
 }
 
@@ -76,7 +78,8 @@ type Stream interface {
 	// Next waits for the next event. It returns io.EOF when the server has ended
 	// the watch regularly. The event's Object may be valid only until the next
 	// call; Clone returns one that stays valid. After a *watch.Error of type
-	// ErrorBadObject the next call returns the next event.
+	// ErrorBadObject the next call returns the next event. Other errors end the
+	// stream.
 	Next() (Event, error)
 	// Close frees the connection and ends a blocked Next. It may be called more
 	// than once.
@@ -107,10 +110,11 @@ type Event struct {
 	More bool
 }
 
-// ErrDiscovery is wrapped by the error of a Source if the server has forbidden
-// it to ask for an optional kind.
+// ErrDiscovery is wrapped by the error of a Source that was forbidden to ask
+// the server's discovery API whether an optional kind exists. Unlike a
+// forbidden list, such an error is no sign that the kind is installed.
 var ErrDiscovery = errors.New("discovery is forbidden")
 
-// ErrKindGone is wrapped by the error of a Source if the server's discovery
-// confirms that it lacks the kind.
+// ErrKindGone is wrapped by the error of a Source if the server's discovery API
+// confirms that it lacks the kind. A 404 alone does not show that.
 var ErrKindGone = errors.New("the server does not have the kind")

@@ -1,6 +1,8 @@
-// Package restore lets the informers of one server tell each other that it was
-// restored from a backup. Each would otherwise find out alone, up to minutes
-// later, and a controller would compare new children with old owners.
+// Package restore lets the informers of one server tell each other that the
+// server was restored from a backup. Each would otherwise find out alone, up to
+// minutes later. In the meantime a controller would compare the restored
+// objects of one kind with the outdated objects of another, such as Pods with
+// their owners.
 package restore
 
 import (
@@ -11,8 +13,9 @@ import (
 )
 
 // A server that keeps contradicting itself, as some aggregated ones do, must
-// not make all informers list again and again. So reports are ignored for a
-// pause, which grows with each one that is passed on.
+// not make all informers list again and again. So after each report that is
+// passed on, further ones are ignored for a pause. The pause grows each time up
+// to maxPause, and never shrinks.
 const (
 	firstPause  = time.Minute
 	pauseGrowth = 4
@@ -25,13 +28,15 @@ type Notifier struct {
 	mu        sync.Mutex
 	listeners map[*func()]bool // a set; pointers, because functions are not comparable
 
-	// reported is the time of the last report that was passed on, and pause is how
-	// long further ones are ignored.
+	// reported is the time of the last report that was passed on.
 	reported time.Time
-	pause    time.Duration
+	// pause is how long after reported further reports are ignored. It is 0
+	// before the first report, so that one is always passed on.
+	pause time.Duration
 }
 
-// Listen makes Report call f, until stop is called. f must return soon.
+// Listen makes Report call f, until stop is called. A Report that has already
+// begun may still call f after that. f must return soon.
 func (n *Notifier) Listen(f func()) (stop func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -48,7 +53,9 @@ func (n *Notifier) Listen(f func()) (stop func()) {
 	}
 }
 
-// Report says that the server has gone back to an earlier state.
+// Report says that the server has gone back to an earlier state. It calls the
+// listeners before it returns, unless the pause after an earlier report is
+// still running.
 func (n *Notifier) Report() {
 	for _, f := range n.admitReport() {
 		(*f)()
