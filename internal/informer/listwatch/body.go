@@ -16,9 +16,9 @@ import (
 // responseBody is the body of a successful list or watch. It makes sure that
 // the connection is freed exactly once, however the request ends.
 //
-// One goroutine reads it, and puts each read between beginRead and either
-// endRead or failRead. Close may be called from another goroutine, also during
-// a read.
+// watchStream and listStream embed it. One goroutine reads it, and puts each
+// read between beginRead and either endRead or failRead. Close may be called
+// from another goroutine, also during a read.
 type responseBody struct {
 	source  *Source
 	request connection.Request // names the request in errors
@@ -27,12 +27,19 @@ type responseBody struct {
 	stream   io.ReadCloser
 	conn     net.Conn // the connection below stream, or nil if it is unknown
 
-	cause         func() error            // why the request's context ended, or nil
-	cancel        context.CancelCauseFunc // ends the request
-	stopHangCheck func() bool             // prevents closeIfReadHangs at the request's end
+	// cause returns why the request's context has ended, or nil while it has not.
+	cause func() error
+	// cancel ends the request's context.
+	cancel context.CancelCauseFunc
+	// stopHangCheck keeps the end of that context from calling closeIfReadHangs.
+	// It is called when no further read can run.
+	stopHangCheck func() bool
 
-	state atomic.Int32 // idle, reading, closing or closed
-	final error        // the result of every further read; only the reader uses it
+	// state is idle, reading, closing or closed.
+	state atomic.Int32
+	// finalErr is nil until a read ends the stream, and then the result of every
+	// further read. Only the reading goroutine uses it, so it needs no lock.
+	finalErr error
 }
 
 // errClosed is the cause of a request's end after Close.
@@ -52,11 +59,12 @@ const (
 	closed
 )
 
-// beginRead begins a read. It returns an error when the body is closed.
+// beginRead begins a read. It returns an error if the body is closed, or an
+// earlier read has ended the stream. The caller must not read then.
 func (b *responseBody) beginRead() error {
 	switch {
-	case b.final != nil:
-		return b.final
+	case b.finalErr != nil:
+		return b.finalErr
 	case !b.state.CompareAndSwap(idle, reading):
 		return b.closedError()
 	}
@@ -71,9 +79,9 @@ func (b *responseBody) endRead() {
 	}
 }
 
-// failRead ends a failed read and returns the error for the caller. Unless the
-// next object can be read, the error is final, and failRead frees the
-// connection.
+// failRead ends a failed read, and returns the error for the caller. If only
+// one object was unreadable, the stream goes on. Any other error ends it,
+// including io.EOF, and failRead frees the connection.
 func (b *responseBody) failRead(err error) error {
 	err = b.translateError(err)
 	e, ok := err.(*watch.Error)
@@ -89,7 +97,8 @@ func (b *responseBody) failRead(err error) error {
 		return err
 	}
 
-	b.final = err
+	// The read has returned, so canceling the request needs no hang check.
+	b.finalErr = err
 	b.stopHangCheck()
 	if err != io.EOF {
 		// Cancel first, because closing the body could otherwise wait for the server.
@@ -108,7 +117,9 @@ func (b *responseBody) release() {
 	b.cancel(errClosed)
 }
 
-// Close ends the request and a running read, and frees the connection.
+// Close ends the request and frees the connection. If a read is running, Close
+// makes it return, and leaves the connection to the reading goroutine. It may
+// be called more than once.
 func (b *responseBody) Close() error {
 	// A swap fails if a read begins or ends at this moment. Then look again.
 	for {
@@ -130,9 +141,9 @@ func (b *responseBody) Close() error {
 	}
 }
 
-// closeIfReadHangs closes the connection if a read still runs a second after
-// its request has ended. An HTTP/2 transport would wait for a server that does
-// not respond.
+// closeIfReadHangs is called when the request's context ends. If a read is
+// still running a second later, it closes the whole connection, because an
+// HTTP/2 transport would go on waiting for a server that does not respond.
 func (b *responseBody) closeIfReadHangs() {
 	time.AfterFunc(time.Second, func() {
 		state := b.state.Load()
@@ -144,7 +155,8 @@ func (b *responseBody) closeIfReadHangs() {
 }
 
 // translateError turns the error of a read into one that protocol.Source
-// allows. If the request was canceled, that cause takes precedence.
+// allows. If the request was canceled, err is only a result of that, so the
+// cause of the cancellation is returned. io.EOF is always kept.
 func (b *responseBody) translateError(err error) error {
 	cause := b.cause()
 	switch {
@@ -158,6 +170,7 @@ func (b *responseBody) translateError(err error) error {
 	return b.request.ReadError(err)
 }
 
+// closedError returns the error of a read during or after Close.
 func (b *responseBody) closedError() error {
 	return &watch.Error{
 		Type:    watch.ErrorUnavailable,

@@ -16,6 +16,7 @@ func (s *Selection) String() string {
 	return s.Kind().String() + " in " + s.describeNamespaces()
 }
 
+// describeNamespaces returns the words of String that follow "in".
 func (s *Selection) describeNamespaces() string {
 	switch {
 	case s.options.Namespace != "":
@@ -42,8 +43,8 @@ func (s *Selection) Name() string {
 	return fmt.Sprintf("%s (%s)", s, details)
 }
 
-// DescribeContent says which part of each object a Source keeps: "metadata
-// only". It returns "" for whole objects.
+// DescribeContent says how much of each object a Source with these options
+// keeps, for example "metadata only". It returns "" for whole objects.
 func DescribeContent(o Options) string {
 	switch {
 	case o.IdentityOnly:
@@ -56,8 +57,10 @@ func DescribeContent(o Options) string {
 	return ""
 }
 
-// NameUnder is like Name, but describes the namespaces by scope, which is the
-// Scope of an informer.Status. If that is "", it returns Name.
+// NameUnder is like Name for an informer that caches a changing set of
+// namespaces. scope describes that set, as in informer.Status.Scope, for
+// example "namespaces with team=web". It replaces the Selection's own words for
+// its namespaces, unless it is "".
 func (s *Selection) NameUnder(scope string) string {
 	if scope == "" {
 		return s.Name()
@@ -65,7 +68,8 @@ func (s *Selection) NameUnder(scope string) string {
 	return strings.Replace(s.Name(), s.describeNamespaces(), scope, 1)
 }
 
-// NameIn is like Name for one namespace of the Source. "" stands for all.
+// NameIn is like Name, but for the Source's objects in one namespace. If
+// namespace is "", it returns Name.
 func (s *Source) NameIn(namespace string) string {
 	if namespace == "" {
 		return s.Name()

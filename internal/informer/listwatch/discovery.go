@@ -17,9 +17,10 @@ import (
 // stops serving its version. This file asks the server's discovery API whether
 // that is why a request failed.
 
-// openWithVersionFallback opens a request. If the server no longer has the
-// version of the kind, it looks for another one. With AnyVersion it switches to
-// that version, and otherwise names it in the error.
+// openWithVersionFallback opens a request. If the failure suggests that the
+// server no longer has the version of the kind, it looks for another version.
+// With Options.AnyVersion it repeats the request in that version, and otherwise
+// names that version in the error. An optional kind is left to openOptional.
 func (s *Source) openWithVersionFallback(
 	ctx context.Context, r connection.Request, parameters url.Values,
 ) (*responseBody, error) {
@@ -56,8 +57,8 @@ func (s *Source) openWithVersionFallback(
 	return nil, failure
 }
 
-// blameVersion changes the failure of a request to say that the server serves
-// the kind in another version.
+// blameVersion overwrites the message and the cause of failure, to say that the
+// server serves the kind in another version.
 func blameVersion(failure *watch.Error, r connection.Request, wanted, served kube.Kind) {
 	cause := &kube.NoKindError{
 		Resource: wanted.GVR.Resource,
@@ -70,11 +71,12 @@ func blameVersion(failure *watch.Error, r connection.Request, wanted, served kub
 }
 
 // mayBeRemoved reports whether a request may have failed because its kind or
-// version is no longer served. An add-on that is uninstalled takes its Role
-// with it, so the server then forbids what has worked before.
+// version is no longer served. That usually causes a 404.
 func (s *Source) mayBeRemoved(r connection.Request, err *watch.Error) bool {
 	group := s.Kind().GVR.Group
-	if err.Type == watch.ErrorForbidden && r.Verb == "list" {
+	// It can also cause a 403. Uninstalling an add-on removes its Role along with
+	// its CRD, so the server then forbids a list that has worked before.
+	if err.Type == watch.ErrorForbidden && r.Verb == verbList {
 		mayBeAddOn := strings.Contains(group, ".") // the group of a CRD must contain a dot
 		return mayBeAddOn && s.hasWorked()
 	}
@@ -83,7 +85,9 @@ func (s *Source) mayBeRemoved(r connection.Request, err *watch.Error) bool {
 	return err.Type == watch.ErrorNotFound && group != ""
 }
 
-// hasWorked reports whether the server has ever served the kind to this Source.
+// hasWorked reports whether a list or watch of this Source has ever succeeded.
+// Only requests with all their parameters count, not the plain ones of
+// fallback.go.
 func (s *Source) hasWorked() bool { return s.lists.worked.Load() || s.watches.worked.Load() }
 
 // The limit of limitDiscovery grows from 5 to 160 seconds.
@@ -96,12 +100,13 @@ const (
 // failed request or precedes a request for an optional kind. The caller must
 // call finish after the discovery.
 //
-// Once a request has worked, the next may work without the answer, so the
-// context has a time limit. The limit doubles each time that it is exceeded, so
-// that a slow server gets to answer in the end.
+// Once a request has worked, the next one may work without the answer of
+// discovery, and should not wait long for it. The context then has a time
+// limit. The limit doubles each time that it is exceeded, up to
+// maxDiscoveryDoublings times, so that a slow server gets to answer in the end.
 func (s *Source) limitDiscovery(ctx context.Context) (limited context.Context, finish func()) {
-	// If no request has worked yet, one is unlikely to succeed without the
-	// answer.
+	// If no request has worked yet, the next is unlikely to succeed without the
+	// answer of discovery, so that answer is worth waiting for.
 	if !s.hasWorked() {
 		return ctx, func() {}
 	}
@@ -116,8 +121,9 @@ func (s *Source) limitDiscovery(ctx context.Context) (limited context.Context, f
 	}
 }
 
-// explainIfGone asks discovery for the kind. If it is gone, the result is an
-// error that wraps protocol.ErrKindGone, and otherwise failure itself.
+// explainIfGone asks discovery for the kind. If the kind is gone, it returns an
+// error that wraps protocol.ErrKindGone. If the kind exists, or discovery
+// fails, it returns failure unchanged.
 func (s *Source) explainIfGone(
 	ctx context.Context, r connection.Request, failure *watch.Error,
 ) *watch.Error {
@@ -132,9 +138,10 @@ func (s *Source) explainIfGone(
 	return gone
 }
 
-// findOtherVersion returns the kind in another version, if the server has one.
-func (s *Source) findOtherVersion(ctx context.Context, gone kube.Kind) (kube.Kind, bool) {
-	gvk, found := s.connection.Discovery.FindOtherVersion(ctx, gone.GVR)
+// findOtherVersion returns the kind in another version than wanted. It returns
+// false if the server has none, or if discovery fails.
+func (s *Source) findOtherVersion(ctx context.Context, wanted kube.Kind) (kube.Kind, bool) {
+	gvk, found := s.connection.Discovery.FindOtherVersion(ctx, wanted.GVR)
 	if !found {
 		return kube.Kind{}, false
 	}
@@ -144,8 +151,9 @@ func (s *Source) findOtherVersion(ctx context.Context, gone kube.Kind) (kube.Kin
 	return kind, err == nil
 }
 
-// IsKindGone reports whether a request failed because the kind was removed, and
-// with it all its objects. After a 404 it asks discovery.
+// IsKindGone reports whether a request has failed with err because the kind was
+// removed, and with it all its objects. A 404 alone does not show that, so
+// IsKindGone then asks discovery, which may send requests. err may be nil.
 func (s *Source) IsKindGone(ctx context.Context, err error) bool {
 	return statusCode(err) == http.StatusNotFound &&
 		s.connection.Discovery.IsGone(ctx, s.Kind().GVR, s.Kind().GVK)

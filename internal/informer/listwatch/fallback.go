@@ -25,23 +25,27 @@ import (
 //	plain request    works, but perhaps only because an outage has ended
 //	full request     fails again, so the parameters are the cause
 //
-// The plain response is then used, and requests stay plain for a while.
+// The plain response is then used, and requests stay plain for
+// fallbackDuration. Most failures are outages, so only some of them lead to the
+// second request: see requestHistory.recordFailure.
 
 // fallback is the decision to leave out the optional parameters of requests. It
 // expires, because the failure may be temporary.
 type fallback struct {
-	until time.Time
+	until time.Time // when it expires
 	// json says that the requests also ask for whole objects in JSON.
 	json bool
 }
 
+// isActive reports whether the fallback has not expired. f may be nil.
 func (f *fallback) isActive() bool { return f != nil && time.Now().Before(f.until) }
 
 // fallbackDuration is the time after which a fallback expires.
 const fallbackDuration = time.Minute
 
-// openWithPlainFallback opens a request with its optional parameters, or
-// without them if only that works.
+// openWithPlainFallback opens a request. While a fallback is active, it sends
+// the plain form if there is one. Otherwise it sends the full form, and after
+// some of its failures tries whether the plain form works.
 func (s *Source) openWithPlainFallback(
 	ctx context.Context, r connection.Request, kind kube.Kind, parameters url.Values,
 ) (*responseBody, error) {
@@ -87,6 +91,8 @@ func (s *Source) tryPlainThenFull(
 		return nil, cmp.Or(context.Cause(ctx), firstErr)
 	}
 
+	// The server answers, so count anew. When a fallback has expired, the first
+	// failure then leads to another plain request.
 	history := s.historyOf(r)
 	history.failures.Store(0)
 	fullBody, err := s.openForm(ctx, r, full)
@@ -104,10 +110,12 @@ func (s *Source) tryPlainThenFull(
 	return fullBody, nil
 }
 
-// suspectsEncoding reports whether the plain request after err should ask for
-// whole objects in JSON. Until an object has been read, the encoding may be the
-// cause too. But a likely outage is no reason to fetch more than metadata.
+// suspectsEncoding reports whether the plain request after err should also ask
+// for whole objects in JSON. Until an object has been read, the server may have
+// failed because of the Accept header rather than the parameters.
 func (s *Source) suspectsEncoding(err error) bool {
+	// Whole objects are much larger than their metadata. So do not switch to them
+	// after an error that looks like an outage: no response, or a code above 500.
 	code := statusCode(err)
 	isLikelyOutage := code == 0 || code > http.StatusInternalServerError
 	if isLikelyOutage && s.options.MetadataOnly {
@@ -123,17 +131,18 @@ type requestForm struct {
 	accept     string // the Accept header
 }
 
-// canBePlain reports whether the request has a plain form. For a streaming list
-// or a later page, the reflector has its own fallback. A list at an exact
-// version would return another state.
+// canBePlain reports whether the request has a plain form. A streaming list and
+// a page after the first have none, because the reflector has its own fallbacks
+// for them. A list at an exact version has none, because it would return
+// another state without resourceVersionMatch.
 func (f requestForm) canBePlain() bool {
 	return !f.parameters.Has("sendInitialEvents") &&
 		!f.parameters.Has("continue") &&
 		f.parameters.Get("resourceVersionMatch") != "Exact"
 }
 
-// plain returns the request with only the parameters that every server
-// understands. It asks for JSON if there was a last fallback that did.
+// plain returns the request without its optional parameters. last is the
+// previous fallback, or nil. If that one asked for JSON, so does the result.
 func (f requestForm) plain(last *fallback) requestForm {
 	f.parameters = maps.Clone(f.parameters)
 	for _, name := range []string{"allowWatchBookmarks", "limit", "resourceVersionMatch"} {
@@ -150,11 +159,12 @@ func (f requestForm) plain(last *fallback) requestForm {
 // when a plain one is worth a try.
 type requestHistory struct {
 	worked   atomic.Bool  // a request with the optional parameters has succeeded
-	failures atomic.Int32 // since the last success
+	failures atomic.Int32 // those that recordFailure has counted since a success
 }
 
+// historyOf returns the history for the verb of a request. A lookup is a list.
 func (s *Source) historyOf(r connection.Request) *requestHistory {
-	if r.Verb == "watch" {
+	if r.Verb == verbWatch {
 		return &s.watches
 	}
 	return &s.lists
@@ -169,8 +179,9 @@ func (h *requestHistory) recordSuccess() {
 // the next. Most failures are outages, in which a try only adds load.
 const failuresPerTry = 8
 
-// recordFailure counts a failure, and returns true if the plain request should
-// be tried. last is the previous fallback, or nil.
+// recordFailure returns true if the plain request should be tried after the
+// full one has failed with err. It counts only failures for which the optional
+// parameters may be to blame. last is the previous fallback, or nil.
 func (h *requestHistory) recordFailure(err error, last *fallback) (tryPlain bool) {
 	// The parameters are not to blame if the context has ended, if the server asks
 	// for a pause, or if it never got the request.
@@ -190,8 +201,9 @@ func (h *requestHistory) recordFailure(err error, last *fallback) (tryPlain bool
 		return n%failuresPerTry == 1
 	}
 
-	// Other errors count only if the full request never worked. Try at the second
-	// failure, and also at the first if a fallback helped before.
+	// Any other error may be an outage, and probably is one if the full request
+	// has worked before. If it has not, try at the second failure, and also at
+	// the first if a fallback has helped before.
 	n := h.failures.Add(1)
 	isDue := n%failuresPerTry == 2 || (n == 1 && last != nil)
 	return isDue && !h.worked.Load()

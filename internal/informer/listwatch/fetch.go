@@ -27,9 +27,10 @@ const (
 )
 
 // Fetch takes one consistent list, and returns its resourceVersion. It calls
-// each for every object, which is valid only during the call.
+// the function each with every object, which is valid only during that call.
 //
-// The error is a *watch.Error, even if only one object is unreadable, or the
+// Fetch stops at the first error, even if only one object is unreadable. It may
+// have passed on some objects by then. The error is a *watch.Error, or the
 // cause of ctx or of a timeout.
 func (s *Source) Fetch(ctx context.Context, each func(*wire.Object)) (version string, err error) {
 	page := protocol.ListOptions{Limit: fetchPageSize}
@@ -67,9 +68,14 @@ func (s *Source) fetchPage(
 	}
 }
 
-// Lookup asks the server for the UID of an object, whether the selectors match
-// it or not. It needs only the permission to list, and does not wait for the
-// rate limit. The error is a *watch.Error, or the cause of ctx.
+// Lookup asks the server whether the object of a key exists, and for its UID.
+// It ignores the selectors, so it can tell an object that was deleted from one
+// that no longer matches them. If the whole kind is gone, the object does not
+// exist.
+//
+// Lookup sends a list rather than a GET, so it needs no further permission. It
+// does not wait for the rate limit. The error is a *watch.Error, or the cause
+// of ctx.
 func (s *Source) Lookup(ctx context.Context, k watch.Key) (uid string, exists bool, err error) {
 	// No object can have a name or namespace that is invalid in a path.
 	if !isPathSegment(k.Name) || !isPathSegment(k.Namespace) {
@@ -79,6 +85,7 @@ func (s *Source) Lookup(ctx context.Context, k watch.Key) (uid string, exists bo
 	uid, exists, err = s.forLookup(k.Namespace).listUID(ctx, k)
 	switch {
 	case s.IsKindGone(ctx, err):
+		// The removal of a kind deletes all its objects.
 		return "", false, nil
 	case err != nil && statusCode(err) != http.StatusTooManyRequests:
 		// The server may have refused the request for metadata, so try whole objects,
@@ -108,8 +115,9 @@ func (s *Source) forLookup(namespace string) *Source {
 func (s *Source) listUID(ctx context.Context, k watch.Key) (uid string, exists bool, err error) {
 	byName := fields.OneTermEqualSelector(nameField, k.Name).String()
 
-	// Only the verb "list" waits for the rate limit: see getResponseBody.
-	request := connection.Request{Verb: "look up"}
+	// Unlike verbList, this verb does not wait for the rate limit: see
+	// getResponseBody.
+	request := connection.Request{Verb: verbLookup}
 	b, err := s.openWithVersionFallback(ctx, request, url.Values{"fieldSelector": {byName}})
 	if err != nil {
 		return "", false, err
@@ -125,6 +133,7 @@ func (s *Source) listUID(ctx context.Context, k watch.Key) (uid string, exists b
 		case err != nil:
 			return "", false, err
 		case object.Key() == k:
+			// The UID points into the reader's buffer, which the next read reuses.
 			uid = strings.Clone(object.UID())
 			exists = true
 		}

@@ -8,11 +8,17 @@ import (
 	"github.com/gocampus/hark/internal/encoding/view"
 )
 
-// OptionsFor returns o with the wire format for objects that are decoded into
-// t, which is not a pointer type. Generated API types get protobuf, and
-// metav1.PartialObjectMetadata gets only metadata. All other types, such as
-// unstructured.Unstructured, get JSON, which has all fields of the server. For
-// a kube.View, the informer keeps only its fields.
+// OptionsFor adapts o to the Go type t into which the objects will be decoded,
+// so that the Source asks for a format that t can read. t is not a pointer
+// type.
+//
+//   - A generated API type can read protobuf, so o.JSON stays as it is.
+//   - metav1.PartialObjectMetadata also sets o.MetadataOnly.
+//   - Any other type, such as unstructured.Unstructured, sets o.JSON, because
+//     only JSON can be decoded without generated code.
+//   - A kube.View, which is a struct with only some fields of a kind, starts
+//     from the options of that kind. It sets o.View, so that only its fields
+//     are kept.
 func OptionsFor(o Options, t reflect.Type) Options {
 	if kindType := view.KindType(t); kindType != nil {
 		return optionsForView(optionsForWhole(o, kindType), t)
@@ -29,7 +35,8 @@ func optionsForWhole(o Options, t reflect.Type) Options {
 	return o
 }
 
-// optionsForView adapts the options of a kind to its view t.
+// optionsForView adapts the options of a kind to its view t. It asks for JSON
+// if the view cannot read protobuf, and for metadata if it has no other fields.
 func optionsForView(o Options, t reflect.Type) Options {
 	o.View = t
 

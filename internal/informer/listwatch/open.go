@@ -55,12 +55,12 @@ func (s *Source) openForm(
 }
 
 // getResponseBody sends a GET request and returns the body of a successful
-// response. A list first waits for the rate limit. The error is a *watch.Error,
-// or the cause of ctx.
+// response. A request with verbList first waits for the rate limit, unless it
+// has SkipRateLimit. The error is a *watch.Error, or the cause of ctx.
 func (s *Source) getResponseBody(
 	ctx context.Context, r connection.Request, target *url.URL, accept string,
 ) (*responseBody, error) {
-	if r.Verb == "list" && !r.SkipRateLimit {
+	if r.Verb == verbList && !r.SkipRateLimit {
 		if err := s.connection.Limiter.Wait(ctx); err != nil {
 			return nil, cmp.Or[error](context.Cause(ctx), r.TransportError(err))
 		}
@@ -86,6 +86,8 @@ func (s *Source) getResponseBody(
 		_ = b.Close()
 	}
 
+	// The request has failed. If the caller or the timer has canceled it, err is
+	// only the result of that, so report the real cause.
 	cancel(nil)
 	switch {
 	case ctx.Err() != nil:
@@ -97,7 +99,8 @@ func (s *Source) getResponseBody(
 }
 
 // send sends the request, and checks the status and the media type of its
-// response.
+// response. The caller must set the fields cancel and stopHangCheck of the
+// result.
 func (s *Source) send(
 	ctx context.Context, r connection.Request, target *url.URL, accept string,
 ) (*responseBody, error) {
@@ -119,11 +122,14 @@ func (s *Source) send(
 	}
 	s.handleWarnings(ctx, response.Header)
 
+	// These are the codes that client-go accepts as a success.
 	if response.StatusCode < http.StatusOK || response.StatusCode > http.StatusPartialContent {
 		defer response.Body.Close()
 		return nil, r.ResponseError(response)
 	}
 
+	// A response without a Content-Type is read as JSON. Another type than JSON
+	// or protobuf may be the login page of a proxy, for example.
 	contentType := response.Header.Get("Content-Type")
 	encoding, err := wire.EncodingOf(cmp.Or(contentType, wire.ContentTypeJSON))
 	if err != nil {

@@ -21,11 +21,13 @@ import (
 // Its Source can start with a guess at the kind, which it replaces when the
 // server's discovery API confirms that the kind exists.
 
-// GuessKind returns a kind that the server has not confirmed. A Source with
-// Options.Optional replaces it.
+// GuessKind returns a kind that the server has not confirmed, with a resource
+// name that is derived from the name of the kind. A Source with
+// Options.Optional replaces it by the answer of discovery.
 //
-// The guess is namespaced, because a selection ignores its namespaces for a
-// cluster-scoped kind. It is watchable, because the caller means to watch it.
+// The guess is namespaced, because a Selection would otherwise ignore the
+// namespaces that the caller has asked for. It is watchable, because the caller
+// means to watch it.
 func GuessKind(gvk schema.GroupVersionKind) kube.Kind {
 	resource, singular := meta.UnsafeGuessKindToResource(gvk)
 	return kube.Kind{
@@ -49,7 +51,8 @@ func GuessResource(gvr schema.GroupVersionResource) kube.Kind {
 	}
 }
 
-// discoverKind asks the server for the optional kind.
+// discoverKind asks the server's discovery API for the optional kind. The error
+// is a *kube.NoKindError if the server does not have it.
 func (s *Source) discoverKind(ctx context.Context) (kube.Kind, error) {
 	known := s.Kind()
 	if known.GVK.Kind == "" {
@@ -84,6 +87,9 @@ func (s *Source) resolveResource(
 		return kind, err
 	}
 
+	// A resource also seems to be missing if its group did not answer, for
+	// example because an aggregated server is down. With a 503, the reflector
+	// does not conclude that the kind was removed.
 	failed, _ := discovery.GroupDiscoveryFailedErrorGroups(missing.Err)
 	for version, reason := range failed {
 		if version.Group == gvr.Group {
@@ -97,18 +103,22 @@ func (s *Source) resolveResource(
 	return kind, err
 }
 
-// openOptional opens a request for a kind whose CRD may not be installed. It
-// runs discovery before the first request and after each 403 or 404, because
-// without RBAC permission a missing kind causes a 403 too.
+// openOptional opens a request for a kind whose CRD may not be installed.
+// Discovery precedes the request until the kind is confirmed, and again after
+// each 403 or 404. A 403 counts because without RBAC permission, the server
+// gives that answer for a missing kind too.
 func (s *Source) openOptional(
 	ctx context.Context, r connection.Request, parameters url.Values,
 ) (*responseBody, error) {
 	// If discovery says that the kind is gone, there is nothing to request. If
 	// discovery itself fails, a kind that has worked before is probably still
-	// there, so the request is sent anyway. Any other kind may still be a guess.
+	// there, so the request is sent anyway. A kind that has never worked may
+	// still be a guess, with a wrong path, so no request is sent for it.
 	discoveryErr := s.confirmKind(ctx, r)
-	mayWork := s.hasWorked() && !errors.Is(discoveryErr, protocol.ErrKindGone)
-	if discoveryErr != nil && !mayWork {
+	if errors.Is(discoveryErr, protocol.ErrKindGone) {
+		return nil, discoveryErr
+	}
+	if discoveryErr != nil && !s.hasWorked() {
 		return nil, discoveryErr
 	}
 
@@ -130,7 +140,9 @@ func (s *Source) openOptional(
 }
 
 // confirmKind asks discovery for the optional kind, unless it is confirmed
-// already, and makes the answer the Source's kind.
+// already, and makes the answer the Source's kind. The error wraps
+// protocol.ErrKindGone if the server lacks the kind, and protocol.ErrDiscovery
+// if it forbids the question.
 func (s *Source) confirmKind(ctx context.Context, r connection.Request) error {
 	if s.confirmed.Load() {
 		return nil

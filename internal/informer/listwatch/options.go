@@ -36,13 +36,15 @@ type Options struct {
 	// is then read in JSON.
 	AnyVersion bool
 
-	// View is the type of a kube.View whose fields alone are kept, or nil.
-	// OptionsFor sets it from the Go type of an informer.
+	// View is the type of a kube.View, which is a struct with only some fields of
+	// the kind. The Source then keeps only these fields of each object. Nil keeps
+	// whole objects. OptionsFor sets View from the Go type of an informer.
 	View reflect.Type
 
 	// IdentityOnly is like MetadataOnly, but keeps only the namespace, name, UID,
-	// resourceVersion, labels, controlling owner, and the state of a deletion.
-	// It serves hark.Watch.OnDemand.
+	// resourceVersion, labels, controlling owner, and the state of a deletion. It
+	// takes precedence over View. It serves hark.Watch.OnDemand, which caches
+	// only this much and fetches an object when it is read.
 	IdentityOnly bool
 }
 
@@ -54,6 +56,8 @@ func (o Options) Validate() error {
 		if err != nil {
 			return err
 		}
+		// With IdentityOnly the view is not applied to what the Source keeps, so it
+		// may have any fields.
 		if o.MetadataOnly && !o.IdentityOnly && !plan.MetadataOnly {
 			return fmt.Errorf("the view %s needs more than MetadataOnly gives it", t)
 		}
@@ -72,8 +76,9 @@ func (o Options) Validate() error {
 	return nil
 }
 
-// NamespaceKind is the kind of the informer that a namespace selector needs.
-// Every server has it.
+// NamespaceKind is the kind of Namespaces, for the informer that finds those
+// which match a label selector. Every server has this kind, so it needs no
+// discovery.
 var NamespaceKind = kube.Kind{
 	GVK:      schema.GroupVersionKind{Version: "v1", Kind: "Namespace"},
 	GVR:      schema.GroupVersionResource{Version: "v1", Resource: "namespaces"},
@@ -86,9 +91,13 @@ func NamespaceOptions(selector string) Options {
 	return Options{LabelSelector: selector, MetadataOnly: true, DropManagedFields: true}
 }
 
-// Narrow returns options that select only a target within what o selects: the
-// object of a key, or the namespace of a key without a name. labelSelector may
-// be "".
+// Narrow returns options that select those objects of o that also match target
+// and labelSelector. A target with a name is one object, a target with only a
+// namespace is that namespace, and the zero Key is no restriction. Neither is
+// an empty labelSelector.
+//
+// The target's namespace replaces that of o, so the caller must make sure that
+// o includes it. The result is never Optional.
 func Narrow(o Options, target watch.Key, labelSelector string) Options {
 	// The caller knows the kind already, so no discovery is needed.
 	o.Optional = false
@@ -96,6 +105,8 @@ func Narrow(o Options, target watch.Key, labelSelector string) Options {
 		o.Namespace = target.Namespace
 	}
 
+	// A comma joins the terms of a selector by AND. It is trimmed where one side
+	// is empty.
 	byName := fields.OneTermEqualSelector(nameField, target.Name).String()
 	if target.Name != "" && o.FieldSelector != byName {
 		o.FieldSelector = strings.TrimPrefix(o.FieldSelector+","+byName, ",")

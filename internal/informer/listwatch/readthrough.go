@@ -11,18 +11,23 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Some writes, such as evictions, do not return the new state of their object.
-// This file asks the server for that state, and lets an informer assume it: its
-// store shows the state to readers until the watch delivers it.
+// A controller expects to read its own writes, but some writes, such as
+// evictions, do not return the new state of their object. This file asks the
+// server for that state, and lets an informer assume it: the informer's store
+// shows the state to readers until the watch delivers it. Package factory calls
+// these functions after such a write.
 
-// ReadThrough makes a target in an informer's store as new as the server is
-// now, without waiting for the watch. The informer must have this Source. Its
-// handlers get the changes later, from the watch.
+// ReadThrough makes some objects in an informer's store as new as they are on
+// the server now, without waiting for the watch. The informer must have this
+// Source. Its handlers get the changes later, from the watch.
 //
-// The target is the object of a key. A key without a name stands for its
-// namespace, and the zero key for all. Objects of the target that the server
-// lacks are hidden from readers. alsoKeys names further ones to hide in that
-// case, which a late watch may not have added to the store yet.
+// target says which objects: one object if it has a name, a whole namespace if
+// it has only that, and all objects if it is the zero Key. Those that the store
+// has and the server lacks are hidden from readers.
+//
+// alsoKeys names further objects within target that are hidden if the server
+// lacks them. It is for objects that are not in the store yet, but which a late
+// watch may still add.
 //
 // ReadThrough takes one consistent list, which does not wait for the rate
 // limit. The errors are those of Fetch.
@@ -45,8 +50,9 @@ func (s *Source) ReadThrough(
 	return nil
 }
 
-// ReadCreated is like ReadThrough for an object that may have been created in a
-// namespace, with an unknown name and these labels. It hides no object.
+// ReadCreated is like ReadThrough after a creation whose result is unknown. The
+// server may have generated the name, so ReadCreated lists the objects of the
+// namespace that have the labels in set. It hides no object.
 func (s *Source) ReadCreated(
 	ctx context.Context, i *informer.Informer, namespace string, set labels.Set,
 ) error {
@@ -72,8 +78,9 @@ func (s *Source) assumeList(
 	})
 }
 
-// keysIn returns the key of a target that has a name, or else those of the
-// target's objects in a store.
+// keysIn returns the keys that ReadThrough hides if the server lacks them. For
+// a target with a name, that is the target itself, whether it is stored or not.
+// Otherwise they are the keys of the stored objects within the target.
 func keysIn(store *informer.Store, target watch.Key) []watch.Key {
 	if target.Name != "" {
 		return []watch.Key{target}

@@ -26,13 +26,15 @@ import (
 // to tell whether an object that this process wrote belongs in a cache, and
 // whether an object that a cache lacks may exist all the same.
 type Selection struct {
-	// kind may be replaced if AnyVersion or Optional is set. The Sources that are
-	// derived from one another share it.
+	// kind is never nil. With Options.AnyVersion or Options.Optional, a Source
+	// replaces it by what discovery finds. It is a pointer because the results of
+	// Source.withOptions share it, so that they all see such a change.
 	kind    *atomic.Pointer[kube.Kind]
 	options Options
 	// namespaces is the sorted argument of Source.Within. Nil means no limit.
 	namespaces []string
-	// view is nil unless only the fields of a view are kept.
+	// view says which fields of an object are kept, if Options.View names a
+	// struct with only some of them. Otherwise, and with IdentityOnly, it is nil.
 	view      *view.Plan
 	selectors parsedSelectors
 }
@@ -52,7 +54,9 @@ func NewSelection(kind kube.Kind, o Options) *Selection {
 // Kind returns the kind that is read.
 func (s *Selection) Kind() kube.Kind { return *s.kind.Load() }
 
-// Namespaced implements informer.DivisibleSource.
+// Namespaced reports whether the kind has namespaces. The answer may change
+// when discovery replaces the guess at an optional kind. It implements
+// informer.DivisibleSource.
 func (s *Selection) Namespaced() bool { return s.kind.Load().Namespaced }
 
 // namespace returns the namespace that is read, or "" for all.
@@ -66,9 +70,11 @@ func (s *Selection) namespace() string {
 // parsedSelectors holds the parsed selectors of a Selection.
 type parsedSelectors struct {
 	labels labels.Selector // nil without one
-	// byKey are the terms of the field selector about name and namespace,
-	// byContent the others.
-	byKey, byContent fields.Requirements
+	// byKey holds the terms of the field selector about the name and the
+	// namespace, which can be evaluated on a key alone.
+	byKey fields.Requirements
+	// byContent holds the other terms, which need the decoded object.
+	byContent fields.Requirements
 }
 
 const (
@@ -109,7 +115,8 @@ func matchesRequirement(term fields.Requirement, value string) bool {
 // Options returns the options of the Selection.
 func (s *Selection) Options() Options { return s.options }
 
-// Covers reports whether the Selection can select an object with this key.
+// Covers reports whether the Selection can select an object with this key. Such
+// an object may still fail the selectors on its labels or other fields.
 func (s *Selection) Covers(k watch.Key) bool {
 	for _, term := range s.selectors.byKey {
 		if term.Field == nameField && !matchesRequirement(term, k.Name) {
@@ -140,8 +147,9 @@ func (s *Selection) SelectsByContent() bool {
 	return s.selectors.labels != nil || len(s.selectors.byContent) > 0
 }
 
-// SelectsByMetadata is like Selects, but looks only at the key and the labels.
-// So the object may be in another version of the API.
+// SelectsByMetadata is like Selects, but looks only at the key and the labels,
+// so the object may be in another version of the API. If these match and the
+// field selector has terms on other fields, the result is not certain.
 func (s *Selection) SelectsByMetadata(object *wire.Object) (selected, certain bool) {
 	if !s.Covers(object.Key()) {
 		return false, true
@@ -154,8 +162,10 @@ func (s *Selection) SelectsByMetadata(object *wire.Object) (selected, certain bo
 	return true, len(s.selectors.byContent) == 0
 }
 
-// Selects reports whether an object is selected. certain is false if the object
-// lacks a field of the field selector: only the server knows its value then.
+// Selects reports whether an object is selected. If a field of the field
+// selector cannot be read from the object, only the server knows its value.
+// Unless another term rules the object out, selected is then true and certain
+// is false.
 func (s *Selection) Selects(object *wire.Object) (selected, certain bool) {
 	selected, certain = s.SelectsByMetadata(object)
 	if certain {
@@ -197,7 +207,9 @@ func scalarField(object map[string]any, field string) (text string, found bool) 
 	return fmt.Sprint(value), true
 }
 
-// SelectsResponse is Selects for an object in the response to a write.
+// SelectsResponse is like Selects for an object in the response to a write. If
+// that object is not in the form that the cache keeps, its fields may have
+// other names or be missing, so only its metadata is used.
 func (s *Selection) SelectsResponse(w *writes.Write, object *wire.Object) (selected, certain bool) {
 	if s.CanStore(w, object) {
 		return s.Selects(object)
@@ -205,8 +217,10 @@ func (s *Selection) SelectsResponse(w *writes.Write, object *wire.Object) (selec
 	return s.SelectsByMetadata(object)
 }
 
-// CanStore reports whether an object in the response to a write is in the
-// encoding and API version that readers decode, and contains all their fields.
+// CanStore reports whether an object in the response to a write can stand in
+// for the one that the watch will deliver. It must be in an encoding and API
+// version that the cache's readers decode, and contain all the fields that they
+// read.
 func (s *Selection) CanStore(w *writes.Write, object *wire.Object) bool {
 	kind := s.Kind()
 	readsProtobuf := kind.Protobuf && !s.options.JSON && !s.options.AnyVersion
@@ -219,9 +233,10 @@ func (s *Selection) CanStore(w *writes.Write, object *wire.Object) bool {
 	return w.Resource.Version == kind.GVR.Version
 }
 
-// termsFor returns the field selector terms that can be evaluated on an object.
-// It omits those on fields that were stripped from a protobuf object, because
-// these would decode as zero values.
+// termsFor returns the terms of byContent that can be evaluated on an object. A
+// protobuf object may have lost fields to MetadataOnly or to a view. These
+// fields would decode as zero values and look real, so their terms are left
+// out. In JSON a missing field is simply not found.
 func (s *Selection) termsFor(object *wire.Object) fields.Requirements {
 	lacksFields := s.options.MetadataOnly || object.IsMasked()
 	if !lacksFields || object.Encoding() != wire.Protobuf {
@@ -237,12 +252,13 @@ func (s *Selection) termsFor(object *wire.Object) fields.Requirements {
 	return terms
 }
 
-// LabelsExclude reports whether no labels match both selectors, which must be
-// valid.
+// LabelsExclude reports whether two label selectors exclude each other, so that
+// no object can match both. They must be valid. A result of true is certain,
+// but some exclusions are overlooked, such as that of "n>5" and "n<3".
 //
-// It looks for a requirement that allows only a few states of its label, all of
-// which other requirements reject. For example, "tier in (a,b)" allows a and b,
-// and "tier=c" rejects both.
+// It looks for a requirement that allows only a few values of its label, or
+// only its absence, where other requirements reject each of these. For example,
+// "tier in (a,b)" allows a and b, and "tier=c" rejects both.
 func LabelsExclude(a, b string) bool {
 	both, _ := labels.ParseToRequirements(strings.Trim(a+","+b, ","))
 	return slices.ContainsFunc(both, func(r labels.Requirement) bool {
@@ -250,8 +266,9 @@ func LabelsExclude(a, b string) bool {
 	})
 }
 
-// isUnsatisfiable reports whether each state of its label that r allows is
-// rejected by one of the others. It is false if r allows infinitely many.
+// isUnsatisfiable reports whether the others reject each value that r allows
+// for its label, or the absence of the label if r demands that. It is false if
+// r allows infinitely many values, as "tier!=a" does.
 func isUnsatisfiable(r labels.Requirement, others []labels.Requirement) bool {
 	isRejected := func(set labels.Set) bool {
 		return slices.ContainsFunc(others, func(other labels.Requirement) bool {

@@ -28,8 +28,9 @@ import (
 //	/api/v1/namespaces/default/pods?watch=1&resourceVersion=7
 //
 // The reflector decides when to send which, through protocol.Source. The Source
-// only remembers which forms of a request work with this server. It is safe for
-// concurrent use.
+// keeps no objects and no resourceVersion. It remembers what it has learned
+// about the server: which forms of a request work, and in which version the
+// kind is served. It is safe for concurrent use.
 type Source struct {
 	*Selection
 	client *kube.Client
@@ -38,26 +39,30 @@ type Source struct {
 	connection connection.Connection
 
 	// How objects are read. New sets these fields.
-	readOptions wire.Options
-	secrets     bool // the objects are Secrets
-	configMaps  bool // the objects are ConfigMaps
+	readOptions     wire.Options
+	readsSecrets    bool // the objects are Secrets
+	readsConfigMaps bool // the objects are ConfigMaps
 
 	// jsonOnly makes requests ask for whole objects in JSON, for example because
-	// the server refused protobuf or metadata.
+	// the server refused protobuf or metadata. Once set, it stays set.
 	jsonOnly atomic.Bool
 	// hasReadObject is set by the first object, which proves that the encoding
 	// works.
 	hasReadObject atomic.Bool
 
-	// fallback is the last decision to leave out optional parameters, or nil. It
-	// may have expired. lists and watches hold the evidence for the next one.
-	fallback       atomic.Pointer[fallback]
+	// fallback is the last decision to leave out optional parameters, or nil: see
+	// fallback.go. It may have expired.
+	fallback atomic.Pointer[fallback]
+	// lists and watches record how the requests with these parameters have fared,
+	// which decides when the next fallback is tried.
 	lists, watches requestHistory
 
-	// confirmed is set, for an optional kind, from when the server shows that it
-	// has the kind until it refuses a request.
+	// confirmed is used only with Options.Optional. It is set when discovery or a
+	// successful request shows that the server has the kind, and cleared by a 403
+	// or 404. While it is not set, discovery precedes each request.
 	confirmed atomic.Bool
-	// slowDiscoveries counts the discoveries that exceeded their time limit.
+	// slowDiscoveries counts the discoveries that exceeded their time limit,
+	// which grows with this number: see limitDiscovery.
 	slowDiscoveries atomic.Int32
 }
 
@@ -66,12 +71,12 @@ var _ protocol.Source = (*Source)(nil)
 // New returns the Source of a kind. It sends nothing.
 func New(c *kube.Client, kind kube.Kind, o Options) *Source {
 	s := &Source{
-		Selection:   NewSelection(kind, o),
-		client:      c,
-		connection:  *opaque.Unwrap(c),
-		secrets:     kind.GVK.Group == "" && kind.GVK.Kind == "Secret",
-		configMaps:  kind.GVK.Group == "" && kind.GVK.Kind == "ConfigMap",
-		readOptions: wire.Options{MaxObject: o.MaxObject, KeepManagedFields: !o.DropManagedFields},
+		Selection:       NewSelection(kind, o),
+		client:          c,
+		connection:      *opaque.Unwrap(c),
+		readsSecrets:    kind.GVK.Group == "" && kind.GVK.Kind == "Secret",
+		readsConfigMaps: kind.GVK.Group == "" && kind.GVK.Kind == "ConfigMap",
+		readOptions:     wire.Options{MaxObject: o.MaxObject, KeepManagedFields: !o.DropManagedFields},
 	}
 
 	// Let the reader reject events of another kind. With MetadataOnly it cannot,
@@ -95,9 +100,10 @@ func NewUnlimited(c *kube.Client, kind kube.Kind, o Options) *Source {
 	return s
 }
 
-// Within tells a new Source that its informer has only some named namespaces.
-// The Source then covers no others, and its name says so. None means no limit.
-// Within returns s.
+// Within tells a Source that its informer caches only the named namespaces, and
+// returns s. That changes the answers of Covers and Name, but not the requests:
+// the informer narrows those by InNamespace. An empty slice means no limit.
+// Within takes no lock, so it must be called before the Source is shared.
 func (s *Source) Within(namespaces []string) *Source {
 	s.namespaces = slices.Sorted(slices.Values(namespaces))
 	return s
@@ -108,8 +114,9 @@ func (s *Source) Within(namespaces []string) *Source {
 func (s *Source) InNamespace(namespace string) protocol.Source { return s.inNamespace(namespace) }
 
 // Empty returns a source that needs the same RBAC permissions, but selects only
-// a name that no object is likely to have. It implements
-// informer.DivisibleSource.
+// a name that no object is likely to have. An informer that needs no objects at
+// the moment watches it, to notice missing permissions all the same. It
+// implements informer.DivisibleSource.
 func (s *Source) Empty() protocol.Source {
 	o := Narrow(s.options, watch.Key{Name: "hark-checks-its-rights"}, "")
 
@@ -124,8 +131,8 @@ func (s *Source) inNamespace(namespace string) *Source {
 	return s.withOptions(o)
 }
 
-// withOptions returns a Source with other options. The two share their kind, so
-// if one discovers another version, both use it.
+// withOptions returns a Source with other options and the same rate limiter.
+// The two share their kind, so if one discovers another version, both use it.
 func (s *Source) withOptions(o Options) *Source {
 	narrowed := New(s.client, s.Kind(), o)
 	narrowed.kind = s.kind
@@ -133,7 +140,8 @@ func (s *Source) withOptions(o Options) *Source {
 	return narrowed
 }
 
-// resourcePath returns the path of a kind's collection.
+// resourcePath returns the path of a kind's collection in a namespace, or in
+// all of them for "".
 func resourcePath(kind kube.Kind, namespace string) string {
 	segments := []string{"", "apis", kind.GVR.Group, kind.GVR.Version}
 	if kind.GVR.Group == "" {
@@ -145,10 +153,18 @@ func resourcePath(kind kube.Kind, namespace string) string {
 	return strings.Join(append(segments, kind.GVR.Resource), "/")
 }
 
+// These are the values of connection.Request.Verb. They appear in errors, and
+// also tell the functions of this package which type of request they handle.
+const (
+	verbList   = "list"
+	verbWatch  = "watch"
+	verbLookup = "look up" // the list of Lookup, which skips the rate limit
+)
+
 // List opens a list, or one page of it. It returns a *watch.Error if the
 // request fails, or the cause of ctx.
 func (s *Source) List(ctx context.Context, o protocol.ListOptions) (protocol.ListStream, error) {
-	request := connection.Request{Verb: "list", SkipRateLimit: o.SkipRateLimit}
+	request := connection.Request{Verb: verbList, SkipRateLimit: o.SkipRateLimit}
 	b, err := s.openWithVersionFallback(ctx, request, s.listParameters(o))
 	if err != nil {
 		return nil, err
@@ -159,7 +175,7 @@ func (s *Source) List(ctx context.Context, o protocol.ListOptions) (protocol.Lis
 // Watch opens a watch. It returns a *watch.Error if the request fails, or the
 // cause of ctx.
 func (s *Source) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {
-	request := connection.Request{Verb: "watch"}
+	request := connection.Request{Verb: verbWatch}
 	b, err := s.openWithVersionFallback(ctx, request, s.watchParameters(o))
 	if err != nil {
 		return nil, err
@@ -189,8 +205,12 @@ func (s *Source) acceptHeader(kind kube.Kind, verb string) string {
 
 	// Ask for the metadata in each media type first, and then for whole objects,
 	// in case the server cannot convert them.
+	//
+	// For JSON alone, the header of a watch becomes
+	//
+	//	application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1,application/json
 	as := metadataKind + "List"
-	if verb == "watch" {
+	if verb == verbWatch {
 		as = metadataKind
 	}
 	conversion := ";as=" + as + ";g=meta.k8s.io;v=v1"
@@ -261,8 +281,10 @@ func (s *Source) selectorParameters() url.Values {
 // Client returns the client that was passed to New.
 func (s *Source) Client() *kube.Client { return s.client }
 
-// Writes returns the hub that reports the writes of the Source's client.
+// Writes returns the hub that reports the writes of the Source's client, so
+// that an informer can show them before its watch delivers them.
 func (s *Source) Writes() *writes.Hub { return s.connection.Writes }
 
-// Restores returns the notifier that the informers of the Source's client share.
+// Restores returns the notifier by which the informers of the Source's client
+// tell each other that the server was restored from a backup.
 func (s *Source) Restores() *restore.Notifier { return s.connection.Restores }

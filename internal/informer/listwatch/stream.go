@@ -16,8 +16,8 @@ import (
 //	{"type":"MODIFIED","object":{"metadata":{"name":"a","resourceVersion":"8"}}}
 //	{"type":"DELETED","object":{"metadata":{"name":"a","resourceVersion":"9"}}}
 //
-// The reflector calls Next for one event after the other. Objects stay encoded;
-// only their metadata is read.
+// The reflector calls Next for one event after the other. Objects stay encoded,
+// and only their metadata is parsed.
 type watchStream struct {
 	*responseBody
 	reader *wire.WatchReader
@@ -89,7 +89,10 @@ func (l *listStream) Meta() (resourceVersion, continueToken string) {
 	return meta.ResourceVersion, meta.Continue
 }
 
-// acceptObject notes that an object was read, and returns what is kept of it.
+// acceptObject prepares an object of a list or watch for the store. It reduces
+// the object to what the options keep, and marks it for compaction. It also
+// records in hasReadObject that the server's encoding works. The error is that
+// of IdentityOf, after which the stream can go on.
 func (s *Source) acceptObject(object *wire.Object) (*wire.Object, error) {
 	s.hasReadObject.Store(true)
 
@@ -101,19 +104,20 @@ func (s *Source) acceptObject(object *wire.Object) (*wire.Object, error) {
 		object = identity
 	}
 
-	// These marks tell the store how to compact the object. A Secret shares bytes
-	// only within its namespace, and text is compressed.
-	if s.secrets {
+	// The store saves memory by sharing equal bytes between objects. These marks
+	// limit that to one namespace for a Secret, and have the text of a ConfigMap
+	// compressed.
+	if s.readsSecrets {
 		object.MarkSecret()
 	}
-	if s.configMaps {
+	if s.readsConfigMaps {
 		object.MarkText()
 	}
 	return s.ApplyView(object), nil
 }
 
-// ApplyView returns what the Source's view keeps of an object, or the object
-// itself if there is no view.
+// ApplyView returns an object with only the fields of the Source's view (see
+// Options.View), or the object itself if there is no view.
 func (s *Source) ApplyView(object *wire.Object) *wire.Object {
 	if s.view == nil {
 		return object
@@ -121,9 +125,9 @@ func (s *Source) ApplyView(object *wire.Object) *wire.Object {
 	return s.view.Apply(object)
 }
 
-// IdentityOf returns the part of an object that Options.IdentityOnly keeps. It
-// shares no memory with the object. The error is a *watch.Error of type
-// ErrorBadObject.
+// IdentityOf returns an object with only the fields that Options.IdentityOnly
+// keeps. It shares no memory with the original. The error is a *watch.Error of
+// type ErrorBadObject.
 func IdentityOf(object *wire.Object) (*wire.Object, error) {
 	whole, err := codec.As[metav1.PartialObjectMetadata](object)
 	if err != nil {
