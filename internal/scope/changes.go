@@ -8,15 +8,20 @@ import (
 	"github.com/gocampus/hark/internal/chans"
 )
 
-// Changes collects the names of the namespaces or parts that have changed, for
-// one goroutine that waits for Ready and then calls Take. Repeated changes of a
-// name count as one, so senders never wait for that goroutine. It is safe for
-// concurrent use.
+// Changes collects the names of things that have changed, for one goroutine
+// that waits for Ready and then calls Take. The names are those of namespaces,
+// or of the parts of a Scope. Changes does not record how a thing has changed,
+// or how often, so the goroutine must look up its current state. In return, a
+// slow goroutine never makes a sender wait.
+//
+// Changes is safe for concurrent use.
 type Changes struct {
+	// ready has room for one value, which stands for all changes since the last
+	// receive.
 	ready chan struct{}
 
 	mu    sync.Mutex
-	names map[string]bool
+	names map[string]bool // the set of names since the last Take
 }
 
 // NewChanges returns an empty collection.
@@ -24,7 +29,8 @@ func NewChanges() *Changes {
 	return &Changes{ready: make(chan struct{}, 1), names: map[string]bool{}}
 }
 
-// Ready returns a channel that receives a value after a change.
+// Ready returns a channel that receives a value after one or more changes. Take
+// may return no names then, for example after Signal.
 func (c *Changes) Ready() <-chan struct{} { return c.ready }
 
 // Signal wakes the receiver of Ready without recording a name.
@@ -56,8 +62,9 @@ type Listeners struct {
 	counts map[*Changes]int // how often each is registered
 }
 
-// Add registers changes until remove is called. If it is added several times,
-// it stays until each of these calls is undone.
+// Add registers changes until remove is called, which must happen only once. If
+// the same Changes is added several times, it stays registered until the remove
+// of each call has been called.
 func (l *Listeners) Add(changes *Changes) (remove func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -77,8 +84,9 @@ func (l *Listeners) Add(changes *Changes) (remove func()) {
 	}
 }
 
-// Announce passes the names to each listener. It wakes them even if there are
-// no names.
+// Announce adds the names to each registered Changes, and signals its Ready
+// even if there are no names. It does not wait for the receivers and calls none
+// of their code, so the caller may hold a lock.
 func (l *Listeners) Announce(names ...string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -7,20 +7,34 @@ import (
 	"sync"
 )
 
-// NamespaceSet is a set of namespaces that informers follow. It is safe for
-// concurrent use.
+// NamespaceSet holds the namespaces that some informers cache. It comes in two
+// forms. A fixed set, from NamedNamespaces, keeps the names with which it was
+// made. A set from NewNamespaceSet is changed by its owner, for example to
+// follow a label selector, and the informers follow these changes through
+// Notify.
+//
+// A changing set starts out unknown: its names may be incomplete, so informers
+// wait rather than count as synced with too few namespaces. Set or MarkKnown
+// makes it known, and it never becomes unknown again.
+//
+// A NamespaceSet is safe for concurrent use.
 type NamespaceSet struct {
-	description string
+	description string // for Scope.String, such as "namespaces with team=web"
 	isFixed     bool
-	listeners   Listeners
+
+	// listeners is told of each change while mu is still held, so that whoever
+	// sees the new names also finds the change in its Changes. That is safe,
+	// because Announce only records the names, and never waits for a listener.
+	listeners Listeners
 
 	mu      sync.RWMutex
 	names   map[string]bool
-	isKnown bool // names is complete; informers wait until then
+	isKnown bool // names is complete
 }
 
-// NamedNamespaces returns a set that never changes. Each of its namespaces has
-// a watch of its own.
+// NamedNamespaces returns a fixed set, which is known from the start. Informers
+// give each of its namespaces a watch of its own. The caller must not change
+// the set by Set, Add or Remove; nothing enforces that.
 func NamedNamespaces(names []string) *NamespaceSet {
 	s := &NamespaceSet{
 		description: "namespaces " + strings.Join(slices.Sorted(slices.Values(names)), ", "),
@@ -46,7 +60,8 @@ func (s *NamespaceSet) Notify(changes *Changes) (stop func()) {
 	return s.listeners.Add(changes)
 }
 
-// Set replaces the namespaces. It does not wait for the informers.
+// Set replaces the namespaces, and makes the set known. It does not wait for
+// the informers to follow.
 func (s *NamespaceSet) Set(names []string) {
 	next := make(map[string]bool, len(names))
 	for _, name := range names {
@@ -73,8 +88,12 @@ func (s *NamespaceSet) Set(names []string) {
 	s.listeners.Announce(changed...)
 }
 
-// Add adds one namespace. Unlike Set, it does not make the set known. If the
-// set has the name already, informers take it to have left and returned.
+// Add adds one namespace. Unlike Set, it does not make the set known.
+//
+// Avoid adding a name that the set has already. Changes records only names, so
+// informers conclude that the namespace has left the set and entered it again.
+// They keep its objects if it has been listed completely, and otherwise start
+// over with it.
 func (s *NamespaceSet) Add(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -99,8 +118,8 @@ func (s *NamespaceSet) MarkKnown() {
 	s.listeners.Announce()
 }
 
-// Names returns the namespaces, sorted. isKnown is false while they are
-// incomplete.
+// Names returns the namespaces, sorted. While isKnown is false, some may still
+// be missing.
 func (s *NamespaceSet) Names() (names []string, isKnown bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -42,16 +42,20 @@
 // # Watches
 //
 // A part has a watch of its own namespace, or is on the shared watch of all
-// namespaces: see Sharing. Two watches have no common order of events, so a
-// readable part never moves. If the server forbids the shared watch, its parts
-// become Leaving although they are in the scope, and each enters again with its
-// own. For the same reason a part does not use a list or join that may be older
-// than what another watch has shown of it.
+// namespaces: see Sharing. Two watches have no common order of events, so
+// switching between them could lose or repeat a change. A readable part
+// therefore never moves. If the server forbids the shared watch, its parts
+// become Leaving although they are in the scope, and each then enters again
+// with a watch of its own.
+//
+// Readers must not see a part go back in time either. So a part that has been
+// on another watch does not use a list that may be older than what that watch
+// has shown.
 //
 // # Synced
 //
-// The informer is synced when no part waits for a list that can be expected,
-// and at least one part is readable or the scope is empty. So one forbidden
-// namespace stops no other, but an informer that may read nothing is never
-// synced.
+// The informer is synced when two conditions hold. First, no part waits for a
+// list, except on a watch that is known to fail: see Failure. Second, at least
+// one part is readable, or the scope is empty. So one forbidden namespace stops
+// no other, but an informer that may read nothing is never synced.
 package placement

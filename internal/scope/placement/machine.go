@@ -7,9 +7,15 @@ import (
 	"time"
 )
 
-// Machine assigns the parts of one informer's scope, such as namespaces, to
-// watches. The informer reports what happens by calling the inputs, which are
-// the methods that return effects, and then carries these effects out.
+// Machine decides which watch stores each part of what an informer caches. A
+// part is a unit, such as a namespace, that enters or leaves the informer's
+// scope while it runs. It has either a watch of its own, or is on the shared
+// watch of all namespaces. The package comment describes the states of a part.
+//
+// The informer reports what happens by calling the inputs, which are the
+// methods that return effects, and then carries these effects out. A method
+// that takes the name of a watch needs a running one, between its effects Start
+// and Stop. The exception is IsRequired.
 //
 // The inputs and ShareAlways need exclusive access. The other exported methods
 // change nothing, and may run concurrently with each other.
@@ -33,7 +39,8 @@ type Machine struct {
 	// leaving is the set of the parts in that state, across all watches.
 	leaving map[string]bool
 
-	// isSynced is set once, and not before the first Update.
+	// isSynced is set by finish when the first lists have ended, and is never
+	// cleared.
 	isSynced bool
 	// sharedRefused is when the shared watch was last forbidden, or zero.
 	sharedRefused time.Time
@@ -68,8 +75,8 @@ func (m *Machine) Parts() []string { return slices.Sorted(maps.Keys(m.parts)) }
 // Leaving returns the names of the parts in that state.
 func (m *Machine) Leaving() []string { return slices.Sorted(maps.Keys(m.leaving)) }
 
-// Pending returns the parts that are not readable, and whose lists can be
-// expected.
+// Pending returns the parts that are worth waiting for, in no particular order:
+// they are not readable yet, and their watch has no Failure.
 func (m *Machine) Pending() (names []string) {
 	for _, w := range m.watches {
 		if w.failure == NoFailure {
@@ -88,33 +95,39 @@ func (m *Machine) IsPending(name string) bool {
 // IsSynced reports whether the first lists have ended: see the package comment.
 func (m *Machine) IsSynced() bool { return m.isSynced }
 
-// IsRequired reports whether watch is the shared watch, and watches per
-// namespace cannot replace it.
-func (m *Machine) IsRequired(watch string) bool { return watch == Shared && m.sharing == Always }
+// IsRequired reports whether the informer cannot do without the named watch.
+// That is so for the shared watch if watches per namespace cannot replace it.
+func (m *Machine) IsRequired(watchName string) bool {
+	return watchName == Shared && m.sharing == Always
+}
 
 // FailureOf returns the failure of a running watch.
-func (m *Machine) FailureOf(watch string) Failure { return m.watches[watch].failure }
+func (m *Machine) FailureOf(watchName string) Failure { return m.watches[watchName].failure }
 
 // HasReadableParts reports whether readers get objects from a running watch.
-func (m *Machine) HasReadableParts(watch string) bool {
-	return m.watches[watch].count(readable...) > 0
+func (m *Machine) HasReadableParts(watchName string) bool {
+	return m.watches[watchName].count(readable...) > 0
 }
 
-// HasStoredParts reports whether a running watch stores any object.
-func (m *Machine) HasStoredParts(watch string) bool {
-	return m.watches[watch].count(Initial, Listing, Ready, Leaving) > 0
+// HasStoredParts reports whether a running watch has a part whose objects it
+// stores: see State.IsStored.
+func (m *Machine) HasStoredParts(watchName string) bool {
+	return m.watches[watchName].count(Initial, Listing, Ready, Leaving) > 0
 }
 
-// WantsList reports whether a running watch has parts that only a further list
-// can store.
-func (m *Machine) WantsList(watch string) bool {
-	w := m.watches[watch]
+// WantsList reports whether a running watch should list again for its Waiting
+// parts. It is false if they can join the shared watch one by one instead, and
+// while the watch is listing or its kind is unavailable.
+func (m *Machine) WantsList(watchName string) bool {
+	w := m.watches[watchName]
 	waiting := w.count(Waiting)
 	switch {
 	case waiting == 0, w.phase != watching:
 		return false
 	case w.name != Shared, m.sharing == Always:
-		return true // only namespaces can join, and only the shared watch
+		// A join lists one namespace for the shared watch. It is of no use to
+		// another watch, or for parts that no request can select.
+		return true
 	}
 
 	// These parts could join one by one, but for many of them a single list is
@@ -122,8 +135,10 @@ func (m *Machine) WantsList(watch string) bool {
 	return waiting > maxJoins && waiting*maxJoins > w.count(Ready)
 }
 
-// Update handles a change of the scope. A part that is in both left and entered
-// first left, and then returned.
+// Update handles a change of the scope: the parts in left have left it, and
+// then those in entered have entered it. A name may be in both. Update ignores
+// a part in left that is Absent, and one in entered that is in the scope
+// already.
 func (m *Machine) Update(left, entered []string, now time.Time) []Effect {
 	// changed collects the watches that may now have to list, join or stop.
 	changed := map[*watch]bool{}
@@ -178,7 +193,8 @@ func (m *Machine) reenter(name string, changed map[*watch]bool) {
 	p := m.parts[name]
 	w := m.watches[p.Watch]
 	if m.isRefusedShared(w) {
-		// It cannot stay on a forbidden watch. Release gives it its own.
+		// The part cannot stay on a forbidden watch. Release will give it a watch
+		// of its own.
 		p.mustMove = true
 		return
 	}
@@ -208,11 +224,13 @@ func (m *Machine) placeNewParts(names []string, now time.Time, changed map[*watc
 
 func compareWatches(a, b *watch) int { return cmp.Compare(a.name, b.name) }
 
-// ShareAlways changes the Sharing, for a kind that turns out to have no
-// namespaces. An Update must follow.
+// ShareAlways changes the Sharing to Always, for a kind that turns out to have
+// no namespaces. An Update must follow that replaces the existing parts.
 func (m *Machine) ShareAlways() { m.sharing = Always }
 
-// Release drops a part that is Leaving. Nobody may read it any more.
+// Release drops a part that is Leaving. The informer calls it when the part's
+// last reader has finished. A part that is only leaving a forbidden shared
+// watch starts over with a watch of its own.
 func (m *Machine) Release(name string) []Effect {
 	p := m.parts[name]
 	w := m.watches[p.Watch]
@@ -224,11 +242,12 @@ func (m *Machine) Release(name string) []Effect {
 	return m.finish()
 }
 
-// ListBegan handles the start of a list, or of its retry. isRecent is false if
-// the list may be older than a state that another watch has shown. Parts that
-// wait do not use it then.
-func (m *Machine) ListBegan(watch string, isRecent bool) []Effect {
-	w := m.watches[watch]
+// ListBegan handles the start of a list, or of its retry. The Waiting parts of
+// the watch are stored from this list, unless isRecent is false. That means
+// that the list may be older than what another watch has shown of these parts,
+// so they wait for a later one.
+func (m *Machine) ListBegan(watchName string, isRecent bool) []Effect {
+	w := m.watches[watchName]
 	w.phase = inList
 
 	// Joins cannot go on, because the events kept for them would have a gap.
@@ -238,6 +257,8 @@ func (m *Machine) ListBegan(watch string, isRecent bool) []Effect {
 	case !isRecent:
 		// The parts keep waiting.
 	case !m.isSynced && !w.hasListed:
+		// This is one of the informer's first lists, whose objects go to the
+		// handlers as they arrive.
 		m.setState(w, Initial, w.names(Waiting)...)
 	default:
 		m.setState(w, Listing, w.names(Waiting)...)
@@ -246,13 +267,15 @@ func (m *Machine) ListBegan(watch string, isRecent bool) []Effect {
 }
 
 // ListEnded handles a complete list.
-func (m *Machine) ListEnded(watch string) []Effect { return m.endList(m.watches[watch], watching) }
+func (m *Machine) ListEnded(watchName string) []Effect {
+	return m.endList(m.watches[watchName], watching)
+}
 
 // KindUnavailable handles a list that has found an optional kind missing or
 // forbidden. The parts count as readable, and the informer gives their readers
 // the reason.
-func (m *Machine) KindUnavailable(watch string) []Effect {
-	return m.endList(m.watches[watch], suspended)
+func (m *Machine) KindUnavailable(watchName string) []Effect {
+	return m.endList(m.watches[watchName], suspended)
 }
 
 // endList makes the parts of a finished list Ready, and moves the watch to its
@@ -270,12 +293,15 @@ func (m *Machine) endList(w *watch, next phase) []Effect {
 	return m.finish()
 }
 
-// ListFailed handles a failure of a watch that is not required.
-func (m *Machine) ListFailed(watch string, failure Failure, now time.Time) []Effect {
-	w := m.watches[watch]
+// ListFailed handles a failed list of a watch for which IsRequired is false. It
+// decides whether the informer goes on without that watch. If the shared watch
+// is forbidden, its parts begin to move to watches of their own.
+func (m *Machine) ListFailed(watchName string, failure Failure, now time.Time) []Effect {
+	w := m.watches[watchName]
 
-	// While no part is readable, the whole server may be down, so only a refusal
-	// is a reason to go on without this watch.
+	// Failing counts only for the watch of one namespace, and only while some
+	// part is readable. Otherwise the whole server may be down, and the informer
+	// should keep waiting. Forbidden always counts.
 	failsAlone := w.name != Shared && m.isAnyPartReadable()
 	if failure == Forbidden || failsAlone {
 		w.failure = max(w.failure, failure) // Forbidden outranks Failing
@@ -302,7 +328,8 @@ func (m *Machine) abandonShared(shared *watch) {
 }
 
 // JoinEnded handles the end of the list of a part that is Joining. isListed
-// says that the list succeeded, and that the store holds its objects.
+// says that the list succeeded, and that the store holds its objects. The part
+// is Ready then. Otherwise it starts over with a watch of its own.
 func (m *Machine) JoinEnded(name string, isListed bool) []Effect {
 	w := m.watches[Shared]
 	if isListed {
@@ -320,7 +347,8 @@ func (m *Machine) isRefusedShared(w *watch) bool {
 	return w.name == Shared && m.sharing == WhenMany && w.failure == Forbidden
 }
 
-// shouldShare reports whether some new parts go to the shared watch.
+// shouldShare reports whether the parts that are about to be added go to the
+// shared watch. added is their number.
 func (m *Machine) shouldShare(added int, now time.Time) bool {
 	shared := m.watches[Shared]
 	switch {
@@ -337,12 +365,12 @@ func (m *Machine) shouldShare(added int, now time.Time) bool {
 }
 
 // place makes an Absent part Waiting, and starts its watch if necessary.
-func (m *Machine) place(name, watch string) *watch {
-	w := m.watches[watch]
+func (m *Machine) place(name, watchName string) *watch {
+	w := m.watches[watchName]
 	if w == nil {
-		w = m.start(watch)
+		w = m.start(watchName)
 	}
-	m.parts[name] = &Part{Watch: watch}
+	m.parts[name] = &Part{Watch: watchName}
 	m.setState(w, Waiting, name)
 	return w
 }
@@ -350,6 +378,7 @@ func (m *Machine) place(name, watch string) *watch {
 // placeOnOwnWatch places a namespace on the watch that is named after it.
 func (m *Machine) placeOnOwnWatch(namespace string) { m.place(namespace, namespace) }
 
+// start adds a watch without parts, and has the informer start it.
 func (m *Machine) start(name string) *watch {
 	w := &watch{name: name}
 	m.watches[name] = w
@@ -363,7 +392,8 @@ func (m *Machine) close(w *watch, name string) {
 	m.emit(Close, w, name)
 }
 
-// drop makes a part Absent.
+// drop makes a part Absent, and has the informer remove its objects. If the
+// handlers have received these objects, they are told first.
 func (m *Machine) drop(w *watch, name string) {
 	if m.parts[name].State.IsVisible() {
 		m.emit(Hide, w, name)
@@ -382,6 +412,8 @@ func (m *Machine) moveToOwnWatches(shared *watch, names ...string) {
 	}
 }
 
+// showAndOpen passes the hidden objects of parts to the handlers, and makes the
+// parts Ready.
 func (m *Machine) showAndOpen(w *watch, names ...string) {
 	if len(names) > 0 {
 		m.emit(Show, w, names...)
@@ -403,8 +435,9 @@ func (m *Machine) open(w *watch, names ...string) {
 	m.emit(Open, w, names...)
 }
 
-// settle arranges a relist or joins for the Waiting parts of a watch, or stops
-// the watch if it has no part.
+// settle decides how the Waiting parts of a watch become Ready: by a relist, by
+// joins, or at once if the kind is unavailable. It stops a watch that has no
+// parts left.
 func (m *Machine) settle(w *watch) {
 	waiting := w.names(Waiting)
 	switch {
@@ -413,8 +446,9 @@ func (m *Machine) settle(w *watch) {
 	case w.phase == inList:
 		// The end of the list calls settle again.
 	case w.phase == suspended:
-		// There is nothing to list now. The list that finds the kind will store
-		// them.
+		// The optional kind is unavailable, so there is nothing to list. When it
+		// appears, the list that finds it will store the objects of these parts
+		// too.
 		m.open(w, waiting...)
 	case m.WantsList(w.name):
 		m.emit(Relist, w)
@@ -458,6 +492,7 @@ func (m *Machine) setState(w *watch, state State, names ...string) {
 	}
 }
 
+// emit adds an effect to the result of the current input.
 func (m *Machine) emit(kind EffectKind, w *watch, parts ...string) {
 	m.effects = append(m.effects, Effect{Kind: kind, Watch: w.name, Parts: parts})
 }

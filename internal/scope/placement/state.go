@@ -6,9 +6,10 @@ import (
 	"time"
 )
 
-// This file defines the states and effects of a Machine. The machine assigns
-// each part of what an informer caches, such as a namespace, to a watch: either
-// one of its own, or the shared watch of all namespaces.
+// This file defines the states and effects of a Machine. An informer caches its
+// objects in parts, such as namespaces, which enter and leave its scope while
+// it runs. The machine assigns each part to a watch: either one of its own, or
+// the shared watch of all namespaces.
 
 // State is the state of a part. The package comment describes each.
 type State uint8
@@ -22,7 +23,8 @@ const (
 	Joining              // listed alone, to join the running shared watch
 	Ready                // readable
 	Leaving              // readable only for the reads and reconciles that have begun
-	numStates
+
+	numStates // not a state, but the length of watch.parts
 )
 
 // Every state but Absent is in exactly one of these groups.
@@ -47,12 +49,15 @@ const (
 	// Never gives each namespace its own watch.
 	Never Sharing = iota
 
-	// WhenMany gives the first MaxOwnWatches namespaces their own, and tries the
-	// shared watch for further ones.
+	// WhenMany gives namespaces their own watches, until new ones would take the
+	// number of watches beyond MaxOwnWatches. All of those new namespaces go to
+	// the shared watch, and so do later ones while it runs. If the server forbids
+	// the shared watch, each namespace gets its own after all.
 	WhenMany
 
 	// Always puts all parts on the shared watch, which then runs even without a
-	// part. It is for parts that no request can select, such as shards.
+	// part. It is for parts that no request can select, such as shards (groups of
+	// namespaces that are divided among replicas).
 	Always
 )
 
@@ -66,9 +71,11 @@ const (
 	// also receives the objects of all namespaces outside the scope.
 	MaxOwnWatches = 16
 
-	// maxJoins is the number of namespaces that may be Joining at once. If more
-	// are waiting, and they exceed 1/maxJoins of those that are Ready, one list
-	// of all namespaces is cheaper.
+	// maxJoins is the number of namespaces that may be Joining at once, each with
+	// a list request of its own. It also sets the point at which one list of all
+	// namespaces is cheaper than these requests: when more than maxJoins
+	// namespaces are Waiting, and they are more than 1/maxJoins of the number
+	// that are Ready. See Machine.WantsList.
 	maxJoins = 16
 
 	// sharedRetry is the time after which a shared watch that was forbidden is
@@ -76,19 +83,21 @@ const (
 	sharedRetry = 5 * time.Minute
 )
 
-// Failure says why the informer goes on without the lists of a watch.
+// Failure says why the informer no longer waits for the list of a watch, and
+// can count as synced without its parts. A higher value outranks a lower one.
 type Failure uint8
 
 const (
-	// NoFailure is the value from the start of a watch, and after each complete list.
+	// NoFailure is the value from the start of a watch, and again after
+	// Machine.ListEnded or Machine.KindUnavailable.
 	NoFailure Failure = iota
 
-	// Failing is any failure of a first list that has repeated. It counts only
-	// while other parts are readable, because otherwise the whole server may be
-	// down.
+	// Failing means that the first list of one namespace keeps failing, for
+	// another reason than a missing permission. The machine accepts it only while
+	// other parts are readable, because otherwise the whole server may be down.
 	Failing
 
-	// Forbidden is a list that the server has refused.
+	// Forbidden means that the server has answered a list with 403.
 	Forbidden
 )
 
@@ -100,11 +109,12 @@ type Part struct {
 	Watch string
 
 	// Serial grows each time the part becomes Ready, even if it was Absent in
-	// between.
+	// between. So a reader can tell whether the part has left and returned since
+	// it last looked. Serial is 0 until the part is Ready.
 	Serial uint64
 
 	// mustMove is set while the part is Leaving the forbidden shared watch, and
-	// is still in the scope.
+	// is still in the scope. Machine.Release then gives it a watch of its own.
 	mustMove bool
 }
 
@@ -158,11 +168,14 @@ const (
 	// Stop stops a watch. Its further inputs must not reach the machine.
 	Stop
 
-	// Relist asks a watch for a consistent list, unless WantsList is false by then.
+	// Relist asks a watch for a consistent list. The informer may skip that list
+	// if Machine.WantsList is false by the time it would begin.
 	Relist
 
-	// Join lists the namespace of each part at the version that the watch has
-	// reached. JoinEnded must follow for a part that is still Joining then.
+	// Join lists the namespace of each part at the version that the shared watch
+	// has reached, so that the events of that watch continue the list. When the
+	// list ends, the informer must call Machine.JoinEnded if the part is still
+	// Joining.
 	Join
 
 	// Show passes the stored objects of the parts to the handlers. Open follows.
@@ -171,8 +184,9 @@ const (
 	// Open announces that the parts are Ready.
 	Open
 
-	// Close announces that the parts are Leaving. Release must follow for each,
-	// unless it enters the scope again first.
+	// Close announces that the parts are Leaving. The informer must call
+	// Machine.Release for each when its readers have finished, unless the part
+	// has become Ready again by then.
 	Close
 
 	// Hide tells the handlers that the stored objects of the parts are gone. Drop
@@ -187,6 +201,6 @@ const (
 // the order in which they are returned.
 type Effect struct {
 	Kind  EffectKind
-	Watch string
-	Parts []string // sorted
+	Watch string   // the name of the watch: a namespace, or Shared
+	Parts []string // sorted; empty for Start, Stop and Relist
 }
