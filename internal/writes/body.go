@@ -13,14 +13,16 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
-// This file reads the bodies of requests and responses, in JSON or protobuf.
-// They belong to the client that makes the write, which must not notice that.
+// This file reads the bodies of requests and responses, in JSON or protobuf, so
+// that the Hub can tell what a write has done. The bodies belong to the client
+// that makes the write, so they must be left as that client expects them.
 
 // maxBody limits the bytes of a request or response that are inspected.
 const maxBody = wire.DefaultMaxObject
 
-// peekBody returns the body of a response, and puts it back. ok is false if it
-// is too long, or has failed.
+// peekBody reads the body of a response, and replaces response.Body so that the
+// client can read it again. ok is false if the body has maxBody bytes or more,
+// or if reading it has failed. body is incomplete then.
 func peekBody(response *http.Response) (body []byte, ok bool) {
 	// ContentLength is -1 if it is unknown. ReadFrom needs MinRead spare bytes, or
 	// it grows the buffer again.
@@ -42,6 +44,7 @@ func peekBody(response *http.Response) (body []byte, ok bool) {
 	return buffer.Bytes(), err == nil && buffer.Len() < maxBody
 }
 
+// readCloser reads from one place, and closes another.
 type readCloser struct {
 	io.Reader
 	io.Closer
@@ -53,7 +56,7 @@ type failingReader struct{ err error }
 func (r failingReader) Read([]byte) (int, error) { return 0, r.err }
 
 // requestBody returns a copy of the body of a request that has been sent. ok is
-// false if that is not possible.
+// false if the body cannot be read a second time, or has maxBody bytes or more.
 func requestBody(sent *http.Request) (body []byte, ok bool) {
 	// The transport has consumed Body, so without GetBody the content is known only
 	// if there was none.
@@ -79,8 +82,9 @@ func deleteOptions(r *Request, sent *http.Request) (options metav1.DeleteOptions
 		return options, ok
 	}
 
-	// Either form is decoded into options. All versions of Eviction have the same
-	// fields.
+	// The body of a deletion is the options themselves, and that of an eviction
+	// contains them. eviction points to options, so either is decoded into that
+	// variable. All API versions of Eviction have the same fields.
 	eviction := policyv1.Eviction{DeleteOptions: &options}
 	var into apiType = eviction.DeleteOptions
 	if r.Subresource == "eviction" {
@@ -92,8 +96,9 @@ func deleteOptions(r *Request, sent *http.Request) (options metav1.DeleteOptions
 	return options, err == nil
 }
 
-// sentObject returns the object in the body of a request. It is empty if the
-// body cannot be read.
+// sentObject returns the object in the body of a request. If the body cannot be
+// read completely, the result is empty or cut off, and the caller fails to
+// decode it.
 func sentObject(sent *http.Request) (wire.Encoding, []byte) {
 	body, _ := requestBody(sent)
 	return objectIn(body)
@@ -109,7 +114,8 @@ func sentVersion(sent *http.Request) uint64 {
 	return object.Version().Number()
 }
 
-// objectIn returns the object in a body, without the envelope of protobuf.
+// objectIn returns the object in a body, and its encoding. It removes the
+// envelope of a body in protobuf, and takes any other body to be JSON.
 func objectIn(body []byte) (wire.Encoding, []byte) {
 	if envelope, isProtobuf := openEnvelope(body); isProtobuf {
 		return wire.Protobuf, envelope.Raw
@@ -121,7 +127,8 @@ func objectIn(body []byte) (wire.Encoding, []byte) {
 // is the envelope of the object.
 const protobufMagic = "k8s\x00"
 
-// openEnvelope returns the content of a body in protobuf.
+// openEnvelope decodes the envelope of a body in protobuf, whose field Raw is
+// the object. ok is false for any other body.
 func openEnvelope(body []byte) (envelope runtime.Unknown, ok bool) {
 	message, hasMagic := bytes.CutPrefix(body, []byte(protobufMagic))
 	if !hasMagic {

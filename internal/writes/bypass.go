@@ -11,17 +11,21 @@ import (
 // was made from another configuration. Caches cannot show such a write before
 // the watch delivers it, so the controller warns of it.
 //
-// The detector travels in a context. net/http tells it of the headers of every
-// request with that context, whichever client sends it. It may overlook a write
-// while another request with the context passes the hub.
+// The detector travels in a context, as an httptrace.ClientTrace. So net/http
+// tells it of the headers of every request with that context, whichever client
+// sends it. The headers do not say which request they belong to. The detector
+// therefore ignores all of them while any request with the context passes the
+// hub, and may overlook a write then.
 type bypassDetector struct {
 	hub    *Hub
 	report func()
 
-	// passing counts the requests that are in the hub's transport, and those that
-	// have failed there: the headers of these may still be written later.
-	passing atomic.Int32
-	// isForServer says whether the last host in a header was that of the hub.
+	// requestsInHub counts the requests with this context that are in the hub's
+	// transport. A request that has failed there stays counted for good, because
+	// its headers may still be written later. transport.RoundTrip maintains it.
+	requestsInHub atomic.Int32
+	// isForServer says whether the last Host header (:authority in HTTP/2) has
+	// named the hub's server.
 	isForServer atomic.Bool
 }
 
@@ -30,7 +34,7 @@ type bypassKey struct{}
 
 // DetectBypass returns a context that calls report if it is used for a write to
 // the hub's server, by a client that is not made from the hub's configuration.
-// report must not block.
+// It may miss such a write: see bypassDetector. report must not block.
 func (h *Hub) DetectBypass(ctx context.Context, report func()) context.Context {
 	d := &bypassDetector{hub: h, report: report}
 	ctx = context.WithValue(ctx, bypassKey{}, d)
@@ -43,7 +47,7 @@ func (h *Hub) DetectBypass(ctx context.Context, report func()) context.Context {
 // show the request itself, so there is nothing else to go by.
 func (d *bypassDetector) noteHeader(name string, values []string) {
 	switch {
-	case d.passing.Load() > 0:
+	case d.requestsInHub.Load() > 0:
 		// The header may belong to a request that does pass the hub.
 	case name == "Host", name == ":authority":
 		d.isForServer.Store(values[0] == d.hub.host)

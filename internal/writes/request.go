@@ -12,14 +12,17 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Request is a request that may change objects. The Hub sees only HTTP, so it
-// reads these fields from the method and the URL.
+// Request is a request that may change objects. A Hub sits in the HTTP
+// transport of a client and sees no Go objects, so it reads these fields from
+// the method and the URL.
 type Request struct {
-	// Method is POST, PUT, PATCH or DELETE.
+	// Method is POST, PUT, PATCH or DELETE. Only within this package, parseURL
+	// also returns Requests for reads.
 	Method   string
 	Resource schema.GroupVersionResource
 	// Key has no name for a creation, and for the deletion of a collection.
-	Key         watch.Key
+	Key watch.Key
+	// Subresource is, for example, "status". It is "" for the object itself.
 	Subresource string
 }
 
@@ -28,18 +31,20 @@ func (r *Request) Deletes() bool {
 	return r.Method == http.MethodDelete || r.Subresource == "eviction"
 }
 
-// IsOfNamespaces reports whether the request is for Namespaces, which also have
-// finalizers in their spec.
+// IsOfNamespaces reports whether the request is for Namespace objects. They
+// need special care, because they also have finalizers in their spec, so their
+// metadata does not tell whether a deletion is complete.
 func (r *Request) IsOfNamespaces() bool {
 	return r.Resource.GroupResource() == schema.GroupResource{Resource: "namespaces"}
 }
 
-// unchanging are the subresources whose requests change no object. Most of them
-// open streams.
-var unchanging = []string{"attach", "exec", "portforward", "proxy", "token"}
+// nonWritingSubresources are the subresources whose requests change no object.
+// Most of them open streams.
+var nonWritingSubresources = []string{"attach", "exec", "portforward", "proxy", "token"}
 
-// parseRequest returns nil for a request that is certain to change nothing on
-// the hub's server. See
+// parseRequest returns what an HTTP request asks the hub's server to change. It
+// returns nil for a request that is certain to change nothing there: a read, a
+// request to another address, or one whose URL asks for a dry run. See
 // https://kubernetes.io/docs/reference/using-api/api-concepts/#resource-uris.
 func (h *Hub) parseRequest(sent *http.Request) *Request {
 	switch sent.Method {
@@ -49,7 +54,7 @@ func (h *Hub) parseRequest(sent *http.Request) *Request {
 	}
 
 	r := h.parseURL(sent)
-	if r == nil || slices.Contains(unchanging, r.Subresource) {
+	if r == nil || slices.Contains(nonWritingSubresources, r.Subresource) {
 		return nil
 	}
 	if sent.URL.Query().Has("dryRun") {
@@ -58,8 +63,9 @@ func (h *Hub) parseRequest(sent *http.Request) *Request {
 	return r
 }
 
-// parseURL returns nil unless a request is for a resource on the hub's server.
-// These are typical paths:
+// parseURL returns the resource, key and subresource that the URL of a request
+// names. It returns nil unless the request is for a resource on the hub's
+// server. These are typical paths:
 //
 //	/api/v1/nodes/a                            resource, name
 //	/apis/apps/v1/namespaces/x/deployments     namespace, resource
@@ -105,8 +111,9 @@ func (h *Hub) parseURL(sent *http.Request) *Request {
 }
 
 // logOtherAddress logs the first request to a Kubernetes API that is not at the
-// hub's address. Nothing tells whether that is the same cluster, so the hub must
-// ignore such requests.
+// hub's address. The hub cannot tell whether that address leads to the same
+// cluster, so it ignores such requests. The log line explains why the caches do
+// not show these writes at once.
 func (h *Hub) logOtherAddress(sent *http.Request) {
 	path, isBelowPrefix := strings.CutPrefix(sent.URL.Path, h.prefix+"/")
 	root, _, _ := strings.Cut(path, "/")
@@ -129,7 +136,8 @@ func (h *Hub) logOtherAddress(sent *http.Request) {
 var apiRoots = []string{"api", "apis", "openapi"}
 
 // hasNamespace reports whether a path leads to a resource within a namespace,
-// as opposed to a Namespace itself or one of its subresources.
+// as opposed to a Namespace itself or one of its subresources. segments is the
+// rest of the path after the API version, and is not empty.
 func hasNamespace(group string, segments []string) bool {
 	if segments[0] != "namespaces" || len(segments) < 3 {
 		return false
@@ -144,20 +152,22 @@ type Collection struct {
 	Namespace, LabelSelector, FieldSelector string
 }
 
-// findKey is the context key of the function of FindHub.
-type findKey struct{}
+// findHubKey is the context key of the function of FindHub.
+type findHubKey struct{}
 
-// FindHub returns a context for a list or watch. Each hub that the request
-// passes on the way to its own server calls found, before the request is sent.
-// So an informer learns whose writes it can show, whichever client it has.
+// FindHub returns a context for a list or watch. It is for an informer that
+// gets its list and watch functions from the user, and so knows neither their
+// client nor its hub. When a request with this context passes a hub on the way
+// to that hub's server, found is called before the request is sent. The
+// informer can then subscribe to the hub.
 func FindHub(ctx context.Context, found func(*Hub, Collection)) context.Context {
-	return context.WithValue(ctx, findKey{}, found)
+	return context.WithValue(ctx, findHubKey{}, found)
 }
 
-// reportIfSought calls the function of FindHub, if the request has one and is
+// reportToFindHub calls the function of FindHub, if the request has one and is
 // for a collection on the hub's server.
-func (h *Hub) reportIfSought(sent *http.Request) {
-	found, isSought := sent.Context().Value(findKey{}).(func(*Hub, Collection))
+func (h *Hub) reportToFindHub(sent *http.Request) {
+	found, isSought := sent.Context().Value(findHubKey{}).(func(*Hub, Collection))
 	if !isSought {
 		return
 	}

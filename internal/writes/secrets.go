@@ -12,19 +12,21 @@ import (
 // secretsKey is the context key of the function of ReportSecrets.
 type secretsKey struct{}
 
-// ReportSecrets returns a context that calls report with the Secrets in its
-// requests and responses, if they pass a Hub. The caller can then hide their
-// values in what it displays.
+// ReportSecrets returns a context that calls report with each Secret that is
+// sent or received with it, if the request passes a Hub. It is for a caller
+// that displays the errors or logs of a reconcile, and must know the values of
+// these Secrets in order to hide them.
 //
-// It misses watches, very long lists, and a refused request whose body has no
-// name.
+// It misses the Secrets in watches, in bodies of maxBody bytes or more, and in
+// the body of a request that has no metadata.name, such as most patches. If
+// such a request succeeds, its response is still reported.
 func ReportSecrets(ctx context.Context, report func(*wire.Object)) context.Context {
 	return context.WithValue(ctx, secretsKey{}, report)
 }
 
-// reportSecrets passes the Secrets of one exchange to the function of
-// ReportSecrets, if the request has one. It leaves the body of the response
-// readable. The response may be nil.
+// reportSecrets passes the Secrets in a request and its response to the
+// function of ReportSecrets, if the request's context has one. It leaves the
+// body of the response readable. response is nil if the request has failed.
 func (h *Hub) reportSecrets(sent *http.Request, response *http.Response) {
 	report, isWanted := sent.Context().Value(secretsKey{}).(func(*wire.Object))
 	if !isWanted {
@@ -48,13 +50,14 @@ func (h *Hub) reportSecrets(sent *http.Request, response *http.Response) {
 		return
 	}
 
-	// The response to a read has the same forms as that to a write.
-	read := Write{Request: *r}
-	read.readResponse(sent, response)
-	for _, object := range read.Items {
+	// The response to a read is an object or a list, like that to a write. So a
+	// Write can parse it, whatever the method. Its Effect means nothing here.
+	parsed := Write{Request: *r}
+	parsed.readResponse(sent, response)
+	for _, object := range parsed.Items {
 		report(object)
 	}
-	if read.Object != nil {
-		report(read.Object)
+	if parsed.Object != nil {
+		report(parsed.Object)
 	}
 }

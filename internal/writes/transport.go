@@ -1,7 +1,11 @@
-// Package writes tells informers of the writes of their process. It wraps the
-// HTTP transport of a kube.Client, so it sees the requests of every client that
-// is made from that. It sends nothing, and changes neither requests nor
-// responses. See contributing/decisions/0007-responses-to-writes.md.
+// Package writes tells informers of the writes of their process, so that a
+// controller can read its own writes before the watch delivers them.
+//
+// A Hub wraps the HTTP transport of a kube.Client, so it sees the requests of
+// every client that is made from the same configuration. It turns each request
+// that may have changed objects into a Write, and passes that to its
+// Subscribers. It sends nothing, and changes neither requests nor responses.
+// See contributing/decisions/0007-responses-to-writes.md.
 package writes
 
 import (
@@ -21,24 +25,31 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Subscriber is a cache of one resource.
+// Subscriber gets the writes to one resource. It is usually a cache of that
+// resource. Its methods are called in the goroutines of the writers, so they
+// must be safe for concurrent use.
 type Subscriber interface {
-	// Resource returns the plural name of the resource. It may change.
+	// Resource returns the plural name of the resource. The name may change,
+	// because that of an optional kind is a guess until the kind is installed.
 	Resource() string
-	// Current returns the state that readers get now, or nil.
+	// Current returns the state of an object that the cache's readers get now. It
+	// returns nil if the subscriber does not have the object.
 	Current(watch.Key) *wire.Object
 	// Apply is called after a write that has succeeded or may have, before the
-	// writer gets its response. It must not block. before is the result of Current
-	// from before the request was sent. It is nil if the request names no object.
+	// writer gets its response. It must not block. before is what Current
+	// returned before the request was sent. It is nil if the request names no
+	// object, or if the subscription began during the request.
 	Apply(w *Write, before *wire.Object)
 }
 
-// Recorder gets the writes that are made with a context: see WithRecorder. It
-// gets only those for resources that have a Subscriber.
+// Recorder gets the writes that are made with a context: see WithRecorder. A
+// controller uses it to learn which reconcile has made a write. It gets only
+// the writes to resources that have a Subscriber.
 type Recorder interface {
 	// Begin is called before a request is sent. end is called after the
-	// subscribers have the write. It gets nil if the server has refused the
-	// request.
+	// subscribers have the write. It gets nil if the request is certain to have
+	// changed nothing, for example because the server has refused it, or if no
+	// subscriber is left.
 	Begin(*Request) (end func(*Write))
 	// Writer returns the value of Write.Writer.
 	Writer() any
@@ -55,6 +66,7 @@ func WithRecorder(ctx context.Context, r Recorder) context.Context {
 // Hub passes the writes to one server on to its subscribers. It is safe for
 // concurrent use.
 type Hub struct {
+	// host is the server's host, with its port if the configuration names one.
 	host string
 	// prefix is the path before /api and /apis, without a slash at its end.
 	prefix string
@@ -74,7 +86,9 @@ type Hub struct {
 func Install(config *rest.Config) *Hub {
 	h := &Hub{subscribers: map[string][]Subscriber{}}
 
-	// The constructor of each client returns the error of an invalid address.
+	// If the address is invalid, the hub has no host and matches no request. The
+	// error can be ignored here, because the constructor of each client returns
+	// it.
 	if server, _, err := rest.DefaultServerUrlFor(config); err == nil {
 		h.host = server.Host
 		h.prefix = strings.TrimRight(server.Path, "/")
@@ -88,8 +102,9 @@ func Install(config *rest.Config) *Hub {
 	return h
 }
 
-// Subscribe passes the writes of a resource in an API group to s, in any
-// version, until cancel is called. s must be comparable.
+// Subscribe passes the writes to the resource s.Resource() of an API group to
+// s, whatever their API version, until cancel is called. A write that is being
+// passed on may still arrive after that. s must be comparable.
 func (h *Hub) Subscribe(group string, s Subscriber) (cancel func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -130,8 +145,9 @@ func (h *Hub) Wrap(next http.RoundTripper) http.RoundTripper {
 	return &transport{hub: h, next: next}
 }
 
-// WrapLike returns a transport over next that reports to the same hubs as old. It
-// is for a wrapper that replaces the transport below it.
+// WrapLike returns a transport over next that reports to the same hubs as old.
+// It is for a wrapper that replaces the transport below it, for example to
+// renew credentials, and would otherwise drop the hubs along with old.
 func WrapLike(old, next http.RoundTripper) http.RoundTripper {
 	if t, ok := old.(*transport); ok {
 		return t.hub.Wrap(WrapLike(t.next, next))
@@ -148,7 +164,8 @@ type transport struct {
 // WrappedRoundTripper lets client-go find the connections.
 func (t *transport) WrappedRoundTripper() http.RoundTripper { return t.next }
 
-// RoundTrip implements http.RoundTripper.
+// RoundTrip implements http.RoundTripper. Besides reporting writes, it serves
+// ReportSecrets and DetectBypass, if the request's context comes from them.
 func (t *transport) RoundTrip(sent *http.Request) (response *http.Response, err error) {
 	defer func() { t.hub.reportSecrets(sent, response) }()
 
@@ -160,22 +177,23 @@ func (t *transport) RoundTrip(sent *http.Request) (response *http.Response, err 
 	// Tell the bypassDetector that the next headers belong to a request that does
 	// pass the hub. A failed request stays counted, because its headers may still
 	// be written later.
-	detector.passing.Add(1)
+	detector.requestsInHub.Add(1)
 	response, err = t.send(sent)
 	if err == nil {
-		detector.passing.Add(-1)
+		detector.requestsInHub.Add(-1)
 	}
 	return response, err
 }
 
-// send sends a request, and tells the subscribers if it is a write.
+// send sends a request, and tells the subscribers if it is a write. For any
+// other request it serves FindHub, and logs if the address is not the hub's.
 func (t *transport) send(sent *http.Request) (*http.Response, error) {
 	if request := t.hub.parseRequest(sent); request != nil {
 		return t.sendWrite(request, sent)
 	}
 
 	t.hub.logOtherAddress(sent)
-	t.hub.reportIfSought(sent)
+	t.hub.reportToFindHub(sent)
 	return t.next.RoundTrip(sent)
 }
 
@@ -190,8 +208,8 @@ func (t *transport) sendWrite(request *Request, sent *http.Request) (*http.Respo
 		before[s] = s.Current(request.Key)
 	}
 
-	// write stays nil if the request has changed nothing. The deferred function
-	// passes its final value to the recorder.
+	// write stays nil if the request has changed nothing, or has no subscribers.
+	// The deferred function passes its final value to the recorder.
 	var write *Write
 	recorder, isRecorded := sent.Context().Value(recorderKey{}).(Recorder)
 	if isRecorded && len(subscribers) > 0 {
@@ -232,14 +250,23 @@ func notifySubscribers(subscribers []Subscriber, w *Write, before map[Subscriber
 // writeOf returns what a request has done, or nil if it is certain to have
 // changed nothing.
 func writeOf(r *Request, sent *http.Request, response *http.Response, err error) *Write {
-	isLost := mayHaveArrived(err) || (err == nil && mayHaveBeenStored(response))
-	hasSucceeded := err == nil && isSuccess(response.StatusCode)
-	if !isLost && !hasSucceeded {
+	var isLost bool
+	switch {
+	case err != nil:
+		if !mayHaveArrived(err) {
+			return nil
+		}
+		isLost = true
+	case mayHaveBeenStored(response):
+		isLost = true
+	case !isSuccess(response.StatusCode):
+		// The server has refused the request.
 		return nil
 	}
 
-	// The response to a dry run looks like a real one. So a response counts only
-	// if the options are known not to ask for a dry run.
+	// The response to a dry run looks like a real one. So if the options of the
+	// request cannot be read, the response proves nothing, and the Effect stays
+	// Unclear.
 	w, areOptionsKnown := newWrite(r, sent)
 	switch {
 	case w == nil:
@@ -253,9 +280,11 @@ func writeOf(r *Request, sent *http.Request, response *http.Response, err error)
 	return w
 }
 
-// mayHaveBeenStored reports whether a response leaves the result of the request
-// open: it is a timeout, or a server error of a proxy. Any other Status is the
-// refusal of the API server, for example because of a webhook.
+// mayHaveBeenStored reports whether a response is an error after which the
+// write may have happened all the same. That is so for a timeout, and for a 5xx
+// that is no Status of the API server and so probably comes from a proxy. With
+// any other Status the API server has refused the write, for example because of
+// a webhook.
 func mayHaveBeenStored(response *http.Response) bool {
 	if response.StatusCode < http.StatusInternalServerError {
 		return false
@@ -272,12 +301,12 @@ func mayHaveBeenStored(response *http.Response) bool {
 		status.Reason == metav1.StatusReasonServerTimeout
 }
 
-// mayHaveArrived reports whether a request has failed after it may have reached
-// the server.
+// mayHaveArrived reports whether a request that has failed with err may have
+// reached the server. Only a failure to connect rules that out.
 func mayHaveArrived(err error) bool {
 	network, ok := errors.AsType[*net.OpError](err)
 	couldNotConnect := ok && network.Op == "dial"
-	return err != nil && !couldNotConnect
+	return !couldNotConnect
 }
 
 func isSuccess(code int) bool { return code >= http.StatusOK && code < http.StatusMultipleChoices }

@@ -12,9 +12,9 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
-// Write is a request that succeeded or may have, and what its response says. A
-// Subscriber uses it to update its cache ahead of the watch. How much the
-// response says depends on the request:
+// Write is a request that has changed objects or may have, and what its
+// response says. A Subscriber uses it to update its cache ahead of the watch.
+// How much the response says depends on the request:
 //
 //	request                            response              Effect
 //	create, update or patch            the new object        Stored
@@ -24,38 +24,44 @@ import (
 //	update the subresource scale       a Scale               Scaled
 //	evict                              a Status              Unclear
 type Write struct {
-	// Request is what was asked for. Its Key also has the name of a created object.
+	// Request is what was asked for. After a creation, its Key also has the name
+	// of the new object, if the response or the request's body tells it.
 	Request
 	Effect Effect
-	// Writer is a comparable value that says who has written, or nil without a
-	// Recorder.
+	// Writer is a comparable value that says who has written, such as a
+	// reconcile. It comes from the Recorder in the request's context, and is nil
+	// without one.
 	Writer any
 
-	// UID and Version are those of the object in the response, or zero. Version is
-	// the resourceVersion as a number. If the object is Removed, it is the highest
-	// that the response or a cache knows for it.
-	UID     string
+	// UID is that of the object in the response, or "" if it names none.
+	UID string
+	// Version is the resourceVersion in the response as a number, or 0 if there is
+	// no such number. If the object is Removed, it is the highest version that the
+	// response or a subscriber knows for it.
 	Version uint64
-	// Object is the response if the Effect is Stored.
+	// Object is the response if the Effect is Stored, and otherwise nil.
 	Object *wire.Object
 	// Items are the objects of a collection as they were before their deletion, if
 	// the Effect is DeletedItems.
 	Items []*wire.Object
-	// MetadataOnly says that Object and Items lack all other fields.
+	// MetadataOnly says that the client has asked for metadata only, so that
+	// Object and Items may lack all other fields.
 	MetadataOnly bool
 
-	// IsNoOp is set if the write is known to have changed nothing. The response
-	// then has another writer's version.
+	// IsNoOp is set if the write is known to have changed nothing. Version then
+	// comes from an earlier write, perhaps of somebody else.
 	IsNoOp bool
-	// IsChange is set if the write is certain to have made the Version: a
-	// creation, or an update of another version.
+	// IsChange is set if this write is certain to have produced Version: it is a
+	// creation, or an update that was sent with another version. If neither
+	// IsNoOp nor IsChange is set, as for most patches, either may be the case.
 	IsChange bool
 
-	// SetsGracePeriod is set for a deletion with that option. It can also change
-	// an object that is terminating already.
+	// SetsGracePeriod is set for a deletion with the option gracePeriodSeconds.
+	// Unlike other deletions, it can change an object that is terminating
+	// already.
 	SetsGracePeriod bool
-	// Sent is the metadata in the request of a creation whose response does not
-	// name the object, or nil.
+	// Sent is the metadata in the body of a creation whose response does not name
+	// the object, for example because it is Lost. Otherwise it is nil.
 	Sent *metav1.ObjectMeta
 }
 
@@ -66,8 +72,8 @@ const (
 	// Unclear means that the response does not show the new state, so only the
 	// server knows it.
 	Unclear Effect = iota
-	// Lost means that the API server has not responded, or has timed out. It may
-	// have carried out the request all the same.
+	// Lost means that no answer of the API server has arrived, or that the server
+	// has timed out. It may have carried out the request all the same.
 	Lost
 	// Stored means that Write.Object is the new state.
 	Stored
@@ -79,14 +85,16 @@ const (
 	DeletedItems
 )
 
-// returningTheObject are the subresources whose response is the whole object.
-var returningTheObject = []string{
+// wholeObjectSubresources are the subresources whose response is the whole
+// object. "" stands for the resource itself.
+var wholeObjectSubresources = []string{
 	"", "status", "approval", "ephemeralcontainers", "finalize", "resize",
 }
 
-// newWrite returns a write whose result is not known yet, or nil for a dry run.
-// If the options of a deletion cannot be read, it may be a dry run all the
-// same.
+// newWrite returns a write with the Effect Unclear. It returns nil for a
+// deletion whose body asks for a dry run; parseRequest has ruled out those that
+// do so in the URL. areOptionsKnown is false if the body of a deletion cannot
+// be read, so that it may be a dry run all the same.
 func newWrite(r *Request, sent *http.Request) (w *Write, areOptionsKnown bool) {
 	// A client asks for metadata by "as=PartialObjectMetadata".
 	isConverted := strings.Contains(sent.Header.Get("Accept"), "as=")
@@ -118,6 +126,7 @@ func (w *Write) readResponse(sent *http.Request, response *http.Response) {
 	case !ok:
 		// The Effect stays Unclear.
 	case w.Method != http.MethodPost && w.Key.Name == "":
+		// Apart from a creation, a request without a name is for a collection.
 		w.readItems(encoding, body)
 	default:
 		w.readObjectOrStatus(encoding, body)
@@ -134,15 +143,15 @@ func (w *Write) readResponse(sent *http.Request, response *http.Response) {
 }
 
 // noteWhetherChanged sets IsChange or IsNoOp, if the request shows whether this
-// write made the Version. A patch does not.
+// write has produced the Version. A patch does not show that.
 func (w *Write) noteWhetherChanged(sent *http.Request) {
 	switch w.Method {
 	case http.MethodPost:
 		w.IsChange = w.Subresource == ""
 	case http.MethodPut:
-		// The server accepts the update only if the object has the version that was
-		// sent, and keeps that version if nothing changes. Without one, the earlier
-		// version is unknown.
+		// The server accepts an update only if the object has the version that was
+		// sent, and keeps that version if nothing changes. If the request has no
+		// version, the one before the write is unknown.
 		if precondition := sentVersion(sent); precondition != 0 {
 			w.IsNoOp = precondition == w.Version
 			w.IsChange = !w.IsNoOp
@@ -164,8 +173,8 @@ func (w *Write) setNameFromRequest(sent *http.Request) {
 	}
 }
 
-// readItems reads the response for a collection. The Effect stays Unclear
-// unless all items can be read.
+// readItems reads the response for a collection into Items. If an item cannot
+// be read, Items has only those before it, and the Effect stays Unclear.
 func (w *Write) readItems(encoding wire.Encoding, body []byte) {
 	list := wire.NewListReader(bytes.NewReader(body), encoding, wire.Options{})
 	for {
@@ -202,7 +211,8 @@ func (w *Write) readObjectOrStatus(encoding wire.Encoding, raw []byte) {
 	w.readObject(object)
 }
 
-// readObject handles the object in a response, if it is the written one.
+// readObject takes the UID, the Version and the Effect from the object in a
+// response. It ignores an object with another key than the request's.
 func (w *Write) readObject(object *wire.Object) {
 	// The URL of a creation does not name the object.
 	if w.Key.Name == "" {
@@ -218,7 +228,9 @@ func (w *Write) readObject(object *wire.Object) {
 		w.Effect = Scaled
 	}
 
-	if !slices.Contains(returningTheObject, w.Subresource) {
+	// Other subresources answer with another type, such as a Scale, which a cache
+	// must not store in place of the object.
+	if !slices.Contains(wholeObjectSubresources, w.Subresource) {
 		return
 	}
 	w.Effect = w.effectOf(object)
@@ -227,7 +239,8 @@ func (w *Write) readObject(object *wire.Object) {
 	}
 }
 
-// readStatus handles the usual response to a deletion that is complete.
+// readStatus handles a response that is a Status. The server usually answers a
+// deletion with one if it has removed the object at once.
 func (w *Write) readStatus(encoding wire.Encoding, raw []byte) {
 	var status metav1.Status
 	if unmarshal(encoding, raw, &status) != nil || status.Details == nil {
@@ -242,8 +255,9 @@ func (w *Write) readStatus(encoding wire.Encoding, raw []byte) {
 }
 
 // effectOf decides whether the object in a response still exists, or is the
-// final state of a removed one. The server removes a terminating object when it
-// has neither finalizers nor a grace period, also in an update.
+// final state of a removed one. The server removes a terminating object as soon
+// as it has neither finalizers nor a grace period. So an update that takes away
+// the last finalizer removes the object too.
 func (w *Write) effectOf(object *wire.Object) Effect {
 	switch {
 	case !object.Deleting() && w.Method == http.MethodDelete:
@@ -262,8 +276,9 @@ func (w *Write) effectOf(object *wire.Object) Effect {
 }
 
 // IsBeingRemoved reports whether an object is terminating, and has neither
-// finalizers nor a grace period. The request that has made this state goes on
-// to remove the object, unless it is a Namespace.
+// finalizers nor a grace period. The request that has produced this state goes
+// on to remove the object, unless it is a Namespace. The result is false if the
+// metadata cannot be decoded.
 func IsBeingRemoved(object *wire.Object) bool {
 	if !object.Deleting() {
 		return false
@@ -278,8 +293,9 @@ func IsBeingRemoved(object *wire.Object) bool {
 	return len(metadata.Finalizers) == 0 && (grace == nil || *grace == 0)
 }
 
-// noteEarlierState compares the write with the state that a cache had before
-// it. before may be nil.
+// noteEarlierState completes the write from the state that a cache had before
+// the request. It may raise the Version of a removed object, or set IsNoOp.
+// before may be nil.
 func (w *Write) noteEarlierState(before *wire.Object) {
 	if before == nil {
 		return
@@ -298,8 +314,10 @@ func (w *Write) noteEarlierState(before *wire.Object) {
 	}
 }
 
-// MayBeRemoved reports whether a Stored object may be gone all the same. Some
-// servers answer the removal of the last finalizer with the state before it.
+// MayBeRemoved reports whether the object may be gone although the Effect is
+// Stored, which it must be. Some servers answer the removal of the last
+// finalizer with the state before it, so that it looks like an update of a
+// terminating object that has changed nothing.
 func (w *Write) MayBeRemoved() bool {
 	return w.Object.Deleting() && w.IsNoOp && w.Method != http.MethodDelete
 }
