@@ -5,11 +5,13 @@ import (
 	"time"
 )
 
-// ErrorType says how an informer handles an error.
+// ErrorType classifies the failure of a list or watch. An informer chooses by
+// it how to recover. The numbers below are the usual HTTP status codes.
 type ErrorType uint8
 
 const (
-	// ErrorUnavailable means that there was no response, or a server error.
+	// ErrorUnavailable means that there was no response, a broken connection, or
+	// a server error. It is also the type of any failure that has no other.
 	ErrorUnavailable ErrorType = iota
 	// ErrorExpired means that the resourceVersion or continue token is too old (410).
 	ErrorExpired
@@ -27,7 +29,8 @@ const (
 	// ErrorInvalid means that the server refuses the parameters (400, 405, 406,
 	// 415 or 422).
 	ErrorInvalid
-	// ErrorMalformed means that the response cannot be read.
+	// ErrorMalformed means that the response cannot be read, or that it
+	// contradicts an earlier one.
 	ErrorMalformed
 	// ErrorBadObject means that one object or event cannot be read. The stream
 	// continues with the next one.
@@ -53,9 +56,12 @@ func (t ErrorType) MarshalText() ([]byte, error) { return []byte(t.String()), ni
 // Error is the error of a list or watch.
 type Error struct {
 	Type ErrorType
-	// Code is the HTTP status code, or 0 without a response.
+	// Code is the HTTP status code with which the server has answered. It is 0 if
+	// the failure has none, for example after a broken connection.
 	Code int
-	// Message names the verb, the resource, the namespace and the reason.
+	// Message is the text of the error. For a failed request it names the verb,
+	// the resource, the namespace and the reason. If it is "", the text is made
+	// from Type and Err.
 	Message string
 	// RetryAfter is the pause that the server asks for, or 0.
 	RetryAfter time.Duration

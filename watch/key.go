@@ -16,7 +16,8 @@ type Key struct {
 }
 
 // ParseKey reads "namespace/name" or "name". It returns an error for an empty
-// part or a second slash.
+// part or a second slash. It does not check that the parts are valid names in
+// Kubernetes.
 func ParseKey(text string) (Key, error) {
 	namespace, name, namespaced := strings.Cut(text, "/")
 	switch {
@@ -48,8 +49,8 @@ func (k Key) String() string {
 // it if you keep a key for a long time, because a key from an informer may
 // point into a cached object and prevent it from being garbage collected.
 func (k Key) Clone() Key {
-	// Both parts share one allocation. The blank forces a copy even if one of
-	// them is empty, in which case Go would return the other as it is.
+	// Both parts share one allocation. The trailing space forces a copy even if
+	// one part is empty, in which case Go would return the other part as it is.
 	joined := k.Namespace + k.Name + " "
 	return Key{Namespace: joined[:len(k.Namespace)], Name: joined[len(k.Namespace) : len(joined)-1]}
 }
@@ -63,7 +64,9 @@ func (k Key) Compare(other Key) int {
 	)
 }
 
-// MarshalText implements encoding.TextMarshaler: a Key is one string in JSON.
+// MarshalText implements encoding.TextMarshaler, so that a Key is one string in
+// JSON. It never fails, but a Key without a name cannot be read back. For
+// example, the zero Key marshals to "", which UnmarshalText rejects.
 func (k Key) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 
 // UnmarshalText implements encoding.TextUnmarshaler. It fails as ParseKey does.

@@ -8,15 +8,17 @@ import (
 // ErrNotSynced matches every NotYetError in errors.Is.
 var ErrNotSynced = errors.New("the cache cannot answer yet")
 
-// NotYetError is the error of a read that a cache cannot answer now, and will
-// answer later. It never means that an object is absent.
+// NotYetError is the error of a read that a cache cannot answer now, but may
+// answer later, for example because its first list is still running. It never
+// means that an object is absent. Wait for Done, and then repeat the read.
 type NotYetError struct {
 	Reason NotYetReason
 	// Key identifies what the cache is missing. A key without a name stands for
 	// a whole namespace, and the zero Key stands for all objects.
 	Key Key
-	// Failure is why the list or watch fails, or nil. It is not wrapped, because
-	// it is not about the object that was read.
+	// Failure is why the cache's list or watch fails, or nil. Unwrap does not
+	// return it, because it is not about the object that was read: a 404 for the
+	// kind must not be mistaken for a missing object.
 	Failure *Error
 	// Done is closed when the read is worth repeating.
 	Done <-chan struct{}
@@ -28,12 +30,15 @@ type NotYetReason string
 const (
 	// NotSynced means that the kind or namespace is not listed yet.
 	NotSynced NotYetReason = "not synced"
-	// Stale means that the cache may be far behind the server, because its
-	// requests have failed for 40 seconds or have been silent for 160. It is also
-	// stale while it lists again after a restore of the server.
+	// Stale means that the cache may be far behind the server. That is so after
+	// its requests have failed for 40 seconds, or after the server has sent
+	// nothing for about 160 seconds. It is also so while failures keep the cache
+	// of a new leader from catching up, and while the cache lists again because
+	// the server was restored from a backup.
 	Stale NotYetReason = "stale"
-	// PendingWrite means that the process knows of a write whose result the cache
-	// does not have yet.
+	// PendingWrite means that this process has made a write whose result the
+	// cache does not have yet, so the read could return the state before that
+	// write.
 	PendingWrite NotYetReason = "pending write"
 )
 
