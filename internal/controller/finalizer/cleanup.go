@@ -11,32 +11,34 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
-// There are two ways to a clean-up. Usually the object is terminating, and the
-// finalizer keeps it until finalize is done. If it has vanished despite the
-// finalizer, cleanUpVanished works from its record: the last state of it that
-// this process remembers.
+// A cleanup is the call of Options.Cleanup for a deleted object, and there are
+// two ways to it. Usually the object is terminating, and the finalizer keeps it
+// until finalize is done. If the object has vanished despite the finalizer,
+// cleanUpVanished works from its record: the last state of it that this process
+// remembers.
 
 // finalize cleans up a terminating object, and then removes the finalizer. It
 // need not ask the server whether the object is really terminating, because a
 // deletion cannot be undone.
 //
-// object is r.Object, or only the metadata if the object is not selected.
+// object is r.Object if the object matches the controller's selectors.
+// Otherwise r.Object is nil, and object has only the metadata.
 func (f *Finalizer) finalize(
 	ctx context.Context, r *controller.Reconcile, object *wire.Object,
 ) (workqueue.Result, error) {
 	s := f.sourceOf(r.Key)
 	rec, isRecorded := f.recordOf(r.Key)
 
-	// A clean-up is owed if the object has the finalizer, or if a record shows
+	// A cleanup is owed if the object has the finalizer, or if a record shows
 	// that it had it before somebody removed it.
 	hasFinalizer := f.isOn(object)
 	if !isRecorded && !hasFinalizer {
 		return skip()
 	}
 
-	// The record says when the clean-up is complete, so that after a failed patch
+	// The record says when the cleanup is complete, so that after a failed patch
 	// only the patch is repeated.
-	if rec.cleanup == done {
+	if rec.cleanup == cleanupDone {
 		if !hasFinalizer {
 			return skip()
 		}
@@ -46,7 +48,9 @@ func (f *Finalizer) finalize(
 		return skip()
 	}
 
-	// If the object is not selected, the cache holds only its metadata.
+	// Cleanup needs the whole object, but of an unselected one the cache holds
+	// only the metadata. The fetched object may be newer, so the check above is
+	// repeated.
 	if r.Object == nil {
 		whole, err := s.fetch(ctx, object)
 		if err != nil {
@@ -63,6 +67,8 @@ func (f *Finalizer) finalize(
 		}
 	}
 
+	// If there was no record, rec is the zero value, and cleanUp stores it as a
+	// new one.
 	rec.object = object
 	if !hasFinalizer {
 		rec.markUnprotected()
@@ -81,10 +87,10 @@ func (f *Finalizer) finalize(
 func (f *Finalizer) cleanUp(
 	ctx context.Context, r *controller.Reconcile, rec record,
 ) (workqueue.Result, error) {
-	if rec.cleanup == notBegun {
-		rec.cleanup = begun
+	if rec.cleanup == cleanupNotBegun {
+		rec.cleanup = cleanupBegun
 
-		// The failures of Reconcile must not count against the clean-up.
+		// The failures of Reconcile must not count against the cleanup.
 		f.core.ResetTries(r)
 	}
 
@@ -98,13 +104,13 @@ func (f *Finalizer) cleanUp(
 	r.Last = rec.object
 	result, err := f.options.Cleanup(ctx, r)
 	if isComplete(result, err) {
-		rec.cleanup = done
+		rec.cleanup = cleanupDone
 		f.setRecord(r.Key, rec)
 	}
 	return result, err
 }
 
-// isComplete reports whether a call of Cleanup has completed the clean-up.
+// isComplete reports whether a call of Cleanup has completed the cleanup.
 func isComplete(result workqueue.Result, err error) bool {
 	return err == nil && result.RequeueAfter <= 0
 }
@@ -121,13 +127,16 @@ func (f *Finalizer) remove(ctx context.Context, s *source, object *wire.Object) 
 	return nil
 }
 
-// patchUntilRemoved sends the patches of remove. The clean-up or other writers
+// patchUntilRemoved sends the patches of remove. The cleanup or other writers
 // may have changed the object, so after a conflict it fetches the object and
 // tries again.
 func (f *Finalizer) patchUntilRemoved(ctx context.Context, s *source, object *wire.Object) error {
 	for tries := 1; ; tries++ {
-		err := f.patch(ctx, s, object, f.withoutNames)
-		if !errors.Is(err, errChanged) || tries == maxConflicts {
+		err := f.patch(ctx, s, object, f.withoutOwnNames)
+		if !errors.Is(err, errChanged) {
+			return err // nil if the patch has worked
+		}
+		if tries == maxConflicts {
 			return err
 		}
 		object, err = s.fetch(ctx, object)
@@ -135,24 +144,27 @@ func (f *Finalizer) patchUntilRemoved(ctx context.Context, s *source, object *wi
 			return err
 		}
 		if object == nil || !f.isOn(object) {
+			// The object is gone, or somebody else has removed the finalizer.
 			return nil
 		}
 	}
 }
 
 const (
-	// maxSuccessorWait is how long the clean-up of a vanished object is retried if
+	// maxSuccessorWait is how long the cleanup of a vanished object is retried if
 	// a new object of the same name is waiting. It counts from
-	// record.unprotectedSince, and interrupts no call of Cleanup.
+	// record.unprotectedSince, and interrupts no call of Cleanup. The error
+	// message in limitSuccessorWait states this value.
 	maxSuccessorWait = time.Minute
-	// recheckPause is the time until the next look at an object that the caches
-	// lack, and the server has.
+	// recheckPause is the time until a key is reconciled again if the server has
+	// its object, but no cache does.
 	recheckPause = 10 * time.Second
 )
 
 // cleanUpVanished handles an object that has gone despite its finalizer.
-// successor is a new object of its name, or nil. The successor waits, because a
-// later clean-up might remove what belongs to it.
+// successor is a new object of the same name, or nil. The successor is not
+// reconciled until the cleanup is over, because a later cleanup might remove
+// what the successor's reconcile has created.
 func (f *Finalizer) cleanUpVanished(
 	ctx context.Context, r *controller.Reconcile, rec record, successor *wire.Object,
 ) (workqueue.Result, error) {
@@ -162,14 +174,15 @@ func (f *Finalizer) cleanUpVanished(
 	// watch of unselected objects may be late. Ask the server before cleaning up.
 	//
 	// That is not needed if the selection has a new object of the name, which
-	// proves that the old one is gone, or if an earlier reconcile has already
-	// found that the clean-up is due.
+	// proves that the old one is gone. Nor is it needed if an earlier reconcile
+	// has already found that the cleanup is due, and has set unprotectedSince.
 	mayExist := s.selection.SelectsByContent() && r.Object == nil
 	if mayExist && rec.unprotectedSince.IsZero() {
 		existing, err := s.fetch(ctx, rec.object)
 
-		// The watches have reported the object as gone. If its kind is missing
-		// too, that is confirmation enough.
+		// The watches have reported the object as gone. If the server no longer has
+		// its kind either, that is confirmation enough, so this one error is
+		// ignored.
 		if err != nil && !isKindMissing(err) {
 			return workqueue.Result{}, requestErrorf("check whether the object exists: %w", err)
 		}
@@ -187,16 +200,19 @@ func (f *Finalizer) cleanUpVanished(
 		if successor != nil {
 			f.enqueue(r.Key)
 		}
-	case successor == nil, controller.IsWait(err):
-		// Nothing is held up, or nothing has failed, so there is no deadline.
+	case successor == nil:
+		// No object is held up, so the cleanup is retried without a deadline.
+	case controller.IsWait(err):
+		// The cleanup waits for a cache or the server. It has not failed, so it
+		// must not be abandoned.
 	default:
 		f.limitSuccessorWait(r.Key, rec)
 	}
 	return result, err
 }
 
-// limitSuccessorWait handles an incomplete clean-up that holds up a new object
-// of the same name. It abandons the clean-up after maxSuccessorWait.
+// limitSuccessorWait handles an incomplete cleanup that holds up a new object
+// of the same name. It abandons the cleanup after maxSuccessorWait.
 func (f *Finalizer) limitSuccessorWait(k controller.Key, rec record) {
 	if left := maxSuccessorWait - time.Since(rec.unprotectedSince); left > 0 {
 		// Come back at the deadline, however long the backoff is.

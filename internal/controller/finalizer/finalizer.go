@@ -1,5 +1,7 @@
-// Package finalizer wraps the Reconcile of a controller, so that each reconciled
-// object gets a clean-up.
+// Package finalizer wraps the Reconcile of a controller, so that each
+// reconciled object gets a cleanup: a call of Options.Cleanup after its
+// deletion has begun. An entry in metadata.finalizers keeps the object on the
+// server until then.
 //
 // What the wrapper does follows from the state of the object. It is living
 // until it has a deletionTimestamp, and selected if it matches the controller's
@@ -10,8 +12,9 @@
 //	living, not selected             nothing, in case the selector is mistyped
 //	terminating, finalizer           Cleanup, then remove it, selected or not
 //
-// An object for which Options.Needed returns false is reconciled without the
-// finalizer.
+// There are two exceptions. An object for which Options.Needed returns false is
+// reconciled without the finalizer. With Options.SelectedOnly, an object that
+// is not selected gets no cleanup.
 //
 // An object can also vanish despite its finalizer: a deletion may overlook a
 // finalizer that has just been added
@@ -35,11 +38,13 @@ import (
 )
 
 // Options configure a Finalizer. Name, Reconcile, Cleanup, OnLost and
-// OnLeftScope are required.
+// OnLeftScope are required, and so is OnLeftSelection if SelectedOnly is set.
+// The other functions may be nil.
 type Options struct {
-	// Name is added to objects. Former names are replaced by it, and count like
-	// it until then.
-	Name   string
+	// Name is the entry that is added to metadata.finalizers.
+	Name string
+	// Former lists earlier names of the finalizer. An object with one of them
+	// gets its cleanup too. On a living object, such a name is replaced by Name.
 	Former []string
 	// Needed reports whether a living object should get the finalizer. Nil means
 	// that all should. A result of false never removes the finalizer.
@@ -48,30 +53,32 @@ type Options struct {
 	// SelectedOnly says that objects outside of the selectors belong to other
 	// controllers. They are neither watched nor cleaned up.
 	SelectedOnly bool
-	// OnLeftSelection is called for an object that has left the selectors with
-	// the finalizer. SelectedOnly requires it.
+	// OnLeftSelection is called, if SelectedOnly is set, for an object that has
+	// stopped matching the selectors while it has the finalizer.
 	OnLeftSelection func(controller.Key)
 
 	// Reconcile gets living objects that have the finalizer, or need none.
 	Reconcile controller.Func
 	// Cleanup gets the object in Reconcile.Last. A success without RequeueAfter
-	// completes the clean-up.
+	// completes the cleanup.
 	Cleanup controller.Func
-	// Validate is called before the finalizer is added. An error prevents that,
-	// for an object that Cleanup could not handle.
+	// Validate is called before the finalizer is added. It should return an error
+	// for an object that Cleanup could not handle. The finalizer is then not
+	// added, so that it cannot block the deletion of the object.
 	Validate func(*controller.Reconcile) error
 
-	// OnLost is called with the keys of objects that are gone, and whose
-	// clean-ups are given up. The reason may be nil.
+	// OnLost is called with the keys of objects whose cleanups are given up, and
+	// which no finalizer keeps for a later try. The reason is nil if this process
+	// has stopped leading.
 	OnLost func(keys []controller.Key, reason error)
 	// OnLeftScope is called with the sorted keys of objects that keep the
 	// finalizer, although their namespace is no longer watched.
 	OnLeftScope func([]controller.Key)
 	// OnPatch is called before each patch. The function that it returns is called
-	// after the patch. OnPatch may be nil.
+	// after the patch.
 	OnPatch func() (done func())
-	// OnReleased is called for an unselected object whose finalizer somebody has
-	// removed. It gets no clean-up.
+	// OnReleased is called for a living, unselected object whose finalizer
+	// somebody else has removed. The object gets no cleanup.
 	OnReleased func(controller.Key)
 }
 
@@ -83,9 +90,10 @@ type Finalizer struct {
 
 	mu      sync.Mutex
 	sources []*source // only appended to
-	// records holds the newest object with the finalizer for each key of the
-	// current terms. A record stays until its object is gone and has had its
-	// clean-up.
+	// records remembers the objects that are owed a cleanup, in case they vanish,
+	// and the progress of each cleanup: see record. A record is usually dropped
+	// when its object is gone and has had its cleanup, or when this process is no
+	// longer responsible for the key.
 	records resourcekey.Map[record]
 }
 
@@ -114,15 +122,18 @@ func (f *Finalizer) Reconcile(
 	ctx context.Context, r *controller.Reconcile,
 ) (workqueue.Result, error) {
 	s := f.sourceOf(r.Key)
+
+	// r.Object is nil unless the object is selected. current is the object in
+	// either case, or nil if no cache has it.
 	current := r.Object
 	if current == nil {
 		current = s.unselectedObject(r.Item)
 	}
 
-	// If the remembered object has gone, its clean-up comes before any work on a
+	// If the remembered object has gone, its cleanup comes before any work on a
 	// new object of the same name.
 	if rec, exists := f.recordOf(r.Key); exists && !isSameObject(rec.object, current) {
-		if rec.cleanup != done {
+		if rec.cleanup != cleanupDone {
 			return f.cleanUpVanished(ctx, r, rec, current)
 		}
 		f.dropRecord(r.Key)
@@ -152,7 +163,7 @@ func (f *Finalizer) reconcileLiving(
 	}
 
 	// The object lacks the finalizer, or has it under a former name.
-	switch isNeeded, err := f.isNeeded(r.Object); {
+	switch isNeeded, err := f.belongsOn(r.Object); {
 	case err != nil:
 		return workqueue.Result{}, err
 	case isNeeded:
@@ -168,9 +179,9 @@ func (f *Finalizer) reconcileLiving(
 // isSameObject reports whether a and b have the same UID. b may be nil.
 func isSameObject(a, b *wire.Object) bool { return b != nil && a.UID() == b.UID() }
 
-// add adds the finalizer, and skips the reconcile. The key is queued again by
-// the event of the patch, or by that of the change with which the patch
-// conflicts.
+// add adds the finalizer, and skips the reconcile unless that fails. The key is
+// queued again by the event of the patch, or by the event of the change with
+// which the patch conflicts.
 func (f *Finalizer) add(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
 	if f.options.Validate != nil {
 		if err := f.options.Validate(r); err != nil {
@@ -179,7 +190,7 @@ func (f *Finalizer) add(ctx context.Context, r *controller.Reconcile) (workqueue
 	}
 
 	s := f.sourceOf(r.Key)
-	err := f.patch(ctx, s, r.Object, f.withName)
+	err := f.patch(ctx, s, r.Object, f.withCurrentName)
 
 	// A conflict is no failure if the object has really changed, because the event
 	// of that change leads to another try.
@@ -208,6 +219,8 @@ func (f *Finalizer) enqueue(k controller.Key) { f.enqueueAfter(k, 0) }
 
 // enqueueAfter queues a key after a delay.
 func (f *Finalizer) enqueueAfter(k controller.Key, delay time.Duration) {
-	// A key without a term is not lost, because the next term queues every key.
+	// Enqueue fails only if this process does not lead the key, or is about to
+	// stop leading. The next leader begins by queueing every key that it can
+	// find, and term.go deals with the cleanups that it cannot find.
 	_ = f.core.Enqueue(k, telemetry.Cause{}, workqueue.AddOptions{After: delay})
 }

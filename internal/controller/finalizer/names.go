@@ -16,6 +16,7 @@ import (
 // This file reads the metadata.finalizers of objects, and decides from them
 // which events matter. The finalizer may have been renamed, so an object can
 // have it under its current name, Options.Name, or under one of Options.Former.
+// An object is called living until it has a deletionTimestamp.
 
 // ValidateName returns an error for a name that no server accepts, or that
 // belongs to the garbage collector. Some built-in kinds also require a slash in
@@ -44,33 +45,36 @@ func (f *Finalizer) isOwnName(name string) bool {
 	return name == f.options.Name || slices.Contains(f.options.Former, name)
 }
 
-// isOn reports whether an object has the finalizer, under its name or a former one.
+// isOn reports whether an object has the finalizer, under its name or a former
+// one. An object whose metadata cannot be decoded counts as lacking it. The
+// error is not lost, because source.patch meets it again when it adds the
+// finalizer.
 func (f *Finalizer) isOn(o *wire.Object) bool {
-	names, _ := finalizersOf(o) // patch reports the error
+	names, _ := finalizersOf(o)
 	return slices.ContainsFunc(names, f.isOwnName)
 }
 
 // IsCurrent reports whether an object has the finalizer under its name, and
 // under no former one.
 func (f *Finalizer) IsCurrent(o *wire.Object) bool {
-	names, _ := finalizersOf(o) // patch reports the error
+	names, _ := finalizersOf(o) // see isOn for the error
 	own := slices.DeleteFunc(names, func(name string) bool { return !f.isOwnName(name) })
 	return slices.Equal(own, []string{f.options.Name})
 }
 
-// withoutNames removes the current and the former names from a list of
+// withoutOwnNames removes the current and the former names from a list of
 // finalizers, in place.
-func (f *Finalizer) withoutNames(names []string) []string {
+func (f *Finalizer) withoutOwnNames(names []string) []string {
 	return slices.DeleteFunc(names, f.isOwnName)
 }
 
-// withName is like withoutNames, but then appends the current name.
-func (f *Finalizer) withName(names []string) []string {
-	return append(f.withoutNames(names), f.options.Name)
+// withCurrentName is like withoutOwnNames, but then appends the current name.
+func (f *Finalizer) withCurrentName(names []string) []string {
+	return append(f.withoutOwnNames(names), f.options.Name)
 }
 
-// Needs reports whether an event of a primary source must make its key dirty,
-// whatever a filter says.
+// Needs reports whether the Finalizer needs a reconcile after an event of a
+// reconciled object, even if the user's filter rejects that event.
 func (f *Finalizer) Needs(e informer.Event) bool {
 	switch {
 	case e.Old == nil, e.New == nil:
@@ -86,28 +90,30 @@ func (f *Finalizer) Needs(e informer.Event) bool {
 	return f.needsPatch(e.Old) || f.needsPatch(e.New)
 }
 
-// needsPatch reports whether the finalizer has yet to be added to a living
-// object. It returns true if Options.Needed fails.
+// needsPatch reports whether a living object has yet to get the finalizer under
+// its current name. It returns true if Options.Needed fails, so that a
+// reconcile runs and reports the error.
 func (f *Finalizer) needsPatch(o *wire.Object) bool {
 	if f.IsCurrent(o) {
 		return false
 	}
-	isNeeded, err := f.isNeeded(o)
-	return isNeeded || err != nil // Reconcile reports the error
+	isNeeded, err := f.belongsOn(o)
+	return isNeeded || err != nil
 }
 
-// isNeeded reports whether a living object should have the finalizer. An object
-// that has it under any name keeps it, whatever Options.Needed says.
-func (f *Finalizer) isNeeded(o *wire.Object) (bool, error) {
+// belongsOn reports whether a living object should have the finalizer. An
+// object that has it under any name keeps it, whatever Options.Needed says.
+func (f *Finalizer) belongsOn(o *wire.Object) (bool, error) {
 	if f.options.Needed == nil || f.isOn(o) {
 		return true, nil
 	}
 	return f.options.Needed(o)
 }
 
-// IsProgress reports whether an event of a primary source moves its key on to
-// different work, which an earlier backoff must not delay. A patch that has had
-// no effect is not progress.
+// IsProgress reports whether an event of a reconciled object moves its key on
+// to different work, as when the finalizer has been added and Options.Reconcile
+// is next. The backoff of earlier failures must not delay that work. A patch
+// that has had no effect is not progress.
 func (f *Finalizer) IsProgress(e informer.Event) bool {
 	isLivingUpdate := e.Old != nil && e.New != nil && !e.New.Deleting()
 	if isLivingUpdate {

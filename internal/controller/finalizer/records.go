@@ -9,14 +9,18 @@ import (
 	"github.com/gocampus/hark/internal/resourcekey"
 )
 
-// A record remembers an object that needs a clean-up, or has had it.
+// A record remembers an object that needs a cleanup (a successful call of
+// Options.Cleanup once it is deleted), or has had it.
 //
-// Usually the finalizer protects the clean-up: the object stays on the server,
+// Usually the finalizer protects the cleanup: the object stays on the server,
 // where any process can find it. An object that is gone, or is terminating
-// without the finalizer, is unprotected. Its clean-up then depends on the record
+// without the finalizer, is unprotected. Its cleanup then depends on the record
 // alone, and is lost with it.
 type record struct {
-	object  *wire.Object // never nil in a stored record
+	// object is the state that the last reconcile has seen, or that the cache had
+	// when this process became responsible for the key. It is never nil in a
+	// stored record.
+	object  *wire.Object
 	cleanup progress
 	// unprotectedSince is when a reconcile first found the object unprotected,
 	// or zero.
@@ -30,13 +34,13 @@ func (rec *record) markUnprotected() {
 	}
 }
 
-// progress says how far the clean-up of an object has got.
+// progress says how far the cleanup of an object has got.
 type progress uint8
 
 const (
-	notBegun progress = iota // Options.Cleanup has not been called
-	begun                    // it has been called, but has not completed
-	done                     // at most the removal of the finalizer is left
+	cleanupNotBegun progress = iota // Options.Cleanup has not been called
+	cleanupBegun                    // it has been called, but has not completed
+	cleanupDone                     // at most the removal of the finalizer is left
 )
 
 func (f *Finalizer) recordOf(k controller.Key) (record, bool) {
@@ -66,7 +70,7 @@ func (f *Finalizer) addRecord(k controller.Key, rec record) {
 	}
 }
 
-// keysIn returns the keys of the records in a part of the scope, sorted.
+// keysIn returns the sorted keys of the records in one namespace or shard.
 func (f *Finalizer) keysIn(p controller.Part) []controller.Key {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -88,11 +92,11 @@ func (f *Finalizer) keysWhere(matches func(controller.Key) bool) []controller.Ke
 	return keys
 }
 
-// isUnprotected reports whether the object of a record needs a clean-up that no
-// finalizer guarantees.
+// isUnprotected reports whether a key has a record whose cleanup is not
+// complete, and whose object is unprotected.
 func (f *Finalizer) isUnprotected(k controller.Key) bool {
 	rec, exists := f.recordOf(k)
-	if !exists || rec.cleanup == done {
+	if !exists || rec.cleanup == cleanupDone {
 		return false
 	}
 
@@ -110,24 +114,28 @@ func (f *Finalizer) isUnprotected(k controller.Key) bool {
 	return current.Deleting() && !f.isOn(current)
 }
 
-// enqueueUnprotected queues the keys whose objects may have gone without an event.
+// enqueueUnprotected queues the keys of the unprotected objects. The controller
+// calls it when it requeues all keys because it may have missed events. It
+// cannot find the key of an object that has gone, since no store has it.
 func (f *Finalizer) enqueueUnprotected() {
 	for _, k := range f.keysWhere(f.isUnprotected) {
 		f.enqueue(k)
 	}
 }
 
-// OwesCleanup reports whether the wrapper remembers an object, and has not
-// completed its clean-up.
+// OwesCleanup reports whether the Finalizer has a record of this very object,
+// by its UID, and has not completed its cleanup.
 func (f *Finalizer) OwesCleanup(k controller.Key, object *wire.Object) bool {
 	rec, exists := f.recordOf(k)
-	if !exists || rec.cleanup == done {
+	if !exists || rec.cleanup == cleanupDone {
 		return false
 	}
 	return isSameObject(rec.object, object)
 }
 
-// IsDue reports whether the caches show that a key needs a clean-up.
+// IsDue reports whether the caches show that a key needs a cleanup now: its
+// recorded object is unprotected, or its object is terminating with the
+// finalizer and has not had its cleanup.
 func (f *Finalizer) IsDue(k controller.Key) bool {
 	if f.isUnprotected(k) {
 		return true
@@ -139,12 +147,12 @@ func (f *Finalizer) IsDue(k controller.Key) bool {
 	}
 
 	rec, known := f.recordOf(k)
-	isDone := known && rec.cleanup == done && isSameObject(rec.object, current)
+	isDone := known && rec.cleanup == cleanupDone && isSameObject(rec.object, current)
 	return !isDone && f.isOn(current)
 }
 
 // TerminatingKeys returns the sorted keys of the terminating objects that have
-// the finalizer, and still need their clean-up.
+// the finalizer, and still need their cleanup.
 func (f *Finalizer) TerminatingKeys() []controller.Key {
 	f.mu.Lock()
 	sources := f.sources
@@ -166,7 +174,9 @@ func (f *Finalizer) TerminatingKeys() []controller.Key {
 	}
 
 	keys = slices.DeleteFunc(keys, func(k controller.Key) bool {
-		return !f.IsDue(k) || f.isUnprotected(k)
+		// IsDue is also true for an object that no finalizer keeps.
+		isKeptByFinalizer := f.IsDue(k) && !f.isUnprotected(k)
+		return !isKeptByFinalizer
 	})
 	slices.SortFunc(keys, resourcekey.Compare)
 	return slices.Compact(keys)

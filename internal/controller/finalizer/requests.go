@@ -25,10 +25,12 @@ import (
 // changes the finalizers of an object, and fetch reads an object without the
 // cache.
 
-// requestTimeout limits each request. It is longer than the API server's own limit.
+// requestTimeout limits each request. It is longer than the API server's
+// default limit of one minute.
 const requestTimeout = 2 * time.Minute
 
-// errChanged says that an object was modified or deleted on the server.
+// errChanged says that the server has answered a patch with Conflict or
+// NotFound, as it does if the object was modified or deleted meanwhile.
 var errChanged = errors.New("the object has changed")
 
 // errNoEffect says that a patch succeeded, but did not change the finalizers as
@@ -37,7 +39,8 @@ var errNoEffect = errors.New(
 	"the server has ignored the patch: check for a mutating webhook that changes finalizers")
 
 // patch changes the finalizers of exactly this version of an object. If the
-// server has another version, the error wraps errChanged.
+// server has another version, the error wraps errChanged. If the server accepts
+// the patch but does not apply it, the error is errNoEffect.
 //
 // change gets the list of finalizers, which it may modify, and returns the new
 // one. It must be idempotent, because it is also used to check the result.
@@ -98,9 +101,10 @@ func (s *source) setFinalizers(
 	return patched, err
 }
 
-// hasChanged reports whether the server confirms that an object was modified or
-// deleted. errChanged alone is no proof: a webhook or a proxy can also answer a
-// patch with a conflict, and then no event follows.
+// hasChanged asks the server, and returns true if it confirms that an object
+// was modified or deleted. It returns false if the request fails. The question
+// is needed because errChanged alone is no proof: a webhook or a proxy can also
+// answer a patch with a conflict, and then no event follows.
 func (s *source) hasChanged(ctx context.Context, known *wire.Object) bool {
 	current, err := s.fetch(ctx, known)
 	if err != nil {
@@ -109,10 +113,12 @@ func (s *source) hasChanged(ctx context.Context, known *wire.Object) bool {
 	return current == nil || current.ResourceVersion() != known.ResourceVersion()
 }
 
-// fetch returns the server's current state of an object, or nil if no object has
-// its name and UID. It lists by name, so that it needs no permission to get. It
-// fails while the server does not serve the kind, because the object may exist
-// all the same.
+// fetch returns the server's current state of an object, or nil if no object
+// has its name and UID. It sends a list with a selector for the name, because
+// the controller has the RBAC permission to list, but may lack that to get.
+//
+// fetch fails while the server does not serve the kind, because the object may
+// exist all the same: see isKindMissing.
 func (s *source) fetch(ctx context.Context, known *wire.Object) (*wire.Object, error) {
 	// Replace the selectors, because the object may no longer match them.
 	o := s.selection.Options()
@@ -137,6 +143,7 @@ func (s *source) fetch(ctx context.Context, known *wire.Object) (*wire.Object, e
 		case err != nil:
 			return nil, err
 		case object.UID() == known.UID():
+			// The object may be valid only until the next call of Next.
 			return object.Clone(), nil
 		}
 	}

@@ -6,20 +6,26 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 )
 
-// The namespaces that a controller watches can change while it runs. They enter
-// and leave its scope in parts, each a namespace or a shard. This file keeps
-// the Finalizer's records of objects in step with them.
+// The namespaces that a controller watches, its scope, can change while it
+// runs. They enter and leave the scope in parts, each a namespace or a shard
+// (the namespaces of one Lease). The Finalizer has a record of each object that
+// may need a call of Options.Cleanup, and this file keeps the records in step
+// with the scope.
 
-// PartOpened implements controller.ScopeListener. As at the beginning of a term,
-// it records the objects that may have been reconciled. It also queues the keys
-// with records, because their objects may have gone meanwhile.
+// PartOpened implements controller.ScopeListener. It is called when the caches
+// have the objects of a part, for the first time or after a gap.
 func (f *Finalizer) PartOpened(p controller.Part) {
+	// A recorded object may have gone during the gap, without an event. The
+	// controller queues only the keys that it knows, so queue these here.
 	for _, k := range f.keysIn(p) {
 		if f.core.Object(k) == nil {
 			f.enqueue(k)
 		}
 	}
 
+	// An object with the finalizer may have been reconciled before, so it needs a
+	// cleanup even if it vanishes before its next reconcile. If this process does
+	// not lead the key yet, TermBegins records the object when it does.
 	for k, object := range p.Objects() {
 		if f.core.WorksOn(k) && f.isOn(object) {
 			f.addRecord(k, record{object: object})
@@ -27,9 +33,10 @@ func (f *Finalizer) PartOpened(p controller.Part) {
 	}
 }
 
-// PartLeft implements controller.ScopeListener. The objects keep the finalizer,
-// as those that leave a selector do. But nothing watches them any more, so it
-// reports them.
+// PartLeft implements controller.ScopeListener. It drops the records of the
+// part. The objects keep the finalizer, but nothing watches them any more, so
+// their deletion would hang. PartLeft reports them to Options.OnLeftScope, and
+// reports the cleanups that depended on a record alone to Options.OnLost.
 func (f *Finalizer) PartLeft(p controller.Part) {
 	var left, lost []controller.Key
 	for _, k := range f.keysIn(p) {
@@ -44,14 +51,16 @@ func (f *Finalizer) PartLeft(p controller.Part) {
 		f.dropRecord(k)
 		switch {
 		case !exists:
-		// The record was dropped meanwhile.
-		case rec.cleanup == done && !f.isOn(rec.object):
+			// The record was dropped meanwhile.
+		case rec.cleanup == cleanupDone && !f.isOn(rec.object):
 			// Nothing is left to do for the object.
-		case rec.cleanup != done && !rec.unprotectedSince.IsZero():
-			// Only the record knew that a clean-up was due.
+		case rec.cleanup != cleanupDone && !rec.unprotectedSince.IsZero():
+			// The object is gone or lacks the finalizer, so only the record knew that
+			// a cleanup was due.
 			lost = append(lost, k)
 		case f.core.WorksOn(k):
-			// The keys of a shard that another process has taken are not reported.
+			// This process still leads the key, so no other one takes the object
+			// over. Otherwise the shard has moved, and there is nothing to report.
 			left = append(left, k)
 		}
 	}

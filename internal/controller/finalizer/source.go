@@ -15,7 +15,7 @@ import (
 )
 
 // source is the Finalizer's access to the objects of one primary source of the
-// controller.
+// controller, that is, of one informer whose objects are reconciled.
 //
 // An object keeps its finalizer when it stops matching the controller's
 // selectors. If nobody saw its deletion, it would be terminating for ever. So
@@ -28,8 +28,9 @@ type source struct {
 	allMetadata *informer.Informer
 }
 
-// Watch returns a running informer with other options for the kind of a primary
-// source.
+// Watch returns a running informer for the kind of a primary source, but with
+// the given options, and a description of what that informer lists and watches.
+// The caller of AddSource provides it, and must stop the informer in the end.
 type Watch func(listwatch.Options) (*listwatch.Source, *informer.Informer)
 
 // AddSource must be called for each primary source of the controller. It calls
@@ -66,8 +67,8 @@ func newWriter(client *kube.Client) (*dynamic.DynamicClient, error) {
 	return dynamic.NewForConfigAndClient(config, client.HTTP())
 }
 
-// wholeKind returns options for the metadata of all objects that may ever have
-// been selected.
+// wholeKind returns the options for source.allMetadata. They are like those of
+// the selection, but lack the selectors that an object can stop matching.
 func wholeKind(selected listwatch.Options) listwatch.Options {
 	whole := listwatch.Options{
 		Namespace:         selected.Namespace,
@@ -77,7 +78,8 @@ func wholeKind(selected listwatch.Options) listwatch.Options {
 		AllowStale:        selected.AllowStale,
 	}
 
-	// Keep a selection by name, because RBAC may allow only that name.
+	// Keep a selection by name. An object cannot change its name, and RBAC may
+	// allow only that one.
 	if selector, err := fields.ParseSelector(selected.FieldSelector); err == nil {
 		if name, named := selector.RequiresExactMatch("metadata.name"); named {
 			whole.FieldSelector = selectName(name)
@@ -107,9 +109,10 @@ func (f *Finalizer) sourceOf(k controller.Key) *source {
 func (f *Finalizer) mapUnselected(kind *kube.Kind, e informer.Event) ([]controller.Key, error) {
 	k := controller.Key{Resource: kind.String(), Key: e.Key}
 
-	// An object that enters or leaves the scope has not changed. Ignoring it loses
-	// nothing: once a namespace has entered, the controller passes its objects to
-	// this function again, as initial events.
+	// This cause means that the informer has begun or ceased to watch the
+	// object's namespace, and not that the object has changed. Ignoring the event
+	// loses nothing: once a namespace is watched, the controller passes its
+	// objects to this function again, as initial events.
 	if e.Cause == watch.CauseScope {
 		return nil, nil
 	}
@@ -121,7 +124,7 @@ func (f *Finalizer) mapUnselected(kind *kube.Kind, e informer.Event) ([]controll
 	}
 
 	rec, isRecorded := f.recordOf(k)
-	if e.New != nil && !e.New.Deleting() {
+	if isLiving := e.New != nil && !e.New.Deleting(); isLiving {
 		if isRecorded && f.isReleased(k, rec, e) {
 			// The object is not selected and lacks the finalizer, so the controller
 			// is no longer responsible for it.
@@ -137,8 +140,8 @@ func (f *Finalizer) mapUnselected(kind *kube.Kind, e informer.Event) ([]controll
 	// finalizer, or had it when it was recorded.
 	concerned := isRecorded || (object != nil && f.isOn(object))
 
-	// Any change wakes a parked key, because it may repair what has made the
-	// clean-up fail.
+	// A key whose cleanup has failed for good ("parked") is queued by any change,
+	// because the change may repair what has made the cleanup fail.
 	wakes := f.Needs(e) || f.core.IsParked(k)
 	if !concerned || !wakes {
 		return nil, nil
@@ -155,8 +158,8 @@ func (f *Finalizer) isReleased(k controller.Key, rec record, e informer.Event) b
 
 	// The primary source may be ahead of this event, so its lack of the object
 	// proves nothing. Test the selectors on the event itself. If its metadata
-	// cannot decide a field selector, the object counts as selected, and keeps its
-	// record.
+	// cannot decide a field selector, Selects returns true, so the object keeps
+	// its record.
 	//
 	// An event that is older than the record releases nothing either, because the
 	// object has been seen with the finalizer since.
