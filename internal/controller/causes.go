@@ -8,9 +8,10 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// A cause tells observers why a key was queued. Many events may arrive before
-// the key runs, so its causes form a list, which the functions in this file
-// keep short. The controller and "hark run" both keep such lists.
+// A cause tells observers, such as the dashboard, why a key was queued. Many
+// events may arrive before the key runs, so its causes form a list, which the
+// functions in this file keep short. The controller keeps such lists, and so
+// does the command "hark run", which passes them to the program that it starts.
 
 // maxCauses limits the length of a list of causes.
 const maxCauses = 8
@@ -27,9 +28,11 @@ func changedKey(cause telemetry.Cause) Key {
 	return Key{Resource: cause.Kind.String(), Key: cause.Key}
 }
 
-// AppendCauses appends more to causes. Once there are maxCauses, it merges each
-// further one into the last. For example, updates of one object from version 8
-// to 9 and from 9 to 10 become one update from 8 to 10.
+// AppendCauses appends more to causes, which it may modify. Once there are
+// maxCauses, each further cause replaces the last one, and counts it in its
+// field Merged. If both concern the same object, they are combined: for
+// example, updates from version 8 to 9 and from 9 to 10 become one update from
+// 8 to 10.
 func AppendCauses(causes []telemetry.Cause, more ...telemetry.Cause) []telemetry.Cause {
 	for _, next := range more {
 		if len(causes) < maxCauses {
@@ -48,8 +51,10 @@ func AppendCauses(causes []telemetry.Cause, more ...telemetry.Cause) []telemetry
 	return causes
 }
 
-// continues reports whether a cause modifies the object of an earlier one.
+// continues reports whether next is an update of the object that earlier has
+// created or updated.
 func continues(next, earlier *telemetry.Cause) bool {
+	// New is nil for a deletion, and for a cause that has no objects.
 	if next.New == nil || earlier.New == nil {
 		return false
 	}
@@ -67,7 +72,9 @@ func MarkTried(causes []telemetry.Cause) []telemetry.Cause {
 	return tried
 }
 
-// causeBytes returns the total size of the old objects in causes.
+// causeBytes returns the total size of the old objects in causes. It leaves out
+// the new ones, each of which is usually still in the store, or is the old
+// object of a later cause.
 func causeBytes(causes []telemetry.Cause) int {
 	bytes := 0
 	for i := range causes {

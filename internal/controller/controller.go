@@ -21,8 +21,12 @@ import (
 type Key = resourcekey.Key
 
 // Controller reconciles the keys of its sources. It owns a work queue and its
-// workers, whereas the informers and the Elector belong to the caller. The
-// package comment describes the states of its keys and terms.
+// workers, whereas the informers and the Elector belong to the caller.
+//
+// A key is reconciled only during a Term, in which this process leads the key's
+// shard: the subset of the keys that one Lease stands for. Without leader
+// election there is one shard and one term. The package comment describes the
+// states of keys and terms.
 //
 // A Controller is safe for concurrent use.
 type Controller struct {
@@ -34,20 +38,24 @@ type Controller struct {
 	scopeListeners []ScopeListener
 
 	// These fields do their own synchronization.
-	parts      partTable
-	observers  observers
-	requeueAll requeueAll
-	loops      loops
-	fights     fights
-	waited     expiring.Map[Key, int] // the next Reconcile.Waits of each key
+	parts         partTable
+	observers     observers
+	requeueRounds requeueRounds
+	loops         loops
+	fights        fights
+	waitCounts    expiring.Map[Key, int] // Reconcile.Waits for each key's next reconcile
 
-	// stopping is closed when the context of Run ends. If the Elector has the
-	// same context, that happens before the shutdown ends any term. Otherwise a
-	// term may end first, and the last status then lacks its keys.
+	// stopping is closed when the context of Run ends. The Elector should run
+	// with the same context, so that stopping is already closed when the shutdown
+	// ends a term. Otherwise Term.end may take the shutdown for a hand-over and
+	// forget the term's keys, which the last status then lacks.
 	stopping <-chan struct{}
 
-	grants     []chan *grant  // by shard; they pass Leases to runShard
-	synced     chan struct{}  // closed when the caches are complete, and Enqueue works
+	// grants has one channel for each shard, on which lead passes the shard's
+	// Lease to runShard. The slice does not change after New.
+	grants []chan *grant
+
+	synced     chan struct{}  // returned by Synced
 	newTerms   chan struct{}  // signaled when a term sets Term.unmapped
 	background sync.WaitGroup // the goroutines that Run waits for
 
@@ -56,7 +64,8 @@ type Controller struct {
 	sources     []*Source   // only appended to
 	terms       []*Term     // by shard; nil while this process stands by
 	termChanged []time.Time // by shard; when its term was last set or cleared
-	catchUps    catchUpTimes
+	// catchUps records how long new terms wait for the caches. See catchup.go.
+	catchUps catchUpTimes
 	// requestsFailReported is when RequestsFail was last reported, or zero.
 	requestsFailReported time.Time
 
@@ -67,22 +76,25 @@ type Controller struct {
 	// expected contains the events that the next reconcile of each key must see.
 	// See forms.go.
 	expected map[Key]expectations
-	// refusedSince contains the keys whose last reconcile was refused a read
-	// because of a pending write, with the end of the first such reconcile in a
-	// row.
+	// refusedSince contains the keys whose last reconcile could not read
+	// something because the cache did not show a write yet. If that has happened
+	// to several reconciles in a row, the time is the end of the first one. See
+	// waits.go.
 	refusedSince map[Key]time.Time
 
-	// The remaining fields hold keys without an object, which cannot be found
-	// through the stores.
+	// When a namespace enters or leaves the caches, the controller finds its keys
+	// through the objects in the stores. The remaining fields hold keys that have
+	// no object, and so cannot be found that way.
 
-	// unfinishedAbsent contains those that their last reconcile left delayed,
-	// parked or waiting.
+	// unfinishedAbsent contains the keys without an object whose last reconcile
+	// has failed, has to wait, or has asked to be repeated.
 	unfinishedAbsent resourcekey.Map[struct{}]
-	// dropped contains those whose object left the store although its namespace
-	// is still in the scope. See handleDroppedObject.
+	// dropped contains the keys whose object has left the store without being
+	// deleted, although its namespace is still watched. See handleDroppedObject.
 	dropped resourcekey.Map[struct{}]
-	// parkedAbsent lists those that were parked, the oldest first. Some may have
-	// been woken since.
+	// parkedAbsent lists the keys that had no object when they were parked (given
+	// up until the next change), the oldest first. Some of them may have run
+	// again since. It has at most maxParkedAbsent entries.
 	parkedAbsent []Key
 }
 
@@ -98,7 +110,7 @@ func New(o Options) *Controller {
 		refusedSince: map[Key]time.Time{},
 	}
 	c.observers.init()
-	c.requeueAll.init()
+	c.requeueRounds.init()
 
 	c.queue = workqueue.New(o.Queue)
 	c.pool = workqueue.NewPool(c.queue, c.reconcile, workqueue.PoolOptions[Key]{
@@ -144,14 +156,18 @@ func Unfinished(what string, keys []Key) error {
 }
 
 // Run works until ctx ends, and then for at most DrainTimeout and StuckGrace.
-// Call it once. The caller runs Options.Replicas with the same ctx, and the
-// informers until Run has returned. The controller is a member of the Elector
-// until ctx ends.
+// Call it once. The caller must run Options.Replicas with the same ctx, and
+// must keep the informers running until Run has returned. The controller is a
+// member of the Elector until ctx ends.
 //
-// connect adds the sources. Work begins when it has returned, and these sources
-// are synced. Run returns the error of connect, or says that ctx ended before
-// the sync. If it has interrupted reconciles, the error wraps ErrUnfinished. A
-// reconcile that is stuck goes on after Run.
+// connect must add the sources by AddSource. Work begins when connect has
+// returned, and the sources are synced, except for those that
+// Source.IsDispensable lets the controller do without.
+//
+// Run returns an error if connect fails, if an informer has stopped, or if ctx
+// ends before the sources are synced. If Run has interrupted reconciles, its
+// error wraps ErrUnfinished. A reconcile that ignores the end of its context
+// goes on after Run has returned.
 func (c *Controller) Run(ctx context.Context, connect func(context.Context) error) error {
 	c.stopping = ctx.Done()
 
@@ -161,6 +177,8 @@ func (c *Controller) Run(ctx context.Context, connect func(context.Context) erro
 	c.observers.start(background)
 	c.waits.init(background)
 	defer func() {
+		// Nothing may add to c.background once Wait has begun, so stopWaits comes
+		// before it.
 		endBackground()
 		c.stopWaits()
 		c.closeHandlers()
@@ -183,11 +201,13 @@ func (c *Controller) Run(ctx context.Context, connect func(context.Context) erro
 
 	c.noteOpenParts()
 	c.background.Go(func() { c.followScope(background) })
-	c.background.Go(func() { c.runRequeueAll(background) })
+	c.background.Go(func() { c.runRequeueRounds(background) })
 	c.background.Go(func() { c.forgetRecentKeys(background) })
 
-	// Without an Elector, the only term maps its keys and closes synced itself.
-	// With one, the process may stand by and never have a term.
+	// Without an Elector, the only term runs the mappings of the secondary
+	// sources itself, and closes synced when it has queued every key. With an
+	// Elector, the process may stand by and never have a term, so synced cannot
+	// wait for one.
 	if c.options.Replicas != nil {
 		close(c.synced)
 		c.background.Go(func() { c.enqueueMappedKeysOfNewTerms(background) })
@@ -221,25 +241,29 @@ func (c *Controller) Discard() {
 	c.observers.wait()
 }
 
-// start calls connect, and waits for the first lists of the sources. Only then
-// does it add the handlers, because a mapping may read any store.
+// start calls connect, waits for the first lists of the sources, and adds the
+// event handlers. The handlers come last, because a mapping may read any store.
 func (c *Controller) start(ctx context.Context, connect func(context.Context) error) error {
 	err := connect(ctx)
 	sources := c.allSources()
 	if err == nil {
 		err = waitForFirstLists(ctx, sources)
 	}
-	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("%w while %s", context.Cause(ctx), c.Status().Waiting)
+	if err != nil {
+		if ctx.Err() != nil {
+			// "context canceled" alone would not say what the start was waiting for.
+			return fmt.Errorf("%w while %s", context.Cause(ctx), c.Status().Waiting)
+		}
+		return err
 	}
 
 	for _, s := range sources {
 		s.otherForms = c.otherFormsOf(s)
-		if err == nil {
-			err = c.addHandler(s)
+		if err := c.addHandler(s); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // waitForFirstLists waits until the sources are synced, except for dispensable
@@ -261,11 +285,12 @@ func waitForFirstLists(ctx context.Context, sources []*Source) error {
 }
 
 // requeueAtLateSync handles a source that was not synced when the controller
-// started. Its initial events will queue no keys, so all keys are queued once it
-// has synced. A source that is only read needs no such help, because its readers
-// are already waiting for it.
+// started. handleEvent ignores the initial events of its objects, so all keys
+// are queued once it has synced. A source with MapsToReaders needs no such
+// help, because the reconciles that have tried to read it are already waiting
+// for it.
 func (c *Controller) requeueAtLateSync(ctx context.Context, s *Source) {
-	mapsObjects := s.Map != nil && !s.Read
+	mapsObjects := s.Map != nil && !s.MapsToReaders
 	if !mapsObjects || chans.IsClosed(s.Informer.Synced()) {
 		return
 	}
@@ -324,5 +349,7 @@ func describeDrainError(err error) error {
 	)
 }
 
-// Synced returns a channel that is closed when the caches are complete.
+// Synced returns a channel that is closed when Run has the first lists of the
+// sources that it waits for. Without Options.Replicas, it is closed only after
+// every key has been queued too. It stays open if the start fails.
 func (c *Controller) Synced() <-chan struct{} { return c.synced }

@@ -1,19 +1,30 @@
-// Package controller joins informers, a work queue, workers and Leases. It is
-// untyped. hark.Controller and "hark run" are its clients.
+// Package controller joins informers, a work queue, workers and Leases into a
+// controller. It knows no Go types of objects. It has two clients:
+// hark.Controller, and the command "hark run", which starts a program for each
+// change.
 //
 //	event → Source.Map → queue → worker → gate of the term → Options.Reconcile
 //
-// The controller reconciles states, never histories. It knows one fact about a
-// key: that it is dirty. Reconcile gets the newest object, or nil. Finalizers
-// and the tool's mailboxes are layers above it: they wrap Reconcile, and listen
-// to terms. A term is a period in which this process may reconcile, and its
-// gate is the check that lets no reconcile start at other times.
+// The controller remembers only that a key is dirty, that is, needs a
+// reconcile, and not which changes have made it so. Reconcile gets the newest
+// object, or nil. The package uses these words:
+//
+//   - A layer is a wrapper around the user's Reconcile that remembers more than
+//     the controller does, such as package finalizer.
+//   - A shard is a subset of the keys with a Lease of its own. With plain
+//     leader election, or with none, all keys form one shard.
+//   - A term is a period in which this process may reconcile the keys of a
+//     shard. Its gate is the check that lets no reconcile start at other times.
+//   - The scope of an informer is the set of namespaces that it caches at the
+//     moment. A part is a namespace or a shard that enters or leaves the scope
+//     as a whole.
 //
 // # The states of a key
 //
 // The work queue holds the state. It also decides the order of keys and the
-// time of retries: the controller only tells it whether a change caused the
-// work. First lists, RequeueAll and resyncs are routine.
+// time of retries. The controller tells it whether a change has caused the
+// work, or whether the work is routine and so has a lower priority, as it is
+// for first lists, RequeueAll and resyncs.
 //
 //	idle      not dirty. A change, a resync, RequeueAll, Enqueue or a new term
 //	          makes it queued or delayed.
@@ -39,18 +50,19 @@
 // A change that a reconcile has made to its own object does not end its backoff:
 // see Options.AuthorOf.
 //
-// A key without a term is idle, because the next term queues every key. So the
-// end of a term makes its keys idle. Only at a stop do they keep their states,
-// for the last status. A key whose namespace is not in the stores becomes idle
-// too, and is queued when it is: see scope.go. A layer can make one key idle by
-// Forget, or end its backoff by ResetTries.
+// A key without a term is idle, which loses nothing because the next term
+// queues every key. So the end of a term makes its keys idle. The exception is
+// a stop of the controller, after which the keys keep their states so that the
+// last status can show them. A key whose namespace is not in the stores becomes
+// idle too, and is queued when the namespace is there: see scope.go. A layer
+// can make one key idle by Forget, or end its backoff by ResetTries.
 //
 // # The states of a term
 //
-// A Term is the right to work on the keys of one shard. Without Options.Replicas
-// there is one term. With them, a term begins with a grant: a Lease that is held
-// without a gap, which package election also calls a term. A late renewal is a
-// new grant for the same Term.
+// Without Options.Replicas there is one Term. With Options.Replicas, a term
+// begins with a grant: a Lease that is held without a gap. (Package election
+// calls that a term too.) If the Lease is renewed late, and no other process
+// has taken it meanwhile, the same Term goes on under a new grant.
 //
 //	catchingUp  The process makes its caches current if it has taken a Lease,
 //	            and queues every key. Then the term is open. It ends if the
@@ -71,7 +83,7 @@
 //     mapping fails, all keys are queued: see requeueall.go.
 //   - A part of a scope queues every key when the informers have it.
 //   - A term queues every key. With a Lease it first makes every source
-//     current: see catchUp.
+//     current: see catchup.go.
 //
 // # Files
 //

@@ -8,18 +8,20 @@ import (
 )
 
 // This file is the way into the work queue. A key is accepted only during a
-// term, that is, while this process leads its shard. Other keys can safely be
-// dropped, because each term begins by queueing every key.
+// term, that is, while this process holds the Lease of the key's shard (its
+// subset of the keys), or runs without leader election. Other keys can safely
+// be dropped, because each term begins by queueing every key.
 
 // ErrNotWorking is returned by Enqueue for a key whose shard this process does
 // not lead, or is about to give up.
 var ErrNotWorking = telemetry.ErrNotWorking
 
-// Enqueue makes a key dirty, now or after a delay. The cause tells observers
-// why. Enqueue returns ErrNotWorking if the key has no term, or its term is
-// closing.
+// Enqueue requests a reconcile of a key, now or after a delay. The cause tells
+// observers why; the zero cause tells them nothing. Enqueue returns
+// ErrNotWorking if the key has no term, or its term is closing.
 func (c *Controller) Enqueue(k Key, cause telemetry.Cause, o workqueue.AddOptions) error {
-	// Options.Lane must be called without the lock.
+	// Options.Lane chooses the group with which the key shares its turns in the
+	// queue. It is the user's code, so it is called before the lock is taken.
 	if o.Lane == "" && c.options.Lane != nil {
 		o.Lane = c.options.Lane(k)
 	}
@@ -39,23 +41,24 @@ func (c *Controller) enqueueLocked(k Key, cause telemetry.Cause, o workqueue.Add
 	if o.Author != workqueue.Other {
 		c.loops.noteCause(k, cause)
 
-		// A reconcile that changed another object than its own has made
-		// progress, so the queue lets that change end a backoff.
+		// A reconcile that changed another object than its own has made progress,
+		// so the queue lets that change end a backoff. cause.Kind is nil if the
+		// cause refers to no object.
 		if cause.Kind != nil && k != changedKey(cause) {
 			o.Author = workqueue.SelfOnChild
 		}
 	}
 
-	// While the term is not open, it alone keeps the keys that are due. If the
-	// queue had them too, they might run twice when the term opens.
+	// While the term is not open, a key that is due is kept by the term instead
+	// of the queue. If both had the key, it might run twice when the term opens.
 	mayOpenLater := t.state == catchingUp || t.state == suspended
 	if mayOpenLater && isDueNow(o) {
 		t.deferKey(k, o)
 		return nil
 	}
 
-	// A closing term may still run the key through Term.Finish, so it is added.
-	// But the caller cannot count on that, and gets an error.
+	// The key is added even if the term is closing, because Term.Finish may still
+	// run it. The caller cannot count on that, so it gets an error all the same.
 	c.queue.AddWith(k, o)
 	if t.state == closing {
 		return ErrNotWorking
@@ -69,28 +72,34 @@ func isDueNow(o workqueue.AddOptions) bool {
 	return o == workqueue.AddOptions{Class: o.Class, Lane: o.Lane, Batch: o.Batch}
 }
 
-// enqueue is like Enqueue. A key without a term is left to the next term.
-func (c *Controller) enqueue(k Key, cause telemetry.Cause, o workqueue.AddOptions) {
+// enqueueOrDrop is Enqueue for a caller that need not know whether the key was
+// accepted, because the next term queues every key anyway.
+func (c *Controller) enqueueOrDrop(k Key, cause telemetry.Cause, o workqueue.AddOptions) {
 	_ = c.Enqueue(k, cause, o)
 }
 
-// EnqueueChange makes a key dirty because an object changed, and checks whether
-// the key is fighting another writer. batch is the result of BatchOf, or "".
+// EnqueueChange requests a reconcile because an object has changed. It also
+// passes the change to DetectFight, so the caller must hold no lock. batch is
+// the result of BatchOf, or "".
 func (c *Controller) EnqueueChange(
 	k Key, cause telemetry.Cause, author workqueue.Author, batch string,
 ) {
-	c.enqueue(k, cause, workqueue.AddOptions{Author: author, Batch: batch})
+	c.enqueueOrDrop(k, cause, workqueue.AddOptions{Author: author, Batch: batch})
 	c.DetectFight(k, cause, author)
 }
 
-// maxDirectKeys is how many keys an event may have before they form a batch.
-const maxDirectKeys = 8
+// maxUnbatchedKeys is how many keys an event may have before they form a batch.
+const maxUnbatchedKeys = 8
 
 // BatchOf returns the workqueue.AddOptions.Batch for an event with the given
-// number of keys. If there are many, they share one lane, so that a change of a
-// single object does not wait behind them. Each namespace has its own batches.
+// number of keys, or "" if they need no batch.
+//
+// One event can concern many keys, as when thousands of objects read one
+// ConfigMap. As a batch, these keys take turns with the other work in the
+// queue, so that a change of a single object does not wait behind them all. The
+// events of one kind in one namespace share a batch.
 func BatchOf(cause telemetry.Cause, keys int) string {
-	if keys <= maxDirectKeys || cause.Kind == nil {
+	if keys <= maxUnbatchedKeys || cause.Kind == nil {
 		return ""
 	}
 	return cause.Kind.String() + "/" + cause.Key.Namespace

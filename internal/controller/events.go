@@ -17,8 +17,13 @@ import (
 // This file contains the controller's event handlers. Each Source with a Map
 // has one, which runs in a goroutine of its own, maps each event to keys, and
 // queues them.
+//
+// The scope of an informer is the set of namespaces that it caches at the
+// moment. Objects that enter or leave the scope get events too, although they
+// have not changed. scope.go handles those.
 
-// addHandler passes the events of a source to its Map.
+// addHandler adds the event handler of a source to its informer, if the source
+// has a Map.
 func (c *Controller) addHandler(s *Source) error {
 	if s.Map == nil {
 		return nil
@@ -26,8 +31,9 @@ func (c *Controller) addHandler(s *Source) error {
 
 	kind := new(s.Selection.Kind())
 	handle := func(e informer.Event) {
-		// The kind changes if the server stops serving its version. Earlier causes
-		// still point to the old value, so it is not overwritten.
+		// All causes of the source point to one copy of its kind. The kind changes
+		// if the server stops serving its version. Earlier causes still point to
+		// the old copy, so a new one is made instead of overwriting it.
 		if current := s.Selection.Kind(); current != *kind {
 			kind = new(current)
 		}
@@ -49,9 +55,10 @@ func (c *Controller) addHandler(s *Source) error {
 	return err
 }
 
-// handleEvent makes the keys of an event dirty.
+// handleEvent maps an event to keys, queues them, and tells the observers.
 func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e informer.Event) {
-	// Each term begins by queueing all objects, so initial events add nothing.
+	// The controller queues every object when this process begins to lead (see
+	// Term.begin), so initial events add nothing.
 	if e.Cause == watch.CauseInitial {
 		return
 	}
@@ -62,12 +69,16 @@ func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e informer.Event) {
 
 	keys, err := c.mapEvent(s, kind, e)
 	cause := telemetry.CauseOf(kind, e)
+
+	// A primary object normally maps to its own key. It has none if a filter has
+	// stopped the event, for example, or if its namespace is no longer cached.
 	if s.Primary && len(keys) == 0 {
 		c.ReportFiltered(cause)
 
-		// When a namespace leaves the scope, each of its objects gets an event by
-		// which its key is forgotten. An object that was deleted just before
-		// gets none, so its key must be forgotten here.
+		// When a namespace leaves the scope, each of its objects gets an event,
+		// which makes the controller forget the object's key. An object that was
+		// deleted just before gets no such event, so its key must be forgotten
+		// here.
 		if e.New == nil {
 			c.ForgetIfOutside(s.keyOf(e.Key))
 		}
@@ -76,17 +87,20 @@ func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e informer.Event) {
 		c.ReportChange(cause)
 	}
 
-	cause.Read = s.Read
+	cause.Read = s.MapsToReaders
 	if e.Cause != watch.CauseResync {
 		c.enqueueForChange(keys, cause)
 	} else {
 		c.enqueueForResync(keys, cause, s.Resync)
 	}
+
+	// A mapping that has failed may still have returned some keys, which are
+	// queued above.
 	c.handleMappingError(s, e, err)
 }
 
-// enqueueForChange queues the keys of a change. If its author is not known yet
-// for a key, Options.AuthorOf queues that key later.
+// enqueueForChange queues the keys of a change. Options.AuthorOf may not know
+// yet whether a key has made the change itself. It then queues that key later.
 func (c *Controller) enqueueForChange(keys []Key, cause telemetry.Cause) {
 	batch := BatchOf(cause, len(keys))
 	for _, k := range keys {
@@ -97,11 +111,12 @@ func (c *Controller) enqueueForChange(keys []Key, cause telemetry.Cause) {
 }
 
 // enqueueForResync queues the keys of a resync. It skips those that may be
-// failing, because a resync must neither end a backoff nor wake a parked key.
+// failing, because a resync must neither end a backoff nor retry a key that has
+// failed for good.
 func (c *Controller) enqueueForResync(keys []Key, cause telemetry.Cause, interval time.Duration) {
 	for _, k := range keys {
 		if !c.mayBeFailing(k) {
-			c.enqueue(k, cause, ResyncOptions(interval))
+			c.enqueueOrDrop(k, cause, ResyncOptions(interval))
 		}
 	}
 }
@@ -126,9 +141,11 @@ func (c *Controller) mayBeFailing(k Key) bool {
 }
 
 // mapEvent calls Source.Map, and returns those of its keys that the controller
-// covers. After an error they are incomplete. It also records the event for
-// remap and for the next reconciles of the keys, which must not read an older
-// state.
+// covers. After an error the keys may be incomplete.
+//
+// mapEvent also records two things: the namespaces to which the object refers,
+// for remap, and the event itself, so that the next reconciles of the keys do
+// not read an older state from another informer (see forms.go).
 func (c *Controller) mapEvent(s *Source, kind *kube.Kind, e informer.Event) ([]Key, error) {
 	var keys []Key
 	err := Protect(kind, e.Key, func() error {
@@ -173,7 +190,9 @@ func flushHandlers(ctx context.Context, sources []*Source) error {
 	return nil
 }
 
-// closeHandlers removes the handlers, and waits for their last calls.
+// closeHandlers detaches the controller from its informers. It stops their
+// notifications about the scope, removes the event handlers, and waits for the
+// handlers' last calls.
 func (c *Controller) closeHandlers() {
 	for _, s := range c.allSources() {
 		s.stopNotifying()

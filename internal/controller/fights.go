@@ -15,10 +15,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// A fight is a key that makes the very same change to an object again and again,
-// so another writer must be undoing it. Controllers that merely take turns are
-// not fighting, because each of their steps writes something new. A fight is
-// only reported: the other writer's changes are never slowed down.
+// If a key's reconciles make the very same change to an object again and again,
+// another writer must be undoing it. That is a fight, and this file detects it.
+// Controllers that merely take turns are not fighting, because each of their
+// steps writes something new. A fight is only reported: the other writer's
+// changes are never slowed down.
 //
 // Suppose that a reconcile keeps setting spec.replicas to 3, and an autoscaler
 // keeps setting it to 5. Only the reconcile's changes are counted:
@@ -27,7 +28,8 @@ import (
 //	31         is hashed, as "spec.replicas 3"
 //	32 to 50   have the same hash, so the 50th is reported
 //
-// A change with another hash resets the count to zero.
+// The count goes back to zero after a change that has another hash or cannot be
+// hashed, and when the entry expires because the object has stopped changing.
 
 const (
 	// uncheckedChanges is how often a key may change an object before its changes
@@ -53,11 +55,14 @@ type Fight struct {
 
 // fights detects fights. It is safe for concurrent use.
 type fights struct {
-	// mu makes each call of record atomic. Both maps are indexed by a hash of the
-	// key and the object that it changes.
-	mu      sync.Mutex
-	objects expiring.Map[uint64, changeHistory]
-	current ongoing[uint64, telemetry.Fight] // status fills in Since
+	// Both maps have their own locks. mu is needed all the same, because record
+	// reads an entry and writes it back.
+	mu sync.Mutex
+	// histories is indexed by a hash of a key and of the object that it changes.
+	histories expiring.Map[uint64, changeHistory]
+	// current holds the fights that have reached fightThreshold, under the same
+	// hashes. Their field Since is unset: status fills it in.
+	current ongoing[uint64, telemetry.Fight]
 }
 
 // changeHistory is what is known of the changes that a key makes to one object.
@@ -65,17 +70,22 @@ type changeHistory struct {
 	// changes counts the key's own changes to the object. It is reset when one
 	// differs from the previous one.
 	changes int
-	// lastHash is the hash of the newest own change, and writer is Fight.Writer.
-	// Both are set only after uncheckedChanges.
+	// lastHash is the hash of the newest own change. It is set only when changes
+	// has exceeded uncheckedChanges.
 	lastHash uint64
-	writer   string
+	// writer becomes Fight.Writer. It is set by another writer's change, once
+	// changes has reached uncheckedChanges.
+	writer string
 }
 
 var fightSeed = maphash.MakeSeed()
 
-// DetectFight looks at a change that concerns a key, and may call
-// Options.OnFight. The caller must hold no lock.
+// DetectFight counts a change that concerns a key, and calls Options.OnFight if
+// the change makes a fight certain. author says whether the key has made the
+// change itself. The caller must hold no lock.
 func (c *Controller) DetectFight(k Key, cause telemetry.Cause, author workqueue.Author) {
+	// Only the events of a watch count. One from a list may span the changes of
+	// several writers.
 	if cause.Reason != telemetry.ReasonWatch || cause.Kind == nil {
 		return
 	}
@@ -88,12 +98,12 @@ func (c *Controller) DetectFight(k Key, cause telemetry.Cause, author workqueue.
 func (f *fights) record(
 	k Key, cause *telemetry.Cause, author workqueue.Author,
 ) (fight Fight, isNew bool) {
-	object := Key{Resource: cause.Kind.GVR.Resource, Key: cause.Key}
-	id := maphash.Comparable(fightSeed, [2]Key{k, object})
+	changed := Key{Resource: cause.Kind.GVR.Resource, Key: cause.Key}
+	id := maphash.Comparable(fightSeed, [2]Key{k, changed})
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	state, _ := f.objects.Get(id)
+	state, _ := f.histories.Get(id)
 	isChecked := state.changes >= uncheckedChanges
 
 	// Another writer's change leaves the count alone. It only tells who the
@@ -101,7 +111,7 @@ func (f *fights) record(
 	if author == workqueue.Other {
 		if isChecked {
 			state.writer = writerOf(cause)
-			f.objects.Set(id, state)
+			f.histories.Set(id, state)
 		}
 		return Fight{}, false
 	}
@@ -122,7 +132,7 @@ func (f *fights) record(
 	if state.changes >= fightThreshold {
 		f.current.note(id, telemetry.Fight{Key: k.Key, Change: *cause, Writer: state.writer})
 	}
-	f.objects.Set(id, state)
+	f.histories.Set(id, state)
 
 	fight = Fight{Change: *cause, Repeats: fightRepeats, Writer: state.writer}
 	return fight, state.changes == fightThreshold
@@ -153,7 +163,9 @@ func writerOf(cause *telemetry.Cause) string {
 const unknownChange = 0
 
 // hashOfChange returns the same number for changes that set the same fields to
-// the same values. All creations hash alike, and so do all deletions.
+// the same values. All creations hash alike, and so do all deletions. It
+// returns unknownChange if the objects cannot be decoded, or show no
+// difference.
 func hashOfChange(cause *telemetry.Cause) uint64 {
 	if cause.Type != watch.EventModified {
 		return maphash.String(fightSeed, string(cause.Type))

@@ -9,22 +9,30 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
-// Finish delays the next leader of the shard, so it allows only a few retries
-// with a short backoff.
+// When this process gives up a Lease, some work may exist only in its memory,
+// so that the next leader could not find it. Term.Finish does that work at the
+// end of the term, the period in which the process holds the Lease.
+
+// Finish delays the next leader, so it gives a key up unless a few retries with
+// a short backoff are enough.
 const (
-	finishTries    = 8               // a key is given up after this many failed tries
-	finishMaxPause = 2 * time.Second // or if its next reconcile is further away
+	// finishTries is the number of failed tries after which a key is given up.
+	finishTries = 8
+	// finishMaxPause is the longest pause before a key's next reconcile that
+	// Finish accepts.
+	finishMaxPause = 2 * time.Second
 )
 
 // finishPollInterval is how often Finish checks whether its keys are done.
 const finishPollInterval = 5 * time.Millisecond
 
-// Finish reconciles some keys just before this process gives up their shard,
-// regardless of their earlier backoff. It is for work that the next leader
-// could not find, such as the cleanup of an object that is already gone.
+// Finish reconciles some keys just before this process gives up their Lease,
+// regardless of their earlier backoff. It is for work such as the cleanup of an
+// object that is already gone.
 //
-// Finish returns when every key is either no longer pending or given up, or when
-// ctx ends. Call it only from TermListener.TermCloses.
+// Finish waits for each key until it is no longer pending, giveUpIfFutile has
+// given it up, or its namespace has left the caches. It returns early if ctx
+// ends. Call it only from TermListener.TermCloses.
 //
 // pending reports whether a key still has such work. It is called repeatedly,
 // without a lock.
@@ -70,9 +78,9 @@ func (t *Term) startFinishing(keys []Key) {
 	}
 }
 
-// giveUpIfFutile is called after each reconcile. It stops Finish from waiting
-// for a key that is no longer retried ("parked"), keeps failing, or would not
-// run again soon.
+// giveUpIfFutile is called after each reconcile of the term. It stops Finish
+// from waiting for a key that is no longer retried ("parked"), has used up
+// finishTries, or would not run again within finishMaxPause.
 func (t *Term) giveUpIfFutile(last workqueue.Attempt[Key]) {
 	t.controller.mu.Lock()
 	defer t.controller.mu.Unlock()

@@ -7,15 +7,21 @@ import (
 )
 
 // A kind may be cached in several forms, such as metadata and whole objects,
-// each with a watch of its own. A reconcile must not read a state that is older
-// than the event which has caused it, whichever form it reads.
+// each with a watch of its own: see Source.Form. A reconcile must not read a
+// state that is older than the event which has caused it, whichever form it
+// reads.
 //
-// Suppose that the metadata watch delivers version 7 of a Secret while the cache
-// of whole Secrets still has version 6. A reconcile that read version 6 would
-// miss the change, and might not be triggered again. So the cache that is behind
-// treats the event as a pending write, and the read waits for version 7.
+// Suppose that the metadata watch delivers version 7 of a Secret while the
+// cache of whole Secrets still has version 6. A reconcile that read version 6
+// would miss the change, and might not be triggered again. So the cache that is
+// behind treats the event like a write that it does not show yet, an
+// informer.PendingWrite, and the read waits for version 7.
+//
+// That takes two steps. The event handler calls expectInOtherForms, which
+// records the event for its keys. When one of these keys runs, the worker calls
+// applyExpected, which passes the event on to the informer.
 
-// formObject is an object in the informer of one form.
+// formObject identifies an object in the informer of one form.
 type formObject struct {
 	source *Source
 	key    watch.Key
@@ -31,8 +37,10 @@ type expectation struct {
 // expectations holds the newest expectation of one key for each object.
 type expectations map[formObject]expectation
 
-// add records that target must show an event. Each source has its own handler,
-// so a slow one may report version 6 after another has reported version 7.
+// add records that target must show an event, unless a newer event of the same
+// object is already recorded. Events can come out of order, because each source
+// has its own handler: a slow one may report version 6 after another has
+// reported version 7.
 func (all expectations) add(target *Source, e expectation) {
 	object := formObject{source: target, key: e.write.Key}
 	if e.minVersion >= all[object].minVersion {
@@ -45,8 +53,8 @@ func (all expectations) add(target *Source, e expectation) {
 func (c *Controller) otherFormsOf(s *Source) []*Source {
 	kind := s.Selection.Kind().GVK.GroupKind()
 
-	// Several sources may share an informer, which needs to wait only once. That
-	// of s need not wait at all, because the event comes from it.
+	// Several sources may share an informer, which needs to wait only once. The
+	// informer of s need not wait at all, because the event comes from it.
 	seen := map[*informer.Informer]bool{s.Informer: true}
 
 	var others []*Source
@@ -83,7 +91,8 @@ func (c *Controller) expectInOtherForms(s *Source, e informer.Event, keys ...Key
 }
 
 // addExpected records that the next reconciles of keys must see an event in
-// target. It skips the keys that this process does not work on.
+// target. It skips the keys whose Lease this process does not hold, because no
+// reconcile here would remove their entries.
 func (c *Controller) addExpected(keys []Key, target *Source, e expectation) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -105,14 +114,17 @@ func expectationFor(target, origin *Source, e informer.Event) expectation {
 	version := e.Object().Version().Number() // 0 if it is not a number
 	minVersion := version
 
-	// If the deletion itself was missed, the event has the version of an earlier
-	// state, which is therefore out of date too.
+	// FinalStateUnknown means that the watch has missed the deletion itself. The
+	// event then has the version of a state before the deletion, so a cache that
+	// holds this version is out of date too.
 	if e.FinalStateUnknown {
 		minVersion++
 	}
 
 	// The cache must not hold an older state. An absent object passes this test,
-	// because it may be deleted, or outside of the target's selectors.
+	// because it may be deleted, or outside of the target's selectors. So does
+	// any object if the version is not a number, because it cannot be compared
+	// then.
 	isNotOlder := func(o *wire.Object) bool {
 		if o == nil || version == 0 {
 			return true
@@ -142,6 +154,8 @@ func (c *Controller) applyExpected(r *Reconcile) {
 	c.mu.Unlock()
 
 	for object, e := range expected {
+		// The lists of a reconcile wait only for its own writes, so the event must
+		// count as one of them.
 		e.write.Writer = r.ID
 		object.source.Expect(e.write)
 	}

@@ -8,23 +8,31 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
-// A grant is the Lease of a shard for as long as this process holds it without
-// a gap: from its acquisition or late renewal until its loss or release. The
-// Elector calls lead with each Lease, and lead passes it as a grant to the
-// shard's goroutine, which begins or resumes a Term under it.
+// A grant is the Lease of a shard (a subset of the keys) for as long as this
+// process holds it without a gap: from its acquisition or late renewal until
+// its loss or release. The Elector calls lead with each Lease, and lead passes
+// it as a grant to the shard's goroutine, which begins or resumes a Term under
+// it.
 //
 // Without Options.Replicas there is one grant, which is never lost.
 type grant struct {
-	lease *membership.Term // nil without Options.Replicas
-	ctx   context.Context  // ends when the Lease is lost, or by giveUp
-	done  chan struct{}    // closed when nothing runs under the grant any more
+	// lease is the Elector's handle for the Lease, or nil without
+	// Options.Replicas. A membership.Term lasts as long as one grant, whereas a
+	// Term of this package may span several.
+	lease *membership.Term
+	// ctx ends when the Lease is lost, or when giveUp is called.
+	ctx context.Context
+	// done is closed by runTerm when it no longer waits for any reconcile under
+	// the grant. That lets lead return.
+	done chan struct{}
 	// giveUp ends the right to work as if the Lease were lost. It is nil without
 	// a lease.
 	giveUp context.CancelCauseFunc
 }
 
-// valid reports whether reconciles may still run under the grant. It reads the
-// clock, so it notices an expired Lease even before ctx ends.
+// valid returns true if reconciles may still run under the grant. It makes the
+// Elector read the clock, so it notices an expired Lease even if no timer has
+// fired yet. In that case the call itself ends ctx.
 func (g *grant) valid() bool {
 	if g.lease == nil {
 		return true
@@ -32,7 +40,8 @@ func (g *grant) valid() bool {
 	return g.lease.Valid() && g.ctx.Err() == nil
 }
 
-// whyEnded returns the reason why a grant is no longer valid.
+// whyEnded returns why a grant is no longer valid: election.ErrHandedOver if
+// this process has given it up, and otherwise election.ErrLeaseLost.
 func (g *grant) whyEnded() error {
 	if cause := context.Cause(g.ctx); errors.Is(cause, election.ErrHandedOver) {
 		return cause
@@ -49,8 +58,9 @@ func (g *grant) ending() <-chan struct{} {
 	return g.lease.Ending()
 }
 
-// lead passes a Lease from the Elector to runShard. The Elector releases the
-// Lease when lead returns.
+// lead passes a Lease from the Elector to runShard, and blocks until the term
+// is done with it, because the Elector may release the Lease as soon as lead
+// returns.
 func (c *Controller) lead(ctx context.Context, lease *membership.Term) {
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(election.ErrHandedOver)

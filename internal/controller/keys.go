@@ -8,9 +8,11 @@ import (
 
 // The state of a key is spread over the queue, the pool and several maps of the
 // Controller. This file inspects and resets it as a whole, for the controller
-// and for the layers that wrap Reconcile. The package comment lists the states.
+// and for its layers, which are wrappers around Reconcile such as package
+// finalizer. The package comment lists the states.
 
-// IsParked reports whether a key has failed for good, and is not being retried.
+// IsParked reports whether a key is parked: it has failed for good, and is not
+// retried until something changes.
 func (c *Controller) IsParked(k Key) bool { return c.pool.IsParked(k) }
 
 // IsRunning reports whether a key is being reconciled.
@@ -20,8 +22,9 @@ func (c *Controller) IsRunning(k Key) bool {
 	return c.running[k] != nil
 }
 
-// ResetTries makes a running reconcile the first try of its key. A layer calls
-// it when the key moves on to different work, such as its cleanup.
+// ResetTries makes a running reconcile the first try of its key, and resets the
+// key's backoff. A layer calls it when the key moves on to different work, such
+// as the finalizer's cleanup after a deletion.
 func (c *Controller) ResetTries(r *Reconcile) {
 	c.queue.Forget(r.Key)
 	r.Tries = 1
@@ -46,7 +49,8 @@ func (c *Controller) keysWithState() []Key {
 	return slices.AppendSeq(keys, maps.Keys(c.waits.byKey))
 }
 
-// Forget makes a key idle: it is neither dirty nor failing any more.
+// Forget makes a key idle: it cancels a requested reconcile or retry, and drops
+// the key's failures and what it waits for. A running reconcile goes on.
 func (c *Controller) Forget(k Key) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -73,7 +77,7 @@ func (c *Controller) forgetLocked(k Key) {
 const maxParkedAbsent = 1000
 
 // addParkedAbsent records that a key without an object is parked. If there are
-// too many such keys, it forgets the oldest.
+// more than maxParkedAbsent such keys, it forgets the oldest.
 func (c *Controller) addParkedAbsent(k Key) {
 	oldest, isEvicted := c.pushParkedAbsent(k)
 	if !isEvicted {
@@ -85,8 +89,8 @@ func (c *Controller) addParkedAbsent(k Key) {
 		return
 	}
 
-	// Unlike Controller.Forget, this leaves the key in the queue if a change has
-	// just added it.
+	// Queue.Forget clears only the failures. Unlike Controller.Forget, it leaves
+	// the key in the queue if a change has just added it.
 	c.queue.Forget(oldest)
 	c.observers.forget(oldest)
 
@@ -113,8 +117,8 @@ func (c *Controller) pushParkedAbsent(k Key) (oldest Key, isEvicted bool) {
 	return oldest, true
 }
 
-// NamesByNamespace iterates over the namespaces of sorted keys, each with the
-// names of its keys.
+// NamesByNamespace groups keys for log messages. It iterates over their
+// namespaces, each with the names of its keys. The keys must be sorted.
 func NamesByNamespace(keys []Key) iter.Seq2[string, []string] {
 	return func(yield func(string, []string) bool) {
 		var names []string

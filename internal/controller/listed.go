@@ -17,9 +17,13 @@ import (
 
 // This file queues keys from the contents of the stores rather than from
 // events. That is needed whenever changes may have gone unhandled: when this
-// process begins to lead, when a namespace enters the scope, and for
-// RequeueAll. It takes two passes: enqueueObjects for the keys that have an
-// object, and enqueueMappedKeys for those that only a mapping names.
+// process begins to lead, when a namespace enters the caches, and for
+// RequeueAll.
+//
+// It takes two passes. enqueueObjects queues the keys that have an object in a
+// primary source. enqueueMappedKeys queues the keys that have none, but to
+// which the object of a secondary source is mapped, such as a deleted owner of
+// a pod.
 
 // listedObject is an object of a primary source.
 type listedObject struct {
@@ -27,7 +31,8 @@ type listedObject struct {
 	object *wire.Object
 }
 
-// enqueueObjects queues the keys of all objects that wanted selects.
+// enqueueObjects queues the keys of the primary objects for which wanted
+// returns true.
 func (c *Controller) enqueueObjects(wanted func(Key) bool, reason telemetry.Reason) {
 	var all []listedObject
 	for _, s := range c.primarySources() {
@@ -40,7 +45,8 @@ func (c *Controller) enqueueObjects(wanted func(Key) bool, reason telemetry.Reas
 	c.enqueueListed(all, reason)
 }
 
-// enqueueListed queues the keys of some objects, the newest first.
+// enqueueListed queues the keys of some objects, in the order of
+// CompareNewestFirst, by which it sorts the slice.
 func (c *Controller) enqueueListed(all []listedObject, reason telemetry.Reason) {
 	slices.SortFunc(all, func(a, b listedObject) int {
 		return CompareNewestFirst(a.object, b.object)
@@ -59,13 +65,13 @@ func (c *Controller) enqueueListed(all []listedObject, reason telemetry.Reason) 
 
 		k := s.keyOf(e.Key)
 		c.expectInOtherForms(s, e, k)
-		c.enqueue(k, cause, ListedOptions(listed.object))
+		c.enqueueOrDrop(k, cause, ListedOptions(listed.object))
 	}
 }
 
-// ListedOptions returns the options for an object that was found by a list. That
-// is routine work, unless the object is terminating, because then somebody is
-// waiting for it.
+// ListedOptions returns the options for queueing an object that was found by a
+// list. That is routine work with a low priority. A terminating object gets the
+// default options instead, as for a change, because somebody is waiting for it.
 func ListedOptions(object *wire.Object) workqueue.AddOptions {
 	if object.Deleting() {
 		return workqueue.AddOptions{}
@@ -92,7 +98,7 @@ func CompareNewestFirst(a, b *wire.Object) int {
 
 // enqueueMappedKeys maps all objects of the secondary sources, and queues the
 // wanted keys that have no object. Such a key may name an object that Reconcile
-// is to create.
+// is to create. It returns early if ctx ends or the controller stops.
 func (c *Controller) enqueueMappedKeys(
 	ctx context.Context, wanted func(Key) bool, reason telemetry.Reason,
 ) {
@@ -111,32 +117,46 @@ func (c *Controller) enqueueMappedKeys(
 	}
 }
 
-// enqueueKeysOf maps an existing object, and queues the keys that wanted selects
-// as routine work. reason is shown to observers, and also decides what an error
-// of the mapping leads to.
+// enqueueKeysOf maps an existing object of s, and queues the resulting keys for
+// which wanted returns true as routine work. reason is shown to observers, and
+// also decides what an error of the mapping leads to.
 func (c *Controller) enqueueKeysOf(
 	s *Source, object *wire.Object, reason telemetry.Reason, wanted func(Key) bool,
 ) {
 	kind := new(s.Selection.Kind())
 	e := InitialEvent(object)
 	keys, err := c.mapEvent(s, kind, e)
-	switch {
-	case err == nil, reason == telemetry.ReasonRequeueAll:
-		// In a round of RequeueAll, handleEvent has already reported the error.
-	case !isIncompleteNamespace(e.Key.Namespace, err):
-		c.options.OnProblem("mapping failed", err)
-	case reason == telemetry.ReasonScope:
-		// The mapping could not read the namespace of its object, which is not
-		// its fault, but keys may have been missed.
-		c.handleMappingError(s, e, err)
+	if err != nil {
+		c.handleListedMappingError(s, e, reason, err)
 	}
 
 	cause := telemetry.CauseOf(kind, e)
 	cause.Reason = reason
 	for _, k := range keys {
 		if wanted(k) {
-			c.enqueue(k, cause, routine)
+			c.enqueueOrDrop(k, cause, routine)
 		}
+	}
+}
+
+// handleListedMappingError handles the error of a mapping in enqueueKeysOf.
+func (c *Controller) handleListedMappingError(
+	s *Source, e informer.Event, reason telemetry.Reason, err error,
+) {
+	switch {
+	case reason == telemetry.ReasonRequeueAll:
+		// A mapping that fails for an event is reported then, and leads to this
+		// call of RequeueAll. Its error is not reported a second time.
+	case !isIncompleteNamespace(e.Key.Namespace, err):
+		c.options.OnProblem("mapping failed", err)
+	case reason == telemetry.ReasonScope:
+		// The mapping could not read the namespace of its object. That is not its
+		// fault, but keys may have been missed.
+		c.handleMappingError(s, e, err)
+	default:
+		// This process begins to lead, and the mapping could not read the namespace
+		// of its object. If that namespace is still entering the caches, remap
+		// repeats the mapping when it has arrived.
 	}
 }
 

@@ -6,9 +6,10 @@ import (
 )
 
 // loops reports hot loops: keys whose reconciles keep triggering themselves by
-// their own writes. The queue detects such a loop and slows it down, but does
-// not know which change causes it. So loops records that change, just before
-// the report is due. With a Pace.Burst of 10:
+// their own writes. The queue counts such reconciles in workqueue.Loop.Runs,
+// and slows the key down after Pace.Burst of them, but it does not know which
+// change causes the loop. So loops records that change, just before the report
+// is due. With a Pace.Burst of 10:
 //
 //	Loop.Runs is 10   followLoop adds an empty entry to causes
 //	the key writes    noteCause stores the change in that entry
@@ -17,10 +18,12 @@ import (
 // The causes that are kept for observers cannot serve here, because they exist
 // only if there is an observer.
 type loops struct {
-	// causes holds the keys that are one reconcile short of a hot loop, with their
-	// newest own change.
+	// causes holds the keys that are one reconcile short of a hot loop. The value
+	// is the key's newest own change, or the zero cause if it has made none
+	// since.
 	causes expiring.Map[Key, telemetry.Cause]
 	// slowed holds the keys whose last reconcile was slowed down.
+	// Controller.Status counts them.
 	slowed ongoing[Key, struct{}]
 }
 
@@ -41,6 +44,7 @@ func (c *Controller) followLoop(r *Reconcile) {
 		// The empty entry asks noteCause to fill it in.
 		c.loops.causes.Set(r.Key, telemetry.Cause{})
 	case r.Loop.Runs == burst+1:
+		// The loop is reported even if its cause is unknown, or has expired.
 		cause, _ := c.loops.causes.Get(r.Key)
 		c.loops.causes.Delete(r.Key)
 		c.options.OnLoop(r.Key, r.Loop, cause)

@@ -13,8 +13,9 @@ import (
 )
 
 // maxCauseBytes is a soft limit for the size of the old objects that the causes
-// of all keys keep alive. Once it is exceeded, further causes are noted without
-// their objects.
+// of all keys keep alive. (A telemetry.Cause says why a key was queued, and
+// holds the object before and after the change.) While the limit is exceeded,
+// new causes are noted without their objects.
 const maxCauseBytes = 16 << 20
 
 // observers connects the controller to the dashboard, metrics and traces. It
@@ -146,7 +147,7 @@ func (o *observers) addCauses(n *note, causes ...telemetry.Cause) {
 func (o *observers) noteCause(k Key, cause telemetry.Cause) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if len(o.hooks) == 0 || cause.Reason == "" {
+	if isZero := cause.Reason == ""; isZero || len(o.hooks) == 0 {
 		return
 	}
 
@@ -167,7 +168,7 @@ func (o *observers) forget(k Key) {
 	}
 }
 
-// forgetAll drops the notes of the keys that match.
+// forgetAll drops the notes of the keys for which matches returns true.
 func (o *observers) forgetAll(matches func(Key) bool) {
 	o.mu.Lock()
 	keys := slices.Collect(maps.Keys(o.notes))
@@ -181,7 +182,9 @@ func (o *observers) forgetAll(matches func(Key) bool) {
 	}
 }
 
-// started sets the causes of a reconcile, and calls the Started hooks.
+// started sets the causes of a reconcile, and calls the Started hooks. It
+// returns the context for the reconcile, to which the hooks may have added
+// something, such as a span.
 func (o *observers) started(ctx context.Context, r *Reconcile) context.Context {
 	hooks := o.all()
 	if len(hooks) == 0 {
@@ -223,20 +226,21 @@ func (o *observers) ended(r *Reconcile) {
 		return
 	}
 
-	// Observers get a copy, whose error does not reveal the values of Secrets.
-	shown := r.Reconcile
+	// Observers get a copy, whose error does not reveal the values of Secrets. A
+	// skipped reconcile has not run the user's code, so its error has none.
+	redacted := r.Reconcile
 	if r.Err != nil && r.Outcome != workqueue.Skipped {
 		r.collectSecrets()
-		shown.Err = r.Secrets.Hide(r.Err)
+		redacted.Err = r.Secrets.Hide(r.Err)
 	}
 	if r.Absence == telemetry.NotFound && r.followsDeletion() {
-		shown.Absence = telemetry.Deleted
+		redacted.Absence = telemetry.Deleted
 	}
 
-	o.noteEnd(r, shown.Err)
+	o.noteEnd(r, redacted.Err)
 	for _, h := range r.observation.hooks {
 		if h.Ended != nil {
-			h.Ended(r.observation.ctx, &shown)
+			h.Ended(r.observation.ctx, &redacted)
 		}
 	}
 }
@@ -270,12 +274,14 @@ func (r *Reconcile) unhandledCauses() []telemetry.Cause {
 	case workqueue.Retried, workqueue.Interrupted:
 		return MarkTried(r.Causes)
 	case workqueue.Waiting:
+		// A wait does not count as a try, so the causes stay unmarked.
 		return r.Causes
 	case workqueue.Skipped:
-		// The causes belong to the reconcile that does the work, such as the one
-		// after the finalizer was added. But a key without an object may never run
-		// again, and its note would stay for ever. The exception is a key that
-		// Term.enter has deferred, in which case r.term is nil.
+		// Keep the causes for the reconcile that does the work, such as the one
+		// after the finalizer was added, if there will be one. A key without an
+		// object may never run again, and its note would then stay for ever. But a
+		// key that Term.enter has put off until this process may reconcile is still
+		// due. r.term is nil in that case.
 		wasDeferred := r.term == nil
 		if r.Object != nil || wasDeferred {
 			return r.Causes
@@ -285,7 +291,8 @@ func (r *Reconcile) unhandledCauses() []telemetry.Cause {
 }
 
 // followsDeletion reports whether the causes prove that the object was deleted.
-// Under a selector it may only have left the selection.
+// They cannot if the source has a selector, because a watch also reports an
+// object that stops matching as deleted.
 func (r *Reconcile) followsDeletion() bool {
 	if r.source == nil || r.source.Selection.SelectsByContent() {
 		return false
@@ -295,7 +302,8 @@ func (r *Reconcile) followsDeletion() bool {
 	})
 }
 
-// describe adds the note of a key to its status.
+// describe sets the cause and the error in the status of a key from its note,
+// if it has one.
 func (o *observers) describe(k Key, s *telemetry.KeyStatus) {
 	var err error
 	o.mu.Lock()

@@ -10,27 +10,31 @@ import (
 const (
 	// ongoingLimit is how long a problem counts as ongoing after it was last seen.
 	ongoingLimit = time.Minute
-	// maxOngoing bounds the problems of one sort. Further ones are not counted.
+	// maxOngoing bounds the problems that one ongoing remembers. While it is
+	// full, new problems are ignored.
 	maxOngoing = 1000
 )
 
-// ongoing remembers the current problems of one sort, such as the keys in a hot
-// loop, for Controller.Status. A key may simply stop running, so a problem also
-// expires if it is not seen again.
+// ongoing remembers the current problems of one sort for Controller.Status,
+// such as the keys that keep triggering their own reconciles. K identifies a
+// problem, and V describes it. A key may simply stop running, so that nothing
+// calls end. A problem therefore also expires if it is not seen for
+// ongoingLimit.
 //
 // The zero value is ready to use. It is safe for concurrent use.
 type ongoing[K comparable, V any] struct {
 	mu       sync.Mutex
-	problems map[K]problem[V]
+	problems map[K]ongoingProblem[V]
 }
 
-// problem is the latest description of a problem, and when it was seen.
-type problem[V any] struct {
+// ongoingProblem is the latest description of a problem, and when it was seen.
+type ongoingProblem[V any] struct {
 	value               V
 	firstSeen, lastSeen time.Time
 }
 
-// note records that a problem has begun, or goes on.
+// note records that a problem has begun, or goes on. It ignores a new problem
+// if there are already maxOngoing.
 func (o *ongoing[K, V]) note(k K, value V) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -47,9 +51,9 @@ func (o *ongoing[K, V]) note(k K, value V) {
 	}
 
 	if o.problems == nil {
-		o.problems = map[K]problem[V]{}
+		o.problems = map[K]ongoingProblem[V]{}
 	}
-	o.problems[k] = problem[V]{value: value, firstSeen: p.firstSeen, lastSeen: now}
+	o.problems[k] = ongoingProblem[V]{value: value, firstSeen: p.firstSeen, lastSeen: now}
 }
 
 // end records that a problem is over, if there was one.
@@ -61,11 +65,11 @@ func (o *ongoing[K, V]) end(k K) {
 
 // pruneAndList drops the expired problems, and returns the others, the oldest
 // first.
-func (o *ongoing[K, V]) pruneAndList() []problem[V] {
+func (o *ongoing[K, V]) pruneAndList() []ongoingProblem[V] {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.dropOld()
-	return slices.SortedFunc(maps.Values(o.problems), func(a, b problem[V]) int {
+	return slices.SortedFunc(maps.Values(o.problems), func(a, b ongoingProblem[V]) int {
 		return a.firstSeen.Compare(b.firstSeen)
 	})
 }
@@ -73,7 +77,7 @@ func (o *ongoing[K, V]) pruneAndList() []problem[V] {
 // dropOld removes the problems that have not been seen for ongoingLimit. The
 // caller holds mu.
 func (o *ongoing[K, V]) dropOld() {
-	maps.DeleteFunc(o.problems, func(_ K, p problem[V]) bool {
+	maps.DeleteFunc(o.problems, func(_ K, p ongoingProblem[V]) bool {
 		return time.Since(p.lastSeen) >= ongoingLimit
 	})
 }

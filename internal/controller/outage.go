@@ -15,7 +15,9 @@ import (
 
 // Hark's wrappers around Reconcile, its layers, send requests of their own,
 // such as the patch for a finalizer. If the server cannot serve one, the user's
-// code is not at fault. So the key waits, and no try is counted.
+// code is not at fault. So the reconcile gets the outcome Waiting: it is
+// repeated after a pause, but does not count as a failure, neither for the
+// key's backoff nor for Options.MaxTries.
 
 // RequestsFail is the first argument of Options.OnProblem if such requests keep
 // failing.
@@ -43,9 +45,10 @@ func (e *RequestError) Error() string { return e.Err.Error() }
 // Unwrap returns Err.
 func (e *RequestError) Unwrap() error { return e.Err }
 
-// WaitForServer schedules another try of a layer's request that failed with
-// err. It does not block. It returns the error that the reconcile should
-// return.
+// WaitForServer schedules another reconcile after a layer's request has failed
+// with err. It does not block. It returns the error that the reconcile should
+// return: err marked as a wait, or err itself if the reconcile was interrupted,
+// in which case nothing is scheduled.
 func (c *Controller) WaitForServer(ctx context.Context, r *Reconcile, err error) error {
 	// A request that was cancelled by a shutdown or a lost Lease says nothing
 	// about the server, whereas one that has run out of time does.
@@ -54,13 +57,16 @@ func (c *Controller) WaitForServer(ctx context.Context, r *Reconcile, err error)
 		return err
 	}
 
+	// r.Waits does not include this reconcile. It does include earlier waits for a
+	// cache, if there was no other outcome in between.
 	failures := r.Waits + 1
 	if failures > quietFailures && c.claimOutageReport() {
 		c.options.OnProblem(RequestsFail, err)
 	}
 
+	// The zero cause adds nothing to the causes that observers see.
 	pause := max(OutageBackoff.Delay(failures), retryAfterOf(err))
-	c.enqueue(r.Key, telemetry.Cause{}, workqueue.AddOptions{After: pause})
+	c.enqueueOrDrop(r.Key, telemetry.Cause{}, workqueue.AddOptions{After: pause})
 	return waitingError{err}
 }
 
@@ -85,9 +91,10 @@ func retryAfterOf(err error) time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
-// IsOutage reports whether a request has failed because the server is overloaded
-// or down. A patch that the server or a webhook rejects is a failure of the
-// object.
+// IsOutage reports whether a request has failed because the server is
+// overloaded or down. It is false for a request that the server or a webhook
+// has rejected, because that concerns only one object, and should count as a
+// failure of its key.
 func IsOutage(err error) bool {
 	if failure, ok := errors.AsType[*watch.Error](err); ok {
 		return failure.Type == watch.ErrorTooManyRequests || failure.Type == watch.ErrorUnavailable
@@ -104,15 +111,20 @@ func IsOutage(err error) bool {
 // reads that a cache could not answer yet. It returns the error that the
 // reconcile should return. err may be nil.
 func (c *Controller) WaitIfOutage(ctx context.Context, r *Reconcile, err error) error {
-	isTemporary := func(part error) bool {
-		_, isRequest := part.(*RequestError) //nolint:errorlint // consistsOf unwraps
-		return (isRequest && IsOutage(part)) || isNotYet(part)
+	isTemporary := func(inner error) bool {
+		_, isRequest := inner.(*RequestError) //nolint:errorlint // consistsOf unwraps
+		return (isRequest && IsOutage(inner)) || isNotYet(inner)
 	}
 
-	// An error that already is a wait needs nothing more: its key is queued when
-	// the cache can answer, or an inner layer has called WaitForServer.
-	if IsWait(err) || !consistsOf(err, isTemporary) {
+	switch {
+	case IsWait(err):
+		// The key is already taken care of: it is queued when the cache can answer,
+		// or an inner layer has called WaitForServer.
+		return err
+	case consistsOf(err, isTemporary):
+		return c.WaitForServer(ctx, r, err)
+	default:
+		// The reconcile has succeeded, or has failed for a reason of its own.
 		return err
 	}
-	return c.WaitForServer(ctx, r, err)
 }

@@ -17,17 +17,20 @@ import (
 
 // A process whose caches do not follow the server should leave the work to a
 // healthy replica. So the controller tells the Elector whether it is ready: an
-// unready standby does not take a Lease, and an unready leader offers its
-// Leases to others. If nobody takes a Lease, the process refreshes its failing
-// caches as well as it can, and works all the same.
+// unready standby does not ask for a Lease, and an unready leader hands its
+// Leases over if a ready process asks for them.
+//
+// If no process is ready, a Lease stays vacant. Some work is then better than
+// none, so the process refreshes its failing caches as well as it can, and
+// reports itself as ready all the same.
 
 const (
-	// failingLimit is how long a holder's watch may fail, or its lists may stall,
+	// failingLimit is how long a leader's watch may fail, or its lists may stall,
 	// before it offers its Leases to others.
 	failingLimit = 15 * time.Second
-	// shutOutMemory is how long a process stays unready after it has given up the
-	// namespaces that it cannot list.
-	shutOutMemory = time.Minute
+	// listFailureMemory is how long a process stays unready after it has given up
+	// the namespaces that it cannot list: see listFailure.
+	listFailureMemory = time.Minute
 )
 
 // reportReadiness tells the Elector each second whether the caches follow the
@@ -48,23 +51,24 @@ type readiness struct {
 	controller *Controller
 	member     membership.Member
 
-	shutOut shutOut
-	// wasBlocked says that the caches kept the controller from a Lease in the
-	// previous round.
+	listFailure listFailure
+	// wasBlocked says that in the previous round, this controller's failing
+	// caches were what kept it from a Lease.
 	wasBlocked bool
 	// refreshed is non-nil while sources fail and a Lease is vacant. It is closed
-	// once these sources have been refreshed.
+	// once these sources have been refreshed as far as possible.
 	refreshed <-chan struct{}
 }
 
 // report tells the Elector whether the controller is ready, and returns the
-// failing sources.
+// failing sources. It returns them even if it reports the controller as ready
+// in spite of them.
 func (r *readiness) report() []*Source {
 	failing, problem := r.controller.failingSources()
-	r.shutOut.record(failing, problem)
-	if problem == nil && r.shutOut.stillApplies() {
-		failing = []*Source{r.shutOut.source}
-		problem = r.shutOut.problem
+	r.listFailure.record(failing, problem)
+	if problem == nil && r.listFailure.stillApplies() {
+		failing = []*Source{r.listFailure.source}
+		problem = r.listFailure.problem
 	}
 
 	// refreshed is closed only if a Lease is vacant, so no healthy process has
@@ -76,8 +80,8 @@ func (r *readiness) report() []*Source {
 	return failing
 }
 
-// tryToRecover retries or refreshes the failing sources if a Lease is waiting
-// for them.
+// tryToRecover tries to make the failing sources work again, if they keep this
+// controller from a Lease, or if a Lease is vacant.
 func (r *readiness) tryToRecover(ctx context.Context, failing []*Source) {
 	var blocked, vacant bool
 	if len(failing) > 0 {
@@ -102,34 +106,37 @@ func (r *readiness) tryToRecover(ctx context.Context, failing []*Source) {
 	}
 }
 
-// startRefresh calls catchUpSources in the background. It returns a channel that
-// is closed if that succeeds.
+// startRefresh calls refreshSources in the background. It returns a channel
+// that is closed if that succeeds. It fails only at a shutdown.
 func (c *Controller) startRefresh(ctx context.Context, sources []*Source) <-chan struct{} {
 	refreshed := make(chan struct{})
 	c.background.Go(func() {
-		if c.catchUpSources(ctx, sources, (*informer.Informer).CatchUp) == nil {
+		if c.refreshSources(ctx, sources, (*informer.Informer).CatchUp) == nil {
 			close(refreshed)
 		}
 	})
 	return refreshed
 }
 
-// shutOut remembers when a source was last unable to list any of its namespaces.
+// listFailure remembers when a source was last unable to list any of its
+// namespaces.
 //
-// If the cache is divided by shards, the failing namespaces leave it when the
-// process gives up their shards. Without this memory the process would be ready
-// again at once, and two such processes would pass a shard back and forth.
-type shutOut struct {
+// If the cache is divided by shards, which are groups of namespaces with a
+// Lease each, the failing namespaces leave the cache when the process gives up
+// their Leases. Without this memory the process would be ready again at once,
+// and two such processes would pass a shard back and forth.
+type listFailure struct {
 	source  *Source // nil if there was none
 	problem error
 	at      time.Time
 }
 
-// record remembers the first of the failing sources that is shut out, if any.
-func (s *shutOut) record(failing []*Source, problem error) {
+// record looks for a failing source that is divided by shards and can list none
+// of its namespaces. It remembers the first one, if there is any.
+func (f *listFailure) record(failing []*Source, problem error) {
 	for _, source := range failing {
 		if source.Informer.Scope().Shards != nil && source.Informer.CannotListAnyPart() {
-			*s = shutOut{source: source, problem: problem, at: time.Now()}
+			*f = listFailure{source: source, problem: problem, at: time.Now()}
 			return
 		}
 	}
@@ -137,14 +144,15 @@ func (s *shutOut) record(failing []*Source, problem error) {
 
 // stillApplies reports whether the recorded failure is recent, and ended only
 // because its source has nothing left to list.
-func (s *shutOut) stillApplies() bool {
-	isRecent := s.source != nil && time.Since(s.at) < shutOutMemory
-	return isRecent && len(s.source.Informer.Watches()) == 0
+func (f *listFailure) stillApplies() bool {
+	isRecent := f.source != nil && time.Since(f.at) < listFailureMemory
+	return isRecent && len(f.source.Informer.Watches()) == 0
 }
 
 // leasesNeedingReadiness reports what follows from this controller being
-// unready. blocked means that only its caches keep it from a Lease. vacant means
-// that there is a Lease for which no process does this controller's work.
+// unready. blocked means that there is a Lease from which only its failing
+// caches keep it. vacant means that there is a Lease for which no process does
+// this controller's work.
 func (c *Controller) leasesNeedingReadiness() (blocked, vacant bool) {
 	leases := c.options.Replicas.Status().Leases
 	c.mu.Lock()
@@ -166,7 +174,9 @@ func (c *Controller) leasesNeedingReadiness() (blocked, vacant bool) {
 }
 
 // failingSources returns the sources that keep this process from working, and
-// the reason. A catchUp that stalls counts too.
+// the reason of the last one. If no watch fails, but the caches have stalled
+// while catching up for a new leader (see catchup.go), it returns the result of
+// stalledSources. The reason is nil if all is well.
 func (c *Controller) failingSources() (failing []*Source, problem error) {
 	// A leader keeps its Leases through a short failure, but a standby whose
 	// watch fails should not take one.
@@ -199,7 +209,7 @@ func (c *Controller) failingSources() (failing []*Source, problem error) {
 // keeps this process from working, or -1. Failures that have lasted less than
 // tolerance are ignored.
 func (s *Source) indexOfBlocking(watches []informer.WatchStatus, tolerance time.Duration) int {
-	isShutOut := s.Informer.CannotListAnyPart()
+	listsNoNamespace := s.Informer.CannotListAnyPart()
 	anyWorks := slices.ContainsFunc(watches, func(w informer.WatchStatus) bool {
 		return !failsFor(w, tolerance)
 	})
@@ -209,12 +219,13 @@ func (s *Source) indexOfBlocking(watches []informer.WatchStatus, tolerance time.
 		// or if the watch serves one namespace while another works. That is no
 		// reason to give up all keys, unless no namespace can be listed at all.
 		isDispensable := w.Unavailable || (w.Namespace != "" && anyWorks)
-		isNeeded := isShutOut || !isDispensable
+		isNeeded := listsNoNamespace || !isDispensable
 		return isNeeded && failsFor(w, tolerance)
 	})
 }
 
-// stalledSources is the result of failingSources while a catchUp stalls.
+// stalledSources returns the sources that have not caught up, and a reason that
+// names them. The reason is not nil even if there are no such sources.
 func (c *Controller) stalledSources() (stalled []*Source, problem error) {
 	problem = errors.New("the caches do not catch up with the server for a new term")
 	for _, s := range c.distinctSources() {
@@ -243,6 +254,8 @@ func isMakingProgress(w informer.WatchStatus) bool {
 	return lists && time.Since(w.LastEvent) < failingLimit
 }
 
+// holdsLease reports whether the controller has a Term whose Lease has not been
+// lost.
 func (c *Controller) holdsLease() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -26,8 +26,8 @@ type Func func(context.Context, *Reconcile) (workqueue.Result, error)
 //	Options.Reconcile  does the work
 //	endReconcile       reports the outcome
 //
-// A layer, which is a wrapper of the user's function, may change what observers
-// are told: Object, Absence, Last and Causes.
+// A layer is a wrapper around the user's function, such as package finalizer.
+// It may change what observers are told: Object, Absence, Last and Causes.
 type Reconcile struct {
 	telemetry.Reconcile
 	Key Key
@@ -35,13 +35,16 @@ type Reconcile struct {
 	// can be hidden from observers.
 	Secrets telemetry.Secrets
 	// ID is the same for all reconciles of one key in one controller. Their reads
-	// pass it as informer.Read.Reader.
+	// pass it as informer.Read.Reader, so that an informer can tell which pending
+	// writes are the reader's own.
 	ID any
-	// NotYet wraps a *watch.NotYetError if Object may be out of date. A layer
-	// returns it instead of calling the user's code.
+	// NotYet is nil unless the cache cannot vouch for Object, which may then be
+	// out of date. It wraps a *watch.NotYetError. A layer returns it instead of
+	// calling the user's code.
 	NotYet error
 	// Waits counts the reconciles in a row before this one that had the outcome
-	// Waiting.
+	// Waiting. The count starts again if the key has not run for one to two times
+	// expiring.Lifetime.
 	Waits int
 
 	// NoteRead sets these fields, under Controller.mu.
@@ -56,18 +59,19 @@ type Reconcile struct {
 	observation observation
 
 	// Term.enter sets term and leaveTerm under Controller.mu, if it admits the
-	// reconcile. The term then waits until leaveTerm is called, which may happen
-	// more than once.
+	// reconcile. Otherwise they stay nil. The Term keeps its Lease until
+	// leaveTerm is called, which is safe to do more than once.
 	term      *Term
 	leaveTerm func()
-	// allowRelease is set, under Controller.mu, if the term stops waiting while
-	// the reconcile still runs. See Term.reportStuckReconciles.
+	// allowRelease is nil unless the term has stopped waiting for the reconcile
+	// while it still runs. Term.reportStuckReconciles sets it, under
+	// Controller.mu. Calling it tells the Elector that the Lease may be released.
 	allowRelease func()
 }
 
 // reconcile is what a worker calls for a key. endReconcile follows each call.
 func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, error) {
-	attempt, _ := workqueue.AttemptOf[Key](ctx)
+	attempt, _ := workqueue.AttemptOf[Key](ctx) // the pool always provides it
 	r, t := c.beginReconcile(attempt)
 	if r == nil {
 		return workqueue.Result{}, workqueue.ErrSkipped
@@ -89,8 +93,10 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 		return workqueue.Result{}, workqueue.ErrSkipped
 	}
 
-	// With leader election, cancel the reconcile when the grant ends. If it ignores
-	// the end of its context, the term stops waiting for it after stuckLimit.
+	// With leader election, cancel the reconcile when the grant ends. If the
+	// reconcile ignores the end of its context, the term stops waiting for it
+	// after stuckLimit. The deferred calls run in reverse order, so the final
+	// cancel does not start that timer.
 	if g.lease != nil {
 		var cancel context.CancelCauseFunc
 		ctx, cancel = context.WithCancelCause(ctx)
@@ -150,13 +156,13 @@ func (c *Controller) beginReconcile(attempt workqueue.Attempt[Key]) (*Reconcile,
 	k := attempt.Item
 	r := &Reconcile{Key: k, ID: [2]any{c, k}}
 	r.Attempt = withPlainKey(attempt)
-	r.Waits, _ = c.waited.Get(k)
+	r.Waits, _ = c.waitCounts.Get(k)
 
 	r.source = c.primarySourceOf(k)
 	unpin, ok := c.pinNamespace(r.source, k)
 	if !ok {
-		// Dropping the key loses nothing, because all keys of a namespace are queued
-		// when the stores have it: see openParts.
+		// The stores lack the namespace. Dropping the key loses nothing, because
+		// all keys of a namespace are queued when it arrives: see openParts.
 		c.ForgetIfOutside(k)
 		return nil, nil
 	}
@@ -181,6 +187,8 @@ func (c *Controller) addRunning(r *Reconcile) *Term {
 		return nil
 	}
 	c.running[r.Key] = r
+
+	// The reconcile repeats its reads, and so finds out anew what to wait for.
 	c.waits.forget(r.Key)
 	return t
 }
@@ -220,22 +228,26 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 	}
 
 	defer r.unpin()
+
+	// The fields that mu guards can be read without it now, because
+	// reportStuckReconciles finds only the reconciles in c.running.
 	if r.allowRelease != nil {
 		r.allowRelease()
 	}
 
 	r.Attempt = withPlainKey(attempt)
 	if attempt.Outcome == workqueue.Waiting {
-		c.waited.Set(k, r.Waits+1)
+		c.waitCounts.Set(k, r.Waits+1)
 	} else {
-		c.waited.Delete(k)
+		c.waitCounts.Delete(k)
 	}
 	if attempt.Outcome == workqueue.Parked && isUnfinishedAbsent {
 		c.addParkedAbsent(k)
 	}
 
-	// The term waits for OnEnd, but neither for AfterEnd nor for the observers,
-	// which may block.
+	// r.term is nil if Term.enter turned the key away, so that Options.Reconcile
+	// was not called. The term waits for OnEnd, but neither for AfterEnd nor for
+	// the observers, which may block.
 	if r.term != nil {
 		if c.options.OnEnd != nil {
 			c.options.OnEnd(r)
@@ -265,9 +277,10 @@ func (c *Controller) removeRunning(
 		return nil, false
 	}
 
-	// The key becomes recent before it stops running, so that RequeueAll always
-	// finds it in one of the two places.
-	c.requeueAll.addRecent(k)
+	// RequeueAll looks for keys among the running and the recently ended ones.
+	// Add the key to the second group before it leaves the first, so that it is
+	// always in one of them.
+	c.requeueRounds.addRecent(k)
 	delete(c.running, k)
 
 	c.unfinishedAbsent.Delete(k)

@@ -10,22 +10,29 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// A mapping may return a key whose Part (its namespace or shard) is not cached
-// at the moment. Such a key is dropped, so the mapping must run again when the
-// part opens, that is, when its keys can be reconciled.
+// A mapping (a Source.Map) may return a key whose Part, that is, its namespace
+// or shard, is not cached at the moment. Such a key is dropped, so the mapping
+// must run again when the part opens: when the informers have it, and its keys
+// can be reconciled. scope.go describes how parts enter and leave the scope of
+// an informer.
 //
 // Suppose that the namespace "a" opens. Two groups of secondary objects may map
 // to its keys: those in "a" itself, which their store can list, and those
 // elsewhere, such as a Node, which noteReferences has recorded.
 
-// remap runs the mapping of a secondary source again after a part has opened. It
-// queues the mapped keys that have no primary object, which openParts would
-// miss.
+// isRemapped reports whether remap runs the mapping of s again when a part
+// opens. That is not needed for a primary source, whose objects are their own
+// keys, nor for one that maps to readers, which read again when they run.
+func (s *Source) isRemapped() bool { return s.Map != nil && !s.Primary && !s.MapsToReaders }
+
+// remap runs the mapping of a secondary source again after a part has opened.
+// openParts has already queued the part's keys that have a primary object, so
+// remap queues the other mapped keys.
 func (c *Controller) remap(ctx context.Context, s *Source, p Part) {
 	// First map the objects outside of the part that refer to it.
 	lacksObject := func(k Key) bool { return p.Has(k) && c.Object(k) == nil }
-	for _, name := range s.references.to(p) {
-		if object, exists := s.Informer.Store().Get(name); exists && ctx.Err() == nil {
+	for _, objectKey := range s.references.to(p) {
+		if object, exists := s.Informer.Store().Get(objectKey); exists && ctx.Err() == nil {
 			c.enqueueKeysOf(s, object, telemetry.ReasonScope, lacksObject)
 		}
 	}
@@ -47,25 +54,24 @@ func (c *Controller) remap(ctx context.Context, s *Source, p Part) {
 
 // opensWithKey reports whether an object of s enters and leaves the scope
 // together with the key k.
-func (c *Controller) opensWithKey(s *Source, object watch.Key, k Key) bool {
+func (c *Controller) opensWithKey(s *Source, objectKey watch.Key, k Key) bool {
 	primary := c.primarySourceOf(k)
 	if primary == nil || s.Informer.Scope() != primary.Informer.Scope() {
 		return false
 	}
-	return s.Informer.PartOf(object.Namespace) == primary.Informer.PartOf(k.Namespace)
+	return s.Informer.PartOf(objectKey.Namespace) == primary.Informer.PartOf(k.Namespace)
 }
 
 // noteReferences records the parts of the keys to which an event was mapped,
 // except for the object's own part, in which remap finds it anyway.
 func (c *Controller) noteReferences(s *Source, e informer.Event, keys []Key) {
-	// remap needs no references for a primary source, whose objects are their own
-	// keys, nor for one that maps to readers, which read again when they run.
-	isRemapped := !s.Primary && !s.Read
-	if !isRemapped || e.New == nil {
+	// The event handler removes the references of a deleted object: see addHandler.
+	if !s.isRemapped() || e.New == nil {
 		return
 	}
 
-	// A filter may have stopped the event, so the earlier references remain.
+	// No keys may only mean that a filter has stopped the event. The object may
+	// still refer to the same keys, so the earlier references remain.
 	if len(keys) == 0 {
 		return
 	}
@@ -86,8 +92,10 @@ func (c *Controller) noteReferences(s *Source, e informer.Event, keys []Key) {
 	s.references.set(e.Key, parts)
 }
 
-// handleMappingError queues all keys after a mapping has failed, unless no key
-// can have been missed. err may be nil.
+// handleMappingError handles the error of a mapping, which may be nil. A failed
+// mapping may have left out any key, so all keys are queued. The exception is a
+// mapping that could not read the namespace of its own object, if
+// canDoWithoutMapping finds that harmless.
 func (c *Controller) handleMappingError(s *Source, e informer.Event, err error) {
 	switch {
 	case err == nil:
@@ -95,15 +103,19 @@ func (c *Controller) handleMappingError(s *Source, e informer.Event, err error) 
 		c.RequeueAll()
 		c.options.OnProblem("mapping failed, reconciling all keys", err)
 	case !c.canDoWithoutMapping(s, e.Key):
-		// The mapping is not at fault, so no problem is reported.
+		// The namespace is entering or leaving the caches. The mapping is not at
+		// fault, so no problem is reported.
 		c.RequeueAll()
 	}
 }
 
 // canDoWithoutMapping reports whether it is harmless that the mapping of an
 // object could not read the object's namespace.
-func (c *Controller) canDoWithoutMapping(s *Source, object watch.Key) bool {
-	parts := c.partsNamed(s.Informer.PartOf(object.Namespace))
+func (c *Controller) canDoWithoutMapping(s *Source, objectKey watch.Key) bool {
+	parts := c.partsNamed(s.Informer.PartOf(objectKey.Namespace))
+
+	// Find the part of the object's namespace in a primary source that has the
+	// same scope as s.
 	at := slices.IndexFunc(parts, func(p Part) bool {
 		return p.source.Informer.Scope() == s.Informer.Scope()
 	})
@@ -111,18 +123,19 @@ func (c *Controller) canDoWithoutMapping(s *Source, object watch.Key) bool {
 	case at < 0:
 		// No primary source shares the scope, so nothing repeats the mapping.
 		return false
-	case s.Informer.InScope(object.Namespace):
+	case s.Informer.InScope(objectKey.Namespace):
 		// A serial of 0 means that the part has yet to open. When it does, remap
-		// repeats the mapping.
+		// repeats the mapping. If it is open already, nothing will.
 		return c.serialOf(parts[at]) == 0
 	default:
 		// The part has left with its keys. Only keys in other parts still matter.
-		return !s.references.has(object)
+		return !s.references.has(objectKey)
 	}
 }
 
-// isIncompleteNamespace reports whether an error says that a namespace is not in
-// the stores.
+// isIncompleteNamespace reports whether an error says that the stores cannot
+// answer reads of a namespace: it is outside their scope, or they cannot answer
+// yet.
 func isIncompleteNamespace(namespace string, err error) bool {
 	if outside, ok := errors.AsType[*informer.OutsideScopeError](err); ok {
 		return outside.Namespace == namespace

@@ -14,16 +14,19 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
-// The controller requeues all keys after a change whose keys are not known: a
-// handler has missed a state, a mapping has failed, or an optional kind has come
-// or gone.
+// The controller requeues all keys after a change whose keys are not known: an
+// event handler has missed a state, a mapping has failed, or the CRD of an
+// optional kind has been installed or removed. RequeueAll requests a round, in
+// which one goroutine queues every key. The requests that arrive during the
+// pause after a round share the next one.
 
-// requeueAllPauses determines the pauses between the rounds in which all keys
-// are queued. They limit the work caused by a mapping that keeps failing.
+// requeueAllPauses determines the pauses between consecutive rounds. They limit
+// the work caused by a mapping that keeps failing. The documentation of
+// hark.Watches states these values.
 var requeueAllPauses = workqueue.Backoff{Base: 5 * time.Second, Max: 2 * time.Minute}
 
-// requeueAll is the state of these rounds.
-type requeueAll struct {
+// requeueRounds is the state of these rounds.
+type requeueRounds struct {
 	requested chan struct{} // signaled when a round is due
 	skipPause chan struct{} // signaled when that round must begin at once
 	hasRecent chan struct{} // signaled when recent may contain keys
@@ -31,8 +34,10 @@ type requeueAll struct {
 	listeners []func() // does not change during Run
 
 	mu sync.Mutex
-	// recent contains the keys whose last reconcile may have read a state that the
-	// handlers have not received yet, with the time when it ended.
+	// recent contains the keys whose last reconcile may have read a state that
+	// the event handlers have not received yet, with the time when that reconcile
+	// ended. A store is updated before its handlers are called, so a reconcile
+	// can be ahead of them.
 	//
 	// Suppose that an object is created, reconciled and deleted while a handler is
 	// behind, and that the handler misses both events. The key needs another
@@ -40,38 +45,41 @@ type requeueAll struct {
 	recent map[Key]time.Time
 }
 
-func (r *requeueAll) init() {
+func (r *requeueRounds) init() {
 	r.requested = make(chan struct{}, 1)
 	r.skipPause = make(chan struct{}, 1)
 	r.hasRecent = make(chan struct{}, 1)
 	r.recent = map[Key]time.Time{}
 }
 
-// ListenToRequeueAll makes each round call f, which queues the keys that only a
-// layer knows. Call it before Run.
+// ListenToRequeueAll makes each round call f. It is for a wrapper around
+// Reconcile that knows keys which the stores lack, such as those of deleted
+// objects that still need their finalizer's cleanup. f must queue these keys.
+// Call ListenToRequeueAll before Run.
 func (c *Controller) ListenToRequeueAll(f func()) {
-	c.requeueAll.listeners = append(c.requeueAll.listeners, f)
+	c.requeueRounds.listeners = append(c.requeueRounds.listeners, f)
 }
 
 // addRecent notes that a reconcile has ended.
-func (r *requeueAll) addRecent(k Key) {
+func (r *requeueRounds) addRecent(k Key) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.recent[k] = time.Now()
 	chans.TrySignal(r.hasRecent)
 }
 
-// RequeueAll queues all keys: at once, or after the pause that follows the
-// previous round.
+// RequeueAll requests a round that queues all keys. The round begins at once,
+// or after the pause that follows the previous round. RequeueAll does not wait
+// for it.
 func (c *Controller) RequeueAll() {
 	// The round finds its keys through the stores, and so could miss those
 	// without an object. Queue them here.
 	for _, k := range c.runningAndRecentKeys() {
 		if c.Object(k) == nil {
-			c.enqueue(k, CauseWithoutObject(telemetry.ReasonRequeueAll), routine)
+			c.enqueueOrDrop(k, CauseWithoutObject(telemetry.ReasonRequeueAll), routine)
 		}
 	}
-	chans.TrySignal(c.requeueAll.requested)
+	chans.TrySignal(c.requeueRounds.requested)
 }
 
 // runningAndRecentKeys returns the keys whose reconciles may have read a state
@@ -83,71 +91,76 @@ func (c *Controller) runningAndRecentKeys() []Key {
 	keys := slices.Collect(maps.Keys(c.running))
 	c.mu.Unlock()
 
-	c.requeueAll.mu.Lock()
-	defer c.requeueAll.mu.Unlock()
-	return slices.AppendSeq(keys, maps.Keys(c.requeueAll.recent))
+	c.requeueRounds.mu.Lock()
+	defer c.requeueRounds.mu.Unlock()
+	return slices.AppendSeq(keys, maps.Keys(c.requeueRounds.recent))
 }
 
 // missedChangesHandler returns the OnMissedChanges function for a handler of i.
 //
-// If an optional kind has been installed or removed, the round begins without a
-// pause. That happens when the first of its watches notices the change, and
-// again when the last one does. The informer's own backoff limits these rounds.
+// The informer also calls that function when an optional kind has been
+// installed or removed, which shows as a change of its Availability. The round
+// then begins without a pause. With several watches, Availability changes when
+// the first one notices, and again when the last one does. The informer's own
+// backoff limits these rounds.
 func (c *Controller) missedChangesHandler(i *informer.Informer) func() {
 	before := i.Availability()
 	return func() {
 		now := i.Availability()
 		c.RequeueAll()
 		if now != before {
-			chans.TrySignal(c.requeueAll.skipPause)
+			chans.TrySignal(c.requeueRounds.skipPause)
 		}
 		before = now
 	}
 }
 
-// runRequeueAll runs the rounds until ctx ends.
-func (c *Controller) runRequeueAll(ctx context.Context) {
-	// rounds counts the consecutive rounds. It starts again after a pause during
-	// which no round was requested.
+// runRequeueRounds runs the rounds until ctx ends.
+func (c *Controller) runRequeueRounds(ctx context.Context) {
+	// rounds counts the consecutive rounds, and so determines the pause. It
+	// starts again after a pause during which no round was requested. Only this
+	// goroutine receives from the channel, so its length shows a request
+	// reliably.
 	rounds := 0
 	for {
-		if len(c.requeueAll.requested) == 0 {
+		if len(c.requeueRounds.requested) == 0 {
 			rounds = 0
 		}
 		select {
-		case <-c.requeueAll.requested:
+		case <-c.requeueRounds.requested:
 		case <-ctx.Done():
 			return
 		}
 
 		rounds++
-		c.enqueueAll(ctx)
+		c.enqueueEveryKey(ctx)
 
 		select {
 		case <-time.After(requeueAllPauses.Delay(rounds)):
-		case <-c.requeueAll.skipPause:
+		case <-c.requeueRounds.skipPause:
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// enqueueAll runs one round.
-func (c *Controller) enqueueAll(ctx context.Context) {
+// enqueueEveryKey does the work of one round.
+func (c *Controller) enqueueEveryKey(ctx context.Context) {
 	all := func(Key) bool { return true }
 	c.enqueueObjects(all, telemetry.ReasonRequeueAll)
-	for _, enqueueOwnKeys := range c.requeueAll.listeners {
+	for _, enqueueOwnKeys := range c.requeueRounds.listeners {
 		enqueueOwnKeys()
 	}
 	c.enqueueMappedKeys(ctx, all, telemetry.ReasonRequeueAll)
 }
 
-// forgetRecentKeys drops the recent keys that the handlers have caught up with,
+// forgetRecentKeys removes keys from requeueRounds.recent once the event
+// handlers have received all that their reconciles could have read. It runs
 // until ctx ends.
 func (c *Controller) forgetRecentKeys(ctx context.Context) {
 	for {
 		select {
-		case <-c.requeueAll.hasRecent:
+		case <-c.requeueRounds.hasRecent:
 		case <-ctx.Done():
 			return
 		}
@@ -163,12 +176,12 @@ func (c *Controller) forgetRecentKeys(ctx context.Context) {
 		if flushHandlers(ctx, c.allSources()) != nil {
 			return
 		}
-		c.requeueAll.dropRecentBefore(caughtUp)
+		c.requeueRounds.dropRecentBefore(caughtUp)
 	}
 }
 
 // dropRecentBefore drops the recent keys whose reconciles ended before caughtUp.
-func (r *requeueAll) dropRecentBefore(caughtUp time.Time) {
+func (r *requeueRounds) dropRecentBefore(caughtUp time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 

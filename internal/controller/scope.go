@@ -14,10 +14,13 @@ import (
 )
 
 // The scope of an informer is the set of namespaces that it caches at the
-// moment. They enter and leave it in parts, each a single namespace or a shard.
-// A key can be reconciled only while its part is open: cached by its primary
-// source, and by every other source with the same scope. The reconcile pins the
-// namespace there, so that it cannot leave meanwhile.
+// moment. Namespaces enter and leave it in parts. A part is a single namespace,
+// or a shard: all namespaces that one Lease stands for.
+//
+// A key can be reconciled only while its part is open. That means that the part
+// is cached by the key's primary source, and by the secondary sources with the
+// same scope, apart from those that isLeftOutOf excuses. The reconcile pins the
+// namespace in these informers, so that it cannot leave meanwhile.
 //
 // Suppose that the namespace "a" enters the scope of a controller that watches
 // Deployments and their pods:
@@ -56,19 +59,21 @@ func (p Part) Objects() iter.Seq2[Key, *wire.Object] {
 	}
 }
 
-// Namespace returns the name of a part that is a namespace, and false for a shard.
+// Namespace returns the name of the part, and reports whether the part is a
+// namespace rather than a shard.
 func (p Part) Namespace() (string, bool) {
 	return p.name, p.source.Informer.Scope().Namespaces != nil
 }
 
-// ScopeListener is a layer above the controller that keeps state for keys. Its
-// methods are called one at a time.
+// ScopeListener is implemented by a layer (a wrapper around Reconcile) that
+// keeps state for keys. Its methods are called one at a time.
 type ScopeListener interface {
 	// PartOpened is called when the keys of a part can be reconciled, after a
 	// time in which they could not.
 	PartOpened(Part)
 	// PartLeft is called at least once after a part has left the scope. The part
-	// may enter it again during the call: see Covers.
+	// may enter it again during the call, so ask Controller.Covers before
+	// dropping the state of a key.
 	PartLeft(Part)
 }
 
@@ -97,8 +102,10 @@ func (c *Controller) neededInformers(p Part) []*informer.Informer {
 	return needed
 }
 
-// isLeftOutOf reports whether the keys of a part run without s, because s has
-// not synced or cannot list the part. Only the reconciles that read s then wait.
+// isLeftOutOf reports whether the keys of a part run without waiting for s.
+// That is so if s has not synced or cannot list the part, provided that
+// reconciles read s. Such a read fails until s can answer, so only the keys
+// that need s wait for it.
 func (s *Source) isLeftOutOf(p Part) bool {
 	if isReadByReconcile := s.Form != nil; !isReadByReconcile {
 		return false
@@ -164,15 +171,19 @@ func (c *Controller) serialOf(p Part) (hash uint64) {
 	return hash
 }
 
+// allParts stands for all parts in place of the name of one, as it does in
+// informer.Informer.NotifyParts.
+const allParts = ""
+
 // partsNamed returns the parts with the given names, for each primary source
-// whose scope is limited. The name "" stands for all parts of a source.
+// that does not watch all namespaces. A name may be allParts.
 func (c *Controller) partsNamed(names ...string) (parts []Part) {
 	for _, s := range c.primarySources() {
 		if s.Informer.Scope().IsAll() {
 			continue
 		}
 		all := names
-		if slices.Contains(names, "") {
+		if slices.Contains(names, allParts) {
 			all = slices.Concat(names, s.Informer.Parts())
 		}
 		for _, name := range all {
@@ -185,7 +196,7 @@ func (c *Controller) partsNamed(names ...string) (parts []Part) {
 // partTable is the state of followScope.
 type partTable struct {
 	changes *scope.Changes     // the names of the parts that have changed
-	flushes chan chan struct{} // the requests of flushParts
+	flushes chan chan struct{} // the requests of flushScopeChanges
 
 	// serials holds the result of serialOf at the time when the keys of each part
 	// were last queued. After noteOpenParts, only followScope uses it.
@@ -196,7 +207,7 @@ type partTable struct {
 // their keys, so followScope need not. Call it before followScope.
 func (c *Controller) noteOpenParts() {
 	c.parts.serials = map[Part]uint64{}
-	for _, p := range c.partsNamed("") {
+	for _, p := range c.partsNamed(allParts) {
 		c.parts.serials[p] = c.serialOf(p)
 	}
 }
@@ -216,9 +227,10 @@ func (c *Controller) followScope(ctx context.Context) {
 	}
 }
 
-// flushParts waits until followScope has handled the changes so far, or its ctx
-// has ended.
-func (c *Controller) flushParts(ctx context.Context) {
+// flushScopeChanges waits until followScope has handled the changes of the
+// scope so far, or until ctx ends. Once followScope has taken the request, it
+// always answers.
+func (c *Controller) flushScopeChanges(ctx context.Context) {
 	flushed := make(chan struct{})
 	select {
 	case c.parts.flushes <- flushed:
@@ -265,17 +277,17 @@ func (c *Controller) openParts(ctx context.Context, opened []Part) {
 			c.WithNamespace(k, func() { c.enqueueIfGone(k) })
 		}
 		for _, s := range c.allSources() {
-			isRemapped := !s.Primary && s.Map != nil && !s.Read
-			if isRemapped {
+			if s.isRemapped() {
 				c.remap(ctx, s, p)
 			}
 		}
 	}
 }
 
-// handleScopeEvent handles an object that has entered or left the scope. It
-// queues the mapped keys in other parts, as for a change. followScope handles
-// the keys in the object's own part.
+// handleScopeEvent handles the event of an object that has entered or left the
+// scope. If the object is secondary, and maps to keys in other parts, these
+// keys are queued, because their reconciles now see something else. The keys in
+// the object's own part are left to followScope.
 func (c *Controller) handleScopeEvent(s *Source, cause telemetry.Cause, e informer.Event) {
 	if s.Primary {
 		if e.New == nil {
@@ -285,19 +297,20 @@ func (c *Controller) handleScopeEvent(s *Source, cause telemetry.Cause, e inform
 	}
 
 	keys, err := c.mapEvent(s, cause.Kind, e)
-	cause.Read = s.Read
+	cause.Read = s.MapsToReaders
 	for _, k := range keys {
 		if !c.opensWithKey(s, e.Key, k) {
-			c.enqueue(k, cause, routine)
+			c.enqueueOrDrop(k, cause, routine)
 		}
 	}
 	c.handleMappingError(s, e, err)
 }
 
 // handleDroppedObject handles a primary object that has left its store without
-// being deleted. If its part is still in the scope, the part is moving to
-// another watch. No event would report a deletion during the move, so the key is
-// remembered until the part opens again.
+// being deleted. If its part has left the scope, the key is forgotten.
+// Otherwise the part is moving to another watch. No event would report a
+// deletion during the move, so the key is remembered until the part opens
+// again.
 func (c *Controller) handleDroppedObject(k Key) {
 	// The key's strings may point into the object, which must not be kept alive.
 	k.Key = k.Clone()
@@ -322,7 +335,7 @@ func (c *Controller) enqueueIfGone(k Key) {
 	c.mu.Unlock()
 
 	if wasDropped && c.Object(k) == nil {
-		c.enqueue(k, CauseWithoutObject(telemetry.ReasonScope), routine)
+		c.enqueueOrDrop(k, CauseWithoutObject(telemetry.ReasonScope), routine)
 	}
 }
 
@@ -333,11 +346,12 @@ func (c *Controller) keysIn(m *resourcekey.Map[struct{}], p Part) []Key {
 	return m.In(p)
 }
 
-// ForgetIfOutside is Forget for a key that is not in the scope. The owner of a
-// primary source without a Map calls it for each object that leaves.
+// ForgetIfOutside calls Forget unless the controller covers the key. A primary
+// source without a Map has no event handler here, so its owner must call
+// ForgetIfOutside for each object that leaves the scope.
 func (c *Controller) ForgetIfOutside(k Key) {
-	// Check and forget under one lock. If the part enters the scope again,
-	// Enqueue then comes afterwards, and is not undone.
+	// Check and forget under one lock. Otherwise the part could enter the scope
+	// again in between, and its key would be queued and then wrongly forgotten.
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.coversLocked(k) {
@@ -345,9 +359,12 @@ func (c *Controller) ForgetIfOutside(k Key) {
 	}
 }
 
-// forgetPart handles a part that has left. Its keys with objects are forgotten
-// by their events. A key that has never run may stay in the queue until it is
-// due.
+// forgetPart handles a part that has left the scope. It forgets the part's keys
+// that have no object, and calls the listeners. The keys with an object are
+// left to handleDroppedObject.
+//
+// A key that has no object and has never run is in none of the maps. It stays
+// in the queue until it is due, and beginReconcile then drops it.
 func (c *Controller) forgetPart(p Part) {
 	for _, k := range slices.Concat(c.keysIn(&c.unfinishedAbsent, p), c.keysIn(&c.dropped, p)) {
 		c.ForgetIfOutside(k)

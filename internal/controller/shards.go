@@ -6,6 +6,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// The replicas of a controller can divide the namespaces among themselves into
+// shards, each with its own Lease. A replica then needs to cache only the
+// namespaces of its own shards. This file tells the informers which these are,
+// so that they need not know the Elector.
+
 // ShardsOf returns the scope.Shards that limit a cache to the namespaces whose
 // Leases this process holds. It returns nil if e is nil, or if every replica
 // caches all namespaces.

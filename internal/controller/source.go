@@ -16,8 +16,11 @@ import (
 
 // A Source connects an informer to the controller. A primary source supplies
 // the objects that are reconciled, such as Deployments. A secondary one, such
-// as their pods, only makes keys dirty or serves reads. Several sources may
-// share an informer.
+// as their pods, only triggers reconciles or serves their reads. Several
+// sources may share an informer.
+//
+// The caller sets the exported fields, and must not change them after
+// AddSource.
 type Source struct {
 	Informer  *informer.Informer
 	Selection *listwatch.Source // what Informer lists and watches
@@ -25,8 +28,8 @@ type Source struct {
 	// Primary says that Reconcile gets the objects of this source. Primary
 	// sources of one kind must not overlap.
 	Primary bool
-	// Map returns the keys that an event makes dirty. If it is nil, the events of
-	// the source are ignored.
+	// Map returns the keys to reconcile after an event. If it is nil, the
+	// controller adds no event handler for the source.
 	Map MapFunc
 	// Resync is passed on to informer.HandlerOptions.
 	Resync time.Duration
@@ -34,15 +37,17 @@ type Source struct {
 	// unless another source needs its informer.
 	IsDispensable bool
 
-	// Form identifies the form in which the objects are cached, such as whole or
-	// as metadata. It is equal for the sources of a kind that Reconcile reads as
-	// one cache, and nil for a source that it does not read. See forms.go.
+	// A kind may be cached in several forms, such as whole objects and metadata
+	// only: see forms.go. Form is any comparable value that identifies the form
+	// of this source. It must be equal for the sources of a kind that Reconcile
+	// reads as one cache, and nil for a source that Reconcile does not read.
 	Form any
 	// Expect makes reads of the informer wait for an event, as
 	// factory.Shared.ExpectEvent does. It is required if Form is set.
 	Expect func(informer.PendingWrite)
-	// Read says that Map returns the keys whose reconciles have read the object.
-	Read bool
+	// MapsToReaders says that Map returns the keys whose reconciles have read the
+	// object, as for hark.Reads, and not keys that follow from its content.
+	MapsToReaders bool
 
 	// AddSource sets these fields.
 	resource      string // the Key.Resource of the source's objects
@@ -55,18 +60,22 @@ type Source struct {
 	handler    *informer.Handler // nil without a Map
 	otherForms []*Source         // the result of otherFormsOf
 
-	// references records the objects that Map has mapped to keys in other parts
-	// of the scope. It has its own lock.
+	// references records which objects Map has mapped to keys in other namespaces
+	// or shards, so that remap can find them. It has its own lock.
 	references references
 }
 
-// MapFunc returns the keys for an event. After an error or a panic, all keys are
-// queued. It must be safe for concurrent use. It also gets each existing object
-// as an initial event when a term begins, and after RequeueAll.
+// MapFunc returns the keys to reconcile after an event. It must be safe for
+// concurrent use. If it fails or panics for a change, the affected keys are
+// unknown, so the controller queues all keys: see handleMappingError.
+//
+// The MapFunc of a secondary source also gets each existing object as an
+// initial event when this process begins to lead, and after RequeueAll.
 type MapFunc func(*kube.Kind, informer.Event) ([]Key, error)
 
 // AddSource adds a source whose informer the caller runs. A source with a Map
-// must be added by the function connect of Run.
+// must be added by the function connect that is passed to Run, because Run adds
+// the event handlers only once.
 func (c *Controller) AddSource(s *Source) {
 	s.resource = s.Selection.Kind().String()
 	s.stopNotifying = s.Informer.NotifyParts(c.parts.changes)
@@ -108,17 +117,21 @@ func primaryAmong(sources []*Source, k Key) *Source {
 }
 
 // selects reports whether the object of a key belongs to the source. It ignores
-// whether the object exists, and whether its namespace is in the scope now.
+// whether the object exists, and whether the informer caches its namespace at
+// the moment.
 func (s *Source) selects(k Key) bool {
 	return s.resource == k.Resource && s.Selection.Covers(k.Key)
 }
 
 // keyOf returns the controller's key for an object of the source.
-func (s *Source) keyOf(object watch.Key) Key { return Key{Resource: s.resource, Key: object} }
+func (s *Source) keyOf(objectKey watch.Key) Key {
+	return Key{Resource: s.resource, Key: objectKey}
+}
 
-// Covers reports whether a primary source would contain the object of a key if
-// it existed. Other keys must not be queued, because their objects would seem
-// to be absent.
+// Covers reports whether a primary source watches the kind, the namespace and
+// the name of a key. It does not test selectors that depend on an object's
+// content. Other keys must not be queued, because their objects would seem to
+// be absent even if they exist.
 func (c *Controller) Covers(k Key) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -16,7 +16,7 @@ import (
 )
 
 // Status returns a snapshot of the controller for observers and health probes.
-// Its parts are read one after the other, so they may be from slightly
+// Its fields are read one after the other, so they may be from slightly
 // different moments.
 func (c *Controller) Status() telemetry.Status {
 	s := telemetry.Status{
@@ -32,6 +32,7 @@ func (c *Controller) Status() telemetry.Status {
 	s.Fights = c.fights.status()
 
 	for _, source := range c.distinctSources() {
+		// The status has room for one kind, so it shows the first primary one.
 		if source.Primary && s.Kind.GVK.Empty() {
 			s.Kind = source.Selection.Kind()
 		}
@@ -66,8 +67,9 @@ func describeWait(s *telemetry.Status) string {
 }
 
 // describeStaleKind describes a required kind none of whose watches is up to
-// date, or returns "" if there is none. One working watch is enough, because the
-// failure of a namespace stops only the keys that need it.
+// date, or returns "" if there is none. One working watch is enough, because
+// the failure of a namespace stops only the keys that need it. A kind is not
+// required if it is optional, or may be read while it is stale.
 func describeStaleKind(informers []telemetry.Informer) string {
 	isUsable := map[schema.GroupKind]bool{}
 	for _, i := range informers {
@@ -88,8 +90,10 @@ func describeStaleKind(informers []telemetry.Informer) string {
 }
 
 // replicasStatus returns the state of the Leases as this controller sees it.
-// The Elector counts a Lease as working once the process leads, but here it
-// counts only when the controller's term has opened.
+// There is one Lease for each shard, a subset of the keys. The Elector counts a
+// Lease as working as soon as the process leads. But the controller first
+// brings its caches up to date, so here the Lease counts only when the
+// controller's Term has opened.
 func (c *Controller) replicasStatus() membership.Status {
 	if c.options.Replicas == nil {
 		return membership.Status{}
@@ -142,8 +146,8 @@ func (c *Controller) Parked() []workqueue.Attempt[watch.Key] {
 	return attempts
 }
 
-// Keys returns the keys of a resource that are not idle, as
-// telemetry.Controller.Keys does.
+// Keys returns the keys of a resource that are queued, delayed, running or
+// parked, or that another process works on. See telemetry.Controller.Keys.
 func (c *Controller) Keys(resource string) []telemetry.KeyStatus {
 	var keys []telemetry.KeyStatus
 	listed := map[Key]bool{}
@@ -184,8 +188,10 @@ func (c *Controller) Keys(resource string) []telemetry.KeyStatus {
 	return keys
 }
 
-// stateOutsideQueue returns the state of a key that the queue does not have, or
-// "" if it is idle.
+// stateOutsideQueue returns the state of a key that the queue does not have.
+// The key is Elsewhere if this process lacks its Lease. It is Queued if its
+// term is about to open, because a term begins by queueing every key. Otherwise
+// the key is idle, and the result is "".
 func (c *Controller) stateOutsideQueue(k Key) telemetry.State {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -12,14 +12,17 @@ import (
 )
 
 // A Term is one period in which this process leads a shard, and so may
-// reconcile its keys. Without leader election there is one shard and one term.
+// reconcile its keys. A shard is the subset of the keys that one Lease stands
+// for. Without leader election there is one shard and one term.
 //
 //	catchingUp → open → closing
 //	              ↕
 //	          suspended
 //
-// A term outlasts a late renewal of the Lease, unless another process may have
-// led meanwhile. Only the shard's goroutine changes its state: see runTerm.
+// A term runs under a grant, which is the Lease for as long as it is held
+// without a gap. If the Lease is renewed late, the term goes on under a new
+// grant, unless another process may have led meanwhile. Only the shard's
+// goroutine changes the state of a term: see runTerm.
 type Term struct {
 	controller *Controller
 	shard      int
@@ -29,7 +32,7 @@ type Term struct {
 
 	// Controller.mu guards these fields.
 	state termState
-	grant *grant // under which the term was last opened
+	grant *grant // under which the term was last opened; nil while catchingUp
 
 	// deferred contains the keys that became due while the term admitted no
 	// reconcile. deferredOrder lists them in order of arrival, and may also
@@ -46,8 +49,9 @@ type Term struct {
 	// givenUp contains the keys that Finish no longer waits for.
 	givenUp map[Key]bool
 
-	// unmapped says that the mappings of the secondary sources have yet to run
-	// for this term. begin sets it, and takeUnmappedShards clears it.
+	// unmapped says that the objects of the secondary sources, such as the pods
+	// of Deployments, have yet to be mapped to the keys of this term. begin sets
+	// it, and takeUnmappedShards clears it.
 	unmapped bool
 }
 
@@ -60,17 +64,18 @@ const (
 	closing                     // a stop or a hand-over waits for the running reconciles
 )
 
-// TermListener is a layer above the controller that keeps state for the keys of
-// a term.
+// TermListener is implemented by a layer (a wrapper around Reconcile) that
+// keeps state for the keys of a term. The terms of different shards call it
+// concurrently.
 type TermListener interface {
 	// TermBegins is called when the caches are current, before the first reconcile.
 	TermBegins(context.Context, *Term)
-	// TermCloses is called at a clean stop or hand-over: before and after the
-	// term has waited for its running reconciles. It may call Term.Finish. The
-	// context ends after DrainTimeout, or with the Lease.
+	// TermCloses is called twice at a clean stop or hand-over: before and after
+	// the term has waited for its running reconciles. It may call Term.Finish.
+	// The context ends after DrainTimeout, or when the Lease is lost.
 	TermCloses(context.Context, *Term)
-	// TermEnded is called after the last reconcile of each term, even if
-	// TermBegins was not.
+	// TermEnded is called at the end of each term, even if TermBegins was not.
+	// The reconciles of the term have ended by then, except for stuck ones.
 	TermEnded(*Term)
 }
 
@@ -89,7 +94,8 @@ func (t *Term) Reason() telemetry.Reason {
 	return telemetry.ReasonTakeover
 }
 
-// Closed reports whether the term has ended cleanly, or is about to.
+// Closed reports whether the term is ending or has ended by a stop or a
+// hand-over that began while it was open, and not by the loss of its Lease.
 func (t *Term) Closed() bool {
 	t.controller.mu.Lock()
 	defer t.controller.mu.Unlock()
@@ -114,8 +120,8 @@ func (c *Controller) setTerm(shard int, t *Term) {
 	c.termChanged[shard] = time.Now()
 }
 
-// WorksOn reports whether a key has a term that has opened, and has not lost its
-// Lease.
+// WorksOn reports whether this process is responsible for a key: its term has
+// opened, has not ended, and is not suspended.
 func (c *Controller) WorksOn(k Key) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -165,12 +171,13 @@ func (c *Controller) runTerm(ctx context.Context, shard int, g *grant) (next *gr
 	for {
 		t.open(g)
 		if g.lease == nil {
-			// This is the only term, and it has now queued every key.
+			// Without leader election this is the only term. It has now queued every
+			// key, which is what Synced promises.
 			close(c.synced)
 		}
 
-		// At a shutdown or a hand-over, done is closed last, because that lets the
-		// Elector release the Lease.
+		// At a shutdown or a hand-over, g.done is closed last, because that lets
+		// the Elector release the Lease.
 		if isClean := c.awaitEndOfGrant(g); isClean {
 			t.close(g)
 			t.end()
@@ -181,9 +188,10 @@ func (c *Controller) runTerm(ctx context.Context, shard int, g *grant) (next *gr
 		t.suspend(g)
 		close(g.done)
 
-		// The term goes on only after a late renewal. Otherwise another process may
-		// have led meanwhile, so it takes a new term, which catches up first. g is
-		// nil if the Lease does not come back.
+		// The term goes on only if the Lease was merely renewed late. In any other
+		// case another process may have led meanwhile, so a new term must begin,
+		// and bring the caches up to date first. g is nil if the Lease does not
+		// come back.
 		g = c.awaitNextGrant(shard)
 		if g == nil || !g.lease.Resumed {
 			t.end()
@@ -192,15 +200,16 @@ func (c *Controller) runTerm(ctx context.Context, shard int, g *grant) (next *gr
 	}
 }
 
-// begin makes the caches current and queues every key. It returns false if the
-// grant ends first.
+// begin prepares the term for opening: it brings the caches up to date if there
+// is a Lease, calls the listeners, and queues every key. It returns false if
+// the grant ends or the controller stops first.
 func (t *Term) begin(ctx context.Context, g *grant) bool {
 	c := t.controller
 
 	// The caches may still lack the last writes of the previous leader.
 	if g.lease != nil {
 		select {
-		case <-c.catchUp(ctx):
+		case <-c.startCatchUp(ctx):
 		case <-g.ending():
 			return false
 		case <-g.ctx.Done():
@@ -233,8 +242,8 @@ func (t *Term) begin(ctx context.Context, g *grant) bool {
 }
 
 // enqueueMappedKeysOfNewTerms calls enqueueMappedKeys for the terms that have
-// begun, until ctx ends. Shards that move together share one pass, and their
-// objects do not wait for it.
+// begun, until ctx ends. Each call maps every secondary object, so the terms
+// that begin at about the same time share one call.
 func (c *Controller) enqueueMappedKeysOfNewTerms(ctx context.Context) {
 	for {
 		select {
@@ -289,9 +298,9 @@ func (t *Term) open(g *grant) {
 	t.deferredOrder = nil
 }
 
-// suspend handles a Lease that was not renewed in time. That has cancelled the
-// running reconciles, for which suspend waits. The keys keep their states, in
-// case a late renewal succeeds.
+// suspend handles a Lease that was not renewed in time. The loss of the Lease
+// has already cancelled the running reconciles, and suspend waits for them. The
+// keys keep their states, in case a late renewal succeeds.
 func (t *Term) suspend(g *grant) {
 	t.setState(suspended)
 	t.reconciles.Wait()
@@ -315,9 +324,13 @@ func (t *Term) setState(state termState) {
 	t.state = state
 }
 
-// close lets no further reconcile start, and waits for the running ones. That
-// delays the next leader, so without Options.Timeout it cancels them after
-// DrainTimeout. At a shutdown, Controller.work cancels them instead.
+// close lets no further reconcile start, except for those of Finish, and waits
+// for the running ones.
+//
+// The next leader has to wait too, so the time is limited. At a shutdown,
+// Controller.work cancels the reconciles after DrainTimeout. At a hand-over,
+// Options.Timeout limits each reconcile. If that is not set, close itself
+// cancels them after DrainTimeout.
 func (t *Term) close(g *grant) {
 	c := t.controller
 	t.setState(closing)
@@ -325,7 +338,8 @@ func (t *Term) close(g *grant) {
 	ctx, cancel := context.WithTimeout(g.ctx, c.options.DrainTimeout)
 	defer cancel()
 	stopLimit := context.AfterFunc(ctx, func() {
-		// giveUp is nil without a Lease, but such a term closes only at a stop.
+		// g.giveUp is nil without a Lease. It is not called then, because a term
+		// without a Lease closes only when the controller stops.
 		if c.options.Timeout <= 0 && !chans.IsClosed(c.stopping) {
 			g.giveUp(election.ErrHandedOver)
 		}
@@ -360,8 +374,9 @@ func (t *Term) reportStuckReconciles(g *grant) {
 	}
 }
 
-// end makes this process a standby for the shard, and drops the states of its
-// keys. At a stop they stay, for the last status.
+// end makes this process a standby for the shard, calls the listeners, and
+// makes the keys of the shard idle. If the controller is stopping, the keys
+// keep their states, so that the last status can show them.
 func (t *Term) end() {
 	c := t.controller
 	c.setTerm(t.shard, nil)
@@ -400,7 +415,7 @@ func (t *Term) enter(r *Reconcile) *grant {
 // the key until the term opens. The caller holds mu.
 func (t *Term) admitOrDefer(r *Reconcile) bool {
 	// The state alone is not enough: the process may have been paused beyond the
-	// end of its Lease. valid finds that out, because it reads the clock.
+	// end of its Lease. grant.valid finds that out, because it reads the clock.
 	allowed := t.state == open || t.finishing[r.Key]
 	if allowed && t.grant.valid() {
 		return true

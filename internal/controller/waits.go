@@ -18,27 +18,31 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// A cache may answer a read with "not yet": see watch.NotYetError. If a
-// reconcile returns only such errors, its outcome is Waiting, which does not
-// count as a failure. Its key is queued again when the cache can answer. The
-// same happens if the reconcile has gone on without the answer, or has also
-// failed for another reason.
+// A cache may answer a read with "not yet": see watch.NotYetError. This file
+// queues the reader's key again when the cache can answer. If the reconcile
+// returns only such errors, its outcome is Waiting, which does not count as a
+// failure. If it has gone on without the answer, or has also failed for another
+// reason, it has its usual outcome, but the key is still queued again: see
+// requeueAfterReads.
 //
 // One reason for "not yet" is a pending write: a write that the cache does not
-// show yet. It differs from the others because the repeated reconcile may meet
-// a new one, often its own. To keep that from going on for ever, the repetition
-// asks the server, and informer.WaitLimit counts from the key's first refused
-// read rather than from each write.
+// show yet. This file calls such a read refused. Unlike the other reasons, a
+// pending write could hold up a key for ever, because the repeated reconcile
+// may meet a new pending write, often its own. So the reads of the repeated
+// reconcile ask the server. They also give up waiting after informer.WaitLimit,
+// which counts from the key's first refusal rather than from each write.
 
 // waits holds the keys to queue when the channel of a NotYetError is closed.
 // Controller.mu guards it.
 type waits struct {
 	// ctx is the background context of Run. It is nil before and after Run.
 	ctx context.Context
-	// byChannel contains each channel that a goroutine waits for, with its keys.
-	// byKey contains the same pairs.
+	// byChannel contains each channel that a goroutine waits for, with the keys
+	// to queue when it is closed, and their options.
 	byChannel map[<-chan struct{}]map[Key]workqueue.AddOptions
-	byKey     map[Key][]<-chan struct{}
+	// byKey lists the channels of each key, so that forget can find the key in
+	// byChannel.
+	byKey map[Key][]<-chan struct{}
 }
 
 func (w *waits) init(ctx context.Context) {
@@ -49,8 +53,10 @@ func (w *waits) init(ctx context.Context) {
 	}
 }
 
-// NoteRead must be called with the error of each read of a reconcile. It records
-// what the key has to wait for. The receiver and the error may be nil.
+// NoteRead must be called with the error of each read during Options.Reconcile.
+// If the error is a "not yet", NoteRead records what the key has to wait for.
+// It ignores other errors and nil. The receiver is nil for a read outside of a
+// reconcile, which is ignored too.
 func (r *Reconcile) NoteRead(err error) {
 	notYet, ok := errors.AsType[*watch.NotYetError](err)
 	if r == nil || !ok {
@@ -73,8 +79,9 @@ func (r *Reconcile) NoteRead(err error) {
 // The caller holds mu.
 func (c *Controller) recordRefusal(r *Reconcile, isFinished bool) {
 	// A key with neither an object nor work left may never run again, and then
-	// nothing would remove its entry. Otherwise the first refusal in a row keeps
-	// its time, so that new writes cannot extend the wait.
+	// nothing would remove its entry, so it gets none. (r.Last is the deleted
+	// object of a finalizer's cleanup.) An existing entry keeps its time, so that
+	// new writes cannot extend the wait.
 	runsAgain := !isFinished || r.Object != nil || r.Last != nil
 	switch {
 	case !r.wasRefused, !runsAgain:
@@ -105,7 +112,8 @@ func (c *Controller) withRepetition(ctx context.Context, r *Reconcile) context.C
 	// A read calls this function with the writes that it is still missing. The
 	// result true lets it go on without them.
 	return informer.WithRepetition(ctx, func(missing []*informer.PendingWrite) bool {
-		// A goroutine may keep the context after the reconcile has ended.
+		// Keep waiting until the limit. Keep waiting too if the reconcile has
+		// ended, because a goroutine may have kept its context.
 		if time.Since(since) < informer.WaitLimit || !c.IsRunning(r.Key) {
 			return false
 		}
@@ -119,9 +127,11 @@ func (c *Controller) withRepetition(ctx context.Context, r *Reconcile) context.C
 	})
 }
 
-// requeueAfterEvents queues a key again when the cache shows one of the missing
-// writes that stand for an event of another watch (see forms.go). That event
-// does not come again, so its change would otherwise be lost.
+// requeueAfterEvents is called when a reconcile goes on without some pending
+// writes. A pending write may stand for an event that another watch has
+// delivered (see forms.go). That event has triggered this reconcile and does
+// not come again, so the key is queued once more when the cache shows the
+// change.
 func (c *Controller) requeueAfterEvents(
 	k Key, missing []*informer.PendingWrite, o workqueue.AddOptions,
 ) {
@@ -140,41 +150,45 @@ type waitingError struct{ error }
 func (e waitingError) Unwrap() []error { return []error{e.error, workqueue.ErrWaiting} }
 
 // IsWait reports whether the error of a reconcile will lead to the outcome
-// Waiting. A layer must not give up work for it.
+// Waiting. Such an error is no failure, so a layer (a wrapper around Reconcile)
+// must not abandon work because of it.
 func IsWait(err error) bool {
 	return errors.Is(err, workqueue.ErrWaiting) || consistsOf(err, isNotYet)
 }
 
+// isNotYet reports whether err itself is a *watch.NotYetError. It does not look
+// at wrapped errors.
 func isNotYet(err error) bool {
 	_, ok := err.(*watch.NotYetError) //nolint:errorlint // consistsOf unwraps
 	return ok
 }
 
-// consistsOf reports whether an error matches, or wraps only errors that do. It
-// is false for nil.
+// consistsOf reports whether an error matches, or wraps only errors that do.
+// Unlike errors.Is, it is false if one of several joined errors does not match.
+// It is false for nil.
 func consistsOf(err error, matches func(error) bool) bool {
 	if matches(err) {
 		return true
 	}
 
-	var parts []error
+	var wrapped []error
 	switch wrapper := err.(type) { //nolint:errorlint // this is the unwrapping
 	case interface{ Unwrap() []error }:
-		parts = wrapper.Unwrap()
+		wrapped = wrapper.Unwrap()
 	case utilerrors.Aggregate:
-		parts = wrapper.Errors()
+		wrapped = wrapper.Errors()
 	case interface{ WrappedErrors() []error }: // go-multierror
-		parts = wrapper.WrappedErrors()
+		wrapped = wrapper.WrappedErrors()
 	case interface{ Unwrap() error }:
-		parts = []error{wrapper.Unwrap()}
+		wrapped = []error{wrapper.Unwrap()}
 	}
 
-	for _, part := range parts {
-		if !consistsOf(part, matches) {
+	for _, inner := range wrapped {
+		if !consistsOf(inner, matches) {
 			return false
 		}
 	}
-	return len(parts) > 0
+	return len(wrapped) > 0
 }
 
 // requeueAfterReads arranges for the key of a reconcile to be queued when its
@@ -183,8 +197,9 @@ func consistsOf(err error, matches func(error) bool) bool {
 func (c *Controller) requeueAfterReads(r *Reconcile, err error) error {
 	r.NoteRead(err)
 
-	// The end of a wait counts as a change that may be the key's own, so that a
-	// failing key does not escape its backoff.
+	// If the reconcile has also failed, the end of the wait must not let the key
+	// escape its backoff again and again. So it counts as a change that the key
+	// may have made itself: see workqueue.PerhapsSelf.
 	o := workqueue.AddOptions{Lane: r.Lane, Author: workqueue.PerhapsSelf}
 	switch {
 	case consistsOf(err, isNotYet):
@@ -192,9 +207,9 @@ func (c *Controller) requeueAfterReads(r *Reconcile, err error) error {
 		o = workqueue.AddOptions{Class: r.Class, Lane: r.Lane}
 		err = waitingError{err}
 	case r.Object == nil && r.Last == nil:
-		// The reconcile has gone on without the answer, and the key has no object.
-		// It does not wait: if the answer never came, no deletion would ever
-		// remove it from waits.
+		// The reconcile has succeeded, or has failed for another reason, and the
+		// key has no object. It is not added to waits, because if the answer never
+		// came, no deletion would ever remove it again.
 		return err
 	}
 

@@ -57,7 +57,7 @@ var bugs = []bug{
 	{"patch-without-version", finalizer + "requests.go", `body, err := json.Marshal(`, "if BUG { delete(metadata, \"resourceVersion\") }\nRIGHT"},
 	{"requeue-completes-cleanup", finalizer + "cleanup.go", "result.RequeueAfter <= 0", always},
 	{"unselected-is-cleaned-up", finalizer + "finalizer.go", "case current.Deleting():", "case current.Deleting(), BUG && r.Object == nil:"},
-	{"vanished-without-cleanup", finalizer + "finalizer.go", "if rec.cleanup != done {", "if !BUG && rec.cleanup != done {"},
+	{"vanished-without-cleanup", finalizer + "finalizer.go", "if rec.cleanup != cleanupDone {", "if !BUG && rec.cleanup != cleanupDone {"},
 	{"unselected-deletion-missed", finalizer + "source.go", "!concerned", always},
 	{"stop-skips-cleanups", finalizer + "term.go", "t.Finish(ctx, keys, f.isUnprotected)", omit},
 	{"needed-ignored", finalizer + "names.go", "f.options.Needed == nil", always},
@@ -66,7 +66,7 @@ var bugs = []bug{
 	{"selected-only-cleans-leaver", finalizer + "cleanup.go", "s.selection.SelectsByContent()", "RIGHT && !(BUG && f.options.SelectedOnly)"},
 
 	// Tracked reads.
-	{"missing-object-not-tracked", core + "cached/cached.go", "record := k.Reads.RecordGet(r.Run, name)", "if _, err := Newest(ctx, k.Informers, r.readOf(name)); BUG && err != nil { return nil, err }\nRIGHT"},
+	{"missing-object-not-tracked", core + "cached/cached.go", "record := k.Reads.RecordGet(r.Run, key)", "if _, err := Newest(ctx, k.Informers, r.readOf(key)); BUG && err != nil { return nil, err }\nRIGHT"},
 	{"list-left-unnoticed", reads + "kind.go", "reads := slices.Concat(oldLists, newLists)", "if BUG { oldLists = nil }\nRIGHT"},
 	{"running-reader-not-woken", reads + "kind.go", "keys = append(keys, resourcekey.Key{Resource: t.resource, Key: d.reader.key})", "if !BUG || d.reader.seen == nil { RIGHT }"},
 	{"reads-outlive-key", core + "tracking/tracking.go", "isLast(ended)", never},
@@ -114,7 +114,7 @@ var bugs = []bug{
 	{"requeue-after-has-jitter", "internal/workqueue/verdict.go", "a.Next = limitDelay(a.Result.RequeueAfter)", "RIGHT\nif BUG { a.Next = q.addJitter(a.Next) }"},
 	{"pace-counts-other-writers", "internal/workqueue/queue.go", "q.request(e, q.prepareRequest(e, &o), now)", "if BUG && o.Class == Change && o.After == 0 && !o.RateLimited && e.failure == nil && !e.processing && !e.isWaiting { q.requestOwnChange(e, Self, now); return }\nRIGHT"},
 	{"parked-key-drops-own-patch", "internal/workqueue/own.go", "case author == Self:", "case author == Self, BUG && e.isParked():"},
-	{"batch-ignored", core + "enqueue.go", "keys <= maxDirectKeys", always},
+	{"batch-ignored", core + "enqueue.go", "keys <= maxUnbatchedKeys", always},
 	{"timer-not-moved", "internal/workqueue/timer.go", "q.timerDue <= due", always},
 	{"add-while-running-lost", "internal/workqueue/queue.go", "case afterDone:\n\t\tq.makeDue(e, now)", "case afterDone:\nif BUG { q.cancel(e) } else { q.makeDue(e, now) }"},
 	{"limit-has-no-timer", "internal/workqueue/timer.go", "due = min(due, max(q.token.due, 1))", omit},
@@ -140,7 +140,7 @@ var bugs = []bug{
 	{"failing-watch-trusted", informer + "read_catchup.go", "chans.IsClosed(caughtUp)", always},
 	{"idle-watcher-runs-on", informer + "watcher.go", "w.cancel != nil", never},
 	{"unreadable-part-is-empty", informer + "read.go", "return nil, err\n\t}\n\ts.eachWatcherOfLocked", "if BUG { return func() {}, nil }\nRIGHT"},
-	{"leaving-taken-for-vanishing", finalizer + "scope.go", "rec.cleanup != done && !rec.unprotectedSince.IsZero()", always},
+	{"leaving-taken-for-vanishing", finalizer + "scope.go", "rec.cleanup != cleanupDone && !rec.unprotectedSince.IsZero()", always},
 
 	// Own writes behind the interfaces of client-go.
 	{"skipped-state-not-replayed", informer + "writes_replay.go", "ranked = appendHistory(ranked, change, byKey[change.Key])", "if BUG { delete(byKey, change.Key) }\nRIGHT"},

@@ -3,11 +3,14 @@
 // the key's backoff. It wraps the controller's Reconcile.
 //
 // The context of a reconcile carries a writes.Recorder, which learns the object
-// and the version of each write from its response. An event with that version is
-// the key's own if the write is certain to have changed the object. But the
-// server answers a write that changes nothing with the newest version, which may
-// be another writer's. The event of a patch is therefore only perhaps the key's
-// own, which at most delays a reconcile: see workqueue.Author.
+// and the resourceVersion of each write from its response. An event with that
+// version is the key's own (workqueue.Self) if the write is certain to have
+// changed the object.
+//
+// That is not certain for a patch. If a patch changes nothing, the server
+// answers with the object's newest version, which may be another writer's. The
+// event with that version therefore counts as workqueue.PerhapsSelf. Such an
+// event is never dropped, so a wrong guess at most delays a reconcile.
 //
 // An event may overtake the response. For example:
 //
@@ -34,24 +37,24 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// maxUndecided bounds the events of a key that wait for a response. Further ones
-// count as those of others.
+// maxUndecided bounds the events of a key that wait for a response. Further
+// events count as another writer's.
 const maxUndecided = 1024
 
 // Tracker remembers the recent writes of all reconciles. It is safe for
 // concurrent use.
 type Tracker struct {
-	decided func(controller.Key, telemetry.Cause, workqueue.Author)
+	decided func(controller.Key, telemetry.Cause, workqueue.Author) // see New
 	seed    maphash.Seed
 
-	// expected holds the author of each change that a write made or may have
+	// expected holds the author of each change that a write has made or may have
 	// made, by the hash of the change. An event that arrives after its entry has
-	// expired counts as another writer's, and so wakes the key once.
+	// expired counts as another writer's, and so ends the key's backoff once.
 	expected expiring.Map[uint64, workqueue.Author]
 
 	mu sync.Mutex
 	// writing holds the running reconciles that wait for a response.
-	writing map[controller.Key]*reconcile
+	writing map[controller.Key]*recorder
 }
 
 // change identifies an event that a write of a key causes.
@@ -59,9 +62,9 @@ type change struct {
 	writer   controller.Key
 	resource schema.GroupResource
 	object   watch.Key
-	// A change has either a version or a step. A deletion is known by its step
-	// and uid, because its response has no version. uid is "" if the response
-	// lacks the UID too.
+	// A creation or an update is identified by its version, and leaves step and
+	// uid zero. A deletion is identified by its step and uid instead, because its
+	// response may have no version. uid is "" if the response lacks the UID too.
 	version uint64
 	step    deletionStep
 	uid     string
@@ -71,21 +74,23 @@ type change struct {
 type deletionStep uint8
 
 const (
-	// begin is the event by which an object becomes terminating, or is removed
-	// without that.
-	begin deletionStep = iota + 1
-	// removal is the event by which an object is removed in any state.
+	// firstStep is the event by which an object becomes terminating, or is
+	// removed without ever having been terminating.
+	firstStep deletionStep = iota + 1
+	// removal is the event by which an object is removed, whether or not it was
+	// terminating before.
 	removal
 )
 
-// reconcile implements writes.Recorder for one reconcile. Tracker.mu guards it.
-type reconcile struct {
+// recorder implements writes.Recorder for one reconcile. Tracker.mu guards the
+// fields from hasEnded on.
+type recorder struct {
 	tracker *Tracker
 	key     controller.Key
 	id      any // controller.Reconcile.ID
 
-	// hasEnded is set when Reconcile has returned. Later writes with its context
-	// are not its own.
+	// hasEnded is set when Reconcile has returned. A goroutine may still write
+	// with its context, but such writes are not recorded.
 	hasEnded bool
 	// sending holds the requests without a response.
 	sending []*writes.Request
@@ -94,14 +99,15 @@ type reconcile struct {
 	undecided []telemetry.Cause
 }
 
-// New returns a tracker. It calls decided, without a lock, for each change that
-// AuthorOf has left open. If a reconcile waits for its writes, that happens
-// before it ends.
+// New returns a tracker. If AuthorOf cannot tell the author of a change yet,
+// the tracker calls decided for that change later, without a lock: when the
+// response has come, or else when Reconcile returns. So if a reconcile waits
+// for its writes, decided is called before the reconcile ends.
 func New(decided func(controller.Key, telemetry.Cause, workqueue.Author)) *Tracker {
 	return &Tracker{
 		decided: decided,
 		seed:    maphash.MakeSeed(),
-		writing: map[controller.Key]*reconcile{},
+		writing: map[controller.Key]*recorder{},
 	}
 }
 
@@ -109,10 +115,11 @@ func New(decided func(controller.Key, telemetry.Cause, workqueue.Author)) *Track
 // with its context.
 func (t *Tracker) Wrap(next controller.Func) controller.Func {
 	return func(ctx context.Context, call *controller.Reconcile) (workqueue.Result, error) {
-		r := &reconcile{tracker: t, key: call.Key, id: call.ID}
+		r := &recorder{tracker: t, key: call.Key, id: call.ID}
 
-		// The deferred call decides the remaining events even if next panics.
-		defer r.removeRequests(func() {
+		// No event may wait for a response once Reconcile has returned. The
+		// deferred call decides the remaining events, even if next panics.
+		defer r.removeAndDecide(func() {
 			r.hasEnded = true
 			r.sending = nil
 		})
@@ -121,10 +128,10 @@ func (t *Tracker) Wrap(next controller.Func) controller.Func {
 }
 
 // Writer implements writes.Recorder.
-func (r *reconcile) Writer() any { return r.id }
+func (r *recorder) Writer() any { return r.id }
 
 // Begin implements writes.Recorder.
-func (r *reconcile) Begin(request *writes.Request) (end func(*writes.Write)) {
+func (r *recorder) Begin(request *writes.Request) (end func(*writes.Write)) {
 	t := r.tracker
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -142,7 +149,7 @@ func (r *reconcile) Begin(request *writes.Request) (end func(*writes.Write)) {
 		if w != nil {
 			t.expect(r.key, w)
 		}
-		r.removeRequests(func() {
+		r.removeAndDecide(func() {
 			r.sending = slices.DeleteFunc(r.sending, func(other *writes.Request) bool {
 				return other == request
 			})
@@ -150,9 +157,10 @@ func (r *reconcile) Begin(request *writes.Request) (end func(*writes.Write)) {
 	}
 }
 
-// removeRequests calls remove under the lock, and then decides the events that
-// have waited for these requests. remove must take them out of r.sending.
-func (r *reconcile) removeRequests(remove func()) {
+// removeAndDecide calls remove under the lock, which must take one or all
+// requests out of r.sending. It then looks at the undecided events again, and
+// passes those that no longer wait for a response to Tracker.decided.
+func (r *recorder) removeAndDecide(remove func()) {
 	t := r.tracker
 	t.mu.Lock()
 	remove()
@@ -182,14 +190,14 @@ func (t *Tracker) expect(writer controller.Key, w *writes.Write) {
 		// Without a response, there is nothing to recognize an event by.
 	case w.Effect == writes.Removed:
 		// Even if another writer has begun the deletion, that step is over now.
-		t.set(written.atStep(begin, w.UID), workqueue.Self)
+		t.set(written.atStep(firstStep, w.UID), workqueue.Self)
 		t.set(written.atStep(removal, w.UID), workqueue.Self)
 	case w.Deletes():
 		// Another writer may have begun the deletion first.
-		t.set(written.atStep(begin, w.UID), workqueue.PerhapsSelf)
+		t.set(written.atStep(firstStep, w.UID), workqueue.PerhapsSelf)
 		for _, item := range w.Items {
 			written.object = item.Key()
-			t.set(written.atStep(begin, item.UID()), workqueue.PerhapsSelf)
+			t.set(written.atStep(firstStep, item.UID()), workqueue.PerhapsSelf)
 		}
 	case w.IsChange:
 		t.set(written.atVersion(w.Version), workqueue.Self)
@@ -252,9 +260,9 @@ func (t *Tracker) AuthorOf(
 	return workqueue.Other, false
 }
 
-// attribute returns the author that expect recorded for an event, or Other. If
-// the event begins a deletion that the server completes by itself, attribute
-// also records the same author for the coming removal.
+// attribute returns the author that expect has recorded for an event, or Other.
+// If the event begins a deletion that the server completes by itself, attribute
+// also records the same author for the coming removal. The caller holds mu.
 //
 // If several records match, the most certain one wins: Other < PerhapsSelf <
 // Self.
@@ -273,14 +281,15 @@ func (t *Tracker) attribute(k controller.Key, cause *telemetry.Cause) workqueue.
 		author = max(author, t.get(seen.atStep(removal, object.UID())))
 	}
 
-	// A delete request explains only the first step of a deletion. The removal of
-	// an object that was already terminating is the work of others.
+	// A delete request explains only the first step of a deletion. If the object
+	// was already terminating, it is removed because somebody has removed its
+	// last finalizer or its grace period is over, and not because of the request.
 	if !beginsDeletion(cause) {
 		return author
 	}
 
 	// If the response to the deletion had no UID, it was recorded under "".
-	deleter := max(t.get(seen.atStep(begin, object.UID())), t.get(seen.atStep(begin, "")))
+	deleter := max(t.get(seen.atStep(firstStep, object.UID())), t.get(seen.atStep(firstStep, "")))
 
 	// The server removes a Pod in two steps, and both belong to the deleter.
 	if deleter != workqueue.Other && writes.IsBeingRemoved(object) {
@@ -300,10 +309,10 @@ func beginsDeletion(cause *telemetry.Cause) bool {
 
 // mayCause reports whether a request may write the object of an event. A
 // request without a name may write any object of its resource and namespace.
-func mayCause(r *writes.Request, cause *telemetry.Cause) bool {
-	isSameResource := r.Resource.GroupResource() == cause.Kind.GVR.GroupResource()
-	if !isSameResource || r.Key.Namespace != cause.Key.Namespace {
+func mayCause(request *writes.Request, cause *telemetry.Cause) bool {
+	isSameResource := request.Resource.GroupResource() == cause.Kind.GVR.GroupResource()
+	if !isSameResource || request.Key.Namespace != cause.Key.Namespace {
 		return false
 	}
-	return r.Key.Name == "" || r.Key.Name == cause.Key.Name
+	return request.Key.Name == "" || request.Key.Name == cause.Key.Name
 }

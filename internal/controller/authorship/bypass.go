@@ -10,9 +10,14 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// ReportBypass wraps next in order to detect writes that go to the server of
-// client, but through another client, so that the informers do not see their
-// responses. It calls report once, after the first reconcile that makes one.
+// ReportBypass wraps next in order to detect a mistake in the user's program.
+// The caches show a write at once only if it is made through client, or a
+// client that is built from its configuration, because the informers need the
+// response. A write to the same server through any other client bypasses them.
+//
+// The returned function notices such a write if it is made with the context of
+// the reconcile. It calls report at most once, when the first reconcile that
+// has made one returns.
 func ReportBypass(
 	client *kube.Client, next controller.Func, report func(controller.Key),
 ) controller.Func {
@@ -24,6 +29,7 @@ func ReportBypass(
 			return next(ctx, call)
 		}
 
+		// The reconcile may write from several goroutines.
 		var hasBypassed atomic.Bool
 		result, err := next(hub.DetectBypass(ctx, func() { hasBypassed.Store(true) }), call)
 

@@ -1,11 +1,15 @@
 // Package cached reads the objects of one kind from its informers, without
 // decoding them. hark.Cache calls it, and gives the results a Go type.
 //
-// A read records itself, so that a later change can requeue the reader, and
-// waits until the cache shows the process's own writes. It then merges the
-// answers of the informers, whose selections may overlap. If the kind is cached
-// on demand, it finally gets the content of the objects, from the server if
-// necessary.
+// A read has up to four steps:
+//
+//   - If a reconcile reads a kind whose reads are tracked (see hark.Reads), the
+//     read is recorded, so that a later change can requeue the reconcile's key.
+//   - It waits until the cache shows the process's own writes, as far as its
+//     Reader allows.
+//   - It merges the answers of the informers, whose selections may overlap.
+//   - If the kind is cached on demand, it gets the content of the objects, from
+//     the server if necessary.
 package cached
 
 import (
@@ -30,7 +34,9 @@ import (
 type Kind struct {
 	Kind      *kube.Kind
 	Informers []*factory.Shared // at least one; their selections may overlap
-	// Reads records the reads. It may be nil, unless OnDemand is set.
+	// Reads records which keys have read which objects, and keeps the content
+	// that was fetched on demand. It is nil if the kind needs neither, and its
+	// Record methods then do nothing.
 	Reads *reads.Kind
 	// OnDemand says that an informer caches only which objects exist, and that
 	// their content is fetched when it is read.
@@ -40,28 +46,31 @@ type Kind struct {
 // Reader describes the caller of a read, which determines how long the read
 // waits and whether it is recorded.
 type Reader struct {
-	// Read holds the options of its reads, without a key.
+	// Read holds the options of the caller's reads. Its Key is unset, and readOf
+	// fills it in.
 	Read informer.Read
-	// Run records the reads of a reconcile.
+	// Run identifies the reconcile for which the reads are recorded. It is zero
+	// outside of a reconcile, where nothing is recorded.
 	Run reads.Run
 }
 
 // The readers outside of a reconcile.
 var (
-	// Program is any goroutine of the program. It holds up no worker, so it can
-	// afford to wait.
+	// Program is the Reader for the other goroutines of the user's program. They
+	// hold up no worker, and nothing repeats their reads, so they wait longer
+	// than a reconcile does, and then ask the server.
 	Program = Reader{
 		Read: informer.Read{Timeout: factory.ReadTimeout, AsksServer: true, Partial: true},
 	}
 
-	// Mapping is a function that maps events to keys. It takes the cache as it
-	// is, because waiting would hold up the events.
+	// Mapping is the Reader for a function that maps events to keys. It takes the
+	// cache as it is, because waiting would hold up the events.
 	Mapping = Reader{Read: informer.Read{AsIs: true, Partial: true}}
 )
 
 // readOf returns the options for reading a key.
-func (r Reader) readOf(k watch.Key) informer.Read {
-	r.Read.Key = k
+func (r Reader) readOf(key watch.Key) informer.Read {
+	r.Read.Key = key
 	return r.Read
 }
 
@@ -82,12 +91,12 @@ func (k *Kind) Namespaced() bool { return k.Informers[0].Source.Kind().Namespace
 
 // Get returns one object. The errors are those of factory.Shared.Get, or of a
 // request on demand. The key of a cluster-scoped kind must have no namespace.
-func (k *Kind) Get(ctx context.Context, r Reader, name watch.Key) (*wire.Object, error) {
+func (k *Kind) Get(ctx context.Context, r Reader, key watch.Key) (*wire.Object, error) {
 	// Record the read first, so that a change just after it finds the record.
-	record := k.Reads.RecordGet(r.Run, name)
-	object, err := Newest(ctx, k.Informers, r.readOf(name))
+	record := k.Reads.RecordGet(r.Run, key)
+	object, err := Newest(ctx, k.Informers, r.readOf(key))
 	if err == nil && k.OnDemand {
-		return k.getOnDemand(ctx, r, record, name)
+		return k.getOnDemand(ctx, r, record, key)
 	}
 	return object, err
 }
@@ -116,8 +125,8 @@ func Newest(
 }
 
 // mayHaveNewer reports whether err comes from an informer that has synced, but
-// cannot answer at the moment. The answers of other informers must not be used
-// then, because they may be older.
+// cannot answer at the moment, for example because it waits for a write. The
+// answers of other informers must not be used then, because they may be older.
 func mayHaveNewer(err error) bool {
 	notYet, ok := errors.AsType[*watch.NotYetError](err)
 	return ok && notYet.Reason != watch.NotSynced
@@ -142,7 +151,7 @@ const (
 	notAsked           knowledge = iota // there is no error yet
 	notWatched                          // the informer does not watch the key
 	absentOrUnselected                  // a selector may leave the object out
-	knownLater                          // the informer cannot answer yet
+	knownLater                          // the informer cannot answer yet, or has another error
 	absent                              // the object does not exist
 )
 
@@ -169,23 +178,26 @@ func isNewer(o, than *wire.Object) bool {
 	return than == nil || than.Version().Older(o.Version())
 }
 
-// getOnDemand returns the content of an object that an informer has.
+// getOnDemand returns the content of an object that an informer knows to exist.
+// It asks the server unless an earlier read has fetched the current content.
 func (k *Kind) getOnDemand(
-	ctx context.Context, r Reader, record reads.Record, name watch.Key,
+	ctx context.Context, r Reader, record reads.Record, key watch.Key,
 ) (*wire.Object, error) {
 	// Keep the namespace from leaving the informers during the request. Get has
 	// already waited for the cache, so this uses Mapping, the Reader that never
 	// waits.
-	end, err := k.beginRead(ctx, Mapping, name.Namespace)
+	end, err := k.beginRead(ctx, Mapping, key.Namespace)
 	if err != nil {
 		return nil, err
 	}
 	defer end()
 
-	whole, err := k.Reads.Complete(ctx, record, []watch.Key{name}, nil)
+	whole, err := k.Reads.Complete(ctx, record, []watch.Key{key}, nil) // a Get has no query
 	if err != nil {
+		// A RequestError lets the controller tell an outage of the server from a
+		// failure of the user's code.
 		failure := &controller.RequestError{Err: err}
-		return nil, fmt.Errorf("hark: get %s %s: %w", k.Kind, name, failure)
+		return nil, fmt.Errorf("hark: get %s %s: %w", k.Kind, key, failure)
 	}
 	if len(whole) > 0 {
 		return whole[0], nil
@@ -193,7 +205,7 @@ func (k *Kind) getOnDemand(
 
 	// The object has gone, or has left the selections, since the informer saw it.
 	for _, i := range k.Informers {
-		err = moreInformative(err, i.AbsenceError(name))
+		err = moreInformative(err, i.AbsenceError(key))
 	}
 	return nil, err
 }

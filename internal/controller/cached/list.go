@@ -15,10 +15,12 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// List returns the objects that match a query, sorted by key. If an index has
-// failed for an object that may match, it returns the others and an error. After
-// any other error it returns no objects. The query of a cluster-scoped kind must
-// have no namespace.
+// List returns the objects that match a query, sorted by key. The query of a
+// cluster-scoped kind must have no namespace.
+//
+// If the function of an index fails for an object that may match, List returns
+// the other objects and that error. After any other error it returns no
+// objects.
 func (k *Kind) List(ctx context.Context, r Reader, q *reads.Query) ([]*wire.Object, error) {
 	if q.Namespace != "" && !k.CoversNamespace(q.Namespace) {
 		return nil, fmt.Errorf("hark: list %s: namespace %q: %w",
@@ -59,8 +61,10 @@ func (k *Kind) CoversNamespace(namespace string) bool {
 
 // find returns the objects that match, each once, and the first error of an index.
 func (k *Kind) find(q *reads.Query) (found []*wire.Object, failure error) {
-	// An object can be found twice: in overlapping informers, or as unindexed for
-	// several fields. Only then does positions record its index in found.
+	// An object can be found twice: in informers that overlap, or among the
+	// objects that are missing from several indexes. positions maps a key to its
+	// place in found, so that the newer version can replace the older. It stays
+	// empty if there can be no duplicates, which saves the work of filling it.
 	mayRepeat := len(k.Informers) > 1 || len(q.Fields) > 1
 	positions := map[watch.Key]int{}
 	add := func(object *wire.Object) {
@@ -97,16 +101,17 @@ func (k *Kind) find(q *reads.Query) (found []*wire.Object, failure error) {
 	return found, failure
 }
 
-// listOnDemand completes the objects that a query found in an informer that
-// does not cache their content. It returns those that still match.
+// listOnDemand gets the content of the objects that a query has found in an
+// informer that caches only their metadata. It returns the whole objects that
+// still exist and match.
 func (k *Kind) listOnDemand(
 	ctx context.Context, record reads.Record, q *reads.Query, found []*wire.Object,
 ) ([]*wire.Object, error) {
-	names := make([]watch.Key, len(found))
+	keys := make([]watch.Key, len(found))
 	for i, object := range found {
-		names[i] = object.Key()
+		keys[i] = object.Key()
 	}
-	whole, err := k.Reads.Complete(ctx, record, names, q)
+	whole, err := k.Reads.Complete(ctx, record, keys, q)
 	if err != nil {
 		return nil, fmt.Errorf("hark: list %s: %w", k.Kind, &controller.RequestError{Err: err})
 	}
@@ -117,12 +122,13 @@ func (k *Kind) listOnDemand(
 	}), nil
 }
 
-// beginRead keeps a namespace in the informers until end is called. "" stands
-// for all namespaces. It returns an error if the informers do not know the
-// answer to a List.
+// beginRead waits, as far as r allows, until the informers can answer a list of
+// a namespace. It then keeps the namespace from leaving them until end is
+// called. "" stands for all namespaces. It returns an error if they cannot
+// answer.
 func (k *Kind) beginRead(ctx context.Context, r Reader, namespace string) (end func(), err error) {
 	if len(k.Informers) == 1 {
-		return r.beginRead(ctx, k.Informers[0], namespace)
+		return r.beginReadIn(ctx, k.Informers[0], namespace)
 	}
 
 	var ends []func()
@@ -132,14 +138,15 @@ func (k *Kind) beginRead(ctx context.Context, r Reader, namespace string) (end f
 		}
 	}
 
-	// A namespace that is outside the scope of one informer is an error only if
-	// no other informer has it.
+	// The namespaces that an informer caches can change at run time. If one
+	// informer lacks the namespace at the moment, that is an error only if no
+	// other informer has it.
 	var outside error
 	for _, i := range k.Informers {
 		if namespace != "" && !i.Source.CoversNamespace(namespace) {
 			continue
 		}
-		endOne, err := r.beginRead(ctx, i, namespace)
+		endOne, err := r.beginReadIn(ctx, i, namespace)
 		switch {
 		case err == nil:
 			ends = append(ends, endOne)
@@ -157,10 +164,13 @@ func (k *Kind) beginRead(ctx context.Context, r Reader, namespace string) (end f
 	return end, nil
 }
 
-// beginRead is Kind.beginRead for one informer. A sharded cache refuses a
-// reconcile's list of all namespaces, because it would be incomplete. A mapping
-// may get that partial list, since only keys in these namespaces run here.
-func (r Reader) beginRead(
+// beginReadIn is Kind.beginRead for one informer.
+//
+// A sharded informer caches only the namespaces whose Leases this process
+// holds. A reconcile's list of all namespaces would be incomplete, so it is
+// refused. Program and Mapping accept such a partial list: see
+// informer.Read.Partial.
+func (r Reader) beginReadIn(
 	ctx context.Context, i *factory.Shared, namespace string,
 ) (end func(), err error) {
 	needsAll := namespace == "" && i.Source.Namespaced() && !r.Read.Partial

@@ -15,8 +15,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// NewTracker returns a tracker that forgets a key's reads when the controller is
-// no longer responsible for the key.
+// NewTracker returns a tracker that forgets a key's reads when the controller
+// is no longer responsible for the key. Call it before the controller runs.
 func NewTracker(c *controller.Controller) *reads.Tracker {
 	tracker := reads.New(c.Covers)
 	c.Listen(listener{tracker})
@@ -24,8 +24,9 @@ func NewTracker(c *controller.Controller) *reads.Tracker {
 	return tracker
 }
 
-// listener forgets the reads of keys when this process stops leading their
-// shard, or watching their namespace. It implements controller.TermListener and
+// listener forgets the reads of keys when this process gives up their Lease,
+// which ends a controller.Term, or stops watching their namespace, which is in
+// a controller.Part. It implements controller.TermListener and
 // controller.ScopeListener.
 type listener struct{ tracker *reads.Tracker }
 
@@ -36,9 +37,14 @@ func (l listener) TermEnded(term *controller.Term)              { l.tracker.Forg
 func (l listener) PartOpened(controller.Part) {}
 func (l listener) PartLeft(p controller.Part) { l.tracker.ForgetPart(p) }
 
-// Source returns a controller.Source that maps each change in one informer of
-// a kind to the keys that have read the object. The filter passes is called
-// only for events that have such keys. form becomes Source.Form.
+// Source returns a controller.Source that maps each change in the informer
+// shared to the keys whose reconciles have read the object. tracked holds the
+// reads of the informer's kind.
+//
+// passes is the user's filter, which reports whether an event should requeue
+// these keys. It is called only if there are any. form becomes
+// controller.Source.Form, and must be the same pointer for all informers that
+// are read as one cache.
 func Source(
 	tracked *reads.Kind, form *kube.Kind, shared *factory.Shared,
 	passes func(*kube.Kind, informer.Event) bool,
@@ -48,15 +54,22 @@ func Source(
 		if e.Cause == watch.CauseInitial {
 			return nil, nil
 		}
+
+		// If the content of the object was fetched on demand, it may be out of date
+		// now.
 		tracked.DropOutdated(e.Key)
 
 		// A view caches only some fields of an object. If none of them changed,
 		// readers see the same object as before, but it may still have entered or
-		// left their lists. The start of a deletion always counts as a change.
+		// left the results of their lists. The start of a deletion always counts as
+		// a change.
 		findKeys := tracked.Readers
 		if factory.KeepsView(e) && e.New.Deleting() == e.Old.Deleting() {
 			findKeys = tracked.ReadersOfChangedLists
 		}
+
+		// An error means that keys may be missing. It is returned whatever the filter
+		// says, so that the controller queues all keys.
 		keys, err := findKeys(e)
 		if len(keys) == 0 || !passes(kind, e) {
 			return nil, err
@@ -68,14 +81,15 @@ func Source(
 		Informer:      shared.Informer,
 		Selection:     shared.Source,
 		Map:           mapReaders,
-		Read:          true,
+		MapsToReaders: true,
 		IsDispensable: true,
 		Form:          form,
 		Expect:        shared.ExpectEvent,
 	}
 }
 
-// End tells the tracker that a reconcile has ended.
+// End tells the tracker that a reconcile has ended. If the key may never run
+// again, the tracker also forgets its reads.
 func End(t *reads.Tracker, ended *controller.Reconcile) {
 	t.EndRun(ended.Key, ended.Err == nil)
 	t.ForgetIf(ended.Key, func() bool { return isLast(ended) })
@@ -89,9 +103,15 @@ func isLast(r *controller.Reconcile) bool {
 		// The deletion of the object will cause another reconcile.
 		return false
 	case r.Outcome == workqueue.Skipped:
+		// There is no object, and there was no work to do.
 		return true
 	case r.Outcome == workqueue.Parked:
-		return r.Last == nil // a parked clean-up still has its object
+		// The key has failed for good, and is not retried. But if the failure was
+		// in a finalizer's cleanup, the terminating object is in Last, and a change
+		// of what the cleanup has read should run it again.
+		return r.Last == nil
 	}
+
+	// A failure is retried, and a RequeueAfter asks for another reconcile.
 	return r.Err == nil && r.Result.RequeueAfter <= 0
 }
