@@ -131,6 +131,8 @@ func ListReadOnly[T any](ctx context.Context, c *Cache, options ...ListOption) (
 	return list[T](ctx, c, options, decoded.ReadOnly)
 }
 
+// list implements List and ListReadOnly. access says whether the caller gets
+// copies or shared objects.
 func list[T any](
 	ctx context.Context, c *Cache, options []ListOption, access decoded.Access,
 ) ([]*T, error) {
@@ -153,6 +155,7 @@ func (c *Cache) List(ctx context.Context, into runtime.Object, options ...ListOp
 	}
 	items := reflect.ValueOf(pointer).Elem()
 
+	// A list names its own kind, such as PodList, and not that of its items.
 	gvk := kindNamedBy(into)
 	gvk.Kind = strings.TrimSuffix(gvk.Kind, "List")
 	q, err := c.ofNamedKind(gvk).newQuery(items.Type().Elem(), options)
@@ -170,7 +173,8 @@ func (c *Cache) OfKind(gvk schema.GroupVersionKind) *Cache {
 	return &Cache{untyped: c.untyped.OfKind(gvk)}
 }
 
-// ofNamedKind is like OfKind, but an empty kind changes nothing.
+// ofNamedKind is like OfKind, but returns c itself if gvk is empty, so that the
+// Go type decides the kind. It also accepts a nil Cache: see unwrap.
 func (c *Cache) ofNamedKind(gvk schema.GroupVersionKind) *Cache {
 	if c == nil || gvk.Empty() {
 		return c
@@ -178,8 +182,9 @@ func (c *Cache) ofNamedKind(gvk schema.GroupVersionKind) *Cache {
 	return c.OfKind(gvk)
 }
 
-// kindNamedBy returns the kind in an object or list whose Go type can have any
-// kind. It is empty for other types.
+// kindNamedBy returns the apiVersion and kind that are set in an Unstructured
+// or a PartialObjectMetadata, or in a list of them. For any other Go type it
+// returns the zero value, because the type itself determines the kind.
 func kindNamedBy(object runtime.Object) schema.GroupVersionKind {
 	switch object.(type) {
 	case runtime.Unstructured, *metav1.PartialObjectMetadata, *metav1.PartialObjectMetadataList:

@@ -215,17 +215,23 @@ type Controller[T any] struct {
 	cache   *Cache
 }
 
-// handle lets Hark's own tests and tools see a Controller as observers do.
+// handle lets Hark's own tests and tools see a Controller as observers do,
+// through opaque.Unwrap. It is embedded under this unexported name, so that the
+// public API does not mention an internal type.
 type handle = opaque.Handle[telemetry.Controller]
 
 // New adds a controller to a Manager. It does nothing before Manager.Run, or its
 // own Run.
 //
-// New panics if Reconcile is missing, if only one of Finalizer.Name and
-// Finalizer.Cleanup is set, if an index is given twice or for a type that is not
-// watched, if one Go type is watched both with and without a GVK, if RetryLimit
-// has a burst of 0, if Pace has only one of its fields, or in the cases of
-// Watch.OnDemand and Watch.AnyOwner.
+// New panics in these cases:
+//
+//   - Reconcile is missing.
+//   - Finalizer has a Name without a Cleanup, or any other field without a
+//     Name.
+//   - An index is given twice, or for a type that is not watched.
+//   - One Go type is watched both with and without a GVK.
+//   - RetryLimit has a burst of 0, or Pace has only one of its fields.
+//   - Watch.OnDemand or Watch.AnyOwner is used in a way that it does not allow.
 func New[T any](m *Manager, o Options[T]) *Controller[T] {
 	if o.Reconcile == nil {
 		panic("hark: Options.Reconcile is missing")
@@ -254,8 +260,7 @@ func New[T any](m *Manager, o Options[T]) *Controller[T] {
 	}
 }
 
-// nameOf returns Options.Name, or else the kind in lower case. The name of the
-// Go type stands in for an unknown kind, which Run reports.
+// nameOf returns Options.Name, or else the kind in lower case.
 func nameOf[T any](o *Options[T], client *kube.Client) string {
 	if o.Name != "" {
 		return o.Name
@@ -263,6 +268,8 @@ func nameOf[T any](o *Options[T], client *kube.Client) string {
 
 	gvk := o.GVK
 	if gvk.Empty() {
+		// New cannot return an error, so Run reports an unknown kind. Until then,
+		// the name of the Go type stands in for it.
 		gvk, _ = client.GVKFor(new(T))
 	}
 	return strings.ToLower(cmp.Or(gvk.Kind, reflect.TypeFor[T]().Name()))

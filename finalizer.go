@@ -9,19 +9,20 @@ import (
 // The zero value means no finalizer. See
 // https://github.com/gocampus/hark/blob/main/docs/guide/finalizers.md.
 //
-// The controller adds the finalizer to an object before the first reconcile, so
-// it needs the RBAC verb patch. Reconcile then gets only objects that are not
-// being deleted, and never nil.
+// The controller adds the finalizer to an object before the first reconcile,
+// unless Needed says otherwise, so it needs the RBAC verb patch. Reconcile then
+// gets only objects that are not being deleted, and never nil.
 type Finalizer[T any] struct {
 	// Name is the entry in metadata.finalizers, such as "example.com/dns". No
 	// other controller may use it.
 	Name string
 
-	// Cleanup is called for an object that is being deleted, even if the object
-	// no longer matches the selectors. The controller removes the finalizer when
-	// Cleanup returns no error and no RequeueAfter. Cleanup is retried like
-	// Reconcile, and must be idempotent, because it may be called again after a
-	// success. It is required if Name is set.
+	// Cleanup is called for an object that is being deleted. Unless SelectedOnly
+	// is set, that happens even if the object no longer matches the selectors.
+	// The controller removes the finalizer when Cleanup returns no error and no
+	// RequeueAfter. Cleanup is retried like Reconcile, and must be idempotent,
+	// because it may be called again after a success. It is required if Name is
+	// set.
 	Cleanup Reconcile[T]
 
 	// Needed reports whether an object gets the finalizer, for example because

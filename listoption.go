@@ -12,7 +12,8 @@ import (
 // ListOption selects objects for List.
 type ListOption func(*listQuery)
 
-// listQuery is what the options of one call of List select.
+// listQuery is what the options of one call of List select. It wraps the
+// manager's query, so that ListOption does not mention an internal type.
 type listQuery struct {
 	untyped manager.Query
 }

@@ -114,18 +114,19 @@ var ErrUnfinished = controller.ErrUnfinished
 
 // Run runs the controllers that have been added with New, until ctx ends. A
 // controller starts its workers once all the kinds that it watches have been
-// listed. It does not wait for a kind that is watched with Reads if the
-// requests for that kind keep failing. If the server does not answer, or a
-// required CRD or RBAC permission is missing, Run logs the reason and keeps
-// trying; it does not fail. To start a controller later, or to stop it
-// separately, use Controller.Run.
+// listed. It does not wait for a kind that is watched with Reads or
+// Watch.Optional if the requests for that kind keep failing. If the server does
+// not answer, or a required CRD or RBAC permission is missing, Run logs the
+// reason and keeps trying; it does not fail. To start a controller later, or to
+// stop it separately, use Controller.Run.
 //
-// When ctx ends, no further reconcile starts. The running ones may finish
-// within ManagerOptions.DrainTimeout. Then their contexts end, and Run waits
-// for one more second. If a reconcile is still running, the program should
-// exit, because its Lease is not released and will expire. Run returns nil
-// after a clean shutdown. If one controller cannot start or continue, Run stops
-// the others too.
+// When ctx ends, no further reconcile starts, except for the Finalizer.Cleanup
+// of an object that no finalizer keeps any more, which no other process could
+// do. The running reconciles may finish within ManagerOptions.DrainTimeout.
+// Then their contexts end, and Run waits for one more second. If a reconcile is
+// still running, the program should exit, because its Lease is not released and
+// will expire. Run returns nil after a clean shutdown. If one controller cannot
+// start or continue, Run stops the others too.
 //
 // Run returns an error in these cases:
 //

@@ -28,7 +28,7 @@ type Watch struct {
 // the selectors in Options. An update does so only if all filters return true:
 // see Options.Filter. See also Watch.AnyOwner.
 func Owns[T any](filters ...func(old, new *T) bool) Watch {
-	w := watchFor(filters)
+	w := watchOfType(filters)
 	w.untyped.Owns = true
 	w.untyped.Mapper = manager.MapToController
 	return w
@@ -39,7 +39,7 @@ func Owns[T any](filters ...func(old, new *T) bool) Watch {
 // names its kind by apiVersion and kind. It panics unless the example is a
 // pointer.
 func OwnsObject(example runtime.Object) Watch {
-	w := watchOf(example)
+	w := watchOfExample(example)
 	w.untyped.Owns = true
 	w.untyped.Mapper = manager.MapToController
 	return w
@@ -59,7 +59,7 @@ func OwnsObject(example runtime.Object) Watch {
 // have failed since then. See
 // https://github.com/gocampus/hark/blob/main/docs/guide/reads.md.
 func Reads[T any](filters ...func(old, new *T) bool) Watch {
-	w := watchFor(filters)
+	w := watchOfType(filters)
 	w.untyped.Reads = true
 	return w
 }
@@ -67,7 +67,7 @@ func Reads[T any](filters ...func(old, new *T) bool) Watch {
 // ReadsObject is like Reads for a type that is known only at run time: see
 // OwnsObject, and the method Cache.Get.
 func ReadsObject(example runtime.Object) Watch {
-	w := watchOf(example)
+	w := watchOfExample(example)
 	w.untyped.Reads = true
 	return w
 }
@@ -95,7 +95,7 @@ func Watches[T any](
 			manager.NameInSource(reflect.TypeFor[T]())))
 	}
 
-	w := watchFor(filters)
+	w := watchOfType(filters)
 	w.untyped.Mapper = func(c manager.Cache) manager.MapFunc {
 		cache := &Cache{untyped: c}
 		return manager.MapFuncOf(c, func(ctx context.Context, object *T) ([]Key, error) {
@@ -105,16 +105,17 @@ func Watches[T any](
 	return w
 }
 
-// watchFor returns a Watch of the type T.
-func watchFor[T any](filters []func(old, new *T) bool) Watch {
+// watchOfType returns a Watch of the type T, which maps to no keys yet.
+func watchOfType[T any](filters []func(old, new *T) bool) Watch {
 	return Watch{untyped: manager.Watch{
 		GoType: reflect.TypeFor[T](),
 		Filter: manager.FilterOf(filters...),
 	}}
 }
 
-// watchOf returns a Watch of the type and kind of an example.
-func watchOf(example runtime.Object) Watch {
+// watchOfExample returns a Watch of the type and kind of an example, which maps
+// to no keys yet. It panics unless the example is a pointer.
+func watchOfExample(example runtime.Object) Watch {
 	t := reflect.TypeOf(example)
 	if t == nil || t.Kind() != reflect.Pointer {
 		panic(fmt.Sprintf("hark: a pointer to an object is needed, such as &corev1.Pod{}, not %T",
