@@ -29,7 +29,8 @@ type PoolOptions[T comparable] struct {
 
 	// Timeout cancels the context of a run that takes longer; 0 or less means
 	// never. A run that ignores its context keeps its worker and its item until
-	// it returns, and is logged as stuck, with its stack.
+	// it returns. It is logged as stuck, with its stack, if it has not returned
+	// one second after the timeout.
 	Timeout time.Duration
 
 	// MaxTries is the number of failures in a row after which an item is parked;
@@ -110,7 +111,8 @@ func NewPool[T comparable](
 // names their items and wraps ErrDrainTimeout.
 func (p *Pool[T]) Run(ctx context.Context) error { return p.core.Run(ctx) }
 
-// Parked returns the last run of each parked item, the oldest first.
+// Parked returns the last run of each parked item, in the order in which these
+// runs have ended.
 func (p *Pool[T]) Parked() []Attempt[T] {
 	var parked []Attempt[T]
 	for _, a := range p.core.Parked() {
@@ -134,6 +136,7 @@ type Attempt[T comparable] struct {
 	Parked bool
 }
 
+// attemptOf returns the public part of an internal Attempt.
 func attemptOf[T comparable](a core.Attempt[T]) Attempt[T] {
 	return Attempt[T]{
 		Item:     a.Item,

@@ -27,7 +27,7 @@ type Options[T comparable] struct {
 	RetryLimit *rate.Limiter
 
 	// Fair makes the order depend on each item's Class, so that changes go
-	// before a backlog of routine work.
+	// before a backlog of routine work. Without it, the order ignores classes.
 	Fair bool
 
 	// Lane assigns an item to a group, such as its namespace or its tenant. All
@@ -37,9 +37,10 @@ type Options[T comparable] struct {
 	// single lane.
 	Lane func(item T) string
 
-	// Debounce delays an item until it has not been added again for this time,
-	// but at most ten times as long. It applies only to the class Change, and
-	// not to retries or AddAfter. 0 or less means no delay.
+	// Debounce delays an item until it has not been added again for this time.
+	// An item that keeps being added is queued after ten times that time at the
+	// latest. Debounce applies only to the class Change, and not to retries or
+	// to the delay of AddAfter. 0 or less means no delay.
 	Debounce time.Duration
 }
 
@@ -69,8 +70,9 @@ func New[T comparable](o Options[T]) *Queue[T] {
 	})}
 }
 
-// Add queues an item. If a worker has the item, it is queued after Done. After
-// ShutDown, Add and its variants do nothing.
+// Add queues an item, after Options.Debounce if that is set. If a worker has
+// the item, it is queued after Done. After ShutDown, Add and its variants do
+// nothing.
 func (q *Queue[T]) Add(item T) { q.core.Add(item) }
 
 // AddAfter queues an item after a delay. If the item is added again meanwhile,
@@ -104,10 +106,13 @@ const (
 // AddOptions are the options of AddWith. With the zero value, AddWith is the same
 // as Add.
 type AddOptions struct {
-	// Class is the priority. A delayed item keeps the class Change only if it is
-	// due within 10 s of the run for its last change. A later one counts as
-	// polling, and gets the class Routine. So does an item that the queue has
-	// forgotten, which it does at Done unless the item is pending or failing.
+	// Class is the priority.
+	//
+	// An item that polls must not stay ahead of routine work for ever. So an
+	// item that is added with a delay keeps the class Change only if it is due
+	// within 10 s of the run for its last change. Otherwise it gets the class
+	// Routine. The queue forgets that last change at Done, unless the item is
+	// to run again or has failed, so add the item before you call Done.
 	Class Class
 
 	// After is the delay; 0 or less means none.
@@ -121,7 +126,7 @@ type AddOptions struct {
 // AddWith is like Add, with a priority and a delay.
 func (q *Queue[T]) AddWith(item T, o AddOptions) {
 	q.core.AddWith(item, core.AddOptions{
-		Class:   core.Class(o.Class),
+		Class:   core.Class(o.Class), // both packages number the classes alike
 		After:   o.After,
 		Replace: o.Replace,
 	})
@@ -144,12 +149,14 @@ func (q *Queue[T]) Done(item T) { q.core.Done(item) }
 // Forget resets the backoff of an item, after a success or when you give up on
 // it. It does not take the item out of the queue, and Done must still be called.
 //
-// If Forget is never called, the queue still remembers the failures of no more
-// than 4096 items that are neither queued, delayed, being processed nor parked.
+// Failures take a bounded amount of memory even if Forget is never called. The
+// queue remembers them for at most 4096 items that are neither queued, delayed,
+// being processed nor parked by a Pool, and forgets the oldest first.
 func (q *Queue[T]) Forget(item T) { q.core.Forget(item) }
 
 // NumRequeues returns the number of failures of an item since the last Forget.
-// Failures within one pause count once. It is 0 for an item that a Pool parked.
+// Failures within one pause count once. It is 0 for an item that a Pool has
+// parked, which means that the Pool no longer retries it.
 func (q *Queue[T]) NumRequeues(item T) int { return q.core.NumRequeues(item) }
 
 // Len returns the number of items that Get would hand out now.

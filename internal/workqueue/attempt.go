@@ -20,20 +20,22 @@ type Result struct {
 type Attempt[T comparable] struct {
 	Item T
 
-	// Class and Lane are those with which the item was queued, and Waited is how
-	// long it was queued.
-	Class  Class
-	Lane   string
-	Waited time.Duration
+	Class  Class         // the priority with which the item was queued
+	Lane   string        // the item's group: see Options.Lane
+	Waited time.Duration // how long the item was queued before the run
 
 	Started  time.Time
 	Duration time.Duration
 
-	// Tries is the number of runs since the last success or parking, including
-	// this one.
+	// Tries is the number of runs since the item last succeeded, including this
+	// one, but without earlier ones that ended as Interrupted or Waiting. A
+	// parked item, which is no longer retried, starts again at 1, unless a
+	// change of its own has woken it.
 	Tries int
 
-	// Failures is the number of them that count for PoolOptions.MaxTries.
+	// Failures is the number of these tries that count towards
+	// PoolOptions.MaxTries. Failures within one pause of the backoff count
+	// once.
 	Failures int
 
 	// Result and Err are what the function returned, and Outcome is what the
@@ -42,8 +44,9 @@ type Attempt[T comparable] struct {
 	Err     error
 	Outcome Outcome
 
-	// Next is the pause before the next run, for Requeued and Retried. The
-	// queue's RetryLimit may add to it.
+	// Next is the pause before the next run, for the outcomes Requeued, Retried
+	// and Waiting. The item runs earlier if it is added meanwhile, and a retry
+	// may run later because of Options.RetryLimit.
 	Next time.Duration
 
 	// Loop counts the runs in a row that the item has triggered by its own
@@ -67,8 +70,9 @@ func AttemptOf[T comparable](ctx context.Context) (Attempt[T], bool) {
 	return attempt, ok
 }
 
-// newAttempt returns the Attempt for an item that a worker just got, with the
-// fields that AttemptOf lists.
+// newAttempt returns the Attempt for an item that a Pool's worker just got,
+// with the fields that AttemptOf lists. Each entry has a history, because
+// NewPool has called keepTimes.
 func (q *Queue[T]) newAttempt(item T) Attempt[T] {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -78,7 +82,7 @@ func (q *Queue[T]) newAttempt(item T) Attempt[T] {
 		a.Class = e.history.class
 		a.Lane = e.history.laneName
 		a.Waited = e.history.waited
-		a.Tries += e.unparkedFailure().last.Tries
+		a.Tries += e.failureToContinue().last.Tries
 		a.Loop = q.loopOf(e)
 	}
 	return a

@@ -5,6 +5,7 @@ import (
 	"time"
 )
 
+// The defaults of Backoff.Base and Backoff.Max.
 const (
 	defaultBackoffBase = 10 * time.Millisecond
 	defaultBackoffMax  = 1000 * time.Second

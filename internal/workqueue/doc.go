@@ -35,14 +35,17 @@
 //     does not save up time while it is empty. A lane is first in, first out.
 //   - [Urgent] items go before all others.
 //
-// The queue interrupts no run, so an item always waits for one worker to become
-// free. It learns from a lane's first run whether the lane is slow.
+// The queue interrupts no run, so even an urgent item has to wait until a
+// worker is free. The queue learns that a lane is slow only from the lane's
+// first run.
 //
 // # Backoff
 //
-// [Queue.AddRateLimited] delays an item by a pause that doubles with each failure.
-// An item that is added again during its pause is handed out at once. If it fails
-// again, that failure does not count, and the retry keeps its time.
+// [Queue.AddRateLimited] delays an item by a pause that doubles with each
+// failure. An item that is added again during its pause does not wait for the
+// end of the pause, unless the item has made that change itself: see [Author].
+// If the item then fails again within the pause, that failure does not count,
+// and the retry keeps its time.
 //
 // [Queue.Forget] ends the count. The queue also forgets the oldest failure
 // counts if it has more than 4096 for items that are neither pending, being
@@ -68,9 +71,10 @@
 // runs twice at the same time. A failing item waits in the queue, and delays no
 // other item.
 //
-// A parked item is not retried. It runs again when it is added to the queue, for
-// example because its object has changed. Until then [Pool.Parked] lists it with
-// its last error.
+// A "parked" item is not retried. It runs again when it is added to the queue,
+// for example because its object has changed. Until then [Pool.Parked] lists it
+// with its last error. Hark's controller uses a few more outcomes than those
+// above: see [Outcome].
 //
 // When the context of [Pool.Run] ends, no new run starts. Current runs may
 // finish within [PoolOptions].DrainTimeout. After that their contexts end with

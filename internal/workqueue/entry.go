@@ -15,29 +15,32 @@ const forever = 50 * 365 * 24 * time.Hour
 
 // entry is all that a Queue remembers about one item. Queue.mu guards it.
 //
-// An entry is created when its item is first added. When the item is neither
-// pending nor being processed any more, retire decides whether to keep it.
+// An entry is created when its item is first added. When the entry becomes
+// idle, retire decides whether to keep it.
 type entry[T comparable] struct {
 	item T
 
-	// next is the pending delivery. An item can have one while it is being
-	// processed.
+	// next is the pending delivery. Its state is none if there is no such
+	// delivery. An item can have one while it is being processed.
 	next delivery
 
 	// processing is set from Get to Done. Then the entry is in Queue.processing.
 	processing bool
 
-	// ownAuthor is the Author of the changes that the item has made itself since
-	// the last Get, or Other if there were none. Of several authors it keeps the
-	// one that runs the item soonest. While the item is being processed, such
-	// changes are only noted here, and Done acts on them.
+	// ownAuthor records the changes that the item's own runs have made since
+	// the last Get, such as a write to the status of its object. It is Other if
+	// there were none. If they have different authors, it is the one that runs
+	// the item soonest. addOwnChange sets it, and clearDelivery resets it.
 	ownAuthor Author
 
-	// previousOwnAuthor is what ownAuthor was at the last Get.
+	// previousOwnAuthor is what ownAuthor was just before the last Get.
+	// requestOwnChange uses it to notice an item that wakes itself twice in a
+	// row.
 	previousOwnAuthor Author
 
-	// isWaiting is set from a run with the outcome Waiting until its delivery is
-	// handed out or dropped. Only Queue.setWaiting changes it.
+	// isWaiting is set when a run ends with the outcome Waiting, for example
+	// because a cache could not answer it yet. It is cleared when the next
+	// delivery is handed out or dropped. Only Queue.setWaiting changes it.
 	isWaiting bool
 
 	// index is the position in Queue.delayed. It is valid while next.state is
@@ -56,32 +59,38 @@ type entry[T comparable] struct {
 	history *history[T]
 }
 
-// delivery is the next time that Get will return an item. It merges all requests
-// since the last time.
+// isIdle reports whether the item is neither pending nor being processed.
+func (e *entry[T]) isIdle() bool { return e.next.state == none && !e.processing }
+
+// delivery says when and why Get will next return an item. It merges all
+// requests that were made since Get last returned the item: see schedule.go.
 type delivery struct {
 	state deliveryState
 	class Class
 
-	// wantedNow is set if a request had no delay. Only Debounce or Pace can then
-	// delay the delivery.
+	// wantedNow is set if one of the requests had no delay, and no later
+	// request has replaced it. Only Debounce or Pace can then delay the
+	// delivery.
 	wantedNow bool
 
-	// isRetry is set if a request was a retry.
+	// isRetry is set if one of the requests followed a failure.
 	isRetry bool
 
 	// cause is the highest cause among the merged requests.
 	cause cause
 
-	// at is when a delayed item is due, or when a due one became so.
+	// at is when the delivery will be due while state is delayed, and when it
+	// became due in the later states. For a retry that has waited for
+	// Options.RetryLimit, it is reset when the retry is queued.
 	at instant
 
 	// latest is the time beyond which Debounce does not postpone the delivery.
 	// It is valid while state is delayed.
 	latest instant
 
-	// arrival is Queue.arrivals when the item was delayed. It orders items that
-	// are due at the same time.
-	arrival uint64
+	// sequence is the value of Queue.delayCount when the item was delayed. It
+	// orders items that are due at the same time.
+	sequence uint64
 }
 
 // cause says what asked for a delivery. When requests merge, the highest wins.
@@ -109,35 +118,41 @@ const (
 	queued
 )
 
-// history holds what Options.Fair, Options.Pace and snapshots need to know about
-// an item.
+// history holds what Options.Fair, Options.Pace and snapshots need to know
+// about an item. A queue that keeps no times does without it: see Queue.timed.
 type history[T comparable] struct {
-	// laneName is the result of Options.Lane, or the last AddOptions.Lane.
+	// laneName names the group with which the item shares the workers' time. It
+	// is the result of Options.Lane, or the last AddOptions.Lane.
 	laneName string
 
 	// batch is the AddOptions.Batch of the pending delivery, or "".
 	batch string
 
-	// lane is set while the entry is in a lane of a fair readyQueue, and from
-	// Get to Done. inLane is its place.
-	lane   *lane[T]
+	// lane is set while the entry is in a lane of a fair readyQueue. It stays set
+	// from Get to Done, so that Done can charge that lane for the run.
+	lane *lane[T]
+
+	// inLane is the entry's place in lane.entries, while it waits there.
 	inLane link[entry[T]]
 
 	// charged is the worker time that Get has charged to lane in advance.
 	charged time.Duration
 
-	// leadResets is readyQueue.leadResets at that time.
+	// leadResets is the value of readyQueue.leadResets at the last Get.
 	leadResets uint64
 
-	// started is when the item was last handed out. waited is how long it had
-	// been queued by then, and class is the class of that delivery.
-	started instant
-	waited  time.Duration
+	// These fields describe the delivery that Get has last handed out.
+	started instant       // when it was handed out
+	waited  time.Duration // how long it had been queued by then
 	class   Class
 
-	// ended is when Done was last called. changed is when a change was last
-	// added, or when its run has ended.
-	ended, changed instant
+	// ended is when Done was last called, or 0 before the first call.
+	ended instant
+
+	// changed is the start of the item's followUpWindow. It is set when a change
+	// is added, and again when the run for that change ends. It is 0 if no change
+	// was added since the entry was created.
+	changed instant
 
 	// runsChange is set from Get to Done if a change has asked for the run, and
 	// not only a retry or a delay.
@@ -150,14 +165,16 @@ type history[T comparable] struct {
 	// within Pace.Rest after the last run.
 	wokeDuringRest bool
 
-	// loopRuns counts the runs in a row, including the current one, that only such
-	// changes have requested. loopSince is the start of the first.
+	// loopRuns counts the runs in a row, including the current one, that were
+	// requested only by own changes within Pace.Rest after the run before.
+	// loopSince is the start of the first of these runs, and is valid while
+	// loopRuns is positive.
 	loopRuns  int
 	loopSince instant
 }
 
-// recordStart saves what a run needs to know about its delivery, before Get
-// clears that.
+// recordStart saves what a run needs to know about its delivery, and counts the
+// run for the Pace. Get calls it before it clears the delivery.
 func (e *entry[T]) recordStart(now instant) {
 	e.previousOwnAuthor = e.ownAuthor
 
@@ -194,13 +211,15 @@ func (q *Queue[T]) newEntry(item T, laneName string) *entry[T] {
 // maxFailed bounds the items that are kept for their failures only.
 const maxFailed = 4096
 
-// retire handles an entry that is no longer pending or being processed. An item
-// that has failed is kept, because AddRateLimited may be called after Done.
+// retire drops an entry that has become idle, unless the queue still needs it
+// for a failure or for the Pace.
 func (q *Queue[T]) retire(e *entry[T]) {
 	switch {
 	case e.isParked():
-		// The entry is in no list, so that no limit drops it.
+		// A parked entry stays until the item is added, forgotten or removed.
+		// It is kept out of Queue.failed, where maxFailed could drop it.
 	case e.failure != nil:
+		// AddRateLimited may be called after Done, and must continue the backoff.
 		q.failed.push(&e.link, e)
 		if q.failed.len > maxFailed {
 			q.dropEntry(q.failed.first.value)

@@ -8,8 +8,10 @@ import (
 )
 
 var (
-	// ErrTimeout says that PoolOptions.Timeout ended a run's context. The cause
-	// of that context wraps it, and the error of the run does too.
+	// ErrTimeout says that PoolOptions.Timeout has ended the context of a run,
+	// which is one call of a Pool's function. The cause of that context wraps
+	// it. If the function then returns an error, the pool makes that error wrap
+	// ErrTimeout too.
 	ErrTimeout = errors.New("workqueue: the run exceeded its timeout")
 
 	// ErrDrainTimeout is the cause of a run's context that PoolOptions.DrainTimeout
@@ -83,7 +85,8 @@ func (e *PanicError) Unwrap() error {
 type DrainError[T comparable] struct {
 	// Left are the items whose runs were interrupted.
 	Left []T
-	// Stuck are those of Left whose runs have not returned. Their goroutines go on.
+	// Stuck are the items in Left whose runs had not returned when Pool.Run
+	// gave up. Their goroutines may still be running.
 	Stuck []T
 }
 

@@ -4,25 +4,34 @@ package workqueue
 // whether AddRateLimited or a Pool reported them. Once it is stored in an entry
 // it is replaced but never modified, because snapshots point into it.
 type failure[T comparable] struct {
-	// pauses counts the pauses of the backoff. pauseEnd is the end of the last one.
-	pauses   int
+	// pauses counts the pauses of the backoff so far, and so determines the
+	// length of the next one.
+	pauses int
+
+	// pauseEnd is the end of the last pause, or 0 if this process has begun none.
 	pauseEnd instant
 
-	// count is the number of failures: one for each pause, unless the run only
-	// asked for a retry with ErrAgain.
+	// count is the number of failures that count towards PoolOptions.MaxTries.
+	// It may be less than pauses, because a run that only asks for a retry,
+	// with ErrAgain, begins a pause without being a failure.
 	count int
 
-	// parkings counts the runs that have ended as Parked. It exceeds one only if
-	// the parked item ran again for a change that it made itself.
+	// parkings counts the runs that have ended as Parked, which means that the
+	// Pool stopped retrying the item. It exceeds one only if the parked item
+	// ran again for a change that it made itself. requestOwnChange derives the
+	// pause before the next such run from it.
 	parkings int
 
-	// last is the last run of a Pool that has not succeeded. It is zero without
-	// a Pool.
+	// last is the last run of a Pool that has ended as Retried or Parked. It is
+	// zero if only AddRateLimited has reported failures.
 	last Attempt[T]
 }
 
 // isParked reports whether a Pool stopped retrying the item. f may be nil.
 func (f *failure[T]) isParked() bool { return f != nil && f.last.Outcome == Parked }
+
+// hasAttempt reports whether f.last is set. f may be nil.
+func (f *failure[T]) hasAttempt() bool { return f != nil && f.last.Outcome != 0 }
 
 // isFailing reports whether the item failed and is not parked. f may be nil.
 func (f *failure[T]) isFailing() bool { return f != nil && f.count > 0 && !f.isParked() }
@@ -32,13 +41,18 @@ func (e *entry[T]) isParked() bool { return e.failure.isParked() }
 // awaitsRetryOrChange reports whether the item has failed, and is either parked
 // or already scheduled to run again.
 func (e *entry[T]) awaitsRetryOrChange() bool {
-	return e.isParked() || e.failure != nil && e.next.state != none
+	isScheduled := e.failure != nil && e.next.state != none
+	return e.isParked() || isScheduled
 }
 
-// unparkedFailure returns the failure counts that the next failure increments. A
-// parked item starts from zero, unless its own change has caused the current
-// run: then its backoff must keep growing.
-func (e *entry[T]) unparkedFailure() failure[T] {
+// failureToContinue returns a copy of the state from which the item's next
+// failure is counted.
+//
+// A parked item starts from zero, because whatever has woken it may have
+// removed the cause of its failures. The exception is a run that the item has
+// caused by its own change: then the backoff must keep growing, or the item
+// would wake itself at full speed.
+func (e *entry[T]) failureToContinue() failure[T] {
 	if e.failure == nil {
 		return failure[T]{}
 	}
@@ -101,9 +115,10 @@ func (q *Queue[T]) beginPause(f *failure[T], now instant) bool {
 	return true
 }
 
-// countFailure counts a call of AddRateLimited, and returns when the retry is due.
-func (q *Queue[T]) countFailure(e *entry[T], now instant) instant {
-	f := e.unparkedFailure()
+// countRateLimited counts a call of AddRateLimited as a failure, and returns
+// when the retry is due.
+func (q *Queue[T]) countRateLimited(e *entry[T], now instant) instant {
+	f := e.failureToContinue()
 	q.addFailure(&f, now)
 	q.setFailure(e, &f)
 	return f.pauseEnd
@@ -116,7 +131,7 @@ func (q *Queue[T]) NumRequeues(item T) int {
 	defer q.mu.Unlock()
 
 	if e := q.entries[item]; e != nil {
-		return e.unparkedFailure().pauses
+		return e.failureToContinue().pauses
 	}
 	return 0
 }
@@ -136,7 +151,7 @@ func (q *Queue[T]) Forget(item T) {
 	q.setFailure(e, nil)
 
 	// An idle entry was kept only for its failure.
-	if e.next.state == none && !e.processing {
+	if e.isIdle() {
 		q.dropEntry(e)
 	}
 }
@@ -147,12 +162,10 @@ func (q *Queue[T]) lastFailure(item T) (Attempt[T], bool) {
 	defer q.mu.Unlock()
 
 	e := q.entries[item]
-	if e == nil || e.failure == nil {
+	if e == nil || !e.failure.hasAttempt() {
 		return Attempt[T]{}, false
 	}
-
-	// The Outcome is zero if only AddRateLimited has reported failures.
-	return e.failure.last, e.failure.last.Outcome != 0
+	return e.failure.last, true
 }
 
 // parkedAttempts returns the last runs of the parked items, in no particular order.

@@ -21,10 +21,11 @@ type forecast[T comparable] struct {
 
 // expectedRun is the run of one queued item.
 type expectedRun struct {
-	// position is that of the item in the unsorted snapshot.
+	// position is the index of the item in the unsorted Snapshot.Queued.
 	position int
 
-	// used and turn are those that its lane will have when the item is next.
+	// used is the lane.used that the item's lane is expected to have when the
+	// item is next. turn is the lane's present lane.turn, which breaks ties.
 	used time.Duration
 	turn uint64
 
@@ -38,7 +39,9 @@ func (r *readyQueue[T]) forecast(visit func(*entry[T])) *forecast[T] {
 	f := &forecast[T]{changeLead: r.changeLead}
 	position := 0
 
-	// runsOf predicts the runs of one lane, given its first.
+	// runsOf predicts the runs of one lane. first is the prediction for the
+	// lane's first entry, and each further one starts where the one before it
+	// ends.
 	runsOf := func(entries *list[entry[T]], first expectedRun) (runs []expectedRun) {
 		run := first
 		for e := range entries.all {
@@ -74,8 +77,9 @@ func (r *readyQueue[T]) forecast(visit func(*entry[T])) *forecast[T] {
 	return f
 }
 
-// sort returns the entries in their expected order, with WorkAhead set. They
-// must be in the order of their visits. sort consumes the forecast.
+// sort returns the entries in their expected order, with WorkAhead set. The
+// argument must list them in the order in which readyQueue.forecast has visited
+// them. sort consumes the forecast, so it can be called only once.
 func (f *forecast[T]) sort(entries []Entry[T]) []Entry[T] {
 	byClass := map[Class]*[]expectedRun{Routine: &f.routine, Change: &f.changes, Urgent: &f.urgent}
 	for _, runs := range byClass {

@@ -29,9 +29,10 @@ type Options[T comparable] struct {
 	// jitter.
 	Jitter bool
 
-	// Debounce delays a change until its item has had no further change for this
-	// time, but at most ten times as long. It delays neither retries nor routine
-	// work. 0 or less means no delay.
+	// Debounce delays a change until its item has had no further change for
+	// this time, but at most maxDebounces times as long. It applies only to the
+	// class Change, and not to retries or requests with a delay. 0 or less
+	// means no delay.
 	Debounce time.Duration
 
 	// RetryLimit limits the retries of all items together. A retry takes a token
@@ -40,13 +41,14 @@ type Options[T comparable] struct {
 	// if it has failed before. Queues may share a limiter. Nil means no limit.
 	RetryLimit *rate.Limiter
 
-	// Pace slows down an item that keeps waking itself. It needs
-	// AddOptions.Author. The zero value turns it off.
+	// Pace slows down an item whose runs keep triggering its next run. It works
+	// only if such changes are added with an AddOptions.Author. The zero value
+	// turns it off.
 	Pace Pace
 
-	// timed records when items are queued and handed out. Reading the clock
-	// takes as long as the rest of Add and Get, so normalize sets it only for
-	// the options that need it.
+	// timed makes the queue record when items are queued and handed out.
+	// Reading the clock takes as long as the rest of Add and Get, so normalize
+	// sets it only for the options that need it.
 	timed bool
 }
 
@@ -134,13 +136,15 @@ func (c Class) MarshalText() ([]byte, error) { return []byte(c.String()), nil }
 // AddOptions are the options of AddWith. With the zero value AddWith is the same
 // as Add.
 type AddOptions struct {
-	// Class is the priority. A retry or a delayed item keeps the class Change
-	// only if it is due within 10 s of the run for the item's last change. A
-	// later one counts as polling, and gets the class Routine.
+	// Class is the priority. A request with a delay, such as a retry, keeps the
+	// class Change only if it is due within 10 s (followUpWindow) of the run
+	// for the item's last change. A later one counts as polling, and gets the
+	// class Routine.
 	Class Class
 
-	// Lane overrides Options.Lane, unless it is "". It applies from the next
-	// time the item is queued.
+	// Lane overrides Options.Lane for this item, unless it is "". It applies
+	// from the next time that the item is queued, and is ignored without
+	// Options.Fair.
 	Lane string
 
 	// After is the delay; 0 or less means now.
@@ -155,17 +159,21 @@ type AddOptions struct {
 	// AddRateLimited does. If After is positive and shorter, After is the delay.
 	RateLimited bool
 
-	// Replace lets this delay replace that of an item that is already pending,
-	// even if it is longer. Without it the earlier time wins.
+	// Replace lets the delay of this request postpone an item that is already
+	// delayed or queued. Without it the earlier time wins.
 	Replace bool
 
 	// Author says who has made the change. Unless it is Other, the request has
-	// no delay, and of the other options only Lane and Batch count.
+	// the class Change and asks for no delay, and all other options but Lane
+	// and Batch are ignored.
 	Author Author
 
-	// Batch names a lane for this delivery alone. The many items that one event
-	// concerns share a batch, so that they do not fill their own lanes. A change
-	// without a Batch moves the item back.
+	// Batch names a lane for this delivery alone. One event may concern very
+	// many items, for example all that have read one ConfigMap. If these items
+	// are added with the same Batch, they wait in that lane, and do not hold up
+	// other changes in their own lanes. If one of them is then added for a
+	// change without a Batch, it moves back to its own lane. Batch is ignored
+	// without Options.Fair.
 	Batch string
 }
 
@@ -177,14 +185,16 @@ type AddOptions struct {
 type Author int8
 
 const (
-	// Other is the default. Its change ends a backoff, and wakes a parked item.
+	// Other is the default, and stands for any writer but the item's own run.
+	// Such a change ends a backoff. It also wakes a parked item, which is one
+	// that a Pool no longer retries.
 	Other Author = iota
 
-	// PerhapsSelf is for a change that may also be another writer's, so it is
-	// never dropped. It runs a failed item at once, unless the run before had
-	// such a change too. Then the item waits for its backoff. A parked item
-	// waits for at least a minute, and twice as long each further time, up to
-	// 1000 s.
+	// PerhapsSelf is for a change that may be the item's own, but may also be
+	// another writer's, so that a run must see it. The first such change runs a
+	// failed item at once. If that run fails and leads to another such change,
+	// the item waits for its backoff. A parked item has no retry to wait for,
+	// so it runs after a pause that grows from one minute: see parkedPauses.
 	PerhapsSelf
 
 	// Self is for a change that is certain to be the item's own. It ends no
@@ -192,7 +202,8 @@ const (
 	Self
 
 	// SelfOnChild is for the item's own change of another object, such as a
-	// child. That is progress, so it ends a backoff as Other does. But the Pace
-	// counts it, and for a parked item it is like PerhapsSelf.
+	// child. That is progress, so the change ends a backoff as Other does.
+	// Unlike Other, it counts for the Pace. A parked item treats it like
+	// PerhapsSelf.
 	SelfOnChild
 )

@@ -5,9 +5,10 @@ import (
 	"time"
 )
 
-// This file decides which due item is next. It uses start-time fair queueing
-// (Goyal, Vin and Cheng, 1996): each lane is charged for the worker time that it
-// uses, and the lane that has used the least goes next.
+// This file decides which due item is next, if Options.Fair is set. nextClass
+// first chooses among the classes. Within a class the queue uses start-time
+// fair queueing (Goyal, Vin and Cheng, 1996): each lane is charged for the
+// worker time that it uses, and the lane that has used the least goes next.
 //
 // A lane is a group of items, such as those of one namespace: see Options.Lane.
 // For example, with one worker, a lane A whose runs take 5 s, and a lane B whose
@@ -49,9 +50,14 @@ type readyQueue[T comparable] struct {
 	// With fair, each entry is also in a lane of its class.
 	routine, changes, urgent classQueue[T]
 
-	// changeLead is the worker time that changes have taken beyond their share.
-	// Routine work is next once it has reached changeBurst. When an empty class
-	// gets an entry, a balance in its favor is reset to 0.
+	// changeLead balances routine work against the other two classes. It grows
+	// by the worker time of changes and urgent items, and shrinks by
+	// changeWeight times that of routine work. Routine work goes before changes
+	// while changeLead is at least changeBurst.
+	//
+	// A class must not save up time while it is empty. So when the first change
+	// or routine item is queued, joinLane resets a balance in favor of its
+	// class to 0.
 	changeLead time.Duration
 
 	// leadResets counts those resets. A run that began before a reset does not
@@ -59,15 +65,15 @@ type readyQueue[T comparable] struct {
 	// what was charged for it.
 	leadResets uint64
 
-	// meanDuration is the moving average of all runs. Only estimates use it.
+	// meanDuration is the moving average of the durations of all runs. It does
+	// not affect the order, and serves only the forecast for Snapshot.
 	meanDuration time.Duration
 }
 
 // classQueue holds the lanes of one class.
 type classQueue[T comparable] struct {
-	// len is the number of entries in its lanes, and waitingLanes the number of
-	// lanes that have some.
-	len, waitingLanes int
+	len          int // the number of entries in all lanes
+	waitingLanes int // the number of lanes that have entries
 
 	// lanes holds each lane that is in byUsage, or has running items.
 	lanes map[laneID]*lane[T]
@@ -76,9 +82,11 @@ type classQueue[T comparable] struct {
 	// until it would be next, because it must not escape its debt.
 	byUsage laneHeap[T]
 
-	// virtualTime is at least the usage at which the last lane was chosen. It
-	// decreases only while there are no lanes. A lane that returns starts from
-	// there, so it earns no credit while it is empty.
+	// virtualTime is the usage that a lane without a debt is taken to have now.
+	// A new or idle lane starts from there, so it earns no credit while it is
+	// empty. pop raises virtualTime to the usage of the lane that it chooses,
+	// and settle may raise it further. It decreases only when newLane resets
+	// it, while there are no lanes.
 	virtualTime time.Duration
 
 	// turns counts the calls of setUsage. It is the source of lane.turn.
@@ -87,12 +95,13 @@ type classQueue[T comparable] struct {
 
 // laneID identifies a lane within its class.
 type laneID struct {
-	name    string // history.laneName, or history.batch
-	isBatch bool
+	name    string // history.batch if isBatch is set, or else history.laneName
+	isBatch bool   // see AddOptions.Batch
 
-	// followUps is set for the later retries and requeues of items that have
-	// changed. They are routine work, but a new object that polls must not wait
-	// for a whole first list.
+	// followUps is set for a separate lane, which holds the retries and
+	// requeues that are due after an item's followUpWindow. They are routine
+	// work, but in the ordinary routine lane a new object that polls would have
+	// to wait for the whole first list.
 	followUps bool
 }
 
@@ -115,7 +124,8 @@ type lane[T comparable] struct {
 	class   Class
 	entries list[entry[T]]
 
-	// index is the position in classQueue.byUsage, or -1.
+	// index is the position in classQueue.byUsage, or -1 if the lane is not in
+	// that heap.
 	index int
 
 	// used is the worker time that the lane has been charged, on the scale of
@@ -130,9 +140,12 @@ type lane[T comparable] struct {
 	// has ended.
 	meanDuration time.Duration
 
-	// running counts its items between pop and settle. None of them has ended
-	// since busySince.
-	running   int
+	// running counts the lane's items that are between pop and settle.
+	running int
+
+	// busySince is when a run of the lane last ended, or when the lane last went
+	// from no run to one, whichever is later. It is valid while running is
+	// positive.
 	busySince instant
 }
 
@@ -196,8 +209,9 @@ func (r *readyQueue[T]) joinLane(e *entry[T]) {
 
 	switch {
 	case l.entries.len == 0 && l.used <= c.virtualTime:
-		// An idle lane without a debt starts just ahead of the busy lanes,
-		// however long it has been idle.
+		// An idle lane without a debt starts 1 ns ahead of the busy lanes,
+		// however long it has been idle. So its item goes before theirs, but
+		// the lane has saved up no time.
 		c.setUsage(l, c.virtualTime-1)
 	case l.index < 0:
 		// The lane has left the heap during a run, and returns with its debt.
@@ -282,8 +296,8 @@ func (r *readyQueue[T]) chargeInAdvance(l *lane[T], now instant) time.Duration {
 	return guess
 }
 
-// nextClass returns the class whose turn it is, by the numbers of entries. There
-// must be one.
+// nextClass returns the class whose turn it is, given the number of entries in
+// each class and readyQueue.changeLead. There must be at least one entry.
 func nextClass(urgent, changes, routine int, changeLead time.Duration) Class {
 	switch {
 	case urgent > 0:
@@ -305,7 +319,9 @@ func leadOf(class Class, d time.Duration) time.Duration {
 	return d
 }
 
-// settle replaces the guess of pop by the duration of the run.
+// settle ends the run for which pop has returned an entry with the history h.
+// It replaces the guess that pop has charged by the real duration, and updates
+// the averages from which later guesses are made.
 func (r *readyQueue[T]) settle(h *history[T], duration time.Duration, now instant) {
 	duration = max(duration, minCharge)
 	r.meanDuration = movingAverage(r.meanDuration, duration)
@@ -338,7 +354,7 @@ func (r *readyQueue[T]) settle(h *history[T], duration time.Duration, now instan
 }
 
 // movingAverage returns an average in which the newest value has a weight of a
-// quarter. 0 stands for no value.
+// quarter. An average of 0 means that newest is the first value.
 func movingAverage(average, newest time.Duration) time.Duration {
 	if average == 0 {
 		return newest
@@ -389,7 +405,9 @@ func (c *classQueue[T]) correctUsage(l *lane[T], correction time.Duration) {
 	}
 }
 
-// dropEmptyLanes removes the empty lanes that would be next.
+// dropEmptyLanes removes empty lanes from the top of byUsage, until the first
+// lane has an entry. A lane with running items stays in lanes, because settle
+// still has to correct its usage.
 func (c *classQueue[T]) dropEmptyLanes() {
 	for len(c.byUsage) > 0 && c.byUsage[0].entries.len == 0 {
 		l := heap.Pop(&c.byUsage).(*lane[T])

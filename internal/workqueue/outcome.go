@@ -18,25 +18,31 @@ const (
 	// after Result.RequeueAfter.
 	Requeued
 
-	// Retried means that the run failed, and that the item runs again after
-	// the queue's backoff.
+	// Retried means that the run failed or returned ErrAgain, and that the item
+	// runs again after the queue's backoff, or after the pause given to
+	// RetryAfter.
 	Retried
 
-	// Parked means that the run failed, and that the item is not retried.
+	// Parked means that the run failed, and that the item is not retried until
+	// it is added again. Either the error was Permanent, or the item has
+	// reached PoolOptions.MaxTries.
 	Parked
 
-	// Interrupted means that the run failed after ErrDrainTimeout, or after
-	// a controller lost its Lease. The item is queued again, and the try does
-	// not count.
+	// Interrupted means that the run failed after PoolOptions.DrainTimeout had
+	// ended its context, or that it returned ErrInterrupted, as a controller
+	// does when it has lost its Lease. The item is queued again, and the try
+	// does not count.
 	Interrupted
 
 	// Skipped means that there was nothing to do for the item. Its failures are
-	// forgotten.
+	// forgotten, or replaced if the error is a *Restored.
 	Skipped
 
-	// Waiting means that a cache could not answer a read yet, or that the server
-	// could not serve one of Hark's own requests. The try does not count. The
-	// controller adds the item again; otherwise it runs after maxWait.
+	// Waiting means that the run could not be completed yet, through no fault
+	// of the item: a cache could not answer a read, or the API server could not
+	// serve one of Hark's own requests. The try does not count. The controller
+	// adds the item again when the wait is over. If nobody does, the item runs
+	// after maxWait.
 	Waiting
 )
 
@@ -82,12 +88,16 @@ var (
 	ErrAgain = errors.New("the run asked for a retry")
 )
 
-// Restored is an error like ErrSkipped, but gives the item the failures that an
-// earlier process saved. An item that is not parked runs again at once.
+// Restored lets the failures of an item outlive a process. Hark's command-line
+// tool saves them, and in a later process its function returns a *Restored
+// instead of doing the work. The outcome is Skipped, but the item gets the
+// saved failures. A parked item stays parked, and any other item runs again at
+// once.
 type Restored struct {
-	Tries, Failures int
-	Err             error
-	Parked          time.Time // zero unless the item is parked
+	Tries    int       // see Attempt.Tries
+	Failures int       // see Attempt.Failures
+	Err      error     // the error of the last try; must not be nil
+	Parked   time.Time // when the item was parked, or zero if it was not
 }
 
 // Error implements error.

@@ -18,14 +18,16 @@ import (
 
 // parkedPauses is the backoff of a parked item (one that is no longer retried)
 // whose own changes keep running it. Such a run is needed only in the rare case
-// that the change was another writer's. So the pauses are long from the start,
-// whatever Options.Backoff is.
+// that the change was another writer's. So the pauses start at a minute, and
+// double up to defaultBackoffMax, whatever Options.Backoff is.
 var parkedPauses = Backoff{Base: time.Minute}
 
-// mayWake reports whether an own change can run an item that has failed.
+// mayWake reports whether a is the author of an own change that can end the
+// backoff of a failed item, or wake a parked one.
 func (a Author) mayWake() bool { return a == PerhapsSelf || a == SelfOnChild }
 
-// addOwnChange handles a request whose Author is not Other.
+// addOwnChange handles a call of AddWith whose Author is not Other. The caller
+// holds Queue.mu, as for all methods in this file.
 func (q *Queue[T]) addOwnChange(e *entry[T], author Author, now instant) {
 	// Keep the author that runs the item soonest: SelfOnChild, then PerhapsSelf,
 	// then Self.
@@ -50,34 +52,42 @@ func (q *Queue[T]) requestOwnChange(e *entry[T], author Author, now instant) {
 	case e.isWaiting:
 		// The item waits for a cache, and is added again when that can answer.
 		return
-	case !e.awaitsRetryOrChange(), madeProgress:
-		// There is no backoff to protect, or the item has made progress on a
-		// child. Only the Pace can delay it.
+	case !e.awaitsRetryOrChange():
+		// The item is neither in a backoff nor parked, so it runs again as for any
+		// change. Only the Pace can delay it.
+		r.restEnd = q.updatePace(e, now)
+	case madeProgress:
+		// The failed run has changed a child, so the next run may get further. That
+		// ends the backoff, but the Pace still applies.
 		r.restEnd = q.updatePace(e, now)
 	case author == Self:
-		// The change is certainly a result of the failed run.
+		// The change is certainly a result of the failed run, so it is no
+		// reason to try again early.
 		return
 	case !e.previousOwnAuthor.mayWake():
-		// The change may be another writer's, and the run before had no such
-		// change. The item runs at once.
+		// The change may be another writer's, and the failed run was not itself
+		// preceded by such a change. So there is no sign of a loop yet, and the
+		// item runs at once.
 	case e.next.state != none:
-		// The pending retry will see the change.
+		// The item seems to keep waking itself. It waits for its pending retry,
+		// which will see the change.
 		return
 	default:
-		// The item is parked, so no retry would see the change, and it needs a run
-		// of its own. After its first parking it usually ran at once, by the case
-		// above, so the pauses count from the second.
+		// The item seems to keep waking itself, but it is parked, so no retry
+		// would see the change. It gets a run after a long pause. After its
+		// first parking it usually ran at once, as described above, so the
+		// pauses count from the second parking.
 		pause := parkedPauses.Delay(e.failure.parkings - 1)
 		r.due = max(e.failure.pauseEnd, now+q.addJitter(pause))
 		r.isRetry = true
 	}
 
-	q.request(e, r, now)
+	q.mergeRequest(e, r, now)
 }
 
-// updatePace records whether an own change continues a hot loop. If Options.Pace
-// throttles the item, it returns the time at which the item may run, and
-// otherwise 0.
+// updatePace records whether an own change continues a hot loop, in which each
+// run of an item triggers the next. If Options.Pace slows the item down, it
+// returns the time at which the item may run, and otherwise 0.
 func (q *Queue[T]) updatePace(e *entry[T], now instant) instant {
 	h := e.history
 	if h == nil || !q.isResting(h, now) {
@@ -85,11 +95,14 @@ func (q *Queue[T]) updatePace(e *entry[T], now instant) instant {
 	}
 	restEnd := h.ended + q.options.Pace.Rest
 
-	// A run that the item has asked for by a short requeue, or that another
-	// writer has caused, is never delayed.
-	hasShortDelay := e.next.state != none && e.next.cause == noChange && e.next.at < restEnd
-	hasShortRequeue := hasShortDelay && !e.next.isRetry
-	if hasShortRequeue || e.next.cause == otherChange {
+	// A run that another writer has caused is no part of a loop.
+	if e.next.cause == otherChange {
+		return 0
+	}
+
+	// An item that has asked to run again before restEnd wants to run that fast.
+	isRequeue := e.next.state != none && e.next.cause == noChange && !e.next.isRetry
+	if isRequeue && e.next.at < restEnd {
 		return 0
 	}
 
@@ -97,7 +110,8 @@ func (q *Queue[T]) updatePace(e *entry[T], now instant) instant {
 	if e.next.cause == noChange {
 		h.wokeDuringRest = true
 	}
-	if !h.wokeDuringRest || h.loopRuns < q.options.Pace.Burst {
+	isThrottled := h.wokeDuringRest && h.loopRuns >= q.options.Pace.Burst
+	if !isThrottled {
 		return 0
 	}
 
@@ -119,7 +133,8 @@ func (e *entry[T]) nextContinuesLoop() bool {
 	return e.history.wokeDuringRest && e.next.cause == ownChange
 }
 
-// countRun counts the pending delivery, which is handed out now, for the Pace.
+// countRun updates history.loopRuns for the pending delivery, which Get is
+// handing out now. A run that does not continue the loop resets the count.
 func (e *entry[T]) countRun(now instant) {
 	h := e.history
 	if !e.nextContinuesLoop() {

@@ -13,6 +13,13 @@ import (
 	"github.com/gocampus/hark/internal/stuck"
 )
 
+// The defaults of PoolOptions. The public package workqueue documents them too.
+const (
+	defaultWorkers      = 2
+	defaultDrainTimeout = 30 * time.Second
+	defaultStuckGrace   = time.Second
+)
+
 // PoolOptions configure a Pool. The zero value is ready to use.
 type PoolOptions[T comparable] struct {
 	// Workers is the number of concurrent runs; 0 or less means 2.
@@ -34,8 +41,9 @@ type PoolOptions[T comparable] struct {
 	// returns at most StuckGrace later.
 	DrainTimeout time.Duration
 
-	// StuckGrace is how long a run may take to return after its context has
-	// ended. Then it is stuck. 0 or less means 1 s.
+	// StuckGrace is how long a run may take to return after Timeout or
+	// DrainTimeout has ended its context. After that the run is reported as
+	// stuck. 0 or less means 1 s.
 	StuckGrace time.Duration
 
 	// Logger gets a line for each failure and stuck run; nil means slog.Default().
@@ -49,10 +57,11 @@ type PoolOptions[T comparable] struct {
 	// goroutine. It may be nil.
 	OnStuck func(Running[T])
 
-	// OnAllBusy is called on another goroutine if all workers are busy and none
-	// has finished for 30 s, at most every 10 minutes. It gets the runs with
-	// their stacks, the oldest first. If they all become stuck at once, it is
-	// called in place of OnStuck. It may be nil.
+	// OnAllBusy is called on another goroutine if all workers have been busy
+	// with the same runs for a while: package stuck says for how long, and how
+	// often the call is repeated. It gets the runs with their stacks, the
+	// oldest first. If the runs become stuck together, by a deadlock, OnAllBusy
+	// is called in place of OnStuck. It may be nil.
 	OnAllBusy func([]Running[T])
 }
 
@@ -68,8 +77,11 @@ type Pool[T comparable] struct {
 	errTimeout error              // the cause when PoolOptions.Timeout ends a context
 	detector   *stuck.Detector[T] // tracks the runs that have not ended
 
-	mu      sync.Mutex // guards the fields below
-	started bool       // Run was called
+	// mu guards the fields below. It is also held while the detector is told that
+	// a run begins or ends, so that Stats and drainError see each run either as
+	// running or as ended, and never as both or neither.
+	mu      sync.Mutex
+	started bool // Run was called
 	counts  Counts
 
 	// redelivered holds the items that the queue handed out again during their
@@ -80,20 +92,22 @@ type Pool[T comparable] struct {
 	interrupted []T
 }
 
-// NewPool returns a pool. It starts nothing. fn does the work for one item. It
-// should return soon after its context has ended. The cause of that context is
-// ErrTimeout or ErrDrainTimeout.
+// NewPool returns a pool, which starts nothing before Run. It makes the queue
+// record times from now on.
+//
+// fn does the work for one item, and should return soon after its context has
+// ended. The cause of that context then matches ErrTimeout or ErrDrainTimeout.
 func NewPool[T comparable](
 	queue *Queue[T], fn func(context.Context, T) (Result, error), o PoolOptions[T],
 ) *Pool[T] {
 	if o.Workers <= 0 {
-		o.Workers = 2
+		o.Workers = defaultWorkers
 	}
 	if o.DrainTimeout == 0 {
-		o.DrainTimeout = 30 * time.Second
+		o.DrainTimeout = defaultDrainTimeout
 	}
 	if o.StuckGrace <= 0 {
-		o.StuckGrace = time.Second
+		o.StuckGrace = defaultStuckGrace
 	}
 	o.Logger = logs.Adapt(o.Logger)
 
@@ -125,10 +139,13 @@ func newDetector[T comparable](o *PoolOptions[T]) *stuck.Detector[T] {
 	return detector
 }
 
-// Run starts the workers. It returns when ctx has ended or the queue is shut
-// down, and all runs have returned. After ctx has ended, it waits at most for
-// DrainTimeout and StuckGrace. The error is nil, or a *DrainError[T] with the
-// items whose runs were interrupted. A second call returns an error.
+// Run runs the workers until ctx ends, or until the queue is shut down and
+// empty.
+//
+// When ctx ends, the current runs get PoolOptions.DrainTimeout to finish. Run
+// then ends their contexts, and waits at most PoolOptions.StuckGrace more. If
+// such runs fail or do not return, the error is a *DrainError[T] with their
+// items. A second call of Run returns an error.
 func (p *Pool[T]) Run(ctx context.Context) error {
 	if !p.markStarted() {
 		return errors.New("workqueue: Pool.Run was called twice")
@@ -136,13 +153,14 @@ func (p *Pool[T]) Run(ctx context.Context) error {
 
 	// The runs get a context that outlives ctx, so that they can finish during
 	// the drain.
-	runs, interrupt := context.WithCancelCause(context.WithoutCancel(ctx))
+	runCtx, interrupt := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer interrupt(nil)
 
 	var workers sync.WaitGroup
 	for i := range p.options.Workers {
+		// The pool's address keeps the name unique among all pools of the process.
 		w := worker[T]{pool: p, name: fmt.Sprintf("%p/%d", p, i), group: &workers}
-		workers.Go(func() { w.run(ctx, runs) })
+		workers.Go(func() { w.loop(ctx, runCtx) })
 	}
 
 	ended := make(chan struct{})
@@ -207,7 +225,8 @@ func (p *Pool[T]) drainError() error {
 	return &DrainError[T]{Left: slices.Concat(p.interrupted, running), Stuck: running}
 }
 
-// Parked returns the last run of each parked item, the oldest first.
+// Parked returns the last run of each parked item, in the order in which these
+// runs have ended.
 func (p *Pool[T]) Parked() []Attempt[T] {
 	parked := p.queue.parkedAttempts()
 	slices.SortFunc(parked, func(a, b Attempt[T]) int { return a.endTime().Compare(b.endTime()) })
@@ -220,8 +239,8 @@ func (p *Pool[T]) IsParked(item T) bool {
 	return last.Outcome == Parked
 }
 
-// Failure returns the last run of an item that is retried or parked, and false
-// for other items. Queue.Forget drops it.
+// Failure returns the last failed run of an item that is being retried or is
+// parked. It returns false for other items, and after Queue.Forget.
 func (p *Pool[T]) Failure(item T) (Attempt[T], bool) { return p.queue.lastFailure(item) }
 
 // Queue returns the queue of the pool.
@@ -230,12 +249,16 @@ func (p *Pool[T]) Queue() *Queue[T] { return p.queue }
 // Counts are totals since NewPool. They leave out the runs that ended as Skipped
 // or Waiting.
 type Counts struct {
-	// Runs that have ended, by outcome.
+	// Runs counts the runs that have ended. The other five divide that number
+	// by Outcome.
 	Runs, Succeeded, Requeued, Retried, Parked, Interrupted uint64
 
-	// Failures are the runs that ended with an error other than ErrAgain. Panics
-	// are those that panicked.
-	Failures, Panics uint64
+	// Failures are the runs that ended with an error other than ErrAgain. They
+	// include panics and interrupted runs.
+	Failures uint64
+
+	// Panics are the runs that ended with a *PanicError.
+	Panics uint64
 
 	// Timeouts are the runs that were still running after PoolOptions.Timeout,
 	// including stuck ones that have not ended.
@@ -272,8 +295,8 @@ type PoolStats[T comparable] struct {
 	// Running holds the runs that have not ended, the oldest first.
 	Running []Running[T]
 
-	// AllBusySince is set if all workers are busy and none has finished for
-	// 30 s. It is the start of the newest run.
+	// AllBusySince is the start of the newest run if all workers have been busy
+	// for a long time since then, and otherwise zero: see stuck.Stats.
 	AllBusySince time.Time
 }
 
@@ -289,6 +312,8 @@ func (p *Pool[T]) Stats() PoolStats[T] {
 		Running:      runs.Running,
 		AllBusySince: runs.AllBusySince,
 	}
+
+	// The detector counts the timeouts, because a stuck run may never end.
 	stats.Timeouts = runs.Timeouts
 	return stats
 }

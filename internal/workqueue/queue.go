@@ -10,8 +10,9 @@ import (
 // Queue hands out items that need work, each to one worker at a time.
 //
 // It keeps one entry for each item. Adding the item gives the entry a "pending
-// delivery", or is merged into the one that it has. The entry then moves through
-// these fields of the queue, of which the first two are optional:
+// delivery", which is the promise that Get will return the item once more. If
+// the entry has one already, the new request is merged into it. The entry then
+// moves through these fields of the queue, and may skip the first two:
 //
 //	Add → delayed → limited → queued → Get → processing → Done
 //
@@ -20,30 +21,35 @@ import (
 type Queue[T comparable] struct {
 	options Options[T]
 
-	// start is instant 0. It lies just before the call of New, so that no real
-	// instant is 0.
+	// start is the time from which each instant is measured. It lies 1 ns
+	// before the call of New, because the instant 0 means "none", and must not
+	// occur even if the clock has not moved since New.
 	start time.Time
 	seed  maphash.Seed // for AddOptions.Spread
 
 	mu sync.Mutex // guards the fields below, and all entries
 
-	// timed is set by Options.timed or by a Pool, and stays set. Then each entry
-	// has a history.
+	// timed is set if the queue records times, in which case each entry has a
+	// history. New copies it from Options.timed, and NewPool sets it through
+	// keepTimes. It is never cleared.
 	timed bool
 
-	// entries holds each item that is pending, being processed, resting, failed or
-	// parked.
+	// entries holds each item that the queue remembers: those that are pending
+	// or being processed, those in the lists resting and failed, and those that
+	// a Pool has parked, which means that it no longer retries them.
 	entries map[T]*entry[T]
 
-	// peak is the largest length of entries since that map was made.
+	// peak is the largest length of entries since that map was made. dropEntry
+	// uses it to decide when to shrink the map.
 	peak int
 
 	// delayed holds the entries whose delivery is delayed, also those that are
 	// being processed. It is empty once closed is set.
 	delayed delayHeap[T]
 
-	// arrivals counts the insertions into delayed.
-	arrivals uint64
+	// delayCount counts the insertions into delayed. It is the source of
+	// delivery.sequence.
+	delayCount uint64
 
 	// limited holds the retries that are due, and wait for Options.RetryLimit. It
 	// is empty once closed is set.
@@ -58,10 +64,14 @@ type Queue[T comparable] struct {
 	// processing holds the entries from Get to Done, the oldest first.
 	processing list[entry[T]]
 
-	// resting and failed hold the entries that are neither pending, nor being
-	// processed, nor parked, the oldest first. Those in resting are kept for
-	// Pace.Rest. Those in failed have a failure, and are at most maxFailed.
-	resting, failed list[entry[T]]
+	// resting holds the idle entries without a failure, the oldest first. Each is
+	// kept until Pace.Rest has passed since its last run, so that the Pace can
+	// recognize an item that keeps waking itself. It is empty without a Pace.
+	resting list[entry[T]]
+
+	// failed holds the idle entries that have a failure but are not parked, the
+	// oldest first. They are kept for their backoff, up to maxFailed of them.
+	failed list[entry[T]]
 
 	// closed is set by the first shutdown, and stays set. No delivery is added
 	// after that.
@@ -70,8 +80,9 @@ type Queue[T comparable] struct {
 	// shutdowns counts the calls of ShutDown. A Drain ends when the count changes.
 	shutdowns int
 
-	// stats holds the counters, Failing, Parked and Waiting. statsLocked computes
-	// the other fields.
+	// stats holds those fields of Stats that are updated as things happen: the
+	// four counters, and Failing, Parked and Waiting. statsLocked computes the
+	// others on demand.
 	stats Stats
 
 	ready   sync.Cond // signalled for each item that is queued
@@ -83,8 +94,9 @@ type Queue[T comparable] struct {
 	timerDue instant
 }
 
-// New returns a queue. It starts nothing. It panics if Options.RetryLimit has a
-// burst of 0.
+// New returns an empty queue, and starts no goroutine. It panics if
+// Options.RetryLimit has a finite rate and a burst of 0, because that would
+// never allow a retry.
 func New[T comparable](o Options[T]) *Queue[T] {
 	o = o.normalize()
 	q := &Queue[T]{
@@ -120,8 +132,8 @@ func (q *Queue[T]) keepTimes() {
 	}
 }
 
-// Add queues an item. An item that is being processed is queued after Done. After
-// ShutDown nothing is added.
+// Add queues an item, after Options.Debounce if that is set. An item that is
+// being processed is queued after Done. After ShutDown nothing is added.
 func (q *Queue[T]) Add(item T) { q.AddWith(item, AddOptions{}) }
 
 // AddAfter queues an item after a delay, or earlier if it is added earlier.
@@ -154,17 +166,20 @@ func (q *Queue[T]) AddWith(item T, o AddOptions) {
 		if o.Lane != "" {
 			e.history.laneName = o.Lane
 		}
-		// The request for an own change carries no batch, so set that here.
+		// mergeRequest sets the batch only for another writer's change. So set
+		// it here for a change of the item's own that may lead to a run.
 		if o.Author.mayWake() && o.Batch != "" {
 			q.chooseBatch(e, o.Batch)
 		}
 	}
 
+	// A change that the item has made itself must not always end its backoff,
+	// so it follows the rules in own.go.
 	if o.Author != Other {
 		q.addOwnChange(e, o.Author, now)
 		return
 	}
-	q.request(e, q.prepareRequest(e, &o), now)
+	q.mergeRequest(e, q.prepareRequest(e, &o), now)
 }
 
 // laneOf returns the lane of an item. The caller must not hold mu.
@@ -227,6 +242,7 @@ func (q *Queue[T]) GetContext(ctx context.Context) (item T, err error) {
 		return item, ErrShutDown
 	}
 
+	// recordStart reads the delivery, so it must come before clearDelivery.
 	e := q.queued.pop(now)
 	e.recordStart(now)
 	q.clearDelivery(e)
@@ -276,19 +292,24 @@ func (q *Queue[T]) Done(item T) {
 		return
 	}
 
+	// Charge the item's lane for the time that the run has taken: see order.go.
 	if h := e.history; h != nil {
 		q.queued.settle(h, now-h.started, now)
 		h.recordEnd(now)
 	}
 
-	// Only now is it known whether the run has failed, which decides what its
-	// own changes lead to.
+	// addOwnChange has only noted the changes that the run itself has made.
+	// Whether they run the item again depends on whether the run has failed,
+	// which is known only now.
 	if e.ownAuthor != Other {
 		q.requestOwnChange(e, e.ownAuthor, now)
 	}
 
 	e.processing = false
 	e.link.remove()
+
+	// Act on the requests that were made during the run. A delivery that is still
+	// delayed stays in the heap.
 	switch e.next.state {
 	case afterDone:
 		q.makeDue(e, now)

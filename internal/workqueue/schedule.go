@@ -7,9 +7,10 @@ import (
 	"time"
 )
 
-// This file decides when an item is due. order.go decides which due item is next.
+// This file decides when an item is due. order.go decides which due item is
+// next. The steps in parentheses may be skipped:
 //
-//	request → (delayed) → makeDue → (limited) → queued
+//	mergeRequest → (delayed) → makeDue → (limited) → queued
 //
 // All requests for an item are merged into one "delivery", which is the next
 // time that Get returns the item. For example, with a Debounce of 1 s:
@@ -26,16 +27,18 @@ const (
 	// Options.Debounce.
 	maxDebounces = 10
 
-	// followUpWindow is how long after the run of a change the retries and
-	// requeues of its item count as changes too. So an item that polls does not
-	// stay ahead of others because it has changed once.
+	// followUpWindow is how long after the run for a change the retries and
+	// requeues of the item keep the class Change. Later ones get the class
+	// Routine. Otherwise an item that polls would stay ahead of routine work
+	// for ever, only because it has changed once.
 	followUpWindow = 10 * time.Second
 
 	// maxJitter is the most that Options.Jitter adds to a pause.
 	maxJitter = time.Minute
 )
 
-// request asks for a delivery.
+// request is one demand to hand an item out. It comes from a call of AddWith,
+// or from the result of a Pool's run.
 type request struct {
 	class Class
 
@@ -52,8 +55,9 @@ type request struct {
 	// isOwn is set for a change that the item has made itself.
 	isOwn bool
 
-	// restEnd is the time until which the Pace holds back a request without a
-	// delay, or 0.
+	// restEnd is set only for an own change of an item that the Pace slows
+	// down. It is the time until which the item is held back, although due is
+	// 0.
 	restEnd instant
 }
 
@@ -62,11 +66,15 @@ func (r *request) cause() cause {
 	switch {
 	case r.isOwn:
 		return ownChange
-	case r.due == 0 && r.class != Routine:
+	case r.isImmediateChange():
 		return otherChange
 	}
 	return noChange
 }
+
+// isImmediateChange reports whether r has no delay and is not routine work. The
+// queue takes such a request to mean that the item's object has changed.
+func (r *request) isImmediateChange() bool { return r.due == 0 && r.class != Routine }
 
 // prepareRequest returns the request for a call of AddWith. For a retry it also
 // counts the failure, which determines the delay.
@@ -90,7 +98,7 @@ func (q *Queue[T]) prepareRequest(e *entry[T], o *AddOptions) request {
 
 	// If there is both a delay and a backoff, the earlier one wins.
 	if o.RateLimited {
-		retry := q.countFailure(e, now)
+		retry := q.countRateLimited(e, now)
 		if r.due == 0 || retry < r.due {
 			r.due = retry
 		}
@@ -111,7 +119,8 @@ func (q *Queue[T]) addJitter(delay time.Duration) time.Duration {
 	return delay + rand.N(min(delay/10, maxJitter)+1)
 }
 
-// spreadDelay returns the delay of an item for AddOptions.Spread.
+// spreadDelay returns the delay of an item for AddOptions.Spread. It is a hash
+// and not a random number, so that the item gets the same delay each time.
 func (q *Queue[T]) spreadDelay(item T, spread time.Duration) time.Duration {
 	if spread <= 0 {
 		return 0
@@ -119,15 +128,17 @@ func (q *Queue[T]) spreadDelay(item T, spread time.Duration) time.Duration {
 	return time.Duration(maphash.Comparable(q.seed, item) % uint64(min(spread, forever)))
 }
 
-// request merges a request into the pending delivery of an entry.
-func (q *Queue[T]) request(e *entry[T], r request, now instant) {
+// mergeRequest merges r into the pending delivery of an entry, which it creates
+// if there is none.
+func (q *Queue[T]) mergeRequest(e *entry[T], r request, now instant) {
 	if r.isRetry {
 		q.stats.Retries++
 	}
 
-	// A change starts the followUpWindow. What is due after it is routine work.
+	// A change starts the followUpWindow. A retry or requeue that is due after
+	// that window is routine work.
 	if h := e.history; h != nil {
-		if r.due == 0 && r.class != Routine {
+		if r.isImmediateChange() {
 			h.changed = now
 		}
 		if h.isPolling(r, now) {
@@ -175,8 +186,9 @@ func (h *history[T]) isPolling(r request, now instant) bool {
 	return start == 0 || r.due >= start+followUpWindow
 }
 
-// followUpStart returns the start of an item's followUpWindow, or 0. The time in
-// which a change waits and runs does not count.
+// followUpStart returns the start of an item's followUpWindow, or 0 if the item
+// has not changed. While the run for a change is in progress, the start is now,
+// so that a slow run does not use up the window.
 func (h *history[T]) followUpStart(now instant) instant {
 	if h.runsChange {
 		return now
@@ -184,7 +196,8 @@ func (h *history[T]) followUpStart(now instant) instant {
 	return h.changed
 }
 
-// chooseBatch sets or clears the batch of the pending delivery. A change that is
+// chooseBatch moves the pending delivery into the lane of a batch, or back into
+// the item's own lane if batch is "": see AddOptions.Batch. A change that is
 // already due joins no batch, because it would lose its place in the queue.
 func (q *Queue[T]) chooseBatch(e *entry[T], batch string) {
 	isDue := e.next.wantedNow || e.next.state == queued
@@ -216,26 +229,31 @@ func (q *Queue[T]) requestLater(e *entry[T], r request) {
 	switch {
 	case e.next.state == none, r.replace:
 		e.next.wantedNow = false
-		q.delay(e, r.due, r.due)
+		q.delayUntil(e, r.due, r.due)
 	case e.next.state == delayed:
-		q.delay(e, min(r.due, e.next.at), min(r.due, e.next.latest))
+		q.delayUntil(e, min(r.due, e.next.at), min(r.due, e.next.latest))
+	default:
+		// The delivery is due already, which is earlier than r asks for.
 	}
 }
 
-// requestNow handles a request without a delay.
+// requestNow handles a request without a delay. The delivery becomes due at
+// once, unless the Pace or Debounce holds it back.
 func (q *Queue[T]) requestNow(e *entry[T], r request, now instant) {
-	isDue := e.next.state == queued || e.next.state == afterDone
-
-	// Routine work must not cut short the Debounce or Pace of an earlier request.
-	followsEarlier := r.class == Routine && e.next.wantedNow
+	wasWantedNow := e.next.wantedNow
 	e.next.wantedNow = true
-	if isDue || followsEarlier {
-		return
-	}
 
-	// The Pace holds back an item that is in a hot loop.
-	if r.restEnd > now {
-		q.delay(e, r.restEnd, r.restEnd)
+	switch {
+	case e.next.state == queued, e.next.state == afterDone:
+		// The delivery is due already, and keeps its place.
+		return
+	case wasWantedNow && r.class == Routine:
+		// Routine work must not cut short the Debounce or Pace of an earlier
+		// request.
+		return
+	case r.restEnd > now:
+		// The Pace holds back an item that keeps waking itself.
+		q.delayUntil(e, r.restEnd, r.restEnd)
 		return
 	}
 
@@ -260,12 +278,12 @@ func (q *Queue[T]) debounce(e *entry[T], now instant) {
 	if e.next.state == delayed {
 		latest = min(latest, e.next.latest)
 	}
-	q.delay(e, min(now+q.options.Debounce, latest), latest)
+	q.delayUntil(e, min(now+q.options.Debounce, latest), latest)
 }
 
-// delay makes a delivery wait until due. Debounce may later postpone it, but not
-// beyond latest.
-func (q *Queue[T]) delay(e *entry[T], due, latest instant) {
+// delayUntil makes a delivery wait until due. Debounce may later postpone it,
+// but not beyond latest.
+func (q *Queue[T]) delayUntil(e *entry[T], due, latest instant) {
 	e.next.latest = latest
 	if e.next.state == delayed && e.next.at == due {
 		// The entry keeps its place among those that are due at the same time.
@@ -273,16 +291,17 @@ func (q *Queue[T]) delay(e *entry[T], due, latest instant) {
 	}
 
 	q.withdraw(e)
-	q.arrivals++
+	q.delayCount++
 	e.next.state = delayed
 	e.next.at = due
-	e.next.arrival = q.arrivals
+	e.next.sequence = q.delayCount
 	heap.Push(&q.delayed, e)
 	q.setTimer()
 }
 
-// makeDue passes on a delivery whose time has come. The entry must be in no
-// readyQueue, and not in delayed.
+// makeDue queues a delivery whose time has come, unless it has to wait for Done
+// or for Options.RetryLimit first. since is when it became due. The entry must
+// be in no readyQueue, and not in Queue.delayed.
 func (q *Queue[T]) makeDue(e *entry[T], since instant) {
 	e.next.at = since
 

@@ -13,9 +13,10 @@ import (
 // by Drain when ShutDown ended it early.
 var ErrShutDown = errors.New("workqueue: the queue is shut down")
 
-// ShutDown refuses new items, and drops those that were added with a delay. Get
-// hands out the others, and then returns at once. ShutDown also ends each
-// running Drain.
+// ShutDown refuses new items. It drops the items that were added with a delay
+// and are not due yet, and the retries that wait for Options.RetryLimit. Get
+// hands out the remaining items, and then reports the shutdown. ShutDown also
+// ends each running Drain.
 func (q *Queue[T]) ShutDown() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -47,6 +48,8 @@ func (q *Queue[T]) Drain(ctx context.Context) (left []T, err error) {
 	defer q.mu.Unlock()
 
 	q.close()
+
+	// Only a ShutDown that comes during the wait ends it, and not an earlier one.
 	shutdowns := q.shutdowns
 	for q.queued.len()+q.processing.len > 0 {
 		if q.shutdowns != shutdowns {
@@ -75,14 +78,18 @@ func (q *Queue[T]) close() {
 			q.withdraw(e)
 			q.makeDue(e, now)
 		} else {
-			q.cancel(e)
+			q.cancelDelivery(e)
 		}
 	}
+
+	// The timer is stopped below, so these retries would never get their
+	// tokens.
 	for e := range q.limited.byAge.all {
-		q.cancel(e)
+		q.cancelDelivery(e)
 	}
 
-	// These entries were kept only to pace changes that can no longer be added.
+	// These entries were kept only so that the Pace could count their next
+	// change, and no change can be added any more.
 	for e := range q.resting.all {
 		q.dropEntry(e)
 	}
@@ -94,8 +101,9 @@ func (q *Queue[T]) close() {
 	q.drained.Broadcast()
 }
 
-// cancel drops the delivery of an entry, and keeps its failure.
-func (q *Queue[T]) cancel(e *entry[T]) {
+// cancelDelivery drops the pending delivery of an entry, and retires the entry
+// if that leaves it idle. Unlike Remove, it keeps the item's failures.
+func (q *Queue[T]) cancelDelivery(e *entry[T]) {
 	q.dropDelivery(e)
 	if !e.processing {
 		q.retire(e)

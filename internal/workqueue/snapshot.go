@@ -37,12 +37,13 @@ type Stats struct {
 	// and are not parked. They may be delayed, queued or being processed.
 	Failing int
 
-	// Parked is the number of items that a Pool has parked. An item stays parked
-	// until its next run has ended.
+	// Parked is the number of items that a Pool no longer retries. Such an item
+	// counts as parked until its next run has ended, or until Forget or Remove.
 	Parked int
 
-	// Waiting is the number of items of a controller that wait for its cache.
-	// They are also delayed or queued.
+	// Waiting is the number of items whose last run had the outcome Waiting,
+	// for example because a controller's cache could not answer yet. They are
+	// also counted as delayed or queued.
 	Waiting int
 
 	// OldestQueued is when the item that has waited longest was queued. It is
@@ -53,7 +54,7 @@ type Stats struct {
 // Loop describes a hot loop: the runs in a row that an item has triggered by its
 // own writes. It is zero without a Pace.
 type Loop struct {
-	// Runs is their number, and Since the start of the first.
+	// Runs is the number of these runs, and Since is the start of the first.
 	Runs  int
 	Since time.Time
 
@@ -66,10 +67,12 @@ type Loop struct {
 type Entry[T comparable] struct {
 	Item T
 
-	// Class is that of the pending delivery, or else of the current run.
+	// Class is that of the pending delivery, which is the item's next run. If
+	// there is none, it is that of the current run.
 	Class Class
 
-	// Lane is the result of Options.Lane, or the last AddOptions.Lane.
+	// Lane is the group with which the item shares the workers' time: the
+	// result of Options.Lane, or the last AddOptions.Lane.
 	Lane string
 
 	// Queued is when the item was queued. It is zero if the item is not queued,
@@ -88,7 +91,7 @@ type Entry[T comparable] struct {
 	// Limited is set if Due has passed, and the retry waits for Options.RetryLimit.
 	Limited bool
 
-	// Waiting is set if the item waits for a controller's cache.
+	// Waiting is set if the item is counted in Stats.Waiting.
 	Waiting bool
 
 	// Started is when the item was handed out. It is zero if the item is not being
@@ -102,14 +105,15 @@ type Entry[T comparable] struct {
 	// count once.
 	Failures int
 
-	// Failed is the last run of a Pool if that has not succeeded, or nil. Do not
+	// Failed is the last failed run of an item that a Pool retries or has
+	// parked, and nil for other items. It is shared with the queue, so do not
 	// modify it.
 	Failed *Attempt[T]
 
 	// Loop is the hot loop that the item is in, if any.
 	Loop Loop
 
-	arrival uint64 // orders equal values of Due
+	sequence uint64 // delivery.sequence, which orders equal values of Due
 }
 
 // Snapshot is the content of a queue at one moment.
@@ -139,6 +143,8 @@ func (q *Queue[T]) Stats() Stats {
 	return q.statsLocked()
 }
 
+// statsLocked completes Queue.stats with the numbers of items. The caller holds
+// mu.
 func (q *Queue[T]) statsLocked() Stats {
 	s := q.stats
 	s.Queued = q.queued.len()
@@ -158,7 +164,7 @@ func (q *Queue[T]) Snapshot() Snapshot[T] {
 
 	// Sort outside the lock, so that the workers do not have to wait for it.
 	slices.SortFunc(s.Delayed, func(a, b Entry[T]) int {
-		return cmp.Or(a.Due.Compare(b.Due), cmp.Compare(a.arrival, b.arrival))
+		return cmp.Or(a.Due.Compare(b.Due), cmp.Compare(a.sequence, b.sequence))
 	})
 	s.Queued = order.sort(s.Queued)
 	return s
@@ -204,12 +210,12 @@ func (q *Queue[T]) snapshotEntry(e *entry[T]) Entry[T] {
 	}
 	if e.next.state == delayed || s.Limited {
 		s.Due = q.toTime(e.next.at)
-		s.arrival = e.next.arrival
+		s.sequence = e.next.sequence
 	}
 
 	if f := e.failure; f != nil {
 		s.Failures = f.count
-		if f.last.Outcome != 0 {
+		if f.hasAttempt() {
 			s.Failed = &f.last
 		}
 	}
@@ -233,7 +239,8 @@ func (q *Queue[T]) snapshotEntry(e *entry[T]) Entry[T] {
 	return s
 }
 
-// loopOf returns the Loop that the current or the next run of an entry belongs to.
+// loopOf returns the Loop that the current or the next run of an entry belongs
+// to, or the zero Loop. The entry must have a history.
 func (q *Queue[T]) loopOf(e *entry[T]) Loop {
 	h := e.history
 	pace := q.options.Pace

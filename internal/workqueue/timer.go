@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// This file does what the passing of time requires of a Queue, which has no
-// goroutine for that. Add, Get and Done each call advance first, so they never
-// see an overdue item. A single timer calls it too, for the workers that are
+// A Queue has no goroutine that could queue delayed items when they are due.
+// Instead, Add, Get and Done each call advance first, so they never see an
+// overdue item. A single timer calls advance too, for the workers that are
 // blocked in Get.
 //
 // The queue's methods in this file need Queue.mu, except for onTimer.
 
-// advance queues the delayed items and retries that are due, drops idle entries
-// after Pace.Rest, and returns the current time. If the queue keeps no times and
-// has no delayed item, it returns 0 without reading the clock.
+// advance brings the queue up to the current time, and returns that time. If
+// the queue keeps no times and has no delayed item, there is nothing to do, and
+// advance returns 0 without reading the clock.
 func (q *Queue[T]) advance() instant {
 	if !q.timed && len(q.delayed) == 0 {
 		return 0
@@ -29,20 +29,25 @@ func (q *Queue[T]) advance() instant {
 
 	q.admitRetries(now)
 
+	// Forget the idle entries that the Pace no longer needs.
 	for q.resting.first != nil && !q.isResting(q.resting.first.value.history, now) {
 		q.dropEntry(q.resting.first.value)
 	}
 	return now
 }
 
-// token is the state of the one request that a queue has made to
-// Options.RetryLimit. client-go reserves a token for each failure instead, so
-// there a single retry waits for minutes behind items that keep failing.
+// token is the state of a queue's request to Options.RetryLimit. The queue
+// reserves one token at a time, and chooses the retry that gets it only when the
+// token is due. client-go reserves a token at each failure instead, so there a
+// single retry may wait for minutes behind items that keep failing.
+//
+// The zero value means that the queue has no token, and may ask for one now.
 type token struct {
-	// reserved is set if the queue has a token, which it may use from due on.
+	// reserved is set if the queue has reserved a token.
 	reserved bool
 
-	// due is also when the queue asks again, if it did not get one.
+	// due is when the reserved token may be used. If there is none, it is when the
+	// queue asks the limiter again.
 	due instant
 }
 
@@ -76,7 +81,9 @@ func (q *Queue[T]) admitRetries(now instant) {
 	}
 }
 
-// reserveToken asks Options.RetryLimit for a token.
+// reserveToken reserves the next token of Options.RetryLimit, unless that is
+// more than maxTokenWait away. Either way it sets q.token, and the timer for
+// it.
 func (q *Queue[T]) reserveToken(now instant) {
 	at := q.start.Add(now)
 	reservation := q.options.RetryLimit.ReserveN(at, 1)
@@ -105,7 +112,9 @@ func (q *Queue[T]) nextTimerDue() instant {
 		due = min(due, max(q.token.due, 1))
 	}
 	if first := q.resting.first; first != nil {
-		// Waiting for twice the rest lets one call drop many entries.
+		// The oldest entry could be dropped after one Pace.Rest. Waiting twice
+		// as long lets one call of advance drop all entries of that period,
+		// where otherwise the timer would fire for each of them.
 		due = min(due, first.value.history.ended+2*q.options.Pace.Rest)
 	}
 
@@ -118,11 +127,13 @@ func (q *Queue[T]) nextTimerDue() instant {
 // setTimer makes the timer fire at nextTimerDue, or earlier.
 func (q *Queue[T]) setTimer() {
 	due := q.nextTimerDue()
+	if due == 0 {
+		return // nothing waits for a time
+	}
 
-	// A timer that fires too early is left alone, because onTimer sets it again. 0
-	// means that no timer is set, or that none is needed.
-	firesInTime := q.timerDue != 0 && q.timerDue <= due
-	if due == 0 || firesInTime {
+	// A timer that fires too early is left alone, because onTimer sets it again.
+	isSet := q.timerDue != 0
+	if isSet && q.timerDue <= due {
 		return
 	}
 
@@ -134,6 +145,7 @@ func (q *Queue[T]) setTimer() {
 	}
 }
 
+// onTimer is the function of Queue.timer, and runs on a goroutine of its own.
 func (q *Queue[T]) onTimer() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -143,15 +155,16 @@ func (q *Queue[T]) onTimer() {
 	q.setTimer()
 }
 
-// delayHeap is a heap of the delayed entries, for container/heap. Entries that are
-// due at the same time keep their order of arrival.
+// delayHeap is a heap of the delayed entries, for container/heap. The entry
+// that is due first is at the top. Entries that are due at the same time keep
+// the order in which they were delayed.
 type delayHeap[T comparable] []*entry[T]
 
 func (d delayHeap[T]) Len() int { return len(d) }
 
 func (d delayHeap[T]) Less(i, j int) bool {
 	a, b := &d[i].next, &d[j].next
-	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.arrival, b.arrival)) < 0
+	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.sequence, b.sequence)) < 0
 }
 
 func (d delayHeap[T]) Swap(i, j int) {

@@ -11,7 +11,8 @@ import (
 // into a verdict. That calls methods of the user's error, so it happens outside
 // the queue's lock. Then Queue.conclude applies the verdict under the lock.
 type verdict struct {
-	// outcome is Retried for a failure that may still be parked by MaxTries.
+	// outcome is what the result itself asks for. conclude may still turn
+	// Retried into Parked, if the item has reached PoolOptions.MaxTries.
 	outcome Outcome
 
 	// isFailure is set if the run counts towards MaxTries. A run that only asked
@@ -21,12 +22,14 @@ type verdict struct {
 	// retryAfter takes the place of the backoff if it is positive.
 	retryAfter time.Duration
 
-	// restored holds the failures that an earlier process saved, or is nil.
+	// restored holds the failures that an earlier process saved. It can be set
+	// only with the outcome Skipped, and is nil otherwise.
 	restored *Restored
 }
 
-// judge returns the verdict on a run. drainTimedOut says that DrainTimeout has
-// ended its context.
+// judge returns the verdict on a run. drainTimedOut says that
+// PoolOptions.DrainTimeout has ended the run's context. An error may carry
+// several marks, in which case the first of the cases below wins.
 func judge(result Result, err error, drainTimedOut bool) verdict {
 	_, permanent := errors.AsType[*permanentError](err)
 	restored, _ := errors.AsType[*Restored](err)
@@ -40,12 +43,15 @@ func judge(result Result, err error, drainTimedOut bool) verdict {
 		return verdict{outcome: Skipped, restored: restored}
 	case errors.Is(err, ErrWaiting):
 		return verdict{outcome: Waiting}
-	case drainTimedOut && !permanent, errors.Is(err, ErrInterrupted):
-		// The end of the context may have caused the error, so it is not held
-		// against the item, unless the function says that no retry can help.
+	case errors.Is(err, ErrInterrupted):
 		return verdict{outcome: Interrupted}
 	case permanent:
+		// No retry can help, so it does not matter whether the drain has timed out.
 		return verdict{outcome: Parked, isFailure: true}
+	case drainTimedOut:
+		// The end of the context may have caused the error, so the error does not
+		// count as a failure of the item.
+		return verdict{outcome: Interrupted}
 	}
 
 	v := verdict{outcome: Retried, isFailure: !errors.Is(err, ErrAgain)}
@@ -59,8 +65,10 @@ func judge(result Result, err error, drainTimedOut bool) verdict {
 // unless it is added earlier.
 const maxWait = 5 * time.Minute
 
-// conclude sets Tries, Failures, Outcome and Next of a run that has ended, and
-// asks for the next run. The item is still being processed.
+// conclude applies a verdict to the item of a run that has ended: it updates
+// the item's failures, and requests the next run if one is needed. It also sets
+// Tries, Failures, Outcome and Next in a. The worker calls it before Done.
+// maxTries is PoolOptions.MaxTries.
 func (q *Queue[T]) conclude(a *Attempt[T], v verdict, maxTries int) {
 	// Options.Lane is the user's code, so it must run outside the lock.
 	laneName := q.laneOf(a.Item)
@@ -74,7 +82,7 @@ func (q *Queue[T]) conclude(a *Attempt[T], v verdict, maxTries int) {
 		e = q.newEntry(a.Item, laneName)
 	}
 
-	before := e.unparkedFailure()
+	before := e.failureToContinue()
 	a.Tries = before.last.Tries + 1
 	a.Failures = before.count
 	a.Outcome = v.outcome
@@ -91,6 +99,7 @@ func (q *Queue[T]) conclude(a *Attempt[T], v verdict, maxTries int) {
 	case Skipped:
 		next = q.restore(e, v.restored)
 	case Interrupted:
+		// The work was not done, so it is queued again as it was, without a pause.
 		next = &request{class: a.Class}
 	case Waiting:
 		a.Next = maxWait
@@ -101,22 +110,29 @@ func (q *Queue[T]) conclude(a *Attempt[T], v verdict, maxTries int) {
 	}
 
 	if next != nil && !q.closed {
-		q.request(e, *next, now)
+		q.mergeRequest(e, *next, now)
 	}
 
-	// Usually Done retires the entry, but not if the function has called it early.
-	if e.next.state == none && !e.processing {
+	// Usually the item is still being processed here, and the worker's call of
+	// Done retires the entry. If the pool's function has called Done itself,
+	// the worker's call does nothing, so the entry has to be retired here.
+	if e.isIdle() {
 		e.link.remove()
 		q.retire(e)
 	}
 }
 
-// recordFailedAttempt counts a run that has failed. It returns the request for
-// the retry, or nil.
+// recordFailedAttempt stores a run with the verdict Retried or Parked as the
+// failure of its entry. It sets a.Failures and a.Next, and changes a.Outcome to
+// Parked if the item has reached maxTries. It returns the request for the
+// retry, or nil if the item is parked.
 func (q *Queue[T]) recordFailedAttempt(
 	e *entry[T], a *Attempt[T], v verdict, maxTries int, now instant,
 ) *request {
-	f := e.unparkedFailure()
+	f := e.failureToContinue()
+
+	// A run that only asked for a retry makes the backoff grow too, but does not
+	// count towards maxTries.
 	if v.isFailure {
 		q.addFailure(&f, now)
 	} else {
@@ -127,8 +143,9 @@ func (q *Queue[T]) recordFailedAttempt(
 	if v.retryAfter > 0 {
 		due = now + limitDelay(v.retryAfter)
 
-		// End the backoff's pause by then too. If the retry failed within that
-		// pause, it would not be counted, and would wait for the rest of it.
+		// The backoff's pause must not outlast the requested one. Otherwise a
+		// failure of the retry would fall within the old pause, so that it
+		// would not be counted, and would wait for the rest of that pause.
 		f.pauseEnd = min(f.pauseEnd, due)
 	}
 
@@ -151,8 +168,10 @@ func (q *Queue[T]) recordFailedAttempt(
 	return retry
 }
 
-// restore gives an entry the failures of an earlier process, or none. It returns
-// the request for the retry, or nil.
+// restore handles the outcome Skipped. It replaces the failures of an entry by
+// those that an earlier process saved, or clears them if saved is nil. It
+// returns the request for a retry if the saved item was not parked, and
+// otherwise nil.
 func (q *Queue[T]) restore(e *entry[T], saved *Restored) *request {
 	if saved == nil {
 		q.setFailure(e, nil)

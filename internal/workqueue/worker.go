@@ -23,15 +23,17 @@ type worker[T comparable] struct {
 	group *sync.WaitGroup // of all workers
 }
 
-// run takes items from the queue until ctx ends or the queue is shut down. The
-// contexts of the runs derive from runCtx, which outlives ctx during a drain.
-func (w worker[T]) run(ctx, runCtx context.Context) {
+// loop runs items of the queue until ctx ends, or the queue is shut down and
+// empty. One call of the pool's function is a "run", and an Attempt describes
+// it. The contexts of the runs derive from runCtx, which outlives ctx so that
+// the last runs can finish.
+func (w worker[T]) loop(ctx, runCtx context.Context) {
 	ended := false
 	defer func() {
 		if !ended {
 			// A run has called runtime.Goexit, which ends this goroutine.
 			// Replace it, so that the pool keeps its size.
-			w.group.Go(func() { w.run(ctx, runCtx) })
+			w.group.Go(func() { w.loop(ctx, runCtx) })
 		}
 	}()
 
@@ -46,14 +48,20 @@ func (w worker[T]) run(ctx, runCtx context.Context) {
 	}
 }
 
-// runAttempt calls the function for one item, and then finishAttempt, even after
-// a panic.
+// runAttempt calls the pool's function for one item, and then finishAttempt,
+// even after a panic or runtime.Goexit. It does neither if another worker is
+// still running the item: see beginAttempt.
+//
+// The detector of stuck runs finds a worker's stack by the name of this method,
+// so newDetector has to follow if it is renamed.
 func (p *Pool[T]) runAttempt(runCtx context.Context, item T, worker string) {
 	attempt := p.queue.newAttempt(item)
 
 	// This error remains if the function neither returns nor panics.
 	attempt.Err = errGoexit
+
 	if !p.beginAttempt(item, worker, attempt.Started) {
+		// The worker that is running the item will call Done for it.
 		return
 	}
 
@@ -82,8 +90,8 @@ func (p *Pool[T]) runAttempt(runCtx context.Context, item T, worker string) {
 		attempt.Err = fmt.Errorf("%w: %w", cause, attempt.Err)
 	}
 
-	// If Err holds a nil pointer, let it panic here, where that is recovered,
-	// and not later in a log call.
+	// If Err holds a nil pointer, its Error method may panic. Let that happen
+	// here, where the panic is recovered, and not later in a log call.
 	_ = attempt.Err.Error()
 }
 
@@ -106,9 +114,12 @@ func (p *Pool[T]) finishAttempt(attempt *Attempt[T], drainTimedOut bool) {
 	p.queue.Done(attempt.Item)
 }
 
-// beginAttempt records the start of a run. It returns false for an item that is
-// running already: the queue hands it out if the function has called Done
-// itself. The item is then queued after its run.
+// beginAttempt records the start of a run, and returns true.
+//
+// If the pool's function calls Done itself, the queue may hand the item to a
+// second worker while the first is still running it. beginAttempt then returns
+// false, because an item must not run twice at the same time. It notes the item
+// in Pool.redelivered, so that the first worker queues it again after its run.
 func (p *Pool[T]) beginAttempt(item T, worker string, started time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -120,8 +131,9 @@ func (p *Pool[T]) beginAttempt(item T, worker string, started time.Time) bool {
 	return hasBegun
 }
 
-// recordAttempt counts a run that has ended. It returns true if the item must be
-// queued again, because the queue handed it out during the run.
+// recordAttempt tells the detector that a run has ended, and updates the pool's
+// counts. It returns true if the item must be queued again, because
+// beginAttempt has refused it to another worker during the run.
 func (p *Pool[T]) recordAttempt(attempt *Attempt[T], drainTimedOut bool) (redelivered bool) {
 	// The methods of the error are the user's code, so they run outside the lock.
 	failed := attempt.Err != nil && !errors.Is(attempt.Err, ErrAgain)
@@ -134,7 +146,8 @@ func (p *Pool[T]) recordAttempt(attempt *Attempt[T], drainTimedOut bool) (redeli
 	delete(p.redelivered, attempt.Item)
 
 	if !attempt.Outcome.IsCounted() {
-		// A duration of 0 keeps the run out of the count of timeouts too.
+		// Skipped and waiting runs appear in no count. The duration 0 keeps
+		// them out of the detector's count of timeouts too.
 		p.detector.End(attempt.Item, 0, attempt.Err)
 		return redelivered
 	}
@@ -153,7 +166,8 @@ func (p *Pool[T]) recordAttempt(attempt *Attempt[T], drainTimedOut bool) (redeli
 	return redelivered
 }
 
-// logAttempt logs a run that has ended with an error.
+// logAttempt logs a run that has ended with an error, unless the error only
+// stands for the outcome Skipped or Waiting.
 func (p *Pool[T]) logAttempt(attempt *Attempt[T]) {
 	log := p.options.Logger
 	if attempt.Err == nil || !attempt.Outcome.IsCounted() {

@@ -112,11 +112,11 @@ var bugs = []bug{
 
 	// The work queue.
 	{"requeue-after-has-jitter", "internal/workqueue/verdict.go", "a.Next = limitDelay(a.Result.RequeueAfter)", "RIGHT\nif BUG { a.Next = q.addJitter(a.Next) }"},
-	{"pace-counts-other-writers", "internal/workqueue/queue.go", "q.request(e, q.prepareRequest(e, &o), now)", "if BUG && o.Class == Change && o.After == 0 && !o.RateLimited && e.failure == nil && !e.processing && !e.isWaiting { q.requestOwnChange(e, Self, now); return }\nRIGHT"},
+	{"pace-counts-other-writers", "internal/workqueue/queue.go", "q.mergeRequest(e, q.prepareRequest(e, &o), now)", "if BUG && o.Class == Change && o.After == 0 && !o.RateLimited && e.failure == nil && !e.processing && !e.isWaiting { q.requestOwnChange(e, Self, now); return }\nRIGHT"},
 	{"parked-key-drops-own-patch", "internal/workqueue/own.go", "case author == Self:", "case author == Self, BUG && e.isParked():"},
 	{"batch-ignored", core + "enqueue.go", "keys <= maxUnbatchedKeys", always},
 	{"timer-not-moved", "internal/workqueue/timer.go", "q.timerDue <= due", always},
-	{"add-while-running-lost", "internal/workqueue/queue.go", "case afterDone:\n\t\tq.makeDue(e, now)", "case afterDone:\nif BUG { q.cancel(e) } else { q.makeDue(e, now) }"},
+	{"add-while-running-lost", "internal/workqueue/queue.go", "case afterDone:\n\t\tq.makeDue(e, now)", "case afterDone:\nif BUG { q.cancelDelivery(e) } else { q.makeDue(e, now) }"},
 	{"limit-has-no-timer", "internal/workqueue/timer.go", "due = min(due, max(q.token.due, 1))", omit},
 	{"pace-forgets-idle-key", "internal/workqueue/entry.go", "q.options.Pace.Burst > 0 && !q.closed", never},
 	{"routine-work-starves", "internal/workqueue/order.go", "routine > 0 && changeLead >= changeBurst", never},
