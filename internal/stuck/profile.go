@@ -16,7 +16,9 @@ import (
 // goroutine.
 const workerLabel = "workqueue_worker"
 
-// LabelWorker gives the calling goroutine a label, and returns a context with it.
+// LabelWorker labels the calling goroutine with the name of a worker, which
+// must be unique in the process. It returns a context with that label, so that
+// code which adds labels of its own through that context keeps this one.
 func LabelWorker(ctx context.Context, worker string) context.Context {
 	ctx = pprof.WithLabels(ctx, pprof.Labels(workerLabel, worker))
 	pprof.SetGoroutineLabels(ctx)
@@ -39,6 +41,8 @@ func goroutineProfile() []string {
 }
 
 // workerStack returns the stack of the named worker, as formatCalls writes it.
+// If no goroutine in the profile has the worker's label, it returns a sentence
+// that says so.
 func (d *Detector[T]) workerStack(profile []string, worker string) string {
 	label := fmt.Sprintf("%q:%q", workerLabel, worker)
 	var stack string
@@ -47,8 +51,10 @@ func (d *Detector[T]) workerStack(profile []string, worker string) string {
 			continue
 		}
 
-		// Goroutines that a run has started inherit the label, so prefer the
-		// record that has Options.Caller.
+		// Goroutines that the worker has started inherit its label, so several
+		// records may match. The worker's own is the one that contains
+		// Options.Caller, which the profile prints with an offset such as
+		// "+0x1f".
 		if stack == "" || strings.Contains(record, d.options.Caller+"+0x") {
 			stack = formatCalls(record)
 		}

@@ -1,6 +1,7 @@
 // Package stuck detects workers that hang, and reports where. A "run" is one
-// call of the user's function for an item. The workers of workqueue.Pool and of
-// harkctrl tell a Detector when each run begins and ends.
+// call of the user's function for an item. The workers of workqueue.Pool, and
+// those of controller-runtime under the wrapper harkctrl, tell a Detector when
+// each run begins and ends.
 //
 // Each run has a timer. For example, two workers without a timeout begin their
 // first runs at the same time, and neither returns:
@@ -23,8 +24,8 @@ import (
 )
 
 const (
-	// stuckWithoutTimeout is how long a run without a timeout may always take
-	// before it is reported.
+	// stuckWithoutTimeout is the least time after which a run without a timeout
+	// counts as stuck, unless all workers are in a deadlock.
 	stuckWithoutTimeout = 5 * time.Minute
 
 	// maxUsualDuration bounds Detector.longestSuccess, because one call that has
@@ -36,8 +37,8 @@ const (
 	allBusyAfter = 30 * time.Second
 
 	// allBusyPause is the least time between two reports that all workers are
-	// busy, which is usual for a pool with slow work. A deadlock is reported
-	// regardless.
+	// busy. That state is usual for a pool with slow work, and must not flood
+	// the log. A deadlock is reported regardless.
 	allBusyPause = 10 * time.Minute
 )
 
@@ -46,11 +47,18 @@ type Run[T comparable] struct {
 	Item    T
 	Started time.Time
 
-	// Stuck is set if the run has not returned Options.StuckGrace after its
-	// timeout, or by ReportAll. Without a timeout it is set after 5 minutes, or
-	// after 30 s if all workers wait for a mutex. Both times grow to twice the
-	// longest successful run, up to an hour, so work that is always slow does not
-	// count as stuck.
+	// Stuck is set in these cases, and then stays set:
+	//
+	//   - There is a timeout, and the run has not returned Options.StuckGrace
+	//     after it.
+	//   - There is no timeout, and the run has taken stuckWithoutTimeout.
+	//   - There is no timeout, all workers have been busy for allBusyAfter, and
+	//     each waits for a mutex. This is taken for a deadlock.
+	//   - ReportAll was called during the run.
+	//
+	// Work that is always slow must not count as stuck. So in the two cases
+	// without a timeout, the time must also have reached twice
+	// Detector.longestSuccess.
 	Stuck bool
 
 	// Stack is where the run was when it became Stuck, or else when all workers
@@ -61,16 +69,23 @@ type Run[T comparable] struct {
 
 // Options configure a Detector. There are no defaults.
 type Options[T comparable] struct {
-	// Timeout is when the caller cancels a run; 0 or less means never. The run
-	// then has StuckGrace to return.
-	Timeout, StuckGrace time.Duration
+	// Timeout is the time after which the caller cancels a run; 0 or less means
+	// never. The detector itself cancels nothing.
+	Timeout time.Duration
+
+	// StuckGrace is how long a run may take to return after Timeout.
+	StuckGrace time.Duration
 
 	// Logger gets a line for each report. It must not be nil.
 	Logger *slog.Logger
 
-	// OnStuck reports one stuck run, and OnAllBusy the runs of all workers. They
-	// are called without a lock, and may be nil.
-	OnStuck   func(Run[T])
+	// OnStuck is called once for a run that becomes stuck, unless that happens by
+	// a deadlock of all workers. It is called without a lock, and may be nil.
+	OnStuck func(Run[T])
+
+	// OnAllBusy is called with all runs, the oldest first, if all workers are busy
+	// or in a deadlock: see allBusyAfter and allBusyPause. It is called without a
+	// lock, and may be nil.
 	OnAllBusy func([]Run[T])
 
 	// Caller is a suffix of the name of the function that calls user code. It
@@ -81,10 +96,12 @@ type Options[T comparable] struct {
 
 // Detector watches the runs of one set of workers. It is safe for concurrent use.
 type Detector[T comparable] struct {
-	// AllBusyAfter may be lowered by a test before the first run: a deadlock of
-	// mutexes stops virtual time.
+	// AllBusyAfter is allBusyAfter, unless a test lowers it before the first run.
+	// A test of a deadlock has to run in real time, because the virtual time of
+	// testing/synctest stands still while a goroutine waits for a mutex.
 	AllBusyAfter time.Duration
-	options      Options[T]
+
+	options Options[T]
 
 	mu       sync.Mutex // guards the fields below
 	workers  int        // 0 while the number is not known
@@ -95,10 +112,13 @@ type Detector[T comparable] struct {
 	// error, but at most maxUsualDuration.
 	longestSuccess time.Duration
 
-	// stacksTaken is when the stacks of all busy workers were last collected,
-	// and allBusyReported when they were last reported. Both are zero before the
-	// first time.
-	stacksTaken, allBusyReported time.Time
+	// stacksTaken is when inspect last decided to collect the stacks of all busy
+	// workers. It is zero before the first time.
+	stacksTaken time.Time
+
+	// allBusyReported is when it was last reported that all workers are busy. It
+	// is zero before the first time.
+	allBusyReported time.Time
 }
 
 // New returns a detector.
@@ -130,8 +150,10 @@ func (d *Detector[T]) Begin(item T, worker string, started time.Time) bool {
 	return true
 }
 
-// End records the end of a run for which Begin returned true. err is the error
-// of the run.
+// End records the end of a run for which Begin returned true. A duration that
+// has reached Options.Timeout counts in Stats.Timeouts. If err is nil, the run
+// has succeeded, and its duration tells the detector how slow healthy work can
+// be.
 func (d *Detector[T]) End(item T, duration time.Duration, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -193,12 +215,14 @@ func (d *Detector[T]) ReportAll() {
 	}
 }
 
-// activeRun is a run that has not ended. Detector.mu guards it.
+// activeRun is the detector's own record of a run, from Begin to End.
+// Detector.mu guards Stuck, Stack and timedOut. The other fields do not change
+// after Begin.
 type activeRun[T comparable] struct {
 	Run[T]
 	worker   string      // the value of workerLabel
 	watchdog *time.Timer // calls inspect
-	timedOut bool        // it is in Stats.Timeouts
+	timedOut bool        // the run has been counted in Stats.Timeouts
 }
 
 // activeRuns returns the runs that have not ended, in no particular order.
@@ -268,8 +292,9 @@ func (d *Detector[T]) inspect(run *activeRun[T]) {
 	}
 }
 
-// reportStuck marks and reports a run, unless that has ended or is marked
-// already. profile is from goroutineProfile.
+// reportStuck marks a run as stuck, logs it and calls Options.OnStuck. It
+// reports nothing for a run that has ended, or is marked already. profile is
+// from goroutineProfile.
 func (d *Detector[T]) reportStuck(run *activeRun[T], profile []string) {
 	stack := d.workerStack(profile, run.worker)
 
@@ -284,7 +309,7 @@ func (d *Detector[T]) reportStuck(run *activeRun[T], profile []string) {
 		// Count the timeout now, because the run may never end.
 		d.countTimeout(run, time.Since(run.Started))
 	}
-	stuck := run.Run
+	stuck := run.Run // a copy, for use outside the lock
 	d.mu.Unlock()
 
 	if !becameStuck {
@@ -298,9 +323,10 @@ func (d *Detector[T]) reportStuck(run *activeRun[T], profile []string) {
 	}
 }
 
-// reportAllBusy records the stacks of all runs, and reports them if that is due.
+// reportAllBusy handles the finding that all workers are busy. If markAllBusy
+// decides that a report is due, it logs the runs and calls Options.OnAllBusy.
 func (d *Detector[T]) reportAllBusy(profile []string) {
-	runs := d.recordStacks(profile)
+	runs := d.markAllBusy(profile)
 	if runs == nil {
 		return
 	}
@@ -321,9 +347,10 @@ func (d *Detector[T]) reportAllBusy(profile []string) {
 	}
 }
 
-// recordStacks sets the Stack of each run, and marks them as stuck if all wait
-// for a mutex. It returns the runs if a report is due.
-func (d *Detector[T]) recordStacks(profile []string) []Run[T] {
+// markAllBusy sets the Stack of each run that is not stuck yet, and marks these
+// runs as stuck if the workers are in a deadlock. If a report is due, it notes
+// the time of that report and returns all runs. Otherwise it returns nil.
+func (d *Detector[T]) markAllBusy(profile []string) []Run[T] {
 	runs := d.activeRuns()
 
 	// Search the profile outside the lock.
@@ -337,12 +364,13 @@ func (d *Detector[T]) recordStacks(profile []string) []Run[T] {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	// There is nothing to report if a worker finished meanwhile, or if each run
-	// was already reported as stuck.
 	since := d.allBusySince()
+	if since.IsZero() {
+		return nil // a worker has finished meanwhile
+	}
 	isUnreported := func(run *activeRun[T]) bool { return !run.Stuck }
-	if since.IsZero() || !slices.ContainsFunc(runs, isUnreported) {
-		return nil
+	if !slices.ContainsFunc(runs, isUnreported) {
+		return nil // each run has already been reported as stuck
 	}
 
 	// Workers may also wait for a mutex that slow work holds. So this counts as
