@@ -30,68 +30,83 @@ var ErrNotWatched = errors.New("the controller does not watch this type")
 // for which key it is recorded.
 type Cache struct {
 	*cacheState
-	only   schema.GroupVersionKind // set by OfKind
+
+	// chosenKind is set by OfKind, and then limits reads to that kind. It is needed
+	// if one Go type, such as Unstructured, is watched for several kinds.
+	chosenKind schema.GroupVersionKind
+
+	// reader says how long a read may wait, and for which reconcile it is recorded.
 	reader cached.Reader
 
 	// These fields are nil outside of a reconcile. Reads call Secrets.Add and
-	// Reconcile.NoteRead all the same, which then do nothing.
-	secrets   *telemetry.Secrets
-	reconcile *controller.Reconcile
-	key       *watch.Key
+	// Reconcile.NoteRead all the same, which do nothing for a nil receiver.
+	secrets   *telemetry.Secrets    // collects the Secrets read, for redaction
+	reconcile *controller.Reconcile // learns what a failed read has to wait for
+	key       *watch.Key            // the reconciled key, for Logger
 }
 
 // cacheState is the part that all Caches of a controller share.
 type cacheState struct {
-	// kinds holds the watched kinds. The controller's own is the first.
+	// kinds holds the watched kinds. The first is the "primary" kind, whose
+	// objects the controller reconciles.
 	kinds []*watchedKind
 
-	// connected is closed when the kinds have their informers. connecting is
-	// closed after that, or when connect has failed.
-	connected  chan struct{}
-	connecting chan struct{}
+	// connected is closed when Controller.connect has given all kinds their
+	// informers. Until then, the fields that it sets in each kind must not be read
+	// by other goroutines.
+	connected chan struct{}
+
+	// connectEnded is closed when Controller.connect returns, whether or not it has
+	// succeeded. A reader that has come too early waits for it.
+	connectEnded chan struct{}
 
 	// stopped is closed when the controller no longer uses the informers.
 	stopped chan struct{}
 
-	// undo releases the informers and indexes. Only Run uses it.
+	// undo holds the functions that release the informers and indexes, in the
+	// order of their acquisition. It needs no lock, because Controller.connect
+	// has returned before disconnect reads it.
 	undo []func()
 
 	// decodes holds the decoded objects that readers share.
 	decodes *decoded.Cache
 
-	// running is the context of Run, for mappings and lanes. It is set before
-	// connected is closed.
+	// running is the context for the user's mapping and lane functions. It ends
+	// with the context of Run, or when Run returns. It is set before
+	// Controller.connect is called.
 	running context.Context
 
 	// rule selects the namespaces of the Watches that name none.
 	rule factory.Rule
 
-	// loggers is set by NewController, and replaced when Run begins.
-	loggers atomic.Pointer[loggers]
+	// logger is set by NewController, and replaced when Run begins, because the
+	// context of Run may bring a logger.
+	logger atomic.Pointer[controllerLogger]
 
-	// static is set by NewStaticCache, which sets no other field but decodes.
+	// static is nil for the Cache of a controller. NewStaticCache sets it,
+	// together with decodes, and leaves all other fields zero.
 	static *staticObjects
 }
 
 // newCache returns the cache of a controller, which has no informers until Run
 // connects it. It panics for an invalid Watch or Index.
 func newCache(o *ControllerOptions, shared *Options) *Cache {
-	own := o.Primary
-	own.primary = true
+	primary := o.Primary
+	primary.primary = true
 
 	c := &Cache{
 		cacheState: &cacheState{
-			connecting: make(chan struct{}),
-			connected:  make(chan struct{}),
-			stopped:    make(chan struct{}),
-			decodes:    new(decoded.Cache),
-			rule:       shared.Namespaces,
+			connectEnded: make(chan struct{}),
+			connected:    make(chan struct{}),
+			stopped:      make(chan struct{}),
+			decodes:      new(decoded.Cache),
+			rule:         shared.Namespaces,
 		},
 		reader: cached.Program,
 	}
 
-	// The controller's own Watch goes first, so that its kind is kinds[0].
-	for _, w := range append([]Watch{own}, o.Watches...) {
+	// The primary Watch goes first, so that its kind is kinds[0].
+	for _, w := range append([]Watch{primary}, o.Watches...) {
 		w.dropManagedFields = shared.DropManagedFields
 		w.allowStale = shared.AllowStale
 		c.addWatch(w)
@@ -101,43 +116,48 @@ func newCache(o *ControllerOptions, shared *Options) *Cache {
 	}
 
 	// These checks need all the watches and indexes of a kind.
-	for _, k := range c.kinds {
-		k.checkOnDemand()
-		k.checkAnyOwner()
+	for _, watched := range c.kinds {
+		watched.checkOnDemand()
+		watched.checkAnyOwner()
 	}
 	return c
 }
 
-// addWatch adds a watch to its kind. It panics for an invalid one.
+// addWatch adds a Watch to its kind, which it creates if necessary. It panics
+// for the zero Watch, and if only some Watches of a Go type name a GVK.
 func (c *Cache) addWatch(w Watch) {
 	if w.GoType == nil {
 		panic("hark: make a Watch with Owns, Reads or Watches")
 	}
 
 	// Watches with the same Go type and GVK share one kind.
-	var kind *watchedKind
-	for _, k := range c.kinds {
+	var found *watchedKind
+	for _, watched := range c.kinds {
 		switch {
-		case k.goType != w.GoType:
-		case k.gvk.Empty() != w.GVK.Empty():
+		case watched.goType != w.GoType:
+			continue
+		case watched.gvk.Empty() != w.GVK.Empty():
+			// The empty GVK is filled in only by Run, so it is not known yet whether
+			// the two are the same kind.
 			panic(fmt.Sprintf("hark: %s is watched with and without a GVK: set it everywhere or nowhere",
 				w.GoType))
-		case k.gvk == w.GVK:
-			kind = k
+		case watched.gvk == w.GVK:
+			found = watched
 		}
 	}
 
-	if kind == nil {
-		kind = &watchedKind{goType: w.GoType, gvk: w.GVK}
-		c.kinds = append(c.kinds, kind)
+	if found == nil {
+		found = &watchedKind{goType: w.GoType, gvk: w.GVK}
+		c.kinds = append(c.kinds, found)
 	}
-	kind.watches = append(kind.watches, w)
+	found.watches = append(found.watches, w)
 	if w.OnDemand {
-		kind.onDemand = true
+		found.onDemand = true
 	}
 }
 
-// addIndex adds an index to the kinds of its Go type. It panics for an invalid one.
+// addIndex adds an index to the kinds of its Go type. It panics if that type is
+// not watched, or already has an index of that name.
 func (c *Cache) addIndex(index Index) {
 	// findKind also fails if the type is watched for several kinds, which is no
 	// mistake here.
@@ -146,14 +166,14 @@ func (c *Cache) addIndex(index Index) {
 	}
 
 	// One Go type may be watched for several kinds, and each gets the index.
-	for _, k := range c.kinds {
-		if k.goType != index.goType {
+	for _, watched := range c.kinds {
+		if watched.goType != index.goType {
 			continue
 		}
-		if k.indexNamed(index.name) != nil {
+		if watched.indexNamed(index.name) != nil {
 			panic(fmt.Sprintf("hark: %s has two indexes named %q", index.goType, index.name))
 		}
-		k.indexes = append(k.indexes, index.forKind(c.cacheState, k))
+		watched.indexes = append(watched.indexes, index.forKind(c.cacheState, watched))
 	}
 }
 
@@ -163,11 +183,13 @@ func (c *Cache) primary() *watchedKind { return c.kinds[0] }
 // OfKind returns a Cache that reads only the given kind.
 func (c *Cache) OfKind(gvk schema.GroupVersionKind) Cache {
 	narrowed := *c
-	narrowed.only = gvk
+	narrowed.chosenKind = gvk
 	return narrowed
 }
 
-// forHandlers returns the cache for mappings and lanes, whose reads never wait.
+// forHandlers returns the Cache for the user's mapping and lane functions.
+// Event handlers call these functions, so their reads take the cache as it is,
+// and do not wait for a stale watch or a pending write.
 func (c *Cache) forHandlers() Cache {
 	return Cache{cacheState: c.cacheState, reader: cached.Mapping}
 }
@@ -185,63 +207,67 @@ func (c *Cache) forReconcile(r *controller.Reconcile, run reads.Run) Cache {
 }
 
 // findKind returns the kind that is watched with the Go type t. It fails if
-// there is none, or if there are several and OfKind has not chosen one.
+// there is none, or if there are several and OfKind has not chosen one. After
+// OfKind it also fails until the controller has connected.
 func (c *Cache) findKind(t reflect.Type) (found *watchedKind, err error) {
 	// Run fills in the GVKs, so they cannot be compared until it has connected.
-	if !c.only.Empty() && !chans.IsClosed(c.connected) {
+	if !c.chosenKind.Empty() && !chans.IsClosed(c.connected) {
 		return nil, c.notConnectedError(t)
 	}
 
-	for _, k := range c.kinds {
+	for _, watched := range c.kinds {
 		switch {
-		case k.goType != t:
-		case !c.only.Empty() && k.gvk != c.only:
+		case watched.goType != t:
+			continue
+		case !c.chosenKind.Empty() && watched.gvk != c.chosenKind:
+			continue
 		case found != nil:
 			return nil, fmt.Errorf("hark: %s is watched as %q and as %q: choose one with Cache.OfKind",
-				t, found.gvk, k.gvk)
+				t, found.gvk, watched.gvk)
 		default:
-			found = k
+			found = watched
 		}
 	}
 
 	switch {
 	case found != nil:
 		return found, nil
-	case !c.only.Empty():
+	case !c.chosenKind.Empty():
 		return nil, fmt.Errorf("hark: %w: add hark.Reads[%s]().OfKind(…) for %q to Options.Watches",
-			ErrNotWatched, NameInSource(t), c.only)
+			ErrNotWatched, NameInSource(t), c.chosenKind)
 	}
 	return nil, fmt.Errorf("hark: %w: add hark.Reads[%s]() to Options.Watches, and grant list and watch by RBAC",
 		ErrNotWatched, NameInSource(t))
 }
 
 // findReadableKind is like findKind, but also fails if the cache is not
-// connected yet, or has stopped. c may be nil.
+// connected yet, or has stopped. For a static Cache it builds the kind from the
+// given objects. c may be nil or zero, which is an error.
 func (c *Cache) findReadableKind(t reflect.Type) (*watchedKind, error) {
 	switch {
 	case c == nil, c.cacheState == nil:
 		return nil, errors.New("hark: the Cache is empty: use the one that Reconcile gets, or make one with hark.NewCache")
 	case c.static != nil:
-		return c.static.kindOf(c.cacheState, t, c.only)
+		return c.static.kindOf(c.cacheState, t, c.chosenKind)
 	case chans.IsClosed(c.stopped):
 		return nil, fmt.Errorf("hark: %s: %w", t, informer.ErrStopped)
 	}
 
-	k, err := c.findKind(t)
+	watched, err := c.findKind(t)
 	if err != nil {
 		return nil, err
 	}
 	if !chans.IsClosed(c.connected) {
 		return nil, c.notConnectedError(t)
 	}
-	return k, nil
+	return watched, nil
 }
 
 // notConnectedError returns an error that tells the reader when to try again.
 func (c *Cache) notConnectedError(t reflect.Type) error {
 	return fmt.Errorf("hark: %s: %w", t, &watch.NotYetError{
 		Reason: watch.NotSynced,
-		Done:   c.connecting,
+		Done:   c.connectEnded,
 	})
 }
 
@@ -254,11 +280,12 @@ func NameInSource(t reflect.Type) string {
 	return t.String()
 }
 
-// queueKey returns the queue's key for an object of the controller's own kind.
-// It clones k, whose strings could otherwise keep a whole object in memory.
-func (c *Cache) queueKey(k watch.Key) controller.Key {
+// queueKey returns the queue's key for an object of the primary kind, which
+// must have its informers. It clones key, whose strings could otherwise keep a
+// whole object in memory.
+func (c *Cache) queueKey(key watch.Key) controller.Key {
 	return controller.Key{
 		Resource: c.primary().kind.String(),
-		Key:      c.primary().normalizeKey(k).Clone(),
+		Key:      c.primary().normalizeKey(key).Clone(),
 	}
 }

@@ -23,17 +23,22 @@ import (
 // and makes the call. Most adapters "lend" the object: it may be shared, so the
 // callback must neither modify nor keep it.
 
-// Func calls the user's Reconcile or Cleanup with raw, which may be nil.
+// Func calls the user's Reconcile or Cleanup for the stored object raw, which
+// is nil if the key has no object.
 type Func func(
 	ctx context.Context, c *Controller, r *controller.Reconcile, raw *wire.Object,
 ) (workqueue.Result, error)
 
-// FuncOf returns a Func that passes f a copy of the object, and a Cache of its own.
+// FuncOf returns a Func that calls f with a copy of the object, which f may
+// modify, and with a Cache that attributes its reads to this reconcile. f is
+// not called if the object may be out of date, or cannot be decoded.
 func FuncOf[T any](f func(context.Context, Cache, watch.Key, *T) (workqueue.Result, error)) Func {
 	return func(
 		ctx context.Context, c *Controller, r *controller.Reconcile, raw *wire.Object,
 	) (workqueue.Result, error) {
-		// If the cache cannot answer for the key yet, the key waits.
+		// The cached object may be out of date, for example because it lacks a
+		// write of this process. Returning NotYet makes the key wait until the
+		// cache has caught up, and does not count as a failure.
 		if r.NotYet != nil {
 			return workqueue.Result{}, r.NotYet
 		}
@@ -50,14 +55,15 @@ func FuncOf[T any](f func(context.Context, Cache, watch.Key, *T) (workqueue.Resu
 			var err error
 			object, err = decode[T](&cache, cache.primary(), raw, decoded.ReadWrite, decoded.NoList)
 			if err != nil {
-				// A retry would decode the same bytes. A change of the object
-				// wakes the key.
+				// A retry would decode the same bytes, so it cannot help. The
+				// key is reconciled again when its object changes.
 				return workqueue.Result{}, workqueue.Permanent(err)
 			}
 		}
 
-		// The function may put new values into a Secret, which must be redacted
-		// like those that it has read.
+		// If the object is a Secret, f may put new values into it, and quote
+		// them in an error. So record the Secret again when f has ended, even
+		// by a panic, to have these values redacted like the old ones.
 		if raw != nil && redact.Applies(r.Kind.GVK.Group, r.Kind.GVK.Kind) {
 			defer func() {
 				modified, _ := codec.Encode(object) // nil after an error
@@ -66,6 +72,9 @@ func FuncOf[T any](f func(context.Context, Cache, watch.Key, *T) (workqueue.Resu
 		}
 
 		result, err := f(c.withKeyLogger(ctx, r.Item), cache, r.Item, object)
+
+		// An outage of the API server is not the key's fault, so the core may turn
+		// such an error into a wait, which does not count as a failure.
 		return result, c.core.WaitIfOutage(ctx, r, err)
 	}
 }
@@ -80,14 +89,18 @@ func CheckDecodable[T any](r *controller.Reconcile) error {
 	return nil
 }
 
-// FilterOf returns a filter that passes an update if all functions do, or
-// nil if there are none. Objects that cannot be decoded pass.
+// FilterOf returns a Filter that lends both versions of an object to the given
+// functions, and accepts an update if all of them do. It returns nil if there
+// are no functions.
+//
+// The Filter accepts all events but ordinary updates without asking: see
+// isOrdinaryUpdate. It also accepts an update whose objects cannot be decoded.
 func FilterOf[T any](filters ...func(old, new *T) bool) Filter {
 	if len(filters) == 0 {
 		return nil
 	}
 	return func(decodes *decoded.Cache, kind *kube.Kind, e informer.Event) bool {
-		if !mayBeFiltered(e) {
+		if !isOrdinaryUpdate(e) {
 			return true
 		}
 
@@ -120,7 +133,8 @@ func MapFuncOf[T any](c Cache, keys func(context.Context, *T) ([]watch.Key, erro
 	}
 }
 
-// Predicate reports whether a stored object meets a condition.
+// Predicate reports whether a stored object meets a condition. It fails if the
+// object cannot be decoded, or the user's function panics.
 type Predicate func(*decoded.Cache, *kube.Kind, *wire.Object) (bool, error)
 
 // PredicateOf returns a Predicate that lends each object to f, or nil if f is nil.
@@ -134,7 +148,8 @@ func PredicateOf[T any](f func(*T) bool) Predicate {
 	}
 }
 
-// Index finds the objects of one Go type by a value.
+// Index finds the objects of one Go type by a value. It is the untyped form of
+// hark.Index, and IndexOf creates it.
 type Index struct {
 	name   string
 	goType reflect.Type
@@ -158,21 +173,21 @@ func IndexOf[T any](name string, values func(object *T) []string) Index {
 	return Index{name: name, goType: reflect.TypeFor[T](), values: valuesOf}
 }
 
-// forKind returns the index for one kind of a cache. Its ID includes the address
-// of the cache, because controllers that share an informer may use one name for
-// different indexes.
-func (x Index) forKind(state *cacheState, k *watchedKind) *reads.Index {
+// forKind binds the index to one kind of a cache. Controllers may share an
+// informer, and may use one name for different indexes. So the ID under which
+// the informer stores the index includes the address of the cache.
+func (x Index) forKind(state *cacheState, watched *watchedKind) *reads.Index {
 	return &reads.Index{
 		Name: x.name,
 		ID:   fmt.Sprintf("%s of %s (%p)", x.name, x.goType, state),
 		Values: func(raw *wire.Object) ([]string, error) {
-			return x.values(state.decodes, &k.kind, raw)
+			return x.values(state.decodes, &watched.kind, raw)
 		},
 	}
 }
 
-// borrow passes an object to a function of the user that neither modifies nor
-// keeps it. It returns a panic as an error.
+// borrow lends an object to a function of the user. Unlike decoded.Borrow, it
+// returns a panic of that function as an error.
 func borrow[T any](decodes *decoded.Cache, kind *kube.Kind, raw *wire.Object, read func(*T)) error {
 	return controller.Protect(kind, raw.Key(), func() error {
 		return decoded.Borrow(decodes, *kind, raw, func(object *T) error {

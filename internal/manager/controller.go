@@ -55,7 +55,12 @@ type LaneFunc func(context.Context, Cache, watch.Key) string
 //
 //	core → authorship → finalizer, if any → Reconcile or Cleanup
 //
-// A Controller runs only once. Its exported methods are safe for concurrent use.
+// The authorship layer recognizes the events that a key's own writes cause, so
+// that they do not end its backoff. The finalizer layer adds and removes the
+// finalizer, and decides which of the user's two functions is called.
+//
+// A Controller runs only once. Its exported methods are safe for concurrent
+// use.
 type Controller struct {
 	// These fields do not change after NewController.
 	name       string
@@ -70,22 +75,29 @@ type Controller struct {
 	// These fields are set by addFinalizer, and are zero without a finalizer.
 	finalizer          *finalizer.Finalizer
 	finalizerNames     []string // the current name, then the former ones
-	finalizerSelectors string   // the controller's selectors; "" without SelectedOnly
+	finalizerSelectors string   // see addFinalizer; "" without SelectedOnly
 
-	// started is set by the call of Run that claims the controller. That call
-	// then sets factory.
+	// started is set by the call of Run that claims the controller, so that no
+	// other call runs it too.
 	started atomic.Bool
+
+	// factory provides the informers. Manager.run sets it before it starts the
+	// controller's goroutine.
 	factory *factory.Factory
 
 	// mu guards the fields below.
 	mu sync.Mutex
 
-	// missing stands in for the informers in the status until they exist. It is
-	// in the order of Cache.kinds.
-	missing []telemetry.Informer
+	// pendingInformers describes the informers that do not exist yet, one for
+	// each of Cache.kinds and in that order. The status shows them until the
+	// controller has connected, so that it can name the kinds that it waits
+	// for.
+	pendingInformers []telemetry.Informer
 
-	// lost holds the first maxLost keys whose cleanups were given up.
-	lost []controller.Key
+	// lostCleanups holds the keys of objects that are gone although their
+	// Cleanup has not succeeded, for the error of Run. Only the first maxLost
+	// are kept.
+	lostCleanups []controller.Key
 }
 
 // NewController adds a controller to m. It panics for invalid options, as
@@ -97,6 +109,8 @@ func (m *Manager) NewController(o ControllerOptions) *Controller {
 	}
 
 	c.cache = newCache(&o, &m.options)
+	// If the replicas divide the cache, this one caches only the namespaces whose
+	// Leases it holds. Otherwise Shards stays nil.
 	c.cache.rule.Shards = controller.ShardsOf(c.elector)
 	c.setLogger(m.options.Logger)
 	c.authorship = authorship.New(c.enqueueChange)
@@ -118,6 +132,7 @@ func (m *Manager) NewController(o ControllerOptions) *Controller {
 	return c
 }
 
+// defaultDrainTimeout is used if Options.DrainTimeout is 0.
 const defaultDrainTimeout = 30 * time.Second
 
 // coreOptions returns the options of the core, with Reconcile wrapped in its
@@ -125,6 +140,8 @@ const defaultDrainTimeout = 30 * time.Second
 func (c *Controller) coreOptions(o *ControllerOptions) controller.Options {
 	m := c.manager
 
+	// The finalizer does not exist yet, because it needs the core. So the core gets
+	// a method that finds it later, and addFinalizer passes Reconcile to it.
 	reconcile := c.bind(o.Reconcile)
 	if o.Finalizer != nil {
 		reconcile = c.reconcileWithFinalizer
@@ -152,34 +169,40 @@ func (c *Controller) coreOptions(o *ControllerOptions) controller.Options {
 	return options
 }
 
-// bind returns a function that calls f with the object of each reconcile.
+// bind adapts f to the core. The result calls f with this controller, and with
+// the current object of each reconcile.
 func (c *Controller) bind(f Func) controller.Func {
 	return func(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
 		return f(ctx, c, r, r.Object)
 	}
 }
 
-// authorOf implements controller.Options.AuthorOf. Progress of the finalizer
-// counts as another writer's change, so that the next step does not wait for a
-// backoff.
+// authorOf implements controller.Options.AuthorOf: it says whether a change was
+// made by the key's own reconcile. A key's own change does not end its backoff.
+// But a change such as the addition of the finalizer moves the key on to its
+// next step, which must not wait for the backoff of the step before. So such
+// progress is reported as another writer's change.
 func (c *Controller) authorOf(
-	k controller.Key, cause telemetry.Cause,
+	key controller.Key, cause telemetry.Cause,
 ) (author workqueue.Author, isDecided bool) {
 	// The finalizer is only on the key's own object, and not on related ones.
-	concernsFinalizer := c.finalizer != nil && cause.Key == k.Key && cause.Kind.String() == k.Resource
+	concernsFinalizer := c.finalizer != nil &&
+		cause.Key == key.Key && cause.Kind.String() == key.Resource
 	event := informer.Event{Type: cause.Type, Key: cause.Key, Old: cause.Old, New: cause.New}
 	if concernsFinalizer && c.finalizer.IsProgress(event) {
 		return workqueue.Other, true
 	}
-	return c.authorship.AuthorOf(k, cause)
+	return c.authorship.AuthorOf(key, cause)
 }
 
-// enqueueChange passes a change to the core once its author is known. It looks
-// the core up at each call, because the authorship tracker is created first.
+// enqueueChange is called by the authorship tracker for a change whose author
+// authorOf could not yet tell. It is a method of Controller because the tracker
+// is created before the core.
 func (c *Controller) enqueueChange(
-	k controller.Key, cause telemetry.Cause, author workqueue.Author,
+	key controller.Key, cause telemetry.Cause, author workqueue.Author,
 ) {
-	c.core.EnqueueChange(k, cause, author, "")
+	const noBatch = "" // the key waits in its own lane
+	c.core.EnqueueChange(key, cause, author, noBatch)
 }
 
 // endReconcile tells the tracker of reads that a reconcile has ended.
@@ -196,9 +219,9 @@ func (c *Controller) protectLane(lane LaneFunc) func(controller.Key) string {
 		return nil
 	}
 
-	return func(k controller.Key) (name string) {
-		err := controller.Protect(&c.cache.primary().kind, k.Key, func() error {
-			name = lane(c.cache.running, c.cache.forHandlers(), k.Key)
+	return func(key controller.Key) (name string) {
+		err := controller.Protect(&c.cache.primary().kind, key.Key, func() error {
+			name = lane(c.cache.running, c.cache.forHandlers(), key.Key)
 			return nil
 		})
 		if err != nil {
@@ -206,7 +229,8 @@ func (c *Controller) protectLane(lane LaneFunc) func(controller.Key) string {
 				"hint", "the namespace is used instead; fix Options.Queue.Lane")
 		}
 
-		// After a panic name is "", which leaves the choice to the queue.
+		// After a panic name is "", which makes the core use its default lane,
+		// the namespace.
 		return name
 	}
 }
@@ -220,33 +244,42 @@ func (c *Controller) Cache() Cache { return *c.cache }
 // Core returns the controller that owns the queue and the workers.
 func (c *Controller) Core() *controller.Controller { return c.core }
 
-// Enqueue adds a key at the request of the program or of an observer. See
-// hark.Controller.Enqueue for the errors.
-func (c *Controller) Enqueue(k watch.Key, o workqueue.AddOptions) error {
+// Enqueue adds a key at the request of the program or of an observer. It
+// refuses a key whose object the cache cannot have, because Reconcile would
+// take that object for deleted. See hark.Controller.Enqueue for the errors.
+func (c *Controller) Enqueue(object watch.Key, o workqueue.AddOptions) error {
 	if !chans.IsClosed(c.core.Synced()) {
 		return watch.ErrNotSynced
 	}
 
-	key := c.cache.queueKey(k)
+	key := c.cache.queueKey(object)
 	isCovered := c.core.Covers(key)
 	isDivided := c.cache.rule.Shards != nil
 	switch {
 	case isDivided && !isCovered && !c.core.WorksOn(key):
-		// Each replica caches only its own shards, and the key is in another.
+		// The replicas divide the namespaces into shards, and each caches only its
+		// own. The key is in the shard of another replica.
 		return controller.ErrNotWorking
 	case !isCovered:
+		// The controller does not watch the object of this key.
 		return informer.ErrOutsideSelection
 	case !c.core.HasNamespace(key):
+		// The key's namespace is watched, but its objects are not in the cache yet.
 		return watch.ErrNotSynced
 	}
 	return c.core.Enqueue(key, controller.CauseWithoutObject(telemetry.ReasonProgram), o)
 }
 
-// Unpark enqueues a key that is no longer retried. It returns false if the key
-// is not such a key, or cannot be enqueued.
-func (c *Controller) Unpark(k watch.Key) bool {
-	if !chans.IsClosed(c.core.Synced()) || !c.core.IsParked(c.cache.queueKey(k)) {
+// Unpark enqueues a parked key, which is one that has failed and is no longer
+// retried. It returns false if the key is not parked, or if Enqueue refuses it.
+func (c *Controller) Unpark(key watch.Key) bool {
+	// queueKey needs the primary kind, which is certain to be known only once the
+	// caches have synced.
+	if !chans.IsClosed(c.core.Synced()) {
 		return false
 	}
-	return c.Enqueue(k, workqueue.AddOptions{}) == nil
+	if !c.core.IsParked(c.cache.queueKey(key)) {
+		return false
+	}
+	return c.Enqueue(key, workqueue.AddOptions{}) == nil
 }

@@ -14,9 +14,13 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
-// FinalizerOptions configure the finalizer of a Controller: see hark.Finalizer.
-// Package finalizer does the work. This file connects it to the Controller, and
-// keeps two controllers of a process from using the same finalizer.
+// The work of adding a finalizer, and of removing it when the user's Cleanup
+// has succeeded, is done by package finalizer. This file connects that package
+// to the Controller, and keeps two controllers of a process from using the same
+// finalizer on the same objects.
+
+// FinalizerOptions configure the finalizer of a Controller. hark.Finalizer
+// documents the fields.
 type FinalizerOptions struct {
 	Name         string
 	FormerNames  []string
@@ -28,12 +32,14 @@ type FinalizerOptions struct {
 	Validate func(*controller.Reconcile) error
 }
 
-// addFinalizer creates the layer that calls Reconcile or Cleanup. The core must
-// already exist.
+// addFinalizer creates the finalizer, which decides for each reconcile whether
+// Reconcile or Cleanup is called. c.core must already exist.
 func (c *Controller) addFinalizer(o *ControllerOptions) {
 	f := o.Finalizer
 	c.finalizerNames = append([]string{f.Name}, f.FormerNames...)
 	if f.SelectedOnly {
+		// The string is never parsed. sharesFinalizer only compares it with that of
+		// another controller.
 		c.finalizerSelectors = o.Primary.LabelSelector + o.Primary.FieldSelector
 	}
 
@@ -43,10 +49,11 @@ func (c *Controller) addFinalizer(o *ControllerOptions) {
 		SelectedOnly: f.SelectedOnly,
 		Reconcile:    c.bind(o.Reconcile),
 		Cleanup: func(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
+			// The object may be gone, so Cleanup gets its last known state.
 			return f.Cleanup(ctx, c, r, r.Last)
 		},
 		Validate:        f.Validate,
-		OnLeftScope:     c.reportLeftFinalizers,
+		OnLeftScope:     c.reportLeftNamespaces,
 		OnLeftSelection: c.reportLeftSelection,
 		OnLost:          c.reportLostCleanups,
 	}
@@ -55,8 +62,8 @@ func (c *Controller) addFinalizer(o *ControllerOptions) {
 		options.Needed = func(raw *wire.Object) (bool, error) {
 			isNeeded, err := f.Needed(c.cache.decodes, &c.cache.primary().kind, raw)
 			if err != nil {
-				// Needed depends on the object alone, so a retry cannot help. A
-				// change of the object wakes the key.
+				// Needed depends on the object alone, so a retry cannot help.
+				// The key is reconciled again when its object changes.
 				return false, workqueue.Permanent(fmt.Errorf("hark: Finalizer.Needed: %w", err))
 			}
 			return isNeeded, nil
@@ -66,21 +73,26 @@ func (c *Controller) addFinalizer(o *ControllerOptions) {
 	c.finalizer = finalizer.New(c.core, options)
 }
 
-// reconcileWithFinalizer passes a reconcile to the finalizer. The key waits if
-// the server cannot serve one of its requests.
+// reconcileWithFinalizer passes a reconcile to the finalizer. If one of the
+// finalizer's own requests fails because the API server has an outage, the
+// error becomes a "wait": the key is reconciled again later, and no failure is
+// counted.
 func (c *Controller) reconcileWithFinalizer(
 	ctx context.Context, call *controller.Reconcile,
 ) (workqueue.Result, error) {
 	result, err := c.finalizer.Reconcile(ctx, call)
 
-	// The finalizer sets Last when it calls Cleanup. An outage within Cleanup is
-	// already marked as a wait by FuncOf. So if the error becomes a wait only
-	// here, it is from the patch that follows a successful Cleanup.
-	ranCleanupWithoutWait := call.Last != nil && !controller.IsWait(err)
+	// FuncOf has already turned an outage within Reconcile or Cleanup into a wait.
+	// So an error that becomes a wait only here is from a patch of the finalizer.
+	wasWait := controller.IsWait(err)
 	err = c.core.WaitIfOutage(ctx, call, err)
-	if ranCleanupWithoutWait && controller.IsWait(err) {
-		// The cleanup has succeeded and counts. Only the patch that removes the
-		// finalizer is repeated.
+	patchMustWait := !wasWait && controller.IsWait(err)
+
+	// The finalizer sets Last when it calls Cleanup. The patch that follows is sent
+	// only if Cleanup has succeeded, and that success is to be counted, which a
+	// wait would not be. WaitIfOutage has arranged for the patch to be repeated.
+	ranCleanup := call.Last != nil
+	if ranCleanup && patchMustWait {
 		return workqueue.Result{}, nil
 	}
 	return result, err
@@ -88,17 +100,18 @@ func (c *Controller) reconcileWithFinalizer(
 
 // reportLeftSelection logs an object that keeps the finalizer although the
 // controller no longer selects it.
-func (c *Controller) reportLeftSelection(k controller.Key) {
+func (c *Controller) reportLeftSelection(key controller.Key) {
 	c.log().Warn("object has left the selectors with the finalizer: its deletion waits for a controller that selects it, "+
-		"because Finalizer.SelectedOnly is set", "key", k.Key, "finalizer", c.finalizerNames[0])
+		"because Finalizer.SelectedOnly is set", "key", key.Key, "finalizer", c.finalizerNames[0])
 }
 
 // maxLoggedKeys bounds the keys in one line of the log.
 const maxLoggedKeys = 10
 
-// reportLeftFinalizers logs the objects that have left the scope with the
-// finalizer, one line for each namespace. keys are sorted.
-func (c *Controller) reportLeftFinalizers(keys []controller.Key) {
+// reportLeftNamespaces logs the objects that keep the finalizer although the
+// controller no longer watches their namespace. It writes one line for each
+// namespace. keys must be sorted.
+func (c *Controller) reportLeftNamespaces(keys []controller.Key) {
 	for namespace, names := range controller.NamesByNamespace(keys) {
 		c.log().Warn("namespace is no longer watched, and its objects keep the finalizer: their deletion waits until it is watched again",
 			"namespace", namespace, "finalizer", c.finalizerNames[0], "count", len(names),
@@ -106,37 +119,44 @@ func (c *Controller) reportLeftFinalizers(keys []controller.Key) {
 	}
 }
 
-// maxLost bounds the keys that the error of Run counts.
+// maxLost bounds Controller.lostCleanups, and so the number of keys that the
+// error of Run reports.
 const maxLost = 1000
 
-// reportLostCleanups logs objects that are gone without their clean-up, and
-// keeps them for the error of Run.
+// reportLostCleanups logs objects that are gone although their Cleanup has not
+// succeeded, and keeps up to maxLost of their keys for the error of Run. A nil
+// reason means that this process is no longer responsible for the keys.
 func (c *Controller) reportLostCleanups(keys []controller.Key, reason error) {
 	if reason == nil {
 		reason = errors.New("this process has stopped working on the key")
 	}
-	for _, k := range keys {
-		c.log().Error("object is gone, and its clean-up is given up", "key", k.Key, "reason", reason,
+	for _, key := range keys {
+		c.log().Error("object is gone, and its clean-up is given up",
+			"key", key.Key, "reason", reason,
 			"hint", "delete what the controller has created for it by hand")
 	}
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.lost = append(c.lost, keys...)
-	c.lost = c.lost[:min(len(c.lost), maxLost)]
+	c.lostCleanups = append(c.lostCleanups, keys...)
+	c.lostCleanups = c.lostCleanups[:min(len(c.lostCleanups), maxLost)]
 }
 
-// finalizerUsers holds the running controllers with a finalizer, of all calls of
-// Run. Two controllers with one finalizer on one object would each remove it
-// before the cleanup of the other.
+// finalizerUsers holds the running controllers that have a finalizer. If two
+// controllers used one finalizer on one object, the first to finish its cleanup
+// would remove the finalizer, and the other might never run its own. The
+// variable is global, because such controllers may belong to different
+// Managers.
 var finalizerUsers struct {
 	mu      sync.Mutex
 	running []*Controller // each from claimFinalizer until releaseFinalizer
 }
 
-// claimFinalizer returns an error if another controller uses the finalizer on
-// the same objects. If that one is stopping, claimFinalizer waits for its end.
-// The kinds of the controller must be known.
+// claimFinalizer adds the controller to finalizerUsers, if it has a finalizer.
+// It fails if a running controller uses that finalizer on the same objects. If
+// the other controller is already stopping, claimFinalizer waits for its end or
+// for that of ctx, so that a program can replace a controller. waitForKinds
+// must have returned.
 func (c *Controller) claimFinalizer(ctx context.Context) error {
 	if c.finalizer == nil {
 		return nil
@@ -148,7 +168,9 @@ func (c *Controller) claimFinalizer(ctx context.Context) error {
 			return nil
 		}
 
-		if other.cache.running.Err() == nil {
+		// other has set its context before it made its claim, so this read is safe.
+		isStopping := other.cache.running.Err() != nil
+		if !isStopping {
 			return fmt.Errorf("the running controller %s uses one of the finalizers %q: give each its own, or other namespaces",
 				other.name, c.finalizerNames)
 		}
@@ -187,12 +209,16 @@ func (c *Controller) releaseFinalizer() {
 // sharesFinalizer reports whether two controllers would remove each other's
 // finalizer from an object that both watch.
 func (c *Controller) sharesFinalizer(other *Controller) bool {
-	// With SelectedOnly, a controller leaves unselected objects alone, so agents
-	// that each select their own objects may use one name. Different selectors are
-	// trusted not to overlap. Different clients may be for different clusters.
-	bothKeepToSelectors := c.finalizerSelectors != "" && other.finalizerSelectors != ""
-	areSeparate := bothKeepToSelectors && c.finalizerSelectors != other.finalizerSelectors
-	if c.manager.client != other.manager.client || areSeparate {
+	// Different clients may be for different clusters.
+	if c.manager.client != other.manager.client {
+		return false
+	}
+
+	// With SelectedOnly, a controller leaves unselected objects alone, so
+	// controllers that each select their own objects may use one name. Different
+	// selectors are trusted not to overlap.
+	bothSelectedOnly := c.finalizerSelectors != "" && other.finalizerSelectors != ""
+	if bothSelectedOnly && c.finalizerSelectors != other.finalizerSelectors {
 		return false
 	}
 
@@ -206,10 +232,16 @@ func (c *Controller) sharesFinalizer(other *Controller) bool {
 func (c *Controller) sharesObjects(other *Controller) bool {
 	bothElect := c.elector != nil && other.elector != nil
 	if bothElect && c.elector != other.elector {
-		// Controllers with separate electors are replicas of each other.
+		// Controllers with separate electors are taken for replicas of each other,
+		// whose Leases let only one of them work on an object.
 		return false
 	}
-	return !c.cache.primary().kind.Namespaced || c.cache.rule.MayOverlap(other.cache.rule)
+
+	// Namespaces do not separate the objects of a cluster-scoped kind.
+	if !c.cache.primary().kind.Namespaced {
+		return true
+	}
+	return c.cache.rule.MayOverlap(other.cache.rule)
 }
 
 // overlap reports whether a and b have an element in common.

@@ -20,20 +20,30 @@ import (
 // watchedKind is one kind that a controller watches with one Go type. It joins
 // all Watches of that kind and type, so that a read finds the objects of each.
 type watchedKind struct {
+	// These fields are set by newCache.
 	goType   reflect.Type
 	gvk      schema.GroupVersionKind // if empty, Controller.prepare fills it in
-	watches  []Watch
-	onDemand bool // one of the watches is on demand
+	watches  []Watch                 // at least one, except in a static Cache
+	onDemand bool                    // one of the watches has Watch.OnDemand
 	indexes  []*reads.Index
 
-	// Set before Cache.connected is closed.
-	kind      kube.Kind         // only its GVK is certain if the kind is optional
-	informers []*factory.Shared // their selections may overlap
-	objects   objectReader
+	// The fields below are set by Controller.connect, before it closes
+	// Cache.connected. They do not change after that.
+
+	// kind is what the server's discovery says about gvk. If all watches are
+	// optional, the server is not asked, and all but the GVK is a guess.
+	kind kube.Kind
+
+	// informers holds one informer for each distinct selection among the watches.
+	// An object may be in several of them.
+	informers []*factory.Shared
+
+	// objects serves Get and List.
+	objects objectReader
 }
 
-// objectReader reads the objects of one kind: see cached.Kind, which reads them
-// from informers.
+// objectReader reads the objects of one kind. cached.Kind implements it with
+// informers, and staticKind with a fixed list of objects.
 type objectReader interface {
 	Namespaced() bool
 	Get(context.Context, cached.Reader, watch.Key) (*wire.Object, error)
@@ -45,18 +55,21 @@ func (k *watchedKind) isOptional() bool {
 	return !slices.ContainsFunc(k.watches, func(w Watch) bool { return !w.Optional })
 }
 
-// isTracked reports whether the reads of the kind are recorded for each key.
+// isTracked reports whether the reads of the kind are recorded for each key:
+// see package reads. hark.Reads needs the records to find the keys that a
+// change concerns. OnDemand needs them to know which fetched objects are still
+// in use.
 func (k *watchedKind) isTracked() bool {
 	return k.onDemand || slices.ContainsFunc(k.watches, func(w Watch) bool { return w.Reads })
 }
 
 // normalizeKey removes the namespace from a key of a cluster-scoped kind, as
 // controller-runtime does.
-func (k *watchedKind) normalizeKey(name watch.Key) watch.Key {
+func (k *watchedKind) normalizeKey(key watch.Key) watch.Key {
 	if !k.objects.Namespaced() {
-		name.Namespace = ""
+		key.Namespace = ""
 	}
-	return name
+	return key
 }
 
 // indexNamed returns an index of the kind, or nil.
@@ -69,7 +82,10 @@ func (k *watchedKind) indexNamed(name string) *reads.Index {
 	return nil
 }
 
-// checkOnDemand panics if a kind on demand has a function that needs whole objects.
+// checkOnDemand panics if the kind is watched on demand, but has an index, or a
+// related Watch with a filter or with a mapping function of the user. These
+// would need the content of every object, whereas an informer on demand knows
+// only which objects exist.
 func (k *watchedKind) checkOnDemand() {
 	if !k.onDemand {
 		return
@@ -86,24 +102,34 @@ func (k *watchedKind) checkOnDemand() {
 	for _, w := range k.watches {
 		switch {
 		case w.primary:
-			// The controller's own Watch is never on demand.
+			// The primary Watch cannot be on demand, so its own informer has
+			// whole objects for its filter.
 		case w.Filter != nil:
 			refuse("a filter", "remove the filter")
 		case w.Mapper != nil && !w.Owns:
+			// The Watch is made by hark.Watches. The Mapper of hark.Owns needs only the
+			// owner reference.
 			refuse("the mapping of Watches", "use Reads, or map metav1.PartialObjectMetadata")
 		}
 	}
 }
 
-// checkAnyOwner panics if a Watch with AnyOwner cannot work.
+// checkAnyOwner panics if a Watch has AnyOwner, but is not made by hark.Owns,
+// or if its kind is cached in a form that follows only the controlling owner.
+// Those forms are OnDemand, and a view with only some of the fields (see
+// kube.View).
 func (k *watchedKind) checkAnyOwner() {
 	for _, w := range k.watches {
+		if !w.AnyOwner {
+			continue
+		}
+
+		isView := view.KindType(k.goType) != nil
 		switch {
-		case !w.AnyOwner:
 		case !w.Owns:
 			panic(fmt.Sprintf("hark: the Watch of %s has AnyOwner, but is not made by Owns",
 				k.goType))
-		case k.onDemand, view.KindType(k.goType) != nil:
+		case k.onDemand, isView:
 			panic(fmt.Sprintf("hark: AnyOwner needs all owners of %s, but views and OnDemand follow only the controlling one: "+
 				"use Owns[metav1.PartialObjectMetadata] for AnyOwner, and Reads for the content",
 				k.goType))

@@ -17,11 +17,13 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file sets up the logger of a controller, and words the log lines for
-// what the core reports.
+// This file sets up the logger of a controller, and writes the log lines for
+// what its core reports. The core is the controller.Controller that owns the
+// queue and the workers.
 
-// loggers holds the logger of a controller. It is replaced, never modified.
-type loggers struct {
+// controllerLogger is the logger of a controller. Reconciles read it without a
+// lock, so it is replaced, never modified.
+type controllerLogger struct {
 	named *slog.Logger // with the name of the controller
 
 	// isDefault is set if neither hark.ManagerOptions.Logger nor the context of Run
@@ -31,7 +33,7 @@ type loggers struct {
 
 // setLogger makes the controller use a logger. nil means the default.
 func (c *Controller) setLogger(logger *slog.Logger) {
-	c.cache.loggers.Store(&loggers{
+	c.cache.logger.Store(&controllerLogger{
 		named:     logs.Adapt(logger).With("controller", c.name),
 		isDefault: logger == nil,
 	})
@@ -42,12 +44,12 @@ func (c *Controller) log() *slog.Logger { return c.cache.Logger() }
 // withKeyLogger returns the context of a reconcile, whose logger names the key.
 // If the program has set no logger, that is klog's own, so that klog's flags
 // still apply.
-func (c *Controller) withKeyLogger(ctx context.Context, k watch.Key) context.Context {
-	l := c.cache.loggers.Load()
+func (c *Controller) withKeyLogger(ctx context.Context, key watch.Key) context.Context {
+	l := c.cache.logger.Load()
 	if l.isDefault {
-		return klog.NewContext(ctx, klog.Background().WithValues("controller", c.name, "key", k))
+		return klog.NewContext(ctx, klog.Background().WithValues("controller", c.name, "key", key))
 	}
-	return logs.NewContext(ctx, l.named.With("key", k))
+	return logs.NewContext(ctx, l.named.With("key", key))
 }
 
 // Logger returns the controller's logger, which in a reconcile also names the
@@ -57,17 +59,22 @@ func (c *Cache) Logger() *slog.Logger {
 		return slog.Default()
 	}
 
-	named := c.loggers.Load().named
+	named := c.logger.Load().named
 	if c.key == nil {
 		return named
 	}
 	return named.With("key", *c.key)
 }
 
-// logReconcile logs a failed reconcile, with the stack of a panic.
+// logReconcile logs a reconcile that has failed, with the stack if it has
+// panicked. It also passes the error to logs.ReportFailure, by which harktest
+// learns of failures.
 func (c *Controller) logReconcile(ended *controller.Reconcile) {
-	if ended.Err == nil || !ended.IsCounted() {
+	if ended.Err == nil {
 		return
+	}
+	if !ended.IsCounted() {
+		return // the error only says that the key was skipped, or has to wait
 	}
 	logs.ReportFailure(c.cache.running, ended.Err)
 
@@ -91,35 +98,40 @@ func (c *Controller) logReconcile(ended *controller.Reconcile) {
 
 // logBypass warns that a reconcile has written with a client whose writes the
 // caches do not see.
-func (c *Controller) logBypass(k controller.Key) {
+func (c *Controller) logBypass(key controller.Key) {
 	c.log().Warn("Reconcile writes with a client that is not made from kube.Client.Config, so its next reads may not show these writes; "+
-		"make the client from that configuration", "key", k.Key)
+		"make the client from that configuration", "key", key.Key)
 }
 
-// setLogHooks sets OnProblem, OnLoop, OnFight, OnStuck and OnAllBusy to
-// functions that write one line each. They call log for each line, because Run
-// replaces the logger.
+// setLogHooks makes the core's reports of trouble appear in the log. The hooks
+// call log each time, because Run replaces the logger.
 func setLogHooks(o *controller.Options, log func() *slog.Logger) {
 	o.OnProblem = func(what string, err error) {
-		// All problems but the two below are failed mappings.
-		hint := "fix the function of hark.Watches; if a change affects nothing, return no keys instead of an error"
+		var hint string
 		switch what {
 		case controller.RequestsFail:
 			hint = "check the API server; the request is retried"
 		case controller.WriteMissed:
 			hint = "check the load of the API server, and the permission to list"
+		default:
+			// The core's other problems are all failures of a mapping function.
+			hint = "fix the function of hark.Watches; if a change affects nothing, return no keys instead of an error"
 		}
 		log().Warn(what, "error", err, "hint", hint)
 	}
 
-	o.OnLoop = func(k controller.Key, loop workqueue.Loop, cause telemetry.Cause) {
-		line := log().With("key", k.Key, "reconciles", loop.Runs, "rest", loop.Rest)
+	// In a "hot loop", each reconcile of a key makes a write that triggers the
+	// next one: see workqueue.Pace.
+	o.OnLoop = func(key controller.Key, loop workqueue.Loop, cause telemetry.Cause) {
+		line := log().With("key", key.Key, "reconciles", loop.Runs, "rest", loop.Rest)
 		line = withChange(line, cause)
 		line.Warn("hot loop: each reconcile causes the next one, slowing the key down; write only what differs")
 	}
 
-	o.OnFight = func(k controller.Key, fight controller.Fight) {
-		line := withChange(log().With("key", k.Key, "repeats", fight.Repeats), fight.Change)
+	// In a "fight", another writer keeps undoing what the reconciles of a key
+	// write.
+	o.OnFight = func(key controller.Key, fight controller.Fight) {
+		line := withChange(log().With("key", key.Key, "repeats", fight.Repeats), fight.Change)
 		if fight.Writer != "" {
 			line = line.With("writer", fight.Writer)
 		}

@@ -42,20 +42,23 @@ type Manager struct {
 	client  *kube.Client
 	options Options
 
-	mu sync.Mutex
-
+	mu sync.Mutex // guards the fields below
 	// controllers holds each controller from NewController until the call of
 	// Run that runs it returns.
 	controllers []*Controller
 
-	// runs holds the Done channel of each call of Run, of the Manager or of a
-	// controller, until it returns.
+	// runs has an element for each call of Run, of the Manager or of a
+	// controller, until that call returns. The element is the Done channel of a
+	// context that belongs to that call alone. So it identifies the call, and
+	// tells informerLogHandler whether the call is stopping.
 	runs []<-chan struct{}
 
-	// factory is set while runs is not empty.
+	// factory is set while runs is not empty. It is Options.Factory, or else
+	// the factory that beginRun has made for the first of these calls.
 	factory *factory.Factory
 
-	// hasRun is set when the first call of Run has returned.
+	// hasRun is set when the first call of Run has returned. WhyUnready needs
+	// it to tell controllers that have stopped from none having been added.
 	hasRun bool
 }
 
@@ -92,7 +95,9 @@ func (m *Manager) Run(ctx context.Context) error {
 	return m.run(ctx, fresh)
 }
 
-// run runs some controllers that the caller has marked as started.
+// run runs some controllers that the caller has marked as started, and the
+// elector if one of them needs a Lease. It returns their joined errors when all
+// have stopped.
 func (m *Manager) run(ctx context.Context, controllers []*Controller) error {
 	ctx, stopAll := context.WithCancel(ctx)
 	defer stopAll()
@@ -105,6 +110,8 @@ func (m *Manager) run(ctx context.Context, controllers []*Controller) error {
 	informers := m.beginRun(ctx, logs.Adapt(logger))
 	defer m.endRun(ctx, controllers)
 	if err := m.prepare(controllers); err != nil {
+		// None of the controllers will run, but their observers must still learn
+		// that they have ended.
 		for _, c := range controllers {
 			c.core.Discard()
 		}
@@ -192,7 +199,10 @@ func (l informerLogHandler) WithGroup(name string) slog.Handler {
 	return informerLogHandler{Handler: l.Handler.WithGroup(name), manager: l.manager}
 }
 
-// prepare prepares each controller, and makes the checks that need no server.
+// prepare makes the checks that need no server, for the Manager's options and
+// for each controller. Among the given controllers, no two may have the same
+// name or the same finalizer. claimFinalizer later checks the finalizer against
+// the controllers of other calls of Run.
 func (m *Manager) prepare(controllers []*Controller) error {
 	if shared := m.options.Factory; shared != nil && shared.Client() != m.client {
 		return errors.New("hark: CacheOptions.Factory has another client than the Manager")
@@ -219,7 +229,9 @@ func (m *Manager) prepare(controllers []*Controller) error {
 	return nil
 }
 
-// WhyUnready returns the reason for a 503 of /readyz, or "".
+// WhyUnready says why the process is not ready, for the response of /readyz. It
+// returns "" if there are controllers, and each has started and waits for
+// nothing.
 func (m *Manager) WhyUnready() string {
 	m.mu.Lock()
 	controllers := slices.Clone(m.controllers)

@@ -23,22 +23,23 @@ import (
 // hark.List describe the errors. Get, GetInto and NewQuery return an error for
 // a nil Cache.
 
-// Get returns one object as a T.
-func Get[T any](ctx context.Context, c *Cache, k watch.Key, access decoded.Access) (*T, error) {
-	kind, raw, err := c.getEncoded(ctx, reflect.TypeFor[T](), k)
+// Get returns one object as a T. access says whether the caller may modify the
+// object, or shares it with other readers.
+func Get[T any](ctx context.Context, c *Cache, key watch.Key, access decoded.Access) (*T, error) {
+	watched, raw, err := c.getEncoded(ctx, reflect.TypeFor[T](), key)
 	if err != nil {
 		return nil, err
 	}
-	return decode[T](c, kind, raw, access, decoded.NoList)
+	return decode[T](c, watched, raw, access, decoded.NoList)
 }
 
 // GetInto is like Get, but replaces the value that the pointer target points to.
-func (c *Cache) GetInto(ctx context.Context, k watch.Key, target reflect.Value) error {
-	kind, raw, err := c.getEncoded(ctx, target.Type().Elem(), k)
+func (c *Cache) GetInto(ctx context.Context, key watch.Key, target reflect.Value) error {
+	watched, raw, err := c.getEncoded(ctx, target.Type().Elem(), key)
 	if err != nil {
 		return err
 	}
-	object, err := c.decodeCopy(kind, raw)
+	object, err := c.decodeCopy(watched, raw)
 	if err != nil {
 		return err
 	}
@@ -49,24 +50,28 @@ func (c *Cache) GetInto(ctx context.Context, k watch.Key, target reflect.Value) 
 
 // getEncoded returns an object in the form in which it is stored, and its kind.
 func (c *Cache) getEncoded(
-	ctx context.Context, t reflect.Type, k watch.Key,
+	ctx context.Context, t reflect.Type, key watch.Key,
 ) (*watchedKind, *wire.Object, error) {
-	kind, err := c.findReadableKind(t)
+	watched, err := c.findReadableKind(t)
 	if err != nil {
 		return nil, nil, err
 	}
 
-	raw, err := kind.objects.Get(ctx, c.reader, kind.normalizeKey(k))
+	raw, err := watched.objects.Get(ctx, c.reader, watched.normalizeKey(key))
+
+	// If the cache cannot answer yet, the key is reconciled again once it can. That
+	// is noted here, because the user's code may not pass the error on.
 	c.reconcile.NoteRead(err)
-	return kind, raw, err
+	return watched, raw, err
 }
 
-// List returns the objects that match q. If some cannot be decoded or indexed,
-// it returns the others with the first error.
+// List returns the objects that match q, with access as for Get. If some
+// objects cannot be decoded, or an index function fails for them, it returns
+// the others with the first error.
 func List[T any](ctx context.Context, c *Cache, q *Query, access decoded.Access) ([]*T, error) {
 	found, failure := c.listEncoded(ctx, q)
 
-	objects := slices.Grow([]*T(nil), len(found))
+	objects := slices.Grow([]*T(nil), len(found)) // nil if there are none
 	for _, raw := range found {
 		object, err := decode[T](c, q.kind, raw, access, len(found))
 		if err != nil {
@@ -107,10 +112,10 @@ func (c *Cache) listEncoded(ctx context.Context, q *Query) ([]*wire.Object, erro
 	}
 
 	found, err := q.kind.objects.List(ctx, c.reader, &q.terms)
-	c.reconcile.NoteRead(err)
+	c.reconcile.NoteRead(err) // as in getEncoded
 
-	// If Run has ended meanwhile, it may have removed an index that the list has
-	// used.
+	// If the controller has stopped meanwhile, it may have removed an index while
+	// the list was using it, so the result cannot be trusted.
 	if chans.IsClosed(c.stopped) {
 		return nil, fmt.Errorf("hark: list %s: %w", q.kind.kind, informer.ErrStopped)
 	}
@@ -118,20 +123,23 @@ func (c *Cache) listEncoded(ctx context.Context, q *Query) ([]*wire.Object, erro
 }
 
 // decode returns a stored object as a T. listLength is the length of the list
-// that the object is read for, or decoded.NoList. In a reconcile, decode also
-// records a Secret, so that its values can be redacted.
+// that the object is read for, or decoded.NoList.
+//
+// If the object is a Secret and the reader is a reconcile, decode also records
+// the Secret. Its values can then be redacted where observers show the
+// reconcile's error.
 func decode[T any](
-	c *Cache, k *watchedKind, raw *wire.Object, access decoded.Access, listLength int,
+	c *Cache, watched *watchedKind, raw *wire.Object, access decoded.Access, listLength int,
 ) (*T, error) {
-	c.secrets.Add(&k.kind, raw)
-	return decoded.Read[T](c.decodes, k.kind, raw, access, listLength)
+	c.secrets.Add(&watched.kind, raw)
+	return decoded.Read[T](c.decodes, watched.kind, raw, access, listLength)
 }
 
 // decodeCopy is like decode, but returns a pointer to a new value of the kind's
 // Go type.
-func (c *Cache) decodeCopy(k *watchedKind, raw *wire.Object) (any, error) {
-	c.secrets.Add(&k.kind, raw)
-	return c.decodes.Copy(reflect.PointerTo(k.goType), k.kind, raw)
+func (c *Cache) decodeCopy(watched *watchedKind, raw *wire.Object) (any, error) {
+	c.secrets.Add(&watched.kind, raw)
+	return c.decodes.Copy(reflect.PointerTo(watched.goType), watched.kind, raw)
 }
 
 // Query selects the objects of a List. Each call of a method narrows it.
@@ -144,8 +152,8 @@ type Query struct {
 // NewQuery returns a Query for all objects of the Go type t. It fails if that
 // type cannot be read.
 func (c *Cache) NewQuery(t reflect.Type) (Query, error) {
-	kind, err := c.findReadableKind(t)
-	return Query{kind: kind}, err
+	watched, err := c.findReadableKind(t)
+	return Query{kind: watched}, err
 }
 
 // RequireNamespace selects the objects of a namespace. It does nothing for "",
@@ -184,7 +192,8 @@ func (q *Query) RequireField(index, value string) {
 }
 
 // require sets a term of which each object has only one value, such as the
-// namespace. If two options ask for different values, nothing matches.
+// namespace. If the term already has another value, no object can have both, so
+// the query matches nothing.
 func (q *Query) require(term *string, value string) {
 	if *term != "" && *term != value {
 		q.RequireLabels(labels.Nothing())

@@ -20,8 +20,9 @@ import (
 //
 //  1. prepare checks the options, without the server.
 //  2. connect waits until the server has the kinds, and starts their informers.
-//  3. The core reconciles until ctx ends.
-//  4. run releases the finalizer and the informers.
+//  3. The core, which is the controller.Controller that owns the queue and the
+//     workers, reconciles until ctx ends.
+//  4. run releases the informers, and the claim to the finalizer's name.
 func (c *Controller) Run(ctx context.Context) error {
 	if wasStarted := c.started.Swap(true); wasStarted {
 		return c.prefixName(errors.New("Run was called twice; create a new controller"))
@@ -46,29 +47,31 @@ func (c *Controller) prepare() error {
 		}
 	}
 
-	for _, k := range c.cache.kinds {
-		for _, w := range k.watches {
-			names := factory.Rule{Names: factory.NamesOf(w.Namespaces...)}
-			if err := cmp.Or(names.Validate(), w.sourceOptions().Validate()); err != nil {
-				return fmt.Errorf("%s: %w", k.goType, err)
+	for _, watched := range c.cache.kinds {
+		for _, w := range watched.watches {
+			rule := factory.Rule{Names: factory.NamesOf(w.Namespaces...)}
+			if err := cmp.Or(rule.Validate(), w.sourceOptions().Validate()); err != nil {
+				return fmt.Errorf("%s: %w", watched.goType, err)
 			}
 		}
 
-		if k.gvk.Empty() {
-			gvk, err := c.manager.client.GVKFor(reflect.New(k.goType).Interface())
+		if watched.gvk.Empty() {
+			gvk, err := c.manager.client.GVKFor(reflect.New(watched.goType).Interface())
 			if err != nil {
 				return err
 			}
-			k.gvk = gvk
+			watched.gvk = gvk
 		}
-		c.setKindStatus(k, nil)
+		c.setKindStatus(watched, nil) // no error so far
 	}
 	return nil
 }
 
-// run runs the controller until ctx ends, and then releases its finalizer and
-// its informers.
+// run runs the controller until ctx ends or the controller fails. It then
+// releases its claim to the finalizer, and its informers.
 func (c *Controller) run(ctx context.Context) error {
+	// The claim must be released before disconnect closes Cache.stopped, because a
+	// controller that waits in claimFinalizer tries again at that moment.
 	defer c.cache.disconnect()
 	defer c.releaseFinalizer()
 
@@ -95,23 +98,27 @@ func (c *Controller) run(ctx context.Context) error {
 		return fmt.Errorf("%w while %s", context.Cause(ctx), c.status().Waiting)
 	}
 
+	// Objects that are gone without their cleanup make Run fail too.
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return errors.Join(err, controller.Unfinished("without a clean-up", c.lost))
+	return errors.Join(err, controller.Unfinished("without a clean-up", c.lostCleanups))
 }
 
-// connect waits until the server has all kinds, and gives the core its sources.
+// connect waits until the server has all required kinds, starts their
+// informers, and adds these to the core as sources of events. The core's Run
+// calls it once. Reads of the Cache fail until it has succeeded.
 func (c *Controller) connect(ctx context.Context) error {
-	defer close(c.cache.connecting)
+	defer close(c.cache.connectEnded)
 
 	if err := c.waitForKinds(ctx); err != nil {
 		return err
 	}
 
-	// Make the remaining checks before any informer starts.
-	for _, k := range c.cache.kinds {
-		options := listwatch.OptionsFor(listwatch.Options{}, k.goType)
-		if err := c.factory.CheckView(ctx, k.kind, options); err != nil {
+	// Make the checks that need the server before any informer starts.
+	// CheckView does nothing unless the Go type is a kube.View.
+	for _, watched := range c.cache.kinds {
+		options := listwatch.OptionsFor(listwatch.Options{}, watched.goType)
+		if err := c.factory.CheckView(ctx, watched.kind, options); err != nil {
 			return err
 		}
 	}
@@ -119,8 +126,8 @@ func (c *Controller) connect(ctx context.Context) error {
 		return err
 	}
 
-	for _, k := range c.cache.kinds {
-		if err := c.connectKind(k); err != nil {
+	for _, watched := range c.cache.kinds {
+		if err := c.connectKind(watched); err != nil {
 			return err
 		}
 	}
@@ -129,24 +136,25 @@ func (c *Controller) connect(ctx context.Context) error {
 	return nil
 }
 
-// waitForKinds waits until the server has all required kinds, and sets the field
-// kind of each. It looks for all at once, so that the status names every missing
-// one.
+// waitForKinds waits until the server has all kinds that are not optional, and
+// sets watchedKind.kind for each kind. It looks for all of them concurrently,
+// so that the status names every missing one.
 func (c *Controller) waitForKinds(ctx context.Context) error {
 	errs := make([]error, len(c.cache.kinds))
 	var finding sync.WaitGroup
-	for i, k := range c.cache.kinds {
-		if k.isOptional() {
-			// The kind may never appear, so a guess has to do.
-			k.kind = listwatch.GuessKind(k.gvk)
+	for i, watched := range c.cache.kinds {
+		if watched.isOptional() {
+			// The kind may never appear, so the server is not asked, and its
+			// resource is guessed from the name of the kind.
+			watched.kind = listwatch.GuessKind(watched.gvk)
 			continue
 		}
 		finding.Go(func() {
-			k.kind, errs[i] = c.factory.WaitKind(ctx, k.gvk, func(reason error) {
-				c.setKindStatus(k, reason)
+			watched.kind, errs[i] = c.factory.WaitKind(ctx, watched.gvk, func(reason error) {
+				c.setKindStatus(watched, reason)
 			})
 			if errs[i] == nil {
-				c.setKindStatus(k, nil)
+				c.setKindStatus(watched, nil) // clears the reason
 			}
 		})
 	}

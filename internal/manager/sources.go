@@ -13,59 +13,74 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// This file connects a controller to its informers. The core receives events
-// from "sources", each of which pairs an informer with a function that maps its
-// events to keys.
+// This file connects a controller to its informers. The "core", which is the
+// controller.Controller that owns the queue, receives events from "sources".
+// Each source pairs an informer with a function that maps its events to keys.
+//
+// A kind has several informers if its Watches select different objects. The
+// informer that was started for a Watch is called its "own" informer here.
 
-// connectKind starts the informers of a kind, and adds their sources to the core.
-func (c *Controller) connectKind(k *watchedKind) error {
-	own, err := c.startInformers(k)
+// connectKind starts the informers of a kind, makes the kind readable, and adds
+// its sources to the core.
+func (c *Controller) connectKind(watched *watchedKind) error {
+	own, err := c.startInformers(watched)
 	if err != nil {
 		return err
 	}
-	objects := &cached.Kind{Kind: &k.kind, Informers: k.informers, OnDemand: k.onDemand}
-	k.objects = objects
+
+	objects := &cached.Kind{
+		Kind:      &watched.kind,
+		Informers: watched.informers,
+		OnDemand:  watched.onDemand,
+	}
+	watched.objects = objects
 
 	// Each Watch listens to every informer of the kind, because selections may
-	// overlap.
-	for i, w := range k.watches {
-		for _, shared := range k.informers {
-			source := c.newSource(k, w, own[i], shared)
+	// overlap: see newSource.
+	for i, w := range watched.watches {
+		for _, shared := range watched.informers {
+			source := c.newSource(watched, w, own[i], shared)
 			c.core.AddSource(source)
 			if source.Primary && c.finalizer != nil {
-				if err := c.connectFinalizer(k.kind, shared); err != nil {
+				if err := c.connectFinalizer(watched.kind, shared); err != nil {
 					return err
 				}
 			}
 		}
 	}
 
-	if k.isTracked() {
-		objects.Reads = c.connectReads(k, own)
+	if watched.isTracked() {
+		objects.Reads = c.connectReads(watched, own)
 	}
 	return nil
 }
 
-// startInformers fills k.informers, and returns the informer of each Watch of k.
-// Watches that select the same objects share one.
-func (c *Controller) startInformers(k *watchedKind) ([]*factory.Shared, error) {
-	own := make([]*factory.Shared, len(k.watches))
-	for i, w := range k.watches {
-		own[i] = c.cache.acquire(c.factory, k.kind, w.sourceOptions(), c.ruleFor(w))
-		if slices.Contains(k.informers, own[i]) {
+// startInformers starts the informers of a kind, adds the kind's indexes to
+// them, and stores them in watched.informers. Watches that select the same
+// objects share an informer. In the result, own[i] is the informer of
+// watched.watches[i].
+func (c *Controller) startInformers(watched *watchedKind) ([]*factory.Shared, error) {
+	own := make([]*factory.Shared, len(watched.watches))
+	for i, w := range watched.watches {
+		own[i] = c.cache.acquire(c.factory, watched.kind, w.sourceOptions(), c.ruleFor(w))
+		if slices.Contains(watched.informers, own[i]) {
 			continue
 		}
 
-		k.informers = append(k.informers, own[i])
-		if err := c.cache.addIndexes(k, own[i]); err != nil {
+		watched.informers = append(watched.informers, own[i])
+		if err := c.cache.addIndexes(watched, own[i]); err != nil {
 			return nil, err
 		}
 	}
 	return own, nil
 }
 
-// ruleFor returns the namespaces and shards that the informer of a Watch caches.
+// ruleFor returns the rule by which the informer of a Watch chooses its
+// namespaces. If replicas divide the cache, the rule also limits the informer
+// to the shards (groups of namespaces, each with a Lease) that this process
+// holds.
 func (c *Controller) ruleFor(w Watch) factory.Rule {
+	// Each replica caches the namespaces that a Watch names, whatever its shards.
 	if len(w.Namespaces) > 0 {
 		return factory.Rule{Names: factory.NamesOf(w.Namespaces...)}
 	}
@@ -74,7 +89,8 @@ func (c *Controller) ruleFor(w Watch) factory.Rule {
 	// that its reconcile needs. So a controller of such objects caches all
 	// shards, unless the objects are the Namespaces themselves.
 	rule := c.cache.rule
-	if own := c.cache.primary().kind; !own.Namespaced && own.GVK != listwatch.NamespaceKind.GVK {
+	primary := c.cache.primary().kind
+	if !primary.Namespaced && primary.GVK != listwatch.NamespaceKind.GVK {
 		rule.Shards = nil
 	}
 	return rule
@@ -83,13 +99,19 @@ func (c *Controller) ruleFor(w Watch) factory.Rule {
 // newSource returns the source through which w receives the events of shared.
 // own is the informer that was started for w.
 func (c *Controller) newSource(
-	k *watchedKind, w Watch, own, shared *factory.Shared,
+	watched *watchedKind, w Watch, own, shared *factory.Shared,
 ) *controller.Source {
 	source := &controller.Source{
-		Informer:      shared.Informer,
-		Selection:     shared.Source,
-		Form:          &k.kind,
-		Expect:        shared.ExpectEvent,
+		Informer:  shared.Informer,
+		Selection: shared.Source,
+
+		// The pointer is the same for all sources of this kind and Go type, which
+		// tells the core that Reconcile reads them as one cache.
+		Form:   &watched.kind,
+		Expect: shared.ExpectEvent,
+
+		// Whether the start must wait for another Watch's informer is up to the
+		// source of that Watch.
 		IsDispensable: shared != own || w.isDispensable(),
 	}
 
@@ -98,41 +120,49 @@ func (c *Controller) newSource(
 		// A read returns the newest version in any informer of the kind. So
 		// Reconcile may see a state of the Watch's objects that only this informer
 		// delivers, and needs its events for them too.
-		source.Map = c.mapRelated(k, w, own)
+		source.Map = c.mapRelated(watched, w, own)
 	case w.primary:
 		source.Primary = true
 		source.Map = c.mapPrimary(w)
 		source.Resync = c.resync
 	default:
-		source.Map = c.mapRelated(k, w, nil)
+		// All objects of its own informer belong to the Watch, so no selection has
+		// to be checked.
+		source.Map = c.mapRelated(watched, w, nil)
 	}
 	return source
 }
 
-// connectReads makes a change in any informer of a kind requeue the keys that
-// have read the object. own holds the informer of each Watch.
-func (c *Controller) connectReads(k *watchedKind, own []*factory.Shared) *reads.Kind {
-	metadataOnly := listwatch.OptionsFor(listwatch.Options{}, k.goType).MetadataOnly
-	tracked := c.tracker.AddKind(reads.OptionsFor(&k.kind, k.informers, metadataOnly))
+// connectReads adds a kind to the tracker of reads, and returns the handle
+// through which its reads are recorded. It also adds a source for each informer
+// of the kind, so that a change requeues the keys that have read the object.
+// own is the result of startInformers.
+func (c *Controller) connectReads(watched *watchedKind, own []*factory.Shared) *reads.Kind {
+	metadataOnly := listwatch.OptionsFor(listwatch.Options{}, watched.goType).MetadataOnly
+	tracked := c.tracker.AddKind(reads.OptionsFor(&watched.kind, watched.informers, metadataOnly))
 
-	for _, shared := range k.informers {
-		selecting := k.readsFor(shared, own)
+	for _, shared := range watched.informers {
+		deciding := watched.readWatchesFor(shared, own)
 
-		// A kind that is only owned on demand has no Reads, so nothing passes.
+		// An event requeues its readers if one of these Watches accepts it. There
+		// are none if the kind is tracked only because of Owns with OnDemand. No
+		// event passes then, and the Watch's Mapper enqueues the owners instead.
 		passes := func(kind *kube.Kind, e informer.Event) bool {
-			return slices.ContainsFunc(selecting, func(w Watch) bool {
+			return slices.ContainsFunc(deciding, func(w Watch) bool {
 				return c.passesFilter(w, kind, e)
 			})
 		}
-		c.core.AddSource(tracking.Source(tracked, &k.kind, shared, passes))
+		c.core.AddSource(tracking.Source(tracked, &watched.kind, shared, passes))
 	}
 	return tracked
 }
 
-// readsFor returns the Watches whose filters decide which events of shared
-// requeue readers: the Reads that use this informer, or all Reads of the kind if
-// none does. own holds the informer of each Watch.
-func (k *watchedKind) readsFor(shared *factory.Shared, own []*factory.Shared) []Watch {
+// readWatchesFor returns the Watches whose filters decide whether an event of
+// shared requeues the keys that have read the object. These are the Watches
+// made by hark.Reads whose own informer is shared. If there is none, they are
+// all the kind's Watches made by hark.Reads. own is the result of
+// startInformers.
+func (k *watchedKind) readWatchesFor(shared *factory.Shared, own []*factory.Shared) []Watch {
 	var all, using []Watch
 	for i, w := range k.watches {
 		if !w.Reads {
@@ -150,8 +180,10 @@ func (k *watchedKind) readsFor(shared *factory.Shared, own []*factory.Shared) []
 	return using
 }
 
-// connectFinalizer gives the finalizer the controller's own selection, and a way
-// to acquire a second informer for the objects outside of it.
+// connectFinalizer tells the finalizer about the informer of the primary Watch.
+// An object may stop matching the selectors and still need its cleanup. So the
+// finalizer also gets a function to start a second informer, which watches the
+// objects outside of the selection.
 func (c *Controller) connectFinalizer(kind kube.Kind, primary *factory.Shared) error {
 	acquire := func(o listwatch.Options) (*listwatch.Source, *informer.Informer) {
 		shared := c.cache.acquire(c.factory, kind, o, primary.Rule())
@@ -160,12 +192,14 @@ func (c *Controller) connectFinalizer(kind kube.Kind, primary *factory.Shared) e
 	return c.finalizer.AddSource(primary.Source, acquire)
 }
 
-// connectNamespaces shows the watch of informer.LabeledNamespaces in the status,
-// and counts it for the readiness. The selector of namespaces is the Manager's,
-// so the first informer that has such a watch stands for all.
+// connectNamespaces adds the informer of Namespaces to the core, if the Manager
+// selects its namespaces by labels: see informer.LabeledNamespaces. The source
+// maps no events. It only makes that informer appear in the status, and count
+// for the readiness. The label selector is the same for all kinds, so the first
+// such informer stands for all.
 func (c *Controller) connectNamespaces() {
-	for _, k := range c.cache.kinds {
-		for _, i := range k.informers {
+	for _, watched := range c.cache.kinds {
+		for _, i := range watched.informers {
 			if namespaces := i.Namespaces(); namespaces != nil {
 				c.core.AddSource(&controller.Source{
 					Informer:  namespaces.Informer,
@@ -177,7 +211,7 @@ func (c *Controller) connectNamespaces() {
 	}
 }
 
-// acquire returns a running informer, which the controller uses until disconnect.
+// acquire returns a running informer from the factory. disconnect releases it.
 func (c *Cache) acquire(
 	f *factory.Factory, kind kube.Kind, o listwatch.Options, rule factory.Rule,
 ) *factory.Shared {
@@ -187,9 +221,10 @@ func (c *Cache) acquire(
 	return i
 }
 
-// addIndexes adds the indexes of a kind to one of its informers, until disconnect.
-func (c *Cache) addIndexes(k *watchedKind, to *factory.Shared) error {
-	for _, index := range k.indexes {
+// addIndexes adds the indexes of a kind to one of its informers. disconnect
+// removes them, because the informer may go on for other controllers.
+func (c *Cache) addIndexes(watched *watchedKind, to *factory.Shared) error {
+	for _, index := range watched.indexes {
 		remove, err := cached.UseIndex(to, index)
 		if err != nil {
 			return err
@@ -202,6 +237,8 @@ func (c *Cache) addIndexes(k *watchedKind, to *factory.Shared) error {
 // disconnect makes reads fail, and undoes all that connectKind has done to the
 // factory.
 func (c *Cache) disconnect() {
+	// Close stopped first. A list checks it when it has finished, and so notices if
+	// an index may have been removed under it: see listEncoded.
 	close(c.stopped)
 	for _, undo := range slices.Backward(c.undo) {
 		undo()

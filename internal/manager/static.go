@@ -24,9 +24,10 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// NewStaticCache returns a Cache that holds copies of the given objects, and has
-// neither a controller nor informers. It serves unit tests of Reconcile: see
-// hark.NewCache.
+// NewStaticCache returns a Cache that holds copies of the given objects, and
+// has neither a controller nor informers. It serves unit tests of Reconcile:
+// see hark.NewCache. It fails if an object cannot be encoded, or is given
+// twice.
 func NewStaticCache(objects []runtime.Object, indexes []Index) (*Cache, error) {
 	given := &staticObjects{indexes: indexes}
 	type identity struct {
@@ -68,13 +69,16 @@ type staticObjects struct {
 	indexes []Index
 }
 
+// staticObject is one of the given objects, encoded as an informer would store
+// it.
 type staticObject struct {
 	goType reflect.Type
-	gvk    schema.GroupVersionKind // may be empty
+	gvk    schema.GroupVersionKind // empty for a custom type without TypeMeta
 	raw    *wire.Object
 }
 
-// matches compares by kind if both sides know theirs, and otherwise by Go type.
+// matches reports whether a read of the kind gvk with the Go type t finds the
+// object. It compares the kinds if both are known, and otherwise the Go types.
 func (o staticObject) matches(gvk schema.GroupVersionKind, t reflect.Type) bool {
 	if gvk.Empty() || o.gvk.Empty() {
 		return o.goType == t
@@ -93,16 +97,19 @@ func builtInKindOf(t reflect.Type) schema.GroupVersionKind {
 	return schema.GroupVersionKind{}
 }
 
-// kindOf returns the objects that a read of the Go type t finds. only is the
-// argument of Cache.OfKind, or empty.
+// kindOf returns a watchedKind with the objects that a read of the Go type t
+// finds. chosenKind is the argument of Cache.OfKind, or empty. kindOf fails if
+// the objects are of several kinds, as unstructured ones may be.
 func (s *staticObjects) kindOf(
-	state *cacheState, t reflect.Type, only schema.GroupVersionKind,
+	state *cacheState, t reflect.Type, chosenKind schema.GroupVersionKind,
 ) (*watchedKind, error) {
-	// A view finds the objects of the type that it is a view of.
+	// A view is a struct with only some fields of a kind: see kube.View.
+	// Reading it finds the objects that were given with the kind's whole type.
 	wholeType := cmp.Or(view.KindType(t), t)
-	wanted := cmp.Or(only, builtInKindOf(wholeType))
+	wanted := cmp.Or(chosenKind, builtInKindOf(wholeType))
 
-	// All matches must be of one kind.
+	// All matches must be of one kind. If the Go type does not tell which, the
+	// first match that knows its kind decides.
 	gvk := wanted
 	found := &staticKind{}
 	for _, o := range s.objects {
@@ -125,13 +132,14 @@ func (s *staticObjects) kindOf(
 	named := cmp.Or(gvk, schema.GroupVersionKind{Kind: wholeType.Name()})
 	found.resource = listwatch.GuessKind(named).GVR
 
-	k := &watchedKind{goType: t, kind: kube.Kind{GVK: gvk, GVR: found.resource}, objects: found}
+	kind := kube.Kind{GVK: gvk, GVR: found.resource}
+	watched := &watchedKind{goType: t, kind: kind, objects: found}
 	for _, index := range s.indexes {
 		if index.goType == t {
-			k.indexes = append(k.indexes, index.forKind(state, k))
+			watched.indexes = append(watched.indexes, index.forKind(state, watched))
 		}
 	}
-	return k, nil
+	return watched, nil
 }
 
 // staticKind is an objectReader for a fixed list of objects.
@@ -140,21 +148,26 @@ type staticKind struct {
 	objects  []*wire.Object // sorted by key
 }
 
-// Namespaced guesses the scope from the objects, since there is no server to ask.
+// Namespaced guesses from the objects whether the kind is namespaced, since
+// there is no server to ask. Without objects it says yes, as is true of most
+// kinds.
 func (k *staticKind) Namespaced() bool {
 	return len(k.objects) == 0 || slices.ContainsFunc(k.objects, func(o *wire.Object) bool {
 		return o.Key().Namespace != ""
 	})
 }
 
-func (k *staticKind) Get(_ context.Context, _ cached.Reader, name watch.Key) (*wire.Object, error) {
-	at := slices.IndexFunc(k.objects, func(o *wire.Object) bool { return o.Key() == name })
+// Get returns the object with a key, or a NotFound error.
+func (k *staticKind) Get(_ context.Context, _ cached.Reader, key watch.Key) (*wire.Object, error) {
+	at := slices.IndexFunc(k.objects, func(o *wire.Object) bool { return o.Key() == key })
 	if at < 0 {
-		return nil, apierrors.NewNotFound(k.resource.GroupResource(), name.Name)
+		return nil, apierrors.NewNotFound(k.resource.GroupResource(), key.Name)
 	}
 	return k.objects[at], nil
 }
 
+// List returns the objects that match q. If an index function fails for some
+// objects, it returns the others with the first error.
 func (k *staticKind) List(
 	_ context.Context, _ cached.Reader, q *reads.Query,
 ) (found []*wire.Object, failure error) {

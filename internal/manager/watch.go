@@ -23,9 +23,22 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file turns the events of a Watch into keys to reconcile. An event of the
+// controller's own, or "primary", objects yields the object's key. An event of
+// a related object yields the keys that the Watch's Mapper returns.
+//
+// An ordinary update, as isOrdinaryUpdate defines it, is dropped in two cases,
+// which are checked in this order:
+//
+//  1. The Watch caches a view, which is a struct with only some fields of the
+//     kind (see kube.View), and the update changes none of these fields.
+//  2. The Watch's Filter rejects the update.
+//
+// mapPrimary has an exception to both rules, for the finalizer, and
+// mapsToSameKeys has two exceptions to the first.
+
 // Watch selects objects of one kind, and says which keys their events enqueue.
-// An event first passes the Filter, and is then mapped to keys: its own key for
-// the controller's own objects, and those of the Mapper for related ones.
+// It is the untyped form of hark.Watch.
 type Watch struct {
 	// These fields select the objects.
 	GoType        reflect.Type
@@ -35,22 +48,39 @@ type Watch struct {
 	FieldSelector string
 
 	Filter Filter // nil passes all events
-	Mapper Mapper // nil for Reads and for the primary Watch
+	Mapper Mapper // nil for the primary Watch, and if Reads is set
 
-	// Each of these is set by the function or method of that name in package hark.
-	Owns     bool
-	Reads    bool
+	// Owns is set by hark.Owns: the objects are children, and Mapper maps them to
+	// their owners.
+	Owns bool
+
+	// Reads is set by hark.Reads: an event enqueues the keys whose reconciles have
+	// read the object. It excludes Owns. Neither is set for the primary Watch, or
+	// for one that hark.Watches has made with the user's own Mapper.
+	Reads bool
+
+	// AnyOwner says that Mapper returns all owners, and not only the controlling
+	// one. It requires Owns, and works neither with OnDemand nor with a view: see
+	// checkAnyOwner.
 	AnyOwner bool
+
+	// OnDemand says that the informer caches only which objects exist, and that
+	// their content is fetched when it is read. It requires Owns or Reads, and
+	// excludes a Filter: see checkOnDemand.
 	OnDemand bool
+
+	// Optional says that the server may lack the kind, for example because its CRD
+	// is not installed. It can be combined with all of the above.
 	Optional bool
 
-	// These are set by newCache.
-	primary           bool // the Watch is of the controller's own objects
-	dropManagedFields bool
-	allowStale        bool
+	// These fields are set by newCache.
+	primary           bool // the Watch selects the objects to reconcile
+	dropManagedFields bool // a copy of Options.DropManagedFields
+	allowStale        bool // a copy of Options.AllowStale
 }
 
-// Filter reports whether an event leads to reconciles.
+// Filter reports whether an event may lead to reconciles. FilterOf makes one
+// from the user's functions, and lets it reject only ordinary updates.
 type Filter func(*decoded.Cache, *kube.Kind, informer.Event) bool
 
 // Mapper returns a MapFunc that reads from a Cache. It is called when the
@@ -77,26 +107,36 @@ func (w *Watch) sourceOptions() listwatch.Options {
 	return listwatch.OptionsFor(o, w.GoType)
 }
 
-// mapPrimary returns the mapping of the controller's own objects to their keys.
+// mapPrimary returns the function that maps an event of the primary Watch to
+// the key of its object.
 func (c *Controller) mapPrimary(w Watch) controller.MapFunc {
 	resource := c.cache.primary().kind.String()
 	return func(kind *kube.Kind, e informer.Event) ([]controller.Key, error) {
-		passes := !keepsView(e) && c.passesFilter(w, kind, e)
-		if !passes && c.finalizer != nil {
-			// A filter must not hide an event that the finalizer has to act on.
-			passes = c.finalizer.Needs(e)
+		isDropped := isHiddenByView(e) || !c.passesFilter(w, kind, e)
+
+		// Neither a view nor a filter may hide an event that the finalizer has to
+		// act on.
+		if isDropped && c.finalizer != nil && c.finalizer.Needs(e) {
+			isDropped = false
 		}
-		if !passes {
+
+		if isDropped {
 			return nil, nil
 		}
 		return []controller.Key{{Resource: resource, Key: e.Key}}, nil
 	}
 }
 
-// mapRelated returns the mapping of a Watch, or nil if it has none. If only is
-// not nil, the mapping ignores the objects which that informer does not select.
+// mapRelated returns the function that maps an event to keys by the Mapper of w,
+// or nil if w has no Mapper.
+//
+// A Watch also gets the events of the other informers of its kind, because a read
+// may return an object from any of them. These informers may hold objects that w
+// does not select, and that must not be mapped. So for their events, selection is
+// the informer of w, and objects outside of it are ignored. For the events of
+// w's own informer, selection is nil.
 func (c *Controller) mapRelated(
-	k *watchedKind, w Watch, only *factory.Shared,
+	watched *watchedKind, w Watch, selection *factory.Shared,
 ) controller.MapFunc {
 	if w.Mapper == nil {
 		return nil
@@ -104,7 +144,10 @@ func (c *Controller) mapRelated(
 
 	keysOf := w.Mapper(c.cache.forHandlers())
 	return func(kind *kube.Kind, e informer.Event) ([]controller.Key, error) {
-		if keepsItsKeys(w, e, only) || !c.passesFilter(w, kind, e) {
+		if isHiddenByView(e) && mapsToSameKeys(w, e, selection) {
+			return nil, nil
+		}
+		if !c.passesFilter(w, kind, e) {
 			return nil, nil
 		}
 
@@ -113,13 +156,16 @@ func (c *Controller) mapRelated(
 		var keys []controller.Key
 		var failure error
 		for _, state := range []*wire.Object{e.Old, e.New} {
-			if state == nil || !isSelected(state, only) {
+			if state == nil || !isSelected(state, selection) {
 				continue
 			}
-			names, err := keysOf(k.kind, state)
+
+			// Decode with the kind that reads use. The informer's kind has the same
+			// GVK, but may differ otherwise if the kind is optional.
+			mapped, err := keysOf(watched.kind, state)
 			failure = cmp.Or(failure, err)
-			for _, name := range names {
-				keys = append(keys, c.cache.queueKey(name))
+			for _, key := range mapped {
+				keys = append(keys, c.cache.queueKey(key))
 			}
 		}
 
@@ -128,7 +174,9 @@ func (c *Controller) mapRelated(
 	}
 }
 
-// passesFilter asks the filter of a Watch. An event passes a filter that panics.
+// passesFilter reports whether the Filter of w accepts an event. If the filter
+// panics, passesFilter logs that and accepts the event, because a needless
+// reconcile does less harm than a missed one.
 func (c *Controller) passesFilter(w Watch, kind *kube.Kind, e informer.Event) bool {
 	if w.Filter == nil {
 		return true
@@ -146,39 +194,52 @@ func (c *Controller) passesFilter(w Watch, kind *kube.Kind, e informer.Event) bo
 	return passes
 }
 
-// mayBeFiltered reports whether an event is an update, and neither a resync nor
-// the start of a deletion.
-func mayBeFiltered(e informer.Event) bool {
+// isOrdinaryUpdate reports whether an event is an update, and neither a resync
+// nor the start of a deletion. Only such an event may be dropped.
+//
+// A resync changes nothing, so each comparison of the two versions would drop
+// it, although its purpose is to reconcile unchanged objects. The start of a
+// deletion shows only in the metadata, which a view or a filter may not look at,
+// but Reconcile has to learn of it.
+func isOrdinaryUpdate(e informer.Event) bool {
 	isUpdate := e.Type == watch.EventModified && e.Cause != watch.CauseResync
 	return isUpdate && e.New.Deleting() == e.Old.Deleting()
 }
 
-// keepsView reports whether an event is an update that changes none of the
-// fields of a kube.View.
-func keepsView(e informer.Event) bool { return mayBeFiltered(e) && factory.KeepsView(e) }
-
-// keepsItsKeys reports whether an update changes neither a view, nor the keys
-// that the Watch maps its object to.
-func keepsItsKeys(w Watch, e informer.Event, only *factory.Shared) bool {
-	if !keepsView(e) || isSelected(e.Old, only) != isSelected(e.New, only) {
-		return false
-	}
-
-	// The mapping of Watches sees only the view, so its keys are the same. Owns
-	// maps by the controlling owner, which can change although the view does not.
-	return !w.Owns || e.Old.Owner().UID == e.New.Owner().UID
+// isHiddenByView reports whether an event is an ordinary update that is known to
+// change none of the fields of the cached view. It is false for whole objects.
+func isHiddenByView(e informer.Event) bool {
+	return isOrdinaryUpdate(e) && factory.KeepsView(e)
 }
 
-// isSelected reports whether an informer may select an object. Nil selects all.
-func isSelected(object *wire.Object, i *factory.Shared) bool {
-	if i == nil {
+// mapsToSameKeys reports whether w maps both versions of an object to the same
+// keys, given that isHiddenByView is true for the event. selection is as for
+// mapRelated.
+func mapsToSameKeys(w Watch, e informer.Event, selection *factory.Shared) bool {
+	switch {
+	case isSelected(e.Old, selection) != isSelected(e.New, selection):
+		// The object enters or leaves the selection, so only one version is mapped.
+		return false
+	case w.Owns:
+		// The controlling owner can change although the view does not.
+		return e.Old.Owner().UID == e.New.Owner().UID
+	default:
+		// The function that the user has passed to hark.Watches gets only the view.
+		return true
+	}
+}
+
+// isSelected reports whether an object is within the selectors of an informer,
+// and within the namespaces that it caches now. A nil informer selects all.
+func isSelected(object *wire.Object, selection *factory.Shared) bool {
+	if selection == nil {
 		return true
 	}
 
 	// If only the server could decide a field selector, the object counts as
 	// selected. At worst that causes a needless reconcile.
-	selected, _ := i.Source.Selects(object)
-	return selected && i.Informer.InScope(object.Key().Namespace)
+	selected, _ := selection.Source.Selects(object)
+	return selected && selection.Informer.InScope(object.Key().Namespace)
 }
 
 // MapToController is a Mapper that maps an object to its controlling owner.
@@ -189,6 +250,9 @@ func MapToAllOwners(c Cache) MapFunc { return c.keysOfAllOwners }
 
 func (c *Cache) keyOfController(_ kube.Kind, raw *wire.Object) ([]watch.Key, error) {
 	owner := raw.Owner()
+	if owner.Kind == "" {
+		return nil, nil // the object has no controlling owner
+	}
 	return c.appendOwner(nil, raw, metav1.OwnerReference{
 		APIVersion: owner.APIVersion,
 		Kind:       owner.Kind,
@@ -197,6 +261,7 @@ func (c *Cache) keyOfController(_ kube.Kind, raw *wire.Object) ([]watch.Key, err
 }
 
 func (c *Cache) keysOfAllOwners(_ kube.Kind, raw *wire.Object) (keys []watch.Key, err error) {
+	// Without decoding, a stored object offers only its controlling owner.
 	metadata, err := codec.As[metav1.PartialObjectMetadata](raw)
 	if err != nil {
 		return nil, err
@@ -208,11 +273,15 @@ func (c *Cache) keysOfAllOwners(_ kube.Kind, raw *wire.Object) (keys []watch.Key
 	return keys, nil
 }
 
-// appendOwner appends the key of an owner, if that has the controller's kind.
+// appendOwner appends the key of an owner of the object owned. It leaves out an
+// owner that does not have the controller's primary kind, or that may be
+// outside of the controller's selection.
 func (c *Cache) appendOwner(
 	keys []watch.Key, owned *wire.Object, owner metav1.OwnerReference,
 ) []watch.Key {
 	primary := c.primary()
+
+	// The version does not matter, since all versions name the same objects.
 	group, _, grouped := strings.Cut(owner.APIVersion, "/")
 	if !grouped {
 		group = "" // the core group: "v1"
@@ -221,17 +290,22 @@ func (c *Cache) appendOwner(
 		return keys
 	}
 
-	k := watch.Key{Name: owner.Name}
+	// An owner reference has no namespace: it means that of the owned object.
+	key := watch.Key{Name: owner.Name}
 	if primary.kind.Namespaced {
-		k.Namespace = owned.Key().Namespace
+		key.Namespace = owned.Key().Namespace
 	}
 
+	// AsIs takes the cache as it is, even if it is stale or lacks a write. This
+	// code runs in an event handler, where waiting would hold up the events.
+	read := informer.Read{Key: key, AsIs: true}
+	_, err := cached.Newest(c.running, primary.informers, read)
+
 	// An owner outside of the selection may well exist. Reconcile would get nil
-	// for it, and take it for deleted. Any other error keeps the key, such as
-	// NotFound for an owner that is really gone.
-	_, err := cached.Newest(c.running, primary.informers, informer.Read{Key: k, AsIs: true})
+	// for it, and take it for deleted. After any other error the key is still
+	// enqueued, such as after NotFound for an owner that is really gone.
 	if errors.Is(err, informer.ErrOutsideSelection) {
 		return keys
 	}
-	return append(keys, k)
+	return append(keys, key)
 }
