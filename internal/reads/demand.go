@@ -11,9 +11,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// For a kind that is read on demand, the informer knows only which objects
-// exist, and in which versions. Complete fetches their content, and keeps it for
-// the reads that have asked for it. For example:
+// Caching all Secrets takes much memory, although a controller may read only a
+// few. So a kind can be watched "on demand": its informer knows only which
+// objects exist, and in which versions. Complete fetches their content from the
+// server, and keeps it for the reads that have asked for it. For example, with
+// two keys a and b:
 //
 //	a reads a Secret at version 5   it is fetched and kept
 //	b reads it too                  no request is needed
@@ -24,14 +26,15 @@ import (
 // Source is an informer of a kind that may be read on demand.
 type Source struct {
 	*informer.Informer
-	// Content has the informer's selection, and fetches its objects. It is nil if
-	// the informer has them whole.
+	// Content is used to fetch the objects that the informer selects. It is nil
+	// if the informer caches whole objects, so that nothing has to be fetched.
 	Content *listwatch.Source
 }
 
-// state is the newest state of an object in the informers of a kind.
+// state is an object as one of the informers of a kind has it. The zero value
+// means that no informer has the object.
 type state struct {
-	object   *wire.Object // nil if no informer has one
+	object   *wire.Object
 	informer *Source
 }
 
@@ -45,19 +48,25 @@ func (s state) needsFetch() bool { return s.informer.Content != nil }
 func newestState(informers []*Source, name watch.Key) (newest state) {
 	for _, i := range informers {
 		object, exists := i.Store().Get(name)
+		if !exists {
+			continue
+		}
+
 		next := state{object: object, informer: i}
 		switch {
-		case !exists:
 		case newest.object == nil, newest.object.Version().Older(object.Version()):
 			newest = next
-		case !next.needsFetch() && !object.Version().Older(newest.object.Version()):
+		case object.Version().Older(newest.object.Version()):
+			// This informer is behind.
+		case !next.needsFetch():
+			// Neither state is older, and this one saves a request.
 			newest = next
 		}
 	}
 	return newest
 }
 
-// fetched is the content of an object.
+// fetched is an object with its content, as the server has sent it.
 type fetched struct {
 	object *wire.Object
 	// asked is the version that the informer had before the request. The server
@@ -65,28 +74,35 @@ type fetched struct {
 	asked wire.Version
 }
 
-// answers reports whether the content is known to be at least as new as a
-// stored object, which may be nil. It only tests for equality, because versions
-// that are not numbers have no order.
-func (f fetched) answers(stored *wire.Object) bool {
+// isCurrentFor reports whether the content is known to be at least as new as
+// the object that an informer has stored. It is false if stored is nil, which
+// means that the object is gone. It only tests versions for equality, because
+// versions that are not numbers have no order.
+func (f fetched) isCurrentFor(stored *wire.Object) bool {
 	if stored == nil {
 		return false
 	}
 	return stored.Version() == f.asked || stored.Version() == f.object.Version()
 }
 
-// kept is fetched content that stays in memory while some read needs it.
-type kept struct {
+// keptContent is an element of Kind.kept: a fetched object that stays in memory
+// until it is outdated, or no read retains it any more.
+type keptContent struct {
 	fetched
-	reads map[*read]bool // never empty; Kind.retainedBy has the other direction
+
+	// reads holds the reads that retain the object, and is not empty while the
+	// object is in Kind.kept. Kind.retainedBy has the other direction.
+	reads map[*read]bool
 }
 
 // Complete returns the whole objects with the given names, leaving out those
-// that do not exist. What it fetches is kept while a key depends on the
-// record's read. After an error the result is incomplete.
+// that do not exist. It fetches the objects that are not in memory, and so may
+// block. If the record's Run is still open, they are kept for as long as a key
+// depends on the record's read. After an error the result is incomplete.
 //
-// q is the query that found the names, or nil for a Get. A fetched object may
-// be newer than the cached one, and so may no longer match q.
+// q is the query that has found the names. It is nil for a Get, which has a
+// single name. A fetched object may be newer than the cached one, so the caller
+// must check that it still matches q.
 func (k *Kind) Complete(
 	ctx context.Context, record Record, names []watch.Key, q *Query,
 ) ([]*wire.Object, error) {
@@ -107,7 +123,7 @@ func (k *Kind) completeFrom(
 		}
 		if !s.needsFetch() {
 			whole = append(whole, s.object)
-		} else if object := k.retainKept(record, s.object); object != nil {
+		} else if object := k.reuseKept(record, s.object); object != nil {
 			whole = append(whole, object)
 		} else {
 			lacking[s.informer] = append(lacking[s.informer], s.object)
@@ -137,9 +153,10 @@ func (k *Kind) completeFrom(
 	return whole, nil
 }
 
-// appendFetched carries out the plans of one informer, and appends the objects to
-// whole. missing names those that the server did not send, because they are gone
-// or have left the informer's selection.
+// appendFetched sends the requests that are planned for one informer, and
+// appends the objects to whole. missing names the objects that the server did
+// not send, because they are gone, or no longer match the informer's selection
+// or the query's labels.
 func (k *Kind) appendFetched(
 	ctx context.Context, whole []*wire.Object, record Record, plans []plan,
 ) (_ []*wire.Object, missing []watch.Key, _ error) {
@@ -148,78 +165,89 @@ func (k *Kind) appendFetched(
 		if err != nil {
 			return whole, nil, err
 		}
-		for _, identity := range p.wanted {
-			if object := objects[identity.Key()]; object != nil {
+		for _, wanted := range p.wanted {
+			if object := objects[wanted.Key()]; object != nil {
 				whole = append(whole, object)
 			} else {
-				missing = append(missing, identity.Key())
+				missing = append(missing, wanted.Key())
 			}
 		}
 	}
 	return whole, missing, nil
 }
 
-// retainKept returns the kept content of a stored object, and retains it for
-// the record's read. It returns nil if there is none, or if it is outdated.
-func (k *Kind) retainKept(record Record, stored *wire.Object) *wire.Object {
+// reuseKept returns the kept content for an object that an informer has stored,
+// or nil if there is none or it is outdated. If the record's Run is open, its
+// read retains the content from now on.
+func (k *Kind) reuseKept(record Record, stored *wire.Object) *wire.Object {
 	k.tracker.mu.Lock()
 	defer k.tracker.mu.Unlock()
 	entry := k.kept[stored.Key()]
-	if entry == nil || !entry.answers(stored) {
+	if entry == nil || !entry.isCurrentFor(stored) {
 		return nil
 	}
 
-	// Outside of a running reconcile, the tracker may not have the read, so
-	// nothing would release the content.
+	// Once the Run is closed, the tracker may have removed the read already.
+	// Nothing would then release the content, so it is not retained.
 	if record.run.isOpen() {
 		k.retain(record.read, entry)
 	}
 	return entry.object
 }
 
-// keep keeps content for a read, unless it is outdated already. It looks at
-// the stores under the lock, so a later change finds the entry in DropOutdated.
+// keep adds fetched content to Kind.kept, and lets the record's read retain it.
+// It does nothing if the record's Run is not open, or the content is outdated
+// already.
 func (k *Kind) keep(record Record, content fetched) {
 	name := content.object.Key()
 	k.tracker.mu.Lock()
 	defer k.tracker.mu.Unlock()
 
-	stored := newestState(k.options.Informers, name).object
-	if !record.run.isOpen() || !content.answers(stored) {
+	// Without an open Run, nothing would release the content.
+	if !record.run.isOpen() {
 		return
 	}
 
+	// The stores are read under the lock, which DropOutdated takes too. So a change
+	// of the object is either seen here, or its event finds the new entry.
+	stored := newestState(k.options.Informers, name).object
+	if !content.isCurrentFor(stored) {
+		return
+	}
+
+	// Another reconcile may have kept current content meanwhile. That entry stays,
+	// together with the reads that retain it.
 	entry := k.kept[name]
-	if entry == nil || !entry.answers(stored) {
+	if entry == nil || !entry.isCurrentFor(stored) {
 		k.drop(name)
-		entry = &kept{fetched: content, reads: map[*read]bool{}}
+		entry = &keptContent{fetched: content, reads: map[*read]bool{}}
 		k.kept[name] = entry
 	}
 	k.retain(record.read, entry)
 }
 
-// DropOutdated frees the content of an object unless it is current. Call it for
-// each event.
+// DropOutdated frees the kept content of an object that has changed or is gone.
+// The handler of the kind's informers must call it for each change.
 func (k *Kind) DropOutdated(name watch.Key) {
 	k.tracker.mu.Lock()
 	defer k.tracker.mu.Unlock()
 	entry := k.kept[name]
-	if entry != nil && !entry.answers(newestState(k.options.Informers, name).object) {
+	if entry != nil && !entry.isCurrentFor(newestState(k.options.Informers, name).object) {
 		k.drop(name)
 	}
 }
 
-// retain keeps an entry for a read. The caller holds Tracker.mu, as for drop and
-// release.
-func (k *Kind) retain(r *read, entry *kept) {
+// retain notes that a read needs an entry. The caller holds Tracker.mu.
+func (k *Kind) retain(r *read, entry *keptContent) {
 	entry.reads[r] = true
 	if k.retainedBy[r] == nil {
-		k.retainedBy[r] = map[*kept]bool{}
+		k.retainedBy[r] = map[*keptContent]bool{}
 	}
 	k.retainedBy[r][entry] = true
 }
 
-// drop removes the entry of a key, if it has one.
+// drop removes the kept content of an object, however many reads retain it. The
+// caller holds Tracker.mu.
 func (k *Kind) drop(name watch.Key) {
 	entry := k.kept[name]
 	if entry == nil {
@@ -231,7 +259,8 @@ func (k *Kind) drop(name watch.Key) {
 	delete(k.kept, name)
 }
 
-// release removes the entries that only this read has retained.
+// release undoes all calls of retain for a read, and removes the entries that
+// no other read retains. The caller holds Tracker.mu.
 func (k *Kind) release(r *read) {
 	for entry := range k.retainedBy[r] {
 		delete(entry.reads, r)

@@ -13,40 +13,54 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file fetches the content of objects that are read on demand, for
-// Kind.Complete. It plans the requests, and lets concurrent reconciles that
-// want the same objects share one. Even a single object is fetched by a list,
-// which needs no permission beyond those of the informer.
+// This file fetches objects for Kind.Complete, if their informer knows only
+// that they exist: see demand.go. It plans the requests, and lets concurrent
+// reconciles that want the same objects share one. Even a single object is
+// fetched by a list, which needs no permission beyond those of the informer.
 
 // plan is one list request, for the content of some objects of an informer.
 type plan struct {
-	informer      *Source
-	target        watch.Key // see listwatch.Narrow
+	informer *Source
+
+	// target narrows the informer's selection to one object, or to a namespace if
+	// it has no name. The zero key does not narrow it.
+	target watch.Key
+
+	// labelSelector narrows the selection further, unless it is "".
 	labelSelector string
-	wanted        []*wire.Object // as the informer has them
+
+	// wanted holds the objects to fetch as the informer has them, which is without
+	// their content. Any other objects in the response are discarded.
+	wanted []*wire.Object
 }
 
 const (
 	// fewObjects is the largest number of objects that are always fetched one by
 	// one.
 	fewObjects = 8
-	// maxListedPerWanted limits the waste of a list. The server cannot select by
-	// owner, so the list for ten children may return a whole namespace.
+
+	// maxListedPerWanted is how many objects a list may return for each one that is
+	// wanted. Beyond that, the objects are fetched one by one. The server cannot
+	// select by owner, so the list for ten children may return a whole namespace.
 	maxListedPerWanted = 50
 )
 
 // planFetches returns the requests for some objects of an informer. q is the
-// query that has found them. It may be nil for a single object.
+// query that has found them. It may be nil if there are at most fewObjects.
 //
 // For example, 20 wanted objects take one list if that would return at most
 // 1,000 objects, and otherwise 20 requests.
 func planFetches(i *Source, wanted []*wire.Object, q *Query) (plans []plan) {
-	if len(wanted) <= fewObjects || q.Namespace != "" || i.Scope().IsAll() {
+	if len(wanted) <= fewObjects {
+		return planOneByOne(i, wanted)
+	}
+	if q.Namespace != "" || i.Scope().IsAll() {
 		return planFetchesIn(i, wanted, q)
 	}
 
-	// Plan each namespace by itself. A list of all namespaces may be forbidden,
-	// or much larger than the scope.
+	// The query is for all namespaces, but the informer caches only some. A list of
+	// all namespaces may be forbidden, or much larger than needed, so plan each
+	// namespace by itself.
 	byNamespace := map[string][]*wire.Object{}
 	for _, object := range wanted {
 		namespace := object.Key().Namespace
@@ -60,31 +74,38 @@ func planFetches(i *Source, wanted []*wire.Object, q *Query) (plans []plan) {
 	return plans
 }
 
-// planFetchesIn is like planFetches, but may list all namespaces of the query at
-// once.
-func planFetchesIn(i *Source, wanted []*wire.Object, q *Query) (plans []plan) {
-	if len(wanted) > fewObjects && countListed(i, q) <= maxListedPerWanted*len(wanted) {
-		var selectors []string
-		for _, selector := range q.Selectors {
-			if !selector.Empty() {
-				selectors = append(selectors, selector.String())
-			}
-		}
-		return []plan{{
-			informer:      i,
-			target:        watch.Key{Namespace: q.Namespace},
-			labelSelector: strings.Join(selectors, ","),
-			wanted:        wanted,
-		}}
+// planFetchesIn returns a single list of q.Namespace, which may be "" for all
+// namespaces, if that is worthwhile. Otherwise it plans a request for each object.
+func planFetchesIn(i *Source, wanted []*wire.Object, q *Query) []plan {
+	if len(wanted) <= fewObjects || countListed(i, q) > maxListedPerWanted*len(wanted) {
+		return planOneByOne(i, wanted)
 	}
 
+	var selectors []string
+	for _, selector := range q.Selectors {
+		if !selector.Empty() {
+			selectors = append(selectors, selector.String())
+		}
+	}
+	return []plan{{
+		informer:      i,
+		target:        watch.Key{Namespace: q.Namespace},
+		labelSelector: strings.Join(selectors, ","),
+		wanted:        wanted,
+	}}
+}
+
+// planOneByOne returns a request for each object.
+func planOneByOne(i *Source, wanted []*wire.Object) (plans []plan) {
 	for at, object := range wanted {
 		plans = append(plans, plan{informer: i, target: object.Key(), wanted: wanted[at : at+1]})
 	}
 	return plans
 }
 
-// countListed returns the number of objects that the server would send for a query.
+// countListed predicts from the informer's store how many objects the server
+// would send for a query. The server can apply only the namespace and the
+// labels.
 func countListed(i *Source, q *Query) (count int) {
 	candidates := i.Store().All()
 	if q.Namespace != "" {
@@ -117,26 +138,33 @@ func (p *plan) id() requestID {
 	return id
 }
 
-// request is a plan that is being carried out. Kind.requests has it until it
-// fails, or its last reader has left.
+// request is a plan that is being carried out by a goroutine of its own.
+// Kind.requests has it until it fails, or its last waiter has left.
 type request struct {
-	readers int // Tracker.mu guards it
-	cancel  context.CancelFunc
-	done    chan struct{} // closed when objects and err are set
+	// waiters counts the calls of fetchShared that are between join and leave.
+	// Tracker.mu guards it.
+	waiters int
+
+	cancel context.CancelFunc
+
+	// done is closed when objects and err hold the result of Kind.fetch. They do
+	// not change after that.
+	done    chan struct{}
 	objects map[watch.Key]*wire.Object
 	err     error
 }
 
-// fetchShared returns those wanted objects of a plan that the server has, and
-// keeps them for the record.
+// fetchShared carries out a plan, or waits for an equal request that is in
+// flight. It keeps the objects for the record's read. The result is that of
+// fetch, and must not be modified, because other waiters get the same map.
 func (k *Kind) fetchShared(
 	ctx context.Context, record Record, p plan,
 ) (map[watch.Key]*wire.Object, error) {
 	id := p.id()
 	r := k.join(ctx, id, p)
 
-	// Leave only after the objects are kept, so that a later reader finds either
-	// the request or its result.
+	// Leave only after the objects are kept, so that a later reconcile finds
+	// either the request or its result.
 	defer k.leave(id, r)
 	select {
 	case <-r.done:
@@ -147,17 +175,17 @@ func (k *Kind) fetchShared(
 		return nil, r.err
 	}
 
-	for _, identity := range p.wanted {
-		if object := r.objects[identity.Key()]; object != nil {
-			k.keep(record, fetched{object: object, asked: identity.Version()})
+	for _, wanted := range p.wanted {
+		if object := r.objects[wanted.Key()]; object != nil {
+			k.keep(record, fetched{object: object, asked: wanted.Version()})
 		}
 	}
 	return r.objects, nil
 }
 
-// join adds a reader to a request, and starts the request if necessary. The
-// request inherits the values of ctx, but is only canceled when its last reader
-// leaves.
+// join adds a waiter to a request, and starts the request if necessary. The
+// request inherits the values of ctx, but not its end, because other waiters
+// may still need the result. It is canceled when its last waiter leaves.
 func (k *Kind) join(ctx context.Context, id requestID, p plan) *request {
 	k.tracker.mu.Lock()
 	defer k.tracker.mu.Unlock()
@@ -169,12 +197,12 @@ func (k *Kind) join(ctx context.Context, id requestID, p plan) *request {
 		go k.runRequest(ctx, id, r, p)
 	}
 
-	r.readers++
+	r.waiters++
 	return r
 }
 
 // runRequest sets the result of a request. A failed request is removed at once,
-// so that the next reader tries again.
+// so that the next reconcile tries again.
 func (k *Kind) runRequest(ctx context.Context, id requestID, r *request, p plan) {
 	defer close(r.done)
 	r.objects, r.err = k.fetch(ctx, p)
@@ -185,12 +213,12 @@ func (k *Kind) runRequest(ctx context.Context, id requestID, r *request, p plan)
 	}
 }
 
-// leave removes a reader from a request. The last one cancels the request, and
+// leave removes a waiter from a request. The last one cancels the request, and
 // waits for its goroutine.
 func (k *Kind) leave(id requestID, r *request) {
 	k.tracker.mu.Lock()
-	r.readers--
-	isLast := r.readers == 0
+	r.waiters--
+	isLast := r.waiters == 0
 	if isLast {
 		k.removeRequest(id, r)
 	}
@@ -203,7 +231,8 @@ func (k *Kind) leave(id requestID, r *request) {
 	}
 }
 
-// removeRequest lets later readers make a new request. The caller holds Tracker.mu.
+// removeRequest keeps later reconciles from joining r. The caller holds
+// Tracker.mu.
 func (k *Kind) removeRequest(id requestID, r *request) {
 	// If r has failed, a new request may already have taken its place.
 	if k.requests[id] == r {
@@ -215,10 +244,12 @@ func (k *Kind) removeRequest(id requestID, r *request) {
 // object, which is nil if the server has not sent it.
 func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*wire.Object, error) {
 	objects := map[watch.Key]*wire.Object{}
-	for _, identity := range p.wanted {
-		objects[identity.Key()] = nil
+	for _, wanted := range p.wanted {
+		objects[wanted.Key()] = nil
 	}
 
+	// Ask for what the informer selects, narrowed by the plan, but with the content
+	// of the objects.
 	watched := p.informer.Content
 	o := listwatch.Narrow(watched.Options(), p.target, p.labelSelector)
 	o.IdentityOnly = false
@@ -232,9 +263,10 @@ func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*wire.Object, e
 		}
 	})
 
-	// A deleted object yields an empty list, so NotFound is about the kind, or
-	// comes from a proxy. Drop the error's type, or callers would take the object
-	// for absent.
+	// A deleted object yields an empty list, so a NotFound error is about the
+	// kind, or comes from a proxy. Keep only the text of the error, because
+	// callers that recognize NotFound would conclude that the object does not
+	// exist.
 	if apierrors.IsNotFound(err) {
 		err = errors.New(err.Error())
 	}
@@ -242,7 +274,9 @@ func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*wire.Object, e
 		return nil, err
 	}
 
-	// Only a store of identities (names and versions) can take the result.
+	// assumeResult writes "identities", which are objects without their
+	// content. That suits only an informer that stores its objects in the same
+	// form.
 	if watched.Options().IdentityOnly {
 		if err := p.assumeResult(objects, version); err != nil {
 			return nil, err
@@ -251,9 +285,11 @@ func (k *Kind) fetch(ctx context.Context, p plan) (map[watch.Key]*wire.Object, e
 	return objects, nil
 }
 
-// assumeResult shows the result of a plan to the informer's store, like the
-// response to a write. The server may be ahead of the watch, and a later read
-// must not go back in time. version is the resourceVersion of the list.
+// assumeResult tells the informer's store about the objects that the server has
+// in a different version, or no longer has. The store then shows that state
+// until its watch catches up, as it does for the response to a write. Otherwise
+// a later read could return an older state than this one has. version is the
+// resourceVersion of the list.
 func (p *plan) assumeResult(objects map[watch.Key]*wire.Object, version string) error {
 	for _, asked := range p.wanted {
 		object := objects[asked.Key()]

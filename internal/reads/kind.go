@@ -13,35 +13,44 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Kind records the reads of one kind of object, and finds the keys that an
-// event of that kind concerns. A reconcile calls RecordGet or RecordList before
-// it reads, and the event handler calls Readers. A nil *Kind records nothing.
+// Kind records the reads of one kind of object, and finds the keys of the
+// controller that an event of that kind concerns. A reconcile calls RecordGet
+// or RecordList before it reads, and the event handler calls Readers. RecordGet
+// and RecordList may be called on a nil *Kind, and then record nothing.
 type Kind struct {
 	tracker *Tracker
 	options KindOptions
 	id      hash // distinguishes its reads from those of other kinds
 
 	// Tracker.mu guards the fields below.
-	//
+
 	// listIndex holds the recorded lists by index key, which is the hash of a
 	// property that a list requires: see query.go. No slice is empty.
 	listIndex map[hash][]*indexEntry
-	// indexUsers counts the fields of these lists that use each index. It has
-	// only positive counts.
+
+	// indexUsers counts, for each of the user's indexes, the Query.Fields of the
+	// recorded lists that refer to it. An unused index has no element, so that
+	// events do not have to evaluate it.
 	indexUsers map[*Index]int
 
-	// kept holds the content of the objects that were fetched on demand, and
-	// retainedBy says which of them each read needs.
-	kept       map[watch.Key]*kept
-	retainedBy map[*read]map[*kept]bool
-	// requests holds the fetches that further readers may join.
+	// kept holds the objects that Complete has fetched from the server, and that a
+	// read still needs: see demand.go.
+	kept map[watch.Key]*keptContent
+
+	// retainedBy holds, for each read, the elements of kept that it needs. It is
+	// the inverse of keptContent.reads.
+	retainedBy map[*read]map[*keptContent]bool
+
+	// requests holds the fetches that further reconciles may join: see fetch.go.
 	requests map[requestID]*request
 }
 
 // KindOptions describe a Kind.
 type KindOptions struct {
+	// Kind and Stores serve only to describe the reads to observers.
 	Kind   *kube.Kind
 	Stores Stores
+
 	// Informers are those in which Complete looks for objects.
 	Informers []*Source
 	// MetadataOnly says that Complete fetches only the metadata of objects.
@@ -53,6 +62,9 @@ func OptionsFor(kind *kube.Kind, informers []*factory.Shared, metadataOnly bool)
 	o := KindOptions{Kind: kind, Stores: factoryStores(informers), MetadataOnly: metadataOnly}
 	for _, i := range informers {
 		added := &Source{Informer: i.Informer}
+
+		// Such an informer knows only which objects exist, so their content has to
+		// be fetched.
 		if i.Source.Options().IdentityOnly {
 			added.Content = i.Source
 		}
@@ -89,10 +101,10 @@ func (k *Kind) RecordList(run Run, q *Query) Record {
 // addList returns the read for a new query, and adds it to listIndex. The caller
 // holds Tracker.mu.
 //
-// It chooses the index keys that have the fewest lists so far. Suppose that a
-// thousand keys list app=web,instance=N, each with its own N. Under app=web,
-// every event would have to test all those queries. Under instance=N, it tests
-// one.
+// A query can often be indexed in several ways, and addList chooses the index
+// keys that have the fewest lists so far. Suppose that a thousand reconciles list
+// app=web,instance=N, each with its own N. Under app=web, every event would have
+// to test all those queries. Under instance=N, it tests one.
 func (k *Kind) addList(id hash, q *Query) *read {
 	load := func(indexKeys []hash) (lists int) {
 		for _, indexKey := range indexKeys {
@@ -141,7 +153,7 @@ func (k *Kind) removeRead(r *read) {
 }
 
 // removeIndexEntry removes an entry from listIndex, by moving the last entry of
-// its index key into its place.
+// its index key into its place. The caller holds Tracker.mu.
 func (k *Kind) removeIndexEntry(entry *indexEntry) {
 	all := k.listIndex[entry.indexKey]
 	last := len(all) - 1
@@ -166,6 +178,7 @@ func (k *Kind) Readers(e informer.Event) ([]resourcekey.Key, error) {
 	newLists := k.listsWith(after)
 	reads := slices.Concat(oldLists, newLists)
 
+	// Add the Get of this very object, if a key has made it.
 	t := k.tracker
 	t.mu.Lock()
 	if r := t.reads[k.objectID(e.Key)]; r != nil {
@@ -176,7 +189,8 @@ func (k *Kind) Readers(e informer.Event) ([]resourcekey.Key, error) {
 }
 
 // ReadersOfChangedLists is like Readers, but only for the lists that the object
-// enters or leaves.
+// enters or leaves. It is for an update that readers cannot see in the object
+// itself, because they cache only fields that have not changed.
 func (k *Kind) ReadersOfChangedLists(e informer.Event) ([]resourcekey.Key, error) {
 	before, after, err := k.propertiesOfEvent(e)
 	if before.equal(after) {
@@ -184,15 +198,16 @@ func (k *Kind) ReadersOfChangedLists(e informer.Event) ([]resourcekey.Key, error
 	}
 
 	left := slices.DeleteFunc(k.listsWith(before), func(r *read) bool {
-		return after.match(r.list.Query)
+		return after.matches(r.list.Query)
 	})
 	entered := slices.DeleteFunc(k.listsWith(after), func(r *read) bool {
-		return before.match(r.list.Query)
+		return before.matches(r.list.Query)
 	})
 	return k.tracker.keysOf(slices.Concat(left, entered)), err
 }
 
-// keysOf returns the keys that depend on some reads, sorted.
+// keysOf returns the keys that depend on any of the reads, sorted and without
+// duplicates. A read that has been removed meanwhile has no keys.
 func (t *Tracker) keysOf(reads []*read) []resourcekey.Key {
 	var keys []resourcekey.Key
 	t.mu.Lock()
@@ -207,8 +222,9 @@ func (t *Tracker) keysOf(reads []*read) []resourcekey.Key {
 	return slices.Compact(keys)
 }
 
-// propertiesOfEvent returns the properties of the old and the new object, or
-// nil if no key depends on a list. The error is that of an index function.
+// propertiesOfEvent returns the properties of the old and the new object. Each
+// is nil if the event has no such object, and both are nil if listIndex is
+// empty. The error is that of an index function.
 //
 // Only the indexes that are in use now are evaluated. That is enough, because a
 // list that is recorded later already sees the change in the store.
@@ -228,7 +244,8 @@ func (k *Kind) propertiesOfEvent(e informer.Event) (before, after *properties, e
 	return before, after, cmp.Or(oldErr, newErr)
 }
 
-// listsWith returns the lists that an object matches. p may be nil.
+// listsWith returns the recorded lists whose queries match an object with the
+// properties p. It returns none if p is nil.
 func (k *Kind) listsWith(p *properties) []*read {
 	if p == nil {
 		return nil
@@ -244,5 +261,7 @@ func (k *Kind) listsWith(p *properties) []*read {
 	}
 	k.tracker.mu.Unlock()
 
-	return slices.DeleteFunc(candidates, func(r *read) bool { return !p.match(r.list.Query) })
+	// An index key stands for only one term of a query, so test the others too.
+	// That needs no lock, because a recorded query does not change.
+	return slices.DeleteFunc(candidates, func(r *read) bool { return !p.matches(r.list.Query) })
 }

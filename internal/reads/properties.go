@@ -6,19 +6,22 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
-// properties holds everything that a query can test in one state of an object.
-// They are extracted once for each event, so that the cost of testing a query
-// does not depend on the size of the object. A nil *properties stands for no
-// object.
+// properties holds everything that a Query can test in one version of an
+// object. Kind.Readers may test many recorded queries against one event. So it
+// extracts the properties once, and no test has to decode the object or call an
+// index function again. A nil *properties stands for no object, as before a
+// creation or after a deletion.
 type properties struct {
 	namespace string
 	owner     string // the UID of the controlling owner
 	labels    *wire.Labels
-	fields    map[Field]bool
+	fields    map[Field]bool // each value that an index has returned for the object
 }
 
-// propertiesOf returns the properties of an object, which may be nil. If an
-// index function fails, it returns that error along with the other properties.
+// propertiesOf returns the properties of an object, with its values in the
+// given indexes. It returns nil for a nil object. If index functions fail, it
+// returns the last of their errors, along with the properties that it could
+// compute.
 func propertiesOf(o *wire.Object, indexes []*Index) (p *properties, failure error) {
 	if o == nil {
 		return nil, nil
@@ -42,8 +45,9 @@ func propertiesOf(o *wire.Object, indexes []*Index) (p *properties, failure erro
 	return p, failure
 }
 
-// equal reports whether two states of one object exist and must match the same
-// queries.
+// equal reports whether two versions of one object both exist and have the same
+// properties, so that they match the same queries. The namespace is not
+// compared, because it cannot change.
 func (p *properties) equal(other *properties) bool {
 	if p == nil || other == nil {
 		return false
@@ -52,8 +56,9 @@ func (p *properties) equal(other *properties) bool {
 	return hasSameMetadata && maps.Equal(p.fields, other.fields)
 }
 
-// match is Query.Matches for the object of the properties.
-func (p *properties) match(q *Query) bool {
+// matches reports whether the object meets all terms of q. It must agree with
+// Query.Matches, which tests the object itself. A nil p matches no query.
+func (p *properties) matches(q *Query) bool {
 	if p == nil {
 		return false
 	}
@@ -77,17 +82,18 @@ func (p *properties) match(q *Query) bool {
 	return true
 }
 
-// indexKeys returns all index keys under which a query that matches the object
-// may be found. It must build them as Query.indexKeyChoices does.
-func (p *properties) indexKeys(kind hash) (indexKeys []hash) {
+// indexKeys returns all the hashes under which Kind.listIndex may hold a query
+// that matches the object. kindID is the id of that Kind. The hashes must be
+// built as Query.indexKeyChoices builds them.
+func (p *properties) indexKeys(kindID hash) (indexKeys []hash) {
 	// A query is either for all namespaces, or for that of the object.
-	scopes := []hash{kind.with("")}
+	namespaces := []hash{kindID.with("")}
 	if p.namespace != "" {
-		scopes = append(scopes, kind.with(p.namespace))
+		namespaces = append(namespaces, kindID.with(p.namespace))
 	}
 	add := func(property ...string) {
-		for _, scope := range scopes {
-			indexKeys = append(indexKeys, scope.with(property...))
+		for _, namespace := range namespaces {
+			indexKeys = append(indexKeys, namespace.with(property...))
 		}
 	}
 

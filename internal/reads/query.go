@@ -26,7 +26,8 @@ type Query struct {
 	Fields    []Field
 }
 
-// Field selects the objects that have a value in an index.
+// Field selects the objects for which an index returns the given value, such as
+// the pods whose index "node" has the value "node-1".
 type Field struct {
 	Index *Index
 	Value string
@@ -35,8 +36,12 @@ type Field struct {
 // Index computes the values under which an object can be found. Values is the
 // user's code, so no lock may be held while it is called.
 type Index struct {
-	Name   string
-	ID     string // its name in the stores of informers, which have other users too
+	// Name is the user's name for the index. It is unique within a Kind.
+	Name string
+
+	// ID is the name of the index in an informer's store. It differs from Name
+	// because controllers that share the informer may use the same Name.
+	ID     string
 	Values func(*wire.Object) ([]string, error)
 }
 
@@ -72,8 +77,8 @@ func (q *Query) Matches(o *wire.Object) (bool, error) {
 	return true, nil
 }
 
-// Candidates returns the objects that the indexes of an informer find. They
-// match all Fields, but need not meet the other terms.
+// Candidates returns the objects that the indexes of an informer find for the
+// query. They match all Fields, but the caller must still test the other terms.
 func (q *Query) Candidates(i *factory.Shared) iter.Seq[*wire.Object] {
 	var terms []informer.Term
 	for _, f := range q.Fields {
@@ -94,9 +99,12 @@ func (q *Query) clone() *Query {
 	return c
 }
 
-// terms describes all but the namespace: "app=web, node=node-1, owner=UID". An
-// index of Secrets may contain their values, so its value is hidden.
-func (q *Query) terms(kind *kube.Kind) string {
+// describeTerms returns all terms but the namespace as text for observers, such
+// as "app=web, node=node-1, owner=UID".
+//
+// An index function may return any part of an object. So if the kind is Secret,
+// the value of a Field may be secret data, and is replaced by "REDACTED".
+func (q *Query) describeTerms(kind *kube.Kind) string {
 	var terms []string
 	for _, selector := range q.Selectors {
 		if _, selectable := selector.Requirements(); !selectable {
@@ -133,9 +141,11 @@ func (h hash) with(words ...string) hash {
 	return h
 }
 
-// id returns a hash that is equal for equal queries of one kind.
-func (q *Query) id(kind hash) hash {
-	h := kind.with("list", q.Namespace, q.Owner)
+// id returns the id of the read that lists q for the Kind with the given id.
+// Queries that have the same terms in the same order get the same id, and so
+// share a read.
+func (q *Query) id(kindID hash) hash {
+	h := kindID.with("list", q.Namespace, q.Owner)
 	for _, selector := range q.Selectors {
 		requirements, selectable := selector.Requirements()
 		if !selectable {
@@ -148,7 +158,7 @@ func (q *Query) id(kind hash) hash {
 			// matter.
 			var values hash
 			for _, value := range r.ValuesUnsorted() {
-				values += kind.with(value)
+				values += kindID.with(value)
 			}
 			h = (h + values).with("label", r.Key(), string(r.Operator()))
 		}
@@ -160,33 +170,40 @@ func (q *Query) id(kind hash) hash {
 	return h
 }
 
-// An index key is the hash of a property that an event can look up: a namespace,
-// with an owner, a label, a value in an index, or nothing more. The namespace ""
-// stands for all.
+// Testing every recorded query against every event would be too slow. So each
+// query is stored in Kind.listIndex under "index keys", and an event tests only
+// the queries under the index keys of its object.
+//
+// An index key is the hash of the query's namespace, which is "" for all
+// namespaces, and of at most one value that the query requires: an owner, a
+// label, or a value in an index. properties.indexKeys computes the same hashes
+// from an object, so the two must be changed together.
 
-// indexKeyChoices returns the ways to index a query. Any one of them is enough,
-// because an object that matches has one of the index keys of every choice. For
-// example, "app=web, tier in (a, b), !canary" has two choices:
+// indexKeyChoices returns the ways to index a query, of which there is at least
+// one. Each choice is a set of index keys. Any one choice is enough, because an
+// object that matches has one of the index keys of every choice. For example,
+// "app=web, tier in (a, b), !canary" has two choices:
 //
 //	app=web
 //	tier=a, tier=b
-func (q *Query) indexKeyChoices(kind hash) (choices [][]hash) {
-	scope := kind.with(q.Namespace)
+func (q *Query) indexKeyChoices(kindID hash) (choices [][]hash) {
+	namespace := kindID.with(q.Namespace)
 	if q.Owner != "" {
-		choices = append(choices, []hash{scope.with("owner", q.Owner)})
+		choices = append(choices, []hash{namespace.with("owner", q.Owner)})
 	}
 	for _, f := range q.Fields {
-		choices = append(choices, []hash{scope.with("field", f.Index.Name, f.Value)})
+		choices = append(choices, []hash{namespace.with("field", f.Index.Name, f.Value)})
 	}
 
 	for _, selector := range q.Selectors {
 		requirements, selectable := selector.Requirements()
 		if !selectable {
-			// Nothing matches the query, so no event needs to find it.
+			// Nothing matches the query, so no event needs to find it. Its only
+			// choice has no index keys.
 			return [][]hash{nil}
 		}
 		for _, r := range requirements {
-			if indexKeys, ok := labelIndexKeys(scope, r); ok {
+			if indexKeys, ok := labelIndexKeys(namespace, r); ok {
 				choices = append(choices, indexKeys)
 			}
 		}
@@ -195,19 +212,19 @@ func (q *Query) indexKeyChoices(kind hash) (choices [][]hash) {
 	// No term requires a particular value, so each event in the namespace must
 	// test the query.
 	if len(choices) == 0 {
-		return [][]hash{{scope}}
+		return [][]hash{{namespace}}
 	}
 	return choices
 }
 
 // labelIndexKeys returns an index key for each value that a requirement accepts.
 // It returns false if the requirement does not list them, as with != or exists.
-func labelIndexKeys(scope hash, r labels.Requirement) ([]hash, bool) {
+func labelIndexKeys(namespace hash, r labels.Requirement) ([]hash, bool) {
 	switch r.Operator() {
 	case selection.Equals, selection.DoubleEquals, selection.In:
 		var indexKeys []hash
 		for value := range r.Values() {
-			indexKeys = append(indexKeys, scope.with("label", r.Key(), value))
+			indexKeys = append(indexKeys, namespace.with("label", r.Key(), value))
 		}
 		return indexKeys, true
 	}

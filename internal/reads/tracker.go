@@ -1,6 +1,11 @@
-// Package reads records what each key of a controller has read, and finds the
-// keys that a change concerns. It is a layer above package controller: see
+// Package reads records what the reconciles of each key have read, and finds
+// the keys that a change concerns. That is how hark.Reads requeues a key
+// without a mapping function: see
 // contributing/decisions/0025-reads-are-tracked.md.
+//
+// Two sorts of keys occur in this package. A "key" or "reader" is a key in the
+// controller's queue. A "name" is the namespace and name of an object that is
+// read.
 //
 // Suppose that the reconciles of the keys a and b both get the Secret tls, and
 // that b also lists the Pods with app=web. That makes two readers, two reads and
@@ -10,16 +15,18 @@
 //	b → Get Secret tls
 //	b → List Pods app=web
 //
-// Keys that read the same thing share the read. An event finds a Get by the name
-// of its object. It finds Lists by looking up the properties of the old and the
-// new object, such as app=web, in an index, and then tests each candidate. So it
-// visits no key that it does not concern.
+// Keys that read the same thing share the read. An event finds a Get by the
+// name of its object. It finds Lists by looking up the properties of the old
+// and the new object, such as app=web, in an index, and then tests each
+// candidate. So the cost of an event does not grow with the keys that it does
+// not concern, unless their queries require no particular value: see query.go.
 //
 // No change is lost, because a reconcile records a read before it looks into a
 // store. A later change finds the record, and an earlier one is in the store.
 //
-// demand.go and fetch.go get the objects of a kind on demand, and retain each
-// while a read needs it.
+// The records have a second use. For a kind that is watched "on demand", the
+// informer knows only which objects exist. demand.go and fetch.go fetch the
+// content of these objects, and keep it for as long as a read needs it.
 package reads
 
 import (
@@ -34,57 +41,77 @@ import (
 
 // Tracker holds the reads of one controller. It is safe for concurrent use.
 type Tracker struct {
-	covers func(resourcekey.Key) bool
-	kinds  atomic.Int64 // the number of calls of AddKind
+	covers    func(resourcekey.Key) bool // see New
+	kindCount atomic.Int64               // the number of calls of AddKind
 
-	// mu also guards the readers, dependencies and reads, and the changing fields
-	// of each Kind.
-	mu       sync.Mutex
-	resource string                   // the same for all keys; Begin sets it
-	readers  resourcekey.Map[*reader] // each is running, or has a dependency
-	reads    map[hash]*read           // by id; each has a dependency
-	// spare holds empty maps for reuse as reader.seen, at most one for each worker.
-	spare []map[hash]seenRead
+	// mu guards the fields below, each reader, dependency and read that they lead
+	// to, and the changing fields of each Kind.
+	mu sync.Mutex
+
+	// resource is the Resource of the controller's keys. It is the same for all of
+	// them, so the readers do not store it. Begin sets it.
+	resource string
+
+	// readers holds each key that is being reconciled or has a dependency.
+	readers resourcekey.Map[*reader]
+
+	// reads holds each read on which at least one key depends, by its id.
+	reads map[hash]*read
+
+	// spareMaps holds empty maps for reuse as reader.seen. It never has more of
+	// them than reconciles have run at the same time.
+	spareMaps []map[hash]seenRead
 }
 
-// reader is a key of the controller.
+// reader is a key of the controller, with the reads that it depends on.
 type reader struct {
-	key          watch.Key
-	dependencies []entry // each on another read
-	// seen is nil unless a reconcile runs. Then it holds the read of each
-	// dependency, by its id.
+	key watch.Key
+
+	// dependencies has one element for each read on which the key depends.
+	dependencies []dependencyRef
+
+	// seen is nil unless a reconcile of the key is running. Then it holds all of
+	// dependencies by the id of their read, so that record finds a repeated read
+	// without a search.
 	seen map[hash]seenRead
-	runs uint64 // the number of reconciles that have begun
+
+	// runs counts the calls of Begin for this reader.
+	runs uint64
 }
 
-// entry is a dependency with a copy of its read's id, so that Begin need not
-// follow two pointers for it.
-type entry struct {
+// dependencyRef is a dependency with a copy of its read's id, so that Begin need
+// not follow two pointers for it.
+type dependencyRef struct {
 	id hash
 	*dependency
 }
 
-// seenRead is a read of a key whose reconcile runs.
+// seenRead is a dependency of a key whose reconcile is running.
 type seenRead struct {
 	*dependency
-	renewed bool // this reconcile has made it
+
+	// renewed is set if the running reconcile has made the read. Otherwise the
+	// dependency is left from an earlier reconcile.
+	renewed bool
 }
 
-// dependency says that a key has made a read. It is an element of the list that
-// begins at read.first.
+// dependency says that a key has made a read. The dependencies of one read form
+// a doubly linked list, which begins at read.first.
 type dependency struct {
 	reader         *reader
 	read           *read
 	previous, next *dependency
 }
 
-// read is a Get or a List.
+// read is a Get or a List, shared by all keys that have made it. Only first and
+// the positions in list.indexEntries change after it is created, so the rest
+// may be read without the lock.
 type read struct {
-	id    hash
+	id    hash // from Kind.objectID or Query.id
 	kind  *Kind
-	name  string // of a Get: the namespace, a slash and the name
-	list  *list  // nil for a Get
-	first *dependency
+	name  string      // of a Get: the namespace, a slash and the name
+	list  *list       // nil for a Get
+	first *dependency // nil once the read has been removed from Tracker.reads
 }
 
 // list is the part of a read that only a List has. Its query does not change.
@@ -93,19 +120,22 @@ type list struct {
 	indexEntries []indexEntry
 }
 
-// indexEntry is the place of a list under one of its index keys:
-// Kind.listIndex[indexKey][position] points to it. So removing a list needs no
-// search among the others.
+// indexEntry is the place of a list in Kind.listIndex, under one of its index
+// keys. Removing a list needs no search among the others, because
+// Kind.listIndex[indexKey][position] always points to this entry.
 type indexEntry struct {
 	read     *read
 	indexKey hash
 	position int
 }
 
-// New returns a tracker. The controller must call EndRun after each reconcile,
-// ForgetAll when it loses a Lease, and ForgetPart when a namespace or shard
-// leaves its cache. covers reports whether a key is within the namespaces or
-// shards that are cached now. It may be nil if ForgetPart is never called.
+// New returns an empty tracker. To keep it from growing, the controller must
+// call EndRun after each reconcile, ForgetIf when the object of a key may be
+// gone, ForgetAll when it loses a Lease, and ForgetPart when it stops caching a
+// namespace or a shard (a group of namespaces with its own Lease).
+//
+// covers reports whether the controller caches the object of a key now. It is
+// called under the tracker's lock. It may be nil if ForgetPart is never called.
 func New(covers func(resourcekey.Key) bool) *Tracker {
 	return &Tracker{covers: covers, reads: map[hash]*read{}}
 }
@@ -115,23 +145,25 @@ func (t *Tracker) AddKind(o KindOptions) *Kind {
 	return &Kind{
 		tracker:    t,
 		options:    o,
-		id:         hash(0).with(strconv.FormatInt(t.kinds.Add(1), 10)),
+		id:         hash(0).with(strconv.FormatInt(t.kindCount.Add(1), 10)),
 		listIndex:  map[hash][]*indexEntry{},
 		indexUsers: map[*Index]int{},
-		kept:       map[watch.Key]*kept{},
-		retainedBy: map[*read]map[*kept]bool{},
+		kept:       map[watch.Key]*keptContent{},
+		retainedBy: map[*read]map[*keptContent]bool{},
 		requests:   map[requestID]*request{},
 	}
 }
 
-// Run records the reads of one reconcile. It records nothing once that has
-// ended, and neither does the zero Run.
+// Run is the handle through which one reconcile records its reads. It is "open"
+// from Begin until EndRun, or until its key is forgotten. A Run that is not
+// open records nothing, and the zero Run is never open.
 type Run struct {
 	reader *reader
 	number uint64 // reader.runs at its start
 }
 
-// isOpen reports whether the reconcile still runs. The caller holds Tracker.mu.
+// isOpen reports whether the Run still records reads. The caller holds
+// Tracker.mu.
 func (r Run) isOpen() bool {
 	if r.reader == nil {
 		return false
@@ -142,13 +174,16 @@ func (r Run) isOpen() bool {
 	return r.reader.seen != nil && r.reader.runs == r.number
 }
 
-// Record is one read of a Run. It is zero if nothing was recorded.
+// Record is one read of a Run. The reconcile passes it to Kind.Complete, so
+// that fetched objects are kept for that read. It is zero if nothing was
+// recorded.
 type Record struct {
 	run         Run
-	*dependency // the tracker has it while the run is open
+	*dependency // may have been removed once run is no longer open
 }
 
-// Begin starts to record for a key. Its earlier records stay until EndRun.
+// Begin opens the Run for a reconcile of a key. The key's earlier dependencies
+// stay in force at least until EndRun.
 func (t *Tracker) Begin(k resourcekey.Key) Run {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -163,9 +198,9 @@ func (t *Tracker) Begin(k resourcekey.Key) Run {
 
 	// Index the earlier dependencies, so that record can renew them. Only running
 	// keys need such a map, so the maps are reused.
-	if last := len(t.spare) - 1; last >= 0 {
-		r.seen = t.spare[last]
-		t.spare = t.spare[:last]
+	if last := len(t.spareMaps) - 1; last >= 0 {
+		r.seen = t.spareMaps[last]
+		t.spareMaps = t.spareMaps[:last]
 	} else {
 		r.seen = map[hash]seenRead{}
 	}
@@ -203,12 +238,14 @@ func (r *reader) addDependency(on *read) *dependency {
 		d.next.previous = d
 	}
 	on.first = d
-	r.dependencies = append(r.dependencies, entry{id: on.id, dependency: d})
+	r.dependencies = append(r.dependencies, dependencyRef{id: on.id, dependency: d})
 	return d
 }
 
-// ForgetIf removes the records of a key if isGone reports true. No reconcile
-// begins meanwhile. isGone may read stores.
+// ForgetIf removes the dependencies of a key if isGone reports true. isGone is
+// called under the tracker's lock, so that no reconcile of the key can begin
+// between the check and the removal. It may read an informer's store, but must
+// not call the tracker.
 func (t *Tracker) ForgetIf(k resourcekey.Key, isGone func() bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -217,10 +254,9 @@ func (t *Tracker) ForgetIf(k resourcekey.Key, isGone func() bool) {
 	}
 }
 
-// EndRun stops recording for a reconcile. It may be called without Begin. After
-// a success, the new reads replace the earlier ones. After a failure the earlier
-// ones stay too, because the reconcile may not have got as far as repeating
-// them.
+// EndRun closes the Run of a key, if Begin has opened one. After a success, the
+// new reads replace the earlier ones. After a failure the earlier ones stay
+// too, because the reconcile may not have got as far as repeating them.
 func (t *Tracker) EndRun(k resourcekey.Key, hasSucceeded bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -240,7 +276,7 @@ func (t *Tracker) EndRun(k resourcekey.Key, hasSucceeded bool) {
 // closeRun closes the Run of a key. After a success, it removes the
 // dependencies that the run did not renew. The caller holds mu.
 func (t *Tracker) closeRun(r *reader, hasSucceeded bool) {
-	r.dependencies = slices.DeleteFunc(r.dependencies, func(d entry) bool {
+	r.dependencies = slices.DeleteFunc(r.dependencies, func(d dependencyRef) bool {
 		outdated := hasSucceeded && !r.seen[d.id].renewed
 
 		// Empty the map for its reuse, entry by entry. The built-in clear would take
@@ -257,7 +293,7 @@ func (t *Tracker) closeRun(r *reader, hasSucceeded bool) {
 		r.dependencies = slices.Clone(r.dependencies)
 	}
 
-	t.spare = append(t.spare, r.seen)
+	t.spareMaps = append(t.spareMaps, r.seen)
 	r.seen = nil
 }
 
@@ -290,7 +326,8 @@ func (t *Tracker) unlink(d *dependency) {
 	}
 }
 
-// ForgetAll removes the records of each key for which matches reports true.
+// ForgetAll removes the dependencies of each key for which matches reports
+// true. matches is called under the tracker's lock.
 func (t *Tracker) ForgetAll(matches func(resourcekey.Key) bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -301,8 +338,9 @@ func (t *Tracker) ForgetAll(matches func(resourcekey.Key) bool) {
 	}
 }
 
-// ForgetPart removes the records of a namespace or shard that has left the
-// cache, unless it has returned meanwhile.
+// ForgetPart removes the dependencies of the keys in a namespace or shard that
+// the controller has stopped caching. It spares the keys that are cached again
+// by now, because their dependencies may be from new reconciles.
 func (t *Tracker) ForgetPart(p resourcekey.Part) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -313,9 +351,9 @@ func (t *Tracker) ForgetPart(p resourcekey.Part) {
 	}
 }
 
-// keyOf returns the controller's key of a name. The caller holds mu.
-func (t *Tracker) keyOf(name watch.Key) resourcekey.Key {
-	return resourcekey.Key{Resource: t.resource, Key: name}
+// keyOf adds the controller's resource to a key. The caller holds mu.
+func (t *Tracker) keyOf(key watch.Key) resourcekey.Key {
+	return resourcekey.Key{Resource: t.resource, Key: key}
 }
 
 // AllReaders returns the keys that depend on any read, or are being reconciled.
