@@ -2,15 +2,18 @@ package dropin
 
 import "sync/atomic"
 
-// callbackLock serializes the calls of a user's callback, which both the watch
-// and ownWrites make. An informer has one for its transform and one for its
-// index functions, so these two do not exclude each other, as in client-go.
+// callbackLock serializes the calls of a user's callback. client-go never calls
+// a transform or an index function concurrently with itself, but here two
+// goroutines need them: the one that reads the watch, and the one of ownWrites.
+// An informer has one lock for its transform and another for its index
+// functions, because in client-go these may run at the same time too.
 //
 // The lock also counts the calls, so that a waiting reader can tell a blocked
 // callback from a busy one: see ownWrites.awaitWrite.
 type callbackLock struct {
-	// held has a value while the lock is held. A mutex would stop the clock of
-	// testing/synctest while a callback sleeps.
+	// held contains a value while the lock is held. It is not a sync.Mutex
+	// because waiting for a mutex keeps the clock of testing/synctest from
+	// advancing, so a test whose callback sleeps would hang.
 	held chan struct{}
 
 	// steps counts the starts and the ends of calls, so it is odd during a call.
@@ -29,9 +32,9 @@ func call[R any](l *callbackLock, f func(any) (R, error), value any) (R, error) 
 	return f(value)
 }
 
-// isStillIn reports whether a call is running, and no call has returned since
-// l.steps had the value step.
-func (l *callbackLock) isStillIn(step uint64) bool {
+// hasNotReturnedSince reports whether a call is running now, and no call has
+// returned since l.steps had the value step.
+func (l *callbackLock) hasNotReturnedSince(step uint64) bool {
 	now := l.steps.Load()
 	isRunning := now%2 == 1
 

@@ -15,18 +15,20 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
-// The informer decodes the responses to its requests, and those to the
-// process's writes, in the place of the user's client. The values must be the
+// The informer of a Direct decodes the responses to its requests, and those to
+// the process's writes, in place of the user's client. The values must be the
 // ones that this client would return. Typed, dynamic and metadata clients
 // differ mainly in whether a value keeps its apiVersion and kind. The type of
-// the informer's example shows which of them to imitate.
+// the informer's example, which is never nil for a Direct, shows which client
+// to imitate.
 
-// decode decodes the object of a watch event or a write. An unstructured value
-// keeps its kind, and a typed one loses it. Metadata gets the kind of
-// Direct.Kind, which may be zero.
-func (s *source) decode(object *wire.Object) arrival {
-	a := s.decodeItem(object, schema.GroupVersionKind{})
-	switch value := a.value.(type) {
+// decode decodes the object of a watch event, or of the response to a write. An
+// unstructured value keeps its apiVersion and kind, and a typed value has them
+// cleared. A PartialObjectMetadata gets those of Direct.Kind, which may be
+// zero.
+func (s *source) decode(object *wire.Object) receivedObject {
+	received := s.decodeItem(object, schema.GroupVersionKind{})
+	switch value := received.value.(type) {
 	case runtime.Unstructured:
 		// The kind is part of its content.
 	case *metav1.PartialObjectMetadata:
@@ -34,32 +36,34 @@ func (s *source) decode(object *wire.Object) arrival {
 	case runtime.Object:
 		value.GetObjectKind().SetGroupVersionKind(schema.GroupVersionKind{})
 	}
-	return a
+	return received
 }
 
-// decodeItem decodes an item of a list, which keeps any kind that it names. An
-// unstructured item without one gets implied, the kind that follows from the
-// name of the list.
-func (s *source) decodeItem(object *wire.Object, implied schema.GroupVersionKind) arrival {
-	a := arrival{key: object.Key(), version: object.ResourceVersion()}
+// decodeItem decodes an item of a list. Unlike decode, it does not clear a kind
+// that the item names. implied is the kind of the list without the suffix
+// "List", or zero. An unstructured item that names no kind gets Direct.Kind if
+// that is set, and otherwise implied.
+func (s *source) decodeItem(object *wire.Object, implied schema.GroupVersionKind) receivedObject {
+	received := receivedObject{key: object.Key(), version: object.ResourceVersion()}
 	example := s.informer.example
 	switch example.(type) {
 	case runtime.Unstructured:
-		a.value, a.err = s.decodeUnstructured(object, implied)
+		received.value, received.err = s.decodeUnstructured(object, implied)
 	case *metav1.PartialObjectMetadata:
-		a.value = new(metav1.PartialObjectMetadata)
-		a.err = codec.Decode(s.declaredKind, object, a.value)
+		received.value = new(metav1.PartialObjectMetadata)
+		received.err = codec.Decode(s.declaredKind, object, received.value)
 	default:
 		value := reflect.New(reflect.TypeOf(example).Elem()).Interface().(runtime.Object)
-		a.value = value
-		a.err = decodeTyped(object, value)
+		received.value = value
+		received.err = decodeTyped(object, value)
 	}
-	return a
+	return received
 }
 
-// decodeUnstructured decodes an object as a dynamic client does, even if the
-// example only embeds an Unstructured. It also returns the value along with an
-// error, so that the caller can see whether the kind was missing.
+// decodeUnstructured decodes an object as a dynamic client does. The result is
+// a plain Unstructured even if the example is a type that embeds one. The value
+// is returned even with an error, so that the caller can see whether the kind
+// was missing.
 func (s *source) decodeUnstructured(
 	object *wire.Object, implied schema.GroupVersionKind,
 ) (*unstructured.Unstructured, error) {
@@ -68,6 +72,8 @@ func (s *source) decodeUnstructured(
 		return value, err
 	}
 
+	// Without Direct.Kind, the user has chosen the example and the client
+	// separately, so they may be for different kinds.
 	example := s.informer.example
 	if s.declaredKind.Empty() && isOtherKind(value, example) {
 		return value, fmt.Errorf("the example has the kind %q, but the client returns %q",
@@ -91,8 +97,8 @@ func decodeTyped(object *wire.Object, into runtime.Object) error {
 	return err
 }
 
-// isOtherKind reports whether an object lacks the kind that an unstructured
-// example names.
+// isOtherKind reports whether example is an Unstructured that names a kind, and
+// object does not have that kind.
 func isOtherKind(object, example runtime.Object) bool {
 	wanted, ok := example.(*unstructured.Unstructured)
 	if !ok || wanted.GroupVersionKind().Empty() {

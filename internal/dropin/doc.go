@@ -1,6 +1,7 @@
-// Package dropin puts Hark's informer behind the interfaces of client-go.
-// Packages clientgo and harkctrl offer it. Here client-go's contract holds, and
-// not the rules of Hark's own API: see
+// Package dropin puts Hark's informer behind the interfaces of client-go, so
+// that it can replace client-go's informer in an existing program. Users reach
+// it through the packages clientgo and harkctrl. Where the rules of Hark's own
+// API differ from client-go's contract, this package follows client-go: see
 // contributing/decisions/0020-the-drop-in-informer.md.
 //
 // The path of a change:

@@ -20,12 +20,13 @@ import (
 // object passes through three steps, all within toStored:
 //
 //  1. The user's transform changes it.
-//  2. codec writes the result in the flat form, which mirrors the Go value. JSON
-//     and protobuf would not do, because a transform may set what they omit.
+//  2. codec writes the result in the flat form (see package flat), which mirrors
+//     the Go value. JSON and protobuf would not do, because a transform may set
+//     fields that they omit.
 //  3. compactor shrinks these bytes.
 //
-// Encoding requires the lock SharedIndexInformer.transforming. Readers decode
-// with codec without it.
+// Encoding requires the lock SharedIndexInformer.transforming. Readers do not
+// take that lock: they use only codec, to decode.
 type encoder struct {
 	valueType reflect.Type // the example's type; values of other types stay decoded
 	codec     *flat.Codec  // nil if all values stay decoded
@@ -80,7 +81,8 @@ func (i *SharedIndexInformer) transformAndEncode(value any) (*wire.Object, error
 		return nil, err
 	}
 
-	// The transform may drop these, but the store needs them to order states.
+	// The transform may clear the UID and the resourceVersion, but the store
+	// needs them to tell which of two states of an object is newer.
 	uid := sent.GetUID()
 	version := sent.GetResourceVersion()
 
@@ -95,6 +97,8 @@ func (i *SharedIndexInformer) transformAndEncode(value any) (*wire.Object, error
 		return nil, fmt.Errorf("the transform has returned a %T: %w", value, err)
 	}
 
+	// Readers may get this very value, so client-go's mutation detector must know
+	// it.
 	i.mutations.AddObject(value)
 	header := flat.HeaderOf(result)
 	header.UID = uid
@@ -112,9 +116,10 @@ func (i *SharedIndexInformer) checkNamespace(object metav1.Object) error {
 	return nil
 }
 
-// encode returns the stored form of a value. A value that would not survive
-// encoding unchanged is stored as it is. header is the metadata that the store
-// may read without decoding. The caller holds i.transforming.
+// encode returns the stored form of a value, which is normally compact bytes.
+// If encoding and decoding would change the value, the result holds the Go
+// value itself instead. header is the metadata that the store may read without
+// decoding. The caller holds i.transforming.
 func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *wire.Object {
 	e := &i.encoder
 	encoded, isText := e.flatten(header, value)
@@ -134,8 +139,9 @@ func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *wire.
 		return stored
 	}
 
-	// The compactor sees only bytes. It must be told what not to share between
-	// namespaces, and what is worth compressing.
+	// The compactor lets objects share equal bytes, and compresses text, but does
+	// not know what the bytes mean. So mark Secrets, which must not share bytes
+	// with objects of other namespaces, and objects that are worth compressing.
 	if i.hasSecrets() || namesSecretKind(value) {
 		encoded.MarkSecret()
 	}
@@ -144,9 +150,10 @@ func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *wire.
 	}
 	object := e.compactor.Compact(encoded, stored)
 
-	// Index functions and handlers are about to ask for the value, so spare them
-	// the decoding. If readers kept the previous version decoded, keep this one
-	// too.
+	// Index functions and handlers are about to ask for the decoded value, so
+	// hand it to i.values now and spare them the decoding. Share cannot fail,
+	// because this function does not. If the previous version was read so often
+	// that it stayed decoded, PassOn keeps the new one decoded too.
 	_, _ = i.values.Share(object, func(*wire.Object) (any, error) { return value, nil })
 	if stored != nil {
 		i.values.PassOn(stored, object)
@@ -163,10 +170,11 @@ func (e *encoder) flatten(header metav1.ObjectMeta, value any) (encoded *wire.Ob
 	return e.codec.EncodeWith(header, value.(metav1.Object))
 }
 
-// copiesExactly reports whether decoding the flat form of a value gives the
-// same result as its DeepCopyObject, which readers would call without Hark. A
-// handwritten method may leave fields out. Those of Kubernetes' own types are
-// generated, so they need no check.
+// copiesExactly reports whether the DeepCopyObject method of a value makes an
+// exact copy. Without Hark, a reader that wants a copy gets the result of that
+// method. With Hark it may get the value decoded from its flat form, so the two
+// must be equal, but a handwritten method may leave fields out. The methods of
+// Kubernetes' own types are generated, and need no check.
 func (e *encoder) copiesExactly(header metav1.ObjectMeta, value any, encoded *wire.Object) bool {
 	if strings.HasPrefix(e.valueType.Elem().PkgPath(), "k8s.io/") {
 		return true
@@ -175,7 +183,8 @@ func (e *encoder) copiesExactly(header metav1.ObjectMeta, value any, encoded *wi
 	return copied != nil && copied.Equal(encoded)
 }
 
-// logDecoded logs why a value stays decoded, but only for the first such value.
+// logDecoded logs why a value is stored decoded, but only for the first such
+// value. The caller holds i.transforming.
 func (i *SharedIndexInformer) logDecoded(reason string) {
 	if !i.encoder.hasLogged {
 		i.encoder.hasLogged = true
@@ -187,14 +196,16 @@ func (i *SharedIndexInformer) logDecoded(reason string) {
 var secretKind = schema.GroupKind{Kind: "Secret"}
 
 // hasSecrets reports whether the informer is known to be for Secrets. If the
-// example names no kind, only the resource of the first request shows that.
+// example is unstructured or metadata and names no kind, that becomes known
+// only when the first request reveals the resource.
 func (i *SharedIndexInformer) hasSecrets() bool {
 	kind := i.Kind()
 	return kind.GVK.GroupKind() == secretKind ||
 		kind.GVR.GroupResource() == schema.GroupResource{Resource: "secrets"}
 }
 
-// namesSecretKind reports whether a value says that it is a Secret.
+// namesSecretKind reports whether a value is unstructured and has the kind
+// Secret.
 func namesSecretKind(value any) bool {
 	object, ok := value.(runtime.Unstructured)
 	return ok && object.GetObjectKind().GroupVersionKind().GroupKind() == secretKind

@@ -65,7 +65,8 @@ func (i *SharedIndexInformer) adaptHandler(
 ) func(informer.Event) {
 	hasPanicked := false
 	return func(e informer.Event) {
-		// With ReallyCrash off, client-go pauses for a second after a panic.
+		// If the process has survived a panic, because utilruntime.ReallyCrash is
+		// off, client-go pauses for a second before the handler's next event.
 		if hasPanicked {
 			time.Sleep(time.Second)
 		}
@@ -92,9 +93,11 @@ func (i *SharedIndexInformer) deliver(h cache.ResourceEventHandler, e informer.E
 	}
 }
 
-// crash lets the panic of a handler end the process, as client-go does unless
-// utilruntime.ReallyCrash is off. The handler has lost an event, and only a
-// restart would make up for that. A call of runtime.Goexit is not a panic.
+// crash is the OnPanic of the underlying informer, which recovers the panics of
+// handlers. A panic gets that far only if utilruntime.ReallyCrash is on,
+// because adaptHandler swallows it otherwise. client-go would end the process
+// then, so crash panics again. The informer also reports a handler that has
+// called runtime.Goexit, which does not end the process.
 func crash(p *informer.PanicError) {
 	if err, _ := p.Value.(error); !errors.Is(err, informer.ErrGoexit) {
 		panic(p.Value)

@@ -20,8 +20,9 @@ import (
 )
 
 // indexer implements cache.Indexer, through which listers read an informer's
-// store. A read waits for the process's own writes, finds the stored objects,
-// and decodes them. The methods that modify the store are in indexer_modify.go.
+// store. A read waits until the store shows the process's earlier writes (see
+// ownWrites), finds the stored objects, and decodes them. The methods that
+// modify the store are in indexer_modify.go.
 type indexer struct{ informer *SharedIndexInformer }
 
 // GetStore implements cache.SharedInformer.
@@ -59,8 +60,8 @@ func (i *SharedIndexInformer) IndexValues(name string, object *wire.Object) ([]s
 	return i.callIndexFunc(f, i.Share(object))
 }
 
-// callIndexFunc calls f when no other index function is running, and turns a
-// panic into an error.
+// callIndexFunc calls f under the lock i.indexing, and turns a panic into an
+// error.
 func (i *SharedIndexInformer) callIndexFunc(
 	f cache.IndexFunc, value any,
 ) (values []string, err error) {
@@ -87,7 +88,8 @@ func (x indexer) GetIndexers() cache.Indexers {
 }
 
 func (x indexer) AddIndexers(indexers cache.Indexers) error {
-	// Check all names first, so that a conflict adds none of the indexes.
+	// Check all names first, so that none of the indexes is added if one name is
+	// already taken.
 	for name := range indexers {
 		if x.GetIndexers()[name] != nil {
 			return conflictError(name)
@@ -193,8 +195,8 @@ func (x indexer) Index(name string, obj any) ([]any, error) {
 		return nil, err
 	}
 
-	// As in client-go, f runs without a lock here. Waiting for the other
-	// callbacks could deadlock.
+	// As in client-go, f runs without a lock here. Taking i.indexing would
+	// deadlock if the caller is itself an index function.
 	values, err := f(obj)
 	if err != nil {
 		return nil, err
@@ -218,7 +220,7 @@ func (x indexer) ListIndexFuncValues(name string) []string {
 // all waits for the process's writes, and returns all stored objects.
 func (x indexer) all() []*wire.Object {
 	x.awaitWrites(watch.Key{})
-	objects, _ := x.informer.Select(nil, nil, 0) // it needs no index
+	objects, _ := x.informer.Select(nil, nil, NoLimit) // only a term can make it fail
 	return objects
 }
 
@@ -226,18 +228,20 @@ func (x indexer) all() []*wire.Object {
 // holds under any of the values.
 func (x indexer) find(index string, values ...string) ([]*wire.Object, error) {
 	// A write cannot change the namespace of its object, so a lookup by namespace
-	// waits only for the writes there. In any other index, any write may matter.
-	var listed watch.Key
+	// waits only for the writes in that namespace. In any other index, any write
+	// may matter, and the zero key waits for all of them.
+	var awaited watch.Key
 	if len(values) == 1 && indexesNamespaces(x.GetIndexers()[index]) {
-		listed.Namespace = values[0]
+		awaited.Namespace = values[0]
 	}
-	x.awaitWrites(listed)
+	x.awaitWrites(awaited)
 
-	return x.informer.Select([]informer.Term{{Index: index, Values: values}}, nil, 0)
+	return x.informer.Select([]informer.Term{{Index: index, Values: values}}, nil, NoLimit)
 }
 
-// List returns what cache.ListAllByNamespace finds. If the indexer is Hark's, it
-// decodes only these objects.
+// List returns what cache.ListAllByNamespace finds. If the indexer is Hark's,
+// List applies the selector to the stored bytes, and so decodes only the
+// objects that it returns.
 func List(from cache.Indexer, namespace string, selector labels.Selector) (values []any, err error) {
 	x, isHarks := from.(indexer)
 	if !isHarks {
@@ -252,7 +256,7 @@ func List(from cache.Indexer, namespace string, selector labels.Selector) (value
 		terms = []informer.Term{{Index: cache.NamespaceIndex, Values: []string{namespace}}}
 	}
 	x.awaitWrites(watch.Key{Namespace: namespace})
-	found, err := x.informer.Select(terms, selector, 0)
+	found, err := x.informer.Select(terms, selector, NoLimit)
 
 	// Without an index of namespaces, Select also finds the objects of others.
 	found = slices.DeleteFunc(found, func(object *wire.Object) bool {

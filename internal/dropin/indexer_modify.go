@@ -17,7 +17,9 @@ import (
 // fill a lister. They send no request.
 //
 // Add, Delete and Replace first wait until the store shows the process's
-// earlier writes to the server, which would otherwise undo their change.
+// earlier writes to the server (see ownWrites). Otherwise such a write could
+// reach the store after the caller's change, and undo it. As in client-go, all
+// three also set the result of LastStoreSyncResourceVersion.
 
 // Update is the same as Add.
 func (x indexer) Update(obj any) error { return x.Add(obj) }
@@ -78,6 +80,7 @@ func (x indexer) Replace(objs []any, version string) error {
 		byKey[object.Key()] = object
 	}
 
+	// Overwrite is given all present keys to remove. all waits for the writes.
 	var replaced []watch.Key
 	for _, object := range x.all() {
 		replaced = append(replaced, object.Key())
@@ -87,11 +90,17 @@ func (x indexer) Replace(objs []any, version string) error {
 	return nil
 }
 
-// bookmark is a resourceVersion that the user has given to the store. It is
-// valid only until the watch moves on from watchVersion.
-type bookmark struct{ version, watchVersion string }
+// bookmark is a resourceVersion that the user has given to the store. In
+// client-go, the next event of the watch overwrites it. Here the watch does not
+// go through the indexer, so a bookmark instead counts only as long as the
+// watch stays at the version that it had then.
+type bookmark struct {
+	version      string // the argument of Bookmark
+	watchVersion string // the version of the watch during that call
+}
 
-// Bookmark sets the result of LastStoreSyncResourceVersion.
+// Bookmark sets the result of LastStoreSyncResourceVersion, until the watch
+// reaches another version.
 func (x indexer) Bookmark(version string) {
 	i := x.informer
 	watchVersion := i.core.Version()

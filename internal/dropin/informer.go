@@ -33,17 +33,17 @@ import (
 // It is safe for concurrent use.
 type SharedIndexInformer struct {
 	// The configuration, which does not change once the informer runs.
-	example   runtime.Object // has the type of the objects; may be nil
+	example   runtime.Object // has the type of the objects; nil only if the source is not a Direct
 	resync    time.Duration  // the default period of handlers, or 0 for no resyncs
 	namespace string         // see RequireNamespace
 
 	// Objects come from source and ownWrites, and pass through encoder to core.
-	source    *source
-	ownWrites *ownWrites
-	encoder   encoder
-	core      *informer.Informer
+	source    *source            // lists and watches through the user's ListerWatcher
+	ownWrites *ownWrites         // receives the responses to the process's writes
+	encoder   encoder            // turns Go values into bytes
+	core      *informer.Informer // Hark's informer: the reflector, store and event queues
 
-	transforming *callbackLock // guards encoding, and the calls of the transform
+	transforming *callbackLock // guards encoder, and the calls of the transform
 	indexing     *callbackLock // guards the calls of index functions
 
 	// These serve the reads: see read.go.
@@ -53,17 +53,20 @@ type SharedIndexInformer struct {
 	mutations    cache.MutationDetector // client-go's check that shared values stay unchanged
 
 	// These flags remember what was logged, so that it is not repeated.
-	isStale, hasLoggedSync, hasLoggedHot atomic.Bool
+	isStale       atomic.Bool // the state that logStale has seen last
+	hasLoggedSync atomic.Bool // set by logStatus
+	hasLoggedHot  atomic.Bool // set by logIfMostAreHot
 
 	// selection is what the informer watches, and is never nil. A ListerWatcher
 	// does not reveal its namespace and selectors, so they are missing until a
-	// request passes through the transport of WrapConfig.
+	// request of a Direct passes through the transport of WrapConfig. For any
+	// other ListerWatcher they stay missing.
 	selection atomic.Pointer[listwatch.Selection]
 
 	// mu guards all fields below.
 	mu        sync.Mutex
-	isStarted bool
-	log       klog.Logger
+	isStarted bool        // set by the first call of RunWithContext
+	log       klog.Logger // see logger
 
 	// transform, onWatchError and shardErr do not change once isStarted is set,
 	// so the goroutines of Run read them without mu.
@@ -71,7 +74,7 @@ type SharedIndexInformer struct {
 	onWatchError cache.WatchErrorHandlerWithContext
 	shardErr     error // the result of SetShardSelector
 
-	indexers cache.Indexers // replaced, never modified
+	indexers cache.Indexers // replaced rather than modified, because callers keep it
 	bookmark bookmark       // see indexer.Bookmark
 
 	// resyncCheckPeriod is how often runResyncs looks for handlers that are due.
@@ -84,8 +87,10 @@ type SharedIndexInformer struct {
 
 var _ cache.SharedIndexInformer = (*SharedIndexInformer)(nil)
 
-// New is like cache.NewSharedIndexInformer. The informer shows the writes of
-// the process only if lw is a Direct.
+// New is like cache.NewSharedIndexInformer. The informer has read-your-writes
+// (see ownWrites) only if lw is a Direct. In that case the informer decodes
+// responses into the type of example, which must therefore be a non-nil
+// pointer. Otherwise example may be nil.
 func New(
 	lw cache.ListerWatcher, example runtime.Object, resync time.Duration, indexers cache.Indexers,
 ) *SharedIndexInformer {
@@ -147,6 +152,7 @@ func (i *SharedIndexInformer) RunWithContext(ctx context.Context) {
 		return
 	}
 
+	// All of these end with ctx.
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { i.runResyncs(ctx) })
@@ -172,10 +178,12 @@ func (i *SharedIndexInformer) SetTransform(transform cache.TransformFunc) error 
 	return i.beforeStart(func() { i.transform = transform })
 }
 
-// SetShardSelector implements cache.SharedInformer of client-go 0.38. It
-// returns an error unless the selector is empty. A factory ignores that error,
-// so the informer then also refuses all objects: they may belong to other
-// replicas.
+// SetShardSelector implements cache.SharedInformer of client-go 0.38, where a
+// shard selector divides the objects of a kind among replicas. This informer
+// does not support that, and returns an error unless the selector is empty.
+//
+// A generated factory ignores the error. So after it, the informer also refuses
+// to store any object, because the object may belong to another replica.
 func (i *SharedIndexInformer) SetShardSelector(selector sharding.Selector) error {
 	var unsupported error
 	if selector != nil && !selector.Empty() {
@@ -258,7 +266,8 @@ func (i *SharedIndexInformer) Core() *informer.Informer { return i.core }
 // Selection returns what the informer watches, as far as that is known.
 func (i *SharedIndexInformer) Selection() *listwatch.Selection { return i.selection.Load() }
 
-// setSelection records what a request has asked for.
+// setSelection records what a request has asked for. If that shows the informer
+// to be for Secrets, it also limits the number of label indexes.
 func (i *SharedIndexInformer) setSelection(c writes.Collection) {
 	i.selection.Store(i.source.selectionOf(c))
 
@@ -281,8 +290,9 @@ func (i *SharedIndexInformer) Name() string {
 	return i.Selection().Name()
 }
 
-// Status returns the current state. Objects of a kind or version that the
-// server no longer has count as stale.
+// Status returns the state of the underlying informer, with one change: if the
+// server no longer has the kind or its version, any objects that are still
+// cached are reported as stale.
 func (i *SharedIndexInformer) Status() informer.Status {
 	s := i.core.Status()
 	isMissing := s.Reflector.Reason != nil && s.Reflector.Reason.Type == watch.ErrorNotFound

@@ -9,8 +9,7 @@ import (
 )
 
 // client-go's interfaces cannot report that a cache is stale, or that it saves
-// little memory. The informer logs such conditions instead, and takes care not
-// to repeat itself.
+// little memory. The informer logs such conditions instead, when they begin.
 
 // logger returns the logger of Run's context, or the global one before Run.
 func (i *SharedIndexInformer) logger() klog.Logger {
@@ -36,11 +35,15 @@ func (i *SharedIndexInformer) logStatus(status reflector.Status) {
 	i.logStale()
 }
 
-// logIfMostAreHot logs, once, that the program reads most objects so often that
-// they stay decoded, which defeats the compact store.
+// logIfMostAreHot logs, once, if most objects are "hot": the program reads them
+// so often that their decoded values are kept (see decoded.Values). Storing
+// them as compact bytes then saves little.
 func (i *SharedIndexInformer) logIfMostAreHot() {
 	// Fewer objects take too little memory to be worth a change of the program.
 	const minHotObjects = 256
+
+	// The count is 0 except in the first call after each sweep of i.values, so
+	// nearly all reads return here.
 	hot := i.values.TakeHotCount()
 	if hot < minHotObjects {
 		return

@@ -19,8 +19,12 @@ import (
 // are separate so that the indexer and harkctrl's cache decode only the objects
 // that they return.
 //
-// A few objects are stored as Go values instead of bytes. flat.Unwrap returns
-// such a value, and nil for all other objects.
+// An object that cannot be encoded, or that the user has added to the indexer,
+// is stored as a Go value instead of bytes. flat.Unwrap returns such a value,
+// and nil for all other objects.
+
+// NoLimit is the limit that makes Select return all matching objects.
+const NoLimit = 0
 
 // AwaitWrites returns when Get and Select show the writes of the process to a key.
 // A key without a name stands for all objects of its namespace, and the zero key
@@ -39,10 +43,10 @@ func (i *SharedIndexInformer) Get(k watch.Key) *wire.Object {
 	return object
 }
 
-// Select returns the objects that match all terms and a selector, in no
-// particular order. The selector may be nil, and the limit 0 means none. Select
-// returns an error if the index of a term does not exist. A reader calls
-// AwaitWrites first.
+// Select returns up to limit objects that match all terms and a selector, in no
+// particular order. A term names an index and the values to look up in it. The
+// selector may be nil. Select returns an error if the index of a term does not
+// exist. A reader calls AwaitWrites first.
 func (i *SharedIndexInformer) Select(
 	terms []informer.Term, selector labels.Selector, limit int,
 ) ([]*wire.Object, error) {
@@ -56,11 +60,14 @@ func (i *SharedIndexInformer) Select(
 		return i.core.Store().Select(terms, limit), nil
 	}
 
+	// Narrow appends terms for the label indexes. Clip keeps it from writing to
+	// the caller's slice.
+	const anyNamespace, anyOwner = "", ""
+	terms = i.labelIndexes.Narrow(i.core, anyNamespace, slices.Clip(terms), anyOwner, selector)
+
 	// The label indexes only narrow the search. Each candidate must still be
-	// checked, so the limit cannot be left to the store. Narrow appends to terms,
-	// which belong to the caller, and is given neither a namespace nor an owner.
-	terms = i.labelIndexes.Narrow(i.core, "", slices.Clip(terms), "", selector)
-	candidates := i.core.Store().Select(terms, 0)
+	// checked, so the limit cannot be left to the store.
+	candidates := i.core.Store().Select(terms, NoLimit)
 	found := candidates[:0]
 	for _, object := range candidates {
 		if limit > 0 && len(found) == limit {
@@ -82,7 +89,7 @@ func (i *SharedIndexInformer) Read(object *wire.Object, listLength int) any {
 	}
 
 	i.logIfMostAreHot()
-	value, _ := i.values.Read(object, listLength, i.decodeShared)
+	value, _ := i.values.Read(object, listLength, i.decodeShared) // decodeShared never fails
 	return value
 }
 
@@ -93,11 +100,12 @@ func (i *SharedIndexInformer) Share(object *wire.Object) any {
 		return value
 	}
 
-	value, _ := i.values.Share(object, i.decodeShared)
+	value, _ := i.values.Share(object, i.decodeShared) // decodeShared never fails
 	return value
 }
 
-// decodeShared is a decoded.DecodeFunc that never fails.
+// decodeShared is the decoded.DecodeFunc of SharedIndexInformer.values. Readers
+// share the result, so it is registered with client-go's mutation detector.
 func (i *SharedIndexInformer) decodeShared(object *wire.Object) (any, error) {
 	value := flat.Value(object)
 	i.mutations.AddObject(value)
@@ -117,18 +125,21 @@ func (i *SharedIndexInformer) Copy(object *wire.Object, listLength int) any {
 	}
 
 	// Without Hark, deep copies share their strings with the cache, so these
-	// copies share theirs too. Otherwise eight workers that list large ConfigMaps
-	// would need eight times the memory.
+	// copies share theirs too: their strings point into one expanded form of the
+	// object, which i.texts holds. Otherwise eight workers that list large
+	// ConfigMaps would need eight times the memory.
 	if object.IsText() {
-		first, _ := i.texts.Read(object, listLength, expand)
-		return i.encoder.codec.DecodeText(unsafe.Slice(first.(*byte), object.Size()))
+		firstByte, _ := i.texts.Read(object, listLength, expand)
+		return i.encoder.codec.DecodeText(unsafe.Slice(firstByte.(*byte), object.Size()))
 	}
 	return flat.Value(object)
 }
 
 // expand is the decoded.DecodeFunc of SharedIndexInformer.texts. It returns the
-// address of the bytes themselves, so the weak pointer to them stays valid for as
-// long as anybody holds one of their strings.
+// uncompressed bytes of an object, as a pointer to the first byte. texts refers
+// to its values by weak pointers. A weak pointer to the bytes themselves,
+// unlike one to a slice header, stays valid for as long as any string points
+// into them.
 func expand(object *wire.Object) (any, error) {
 	return &object.AppendBytes(nil)[0], nil
 }

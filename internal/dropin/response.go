@@ -20,49 +20,73 @@ import (
 	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
-	"github.com/gocampus/hark/internal/writes"
 	"github.com/gocampus/hark/watch"
 )
 
-// A list or watch is read in one of two ways. If the transport has lent its
-// body to the informer (see transport.go), encodedItems or encodedEvents decode
-// one object at a time. Otherwise the ListerWatcher has decoded the objects,
-// and decodedItems or decodedEvents pass them on.
+// This file sends a list or watch through the user's ListerWatcher, and turns
+// the response into a sequence of decoded objects for stream.go. A response is
+// read in one of two ways:
+//
+//   - If the ListerWatcher is a Direct, the informer asks the HTTP transport to
+//     lend it the body of the response (see LendBodies). encodedItems or
+//     encodedEvents then decode one object at a time, so that a list is never
+//     in memory as a whole.
+//   - If no body is lent, the ListerWatcher decodes the objects as usual, and
+//     decodedItems or decodedEvents pass them on.
+//
+// A ListerWatcher that is not a Direct is never asked for the body, because it
+// may filter or change the objects. It is also called with source.runCtx
+// instead of the context of the single request, as client-go would call it,
+// because it may go on using the context after the request has ended.
 
-// arrival is an object as it came from the server: decoded, but not yet
-// transformed. It is valid until the next one is read.
-type arrival struct {
+// receivedObject is an object as it came from the server: decoded, but not yet
+// transformed. It is valid only until the next object of the response is read.
+type receivedObject struct {
+	// key and version, the resourceVersion, may be empty if err is set.
 	key     watch.Key
 	version string
-	value   any
-	err     error // why there is no value
-	isEvent bool  // it came from a watch, which may be a streaming list
+
+	// value is the decoded object. If err is set, the object could not be decoded
+	// or has the wrong type, and value is nil or incomplete.
+	value any
+	err   error
+
+	// isEvent is set by watchStream for an object that came from a watch, which
+	// includes the initial events of a streaming list.
+	isEvent bool
 }
 
 // items iterates over the objects of a list. next returns io.EOF after the last
 // one.
 type items interface {
-	next() (arrival, error)
+	next() (receivedObject, error)
 	Meta() (resourceVersion, continueToken string)
 	io.Closer
 }
 
 // events iterates over the events of a watch. next returns the event and its
-// object separately, or io.EOF when the watch ends normally.
+// object separately, because the object has yet to be converted for the store.
+// The object has no meaning for a bookmark or an error event. next returns
+// io.EOF when the watch ends normally.
 type events interface {
-	next() (protocol.Event, arrival, error)
+	next() (protocol.Event, receivedObject, error)
 	io.Closer
 }
 
-// openList sends a list request. It borrows the body if it can, unless the
-// previous list has broken off: see source.hasBrokenOff.
+// openList sends a list request, and returns the items of the response.
 func (s *source) openList(ctx context.Context, o metav1.ListOptions) (items, error) {
-	request := ctx
-	var lent <-chan *lentBody
-	if !s.hasBrokenOff {
-		request, lent = s.askForBody(ctx)
+	requestCtx := ctx
+	var lent <-chan *lentBody // stays nil unless the informer asks for the body
+	switch {
+	case !s.isDirect:
+		requestCtx = s.runCtx
+	case s.hasFailedToReadList:
+		// Leave this one list to client-go, which may succeed where the informer
+		// has failed.
+		s.hasFailedToReadList = false
+	default:
+		requestCtx, lent = borrowBody(s.informer.ownWrites.withHubSearch(ctx))
 	}
-	s.hasBrokenOff = false
 
 	// If the body is lent, the ListerWatcher returns only when the request has
 	// ended, so it needs a goroutine of its own.
@@ -70,13 +94,12 @@ func (s *source) openList(ctx context.Context, o metav1.ListOptions) (items, err
 	returned := make(chan error, 1)
 	go func() {
 		var err error
-		list, err = callListerWatcher(request, s.lw.ListWithContext, o)
+		list, err = callListerWatcher(requestCtx, s.lw.ListWithContext, o)
 		returned <- err
 	}()
 
 	select {
 	case body := <-lent:
-		s.informer.ownWrites.logIfUnseen()
 		reader := wire.NewListReader(body, body.encoding, readerOptions)
 		return &encodedItems{Closer: body, source: s, reader: reader}, nil
 	case <-ctx.Done():
@@ -85,20 +108,23 @@ func (s *source) openList(ctx context.Context, o metav1.ListOptions) (items, err
 		if err != nil {
 			return nil, err
 		}
-		s.informer.ownWrites.logIfUnseen()
 		return newDecodedItems(list)
 	}
 }
 
-// openWatch sends a watch request, and borrows the body if it can. The transport
-// lends it before the ListerWatcher returns, so there is no need to wait for it.
+// openWatch sends a watch request, and returns the events of the response.
 func (s *source) openWatch(ctx context.Context, o metav1.ListOptions) (events, error) {
-	request, lent := s.askForBody(abortOnHiddenError(ctx))
-	w, err := callListerWatcher(request, s.lw.WatchWithContext, o)
+	requestCtx := s.runCtx
+	var lent <-chan *lentBody // stays nil unless the informer asks for the body
+	if s.isDirect {
+		requestCtx = s.informer.ownWrites.withHubSearch(abortOnHiddenError(ctx))
+		requestCtx, lent = borrowBody(requestCtx)
+	}
+	w, err := callListerWatcher(requestCtx, s.lw.WatchWithContext, o)
 
 	// If the transport has aborted the request, the real error is in the context.
 	// client-go knows only that it was canceled.
-	if cause := context.Cause(request); errors.Is(cause, errNoAnswer) {
+	if cause := context.Cause(requestCtx); errors.Is(cause, errNoAnswer) {
 		return nil, cause
 	}
 	if err != nil {
@@ -111,27 +137,15 @@ func (s *source) openWatch(ctx context.Context, o metav1.ListOptions) (events, e
 		return nil, fmt.Errorf("%w: %w", errNoAnswer, io.ErrUnexpectedEOF)
 	}
 
-	s.informer.ownWrites.logIfUnseen()
+	// The transport lends the body before the ListerWatcher returns, so there is
+	// no need to wait for it.
 	select {
 	case body := <-lent:
 		reader := wire.NewWatchReader(body, body.encoding, s.watchReaderOptions())
-		return &encodedEvents{source: s, idle: w, body: body, reader: reader}, nil
+		return &encodedEvents{source: s, unusedWatch: w, body: body, reader: reader}, nil
 	default:
 		return &decodedEvents{source: s, watch: w, ended: ctx.Done()}, nil
 	}
-}
-
-// askForBody returns the context for a request, and a channel that may receive
-// the body of its response. The channel is nil unless the ListerWatcher is a
-// Direct, because any other may filter or change the objects.
-//
-// Such a ListerWatcher also gets the context of Run instead of ctx, as it would
-// from client-go, because it may keep using it after the request.
-func (s *source) askForBody(ctx context.Context) (context.Context, <-chan *lentBody) {
-	if !s.isDirect {
-		return s.runCtx, nil
-	}
-	return borrowBody(writes.FindHub(ctx, s.informer.ownWrites.follow))
 }
 
 // readerOptions are the options for reading a lent body. Like client-go, they
@@ -143,11 +157,13 @@ var readerOptions = wire.Options{
 	FreeIdleBuffer:    true,
 }
 
-// watchReaderOptions returns options that refuse events of another kind. That
-// works only for built-in types, because only they are sure to be named after
-// their kind.
+// watchReaderOptions returns the options for reading the lent body of a watch.
+// For a built-in type, they also refuse events of another kind. Other types get
+// no such check, because their Go name need not be the name of their kind.
 func (s *source) watchReaderOptions() wire.Options {
 	o := readerOptions
+
+	// Only a Direct has its body lent, and New requires an example for a Direct.
 	if t := reflect.TypeOf(s.informer.example).Elem(); strings.HasPrefix(t.PkgPath(), "k8s.io/api/") {
 		o.Kind = t.Name()
 	}
@@ -161,25 +177,26 @@ type encodedItems struct {
 	reader *wire.ListReader
 }
 
-func (l *encodedItems) next() (arrival, error) {
+func (l *encodedItems) next() (receivedObject, error) {
 	object, err := l.reader.Next()
 	if err != nil {
-		l.source.hasBrokenOff = err != io.EOF
-		return arrival{}, err
+		l.source.hasFailedToReadList = err != io.EOF // io.EOF is the normal end
+		return receivedObject{}, err
 	}
 
 	implied := schema.FromAPIVersionAndKind(l.reader.ItemKind())
-	a := l.source.decodeItem(object, implied)
+	received := l.source.decodeItem(object, implied)
 
-	// The list may name the kind only after its items. client-go can read that,
-	// because it holds the whole list, so leave the next attempt to it.
-	value, isUnstructured := a.value.(*unstructured.Unstructured)
+	// An unstructured item needs a kind, but the JSON of a list may name the kind
+	// only after the items. client-go can read such a list, because it holds all
+	// of it in memory. So fail this attempt, and leave the next one to client-go.
+	value, isUnstructured := received.value.(*unstructured.Unstructured)
 	lacksKind := isUnstructured && value.GetKind() == ""
-	if lacksKind && a.err != nil {
-		l.source.hasBrokenOff = true
-		return arrival{}, a.err
+	if lacksKind && received.err != nil {
+		l.source.hasFailedToReadList = true
+		return receivedObject{}, received.err
 	}
-	return a, nil
+	return received, nil
 }
 
 func (l *encodedItems) Meta() (resourceVersion, continueToken string) {
@@ -189,15 +206,18 @@ func (l *encodedItems) Meta() (resourceVersion, continueToken string) {
 // encodedEvents reads the events of a watch from a lent body.
 type encodedEvents struct {
 	source *source
-	idle   apiwatch.Interface // the ListerWatcher's own watch, which gets no events
 	body   io.Closer
-	reader *wire.WatchReader
+	reader *wire.WatchReader // reads body
+
+	// unusedWatch is what the ListerWatcher has returned. It gets no events,
+	// because client-go was given an emptyBody, but it must still be stopped.
+	unusedWatch apiwatch.Interface
 }
 
-func (e *encodedEvents) next() (event protocol.Event, a arrival, err error) {
+func (e *encodedEvents) next() (event protocol.Event, received receivedObject, err error) {
 	frame, err := e.reader.Next()
 	if err != nil {
-		return event, a, err
+		return event, received, err
 	}
 
 	event = protocol.Event{
@@ -211,20 +231,20 @@ func (e *encodedEvents) next() (event protocol.Event, a arrival, err error) {
 		event.Err = request.EventError(frame.Status)
 	}
 	if frame.Object != nil {
-		a = e.source.decode(frame.Object)
+		received = e.source.decode(frame.Object)
 	}
-	return event, a, nil
+	return event, received, nil
 }
 
 func (e *encodedEvents) Close() error {
-	defer e.idle.Stop()
+	e.unusedWatch.Stop()
 	return e.body.Close()
 }
 
 // decodedItems yields the items of a list that the ListerWatcher has decoded.
 type decodedItems struct {
 	version, continueToken string
-	left                   []runtime.Object
+	left                   []runtime.Object // the items that next has not returned yet
 }
 
 func newDecodedItems(list runtime.Object) (items, error) {
@@ -243,16 +263,16 @@ func newDecodedItems(list runtime.Object) (items, error) {
 	}, err
 }
 
-func (l *decodedItems) next() (arrival, error) {
+func (l *decodedItems) next() (receivedObject, error) {
 	if len(l.left) == 0 {
-		return arrival{}, io.EOF
+		return receivedObject{}, io.EOF
 	}
 
 	// Clear the slot, so that the value can be freed before the list ends.
 	value := l.left[0]
 	l.left[0] = nil
 	l.left = l.left[1:]
-	return arrivalOf(value), nil
+	return receivedObjectOf(value), nil
 }
 
 func (l *decodedItems) Meta() (resourceVersion, continueToken string) {
@@ -261,13 +281,13 @@ func (l *decodedItems) Meta() (resourceVersion, continueToken string) {
 
 func (l *decodedItems) Close() error { return nil }
 
-// arrivalOf returns the arrival for a value that the ListerWatcher decoded.
-func arrivalOf(value runtime.Object) arrival {
+// receivedObjectOf returns the receivedObject for a value that the ListerWatcher decoded.
+func receivedObjectOf(value runtime.Object) receivedObject {
 	m, err := meta.Accessor(value)
 	if err != nil {
-		return arrival{err: err}
+		return receivedObject{err: err}
 	}
-	return arrival{
+	return receivedObject{
 		key:     watch.Key{Namespace: m.GetNamespace(), Name: m.GetName()},
 		version: m.GetResourceVersion(),
 		value:   value,
@@ -278,48 +298,66 @@ func arrivalOf(value runtime.Object) arrival {
 type decodedEvents struct {
 	source *source
 	watch  apiwatch.Interface
-	ended  <-chan struct{} // closed when the request's context ends
+
+	// ended is closed when the reflector gives up this watch. The watch itself may
+	// not notice that, because it may have been opened with source.runCtx.
+	ended <-chan struct{}
 }
 
-func (e *decodedEvents) next() (protocol.Event, arrival, error) {
+func (e *decodedEvents) next() (protocol.Event, receivedObject, error) {
 	select {
 	case <-e.ended:
-		return protocol.Event{}, arrival{}, context.Canceled
-	case received, isOpen := <-e.watch.ResultChan():
+		return protocol.Event{}, receivedObject{}, context.Canceled
+	case sent, isOpen := <-e.watch.ResultChan():
 		if !isOpen {
-			return protocol.Event{}, arrival{}, io.EOF
+			return protocol.Event{}, receivedObject{}, io.EOF
 		}
-		event, a := e.translate(received)
-		return event, a, nil
+		event, received := e.translate(sent)
+		return event, received, nil
 	}
 }
 
-// errOtherType marks an event whose object does not match the example. Such an
-// event is logged and skipped.
-var errOtherType = errors.New("the watch has sent another type")
+// errWrongType marks an event whose object does not have the type or kind of
+// the informer's example. If the event is a change of an object, source.convert
+// logs and skips it. If it is a bookmark, it is passed on without its version.
+var errWrongType = errors.New("the watch has sent another type")
 
-// translate converts an event of client-go. An object of an unexpected type or
-// kind becomes an arrival with errOtherType.
-func (e *decodedEvents) translate(received apiwatch.Event) (protocol.Event, arrival) {
-	event := protocol.Event{Type: watch.EventType(received.Type)}
-	a := arrivalOf(received.Object)
-	example := e.source.informer.example
-	switch {
-	case received.Type == apiwatch.Error:
-		event.Err = e.source.failure("watch", apierrors.FromObject(received.Object))
-	case example != nil && reflect.TypeOf(received.Object) != reflect.TypeOf(example):
-		a = arrival{
-			err: fmt.Errorf("%w: a %T instead of a %T", errOtherType, received.Object, example),
-		}
-	case isOtherKind(received.Object, example):
-		a = arrival{err: fmt.Errorf("%w: the kind %q instead of %q", errOtherType,
-			guessKind(received.Object), guessKind(example))}
-	case received.Type == apiwatch.Bookmark && a.err == nil:
-		bookmark, _ := meta.Accessor(received.Object)
-		event.ResourceVersion = a.version
+// translate converts an event of client-go. If the object has an unexpected
+// type or kind, the receivedObject holds only an error that wraps errWrongType.
+func (e *decodedEvents) translate(sent apiwatch.Event) (protocol.Event, receivedObject) {
+	event := protocol.Event{Type: watch.EventType(sent.Type)}
+
+	// The object of an error event is a Status, so its type must not be checked.
+	if sent.Type == apiwatch.Error {
+		event.Err = e.source.failure("watch", apierrors.FromObject(sent.Object))
+		return event, receivedObject{}
+	}
+
+	if err := checkType(sent.Object, e.source.informer.example); err != nil {
+		return event, receivedObject{err: err}
+	}
+
+	received := receivedObjectOf(sent.Object)
+	if sent.Type == apiwatch.Bookmark && received.err == nil {
+		bookmark, _ := meta.Accessor(sent.Object) // it has succeeded in receivedObjectOf
+		event.ResourceVersion = received.version
 		event.InitialEventsEnd = bookmark.GetAnnotations()[metav1.InitialEventsAnnotationKey] == "true"
 	}
-	return event, a
+	return event, received
+}
+
+// checkType returns an error that wraps errWrongType if an object differs from
+// the example in its Go type, or in the kind that an unstructured example
+// names. A nil example accepts any object.
+func checkType(object, example runtime.Object) error {
+	switch {
+	case example != nil && reflect.TypeOf(object) != reflect.TypeOf(example):
+		return fmt.Errorf("%w: a %T instead of a %T", errWrongType, object, example)
+	case isOtherKind(object, example):
+		return fmt.Errorf("%w: the kind %q instead of %q",
+			errWrongType, guessKind(object), guessKind(example))
+	}
+	return nil
 }
 
 func (e *decodedEvents) Close() error {

@@ -7,8 +7,10 @@ import (
 	"github.com/gocampus/hark/internal/sleep"
 )
 
-// As in client-go, the handlers of an informer share one clock for resyncs. So
-// a handler's period is rounded up to a multiple of resyncCheckPeriod.
+// A resync delivers all cached objects to a handler again. As in client-go, one
+// loop serves all handlers of an informer: it wakes every resyncCheckPeriod,
+// and resyncs the handlers that are due. So in effect a handler's period is
+// rounded up to a multiple of resyncCheckPeriod.
 
 // minResyncPeriod is the shortest period that client-go allows.
 const minResyncPeriod = time.Second
@@ -16,6 +18,8 @@ const minResyncPeriod = time.Second
 // scheduleResyncs plans the resyncs of a new handler. It returns the period that
 // the handler gets, or 0 for none.
 func (i *SharedIndexInformer) scheduleResyncs(r *registration, wanted time.Duration) time.Duration {
+	// As in client-go, an informer without a period of its own resyncs no
+	// handler.
 	if wanted <= 0 || i.resync <= 0 {
 		return 0
 	}
@@ -24,7 +28,9 @@ func (i *SharedIndexInformer) scheduleResyncs(r *registration, wanted time.Durat
 	i.mu.Lock()
 	defer i.mu.Unlock()
 
-	// The shared clock can be made faster only before it has started.
+	// runResyncs reads resyncCheckPeriod without the lock, so the period can be
+	// shortened only before the informer starts. A handler that is added later
+	// cannot get a shorter period than that.
 	if !i.isStarted {
 		i.resyncCheckPeriod = min(i.resyncCheckPeriod, wanted)
 	}

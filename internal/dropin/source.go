@@ -30,13 +30,18 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Direct is a ListerWatcher that returns the response to one request,
-// unchanged. So an informer may read that response itself, and may add the
-// responses to writes. Both need a client from WrapConfig.
+// Direct marks a ListerWatcher that sends one request for each call, and
+// returns the server's objects without filtering or changing them. An informer
+// can rely on that in two ways. It may read the HTTP response itself, and it
+// may add the responses to the process's writes to its store, because the watch
+// will deliver the same objects. Both work only with a client made from
+// WrapConfig.
 type Direct struct {
 	cache.ListerWatcherWithContext
 
-	// Kind may be zero. Otherwise metadata gets this kind, as in controller-runtime.
+	// Kind is the kind that is listed, or zero if the caller does not know it. An
+	// informer of PartialObjectMetadata sets this kind on the objects of events
+	// and writes, as controller-runtime does.
 	Kind kube.Kind
 }
 
@@ -52,8 +57,9 @@ func (d Direct) Watch(o metav1.ListOptions) (apiwatch.Interface, error) {
 
 // source implements protocol.Source: it sends the reflector's lists and watches
 // through the user's ListerWatcher, and reports their errors as client-go does.
-// Only the reflector's goroutine lists and watches, except for lists with
-// VersionOnly.
+//
+// It needs no lock, because only the reflector's goroutine lists and watches.
+// The exception is listVersion, which uses no field that changes.
 type source struct {
 	informer  *SharedIndexInformer
 	lw        cache.ListerWatcherWithContext
@@ -63,15 +69,15 @@ type source struct {
 	declaredKind schema.GroupVersionKind // from Direct.Kind, or zero
 	kind         kube.Kind               // Direct.Kind, or else a guess from the example
 
-	// hasBrokenOff is set if the informer read the body of a list itself, and
-	// failed. That may be due to slow callbacks, which count against the
-	// request's timeout. So the next list is left to client-go to read, and
-	// clears the flag.
-	hasBrokenOff bool
+	// hasFailedToReadList is set if the informer has read the body of a list
+	// itself, and has failed. One cause is a slow transform or index function,
+	// whose time counts against the request's timeout while the body is being
+	// read. So openList leaves the next list to client-go, and clears the flag.
+	hasFailedToReadList bool
 
-	// standIn is the Reflector that the watch error handler receives, and may ask
-	// for its name. It never runs.
-	standIn *cache.Reflector
+	// dummyReflector never runs. It exists because a watch error handler takes a
+	// Reflector as an argument, and may ask it for its name and type.
+	dummyReflector *cache.Reflector
 
 	// runCtx is the context of RunWithContext. It is set before the first request.
 	// client-go gives it to the user's functions, which may keep it.
@@ -90,7 +96,7 @@ func newSource(i *SharedIndexInformer, lw cache.ListerWatcher) *source {
 	s.canStream = features.FeatureGates().Enabled(features.WatchListClient) &&
 		!watchlist.DoesClientNotSupportWatchListSemantics(lw)
 	options := cache.ReflectorOptions{Name: "hark"}
-	s.standIn = cache.NewReflectorWithOptions(lw, i.example, nil, options)
+	s.dummyReflector = cache.NewReflectorWithOptions(lw, i.example, nil, options)
 
 	if s.kind.GVK.Empty() {
 		s.kind.GVK = guessKind(i.example)
@@ -108,8 +114,9 @@ func guessKind(example runtime.Object) schema.GroupVersionKind {
 	return cmp.Or(example.GetObjectKind().GroupVersionKind(), fromType)
 }
 
-// selectionOf returns what a request selects. c is zero before the first
-// request.
+// selectionOf returns the kind, namespace and selectors of the informer, given
+// the collection that one of its requests has asked for. Before the first
+// request c is zero, and the result has only what is known of the kind.
 func (s *source) selectionOf(c writes.Collection) *listwatch.Selection {
 	kind := s.kind
 
@@ -127,8 +134,8 @@ func (s *source) selectionOf(c writes.Collection) *listwatch.Selection {
 		FieldSelector: c.FieldSelector,
 	}
 
-	// Record the formats that the example's type can be decoded from. They decide
-	// which responses to writes ownWrites can store.
+	// Record whether the example's type can be decoded from protobuf, or only
+	// from JSON. ownWrites stores the response to a write only in such a format.
 	if s.isDirect {
 		o = listwatch.OptionsFor(o, reflect.TypeOf(s.informer.example).Elem())
 		kind.Protobuf = !o.JSON
@@ -136,8 +143,9 @@ func (s *source) selectionOf(c writes.Collection) *listwatch.Selection {
 	return listwatch.NewSelection(kind, o)
 }
 
-// minWatchTimeout is client-go's value. A watch asks for a random timeout of
-// between one and two times as much.
+// minWatchTimeout is client-go's value. As in client-go, a watch asks for a
+// random timeout of between one and two times as much, unless the reflector
+// wants a shorter one.
 const minWatchTimeout = 5 * time.Minute
 
 // reflectorOptions returns the options that make Hark's reflector use the
@@ -148,8 +156,8 @@ func (s *source) reflectorOptions() reflector.Options {
 		CustomSource: !s.isDirect,
 		NoStreaming:  !s.canStream,
 
-		// client-go gets most kinds in one response, and each further page delays
-		// the start.
+		// The pages are large because each one delays the start, and because
+		// client-go gets most kinds in a single response.
 		PageSize: 20_000,
 	}
 }
@@ -168,6 +176,10 @@ func (s *source) List(ctx context.Context, o protocol.ListOptions) (protocol.Lis
 	if err != nil {
 		return nil, fail(err)
 	}
+
+	// Only a request that has succeeded is sure to have passed through the whole
+	// transport, so a missing hub cannot be noticed any earlier.
+	s.informer.ownWrites.logIfHubIsMissing()
 	return &listStream{items: items, source: s, fail: fail}, nil
 }
 
@@ -176,20 +188,23 @@ func (s *source) List(ctx context.Context, o protocol.ListOptions) (protocol.Lis
 func (s *source) failList(ctx context.Context, o protocol.ListOptions, err error) error {
 	failure := s.failure("list", err)
 
-	// If the server refuses a version, client-go silently tries without one. And
-	// if the informer has failed to read the body itself, client-go reads the next
-	// one, so the user hears only of an error that happens there too.
+	// The user must not hear of errors that client-go would not report. There are
+	// two such cases. If the server refuses a version or a continue token,
+	// client-go silently tries again without it. And if the informer has failed
+	// to read the body itself, client-go reads the next list, which will show
+	// whether the error is real.
 	hasVersion := o.ResourceVersion != "" || o.Continue != ""
 	isRefused := failure.Type == watch.ErrorExpired || failure.Type == watch.ErrorTooLargeVersion
-	isRetried := (hasVersion && isRefused) || s.hasBrokenOff
+	isRetried := (hasVersion && isRefused) || s.hasFailedToReadList
 	if !isRetried {
-		s.reportError(ctx, fmt.Errorf("failed to list %s: %w", s.standIn.TypeDescription(), err))
+		s.reportError(ctx, fmt.Errorf("failed to list %s: %w", s.dummyReflector.TypeDescription(), err))
 	}
 	return failure
 }
 
-// listVersion returns a list without its objects. client-go makes no such
-// request, so neither the transform nor the handler of errors learns of it.
+// listVersion returns a list that has a resourceVersion but no objects.
+// client-go makes no such request, so its objects are not passed to the
+// transform, and its errors are not passed to the watch error handler.
 func (s *source) listVersion(ctx context.Context, o metav1.ListOptions) (protocol.ListStream, error) {
 	list, err := callListerWatcher(ctx, s.lw.ListWithContext, o)
 	if err != nil {
@@ -242,11 +257,15 @@ func (s *source) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.S
 		}
 		return nil, s.failure("watch", err)
 	}
+
+	// With streaming lists, List may never be called, so check here as well.
+	s.informer.ownWrites.logIfHubIsMissing()
 	return &watchStream{source: s, events: events, isListing: o.SendInitialEvents}, nil
 }
 
-// reportError calls the handler of watch errors. Some handlers end the process,
-// so it gets only the errors that client-go would give it.
+// reportError passes an error to the user's watch error handler, or else to
+// client-go's default one. Some handlers end the process, so callers must pass
+// only errors that client-go would report too.
 func (s *source) reportError(ctx context.Context, err error) {
 	defer utilruntime.HandleCrashWithContext(s.runCtx)
 
@@ -254,13 +273,14 @@ func (s *source) reportError(ctx context.Context, err error) {
 	case ctx.Err() != nil, errors.Is(err, errListerWatcherPanicked):
 		// The request was canceled, or the PanicHandlers have seen the failure.
 	case handler != nil:
-		handler(s.runCtx, s.standIn, err)
+		handler(s.runCtx, s.dummyReflector, err)
 	default:
-		cache.DefaultWatchErrorHandler(s.runCtx, s.standIn, err)
+		cache.DefaultWatchErrorHandler(s.runCtx, s.dummyReflector, err)
 	}
 }
 
-// failure translates an error for the reflector.
+// failure translates the error of a request into the *watch.Error from which
+// the reflector decides how to retry. verb is "list" or "watch".
 func (s *source) failure(verb string, err error) *watch.Error {
 	request := connection.Request{Verb: verb, What: s.informer.Name()}
 	if errors.Is(err, errUnstorable) {

@@ -19,55 +19,59 @@ import (
 // errUnstorable marks the failure of a list or watch because of one object.
 var errUnstorable = errors.New("cannot cache the object")
 
-// convert transforms an object, and returns its stored form. If the object must
-// be skipped, convert logs that, and returns nil without an error.
-func (s *source) convert(a arrival) (*wire.Object, error) {
+// convert transforms an object, and returns the form that the store keeps. If
+// that fails and canSkip allows it, convert logs the failure and returns nil
+// without an error. Any error that it returns wraps errUnstorable.
+func (s *source) convert(received receivedObject) (*wire.Object, error) {
 	i := s.informer
-	err := a.err
+	err := received.err
 	var object *wire.Object
 	if err == nil {
-		object, err = i.toStored(a.value)
+		object, err = i.toStored(received.value)
 	}
 	if err == nil {
 		return object, nil
 	}
 
-	if !s.canSkip(a, err) {
-		return nil, fmt.Errorf("%w %s: %w", errUnstorable, a.key, err)
+	if !s.canSkip(received, err) {
+		return nil, fmt.Errorf("%w %s: %w", errUnstorable, received.key, err)
 	}
 
 	i.logger().Error(err, "An object cannot be stored, so the cache keeps its last known state",
-		"object", a.key.String(), "hint", "fix the object, its Go type or the transform")
+		"object", received.key.String(), "hint", "fix the object, its Go type or the transform")
 	return nil, nil
 }
 
 // canSkip reports whether a list or watch may go on without an object that
 // could not be converted because of err.
-func (s *source) canSkip(a arrival, err error) bool {
+func (s *source) canSkip(received receivedObject, err error) bool {
 	switch {
-	case a.err != nil:
+	case received.err != nil:
 		// As in client-go, an object that cannot be decoded fails its list or watch
 		// until it is fixed. Skipping it would look healthy, and would only move the
 		// outage to the next restart. Only an event of the wrong type is skipped.
-		return errors.Is(err, errOtherType)
+		return errors.Is(err, errWrongType)
 	case errors.Is(err, errTransform):
 		// client-go drops such an event, even in a streaming list.
-		return a.isEvent
+		return received.isEvent
 	default:
-		// The informer is set up wrongly, or the transform has panicked. That should
-		// fail the first list, where it is noticed. Later on, one object must not
-		// hold up the changes of all others.
+		// The informer is set up wrongly, or the transform has panicked or returned
+		// something that is not an object. Before the first sync this fails the
+		// list, so that the mistake is noticed. Afterwards the object is skipped,
+		// so that it does not hold up the changes of all others.
 		return s.informer.HasSynced()
 	}
 }
 
-// convertOrLastKnown is like convert, but returns the stored state of a skipped
-// object, if there is one. Leaving the object out of a list would delete it,
-// and skipping its deletion would leave it in the cache.
-func (s *source) convertOrLastKnown(a arrival) (*wire.Object, error) {
-	object, err := s.convert(a)
+// convertOrLastKnown is like convert, but for a skipped object it returns the
+// state that the store already has, or nil if there is none. It is for lists
+// and deletions, where skipping would do harm: an object that a list leaves out
+// counts as deleted, and an object whose deletion is skipped stays in the
+// cache.
+func (s *source) convertOrLastKnown(received receivedObject) (*wire.Object, error) {
+	object, err := s.convert(received)
 	if object == nil && err == nil {
-		object = s.informer.core.Store().GetStored(a.key)
+		object = s.informer.core.Store().GetStored(received.key)
 	}
 	return object, err
 }
@@ -82,14 +86,14 @@ type listStream struct {
 // Next returns the next object that is not skipped, or io.EOF after the last.
 func (l *listStream) Next() (*wire.Object, error) {
 	for {
-		a, err := l.next()
+		received, err := l.next()
 		if err == io.EOF {
 			return nil, err
 		}
 
 		var object *wire.Object
 		if err == nil {
-			object, err = l.source.convertOrLastKnown(a)
+			object, err = l.source.convertOrLastKnown(received)
 		}
 		if err != nil {
 			return nil, l.fail(err)
@@ -103,17 +107,20 @@ func (l *listStream) Next() (*wire.Object, error) {
 // watchStream implements protocol.Stream.
 type watchStream struct {
 	events
-	source    *source
-	isListing bool // until the end of the initial events
+	source *source
+
+	// isListing is true while a streaming list delivers its initial events. The
+	// bookmark that follows the last of them clears it.
+	isListing bool
 }
 
 // Next returns the next event, or io.EOF when the watch ends normally.
 func (w *watchStream) Next() (protocol.Event, error) {
-	event, a, err := w.next()
+	event, received, err := w.next()
 	if err != nil {
 		return event, w.handleReadError(err)
 	}
-	a.isEvent = true
+	received.isEvent = true
 
 	switch {
 	case event.Type == protocol.EventError:
@@ -124,24 +131,27 @@ func (w *watchStream) Next() (protocol.Event, error) {
 		}
 		return event, nil
 	case w.isListing, event.Type == watch.EventDeleted:
-		event.Object, err = w.source.convertOrLastKnown(a)
+		event.Object, err = w.source.convertOrLastKnown(received)
 	default:
-		event.Object, err = w.source.convert(a)
+		event.Object, err = w.source.convert(received)
 	}
 	if err != nil {
 		return event, w.source.failure("watch", err)
 	}
 
-	// The object was skipped. A bookmark moves the watch past it, so that it is
-	// not delivered again.
+	// The object was skipped, but the reflector needs an event. It gets a
+	// bookmark with the object's version, so that a watch that resumes later does
+	// not deliver the same event again. For an object of the wrong type the
+	// version is empty, and the reflector then keeps its previous one.
 	if event.Object == nil {
-		return protocol.Event{Type: protocol.EventBookmark, ResourceVersion: a.version}, nil
+		return protocol.Event{Type: protocol.EventBookmark, ResourceVersion: received.version}, nil
 	}
 	return event, nil
 }
 
-// handleReadError translates an error of the response for the reflector. It
-// logs an unreadable event, which causes a relist.
+// handleReadError translates an error in reading the response for the
+// reflector. If a single event is unreadable after the initial events, the
+// reflector will list again, and handleReadError logs why.
 func (w *watchStream) handleReadError(err error) error {
 	i := w.source.informer
 	switch {

@@ -14,11 +14,14 @@ import (
 	"github.com/gocampus/hark/internal/writes"
 )
 
-// WrapConfig returns a copy of a configuration with two more layers in its
-// transport. The hub passes the responses to writes on to the informers. It
-// lies below the configuration's own wrappers, so it sees where a request
-// really goes. LendBodies lies above them, so an informer reads a response as
-// the client would get it.
+// WrapConfig returns a copy of a configuration with two more layers in its HTTP
+// transport:
+//
+//   - The writes.Hub, which is also returned, passes the responses to writes on
+//     to the informers. It lies below the configuration's own wrappers, so it
+//     sees where a request really goes.
+//   - LendBodies lies above those wrappers, so an informer reads a response as
+//     the client would get it.
 func WrapConfig(config *rest.Config) (*rest.Config, *writes.Hub) {
 	wrapped := rest.CopyConfig(config)
 	hub := writes.Install(wrapped)
@@ -27,9 +30,9 @@ func WrapConfig(config *rest.Config) (*rest.Config, *writes.Hub) {
 }
 
 // LendBodies returns a transport that lets an informer read the successful
-// responses to its own requests. client-go would hold a whole list in memory,
-// twice. URLs, credentials, rate limits, retries and errors stay with
-// client-go.
+// responses to its own requests, one object at a time. client-go would instead
+// hold a whole list in memory twice, as bytes and as decoded objects. client-go
+// remains in charge of URLs, credentials, rate limits, retries and errors.
 //
 // The informer puts a channel into the context of a request (borrowBody), and
 // calls the ListerWatcher as usual. The transport sends the body of the
@@ -42,8 +45,12 @@ type lender struct{ next http.RoundTripper }
 // borrowerKey is the context key of borrowBody.
 type borrowerKey struct{}
 
-// borrowBody returns the context for a request, and a channel that gets the
-// body if a lender has it. The context must end after the request.
+// borrowBody returns the context for a request, and a channel on which a lender
+// sends the body of the response. Nothing is sent if the client's transport has
+// no lender, or if the lender leaves the response to client-go.
+//
+// The caller must end ctx when it is done with the request, because client-go
+// blocks in emptyBody.Read until then.
 func borrowBody(ctx context.Context) (context.Context, <-chan *lentBody) {
 	borrower := make(chan *lentBody, 1)
 	return context.WithValue(ctx, borrowerKey{}, borrower), borrower
@@ -52,9 +59,11 @@ func borrowBody(ctx context.Context) (context.Context, <-chan *lentBody) {
 // abortKey is the context key of abortOnHiddenError.
 type abortKey struct{}
 
-// abortOnHiddenError returns the context for a watch, which a lender cancels with
-// the first timeout or reset. client-go would retry those silently for minutes,
-// and would then drop the error. The reflector retries too, but reports it.
+// abortOnHiddenError returns the context for a watch. A lender cancels it as
+// soon as the request times out or its connection is reset, with a cause that
+// wraps errNoAnswer. client-go would retry such a request silently for minutes,
+// and would then drop the error. Hark's reflector retries too, but shows the
+// error in its status.
 func abortOnHiddenError(ctx context.Context) context.Context {
 	ctx, abort := context.WithCancelCause(ctx)
 	return context.WithValue(ctx, abortKey{}, abort)
@@ -89,9 +98,14 @@ func (l lender) RoundTrip(request *http.Request) (*http.Response, error) {
 	// A second lender further down must leave the body alone.
 	withoutBorrower := context.WithValue(ctx, borrowerKey{}, nil)
 	response, err := l.next.RoundTrip(request.WithContext(withoutBorrower))
-	abortIfHidden(ctx, err)
-	if err != nil || response.StatusCode != http.StatusOK {
+	if err != nil {
+		abortIfHidden(ctx, err)
 		return response, err
+	}
+
+	// client-go turns any other status into an error, for which it needs the body.
+	if response.StatusCode != http.StatusOK {
+		return response, nil
 	}
 
 	// An unknown encoding is left to client-go, which may be able to read it.
@@ -115,8 +129,10 @@ type lentBody struct {
 	encoding wire.Encoding
 }
 
-// emptyBody takes the place of a lent one. It ends only with the request,
-// because a client with a timeout cancels the request at the end of its body.
+// emptyBody is what client-go gets in place of a lent body. Read blocks until
+// the request's context ends. If it returned io.EOF at once, an http.Client
+// with a timeout would cancel the request while the informer is still reading
+// the real body.
 type emptyBody struct{ ended <-chan struct{} }
 
 func (b emptyBody) Read([]byte) (int, error) {

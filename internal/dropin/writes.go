@@ -33,14 +33,16 @@ type ownWrites struct {
 	added    chan struct{} // wakes run after queue has grown
 	stopped  chan struct{} // closed under mu, when no further write will be shown
 
-	unseenLog sync.Once      // limits logIfUnseen
-	fullLog   rate.Sometimes // limits logFull
+	missingHubLog sync.Once      // limits logIfHubIsMissing
+	fullLog       rate.Sometimes // limits logFull
 
-	// stalledFor is the time.Duration for which the last reader saw a callback
-	// blocked. The next reader counts on from there. Otherwise readers with short
-	// deadlines would each fail before any of them reached maxStall.
+	// stalledFor is a time.Duration: how long a callback had been blocked when
+	// the last reader stopped waiting because its context ended. The next reader
+	// counts on from there. Otherwise readers with short deadlines would each
+	// fail before any of them reached maxStall.
 	stalledFor atomic.Int64
 
+	// mu guards the fields below.
 	mu          sync.Mutex
 	hub         *writes.Hub    // the first that a request of the informer has passed, or nil
 	unsubscribe func()         // set with hub
@@ -65,13 +67,22 @@ type queuedWrite struct {
 	isAwaited bool
 }
 
-// maxQueuedWrites is reached only if the callbacks are slower than the writers.
-// Further writes are left to the watch.
+// maxQueuedWrites limits ownWrites.queue. The queue grows if the transform and
+// the index functions are slower than the writers. While it is full, further
+// writes are left to the watch.
 const maxQueuedWrites = 4096
 
-// follow records what a request of the informer selects, and subscribes to the
-// first hub that such a request passes. It is the callback for writes.FindHub.
-func (o *ownWrites) follow(hub *writes.Hub, c writes.Collection) {
+// withHubSearch returns the context for a list or watch of the informer. The
+// informer cannot see which client its ListerWatcher uses, so this is how it
+// finds the hub: each hub that the request passes calls onHubFound.
+func (o *ownWrites) withHubSearch(ctx context.Context) context.Context {
+	return writes.FindHub(ctx, o.onHubFound)
+}
+
+// onHubFound records the resource, namespace and selectors that a request of the
+// informer asks for. It also subscribes to the writes of the hub, unless ownWrites
+// already has a hub or has stopped.
+func (o *ownWrites) onHubFound(hub *writes.Hub, c writes.Collection) {
 	o.informer.setSelection(c)
 
 	o.mu.Lock()
@@ -82,16 +93,16 @@ func (o *ownWrites) follow(hub *writes.Hub, c writes.Collection) {
 	}
 }
 
-// logIfUnseen logs, once, that the informer cannot see the writes of the
-// process because its client has no hub. That is known only after a request has
-// succeeded.
-func (o *ownWrites) logIfUnseen() {
+// logIfHubIsMissing logs, once, that the informer of a Direct cannot see the
+// writes of the process, because its client has no hub. It must be called only
+// after a request has succeeded, which would have found the hub.
+func (o *ownWrites) logIfHubIsMissing() {
 	o.mu.Lock()
-	isUnseen := o.hub == nil && !chans.IsClosed(o.stopped)
+	lacksHub := o.hub == nil && !chans.IsClosed(o.stopped)
 	o.mu.Unlock()
 
-	if isUnseen && o.informer.source.isDirect {
-		o.unseenLog.Do(func() {
+	if lacksHub && o.informer.source.isDirect {
+		o.missingHubLog.Do(func() {
 			o.informer.logger().Info(
 				"Reads show the writes of this process only when the watch brings them; " +
 					"to see them at once, make all clients from one result of clientgo.WrapConfig, " +
@@ -143,8 +154,8 @@ func (o *ownWrites) Apply(w *writes.Write, _ *wire.Object) {
 	}
 }
 
-// enqueue hands a write to run. It drops the write if the queue is full or run
-// has stopped.
+// enqueue hands a write to the goroutine of run. It drops the write if the
+// queue is full, which it reports, or if ownWrites has stopped.
 func (o *ownWrites) enqueue(w *writes.Write) (isFull bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -203,9 +214,10 @@ func (o *ownWrites) stop() (wasRunning bool) {
 	return true
 }
 
-// next returns the write to show next, or nil. Awaited writes go first, so that a
-// reader does not wait behind writes that it cannot see. The writes to one key
-// keep their order, because a reader awaits all of them.
+// next returns the write to show next, or nil if the queue is empty. Writes
+// that a reader waits for go first, so that the reader is not held up by writes
+// to other objects. The writes to one key still keep their order, because
+// markAwaited marks all that are queued for the key at once.
 func (o *ownWrites) next() *queuedWrite {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -230,12 +242,13 @@ func (o *ownWrites) finish(w *queuedWrite) {
 	close(w.done)
 }
 
-// show adds the result of a write to the store.
+// show adds the result of a write to the store, or leaves the write to the
+// watch if that is not possible.
 func (o *ownWrites) show(w *writes.Write) {
 	i := o.informer
 
-	// The store keeps shown writes in its overlay until the watch delivers them,
-	// and limits their memory.
+	// The store keeps shown writes in an overlay on top of the watched objects,
+	// until the watch delivers them. The size of that overlay is limited.
 	if i.core.OverlayIsFull(w.Key.Namespace) {
 		o.logFull("find out why the watch is late; this ends when it has caught up")
 		return
@@ -247,8 +260,9 @@ func (o *ownWrites) show(w *writes.Write) {
 		known = current.Version().Number()
 	}
 	if w.Effect == writes.Removed {
-		// AssumeRemoval ignores the version 0. If no version is known, 1 makes it
-		// hide the object by its UID alone.
+		// AssumeRemoval hides the object with this UID, and any object of the key
+		// up to the given version, but does nothing for the version 0. So if no
+		// version is known, pass 1, which hides the object by its UID alone.
 		i.core.AssumeRemoval(w.Key, w.UID, max(w.Version, known, 1))
 		return
 	}
@@ -263,37 +277,43 @@ func (o *ownWrites) show(w *writes.Write) {
 	case !isSelected:
 		// The object does not match the selectors now, so hide any earlier state.
 		i.core.AssumeAbsence(w.Key, w.Version)
-	case i.Selection().CanStore(w, w.Object):
-		// A response in any other API version or format is left to the watch.
+	case !i.Selection().CanStore(w, w.Object):
+		// The response has another API version or format than the informer, or has
+		// only metadata, so the write is left to the watch.
+	default:
 		o.assume(i.source.decode(w.Object))
 	}
 }
 
 // assume transforms a written object and shows it to readers. It ignores
 // errors, which are logged when the watch brings the same state.
-func (o *ownWrites) assume(a arrival) {
-	if a.err != nil {
+func (o *ownWrites) assume(received receivedObject) {
+	if received.err != nil {
 		return
 	}
-	if object, err := o.informer.toStored(a.value); err == nil {
+	if object, err := o.informer.toStored(received.value); err == nil {
 		o.informer.core.Assume(object)
 	}
 }
 
-// A callback may wait for a lock that a reader holds, or may itself be a reader.
-// That is harmless in client-go, so it must not be a deadlock here. A reader gives
-// up when it has found the same call running for maxStall.
+// A reader waits for a write, and the write waits for a callback: the transform
+// or an index function. But the callback may need a lock that the reader holds,
+// or may itself be the reader. Such a program works with client-go, so it must
+// not deadlock here. A reader therefore gives up when it has seen the same call
+// running for maxStall.
 //
-// A process that is throttled or paused stops the reader along with the callback.
-// So the reader checks often, and a pause of any length counts as one interval.
+// A process that is throttled or paused must not be mistaken for a blocked
+// callback. So the reader checks every checkInterval, and counts at most that
+// much time for each check, however late it wakes up.
 const (
 	checkInterval = 100 * time.Millisecond
 	maxStall      = 5 * time.Second
 )
 
-// await returns when the store has the queued writes that a read can see. A key
-// without a name stands for a list of its namespace, and the zero key for a list
-// of all. The error is that of ctx.
+// await implements SharedIndexInformer.AwaitWrites. It waits for the writes
+// that are queued now, and that a read of k can see. A key without a name
+// stands for a list of its namespace, and the zero key for a list of all
+// namespaces. It returns an error only if ctx ends.
 func (o *ownWrites) await(ctx context.Context, k watch.Key) error {
 	for _, w := range o.markAwaited(k) {
 		if err := o.awaitWrite(ctx, w); err != nil {
@@ -303,8 +323,9 @@ func (o *ownWrites) await(ctx context.Context, k watch.Key) error {
 	return nil
 }
 
-// awaitWrite waits until one write is shown. If a callback stalls for maxStall,
-// it turns read-your-writes off for the informer and returns nil.
+// awaitWrite waits until run is done with one write, ownWrites has stopped, or
+// ctx ends. If a callback is blocked for maxStall, it turns read-your-writes
+// off for the informer and returns nil.
 func (o *ownWrites) awaitWrite(ctx context.Context, w *queuedWrite) error {
 	i := o.informer
 	stalled := time.Duration(o.stalledFor.Load())
@@ -332,7 +353,9 @@ func (o *ownWrites) awaitWrite(ctx context.Context, w *queuedWrite) error {
 		case <-time.After(checkInterval):
 		}
 
-		if i.transforming.isStillIn(transformStep) || i.indexing.isStillIn(indexStep) {
+		isBlocked := i.transforming.hasNotReturnedSince(transformStep) ||
+			i.indexing.hasNotReturnedSince(indexStep)
+		if isBlocked {
 			stalled += min(time.Since(began), checkInterval)
 		} else {
 			stalled = 0
