@@ -53,17 +53,22 @@ func WrapConfig(config *rest.Config) *rest.Config {
 	return wrapped
 }
 
-// Factory is the SharedInformerFactory of client-go, or a generated one. The
-// compiler infers its parameters.
-type Factory[Clientset any, New ~func(Clientset, time.Duration) cache.SharedIndexInformer] interface {
-	InformerFor(runtime.Object, New) cache.SharedIndexInformer
+// Factory is the SharedInformerFactory of client-go, or a generated one.
+// Clientset is the factory's clientset interface, and NewFunc is its
+// NewInformerFunc. The compiler infers both.
+type Factory[
+	Clientset any,
+	NewFunc ~func(Clientset, time.Duration) cache.SharedIndexInformer,
+] interface {
+	InformerFor(runtime.Object, NewFunc) cache.SharedIndexInformer
 }
 
-// Client is the client of one kind, such as clientset.CoreV1().Pods(namespace), or
-// its fake. For [ListWatch], it can also be the result of Resource or Namespace of
-// a dynamic or metadata client.
-type Client[List runtime.Object] interface {
-	List(context.Context, metav1.ListOptions) (List, error)
+// Client is the client of one kind, such as clientset.CoreV1().Pods(namespace),
+// or its fake. For [ListWatch], it can also be the result of Resource or
+// Namespace of a dynamic or metadata client. L is the type of its lists, such
+// as *corev1.PodList.
+type Client[L runtime.Object] interface {
+	List(context.Context, metav1.ListOptions) (L, error)
 	Watch(context.Context, metav1.ListOptions) (apiwatch.Interface, error)
 }
 
@@ -76,10 +81,11 @@ type Client[List runtime.Object] interface {
 // WithNamespace. As tweak, pass the function that you gave to
 // WithTweakListOptions, or nil if there is none.
 //
-// Use returns an error if the factory already has an informer for the kind, if
-// the client and the factory are for different namespaces, or if tweak does not
-// set the factory's selectors. These checks work only if you pass the generated
-// factory itself rather than a wrapper.
+// Use returns an error if the factory already has an informer for the kind. It
+// also returns an error if the client and the factory are for different
+// namespaces, or if the factory has a tweak and yours is nil or sets other
+// selectors. These last two checks work only if you pass the generated factory
+// itself rather than a wrapper.
 //
 // Use cannot detect that you have passed a client for all namespaces to a
 // factory for one namespace. In that case the informer logs an error when it
@@ -87,21 +93,23 @@ type Client[List runtime.Object] interface {
 // initial list contains such an object.
 //
 // Hark's informer does not support WithShardSelector, so Use also returns an
-// error for a factory with that option.
+// error for a factory with that option. Do not start the factory after this
+// error: it already holds Hark's informer for the kind, which refuses all
+// objects.
 func Use[
 	Clientset any,
-	New ~func(Clientset, time.Duration) cache.SharedIndexInformer,
-	List runtime.Object,
+	NewFunc ~func(Clientset, time.Duration) cache.SharedIndexInformer,
+	L runtime.Object,
 ](
-	factory Factory[Clientset, New], client Client[List], tweak func(*metav1.ListOptions),
+	factory Factory[Clientset, NewFunc], client Client[L], tweak func(*metav1.ListOptions),
 ) error {
-	example, err := itemOf(reflect.TypeFor[List]())
+	example, err := itemOf(reflect.TypeFor[L]())
 	if err != nil {
 		return err
 	}
 
-	wanted := selectionOf(factory)
-	if err := wanted.check(namespaceOf(client), tweak); err != nil {
+	ofFactory := factoryOptionsOf(factory)
+	if err := ofFactory.check(namespaceOf(client), tweak); err != nil {
 		return fmt.Errorf("clientgo: %T: %w", example, err)
 	}
 
@@ -110,8 +118,8 @@ func Use[
 	var informer *dropin.SharedIndexInformer
 	create := func(clientset Clientset, resync time.Duration) cache.SharedIndexInformer {
 		indexers := cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc}
-		informer = dropin.New(listerWatcherOf(clientset, client, tweak), example, resync, indexers)
-		informer.RequireNamespace(wanted.namespace)
+		informer = dropin.New(sourceForFactory(clientset, client, tweak), example, resync, indexers)
+		informer.RequireNamespace(ofFactory.namespace)
 		return informer
 	}
 	factory.InformerFor(example, create)
@@ -120,7 +128,9 @@ func Use[
 			"call Use once, before its Informer or Lister", example)
 	}
 
-	// The factory ignores the error of SetShardSelector, so ask for it here.
+	// The factory has called SetShardSelector inside InformerFor, and has ignored
+	// the error. So this mistake can be found only now that the informer is
+	// installed.
 	if err := informer.ShardError(); err != nil {
 		return fmt.Errorf("clientgo: %T: %w", example, err)
 	}
@@ -170,56 +180,59 @@ func namespaceOf(client any) string {
 	return ""
 }
 
-// selection holds the options by which a factory selects its objects.
-type selection struct {
+// factoryOptions holds the options by which a factory selects its objects.
+type factoryOptions struct {
 	namespace        string                    // from WithNamespace; "" means all
 	isNamespaceKnown bool                      // false if the factory's field could not be read
 	tweak            func(*metav1.ListOptions) // from WithTweakListOptions, or nil
 }
 
-// selectionOf reads two private fields of a generated factory, which has no
+// factoryOptionsOf reads two private fields of a generated factory, which has no
 // getters for them. Without them, Use could not notice a forgotten namespace or
 // tweak, and the controller would silently work on objects that its factory
 // excludes.
 //
 // The fields serve only to find such mistakes, and never decide what is
-// requested. If a factory lacks one, that check is skipped.
-func selectionOf(factory any) (s selection) {
+// requested. If a factory lacks a field, the check that needs it is skipped.
+func factoryOptionsOf(factory any) (f factoryOptions) {
 	fields := reflect.Indirect(reflect.ValueOf(factory))
 	if fields.Kind() != reflect.Struct || !fields.CanAddr() {
-		return s
+		return f
 	}
 
 	if field := fields.FieldByName("namespace"); field.Kind() == reflect.String {
-		s.isNamespaceKnown = true
-		s.namespace = field.String()
+		f.isNamespaceKnown = true
+		f.namespace = field.String()
 	}
 
 	// reflect does not hand out the value of a private field, so the function is
 	// read through its address. CanConvert makes sure that it has this signature.
 	field := fields.FieldByName("tweakListOptions")
-	if field.IsValid() && field.CanConvert(reflect.TypeOf(s.tweak)) {
-		s.tweak = *(*func(*metav1.ListOptions))(field.Addr().UnsafePointer())
+	if field.IsValid() && field.CanConvert(reflect.TypeOf(f.tweak)) {
+		f.tweak = *(*func(*metav1.ListOptions))(field.Addr().UnsafePointer())
 	}
-	return s
+	return f
 }
 
-// check returns an error if the arguments of Use select different objects than
-// the factory does.
-func (s selection) check(namespace string, tweak func(*metav1.ListOptions)) error {
+// check compares the arguments of Use with the factory's options. It returns an
+// error if the client is for a namespace that is not the factory's, or if the
+// factory has a tweak and the caller's tweak is nil or sets other selectors.
+func (f factoryOptions) check(namespace string, tweak func(*metav1.ListOptions)) error {
 	// A client without a namespace may be for a cluster-scoped kind, which suits
 	// any factory. If it is for all namespaces instead, the informer finds that
 	// out from its objects: see RequireNamespace.
-	isComparable := s.isNamespaceKnown && namespace != ""
-	if isComparable && namespace != s.namespace {
+	isComparable := f.isNamespaceKnown && namespace != ""
+	if isComparable && namespace != f.namespace {
 		return fmt.Errorf("the client is for the namespace %q, and the factory for %q: "+
-			"give both the same", namespace, s.namespace)
+			"give both the same", namespace, f.namespace)
 	}
 
-	if s.tweak == nil {
+	// Either the factory has no tweak, or its field could not be read. The
+	// caller's tweak is accepted then, even if it selects fewer objects.
+	if f.tweak == nil {
 		return nil
 	}
-	if tweak == nil || selectorsOf(tweak) != selectorsOf(s.tweak) {
+	if tweak == nil || selectorsOf(tweak) != selectorsOf(f.tweak) {
 		return errors.New("the factory has WithTweakListOptions: pass the same function to Use")
 	}
 	return nil
@@ -233,18 +246,23 @@ func selectorsOf(tweak func(*metav1.ListOptions)) [2]string {
 	return [2]string{o.LabelSelector, o.FieldSelector}
 }
 
-// listerWatcherOf is like ListWatch, but learns from the clientset whether the
-// client is a fake.
-func listerWatcherOf[List runtime.Object](
-	clientset any, client Client[List], tweak func(*metav1.ListOptions),
+// sourceForFactory returns the ListerWatcher for the informer of Use. If the
+// client returns the server's responses unchanged, the result is a
+// dropin.Direct, which lets the informer decode the responses itself and show
+// the process's writes. Any other client may filter or change objects, so the
+// informer takes only what that client returns.
+func sourceForFactory[L runtime.Object](
+	clientset any, client Client[L], tweak func(*metav1.ListOptions),
 ) cache.ListerWatcher {
-	lw := listWatchOf(client, tweak)
+	lw := tweakedRequests(client, tweak)
 	if isDirect(client) {
 		return dropin.Direct{ListerWatcherWithContext: lw}
 	}
 
-	// Generated fake clientsets declare that they cannot stream lists. The log
-	// would advise a real client, which is of no use in a unit test.
+	// Tell the user that this client has no read-your-writes, unless it is a
+	// fake: the advice to use a real client is of no use in a unit test. A
+	// generated fake clientset is recognized by declaring that it cannot stream
+	// lists.
 	if isFake := watchlist.DoesClientNotSupportWatchListSemantics(clientset); !isFake {
 		logIndirect(client)
 	}

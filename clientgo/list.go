@@ -15,8 +15,9 @@ import (
 // List returns the same objects as a generated lister, and as with a lister,
 // you must not modify them. The difference is in the cost. A lister reads every
 // object in the namespace before it applies the selector, so Hark has to decode
-// them all, whereas List decodes only those that match. It builds an index for
-// a label the first time a selector uses that label with "=" or "in".
+// them all, whereas List decodes only those that match. If a selector uses a
+// label with "=" or "in", and there are many objects to search, List also
+// builds an index for that label, up to a limited number of labels.
 //
 // indexer is the result of an informer's GetIndexer. It may be client-go's own,
 // for example in a unit test. List returns an error if it finds an object that is
@@ -26,8 +27,11 @@ func List[T any](indexer cache.Indexer, namespace string, selector labels.Select
 		selector = labels.Everything()
 	}
 	found, err := dropin.List(indexer, namespace, selector)
-	if err != nil || len(found) == 0 {
+	if err != nil {
 		return nil, err
+	}
+	if len(found) == 0 {
+		return nil, nil // a lister also returns nil rather than an empty slice
 	}
 
 	objects := make([]*T, len(found))

@@ -27,14 +27,14 @@ import (
 // Any other client, such as a fake or a wrapper, works too. But it may filter or
 // change objects, so its informer shows a write only when the watch delivers it,
 // and ListWatch logs that. Such a client is never asked for a streaming list.
-func ListWatch[List runtime.Object](
-	client Client[List], tweak func(*metav1.ListOptions),
+func ListWatch[L runtime.Object](
+	client Client[L], tweak func(*metav1.ListOptions),
 ) cache.ListerWatcher {
-	lw := clientListWatch{ListWatch: listWatchOf(client, tweak)}
+	lw := clientListWatch{ListWatch: tweakedRequests(client, tweak)}
 
 	// The informer can decode responses itself only if the type of the items is
-	// known. Without it the client still works, as an indirect one.
-	if item, err := itemOf(reflect.TypeFor[List]()); err == nil {
+	// known. If it is not, the client still works, but is treated like a wrapper.
+	if item, err := itemOf(reflect.TypeFor[L]()); err == nil {
 		lw.item = item
 		lw.isDirect = isDirect(client)
 	}
@@ -63,7 +63,7 @@ func NewSharedIndexInformer(
 		if example == nil {
 			example = known.item
 		}
-		lw = known.sourceFor(example)
+		lw = known.sourceForExample(example)
 	}
 	return dropin.New(lw, example, resync, indexers)
 }
@@ -77,8 +77,8 @@ type clientListWatch struct {
 	// the type of the client's lists does not reveal that.
 	item runtime.Object
 
-	// isDirect is set if the client returns the server's responses unchanged, so
-	// that the informer may read them itself.
+	// isDirect is set if item is known and the client returns the server's
+	// responses unchanged, so that the informer may read them itself.
 	isDirect bool
 }
 
@@ -86,9 +86,13 @@ type clientListWatch struct {
 // be a fake, because a fake would never end them.
 func (lw clientListWatch) IsWatchListSemanticsUnSupported() bool { return !lw.isDirect }
 
-// sourceFor returns the ListerWatcher for the informer of an example.
-func (lw clientListWatch) sourceFor(example runtime.Object) cache.ListerWatcher {
-	// The informer would decode a response into any type, and cache nonsense.
+// sourceForExample returns the ListerWatcher to pass to dropin.New along with
+// an example. For a direct client that is a dropin.Direct, which permits the
+// informer to decode the responses and to show the process's writes. lw.item
+// must not be nil.
+func (lw clientListWatch) sourceForExample(example runtime.Object) cache.ListerWatcher {
+	// The informer decodes each response into the type of the example. With the
+	// wrong type it would cache nonsense instead of failing.
 	if reflect.TypeOf(example) != reflect.TypeOf(lw.item) {
 		err := fmt.Errorf("clientgo: the example is a %T, but the client returns %T: "+
 			"pass NewSharedIndexInformer an example of that type", example, lw.item)
@@ -114,10 +118,10 @@ func failingListWatch(err error) *cache.ListWatch {
 	}
 }
 
-// listWatchOf returns a ListWatch that applies tweak to each request of a
-// client.
-func listWatchOf[List runtime.Object](
-	client Client[List], tweak func(*metav1.ListOptions),
+// tweakedRequests returns a cache.ListWatch that lists and watches through a
+// client, and applies tweak to the options of each request. tweak may be nil.
+func tweakedRequests[L runtime.Object](
+	client Client[L], tweak func(*metav1.ListOptions),
 ) *cache.ListWatch {
 	if tweak == nil {
 		tweak = func(*metav1.ListOptions) {}
@@ -134,9 +138,12 @@ func listWatchOf[List runtime.Object](
 	}
 }
 
-// isDirect reports whether a client is known to return the server's responses
-// unchanged.
+// isDirect reports whether a client is "direct": known to return the server's
+// responses unchanged. That is true of generated, dynamic and metadata clients,
+// but not of fakes and wrappers, which may filter or change objects.
 func isDirect(client any) bool {
+	// The clients of client-gen 0.31 and later have this method. Their interfaces
+	// do not, so a wrapper that embeds such an interface lacks it.
 	if _, isGenerated := client.(interface{ GetClient() rest.Interface }); isGenerated {
 		return true
 	}
@@ -150,7 +157,7 @@ func isDirect(client any) bool {
 }
 
 // logIndirect tells the user that the informer of a client lacks
-// read-your-writes.
+// read-your-writes, because the client is not direct: see isDirect.
 func logIndirect(client any) {
 	const message = "Listers show the writes of this process only when the watch brings them; " +
 		"to see them at once, use a dynamic client, a metadata client " +

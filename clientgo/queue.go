@@ -22,6 +22,8 @@ import (
 func NewQueue[T comparable](
 	name string, limiter clientqueue.TypedRateLimiter[T],
 ) clientqueue.TypedRateLimitingInterface[T] {
+	// Hark's queue shares the workers' time equally among "lanes", which are
+	// groups of items. Here each namespace is a lane.
 	order := fairOrder[T]{workqueue.New(workqueue.Options[T]{Lane: namespaceOfItem[T]})}
 
 	// Stack client-go's three queues on top of Hark's order.
@@ -49,7 +51,8 @@ func namespaceOfItem[T comparable](item T) string {
 }
 
 // fairOrder implements clientqueue.Queue, the container in which client-go's
-// queue keeps its ready items. It has no delays, so it needs no shutdown.
+// queue keeps its ready items, with Hark's queue. That queue is never given a
+// delayed item, so it starts no timer and needs no shutdown.
 type fairOrder[T comparable] struct{ *workqueue.Queue[T] }
 
 // Touch does nothing, so an item that is added again keeps its place.
@@ -64,8 +67,9 @@ func (o fairOrder[T]) Pop() T {
 	return item
 }
 
-// fairQueue passes Done on to the order, which needs it to measure the workers'
-// time. client-go's queue does not do that.
+// fairQueue is client-go's queue, except that it also passes Done on to the
+// fairOrder. The order needs that call to measure the workers' time, and
+// clientqueue.Queue has no method for it.
 type fairQueue[T comparable] struct {
 	clientqueue.TypedInterface[T]
 	order fairOrder[T]
