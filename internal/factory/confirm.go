@@ -16,18 +16,23 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// confirmations asks the server for the results of pending writes: those whose
-// response did not show the new state, so that the readers of an informer wait.
-// It sends a small list for that. Writes that need the same list share it, and
-// only one such request is in flight at a time.
+// confirmations asks the server for the results of pending writes. A write is
+// pending (see informer.PendingWrite) if its result could not be put into the
+// store, as after an eviction, whose response has no object. The readers of the
+// written object wait until the result is known.
+//
+// To learn the result, confirmations sends a list that is as narrow as
+// possible, usually for a single name. Writes that need the same list share it,
+// and at most one request for each listID is in flight.
 //
 // Suppose that three writes to one pod have unknown results. The first starts a
 // list of that pod. The other two arrive while it is in flight, so it may not
 // show them. They share a second list, which is sent when the first has
 // returned.
 //
-// Failed lists of one namespace take turns to retry, so a server that refuses
-// them gets one at a time, and other namespaces do not wait.
+// If several lists of one namespace have failed, only one of them at a time is
+// retried, so that a failing server is not flooded. The lists of other
+// namespaces do not wait for it.
 type confirmations struct {
 	log *slog.Logger // with the name of the watch
 
@@ -37,21 +42,24 @@ type confirmations struct {
 	// writer. It is nil unless the informer is running.
 	ctx context.Context
 
-	// pending has an entry for each list that a goroutine is sending. The value
-	// holds the writes that this goroutine has not taken yet.
-	pending map[listID][]*informer.PendingWrite
+	// queued has an entry for each list for which a goroutine is running send.
+	// The value holds the writes that this goroutine has not taken yet, and may
+	// be empty.
+	queued map[listID][]*informer.PendingWrite
 
-	// retries holds the namespaces in which a list is being retried.
-	retries map[string]*retries
+	// turns has an entry for each namespace in which a list is being retried.
+	turns map[string]*retryTurn
 
-	running sync.WaitGroup // grows only under mu, while ctx is set
+	// running counts the goroutines. They are started only under mu and while ctx
+	// is set, so it is safe to wait for them after close.
+	running sync.WaitGroup
 }
 
 func newConfirmations(log *slog.Logger) confirmations {
 	return confirmations{
-		log:     log,
-		pending: map[listID][]*informer.PendingWrite{},
-		retries: map[string]*retries{},
+		log:    log,
+		queued: map[listID][]*informer.PendingWrite{},
+		turns:  map[string]*retryTurn{},
 	}
 }
 
@@ -60,21 +68,24 @@ type listFunc func(context.Context) error
 
 // listID is equal for lists that answer the same writes.
 type listID struct {
+	// key is the written object. It has no name if the write was to a collection,
+	// or if the name of a created object is unknown.
 	key watch.Key
-
 	// labels is set for a creation without a name, whose object can only be found
 	// by its labels.
 	labels string
 
-	// collection is set for the deletion of a collection, which shares its list
-	// with no other write.
-	collection *writes.Write
+	// wholeNamespaceFor is set if the whole namespace must be listed, as after
+	// the deletion of a collection. It is the write itself, which therefore
+	// shares its list with no other write.
+	wholeNamespaceFor *writes.Write
 }
 
-// retries is shared by the failed lists of one namespace.
-type retries struct {
-	turn  chan struct{} // a semaphore, held while one of them pauses or is sent
-	users int           // confirmations.mu guards it
+// retryTurn is the right to retry a list in one namespace, which the failed
+// lists of that namespace get one after the other.
+type retryTurn struct {
+	held  chan struct{} // contains a value while a list has the turn
+	users int           // the lists that have or await it; guarded by confirmations.mu
 }
 
 // confirmationBackoff is the pause before a failed list is sent again.
@@ -83,12 +94,13 @@ var confirmationBackoff = workqueue.Backoff{Base: 100 * time.Millisecond, Max: 3
 // maxRetryAfter limits the pause that a server can ask for.
 const maxRetryAfter = 5 * time.Minute
 
-// start confirms a write in the background. It gives the watch the time
-// forWatch to deliver the result, and then calls list until that succeeds or
-// the write ends in another way. Writes with equal ids must pass equivalent
-// list functions, because only that of the first is called.
+// start confirms a write in the background. It waits for up to listAfter for
+// the watch to deliver the result (see PendingWrite.AwaitWatch). It then calls
+// list until that succeeds or the write ends in another way. Writes with equal
+// ids must pass equivalent list functions, because the function of one write
+// may be used for all of them.
 func (c *confirmations) start(
-	write *informer.PendingWrite, id listID, forWatch time.Duration, list listFunc,
+	write *informer.PendingWrite, id listID, listAfter time.Duration, list listFunc,
 ) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -100,14 +112,16 @@ func (c *confirmations) start(
 		return
 	}
 
-	// A write without a version may never have been stored. Its readers must not
-	// wait forever if the lists fail too.
+	// If the response had no version, the server may never have stored the write,
+	// and the watch would then never deliver it. Its readers must not wait
+	// forever if the lists fail too. An event, in contrast, is known to have
+	// happened.
 	if write.Version == 0 && !write.IsEvent {
 		c.running.Go(func() { c.expire(ctx, write, informer.WaitLimit) })
 	}
 
 	c.running.Go(func() {
-		write.AwaitWatch(ctx, forWatch)
+		write.AwaitWatch(ctx, listAfter)
 		if isFirst := c.add(id, write); isFirst {
 			c.send(ctx, id, list)
 		}
@@ -115,8 +129,10 @@ func (c *confirmations) start(
 }
 
 // leaveToWatch is like start for a write that must not cause a list. Its
-// readers wait until the limit has passed: see expire.
+// readers wait until the watch shows the result, or until expire gives up after
+// limit.
 func (c *confirmations) leaveToWatch(write *informer.PendingWrite, limit time.Duration) {
+	// No answer will come soon, so reconciles should not block their workers.
 	write.Delay()
 
 	c.mu.Lock()
@@ -131,33 +147,36 @@ func (c *confirmations) leaveToWatch(write *informer.PendingWrite, limit time.Du
 func (c *confirmations) add(id listID, write *informer.PendingWrite) (isFirst bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	waiting, isBeingSent := c.pending[id]
-	c.pending[id] = append(waiting, write)
+	waiting, isBeingSent := c.queued[id]
+	c.queued[id] = append(waiting, write)
 	return !isBeingSent
 }
 
-// take returns the pending writes that the next list answers: earlier ones, and
-// those that have come since. If there are none, the caller must send no
-// further list.
+// take returns the writes that the next list will answer: those of earlier, and
+// those that were queued for id since the last call, without any that have
+// ended. If none is left, take removes the entry for id, and the caller must
+// stop sending, because the next add will start another sender.
 func (c *confirmations) take(id listID, earlier []*informer.PendingWrite) []*informer.PendingWrite {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	isDone := func(p *informer.PendingWrite) bool { return chans.IsClosed(p.Done()) }
-	waiting := slices.DeleteFunc(append(earlier, c.pending[id]...), isDone)
+	waiting := slices.DeleteFunc(append(earlier, c.queued[id]...), isDone)
 
 	// The entry stays while there is work, so that add starts no second sender.
-	c.pending[id] = nil
+	c.queued[id] = nil
 	if len(waiting) == 0 {
-		delete(c.pending, id)
+		delete(c.queued, id)
 	}
 	return waiting
 }
 
-// send lists until no write is left, or ctx ends.
+// send calls list repeatedly, until no write with this id is pending or ctx
+// ends. A list settles only the writes that were taken before it was sent,
+// because it may not show later ones.
 func (c *confirmations) send(ctx context.Context, id listID, list listFunc) {
 	var waiting []*informer.PendingWrite
-	endTurn := func() {}
+	endTurn := func() {} // replaced after the first failure
 	defer func() { endTurn() }()
 
 	failures := 0
@@ -197,14 +216,14 @@ func (c *confirmations) send(ctx context.Context, id listID, list listFunc) {
 	}
 }
 
-// awaitTurn blocks until no other list of a namespace is being retried, or ctx
-// ends. The caller must call end in both cases.
+// awaitTurn blocks until the caller has the namespace's retryTurn, or ctx ends.
+// The caller must call end in both cases.
 func (c *confirmations) awaitTurn(ctx context.Context, namespace string) (end func()) {
-	shared := c.join(namespace)
+	turn := c.join(namespace)
 	select {
-	case shared.turn <- struct{}{}:
+	case turn.held <- struct{}{}:
 		return func() {
-			<-shared.turn
+			<-turn.held
 			c.leave(namespace)
 		}
 	case <-ctx.Done():
@@ -212,8 +231,8 @@ func (c *confirmations) awaitTurn(ctx context.Context, namespace string) (end fu
 	}
 }
 
-// pauseAfter returns the pause that the server has asked for, or else that of
-// the backoff.
+// pauseAfter returns the pause before a failed list is sent again: the one that
+// the server has asked for, up to maxRetryAfter, or else that of the backoff.
 func pauseAfter(failures int, err error) time.Duration {
 	if refusal, ok := errors.AsType[*watch.Error](err); ok && refusal.RetryAfter > 0 {
 		return min(refusal.RetryAfter, maxRetryAfter)
@@ -221,25 +240,25 @@ func pauseAfter(failures int, err error) time.Duration {
 	return confirmationBackoff.Delay(failures)
 }
 
-// join returns the retries of a namespace, which exist until each caller has
+// join returns the retryTurn of a namespace, which exists until each caller has
 // called leave.
-func (c *confirmations) join(namespace string) *retries {
+func (c *confirmations) join(namespace string) *retryTurn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.retries[namespace] == nil {
-		c.retries[namespace] = &retries{turn: make(chan struct{}, 1)}
+	if c.turns[namespace] == nil {
+		c.turns[namespace] = &retryTurn{held: make(chan struct{}, 1)}
 	}
-	c.retries[namespace].users++
-	return c.retries[namespace]
+	c.turns[namespace].users++
+	return c.turns[namespace]
 }
 
 // leave undoes one join.
 func (c *confirmations) leave(namespace string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.retries[namespace].users--
-	if c.retries[namespace].users == 0 {
-		delete(c.retries, namespace)
+	c.turns[namespace].users--
+	if c.turns[namespace].users == 0 {
+		delete(c.turns, namespace)
 	}
 }
 
@@ -290,16 +309,21 @@ func (c *confirmations) giveUp(write *informer.PendingWrite) {
 		"key", write.Key, "hint", "check the load of the API server, and the permission to list")
 }
 
-// ExpectEvent makes readers wait until the informer shows an event that another
-// informer of the same kind delivered, such as one that keeps only metadata. It
-// sends a list only if a reader asks.
+// ExpectEvent makes readers wait until this informer has caught up with an
+// event that another informer of the same kind has delivered, such as one that
+// keeps only metadata. The two have separate watches, so a reconcile that the
+// event triggers could otherwise read an older state here. A list is sent only
+// if a reader asks for it: see informer.Read.AsksServer.
 func (s *Shared) ExpectEvent(event informer.PendingWrite) {
 	event.IsEvent = true
 	p := s.Informer.AddPendingWrite(event)
+	if p == nil {
+		return // there is nothing to wait for
+	}
 
-	// p is nil if there is nothing to wait for. A key outside of the selection gets
-	// no list, because its object must not enter the store.
-	if p == nil || !s.selectionCovers(p.Key) {
+	// A key outside of the selection gets no list, because its object must not
+	// enter the store.
+	if !s.selectionCovers(p.Key) {
 		return
 	}
 

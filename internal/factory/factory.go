@@ -1,8 +1,10 @@
-// Package factory shares untyped informers among their users. Package informer
-// gives them Go types, and a hark.Controller is a user too.
+// Package factory shares informers, so that a process lists, watches and stores
+// the same objects only once. A "user" of an informer is any code that has
+// acquired it, such as a hark.Controller or a typed informer of the public
+// package informer. The informers here are untyped: they hold encoded objects.
 //
 // An informer counts its users. It runs from the first Start until the last
-// Release. So no user can stop the informer of another one.
+// Release, so no user can stop an informer that another one still needs.
 package factory
 
 import (
@@ -21,8 +23,8 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// Factory holds one informer for each kind and selection that has users. It is
-// safe for concurrent use.
+// Factory holds one informer for each combination of a kind, options and a Rule
+// that has users. It is safe for concurrent use.
 type Factory struct {
 	client *kube.Client
 	log    *slog.Logger
@@ -53,9 +55,10 @@ func New(client *kube.Client, log *slog.Logger) *Factory {
 // Client returns the client of all informers.
 func (f *Factory) Client() *kube.Client { return f.client }
 
-// Acquire returns the informer of a kind and selection, and counts one more
-// user. The user must call Release once. A cluster-scoped kind ignores the
-// rule.
+// Acquire returns the informer of a kind with the given options, in the
+// namespaces that the rule selects. It creates the informer if there is none,
+// but does not start it. The caller becomes a user, and must call Release once.
+// A cluster-scoped kind ignores the rule.
 func (f *Factory) Acquire(kind kube.Kind, o listwatch.Options, r Rule) *Shared {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -73,10 +76,10 @@ func (f *Factory) acquire(id identity) *Shared {
 	return shared
 }
 
-// identityOf normalizes a selection, so that users who spell it differently
-// still share an informer.
+// identityOf normalizes the arguments of Acquire, so that users who ask for the
+// same objects in different ways still share an informer.
 func identityOf(kind kube.Kind, o listwatch.Options, r Rule) identity {
-	// A single namespace needs no scope, because the request can select it.
+	// The request itself can select a single namespace, so the rule need not.
 	if names := r.Names.List(); len(names) == 1 && r.Shards == nil {
 		o.Namespace = names[0]
 		r.Names = Names{}
@@ -86,8 +89,10 @@ func identityOf(kind kube.Kind, o listwatch.Options, r Rule) identity {
 		r = Rule{}
 	}
 
-	// If the kind has only JSON, asking for JSON makes no difference. An optional
-	// kind may still be a guess, so it may turn out to have protobuf.
+	// If the server sends the kind only as JSON, asking for JSON makes no
+	// difference. That cannot be known of an optional kind, which the server may
+	// not have yet: its description may be a guess, and it may turn out to have
+	// protobuf.
 	if !kind.Protobuf && !o.Optional {
 		o.JSON = false
 	}
@@ -97,6 +102,8 @@ func identityOf(kind kube.Kind, o listwatch.Options, r Rule) identity {
 	if selector, err := labels.Parse(o.LabelSelector); err == nil {
 		o.LabelSelector = selector.String()
 	}
+	// A namespace selector that matches everything is left alone, because it
+	// would print as "", which means that the rule has no selector.
 	if selector, err := labels.Parse(r.Selector); err == nil && !selector.Empty() {
 		r.Selector = selector.String()
 	}
@@ -106,11 +113,12 @@ func identityOf(kind kube.Kind, o listwatch.Options, r Rule) identity {
 // kindBackoff has the same limits as the default backoff of a failed watch.
 var kindBackoff = workqueue.Backoff{Base: 800 * time.Millisecond, Max: 30 * time.Second}
 
-// WaitKind looks a kind up, and retries until the server has it. It logs each
-// new reason for a failure, and passes every failure to failed, which may be
-// nil. If ctx ends first, the error wraps its cause and the last reason.
+// WaitKind looks a kind up by discovery, and retries until the server has it.
+// It logs each new reason for a failure. As long as ctx has not ended, it also
+// passes each failure to onFailure, which may be nil. If ctx ends first, the
+// error wraps the cause of ctx and the last reason.
 func (f *Factory) WaitKind(
-	ctx context.Context, gvk schema.GroupVersionKind, failed func(error),
+	ctx context.Context, gvk schema.GroupVersionKind, onFailure func(error),
 ) (kube.Kind, error) {
 	log := failureLog{log: f.log, watch: gvk.GroupKind().String()}
 	find := f.client.KindFor
@@ -126,13 +134,14 @@ func (f *Factory) WaitKind(
 		// An error that the end of ctx caused must not replace the real reason.
 		if ctx.Err() == nil {
 			reason = err
-			if failed != nil {
-				failed(err)
+			if onFailure != nil {
+				onFailure(err)
 			}
 			log.reportFailure(err)
 		}
 
-		// For the retries it is enough to ask for one API group instead of all.
+		// Once the group and version are known, the retries need to ask the server
+		// only for that API group, instead of all groups.
 		if missing, ok := errors.AsType[*kube.NoKindError](err); ok && missing.Version != "" {
 			find = f.client.DiscoverKind
 		}

@@ -19,7 +19,8 @@ import (
 // not ended.
 const slowFirstList = 10 * time.Second
 
-// logProblems logs the failures of the informer until ctx ends.
+// logProblems logs the failures of the informer's watches, and a first list
+// that is slow, until ctx ends.
 func (s *Shared) logProblems(ctx context.Context) {
 	logs := map[string]*failureLog{} // by the namespace of the watch
 	slow := time.After(slowFirstList)
@@ -39,8 +40,10 @@ func (s *Shared) logProblems(ctx context.Context) {
 	}
 }
 
-// logWatches logs what is new about each watch. It returns the logs of the
-// watches that have a problem, to be passed to the next call.
+// logWatches logs what has changed for each watch of the informer, which may
+// have one for each namespace. before is the result of the previous call. The
+// result has a failureLog for each watch that is failing now, so a watch that
+// recovers and fails again starts with a new one.
 func (s *Shared) logWatches(before map[string]*failureLog) map[string]*failureLog {
 	logs := map[string]*failureLog{}
 	for _, w := range s.Informer.Watches() {
@@ -63,8 +66,9 @@ func (s *Shared) logWatches(before map[string]*failureLog) map[string]*failureLo
 			log.reportFailure(w.Reason)
 		}
 
-		// Readers go on without an optional kind that is unavailable, so its cache
-		// needs no warning.
+		// The informer goes on without an optional kind that is missing or
+		// forbidden. No reader waits for such a cache, so its staleness needs no
+		// warning.
 		isDispensable := w.Unavailable && s.id.options.Optional
 		if w.Stale && !isDispensable {
 			log.reportStale(w.Reason, s.id.options.AllowStale)
@@ -73,13 +77,15 @@ func (s *Shared) logWatches(before map[string]*failureLog) map[string]*failureLo
 	return logs
 }
 
-// quietFailures is the number of failures in a row that need not be logged,
-// because healthy servers refuse single requests too.
+// quietFailures is the number of failures in a row that are not worth a
+// warning, because healthy servers refuse single requests too. It applies to
+// the errors of isExpectedFailure, and to the lists in confirm.go.
 const quietFailures = 2
 
-// isExpectedFailure reports whether healthy servers fail in this way too:
-// versions expire, and a watch cache that starts asks for a pause. The status
-// must have a Reason.
+// isExpectedFailure reports whether a watch fails in a way that also happens
+// with a healthy server, and has not done so more than quietFailures times in a
+// row. A resourceVersion may expire, and a server whose watch cache is starting
+// answers "too many requests". s.Reason must not be nil.
 func isExpectedFailure(s reflector.Status) bool {
 	transient := s.Reason.Type == watch.ErrorExpired || s.Reason.Type == watch.ErrorTooManyRequests
 	return transient && s.Failures <= quietFailures
@@ -89,15 +95,15 @@ func isExpectedFailure(s reflector.Status) bool {
 type failureLog struct {
 	log    *slog.Logger
 	watch  string // the name of the watch
-	reason string // the last one in the log; "" while the watch works
+	reason string // the reason that was logged last; "" if none, or after a recovery
 
 	// hasLoggedStale is set once the log has said that the cache is stale.
 	hasLoggedStale bool
 }
 
 // reportStale logs once that a watch has failed for so long that its cache is
-// out of date.
-func (l *failureLog) reportStale(reason error, isAllowed bool) {
+// out of date. allowsStale is the informer's option AllowStale.
+func (l *failureLog) reportStale(reason error, allowsStale bool) {
 	if l.hasLoggedStale {
 		return
 	}
@@ -105,7 +111,7 @@ func (l *failureLog) reportStale(reason error, isAllowed bool) {
 	l.reason = reason.Error()
 
 	message := "cache is stale; its readers wait until the watch works again"
-	if isAllowed {
+	if allowsStale {
 		message = "cache is stale; its readers get old objects, because AllowStale is set"
 	}
 	l.log.Warn(message, "watch", l.watch, "reason", l.reason,

@@ -17,13 +17,16 @@ import (
 // returns nothing: the object may not exist, may lie outside of what is
 // watched, or the cache may be unable to answer.
 
-// ReadTimeout is the informer.Read.Timeout for readers that, unlike a
+// ReadTimeout is how long a read waits for the watch to deliver a write of this
+// process: see informer.Read.Timeout. It is for readers that, unlike a
 // reconcile, are not retried automatically.
 const ReadTimeout = 5 * time.Second
 
-// BeginRead returns no error if the store can answer a read: see
-// informer.Informer.BeginRead. Its error also names the kind, and wraps the
-// cause of ctx if that has ended.
+// BeginRead is like informer.Informer.BeginRead: it succeeds if the store can
+// answer a read, and the caller must then call end when it has finished
+// reading. In addition, it ignores the namespace for a cluster-scoped kind, and
+// its error names the kind. If ctx has ended, any error but ErrKindMissing also
+// wraps the cause of ctx.
 func (s *Shared) BeginRead(ctx context.Context, r informer.Read) (end func(), err error) {
 	if !s.Source.Namespaced() {
 		r.Key.Namespace = ""
@@ -42,15 +45,18 @@ func (s *Shared) BeginRead(ctx context.Context, r informer.Read) (end func(), er
 	return nil, fmt.Errorf("%s: %w", s.Source.Kind(), err)
 }
 
-// MeansNoObjects reports whether an error of BeginRead says that a required
-// kind was removed. Its readers expect no ErrKindMissing, so they get no
-// objects, as they do when the watch has delivered all deletions.
+// MeansNoObjects reports whether the caller should treat an error of BeginRead
+// as an empty cache. That is so if the server has lost a kind that is not
+// optional, for example because its CRD was deleted. Only the readers of an
+// optional kind expect ErrKindMissing. Other readers find no objects, just as
+// if the watch had delivered the deletion of each.
 func (s *Shared) MeansNoObjects(err error) bool {
 	return errors.Is(err, informer.ErrKindMissing) && !s.id.options.Optional
 }
 
-// Get returns the object of a read. The errors are those of BeginRead and
-// AbsenceError.
+// Get returns the object with the key r.Key. The errors are those of BeginRead
+// and AbsenceError, and one for a key of a namespaced kind that has no
+// namespace.
 func (s *Shared) Get(ctx context.Context, r informer.Read) (*wire.Object, error) {
 	kind := s.Source.Kind()
 	if !kind.Namespaced {
@@ -85,8 +91,12 @@ func (s *Shared) Get(ctx context.Context, r informer.Read) (*wire.Object, error)
 }
 
 // AbsenceError returns the error of Get for an object that the store lacks:
-// "not found", with ErrOutsideSelection if a selector may leave it out. For a
-// key that is not watched, it wraps only the latter.
+//
+//   - If the informer does not watch the key, the object may well exist, so the
+//     error wraps only informer.ErrOutsideSelection.
+//   - If a label or field selector may have left the object out, the error
+//     wraps both a NotFound error and ErrOutsideSelection.
+//   - Otherwise it is a plain NotFound error.
 func (s *Shared) AbsenceError(k watch.Key) error {
 	kind := s.Source.Kind()
 	if !s.Source.Covers(k) {

@@ -21,13 +21,14 @@ import (
 // The namespaces that a rule selects at the moment are its scope. Rules are
 // comparable, and informers with equal rules share one scope.
 type Rule struct {
-	// At most one of Names, Selector and Set is used. Selector is a label
-	// selector for Namespaces.
-	Names    Names
-	Selector string
-	Set      *scope.NamespaceSet
+	// At most one of Names, Selector and Set may be set.
+	Names    Names               // a fixed set of namespaces
+	Selector string              // a label selector for Namespace objects
+	Set      *scope.NamespaceSet // a set that may change while the informer runs
 
-	// Shards limits the namespaces to those of this process: see scope.Scope.
+	// Shards divides the namespaces among several processes. If it is not nil,
+	// the informer caches only those that are assigned to this process at the
+	// moment.
 	Shards scope.Shards
 }
 
@@ -69,23 +70,28 @@ func (r Rule) Validate() error {
 	return nil
 }
 
-// MayOverlap reports whether two valid rules may have a namespace in common. It
-// takes a Set as it is now, and ignores Shards.
+// MayOverlap reports whether two valid rules may have a namespace in common.
+// For a Set it considers the namespaces that the set has now. It ignores
+// Shards.
 func (r Rule) MayOverlap(other Rule) bool {
 	if r.Selector != "" && other.Selector != "" {
 		return !listwatch.LabelsExclude(r.Selector, other.Selector)
 	}
 
-	// Only two lists of names can be shown to be disjoint, because any namespace
-	// may get the labels of a selector. Rules with the same Set overlap even while
-	// it is empty, because they will share whatever is added to it.
-	names, isNamed := r.currentNames()
-	otherNames, isOtherNamed := other.currentNames()
-	isSameSet := r.Set != nil && r.Set == other.Set
-	areBothNamed := isNamed && isOtherNamed
-	if isSameSet || !areBothNamed {
+	// Rules with the same Set overlap even while it is empty, because they will
+	// share whatever is added to it.
+	if r.Set != nil && r.Set == other.Set {
 		return true
 	}
+
+	// A rule without names is for all namespaces, or has a selector, whose labels
+	// any namespace may get. Either may include a namespace of the other rule.
+	names, isNamed := r.currentNames()
+	otherNames, isOtherNamed := other.currentNames()
+	if !isNamed || !isOtherNamed {
+		return true
+	}
+
 	return slices.ContainsFunc(names, func(name string) bool {
 		return slices.Contains(otherNames, name)
 	})
@@ -100,8 +106,10 @@ func (r Rule) currentNames() (names []string, isNamed bool) {
 	return r.Names.List(), r.Names != Names{}
 }
 
-// sharedScope is the scope of one Rule. It runs from the Start of its first
-// informer until the Release of its last.
+// sharedScope is the scope of one Rule, shared by all informers with that rule.
+// If the rule has a selector, a goroutine keeps the scope up to date with the
+// Namespaces that match. It runs from the first Start of any of these informers
+// until the last of them is released.
 type sharedScope struct {
 	scope.Scope
 
@@ -112,8 +120,8 @@ type sharedScope struct {
 	running sync.WaitGroup // the goroutine that follows selected
 
 	// Factory.mu guards these fields.
-	users int                // informers
-	stop  context.CancelFunc // nil unless it follows selected
+	users int                // the number of informers with this scope
+	stop  context.CancelFunc // ends the goroutine; nil until that has started
 }
 
 // acquireScope returns the scope of a rule, and counts one more user. The
@@ -163,8 +171,8 @@ func (f *Factory) releaseScope(r Rule) {
 		return
 	}
 
-	// Nobody else can reach the scope now. The lock must not be held here,
-	// because Release takes it.
+	// The scope has left the factory, so stop can be read without Factory.mu.
+	// That lock must not be held here, because Release takes it.
 	if s.stop != nil {
 		s.stop()
 		s.running.Wait()

@@ -20,8 +20,9 @@ import (
 func (s *Shared) Candidates(
 	namespace, ownerUID string, terms []informer.Term, selectors ...labels.Selector,
 ) iter.Seq[*wire.Object] {
-	// ForNamespace below only picks the watch, which may serve other namespaces
-	// too.
+	// The namespace needs a term of its own. Store.ForNamespace, which is used
+	// below, only picks the objects of the watch that serves the namespace, and
+	// that watch may serve other namespaces too.
 	if namespace != "" {
 		inNamespace := informer.Term{Index: informer.NamespaceIndex, Values: []string{namespace}}
 		terms = append(slices.Clip(terms), inNamespace)

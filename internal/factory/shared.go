@@ -15,17 +15,17 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Shared is an informer with several users. Each gets it from Factory.Acquire,
-// and calls Start and Release instead of Informer.Run. While it runs, it also
-// shows the writes of the process to its readers (writes.go), and logs its
-// failures (log.go).
+// Shared is an informer with several users. Each user gets it from
+// Factory.Acquire, and calls Start and Release instead of Informer.Run. While
+// the informer runs, Shared also shows the writes of the process to its readers
+// (writes.go), and logs its failures (log.go).
 type Shared struct {
 	Informer *informer.Informer
-	Source   *listwatch.Source
+	Source   *listwatch.Source // sends the Informer's requests, and knows what they select
 
 	factory *Factory
-	id      identity
-	scope   *sharedScope // the namespaces that are cached
+	id      identity     // the key in Factory.informers
+	scope   *sharedScope // the namespaces that are cached at the moment
 
 	// Factory.mu guards these fields.
 	users int                // calls of Acquire without a Release
@@ -41,7 +41,7 @@ type Shared struct {
 
 	// indexing guards indexUsers. It is held while an index is added or removed.
 	indexing   sync.Mutex
-	indexUsers map[string]int // by the name of the index; see UseIndex
+	indexUsers map[string]int // the number of users of each index, by name; see UseIndex
 }
 
 // newShared returns an informer without users. The caller holds Factory.mu.
@@ -76,8 +76,8 @@ func newShared(f *Factory, id identity) *Shared {
 	return s
 }
 
-// Start runs the informer, unless another user has started it. Only a user may
-// call it.
+// Start runs the informer in the background, unless another user has started
+// it. It may be called only between the caller's Acquire and Release.
 func (s *Shared) Start() {
 	s.factory.mu.Lock()
 	defer s.factory.mu.Unlock()
@@ -97,6 +97,9 @@ func (s *Shared) start() {
 	ctx, stop := context.WithCancel(context.Background())
 	s.confirmations.open(ctx)
 	unsubscribe := s.Source.Writes().Subscribe(s.id.kind.GVR.Group, subscriber{s})
+
+	// The sources of new work are shut off first, so that Release can wait for the
+	// goroutines without further ones being started.
 	s.stop = func() {
 		unsubscribe()
 		s.confirmations.close()
@@ -107,9 +110,9 @@ func (s *Shared) start() {
 	s.goroutines.Go(func() { s.logProblems(ctx) })
 }
 
-// Release undoes one Acquire. After the last user, it stops the informer and
-// waits for its goroutines. A user must close its handlers and remove its
-// indexes first.
+// Release undoes one Acquire. If the caller is the last user, Release stops the
+// informer and waits for its goroutines. A user must close its handlers and
+// remove its indexes first.
 func (s *Shared) Release() {
 	if isLast := s.removeUser(); !isLast {
 		return
@@ -124,8 +127,8 @@ func (s *Shared) Release() {
 	s.factory.releaseScope(s.id.rule)
 }
 
-// removeUser takes the informer out of the factory along with its last user, so
-// that a later Acquire gets a new one.
+// removeUser counts one user less. If that was the last, it also takes the
+// informer out of the factory, so that a later Acquire creates a new one.
 func (s *Shared) removeUser() (isLast bool) {
 	f := s.factory
 	f.mu.Lock()
@@ -139,8 +142,9 @@ func (s *Shared) removeUser() (isLast bool) {
 	return true
 }
 
-// UseIndex adds an index until remove is called. Users of one name share the
-// index, so they must pass equal functions.
+// UseIndex adds an index, which stays until each of its users has called
+// remove, once. Users that pass the same name share one index, built with the
+// function of the first, so their functions must be equivalent.
 func (s *Shared) UseIndex(name string, values informer.IndexFunc) (remove func(), err error) {
 	s.indexing.Lock()
 	defer s.indexing.Unlock()
@@ -154,6 +158,7 @@ func (s *Shared) UseIndex(name string, values informer.IndexFunc) (remove func()
 	return func() { s.releaseIndex(name) }, nil
 }
 
+// releaseIndex undoes one UseIndex, and removes the index after its last user.
 func (s *Shared) releaseIndex(name string) {
 	s.indexing.Lock()
 	defer s.indexing.Unlock()
@@ -165,8 +170,9 @@ func (s *Shared) releaseIndex(name string) {
 	}
 }
 
-// selectionCovers reports whether the Source can have an object of a key. A key
-// without a name stands for its namespace.
+// selectionCovers reports whether the Source's requests can return an object
+// with this key, judging by its namespace and name alone. A key without a name
+// stands for its namespace, and the zero key for all namespaces.
 func (s *Shared) selectionCovers(k watch.Key) bool {
 	if k.Name != "" {
 		return s.Source.Covers(k)
@@ -174,7 +180,8 @@ func (s *Shared) selectionCovers(k watch.Key) bool {
 	return k.Namespace == "" || s.Source.CoversNamespace(k.Namespace)
 }
 
-// IsSharded reports whether the informer has only the namespaces of some shards.
+// IsSharded reports whether the namespaces are divided among several processes,
+// so that the informer has only those of this process: see Rule.Shards.
 func (s *Shared) IsSharded() bool { return s.id.rule.Shards != nil }
 
 // Rule returns the rule for the informer's namespaces.

@@ -27,9 +27,10 @@ import (
 // KeepsView reports whether an event is an update that leaves the view
 // unchanged, so that its readers cannot see it.
 //
-// That is certain only for a single change. A list or a merged event may skip
-// states, so the view may have changed, perhaps through a reconcile, and
-// changed back.
+// It returns true only for a single change that the watch has delivered. An
+// event from a list, or one into which the handler's queue has merged several
+// changes, may skip states. The view may then have changed and changed back,
+// and a reader may have seen the state in between.
 func KeepsView(e informer.Event) bool {
 	isOneChange := e.Cause == watch.CauseWatch && e.Merged == 0
 	return isOneChange && view.Unchanged(e.Old, e.New)
@@ -38,9 +39,11 @@ func KeepsView(e informer.Event) bool {
 // schemaTimeout limits the request for an OpenAPI document.
 const schemaTimeout = 10 * time.Second
 
-// CheckView returns an error if the options have a view of another kind. For a
-// kind without a Go type, it checks the fields by the server's schema. If the
-// server has no schema, CheckView logs that. The options must be valid.
+// CheckView returns an error if o.View does not fit the kind. If the view names
+// the Go type of a kind, that must be the same kind. Otherwise the view's
+// fields are compared with the server's OpenAPI schema. If the schema cannot be
+// fetched or lacks the kind, CheckView logs a warning and returns nil. The
+// options must be valid.
 func (f *Factory) CheckView(ctx context.Context, kind kube.Kind, o listwatch.Options) error {
 	if o.View == nil {
 		return nil
@@ -56,13 +59,16 @@ func (f *Factory) CheckView(ctx context.Context, kind kube.Kind, o listwatch.Opt
 	return f.checkViewKind(kind, o.View)
 }
 
-// checkViewKind checks a view that names the Go type of its kind. A view of the
-// metadata fits every kind. If the client cannot tell the kind of that type,
-// there is nothing to compare, and the view passes.
+// checkViewKind checks a view that names the Go type of its kind. A view of
+// only the metadata fits every kind.
 func (f *Factory) checkViewKind(kind kube.Kind, viewType reflect.Type) error {
 	viewed, err := f.client.GVKFor(reflect.New(viewType).Interface())
+	if err != nil {
+		return nil //nolint:nilerr // the type's kind is unknown, so there is nothing to compare
+	}
+
 	fitsKind := viewed == kind.GVK || viewed.Kind == "PartialObjectMetadata"
-	if err == nil && !fitsKind {
+	if !fitsKind {
 		return fmt.Errorf("%s is a view of %s, but is used for %s", viewType, viewed, kind.GVK)
 	}
 	return nil
@@ -98,6 +104,7 @@ func (f *Factory) fetchSchemas(ctx context.Context, kind kube.Kind) (*view.Docum
 		group = "api"
 	}
 
+	// kube.Client has no method for this request, so use its HTTP connection.
 	c := opaque.Unwrap(f.client)
 	address := c.Base.JoinPath("openapi/v3", group, kind.GVK.Version).String()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)

@@ -13,15 +13,22 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// subscriber shows the writes of the process to the readers of an informer. It
-// implements writes.Subscriber. For each write it takes the first of three ways
+// subscriber gives the readers of an informer read-your-writes. It implements
+// writes.Subscriber, so the HTTP transport calls Apply with the response to
+// each write of the process. For each write it takes the first of three ways
 // that works:
 //
-//   - The response shows the new state. The store gets it at once.
-//   - The watch is certain to bring it. Its readers wait for that, or for a
-//     small list if the watch fails or a reader asks for it.
-//   - Only the server knows it. Its readers wait for a small list (see
-//     confirm.go), or until the watch shows it.
+//   - If the response shows the new state, the store gets it at once, ahead of
+//     the watch. The informer's Assume methods do that.
+//   - If the watch is certain to deliver the new state, readers wait for it.
+//     The server is asked only if the watch fails or a reader wants that.
+//   - Otherwise readers wait until a small list (see confirm.go) or the watch
+//     shows the result.
+//
+// No method here blocks for the watch. Those named expect… add an
+// informer.PendingWrite, which is what readers wait for. A method that returns
+// isHandled returns false if it cannot deal with the write, and Apply then
+// falls back to expectUnknownResult.
 type subscriber struct{ *Shared }
 
 // Resource implements writes.Subscriber.
@@ -50,25 +57,27 @@ func (s subscriber) Apply(w *writes.Write, before *wire.Object) {
 		// A Scale has neither the labels nor the fields of its object, so the object
 		// is known to be selected only if no selector looks at them.
 		isSelected := !s.Source.SelectsByContent()
-		isHandled = s.awaitVersion(w, before, isSelected)
+		isHandled = s.expectVersion(w, before, isSelected)
 	case writes.DeletedItems:
-		isHandled = s.awaitDeletions(w)
+		isHandled = s.expectDeletions(w)
 	}
 
 	if !isHandled {
-		s.awaitUnknown(w, before)
+		s.expectUnknownResult(w, before)
 	}
 }
 
-// covers reports whether the informer can have an object of a key. A key
-// without a name stands for its namespace.
+// covers reports whether the informer can have an object with this key: its
+// namespace is being watched at the moment, and the requests do not exclude the
+// key. A key without a name stands for its namespace.
 func (s subscriber) covers(k watch.Key) bool {
 	return s.Informer.CanAssume(k.Namespace) && s.selectionCovers(k)
 }
 
-// applyRemoval hides a removed object. It gives up if no version of the object
+// applyRemoval hides a removed object from readers. It returns false if the
+// store has no room for that. It also returns false if no version of the object
 // is known, because the watch might then still bring earlier objects of the
-// same name.
+// same name, which could not be told from later ones.
 func (s subscriber) applyRemoval(w *writes.Write) (isHandled bool) {
 	if w.Version == 0 || s.warnIfOverlayIsFull(w.Key.Namespace) {
 		return false
@@ -91,11 +100,17 @@ func (s subscriber) applyObject(w *writes.Write, before *wire.Object) (isHandled
 	selected, certain := s.Source.SelectsResponse(w, w.Object)
 	switch {
 	case s.warnIfOverlayIsFull(w.Key.Namespace):
-		return s.awaitVersion(w, before, certain && selected)
+		return s.expectVersion(w, before, certain && selected)
 	case certain && !selected:
+		// The object does not match the selectors now, so hide any earlier state.
 		s.Informer.AssumeAbsence(w.Key, w.Version)
-	case !certain || !s.Source.CanStore(w, w.Object):
-		return s.awaitVersion(w, before, certain)
+	case !certain:
+		// The object may not belong in this store.
+		return s.expectVersion(w, before, false)
+	case !s.Source.CanStore(w, w.Object):
+		// The object is selected, but the response has another API version or format
+		// than the store, or has only metadata.
+		return s.expectVersion(w, before, true)
 	case s.id.options.DropManagedFields:
 		stripped := w.Object.WithoutManagedFields()
 		s.Informer.Assume(s.Source.ApplyView(stripped))
@@ -105,9 +120,11 @@ func (s subscriber) applyObject(w *writes.Write, before *wire.Object) (isHandled
 	return true
 }
 
-// contradictsDeletion reports whether the store has a deleted object as living,
-// at the version of the response or a later one. The server answers the loser of
-// two concurrent deletions with the version from before both.
+// contradictsDeletion reports whether w is a deletion whose response is older
+// than the deletion itself. If two clients delete an object at the same time,
+// the server answers the slower one with the version from before both requests.
+// That shows when the store has the object at this version or a later one, and
+// it is not terminating there.
 func (s subscriber) contradictsDeletion(w *writes.Write) bool {
 	if !w.Deletes() || w.Version == 0 {
 		return false
@@ -118,8 +135,9 @@ func (s subscriber) contradictsDeletion(w *writes.Write) bool {
 	return isLiving && current.Version().Number() >= w.Version
 }
 
-// warnIfOverlayIsFull logs if there is no room in the overlay, where the store
-// keeps the results of writes until the watch delivers them.
+// warnIfOverlayIsFull returns true if there is no room in the overlay, where
+// the store keeps the results of writes until the watch delivers them. It then
+// also logs a warning, at a limited rate.
 func (s subscriber) warnIfOverlayIsFull(namespace string) (isFull bool) {
 	if !s.Informer.OverlayIsFull(namespace) {
 		return false
@@ -134,23 +152,26 @@ func (s subscriber) warnIfOverlayIsFull(namespace string) (isFull bool) {
 	return true
 }
 
-// The times that a watch gets to deliver the result of a write, before a list
-// asks for it.
+// These are the values for the argument listAfter of addPending: how long the
+// watch gets to deliver the result of a write, before a list asks the server.
 const (
-	// unlessFailing is for a result that the watch is certain to bring.
+	// unlessFailing is for a result that the watch is certain to deliver. The
+	// time never runs out, but a list is still sent if the watch fails or a
+	// reader asks.
 	unlessFailing = time.Duration(math.MaxInt64)
 
-	// watchGrace is for one that may cause no event.
+	// watchGrace is for a write that probably causes an event, but may not.
 	watchGrace = 5 * time.Second
 
-	// listAtOnce is for one that the watch cannot be expected to show.
+	// listAtOnce is for a result that the watch cannot be expected to show.
 	listAtOnce time.Duration = 0
 )
 
-// awaitVersion makes readers wait until the watch has reached the version of a
-// write. isSelected says that the object is in the selection, so that an event
-// is certain to come. It returns false if the response has no version.
-func (s subscriber) awaitVersion(
+// expectVersion makes readers wait until the watch has reached the version of a
+// write. isSelected is true if the written object is known to match the
+// informer's selectors, so that an event is certain to come. It returns false
+// if the response has no version.
+func (s subscriber) expectVersion(
 	w *writes.Write, before *wire.Object, isSelected bool,
 ) (isHandled bool) {
 	pending := informer.PendingWrite{Key: w.Key, Version: w.Version}
@@ -172,19 +193,21 @@ func (s subscriber) awaitVersion(
 	return true
 }
 
-// awaitDeletions lets the readers of each item of a collection wait until the
-// watch shows it as gone or terminating.
-func (s subscriber) awaitDeletions(w *writes.Write) (isHandled bool) {
+// expectDeletions handles the deletion of a collection. It makes the readers of
+// each deleted item wait until the watch shows the item as gone or terminating.
+// It returns false at the first item for which the watch could not prove that.
+func (s subscriber) expectDeletions(w *writes.Write) (isHandled bool) {
 	for _, item := range w.Items {
 		version := item.Version().Number()
 		selected, certain := s.Source.SelectsResponse(w, item)
 
-		// An item that was terminating already looks deleted before this write has
-		// arrived, although the write may have shortened its grace period.
+		// If an item was terminating already, the store shows it as terminating
+		// both before and after this write, although the write may have shortened
+		// its grace period.
 		changesGracePeriod := item.Deleting() && w.SetsGracePeriod
 
-		// If the namespace is not listed yet, the absence of the item proves
-		// nothing.
+		// If the first list of the item's namespace is not complete, the store
+		// lacks the item anyway, and that list may still add it.
 		isListed := s.Informer.Check(informer.Read{Key: item.Key(), AsIs: true}) == nil
 		mayEnterLater := !isListed && s.covers(item.Key())
 
@@ -207,24 +230,30 @@ func (s subscriber) awaitDeletions(w *writes.Write) (isHandled bool) {
 	return true
 }
 
-// showsDeletion returns a function that reports whether a state of a key
-// follows the deletion of an object. The state is nil if the key has no object.
+// showsDeletion returns a function for PendingWrite.IsShownBy. The function
+// gets the object that the store has under the key of deleted, or nil, and
+// reports whether that state is from after the deletion.
 func showsDeletion(w *writes.Write, deleted *wire.Object) func(*wire.Object) bool {
 	return func(o *wire.Object) bool {
 		if o == nil || o.UID() != deleted.UID() {
 			return true
 		}
 
-		// Readers should not see a terminating state that the same request goes on
-		// to remove.
+		// An object without finalizers or a grace period is terminating only for a
+		// moment, because the same request goes on to remove it. Readers wait for
+		// that removal. Namespaces are an exception, since their spec has
+		// finalizers too.
 		removalFollows := !w.IsOfNamespaces() && writes.IsBeingRemoved(o)
 		return o.Deleting() && !removalFollows
 	}
 }
 
-// awaitUnknown lets readers wait for a write whose response has neither a state
-// nor a version.
-func (s subscriber) awaitUnknown(w *writes.Write, before *wire.Object) {
+// expectUnknownResult makes readers wait for a write that could not be handled
+// in any better way, usually because its response has neither a state nor a
+// version that can be trusted. A list asks the server at once, except as
+// addPending describes. Where a state in the store would prove that the write
+// has arrived, the watch can end the wait too.
+func (s subscriber) expectUnknownResult(w *writes.Write, before *wire.Object) {
 	pending := informer.PendingWrite{Key: w.Key}
 	switch {
 	case w.Key.Name == "":
@@ -248,6 +277,7 @@ func (s subscriber) awaitUnknown(w *writes.Write, before *wire.Object) {
 	s.addPending(w, pending, listAtOnce)
 }
 
+// hasLabels reports whether an object has all the wanted labels and values.
 func hasLabels(o *wire.Object, wanted map[string]string) bool {
 	for name, want := range wanted {
 		if value, ok := o.Label(name); !ok || value != want {
@@ -258,14 +288,17 @@ func hasLabels(o *wire.Object, wanted map[string]string) bool {
 }
 
 // addPending makes the readers of a write wait. If the watch has not delivered
-// the result within forWatch, a list asks the server for it.
+// the result within listAfter, a list asks the server for it. The exception is
+// a write that got no response, and whose object is known by neither name nor
+// labels: it is left to the watch.
 func (s subscriber) addPending(
-	w *writes.Write, pending informer.PendingWrite, forWatch time.Duration,
+	w *writes.Write, pending informer.PendingWrite, listAfter time.Duration,
 ) {
 	pending.Writer = w.Writer
 	p := s.Informer.AddPendingWrite(pending)
 
-	// There is nothing to wait for if the watch was quicker than the response.
+	// There is nothing to wait for, for example because the watch was quicker
+	// than the response.
 	if p == nil {
 		return
 	}
@@ -273,13 +306,13 @@ func (s subscriber) addPending(
 	k := w.Key
 	switch {
 	case k.Name != "":
-		s.confirmations.start(p, listID{key: k}, forWatch, func(ctx context.Context) error {
+		s.confirmations.start(p, listID{key: k}, listAfter, func(ctx context.Context) error {
 			return s.Source.ReadThrough(ctx, s.Informer, k)
 		})
 	case w.Sent != nil && len(w.Sent.Labels) > 0:
 		// The name of the new object is unknown, but its labels narrow the list.
 		id := listID{key: k, labels: labels.Set(w.Sent.Labels).String()}
-		s.confirmations.start(p, id, forWatch, func(ctx context.Context) error {
+		s.confirmations.start(p, id, listAfter, func(ctx context.Context) error {
 			return s.Source.ReadCreated(ctx, s.Informer, k.Namespace, w.Sent.Labels)
 		})
 	case w.Effect == writes.Lost:
@@ -288,8 +321,8 @@ func (s subscriber) addPending(
 		s.confirmations.leaveToWatch(p, watchGrace)
 	default:
 		// List the whole namespace, as after the deletion of a collection.
-		id := listID{key: k, collection: w}
-		s.confirmations.start(p, id, forWatch, func(ctx context.Context) error {
+		id := listID{key: k, wholeNamespaceFor: w}
+		s.confirmations.start(p, id, listAfter, func(ctx context.Context) error {
 			var deleted []watch.Key
 			for _, item := range w.Items {
 				deleted = append(deleted, item.Key())
