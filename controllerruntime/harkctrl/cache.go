@@ -48,6 +48,8 @@ func NewCache(config *rest.Config, o cache.Options) (cache.Cache, error) {
 	if err := setDefaults(config, &o); err != nil {
 		return nil, err
 	}
+	// controller-runtime already exports the standard metrics of controllers and
+	// queues, so Hark must not register them again.
 	collector, err := metrics.New(ctrlmetrics.Registry, metrics.Options{OmitStandard: true})
 	if err != nil {
 		return nil, fmt.Errorf("harkctrl: %w", err)
@@ -81,12 +83,13 @@ type harkCache struct {
 	// NewCache sets these fields, and they never change.
 	options  cache.Options                              // the user's, after setDefaults
 	byObject map[schema.GroupVersionKind]cache.ByObject // options.ByObject, by kind
-	metrics  observe.Observer
-	client   *kube.Client // fetches objects for WrapOptions.OnDemand
+	metrics  observe.Observer                           // exports Hark's metrics
+	client   *kube.Client                               // fetches objects for WrapOptions.OnDemand
 
-	isStarted atomic.Bool
+	isStarted atomic.Bool // set by the first call of Start
 
-	// mu guards the fields below, which are kept for the observers.
+	// mu guards the fields below. Only the observers, such as the metrics and the
+	// dashboard, need them: see observed_cache.go.
 	mu        sync.Mutex
 	informers []*dropin.SharedIndexInformer          // each stays until its Run returns
 	failed    map[schema.GroupVersionKind]failedKind // the kinds that got no informer
@@ -129,8 +132,8 @@ func newClient(config *rest.Config, client *http.Client) (*kube.Client, error) {
 	}, kube.Options{})
 }
 
-// newInformer creates an informer for the stock cache, whose option NewInformer
-// it is. It defers to the user's own NewInformer, if there is one.
+// newInformer is the stock cache's option NewInformer. It creates Hark's
+// informer, or calls the user's own NewInformer if there is one.
 func (c *harkCache) newInformer(
 	lw toolscache.ListerWatcher,
 	example runtime.Object,
@@ -142,8 +145,9 @@ func (c *harkCache) newInformer(
 		newInformer = clientgo.NewSharedIndexInformer
 	}
 
-	// The stock cache's ListerWatcher returns the objects that the server sends,
-	// so the informer may read the responses itself.
+	// The stock cache's ListerWatcher returns the objects that the server sends.
+	// Marking it as Direct tells the informer so, which may then read the
+	// responses itself, and show the process's writes ahead of the watch.
 	direct := dropin.Direct{
 		ListerWatcherWithContext: toolscache.ToListerWatcherWithContext(lw),
 		Kind:                     c.kindOf(example),
@@ -164,10 +168,10 @@ func (c *harkCache) newInformer(
 	return &cachedInformer{SharedIndexInformer: i, cache: c}
 }
 
-// kindOf returns the kind of an example, as far as it is known, because
-// newInformer cannot return an error. The result is zero for a Go type with
-// several kinds, and has only a GVK if the mapper fails. The informer then takes
-// its resource from its first request.
+// kindOf returns as much as is known about the kind of an example. It reports
+// no error, because newInformer could not return one. The result is zero if the
+// scheme has no single kind for the Go type, and has only a GVK if the mapper
+// fails. In both cases the informer learns its resource from its first request.
 func (c *harkCache) kindOf(example runtime.Object) kube.Kind {
 	gvk, err := apiutil.GVKForObject(example, c.options.Scheme)
 	if err != nil {
@@ -186,8 +190,9 @@ func (c *harkCache) kindOf(example runtime.Object) kube.Kind {
 	}
 }
 
-// cachedInformer wraps a Hark informer for the stock cache, so that harkCache
-// can find it again, and learns when it stops.
+// cachedInformer is what the stock cache gets in place of Hark's informer. It
+// lets harkCache find the informer again (see route.go), and removes the
+// informer from harkCache.informers when it stops.
 type cachedInformer struct {
 	*dropin.SharedIndexInformer
 	cache *harkCache
@@ -225,9 +230,11 @@ func (c *harkCache) Start(ctx context.Context) error {
 
 	// A cache that does not belong to a manager of NewManager has no settings.
 	settings := cmp.Or(settingsOf(ctx), new(managerSettings))
+
+	// A manager may have several caches. Wrappers use the one that starts first.
 	settings.cache.CompareAndSwap(nil, c)
 
-	attached := c.attach(settings, observedCache{cache: c, settings: settings})
+	attached := c.attachObservers(settings, observedCache{cache: c, settings: settings})
 	for _, hooks := range attached {
 		if hooks.Connected != nil {
 			hooks.Connected(c.client)
@@ -240,10 +247,12 @@ func (c *harkCache) Start(ctx context.Context) error {
 	return c.Cache.Start(ctx)
 }
 
-// attach attaches the metrics and the observers of a manager to a controller,
-// and returns their hooks. The metrics are attached only once, even if they are
-// among the observers.
-func (c *harkCache) attach(settings *managerSettings, to telemetry.Controller) []telemetry.Hooks {
+// attachObservers attaches Hark's metrics and the manager's observers to a
+// controller, and returns the hooks of each. The metrics are attached only
+// once, even if the user has also passed them to NewManager.
+func (c *harkCache) attachObservers(
+	settings *managerSettings, to telemetry.Controller,
+) []telemetry.Hooks {
 	hooks := []telemetry.Hooks{telemetry.Attach(c.metrics, to)}
 	for _, observer := range settings.observers {
 		if observer != c.metrics {

@@ -20,23 +20,30 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file implements WrapOptions.OnDemand, for whose kinds the cache watches
-// only metadata. A read asks the metadata informer which objects exist. It then
-// asks the Wrapper's reads.Tracker to complete them. The tracker fetches whole
-// objects from the server, and keeps them while a reconciled object depends on
-// them.
+// This file implements WrapOptions.OnDemand. For these kinds the cache watches
+// only metadata, so a read has two steps. It asks the metadata informer which
+// objects exist. It then gets the whole objects from the Wrapper's
+// reads.Tracker, which fetches them from the server, and keeps them as long as
+// a reconciled object depends on them.
 
-// metadataFor returns an example of a kind's metadata if the run reads that kind
-// on demand, or else nil. r is nil for a read outside of a wrapped Reconciler,
-// which is never on demand. Neither is a read of mere metadata, because the
-// cache has all that it asks for.
-func (r *run) metadataFor(c *harkCache, example client.Object) *metav1.PartialObjectMetadata {
-	if _, isMetadata := example.(*metav1.PartialObjectMetadata); r == nil || isMetadata {
+// metadataFor decides whether a read into example is served on demand. If so,
+// it returns an empty PartialObjectMetadata of the same kind, and otherwise
+// nil.
+func (call *reconcileCall) metadataFor(
+	c *harkCache, example client.Object,
+) *metav1.PartialObjectMetadata {
+	// Only the Reconciler of a Wrapper reads on demand.
+	if call == nil {
+		return nil
+	}
+
+	// The cache itself has all that a read of metadata asks for.
+	if _, isMetadata := example.(*metav1.PartialObjectMetadata); isMetadata {
 		return nil
 	}
 
 	gvk, _ := apiutil.GVKForObject(example, c.options.Scheme) // the ordinary read returns the error
-	if r.wrapper.tracking[gvk.GroupKind()] != onDemand {
+	if call.wrapper.modeByKind[gvk.GroupKind()] != onDemand {
 		return nil
 	}
 	return metadataOf(gvk)
@@ -61,7 +68,7 @@ func contentOptions(i *dropin.SharedIndexInformer) listwatch.Options {
 // getOnDemand is Get for a kind that is read on demand. metadata is the result
 // of metadataFor.
 func (c *harkCache) getOnDemand(
-	ctx context.Context, r *run, key client.ObjectKey, metadata, into client.Object,
+	ctx context.Context, call *reconcileCall, key client.ObjectKey, metadata, into client.Object,
 ) error {
 	i, err := c.informerFor(ctx, metadata, key.Namespace)
 	if err != nil {
@@ -72,16 +79,17 @@ func (c *harkCache) getOnDemand(
 		return c.Cache.Get(ctx, key, into)
 	}
 
-	record := r.recordGet(c, i, key)
+	record := call.recordGet(c, i, key)
 
-	// controller-runtime's cache also names the kind in the place of the resource.
+	// The error has the kind where a resource belongs, because the error of
+	// controller-runtime's cache does too.
 	kind := i.Kind()
 	resource := schema.GroupResource{Group: kind.GVK.Group, Resource: kind.GVK.Kind}
 	notFound := apierrors.NewNotFound(resource, key.Name)
 
 	// The informer knows whether the object exists, so a missing one costs no
 	// request.
-	name := nameIn(i, key)
+	name := storeKey(i, key)
 	if err := i.AwaitWrites(ctx, name); err != nil {
 		return err
 	}
@@ -89,7 +97,9 @@ func (c *harkCache) getOnDemand(
 		return notFound
 	}
 
-	tracked := r.track(c, i)
+	// tracked is not nil, because every kind that is read on demand is tracked.
+	// A Get has no query to pass to Complete.
+	tracked := call.track(c, i)
 	whole, err := tracked.reads.Complete(ctx, record, []watch.Key{name}, nil)
 	switch {
 	case err != nil:
@@ -98,15 +108,15 @@ func (c *harkCache) getOnDemand(
 		return notFound
 	}
 
-	r.noteRead(i, whole...)
+	call.noteRead(i, whole...)
 	return codec.Decode(kind.GVK, whole[0], into)
 }
 
-// listOnDemand is List for a kind that is read on demand. example is an empty
-// item of the list.
+// listOnDemand is List for a kind that is read on demand. metadata is the
+// result of metadataFor, and example is an empty item of the list.
 func (c *harkCache) listOnDemand(
 	ctx context.Context,
-	r *run,
+	call *reconcileCall,
 	metadata, example client.Object,
 	into client.ObjectList,
 	o *client.ListOptions,
@@ -127,20 +137,23 @@ func (c *harkCache) listOnDemand(
 			return err
 		}
 
-		tracked := r.track(c, i)
-		record := r.recordList(c, i, o)
+		tracked := call.track(c, i)
+		record := call.recordList(c, i, o)
 		whole, err := tracked.fetch(ctx, record, o)
 		if err != nil {
 			return fmt.Errorf("harkctrl: list %s: %w", i.Kind(), err)
 		}
 
-		r.noteRead(i, whole...)
+		call.noteRead(i, whole...)
 		for _, object := range whole {
 			item := example.DeepCopyObject()
 			if err := codec.Decode(i.Kind().GVK, object, item); err != nil {
 				return err
 			}
 			items = append(items, item)
+
+			// fetch applies the limit to each informer, but it is meant for all of
+			// them together. The limit 0, which means none, never matches here.
 			if len(items) == int(o.Limit) {
 				return setItems(into, items)
 			}

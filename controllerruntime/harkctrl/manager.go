@@ -34,8 +34,9 @@ func NewManager(
 		return manager.New(config, options)
 	}
 
-	// The cache learns of writes from the transport. HTTP clients that the user
-	// has supplied are not made from config, so they are wrapped separately.
+	// The cache learns of writes from the hub, a layer that WrapConfig adds to
+	// the HTTP transport. HTTP clients that the user has supplied are not made
+	// from config, so the hub is added to them separately.
 	config, hub := dropin.WrapConfig(config)
 	if options.Cache.HTTPClient != nil {
 		options.Cache.HTTPClient = withTransport(options.Cache.HTTPClient, hub.Wrap)
@@ -66,13 +67,14 @@ func NewManager(
 type managerSettings struct {
 	observers []observe.Observer
 	options   manager.Options
-	elected   <-chan struct{} // the manager's Elected
+	elected   <-chan struct{} // the manager's Elected; set before NewManager returns
 
 	// cache is the first cache that the manager started, and nil until then.
 	cache atomic.Pointer[harkCache]
 
 	// wrapped maps the name of a controller to the channel Wrapper.stopped of the
-	// last Wrapper that was attached under that name.
+	// last Wrapper that was attached under that name. It shows which controllers
+	// have a Wrapper, and lets checkName find two Wrappers with one name.
 	wrapped sync.Map
 }
 

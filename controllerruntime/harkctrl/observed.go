@@ -33,31 +33,35 @@ type observedController struct {
 	wrapper  *Wrapper
 	settings *managerSettings
 	hooks    []telemetry.Hooks          // one for each observer
-	runs     *stuck.Detector[watch.Key] // knows the running reconciles
+	detector *stuck.Detector[watch.Key] // knows the running reconciles, and finds stuck ones
 
 	// versions remembers which version of each object was last reconciled. It is
-	// nil if NewManager was given no observers. Then no causes, errors or Secrets
-	// are kept, because the metrics do not need them.
+	// nil if NewManager was given no observers, so that only Hark's metrics
+	// observe the controller. In that case the causes and errors of reconciles
+	// are not kept either, because the metrics do not need them.
 	versions  *versions.Last
 	firstList sync.Once // calls versions.RememberFirstList
 
 	// mu guards all fields below.
 	mu sync.Mutex
 
-	// keys holds the last reconcile of each key that has an object, or that awaits
-	// a retry. A success that did not change its object needs no entry. outcomes
-	// counts these entries by their outcome.
-	keys     map[watch.Key]lastRun
+	// keys holds the last reconcile of a key, as long as the key has an object or
+	// awaits a retry. To save memory, there is no entry after a success during
+	// which the object did not change.
+	keys map[watch.Key]lastReconcile
+
+	// outcomes counts the entries of keys by their outcome.
 	outcomes map[workqueue.Outcome]int
 
-	// changedReads holds, for each key, the latest change to something that it
-	// read. The key's next reconcile removes the entry.
+	// changedReads holds, for each key, the latest change to an object that the
+	// key's reconcile has read: see WrapOptions.Reads. The key's next reconcile
+	// reports that change as its cause, and removes the entry.
 	changedReads map[watch.Key]telemetry.Cause
 
 	begun      uint64           // the number of reconciles that have begun
-	counts     workqueue.Counts // the numbers of those that have ended
-	lastEnded  time.Time        // when the latest one ended
-	freeLabels []string         // the profiler labels that no running reconcile uses
+	counts     workqueue.Counts // the reconciles that have ended, by outcome
+	lastEnded  time.Time        // when the latest reconcile of any key ended
+	freeLabels []string         // the profiler labels that are not in use: see takeLabel
 }
 
 func newObservedController(
@@ -68,11 +72,14 @@ func newObservedController(
 	o := &observedController{
 		wrapper:  w,
 		settings: settings,
-		runs: stuck.New(stuck.Options[watch.Key]{
+		detector: stuck.New(stuck.Options[watch.Key]{
 			Logger: log,
+
+			// The detector looks for this name in stack traces, so it must be that of
+			// the method that calls the user's Reconciler.
 			Caller: "(*observedController).Reconcile",
 		}),
-		keys:         map[watch.Key]lastRun{},
+		keys:         map[watch.Key]lastReconcile{},
 		changedReads: map[watch.Key]telemetry.Cause{},
 		outcomes:     map[workqueue.Outcome]int{},
 	}
@@ -97,14 +104,14 @@ func (w *Wrapper) attach(ctx context.Context) *observedController {
 	w.attaching.Do(func() {
 		o := newObservedController(ctx, w, settings)
 		settings.wrapped.Store(w.options.Name, w.stopped)
-		o.hooks = settings.cache.Load().attach(settings, o)
+		o.hooks = settings.cache.Load().attachObservers(settings, o)
 		w.observed.Store(o)
 	})
 	return w.observed.Load()
 }
 
-// run runs the observers until ctx ends.
-func (o *observedController) run(ctx context.Context) {
+// runObservers runs the background work of the observers until ctx ends.
+func (o *observedController) runObservers(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	for _, hooks := range o.hooks {
@@ -114,8 +121,8 @@ func (o *observedController) run(ctx context.Context) {
 	}
 }
 
-// kind returns the kind of For. Until that has an informer, its resource is a
-// guess.
+// kind returns the kind of WrapOptions.For. Until the kind has an informer, the
+// name of its resource is a guess.
 func (o *observedController) kind() *kube.Kind {
 	if primary := o.wrapper.primaryInformers(); len(primary) > 0 {
 		return new(primary[0].Kind())
@@ -163,9 +170,10 @@ func (o *observedController) MissingObjects() map[watch.Key]telemetry.Read {
 	return o.wrapper.tracker.MissingObjects()
 }
 
-// rememberFirstList waits for the informers of For to sync, and records which
-// objects exist. If that were left to the first reconcile, an object that is
-// created in between would count as one of the first list.
+// rememberFirstList waits for the informers of WrapOptions.For to sync, and
+// records which objects exist then. The observers need that to tell an object
+// that existed at the start from one that was created later. It cannot be left
+// to the first reconcile, because an object may be created in between.
 func (o *observedController) rememberFirstList() {
 	for _, i := range o.wrapper.primaryInformers() {
 		select {
@@ -180,8 +188,8 @@ func (o *observedController) rememberFirstList() {
 	}
 }
 
-// The Wrapper calls the methods below even if it is not attached, so they do
-// nothing if o is nil.
+// The Wrapper calls the methods below even before attach has created its
+// observedController, so they do nothing if o is nil.
 
 // forgetIfGone drops what is known of a key that has no object and awaits no
 // retry. It is called after each deletion and each reconcile.
@@ -196,15 +204,18 @@ func (o *observedController) forgetIfGone(k watch.Key) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
-	// A reconcile can fail after its object is gone, for example in a cleanup. Its
-	// error and its count of tries must stay visible until the retries end.
+	// A reconcile can fail after its object is gone, for example while it removes
+	// external resources. Its error and its count of tries must stay visible
+	// until the retries end.
 	awaitsRetry := o.keys[k].outcome == workqueue.Retried
 	if _, exists := o.Object(k); !exists && !awaitsRetry {
 		o.forget(k)
 	}
 }
 
-// reportChange calls the observers' Changed hooks if the event is a change.
+// reportChange passes an event of an informer of WrapOptions.For to the
+// observers' Changed hooks. It leaves out events that are not changes, such as
+// those of the initial list.
 func (o *observedController) reportChange(i *dropin.SharedIndexInformer, e informer.Event) {
 	if o == nil {
 		return

@@ -53,7 +53,7 @@ func (o observedCache) Status() telemetry.Status {
 // unwrappedControllers describes the controllers without a Wrapper, sorted by
 // name. They are known only from controller-runtime's metrics.
 func (o observedCache) unwrappedControllers() (all []telemetry.Unobserved) {
-	runs := stockRuns.byController()
+	runs := stockReconciles.byController()
 	failures := stockFailures.byController()
 	for _, name := range slices.Sorted(maps.Keys(runs)) {
 		if _, isWrapped := o.settings.wrapped.Load(name); !isWrapped {
@@ -78,9 +78,9 @@ func isUnsynced(i telemetry.Informer) bool { return !i.Reflector.Synced }
 
 func byName(a, b telemetry.Informer) int { return cmp.Compare(a.Name, b.Name) }
 
-// describeInformers describes the informers of the cache, sorted by name. It
-// includes those that could not be created, and forgets the abandoned ones among
-// them.
+// describeInformers describes the informers of the cache, sorted by name. The
+// result includes each failedKind that was asked for within abandonedAfter.
+// Older ones are removed from c.failed.
 func (c *harkCache) describeInformers() (all []telemetry.Informer) {
 	c.mu.Lock()
 	informers := slices.Clone(c.informers)
@@ -109,17 +109,19 @@ func describeInformer(i *dropin.SharedIndexInformer) telemetry.Informer {
 	}
 }
 
-// failedKind is a kind that has no informer, because discovery lacks it or has
-// failed.
+// failedKind is a kind for which the cache could not create an informer,
+// usually because its CRD is missing or discovery has failed. The observers
+// show it like an informer that is failing, so that the user sees what a
+// controller waits for.
 type failedKind struct {
-	status  reflector.Status
-	lastTry time.Time
+	status  reflector.Status // the failures so far, as a reflector would report them
+	lastTry time.Time        // when the informer was last asked for
 }
 
 // describe returns the status of the informer that the kind would have.
 func (f failedKind) describe(gvk schema.GroupVersionKind) telemetry.Informer {
 	kind := kube.Kind{GVK: gvk}
-	kind.GVR, _ = meta.UnsafeGuessKindToResource(gvk)
+	kind.GVR, _ = meta.UnsafeGuessKindToResource(gvk) // the second result is the singular
 	return telemetry.Informer{
 		Name:   kind.String(),
 		Kind:   kind,
@@ -127,8 +129,9 @@ func (f failedKind) describe(gvk schema.GroupVersionKind) telemetry.Informer {
 	}
 }
 
-// abandonedAfter is how long a failedKind is shown after the last attempt to get
-// its informer. A source that still waits for it tries every 10 seconds.
+// abandonedAfter is how long a failedKind is shown after the last attempt to
+// get its informer. It must be well above 10 seconds, the interval at which
+// controller-runtime's source.Kind tries again while it waits for a kind.
 const abandonedAfter = time.Minute
 
 // forgetAbandonedKinds drops the failed kinds that nobody asks for any more.
@@ -150,7 +153,8 @@ func (c *harkCache) GetInformer(
 	return i, err
 }
 
-// GetInformerForKind implements cache.Informers.
+// GetInformerForKind implements cache.Informers. It records a failure for the
+// observers.
 func (c *harkCache) GetInformerForKind(
 	ctx context.Context, gvk schema.GroupVersionKind, options ...cache.InformerGetOption,
 ) (cache.Informer, error) {
@@ -180,7 +184,8 @@ func (c *harkCache) recordAttempt(gvk schema.GroupVersionKind, err error) {
 	}}
 }
 
-// reasonOf translates an error of GetInformer into that of a reflector.
+// reasonOf translates an error of GetInformer into the form in which a
+// reflector reports why it fails.
 func reasonOf(err error) *watch.Error {
 	reason := &watch.Error{Type: watch.ErrorUnavailable, Err: err}
 	if refusal, ok := errors.AsType[*apierrors.StatusError](err); ok {

@@ -26,19 +26,28 @@ import (
 // such as the metrics and the dashboard: why it ran, how long it took, and how
 // it ended.
 
-// lastRun is what is remembered about a key's last reconcile.
-type lastRun struct {
+// lastReconcile is what is remembered about a key's last reconcile.
+type lastReconcile struct {
 	outcome workqueue.Outcome
-	tries   int   // 1, plus the retried failures directly before it
-	err     error // with the values of Secrets hidden
 	ended   time.Time
-	due     time.Time // when its RequeueAfter expires, or zero
+	due     time.Time // when its RequeueAfter expires, or zero if it set none
 
-	// written is the object's resourceVersion after a reconcile without an error,
-	// if the object changed meanwhile. Otherwise it is "".
-	written string
+	// tries is 1 for a first attempt, and grows by one with each retry after an
+	// error.
+	tries int
 
-	// loop is the hot loop that the reconcile was part of, or zero.
+	// err is the error of the reconcile, with the values of Secrets hidden. It is
+	// nil after a success, and always if the manager has no observers.
+	err error
+
+	// writtenVersion is the object's resourceVersion at the end of the reconcile,
+	// if the reconcile returned no error and the object changed while it ran. The
+	// change is presumed to be the reconcile's own write. Otherwise, and always
+	// if the manager has no observers, it is "".
+	writtenVersion string
+
+	// loop describes the hot loop that the reconcile was part of, or is zero. In
+	// a hot loop, each reconcile writes its object, and so triggers the next one.
 	loop workqueue.Loop
 }
 
@@ -51,48 +60,49 @@ var (
 	secretKind = &kube.Kind{GVK: corev1.SchemeGroupVersion.WithKind("Secret")}
 )
 
-// Reconcile calls the user's Reconciler between the observers' Started and Ended
-// hooks. ctx must carry a run.
+// Reconcile calls the user's Reconciler between the observers' Started and
+// Ended hooks. ctx must carry a reconcileCall.
 func (o *observedController) Reconcile(
 	ctx context.Context, request reconcile.Request,
 ) (result reconcile.Result, err error) {
-	// The worker gets a profiler label, by which its stack is found if it gets
-	// stuck. Restore its own labels at the end.
+	// LabelWorker below gives this goroutine a profiler label, by which the
+	// detector finds its stack if the reconcile gets stuck. This restores the
+	// goroutine's own labels at the end.
 	defer pprof.SetGoroutineLabels(ctx)
 
-	run := runOf(ctx)
-	r, label := o.begin(run.key)
+	call := callOf(ctx)
+	report, label := o.begin(call.key)
 
 	// The detector of stuck reconciles refuses a key that is already running, and
 	// must then not be told of this reconcile's end.
-	isWatched := o.runs.Begin(run.key, label, r.Started)
+	isInDetector := o.detector.Begin(call.key, label, report.Started)
 	ctx = stuck.LabelWorker(ctx, label)
 
 	// An error may quote a Secret, so collect those that the reconcile sees.
 	if o.versions != nil {
-		run.secrets = new(telemetry.Secrets)
+		call.secrets = new(telemetry.Secrets)
 		ctx = writes.ReportSecrets(ctx, func(secret *wire.Object) {
-			run.secrets.Add(secretKind, secret)
+			call.secrets.Add(secretKind, secret)
 		})
 	}
 
 	for _, hooks := range o.hooks {
 		if hooks.Started != nil {
-			ctx = hooks.Started(ctx, r)
+			ctx = hooks.Started(ctx, report)
 		}
 	}
 
 	// If the Reconciler neither returns nor panics, err keeps this value.
 	err = errGoexit
 	defer func() {
-		// The Started hooks have seen r, so the outcome goes into a copy.
-		ended := *r
-		ended.Duration = time.Since(r.Started)
+		// The Started hooks may have kept report, so the outcome goes into a copy.
+		ended := *report
+		ended.Duration = time.Since(report.Started)
 		panicked := recover()
 		setOutcome(&ended, result, err, panicked)
-		o.end(&ended, run, label)
-		if isWatched {
-			o.runs.End(run.key, ended.Duration, ended.Err)
+		o.end(&ended, call, label)
+		if isInDetector {
+			o.detector.End(call.key, ended.Duration, ended.Err)
 		}
 
 		for _, hooks := range o.hooks {
@@ -113,13 +123,13 @@ func (o *observedController) Reconcile(
 
 // begin records the start of a reconcile, and returns its description. It also
 // returns a profiler label that no other running reconcile has.
-func (o *observedController) begin(k watch.Key) (r *telemetry.Reconcile, label string) {
-	r = &telemetry.Reconcile{
+func (o *observedController) begin(k watch.Key) (report *telemetry.Reconcile, label string) {
+	report = &telemetry.Reconcile{
 		Attempt: workqueue.Attempt[watch.Key]{Item: k, Started: time.Now(), Tries: 1},
 		Kind:    o.kind(),
 	}
 	if o.versions != nil {
-		o.takeCauses(r)
+		o.takeCauses(report)
 	}
 
 	o.mu.Lock()
@@ -127,35 +137,45 @@ func (o *observedController) begin(k watch.Key) (r *telemetry.Reconcile, label s
 	o.begun++
 	last := o.keys[k]
 	if last.outcome == workqueue.Retried {
-		r.Tries += last.tries
+		report.Tries += last.tries
 	}
-	if o.continuesLoop(r, last) {
-		r.Loop = workqueue.Loop{Runs: last.loop.Runs + 1, Since: cmp.Or(last.loop.Since, r.Started)}
+	if o.continuesLoop(report, last) {
+		report.Loop = workqueue.Loop{
+			Runs:  last.loop.Runs + 1,
+			Since: cmp.Or(last.loop.Since, report.Started),
+		}
 	}
-	return r, o.takeLabel()
+	return report, o.takeLabel()
 }
 
-// continuesLoop reports whether a reconcile seems to be caused by a write of the
-// last one, which makes it part of a hot loop. The queue does not say why it
-// delivers a key, so this is inferred. The caller holds mu.
-func (o *observedController) continuesLoop(r *telemetry.Reconcile, last lastRun) bool {
+// continuesLoop reports whether a reconcile seems to be caused by a write that
+// the key's last reconcile made, and so is part of a hot loop. The queue does
+// not say why it delivers a key, so this is inferred. The caller holds mu.
+func (o *observedController) continuesLoop(report *telemetry.Reconcile, last lastReconcile) bool {
 	// The object changed during the last reconcile, and has not changed since.
-	followsWrite := r.Object != nil && r.Object.ResourceVersion() == last.written
+	followsWrite := report.Object != nil && report.Object.ResourceVersion() == last.writtenVersion
 
 	// If a RequeueAfter has expired, the key would have run without that write.
-	isPolling := !last.due.IsZero() && !r.Started.Before(last.due)
+	isPolling := !last.due.IsZero() && !report.Started.Before(last.due)
 
-	// A write queues its key at once, so no worker can have been idle for long.
-	// The key itself may have waited behind many others, which is why this counts
-	// from the end of any reconcile, and not of the key's own.
-	tookNextWorker := r.Started.Sub(o.lastEnded) < time.Second
+	// A write queues its key at once, so a reconcile that the write has caused
+	// starts as soon as a worker is free. The key may have waited behind many
+	// others, which is why the time counts from the end of any reconcile, and not
+	// of the key's own. After a longer gap, the workers were idle, so the cause
+	// is something else.
+	tookNextWorker := report.Started.Sub(o.lastEnded) < maxLoopGap
 	return followsWrite && !isPolling && tookNextWorker
 }
+
+// maxLoopGap is the time within which a reconcile must follow the end of another
+// one to count as part of a hot loop.
+const maxLoopGap = time.Second
 
 // takeLabel returns an unused profiler label. It reuses free ones, so that there
 // are no more labels than workers. The caller holds mu.
 func (o *observedController) takeLabel() string {
 	if len(o.freeLabels) == 0 {
+		// The address tells controllers apart, and begun differs in each call.
 		return fmt.Sprintf("%p/%d", o, o.begun)
 	}
 	label := o.freeLabels[len(o.freeLabels)-1]
@@ -163,108 +183,117 @@ func (o *observedController) takeLabel() string {
 	return label
 }
 
-// takeCauses adds to r its object, and what has changed since its last
-// reconcile. Each change is reported only once. o.versions must not be nil.
-func (o *observedController) takeCauses(r *telemetry.Reconcile) {
+// takeCauses adds to a report the reconciled object, and what has changed since
+// the key's last reconcile. It marks these changes as reported, so the next
+// reconcile does not get them again. o.versions must not be nil.
+func (o *observedController) takeCauses(report *telemetry.Reconcile) {
 	// A worker may get here before the goroutine of rememberFirstList does.
 	o.firstList.Do(o.versions.RememberFirstList)
 
 	var change telemetry.Cause
-	r.Object, change = o.versions.Advance(r.Kind, r.Item)
-	if r.Object == nil {
-		r.Absence = telemetry.NotFound
+	report.Object, change = o.versions.Advance(report.Kind, report.Item)
+	if report.Object == nil {
+		report.Absence = telemetry.NotFound
 	}
 	if change.Reason != "" {
-		r.Causes = append(r.Causes, change)
+		report.Causes = append(report.Causes, change)
 	}
 
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if read, hasChanged := o.changedReads[r.Item]; hasChanged {
-		r.Causes = append(r.Causes, read)
-		delete(o.changedReads, r.Item)
+	if read, hasChanged := o.changedReads[report.Item]; hasChanged {
+		report.Causes = append(report.Causes, read)
+		delete(o.changedReads, report.Item)
 	}
-	if len(r.Causes) == 0 {
-		r.Causes = append(r.Causes, telemetry.Cause{Reason: telemetry.ReasonOther})
+	if len(report.Causes) == 0 {
+		report.Causes = append(report.Causes, telemetry.Cause{Reason: telemetry.ReasonOther})
 	}
 }
 
-// setOutcome records in r what controller-runtime will do with a result.
-// panicked is the result of recover. setOutcome must be called from the deferred
-// function, where the stack of a panic is still intact.
-func setOutcome(r *telemetry.Reconcile, result reconcile.Result, err error, panicked any) {
+// setOutcome records in a report what controller-runtime will do with a result.
+// panicked is the result of recover. setOutcome must be called from the
+// deferred function, where the stack of a panic is still intact.
+func setOutcome(report *telemetry.Reconcile, result reconcile.Result, err error, panicked any) {
 	// The methods of an error that is a nil pointer may panic.
 	if value := reflect.ValueOf(err); value.Kind() == reflect.Pointer && value.IsNil() {
 		err = fmt.Errorf("the error is a nil %T", err)
 	}
 
-	r.Err = err
+	report.Err = err
 	switch {
 	case panicked != nil:
-		r.Outcome = workqueue.Retried
-		r.Err = &workqueue.PanicError{Value: panicked, Stack: debug.Stack()}
+		report.Outcome = workqueue.Retried
+		report.Err = &workqueue.PanicError{Value: panicked, Stack: debug.Stack()}
 	case errors.Is(err, errTerminal):
-		r.Outcome = workqueue.Parked
+		report.Outcome = workqueue.Parked // Hark's word for "failed, and not retried"
 	case err != nil:
-		r.Outcome = workqueue.Retried
+		report.Outcome = workqueue.Retried
 	case result.RequeueAfter > 0, result.Requeue: //nolint:staticcheck // the controller still obeys it
-		r.Outcome = workqueue.Requeued
-		r.Result.RequeueAfter = result.RequeueAfter
-		r.Next = result.RequeueAfter
+		report.Outcome = workqueue.Requeued
+		report.Result.RequeueAfter = result.RequeueAfter
+		report.Next = result.RequeueAfter
 	default:
-		r.Outcome = workqueue.Succeeded
+		report.Outcome = workqueue.Succeeded
 	}
 }
 
-// end records the end of a reconcile, and frees its label. It replaces r.Err by
-// an error that hides the values of Secrets. Without observers, run.secrets and
-// r.Object are nil, so it neither hides nor keeps the error, and looks for no
-// write.
-func (o *observedController) end(r *telemetry.Reconcile, run *run, label string) {
-	last := lastRun{outcome: r.Outcome, tries: r.Tries, ended: time.Now(), loop: r.Loop}
-	if r.Next > 0 {
-		last.due = last.ended.Add(r.Next)
+// end records the end of a reconcile, and frees its profiler label. If the
+// manager has observers, it also replaces report.Err by an error that hides the
+// values of Secrets.
+func (o *observedController) end(report *telemetry.Reconcile, call *reconcileCall, label string) {
+	last := lastReconcile{
+		outcome: report.Outcome,
+		ended:   time.Now(),
+		tries:   report.Tries,
+		loop:    report.Loop,
+	}
+	if report.Next > 0 {
+		last.due = last.ended.Add(report.Next)
 	}
 
+	// Without observers, call.secrets and report.Object are nil, so neither case
+	// applies. This runs before mu is taken, because versionAfter may wait.
 	switch {
-	case r.Err != nil && run.secrets != nil:
-		hideSecrets(r, run.secrets)
-		last.err = r.Err
-	case r.Object != nil:
-		last.written = o.versionAfter(r.Object)
+	case report.Err != nil && call.secrets != nil:
+		hideSecrets(report, call.secrets)
+		last.err = report.Err
+	case report.Object != nil:
+		last.writtenVersion = o.versionAfter(report.Object)
 	}
-	_, hasPanicked := errors.AsType[*workqueue.PanicError](r.Err)
+	_, hasPanicked := errors.AsType[*workqueue.PanicError](report.Err)
 
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.freeLabels = append(o.freeLabels, label)
 	o.lastEnded = last.ended
 
-	// A success is remembered only if it may be part of a hot loop.
-	o.forget(r.Item)
-	if last.outcome != workqueue.Succeeded || last.written != "" {
-		o.keys[r.Item.Clone()] = last
+	// Replace the key's entry. A success needs one only if it changed its object,
+	// because the next reconcile may then be part of a hot loop.
+	o.forget(report.Item)
+	if last.outcome != workqueue.Succeeded || last.writtenVersion != "" {
+		o.keys[report.Item.Clone()] = last
 		o.outcomes[last.outcome]++
 	}
 
-	count(&o.counts, r.Outcome)
+	countOutcome(&o.counts, report.Outcome)
 	if hasPanicked {
 		o.counts.Panics++
 	}
 }
 
-// hideSecrets replaces r.Err by an error that hides the values of secrets, to
-// which it first adds any among the object and the causes of r.
-func hideSecrets(r *telemetry.Reconcile, secrets *telemetry.Secrets) {
-	secrets.Add(r.Kind, r.Object)
-	for _, cause := range r.Causes {
+// hideSecrets replaces report.Err by an error that hides the values of Secrets.
+// The reconciled object and the objects in the causes may be Secrets too, so
+// they are added to secrets first.
+func hideSecrets(report *telemetry.Reconcile, secrets *telemetry.Secrets) {
+	secrets.Add(report.Kind, report.Object)
+	for _, cause := range report.Causes {
 		secrets.Add(cause.Kind, cause.Old, cause.New)
 	}
-	r.Err = secrets.Hide(r.Err)
+	report.Err = secrets.Hide(report.Err)
 }
 
-// count adds one reconcile to c.
-func count(c *workqueue.Counts, outcome workqueue.Outcome) {
+// countOutcome adds one reconcile to c.
+func countOutcome(c *workqueue.Counts, outcome workqueue.Outcome) {
 	c.Runs++
 	switch outcome {
 	case workqueue.Succeeded:
@@ -281,8 +310,8 @@ func count(c *workqueue.Counts, outcome workqueue.Outcome) {
 }
 
 // versionAfter waits until the cache shows the process's writes to an object,
-// and returns its resourceVersion. It returns "" if the object is unchanged or
-// gone.
+// and returns the resourceVersion that the object has then. It returns "" if
+// that is still the version of before, or if the object is gone.
 func (o *observedController) versionAfter(before *wire.Object) string {
 	for _, i := range o.wrapper.primaryInformers() {
 		_ = i.AwaitWrites(context.Background(), before.Key()) // only a context can fail it

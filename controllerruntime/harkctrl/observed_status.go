@@ -20,17 +20,19 @@ import (
 // objects. controller-runtime exposes neither, so both are inferred from the
 // recorded reconciles, the informers and the queue.
 
-// queueStats returns the statistics of the controller's queue, and the queue
-// itself. On a standby, or if the queue is not from NewQueue, it returns only
-// the length and nil. Both results are zero until the controller starts its
-// sources.
+// queueStats returns the statistics of the controller's queue. If the queue is
+// from NewQueue, it also returns Hark's queue inside it, which can tell which
+// keys are waiting. For any other queue, and on a standby (see isStandby), the
+// statistics have only the length, and the second result is nil. Both results
+// are zero until the controller starts its sources.
 func (o *observedController) queueStats() (workqueue.Stats, *workqueue.Queue[reconcile.Request]) {
 	started := o.wrapper.started.Load()
 	if started == nil {
 		return workqueue.Stats{}, nil
 	}
 
-	// A standby that warms up fills its queue, but nothing waits for a worker.
+	// With controller-runtime's option EnableWarmup, a standby fills its queue
+	// before it has any workers. Its keys must not be shown as waiting for one.
 	harkQueue, isHarks := started.queue.(*queue[reconcile.Request])
 	if isHarks && !o.isStandby() {
 		return harkQueue.inner.Stats(), harkQueue.inner
@@ -41,26 +43,26 @@ func (o *observedController) queueStats() (workqueue.Stats, *workqueue.Queue[rec
 // isStandby reports whether the controller is waiting for leader election. A
 // controller that reconciles before the election evidently does not need it.
 func (o *observedController) isStandby() bool {
-	return o.settings.awaitsElection() && !chans.IsClosed(o.wrapper.called)
+	return o.settings.awaitsElection() && !chans.IsClosed(o.wrapper.firstReconcile)
 }
 
 // Status implements telemetry.Controller.
 func (o *observedController) Status() telemetry.Status {
 	// The metric has the number of workers only once the controller has started.
 	// Until then it may have that of an earlier controller with the same name.
-	o.runs.SetWorkers(stockWorkers.byController()[o.wrapper.options.Name])
+	o.detector.SetWorkers(stockWorkers.byController()[o.wrapper.options.Name])
 
-	runs := o.runs.Stats()
+	detected := o.detector.Stats()
 	s := telemetry.Status{
 		Name:         o.wrapper.options.Name,
 		Kind:         *o.kind(),
-		ForeignQueue: true,
-		Workers:      runs.Workers,
-		AllBusySince: runs.AllBusySince,
+		ForeignQueue: true, // controller-runtime fills the queue and runs the workers
+		Workers:      detected.Workers,
+		AllBusySince: detected.AllBusySince,
 	}
-	for _, run := range runs.Running {
-		s.Running = append(s.Running, run.Started)
-		if run.Stuck {
+	for _, running := range detected.Running {
+		s.Running = append(s.Running, running.Started)
+		if running.Stuck {
 			s.Stuck++
 		}
 	}
@@ -75,6 +77,8 @@ func (o *observedController) Status() telemetry.Status {
 
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	// These numbers come from the recorded reconciles, so they are available with
+	// any queue. "Parked" keys have failed with a terminal error.
 	s.Counts = o.counts
 	s.Queue.Delivered = o.begun
 	s.Queue.Failing = o.outcomes[workqueue.Retried]
@@ -82,8 +86,9 @@ func (o *observedController) Status() telemetry.Status {
 	return s
 }
 
-// describeInformers describes primary, the informers of For, followed by those
-// of the tracked reads in the order of their names.
+// describeInformers describes the informers that the Wrapper knows. primary,
+// the informers of WrapOptions.For, come first. The running informers of
+// WrapOptions.Reads and OnDemand follow, sorted by name.
 func (o *observedController) describeInformers(
 	primary []*dropin.SharedIndexInformer,
 ) (all []telemetry.Informer) {
@@ -93,9 +98,9 @@ func (o *observedController) describeInformers(
 
 	w := o.wrapper
 	w.mu.Lock()
-	followed := slices.Collect(maps.Keys(w.followed))
+	tracked := slices.Collect(maps.Keys(w.trackedInformers))
 	w.mu.Unlock()
-	for _, i := range followed {
+	for _, i := range tracked {
 		if !slices.Contains(primary, i) && !i.IsStopped() {
 			all = append(all, describeInformer(i))
 		}
@@ -104,9 +109,10 @@ func (o *observedController) describeInformers(
 	return all
 }
 
-// setStartupState records in s whether the controller has started, or else what
-// it is waiting for. s.Queue and s.Informers must be set. It adds any further
-// informers that may be holding the controller up.
+// setStartupState sets s.Synced if the controller has started. Otherwise it
+// says in s.AwaitsElection or s.Waiting what the controller is waiting for, and
+// appends to s.Informers any other informers of the cache that have not synced.
+// s.Queue and s.Informers must already be set.
 func (o *observedController) setStartupState(
 	s *telemetry.Status, primary []*dropin.SharedIndexInformer,
 ) {
@@ -142,13 +148,15 @@ func (o *observedController) setStartupState(
 		s.Waiting = telemetry.WaitingFor(s.Informers)
 		return
 	}
+
+	// Nothing is left to wait for, so the first reconcile is about to begin.
 	s.Synced = true
 }
 
 // Keys implements telemetry.Controller.
 func (o *observedController) Keys() (keys []telemetry.KeyStatus) {
 	o.mu.Lock()
-	last := maps.Clone(o.keys)
+	lastByKey := maps.Clone(o.keys)
 	o.mu.Unlock()
 
 	// The first state that is added for a key wins, so the most certain sources
@@ -162,11 +170,11 @@ func (o *observedController) Keys() (keys []telemetry.KeyStatus) {
 		}
 	}
 
-	for _, run := range o.runs.Stats().Running {
-		s := last[run.Item].describeRunning(run.Started)
-		s.Stuck = run.Stuck
-		s.Stack = run.Stack
-		add(run.Item, s)
+	for _, running := range o.detector.Stats().Running {
+		s := lastByKey[running.Item].describeRunning(running.Started)
+		s.Stuck = running.Stuck
+		s.Stack = running.Stack
+		add(running.Item, s)
 	}
 
 	stats, harkQueue := o.queueStats()
@@ -174,18 +182,18 @@ func (o *observedController) Keys() (keys []telemetry.KeyStatus) {
 		content := harkQueue.Snapshot()
 		for _, e := range slices.Concat(content.Queued, content.Delayed) {
 			k := watch.Key(e.Item.NamespacedName)
-			add(k, last[k].describePending(&e))
+			add(k, lastByKey[k].describePending(&e))
 		}
 	}
 
-	// A queue that is not Hark's tells only its length. If it is not empty,
-	// assume that it has the keys that are due.
+	// Without harkQueue, only the length of the queue is known. If it is not
+	// empty, assume that it holds the keys whose RequeueAfter has expired.
 	mayBeQueued := harkQueue == nil && stats.Queued > 0
-	for k, run := range last {
-		s := run.describe()
-		isDue := !run.due.IsZero() && time.Since(run.due) > 0
+	for k, last := range lastByKey {
+		s := last.describe()
+		isDue := !last.due.IsZero() && time.Since(last.due) > 0
 		if isDue && mayBeQueued {
-			s = telemetry.KeyStatus{State: telemetry.Queued, Since: run.due}
+			s = telemetry.KeyStatus{State: telemetry.Queued, Since: last.due}
 		}
 		add(k, s)
 	}
@@ -196,17 +204,22 @@ func (o *observedController) Keys() (keys []telemetry.KeyStatus) {
 		return keys
 	}
 	for k := range o.Objects {
-		// An object that changed since its last reconcile is outdated only if it
-		// may be queued. Otherwise a predicate dropped the change, as is common for
-		// writes of the status.
-		if state := o.versions.State(k); state != telemetry.Outdated || mayBeQueued {
+		// Outdated means that an object has changed since its last reconcile, and
+		// is waiting for the next. If its key cannot be in the queue, a predicate
+		// has dropped the change, as is common for writes of the status, and
+		// nothing is due.
+		state := o.versions.State(k)
+		isDropped := state == telemetry.Outdated && !mayBeQueued
+		if !isDropped {
 			add(k, telemetry.KeyStatus{State: state})
 		}
 	}
 	return keys
 }
 
-// stateAfter holds the state in which each outcome leaves a key.
+// stateAfter holds the state in which each outcome leaves a key. A success has
+// no entry, so its state is empty. Parked is the state after a terminal error,
+// which is not retried.
 var stateAfter = map[workqueue.Outcome]telemetry.State{
 	workqueue.Requeued: telemetry.Scheduled,
 	workqueue.Retried:  telemetry.Retrying,
@@ -215,7 +228,7 @@ var stateAfter = map[workqueue.Outcome]telemetry.State{
 
 // describe returns the status of a key after this reconcile. It may search the
 // error for Secrets, so the caller must hold no lock.
-func (l lastRun) describe() telemetry.KeyStatus {
+func (l lastReconcile) describe() telemetry.KeyStatus {
 	s := telemetry.KeyStatus{State: stateAfter[l.outcome], Since: l.ended, Next: l.due}
 	if l.err != nil {
 		s.Failing = true
@@ -227,7 +240,7 @@ func (l lastRun) describe() telemetry.KeyStatus {
 }
 
 // describeRunning is like describe for a key that is being reconciled again.
-func (l lastRun) describeRunning(since time.Time) telemetry.KeyStatus {
+func (l lastReconcile) describeRunning(since time.Time) telemetry.KeyStatus {
 	before := l.describe()
 	return telemetry.KeyStatus{
 		State:   telemetry.Running,
@@ -239,7 +252,7 @@ func (l lastRun) describeRunning(since time.Time) telemetry.KeyStatus {
 }
 
 // describePending is like describe for a key that is queued or delayed.
-func (l lastRun) describePending(e *workqueue.Entry[reconcile.Request]) telemetry.KeyStatus {
+func (l lastReconcile) describePending(e *workqueue.Entry[reconcile.Request]) telemetry.KeyStatus {
 	s := l.describe()
 	s.Next = e.Due
 	switch {

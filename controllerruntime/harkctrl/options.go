@@ -29,7 +29,8 @@ func (c *harkCache) keepOptions(o cache.Options) {
 }
 
 // namespacesOf returns the namespaces that the options name for a kind. An
-// empty result means all namespaces.
+// empty result means all namespaces. The result may include the key
+// cache.AllNamespaces, which stands for all that are not named.
 func (c *harkCache) namespacesOf(gvk schema.GroupVersionKind) map[string]cache.Config {
 	// As in controller-runtime, only a nil map inherits the default. An empty one
 	// asks for all namespaces.
@@ -50,18 +51,22 @@ func (c *harkCache) lacksNamespace(gvk schema.GroupVersionKind, namespace string
 // sharesObjects reports whether the options set UnsafeDisableDeepCopy for the
 // objects of a kind in a namespace.
 func (c *harkCache) sharesObjects(gvk schema.GroupVersionKind, namespace string) bool {
-	var ofKind, ofAllKinds cache.Config
+	var ofKindInNamespace, ofNamespace cache.Config
 	if named := c.namespacesOf(gvk); namespace != "" && len(named) > 0 {
 		// The entry AllNamespaces applies to every namespace without its own.
 		if _, isNamed := named[namespace]; !isNamed {
 			namespace = cache.AllNamespaces
 		}
-		ofKind = named[namespace]
-		ofAllKinds = c.options.DefaultNamespaces[namespace]
+		ofKindInNamespace = named[namespace]
+		ofNamespace = c.options.DefaultNamespaces[namespace]
 	}
 
-	// The most specific setting wins.
-	first := cmp.Or(ofKind.UnsafeDisableDeepCopy, c.byObject[gvk].UnsafeDisableDeepCopy,
-		ofAllKinds.UnsafeDisableDeepCopy, c.options.DefaultUnsafeDisableDeepCopy)
-	return ptr.Deref(first, false)
+	// As in controller-runtime, the first of these settings that is not nil wins.
+	setting := cmp.Or(
+		ofKindInNamespace.UnsafeDisableDeepCopy,
+		c.byObject[gvk].UnsafeDisableDeepCopy,
+		ofNamespace.UnsafeDisableDeepCopy,
+		c.options.DefaultUnsafeDisableDeepCopy,
+	)
+	return ptr.Deref(setting, false)
 }

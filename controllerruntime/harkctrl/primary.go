@@ -32,7 +32,7 @@ func (w *Wrapper) watchPrimary(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	informers := partsOf(all)
+	informers := informersBehind(all)
 	if len(informers) == 0 {
 		return errForeignCache
 	}
@@ -43,6 +43,8 @@ func (w *Wrapper) watchPrimary(ctx context.Context) error {
 		return nil
 	}
 
+	// Nothing needs to be done about missed changes, and the handlers need not be
+	// removed before the controller stops.
 	for _, i := range informers {
 		w.addHandler(i, nil, func(e informer.Event) {
 			w.observed.Load().reportChange(i, e)
@@ -52,6 +54,8 @@ func (w *Wrapper) watchPrimary(ctx context.Context) error {
 		})
 	}
 
+	// This waits for the informers to sync, which the caller must not. It ends
+	// when they have synced or the controller stops.
 	if observed := w.observed.Load(); observed != nil {
 		go observed.rememberFirstList()
 	}
@@ -63,7 +67,9 @@ func (w *Wrapper) primaryInformers() []*dropin.SharedIndexInformer {
 	return ptr.Deref(w.primary.Load(), nil)
 }
 
-// forgetIfGone drops the reads and the status of a key whose object is gone.
+// forgetIfGone drops the recorded reads of a key, unless its object exists or
+// an informer of For has not synced yet. It also lets the observers forget the
+// key: see observedController.forgetIfGone.
 func (w *Wrapper) forgetIfGone(name watch.Key) {
 	mayHave := func(i *dropin.SharedIndexInformer) bool {
 		// Ask HasSynced first. In the other order, the first list could arrive in

@@ -45,8 +45,10 @@ func NewQueue(
 func NewTypedQueue[T comparable](
 	name string, limiter clientqueue.TypedRateLimiter[T], lane func(T) string,
 ) clientqueue.TypedRateLimitingInterface[T] {
-	// A retry waits for the shorter of the backoff and AddOptions.After. With an
-	// endless backoff, the controller's limiter therefore always decides.
+	// The controller's limiter must decide the pause before a retry, but the
+	// inner queue has a backoff of its own. It waits for the shorter of that
+	// backoff and AddOptions.After. So it gets an endless backoff, and
+	// AddWithOpts passes the limiter's pause as After.
 	endless := workqueue.Backoff{Base: math.MaxInt64, Max: math.MaxInt64}
 
 	logger := log.Log.WithName("harkctrl").WithValues("controller", name)
@@ -69,7 +71,8 @@ type queue[T comparable] struct {
 	logger  logr.Logger
 	metrics *queueMetrics[T]
 
-	// stopped is closed by the first ShutDown. Get hands out nothing after that.
+	// stopped is closed by the first ShutDown. A Get that is called after that
+	// hands out nothing, and the goroutine that updates the metrics ends.
 	stopped  chan struct{}
 	stopOnce sync.Once
 
@@ -123,9 +126,11 @@ func (q *queue[T]) nextDelay(item T, o priorityqueue.AddOpts) time.Duration {
 	return pause
 }
 
-// classOf returns the inner queue's class for a priority, and logs the first
-// priority that has no exact match. It never returns Urgent, because that class
-// could starve other work.
+// classOf returns the inner queue's priority class for a priority of
+// controller-runtime: Routine, the class of the initial list and resyncs, for a
+// negative one, and otherwise Change. It never returns the third class, Urgent,
+// which could starve other work. It logs the first priority that is neither 0
+// nor handler.LowPriority.
 func (q *queue[T]) classOf(priority int) workqueue.Class {
 	if priority != 0 && priority != handler.LowPriority {
 		q.logPriorities.Do(func() {
@@ -159,12 +164,12 @@ func (q *queue[T]) GetWithPriority() (item T, priority int, shutdown bool) {
 		return item, 0, true
 	}
 
-	run, _ := q.inner.Attempt(item) // the item is being processed
-	q.metrics.begin(run)
+	attempt, _ := q.inner.Attempt(item) // the item is being processed
+	q.metrics.begin(attempt)
 
 	// The controller passes the priority back when it retries or requeues the
 	// item, so routine work stays routine.
-	if run.Class == workqueue.Routine {
+	if attempt.Class == workqueue.Routine {
 		priority = handler.LowPriority
 	}
 	return item, priority, false

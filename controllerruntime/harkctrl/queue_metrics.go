@@ -25,15 +25,21 @@ const updateInterval = 500 * time.Millisecond
 // The provider of these collectors is in an internal package, which is why
 // stockMetricsProvider and newDepthGauge have to reach it indirectly.
 type queueMetrics[T comparable] struct {
-	depth               priorityGauge
-	adds, retries       clientqueue.CounterMetric
-	waits, durations    clientqueue.HistogramMetric
-	unfinished, longest clientqueue.SettableGaugeMetric
+	depth      priorityGauge                   // workqueue_depth
+	adds       clientqueue.CounterMetric       // workqueue_adds_total
+	retries    clientqueue.CounterMetric       // workqueue_retries_total
+	waits      clientqueue.HistogramMetric     // workqueue_queue_duration_seconds
+	durations  clientqueue.HistogramMetric     // workqueue_work_duration_seconds
+	unfinished clientqueue.SettableGaugeMetric // workqueue_unfinished_work_seconds
+	longest    clientqueue.SettableGaugeMetric // workqueue_longest_running_processor_seconds
 
-	// The values that were last written. Only updateUntil's goroutine uses them.
-	shownAdds   uint64
-	shownDepths map[int]int // by priority
+	// adds and depth can only be moved in steps of one, and cannot be read. These
+	// fields hold what this queue has reported to them so far, so that an update
+	// can apply the difference. Only the goroutine of updateUntil uses them.
+	reportedAdds   uint64
+	reportedDepths map[int]int // by priority
 
+	// mu guards started.
 	mu      sync.Mutex
 	started map[T]time.Time // when each item was handed out, until its Done
 }
@@ -41,25 +47,25 @@ type queueMetrics[T comparable] struct {
 func newQueueMetrics[T comparable](name string, logger logr.Logger) *queueMetrics[T] {
 	provider := stockMetricsProvider()
 	return &queueMetrics[T]{
-		depth:       newDepthGauge(provider, name, logger),
-		adds:        provider.NewAddsMetric(name),
-		retries:     provider.NewRetriesMetric(name),
-		waits:       provider.NewLatencyMetric(name),
-		durations:   provider.NewWorkDurationMetric(name),
-		unfinished:  provider.NewUnfinishedWorkSecondsMetric(name),
-		longest:     provider.NewLongestRunningProcessorSecondsMetric(name),
-		shownDepths: map[int]int{},
-		started:     map[T]time.Time{},
+		depth:          newDepthGauge(provider, name, logger),
+		adds:           provider.NewAddsMetric(name),
+		retries:        provider.NewRetriesMetric(name),
+		waits:          provider.NewLatencyMetric(name),
+		durations:      provider.NewWorkDurationMetric(name),
+		unfinished:     provider.NewUnfinishedWorkSecondsMetric(name),
+		longest:        provider.NewLongestRunningProcessorSecondsMetric(name),
+		reportedDepths: map[int]int{},
+		started:        map[T]time.Time{},
 	}
 }
 
 // begin records that a worker has taken an item.
-func (m *queueMetrics[T]) begin(run workqueue.Attempt[T]) {
-	m.waits.Observe(run.Waited.Seconds())
+func (m *queueMetrics[T]) begin(attempt workqueue.Attempt[T]) {
+	m.waits.Observe(attempt.Waited.Seconds())
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.started[run.Item] = run.Started
+	m.started[attempt.Item] = attempt.Started
 }
 
 // end records that a worker is done with an item.
@@ -100,13 +106,14 @@ func (m *queueMetrics[T]) updateUntil(stopped <-chan struct{}, q *workqueue.Queu
 // item counts once it is due, so the total is the items that were delivered
 // plus those that wait for a worker.
 func (m *queueMetrics[T]) countAdds(stats workqueue.Stats) {
-	for m.shownAdds < stats.Delivered+uint64(stats.Queued) {
+	for m.reportedAdds < stats.Delivered+uint64(stats.Queued) {
 		m.adds.Inc()
-		m.shownAdds++
+		m.reportedAdds++
 	}
 }
 
-// unfinishedWork returns how long the current items have been running.
+// unfinishedWork returns the sum and the maximum of the times for which workers
+// have been holding their current items.
 func (m *queueMetrics[T]) unfinishedWork() (total, longest time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -133,20 +140,20 @@ func (m *queueMetrics[T]) setDepths(stats workqueue.Stats) {
 // setDepth sets the series of one priority.
 func (m *queueMetrics[T]) setDepth(priority, depth int) {
 	// Create the series, even if no item is ever waiting at the time of an update.
-	if _, exists := m.shownDepths[priority]; !exists {
+	if _, exists := m.reportedDepths[priority]; !exists {
 		m.depth.Inc(priority)
 		m.depth.Dec(priority)
 	}
 
 	// The gauge has no Set method, so it is moved step by step. At most one of
 	// these loops runs.
-	for range depth - m.shownDepths[priority] {
+	for range depth - m.reportedDepths[priority] {
 		m.depth.Inc(priority)
 	}
-	for range m.shownDepths[priority] - depth {
+	for range m.reportedDepths[priority] - depth {
 		m.depth.Dec(priority)
 	}
-	m.shownDepths[priority] = depth
+	m.reportedDepths[priority] = depth
 }
 
 // stockMetricsProvider returns controller-runtime's provider, which its API
@@ -166,7 +173,9 @@ type priorityGauge interface {
 	Dec(priority int)
 }
 
-// plainGauge adds all priorities up, in the series whose label priority is empty.
+// plainGauge is the fallback for a provider without priorities. It counts the
+// items of all priorities in one series, in which the label "priority" is
+// empty.
 type plainGauge struct{ gauge clientqueue.GaugeMetric }
 
 func (g plainGauge) Inc(int) { g.gauge.Inc() }
@@ -188,7 +197,7 @@ func newDepthGauge(
 	}
 
 	logger.Error(nil,
-		"workqueue_depth has an empty label priority with this version of controller-runtime",
+		"with this version of controller-runtime, the label 'priority' of workqueue_depth is empty",
 		"hint", "remove that label from your queries")
 	return plainGauge{provider.NewDepthMetric(name)}
 }

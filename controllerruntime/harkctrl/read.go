@@ -25,22 +25,28 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file replaces controller-runtime's own reader, the "stock" reader. A
-// read finds its informers, records itself if it comes from a wrapped
-// Reconciler, waits for the process's own writes, and decodes only the objects
-// that it returns.
+// This file replaces controller-runtime's own reader, the "stock" reader, which
+// would make Hark decode every object that it looks at. A read here has four
+// steps:
 //
-// A read that is bound to fail is passed on to the stock reader, which can read
-// Hark's informers too. The errors are therefore exactly those of
-// controller-runtime.
+//   - It finds its informers (route.go).
+//   - If it comes from the Reconciler of a Wrapper, it is recorded, so that a
+//     later change requeues the reconciled object (tracked.go).
+//   - It waits until the informers show the process's earlier writes.
+//   - It finds the matching objects, and decodes only those.
+//
+// An unusual read, such as one of a missing object or with an unsupported
+// selector, is passed on to the stock reader, which can read Hark's informers
+// too. So it gets exactly the result or the error of controller-runtime. The
+// kinds of WrapOptions.OnDemand are read differently: see demand.go.
 
 // Get implements client.Reader.
 func (c *harkCache) Get(
 	ctx context.Context, key client.ObjectKey, into client.Object, options ...client.GetOption,
 ) error {
-	run := runOf(ctx)
-	if metadata := run.metadataFor(c, into); metadata != nil {
-		return c.getOnDemand(ctx, run, key, metadata, into)
+	call := callOf(ctx) // nil outside of a wrapped Reconciler; its methods allow that
+	if metadata := call.metadataFor(c, into); metadata != nil {
+		return c.getOnDemand(ctx, call, key, metadata, into)
 	}
 
 	i, err := c.informerFor(ctx, into, key.Namespace)
@@ -54,24 +60,25 @@ func (c *harkCache) Get(
 		return c.Cache.Get(ctx, key, into, options...)
 	}
 
-	run.recordGet(c, i, key)
-	if err := i.AwaitWrites(ctx, nameIn(i, key)); err != nil {
+	call.recordGet(c, i, key)
+	if err := i.AwaitWrites(ctx, storeKey(i, key)); err != nil {
 		return err
 	}
 
 	o := new(client.GetOptions).ApplyOptions(options)
-	if isDone := c.tryGet(run, i, key, into, o); !isDone {
+	if isDone := c.tryGet(call, i, key, into, o); !isDone {
 		return c.Cache.Get(ctx, key, into, options...)
 	}
 	return nil
 }
 
 // tryGet copies an object from an informer to into. It returns false if the
-// stock reader must answer instead, because the object is missing or has another
-// type. That includes a cluster-scoped object whose key has a namespace, which
-// the stock reader ignores.
+// stock reader must answer instead, because the informer has no object under
+// the key, or one of another type. A key with a namespace never finds a
+// cluster-scoped object here, but the stock reader then does, because it
+// ignores the namespace.
 func (c *harkCache) tryGet(
-	r *run,
+	call *reconcileCall,
 	i *dropin.SharedIndexInformer,
 	key client.ObjectKey,
 	into client.Object,
@@ -81,7 +88,7 @@ func (c *harkCache) tryGet(
 	if object == nil {
 		return false
 	}
-	r.noteRead(i, object)
+	call.noteRead(i, object)
 
 	gvk, _ := apiutil.GVKForObject(into, c.options.Scheme) // the stock cache has found it
 	isShared := ptr.Deref(o.UnsafeDisableDeepCopy, false) || c.sharesObjects(gvk, key.Namespace)
@@ -130,11 +137,11 @@ func (c *harkCache) List(
 		return c.Cache.List(ctx, into, options...)
 	}
 
-	// A list by field is never served on demand, because its index needs the
-	// whole objects anyway.
-	run := runOf(ctx)
-	if metadata := run.metadataFor(c, example); metadata != nil && o.FieldSelector == nil {
-		return c.listOnDemand(ctx, run, metadata, example, into, o)
+	// A list with a field selector is never served on demand, because the index
+	// of the field needs the whole objects in the cache anyway.
+	call := callOf(ctx)
+	if metadata := call.metadataFor(c, example); metadata != nil && o.FieldSelector == nil {
+		return c.listOnDemand(ctx, call, metadata, example, into, o)
 	}
 
 	informers, err := c.informersFor(ctx, gvk, example, o.Namespace)
@@ -142,13 +149,13 @@ func (c *harkCache) List(
 		return err
 	}
 	for _, i := range informers {
-		run.recordList(c, i, o)
+		call.recordList(c, i, o)
 		if err := i.AwaitWrites(ctx, watch.Key{Namespace: o.Namespace}); err != nil {
 			return err
 		}
 	}
 
-	items, isDone := c.tryList(run, informers, gvk, terms, o)
+	items, isDone := c.tryList(call, informers, gvk, terms, o)
 	if !isDone {
 		return c.Cache.List(ctx, into, options...)
 	}
@@ -165,11 +172,11 @@ func setItems(into client.ObjectList, items []runtime.Object) error {
 	return nil
 }
 
-// tryList returns the matching objects of some informers. isDone is false if the
-// stock reader must answer instead: informersFor has found none, a field has no
-// index, or an item is not a runtime.Object.
+// tryList returns the matching objects of some informers. isDone is false if
+// the stock reader must answer instead: there are no informers, a field has no
+// index, or a transform has returned something other than a runtime.Object.
 func (c *harkCache) tryList(
-	r *run,
+	call *reconcileCall,
 	informers []*dropin.SharedIndexInformer,
 	gvk schema.GroupVersionKind,
 	terms []informer.Term,
@@ -179,8 +186,9 @@ func (c *harkCache) tryList(
 		return nil, false
 	}
 
-	// The length of the whole list decides what stays decoded, so the objects of
-	// all namespaces are found before any is decoded.
+	// The informers use the length of the whole list to decide which values to
+	// keep decoded, so the objects of all namespaces are found before any is
+	// decoded.
 	byInformer := make([][]*wire.Object, len(informers))
 	length, err := selectInto(byInformer, informers, terms, o)
 	if err != nil {
@@ -196,7 +204,7 @@ func (c *harkCache) tryList(
 
 		// All objects of one informer fall under the same options of the cache, so
 		// the first one decides whether they are shared.
-		r.noteRead(i, found...)
+		call.noteRead(i, found...)
 		isShared := ptr.Deref(o.UnsafeDisableDeepCopy, false) ||
 			c.sharesObjects(gvk, found[0].Key().Namespace)
 		for _, object := range found {
@@ -218,7 +226,7 @@ func selectInto(
 	o *client.ListOptions,
 ) (total int, err error) {
 	for at, i := range informers {
-		// Without a limit, left is 0, which also means no limit to Select.
+		// Without a limit, left is 0, which is dropin.NoLimit.
 		left := max(int(o.Limit)-total, 0)
 		if o.Limit > 0 && left == 0 {
 			break
@@ -234,8 +242,8 @@ func selectInto(
 	return total, nil
 }
 
-// itemOf returns the kind of a list's items and an empty one, or nil if the
-// scheme has none.
+// itemOf returns the kind of a list's items, and an empty item of that kind.
+// The item is nil if the scheme does not know the list or its items.
 func (c *harkCache) itemOf(
 	list client.ObjectList,
 ) (gvk schema.GroupVersionKind, item client.Object) {

@@ -13,7 +13,7 @@ import (
 // package reads controller-runtime's own ("stock") metrics. The help texts and
 // labels below must equal the originals, or findMetric does not find them.
 var (
-	stockRuns = findMetric("controller_runtime_reconcile_total",
+	stockReconciles = findMetric("controller_runtime_reconcile_total",
 		"Total number of reconciliations per controller", "controller", "result")
 	stockFailures = findMetric("controller_runtime_reconcile_errors_total",
 		"Total number of reconciliation errors per controller", "controller")
@@ -26,14 +26,16 @@ var (
 // collectors, and Hark's.
 type stockMetric struct{ registry *prometheus.Registry }
 
-// findMetric finds a collector that controller-runtime does not export. It tries
-// to register a twin with the same description, and the error of that carries
-// the original. If there is no such collector, the result has no series.
+// findMetric finds a collector that controller-runtime has registered but does
+// not export. It tries to register a twin with the same name, help and labels.
+// The registry refuses that with an AlreadyRegisteredError, which holds the
+// original. If there is no such collector, the result has no series.
 func findMetric(name, help string, labels ...string) stockMetric {
 	m := stockMetric{prometheus.NewRegistry()}
 	twin := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name, Help: help}, labels)
 	err := ctrlmetrics.Registry.Register(twin)
 	if err == nil {
+		// controller-runtime has no such metric, so the twin was accepted.
 		ctrlmetrics.Registry.Unregister(twin)
 	}
 
@@ -43,7 +45,8 @@ func findMetric(name, help string, labels ...string) stockMetric {
 	return m
 }
 
-// byController returns the sum of each controller's series.
+// byController returns the value of the metric for each controller, by name,
+// summed over any other labels.
 func (m stockMetric) byController() map[string]int {
 	sums := map[string]int{}
 	families, _ := m.registry.Gather() // a vector never fails

@@ -45,7 +45,7 @@ import (
 //
 // This file relies on two things that controller-runtime does not promise: Get
 // returns the error of GetByKey, and the result of GetInformer passes AddIndexers
-// on unchanged (see partsOf). contributing/undocumented.md names their test. An
+// on unchanged (see informersBehind). contributing/undocumented.md names their test. An
 // accessor for the informer of one namespace would replace both.
 
 // routeName cannot be the name of an object, because the API server forbids "%"
@@ -68,14 +68,20 @@ func (c *harkCache) informerFor(
 		return route.informer, nil
 	}
 
-	// An informer that is not Hark's takes routeName for an ordinary name, and
-	// does not find it. The error for a namespace that is not cached has no type
-	// to test for, so the options are asked instead. In both cases the caller
-	// repeats the read on the stock cache, whose answer then does not mention
-	// routeName. If the scheme lacks the kind, err already says so.
+	// Two errors only mean that there is no informer of Hark's. The caller then
+	// repeats the read on the stock cache, whose answer does not mention
+	// routeName:
+	//
+	//   - An informer that is not Hark's takes routeName for an ordinary name, and
+	//     does not find it.
+	//   - The namespace is not cached. That error has no type to test for, so the
+	//     options are asked instead.
+	//
+	// The error of GVKForObject is ignored, because err already reports a kind
+	// that the scheme lacks.
 	gvk, _ := apiutil.GVKForObject(example, c.options.Scheme)
-	isForeign := apierrors.IsNotFound(err) && !meta.IsNoMatchError(err)
-	if isForeign || c.lacksNamespace(gvk, namespace) {
+	isNotHarks := apierrors.IsNotFound(err) && !meta.IsNoMatchError(err)
+	if isNotHarks || c.lacksNamespace(gvk, namespace) {
 		return nil, nil
 	}
 	return nil, err
@@ -102,8 +108,10 @@ func (x routingIndexer) GetByKey(key string) (item any, exists bool, err error) 
 	return x.Indexer.GetByKey(key)
 }
 
-// informersFor is like informerFor for a list, for which "" means all
-// namespaces. It returns none if one is not Hark's.
+// informersFor is like informerFor, but returns all informers that a list must
+// read. The namespace "" means all namespaces. The result is empty if
+// informerFor returns nil for any of them, so that the stock reader answers the
+// whole list.
 func (c *harkCache) informersFor(
 	ctx context.Context, gvk schema.GroupVersionKind, example client.Object, namespace string,
 ) (all []*dropin.SharedIndexInformer, err error) {
@@ -114,8 +122,11 @@ func (c *harkCache) informersFor(
 
 	for _, namespace := range namespaces {
 		i, err := c.informerFor(ctx, example, namespace)
-		if i == nil {
+		if err != nil {
 			return nil, err
+		}
+		if i == nil {
+			return nil, nil
 		}
 
 		// A cluster-scoped kind has the same informer for every namespace.
@@ -127,22 +138,23 @@ func (c *harkCache) informersFor(
 	return all, nil
 }
 
-// partsOf returns Hark's informers behind a result of GetInformer, which may
-// hide one for each namespace. Such a result passes AddIndexers on to all of
-// them, and each cachedInformer calls the indexer named routeName with its
-// informer.
-func partsOf(all cache.Informer) (parts []*dropin.SharedIndexInformer) {
+// informersBehind returns Hark's informers behind a result of GetInformer,
+// which may combine one informer for each namespace in a private type. That
+// type passes AddIndexers on to each of them. So informersBehind pretends to
+// add an index named routeName, and cachedInformer.AddIndexers answers by
+// calling the index function with the informer itself.
+func informersBehind(combined cache.Informer) (informers []*dropin.SharedIndexInformer) {
 	// Only an informer that is not Hark's can return an error.
-	_ = all.AddIndexers(toolscache.Indexers{routeName: func(part any) ([]string, error) {
-		if i, isHarks := part.(*dropin.SharedIndexInformer); isHarks {
-			parts = append(parts, i)
+	_ = combined.AddIndexers(toolscache.Indexers{routeName: func(reported any) ([]string, error) {
+		if i, isHarks := reported.(*dropin.SharedIndexInformer); isHarks {
+			informers = append(informers, i)
 		}
 		return nil, nil
 	}})
-	return parts
+	return informers
 }
 
-// AddIndexers implements toolscache.SharedIndexInformer. A call from partsOf
+// AddIndexers implements toolscache.SharedIndexInformer. A call from informersBehind
 // adds no index, and only reports the informer.
 func (i *cachedInformer) AddIndexers(indexers toolscache.Indexers) error {
 	if report := indexers[routeName]; report != nil {

@@ -40,8 +40,9 @@ func (w *Wrapper) setupError(err error) error {
 	return fmt.Errorf("harkctrl: the wrapper for %s: %w", w.kind.Kind, err)
 }
 
-// wrapperRunnable runs the checks and the observers of a Wrapper. The manager
-// starts it even if it is not the leader, and stops if a check fails.
+// wrapperRunnable is the manager.Runnable of a Wrapper. It runs the checks, and
+// the observers that report on the controller, such as the dashboard. The
+// manager starts it even if it is not the leader, and stops if a check fails.
 type wrapperRunnable struct{ wrapper *Wrapper }
 
 // NeedLeaderElection implements manager.LeaderElectionRunnable.
@@ -50,6 +51,9 @@ func (wrapperRunnable) NeedLeaderElection() bool { return false }
 // Start implements manager.Runnable.
 func (r wrapperRunnable) Start(ctx context.Context) error {
 	w := r.wrapper
+
+	// The deferred calls run in reverse order: the observers are stopped, and
+	// then waited for.
 	var running sync.WaitGroup
 	defer running.Wait()
 	ctx, stop := context.WithCancel(ctx)
@@ -57,7 +61,7 @@ func (r wrapperRunnable) Start(ctx context.Context) error {
 
 	observed := w.attach(ctx)
 	if observed != nil {
-		running.Go(func() { observed.run(ctx) })
+		running.Go(func() { observed.runObservers(ctx) })
 	}
 	if err := w.setUp(ctx); err != nil {
 		return w.setupError(err)
@@ -67,7 +71,7 @@ func (r wrapperRunnable) Start(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 	case <-w.stopped:
-	case <-w.called:
+	case <-w.firstReconcile:
 		if err := w.checkController(ctx); err != nil {
 			return w.setupError(err)
 		}
@@ -81,8 +85,9 @@ func (r wrapperRunnable) Start(ctx context.Context) error {
 	return nil
 }
 
-// checkController waits for setupGrace, and then compares the options with the
-// controller, which has started.
+// checkController checks that WrapOptions.For and Name match the controller,
+// which has begun to reconcile. It waits for setupGrace first, and returns nil
+// if the manager or the controller stops in that time.
 func (w *Wrapper) checkController(ctx context.Context) error {
 	if sleep.For(ctx, setupGrace) != nil || chans.IsClosed(w.stopped) {
 		return nil //nolint:nilerr // a stop is no mistake in the setup
@@ -98,11 +103,12 @@ func (w *Wrapper) checkController(ctx context.Context) error {
 	return w.checkName(settingsOf(ctx))
 }
 
-// isUnwatched reports whether a running informer has no handlers but those of
-// wrappers, which are the only ones with a name.
+// isUnwatched reports whether an informer is running, but no controller has a
+// handler on it. The handlers of Wrappers do not count. They are recognized by
+// having a name: see Wrapper.addHandler.
 func isUnwatched(i *dropin.SharedIndexInformer) bool {
-	isForeign := func(h informer.HandlerStatus) bool { return h.Name == "" }
-	return !i.IsStopped() && !slices.ContainsFunc(i.Status().Handlers, isForeign)
+	isNotWrappers := func(h informer.HandlerStatus) bool { return h.Name == "" }
+	return !i.IsStopped() && !slices.ContainsFunc(i.Status().Handlers, isNotWrappers)
 }
 
 // checkName checks that WrapOptions.Name is the name of a controller, and that
@@ -111,18 +117,21 @@ func (w *Wrapper) checkName(settings *managerSettings) error {
 	const remedy = "set WrapOptions.Name to the name of its controller"
 	name := w.options.Name
 
-	// The map is empty if controller-runtime has changed its metric.
+	// The names of the controllers are known only from a metric: see registry.go.
+	// If a later controller-runtime changes that metric, the map is empty, and
+	// this check is skipped.
 	if workers := stockWorkers.byController(); len(workers) > 0 && workers[name] == 0 {
 		names := slices.Sorted(maps.Keys(workers))
 		return fmt.Errorf("no controller is named %q: %s, one of %q", name, remedy, names)
 	}
 
-	// Of two wrappers with one name, the earlier finds the channel of the later.
-	// That is no mistake if the later one has stopped, or if the manager allows
-	// controllers to share a name.
+	// settings.wrapped holds the channel stopped of the last Wrapper with this
+	// name. If that is not this Wrapper's channel, another one was attached later
+	// under the same name. That is no mistake if the other one has stopped, or if
+	// the manager allows controllers to share a name.
 	last, _ := settings.wrapped.Load(name)
-	stopped, isAttached := last.(chan struct{})
-	isShared := isAttached && stopped != w.stopped && !chans.IsClosed(stopped)
+	lastStopped, isAttached := last.(chan struct{})
+	isShared := isAttached && lastStopped != w.stopped && !chans.IsClosed(lastStopped)
 	if isShared && !ptr.Deref(settings.options.Controller.SkipNameValidation, false) {
 		return fmt.Errorf("another wrapper is named %q too: %s", name, remedy)
 	}
@@ -134,8 +143,9 @@ func (w *Wrapper) checkName(settings *managerSettings) error {
 // of Wrap can use the Wrapper.
 const setupGrace = 10 * time.Second
 
-// setUp prepares the tracked kinds, and makes the checks that need no running
-// controller. It waits for setupGrace before the last of them.
+// setUp makes the checks that need no running controller, and calls
+// prepareTracked for each kind of WrapOptions.Reads and OnDemand. It waits for
+// setupGrace before it checks that Source and Reconciler were called.
 func (w *Wrapper) setUp(ctx context.Context) error {
 	settings := settingsOf(ctx)
 	if settings == nil {
@@ -160,8 +170,9 @@ func (w *Wrapper) setUp(ctx context.Context) error {
 	return nil
 }
 
-// prepareTracked checks the manager's options for a tracked kind, and starts
-// the kind's informer if a read would not.
+// prepareTracked checks the manager's options for a kind of WrapOptions.Reads
+// or OnDemand. If a read would not start the kind's informer, it starts that
+// too.
 func (w *Wrapper) prepareTracked(
 	ctx context.Context, example client.Object, o *manager.Options,
 ) error {
@@ -170,11 +181,12 @@ func (w *Wrapper) prepareTracked(
 		return err
 	}
 
-	// With this option, a read fails instead of starting the informer.
+	// Normally the first read starts the informer. With this option, it would
+	// fail instead.
 	if !o.Cache.ReaderFailOnMissingInformer {
 		return nil
 	}
-	if w.tracking[gvk.GroupKind()] == onDemand {
+	if w.modeByKind[gvk.GroupKind()] == onDemand {
 		example = metadataOf(gvk)
 	}
 	_, err := w.manager.GetCache().GetInformer(ctx, example, cache.BlockUntilSynced(false))
@@ -191,6 +203,7 @@ func (w *Wrapper) checkTracked(
 		return otherKind == gvk
 	}
 
+	// Only reads that reach the cache can be tracked.
 	cached := ptr.Deref(o.Client.Cache, client.CacheOptions{})
 	if _, isUnstructured := example.(runtime.Unstructured); isUnstructured && !cached.Unstructured {
 		return errors.New("they go to the server: set Client.Cache.Unstructured in the manager's options")
@@ -199,7 +212,9 @@ func (w *Wrapper) checkTracked(
 		return errors.New("they go to the server: remove the kind from Client.Cache.DisableFor")
 	}
 
-	if w.tracking[gvk.GroupKind()] == onDemand {
+	// The informer of a kind that is read on demand holds only metadata, but a
+	// Transform for that kind is written for whole objects.
+	if w.modeByKind[gvk.GroupKind()] == onDemand {
 		for other, config := range o.Cache.ByObject {
 			if hasSameKind(other) && config.Transform != nil {
 				return errors.New("its Transform would get only metadata: " +

@@ -25,7 +25,7 @@ import (
 
 // The result of a read proves nothing, because the stock reader would give the
 // same. But a read is tracked only if informerFor has found its informer, and a
-// Wrapper reconciles only if partsOf has found some.
+// Wrapper reconciles only if informersBehind has found some.
 func TestRoute_findsTheInformersInEachLayoutOfTheCache(t *testing.T) {
 	byKind := func(o cache.ByObject) cache.Options {
 		return cache.Options{ByObject: map[client.Object]cache.ByObject{

@@ -57,48 +57,55 @@ type WrapOptions struct {
 
 // Wrapper records what a Reconciler reads, and requeues an object when any of
 // that changes. It also reports the state of each object to the metrics and to
-// the observers passed to [NewManager]. It calls the Reconciler in the
-// controller's own worker, and returns its result unchanged. It only adds
-// requests to the controller's queue. Give one controller both its
+// the observers passed to [NewManager]. Give one controller both its
 // [Wrapper.Source] and its [Wrapper.Reconciler].
+//
+// The controller works as before. The Wrapper calls the Reconciler in the
+// controller's own worker and returns its result unchanged. It adds requests to
+// the controller's queue, but never removes or delays any.
 type Wrapper struct {
 	// Wrap sets these fields, and they never change.
 	reconciler reconcile.Reconciler
 	manager    manager.Manager
 	options    WrapOptions
 	kind       schema.GroupVersionKind           // the kind of For
-	tracking   map[schema.GroupKind]trackingMode // the kinds of Reads and OnDemand
+	modeByKind map[schema.GroupKind]trackingMode // the kinds of Reads and OnDemand
 	tracker    *reads.Tracker                    // remembers what each reconcile has read
 
 	// Source and Reconciler set these flags, for the checks in setup.go.
-	gaveSource, gaveReconciler atomic.Bool
+	gaveSource     atomic.Bool
+	gaveReconciler atomic.Bool
 
 	// These fields follow the life cycle of the controller.
-	started   atomic.Pointer[startedSource] // set once, when it starts its sources
-	called    chan struct{}                 // closed by its first reconcile
-	firstCall sync.Once                     // closes called
-	stopped   chan struct{}                 // closed when it stops
+	started            atomic.Pointer[startedSource] // set once, when it starts its sources
+	firstReconcile     chan struct{}                 // closed when its first reconcile begins
+	firstReconcileOnce sync.Once                     // closes firstReconcile
+	stopped            chan struct{}                 // closed when it stops
 
-	// primary holds the informers of For. It is set once, and stays nil while the
-	// server lacks the kind.
+	// primary holds the informers of For, one for each namespace that the cache
+	// is configured for. watchPrimary sets it once. It is nil until the
+	// controller starts its sources, and stays nil while the server lacks the
+	// kind.
 	primary atomic.Pointer[[]*dropin.SharedIndexInformer]
 
 	// observed is what the observers see. It is nil until attach sets it.
 	observed  atomic.Pointer[observedController]
-	attaching sync.Once
+	attaching sync.Once // sets observed
 
-	// mu guards followed, which holds each informer that a tracked read has used.
-	mu       sync.Mutex
-	followed map[*dropin.SharedIndexInformer]*trackedInformer
+	// mu guards trackedInformers, which holds the informers that tracked reads
+	// have used. One that has stopped stays until forgetStoppedInformers removes
+	// it.
+	mu               sync.Mutex
+	trackedInformers map[*dropin.SharedIndexInformer]*trackedInformer
 }
 
 // trackingMode says how a Wrapper treats the reads of a kind.
 type trackingMode uint8
 
 const (
-	untracked trackingMode = iota
-	fromCache              // see WrapOptions.Reads
-	onDemand               // see WrapOptions.OnDemand
+	untracked trackingMode = iota // any kind that Wrapper.modeByKind lacks
+	fromCache                     // see WrapOptions.Reads
+	onDemand                      // see WrapOptions.OnDemand
 )
 
 type requestQueue = clientqueue.TypedRateLimitingInterface[reconcile.Request]
@@ -112,8 +119,9 @@ type startedSource struct {
 	onStop func(func()) (cancel func() bool)
 }
 
-// Wrap returns a Wrapper for a Reconciler. It returns an error if For is
-// missing, or the manager's scheme lacks a kind.
+// Wrap returns a Wrapper for a Reconciler. It returns an error if r or For is
+// nil, if the manager's scheme lacks one of the kinds, or if the manager
+// accepts no further Runnable.
 //
 // Other mistakes are detected later. The manager's Start returns an error if
 // the manager is not from [NewManager], if Source or Reconciler is not used, or
@@ -131,15 +139,15 @@ func Wrap(mgr manager.Manager, r reconcile.Reconciler, o WrapOptions) (*Wrapper,
 
 	o.Name = cmp.Or(o.Name, strings.ToLower(kind.Kind))
 	w := &Wrapper{
-		reconciler: r,
-		manager:    mgr,
-		options:    o,
-		kind:       kind,
-		tracking:   map[schema.GroupKind]trackingMode{},
-		tracker:    reads.New(nil),
-		followed:   map[*dropin.SharedIndexInformer]*trackedInformer{},
-		called:     make(chan struct{}),
-		stopped:    make(chan struct{}),
+		reconciler:       r,
+		manager:          mgr,
+		options:          o,
+		kind:             kind,
+		modeByKind:       map[schema.GroupKind]trackingMode{},
+		tracker:          reads.New(nil), // the cache's namespaces never change
+		trackedInformers: map[*dropin.SharedIndexInformer]*trackedInformer{},
+		firstReconcile:   make(chan struct{}),
+		stopped:          make(chan struct{}),
 	}
 
 	// A kind that is in both lists is read on demand.
@@ -163,7 +171,7 @@ func (w *Wrapper) trackKinds(examples []client.Object, mode trackingMode) error 
 		if err != nil {
 			return fmt.Errorf("harkctrl: the reads of %T cannot be tracked: %w", example, err)
 		}
-		w.tracking[gvk.GroupKind()] = mode
+		w.modeByKind[gvk.GroupKind()] = mode
 	}
 	return nil
 }
@@ -204,7 +212,8 @@ func (s wrapperSource) Start(ctx context.Context, queue requestQueue) error {
 	onStop(func() { close(w.stopped) })
 	w.attach(ctx)
 
-	// Other errors are left to the controller's own watch, which retries.
+	// Any other error, such as a missing CRD, also hits the controller's own
+	// watch, which retries. reconcile then calls watchPrimary again.
 	if err := w.watchPrimary(ctx); errors.Is(err, errForeignCache) {
 		return w.setupError(err)
 	}
@@ -215,7 +224,7 @@ func (s wrapperSource) Start(ctx context.Context, queue requestQueue) error {
 func (w *Wrapper) reconcile(
 	ctx context.Context, request reconcile.Request,
 ) (reconcile.Result, error) {
-	w.firstCall.Do(func() { close(w.called) })
+	w.firstReconcileOnce.Do(func() { close(w.firstReconcile) })
 	if w.started.Load() == nil {
 		return reconcile.Result{}, w.setupError(errNoSource)
 	}
@@ -225,34 +234,39 @@ func (w *Wrapper) reconcile(
 	_ = w.watchPrimary(ctx)
 
 	key := resourcekey.Key{Key: watch.Key(request.NamespacedName)}
-	r := &run{wrapper: w, key: key.Key, reads: w.tracker.Begin(key)}
+	call := &reconcileCall{wrapper: w, key: key.Key, reads: w.tracker.Begin(key)}
 
-	// The run must end even if the Reconciler panics, which counts as a failure.
+	// The tracker must learn of the end even if the Reconciler panics, which
+	// counts as a failure. The object may have been deleted in the meantime, and
+	// what this call has recorded must then be dropped again.
 	hasSucceeded := false
 	defer func() {
 		w.tracker.EndRun(key, hasSucceeded)
 		w.forgetIfGone(key.Key)
 	}()
 
-	// The observed controller calls the user's Reconciler in its turn.
+	// If the Wrapper is attached to observers, go through observedController,
+	// which records the reconcile and calls the user's Reconciler itself.
 	next := w.reconciler
 	if observed := w.observed.Load(); observed != nil {
 		next = observed
 	}
-	result, err := next.Reconcile(context.WithValue(ctx, runKey{}, r), request)
+	result, err := next.Reconcile(context.WithValue(ctx, callKey{}, call), request)
 	hasSucceeded = err == nil
 	return result, err
 }
 
-// addHandler adds a handler to an informer, until the controller stops or remove
-// is called. The controller must have started. The handler runs in a goroutine
-// of its own, and its events are never merged. onMissedChanges is called there
-// if readers may have seen a state that no event shows. It may be nil.
+// addHandler adds a handler to an informer, until the controller stops or
+// remove is called. The controller must have started its sources. The handler
+// runs in a goroutine of its own, and its events are never merged.
+//
+// onMissedChanges may be nil. It is called in the same goroutine if a read may
+// have returned a state for which the handler will get no event.
 func (w *Wrapper) addHandler(
 	i *dropin.SharedIndexInformer, onMissedChanges func(), handler func(informer.Event),
 ) (remove func()) {
 	added, err := i.Core().Handle(handler, informer.HandlerOptions{
-		Name:            w.options.Name,
+		Name:            w.options.Name, // isUnwatched relies on this name being set
 		MaxPending:      delta.Unbounded,
 		OnMissedChanges: onMissedChanges,
 	})
