@@ -31,9 +31,10 @@ import (
 // Lease.
 const operatorName = "pool-operator"
 
+// options holds the values of the command's flags.
 type options struct {
-	metrics, probes, dashboard string // addresses
-	webhook                    ctrlwebhook.Options
+	metrics, probes, dashboard string              // the addresses to listen on
+	webhook                    ctrlwebhook.Options // without a CertDir, the webhook is off
 }
 
 func main() {
@@ -53,6 +54,7 @@ func main() {
 	}
 }
 
+// newScheme returns a scheme with the built-in kinds and Pool.
 func newScheme() *runtime.Scheme {
 	scheme := runtime.NewScheme()
 	utilruntime.Must(clientscheme.AddToScheme(scheme))
@@ -62,6 +64,8 @@ func newScheme() *runtime.Scheme {
 
 // run sets up the manager, and runs it until ctx ends.
 func run(ctx context.Context, config *rest.Config, o options) error {
+	// The dashboard is passed to the manager, which reports to it, and to
+	// addDashboard, which serves its pages.
 	board := dash.New(dash.Options{Program: operatorName})
 	mgr, err := harkctrl.NewManager(config, ctrl.Options{ // was ctrl.NewManager
 		Scheme:                  newScheme(),

@@ -42,10 +42,11 @@ type PoolReconciler struct {
 // Reconcile creates and deletes pods until the Pool has the desired number, all
 // of the current revision.
 //
-// It trusts the list of pods. With a cache that lags behind its own writes, it
-// would create too many, because their names are generated. So on stock
-// controller-runtime it would need expectations, as the ReplicaSet controller
-// has.
+// It relies on read-your-writes: the list of pods must include those that the
+// last reconcile created. With a cache that lags behind, it would create too
+// many pods, because their names are generated. So without Hark it would have
+// to remember the pods that it expects to see, as the ReplicaSet controller
+// does.
 func (r *PoolReconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
 	var pool examplev1.Pool
 	if err := r.Get(ctx, request.NamespacedName, &pool); err != nil {
@@ -61,7 +62,10 @@ func (r *PoolReconciler) Reconcile(ctx context.Context, request ctrl.Request) (c
 	if apierrors.IsNotFound(err) {
 		r.Recorder.Eventf(&pool, nil, corev1.EventTypeWarning, "SecretMissing", "ReadSecret",
 			"Waiting for the Secret %s", pool.Spec.SecretName)
-		return ctrl.Result{}, nil // its creation causes the next reconcile
+
+		// No requeue is needed. The wrapper in setup.go has recorded this read, and
+		// reconciles the Pool again when the Secret is created.
+		return ctrl.Result{}, nil
 	}
 	if err != nil {
 		return ctrl.Result{}, err
@@ -86,15 +90,17 @@ func (r *PoolReconciler) Reconcile(ctx context.Context, request ctrl.Request) (c
 	return ctrl.Result{}, r.Status().Update(ctx, &pool)
 }
 
-// revisionOf hashes the version of the Secret rather than the token, because
-// everybody who can read pods sees the result.
+// revisionOf returns a short hash that changes with the Pool's image and with
+// its Secret. It hashes the version of the Secret rather than the token,
+// because everybody who can read pods sees the result.
 func revisionOf(pool *examplev1.Pool, secret *corev1.Secret) string {
 	sum := sha256.Sum256(fmt.Appendln(nil, pool.Spec.Image, secret.UID, secret.ResourceVersion))
 	return fmt.Sprintf("%x", sum[:5])
 }
 
-// deleteSurplusPods deletes the pods of other revisions and those beyond the
-// desired number. It returns how many are left.
+// deleteSurplusPods deletes the Pool's pods of other revisions, and those
+// beyond the desired number. It returns how many it has kept. Pods that are
+// already terminating are neither deleted nor counted.
 func (r *PoolReconciler) deleteSurplusPods(
 	ctx context.Context, pool *examplev1.Pool, revision string,
 ) (kept int32, err error) {
@@ -105,6 +111,8 @@ func (r *PoolReconciler) deleteSurplusPods(
 	}
 
 	for _, pod := range pods.Items {
+		// Anybody can copy the label, so only the owner reference proves that a pod
+		// belongs to the Pool.
 		if pod.DeletionTimestamp != nil || !metav1.IsControlledBy(&pod, pool) {
 			continue
 		}
@@ -137,6 +145,7 @@ func (r *PoolReconciler) createPod(
 	return nil
 }
 
+// newPod returns a pod of a Pool, which gets the token from the Pool's Secret.
 func newPod(pool *examplev1.Pool, revision string) *corev1.Pod {
 	token := &corev1.SecretKeySelector{Key: examplev1.TokenKey}
 	token.Name = pool.Spec.SecretName

@@ -10,12 +10,14 @@ import (
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 )
 
-// SetupWithManager adds the controller to a manager of harkctrl.NewManager.
+// SetupWithManager adds the controller to a manager that was created by
+// harkctrl.NewManager. It uses two optional features of Hark:
 //
-// The wrapper replaces a watch of Secrets with its index and mapping: a Pool is
-// reconciled when the Secret that it has read changes, and the cache keeps the
-// content of only those Secrets. The queue is fair to namespaces. Both are
-// optional.
+//   - The wrapper reconciles a Pool again when the Secret that it has read
+//     changes. That replaces a watch of Secrets, with its index and mapping
+//     function. With OnDemand, the cache keeps the content of only those
+//     Secrets.
+//   - harkctrl.NewQueue shares the workers' time fairly among namespaces.
 func (r *PoolReconciler) SetupWithManager(mgr ctrl.Manager) error {
 	wrapper, err := harkctrl.Wrap(mgr, r, harkctrl.WrapOptions{
 		For:      &examplev1.Pool{},

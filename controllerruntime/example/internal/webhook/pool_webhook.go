@@ -45,8 +45,9 @@ func (v poolValidator) ValidateCreate(
 	return nil, nil
 }
 
-// ValidateUpdate implements admission.Validator. A Secret that has lost its
-// token does not block other updates.
+// ValidateUpdate implements admission.Validator. It checks the Secret only if
+// the update names another one, so that a Secret that has lost its token does
+// not block unrelated changes to the Pool.
 func (v poolValidator) ValidateUpdate(
 	ctx context.Context, old, pool *examplev1.Pool,
 ) (admission.Warnings, error) {

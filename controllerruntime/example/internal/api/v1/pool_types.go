@@ -17,11 +17,11 @@ func AddToScheme(s *runtime.Scheme) error {
 	return nil
 }
 
-// TokenKey is the key of the token in the Secret of a Pool.
+// TokenKey is the key under which a Pool's Secret holds the token in its data.
 const TokenKey = "token"
 
-// Pool is a number of pods that share a token. They are replaced when the image
-// or the Secret changes.
+// Pool is a group of identical pods that share a token from a Secret. The pods
+// are replaced when the image or the Secret changes.
 type Pool struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitzero"`
@@ -32,18 +32,22 @@ type Pool struct {
 
 // PoolSpec is the desired state of a Pool.
 type PoolSpec struct {
-	Replicas int32  `json:"replicas"`
-	Image    string `json:"image"`
-	// SecretName names a Secret in the Pool's namespace. The pods get its
-	// TokenKey in the variable TOKEN.
+	// Replicas is the desired number of pods.
+	Replicas int32 `json:"replicas"`
+	// Image is the container image that the pods run.
+	Image string `json:"image"`
+	// SecretName names a Secret in the Pool's namespace. The pods get the value
+	// that it holds under TokenKey in the environment variable TOKEN.
 	SecretName string `json:"secretName"`
 }
 
 // PoolStatus is the observed state of a Pool.
 type PoolStatus struct {
-	// Replicas is the number of pods with the image and the token of Revision.
+	// Replicas is the number of pods that the Pool had after its last successful
+	// reconcile. All of them were created for Revision.
 	Replicas int32 `json:"replicas"`
-	// Revision changes with the image and the Secret.
+	// Revision is a hash of the image and of the Secret's UID and
+	// resourceVersion, so it changes when either the image or the Secret does.
 	Revision string `json:"revision,omitempty"`
 }
 
