@@ -5,8 +5,9 @@ import (
 )
 
 // baseSearch finds the base of one object for a Compactor. The base is a
-// similar object, against which this one is stored as a patch. The Compactor
-// calls try for each candidate until one is good enough, and then commit.
+// similar object, and this object is stored as a patch that holds only the
+// differences from it. The Compactor calls try for each candidate until one is
+// good enough, and then commit.
 //
 // The shortest patch is not always the best. A base may have bases of its own.
 // Each read expands that whole chain, and the chain stays in memory as long as
@@ -14,18 +15,22 @@ import (
 type baseSearch struct {
 	*scratch
 
-	// object is the result. Once it is marked as patched, it points to the best
+	// object is the Object that Compact will return. Its field patched is false
+	// until a patch has been accepted. From then on, its field base is the best
 	// base so far, and scratch.best is the patch for that base.
 	object *Object
 
 	// raw holds the object's bytes.
 	raw []byte
 
-	// cost is the length of the best patch, plus any penalty: see try.
+	// cost is the length of the best patch, plus the penalty that try may have
+	// added. It is valid only once try has accepted a patch.
 	cost int
 
-	// tried has room for the four candidates: the previous version, a sibling, a
-	// template and a root. Several of them may lead to the same base.
+	// tried holds the bases that have been tried, followed by nils. Several
+	// candidates may lead to the same base, which is then encoded only once.
+	// There is room for the four candidates that a Compactor has: the previous
+	// version, an object with the same labels, a template and a root.
 	tried [4]*Object
 }
 
@@ -39,16 +44,19 @@ const (
 	maxRetainedPerCopied = 3
 )
 
-// try makes a patch for a candidate, which may be nil, and accepts it if it is
-// the best so far. It returns true if the patch is short enough to end the
-// search.
+// try makes a patch for a candidate, which may be nil. It accepts the patch if
+// the chain of bases is not too costly, and the patch is the best so far. It
+// returns true if the search can end, because the patch is allowed and short
+// enough.
 func (s *baseSearch) try(candidate *Object) (good bool) {
 	base := s.claimBase(candidate)
 	if base == nil {
 		return false
 	}
 
-	// Compact promises to keep at most 1.5 times the object's size in memory.
+	// Before the work of encoding, rule out a chain that is too slow to read,
+	// or that alone breaks the promise of Compact to keep at most 1.5 times the
+	// object's size in memory.
 	size := len(s.raw)
 	chain := s.measureChain(base)
 	if chain.expanded > maxExpansion*size || chain.retained > size*3/2 {
@@ -58,14 +66,16 @@ func (s *baseSearch) try(candidate *Object) (good bool) {
 	s.encode(base)
 	cost := len(s.patch)
 
-	// The bases stay in memory after their deletion, so they must be worth it. The
-	// first bound keeps them and the patch within the promised 1.5 times. The
-	// second is needed because a patch may be short merely since the object
-	// repeats itself, and then hardly uses its base.
+	// The bases stay in memory after their deletion, so they must be worth it.
+	// The first bound keeps the bases and the patch together within the
+	// promised 1.5 times. The second bound is needed because a patch may be
+	// short only because the object repeats itself, in which case it hardly
+	// uses its base.
 	maxRetained := min((size-cost)*3/2, maxRetainedPerCopied*s.encoder.fromBase)
 
-	// Earlier versions that no other object uses stay in memory only for this
-	// patch. With them, it may take only 2% more than the whole object would.
+	// Earlier versions of this object that no other object uses would stay in
+	// memory only for this patch. So those versions and the patch together may
+	// take at most 2% more than storing the object whole would.
 	keepsOldData := chain.ownVersions+cost > size+size/50
 	if chain.retained > maxRetained || keepsOldData {
 		return false
@@ -74,8 +84,10 @@ func (s *baseSearch) try(candidate *Object) (good bool) {
 	// A good patch holds little more than the times and IDs of the object.
 	good = cost <= 128+size/12
 	if !good && base.base != nil {
-		// Favor a base that has none itself. The object could then become a
-		// template (see Compactor), and save these bytes for others.
+		// The patch is mediocre, and its base is a patch itself. Penalize it in
+		// favor of a base that is not. With such a base, the object can become
+		// a template (see Compactor), whose bytes later objects need not
+		// repeat.
 		cost = 2*cost + chain.ownVersions
 	}
 	if !s.object.patched || cost < s.cost {
@@ -85,11 +97,13 @@ func (s *baseSearch) try(candidate *Object) (good bool) {
 	return good
 }
 
-// claimBase returns the base that a candidate stands for, and records it as
-// tried. It returns nil if there is none, or if it is forbidden or was tried before.
+// claimBase returns the base to try for a candidate, and records it in s.tried.
+// It returns nil if the candidate yields no base, if mayReferTo forbids the
+// base, or if the base has been tried before.
 func (s *baseSearch) claimBase(candidate *Object) *Object {
-	// An object that was not offered as a base stands for its own base, so that
-	// chains do not grow with each update.
+	// If the candidate may not be a base, use its own base instead. That is the
+	// usual case for a previous version, so chains do not grow with each
+	// update.
 	base := candidate
 	if base != nil && !base.mayBeBase {
 		base = base.base
@@ -108,9 +122,13 @@ func (s *baseSearch) claimBase(candidate *Object) *Object {
 
 // chainSize is what a base and its own bases cost, in bytes.
 type chainSize struct {
-	expanded    int // by each read
-	retained    int // in memory
-	ownVersions int // in earlier versions of the object that no other object has used
+	// expanded is the full size of the bases, which each read has to restore.
+	expanded int
+	// retained is the memory that the bases take, with their labels.
+	retained int
+	// ownVersions is the stored size of those bases that are earlier versions of
+	// the object, and that no other object has used.
+	ownVersions int
 }
 
 // measureChain returns the size of the chain that begins with base.
@@ -142,7 +160,7 @@ func (s *baseSearch) encode(base *Object) {
 
 	// The patch sees the base, the object's identity and the object itself, but
 	// not the bases of the base. expand builds the same window for a read.
-	s.window = append(s.object.appendIdentity(s.window), s.raw...)
+	s.window = append(s.object.appendLabelsAndIdentity(s.window), s.raw...)
 	window := s.window[begin:]
 	s.patch = s.encoder.appendPatch(s.patch[:0], window, baseEnd, len(window)-len(s.raw))
 }
@@ -157,7 +175,8 @@ func (s *baseSearch) accept(base *Object) {
 // commit ends the search. It stores the best patch in the object, or the whole
 // bytes if no patch was accepted.
 func (s *baseSearch) commit() {
-	// Tell measureChain which bases no longer serve only their own later versions.
+	// Mark the bases that now serve an object with another key, so that
+	// measureChain no longer counts them in ownVersions.
 	o := s.object
 	for base := o.base; base != nil; base = base.base {
 		base.usedByOthers = base.usedByOthers || base.Key() != o.Key()
@@ -173,8 +192,10 @@ func (s *baseSearch) commit() {
 	o.setData(data)
 }
 
-// mayReferTo reports whether base may be the object's base. A base outlives its
-// deletion, so the objects of another namespace must not refer to a Secret.
+// mayReferTo reports whether the object may share memory with base. If either
+// is a Secret, both must be in the same namespace. Otherwise a tenant could
+// keep another tenant's deleted Secret in memory, or learn about it from the
+// size of a patch.
 func (o *Object) mayReferTo(base *Object) bool {
 	if o.secret || base.secret {
 		return o.Key().Namespace == base.Key().Namespace

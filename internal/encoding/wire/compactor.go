@@ -5,8 +5,11 @@ import (
 	"weak"
 )
 
-// Compactor stores each object as a patch of a similar one, its base. A base may
-// be a patch itself. For example, four pods may end up like this:
+// Compactor reduces the memory that the objects of a store take. Most objects
+// resemble others, as the pods of one ReplicaSet do. So a Compactor stores an
+// object as a patch, which holds only its differences from a similar object,
+// its base. A base may be a patch itself. For example, four pods may end up
+// like this:
 //
 //	a/db-0                 a root: it has no base
 //	└─ a/web-1             a template: the first pod of another application
@@ -27,16 +30,18 @@ type Compactor struct {
 	// byLabels finds a sibling, which is an object with the same labels.
 	byLabels labelIndex
 
-	// roots and templates hold the objects for which no good base was found. A
-	// root has no base, and a template is a patch of a root.
+	// roots and templates hold objects for which no good base was found, so
+	// that they can be the bases of later objects. A root has no base, and a
+	// template is a patch of an object that has none.
 	roots, templates sketchIndex
 
 	// templateBytes is the total size of the patches of the templates that were
 	// added since the last root.
 	templateBytes int
 
-	// lastMasked is the masked object that was last added to byLabels. See
-	// compactMasked.
+	// lastMasked is the masked object (see Mask) that was last added to
+	// byLabels. compactMasked compares an object with it if there is no
+	// sibling.
 	lastMasked weak.Pointer[Object]
 }
 
@@ -45,14 +50,18 @@ const (
 	// expand them all.
 	maxBases = 3
 
-	// maxCompact is the size limit of compacted objects. It is more than etcd
-	// accepts.
+	// maxCompact is the size in bytes above which an object is stored whole. It
+	// is more than etcd accepts by default.
 	maxCompact = 4 << 20
 )
 
-// Compact returns an object that is equal to o and is not borrowed. old is the
-// stored version, or nil. The result keeps at most 1.5 times its own bytes in
-// memory, all its bases included.
+// Compact returns an object that is equal to o and is not borrowed from a
+// reader. It does not modify o. old is the stored version of the same object,
+// or nil.
+//
+// A base stays in memory as long as a patch refers to it, even if the store has
+// deleted it. To bound that cost, the stored bytes of the result and of all its
+// bases are at most 1.5 times the size of o.
 func (c *Compactor) Compact(o, old *Object) *Object {
 	if o.IsCompact() {
 		return o.Clone()
@@ -61,7 +70,8 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 	work := scratchPool.Get().(*scratch)
 	defer work.release()
 
-	// The strings of o may be borrowed, so the result must not keep them.
+	// The strings of o may be borrowed, so the result must not keep them. The
+	// identity is replaced here, and the data when the search is done.
 	result := new(*o)
 	result.borrowed = false
 	if old != nil && old.identity == o.identity {
@@ -86,16 +96,19 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 		return result
 	}
 
-	// The two likely bases come first, because they need no sketch.
-	found := search.try(old) || search.try(sibling)
-	if !found {
+	// The previous version and a sibling are the likeliest bases. They are
+	// tried first, because finding any other base takes a sketch, a hash of the
+	// object's content that is costly to compute.
+	hasLikelyBase := search.try(old) || search.try(sibling)
+	if !hasLikelyBase {
 		c.searchBySketch(&search)
 	}
 
-	// Offer the result to later siblings, unless they already have a good base. If
-	// it is too deep to be a base, they still share its labels, and try its own
-	// base.
-	if !found || hasNewLabels {
+	// Make the result the sibling of later objects with these labels, if it is
+	// the first with them, or if the likely bases did not fit. Its chain of
+	// bases may already be too long for it to be a base. Later objects then
+	// still share its Labels, and try its base instead.
+	if !hasLikelyBase || hasNewLabels {
 		result.mayBeBase = result.depth() < maxBases
 		c.byLabels.add(result)
 	}
@@ -104,9 +117,9 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 	return result
 }
 
-// existingLabels returns the Labels of old if they equal entries, or else those
-// of sibling, or nil. Both objects may be nil. A sibling has these labels by
-// definition.
+// existingLabels returns a Labels with the given entries that old or sibling
+// already has, or nil. Both objects may be nil. The labels of sibling need no
+// comparison, because it was looked up by them.
 func existingLabels(entries stringEntries, old, sibling *Object) *Labels {
 	isCompacted := old != nil && old.labels != nil
 	switch {
@@ -132,13 +145,17 @@ func (c *Compactor) searchBySketch(s *baseSearch) {
 
 	o := s.object
 
-	// A root is stored whole, but may shorten the patches of later templates. So
-	// another is added only when the templates since the last one have taken more
-	// memory than it would. The budget grows with each root, to keep them few.
+	// Decide whether the object becomes a template or a root. A root takes more
+	// memory, because it has no base, but it may shorten the patches of later
+	// templates. So an object that could be a template becomes a root only when
+	// the templates since the last root have used up a budget. The budget grows
+	// with each root, to keep the roots few.
 	templateBudget := 2 * len(c.roots) * o.Size()
 	switch depth := o.depth(); {
-	case found || depth > 1:
-		// The object has a good base, or is too deep to be a template.
+	case found:
+		// The object has a good base, which will serve similar objects too.
+	case depth > 1:
+		// The best base is a patch itself, so the object cannot be a template.
 	case depth == 1 && c.templateBytes < templateBudget:
 		c.templates.add(sketch, o)
 		c.templateBytes += len(s.best)
@@ -152,7 +169,9 @@ func (c *Compactor) searchBySketch(s *baseSearch) {
 		o.base = nil
 		o.patched = false
 
-		// A root may still repeat itself. Text is left to deflate, which saves more.
+		// If no base fitted at all, a patch may still help, by removing
+		// repetitions within the object. Text is left to deflate, which saves
+		// more.
 		if depth == 0 && !o.text {
 			s.tryWithoutBase()
 		}

@@ -6,24 +6,26 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// This file removes metadata.managedFields from an object without decoding it.
-// A scan collects a list of edits, which are in order and do not overlap, and
-// appendEdited then applies them in one pass.
+// This file removes metadata.managedFields from an object without decoding it,
+// because that field is large and few controllers read it. A scan collects a
+// list of edits, which are in order and do not overlap, and appendEdited then
+// applies them in one pass.
 //
-// In JSON, one edit cuts out the member. In protobuf, a message is preceded by
-// its length, which takes a second edit. For 100 bytes of metadata, of which
-// the last 60 are managedFields:
+// In JSON, one edit cuts out the member. In protobuf, the metadata is preceded
+// by its length, which a second edit must correct. For 100 bytes of metadata,
+// of which the last 60 are managedFields:
 //
 //	before   tag 100 <40 bytes> <60 bytes> …
-//	edits    {1, 2, 40}, {42, 102, cut}
+//	edits    {1, 2, 40}, {42, 102, noLength}
 //	after    tag 40 <40 bytes> …
 
-// byteEdit replaces the bytes [start, end) of an object by the varint of length,
-// or removes them if length is cut.
-type byteEdit struct{ start, end, length int }
+// byteEdit replaces the bytes [start, end) of an object. If newLength is
+// noLength, the bytes are simply removed. Otherwise they are the length of a
+// protobuf message, and the varint of newLength takes their place.
+type byteEdit struct{ start, end, newLength int }
 
-// cut is the length of an edit that removes bytes.
-const cut = -1
+// noLength is the newLength of an edit that only removes bytes.
+const noLength = -1
 
 // resetEdits empties edits for reuse. It drops a large slice, so that one
 // unusual object does not hold memory for the rest of the stream.
@@ -40,8 +42,8 @@ func appendEdited(dst, raw []byte, edits []byteEdit) []byte {
 	pos := 0
 	for _, e := range edits {
 		dst = append(dst, raw[pos:e.start]...)
-		if e.length != cut {
-			dst = protowire.AppendVarint(dst, uint64(e.length))
+		if e.newLength != noLength {
+			dst = protowire.AppendVarint(dst, uint64(e.newLength))
 		}
 		pos = e.end
 	}
@@ -56,52 +58,58 @@ func positionAfterEdits(edits []byteEdit, pos int) int {
 			break
 		}
 		at -= e.end - e.start
-		if e.length != cut {
-			at += protowire.SizeVarint(uint64(e.length))
+		if e.newLength != noLength {
+			at += protowire.SizeVarint(uint64(e.newLength))
 		}
 	}
 	return at
 }
 
-// beginMetadataLengthEdit adds the edit for the length of meta, which is the
-// current field of object. It starts with the old length, which removeRange
-// reduces.
+// beginMetadataLengthEdit adds the edit that corrects the length of meta, which
+// is the current field of object. The edit is added before any managedFields
+// are found, because edits must be in order. It starts with the old length,
+// which removeRange reduces. Nothing happens unless m.cutsManagedFields is set.
 func (m *scannedMeta) beginMetadataLengthEdit(object, meta *messageReader) {
-	if m.cutting {
+	if m.cutsManagedFields {
 		_, _, tagSize := protowire.ConsumeTag(object.data[object.start:])
 		lengthAt := object.base + object.start + tagSize
 		m.lengthEdit = len(m.edits)
-		m.edits = append(m.edits, byteEdit{start: lengthAt, end: meta.base, length: len(meta.data)})
+		edit := byteEdit{start: lengthAt, end: meta.base, newLength: len(meta.data)}
+		m.edits = append(m.edits, edit)
 	}
 }
 
-// dropUnusedLengthEdit drops the edit of the length if nothing was removed.
+// dropUnusedLengthEdit is called at the end of a metadata field. It drops the
+// edit of beginMetadataLengthEdit if nothing was removed, so that an object
+// without managedFields need not be copied.
 func (m *scannedMeta) dropUnusedLengthEdit() {
-	if m.cutting && len(m.edits) == m.lengthEdit+1 {
+	if m.cutsManagedFields && len(m.edits) == m.lengthEdit+1 {
 		m.edits = m.edits[:m.lengthEdit]
 	}
 }
 
-// removeRange removes [start, end) from the current metadata field. Adjacent
-// entries become one edit.
+// removeRange adds the edit that removes [start, end) from the current metadata
+// field, and reduces the length of that field. Each entry of managedFields is a
+// protobuf field of its own, and adjacent ones become one edit.
 func (m *scannedMeta) removeRange(start, end int) {
-	m.edits[m.lengthEdit].length -= end - start
+	m.edits[m.lengthEdit].newLength -= end - start
 	if last := len(m.edits) - 1; last > m.lengthEdit && m.edits[last].end == start {
 		m.edits[last].end = end
 		return
 	}
-	m.edits = append(m.edits, byteEdit{start: start, end: end, length: cut})
+	m.edits = append(m.edits, byteEdit{start: start, end: end, newLength: noLength})
 }
 
-// cutManagedFields consumes a metadata object, and adds the edits that remove
-// its managedFields to f. They are relative to start, where the whole object
-// begins. One comma must go with the member:
+// cutManagedFields consumes the JSON object of the metadata, and adds the edits
+// that remove its managedFields to f, the list item or watch event that is
+// being read. The positions in the edits count from start, where the whole
+// object begins. One comma must be removed along with the member:
 //
 //	{"name":"a","managedFields":[]}    {"managedFields":[],"name":"a"}
 //	           ^^^^^^^^^^^^^^^^^^^      ^^^^^^^^^^^^^^^^^^^
 func (s *scanner) cutManagedFields(f *frame, start int) {
 	s.enterObjectOrArray()
-	kept := false // an earlier member stays
+	hasKeptMember := false
 	for at := atStart; ; at = afterValue {
 		s.skipSpace()
 		from := s.pos // the comma, or the first key
@@ -112,18 +120,18 @@ func (s *scanner) cutManagedFields(f *frame, start int) {
 
 		if s.keyText(key) != "managedFields" {
 			s.skipValue()
-			kept = true
+			hasKeptMember = true
 			continue
 		}
 
 		// If no member stays before this one, cut from its opening quote through
 		// the comma after it.
-		if !kept {
+		if !hasKeptMember {
 			from = key.start - 1
 		}
 		s.skipValue()
 		to := s.pos
-		if !kept && s.seekToken() == ',' {
+		if !hasKeptMember && s.seekToken() == ',' {
 			to = s.pos + 1
 		}
 
@@ -131,13 +139,16 @@ func (s *scanner) cutManagedFields(f *frame, start int) {
 		if last := len(f.edits) - 1; last >= 0 && f.edits[last].end == from-start {
 			f.edits[last].end = to - start
 		} else {
-			f.edits = append(f.edits, byteEdit{start: from - start, end: to - start, length: cut})
+			edit := byteEdit{start: from - start, end: to - start, newLength: noLength}
+			f.edits = append(f.edits, edit)
 		}
 	}
 }
 
 // WithoutManagedFields returns a copy of o without metadata.managedFields, as a
-// reader returns it. It returns o if that fails.
+// ListReader or WatchReader would return it. The copy has no view and none of
+// the marks, such as that of MarkSecret. If the bytes cannot be read,
+// WithoutManagedFields returns o itself.
 func (o *Object) WithoutManagedFields() *Object {
 	var edited *Object
 	var err error
@@ -145,8 +156,8 @@ func (o *Object) WithoutManagedFields() *Object {
 		r := reader{encoding: Protobuf, frame: frame{object: o.AppendBytes(nil)}}
 		edited, err = r.readObject()
 	} else {
-		// In JSON, the field is found while a frame is scanned, so wrap the
-		// object in a list.
+		// For JSON, only the readers of lists and watches look for the field.
+		// So wrap the object in a list, and read it from there.
 		list := append(o.AppendBytes([]byte(`{"items":[`)), "]}"...)
 		r := NewListReader(bytes.NewReader(list), JSON, Options{MaxObject: len(list)})
 		edited, err = r.Next()

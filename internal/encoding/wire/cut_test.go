@@ -92,7 +92,7 @@ func (f fields) addVarint(num protowire.Number, v uint64) fields {
 
 // editsProtobuf returns the edits that remove managedFields.
 func editsProtobuf(raw []byte) ([]byteEdit, error) {
-	m := scannedMeta{cutting: true}
+	m := scannedMeta{cutsManagedFields: true}
 	err := scanProtobuf(raw, &m)
 	return m.edits, err
 }
@@ -242,8 +242,8 @@ func checkKept(t *testing.T, raw, left []byte) {
 	}
 
 	expectSame(t, got, want)
-	if got.head != want.head {
-		t.Fatalf("%x: metadata to %d; want %d", raw, got.head, want.head)
+	if got.metadataEnd != want.metadataEnd {
+		t.Fatalf("%x: metadata to %d; want %d", raw, got.metadataEnd, want.metadataEnd)
 	}
 }
 

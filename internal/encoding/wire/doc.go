@@ -1,18 +1,24 @@
 // Package wire reads objects from the bytes of a list or watch without decoding
-// them. It scans the metadata, and can remove metadata.managedFields. It reads
-// protobuf and JSON.
+// them, and stores them compactly. A cache needs little more than the name and
+// version of most objects, and their bytes take far less memory than decoded Go
+// values do. So the package scans only the metadata, and can remove
+// metadata.managedFields. It reads protobuf and JSON. Package codec decodes an
+// object when somebody reads it.
 //
 // Malformed input yields an *Error with its position. It never causes a panic,
-// or an allocation for bytes that have not arrived. Objects larger than
-// Options.MaxObject, or nested deeper than 10,000 levels, are skipped with an
-// error.
+// and a wrong length in the input cannot cause a large allocation, because
+// buffers grow only as bytes arrive. An object that is larger than
+// Options.MaxObject, or is JSON nested deeper than 10,000 levels, is skipped
+// with an error.
 //
 // A reader returns a borrowed Object, as bufio.Scanner.Bytes returns borrowed
-// bytes: it is valid until the next call. Object.Clone copies it. A Compactor
-// stores it as a patch of another object.
+// bytes: it is valid until the reader's next call. To keep it, copy it with
+// Object.Clone, or pass it to a Compactor, which stores only its differences
+// from a similar object.
 //
-// Repeated fields, null, and names in another case are read as the API's
-// decoders read them.
+// Unusual input, such as a repeated field, a null, or a name with the wrong
+// capitalization, is read as the API's decoders read it. scanJSON and
+// scanProtobuf name the few exceptions.
 //
 // The package has three parts:
 //

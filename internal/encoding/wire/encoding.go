@@ -5,16 +5,18 @@ import (
 	"mime"
 )
 
-// Encoding is the format of an object's bytes.
+// Encoding is the format of an object's bytes. The zero Encoding is not valid.
 type Encoding uint8
 
 const (
 	// JSON is one JSON document.
 	JSON Encoding = iota + 1
-	// Protobuf is one protobuf message without the "k8s\0" envelope.
+	// Protobuf is one protobuf message, without the envelope that begins with
+	// "k8s\x00".
 	Protobuf
-	// Flat is a Go value as package flat writes it. Its metadata is like that of
-	// Protobuf.
+	// Flat is a Go value as package flat writes it. No server sends it. It is
+	// wrapped in a protobuf message that has the metadata in the same field as
+	// Protobuf has, so the same code scans both.
 	Flat
 )
 
@@ -37,7 +39,9 @@ func (e Encoding) String() string {
 	return fmt.Sprintf("encoding(%d)", uint8(e))
 }
 
-// EncodingOf returns the encoding of a Content-Type header. It ignores parameters.
+// EncodingOf returns the encoding that a Content-Type header names, and ignores
+// the header's parameters. It fails if the header is malformed, or names
+// neither JSON nor protobuf.
 func EncodingOf(contentType string) (Encoding, error) {
 	mediaType, _, err := mime.ParseMediaType(contentType)
 	if err != nil {

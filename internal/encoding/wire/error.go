@@ -7,14 +7,18 @@ import (
 
 // Error describes input that is malformed or cannot be read.
 type Error struct {
-	// Offset is the position in the stream or object.
+	// Offset is the position of the problem in bytes. It counts from the start
+	// of the stream for the errors of a ListReader or WatchReader, and
+	// otherwise from the start of the object.
 	Offset int64
 	// What says what is wrong, such as "event has no type".
 	What string
-	// Object is true if only one object or frame is bad. The reader can continue
-	// with the next one. Otherwise the stream must be opened again.
+	// Object is true if the error concerns only one item of a list or one event
+	// of a watch. The reader can then continue with the next one. Otherwise the
+	// error is final, and the list or watch must be requested again.
 	Object bool
-	// Err is the cause, such as io.ErrUnexpectedEOF. It is nil for bad content.
+	// Err is the underlying error, such as io.ErrUnexpectedEOF or an error of
+	// package protowire. It is nil if What says everything.
 	Err error
 }
 
@@ -29,8 +33,9 @@ func (e *Error) Error() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// shiftErrorOffset modifies err, whose offset counts from the start of an
-// object, so that it counts from the start of the stream. It returns err.
+// shiftErrorOffset modifies an *Error whose offset counts from the start of an
+// object, so that it counts from the start of the stream. objectOffset is where
+// the object begins in the stream. It returns err.
 func shiftErrorOffset(err error, objectOffset int64) error {
 	if e, ok := errors.AsType[*Error](err); ok {
 		e.Offset += objectOffset
@@ -38,8 +43,9 @@ func shiftErrorOffset(err error, objectOffset int64) error {
 	return err
 }
 
-// checkSize returns an error if the value that began at the given offset is
-// over the limit. what names the value in the message.
+// checkSize returns an error if size is over the limit. what names the value in
+// the message, and began is its offset in the stream. The error has Object set,
+// so the caller must skip the value or clear that field.
 func checkSize(what string, began, size int64, limit int) error {
 	if size <= int64(limit) {
 		return nil

@@ -11,9 +11,12 @@ const maxDepth = 10_000
 
 var tooDeepMessage = fmt.Sprintf("JSON nests deeper than %d", maxDepth)
 
-// scanner reads JSON text and checks its grammar. If src is nil, buf holds the
-// complete text. Otherwise the text comes from a stream, and buf holds what has
-// arrived of it, from the current value on.
+// scanner reads JSON text and checks its grammar, without decoding it. The
+// readers of this package use it to find where an object ends, and to pick out
+// its metadata. This file has the methods that move through objects and arrays.
+//
+// If src is nil, buf holds the complete text. Otherwise the text comes from a
+// stream, and buf holds what has arrived of it, from the current value on.
 //
 // Methods that consume text return false and set err if it is malformed. An
 // object is read like this:
@@ -28,21 +31,24 @@ type scanner struct {
 	pos   int   // of the next byte in buf
 	base  int64 // offset of buf[0] in the stream or object
 	depth int   // the number of open objects and arrays
-	err   error // the first error, which is never cleared
+	err   error // once set, it is never cleared
 
 	// These are set only for a stream: see jsonstream.go.
 	src          *streamWindow
 	limit        int  // the size limit of one value
 	exceedsLimit bool // the current value is over the limit; its bytes are dropped
 
-	// inFrameObject is set during scanFrameObject. A value that is nested deeper
-	// than maxDepth then sets depthErr instead of err, so that the stream can go on.
+	// inFrameObject is set while scanFrameObject consumes the object of a list
+	// item or a watch event. A value that is nested deeper than maxDepth then
+	// sets depthErr instead of err, so that only this object is lost, and the
+	// stream can go on.
 	inFrameObject bool
 	depthErr      error
 
-	// nest has a bit for each open array or object in skipValue. It is set for
-	// objects.
-	nest [maxDepth/64 + 1]uint64
+	// objectBits tells skipValue which bracket closes each container that it
+	// has entered. Bit n is set if the container at depth n is an object, and
+	// clear if it is an array.
+	objectBits [maxDepth/64 + 1]uint64
 }
 
 // stringSpan is a string in scanner.buf, without its quotes.
@@ -51,8 +57,8 @@ type stringSpan struct {
 	escaped    bool // it contains a backslash
 }
 
-// seekToken skips white space and returns the next byte without consuming it, or
-// 0 at the end.
+// seekToken skips white space and returns the next byte without consuming it.
+// If the text ends first, it sets err and returns 0.
 func (s *scanner) seekToken() byte {
 	for {
 		for ; s.pos < len(s.buf); s.pos++ {
@@ -71,7 +77,8 @@ func (s *scanner) seekToken() byte {
 // skipSpace moves to the next token. It sets err if there is none.
 func (s *scanner) skipSpace() { s.seekToken() }
 
-// peek returns the next byte without consuming it, or 0 at the end.
+// peek returns the next byte without consuming it. At the end of the text, it
+// sets err and returns 0.
 func (s *scanner) peek() byte {
 	if s.pos < len(s.buf) || s.readMore() {
 		return s.buf[s.pos]
@@ -106,7 +113,9 @@ func (s *scanner) fail(what string, cause error) bool {
 	return false
 }
 
-// failUnexpected fails because the current byte is not allowed here.
+// failUnexpected fails because the current byte is not allowed here. want
+// describes what is allowed. Like fail, it keeps an earlier error and returns
+// false.
 func (s *scanner) failUnexpected(want string) bool {
 	if s.err != nil {
 		return false
@@ -120,6 +129,8 @@ func (s *scanner) failUnexpected(want string) bool {
 }
 
 // enterObjectOrArray consumes the bracket that begins an object or an array.
+// The caller must have checked that the current byte is one. It fails if the
+// nesting exceeds maxDepth.
 func (s *scanner) enterObjectOrArray() bool {
 	s.depth++
 	if s.depth > maxDepth {
@@ -144,8 +155,9 @@ const (
 )
 
 // nextMember moves to the next value of the current object: it consumes the
-// comma (unless it is atStart), the key and the colon. At the end of the object
-// it consumes the bracket and returns false.
+// comma (unless at is atStart), the key and the colon. At the end of the object
+// it consumes the bracket and returns false. It also returns false after an
+// error, so the caller must check err after its loop.
 func (s *scanner) nextMember(at place) (key stringSpan, ok bool) {
 	if !s.advanceToKey(at) {
 		return key, false

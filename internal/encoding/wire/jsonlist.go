@@ -43,8 +43,9 @@ func (j *jsonListReader) next(f *frame) error {
 	}
 
 	for s.err == nil {
-		// Each round consumes one value, so the next begins after it. Only
-		// enterItems sets j.at back, for the first item.
+		// Each round consumes one value, so the next round begins after a
+		// value. The exception is a round that enters the items, in which
+		// enterItems sets j.at back to atStart.
 		at := j.at
 		j.at = afterValue
 		switch {
@@ -82,7 +83,9 @@ func (j *jsonListReader) enterBodyObject() error {
 	return nil
 }
 
-// readMember reads a member of the list, or goes into its items.
+// readMember consumes the key of a member of the body, and then its value. For
+// the member "items", it consumes only the beginning of the value, and leaves
+// the items to later rounds of next.
 func (j *jsonListReader) readMember() error {
 	s := &j.scanner
 	s.beginValue()
@@ -91,13 +94,15 @@ func (j *jsonListReader) readMember() error {
 		return s.err
 	}
 
-	// The name is copied, because reading on may change the buffer. It is empty
-	// if the key is over the limit.
+	// The name is copied, because reading on may change the buffer. If the key
+	// is over the size limit, the name is empty, and the member is skipped like
+	// any unknown one.
 	name := strings.Clone(s.keyText(key))
 	if !s.consumeColon() {
 		return s.err
 	}
 
+	// From here on, s.buf begins with the value, and s.base is its offset.
 	s.beginValue()
 	switch {
 	case name == "items":
@@ -139,8 +144,9 @@ func (j *jsonListReader) enterItems() error {
 	}
 }
 
-// decodeValue consumes and decodes the value of the named member. All members
-// but the items are small, so it leaves that to encoding/json.
+// decodeValue consumes and decodes the value of the named member. The members
+// other than the items are small, so encoding/json is fast enough for them. All
+// errors are final, because the list is of no use without the member.
 func (j *jsonListReader) decodeValue(name string, into any) error {
 	s := &j.scanner
 	began := s.base
@@ -189,8 +195,9 @@ func (j *jsonListReader) finishList() error {
 	case j.kind == statusKind:
 		return notAListError(0, "it is a Status: "+j.message)
 	case !j.itemsEnded && !strings.HasSuffix(j.kind, "List"):
-		// An empty list may omit its items. Any other object must not pass for one,
-		// or the informer would delete everything that it has.
+		// An empty list may omit its items, and is then recognized by its kind.
+		// Any other object must not be mistaken for an empty list, or the
+		// informer would delete everything that it has cached.
 		return notAListError(0, fmt.Sprintf("it has no items, and its kind is %q", j.kind))
 	}
 

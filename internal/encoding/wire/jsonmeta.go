@@ -2,13 +2,19 @@ package wire
 
 import "google.golang.org/protobuf/encoding/protowire"
 
-// This file reads the metadata of an object in JSON, and skips everything else.
-// protobufmeta.go is its counterpart. The methods of scanner leave their errors
-// in s.err, and their parameter name describes the value in such an error.
+// This file reads the metadata of an object in JSON, and skips everything else,
+// so that a store can file the object without decoding it. protobufmeta.go is
+// its counterpart for protobuf.
+//
+// The methods of scanner leave their errors in s.err. Where they have a
+// parameter called name, it describes the value in such an error.
 
-// scanJSON reads the metadata of one JSON object. It handles repeated members and
-// null as decoding into a Go struct does. The exception is ownerReferences: if
-// they are repeated, scanJSON uses only the last ones.
+// scanJSON reads the metadata of one JSON object into m, and returns an *Error
+// if the text is malformed or a field that it reads has the wrong type.
+//
+// It handles repeated members and null as decoding into a Go struct does. The
+// exception is ownerReferences: if that member is repeated, scanJSON uses only
+// its last occurrence.
 func scanJSON(raw []byte, m *scannedMeta) error {
 	s := scanner{buf: raw}
 	if s.seekToken() != '{' {
@@ -69,8 +75,9 @@ func (s *scanner) scanMetadata(m *scannedMeta) {
 	}
 }
 
-// scanStringMap consumes a map of strings, and collects its entries if m asks
-// for this field.
+// scanStringMap consumes the labels or the annotations. field says which of the
+// two it is, by its protobuf number. The entries are collected if m asks for
+// that field, and skipped otherwise.
 func (s *scanner) scanStringMap(m *stringMap, field protowire.Number) {
 	if m.field != field {
 		s.skipValue()
@@ -86,8 +93,9 @@ func (s *scanner) scanStringMap(m *stringMap, field protowire.Number) {
 
 	for key, ok := s.nextMember(atStart); ok; key, ok = s.nextMember(afterValue) {
 		if first := s.peek(); first != '"' && first != 'n' {
-			// The value is neither a string nor null. The other entries still
-			// count, so that a selector finds the malformed object.
+			// The value is neither a string nor null, so the object cannot be
+			// decoded. Skip only this entry, so that a selector on the other
+			// labels still finds the object.
 			s.skipValue()
 			continue
 		}
@@ -112,11 +120,11 @@ func (s *scanner) scanControllerRef(dst *Owner) {
 	}
 
 	s.enterObjectOrArray()
-	owned := false
+	hasOwner := false
 	for ok := s.nextElement(atStart); ok; ok = s.nextElement(afterValue) {
-		if owner, controls := s.scanOwner(); controls && !owned {
+		if owner, controls := s.scanOwner(); controls && !hasOwner {
 			*dst = owner
-			owned = true
+			hasOwner = true
 		}
 	}
 }
@@ -146,8 +154,9 @@ func (s *scanner) scanOwner() (owner Owner, controls bool) {
 	return owner, controls
 }
 
-// enterObject enters the current object and returns true. If the value is null,
-// it consumes it and returns false.
+// enterObject enters the current value and returns true if it is an object. It
+// consumes a null, and fails for any other value. It returns false in both
+// cases.
 func (s *scanner) enterObject(name string) bool {
 	if s.consumeNull() || s.err != nil {
 		return false

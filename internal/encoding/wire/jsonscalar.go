@@ -5,10 +5,11 @@ import (
 	"math/bits"
 )
 
-// This file consumes the scalars of JSON, and checks them against the grammar
-// of RFC 8259. It converts nothing: jsontext.go unquotes the few strings that
-// are needed. Each method starts at the first byte of its value, and returns
-// false after it has set scanner.err.
+// This file has the methods of scanner that consume the scalars of JSON:
+// strings, numbers, true, false and null. They check the text against the
+// grammar of RFC 8259, but convert nothing. jsontext.go unquotes the few
+// strings that are needed. Each scan method starts at the first byte of its
+// value. If the value is malformed, it sets scanner.err and returns false.
 
 // scanScalar consumes a string, number, true, false or null that begins with c.
 func (s *scanner) scanScalar(c byte) bool {
@@ -159,19 +160,22 @@ func plainPrefixLen(b []byte) int {
 	return i
 }
 
-// specialByteMask finds the lowest byte of x that is a quote, a backslash or a
-// control character, and sets the high bit of that byte in its result. Lower
-// bytes are zero, and higher ones have no meaning. For the text `web","ui` as a
-// little-endian word, the lowest bit of the result is bit 31, in byte 3.
+// specialByteMask tests eight bytes at once for a quote, a backslash or a
+// control character. x holds the bytes in little-endian order. The result is 0
+// if there is no such byte. Otherwise its lowest set bit is the high bit of the
+// first such byte, and the bits above that have no meaning. For the text
+// `web","ui`, that is bit 31, in byte 3.
 func specialByteMask(x uint64) uint64 {
 	const ones, highs = 0x0101010101010101, 0x8080808080808080
 
-	// For a byte c, (c-n)&^c has its high bit set if c < n. The XOR turns the
-	// wanted character into 0, which is the only byte below 1. A subtraction
-	// borrows only at a match, so it can disturb only the bytes above one.
+	// For a byte c, (c-n)&^c has its high bit set if c < n. That finds the
+	// control characters directly. To find a quote or a backslash, the XOR
+	// first turns it into 0, which is the only byte below 1. A subtraction
+	// borrows from the next byte only at a match, so it cannot disturb the
+	// bytes up to the first match.
 	quote := x ^ ('"' * ones)
-	slash := x ^ ('\\' * ones)
+	backslash := x ^ ('\\' * ones)
 	return (((x - ' '*ones) &^ x) | // a control character
 		((quote - ones) &^ quote) | // a quote
-		((slash - ones) &^ slash)) & highs // a backslash
+		((backslash - ones) &^ backslash)) & highs // a backslash
 }

@@ -5,12 +5,15 @@ import (
 	"math/bits"
 )
 
-// This file skips JSON values while it checks their grammar. It does not recurse:
-// scanner.nest records whether each open container is an object or an array.
+// This file skips JSON values while it checks their grammar. Only the metadata
+// of an object is read, so most bytes of a list or watch pass through here. The
+// code does not recurse: scanner.objectBits records whether each open container
+// is an object or an array.
 //
-// Two paths take turns. The fast one handles compact JSON that is already in the
-// buffer. At anything else it stops, and the general path takes one step. Only that
-// path reads from the stream and reports errors. For {"a":[1,2.5,true],"b":"x"}:
+// Two paths take turns. The fast path, fastSkip, handles compact JSON that is
+// already in the buffer. It stops at anything else, and the general path
+// (skipOrEnter and skipToNextValue) then takes one step. Only the general path
+// reads from the stream and reports errors. For {"a":[1,2.5,true],"b":"x"}:
 //
 //	fastSkip          {"a":[1,          stops before the fraction
 //	skipOrEnter       2.5
@@ -28,7 +31,11 @@ func (s *scanner) skipValue() bool {
 			continue
 		}
 
-		if s.err != nil || !s.skipToNextValue(floor) {
+		if s.err != nil {
+			return false
+		}
+		if !s.skipToNextValue(floor) {
+			// The scanner is back at the floor, unless the text is malformed.
 			return s.err == nil
 		}
 	}
@@ -37,7 +44,7 @@ func (s *scanner) skipValue() bool {
 // skipOrEnter consumes a scalar or an empty container, and returns true. In any
 // other container, it moves to the first value and returns false. After an error
 // it returns true, because only then does skipValue look at s.err.
-func (s *scanner) skipOrEnter() bool {
+func (s *scanner) skipOrEnter() (isAfterValue bool) {
 	c := s.seekToken()
 	if c != '{' && c != '[' {
 		s.scanScalar(c)
@@ -58,8 +65,8 @@ func (s *scanner) skipOrEnter() bool {
 }
 
 // skipTooDeep consumes an object or array that lies deeper than maxDepth, and
-// sets depthErr. It only counts the brackets and does not check the grammar, so
-// it needs no memory at any depth.
+// sets depthErr. It only counts the brackets, and does not check that they
+// match or that the commas are in place. So it needs no memory at any depth.
 func (s *scanner) skipTooDeep() {
 	if s.depthErr == nil {
 		s.depthErr = s.valueError(tooDeepMessage)
@@ -88,9 +95,9 @@ func (s *scanner) recordContainerType(opener byte) {
 	word := s.depth / 64
 	bit := uint64(1) << (s.depth % 64)
 	if opener == '{' {
-		s.nest[word] |= bit
+		s.objectBits[word] |= bit
 	} else {
-		s.nest[word] &^= bit
+		s.objectBits[word] &^= bit
 	}
 }
 
@@ -124,8 +131,10 @@ func (s *scanner) skipToNextValue(floor int) bool {
 // fastSkip consumes JSON without white space and escapes, as servers write it.
 // It stops at the floor, or where the general path must take over. It returns
 // true if it stops after a value, and false if it stops before one.
-func (s *scanner) fastSkip(floor int) bool {
+func (s *scanner) fastSkip(floor int) (isAfterValue bool) {
 	b := s.buf
+
+	// Two bytes are needed to tell whether a container is empty.
 	for s.pos+1 < len(b) {
 		// Consume a scalar or an empty container, or else go one level down.
 		switch c := b[s.pos]; {
@@ -141,6 +150,7 @@ func (s *scanner) fastSkip(floor int) bool {
 		case !s.tryMoveTo(fastEnter(b, s.pos)):
 			return false
 		default:
+			// The previous case has moved to the container's first value.
 			s.depth++
 			s.recordContainerType(c)
 			continue
@@ -176,7 +186,7 @@ func (s *scanner) tryMoveTo(i int) bool {
 
 // closingBracket returns the closing bracket of the container at a depth.
 func (s *scanner) closingBracket(depth int) byte {
-	if s.nest[depth/64]&(1<<(depth%64)) != 0 {
+	if s.objectBits[depth/64]&(1<<(depth%64)) != 0 {
 		return '}'
 	}
 	return ']'
@@ -195,8 +205,8 @@ func fastEnter(b []byte, i int) int {
 		i++
 	}
 
-	// After white space or the end of the buffer, the container may still turn
-	// out to be empty.
+	// If white space or the end of the buffer follows, the container may still
+	// turn out to be empty. Only the general path can tell.
 	if i < 0 || i == len(b) || b[i] <= ' ' {
 		return giveUp
 	}

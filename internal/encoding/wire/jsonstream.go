@@ -2,12 +2,15 @@ package wire
 
 import "io"
 
-// This file lets a scanner read the body of a list or watch as it arrives. The
-// reader calls beginValue before each item or event. From there on, the scanner
-// keeps all bytes in buf, so the value is in one piece when it ends.
+// This file lets a JSON scanner read the body of a list or watch as it arrives.
+// The reader calls beginValue before each item or event. From there on, the
+// scanner keeps all bytes in scanner.buf, so the value is in one piece when it
+// ends. The buffer may move meanwhile, so callers remember positions in it, and
+// not slices.
 //
-// A value over the size limit is still scanned, in order to find the next one,
-// but its bytes are dropped.
+// A value over the size limit must still be scanned, because that is the only
+// way to find where the next one begins. But its bytes are dropped as the scan
+// goes on, which scanner.exceedsLimit records.
 
 // newStreamScanner returns a scanner that reads values of up to limit bytes
 // from a stream.
@@ -41,7 +44,8 @@ func (s *scanner) discardConsumed() {
 	s.base = s.src.offset
 }
 
-// beginValue starts a value at the current position.
+// beginValue starts a value at the current position. It drops the bytes before
+// that, so the value begins at buf[0], and earlier positions become invalid.
 func (s *scanner) beginValue() {
 	s.discardConsumed()
 	s.exceedsLimit = false
@@ -50,8 +54,9 @@ func (s *scanner) beginValue() {
 // offset returns the current position in the stream.
 func (s *scanner) offset() int64 { return s.base + int64(s.pos) }
 
-// nextDocument skips white space between the documents of a stream and starts
-// the next one. It returns io.EOF at the end of the stream.
+// nextDocument skips the white space between the top-level values of a stream,
+// such as the events of a watch, and begins the next value. It returns io.EOF
+// at the end of the stream, or an *Error if the stream cannot be read.
 func (s *scanner) nextDocument() error {
 	for {
 		for ; s.pos < len(s.buf); s.pos++ {
@@ -63,8 +68,9 @@ func (s *scanner) nextDocument() error {
 			}
 		}
 
-		// The buffer held only white space. Let go of it before waiting for
-		// more, because the window may replace it.
+		// The buffer held only white space. Drop the reference to it before
+		// waiting for more. fill may change to a smaller buffer, and s.buf
+		// would keep the large one in memory during the wait.
 		s.beginValue()
 		s.buf = nil
 		if err := s.src.fill(s.limit); err != nil {
@@ -81,15 +87,16 @@ func (s *scanner) release(err error) {
 	s.src.release(err)
 }
 
-// valueError returns an error about the current value. The scanner can continue.
+// valueError returns an error about the current value, such as a wrong type.
+// Unlike fail, it does not set s.err, so the scanner can continue.
 func (s *scanner) valueError(what string) error {
 	return &Error{Offset: s.offset(), What: what, Object: true}
 }
 
-// scanFrameObject consumes an object of a list or watch, and notes in f where
-// its kind and managedFields are. It returns an error if the object is nested
-// too deeply, after which the scanner can continue. A syntax error is left in
-// s.err.
+// scanFrameObject consumes the object of a frame, which is an item of a list or
+// an event of a watch. It notes in f where the object's kind and managedFields
+// are. It returns an error if the object is nested too deeply, after which the
+// scanner can continue. A syntax error is left in s.err.
 func (s *scanner) scanFrameObject(f *frame) error {
 	// The nesting limit counts from the object, not from the list or event.
 	outerDepth := s.depth
@@ -104,7 +111,9 @@ func (s *scanner) scanFrameObject(f *frame) error {
 	return s.depthErr
 }
 
-// scanFrameMembers consumes an object, and finds its kind and its managedFields.
+// scanFrameMembers consumes an object for scanFrameObject. It sets f.kindAt,
+// f.metadataFields and f.edits. It removes nothing itself: the reader applies
+// the edits later, unless it keeps managedFields.
 func (s *scanner) scanFrameMembers(f *frame) {
 	start := s.pos
 	s.enterObjectOrArray()

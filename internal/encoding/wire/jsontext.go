@@ -5,12 +5,15 @@ import (
 	"unicode/utf8"
 )
 
-// This file turns the spans that scanString returns into Go strings. The
-// scanner has already checked their escapes, so nothing here can fail. Most
-// results point into the buffer, and are valid only until the scanner reads on.
+// This file turns the JSON strings that a scanner has found into Go strings.
+// scanString returns only the position of a string in the buffer, a stringSpan.
+// It has already checked the escapes, so nothing here can fail. Most results
+// point into the buffer, and are valid only until the scanner reads on.
+//
+// All three methods return "" once the current item or event is over the size
+// limit, because the scanner has then dropped its bytes.
 
-// rawText returns the text of a span with its escapes, without copying it. It
-// returns "" if the current value is over the limit, because its bytes are gone.
+// rawText returns the text of a span with its escapes, without copying it.
 func (s *scanner) rawText(text stringSpan) string {
 	if s.exceedsLimit {
 		return ""
@@ -19,7 +22,8 @@ func (s *scanner) rawText(text stringSpan) string {
 }
 
 // keyText returns the unescaped name of a member, for comparing it with known
-// names. Those are all valid UTF-8, so it saves the check of unquotedText.
+// names. Unlike unquotedText, it does not check for invalid UTF-8, because such
+// a name matches no known name either way.
 func (s *scanner) keyText(text stringSpan) string {
 	if text.escaped && !s.exceedsLimit {
 		return unquote(s.buf[text.start:text.end])
@@ -75,6 +79,7 @@ func unescape(b []byte) (rune, int) {
 	case 'u':
 		return unescapeUnicode(b)
 	default:
+		// A quote, a slash or a backslash stands for itself.
 		return rune(c), 2
 	}
 }

@@ -6,12 +6,14 @@ import (
 )
 
 // Labels is an immutable set of labels. It implements labels.Labels of
-// apimachinery. Compacted objects with equal labels usually share one.
+// apimachinery, so a selector can match a stored object without decoding it.
+// The labels are kept in one string, which takes less memory than a map, and a
+// Compactor usually lets objects with equal labels share one Labels.
 type Labels struct {
 	entries stringEntries
 
-	// byName holds the same entries if they are longer than maxScannedLabels.
-	// The first Lookup sets it.
+	// byName holds the same entries as a map. It is nil unless entries is
+	// longer than maxScannedLabels, in which case the first Lookup sets it.
 	byName atomic.Pointer[map[string]string]
 }
 
@@ -35,7 +37,8 @@ func (l *Labels) Lookup(name string) (string, bool) {
 }
 
 // Equal reports whether two sets have the same labels in the same order. API
-// servers sort them.
+// servers sort the labels, so the order matters only for objects from other
+// sources.
 func (l *Labels) Equal(other *Labels) bool { return l.entries == other.entries }
 
 // Has reports whether a label exists.
@@ -50,7 +53,8 @@ func (l *Labels) Get(name string) string {
 	return value
 }
 
-// All iterates over the names and values.
+// All iterates over the names and values. If the object's bytes repeat a name,
+// All yields it each time, and the last value is the one that counts.
 func (l *Labels) All(yield func(name, value string) bool) { l.entries.all(yield) }
 
 // Map returns the labels in a new map, or nil if there are none.

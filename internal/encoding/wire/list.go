@@ -29,7 +29,9 @@ type ListMeta struct {
 	Continue        string `json:"continue"`
 }
 
-// NewListReader returns a reader for the body of a list. It may read ahead.
+// NewListReader returns a reader for the body of a list response in JSON or
+// protobuf. The reader may read more bytes from r than it has returned items
+// for.
 func NewListReader(r io.Reader, encoding Encoding, o Options) *ListReader {
 	l := &ListReader{reader: reader{encoding: encoding, keepManagedFields: o.KeepManagedFields}}
 	if encoding == JSON {
@@ -40,9 +42,12 @@ func NewListReader(r io.Reader, encoding Encoding, o Options) *ListReader {
 	return l
 }
 
-// Next returns the next item, which is valid until the next call, or io.EOF at the
-// end of a complete list. After an *Error with Object set, the next call returns
-// the next item. All other errors are final. A body that is not a list is an error.
+// Next returns the next item, or io.EOF at the end of a complete list. The item
+// is borrowed: it is valid only until the next call.
+//
+// An *Error with Object set concerns only one item, and the next call continues
+// with the following one. All other errors are final, such as those for a body
+// that is truncated or is not a list.
 func (l *ListReader) Next() (*Object, error) {
 	if err := l.next(l.items); err != nil {
 		return nil, err
@@ -54,9 +59,11 @@ func (l *ListReader) Next() (*Object, error) {
 // io.EOF.
 func (l *ListReader) Meta() ListMeta { return l.items.listMeta() }
 
-// ItemKind returns the kind that a JSON list implies for its items, because those
-// of a built-in kind name none. Both results are empty for protobuf, and until the
-// list has named both.
+// ItemKind returns the apiVersion and kind of the items of a JSON list, such as
+// "v1" and "Pod" for a PodList. They are derived from the list, because the
+// items of a built-in kind do not name their own. Both results are empty for
+// protobuf, and until the reader has seen both the apiVersion and the kind of
+// the list.
 func (l *ListReader) ItemKind() (apiVersion, kind string) {
 	list, isJSON := l.items.(*jsonListReader)
 	isNamed := isJSON && list.apiVersion != "" && list.kind != ""

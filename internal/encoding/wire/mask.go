@@ -23,8 +23,10 @@ type Mask struct {
 	protobuf fieldTree[protowire.Number]
 }
 
-// fieldTree holds the selected fields of a message, or of each element of a list.
-// A nil tree selects the whole value.
+// fieldTree holds the selected fields of a message, or of each element of a
+// list. It maps each selected field to the selection within that field. A field
+// that is missing from the map is not selected, whereas a field with a nil tree
+// is selected with all that it contains.
 type fieldTree[K comparable] map[K]fieldTree[K]
 
 // add selects the whole value at the end of a path, which must not be empty.
@@ -42,8 +44,9 @@ func (t fieldTree[K]) add(path []K) {
 	}
 }
 
-// NewMask returns a mask for the metadata that informers and controllers need of
-// each object.
+// NewMask returns a mask that selects the metadata which informers and
+// controllers need of every object. The caller adds its own fields with the
+// Keep methods.
 func NewMask() *Mask {
 	m := &Mask{json: fieldTree[string]{}, protobuf: fieldTree[protowire.Number]{}}
 	required := map[string]protowire.Number{
@@ -88,22 +91,24 @@ func (m *Mask) KeepsJSON(path ...string) bool {
 // must be messages.
 func (m *Mask) KeepProtobuf(path ...protowire.Number) { m.protobuf.add(path) }
 
-// Masked returns an object with only the fields of a mask. It shares no memory
-// with o. The error is an *Error.
+// Masked returns a new object with only the fields that a mask selects. It
+// shares no memory with o, which must be in JSON or protobuf. It keeps the mark
+// of MarkSecret, but not that of MarkText. Masked returns an *Error if it finds
+// the bytes malformed.
 func (o *Object) Masked(m *Mask) (*Object, error) {
-	b := scratchPool.Get().(*scratch)
-	defer b.release()
+	work := scratchPool.Get().(*scratch)
+	defer work.release()
 
 	var err error
 	o.withBytes(func(raw []byte) {
-		b.window, err = m.appendSelected(b.window[:0], o.encoding, raw)
+		work.window, err = m.appendSelected(work.window[:0], o.encoding, raw)
 	})
 	if err != nil {
 		return nil, err
 	}
 
-	// The window goes back to the pool, so the object needs a copy.
-	masked, err := NewObject(o.encoding, bytes.Clone(b.window))
+	// The buffer goes back to the pool, so the object needs a copy.
+	masked, err := NewObject(o.encoding, bytes.Clone(work.window))
 	if err != nil {
 		return nil, err
 	}
@@ -116,8 +121,9 @@ func (o *Object) Masked(m *Mask) (*Object, error) {
 // that the server has.
 func (o *Object) IsMasked() bool { return o.masked }
 
-// SetView attaches the decoded form of a masked object, its view. Call SetView
-// before the object is shared.
+// SetView attaches a view to a masked object. A view is the Go struct into
+// which package view has decoded the object's fields. Call SetView before the
+// object is shared.
 func (o *Object) SetView(view any) { o.view = view }
 
 // View returns the view that was passed to SetView or NewFlat, or nil.

@@ -11,14 +11,17 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Object is one version of one object, as the server sent it. It holds the
-// encoded bytes and the little metadata that a store needs. Other metadata,
-// such as the owner, is scanned from the bytes on demand.
+// Object is one version of one Kubernetes object. It holds the encoded bytes
+// and the little metadata that a store needs. Other metadata, such as the
+// owner, is scanned from the bytes on demand.
 //
-// An Object that a reader returns is borrowed: it, its key and its strings are
-// valid until the reader's next call. Clone and Compactor.Compact return one
-// that may be kept. Once it is shared, an Object is immutable and safe for
-// concurrent use.
+// An Object that a ListReader or WatchReader returns is borrowed: it, its key
+// and its strings are valid only until the reader's next call. Clone and
+// Compactor.Compact return one that may be kept.
+//
+// The Mark methods and SetView must be called before an Object is shared with
+// other goroutines. From then on its content does not change, and it is safe
+// for concurrent use.
 type Object struct {
 	// identity is the namespace, the name and the UID in one string. The latter
 	// two begin at nameAt and uidAt.
@@ -27,31 +30,35 @@ type Object struct {
 
 	version Version
 
-	// The object's bytes, or its patch, are the blocks followed by data.
-	// See storage.go.
+	// The stored bytes are the blocks followed by data. They are the object's
+	// own bytes, unless patched or deflated is set. See storage.go.
 	blocks *[]*[blockSize]byte // nil for most objects
 	data   string
 
 	view    any          // see SetView and NewFlat
 	decoded atomic.Value // see Decoded
 
-	// A Compactor sets these.
-	labels    *Labels // nil until the object is compacted
-	base      *Object // what the patch refers to, if anything
+	// A Compactor sets these. It may store an object as a patch, which holds only
+	// the differences from a similar object, the base.
+	labels    *Labels // nil until the object is compacted, or MarkCompact is called
+	base      *Object // nil if there is no patch, or if the patch needs no base
 	patched   bool    // blocks and data hold a patch
 	deflated  bool    // blocks and data are compressed
-	mayBeBase bool    // it may become the base of other objects
+	mayBeBase bool    // the Compactor may choose this object as a base
 
-	// usedByOthers is set once an object with another key uses this one as a base.
-	// That happens after it is published, so only the Compactor may read it.
+	// usedByOthers is set once an object with another key has this one among
+	// its bases. The Compactor sets it without a lock, when this object is
+	// already shared, so no other code may read it.
 	usedByOthers bool
 
 	encoding Encoding
 	size     int32 // see Size
 
-	// head is the length of a prefix of the bytes that contains all of the
-	// metadata, or 0 if that is unknown.
-	head uint16
+	// metadataEnd is the length of a prefix of the bytes that contains all of
+	// the metadata, so that later scans can stop there. It is 0 if they must
+	// read all bytes, because the metadata is repeated or ends too late for a
+	// uint16.
+	metadataEnd uint16
 
 	deleting bool // see Deleting
 	secret   bool // see MarkSecret
@@ -61,7 +68,8 @@ type Object struct {
 }
 
 // NewObject returns an Object with the bytes raw, which the caller must not
-// change any more. The object needs a name.
+// change any more. It returns an *Error if the scan of the metadata finds the
+// bytes malformed, or if the object has no name.
 func NewObject(encoding Encoding, raw []byte) (*Object, error) {
 	var m scannedMeta
 	if err := scanMetadata(encoding, raw, &m); err != nil {
@@ -75,8 +83,10 @@ func NewObject(encoding Encoding, raw []byte) (*Object, error) {
 	return &o, nil
 }
 
-// NewFlat returns an Object in the encoding Flat, which needs no name. Its View is
-// what package flat needs to read it. NewFlat panics if the metadata is malformed.
+// NewFlat returns an Object in the encoding Flat, for package flat. Unlike
+// NewObject, it accepts an object without a name. The result's View method
+// returns view, in which package flat keeps what it needs to read the object.
+// NewFlat panics if the metadata is malformed.
 func NewFlat(raw []byte, view any) *Object {
 	var m scannedMeta
 	if err := scanMetadata(Flat, raw, &m); err != nil {
@@ -95,8 +105,9 @@ func newObject(encoding Encoding, raw []byte, m *scannedMeta, identity *[]byte) 
 	return assemble(encoding, raw, m, identity), nil
 }
 
-// assemble returns an Object with the bytes raw and the metadata m. It
-// overwrites the buffer identity, to which the result then refers.
+// assemble returns an Object with the bytes raw and the metadata m. identity is
+// a buffer that a reader reuses for each object, to save an allocation.
+// assemble overwrites it, and the result's key and UID point into it.
 func assemble(encoding Encoding, raw []byte, m *scannedMeta, identity *[]byte) Object {
 	nameAt := len(m.key.Namespace)
 	uidAt := nameAt + len(m.key.Name)
@@ -121,10 +132,11 @@ func assemble(encoding Encoding, raw []byte, m *scannedMeta, identity *[]byte) O
 	// The scan may have seen the bytes before managedFields were removed.
 	end := positionAfterEdits(m.edits, m.end)
 
-	// A scan of the head stops after the first metadata field in JSON, and would
-	// miss a repeated one. With head left at 0, later scans read all bytes.
+	// A scan that is limited by metadataEnd stops after the first metadata
+	// field in JSON, and would miss a repeated one. So metadataEnd stays 0 in
+	// that case.
 	if m.metadataFields == 1 && end <= math.MaxUint16 {
-		o.head = uint16(end)
+		o.metadataEnd = uint16(end)
 	}
 	return o
 }
@@ -142,8 +154,9 @@ func (o *Object) Clone() *Object {
 	return &c
 }
 
-// Decoded returns the place where package decoded finds the Go values of the
-// object. It must stay empty while the object is borrowed or is being compacted.
+// Decoded returns the place in which package decoded keeps track of the
+// object's decoded Go values. Nothing may be stored there while the object is
+// borrowed or is being compacted, because Clone and Compact copy the struct.
 func (o *Object) Decoded() *atomic.Value { return &o.decoded }
 
 // MarkCompact makes a Compactor return the object as it is. Call MarkCompact
@@ -152,7 +165,8 @@ func (o *Object) Decoded() *atomic.Value { return &o.decoded }
 // There is no flag for that: an object counts as compacted once labels is set.
 func (o *Object) MarkCompact() { o.labels = o.Labels() }
 
-// IsCompact reports whether a Compactor would return the object as it is.
+// IsCompact reports whether a Compactor would leave the object as it is,
+// because the object is already compacted or is too large for that.
 func (o *Object) IsCompact() bool { return o.labels != nil || o.Size() > maxCompact }
 
 // MarkSecret marks the object as a Secret. A Compactor then shares its bytes
@@ -161,8 +175,8 @@ func (o *Object) IsCompact() bool { return o.labels != nil || o.Size() > maxComp
 func (o *Object) MarkSecret() { o.secret = true }
 
 // MarkText marks the object as one that is mostly text, such as a ConfigMap. A
-// Compactor then compresses it, and each read takes longer. Call MarkText before
-// the object is shared.
+// Compactor then compresses it if that saves enough (see deflate), which makes
+// each read slower. Call MarkText before the object is shared.
 func (o *Object) MarkText() { o.text = true }
 
 // IsText reports whether MarkText was called.
@@ -176,9 +190,10 @@ func (o *Object) Key() watch.Key {
 // UID returns metadata.uid.
 func (o *Object) UID() string { return o.identity[o.uidAt:] }
 
-// HasOtherUID reports whether two states of a key are known to belong to
-// different objects. An empty UID proves nothing: a fake clientset, for example,
-// drops the UID when a test updates an object with one that it has just built.
+// HasOtherUID reports whether two objects with the same key are known to be
+// different objects, as after a deletion and a new creation. An empty UID
+// proves nothing: a fake clientset, for example, drops the UID when a test
+// updates an object with a value that the test has just built.
 func (o *Object) HasOtherUID(other *Object) bool {
 	return o.UID() != other.UID() && o.UID() != "" && other.UID() != ""
 }
@@ -252,8 +267,9 @@ func (o *Object) Annotation(name string) (string, bool) {
 	return strings.Clone(value), ok
 }
 
-// appendEntries appends the labels or annotations to an empty buffer. A
-// malformed map has no entries.
+// appendEntries appends the labels or the annotations to an empty buffer, in
+// the format of stringEntries. field is metaLabels or metaAnnotations. If the
+// scan finds the map malformed, nothing is appended.
 func (o *Object) appendEntries(empty []byte, field protowire.Number) []byte {
 	m := scannedMeta{collected: stringMap{field: field, entries: empty}}
 	o.withMetadata(func(raw []byte) {
@@ -267,9 +283,9 @@ func (o *Object) appendEntries(empty []byte, field protowire.Number) []byte {
 // scanMetadata reads the metadata from the object's bytes. The strings in m are
 // slices of raw.
 func (o *Object) scanMetadata(raw []byte, m *scannedMeta) error {
-	m.stopsAfterMetadata = o.head > 0
+	m.stopsAfterMetadata = o.metadataEnd > 0
 	if m.stopsAfterMetadata {
-		raw = raw[:o.head]
+		raw = raw[:o.metadataEnd]
 	}
 	return scanMetadata(o.encoding, raw, m)
 }

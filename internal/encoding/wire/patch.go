@@ -10,8 +10,10 @@ import (
 )
 
 // A patch describes an object by its differences from a similar object, its
-// base. It is a form of LZ77. The base is put into a buffer, the window, and the
-// patch appends the object to it. For example:
+// base. A Compactor stores objects in this form. It is a kind of LZ77: the base
+// is put into a buffer, the window, and the patch appends the object to it. The
+// patch consists of literals, which are bytes that it holds itself, and of
+// matches, which repeat earlier bytes of the window. For example:
 //
 //	base     name=web-1;image=nginx     (22 bytes)
 //	object   name=web-22;image=nginx
@@ -33,7 +35,8 @@ import (
 // A match repeats the bytes that lie at some distance before the end of the
 // window. The distance to the corresponding place in the base is called the
 // step. It stays the same until a field is longer or shorter than in the base,
-// so a match need not repeat it. Above, the longer name raises it from 22 to 23.
+// so most matches need not state their distance. In the example, the longer
+// name raises the step from 22 to 23.
 const (
 	// inStep is the mode of a match whose distance is the step.
 	inStep = iota
@@ -41,8 +44,9 @@ const (
 	// newStep is like inStep, but first adds its argument to the step.
 	newStep
 
-	// nearby is for a match outside the base. Its argument is the distance, and
-	// the step does not change.
+	// nearby is for a match that begins after the base, such as a repetition
+	// within the object itself. Its argument is the distance, and the step does
+	// not change.
 	nearby
 
 	// hexadecimal takes the place of a match. As many bytes follow as the length
@@ -57,11 +61,12 @@ const (
 )
 
 // appendPatched applies a patch, and appends the resulting size bytes to the
-// window. The base begins at window[base]. The patch is not validated, so it
-// must come from appendPatch.
-func appendPatched(window []byte, base int, patch []byte, size int) []byte {
+// window. The base begins at window[baseAt]. From there on, the window must
+// hold the same bytes that preceded the object when appendPatch made the patch.
+// The patch is not validated.
+func appendPatched(window []byte, baseAt int, patch []byte, size int) []byte {
 	end := len(window)
-	step := end - base
+	step := end - baseAt
 	window = slices.Grow(window, size)[:end+size]
 
 	for at := 0; ; {
@@ -105,7 +110,9 @@ func appendPatched(window []byte, base int, patch []byte, size int) []byte {
 	}
 }
 
-// readUvarint returns the number at b[at:], and the position after it.
+// readUvarint returns the number at b[at:], and the position after it. Unlike
+// binary.Uvarint it checks nothing, so it is only for bytes that this package
+// has written.
 func readUvarint(b []byte, at int) (n, next int) {
 	for shift := uint(0); ; shift += 7 {
 		c := b[at]
@@ -158,15 +165,21 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 	positions := e.positions
 	e.fromBase = 0
 
-	// Words are little-endian, so a shift to the left keeps their first bytes.
+	// The search compares words of eight bytes. They are little-endian, so
+	// these shifts to the left keep only their first minMatch or minInStep
+	// bytes.
 	const matchShift = 64 - 8*minMatch
 	const inStepShift = 64 - 8*minInStep
+
+	// slot returns the entry of the hash table for a word. The % spares the check
+	// for an oversized shift.
 	slot := func(word uint64) *uint32 {
 		hash := (word << matchShift) * hashFactor
 		return &positions[hash>>(uint(64-width)%64)]
 	}
 
-	// Index what precedes the object. No whole word begins after last.
+	// Index what precedes the object. A word is eight bytes, so last is the
+	// last position at which one can be loaded.
 	last := len(window) - 8
 	for at := min(start-1, last); at >= 0; at -= stride {
 		*slot(loadWord(window, at)) = uint32(at)
@@ -190,7 +203,8 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 			length = commonPrefix(window[at:], window[from:])
 		}
 
-		// The second is one step back. It needs no argument, so it wins even if
+		// The second candidate is the corresponding place in the base, which is
+		// step bytes back. A match there needs no argument, so it wins even if
 		// it is a little shorter.
 		if step > 0 && (word^loadWord(window, at-step))<<inStepShift == 0 {
 			if n := commonPrefix(window[at:], window[at-step:]); n+minMatch-minInStep >= length {
@@ -227,7 +241,8 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 			patch = binary.AppendVarint(patch, int64(distance))
 		}
 
-		// A match may lie beyond the base, or run past its end.
+		// Count only the bytes that come from the base. A match may begin after
+		// the base, or run past its end.
 		e.fromBase += max(0, min(length, baseEnd-from))
 		at += length
 		written = at
@@ -246,7 +261,8 @@ func appendLiteral(patch, literal []byte) []byte {
 	// below either range wraps around.
 	isDigit := func(c byte) bool { return c-'0' < 10 || c-'a' < 6 }
 
-	// A run of minDigits cannot fit between two of the positions that are tested.
+	// It is enough to look around every minDigits-th byte, because a run that
+	// is long enough must include one of them.
 	for at := minDigits - 1; at < len(literal); at += minDigits {
 		begin := at
 		end := at
@@ -264,7 +280,7 @@ func appendLiteral(patch, literal []byte) []byte {
 
 			// Start over with the rest of the literal.
 			literal = literal[begin+2*n:]
-			at = -1
+			at = -1 // the loop adds minDigits, which gives the initial value
 		}
 	}
 	return appendSized(patch, literal)

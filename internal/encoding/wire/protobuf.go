@@ -20,7 +20,7 @@ type messageReader struct {
 	pos  int   // where the next field starts
 	err  error // once it is set, next returns false
 
-	// The current field.
+	// These describe the current field, and are set by next.
 	num    protowire.Number
 	typ    protowire.Type
 	start  int    // of its tag
@@ -84,16 +84,20 @@ func (m *messageReader) expectType(typ protowire.Type, name string) bool {
 }
 
 // readString stores the current field, a string, in dst. The string points into
-// the message.
+// the message. If the field has another wire type, readString sets err, in
+// which name describes the field.
 func (m *messageReader) readString(dst *string, name string) {
 	if m.expectType(protowire.BytesType, name) {
 		*dst = unsafeString(m.body)
 	}
 }
 
-// nestedMessage returns the message inside the current field. If the field has
-// another wire type, both readers get the error, in which name describes the
-// field. Later errors of the result are not passed on to m.
+// nestedMessage returns a reader for the message inside the current field. If
+// the field has another wire type, it sets err in both m and the result, and
+// name describes the field in that error.
+//
+// Errors that occur while the result is read are not passed on to m, so the
+// caller must check the result's err if they matter.
 func (m *messageReader) nestedMessage(name string) messageReader {
 	if !m.expectType(protowire.BytesType, name) {
 		return messageReader{err: m.err}
@@ -113,8 +117,13 @@ const (
 	typeMetaKind = 2
 )
 
-// unwrapEnvelope returns the message in an envelope, which consists of the prefix
-// and a runtime.Unknown. If the envelope names a kind, it is stored in kind.
+// unwrapEnvelope returns a reader for the object in an envelope. The API server
+// wraps each protobuf object in such an envelope, which consists of
+// envelopePrefix and a runtime.Unknown with the object's type and bytes.
+//
+// If the envelope names a kind, unwrapEnvelope stores it in kind, as a string
+// that points into the envelope. If the envelope has no object, the result's
+// data is nil.
 func unwrapEnvelope(envelope messageReader, kind *string) (object messageReader, err error) {
 	if !strings.HasPrefix(unsafeString(envelope.data), envelopePrefix) {
 		return object, &Error{

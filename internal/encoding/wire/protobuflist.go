@@ -10,8 +10,9 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// protobufListReader reads a list in protobuf, one field at a time, so that the
-// whole list is never in memory. The body looks like this:
+// protobufListReader is the source of a ListReader for protobuf. It reads one
+// field at a time, so that the whole list is never in memory. The body looks
+// like this:
 //
 //	"k8s\x00"
 //	runtime.Unknown     the envelope
@@ -30,11 +31,12 @@ type protobufListReader struct {
 	// it is math.MaxInt64, because the envelope has no length.
 	end int64
 
-	// listEnded is set at the end of the list. Only then may the stream end.
+	// listEnded is set at the end of the list. If the stream ends before that,
+	// the body is truncated, and must not pass for a complete list.
 	listEnded bool
 
-	// These are set once their fields have been read.
-	kind string
+	// These are empty until their fields have been read.
+	kind string // of the body, such as "PodList" or "Status"
 	meta ListMeta
 }
 
@@ -119,7 +121,10 @@ func (p *protobufListReader) readPrefix() error {
 func (p *protobufListReader) readFieldHeader() (num protowire.Number, length int64, err error) {
 	began := p.offset
 
-	// A negative size is an error code of protowire.
+	// Try to parse the header from the bytes that have arrived. value is the
+	// length of a BytesType field, or the value of a varint field. protowire
+	// returns a negative size as an error code, so the smaller of the two sizes
+	// is an error if either is.
 	num, typ, tagSize := protowire.ConsumeTag(p.bytes())
 	value, valueSize := protowire.ConsumeVarint(p.bytes()[max(tagSize, 0):])
 	isKnownType := typ == protowire.BytesType || typ == protowire.VarintType
@@ -140,8 +145,9 @@ func (p *protobufListReader) readFieldHeader() (num protowire.Number, length int
 
 	p.skip(tagSize + valueSize)
 
-	// The header itself may cross the end. That is tested first, because a
-	// negative remainder would become a huge unsigned number.
+	// The field must end within the list. The header itself may cross the end,
+	// which is tested first, because a negative remainder would become a huge
+	// unsigned number.
 	if p.offset > p.end || value > uint64(p.end-p.offset) {
 		return 0, 0, &Error{
 			Offset: began,
@@ -161,11 +167,16 @@ func (p *protobufListReader) fillHeader() error {
 	return err
 }
 
-// readMessage reads a message. It is valid until the next field is read.
+// readMessage consumes the next length bytes, and returns a reader for them
+// that is valid until the next field is read. what names the message in errors.
 func (p *protobufListReader) readMessage(what string, length int64) (messageReader, error) {
 	// A message over the limit is skipped, so that the next one can be read.
 	if err := checkSize(what, p.offset, length, p.limit); err != nil {
-		return messageReader{}, cmp.Or(p.unexpectedEOFError(p.discard(length), what), err)
+		discardErr := p.discard(length)
+		if discardErr != nil {
+			return messageReader{}, p.unexpectedEOFError(discardErr, what)
+		}
+		return messageReader{}, err
 	}
 
 	if err := p.fillAtLeast(int(length)); err != nil {
@@ -217,8 +228,9 @@ func (p *protobufListReader) readListMeta(length int64) error {
 	return cmp.Or(err, m.err)
 }
 
-// enterBodyObject enters the list in the envelope. It fails if the envelope
-// holds something else, such as a Status.
+// enterBodyObject enters the list in the envelope, whose length is given. It
+// fails if the envelope has named a kind that is not a list, such as Status. An
+// envelope without a kind is assumed to hold a list.
 func (p *protobufListReader) enterBodyObject(length int64) error {
 	switch {
 	case p.kind == statusKind:

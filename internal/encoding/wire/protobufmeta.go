@@ -5,8 +5,9 @@ import (
 )
 
 // This file reads the metadata of an object in protobuf, and skips everything
-// else. It works for every built-in kind, because all have their ObjectMeta in
-// the same field. jsonmeta.go is its counterpart.
+// else, so that a store can file the object without decoding it. It works for
+// every built-in kind, because all have their ObjectMeta in the same field.
+// jsonmeta.go is its counterpart for JSON.
 
 // Field numbers from the generated.proto files of k8s.io/apimachinery.
 const (
@@ -38,9 +39,12 @@ const (
 	ownerController = 6
 )
 
-// scanProtobuf reads the metadata of a protobuf message. Like the API's
-// decoders, it merges repeated metadata fields and does not check UTF-8. Unlike
-// them, it refuses varints of more than 64 bits and groups with a wrong end.
+// scanProtobuf reads the metadata of a protobuf message into m, and returns an
+// *Error if the fields that it reads are malformed.
+//
+// Like the API's decoders, it merges repeated metadata fields and does not
+// check UTF-8. Unlike them, it refuses varints of more than 64 bits, and groups
+// whose end tag does not match their start tag.
 func scanProtobuf(raw []byte, m *scannedMeta) error {
 	object := messageReader{data: raw}
 	for object.next() {
@@ -48,6 +52,8 @@ func scanProtobuf(raw []byte, m *scannedMeta) error {
 			continue
 		}
 
+		// If managedFields are removed, the length of the metadata changes too.
+		// See cut.go for the edits that do both.
 		meta := object.nestedMessage("metadata")
 		m.beginMetadataLengthEdit(&object, &meta)
 		if err := scanObjectMeta(&meta, m); err != nil {
@@ -61,7 +67,8 @@ func scanProtobuf(raw []byte, m *scannedMeta) error {
 	return object.err
 }
 
-// scanObjectMeta reads one metadata field, an ObjectMeta.
+// scanObjectMeta reads the fields of one ObjectMeta into m. The error of a
+// nested message is stored in field.err, which ends the loop.
 func scanObjectMeta(field *messageReader, m *scannedMeta) error {
 	for field.next() {
 		switch field.num {
@@ -83,13 +90,13 @@ func scanObjectMeta(field *messageReader, m *scannedMeta) error {
 			}
 		case metaOwnerReferences:
 			owner, controls, err := scanOwner(field.nestedMessage("metadata.ownerReferences"))
-			if controls && !m.owned {
+			if controls && !m.hasOwner {
 				m.owner = owner // the first one, as in metav1.GetControllerOf
-				m.owned = true
+				m.hasOwner = true
 			}
 			field.err = err
 		case metaManagedFields:
-			if m.cutting && field.typ == protowire.BytesType {
+			if m.cutsManagedFields && field.typ == protowire.BytesType {
 				m.removeRange(field.base+field.start, field.base+field.pos)
 			}
 		}

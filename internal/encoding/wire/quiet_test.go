@@ -57,7 +57,8 @@ func TestWatchReader_readsAllEventsWithFreeIdleBuffer(t *testing.T) {
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
 		var bursts []io.Reader
 		var want [][]byte
-		for _, size := range []int{0, idleSize, 10, bufferSize, 3 * busySize, 0, 2 * keepBuffer, 100} {
+		sizes := []int{0, idleSize, 10, bufferSize, 3 * busySize, 0, 2 * maxReusedBuffer, 100}
+		for _, size := range sizes {
 			m := configMap("a")
 			m.Data = map[string]string{"text": strings.Repeat("x", size)}
 			body := watchStream(t, encoding, sent{"ADDED", m}, sent{"MODIFIED", m})

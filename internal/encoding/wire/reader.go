@@ -5,22 +5,25 @@ import (
 	"math"
 )
 
-// DefaultMaxObject is the default size limit of one object or frame: 16 MiB.
-// etcd refuses objects of more than 1.5 MiB by default.
+// DefaultMaxObject is the default of Options.MaxObject: 16 MiB. That leaves
+// ample room, because etcd refuses objects of more than 1.5 MiB by default.
 const DefaultMaxObject = 16 << 20
 
 // Options configures a ListReader or a WatchReader. The zero value is ready to use.
 type Options struct {
-	// MaxObject limits the bytes of one object or frame; 0 or less means
-	// DefaultMaxObject.
+	// MaxObject limits the bytes of one item of a list or one event of a watch.
+	// A larger one is skipped with an error. 0 or less means DefaultMaxObject.
 	MaxObject int
 	// KeepManagedFields keeps metadata.managedFields; by default they are removed.
 	KeepManagedFields bool
-	// Kind is the expected kind of a watch. An event that names another kind
-	// is an error. If Kind is empty, all are accepted.
+	// Kind is the expected kind of the objects of a watch. An event whose
+	// object names another kind is an error, unless it is a BOOKMARK or an
+	// ERROR. If Kind is empty, all kinds are accepted. A ListReader ignores it.
 	Kind string
-	// FreeIdleBuffer makes a watch wait for events in a small buffer.
-	// WatchEvent.More is then false more often.
+	// FreeIdleBuffer saves memory for a quiet watch: whenever all bytes have
+	// been consumed, the WatchReader gives up its buffer and waits in a small
+	// one. It then reads ahead less, so WatchEvent.More is false more often. A
+	// ListReader ignores it.
 	FreeIdleBuffer bool
 }
 
@@ -34,24 +37,25 @@ func (o Options) maxObjectSize() int {
 }
 
 // reader is the common part of WatchReader and ListReader. They read in two
-// steps: next has a frameSource find the bytes of one event or item, and
-// readObject turns those into an Object. All memory is reused for the next
-// frame, which is why that Object is only borrowed.
+// steps. First, next has a frameSource find the bytes of one event or item,
+// which are called a frame. Then readObject turns the frame into an Object. All
+// memory is reused for the next frame, which is why that Object is only
+// borrowed.
 type reader struct {
 	encoding          Encoding
 	keepManagedFields bool
 	err               error // once set, every call of next returns it
 
-	// The current frame or list item. All of them use the same, borrowed Object.
+	// These describe the current frame, and are overwritten by the next one.
 	frame    frame
-	object   Object
-	meta     scannedMeta
-	identity []byte // reused: see Object
-	raw      []byte // reused: the object without managedFields
+	object   Object      // readObject returns its address
+	meta     scannedMeta // the metadata of object
+	identity []byte      // the buffer for object.identity
+	raw      []byte      // the buffer for the bytes without managedFields
 }
 
-// frame is a frame of a watch or an item of a list. Its bytes are in the
-// source's window.
+// frame is one event of a watch or one item of a list. Its bytes point into the
+// read buffer of the frameSource, and are valid until the next frame is read.
 type frame struct {
 	eventType string // of a watch
 	kind      string // of an event's object, or ""; borrowed
@@ -72,8 +76,9 @@ type frameSource interface {
 	release(err error)
 }
 
-// next reads the next frame. Before that it frees the last one, because the next
-// one may take long to arrive.
+// next reads the next frame into r.frame. It first drops the references to the
+// previous frame, so that a large one does not stay in memory during a long
+// wait.
 func (r *reader) next(from frameSource) error {
 	if r.err != nil {
 		return r.err
@@ -100,7 +105,7 @@ func (r *reader) clearFrame() {
 	r.frame = frame{edits: resetEdits(r.frame.edits)}
 	r.object = Object{}
 	r.meta = scannedMeta{edits: resetEdits(r.meta.edits)}
-	if cap(r.raw)+cap(r.identity) > keepBuffer {
+	if cap(r.raw)+cap(r.identity) > maxReusedBuffer {
 		r.raw = nil
 		r.identity = nil
 	}
@@ -114,8 +119,9 @@ func (r *reader) readObject() (*Object, error) {
 		r.object, err = newObject(r.encoding, raw, &r.meta, &r.identity)
 	}
 	if err != nil {
-		// The edits have shifted the offsets, so prefer the error for the
-		// original bytes.
+		// Removing managedFields has shifted the positions, so the offset in
+		// err may not match the stream. Scan the original bytes again, and
+		// prefer the error for those.
 		if _, originalErr := NewObject(r.encoding, r.frame.object); originalErr != nil {
 			err = originalErr
 		}
@@ -131,13 +137,14 @@ func (r *reader) readObject() (*Object, error) {
 func (r *reader) scanObject() ([]byte, error) {
 	raw := r.frame.object
 	if r.encoding == Protobuf {
-		r.meta.cutting = !r.keepManagedFields
+		r.meta.cutsManagedFields = !r.keepManagedFields
 		err := scanProtobuf(raw, &r.meta)
 		return r.applyEdits(raw, r.meta.edits), err
 	}
 
-	// In JSON, the source has already found the edits and checked the grammar.
-	// So this scan can stop after the metadata, unless that is repeated.
+	// In JSON, the frameSource had to scan the whole object to find its end,
+	// and has found the edits and checked the grammar on the way. So this scan
+	// can stop after the metadata, unless the object has several such members.
 	if !r.keepManagedFields {
 		raw = r.applyEdits(raw, r.frame.edits)
 	}

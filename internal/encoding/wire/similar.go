@@ -8,10 +8,12 @@ import (
 	"weak"
 )
 
-// This file holds the two indexes in which a Compactor looks for an object that
-// resembles a new one: sketchIndex compares their bytes, and labelIndex their
-// labels. Both are bounded, and their pointers are weak, so they keep no object in
-// memory. A lost entry only costs a longer patch.
+// A Compactor stores a new object as its differences from a similar one, its
+// base. This file holds the two indexes in which it looks for that base:
+// sketchIndex compares the bytes of objects, and labelIndex their labels. Both
+// are bounded, and their pointers are weak, so they keep no object in memory.
+// If an entry is dropped, later objects may take more memory, but nothing else
+// is lost.
 
 const (
 	maxSketches      = 2048     // the entries of a sketchIndex
@@ -19,9 +21,9 @@ const (
 	maxSketchedBytes = 16 << 10 // the prefix of an object that its sketch describes
 )
 
-// sketch is a one-bit MinHash of an object's words: the more bytes two objects
-// share, the fewer bits differ. See Li, Owen and Zhang, "One Permutation
-// Hashing", 2012.
+// sketch is a fingerprint of an object's bytes: the more runs of eight bytes
+// two objects share, the fewer bits of their sketches differ. It is a one-bit
+// MinHash. See Li, Owen and Zhang, "One Permutation Hashing", 2012.
 type sketch [4]uint64
 
 // newSketch returns the sketch of an object's bytes.
@@ -36,8 +38,10 @@ func newSketch(raw []byte) (s sketch) {
 		largest[bucket] = max(largest[bucket], hash)
 	}
 
-	// One bit stands for each bucket. Different hashes agree in it half of the
-	// time, so unrelated objects that fill the buckets have a distance near 128.
+	// Keep one bit of each bucket's hash. It is taken from the middle, because
+	// the top eight bits are the bucket's number. Different hashes agree in
+	// that bit half of the time, so unrelated objects that fill the buckets
+	// have a distance near 128.
 	for i, hash := range &largest {
 		s[i/64] |= (hash >> 40 & 1) << (i % 64)
 	}
@@ -61,8 +65,10 @@ type sketchedObject struct {
 
 // add adds an object with its sketch, as the most recently used entry.
 func (x *sketchIndex) add(s sketch, o *Object) {
-	// Drop the objects that were freed, and then the oldest. Leave some room, so
-	// that the next calls need not do this again.
+	// Clean up before the slice would grow or pass its limit. Drop the objects
+	// that were freed, and then the least recently used ones if the index is
+	// still more than three quarters full. Leave some room, so that the next
+	// calls need not do this again.
 	if len(*x) == cap(*x) || len(*x) == maxSketches {
 		*x = slices.DeleteFunc(*x, func(e sketchedObject) bool { return e.object.Value() == nil })
 		*x = slices.Delete(*x, 0, max(0, len(*x)-maxSketches*3/4))
@@ -71,8 +77,10 @@ func (x *sketchIndex) add(s sketch, o *Object) {
 	*x = append(*x, sketchedObject{sketch: s, object: weak.Make(o)})
 }
 
-// useNearest returns the most similar object that may be the base of target and is
-// not much larger, and marks it as recently used. If there is none, it returns
+// useNearest returns the object whose sketch is nearest to s, with that
+// distance, and marks the object as recently used. s is the sketch of target.
+// It considers only objects that target may refer to, and whose stored size
+// exceeds the size of target by at most an eighth. If there is none, it returns
 // nil and math.MaxInt.
 func (x sketchIndex) useNearest(s *sketch, target *Object) (found *Object, distance int) {
 	fits := func(o *Object) bool {

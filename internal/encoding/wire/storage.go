@@ -7,20 +7,23 @@ import (
 	"unsafe"
 )
 
-// This file stores the bytes of an Object, and reads them back. A Compactor may
-// put them through up to three steps, which a read undoes in reverse order:
+// This file stores the bytes of an Object, and reads them back. To save memory,
+// a Compactor may put them through up to three steps, which a read undoes in
+// reverse order. The first step replaces the bytes by a patch, which holds only
+// their differences from a similar object, the base (see patch.go).
 //
 //	step                                  marked by   undone by
 //	make a patch against a base object    patched     expand
 //	compress text                         deflated    appendData
 //	split long data into blocks           blocks      appendStored
 
-// blockSize is the size of the blocks in which long data is stored. The
-// allocator would round a single piece up by as much as a quarter.
+// blockSize is the size of the blocks in which long data is stored. If the data
+// were one allocation, Go's allocator would round its size up by as much as a
+// quarter.
 const blockSize = 2 << 10
 
-// Size returns the number of the object's bytes. A compacted object takes less
-// memory.
+// Size returns the length of the object's bytes, as AppendBytes returns them. A
+// compacted object usually takes less memory: see StoredSize.
 func (o *Object) Size() int { return int(o.size) }
 
 // StoredSize returns the length of the object's bytes or patch in memory. It
@@ -60,10 +63,11 @@ func (o *Object) withBytes(read func(raw []byte)) {
 }
 
 // withMetadata is like withBytes, but may leave out the bytes after the
-// metadata. That saves joining the blocks of a large object. A head of 0 means
-// that the end of the metadata is unknown.
+// metadata. That saves joining the blocks of a large object. It is possible
+// only if the end of the metadata is known, which means that o.metadataEnd is
+// not 0.
 func (o *Object) withMetadata(read func(raw []byte)) {
-	isInFirstBlock := o.blocks != nil && 0 < o.head && o.head <= blockSize
+	isInFirstBlock := o.blocks != nil && 0 < o.metadataEnd && o.metadataEnd <= blockSize
 	if o.isWhole() && isInFirstBlock {
 		read((*o.blocks)[0][:])
 	} else {
@@ -73,7 +77,8 @@ func (o *Object) withMetadata(read func(raw []byte)) {
 
 // scratch is the working memory for compacting or expanding one object.
 type scratch struct {
-	// window holds an expanded object, preceded by the bases that it copies from.
+	// window holds an expanded object, preceded by the bases that it copies
+	// from. Object.Masked also uses it, as a plain buffer.
 	window []byte
 	// patch is the patch that is being made or applied.
 	patch []byte
@@ -89,13 +94,18 @@ var scratchPool = sync.Pool{New: func() any { return new(scratch) }}
 // release returns s to the pool, unless its window is far larger than its last
 // use needed. Small objects would otherwise keep a huge buffer alive.
 func (s *scratch) release() {
-	if cap(s.window) <= max(keepBuffer, 16*len(s.window)) {
+	if cap(s.window) <= max(maxReusedBuffer, 16*len(s.window)) {
 		scratchPool.Put(s)
 	}
 }
 
-// expand appends the bases of an object to the window, and then the object's own
-// bytes. It returns the position at which the latter begin. o may be nil.
+// expand appends the object's bytes to the window, and returns the position at
+// which they begin. For a nil object, it appends nothing.
+//
+// A patch copies from what precedes it in the window. So for a patched object,
+// expand first appends the base, which may be patched itself, and then the
+// labels and identity. baseSearch.encode builds the same window to make the
+// patch.
 func (s *scratch) expand(o *Object) (begin int) {
 	switch {
 	case o == nil:
@@ -103,16 +113,18 @@ func (s *scratch) expand(o *Object) (begin int) {
 	case o.patched:
 		baseAt := s.expand(o.base)
 		s.patch = o.appendData(s.patch[:0])
-		s.window = appendPatched(o.appendIdentity(s.window), baseAt, s.patch, o.Size())
+		s.window = o.appendLabelsAndIdentity(s.window)
+		s.window = appendPatched(s.window, baseAt, s.patch, o.Size())
 	default:
 		s.window = o.appendData(s.window)
 	}
 	return len(s.window) - o.Size()
 }
 
-// appendIdentity appends the strings that the object keeps besides its patch, so
-// the patch need not repeat them.
-func (o *Object) appendIdentity(window []byte) []byte {
+// appendLabelsAndIdentity appends the labels, namespace, name and UID of a
+// compacted object. The object keeps these strings anyway, so its patch copies
+// them from the window instead of repeating them.
+func (o *Object) appendLabelsAndIdentity(window []byte) []byte {
 	return append(append(window, o.labels.entries...), o.identity...)
 }
 
@@ -148,9 +160,9 @@ func (o *Object) appendStored(dst []byte) []byte {
 	return append(dst, o.data...)
 }
 
-// unsafeString returns b as a string without a copy. b must not change while the
-// string is in use. An Object's bytes are immutable, and borrowed strings are
-// valid only until the reader's next call.
+// unsafeString returns b as a string without a copy. b must not change while
+// the string is in use. That holds for the bytes of an Object, which are
+// immutable, and for a reader's buffer until the reader's next call.
 func unsafeString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 // unsafeBytes returns s as bytes without a copy. The caller must not change them.

@@ -5,11 +5,15 @@ import (
 	"unique"
 )
 
-// Version is a parsed resourceVersion. The zero Version means none. Versions can
-// be compared with ==.
+// Version is a parsed resourceVersion. Nearly all resourceVersions are
+// integers, which a Version holds without an allocation. But the API allows any
+// string, so other versions are kept as text.
+//
+// The zero Version stands for the empty string. Versions can be compared with
+// ==.
 type Version struct {
-	// At most one field is set: number for a positive decimal integer, and text
-	// for any other version.
+	// At most one field is set: number for a positive decimal integer that fits
+	// and has no leading zero, and text for any other version.
 	number uint64
 	text   unique.Handle[string]
 }
@@ -41,8 +45,9 @@ func (v Version) String() string {
 	return strconv.FormatUint(v.number, 10)
 }
 
-// Number returns the version as an integer, or 0 if it is not one. The versions
-// of built-in and custom resources are integers that only grow (KEP-5504).
+// Number returns the version as an integer, or 0 if it is empty or is kept as
+// text. The versions of built-in and custom resources are integers that only
+// grow (KEP-5504).
 func (v Version) Number() uint64 { return v.number }
 
 // Older reports whether both versions are integers and v is the lower one.

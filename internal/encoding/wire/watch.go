@@ -22,25 +22,29 @@ type WatchReader struct {
 // eventSource is a jsonWatchReader or a protobufWatchReader.
 type eventSource interface {
 	frameSource
-	// more reports whether next returns without reading from the stream.
+	// more reports whether the whole next frame is already in the buffer.
 	more() bool
 }
 
 // WatchEvent is one frame of a watch stream.
 type WatchEvent struct {
-	// Type is ADDED, MODIFIED, DELETED, BOOKMARK, ERROR, or an unknown type.
+	// Type is ADDED, MODIFIED, DELETED, BOOKMARK or ERROR. Any other type that
+	// the server sends is passed on, with its Object.
 	Type string
-	// Object is nil for BOOKMARK and ERROR.
+	// Object is nil for BOOKMARK and ERROR. Otherwise it is borrowed: it is
+	// valid only until the next call of Next.
 	Object *Object
 	// ResourceVersion is set only for a BOOKMARK.
 	ResourceVersion string
 	// InitialEventsEnd is set on the BOOKMARK at the end of a streaming list.
 	InitialEventsEnd bool
-	// Status holds the bytes of an ERROR's Status, in protobuf with its envelope.
-	// They are valid until the next call of Next.
+	// Status is set only for an ERROR, and holds the undecoded bytes of its
+	// metav1.Status. In protobuf, they include the envelope (see
+	// unwrapEnvelope). They are valid until the next call of Next.
 	Status []byte
-	// More reports that Next returns the next event without reading from the
-	// stream. In JSON, it assumes that each event is on one line.
+	// More is true if the next event has already arrived, so that Next will not
+	// block. The caller can use that to handle events in batches. For JSON, it
+	// relies on each event being on one line, as servers write them.
 	More bool
 }
 
@@ -79,6 +83,7 @@ func (r *WatchReader) Next() (WatchEvent, error) {
 	case e.Type == "":
 		err = &Error{Offset: f.offset, What: "event has no type", Object: true}
 	case e.Type == "ERROR":
+		// An ERROR without a Status is still passed on.
 		e.Status = f.object
 	case f.object == nil:
 		err = &Error{Offset: f.offset, What: e.Type + " event has no object", Object: true}
@@ -158,7 +163,10 @@ func (p *protobufWatchReader) next(f *frame) error {
 	length := int64(binary.BigEndian.Uint32(p.bytes()))
 	if err := checkSize("frame", began, length, p.limit); err != nil {
 		discardErr := p.discard(frameHeader + length)
-		return cmp.Or(p.unexpectedEOFError(discardErr, "a frame that is over the limit"), err)
+		if discardErr != nil {
+			return p.unexpectedEOFError(discardErr, "a frame that is over the limit")
+		}
+		return err
 	}
 
 	end := frameHeader + int(length)
@@ -166,6 +174,8 @@ func (p *protobufWatchReader) next(f *frame) error {
 		return p.unexpectedEOFError(err, "a frame")
 	}
 
+	// Skip the frame before it is parsed, so that the next call can go on even
+	// if this frame is malformed. Its bytes stay valid until the next fill.
 	event := messageReader{data: p.bytes()[frameHeader:end], base: int(began) + frameHeader}
 	p.skip(end)
 	f.offset = began
@@ -178,8 +188,8 @@ func (p *protobufWatchReader) more() bool {
 		uint64(len(rest)) >= frameHeader+uint64(binary.BigEndian.Uint32(rest))
 }
 
-// readEvent reads a WatchEvent. It takes the object out of its envelope, except
-// for a Status.
+// readEvent reads a metav1.WatchEvent into f. It takes the object out of its
+// envelope, except for the Status of an ERROR: see WatchEvent.Status.
 func readEvent(event messageReader, f *frame) error {
 	var object messageReader
 	var eventType string
@@ -199,8 +209,12 @@ func readEvent(event messageReader, f *frame) error {
 	}
 
 	f.eventType = internEventType(eventType)
-	if event.err != nil || len(object.data) == 0 {
+	if event.err != nil {
 		return event.err
+	}
+	if len(object.data) == 0 {
+		// f.object stays nil. WatchReader.Next decides whether that is an error.
+		return nil
 	}
 
 	if f.eventType != "ERROR" {
@@ -232,6 +246,9 @@ func (j *jsonWatchReader) next(f *frame) error {
 	f.offset = began
 	contentErr := s.scanEvent(f)
 	sizeErr := checkSize("frame", began, s.offset()-began, s.limit)
+
+	// A syntax error comes first, because it ends the stream. The size comes
+	// next, because the content of an oversized frame has been dropped.
 	return cmp.Or(s.err, sizeErr, contentErr)
 }
 

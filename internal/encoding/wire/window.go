@@ -18,17 +18,25 @@ import (
 type streamWindow struct {
 	r io.Reader
 
-	// buf is idle, a buffer from one of the pools, or a larger one.
+	// buf is the current buffer: w.idle, a buffer from one of the pools, or one
+	// that was allocated for a large value. It is nil before the first read.
 	buf []byte
 
-	// idle is a small buffer that replaces buf whenever the window is empty. It
-	// is nil without Options.FreeIdleBuffer.
+	// idle is a small buffer that replaces buf whenever a read begins with an
+	// empty window, so that a quiet watch holds little memory. It is nil
+	// without Options.FreeIdleBuffer.
 	idle []byte
 
 	start, end int   // the window is buf[start:end]
-	busy       bool  // the last read returned much data
 	offset     int64 // of buf[start] in the stream
-	err        error // the end of the stream: io.EOF or an *Error
+
+	// busy is set if the last read filled the buffer, or returned at least
+	// bufferSize bytes. More data is then likely to be waiting.
+	busy bool
+
+	// err is set once the stream has ended or failed, to io.EOF or an *Error.
+	// The window may still hold bytes, but every later fill returns err.
+	err error
 }
 
 const (
@@ -39,8 +47,9 @@ const (
 	// busySize is the size of the buffer while much data arrives. It saves
 	// system calls.
 	busySize = 64 << 10
-	// keepBuffer is the size limit of a buffer that is reused.
-	keepBuffer = 256 << 10
+	// maxReusedBuffer is the size above which a buffer is dropped after use, so
+	// that one huge object does not hold memory for long.
+	maxReusedBuffer = 256 << 10
 	// maxEmptyReads limits the reads in a row that return no bytes and no error.
 	maxEmptyReads = 100
 )
@@ -90,9 +99,10 @@ func (w *streamWindow) discard(n int64) error {
 	}
 }
 
-// fill reads at least one more byte, or returns io.EOF or an *Error. want is
-// the size that the caller expects the window to reach, or 0. It is only a hint
-// for growing the buffer.
+// fill reads at least one more byte, or returns io.EOF or an *Error. It may
+// move the window, so earlier results of bytes become invalid. want is the size
+// that the caller expects the window to reach, or 0 if it does not know. It is
+// only a hint for growing the buffer.
 func (w *streamWindow) fill(want int) error {
 	if w.err != nil {
 		return w.err
@@ -136,7 +146,9 @@ func (w *streamWindow) fail(err error) {
 	w.err = err
 }
 
-// makeRoom makes space at the end of buf.
+// makeRoom prepares buf for the next read, so that there is room for at least
+// one byte at its end. It moves the window to the front, or changes to a larger
+// or smaller buffer, if that is due. want is the hint that fill was given.
 func (w *streamWindow) makeRoom(want int) {
 	size := w.size()
 
@@ -150,7 +162,7 @@ func (w *streamWindow) makeRoom(want int) {
 			return
 		}
 		isNoLongerBusy := len(w.buf) == busySize && !w.busy
-		if len(w.buf) > keepBuffer || isNoLongerBusy {
+		if len(w.buf) > maxReusedBuffer || isNoLongerBusy {
 			w.returnToPool()
 		}
 	}
@@ -169,7 +181,8 @@ func (w *streamWindow) makeRoom(want int) {
 		w.start = 0
 		w.end = size
 	case room == 0:
-		// want may come from a wrong length in the stream, so the buffer at most
+		// The window fills the whole buffer, so it needs a larger one. want may
+		// come from a wrong length in the stream, so the buffer at most
 		// doubles.
 		w.replaceBuffer(make([]byte, min(2*size, max(want, size+bufferSize))))
 	}
@@ -204,8 +217,9 @@ func (w *streamWindow) release(err error) {
 	w.returnToPool()
 }
 
-// unexpectedEOFError turns io.EOF into an *Error that says what the stream ended
-// inside. It returns any other err, including nil, as it is.
+// unexpectedEOFError turns io.EOF into an *Error, for a stream that must not
+// end here. inside names what was being read, such as "a frame". Any other err,
+// including nil, is returned as it is.
 func (w *streamWindow) unexpectedEOFError(err error, inside string) error {
 	if err == io.EOF {
 		return &Error{

@@ -57,7 +57,7 @@ func TestWindow_returnsTheBytesOfTheStream(t *testing.T) {
 }
 
 func TestWindow_releasesAHugeBufferWhenItIsEmpty(t *testing.T) {
-	huge := make([]byte, 4*keepBuffer)
+	huge := make([]byte, 4*maxReusedBuffer)
 	w := streamWindow{r: io.MultiReader(bytes.NewReader(huge), bytes.NewReader([]byte("next")))}
 	if err := w.fillAtLeast(len(huge)); err != nil {
 		t.Fatal(err)
