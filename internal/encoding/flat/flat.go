@@ -1,8 +1,12 @@
-// Package flat writes a Go value as bytes, and reads an equal value back at
-// about the cost of a deep copy. Equal means reflect.DeepEqual: nil and empty
-// stay distinct, and private fields are kept. A Codec calls no methods of the
-// type, except for the getters of its metadata. See
-// contributing/decisions/0029-custom-resources-are-stored-flat.md.
+// Package flat writes a Go value as bytes, its flat form, and reads an equal
+// value back. A cache needs that because bytes take less memory than a decoded
+// value, but decoding JSON for each read costs several deep copies. Reading the
+// flat form costs about one. Packages dropin and copies store objects in this
+// form: see contributing/decisions/0029-custom-resources-are-stored-flat.md.
+//
+// Equal means reflect.DeepEqual: nil and empty stay distinct, and private
+// fields are kept. A Codec calls no methods of the type, except for the getters
+// of its metadata.
 //
 // For example, take this type and value:
 //
@@ -28,17 +32,19 @@
 // Codec reads and writes fields at their offsets. It takes these from reflect
 // at run time, and so adapts when a type changes.
 //
-// A Codec refuses a value if a copy might behave differently. Such a value has:
-//   - a pointer whose address may have a meaning, as in netip.Addr. That is any
-//     pointer below a field that is private or has the tag json:"-", and a
-//     pointer to a struct in a type that decodes itself. A unique.Handle[string]
-//     is accepted, because Decode interns its string again;
-//   - an interface with a value that the JSON decoder does not make;
+// A Codec refuses a value if a copy might behave differently. That is the case
+// if the value contains:
+//   - a non-nil pointer whose address may have a meaning, as in netip.Addr.
+//     That is a pointer below a field that is private or has the tag json:"-",
+//     or a pointer to a struct in a type with its own JSON decoder. There are
+//     exceptions for Kubernetes' types (see isOpaque), and for
+//     unique.Handle[string], whose string Decode interns again;
+//   - an interface that holds a type which the JSON decoder does not produce;
 //   - a time with a monotonic clock, or in a zone other than UTC, Local or a
 //     fixed one;
-//   - a function, a channel, an unsafe.Pointer, or a map whose keys are not
-//     strings;
-//   - a cycle, more than 1,000 levels, or more than about 16 MiB.
+//   - a non-nil function, channel, unsafe.Pointer, interface with methods, or
+//     map whose keys are not strings;
+//   - a cycle, more levels than maxDepth, or more bytes than about maxSize.
 package flat
 
 import (
@@ -54,34 +60,37 @@ import (
 
 // Codec converts the values of one Go type. It is safe for concurrent use.
 type Codec struct {
-	pointer reflect.Type
-	plan    *plan // of the type that pointer points to
+	pointerType reflect.Type // such as *corev1.Pod
+	plan        *plan        // of the type that pointerType points to
 }
 
-// NewCodec returns the Codec for a pointer type.
-func NewCodec(pointer reflect.Type) *Codec {
+// NewCodec returns the Codec for a pointer type that implements metav1.Object.
+func NewCodec(pointerType reflect.Type) *Codec {
 	plansMu.Lock()
 	defer plansMu.Unlock()
-	return &Codec{pointer: pointer, plan: plans.planFor(pointer.Elem(), transparent)}
+	return &Codec{pointerType: pointerType, plan: plans.planFor(pointerType.Elem(), transparent)}
 }
 
-// All Codecs share their plans, as the decoders of encoding/json do. A program
-// may have an informer for each namespace, and the plans of a pod template are
-// larger than several objects. The types of the program limit their number.
+// All Codecs share their plans, as the decoders of encoding/json do, because a
+// program may have an informer for each namespace, and the plans of a pod
+// template take more memory than several objects. Plans are never removed.
+// Their number is bounded by the number of types in the program.
 var (
 	plansMu sync.Mutex
 	plans   = planner{}
 )
 
-// The flat form is wrapped in a protobuf message that has the metadata in its
-// usual place, so that package wire can read and compact it like any object.
+// These are the fields of the protobuf message in which the flat form is
+// wrapped. The message has the metadata in the same field as an API object has
+// (objectMetadata in package wire), so that package wire can read and compact
+// it like any other object.
 const (
 	metadataField = 1
 	valueField    = 2
 )
 
-// HeaderOf returns the metadata that can be read from a flat form without
-// decoding it.
+// HeaderOf returns the header of an object: the metadata that is stored in
+// front of its flat form, where a store can read it without decoding.
 func HeaderOf(object metav1.Object) metav1.ObjectMeta {
 	header := metav1.ObjectMeta{
 		Namespace:         object.GetNamespace(),
@@ -104,8 +113,9 @@ func (c *Codec) Encode(object metav1.Object) *wire.Object {
 	return encoded
 }
 
-// EncodeWith is like Encode, but uses the given header instead of the object's own.
-// isText is true if long strings make up most of the object: see DecodeText.
+// EncodeWith is like Encode, but uses the given header instead of the object's
+// own. isText is true if long strings make up more than half of the flat form.
+// Such an object is worth compressing, and worth reading with DecodeText.
 func (c *Codec) EncodeWith(
 	header metav1.ObjectMeta, object metav1.Object,
 ) (encoded *wire.Object, isText bool) {
@@ -136,19 +146,21 @@ func newMessage(header *metav1.ObjectMeta, value []byte) []byte {
 	return protowire.AppendBytes(raw, value)
 }
 
-// Wrap returns an object that holds a value itself instead of its flat form,
-// such as a value that its Codec refuses.
+// Wrap returns a wire.Object that holds a value itself instead of its flat
+// form. It lets a store keep a value that the Codec refuses.
 func Wrap(header metav1.ObjectMeta, value any) *wire.Object {
 	wrapped := wire.NewFlat(newMessage(&header, nil), value)
 
-	// Keep the object away from the Compactor. As the base of other objects, it
-	// would hold the value in memory.
+	// Keep the object away from wire.Compactor. If other objects were stored as
+	// patches of this one, they would hold the value in memory after its
+	// deletion.
 	wrapped.MarkCompact()
 	return wrapped
 }
 
-// Unwrap returns the value of a result of Wrap, and nil for one of Encode. The
-// two differ in their View, which holds either the value or the Codec.
+// Unwrap returns the value that was passed to Wrap, or nil if the object comes
+// from Encode. It tells them apart by wire.Object.View, in which Wrap stores
+// the value and Encode stores the Codec.
 func Unwrap(object *wire.Object) any {
 	if _, isEncoded := object.View().(*Codec); isEncoded {
 		return nil
@@ -156,7 +168,9 @@ func Unwrap(object *wire.Object) any {
 	return object.View()
 }
 
-// Value decodes a result of Encode, or unwraps one of Wrap.
+// Value returns the Go value of an object. For an object from Encode, that is a
+// new copy. For an object from Wrap, it is the wrapped value itself, which all
+// callers share.
 func Value(object *wire.Object) any {
 	if c, isEncoded := object.View().(*Codec); isEncoded {
 		return c.Decode(object)
@@ -174,14 +188,16 @@ func (c *Codec) Decode(encoded *wire.Object) metav1.Object {
 	return c.decode(&reader{data: valueFieldOf(*buffer)})
 }
 
-// DecodeText is like Decode, but takes the result of the encoded object's
-// AppendBytes, which must not change afterwards. Long strings point into those
-// bytes, so several results share their text, as the results of DeepCopy do.
+// DecodeText is like Decode, but does not copy long strings. expanded is the
+// result of AppendBytes on the encoded object. The long strings of the result
+// point into expanded, so it must not change afterwards. Objects that are
+// decoded from the same bytes thus share their text, as deep copies do.
 func (c *Codec) DecodeText(expanded []byte) metav1.Object {
 	return c.decode(&reader{data: valueFieldOf(expanded), sharesText: true})
 }
 
-// valueFieldOf returns the field of a message that follows its metadata.
+// valueFieldOf returns the flat form in a result of newMessage. It does not
+// check for errors, because the message never leaves the process.
 func valueFieldOf(message []byte) []byte {
 	_, _, metadataSize := protowire.ConsumeField(message)
 	value, _ := protowire.ConsumeBytes(message[metadataSize+protowire.SizeTag(valueField):])
@@ -189,7 +205,7 @@ func valueFieldOf(message []byte) []byte {
 }
 
 func (c *Codec) decode(r *reader) metav1.Object {
-	object := reflect.New(c.pointer.Elem())
+	object := reflect.New(c.pointerType.Elem())
 	r.read(c.plan, object.UnsafePointer())
 	return object.Interface().(metav1.Object)
 }
@@ -198,8 +214,8 @@ func (c *Codec) decode(r *reader) metav1.Object {
 // nil or of another type, because a plan accesses memory without any checks.
 func (c *Codec) mustValueOf(object metav1.Object) reflect.Value {
 	value := reflect.ValueOf(object)
-	if value.Type() != c.pointer || value.IsNil() {
-		panic(fmt.Sprintf("flat: got a %T; want a %v that is not nil", object, c.pointer))
+	if value.Type() != c.pointerType || value.IsNil() {
+		panic(fmt.Sprintf("flat: got a %T; want a %v that is not nil", object, c.pointerType))
 	}
 	return value
 }

@@ -38,16 +38,17 @@ const (
 	formArray                 // the elements
 	formPointer               // 0 for nil, or 1 and the value
 	formSlice                 // 0 for nil, or 1 + the length and the elements
-	formBytes                 // the same for bytes
+	formBytes                 // like formSlice, for bytes
 	formMap                   // 0 for nil, or 1 + the length and the entries, sorted by key
-	formStringMap             // the same for map[string]string
-	formJSONMap               // the same for map[string]any
+	formStringMap             // like formMap, for map[string]string
+	formJSONMap               // like formMap, for map[string]any
 	formAny                   // 0 for nil, or 1 + the index of the type in jsonTypes and the value
 	formTime                  // seconds, nanoseconds and the zone
 	formHandle                // a unique.Handle[string]: like formBytes, with 0 for the zero one
 )
 
-// The zones of formTime. The name and the offset follow zoneFixed.
+// These codes stand for the zone in formTime. zoneFixed is followed by the
+// zone's name and offset.
 const (
 	zoneUTC = iota
 	zoneLocal
@@ -79,8 +80,11 @@ type planKey struct {
 	opacity opacity
 }
 
-// opacity says whether the addresses in a value may have a meaning, which a copy
-// would lose: see isOpaque. All parts of an opaque value are opaque too.
+// opacity says whether a value is opaque, which means that the program may
+// depend on the addresses in it. For example, netip.Addr tells IPv4 from IPv6
+// by comparing a private pointer with a global one. A copy has other addresses,
+// so it would not behave like the original. isOpaque decides which fields are
+// opaque, and all parts of an opaque value are opaque too.
 type opacity uint8
 
 const (
@@ -118,7 +122,8 @@ func (known planner) planFor(t reflect.Type, mode opacity) *plan {
 }
 
 // formOf chooses the form of a type. Special cases precede the general form of
-// their kind.
+// their kind. A type that cannot be copied, such as a channel or an opaque
+// pointer, gets formZero.
 func formOf(t reflect.Type, mode opacity) form {
 	switch kind := t.Kind(); {
 	case reflect.Bool <= kind && kind <= reflect.Complex128:
@@ -153,7 +158,8 @@ func formOf(t reflect.Type, mode opacity) form {
 	return formZero
 }
 
-// appendFields appends the fields of the struct t, which begins at an offset.
+// appendFields appends the fields of the struct t, with each nested struct
+// replaced by its own fields. offset is where t begins in the outermost struct.
 func (known planner) appendFields(
 	fields []field, t reflect.Type, offset uintptr, mode opacity,
 ) []field {
@@ -176,8 +182,10 @@ func (known planner) appendFields(
 	return fields
 }
 
-// isOpaque reports whether a field is filled by code other than the JSON
-// decoder. Such code may depend on addresses, which a copy does not preserve.
+// isOpaque reports whether the field f of the struct parent is opaque: see
+// opacity. That is assumed if code other than the JSON decoder sets the
+// pointers in the field, because nothing is known about what that code does
+// with addresses.
 func isOpaque(parent reflect.Type, f reflect.StructField) bool {
 	// The private pointer of a Quantity leads to a plain number. Without this
 	// exception, an object with a quantity such as 1.5Gi would have no flat form.
@@ -195,22 +203,24 @@ func isOpaque(parent reflect.Type, f reflect.StructField) bool {
 	return choosesAddresses(parent, f.Type)
 }
 
-// choosesAddresses reports whether owner has a decoder of its own, and field
-// holds pointers to structs. That decoder then decides where they point, for
-// example to a global value that the program recognizes by its address. For a
-// named slice or map, owner and field are the same type.
-func choosesAddresses(owner, field reflect.Type) bool {
-	// The decoders of Kubernetes' union types only choose which field to fill.
+// choosesAddresses reports whether the type owner has a JSON decoder of its
+// own, and its part of the type part is a pointer to a struct, or a slice,
+// array or map of such pointers. That decoder then decides where they point,
+// for example to a global value that the program recognizes by its address. For
+// a named slice or map, owner and part are the same type.
+func choosesAddresses(owner, part reflect.Type) bool {
+	// Kubernetes' own types are exempt. The decoders of its union types only
+	// choose which field to fill.
 	isKubernetes := strings.HasPrefix(owner.PkgPath(), "k8s.io/")
 	if isKubernetes || !decodesItself(owner) {
 		return false
 	}
 
-	switch field.Kind() {
+	switch part.Kind() {
 	case reflect.Slice, reflect.Array, reflect.Map:
-		field = field.Elem()
+		part = part.Elem()
 	}
-	return field.Kind() == reflect.Pointer && field.Elem().Kind() == reflect.Struct
+	return part.Kind() == reflect.Pointer && part.Elem().Kind() == reflect.Struct
 }
 
 // decodesItself reports whether the JSON decoder leaves t to a method of t.
@@ -220,7 +230,7 @@ func decodesItself(t reflect.Type) bool {
 		pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
 
-// sliceHeader is the memory of any slice.
+// sliceHeader has the memory layout of a slice, whatever its element type is.
 type sliceHeader struct {
 	data             unsafe.Pointer
 	length, capacity int

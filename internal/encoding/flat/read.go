@@ -10,15 +10,18 @@ import (
 	"unsafe"
 )
 
-// reader rebuilds a Go value for Codec.Decode, from what a writer wrote with the
-// same plan. Its methods mirror those of writer. The data never leaves the process,
-// so it is not validated. See the constants of type form for the format.
+// reader rebuilds a Go value for Codec.Decode, from the bytes that a writer has
+// produced with the same plan. A plan describes the memory layout of a type,
+// and its form says how the values are written: see plan.go for the format. The
+// methods of reader mirror those of writer.
+//
+// The data never leaves the process, so it is not validated.
 type reader struct {
 	data []byte
 	next int // the position of the first unread byte
 
-	// sharesText lets long strings point into data, which then must never change.
-	// No other part of the result refers to data.
+	// If sharesText is set, strings longer than maxShortString point into data,
+	// which then must never change. Nothing else in the result refers to data.
 	sharesText bool
 
 	// chunk is the allocation to which short strings are currently appended.
@@ -28,14 +31,16 @@ type reader struct {
 // Short strings share allocations, which are called chunks. DeepCopy allocates
 // no strings, so allocating each one would make a read much slower than a copy.
 //
-// A string that the program keeps holds its whole chunk in memory. That is often
-// the name of an object, which comes early, so the first chunks are small.
+// A string that the program keeps holds its whole chunk in memory. The string
+// that programs keep most often is the object's name, which is among the first
+// to be read. So chunks start at minChunk bytes, and double up to maxChunk.
 const (
 	minChunk       = 64
 	maxChunk       = 512
 	maxShortString = maxChunk / 4
 )
 
+// readNumber reads an unsigned varint.
 func (r *reader) readNumber() int {
 	// A number below 128 takes a single byte.
 	if first := r.data[r.next]; first < 0x80 {
@@ -48,6 +53,7 @@ func (r *reader) readNumber() int {
 	return int(n)
 }
 
+// readSigned reads a signed varint.
 func (r *reader) readSigned() int64 {
 	n, size := binary.Varint(r.data[r.next:])
 	r.next += size
@@ -55,6 +61,7 @@ func (r *reader) readSigned() int64 {
 }
 
 // readLength reads the beginning of a value that may be nil, such as a slice.
+// The writer stores 0 for nil, and otherwise 1 + the length.
 func (r *reader) readLength() (length int, isNil bool) {
 	n := r.readNumber()
 	return n - 1, n == 0
@@ -66,7 +73,8 @@ func (r *reader) take(size int) []byte {
 	return r.data[r.next-size : r.next]
 }
 
-// readString reads a string. A short one is copied into the current chunk.
+// readString reads a string. A short one is copied into the current chunk. A
+// long one gets an allocation of its own, unless sharesText is set.
 func (r *reader) readString() string {
 	text := r.take(r.readNumber())
 	if r.sharesText && len(text) > maxShortString {
@@ -89,7 +97,9 @@ func (r *reader) readString() string {
 	return r.chunk.String()[begin:]
 }
 
-// read fills the zero value of p's type at an address.
+// read reads a value of p's type into the memory at the given address. That
+// memory must hold the zero value, because zero fields and nil values are
+// skipped.
 func (r *reader) read(p *plan, at unsafe.Pointer) {
 	switch p.form {
 	case formZero:
@@ -115,6 +125,7 @@ func (r *reader) read(p *plan, at unsafe.Pointer) {
 		r.readSlice(p, at)
 	case formBytes:
 		if length, isNil := r.readLength(); !isNil {
+			// Leave no spare capacity, for the same reason as readSlice.
 			*(*[]byte)(at) = bytes.Clone(r.take(length))[:length:length]
 		}
 	case formMap:
@@ -151,6 +162,7 @@ func (r *reader) readSlice(p *plan, at unsafe.Pointer) {
 
 	value := reflect.NewAt(p.goType, at).Elem()
 	if length == 0 {
+		// Grow(0) would leave the slice nil, but the original was empty.
 		value.Set(reflect.MakeSlice(p.goType, 0, 0))
 		return
 	}
@@ -249,6 +261,7 @@ func (r *reader) readTime() time.Time {
 		return instant.Local()
 	}
 
+	// The zone is zoneFixed.
 	name := r.readString()
 	offset := int(r.readSigned())
 	return instant.In(time.FixedZone(name, offset))

@@ -12,16 +12,20 @@ import (
 )
 
 // writer produces the flat form of a Go value for Codec.Encode. It walks the
-// value's memory as the plan of its type directs. See the constants of type form
-// for the format.
+// value's memory with the help of a plan, which describes the layout of a type
+// and says in which form its values are written: see plan.go for the format.
 //
-// Its methods return false if they refuse a value, for one of the reasons in the
-// package comment. The output is then incomplete and must be discarded.
+// Its methods return false if they refuse a value, for one of the reasons in
+// the package comment. The output is then incomplete and must be discarded.
 type writer struct {
-	data     []byte // the output
-	longText int    // how many bytes of it are in strings above maxShortString
+	data []byte // the output
 
-	depth int // the number of running calls of write
+	// longText is the total length of the written strings that are longer than
+	// maxShortString. Codec.EncodeWith recognizes text by it.
+	longText int
+
+	// depth is the number of calls of write that have not returned yet.
+	depth int
 }
 
 // These limits stop the writer in a cycle, or in a value that refers to the same
@@ -45,8 +49,8 @@ func (w *writer) writeString(s string) {
 	}
 }
 
-// writeLength begins a value that may be nil, such as a slice. A pointer has
-// the length 0.
+// writeLength begins a value that may be nil, such as a slice. It writes 0 for
+// nil, and otherwise 1 + length. For a pointer, callers pass the length 0.
 func (w *writer) writeLength(length int, isNil bool) {
 	if isNil {
 		w.writeNumber(0)
@@ -65,6 +69,7 @@ func (w *writer) write(p *plan, at unsafe.Pointer) bool {
 	ok := true
 	switch p.form {
 	case formZero:
+		// The type cannot be copied, so only its zero value is accepted.
 		ok = isZero(p, at)
 	case formScalar:
 		w.data = append(w.data, p.memory(at)...)
@@ -105,6 +110,8 @@ func (w *writer) write(p *plan, at unsafe.Pointer) bool {
 }
 
 // isZero reports whether the value at an address is the zero value of p's type.
+// It compares most types by their memory, so a float of -0 is not zero, and
+// keeps its sign.
 func isZero(p *plan, at unsafe.Pointer) bool {
 	switch p.form {
 	case formString:
@@ -178,7 +185,7 @@ func (w *writer) writeStringMap(entries map[string]string) {
 	}
 }
 
-// writeJSONMap is like writeMap for a map[string]any.
+// writeJSONMap is like writeStringMap for a map[string]any.
 func (w *writer) writeJSONMap(p *plan, entries map[string]any) bool {
 	w.writeLength(len(entries), entries == nil)
 	keys := slices.AppendSeq(make([]string, 0, smallMap), maps.Keys(entries))
@@ -214,6 +221,7 @@ func (w *writer) writeAny(p *plan, value any) bool {
 
 // writeHandle writes the string of a handle, which the reader interns again.
 func (w *writer) writeHandle(handle unique.Handle[string]) {
+	// The zero handle is written like nil. Its Value method would panic.
 	isNil := handle == unique.Handle[string]{}
 	if isNil {
 		w.writeLength(0, isNil)
@@ -231,7 +239,9 @@ func (w *writer) writeTime(t time.Time) bool {
 	w.data = binary.AppendVarint(w.data, t.Unix())
 	w.writeNumber(t.Nanosecond())
 
-	// Unlike Equal, == also compares the location and the monotonic clock.
+	// The switch compares by ==, which unlike Time.Equal also compares the
+	// location and the monotonic clock. A time with a monotonic clock thus
+	// matches neither case, and is refused below.
 	instant := time.Unix(t.Unix(), int64(t.Nanosecond()))
 	switch t {
 	case instant.UTC():
