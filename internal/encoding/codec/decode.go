@@ -1,6 +1,6 @@
-// Package codec converts between stored objects and the Go types of the API,
-// such as corev1.Pod. Each call decodes anew; package decoded lets readers share
-// the result.
+// Package codec converts between stored objects (wire.Object), which hold the
+// bytes that the server sent, and the Go types of the API, such as corev1.Pod.
+// Each call decodes anew. Package decoded lets readers share the result.
 package codec
 
 import (
@@ -21,13 +21,14 @@ import (
 )
 
 // As decodes an object into a new T, such as corev1.Pod. The object must be of
-// T's kind. The caller may modify the result, which shares no memory with the
-// object. As fails if the object is nil or cannot be decoded into T. The error
-// names the object.
+// T's kind, which As cannot check. The caller may modify the result, which
+// shares no memory with the object. As fails if the object is nil or cannot be
+// decoded into T. In the latter case, the error names the object.
 //
-// For an object in JSON, T may be any struct with JSON tags. For one in
-// protobuf, types without generated code are an error. An informer chooses the
-// right format for its own type.
+// For an object in JSON, T may be any struct with JSON tags. For an object in
+// protobuf, T must have generated protobuf code, or be a view of such a type. A
+// view is a struct with only some fields of a kind: see package view. An
+// informer requests an encoding that its own type can be decoded from.
 func As[T any](obj *wire.Object) (*T, error) {
 	into := new(T)
 	if err := Decode(schema.GroupVersionKind{}, obj, into); err != nil {
@@ -36,17 +37,22 @@ func As[T any](obj *wire.Object) (*T, error) {
 	return into, nil
 }
 
-// Decode decodes an object of the kind gvk, as As does and with the same errors.
-// If gvk is empty, the type of into decides.
+// Decode is like As, but decodes into an existing value, whose content it
+// replaces. gvk is the kind of the object, or empty if the caller does not know
+// it. If gvk is given, Decode fails for the Go type of another built-in kind.
+// That check is skipped for an object in the encoding wire.Flat.
 //
 // into is a pointer to an API type, a view, an unstructured.Unstructured or a
-// metav1.PartialObjectMetadata, or for an object in JSON to any struct with
-// JSON tags. Decode replaces its content. It sets apiVersion and kind, except in
-// a view or a plain struct. A view is a struct with only some fields of a kind.
+// metav1.PartialObjectMetadata. For an object in JSON, it may point to any
+// struct with JSON tags.
 //
-// An Unstructured of a built-in kind has only the fields that this program's
-// client-go knows, unless the informer reads JSON: see
-// informer.SelectOptions.JSON.
+// The bytes often lack apiVersion and kind, so Decode sets them from gvk, or
+// else from the Go type if that is built in. It does not set them in a view, or
+// in a struct without TypeMeta.
+//
+// If an object in protobuf is decoded into an Unstructured, the result has only
+// the fields that this program's client-go knows. To get all fields, the
+// informer must read JSON: see informer.SelectOptions.JSON.
 func Decode(gvk schema.GroupVersionKind, obj *wire.Object, into any) error {
 	if obj == nil {
 		return errors.New("decode: there is no object")
@@ -81,8 +87,8 @@ func decodeInto(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 	return decodeStruct(obj, gvk, into)
 }
 
-// decodeStruct decodes an object into an API type, whose kind it checks and sets,
-// or into a plain struct.
+// decodeStruct decodes an object into an API type or a plain struct. For an API
+// type, it also checks the kind (see expectKind), and sets it if it is known.
 func decodeStruct(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 	kind, err := expectKind(into, gvk)
 	if err != nil {
@@ -100,8 +106,11 @@ func decodeStruct(obj *wire.Object, gvk schema.GroupVersionKind, into any) error
 	return nil
 }
 
-// decodeFlat converts a stored Go value (see package flat) by way of JSON. Only
-// observers need that, for the informers behind client-go's interfaces.
+// decodeFlat decodes an object in the encoding wire.Flat, in which the
+// informers behind client-go's interfaces store their Go values. The stored
+// value may have another type than into, so it is converted by way of JSON.
+// That is slow, but only observers, such as the dashboard, read those objects
+// through Decode.
 func decodeFlat(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 	encoded, err := json.Marshal(flat.Value(obj))
 	if err != nil {
@@ -126,8 +135,8 @@ func decodeFlat(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 	return nil
 }
 
-// decodeView decodes an object into a view. It makes a plan for each call,
-// whereas an informer of the view does so only once.
+// decodeView decodes an object into a view. It makes a view.Plan for each call,
+// so code that decodes many objects should keep a plan of its own.
 func decodeView(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 	viewType := reflect.TypeOf(into).Elem()
 	plan, err := view.New(viewType)
@@ -143,8 +152,12 @@ func decodeView(obj *wire.Object, gvk schema.GroupVersionKind, into any) error {
 	return plan.Decode(obj, into)
 }
 
-// expectKind returns the kind of into's type, and an error if that is not gvk.
-// It knows only the built-in types, and returns gvk for all others.
+// expectKind checks that the type of into fits an object of the kind gvk, and
+// returns the kind that the result should name.
+//
+// Only the built-in types can be checked, because only they are in client-go's
+// scheme. For these, an empty gvk stands for the type's own kind. For all other
+// types, expectKind returns gvk.
 func expectKind(into any, gvk schema.GroupVersionKind) (schema.GroupVersionKind, error) {
 	object, ok := into.(runtime.Object)
 	_, partial := into.(*metav1.PartialObjectMetadata)
@@ -155,7 +168,7 @@ func expectKind(into any, gvk schema.GroupVersionKind) (schema.GroupVersionKind,
 
 	kinds, _, err := scheme.Scheme.ObjectKinds(object)
 	if err != nil {
-		// Only built-in types can be checked.
+		// The scheme does not know the type, so it is not a built-in one.
 		return gvk, nil
 	}
 
@@ -169,8 +182,8 @@ func expectKind(into any, gvk schema.GroupVersionKind) (schema.GroupVersionKind,
 
 var errNoKind = errors.New("the object does not name its kind")
 
-// metadataKind is the kind that objects name if only their metadata was
-// requested.
+// metadataKind is the kind that the server writes into an object, instead of
+// the real one, if only the metadata was requested.
 const metadataKind = "PartialObjectMetadata"
 
 // decodeUnstructured decodes an object into a map that has apiVersion and kind.
@@ -185,7 +198,8 @@ func decodeUnstructured(
 		return err
 	}
 
-	// An item of a list may lack its kind, and mere metadata names the wrong one.
+	// Take the kind from gvk if the bytes do not name it. An item of a list may
+	// have no kind, and an object with only its metadata has metadataKind.
 	lacksKind := into.GetKind() == "" || into.GetAPIVersion() == ""
 	if lacksKind || into.GetKind() == metadataKind {
 		if gvk.Empty() {
@@ -196,8 +210,9 @@ func decodeUnstructured(
 	return nil
 }
 
-// decodeUnstructuredProtobuf is decodeUnstructured for protobuf. That has no field
-// names, so it must pass through client-go's type of the kind.
+// decodeUnstructuredProtobuf is decodeUnstructured for protobuf. Protobuf has
+// no field names, so the object is first decoded into client-go's Go type for
+// the kind, and then converted to a map.
 func decodeUnstructuredProtobuf(
 	obj *wire.Object, gvk schema.GroupVersionKind, into *unstructured.Unstructured,
 ) error {

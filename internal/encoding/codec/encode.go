@@ -7,11 +7,14 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
-// Encode is the reverse of Decode: it returns a Go value as a wire.Object in
-// JSON, for code that accepts only stored objects, such as an observer.
+// Encode is the reverse of Decode: it marshals a Go value as JSON, and returns
+// that as a wire.Object. It is for callers that have a Go value and must pass
+// it to code that works on stored objects, such as the code that redacts
+// Secrets.
 //
 // object is a pointer to an API type or to an unstructured.Unstructured. Encode
-// returns an error if the object has no name or cannot be marshaled.
+// returns an error if the object cannot be marshaled, has no name, or has
+// malformed metadata.
 func Encode(object any) (*wire.Object, error) {
 	raw, err := json.Marshal(object)
 	if err != nil {

@@ -11,8 +11,9 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
-// This file is the last step of Decode: it hands an object's bytes to the
-// decoder that Kubernetes has for their encoding.
+// This file is the last step of Decode for API types and plain structs. It
+// passes an object's bytes to Kubernetes' JSON decoder, or to the generated
+// protobuf decoder of the type.
 
 // protobufDecoder is implemented by the generated API types.
 type protobufDecoder interface{ Unmarshal([]byte) error }
@@ -24,8 +25,9 @@ func decodeTyped(obj *wire.Object, into any) error {
 		return decodeFromCopy(obj, func(raw []byte) error { return json.Unmarshal(raw, into) })
 	}
 
-	// A type assertion would not do: a struct that embeds ObjectMeta inherits an
-	// Unmarshal method that reads only an ObjectMeta.
+	// It is not enough that into implements protobufDecoder. A struct that
+	// embeds only ObjectMeta inherits an Unmarshal method, which would misread
+	// the whole object as an ObjectMeta.
 	if !view.HasOwnUnmarshal(reflect.TypeOf(into).Elem()) {
 		return errors.New("this type cannot be decoded from protobuf; set SelectOptions.JSON")
 	}
@@ -35,11 +37,14 @@ func decodeTyped(obj *wire.Object, into any) error {
 // decodeBuffers holds the buffers that decodeFromCopy reuses.
 var decodeBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// maxPooledBuffer keeps the buffers of huge objects out of the pool.
+// maxPooledBuffer is the largest capacity of a buffer that is reused. Without a
+// limit, one huge object would leave a huge buffer in the pool.
 const maxPooledBuffer = 256 << 10
 
-// decodeFromCopy calls decode with a copy of the object's bytes. decode may
-// change but not keep it.
+// decodeFromCopy calls decode with a copy of the object's bytes. A copy is
+// needed because a stored object may be compressed, or be a patch of another
+// one. decode may modify the bytes, but must not keep them, because their
+// buffer is reused.
 func decodeFromCopy(obj *wire.Object, decode func(raw []byte) error) error {
 	buffer := decodeBuffers.Get().(*[]byte)
 	raw := obj.AppendBytes((*buffer)[:0])
