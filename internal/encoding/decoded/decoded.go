@@ -23,10 +23,15 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// Cache holds the Values of several kinds and Go types. The zero value is ready to
-// use. It is safe for concurrent use, and must not be copied.
+// Cache is the entry point for a controller or a typed informer. It holds one
+// Values for each combination of a kind and a Go type that has been read, and
+// each Values shares the decoded values of that type.
+//
+// The zero value is ready to use. A Cache is safe for concurrent use, and must
+// not be copied.
 type Cache struct {
-	copies copies.Cache // for ReadWrite
+	// copies makes the values for readers that may modify them.
+	copies copies.Cache
 
 	// entries is the head of a linked list that only grows, so it can be read
 	// without a lock. A controller has only a few entries.
@@ -49,12 +54,17 @@ type Access int
 const (
 	// ReadWrite gives the reader a value of its own.
 	ReadWrite Access = iota
-	// ReadOnly gives it a value that all such readers share.
+	// ReadOnly gives the reader a value that it shares with other readers, and
+	// so must not modify.
 	ReadOnly
 )
 
-// Read decodes an object for a Get or a List. listLength is the number of objects
-// that the reader gets, or NoList. Read returns the errors of codec.Decode.
+// Read returns an object as a T, for a Get or a List. It fails if the object is
+// nil, or with the error of codec.Decode.
+//
+// listLength is the number of objects that the List returns, or NoList for a
+// Get. With ReadOnly, it helps to decide whether the object is read so often
+// that it should stay decoded: see heat.go.
 func Read[T any](
 	c *Cache, kind kube.Kind, object *wire.Object, access Access, listLength int,
 ) (*T, error) {
@@ -72,20 +82,26 @@ func Read[T any](
 	}
 
 	// Values does not accept an object that still points into the buffer of a
-	// watch or list. Clone copies only those.
+	// watch or list, so such an object is cloned. For a stored object, Clone
+	// returns the object itself.
 	decodeT := func(o *wire.Object) (any, error) { return decode[T](&kind, o) }
 	value, err := valuesOf[T](c, kind.GVK).Read(object.Clone(), listLength, decodeT)
 	result, _ := value.(*T)
 	return result, err
 }
 
-// Borrow calls read with a shared value that is valid only during the call.
-// After that, the next Read with ReadWrite may get it. So read must neither
-// modify nor keep it. The error is that of codec.Decode or of read.
+// Borrow calls read with the shared value of an object. The value is valid only
+// during the call, because afterwards a Read with ReadWrite may take it and
+// modify it. So read must neither modify nor keep it.
+//
+// Borrow fails if the object is nil, or with the error of codec.Decode or of
+// read.
 func Borrow[T any](c *Cache, kind kube.Kind, object *wire.Object, read func(*T) error) error {
 	if object == nil {
 		return errNoObject
 	}
+
+	// As in Read, a view is already decoded, and a lent object must be cloned.
 	if kept := view.Kept[T](object); kept != nil {
 		return read(kept)
 	}
@@ -96,19 +112,20 @@ func Borrow[T any](c *Cache, kind kube.Kind, object *wire.Object, read func(*T) 
 	})
 }
 
-// take returns a T that the caller may modify. That is the value of an earlier
-// Borrow, if nobody reads it any more.
+// take returns a T that the caller may modify. If an earlier Borrow has left a
+// value that nobody else can still hold, take returns that. Otherwise it
+// decodes a new one.
 func take[T any](c *Cache, kind kube.Kind, object *wire.Object) (*T, error) {
-	if unread := valuesOf[T](c, kind.GVK).Take(object); unread != nil {
-		return unread.(*T), nil
+	if taken := valuesOf[T](c, kind.GVK).Take(object); taken != nil {
+		return taken.(*T), nil
 	}
 	return copies.Decode[T](&c.copies, kind, object)
 }
 
 // Copy is like Read with ReadWrite, for a pointer type that is known only at run
 // time. It always makes a new value, and never takes that of a Borrow.
-func (c *Cache) Copy(pointer reflect.Type, kind kube.Kind, object *wire.Object) (any, error) {
-	return copies.DecodeAs(&c.copies, pointer, kind, object)
+func (c *Cache) Copy(pointerType reflect.Type, kind kube.Kind, object *wire.Object) (any, error) {
+	return copies.DecodeAs(&c.copies, pointerType, kind, object)
 }
 
 // valuesOf returns the Values for a kind and the type T, and adds them if they

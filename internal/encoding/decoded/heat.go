@@ -7,28 +7,32 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
-// This file decides which objects are hot: they are read so often that their
-// decoded values are kept even while no reader holds them. That affects only
-// what a read costs, and never what it returns.
+// A decoded value is normally freed once no reader holds it, and the next read
+// has to decode the object again. This file decides which objects are hot: they
+// are read so often that Values keeps their decoded values even while no reader
+// holds them. That affects only what a read costs, and never what it returns.
 //
 // One version of an object becomes hot in either of two ways:
 //
-//   - Reads have had to decode it hotDecodings times within hotSeconds. Neither
-//     updates nor resyncs get there, because an update brings a new version and
-//     resyncs are too far apart.
-//   - Two long lists have returned it within relistSeconds. Such a list is too
-//     slow to decode each time. One is not enough, because most programs list
-//     everything once when they start.
+//   - Reads have had to decode it hotDecodings times within hotSeconds. Updates
+//     do not cause that, because each brings a new version, and neither do
+//     resyncs, because they are too far apart.
+//   - Two lists of at least longList objects have returned it within
+//     longListSeconds. A list of that length is too slow to decode each time. One
+//     list is not enough, because most programs list everything once when they
+//     start.
 //
-// It then stays hot for one or two sweepIntervals, and for as long as lists keep
-// returning it. Gets do not prolong that, or else a resync would keep everything
-// that has ever been hot. If they go on, the object soon becomes hot again.
+// A sweep runs every sweepInterval, and drops the values that no list has
+// returned since the previous sweep. A value that reads have just made hot
+// survives the next sweep. Gets do not keep an object hot, because the Gets of
+// each resync would then keep every object that has ever been hot. If an object
+// is still read often after its value was dropped, it soon becomes hot again.
 const (
 	hotDecodings = 3
 	hotSeconds   = 10
 
-	longList      = 256
-	relistSeconds = 120
+	longList        = 256
+	longListSeconds = 120
 
 	sweepInterval = time.Minute
 )
@@ -42,7 +46,10 @@ type heat struct {
 	lastLongList  uint32 // when a long list last returned the object
 	firstDecoding uint32 // when the current period of hotSeconds began
 	decodings     uint8  // since firstDecoding
-	isIdle        bool   // no list has returned the kept value since the last sweep
+
+	// isIdle is set by each sweep that keeps the value, and cleared when a list
+	// returns the value. The next sweep drops the value if it is still set.
+	isIdle bool
 }
 
 // noteRead counts a read of a value that is not kept, and returns true if that
@@ -51,7 +58,8 @@ func (h *heat) noteRead(listLength int, wasDecoded bool, at time.Time) (isHot bo
 	now := uint32(at.Unix())
 
 	if listLength >= longList {
-		isHot = now-h.lastLongList <= relistSeconds
+		// Before the first long list, lastLongList is 0, which is long ago.
+		isHot = now-h.lastLongList <= longListSeconds
 		h.lastLongList = now
 	}
 
@@ -72,13 +80,15 @@ func (h *heat) noteKeptRead(listLength int) {
 	}
 }
 
-// PassOn keeps the value of a new version if that of the old one is kept. The
-// lists that have made an object hot will return its new version too. It decodes
-// nothing, so the caller must have passed next to Share, and still hold that
-// value.
+// PassOn is called when the version next of an object replaces the version old.
+// If old is hot, next becomes hot in its place, because the lists that have
+// returned old will return next too.
+//
+// PassOn decodes nothing. So the caller must have passed next to Share, and
+// must still hold the value that Share returned.
 func (v *Values) PassOn(old, next *wire.Object) {
-	// The old object may live on, because others are stored as patches of it, but
-	// its value must not.
+	// The old version may stay in memory, because other objects are stored as
+	// patches of it. Its decoded value must not stay with it.
 	inherited, wasHot := v.stopKeeping(old)
 	if !wasHot {
 		return
@@ -88,6 +98,7 @@ func (v *Values) PassOn(old, next *wire.Object) {
 	s.kept = v.valueIn(s)
 	s.heat = inherited
 	s.mu.Unlock()
+
 	v.sweepLater(s)
 }
 
@@ -105,29 +116,32 @@ func (v *Values) stopKeeping(object *wire.Object) (h heat, wasHot bool) {
 	return s.heat, wasHot
 }
 
-// sweepLater registers slots that keep their values, and schedules a sweep
-// unless one is already due. The caller must not hold the lock of a slot.
+// sweepLater registers slots for the next sweep, and schedules that sweep
+// unless it is already due. A slot holds the value and the heat of one object.
+// The caller must not have a slot locked, because v.mu is taken before slot.mu.
 func (v *Values) sweepLater(slots ...*slot) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 
-	if len(v.kept) == 0 && len(slots) > 0 {
+	if len(v.toSweep) == 0 && len(slots) > 0 {
 		time.AfterFunc(sweepInterval, v.sweep)
 	}
 	for _, s := range slots {
-		v.kept = append(v.kept, weak.Make(s))
+		v.toSweep = append(v.toSweep, weak.Make(s))
 	}
 }
 
-// sweep stops keeping the values that have been idle since the last sweep.
+// sweep stops keeping the values that have been idle since the last sweep, and
+// registers the others for the next one. It runs on the goroutine of a timer.
+// If no value remains, no timer is left running.
 func (v *Values) sweep() {
 	v.mu.Lock()
-	kept := v.kept
-	v.kept = nil
+	registered := v.toSweep
+	v.toSweep = nil
 	v.mu.Unlock()
 
 	var stillHot []*slot
-	for _, pointer := range kept {
+	for _, pointer := range registered {
 		if s := pointer.Value(); s != nil && s.coolDown() {
 			stillHot = append(stillHot, s)
 		}
@@ -136,8 +150,9 @@ func (v *Values) sweep() {
 	v.sweepLater(stillHot...)
 }
 
-// TakeHotCount returns the number of values that the last sweep kept, and
-// then 0 until the next one. It is cheap enough to be called for each read.
+// TakeHotCount returns the number of slots that the last sweep found to be hot,
+// and then 0 until the next sweep. It lets a caller warn if most objects stay
+// decoded, and is cheap enough to be called for each read.
 func (v *Values) TakeHotCount() int {
 	// Look first, so that concurrent readers do not all write to the same word.
 	if v.hotCount.Load() == 0 {
@@ -146,8 +161,9 @@ func (v *Values) TakeHotCount() int {
 	return int(v.hotCount.Swap(0))
 }
 
-// coolDown lets go of the value of an idle slot. Any other slot is marked as
-// idle, so that the next sweep drops its value unless a list returns it first.
+// coolDown is the work of a sweep for one slot. If the slot is idle, coolDown
+// drops its value. Otherwise it marks the slot as idle, so that the next sweep
+// drops the value unless a list returns it first.
 func (s *slot) coolDown() (isStillHot bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,43 +12,54 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
-// Values shares the decoded values of one kind in one Go type.
+// Values lets the readers of stored objects share the decoded values of one
+// kind in one Go type.
 //
-// A stored object has a weak pointer to its value. So as long as anybody holds
-// the value, everybody gets that same one, and otherwise the garbage collector
-// frees it. In addition, the value is kept while the object is hot, which means
-// that it is read often: see heat.go.
+// Each stored object has a slot with a weak pointer to its value. As long as
+// anybody holds the value, all readers get that same value. Once nobody does,
+// the garbage collector frees it, and the next reader decodes the object again.
+// The exception is a hot object, which is read so often that the slot keeps its
+// value alive: see heat.go.
 //
-// Values is safe for concurrent use. Its objects must not be borrowed from a
-// wire reader.
+// Values is safe for concurrent use. The objects that are passed to it must not
+// point into the buffer of a wire reader: see wire.Object.Clone.
 type Values struct {
-	pointer reflect.Type         // the type of the values
-	self    weak.Pointer[Values] // identifies its slots, which must not keep it alive
+	pointerType reflect.Type // the type of the values, such as *corev1.Pod
+
+	// self marks the slots that belong to this Values. It is weak because the
+	// objects of a shared informer may outlive the Values, and their slots must
+	// not keep it alive.
+	self weak.Pointer[Values]
 
 	// hotCount is set by each sweep, and cleared by TakeHotCount.
 	hotCount atomic.Int64
 
 	// mu is taken before slot.mu. It also serializes lockOrAddSlot.
 	mu sync.Mutex
-	// kept lists the slots that keep their value. A sweep is due unless it is
-	// empty. Its pointers are weak, so an outdated object is freed at once.
-	kept []weak.Pointer[slot]
+	// toSweep lists the slots that the next sweep will visit, which include all
+	// that keep their value. A sweep is scheduled whenever it is not empty. Its
+	// pointers are weak, so the value of a replaced object can be freed without
+	// waiting for the sweep.
+	toSweep []weak.Pointer[slot]
 }
 
 // NewValues returns the Values for a pointer type.
-func NewValues(pointer reflect.Type) *Values {
-	v := &Values{pointer: pointer}
+func NewValues(pointerType reflect.Type) *Values {
+	v := &Values{pointerType: pointerType}
 	v.self = weak.Make(v)
 	return v
 }
 
-// slot is what one Values knows of one stored object. The object has a list of
-// them, because controllers that share an informer do not share their values.
+// slot is what one Values knows about one stored object. An object has a linked
+// list of slots (see wire.Object.Decoded), because controllers that share an
+// informer do not share their values.
 type slot struct {
 	next *slot // does not change once the slot is in the list
 
-	mu    sync.Mutex
-	owner weak.Pointer[Values] // once it is freed, another may reuse the slot
+	mu sync.Mutex
+	// owner is the Values that uses the slot. Once the owner has been freed,
+	// another Values may take the slot over.
+	owner weak.Pointer[Values]
 	slotState
 }
 
@@ -60,9 +71,13 @@ type slotState struct {
 	kept any
 	heat heat
 
-	// Take may give the value away only if both of these are zero.
-	isShared  bool  // a caller of Read, Share or Peek may still have it
-	borrowers int16 // the calls of Borrow that are running
+	// isShared is set once Read, Share or Peek has returned the value. Their
+	// callers may hold it for any time, so Take must not give it away. It is
+	// cleared when a new value is decoded.
+	isShared bool
+	// borrowers is the number of running calls of Borrow. Take must not give the
+	// value away while there are any.
+	borrowers int16
 }
 
 // DecodeFunc returns a new value for an object. Unless it fails, that must be a
@@ -70,9 +85,9 @@ type slotState struct {
 // lock, possibly by several goroutines for the same object.
 type DecodeFunc func(*wire.Object) (any, error)
 
-// Read returns the shared value of an object to a reader, and keeps it if the
-// object is hot. listLength is the number of objects that the reader gets, or
-// NoList. The error is that of decode.
+// Read returns the shared value of an object for a Get or a List, and keeps the
+// value if this read makes the object hot. listLength is the number of objects
+// that the List returns, or NoList for a Get. The error is that of decode.
 func (v *Values) Read(object *wire.Object, listLength int, decode DecodeFunc) (any, error) {
 	s, value, wasDecoded, err := v.lockWithValue(object, decode)
 	if err != nil {
@@ -104,8 +119,9 @@ func (s *slot) noteRead(value any, listLength int, wasDecoded bool) (becomesHot 
 	return becomesHot
 }
 
-// Share is like Read for a handler or an index function. It never makes an
-// object hot.
+// Share is like Read for a handler or an index function. These see every
+// version of every object, so their reads do not count towards making an object
+// hot.
 func (v *Values) Share(object *wire.Object, decode DecodeFunc) (any, error) {
 	s, value, _, err := v.lockWithValue(object, decode)
 	if err != nil {
@@ -117,8 +133,9 @@ func (v *Values) Share(object *wire.Object, decode DecodeFunc) (any, error) {
 	return value, nil
 }
 
-// Borrow is like Share, but the value is valid only during the call of use. So
-// Take may give it away afterwards.
+// Borrow calls use with the shared value of an object, and returns the error of
+// decode or of use. Unlike with Share, the value is valid only during the call,
+// so Take may give it away afterwards.
 func (v *Values) Borrow(object *wire.Object, decode DecodeFunc, use func(any) error) error {
 	s, value, _, err := v.lockWithValue(object, decode)
 	if err != nil {
@@ -131,7 +148,10 @@ func (v *Values) Borrow(object *wire.Object, decode DecodeFunc, use func(any) er
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.borrowers--
-		runtime.KeepAlive(v) // until then, the slot must not get another owner
+
+		// If v were freed during the call of use, another Values could take the
+		// slot over and reset the count that is decremented here.
+		runtime.KeepAlive(v)
 	}()
 	return use(value)
 }
@@ -181,8 +201,9 @@ func (v *Values) lockWithValue(
 		return s, value, false, nil
 	}
 
-	// Decoding may call the user's code, so it runs without the lock. If several
-	// goroutines decode at once, all of them get the first result.
+	// Decoding may call the user's code, so it runs without the lock. If
+	// several goroutines decode at once, the first to finish stores its value,
+	// and the others return that value instead of their own.
 	s.mu.Unlock()
 	value, err = decode(object)
 	if err != nil {
@@ -210,9 +231,10 @@ func (v *Values) valueIn(s *slot) any {
 		return nil
 	}
 
-	// The type of a weak pointer is fixed at compile time, but that of the values
-	// is known only at run time.
-	return reflect.NewAt(v.pointer.Elem(), unsafe.Pointer(address)).Interface()
+	// The type of a weak pointer is fixed at compile time, but the type of the
+	// values is known only at run time. So the slot holds a *byte, which is
+	// converted back here.
+	return reflect.NewAt(v.pointerType.Elem(), unsafe.Pointer(address)).Interface()
 }
 
 // lockSlot returns the locked slot of an object, or nil if it has none yet.
@@ -244,7 +266,8 @@ func (v *Values) lockOrAddSlot(object *wire.Object) *slot {
 		return s
 	}
 
-	// An object may outlive many controllers, and must not keep a slot for each.
+	// Reuse the slot of a Values that has been freed. An object may outlive
+	// many controllers, and its list would otherwise grow with each of them.
 	isAbandoned := func(s *slot) bool { return s.owner.Value() == nil }
 	if s := lockFirst(object, isAbandoned); s != nil {
 		s.owner = v.self
@@ -252,7 +275,9 @@ func (v *Values) lockOrAddSlot(object *wire.Object) *slot {
 		return s
 	}
 
-	// v.mu does not keep other Values from adding their slots to the same list.
+	// Push a new slot onto the list. That takes a compare-and-swap, because
+	// other Values may add their slots at the same time, and they do not hold
+	// v.mu.
 	s := &slot{owner: v.self}
 	s.mu.Lock()
 	list := object.Decoded()
