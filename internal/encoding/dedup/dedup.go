@@ -1,6 +1,7 @@
 // Package dedup lets two read-only values share the memory of their equal
-// parts. The store uses it for the decoded views of similar objects, such as
-// the pods of one ReplicaSet.
+// parts. wire.Compactor uses it for views, which are decoded structs with only
+// some fields of a kind. The views of similar objects, such as the pods of one
+// ReplicaSet, are largely equal.
 //
 // It keeps no table of interned values, so a part is freed with the last value
 // that uses it. See contributing/decisions/0030-views.md.
@@ -13,14 +14,15 @@ import (
 	"time"
 )
 
-// maxDepth limits the nesting of the parts that are compared. A user's
-// UnmarshalJSON may build a cycle.
+// maxDepth limits how deep the functions of this package descend, because a
+// user's UnmarshalJSON may build a cycle. Deeper parts are not shared.
 const maxDepth = 16
 
-// Share returns a value that is deeply equal to value. Its strings, slices, maps
-// and pointers are those of similar wherever that has an equal one at the same
-// place. If value is a pointer, the result is a new pointer. If the types
-// differ, the result is value. For example:
+// Share returns a value that is deeply equal to value, but that uses the
+// strings, slices, maps and pointers of similar where they are equal and at the
+// same place. If value is a non-nil pointer, the result is a new pointer. If
+// the types of the arguments differ, or either is nil, the result is value. For
+// example:
 //
 //	value     {Name: "web-2", Args: {"-v"}, Images: {"nginx", "envoy:2"}}
 //	similar   {Name: "web-1", Args: {"-v"}, Images: {"nginx", "envoy:1"}}
@@ -28,9 +30,13 @@ const maxDepth = 16
 // The result uses the slice Args of similar. Its Images are a new slice, which
 // shares only the string "nginx".
 //
-// Share modifies neither argument. Except for a time.Time, it reads no
-// unexported field of similar and shares no part that has one. That is because a
-// resource.Quantity writes to such a field when it is printed.
+// Share looks for equal parts inside structs, slices and interfaces. A nested
+// map or pointer is shared either as a whole or not at all.
+//
+// Share modifies neither argument, so other goroutines may read them meanwhile.
+// But some types write to their unexported fields when they are read, as a
+// resource.Quantity does when it is printed. So Share reads no unexported field
+// of similar, and shares no part that has one. The exception is time.Time.
 func Share(value, similar any) any { return sharedCopy(value, similar, 0) }
 
 // sharedCopy is Share for values that are nested depth levels deep.
@@ -56,9 +62,12 @@ func sharedCopy(value, similar any, depth int) any {
 	return result.Convert(reflect.TypeOf(value)).Interface()
 }
 
-// share sets part to similar if they are equal, and otherwise shares what is
-// equal inside a slice, struct or interface. It writes only to part itself:
-// memory that part refers to is copied first.
+// share sets part to similar if they are equal strings, slices, maps or
+// pointers. Otherwise it shares what is equal inside a slice, struct or
+// interface. part must be settable, and have the type of similar.
+//
+// share writes only to part itself. The memory that part refers to still
+// belongs to the caller of Share, so it is copied before it is changed.
 func share(part, similar reflect.Value, depth int) {
 	if depth > maxDepth {
 		return
@@ -139,10 +148,12 @@ func equal(a, b reflect.Value, depth int) bool {
 	return a.Equal(b)
 }
 
-// equalFields compares two structs. One with an unexported field never counts as
-// equal, unless it is a time: see Share.
+// equalFields compares two structs. A struct with an unexported field never
+// counts as equal, unless it is a time.Time. Share gives the reason.
 func equalFields(a, b reflect.Value, depth int) bool {
 	if a.Type() == reflect.TypeFor[time.Time]() {
+		// This is reflect's Equal, which compares like ==. Time.Equal would not
+		// do, because it ignores the zone.
 		return a.Equal(b)
 	}
 
@@ -179,7 +190,8 @@ func equalEntries(a, b reflect.Value, depth int) bool {
 		return false
 	}
 
-	// Labels and annotations avoid reflection, which would allocate for each entry.
+	// Compare labels and annotations without reflection, which would allocate
+	// for each entry.
 	if labels, areLabels := a.Interface().(map[string]string); areLabels {
 		return maps.Equal(labels, b.Interface().(map[string]string))
 	}
