@@ -13,8 +13,9 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// field is a field of a struct as encoding/json sees it. The fields of a view
-// are matched with those of its kind in this form.
+// field is a field of a struct as encoding/json sees it. A view is a user's
+// struct with only some fields of a kind. To make its Plan, the fields of both
+// the view and the kind's Go type are listed in this form, and matched by name.
 //
 // As in JSON, the fields of an embedded struct count as fields of the outer one,
 // unless a tag names the embedded struct. So corev1.Pod has the fields kind and
@@ -39,19 +40,21 @@ type field struct {
 	isUnexported bool
 }
 
-// fieldsOf returns the fields that encoding/json sees in a struct, the least
-// deeply embedded ones first.
+// fieldsOf returns the fields that encoding/json sees in a struct. The least
+// deeply embedded ones come first, because JSON prefers those if two fields
+// have the same name, and findField returns the first match.
 func fieldsOf(t reflect.Type) []field {
 	fields := appendFields(nil, t, field{}, nil)
 	slices.SortStableFunc(fields, func(a, b field) int { return len(a.index) - len(b.index) })
 	return fields
 }
 
-// appendFields appends the fields of the struct t, which is embedded as the
-// field outer. around lists the structs that embed it, to end the recursion if a
-// type embeds itself.
-func appendFields(fields []field, t reflect.Type, outer field, around []reflect.Type) []field {
-	if slices.Contains(around, t) {
+// appendFields appends the fields of the struct t. outer is the field as which
+// t is embedded, or the zero field if t is the outermost struct. enclosing
+// lists the structs in which t is embedded, to end the recursion if a type
+// embeds itself.
+func appendFields(fields []field, t reflect.Type, outer field, enclosing []reflect.Type) []field {
+	if slices.Contains(enclosing, t) {
 		return fields
 	}
 
@@ -73,7 +76,7 @@ func appendFields(fields []field, t reflect.Type, outer field, around []reflect.
 		case isEmbeddedStruct && f.name == "":
 			// Its fields count as fields of t.
 			f.isBehindPointer = f.isBehindPointer || member.Type.Kind() == reflect.Pointer
-			fields = appendFields(fields, withoutPointer(member.Type), f, append(around, t))
+			fields = appendFields(fields, withoutPointer(member.Type), f, append(enclosing, t))
 		case member.IsExported():
 			f.name = cmp.Or(f.name, member.Name)
 			fields = append(fields, f)
@@ -94,12 +97,14 @@ func numberOf(f reflect.StructField) protowire.Number {
 	if len(parts) < 2 {
 		return 0
 	}
-	number, _ := strconv.ParseInt(parts[1], 10, 32)
+	number, _ := strconv.ParseInt(parts[1], 10, 32) // 0 if it is not a number
 	return protowire.Number(number)
 }
 
-// checkedFieldsOf is like fieldsOf. It refuses the fields that JSON would not
-// fill as their names and types say.
+// checkedFieldsOf is like fieldsOf for a struct in a view. It returns an error
+// for the fields that would silently not be filled as the user expects: an
+// unexported field of t with a JSON tag, a field with the option "string", and
+// two fields with the same JSON name.
 func checkedFieldsOf(t reflect.Type) ([]field, error) {
 	for member := range t.Fields() {
 		name := member.Tag.Get("json")
@@ -123,16 +128,21 @@ func checkedFieldsOf(t reflect.Type) ([]field, error) {
 }
 
 // viewFieldsOf is like checkedFieldsOf, for a struct that a copyFunc must fill.
-// It also refuses fields in embedded pointers, which only JSON would allocate.
+// It also refuses the fields of an embedded pointer, because the JSON decoder
+// would allocate that pointer, but a copyFunc does not.
 func viewFieldsOf(t reflect.Type) ([]field, error) {
 	fields, err := checkedFieldsOf(t)
+	if err != nil {
+		return nil, err
+	}
+
 	for _, f := range fields {
 		if f.isBehindPointer {
 			return nil, fmt.Errorf(
 				"the field %q is in an embedded pointer: embed the struct itself", f.name)
 		}
 	}
-	return fields, err
+	return fields, nil
 }
 
 // findField returns the first field with a JSON name.
@@ -160,7 +170,8 @@ func decodesItself(t reflect.Type) bool {
 		pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
 
-// contains reports whether a value of t may contain a value of the type wanted.
+// contains reports whether the type wanted occurs in t, as t itself or in its
+// fields or elements. It does not look into interfaces or at the keys of maps.
 // It adds the types that it visits to seen, because t may be recursive.
 func contains(t, wanted reflect.Type, seen map[reflect.Type]bool) bool {
 	if t == wanted {

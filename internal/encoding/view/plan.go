@@ -27,13 +27,16 @@ import (
 //	a path for the protobuf mask   2, 10, from the struct tags of corev1.Pod
 //	a copyFunc                     view.Spec.NodeName = pod.Spec.NodeName
 type Plan struct {
-	// ReadsProtobuf is set if the kind's type has generated code, and a number
-	// for each field of the view.
+	// ReadsProtobuf is set if the view can be filled from protobuf. That
+	// requires that the kind's type has generated code, and a protobuf field
+	// number for each field of the view. Otherwise the objects must be
+	// requested as JSON.
 	ReadsProtobuf bool
 	// MetadataOnly is set if the view has no field outside of the metadata.
 	MetadataOnly bool
-	// NeedsSchema is set if the kind has no Go type. Only CheckSchema can check
-	// the fields then.
+	// NeedsSchema is set if the kind has no Go type, that is, for a
+	// kube.View[unstructured.Unstructured]. New can then check only the
+	// metadata, and the caller should check the other fields with CheckSchema.
 	NeedsSchema bool
 
 	viewType reflect.Type // the user's struct
@@ -41,7 +44,8 @@ type Plan struct {
 
 	// mask selects the bytes of an object that the view needs.
 	mask *wire.Mask
-	// copy fills a view from a value of kindType. It is nil with NeedsSchema.
+	// copy fills a view from a value of kindType. It is nil if NeedsSchema is
+	// set, because such a view is always decoded directly from JSON.
 	copy copyFunc
 	// hasQuantity is set if the view contains a resource.Quantity, which needs
 	// care when views are compared: see withQuantity.
@@ -57,8 +61,9 @@ type protobufDecoder interface{ Unmarshal([]byte) error }
 
 var errNoProtobuf = errors.New("this view cannot be decoded from protobuf; set SelectOptions.JSON")
 
-// New returns the plan of a view type. The error names a field that the kind
-// lacks, or has with another type.
+// New returns the plan of a view type. It fails if the type is not a valid
+// view, for example because it has a field that the kind lacks, or that has
+// another type there. The error then names the field.
 func New(viewType reflect.Type) (*Plan, error) {
 	if !Is(reflect.New(viewType).Interface()) {
 		return nil, fmt.Errorf("view %s: embed kube.View once, without a field name", viewType)
@@ -70,7 +75,8 @@ func newPlan(viewType, kindType reflect.Type) (*Plan, error) {
 	_, hasDecoder := reflect.New(kindType).Interface().(protobufDecoder)
 	quantity := reflect.TypeFor[resource.Quantity]()
 	p := &Plan{
-		// The walk clears these two if it finds a field that contradicts them.
+		// These two start out optimistic. planRoot clears them if it finds a
+		// field without a protobuf number, or a field outside of the metadata.
 		ReadsProtobuf: hasDecoder,
 		MetadataOnly:  true,
 
@@ -134,8 +140,9 @@ func (p *Plan) checkRootTypes() error {
 	return nil
 }
 
-// planWithoutType adds the fields of a view to the mask if its kind has no Go
-// type. It can check only the metadata, which is the same for all kinds.
+// planWithoutType adds the fields of a view to the mask, for a kind that has no
+// Go type. It can check the names and types only within the metadata, which is
+// the same for all kinds.
 func (p *Plan) planWithoutType(fields []field) error {
 	for _, f := range fields {
 		at := place{}.inside(field{name: f.name})
@@ -158,7 +165,8 @@ func (p *Plan) planWithoutType(fields []field) error {
 // keepUnchecked adds the fields of t, a type in the view, to the mask. There is
 // no type to compare them with, so it checks only their tags.
 func (p *Plan) keepUnchecked(t reflect.Type, at place) error {
-	// A custom decoder may read any field, and a recursive type has endless paths.
+	// Keep the whole value if its fields cannot be listed: a custom decoder may
+	// read any of them, and a recursive type has endless paths.
 	if decodesItself(t) || slices.Contains(at.types, t) {
 		p.keep(at)
 		return nil
@@ -187,7 +195,9 @@ func (p *Plan) keepUncheckedFields(t reflect.Type, at place) error {
 		return err
 	}
 
-	// An empty struct still shows whether the value exists, or how many there are.
+	// A struct without fields would add nothing to the mask. But it still shows
+	// whether the value exists, or how many elements a list has, so the value
+	// must be kept.
 	if len(fields) == 0 {
 		p.keep(at)
 	}
@@ -223,8 +233,9 @@ func (at place) inside(f field) place {
 
 func (at place) String() string { return strings.Join(at.names, ".") }
 
-// keep adds a whole value to the mask. If the value has no path in protobuf, it
-// clears ReadsProtobuf, so that the view is read from JSON.
+// keep adds the whole value at a place to the mask. If a field on the way has
+// no protobuf number, keep clears ReadsProtobuf, so that the view is read from
+// JSON.
 func (p *Plan) keep(at place) {
 	if at.isKept {
 		return

@@ -14,9 +14,11 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// This file checks a view against the OpenAPI schema of its kind. That is
-// needed for kinds without a Go type, where a misspelled field of the view
-// would otherwise just stay zero. Whatever the schema leaves open is accepted.
+// This file checks a view, a user's struct with only some fields of a kind,
+// against the OpenAPI schema of that kind. New compares a view with the Go type
+// of its kind, but a kind may have no Go type. A misspelled field of the view
+// would then silently stay zero, so package factory fetches the schema from the
+// server and calls CheckSchema. Whatever the schema leaves open is accepted.
 
 // Document is the part of a server's OpenAPI v3 document that says which fields
 // its kinds have.
@@ -80,7 +82,8 @@ func (d *Document) resolve(s *schema) *schema {
 	return s
 }
 
-// check compares a type of the view with a schema, which may be nil.
+// check returns an error if the type t, which the view has at the place at,
+// cannot hold the values that s describes. A nil schema allows any type.
 func (d *Document) check(t reflect.Type, s *schema, at place) error {
 	t = withoutPointer(t)
 	s = d.resolve(s)
@@ -109,8 +112,9 @@ func (d *Document) check(t reflect.Type, s *schema, at place) error {
 	return nil
 }
 
-// checkEntries checks a map of the view. It receives every member of an object,
-// so its element type must fit them all.
+// checkEntries checks a map in the view. A map receives every member of a JSON
+// object, so its element type must fit all the named properties of the schema,
+// and the additional ones too.
 func (d *Document) checkEntries(t reflect.Type, s *schema, at place) error {
 	for _, name := range slices.Sorted(maps.Keys(s.Properties)) {
 		if err := d.check(t.Elem(), s.Properties[name], at.inside(field{name: name})); err != nil {
@@ -134,9 +138,9 @@ func (d *Document) checkFields(t reflect.Type, s *schema, at place) error {
 			continue
 		}
 
-		// An unknown name is an error only if the schema lists all possible ones. It
-		// does not if it preserves unknown fields, describes a map, or names no
-		// field at all.
+		// An unknown name is an error only if the schema lists all possible
+		// names. That is not so if the schema preserves unknown fields, has
+		// additionalProperties, or names no field at all.
 		property, exists := s.Properties[f.name]
 		isOpen := s.IsOpen || len(s.Additional) > 0 || len(s.Properties) == 0
 		if !exists && !isOpen {
@@ -153,8 +157,9 @@ func (d *Document) checkFields(t reflect.Type, s *schema, at place) error {
 	return nil
 }
 
-// additional returns the schema of the values of a map. It returns nil if
-// additionalProperties is missing or a boolean, both of which fail to decode.
+// additional returns the schema of the values of a map, or nil if there is
+// none. additionalProperties may also be missing or a boolean. Decoding it as a
+// schema fails in both cases, so the error only means that there is none.
 func (s *schema) additional() *schema {
 	var values *schema
 	if json.Unmarshal(s.Additional, &values) != nil {
@@ -191,7 +196,9 @@ func (s *schema) describeType() string {
 	return text
 }
 
-// canStore reports whether JSON of an OpenAPI type and format can be decoded into t.
+// canStore reports whether a JSON value of an OpenAPI type and format can be
+// decoded into t. When in doubt it returns true, so that a correct view is not
+// refused.
 func canStore(t reflect.Type, openAPIType, format string) bool {
 	if decodesItself(t) {
 		return canDecode(t, openAPIType)
@@ -240,8 +247,9 @@ func isJSONKey(t reflect.Type) bool {
 	return t.Kind() == reflect.String || isInteger(t) || decodesItself(t)
 }
 
-// canDecode is canStore for a type with its own decoder. It is true for a
-// decoder that it does not know.
+// canDecode is canStore for a type with its own decoder. It knows what the
+// common types of Kubernetes accept. Any other UnmarshalJSON is assumed to
+// accept everything.
 func canDecode(t reflect.Type, openAPIType string) bool {
 	switch reflect.New(t).Interface().(type) {
 	case *metav1.Time, *metav1.MicroTime, *metav1.Duration, *time.Time:

@@ -6,13 +6,16 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// HasOwnUnmarshal reports whether t is an API object with its own Unmarshal
-// method, so that it can be decoded from protobuf. Other types need JSON.
+// HasOwnUnmarshal reports whether t is the struct of an API object with an
+// Unmarshal method of its own, so that it can be decoded from protobuf. Objects
+// of other types must be requested as JSON.
 //
-// It is not enough that the method exists. One that is promoted from an
-// embedded field would read the wrong message, or fill only that field. So t
-// must embed both TypeMeta and ObjectMeta. Each of them has an Unmarshal, and
-// Go does not promote an ambiguous method, so that of t must be its own.
+// It is not enough that the method exists, because it may be promoted from an
+// embedded field. It would then read the wrong message, or fill only that
+// field. Package reflect does not say whether a method is promoted, so
+// HasOwnUnmarshal requires that t embeds both TypeMeta and ObjectMeta. Each of
+// the two has an Unmarshal method, and Go does not promote an ambiguous method.
+// So if t still has the method, it is t's own.
 func HasOwnUnmarshal(t reflect.Type) bool {
 	_, hasUnmarshal := reflect.Zero(reflect.PointerTo(t)).Interface().(protobufDecoder)
 	if !hasUnmarshal || t.Kind() != reflect.Struct {

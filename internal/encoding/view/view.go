@@ -2,8 +2,9 @@
 // struct that the user defines. A cache of views need not keep the other
 // fields. See kube.View, and contributing/decisions/0030-views.md.
 //
-// New makes a Plan for each type of view. The plan first masks an object, which
-// removes the bytes of unused fields. Protobuf takes three steps in all:
+// New makes a Plan for a type of view. When an object arrives, Plan.Apply masks
+// it, which means that it removes the bytes of the fields that the view lacks,
+// and decodes the rest. For protobuf, that takes three steps:
 //
 //	the bytes of the server ── wire.Mask ──────────▶ a few bytes
 //	a few bytes ────────────── generated decoder ──▶ the type of the kind
@@ -36,8 +37,11 @@ func Is(pointer any) bool {
 }
 
 // KindType returns K for a type that embeds kube.View[K], or nil if t is not a
-// view. A struct that has kube.View as a named field, or twice, also counts as a
-// view, so that New can refuse it.
+// view.
+//
+// It also returns K for a struct that has kube.View as a named field, or embeds
+// it twice. Such a struct is a mistake, and treating it as a view lets New
+// report that.
 func KindType(t reflect.Type) reflect.Type {
 	if t.Kind() != reflect.Struct {
 		return nil
@@ -60,11 +64,13 @@ func KindType(t reflect.Type) reflect.Type {
 	return nil
 }
 
-// Apply returns a masked copy of an object with the decoded view attached, which
-// Kept retrieves. The result shares no memory with the object. If the bytes are
-// malformed or have wrong types, no view is attached, and Decode returns the
-// reason. An object that cannot even be masked is returned whole, as by its
-// Clone.
+// Apply returns a masked copy of an object with the decoded view attached,
+// which Kept retrieves. The copy shares no memory with the object.
+//
+// Apply reports no errors. If the masked bytes cannot be decoded, for example
+// because a field has the wrong type, no view is attached. If the object cannot
+// even be masked, Apply returns object.Clone(). A reader that then finds no
+// view calls Decode, and gets the error from there.
 func (p *Plan) Apply(object *wire.Object) *wire.Object {
 	masked, err := object.Masked(p.mask)
 	if err != nil {
@@ -84,11 +90,12 @@ func (p *Plan) Apply(object *wire.Object) *wire.Object {
 }
 
 // withQuantity wraps a view that contains a resource.Quantity. Methods such as
-// String write to a Quantity, so comparing the view would race with its readers,
-// and could find a difference that is none. comparableView uses the plan to
-// decode a private copy instead.
+// String write to a Quantity. So comparing the view would race with its
+// readers, and could find a difference between two equal quantities of which
+// only one has been printed. comparableView uses the plan to decode a private
+// copy instead.
 type withQuantity struct {
-	Value any // exported for dedup.Share
+	Value any // exported, because dedup.Share skips unexported fields
 	plan  *Plan
 }
 
@@ -101,7 +108,9 @@ func (p *Plan) decodeNew(object *wire.Object) any {
 	return value
 }
 
-// Decode decodes a whole or masked object into a pointer to a zero view.
+// Decode decodes a whole or masked object into a pointer to a zero view. It
+// fails if the bytes do not fit the view, or if they are protobuf and
+// p.ReadsProtobuf is false.
 func (p *Plan) Decode(object *wire.Object, into any) error {
 	raw := object.AppendBytes(nil)
 	if object.Encoding() == wire.JSON {
@@ -114,13 +123,14 @@ func (p *Plan) Decode(object *wire.Object, into any) error {
 	// Only the kind's type has a protobuf decoder, so decode into that and copy.
 	decoder := p.zeroObjects.Get().(protobufDecoder)
 	if err := decoder.Unmarshal(raw); err != nil {
+		// The value may be partly filled, so it does not go back to the pool.
 		return err
 	}
 	whole := reflect.ValueOf(decoder).Elem()
 	p.copy(reflect.ValueOf(into).Elem(), whole)
 
-	// The view shares memory with the object, which the next Unmarshal must not
-	// reuse.
+	// The view now shares slices and maps with whole. Clear whole before it is
+	// reused, so that the next Unmarshal does not write to them.
 	whole.SetZero()
 	p.zeroObjects.Put(decoder)
 	return nil
@@ -145,14 +155,14 @@ func KeptValue(object *wire.Object) any {
 	return value
 }
 
-// Unchanged reports whether two states of an object have equal views. It is
-// false if one is nil or has no view.
-func Unchanged(old, new *wire.Object) bool {
-	if old == nil || new == nil {
+// Unchanged reports whether two versions of an object have equal views. It is
+// false if either version is nil or has no view.
+func Unchanged(old, updated *wire.Object) bool {
+	if old == nil || updated == nil {
 		return false
 	}
 	before := comparableView(old)
-	after := comparableView(new)
+	after := comparableView(updated)
 	return before != nil && reflect.DeepEqual(before, after)
 }
 
