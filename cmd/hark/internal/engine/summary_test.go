@@ -158,3 +158,22 @@ func TestSummary_keepsTheResultOfAnObjectThatLosesItsFinalizerWhileUnselected(t 
 		expectCounts(t, f.end(), 2, 0)
 	})
 }
+
+func TestSummary_countsMoreAbandonedWorkThanItNames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := begin(t, settings{MaxTries: 1}, failsFor(watch.EventDeleted))
+		w.synced()
+
+		const objects = maxAbandoned + 5
+		for n := range objects {
+			w.set(pods, fmt.Sprint(n))
+			w.remove(pods, fmt.Sprint(n))
+		}
+		time.Sleep(time.Minute)
+
+		if s := w.end(); s.Undone() != objects || len(s.ParkedKeys) != maxAbandoned {
+			t.Errorf("%d objects are not done, and %d are named; want %d and %d",
+				s.Undone(), len(s.ParkedKeys), objects, maxAbandoned)
+		}
+	})
+}
