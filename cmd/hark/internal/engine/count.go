@@ -61,7 +61,11 @@ const maxAbandoned = 1000
 // It keeps the newest maxAbandoned entries. The caller holds mu.
 func (e *Engine) abandon(f Failure) {
 	f.Parked = time.Now()
-	e.abandoned = append(e.abandoned[max(0, len(e.abandoned)-maxAbandoned+1):], f)
+	if len(e.abandoned) == maxAbandoned {
+		e.abandoned = e.abandoned[1:]
+		e.olderAbandoned++
+	}
+	e.abandoned = append(e.abandoned, f)
 }
 
 // dropAbandoned takes the failures of an object out of the summary. The caller

@@ -80,6 +80,9 @@ type Engine struct {
 	// abandoned holds the newest maxAbandoned pieces of work that were given up.
 	abandoned []Failure
 
+	// olderAbandoned counts the entries that abandon has pushed out of abandoned.
+	olderAbandoned int
+
 	// provisional holds the results that are already counted, but which a
 	// cleanup may still replace. An entry is deleted when that cleanup begins,
 	// or when the finalizer forgets the object.

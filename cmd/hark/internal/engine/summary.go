@@ -25,6 +25,10 @@ type Summary struct {
 	// sorted.
 	ParkedKeys, FailingKeys []Failure
 
+	// UnnamedParked counts the parked objects that ParkedKeys lacks, because the
+	// engine remembers only the newest maxAbandoned pieces of abandoned work.
+	UnnamedParked int
+
 	// WaitingCleanups holds the keys among NotRun whose finalizers stay, sorted.
 	WaitingCleanups []controller.Key
 
@@ -40,15 +44,18 @@ type Summary struct {
 	Complete bool
 }
 
+// Parked returns the number of objects that are not retried, named or not.
+func (s *Summary) Parked() int { return len(s.ParkedKeys) + s.UnnamedParked }
+
 // Undone returns the number of objects that are not done.
 func (s *Summary) Undone() int {
-	return len(s.ParkedKeys) + len(s.FailingKeys) + s.Interrupted + s.NotRun
+	return s.Parked() + len(s.FailingKeys) + s.Interrupted + s.NotRun
 }
 
 // HasFailures reports whether an object is parked or has failed. A request for
 // a retry is no failure.
 func (s *Summary) HasFailures() bool {
-	return len(s.ParkedKeys) > 0 || slices.ContainsFunc(s.FailingKeys, func(f Failure) bool {
+	return s.Parked() > 0 || slices.ContainsFunc(s.FailingKeys, func(f Failure) bool {
 		return f.Failures > 0
 	})
 }
@@ -65,7 +72,8 @@ func (e *Engine) Summary() Summary {
 		Runs:           int(e.core.Status().Counts.Runs),
 		Done:           e.finished,
 		ParkedKeys:     slices.Clone(e.abandoned),
-		ParkedRemovals: len(e.abandoned),
+		UnnamedParked:  e.olderAbandoned,
+		ParkedRemovals: len(e.abandoned) + e.olderAbandoned,
 		Complete:       e.Synced() && len(e.unlisted) == 0,
 
 		UnlistedNamespaces: slices.Clone(e.unlisted),

@@ -186,7 +186,7 @@ func (r *reporter) printSummary(s *engine.Summary, dry bool) {
 		message text.Message
 		number  int
 	}{
-		{text.CountParked, len(s.ParkedKeys)},
+		{text.CountParked, s.Parked()},
 		{text.CountFailing, len(s.FailingKeys)},
 		{text.CountInterrupted, s.Interrupted},
 		{text.CountNotRun, s.NotRun},
@@ -210,33 +210,34 @@ func (r *reporter) printSummary(s *engine.Summary, dry bool) {
 	}
 
 	r.env.Log(headline +
-		r.listFailures(text.SummaryParked, s.ParkedKeys) +
-		r.listFailures(text.SummaryFailing, s.FailingKeys) +
-		r.list(cleanups))
+		r.listFailures(text.SummaryParked, s.ParkedKeys, s.Parked()) +
+		r.listFailures(text.SummaryFailing, s.FailingKeys, len(s.FailingKeys)) +
+		r.list(cleanups, len(cleanups)))
 }
 
-// listFailures returns a list with a line for each object.
-func (r *reporter) listFailures(m text.Message, failures []engine.Failure) string {
+// listFailures is like list, with a line for each failure.
+func (r *reporter) listFailures(m text.Message, failures []engine.Failure, total int) string {
 	var lines []string
 	for _, f := range failures {
 		lines = append(lines,
 			r.env.Say(m, "key", f.Key.String(), "tries", strconv.Itoa(f.Tries), "reason", f.Error))
 	}
-	return r.list(lines)
+	return r.list(lines, total)
 }
 
-// list formats lines for appending to a headline: each is indented, and begins
-// with a line end. Those after the first maxListed are replaced by one line
-// that says how many more there are.
-func (r *reporter) list(lines []string) string {
+// list formats the first maxListed lines for appending to a headline: each is
+// indented, and begins with a newline. total is the number of items, including
+// any that lines lacks. If not all items are shown, a last line says how many
+// more there are.
+func (r *reporter) list(lines []string, total int) string {
+	lines = lines[:min(len(lines), maxListed)]
+
 	var list strings.Builder
-	for i, line := range lines {
-		if i == maxListed {
-			list.WriteString("\n" +
-				r.env.Say(text.SummaryMore, "number", strconv.Itoa(len(lines)-maxListed)))
-			break
-		}
+	for _, line := range lines {
 		list.WriteString("\n  " + text.Printable(cmdutil.OneLine(line)))
+	}
+	if more := total - len(lines); more > 0 {
+		list.WriteString("\n" + r.env.Say(text.SummaryMore, "number", strconv.Itoa(more)))
 	}
 	return list.String()
 }
