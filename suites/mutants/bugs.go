@@ -166,8 +166,8 @@ var bugs = []bug{
 	// The mailboxes of "hark run".
 	{"change-replaces-causes", engine + "post.go", "inst.selected = true", "RIGHT\nif BUG { inst.causes = nil }"},
 	{"removal-wakes-nothing", engine + "post.go", "e.enqueue(k, cause, workqueue.AddOptions{Lane: e.laneOf(inst.object)})", omit},
-	{"failed-removal-dropped", engine + "mailbox.go", "inst.removal == awaited || inst.removal == tried", "inst.removal == awaited || !BUG && inst.removal == tried"},
-	{"leaving-runs-as-deletion", engine + "post.go", "d.isOfScope() && event.New == nil", never},
+	{"failed-removal-dropped", engine + "mailbox.go", "inst.removal == removalAwaited || inst.removal == removalTried", "inst.removal == removalAwaited || !BUG && inst.removal == removalTried"},
+	{"leaving-runs-as-deletion", engine + "post.go", "d.isScopeChange() && event.New == nil", never},
 	{"failed-run-needs-no-barrier", engine + "run.go", "e.logRun(r.Key)", "if !BUG || err == nil { RIGHT }"},
 	{"old-snapshot-serves", engine + "snapshot.go", "snap.after >= b.previous", "(BUG || RIGHT)"},
 }

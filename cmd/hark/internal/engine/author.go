@@ -8,9 +8,10 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
-// Author says who made a change. The queue needs that to slow down a program
-// that keeps triggering itself. The engine does not see the program's requests,
-// so it guesses the author from managedFields and from the time of the change.
+// Author says who made a change: the program that "hark run" runs, or somebody
+// else. The queue needs that to slow down a hot loop, in which the program
+// keeps triggering itself. The engine does not see the program's requests, so
+// it guesses the author from managedFields and from the time of the change.
 type Author uint8
 
 // The authors of a change.
@@ -20,13 +21,15 @@ const (
 	Own                   // the program
 )
 
-// fieldManager is the name under which the program writes. It is safe for
-// concurrent use.
+// fieldManager recognizes the program's writes by the manager name that they
+// leave in managedFields. It is safe for concurrent use.
 type fieldManager struct {
+	// name is the manager name that the program is asked to use. A program is
+	// free to ignore it.
 	name string
 
-	// confirmed is set once the program is known to write under name. Until
-	// then a change of another manager may be its own.
+	// confirmed is set once the program is known to write under name. Until then,
+	// a change by any other manager may be the program's too.
 	confirmed atomic.Bool
 }
 
@@ -63,15 +66,18 @@ func (m *fieldManager) learnAuthor(cause *telemetry.Cause) Author {
 	return Foreign
 }
 
-// ownWriteWindow is how long after a run its own changes may arrive. It is much
-// shorter than the pause between two runs of a hot loop. A busy writer that is
-// mistaken for the program therefore also changes the object outside the
-// window, which corrects the mistake.
+// ownWriteWindow is how long after the end of a run a change of unknown author
+// is still attributed to that run.
+//
+// It is much shorter than the default pause that the queue puts between the
+// runs of a hot loop. If another busy writer is mistaken for the program, some
+// of its changes therefore fall outside the window, which corrects the mistake.
 const ownWriteWindow = 250 * time.Millisecond
 
-// queueAuthor returns the author of a change for the work queue. It is never
-// certain that a change is a key's own, because all runs and all replicas share
-// the field manager.
+// queueAuthor converts the author of a change for the work queue, which asks
+// whether a run of this very key made it. The answer is at most PerhapsSelf,
+// even for Own, because the runs of all keys and all replicas share one field
+// manager.
 func (b *mailbox) queueAuthor(cause *telemetry.Cause, author Author) workqueue.Author {
 	mayBeOwn := author == Unknown && b.lastRun.mayHaveCaused(cause)
 	if author == Own || mayBeOwn {

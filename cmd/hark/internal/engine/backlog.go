@@ -7,22 +7,24 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
-// backlog counts the removed objects of one namespace that wait for their first
-// run. It lasts from the first such object until none is left.
+// backlog counts the objects of one namespace that have left the cache, and
+// wait for the program's first run for that removal. It lasts from the first
+// such object until none is left.
 //
-// Objects that are older than the backlog take no more memory than they did in
-// the cache, so even the deletion of a whole cache loses no run. Objects that
-// come and go faster than the program runs could take all memory, however, so
-// their bytes are limited. Each namespace has its own limit, so that one tenant
-// cannot use up that of another.
+// Each waiting removal keeps its object in memory. Objects that are older than
+// the backlog take no more memory than they did in the cache, so they are not
+// limited, and even the deletion of a whole cache loses no run. But objects
+// that are created and deleted faster than the program runs could take all
+// memory, so their bytes are limited. Each namespace has its own limit, so that
+// one tenant cannot use up that of another.
 type backlog struct {
-	removals int
+	removals int // the number of waiting objects
 	bytes    int // the sum of their instance.backlogBytes
 }
 
-// maxBacklogBytes is the value of backlog.bytes from which on the removal of an
-// object that is younger than the backlog gets no run. The last object that is
-// admitted may take the sum beyond it.
+// maxBacklogBytes limits backlog.bytes. Once it is reached, the program does
+// not run for the removal of an object that was created during the backlog. The
+// last object that is admitted may take the sum beyond the limit.
 const maxBacklogBytes = 64 << 20
 
 var errBacklogFull = errors.New(
@@ -78,7 +80,7 @@ func (inst *instance) objectBytes() (bytes int) {
 func (e *Engine) recountBacklog(k controller.Key, box *mailbox) {
 	var share backlog
 	for _, inst := range box.removed {
-		if inst.removal == awaited {
+		if inst.removal == removalAwaited {
 			share.removals++
 			share.bytes += inst.backlogBytes
 		}

@@ -22,16 +22,18 @@ import (
 
 // The engine does not see the requests of a program, so it cannot tell whether
 // the cache has caught up with its writes. A barrier therefore stands between
-// two runs of a key: the second run only gets objects that are at least as new
-// as the server's were when the first run ended.
+// two runs of a key: the second run gets objects that are at least as new as
+// the server's were when the first run ended. The exception is a stale cache
+// that the user has allowed: see servesStale.
 //
 // For example, a run creates a pod for its object, and the next run is due
 // before the watch has delivered that pod. Given the cache alone, the program
 // would create a second pod. The barrier lists the metadata of the pods, finds
 // one that the cache lacks, and fetches it for this run.
 //
-// snapshot.go makes that comparison. It changes neither the stores nor the
-// mailboxes, so events still come from the watch alone.
+// runProgram calls passBarrier, and snapshot.go compares the cache with the
+// list. Neither changes the stores or the mailboxes, so events still come from
+// the watch alone.
 
 // runNumber counts the runs of the program in the order of their ends. 0 stands
 // for no run.
@@ -41,11 +43,12 @@ type runNumber uint64
 type runLog struct {
 	newest runNumber
 
-	// byKey includes deleted objects, because their names may be used again.
+	// byKey holds the last run of each key. It includes deleted objects, because
+	// their names may be used again.
 	byKey map[controller.Key]runNumber
 
-	// forgotten is the newest run when byKey was last emptied. It stands for
-	// the last run of all other keys.
+	// forgotten is the value that newest had when byKey was last emptied. A key
+	// that byKey lacks is assumed to have run that late.
 	forgotten runNumber
 }
 
@@ -70,8 +73,9 @@ func (e *Engine) logRun(k controller.Key) {
 
 // barrier is what a run must wait for.
 type barrier struct {
-	// previous is the last run of the key. The input must include its writes. It
-	// is 0 before the key's first run, which can use the cache as it is.
+	// previous is the last run of the key, or a later run if runLog has forgotten
+	// it. The input must include its writes. If previous is 0, the key has never
+	// run, and the cache can be used as it is.
 	previous runNumber
 
 	// newest is the last run of any key. A request that is sent now sees its
@@ -85,8 +89,10 @@ func (e *Engine) barrierOf(k controller.Key) barrier {
 	return barrier{previous: max(e.runLog.byKey[k], e.runLog.forgotten), newest: e.runLog.newest}
 }
 
-// errOutdated says that the object of a run is gone, unselected or left to the
-// finalizer. Its event is on the way.
+// errOutdated says that the program must not run for the object in the mailbox.
+// On the server, that object has been deleted, has left the selectors, or is
+// terminating and needs a cleanup instead. The event for that is still on its
+// way.
 var errOutdated = errors.New("the mailbox lacks the removal of the object")
 
 // errKindGone says that a list of the barrier has found an optional kind to be
@@ -98,7 +104,7 @@ type relatedGroup struct {
 	relation  Relation
 	kind      kube.Kind
 	objects   []*wire.Object
-	optional  string // that of the source
+	optional  string // source.optional: the name of an optional kind, or ""
 	isMissing bool   // the server lacks the optional kind
 }
 
@@ -116,7 +122,9 @@ func (g relatedGroup) repeats(other relatedGroup) bool {
 }
 
 // passBarrier brings the object of a reconcile up to date, and returns its
-// related objects. It may return errOutdated.
+// related objects. It returns errOutdated if the program must no longer run for
+// the object, and another error if a cache or the server cannot provide the
+// input. stopAtBarrier handles both.
 func (e *Engine) passBarrier(ctx context.Context, r *controller.Reconcile) ([]relatedGroup, error) {
 	if e.options.OnCheck != nil {
 		defer e.options.OnCheck()()
@@ -144,6 +152,9 @@ func (e *Engine) relatedGroups(
 	var groups []relatedGroup
 	for _, relation := range e.options.Relations {
 		hasName := relation.namesIn(*r.Kind, primary)
+
+		// e.related is read without sourcesMu. With relations, no reconcile begins
+		// before Sync, and no source is added after it.
 		for _, s := range e.related[relation] {
 			objects, err := relation.relatedObjects(ctx, b, s, primary)
 			isMissing := errors.Is(err, informer.ErrKindMissing)
@@ -169,9 +180,10 @@ func (e *Engine) relatedGroups(
 	return groups, nil
 }
 
-// updateObject replaces r.Object, or r.Last for a cleanup, if the server has a
-// newer state. It returns errOutdated if the program must no longer run for
-// r.Object. The last state of a removed object stays as it is.
+// updateObject replaces r.Object if the server has a newer state, and returns
+// errOutdated if the program must no longer run for it. For a cleanup, the run
+// before a finalizer is removed, it updates r.Last instead. The last state of
+// any other removed object stays as it is.
 func (e *Engine) updateObject(ctx context.Context, b barrier, r *controller.Reconcile) error {
 	s := e.sourceOf(r.Key)
 	switch {
@@ -210,9 +222,9 @@ func (e *Engine) updateObject(ctx context.Context, b barrier, r *controller.Reco
 	return nil
 }
 
-// sourceOf returns the primary source that covers a key, or nil. It does not
-// ask the mailbox, which may have been dropped since the reconcile has taken
-// its object.
+// sourceOf returns the primary source that covers a key, or nil. A primary
+// source is one for whose objects the program runs. sourceOf does not ask the
+// mailbox, which may have been dropped since the reconcile took its object.
 func (e *Engine) sourceOf(k controller.Key) *source {
 	for _, s := range e.primarySources() {
 		if s.selection.Kind().String() == k.Resource && s.selection.Covers(k.Key) {
@@ -255,9 +267,10 @@ func sameObject(object, known *wire.Object) *wire.Object {
 	return object
 }
 
-// relatedObjects is like currentObjects, but lets the informer decide whether a
-// kind is missing. Otherwise the kind could return without an event, and no
-// further run would get it.
+// relatedObjects is like currentObjects, but if a list finds an optional kind
+// to be gone, it lets the informer catch up and tries again. A run may only be
+// told that a kind is missing once the informer knows it too. Otherwise the
+// kind could return without the informer noticing, and no run would follow.
 func (r Relation) relatedObjects(
 	ctx context.Context, b barrier, s *source, primary *wire.Object,
 ) ([]*wire.Object, error) {
@@ -291,9 +304,10 @@ func (r Relation) currentObjects(
 	group := r.primaryValue(primary)
 	var all []*wire.Object
 	for _, target := range s.listTargets(namespace) {
-		// The index and the lists go by the group alone, so they may yield objects
-		// of other namespaces. Both are filtered: a cached object outside of the
-		// target would be absent from the list, and be fetched for nothing.
+		// The index and the lists select by the group alone, so both may yield
+		// objects of other namespaces. The cached objects are filtered beforehand,
+		// because one outside of the target would be absent from the list, and
+		// would be fetched for nothing.
 		isUnrelated := func(o *wire.Object) bool {
 			return !r.allows(primary, o) || !s.isInTarget(target, o.Key().Namespace)
 		}
@@ -364,9 +378,11 @@ func (s *source) beginRead(ctx context.Context, namespace string) (end func(), e
 	}
 }
 
-// listTargets returns what the barrier lists for a namespace, or for all if
-// that is "". Unless a cluster-wide watch works, a scope is listed namespace by
-// namespace, because the process may have no permission for more.
+// listTargets returns the lists that the barrier needs for a namespace, or for
+// all namespaces if that is "". snapshot.go explains targets. If the informer
+// watches only some namespaces, they are listed one by one, because the process
+// may have no permission for more. A working cluster-wide watch shows that it
+// has that permission.
 func (s *source) listTargets(namespace string) []watch.Key {
 	watchesAll := func(w informer.WatchStatus) bool { return w.Namespace == "" && w.Reason == nil }
 	if namespace != "" || s.informer.Scope().IsAll() {

@@ -10,16 +10,18 @@ import (
 	"github.com/gocampus/hark/internal/telemetry"
 )
 
-// The summary finds the results of existing objects in their mailboxes. When an
-// object leaves its mailbox, its result is therefore counted separately: a
-// success in Engine.finished, and a failure in Engine.abandoned.
+// The Summary that "hark run" prints at its end finds the results of existing
+// objects in their mailboxes. When an object leaves its mailbox, its result is
+// therefore counted separately: a success in Engine.finished, and a failure in
+// Engine.abandoned.
 //
-// Such a count is not always final. The finalizer may still run a cleanup,
-// whose result replaces it. And a lookup on the server may show that a failed
-// object was deleted, so that its failure no longer matters.
+// Such a count is not always final. If the object has a finalizer, the program
+// may still run for its deletion, and the result of that cleanup replaces the
+// count. And a lookup on the server may show that a failed object was deleted,
+// so that its failure no longer matters.
 
-// countRemoved adds the result of a removed object to the summary. The caller
-// holds mu.
+// countRemoved counts the result of an object that has left the cache, and is
+// about to be dropped from its mailbox. The caller holds mu.
 func (e *Engine) countRemoved(k controller.Key, box *mailbox, inst *instance) {
 	if inst.result == done {
 		e.finished++
@@ -27,10 +29,14 @@ func (e *Engine) countRemoved(k controller.Key, box *mailbox, inst *instance) {
 		return
 	}
 
+	if !inst.hasFailed() {
+		return
+	}
+
 	// A failure only matters while its object exists. That is still possible if
 	// the object has merely left the selectors.
 	mayExist := box.selectsByContent() && inst.absence != telemetry.Deleted
-	if !inst.hasFailed() || !mayExist {
+	if !mayExist {
 		return
 	}
 	if inst.object.Deleting() {
@@ -54,11 +60,20 @@ func (e *Engine) abandonRemoved(k controller.Key, inst *instance) {
 	e.markProvisional(k, inst)
 }
 
-// maxAbandoned bounds the given-up work that the summary names.
+// maxAbandoned limits Engine.abandoned, which would otherwise grow for as long
+// as the process runs.
 const maxAbandoned = 1000
 
-// abandon remembers work that is given up, for the summary and the dashboard.
-// It keeps the newest maxAbandoned entries. The caller holds mu.
+// abandon records work that this process will not take up again. The summary
+// and the dashboard show it as parked. Work is abandoned when:
+//
+//   - the run for a removal fails for good, or too many removals are waiting
+//   - an object leaves the selectors after a failure
+//   - a namespace or a Lease is given up with work that would be lost
+//   - an object disappears before its cleanup has succeeded
+//
+// Only the newest maxAbandoned entries are kept, and older ones are merely
+// counted. The caller holds mu.
 func (e *Engine) abandon(f Failure) {
 	f.Parked = time.Now()
 	if len(e.abandoned) == maxAbandoned {
@@ -68,7 +83,8 @@ func (e *Engine) abandon(f Failure) {
 	e.abandoned = append(e.abandoned, f)
 }
 
-// dropAbandoned takes the failures of an object out of the summary. The caller
+// dropAbandoned takes the failures of an object out of the summary. A failure
+// that has already passed into Engine.olderAbandoned stays counted. The caller
 // holds mu.
 func (e *Engine) dropAbandoned(k controller.Key, uid string) {
 	e.abandoned = slices.DeleteFunc(e.abandoned, func(f Failure) bool {
@@ -86,8 +102,9 @@ type provisionalCount struct {
 	done bool
 }
 
-// markProvisional notes that a cleanup may replace the result that has just
-// been counted. The caller holds mu.
+// markProvisional notes that the result which has just been counted may be
+// replaced, if the finalizer still owes the object a cleanup. The caller holds
+// mu.
 func (e *Engine) markProvisional(k controller.Key, inst *instance) {
 	if e.finalizer == nil || inst.object == nil {
 		return
@@ -112,9 +129,9 @@ func (e *Engine) uncount(k controller.Key) {
 	e.dropAbandoned(k, counted.uid)
 }
 
-// keepCount makes the provisional result of a key final, because its object
+// makeCountFinal makes the provisional result of a key final, because its object
 // gets no cleanup.
-func (e *Engine) keepCount(k controller.Key) {
+func (e *Engine) makeCountFinal(k controller.Key) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	delete(e.provisional, k)
@@ -129,9 +146,9 @@ type lookup struct {
 	selection *listwatch.Source
 }
 
-// requestLookup passes an object to runLookups without blocking. If too many
-// lookups are waiting, the object goes on counting as parked. The caller holds
-// mu.
+// requestLookup passes an object to runLookups. It must not block, because the
+// caller holds mu. If maxAbandoned lookups are already waiting, the object gets
+// none, and its failure stays in the summary.
 func (e *Engine) requestLookup(l lookup) {
 	select {
 	case e.lookups <- l:
@@ -170,10 +187,10 @@ func (e *Engine) runLookups(ctx context.Context) {
 // confirmDeletion asks the server whether an object is gone. If the request
 // fails, it reports the problem and returns false.
 func (e *Engine) confirmDeletion(ctx context.Context, l lookup) bool {
-	request, cancel := context.WithTimeout(ctx, lookupTimeout)
+	limited, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 
-	uid, exists, err := l.selection.Lookup(request, l.key.Key)
+	uid, exists, err := l.selection.Lookup(limited, l.key.Key)
 	if err != nil {
 		if ctx.Err() == nil {
 			e.options.OnProblem(LookupFailed, err)

@@ -1,9 +1,10 @@
 // Package engine is the core of "hark run". It runs an external program as the
-// reconcile function of a controller.
+// reconcile function of a controller. One execution of the program for one
+// object is called a run.
 //
-// The controller knows only that a key is dirty, but a program wants to know
-// what happened. The engine therefore keeps a mailbox for each key, which holds
-// the changes since its last run. A change takes this path:
+// The controller knows only that a key needs a reconcile, but a program wants
+// to know what happened. The engine therefore keeps a mailbox for each key,
+// which holds the changes since its last run. A change takes this path:
 //
 //	source.go   an informer reports the change
 //	post.go     if it passes --on and --when, it enters the mailbox
@@ -44,52 +45,69 @@ type Engine struct {
 	lookups   chan lookup   // from requestLookup to runLookups
 
 	// Set by Run.
-	cancel    context.CancelCauseFunc // ends Run; nil is no error
-	stopped   <-chan struct{}         // Done of the caller's context
-	ended     <-chan struct{}         // closed a moment after stopped, or by cancel
-	following context.Context         // of the informers; ends after the last run
-	watches   sync.WaitGroup          // of the goroutines that AddPrimary starts
+	cancel        context.CancelCauseFunc // ends Run, which returns the cause only for a panic
+	stopRequested <-chan struct{}         // Done of the caller's context
+	canceled      <-chan struct{}         // closed by cancel, or a moment after stopRequested
+	informersCtx  context.Context         // ends after the last run
+	watches       sync.WaitGroup          // counts the goroutines that AddPrimary starts
 
 	// sourcesMu guards the next three fields while sources are added.
 	sourcesMu sync.Mutex
-	primary   []*source
-	related   map[Relation][]*source
+	primary   []*source              // the program runs for their objects
+	related   map[Relation][]*source // their objects are further input of a run
 
-	// required holds the informers that were passed to requireNamespaces,
-	// including those of the finalizer.
+	// required holds the informers whose namespaces must all be listed before the
+	// summary is complete: those of the sources and of the finalizer.
 	required []*informer.Informer
 
-	// mu guards the fields below, and all mailboxes. Under it the engine calls
-	// the controller, but neither the program nor Options.When.
+	// mu guards the fields below, and all mailboxes. The engine calls the
+	// controller while it holds mu, so the controller must not call the engine
+	// under its own lock. The program and Options.When may be slow, and are
+	// called without mu.
 	mu        sync.Mutex
 	mailboxes resourcekey.Map[*mailbox]
-	backlogs  map[string]*backlog        // by namespace
-	terms     []*controller.Term         // that have begun and not ended
-	restored  map[controller.Key]Failure // of Options.State, until their objects arrive
-	runLog    runLog                     // tells the barrier which run a key must wait for
+
+	// backlogs has an entry for each namespace in which removed objects wait for
+	// their first run.
+	backlogs map[string]*backlog
+
+	// terms holds the terms that have begun and not ended. A term is a period in
+	// which this process may run a set of keys: see term.go.
+	terms []*controller.Term
+
+	// restored holds the failures of Options.State. An entry is deleted when its
+	// object arrives.
+	restored map[controller.Key]Failure
+
+	// runLog tells the barrier whose writes the next run of a key must see.
+	runLog runLog
 
 	// The remaining fields hold what the summary cannot find in the mailboxes.
 
 	// finished counts the objects that are gone, and whose last run succeeded.
 	finished int
 
-	// waitingCleanups holds the terminating objects that were not cleaned up when
-	// the engine stopped. It is only set without replicas.
+	// waitingCleanups holds the terminating objects whose cleanup, the run before
+	// the finalizer is removed, had not succeeded when the engine stopped. It
+	// stays nil with Options.Replicas, because another replica does those
+	// cleanups.
 	waitingCleanups map[controller.Key]bool
 
-	// abandoned holds the newest maxAbandoned pieces of work that were given up.
+	// abandoned holds the newest maxAbandoned pieces of work that this process
+	// will not take up again, the oldest first. See Engine.abandon.
 	abandoned []Failure
 
 	// olderAbandoned counts the entries that abandon has pushed out of abandoned.
 	olderAbandoned int
 
-	// provisional holds the results that are already counted, but which a
-	// cleanup may still replace. An entry is deleted when that cleanup begins,
-	// or when the finalizer forgets the object.
+	// provisional holds the results that are already counted in finished or
+	// abandoned, but which the result of a cleanup may still replace. An entry is
+	// deleted when that cleanup begins, or when this process can no longer run
+	// it.
 	provisional map[controller.Key]provisionalCount
 
-	// pendingLookups is the number of lookups that are requested and have not
-	// ended.
+	// pendingLookups is the number of lookups that are in the channel lookups or
+	// in progress.
 	pendingLookups int
 
 	// unlisted holds the namespaces that were not listed when the work ended.
@@ -124,8 +142,10 @@ func New(o Options) *Engine {
 	}
 	e.core = controller.New(core)
 
-	// The finalizer begins to listen before the engine does, because the
-	// mailboxes must not be older than its records.
+	// Listeners are called in the order in which they were added, and the
+	// finalizer adds itself here, before the engine. When a term begins, the
+	// finalizer thus records its objects first, and the engine then brings the
+	// mailboxes up to date. The mailboxes must not be older than those records.
 	if o.Finalizer != "" {
 		e.finalizer = finalizer.New(e.core, finalizer.Options{
 			Name:        o.Finalizer,
@@ -133,7 +153,7 @@ func New(o Options) *Engine {
 			Reconcile:   e.runChanges,
 			Cleanup:     e.runCleanup,
 			OnPatch:     o.OnPatch,
-			OnReleased:  e.keepCount,
+			OnReleased:  e.makeCountFinal,
 			OnLeftScope: o.OnFinalizersLeft,
 			OnLost:      func(keys []controller.Key, _ error) { e.reportLostCleanups(keys) },
 		})
@@ -144,25 +164,28 @@ func New(o Options) *Engine {
 	return e
 }
 
-// Run works until ctx ends, or with Options.Once until all is done. feed adds
-// the sources, calls Sync, and runs the informers until its context ends. Run
-// returns the errors of feed and of the last Save. The summary lists the
-// unfinished work.
+// Run works until ctx ends, feed returns, or with Options.Once until all is
+// done. feed adds the sources, calls Sync, and runs the informers until its
+// context ends.
+//
+// Run returns the errors of feed, of the last Options.Save, and of a reconcile
+// that has panicked. Unfinished work is not an error, but is listed in the
+// summary.
 func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (Summary, error) {
 	// The informers outlive ctx, because the last runs still need them.
-	following, stopFollowing := context.WithCancel(context.WithoutCancel(ctx))
-	defer stopFollowing()
+	informersCtx, stopInformers := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopInformers()
 
-	e.stopped = ctx.Done()
+	e.stopRequested = ctx.Done()
 	ctx, e.cancel = context.WithCancelCause(ctx)
 	defer e.cancel(nil)
-	e.ended = ctx.Done()
-	e.following = following
+	e.canceled = ctx.Done()
+	e.informersCtx = informersCtx
 
 	var goroutines sync.WaitGroup
 	var feedErr error
-	goroutines.Go(func() { feedErr = e.runFeed(following, feed) })
-	goroutines.Go(func() { e.runLookups(following) })
+	goroutines.Go(func() { feedErr = e.runFeed(informersCtx, feed) })
+	goroutines.Go(func() { e.runLookups(informersCtx) })
 	if e.options.Save != nil {
 		restored := e.Failures()
 		goroutines.Go(func() { e.saveStatePeriodically(ctx, restored) })
@@ -182,7 +205,7 @@ func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (Sum
 	// The last run has ended, so the informers can stop too.
 	e.cancel(nil)
 	e.recordUnlisted(e.unlistedNamespaces())
-	stopFollowing()
+	stopInformers()
 	goroutines.Wait()
 	e.watches.Wait()
 
@@ -211,22 +234,24 @@ func (e *Engine) runFeed(ctx context.Context, feed func(context.Context) error) 
 	err := feed(ctx)
 
 	// Once a stop has been requested, an error of feed is no longer a failure.
-	if chans.IsClosed(e.stopped) || ctx.Err() != nil {
+	if chans.IsClosed(e.stopRequested) || ctx.Err() != nil {
 		return nil
 	}
 	e.cancel(nil)
 	return err
 }
 
-// isStopping reports whether Run has begun to end. The Elector follows the
-// caller's context, and so may end a term before the engine's own context has
-// ended.
-func (e *Engine) isStopping() bool { return chans.IsClosed(e.stopped) || chans.IsClosed(e.ended) }
+// isStopping reports whether Run has begun to end. It checks the caller's
+// context as well as the engine's own, because the leader election follows the
+// former, and so may end a term a moment before the latter is canceled.
+func (e *Engine) isStopping() bool {
+	return chans.IsClosed(e.stopRequested) || chans.IsClosed(e.canceled)
+}
 
-// sourcesAreIndependent reports whether each type can run while another one is
-// missing. Otherwise the controller starts only after Sync, when all sources
-// have been added and listed. For example, a run with related objects would
-// else get an incomplete input.
+// sourcesAreIndependent reports whether the program may run for one kind while
+// another kind has not been listed yet. If not, the controller starts only
+// after Sync, when all sources have been added and listed. With related
+// objects, for example, an earlier run would get an incomplete input.
 func (e *Engine) sourcesAreIndependent() bool {
 	return e.options.Replicas == nil && e.finalizer == nil && len(e.options.Relations) == 0
 }
@@ -247,17 +272,18 @@ func (e *Engine) awaitSources(ctx context.Context) error {
 // doneInterval is the time between two checks of stopWhenDone.
 const doneInterval = 10 * time.Millisecond
 
-// stopWhenDone ends Run when all objects are known, and each is done or parked.
-// It polls, because that depends on the informers, the queue, the mailboxes and
-// the lookups together.
+// stopWhenDone implements Options.Once. It ends Run when all objects are known,
+// and each is done or no longer retried. It polls, because that condition
+// depends on the informers, the queue, the mailboxes and the lookups together.
 func (e *Engine) stopWhenDone(ctx context.Context) {
 	for sleep.For(ctx, doneInterval) == nil {
 		if !e.Synced() {
 			continue
 		}
 
-		// Look at the namespaces before the flush. The objects of a list that
-		// ends after it may not be in the mailboxes yet.
+		// Check the namespaces before the flush. In the other order, a list could
+		// end between the two steps, and its namespace would count as listed
+		// although its objects are not in the mailboxes yet.
 		unlisted := e.unlistedNamespaces()
 		if slices.ContainsFunc(unlisted, e.isAwaited) {
 			continue

@@ -20,17 +20,32 @@ import (
 type Failure struct {
 	Key controller.Key
 
-	// UID and ResourceVersion are those of the key's object.
+	// UID and ResourceVersion identify the state of the key's object. They are
+	// set in the results of Engine.Failures, and may be empty elsewhere.
 	UID, ResourceVersion string
 
-	// Tries and Failures are those of workqueue.Attempt.
-	Tries, Failures int
-	Error           string
+	// Tries is the number of runs since the last success or parking. It is 0 if
+	// the Failure does not come from a run: see onlyRequestsRun and
+	// Engine.abandon.
+	Tries int
+
+	// Failures is how many of the tries count for Options.MaxTries. A try in
+	// which the program asked for a retry, for example, normally does not.
+	Failures int
+
+	// Error is the text of the last error.
+	Error string
 
 	// Parked is when the key was parked, or zero if it is retried.
 	Parked time.Time
 }
 
+// onlyRequestsRun reports whether f is a placeholder that gives its key a fresh
+// run in the next process. It is saved for a parked key whose object has
+// changed since, and State.RetryParked turns each parked key into one.
+func (f Failure) onlyRequestsRun() bool { return f.Tries == 0 && f.Parked.IsZero() }
+
+// failureOf returns the failure of a reconcile whose Err is not nil.
 func failureOf(r *controller.Reconcile) Failure {
 	f := Failure{Key: r.Key, Tries: r.Tries, Failures: r.Failures, Error: r.Err.Error()}
 	if r.Outcome == workqueue.Parked {
@@ -80,8 +95,9 @@ func (e *Engine) Failures() []Failure {
 			continue
 		}
 
-		// A parked object that has changed deserves a run. Saved as parked with
-		// its new version, it would not get one from the next process.
+		// A parked object that has changed since needs another run. If it were
+		// saved as parked with its new version, the next process would see no
+		// change. So save a placeholder instead: see onlyRequestsRun.
 		f := inst.failure
 		hasChangedSince := inst.hasChanges() || box.isRunning(inst)
 		if inst.result == parked && hasChangedSince {
@@ -124,13 +140,14 @@ func (e *Engine) restore(k controller.Key, box *mailbox, wanted bool) bool {
 	}
 
 	// A parked key runs again if its object has changed in the meantime. With
-	// Options.EdgeTriggered, the filters cannot judge that change, because a list
-	// shows the object as added and without its old state. The key then runs
-	// whatever they say.
+	// Options.EdgeTriggered, --on and --when cannot judge that change, because a
+	// list shows the object as added and without its old state. The key then runs
+	// even if they reject it.
 	mayRun := wanted || e.options.EdgeTriggered
 	if mayRun && inst.object.ResourceVersion() != saved.ResourceVersion {
 		return true
 	}
+
 	finalizerHasWork := e.finalizer != nil &&
 		(inst.object.Deleting() || !e.finalizer.IsCurrent(inst.object))
 	if finalizerHasWork {

@@ -9,10 +9,15 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// listSorter passes on the events of a source. It buffers those of the first
-// list, and delivers them with the newest object first. That is needed because
-// the controller only sorts the objects that it has when it begins to work.
-// It is safe for concurrent use.
+// listSorter stands between an informer and the mailboxes. It holds back the
+// events of the first list, and delivers them in the order of
+// controller.CompareNewestFirst, so that the program runs early for the objects
+// that changed while no process was working. Later events pass straight
+// through.
+//
+// Engine.TermBegins sorts the objects in the same way, but only those that have
+// arrived when the controller begins to work. A listSorter is safe for
+// concurrent use.
 type listSorter struct {
 	deliver func(informer.Event)
 
@@ -50,7 +55,9 @@ func (s *listSorter) buffer(event informer.Event) bool {
 	return true
 }
 
-// release passes the buffered events on. Call it when the list is complete.
+// release sorts and delivers the buffered events. Call it when the first list
+// is complete. Further calls deliver nothing, but wait for the first one to
+// end.
 func (s *listSorter) release() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,13 +10,17 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// mailbox records what has happened to one key. It exists while its key has an
-// object or work. Engine.mu guards it.
+// mailbox records what has happened to one key, so that the next run of the
+// program can be told. It exists while its key has an object or work. Engine.mu
+// guards it.
 //
 // A name can stand for several objects in turn. If the pod "web" is deleted and
 // created again while all workers are busy, removed holds the old pod and
 // present the new one. The program then runs twice: first for the deletion, and
 // then for the new pod.
+//
+// An object is called removed when it has left the cache, either because it was
+// deleted or because it no longer matches the selectors.
 type mailbox struct {
 	// kind and selection are those of the source that delivers the key's events.
 	// Both are nil if only the finalizer knows the key, because it also tracks
@@ -24,8 +28,8 @@ type mailbox struct {
 	kind      *kube.Kind
 	selection *listwatch.Source
 
-	// removed holds the objects of this name that have left the cache and still
-	// matter, the oldest first. Their runs come before those of present.
+	// removed holds the removed objects of this name, the oldest first, for as
+	// long as Engine.keepsRemoved says. Their runs come before those of present.
 	removed []*instance
 
 	// present is the object as of the last event, or nil.
@@ -37,8 +41,8 @@ type mailbox struct {
 	// lastRun is the time of the current or the latest run.
 	lastRun span
 
-	// backlogShare is what the backlog of the namespace has counted for
-	// removed. dropFinished updates it.
+	// backlogShare is what the objects in removed currently contribute to the
+	// backlog of their namespace. Engine.recountBacklog keeps both in step.
 	backlogShare backlog
 }
 
@@ -56,25 +60,30 @@ type instance struct {
 	// selected is set once a change has passed --on and --when.
 	selected bool
 
-	// requeue is set while a success with RequeueAfter waits for its next run.
+	// requeue is set if the program is to run again although causes is empty,
+	// because the last success asked for that with RequeueAfter.
 	requeue bool
 
-	// changedBy says who has added causes since the last run began.
+	// changedBy says who has added causes since the last run began. It
+	// distinguishes new causes from those that a failed run has put back.
 	changedBy changeAuthor
 
-	// removal says whether the program runs for the removal. It is set when the
-	// instance enters mailbox.removed.
+	// removal says how far the program has got with the removal of the object. It
+	// is removalSettled while the object is present.
 	removal removalState
 
-	// absence is Deleted or Unselected, once that is known.
+	// absence says why a removed object has left the cache: Deleted or
+	// Unselected. It is Present, the zero value, until runRemoval has found that
+	// out.
 	absence telemetry.Absence
 
 	// createdDuring is the backlog that the namespace had when the object was
 	// created, or nil.
 	createdDuring *backlog
 
-	// backlogBytes is the size of a removed object and its causes, if it was
-	// created during the same backlog.
+	// backlogBytes is what a removed object counts against maxBacklogBytes: the
+	// size of its states if it was created during the current backlog, and
+	// otherwise 0. Engine.admitRemoval sets it.
 	backlogBytes int
 
 	// result says how the last run ended.
@@ -85,8 +94,9 @@ type instance struct {
 	// finalizer, and not the program's.
 	requestFailed bool
 
-	// restoring is set while a failure from Options.State has yet to be passed
-	// to the controller.
+	// restoring is set while failure comes from Options.State, and the controller
+	// does not know it yet. The next reconcile reports that failure in place of
+	// running the program.
 	restoring bool
 }
 
@@ -104,10 +114,10 @@ const (
 type removalState uint8
 
 const (
-	ignored  removalState = iota // no run is needed, or no further one
-	awaited                      // no run has begun for it
-	tried                        // a run has begun, and none has succeeded
-	repeated                     // a run has succeeded with RequeueAfter
+	removalSettled  removalState = iota // no run is needed, or no further one
+	removalAwaited                      // no run has begun for it
+	removalTried                        // a run has begun, and none has succeeded
+	removalRequeued                     // a run has succeeded with RequeueAfter
 )
 
 // result is the result of the last run of an instance.
@@ -136,6 +146,10 @@ type run struct {
 	}
 }
 
+// namesObject reports whether a cause is the event of an object. The others,
+// such as a requeue, come from controller.CauseWithoutObject.
+func namesObject(cause *telemetry.Cause) bool { return cause.Kind != nil }
+
 // is reports whether the instance belongs to an object, by its UID. It returns
 // false if either is nil.
 func (inst *instance) is(object *wire.Object) bool {
@@ -149,8 +163,9 @@ func (inst *instance) is(object *wire.Object) bool {
 // the finalizer knows.
 func (inst *instance) isFinalizerOnly() bool { return inst.object == nil }
 
-// returnCauses takes back the causes that a run did not handle. They go before
-// those that arrived since. A run without causes was a requeue, which stays due.
+// returnCauses puts back the causes that a run did not handle, before those
+// that have arrived since. If there are no causes at all, the run was a
+// requeue, and that requeue is still due.
 func (inst *instance) returnCauses(causes []telemetry.Cause) {
 	inst.causes = controller.AppendCauses(causes, inst.causes...)
 	inst.requeue = len(inst.causes) == 0
@@ -160,7 +175,7 @@ func (inst *instance) hasFailed() bool { return inst.result == failing || inst.r
 
 // awaitsRemovalRun reports whether the program has not yet handled the removal.
 func (inst *instance) awaitsRemovalRun() bool {
-	return inst.removal == awaited || inst.removal == tried
+	return inst.removal == removalAwaited || inst.removal == removalTried
 }
 
 // hasChanges reports whether a run for a present object is due.
@@ -171,8 +186,8 @@ func (inst *instance) hasChanges() bool {
 	return len(inst.causes) > 0
 }
 
-// staysParked reports whether the instance is parked, and nobody has changed
-// its object since.
+// staysParked reports whether the last run has failed for good, and nobody has
+// changed the object since.
 func (inst *instance) staysParked() bool {
 	return inst.result == parked && inst.changedBy == changedByNobody
 }
@@ -193,6 +208,7 @@ func (b *mailbox) hasRun() bool {
 // hasChanges reports whether a run for the present object is due.
 func (b *mailbox) hasChanges() bool { return b.present != nil && b.present.hasChanges() }
 
+// object returns the present object, or nil.
 func (b *mailbox) object() *wire.Object {
 	if b.present == nil {
 		return nil
@@ -200,7 +216,8 @@ func (b *mailbox) object() *wire.Object {
 	return b.present.object
 }
 
-// instances returns the removed objects, and then the present one.
+// instances returns the removed objects, and then the present one. The caller
+// must not modify the slice.
 func (b *mailbox) instances() []*instance {
 	if b.present == nil {
 		return b.removed
@@ -208,6 +225,8 @@ func (b *mailbox) instances() []*instance {
 	return append(slices.Clone(b.removed), b.present)
 }
 
+// hasWork reports whether a removal or a change waits for its run. A pending
+// requeue does not count.
 func (b *mailbox) hasWork() bool { return b.hasRemovals() || b.hasChanges() }
 
 // hasRemovals reports whether a removed object waits for its run.
@@ -275,7 +294,7 @@ func (e *Engine) dropFinished(k controller.Key, box *mailbox) {
 // says that no object has followed it.
 func (e *Engine) keepsRemoved(inst *instance, isLast bool) bool {
 	switch {
-	case inst.removal == repeated:
+	case inst.removal == removalRequeued:
 		// A new object does not wait for the RequeueAfter of its predecessor.
 		return isLast
 	case inst.isFinalizerOnly():

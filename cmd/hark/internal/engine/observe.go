@@ -15,54 +15,60 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// view shows the engine to an observer, such as the dashboard. It implements
-// telemetry.Controller. An engine may run several kinds, while observers expect
-// a controller to have one, so a view can be limited to a kind.
-type view struct {
+// observedEngine shows the engine to an observer, such as the dashboard. It
+// implements telemetry.Controller. An engine may run the program for several
+// kinds, while observers expect a controller to have one kind, so an
+// observedEngine can be limited to one.
+type observedEngine struct {
 	engine   *Engine
-	resource string // "" means all
+	resource string // the kind to show, such as "pods"; "" means all
 }
 
-func (v view) includes(resource string) bool { return v.resource == "" || v.resource == resource }
+func (v observedEngine) includes(resource string) bool {
+	return v.resource == "" || v.resource == resource
+}
 
-// Attach adds an observer, before or during Run. With a resource it sees only
-// that kind, as a controller of that name. Without one it gets no keys. The
-// counts in its status are always those of all kinds.
+// Attach adds an observer, before or during Run. If resource is not "", the
+// observer sees only that kind, as a controller of that name. Otherwise it sees
+// the runs of all kinds, but cannot list keys or objects, because a watch.Key
+// does not name its kind. The counts in the status are always those of all
+// kinds.
 func (e *Engine) Attach(observer telemetry.Observer, resource string) {
-	v := view{engine: e, resource: resource}
+	v := observedEngine{engine: e, resource: resource}
 	e.core.Observe(v.filterHooks(observer.Attach(v)))
 }
 
-// filterHooks wraps an observer's hooks, so that they skip the other primary
-// kinds. Changes of related kinds pass.
-func (v view) filterHooks(own telemetry.Hooks) telemetry.Hooks {
-	hooks := own
-	if own.Started != nil {
+// filterHooks wraps an observer's hooks, so that they skip the other kinds for
+// which the program runs. The changes of kinds that are only related input
+// still pass.
+func (v observedEngine) filterHooks(unfiltered telemetry.Hooks) telemetry.Hooks {
+	hooks := unfiltered
+	if unfiltered.Started != nil {
 		hooks.Started = func(ctx context.Context, r *telemetry.Reconcile) context.Context {
 			if v.includes(r.Kind.String()) {
-				return own.Started(ctx, r)
+				return unfiltered.Started(ctx, r)
 			}
 			return ctx
 		}
 	}
-	if own.Ended != nil {
+	if unfiltered.Ended != nil {
 		hooks.Ended = func(ctx context.Context, r *telemetry.Reconcile) {
 			if v.includes(r.Kind.String()) {
-				own.Ended(ctx, r)
+				unfiltered.Ended(ctx, r)
 			}
 		}
 	}
-	if own.Changed != nil {
+	if unfiltered.Changed != nil {
 		hooks.Changed = func(cause telemetry.Cause) {
 			if v.includes(cause.Kind.String()) || !v.engine.isPrimaryKind(cause.Kind) {
-				own.Changed(cause)
+				unfiltered.Changed(cause)
 			}
 		}
 	}
-	if own.Filtered != nil {
+	if unfiltered.Filtered != nil {
 		hooks.Filtered = func(cause telemetry.Cause) {
 			if v.includes(cause.Kind.String()) {
-				own.Filtered(cause)
+				unfiltered.Filtered(cause)
 			}
 		}
 	}
@@ -76,10 +82,10 @@ func (e *Engine) isPrimaryKind(kind *kube.Kind) bool {
 }
 
 // Status returns the state of all kinds together.
-func (e *Engine) Status() telemetry.Status { return view{engine: e}.Status() }
+func (e *Engine) Status() telemetry.Status { return observedEngine{engine: e}.Status() }
 
 // Status implements telemetry.Controller.
-func (v view) Status() telemetry.Status {
+func (v observedEngine) Status() telemetry.Status {
 	s := v.engine.core.Status()
 	s.Synced = v.engine.Synced()
 
@@ -93,8 +99,8 @@ func (v view) Status() telemetry.Status {
 	return s
 }
 
-// narrowStatus limits the status of the engine to the view's kind.
-func (v view) narrowStatus(s *telemetry.Status) {
+// narrowStatus limits the status of the engine to v.resource.
+func (v observedEngine) narrowStatus(s *telemetry.Status) {
 	s.Name = v.resource
 	for _, p := range v.engine.primarySources() {
 		kind := p.selection.Kind()
@@ -118,11 +124,13 @@ func (v view) narrowStatus(s *telemetry.Status) {
 	}
 }
 
-// showAbandoned is how long the dashboard shows work that was given up.
-const showAbandoned = time.Hour
+// abandonedShownFor is how long observers see work that the engine has given
+// up: see Engine.abandon.
+const abandonedShownFor = time.Hour
 
-// Keys implements telemetry.Controller.
-func (v view) Keys() []telemetry.KeyStatus {
+// Keys implements telemetry.Controller. To the keys that the controller knows,
+// it adds those with abandoned work, and those that the filters have skipped.
+func (v observedEngine) Keys() []telemetry.KeyStatus {
 	e := v.engine
 	keys := e.core.Keys(v.resource)
 
@@ -152,12 +160,12 @@ func (v view) Keys() []telemetry.KeyStatus {
 // appendAbandoned appends the keys whose work was recently given up, each with
 // its newest failure. It skips the keys in listed, and adds the others to it.
 // The caller holds Engine.mu.
-func (v view) appendAbandoned(
+func (v observedEngine) appendAbandoned(
 	keys []telemetry.KeyStatus, listed map[watch.Key]bool,
 ) []telemetry.KeyStatus {
 	for _, f := range slices.Backward(v.engine.abandoned) {
 		needsEntry := f.Key.Resource == v.resource && !listed[f.Key.Key]
-		if needsEntry && time.Since(f.Parked) < showAbandoned {
+		if needsEntry && time.Since(f.Parked) < abandonedShownFor {
 			listed[f.Key.Key] = true
 			keys = append(keys, telemetry.KeyStatus{
 				Key:   f.Key.Key,
@@ -173,7 +181,7 @@ func (v view) appendAbandoned(
 
 // appendFiltered appends the objects of which no change passed --on and --when.
 // It skips the keys in listed. The caller holds Engine.mu.
-func (v view) appendFiltered(
+func (v observedEngine) appendFiltered(
 	keys []telemetry.KeyStatus, listed map[watch.Key]bool,
 ) []telemetry.KeyStatus {
 	for k, box := range v.engine.mailboxes.All() {
@@ -187,7 +195,7 @@ func (v view) appendFiltered(
 }
 
 // Objects implements telemetry.Controller.
-func (v view) Objects(yield func(watch.Key) bool) {
+func (v observedEngine) Objects(yield func(watch.Key) bool) {
 	for _, k := range v.engine.core.ObjectKeys() {
 		if k.Resource == v.resource && !yield(k.Key) {
 			return
@@ -196,19 +204,20 @@ func (v view) Objects(yield func(watch.Key) bool) {
 }
 
 // Object implements telemetry.Controller.
-func (v view) Object(k watch.Key) (*wire.Object, bool) {
+func (v observedEngine) Object(k watch.Key) (*wire.Object, bool) {
 	object := v.engine.core.Object(controller.Key{Resource: v.resource, Key: k})
 	return object, object != nil
 }
 
 // Requeue implements telemetry.Controller.
-func (v view) Requeue(k watch.Key) error {
+func (v observedEngine) Requeue(k watch.Key) error {
 	return v.engine.Requeue(controller.Key{Resource: v.resource, Key: k})
 }
 
-// Requeue runs the program for a key now. It returns an error if this process
-// does not work on the key, if there is no such object, or if the filters have
-// selected none of its changes.
+// Requeue queues a key ahead of all ordinary work, as when a person asks for a
+// run on the dashboard. It returns an error if this process does not work on
+// the key, or if there is no such object. It also refuses an object of which
+// --on and --when have selected no change, unless that object has a failure.
 func (e *Engine) Requeue(k controller.Key) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()

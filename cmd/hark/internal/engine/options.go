@@ -22,8 +22,9 @@ type Program interface {
 // "hark run". Program is required, and so are the callbacks whose names begin
 // with On, unless they say otherwise.
 type Options struct {
-	// Options of the controller. The engine sets Reconcile, OnEnd and Lane, and
-	// calls AfterEnd only for runs.
+	// Options configures the controller. The engine replaces Reconcile and OnEnd,
+	// and also Lane if LaneLabel is set. AfterEnd is required, and is not called
+	// for a reconcile that was skipped or has to wait.
 	controller.Options
 
 	// Program is run for the changes that On and When select.
@@ -32,42 +33,52 @@ type Options struct {
 	// On holds the types of changes that cause runs.
 	On map[watch.EventType]bool
 
-	// When selects the changes that cause runs, by the states after and before.
-	// A state is nil if the object does not exist. A nil When selects all.
+	// When reports whether a change causes a run. object is the state after the
+	// change and old the state before it; either is nil if the object did not
+	// exist then. If When is nil, all changes that On selects cause runs.
 	When func(object, old map[string]any) (bool, error)
 
 	// EdgeTriggered says that On and When select changes which a list of the
-	// objects does not show, so a later process cannot make up for them.
+	// objects does not show, as "--on update" does. A later process starts from a
+	// list, so it cannot make up for such a change if this process misses it.
 	EdgeTriggered bool
 
-	// Relations holds the relations of all calls of AddRelated and AddOptional.
+	// Relations holds each relation that will be passed to AddRelated or
+	// AddOptional.
 	Relations []Relation
 
-	// Finalizer and FormerFinalizers are the names of finalizer.Options; ""
-	// means none.
-	Finalizer        string
+	// Finalizer is the name of the finalizer that the engine adds to the objects,
+	// or "" for none. When an object is deleted, the program runs before the
+	// finalizer is removed. That run is called the cleanup.
+	Finalizer string
+
+	// FormerFinalizers holds earlier names of Finalizer, which it replaces on the
+	// objects.
 	FormerFinalizers []string
 
-	// LaneLabel is the label whose value is the lane of an object. Lanes get equal
-	// shares of the workers' time. Objects without the label get the lane of
-	// Queue.Lane.
+	// LaneLabel is the name of a label that divides the objects into lanes, one
+	// for each of its values. A lane is a group of keys in the queue, and all
+	// lanes get equal shares of the workers' time. Queue.Lane decides the lane of
+	// an object without the label, and of all objects if LaneLabel is "".
 	LaneLabel string
 
-	// Resync is passed on as informer.HandlerOptions.Resync.
+	// Resync is the interval at which the program runs again for each idle
+	// object. 0 means never.
 	Resync time.Duration
 
-	// ManagerNamed says that the user chose FieldManager, so the program is
-	// taken to write under that name.
+	// ManagerNamed says that the user chose FieldManager. The engine then assumes
+	// from the start that the program writes under that name.
 	ManagerNamed bool
 
-	// Once ends Run when each object of the first lists is done or parked,
-	// that is, no longer retried. So that no program can keep the engine
-	// running, every try counts for MaxTries, and RequeueAfter is ignored. A
-	// cleanup that returns it fails.
+	// Once ends Run when each object of the first lists is done or parked, that
+	// is, no longer retried. A program must not be able to keep the engine
+	// running, so a request for a retry counts for MaxTries like a failure, and
+	// RequeueAfter is ignored. A cleanup that answers with RequeueAfter fails.
 	Once bool
 
-	// WaitsForNamespaces makes Once wait for the namespaces whose lists are
-	// forbidden.
+	// WaitsForNamespaces makes Once wait for a namespace that the process has no
+	// permission to list. Otherwise Run ends without that namespace, and the
+	// summary names it.
 	WaitsForNamespaces bool
 
 	// ManagedFields keeps metadata.managedFields in requests.
@@ -76,8 +87,8 @@ type Options struct {
 	// State is the state that an earlier engine saved, or nil.
 	State *State
 
-	// Save is called with the changed state, at most once a second and at the
-	// end. It may be nil.
+	// Save is called once a second if the state has changed, and always at the
+	// end of Run. It may be nil.
 	Save func(*State) error
 
 	// OnCheck is called before the input of a run is checked with the server.
@@ -85,14 +96,16 @@ type Options struct {
 	// nil.
 	OnCheck func() (done func())
 
-	// OnPatch is passed on as finalizer.Options.OnPatch.
+	// OnPatch is like OnCheck, for each patch that adds or removes the finalizer.
+	// It may be nil.
 	OnPatch func() (done func())
 
-	// OnLeft is called with keys whose changes were not run, and which no other
-	// process may see.
+	// OnLeft is called with keys that have changes for which the program has not
+	// run, and which the next process may not see, such as deletions.
 	OnLeft func([]controller.Key)
 
-	// OnFinalizersLeft is passed on as finalizer.Options.OnLeftScope.
+	// OnFinalizersLeft is called with the keys of objects that keep the finalizer
+	// although their namespace is no longer watched.
 	OnFinalizersLeft func([]controller.Key)
 
 	// OnWhenError is called with each error of When.

@@ -19,9 +19,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// delivery is an event of a primary source on its way into the mailbox of its
-// key. Posting it there records it as a cause of the next run, and queues the
-// key.
+// delivery is an event on its way from an informer into the mailbox of its key.
+// Posting the event there records it as a cause of the program's next run, and
+// queues the key.
 //
 // Engine.deliver works in three steps, because neither Options.When nor output
 // may run under Engine.mu. It classifies the event, updates the mailbox under
@@ -34,8 +34,8 @@ type delivery struct {
 	// Set by classify.
 	author           Author
 	forFinalizer     bool // the finalizer needs to look at the object
-	isFinalizerPatch bool // and nothing but the finalizers changed
-	passes           bool // the event is no such patch, and passes --on and --when
+	isFinalizerPatch bool // forFinalizer is set, and only the finalizers changed
+	passesFilters    bool // --on and --when select it; false if isFinalizerPatch
 
 	// Set by postEvent.
 	wanted        bool // the program should run for the event
@@ -43,22 +43,22 @@ type delivery struct {
 	backlogIsFull bool // a removal gets no run, because too many are waiting
 }
 
-// isOfScope reports whether the event only says that the object's namespace
+// isScopeChange reports whether the event only says that the object's namespace
 // entered or left the set of watched namespaces.
-func (d *delivery) isOfScope() bool { return d.event.Cause == watch.CauseScope }
+func (d *delivery) isScopeChange() bool { return d.event.Cause == watch.CauseScope }
 
-// deliver handles an event of a primary source. The events of one key come in
-// order.
+// deliver handles an event of a primary source, which is an informer for whose
+// objects the program runs. The events of one key come in order.
 func (e *Engine) deliver(kind *kube.Kind, selection *listwatch.Source, event informer.Event) {
 	k := controller.Key{Resource: kind.String(), Key: event.Key}
 	d := &delivery{key: k, event: event}
-	if d.isOfScope() && event.New == nil {
+	if d.isScopeChange() && event.New == nil {
 		e.dropLeavingObject(k)
 		return
 	}
 
 	d.cause = telemetry.CauseOf(kind, event)
-	if !d.isOfScope() {
+	if !d.isScopeChange() {
 		e.core.ReportChange(d.cause)
 	}
 	e.classify(kind, d)
@@ -78,7 +78,7 @@ func (e *Engine) deliver(kind *kube.Kind, selection *listwatch.Source, event inf
 	if d.backlogIsFull {
 		e.options.OnLeft([]controller.Key{k})
 	}
-	if !d.passes && !d.isFinalizerPatch {
+	if !d.passesFilters && !d.isFinalizerPatch {
 		e.core.ReportFiltered(d.cause)
 	}
 }
@@ -87,7 +87,7 @@ func (e *Engine) deliver(kind *kube.Kind, selection *listwatch.Source, event inf
 func (e *Engine) classify(kind *kube.Kind, d *delivery) {
 	d.forFinalizer = e.finalizer != nil && e.finalizer.Needs(d.event)
 	d.isFinalizerPatch = d.forFinalizer && changesOnlyFinalizers(kind, d.event)
-	d.passes = !d.isFinalizerPatch && e.causesRun(kind, d.event)
+	d.passesFilters = !d.isFinalizerPatch && e.causesRun(kind, d.event)
 	d.author = e.authorOf(d.key, &d.cause)
 }
 
@@ -97,9 +97,9 @@ func (e *Engine) postEvent(box *mailbox, d *delivery) {
 	// Options.Once runs only the objects of the first lists, so an event after
 	// Sync comes too late. A namespace that could not be listed by then is the
 	// exception: its objects arrive as a change of the scope.
-	works := e.worksOn(d.key)
-	isLate := e.options.Once && chans.IsClosed(e.synced) && !d.isOfScope()
-	d.wanted = d.passes && works && !isLate
+	isResponsible := e.worksOn(d.key)
+	isLate := e.options.Once && chans.IsClosed(e.synced) && !d.isScopeChange()
+	d.wanted = d.passesFilters && isResponsible && !isLate
 
 	if d.event.New == nil {
 		d.isQueued, d.backlogIsFull = e.postRemoval(d.key, box, d.cause, d.wanted)
@@ -110,19 +110,19 @@ func (e *Engine) postEvent(box *mailbox, d *delivery) {
 	// With Options.Once, an object that is created after the first list gets no
 	// run, so it needs no finalizer.
 	isLateObject := isLate && d.event.Old == nil
-	wakesFinalizer := d.forFinalizer && works && !isLateObject
+	wakesFinalizer := d.forFinalizer && isResponsible && !isLateObject
 
-	// A worker may have taken a queued key already. Queueing it again would end
-	// the backoff of that run.
+	// Do not queue the key twice. A worker may have taken it already, and if that
+	// run fails, the second request would cut its backoff short.
 	if wakesFinalizer && !d.isQueued {
 		e.wakeFinalizer(d.key, box, &d.cause)
 	}
 }
 
-// postObject handles the addition or update of an object. A failure in
-// Options.State may overrule d.wanted. The caller holds mu.
+// postObject handles the addition or update of an object. It may change
+// d.wanted. The caller holds mu.
 func (e *Engine) postObject(box *mailbox, d *delivery) {
-	isFirstList := d.isOfScope() || d.event.Cause == watch.CauseInitial
+	isFirstList := d.isScopeChange() || d.event.Cause == watch.CauseInitial
 	box.setObject(d.event.New)
 
 	// Only objects that are really created while removals are waiting count
@@ -131,12 +131,14 @@ func (e *Engine) postObject(box *mailbox, d *delivery) {
 		box.present.createdDuring = e.backlogs[d.key.Namespace]
 	}
 
-	// When a namespace enters the scope, the failures from an earlier time in
-	// the scope no longer count.
-	if d.isOfScope() {
+	// If the object's namespace has returned, the object starts afresh. The
+	// failure that was counted when the namespace left no longer applies.
+	if d.isScopeChange() {
 		e.dropAbandoned(d.key, d.event.New.UID())
 	}
 
+	// A failure that an earlier process has saved can force a run, or prevent
+	// one.
 	if isFirstList && e.worksOn(d.key) {
 		d.wanted = e.restore(d.key, box, d.wanted)
 	}
@@ -145,8 +147,8 @@ func (e *Engine) postObject(box *mailbox, d *delivery) {
 	}
 }
 
-// causesRun returns whether a change passes --on and --when. It passes errors
-// of the latter to Options.OnWhenError.
+// causesRun returns whether a change passes --on and --when. It reports an
+// error of --when to Options.OnWhenError. The caller must not hold mu.
 func (e *Engine) causesRun(kind *kube.Kind, event informer.Event) bool {
 	on := e.options.On
 
@@ -163,7 +165,9 @@ func (e *Engine) causesRun(kind *kube.Kind, event informer.Event) bool {
 	object, err := follow.Decode(*kind, event.New)
 	old, oldErr := follow.Decode(*kind, event.Old)
 	if err != nil || oldErr != nil {
-		return true // the run reports the error
+		// --when cannot judge the change. Let it pass, so that it is not lost in
+		// silence: the run fails if it needs the state that cannot be decoded.
+		return true
 	}
 
 	selected, err := e.options.When(object, old)
@@ -191,16 +195,17 @@ func changesOnlyFinalizers(kind *kube.Kind, event informer.Event) bool {
 	})
 }
 
-// authorOf returns the author of a change. It decodes nothing for a key that
-// has never run.
+// authorOf returns who has made a change. Finding that out means decoding
+// managedFields, which authorOf avoids for a key that has never run.
 func (e *Engine) authorOf(k controller.Key, cause *telemetry.Cause) Author {
 	e.mu.Lock()
 	box := e.mailboxes.At(k)
 	hasRun := box != nil && box.hasRun()
 	e.mu.Unlock()
 
-	// A key's own run cannot have made a change before the first run. The
-	// appearance of the object is not attributed to it either.
+	// The question is whether a run for this key made the change. That is
+	// impossible before the key's first run, and the appearance of an object is
+	// not attributed to its own run either.
 	if !hasRun || cause.Old == nil {
 		return Foreign
 	}
@@ -216,10 +221,10 @@ func (b *mailbox) setObject(object *wire.Object) {
 		b.removed = b.removed[:last]
 
 		// Undo the removal, which needs no run any more.
-		if b.present.removal == repeated {
+		if b.present.removal == removalRequeued {
 			b.present.requeue = false
 		}
-		b.present.removal = ignored
+		b.present.removal = removalSettled
 		b.present.absence = telemetry.Present
 		b.present.causes = slices.DeleteFunc(b.present.causes, func(c telemetry.Cause) bool {
 			return c.Type == watch.EventDeleted
@@ -246,12 +251,13 @@ func (b *mailbox) isReturning(object *wire.Object) bool {
 	return inst.is(object)
 }
 
-// post adds a cause for box.present, which must not be nil, and makes the key
-// dirty. batch is passed on as workqueue.AddOptions.Batch. The caller holds mu.
+// post adds a cause for box.present, which must not be nil, and queues the key.
+// batch is the result of controller.BatchOf if the cause concerns many keys,
+// and otherwise "". The caller holds mu.
 //
-// isQueued is true if the key was queued in such a way that it does not wait
-// for the backoff of an earlier failure. That takes a change by somebody else,
-// because the queue may hold back one that could be the program's own.
+// isQueued is true only if the key will not wait for the backoff of an earlier
+// failure. That requires a change by somebody else, because the queue may hold
+// back a change that could be the program's own.
 func (e *Engine) post(
 	k controller.Key, box *mailbox, cause telemetry.Cause, author Author, batch string,
 ) (isQueued bool) {
@@ -270,7 +276,8 @@ func (e *Engine) post(
 	}
 	inst.changedBy = max(inst.changedBy, changedByUnknown)
 
-	// A key that was saved as parked now gets a run instead.
+	// If the key was saved as parked, the new cause gives it a run, so the saved
+	// failure is no longer reported to the controller.
 	if inst.result == parked {
 		inst.restoring = false
 	}
@@ -278,7 +285,7 @@ func (e *Engine) post(
 	o := e.addOptionsFor(&cause)
 	o.Lane = e.laneOf(inst.object)
 	o.Batch = batch
-	if box.hasRemovals() && box.removed[0].removal == tried {
+	if box.hasRemovals() && box.removed[0].removal == removalTried {
 		// The failing removal of an earlier object comes first, and keeps its
 		// backoff until the new object has waited long enough.
 		o.After = time.Until(inst.causes[0].Queued.Add(newObjectPatience))
@@ -290,8 +297,9 @@ func (e *Engine) post(
 	return o.After <= 0 && o.Author == workqueue.Other
 }
 
-// addOptionsFor returns the class of the run for a cause, and the spread of a
-// resync.
+// addOptionsFor returns how to queue a key for a cause. The class decides the
+// priority: the objects of a list and other bulk work wait behind real changes,
+// and a run that a person has asked for comes first.
 func (e *Engine) addOptionsFor(cause *telemetry.Cause) workqueue.AddOptions {
 	switch cause.Reason {
 	case telemetry.ReasonInitial, telemetry.ReasonTakeover:
@@ -311,8 +319,9 @@ func (e *Engine) addOptionsFor(cause *telemetry.Cause) workqueue.AddOptions {
 	return workqueue.AddOptions{}
 }
 
-// laneOf returns the lane that Options.LaneLabel gives an object, or "". The
-// object may be nil.
+// laneOf returns the lane of an object, which is the group of keys with which
+// it shares a part of the workers' time. It returns "", which leaves the choice
+// to the queue, if the object is nil or lacks Options.LaneLabel.
 func (e *Engine) laneOf(object *wire.Object) string {
 	name := e.options.LaneLabel
 	if object == nil || name == "" {
@@ -348,7 +357,9 @@ func (e *Engine) postRemoval(
 	inst.requeue = false
 	inst.restoring = false
 
-	// With a finalizer, the cleanup is the run for a deletion.
+	// With a finalizer, the program handles a deletion in the cleanup, before the
+	// object disappears. A removal then needs a run only if the object may have
+	// left the selectors instead.
 	mayRunAsUnselected := e.options.On[hook.Unselected] && box.selectsByContent()
 	if e.finalizer != nil && !mayRunAsUnselected {
 		wanted = false
@@ -372,15 +383,15 @@ func (e *Engine) postRemoval(
 		return false, backlogIsFull
 	}
 
-	inst.removal = awaited
+	inst.removal = removalAwaited
 	inst.causes = controller.AppendCauses(inst.causes, cause)
 	e.enqueue(k, cause, workqueue.AddOptions{Lane: e.laneOf(inst.object)})
 	return true, false
 }
 
-// wakeFinalizer makes a key dirty so that the finalizer looks at it. It leaves
-// a parked key alone if its object needs neither a patch nor a cleanup. The
-// caller holds mu.
+// wakeFinalizer queues a key so that the finalizer looks at it. It leaves a
+// parked key, which has failed for good, alone if its object needs neither a
+// patch nor a cleanup. The caller holds mu.
 func (e *Engine) wakeFinalizer(k controller.Key, box *mailbox, cause *telemetry.Cause) {
 	if inst := box.present; inst != nil && !inst.object.Deleting() {
 		if inst.staysParked() && e.finalizer.IsCurrent(inst.object) {
@@ -390,8 +401,11 @@ func (e *Engine) wakeFinalizer(k controller.Key, box *mailbox, cause *telemetry.
 	e.enqueue(k, telemetry.Cause{}, e.addOptionsFor(cause))
 }
 
+// enqueue queues a key. cause is only shown to observers, because a run takes
+// its causes from the mailbox. It is the zero Cause if there is nothing new to
+// show.
 func (e *Engine) enqueue(k controller.Key, cause telemetry.Cause, o workqueue.AddOptions) {
-	// The error can be ignored, because TermCloses and TermEnded take care of
-	// the work of a term that is ending.
+	// Enqueue fails if this process is giving up the key, or has done so.
+	// TermCloses and TermEnded then take care of the work in the mailbox.
 	_ = e.core.Enqueue(k, cause, o)
 }

@@ -39,8 +39,8 @@ func (e *Engine) endReconcile(r *controller.Reconcile) {
 	}
 }
 
-// report passes a reconcile to Options.AfterEnd if it counts as a run. It ends
-// Run after a panic.
+// report passes a reconcile to Options.AfterEnd, unless it was skipped or has
+// to wait. If the reconcile has panicked, report also ends Run.
 func (e *Engine) report(r *controller.Reconcile) {
 	if r.IsCounted() {
 		e.failAfterPanic(r.Err)
@@ -48,7 +48,8 @@ func (e *Engine) report(r *controller.Reconcile) {
 	}
 }
 
-// setResult stores how a reconcile has ended.
+// setResult stores how a reconcile has ended. If it was skipped or has to wait,
+// the previous result stays.
 func (inst *instance) setResult(r *controller.Reconcile) {
 	switch r.Outcome {
 	case workqueue.Succeeded, workqueue.Requeued:
@@ -74,9 +75,9 @@ func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 	inst.setResult(r)
 	inst.requestFailed = false
 
-	// An object that left the cache without needing a run for that gets no
-	// retry or requeue either.
-	isDropped := inst != box.present && inst.removal == ignored
+	// If the object has left the cache during the run, and the program does not
+	// run for that removal, there is nothing left to retry or requeue.
+	isDropped := inst != box.present && inst.removal == removalSettled
 
 	switch r.Outcome {
 	case workqueue.Retried, workqueue.Interrupted:
@@ -96,26 +97,30 @@ func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 	case workqueue.Requeued:
 		inst.requeue = !isDropped
 		if ended.removal {
-			inst.removal = repeated
+			inst.removal = removalRequeued
 		}
 	case workqueue.Parked:
+		// The run has failed for good. A present object gets another run when it
+		// changes, but a removed one cannot change, so its work is abandoned.
 		if ended.removal {
 			e.abandonRemoved(r.Key, inst)
-			inst.removal = ignored
+			inst.removal = removalSettled
 
 			// abandonRemoved has counted the failure, and countRemoved must
 			// not do so again.
 			inst.result = notRun
 		}
 	default:
+		// The run has succeeded or was skipped, which settles a removal.
 		if ended.removal {
-			inst.removal = ignored
+			inst.removal = removalSettled
 		}
 	}
 }
 
-// recordFinalizerStep records a reconcile in which the finalizer has not run
-// the program. The caller holds mu.
+// recordFinalizerStep records a reconcile in which the program has not run, but
+// the finalizer may have sent requests, such as the patch that adds it to the
+// object. The caller holds mu.
 func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 	inst := box.present
 
@@ -125,7 +130,8 @@ func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 		return
 	}
 
-	// Any outcome but a skip means that a request of the finalizer has failed.
+	// A reconcile that succeeds without running the program ends as skipped. Any
+	// other outcome means that a request of the finalizer has failed.
 	if r.Outcome != workqueue.Skipped {
 		if inst == nil {
 			e.uncount(r.Key)
@@ -134,7 +140,8 @@ func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 		inst.setResult(r)
 		inst.requestFailed = true
 
-		// As after a run, only a later change may end the parking.
+		// If the failure has parked the key, only a later change may give it
+		// another run. beginRun resets changedBy for the same reason.
 		inst.changedBy = changedByNobody
 		return
 	}
@@ -154,11 +161,12 @@ func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 	}
 }
 
-// enqueueNextWork makes a key dirty for the work that has waited behind a run.
+// enqueueNextWork queues a key again if work has waited behind the run that has
+// ended. If the key has nothing left to retry, it cancels the retry instead.
 // The caller holds mu.
 func (e *Engine) enqueueNextWork(r *controller.Reconcile, box *mailbox, ended *run) {
 	isRetried := r.Outcome == workqueue.Retried || r.Outcome == workqueue.Interrupted
-	hasOnlyRepeats := box.present == nil && !box.hasRemovals()
+	hasOnlyRequeues := box.present == nil && !box.hasRemovals()
 	mayHaveWork := box.hasWork() || e.finalizer != nil
 	switch {
 	case r.Outcome == workqueue.Waiting:
@@ -175,7 +183,7 @@ func (e *Engine) enqueueNextWork(r *controller.Reconcile, box *mailbox, ended *r
 			// is nothing to retry.
 			e.core.Forget(r.Key)
 		}
-	case ended.instance.removal == repeated && hasOnlyRepeats:
+	case ended.instance.removal == removalRequeued && hasOnlyRequeues:
 		// RequeueAfter has already set the time of the next run.
 	case ended.removal && mayHaveWork:
 		// The queue has merged all events of the key into the reconcile that has

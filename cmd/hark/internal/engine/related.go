@@ -17,18 +17,20 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// A related source holds objects that the program receives along with the
-// object of a run, such as the pods that it owns. They have no mailboxes or
-// runs of their own. Instead, a change of one is posted to the mailboxes of all
-// primary objects that it belongs to.
+// The program runs for the objects of the primary sources. A related source
+// holds objects that it receives as further input, such as the pods that a
+// ReplicaSet owns. Related objects have no mailboxes or runs of their own.
+// Instead, the change of a related object is posted to the mailboxes of all
+// primary objects that it belongs to. A Relation decides which those are.
 
 // AddRelated adds an informer for one of Options.Relations. Call it before Sync.
 func (e *Engine) AddRelated(r Relation, selection *listwatch.Source, i *informer.Informer) error {
 	return e.addRelated(r, &source{selection: selection, informer: i, groupOf: r.relatedValue})
 }
 
-// AddOptional is like AddRelated for an informer with
-// informer.Options.Optional. The program gets its objects under a name.
+// AddOptional is like AddRelated for a kind that the server may lack. The
+// informer must have informer.Options.Optional set. The program finds the
+// objects under name in hook.Request.Optional.
 func (e *Engine) AddOptional(
 	r Relation, name string, selection *listwatch.Source, i *informer.Informer,
 ) error {
@@ -70,6 +72,9 @@ func (e *Engine) addRelated(r Relation, s *source) error {
 // mailboxes from then on.
 func (e *Engine) followRelated(ctx context.Context) error {
 	options := informer.HandlerOptions{Name: e.options.Name, OnMissedChanges: e.postToAll}
+
+	// e.related is read without sourcesMu, because the caller is Sync, and no
+	// source is added once that has been called.
 	for r, sources := range e.related {
 		for _, s := range sources {
 			if err := s.informer.WaitSync(ctx); err != nil {
@@ -95,8 +100,8 @@ func (e *Engine) postToAll() {
 func (e *Engine) deliverRelated(r Relation, s *source, event informer.Event) {
 	switch event.Cause {
 	case watch.CauseInitial:
-		// Either no work has begun yet, or an optional kind has appeared and
-		// postToAll follows.
+		// The first list needs no runs. Either no work has begun yet, or an optional
+		// kind has just appeared, and the informer is about to call postToAll.
 	case watch.CauseScope:
 		// The object was neither created nor deleted, so the cause does not
 		// name it.
@@ -166,9 +171,10 @@ func mayContain(o *wire.Object, name string) bool {
 	return !plainName.MatchString(name) || bytes.Contains(o.AppendBytes(nil), []byte(name))
 }
 
-// postRelated adds a cause for those keys whose objects exist and pass --on and
-// --when. The primary object has not changed, so the filters see it as they
-// would at a start: as added. With Options.Once, related changes cause no runs.
+// postRelated adds a cause to the mailboxes of the given keys, and queues them.
+// It skips a key whose object is gone or does not pass --on and --when. The
+// primary object has not changed, so those filters see it as they would in a
+// first list: as added. With Options.Once, related changes cause no runs.
 func (e *Engine) postRelated(keys []controller.Key, cause telemetry.Cause) {
 	if len(keys) == 0 || e.options.Once {
 		return
@@ -200,10 +206,10 @@ func (e *Engine) postRelated(keys []controller.Key, cause telemetry.Cause) {
 	}
 }
 
-// mayHaveMissed reports whether a related change needs a run. A real change
-// always does. If a namespace has only entered or left the scope, a run that
-// began afterwards has already got the new set of objects, and so will a first
-// run that is still to come.
+// mayHaveMissed reports whether a related cause needs a run. The only kind of
+// cause that may not is a namespace that has entered or left the watched set. A
+// run that began after that has already got the new set of objects, and a first
+// run that is still to come will get it.
 func (b *mailbox) mayHaveMissed(cause *telemetry.Cause) bool {
 	if cause.Reason != telemetry.ReasonScope {
 		return true

@@ -21,16 +21,22 @@ type Relation string
 
 // The relations.
 const (
-	Owned     Relation = "owned"     // those that it controls
-	Namespace Relation = "namespace" // those of its namespace; for a Namespace, those in it
+	// Owned relates the objects whose controller owner reference names the
+	// primary object.
+	Owned Relation = "owned"
 
-	// Referenced is like Namespace, but has only the objects whose name occurs
-	// as a string in the primary object.
+	// Namespace relates the objects in the namespace of the primary object. If
+	// the primary object is itself a Namespace, it relates the objects in it.
+	Namespace Relation = "namespace"
+
+	// Referenced is like Namespace, but relates only the objects whose name
+	// occurs as a string in the primary object.
 	//
-	// Each update must pass Options.On and Options.When as a creation would. A
-	// related change cannot find a reference that has not reached the cache
-	// yet, so the run for the update that adds the reference must make up for
-	// it.
+	// It needs filters that select each update of an object whose creation they
+	// would select. Suppose that an update adds a reference to a ConfigMap, and
+	// the ConfigMap changes before that update has reached the cache. The change
+	// then finds no primary object, so only the run for the update can pick it
+	// up.
 	Referenced Relation = "referenced"
 
 	// All relates every object to each primary object.
@@ -63,7 +69,7 @@ func (r Relation) relatedValue(o *wire.Object) string {
 }
 
 // namespaceOf returns the namespace of the objects that belong to a primary
-// object, or "" if any can have them.
+// object, or "" if they may be in any namespace.
 func (r Relation) namespaceOf(primary *wire.Object) string {
 	switch r {
 	case Owned:
@@ -74,16 +80,21 @@ func (r Relation) namespaceOf(primary *wire.Object) string {
 	return ""
 }
 
-// allows reports whether two objects may belong together. It rejects an owner
-// in another namespace, as the garbage collector does.
+// allows reports whether the namespaces of two objects permit the relation. A
+// namespaced object cannot own an object of another namespace, which is also
+// the rule of the garbage collector. The other relations need no such check.
 func (r Relation) allows(primary, related *wire.Object) bool {
-	return r != Owned || primary.Key().Namespace == "" ||
-		primary.Key().Namespace == related.Key().Namespace
+	if r != Owned {
+		return true
+	}
+	ownerNamespace := primary.Key().Namespace
+	return ownerNamespace == "" || ownerNamespace == related.Key().Namespace
 }
 
-// namesIn returns a test for the names of the related objects that a primary
-// object can have. All names pass for an object that cannot be decoded, because
-// its run reports that.
+// namesIn returns a function that reports whether a related object of a given
+// name can belong to a primary object. Only Referenced restricts the names. If
+// the primary object cannot be decoded, all names pass, so that a run follows
+// and reports the error.
 func (r Relation) namesIn(kind kube.Kind, primary *wire.Object) func(name string) bool {
 	everyName := func(string) bool { return true }
 	if r != Referenced {
@@ -95,6 +106,8 @@ func (r Relation) namesIn(kind kube.Kind, primary *wire.Object) func(name string
 		return everyName
 	}
 
+	// The strings in managedFields, such as the names of managers, refer to no
+	// objects.
 	unstructured.RemoveNestedField(object, "metadata", "managedFields")
 	found := map[string]bool{}
 	collectStrings(object, found)

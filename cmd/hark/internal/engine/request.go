@@ -30,9 +30,9 @@ func (e *Engine) buildRequest(
 		return nil, err
 	}
 
-	// A last state that cannot be decoded only fails a cleanup. Without a
-	// finalizer nobody can repair the object, and its deletion still needs a
-	// run.
+	// If the last state cannot be decoded, only a cleanup fails, because its
+	// object still exists and can be repaired. Any other removal runs without the
+	// last state, since a retry would get the same bytes.
 	last, err := e.decode(*r.Kind, r.Last)
 	if err != nil && e.isCleanup(r) {
 		return nil, err
@@ -63,7 +63,7 @@ func (e *Engine) addCausesTo(request *hook.Request, r *controller.Reconcile) {
 	for _, c := range r.Causes {
 		// A cause without a change, such as a requeue, is shown as a
 		// modification that changes nothing.
-		if c.Kind == nil {
+		if !namesObject(&c) {
 			c.Old = cmp.Or(r.Object, r.Last)
 			c.New = r.Object
 			c.Type = watch.EventModified
@@ -83,12 +83,14 @@ func (e *Engine) addCausesTo(request *hook.Request, r *controller.Reconcile) {
 	request.Merged = changes - 1
 }
 
-// isCleanup reports whether a success removes the finalizer.
+// isCleanup reports whether a reconcile is a cleanup: the run for a deleted
+// object, after whose success the finalizer is removed.
 func (e *Engine) isCleanup(r *controller.Reconcile) bool {
 	return e.options.Finalizer != "" && r.Absence == telemetry.Deleted
 }
 
-// TypeOf returns the type of all changes of a run together.
+// TypeOf returns the one event type that sums up all changes of a run. For
+// example, an object that was created and then updated counts as added.
 func TypeOf(r *controller.Reconcile) watch.EventType {
 	isCreation := func(c telemetry.Cause) bool {
 		return c.Type == watch.EventAdded && !isRelated(&c, r)
@@ -142,7 +144,7 @@ func (e *Engine) describeCause(c *telemetry.Cause, r *controller.Reconcile) hook
 
 // isRelated reports whether a cause is the change of another object.
 func isRelated(c *telemetry.Cause, r *controller.Reconcile) bool {
-	return c.Kind != nil && (c.Key != r.Item || c.Kind.String() != r.Key.Resource)
+	return namesObject(c) && (c.Key != r.Item || c.Kind.String() != r.Key.Resource)
 }
 
 func requestKey(kind *kube.Kind, k watch.Key) hook.Key {
@@ -155,13 +157,16 @@ func requestKey(kind *kube.Kind, k watch.Key) hook.Key {
 	}
 }
 
-// addRelatedTo adds the related objects to a request. It fails if one cannot be
-// decoded, because the program would take it as absent.
+// addRelatedTo adds the objects of --related and --related-optional to a
+// request. It fails if an object cannot be decoded, because the program would
+// take an omitted object for one that does not exist.
 func (e *Engine) addRelatedTo(request *hook.Request, groups []relatedGroup) error {
 	request.Related = map[string][]map[string]any{}
 	request.Optional = map[string]map[string][]map[string]any{}
 
 	for _, g := range groups {
+		// A required kind goes into Related[relation], and an optional one into
+		// Optional[relation][kind].
 		lists := request.Related
 		name := string(g.relation)
 		if g.optional != "" {
@@ -172,8 +177,9 @@ func (e *Engine) addRelatedTo(request *hook.Request, groups []relatedGroup) erro
 			name = g.optional
 		}
 
-		// The list is nil if any source has found the type to be missing.
-		// Otherwise it is not nil, even if it is empty.
+		// Several groups may share a list. The program sees null if any of them has
+		// found an optional kind to be missing on the server, and [] if there are
+		// merely no objects.
 		list, exists := lists[name]
 		isKnownMissing := exists && list == nil
 		if g.isMissing || isKnownMissing {
@@ -196,7 +202,7 @@ func (e *Engine) addRelatedTo(request *hook.Request, groups []relatedGroup) erro
 	return nil
 }
 
-// decode returns an object as the program gets it.
+// decode returns an object as the program gets it, or nil if o is nil.
 func (e *Engine) decode(kind kube.Kind, o *wire.Object) (map[string]any, error) {
 	object, err := follow.Decode(kind, o)
 	if !e.options.ManagedFields {

@@ -18,9 +18,10 @@ import (
 // A reconcile takes one piece of work from the mailbox of its key, and runs the
 // program at most once. There are three kinds of work:
 //
-//   - runRemoval handles an object that left the cache.
+//   - runRemoval handles an object that has left the cache, because it was
+//     deleted or no longer matches the selectors.
 //   - runChanges handles the changes of an existing object.
-//   - runCleanup handles a deletion on behalf of the finalizer.
+//   - runCleanup handles a terminating object, before its finalizer is removed.
 //
 // Each calls runProgram. Afterwards the controller calls endReconcile, which
 // stores the result.
@@ -31,6 +32,7 @@ func skip() (workqueue.Result, error) { return workqueue.Result{}, workqueue.Err
 // reconcile is the function of the controller. It does the oldest work in the
 // mailbox of a key.
 func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
+	// The key may have been queued before its event has reached the mailbox.
 	if err := e.flushScoped(ctx); err != nil {
 		return workqueue.Result{}, err
 	}
@@ -39,11 +41,12 @@ func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqu
 	e.mu.Lock()
 	box := e.ensureMailbox(r.Key)
 
-	// A cleanup takes the place of the run for leaving the selection, which
-	// could otherwise delay it forever.
+	// If an object has left the selectors and is then deleted, its cleanup
+	// replaces the run for leaving. That run comes first, so it would delay the
+	// cleanup forever if it kept failing.
 	if cleanupIsDue {
 		for _, inst := range box.removed {
-			inst.removal = ignored
+			inst.removal = removalSettled
 		}
 	}
 
@@ -51,14 +54,14 @@ func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqu
 		r.Kind = box.kind
 	}
 
-	// The object comes from the mailbox, because the store may be ahead of the
-	// causes.
+	// The object comes from the mailbox, because the informer's store may already
+	// have a change that the causes do not include.
 	r.Object = box.object()
 	r.Absence = telemetry.Present
 
 	// Earlier objects of this name come before the present one.
 	removed := slices.IndexFunc(box.removed, func(inst *instance) bool {
-		return inst.removal != ignored
+		return inst.removal != removalSettled
 	})
 	if removed >= 0 {
 		inst := box.removed[removed]
@@ -109,7 +112,7 @@ func (e *Engine) runChanges(ctx context.Context, r *controller.Reconcile) (workq
 	inst := box.present
 	if !inst.is(r.Object) {
 		// There is no object, or it was removed or replaced while the lock was
-		// released. The events of that queue the key if it has work.
+		// released. If that needs a run, its event has queued the key again.
 		e.mu.Unlock()
 		return skip()
 	}
@@ -117,7 +120,9 @@ func (e *Engine) runChanges(ctx context.Context, r *controller.Reconcile) (workq
 	if !inst.hasChanges() && !inst.requeue {
 		defer e.mu.Unlock()
 
-		// The key was dirty for another reason, and stays parked.
+		// The key was queued although the program has no work, for example for the
+		// finalizer. A key that has failed for good must stay parked, so its
+		// failure is reported again.
 		if inst.result == parked {
 			return workqueue.Result{}, inst.failure.asRestored()
 		}
@@ -135,7 +140,8 @@ func (e *Engine) runChanges(ctx context.Context, r *controller.Reconcile) (workq
 	return e.runProgram(ctx, r)
 }
 
-// runCleanup runs the program for the finalizer.
+// runCleanup runs the program for a deleted object. The finalizer calls it, and
+// is removed from the object if it succeeds.
 func (e *Engine) runCleanup(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
 	e.mu.Lock()
 	box := e.ensureMailbox(r.Key)
@@ -143,8 +149,8 @@ func (e *Engine) runCleanup(ctx context.Context, r *controller.Reconcile) (workq
 	if !inst.is(r.Last) {
 		// The object is not in the cache, so a placeholder takes the result of the
 		// cleanup. Drop the removed instance, so that the object counts only once.
-		box.removed = slices.DeleteFunc(box.removed, func(inst *instance) bool {
-			return inst.is(r.Last)
+		box.removed = slices.DeleteFunc(box.removed, func(removed *instance) bool {
+			return removed.is(r.Last)
 		})
 		inst = box.ensureFinalizerOnly()
 	}
@@ -181,11 +187,12 @@ func cleanupCause(r *controller.Reconcile) telemetry.Cause {
 	}
 }
 
-// newObjectPatience is how long a failing removal may keep a new object of its
-// name waiting.
+// newObjectPatience limits how long a failing removal holds up a new object of
+// the same name. After that time, the removal gets one last try.
 const newObjectPatience = time.Minute
 
-// runRemoval runs the program for an object that has left the cache.
+// runRemoval runs the program for an object that has left the cache, if --on
+// selects the reason for that. The caller has called beginRun.
 func (e *Engine) runRemoval(
 	ctx context.Context, r *controller.Reconcile, box *mailbox, inst *instance,
 ) (workqueue.Result, error) {
@@ -200,10 +207,10 @@ func (e *Engine) runRemoval(
 	// waited long enough, but never on its first try. waited is 0 if no object
 	// waits.
 	waited, _ := box.newObjectWaited()
-	isFirstTry := inst.removal == awaited
+	isFirstTry := inst.removal == removalAwaited
 	isLastTry := !isFirstTry && waited >= newObjectPatience
 	if isFirstTry {
-		inst.removal = tried
+		inst.removal = removalTried
 	}
 	e.mu.Unlock()
 
@@ -246,8 +253,9 @@ func (e *Engine) runRemoval(
 	return result, err
 }
 
-// runsFor reports whether the program runs for a removal. With a finalizer, the
-// cleanup is the run for a deletion.
+// runsFor reports whether the program runs for an object that has left the
+// cache for the given reason. With a finalizer it does not run for a deletion,
+// because the cleanup has handled that.
 func (e *Engine) runsFor(absence telemetry.Absence) bool {
 	if absence == telemetry.Unselected {
 		return e.options.On[hook.Unselected]
@@ -255,8 +263,8 @@ func (e *Engine) runsFor(absence telemetry.Absence) bool {
 	return e.options.On[watch.EventDeleted] && e.finalizer == nil
 }
 
-// newObjectWaited returns how long the later objects of the name have waited
-// behind the first removal. ok is false if none waits.
+// newObjectWaited returns how long a later object of the same name has been
+// waiting behind the oldest removal. ok is false if no later object has work.
 func (b *mailbox) newObjectWaited() (waited time.Duration, ok bool) {
 	instances := b.instances()
 	for _, inst := range instances[min(1, len(instances)):] {
@@ -267,7 +275,8 @@ func (b *mailbox) newObjectWaited() (waited time.Duration, ok bool) {
 	return 0, false
 }
 
-// runProgram brings the input of a run up to date, and runs the program on it.
+// runProgram runs the program. It first passes the barrier, which makes sure
+// that the input includes the writes of the key's previous run: see barrier.go.
 func (e *Engine) runProgram(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
 	related, err := e.passBarrier(ctx, r)
 	if err != nil {

@@ -14,15 +14,19 @@ import (
 )
 
 // The scope is the set of namespaces that the sources watch, and it may change
-// while the engine runs. The objects of a namespace that enters are treated
-// like those of a first list. The objects of a namespace that leaves are
-// dropped without a run. A part is one namespace or shard of one primary
-// source.
+// while the engine runs, for example with --namespace-selector. The objects of
+// a namespace that enters are treated like those of a first list. The objects
+// of a namespace that leaves are dropped without a run.
 //
-// Only events change mailbox.present, because a namespace can leave and return
-// without causing any. If a key is due while a source lacks its namespace, the
-// controller drops it, but its work stays in the mailbox until PartOpened or
-// PartLeft.
+// The controller reports such changes for each part. A part is one namespace of
+// one watched kind, or one shard of it if the replicas divide the namespaces
+// among them.
+//
+// PartOpened and PartLeft do not change mailbox.present. They leave that to the
+// informers' events, because a namespace can leave and return without causing
+// any event, and its objects would then be missing. If a key is due while a
+// source lacks its namespace, the controller drops the key from its queue, but
+// the work stays in the mailbox.
 
 // AddNamespaces shows the informer that decides the scope to observers. Call it
 // before Sync.
@@ -55,8 +59,9 @@ func (e *Engine) flushScoped(ctx context.Context) error {
 	return nil
 }
 
-// PartOpened implements controller.ScopeListener. The controller itself queues
-// the keys that have objects.
+// PartOpened implements controller.ScopeListener. It queues the keys that have
+// removed objects, which the controller cannot find in the stores. The
+// controller itself queues the keys whose objects exist.
 func (e *Engine) PartOpened(p controller.Part) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -71,10 +76,11 @@ func (e *Engine) PartOpened(p controller.Part) {
 // notRunBeforeLeaving is the error of work that is given up with its namespace.
 const notRunBeforeLeaving = "not run, and its namespace is no longer watched"
 
-// PartLeft implements controller.ScopeListener. It gives up the removed objects
-// of the part, and passes their keys to Options.OnLeft.
+// PartLeft implements controller.ScopeListener. It drops the removed objects of
+// the part, and passes the keys of those that were still waiting for a run to
+// Options.OnLeft.
 func (e *Engine) PartLeft(p controller.Part) {
-	if e.flushScoped(e.following) != nil {
+	if e.flushScoped(e.informersCtx) != nil {
 		// The engine is stopping, and the summary needs the mailboxes.
 		return
 	}
@@ -103,7 +109,8 @@ func (e *Engine) abandonRemovals(p controller.Part) (left []controller.Key) {
 			continue
 		}
 		if e.core.IsRunning(k) {
-			// The part of this key leaves after its reconcile has ended.
+			// A reconcile pins its namespace in the informers, so the part of this
+			// key leaves only after the reconcile has ended, and is handled then.
 			continue
 		}
 
@@ -117,8 +124,9 @@ func (e *Engine) abandonRemovals(p controller.Part) (left []controller.Key) {
 	return left
 }
 
-// dropLeavingObject handles an object whose namespace is no longer in its
-// source. The object exists, so the program does not run.
+// dropLeavingObject handles the event for an object whose namespace has left
+// the scope. The object has not been deleted, so the program does not run for
+// it.
 func (e *Engine) dropLeavingObject(k controller.Key) {
 	e.core.ForgetIfOutside(k)
 
@@ -135,9 +143,10 @@ func (e *Engine) dropLeavingObject(k controller.Key) {
 	// With replicas, another process may get the namespace and retry a failure.
 	isAlone := e.options.Replicas == nil
 
-	// Waiting changes are normally made up for when the namespace is next listed.
-	// That does not hold if this is the only pass, or if the filters select
-	// changes which a list does not show.
+	// If the namespace is listed again, the run for each listed object normally
+	// makes up for the changes that are dropped here. With Options.Once there may
+	// be no further list, and with Options.EdgeTriggered the filters select
+	// changes that a list does not show.
 	losesChanges := inst.hasChanges() && (e.options.Once || e.options.EdgeTriggered)
 	switch {
 	case inst.hasFailed() && isAlone:
@@ -148,6 +157,8 @@ func (e *Engine) dropLeavingObject(k controller.Key) {
 		e.abandon(Failure{Key: k, Error: notRunBeforeLeaving})
 	}
 
+	// Drop the key's retries too, unless an earlier removal or the finalizer may
+	// still need them.
 	if box.isEmpty() && e.finalizer == nil {
 		e.core.Forget(k)
 	}
@@ -179,7 +190,8 @@ func (e *Engine) unlistedNamespaces() (unlisted []*watch.NotYetError) {
 
 	for _, i := range informers {
 		for namespace, failure := range i.Unlisted() {
-			// Synced covers the list of all namespaces.
+			// "" stands for the list of all namespaces, which Engine.Synced accounts
+			// for.
 			if namespace != "" {
 				unlisted = append(unlisted, &watch.NotYetError{
 					Reason:  watch.NotSynced,
@@ -193,8 +205,8 @@ func (e *Engine) unlistedNamespaces() (unlisted []*watch.NotYetError) {
 }
 
 // isAwaited reports whether Options.Once waits for an unlisted namespace. It
-// waits for a list that is slow or may recover, but for a missing permission
-// only on request.
+// always waits for a list that is slow or may recover. If the list is
+// forbidden, it waits only with Options.WaitsForNamespaces.
 func (e *Engine) isAwaited(unlisted *watch.NotYetError) bool {
 	isForbidden := unlisted.Failure != nil && unlisted.Failure.Type == watch.ErrorForbidden
 	return !isForbidden || e.options.WaitsForNamespaces

@@ -38,11 +38,12 @@ type snapshot struct {
 	after runNumber     // this run and all earlier ones had ended when the list began
 	done  chan struct{} // closed when the fields below are final
 
-	err     error
+	err     error                      // of the list; if it is set, groups is incomplete
 	version uint64                     // of the list; 0 if that is no integer
 	groups  map[string][]objectVersion // by source.groupOf
 }
 
+// objectVersion is what a snapshot keeps of one object.
 type objectVersion struct {
 	key     watch.Key
 	version string
@@ -74,11 +75,13 @@ func (snap *snapshot) serves(b barrier) bool {
 const maxFetchesByName = 4
 
 // currentGroup returns the objects of a group, at least as new as the barrier
-// demands. A cached object is used if a snapshot confirms it, and all others
-// are fetched from the server.
+// demands, unless servesStale applies. A cached object is used if a snapshot
+// confirms it, and all others are fetched from the server.
 //
 // A group is the objects that a run gets together: see source.groupOf. target
-// must cover the group. cached returns the group's objects in the cache.
+// must cover the group. cached returns the group's objects in the cache. It is
+// called after the snapshot has arrived, when the cache has had time to catch
+// up.
 func (s *source) currentGroup(
 	ctx context.Context,
 	b barrier,
@@ -252,8 +255,11 @@ type snapshots struct {
 	narrowLists int
 }
 
-// findOrAdd returns a snapshot for a target in an informer. If isNew is set,
-// the caller must fill it by listing toList, and other runs may wait for that.
+// findOrAdd returns a snapshot that covers a target and is new enough for a
+// barrier. If there is none, it adds an empty one and sets isNew. The caller
+// must then call fillSnapshot for toList, which may be wider than target,
+// because other runs may be waiting for the snapshot. i is the source's
+// informer.
 func (all *snapshots) findOrAdd(
 	b barrier, target watch.Key, i *informer.Informer,
 ) (snap *snapshot, toList watch.Key, isNew bool) {

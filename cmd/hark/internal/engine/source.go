@@ -29,11 +29,13 @@ type source struct {
 	// that the server may lack. It is "" for all other sources.
 	optional string
 
-	// groupOf returns the same value for all objects that a run gets together.
+	// groupOf returns the same value for all objects that a run gets together:
+	// the key for a primary source, and Relation.relatedValue for a related one.
 	// It reads only metadata.
 	groupOf func(*wire.Object) string
 
-	// snapshots holds the recent lists with which the barrier checks the cache.
+	// snapshots holds recent lists from the server, with which the cache is
+	// compared before a run: see barrier.go.
 	snapshots snapshots
 }
 
@@ -52,6 +54,9 @@ func (e *Engine) AddPrimary(selection *listwatch.Source, i *informer.Informer) e
 	options := informer.HandlerOptions{Name: e.options.Name, Resync: e.options.Resync}
 	if e.finalizer != nil {
 		options.OnMissedChanges = e.core.RequeueAll
+
+		// The finalizer may need an informer of its own, because it must also see
+		// the objects that have left the selectors.
 		startInformer := func(o listwatch.Options) (*listwatch.Source, *informer.Informer) {
 			own := listwatch.New(selection.Client(), selection.Kind(), o)
 			return own, e.startFinalizerInformer(own, i.Scope())
@@ -73,8 +78,9 @@ func (e *Engine) AddPrimary(selection *listwatch.Source, i *informer.Informer) e
 	s.groupOf = func(o *wire.Object) string { return o.Key().String() }
 
 	// The first list is released as soon as it is complete, without waiting for
-	// the other sources. Sync reports the error.
-	e.watches.Go(func() { _ = s.deliverFirstList(e.following) })
+	// the other sources. The error can be ignored, because Sync makes the same
+	// call and returns it.
+	e.watches.Go(func() { _ = s.deliverFirstList(e.informersCtx) })
 
 	e.sourcesMu.Lock()
 	defer e.sourcesMu.Unlock()
@@ -99,23 +105,23 @@ const FinalizerFailed = "a request for the finalizer failed, retrying"
 // startFinalizerInformer runs an informer for the finalizer until the last run
 // has ended.
 func (e *Engine) startFinalizerInformer(
-	selection *listwatch.Source, scope scope.Scope,
+	selection *listwatch.Source, watched scope.Scope,
 ) *informer.Informer {
-	onStatus := func(status reflector.Status) { e.handleFinalizerStatus(status, scope) }
+	onStatus := func(status reflector.Status) { e.handleFinalizerStatus(status, watched) }
 	i := informer.New(selection, informer.Options{
-		Scope:      scope,
+		Scope:      watched,
 		AllowStale: selection.Options().AllowStale,
 		Restores:   selection.Restores(),
 		Reflector:  reflector.Options{OnStatus: onStatus},
 	})
 	e.requireNamespaces(i)
-	e.watches.Go(func() { _ = i.Run(e.following) }) // it ends only with its context
+	e.watches.Go(func() { _ = i.Run(e.informersCtx) }) // it ends only with its context
 	return i
 }
 
 // handleFinalizerStatus reports a failure of the finalizer's informer. With
 // Options.Once, it ends Run after MaxTries failures.
-func (e *Engine) handleFinalizerStatus(status reflector.Status, scope scope.Scope) {
+func (e *Engine) handleFinalizerStatus(status reflector.Status, watched scope.Scope) {
 	// An expired watch is routine, and only makes the informer list again.
 	if status.Reason == nil || status.Reason.Type == watch.ErrorExpired {
 		return
@@ -123,7 +129,7 @@ func (e *Engine) handleFinalizerStatus(status reflector.Status, scope scope.Scop
 	e.options.OnProblem(FinalizerFailed, status.Reason)
 
 	// One forbidden namespace does not stop the others.
-	if scope.Namespaces != nil && status.Reason.Type == watch.ErrorForbidden {
+	if watched.Namespaces != nil && status.Reason.Type == watch.ErrorForbidden {
 		return
 	}
 	hasUsedAllTries := e.options.MaxTries > 0 && status.Failures >= e.options.MaxTries
@@ -140,8 +146,9 @@ func (e *Engine) primarySources() []*source {
 	return e.primary
 }
 
-// Sync waits until the mailboxes have all objects. Call it once, after the last
-// source was added. If ctx ends first, the error says what is missing.
+// Sync waits until all sources have been listed, and the mailboxes have the
+// primary objects. Call it once, after the last source was added. It returns an
+// error if ctx ends or an informer stops first.
 func (e *Engine) Sync(ctx context.Context) error {
 	for _, s := range e.primarySources() {
 		if err := s.deliverFirstList(ctx); err != nil {
@@ -163,7 +170,8 @@ func (e *Engine) Sync(ctx context.Context) error {
 	}
 }
 
-// Synced reports whether the engine has seen all objects.
+// Synced reports whether the first lists of all sources have arrived. Single
+// namespaces may still be missing: see unlistedNamespaces.
 func (e *Engine) Synced() bool {
 	return chans.IsClosed(e.synced) && chans.IsClosed(e.core.Synced())
 }

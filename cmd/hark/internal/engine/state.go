@@ -19,8 +19,10 @@ type State struct {
 	Keys  []SavedKey
 }
 
-// Scope describes the objects that a state covers. A state must not be used
-// with another scope, because the keys outside of that would look deleted.
+// Scope describes the objects that a state covers: the address of the API
+// server, and the selection as the user gave it on the command line. A state
+// must not be used with another scope, because the saved keys outside of that
+// scope would look deleted.
 type Scope struct {
 	Cluster           string `json:"cluster"`
 	Types             string `json:"types"`
@@ -30,9 +32,10 @@ type Scope struct {
 	NamespaceSelector string `json:"namespaceSelector,omitempty"`
 }
 
-// Words returns the values that tell one job from another in a cluster. Names
-// of Leases and field managers depend on them. Any change to the result, even a
-// further empty word, would rename those of existing jobs.
+// Words returns the values that tell one use of "hark run" from another in the
+// same cluster. They are hashed into the default names of the Lease and the
+// field manager. Any change to the result, even a further empty word, would
+// rename those for existing deployments.
 func (s Scope) Words() []string {
 	words := []string{s.Types, s.Namespace, s.Selector, s.FieldSelector}
 	if s.NamespaceSelector != "" {
@@ -59,7 +62,9 @@ func (s Scope) Difference(other Scope) (what, value, otherValue string) {
 	return "", "", ""
 }
 
-// RetryParked makes parked keys run again although their objects have not changed.
+// RetryParked makes the parked keys run again although their objects have not
+// changed. It turns each into a key that is being retried and has had no tries
+// yet.
 func (s *State) RetryParked() {
 	for i := range s.Keys {
 		if k := &s.Keys[i]; !k.Parked.IsZero() {
@@ -70,7 +75,7 @@ func (s *State) RetryParked() {
 	}
 }
 
-// SavedKey is the saved state of one key.
+// SavedKey is the JSON form of a Failure.
 type SavedKey struct {
 	Resource  string `json:"resource"`
 	Namespace string `json:"namespace,omitempty"`
@@ -80,11 +85,15 @@ type SavedKey struct {
 	// ResourceVersion is that of the newest state at the time of saving.
 	ResourceVersion string `json:"resourceVersion,omitempty"`
 
-	// Tries counts the tries since the last success, and Failures those of them
-	// that have failed.
-	Tries    int    `json:"tries"`
-	Failures int    `json:"failures,omitempty"`
-	Error    string `json:"error,omitempty"`
+	// Tries is the number of runs since the last success or parking. 0 means that
+	// the key only needs a fresh run, as after RetryParked.
+	Tries int `json:"tries"`
+
+	// Failures is how many of the tries count for --max-tries.
+	Failures int `json:"failures,omitempty"`
+
+	// Error is the text of the last error, cut to maxError bytes.
+	Error string `json:"error,omitempty"`
 
 	// Parked is the time at which the key was parked, or zero if it is retried.
 	Parked time.Time `json:"parked,omitzero"`
@@ -134,8 +143,9 @@ func stateOf(failures []Failure) *State {
 	return s
 }
 
-// saveStatePeriodically saves the state each second if it differs from saved,
-// until ctx ends.
+// saveStatePeriodically checks the failures once a second, and saves them if
+// they have changed, until ctx ends. saved holds the failures that are in the
+// state file at the start.
 func (e *Engine) saveStatePeriodically(ctx context.Context, saved []Failure) {
 	for sleep.For(ctx, time.Second) == nil {
 		current := e.Failures()

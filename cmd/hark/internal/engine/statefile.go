@@ -15,9 +15,9 @@ import (
 // stateSchema names the format of a state file.
 const stateSchema = "hark.run.state/v1"
 
-// stateFile is the JSON form of a State, in the file that --state names.
-// Package runner reads it at the start, and rewrites it when the failures
-// change.
+// stateFile is the JSON form of a State, in the file that "hark run --state"
+// names. Package runner reads the file at the start, and rewrites it when the
+// failures change.
 type stateFile struct {
 	Schema string     `json:"schema"`
 	Scope  *Scope     `json:"scope,omitempty"`
@@ -28,14 +28,17 @@ type stateFile struct {
 // file.
 var ErrNoState = errors.New("this is no state of hark run")
 
-// ReadState reads a state file. A missing or empty file is an empty state.
+// ReadState reads a state file. A missing or empty file yields an empty state.
+// The error wraps ErrNoState if the content is not a valid state, or if path
+// names a pipe or a device.
 func ReadState(path string) (*State, error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return &State{}, nil
 	}
 
-	// Reading a pipe would block, and saving the state would replace a device.
+	// Reading a pipe would block, and saving the state would replace a device. A
+	// directory, or any other error of Stat, is left for ReadFile to report.
 	isSpecialFile := err == nil && !info.IsDir() && !info.Mode().IsRegular()
 	if isSpecialFile {
 		return nil, fmt.Errorf("%s: %w: not a regular file", path, ErrNoState)
@@ -81,7 +84,8 @@ func parseState(content []byte) (*State, error) {
 // WriteState replaces a state file atomically: a reader finds the old or the new
 // state, also after a crash. It follows a symbolic link and replaces its target.
 func WriteState(path string, s *State) error {
-	// The copy is never nil, so an empty list is written as [] and not as null.
+	// Copy the keys, because their times are rounded below. The copy is never
+	// nil, so an empty list is written as [] and not as null.
 	keys := append([]SavedKey{}, s.Keys...)
 	for i := range keys {
 		keys[i].Parked = keys[i].Parked.UTC().Truncate(time.Second)

@@ -12,6 +12,7 @@ import (
 
 // InUseError is returned by LockState when another process has the lock.
 type InUseError struct {
+	// Path is that of the state file.
 	Path string
 
 	// Process is the id of the other process, or "" if unknown.
@@ -21,12 +22,16 @@ type InUseError struct {
 // Error implements error.
 func (e *InUseError) Error() string { return e.Path + ": in use by process " + e.Process }
 
-// LockState keeps other processes from using a state file, until unlock is
-// called or this process ends. It does not wait, but returns an *InUseError.
+// LockState keeps other processes of "hark run --state" from using a state
+// file, because they would overwrite each other's failures. The lock is held
+// until unlock is called or this process ends. If another process has the lock,
+// LockState does not wait, but returns an *InUseError.
 //
-// Each save replaces the state file, so the lock is on a separate file,
-// PATH.lock, which is never removed.
+// Each save replaces the state file, so the lock is on a separate file, whose
+// name ends in ".lock". That file is never removed, because two processes could
+// then lock different files of the same name.
 func LockState(path string) (unlock func(), err error) {
+	// Follow symbolic links, so that all paths to a state file share one lock.
 	target, err := atomicfile.Target(path)
 	if err != nil {
 		return nil, err

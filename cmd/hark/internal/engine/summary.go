@@ -9,38 +9,58 @@ import (
 	"github.com/gocampus/hark/internal/telemetry"
 )
 
-// Summary counts the objects by the result of their last run. Each object
-// counts once. "hark run" prints it at its end, and derives its exit code from
-// it.
+// Summary counts the objects by the result of the program's last run for them.
+// "hark run" prints it at its end, and derives its exit code from it.
+//
+// An object counts under at most one of five results: done, parked, failing,
+// interrupted or not run. It does not count at all if the program had nothing
+// to do for it, for example because --when selected none of its changes.
 type Summary struct {
 	// Runs is the number of runs, including retries.
 	Runs int
 
-	// Done counts objects whose last run succeeded, Interrupted those whose
-	// last one was interrupted, and NotRun those with a change that none has
-	// handled. Objects that other processes work on do not count.
-	Done, Interrupted, NotRun int
+	// Done counts the objects whose last run succeeded, and which have no
+	// further change waiting.
+	Done int
 
-	// ParkedKeys are not retried, and FailingKeys wait for a retry. Both are
-	// sorted.
-	ParkedKeys, FailingKeys []Failure
+	// Interrupted counts the objects whose last run was canceled, or was still
+	// going on when the engine stopped.
+	Interrupted int
+
+	// NotRun counts the objects with a change or a cleanup for which the program
+	// has not run yet.
+	NotRun int
+
+	// FailingKeys holds the objects that wait for a retry, sorted by key.
+	FailingKeys []Failure
+
+	// ParkedKeys holds the objects that are not retried, sorted by key. Their
+	// last run has failed for good, or their work was abandoned.
+	ParkedKeys []Failure
 
 	// UnnamedParked counts the parked objects that ParkedKeys lacks, because the
 	// engine remembers only the newest maxAbandoned pieces of abandoned work.
+	// These objects stay counted even if they get another result later, and then
+	// count twice.
 	UnnamedParked int
 
-	// WaitingCleanups holds the keys among NotRun whose finalizers stay, sorted.
+	// WaitingCleanups holds the keys of the terminating objects that keep the
+	// finalizer, because the engine stopped before their cleanup. They are
+	// sorted, and are included in NotRun.
 	WaitingCleanups []controller.Key
 
-	// ParkedRemovals is the number of ParkedKeys whose work was given up, because
-	// the object, its namespace or its Lease is no longer with this process.
-	ParkedRemovals int
+	// Abandoned is how many of the parked objects have work that this process
+	// will not take up again. For example, the run for a deletion has failed for
+	// good, or the process has lost its Lease with deletions still waiting.
+	// Engine.abandon lists all cases.
+	Abandoned int
 
-	// UnlistedNamespaces holds the namespaces of the scope whose objects could
-	// not run at the end, sorted.
+	// UnlistedNamespaces holds the watched namespaces that had not been listed
+	// when the work ended, sorted. The program could not run for their objects.
 	UnlistedNamespaces []string
 
-	// Complete is set if the engine has seen all objects.
+	// Complete is set if all sources and all their namespaces have been listed,
+	// so that no object is missing from the counts.
 	Complete bool
 }
 
@@ -52,29 +72,32 @@ func (s *Summary) Undone() int {
 	return s.Parked() + len(s.FailingKeys) + s.Interrupted + s.NotRun
 }
 
-// HasFailures reports whether an object is parked or has failed. A request for
-// a retry is no failure.
+// HasFailures reports whether an object is parked or has failed. An object
+// whose program has only asked for retries is among FailingKeys, but has not
+// failed.
 func (s *Summary) HasFailures() bool {
 	return s.Parked() > 0 || slices.ContainsFunc(s.FailingKeys, func(f Failure) bool {
 		return f.Failures > 0
 	})
 }
 
-// Clean reports whether everything is done.
+// Clean reports whether the summary is complete and all its objects are done.
 func (s *Summary) Clean() bool { return s.Complete && s.Undone() == 0 }
 
 // Summary returns the results so far.
 func (e *Engine) Summary() Summary {
+	// e.core.Status takes the controller's lock, which may be taken while mu is
+	// held: see "Locks" in ARCHITECTURE.md.
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
 	s := Summary{
-		Runs:           int(e.core.Status().Counts.Runs),
-		Done:           e.finished,
-		ParkedKeys:     slices.Clone(e.abandoned),
-		UnnamedParked:  e.olderAbandoned,
-		ParkedRemovals: len(e.abandoned) + e.olderAbandoned,
-		Complete:       e.Synced() && len(e.unlisted) == 0,
+		Runs:          int(e.core.Status().Counts.Runs),
+		Done:          e.finished,
+		ParkedKeys:    slices.Clone(e.abandoned),
+		UnnamedParked: e.olderAbandoned,
+		Abandoned:     len(e.abandoned) + e.olderAbandoned,
+		Complete:      e.Synced() && len(e.unlisted) == 0,
 
 		UnlistedNamespaces: slices.Clone(e.unlisted),
 	}
@@ -87,8 +110,12 @@ func (e *Engine) Summary() Summary {
 
 // summarizeMailboxes adds the objects in the mailboxes and the waiting cleanups
 // to a summary. The caller holds mu.
+//
+// An object that waits for its cleanup may also have a result from a run, but
+// must count only once. A stuck, failed or interrupted run takes precedence,
+// because it says what went wrong. Otherwise the object counts as not run, even
+// if an earlier run succeeded.
 func (e *Engine) summarizeMailboxes(s *Summary) {
-	// A key leaves this set if it is counted under another result.
 	waiting := maps.Clone(e.waitingCleanups)
 	for k, box := range e.mailboxes.All() {
 		for _, inst := range box.instances() {
@@ -98,10 +125,11 @@ func (e *Engine) summarizeMailboxes(s *Summary) {
 				delete(waiting, k)
 				s.Interrupted++
 			case inst.hasFailed() || inst.result == interrupted:
-				// The failure says more than that the cleanup is waiting.
 				delete(waiting, k)
 				s.add(box, inst)
-			case !e.waitingCleanups[k]:
+			case e.waitingCleanups[k]:
+				// The key is counted below, with the other waiting cleanups.
+			default:
 				s.add(box, inst)
 			}
 		}
@@ -111,31 +139,46 @@ func (e *Engine) summarizeMailboxes(s *Summary) {
 	s.NotRun += len(waiting)
 }
 
-// add counts an instance under at most one result.
+// add counts an instance, which is one of the objects in box, under the first
+// result that applies to it. If none applies, the instance is not counted.
 func (s *Summary) add(box *mailbox, inst *instance) {
-	// Requeues, resyncs and what may be the program's own writes are not
-	// counted as work that is left.
-	isUnhandled := func(cause telemetry.Cause) bool {
-		if cause.Kind == nil || cause.Reason == telemetry.ReasonResync {
-			return false
-		}
-		return inst.changedBy == changedByOther || !box.lastRun.mayHaveCaused(&cause)
-	}
-	hasUnhandledChange := inst.changedBy != changedByNobody &&
-		slices.ContainsFunc(inst.causes, isUnhandled)
-
 	switch {
 	case inst.result == parked:
 		s.ParkedKeys = append(s.ParkedKeys, inst.failure)
 	case inst.result == interrupted:
 		s.Interrupted++
-	case inst.result == failing && inst.failure.Tries > 0:
-		// A failure without tries only marks a key of Options.State that is owed a
-		// fresh run, as after --retry-parked. The cases below count it.
+	case inst.result == failing && !inst.failure.onlyRequestsRun():
 		s.FailingKeys = append(s.FailingKeys, inst.failure)
-	case inst.awaitsRemovalRun(), hasUnhandledChange:
+	case inst.awaitsRemovalRun(), inst.hasUnhandledChange(box.lastRun):
 		s.NotRun++
 	case inst.result == done:
 		s.Done++
 	}
+}
+
+// hasUnhandledChange reports whether the object has changed in a way that the
+// program has yet to see. lastRun is the latest run for the object's key.
+//
+// It is stricter than hasChanges, because not every pending run is unfinished
+// work. For example, a program that writes its object's status causes another
+// run, and a stop before that run should not fail the command.
+func (inst *instance) hasUnhandledChange(lastRun span) bool {
+	if inst.changedBy == changedByNobody {
+		// No cause has arrived since the last run began.
+		return false
+	}
+
+	return slices.ContainsFunc(inst.causes, func(cause telemetry.Cause) bool {
+		switch {
+		case !namesObject(&cause), cause.Reason == telemetry.ReasonResync:
+			// A requeue or a resync asks for a run, but changes nothing.
+			return false
+		case inst.changedBy == changedByOther:
+			return true
+		default:
+			// The author is unknown, so go by the time. A change during or just
+			// after the last run is taken for the program's own write.
+			return !lastRun.mayHaveCaused(&cause)
+		}
+	})
 }

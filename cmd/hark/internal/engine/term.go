@@ -12,11 +12,13 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// A term is a period in which this process is responsible for a set of keys,
-// for example while it holds a Lease. The controller tells the engine when a
-// term begins, is about to close, and has ended. Mailboxes collect work only
-// during a term. Outside of one they merely track their objects, so that the
-// next term can begin with a run for each.
+// A term is a period in which this process is responsible for a set of keys.
+// With leader election it lasts while the process holds a Lease, and without it
+// there is a single term for all keys. The controller tells the engine when a
+// term begins, is about to close, and has ended.
+//
+// Mailboxes collect work only during a term. Outside of one they merely track
+// their objects, so that the next term can begin with a run for each.
 
 // worksOn reports whether a key belongs to a current term. The caller holds mu.
 func (e *Engine) worksOn(k controller.Key) bool {
@@ -26,8 +28,8 @@ func (e *Engine) worksOn(k controller.Key) bool {
 // TermBegins implements controller.TermListener. It treats each object of the
 // term as if it had just been listed.
 func (e *Engine) TermBegins(ctx context.Context, t *controller.Term) {
-	// Flush before the term is added, because the changes from before it were
-	// another process's work.
+	// Let the pending events reach the mailboxes before the term is added. They
+	// are from before the term, so they must not become work of this process.
 	if err := e.flush(ctx); err != nil {
 		// The term or the informers have already ended.
 		return
@@ -69,7 +71,8 @@ func (e *Engine) addTerm(t *controller.Term) (objects []existingObject) {
 }
 
 // postExisting requests a run for an object that existed when a term began,
-// unless it is gone by now. passes says whether it passes --on and --when.
+// unless it is gone by now. passes says whether the object passes --on and
+// --when. A failure in Options.State may overrule that: see restore.
 func (e *Engine) postExisting(k controller.Key, cause telemetry.Cause, passes bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -90,8 +93,8 @@ func (e *Engine) postExisting(k controller.Key, cause telemetry.Cause, passes bo
 	}
 }
 
-// TermCloses implements controller.TermListener. It runs the changes that the
-// next process cannot see.
+// TermCloses implements controller.TermListener. Until ctx ends, it runs the
+// changes that the next process could not see, such as deletions.
 func (e *Engine) TermCloses(ctx context.Context, t *controller.Term) {
 	// If the time is up, TermEnded reports what is left in the mailboxes.
 	_ = e.flush(ctx)
@@ -107,8 +110,10 @@ func (e *Engine) TermCloses(ctx context.Context, t *controller.Term) {
 	}
 }
 
-// finishCleanups runs the cleanups that wait at a stop, because no other
-// process is there for them.
+// finishCleanups runs the program for the terminating objects that still have
+// the finalizer, because without replicas no other process will. Objects whose
+// cleanup has failed for good are not tried again. It records the objects that
+// remain for the summary.
 func (e *Engine) finishCleanups(ctx context.Context, t *controller.Term) {
 	notParked := slices.DeleteFunc(e.finalizer.TerminatingKeys(), e.core.IsParked)
 	t.Finish(ctx, notParked, e.finalizer.IsDue)
@@ -128,17 +133,17 @@ func (e *Engine) finishCleanups(ctx context.Context, t *controller.Term) {
 	}
 }
 
-// isUnfinished reports whether a mailbox has work that a list of the objects
-// does not show. The caller holds mu.
+// isUnfinished reports whether a mailbox has work that the next process would
+// miss, because a list of the objects does not show it. The caller holds mu.
 func (e *Engine) isUnfinished(box *mailbox) bool {
 	if box.hasRemovals() {
 		return true
 	}
 
-	// A replica that takes over sees each object as added, which normally makes
-	// up for its waiting changes. With Options.EdgeTriggered the filters may
-	// reject that. A current run counts too, because it holds the changes and may
-	// yet fail.
+	// A replica that takes over sees each object as added, and the run for that
+	// normally makes up for the waiting changes. With Options.EdgeTriggered, --on
+	// or --when may reject the addition, and the changes would be lost. A current
+	// run counts too, because it holds changes and may yet fail.
 	successorMissesChanges := e.options.EdgeTriggered && e.options.Replicas != nil
 	if !successorMissesChanges || box.present == nil {
 		return false
@@ -161,9 +166,9 @@ func (e *Engine) unfinishedKeys(t *controller.Term) []controller.Key {
 	return keys
 }
 
-// TermEnded implements controller.TermListener. It reports the unfinished keys,
-// and empties the mailboxes of the term. If the engine is stopping, it keeps
-// them for the summary.
+// TermEnded implements controller.TermListener. It passes the unfinished keys
+// to Options.OnLeft, and drops the work in the term's mailboxes. If the engine
+// is stopping, the work stays there, because the summary is about to count it.
 func (e *Engine) TermEnded(t *controller.Term) {
 	left := e.unfinishedKeys(t)
 

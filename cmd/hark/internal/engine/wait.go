@@ -12,15 +12,18 @@ import (
 )
 
 // It is not the program's fault if a cache is stale, or if the server refuses a
-// request of the engine. The key then waits without using up a try, and the
-// controller queues it again. With Options.Once both count as failures, because
-// Run must end.
+// request of the engine. The functions in this file turn such errors into ones
+// that make the key wait: it uses up no try, and the controller queues it
+// again. With Options.Once the errors count as failures instead, because Run
+// must end.
 
-// waitAtBarrier makes a key wait because its input could not be brought up to
-// date. It returns the error of the reconcile.
+// waitAtBarrier makes a key wait because passBarrier could not bring the input
+// of its run up to date. reason is the error of passBarrier. The reconcile must
+// return the result.
 func (e *Engine) waitAtBarrier(ctx context.Context, r *controller.Reconcile, reason error) error {
-	// The errors of a cache are left to the controller. Any other is taken for a
-	// failed request of the barrier, whose retry has to be scheduled.
+	// The controller recognizes the errors of a cache, and knows when to queue
+	// the key again. Any other error is taken for a failed request to the server,
+	// whose retry has to be scheduled here.
 	isCacheError := errors.Is(reason, watch.ErrNotSynced) ||
 		errors.Is(reason, informer.ErrOutsideSelection)
 	if !isCacheError {
@@ -36,8 +39,8 @@ func (e *Engine) waitAtBarrier(ctx context.Context, r *controller.Reconcile, rea
 	return fmt.Errorf("not started: %w", reason)
 }
 
-// waitForServer queues a key for another try of a request that has failed. It
-// returns the error of the reconcile.
+// waitForServer schedules another reconcile after a request to the server has
+// failed with err. It does not block. The reconcile must return the result.
 func (e *Engine) waitForServer(ctx context.Context, r *controller.Reconcile, err error) error {
 	if e.options.Once {
 		return err
@@ -51,7 +54,12 @@ func (e *Engine) runFinalizer(
 	ctx context.Context, r *controller.Reconcile,
 ) (workqueue.Result, error) {
 	result, err := e.finalizer.Reconcile(ctx, r)
-	if errors.Is(err, workqueue.ErrWaiting) || !controller.IsOutage(err) {
+	if errors.Is(err, workqueue.ErrWaiting) {
+		// The wait has been arranged already.
+		return result, err
+	}
+	if !controller.IsOutage(err) {
+		// A success, or a failure that waiting for the server would not cure.
 		return result, err
 	}
 

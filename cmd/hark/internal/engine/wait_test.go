@@ -181,7 +181,7 @@ func TestRelated_givesNoListFromAStaleCache(t *testing.T) {
 		if why := f.engine.Status().Waiting; !strings.Contains(why, "stale cache of secrets") {
 			t.Errorf("the status says %q", why)
 		}
-		if keys := (view{f.engine, "configmaps"}).Keys(); len(keys) != 1 ||
+		if keys := (observedEngine{f.engine, "configmaps"}).Keys(); len(keys) != 1 ||
 			keys[0].State != telemetry.Waiting {
 			t.Errorf("keys %+v", keys)
 		}

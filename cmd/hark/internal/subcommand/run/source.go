@@ -95,7 +95,7 @@ func (c *clusterSource) CheckSummary(s *engine.Summary) error {
 		return c.unlistedError(s.UnlistedNamespaces)
 	case !s.Complete:
 		return c.runner.UndoneError(c.env.Say(text.EndedBeforeListed))
-	case c.elector != nil && (c.runner.LeftChanges() || s.ParkedRemovals > 0):
+	case c.elector != nil && (c.runner.LeftChanges() || s.Abandoned > 0):
 		return cmdutil.NewFailure(c.env.Say(text.HandOverFailed), c.env.Say(text.TryLongerGrace), nil)
 	case c.elector != nil:
 		return c.checkLeasesWereHeld(s.Runs)
