@@ -14,10 +14,10 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
-// A program reports its result with an answer, a JSON object such as
-// {"requeueAfter":"30s"}. parseAnswer reads it, and toResult turns it into a
-// Result or an error. The parser is strict, and its errors tell the author of
-// the program what to change.
+// The program that "hark run" runs reports its result with an answer, a JSON
+// object such as {"requeueAfter":"30s"}. parseAnswer reads it, and toResult
+// turns it into a Result or an error. The parser is strict, and its errors tell
+// the author of the program what to change.
 
 // Result is the result of a successful run.
 type Result struct {
@@ -26,14 +26,19 @@ type Result struct {
 }
 
 // ErrAgain is returned when the program asks for another try later. It does not
-// count as a failure.
+// count as a failure, except with --once, which has to end.
 var ErrAgain = errors.New("the program asked for a retry")
 
-// ParkError is returned when the program parks its object, which is then not
-// retried until it changes.
+// ParkError is returned when an object is to be parked, which means that it is
+// not retried until it changes. Usually the program has asked for that.
+// Command.ArgsFor also returns it.
 type ParkError struct {
+	// Reason is the text that the user sees.
 	Reason string
-	Err    error // the program's exit error if the exit code was the answer, else nil
+
+	// Err is the *ExitError of a program that ended with exitPark and gave no
+	// reason. Otherwise it is nil.
+	Err error
 }
 
 // Error implements error.
@@ -66,10 +71,11 @@ func badAnswer(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", errBadAnswer, fmt.Sprintf(format, args...))
 }
 
-// parseAnswer fails unless text is a single JSON object with only the fields of
-// answer. Each must have the right type, and may occur once. The text may
-// contain a part of a Secret, so an error quotes nothing but the redacted name
-// of a field.
+// parseAnswer decodes an answer. It fails unless text is a single JSON object
+// with only the fields of answer, each of the right type and at most once.
+//
+// The text may contain a part of a Secret, so an error quotes nothing from it
+// but the name of a field, after hide has redacted that.
 func parseAnswer(text []byte, hide redactor) (answer, error) {
 	text = bytes.TrimSpace(text)
 	if err := checkSyntax(text); err != nil {
@@ -81,9 +87,11 @@ func parseAnswer(text []byte, hide redactor) (answer, error) {
 	var a answer
 	seen := map[string]bool{}
 	decoder := json.NewDecoder(bytes.NewReader(text))
+
+	// Token cannot fail, because checkSyntax has accepted the text.
 	_, _ = decoder.Token() // the opening brace
 	for decoder.More() {
-		token, _ := decoder.Token() // the syntax is valid
+		token, _ := decoder.Token()
 		name, _ := token.(string)
 
 		target, want := a.field(name)
@@ -104,8 +112,8 @@ func parseAnswer(text []byte, hide redactor) (answer, error) {
 	return a, nil
 }
 
-// field returns a pointer to the field with this JSON name, or nil, and
-// describes its type.
+// field returns a pointer to the field with this JSON name, or nil if there is
+// none. want describes the field's type for an error message.
 func (a *answer) field(name string) (target any, want string) {
 	switch name {
 	case "id":
@@ -150,15 +158,17 @@ func checkSyntax(text []byte) error {
 	return nil
 }
 
-// looksLikeAnswer reports whether a line of output would be valid as an answer.
+// looksLikeAnswer reports whether parseAnswer would accept a line of output.
 func looksLikeAnswer(line []byte) bool {
+	// The error is not shown, so the redactor needs no Secrets.
 	_, err := parseAnswer(line, redact.TextFunc())
 	return err == nil
 }
 
-// splitAnswers is a bufio.SplitFunc. A token is a JSON object, which may have
-// several lines and needs no line feed. Of other text, a token is the rest of
-// the line.
+// splitAnswers is a bufio.SplitFunc for a pipe with several answers. A token is
+// one JSON object, which may span several lines and need not end with a
+// newline. If the input is not a valid object, the token is the rest of the
+// line, so that reading can resume after a malformed answer.
 func splitAnswers(data []byte, atEOF bool) (advance int, token []byte, err error) {
 	text := bytes.TrimLeft(data, " \t\r\n")
 	spaces := len(data) - len(text)
@@ -204,12 +214,14 @@ func (a answer) toResult() (Result, error) {
 	case a.Retry != nil && *a.Retry:
 		return Result{}, a.withRetryAfter(ErrAgain)
 	case a.RetryAfter != nil:
+		// retryAfter on its own counts as a failure.
 		return Result{}, a.withRetryAfter(errors.New(noReason))
 	}
 	return Result{}, nil
 }
 
-// exclusiveFields names the fields that each ask for a result of their own.
+// exclusiveFields returns the names of the given fields that cannot be combined
+// with each other. A valid answer has at most one.
 func (a answer) exclusiveFields() (names []string) {
 	if a.RequeueAfter != nil {
 		names = append(names, "requeueAfter")
@@ -231,8 +243,9 @@ func (a answer) exclusiveFields() (names []string) {
 	return names
 }
 
-// withAnswerError adds what is wrong with the answer to the error of a run. The
-// result is an ordinary failure, unless err parks the object.
+// withAnswerError combines err, the error of a run, with invalid, which says
+// what is wrong with the run's answer. The result is a *ParkError if err is
+// one, and otherwise an ordinary failure.
 func withAnswerError(err, invalid error) error {
 	// Only the text of err is kept. If it were wrapped, an ErrAgain would keep
 	// the run from counting as a failure.

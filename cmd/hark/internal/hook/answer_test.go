@@ -81,7 +81,7 @@ func FuzzLines_passEverythingOn(f *testing.F) {
 				_, _ = l.Write(rest[:n])
 				rest = rest[n:]
 			}
-			l.close()
+			l.endLine()
 			return out.String(), strings.Join(l.last, "\n")
 		}
 

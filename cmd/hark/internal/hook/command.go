@@ -9,10 +9,10 @@ import (
 	"strings"
 )
 
-// Command is the program that the user gave after "--". Its arguments may
-// contain placeholders, which ArgsFor fills in for each object. Whoever creates
-// an object chooses its name, so much of this file keeps a name from being run
-// as code.
+// Command is the program that the user gave to "hark run" after "--". Its
+// arguments may contain placeholders, which ArgsFor fills in for each object.
+// Whoever creates an object chooses its name, so much of this file keeps a name
+// from being run as code.
 type Command struct {
 	// Path of the program.
 	Path string
@@ -31,6 +31,8 @@ func (c Command) HasPlaceholders() bool {
 	})
 }
 
+// hasKeyPlaceholder reports whether an argument contains a placeholder whose
+// value is chosen by the creator of an object.
 func hasKeyPlaceholder(arg string) bool {
 	return strings.Contains(arg, "{namespace}") || strings.Contains(arg, "{name}")
 }
@@ -61,8 +63,9 @@ var interpreters = map[string]interpreter{
 
 var shell = interpreter{code: "c", value: "oO"}
 
-// longOptions are the long options that are followed by code.
-var longOptions = []string{"--eval", "--print", "--command"}
+// longCodeOptions holds the long options that are followed by code. They are
+// recognized for all interpreters.
+var longCodeOptions = []string{"--eval", "--print", "--command"}
 
 // CodeWithName returns an argument that an interpreter runs as code and that
 // contains {name} or {namespace}, as in sh -c 'echo {name}'. Otherwise it
@@ -105,12 +108,14 @@ func inlineScriptArg(args []string, options interpreter) string {
 			// This is a script, and the remaining arguments belong to it.
 			return ""
 		case strings.HasPrefix(arg, "--"):
-			if option, _, _ := strings.Cut(arg, "="); slices.Contains(longOptions, option) {
+			if option, _, _ := strings.Cut(arg, "="); slices.Contains(longCodeOptions, option) {
 				takesCode = true
 				if hasKeyPlaceholder(arg) {
 					return arg
 				}
 			}
+
+			// The check below is for short options only.
 			continue
 		case strings.ContainsAny(arg, options.code):
 			takesCode = true
@@ -119,7 +124,8 @@ func inlineScriptArg(args []string, options interpreter) string {
 			}
 		}
 
-		// Skip the value of an option, as in -euo pipefail.
+		// In a group of short options, the last one may take a value, as in -euo
+		// pipefail. Skip that value, so that it is not taken for a script.
 		if strings.ContainsAny(arg[len(arg)-1:], options.value) {
 			i++
 		}
@@ -139,12 +145,18 @@ var (
 	}
 )
 
-// scriptPath matches a path with a directory or an extension.
-var scriptPath = regexp.MustCompile(`^[\pL\w:./\\-]*[./\\]\pL[\pL\w.-]*$`)
+// scriptPathPattern matches a path with a directory or an extension.
+var scriptPathPattern = regexp.MustCompile(`^[\pL\w:./\\-]*[./\\]\pL[\pL\w.-]*$`)
 
 // ProgramName returns the file name of the program, or of the script that it
-// runs. named is false if only the arguments say what the command does, as with
-// kubectl and sh -c.
+// runs. The default names of a Lease, a field manager and a Deployment are
+// derived from it. named is false if the name does not say what the command
+// does, because only its arguments do:
+//
+//	./sync.sh                  sync.sh, true
+//	env A=1 python3 sync.py    sync.py, true
+//	kubectl label pod {name}   kubectl, false
+//	sh -c 'echo hi'            sh, false
 func (c Command) ProgramName() (name string, named bool) {
 	name = filepath.Base(c.Path)
 	program := unversionedProgramName(name)
@@ -160,7 +172,7 @@ func (c Command) ProgramName() (name string, named bool) {
 	// Look for the program or script that the interpreter or wrapper starts.
 	for i, arg := range c.Args {
 		_, interprets := interpreters[unversionedProgramName(arg)]
-		isScript := !strings.HasPrefix(arg, "-") && scriptPath.MatchString(arg)
+		isScript := !strings.HasPrefix(arg, "-") && scriptPathPattern.MatchString(arg)
 		isKnownProgram := interprets || slices.Contains(clients, arg)
 		if isKnownProgram || isScript {
 			return Command{Path: arg, Args: c.Args[i+1:]}.ProgramName()
@@ -179,13 +191,14 @@ func unversionedProgramName(path string) string {
 // word or a quoted string, begin a substitution, or be an option.
 var safeValue = regexp.MustCompile(`^([A-Za-z0-9][A-Za-z0-9._:@-]*)?$`)
 
-// ArgsFor returns the arguments for one object. Placeholders within an inserted
-// value are not replaced.
+// ArgsFor returns the arguments with the placeholders filled in for one object.
+// Placeholders within an inserted value are not replaced.
 //
-// There is no telling what a program does with an argument: ssh and su pass it
-// to a shell. ArgsFor therefore returns a *ParkError for a value that is not
-// safe. Placeholders that stand alone directly after "--" are exempt, because
-// the user has declared them to be data.
+// A program may treat an argument as code: ssh and su, for example, pass it to
+// a shell. ArgsFor therefore returns a *ParkError, which stops the retries for
+// the object, if a value does not match safeValue. Placeholders that stand
+// alone directly after "--" are exempt, because the user has declared them to
+// be data.
 func (c Command) ArgsFor(k Key) ([]string, error) {
 	values := map[string]string{"{namespace}": k.Namespace, "{name}": k.Name, "{kind}": k.Kind}
 	replacer := strings.NewReplacer("{namespace}", k.Namespace, "{name}", k.Name, "{kind}", k.Kind)
@@ -199,6 +212,8 @@ func (c Command) ArgsFor(k Key) ([]string, error) {
 		}
 
 		afterDashes = arg == "--"
+
+		// Sort the placeholders, so that the error is always about the same one.
 		for _, placeholder := range slices.Sorted(maps.Keys(values)) {
 			if strings.Contains(arg, placeholder) && !safeValue.MatchString(values[placeholder]) {
 				return nil, unsafeValueError(placeholder, values[placeholder])
@@ -208,6 +223,8 @@ func (c Command) ArgsFor(k Key) ([]string, error) {
 	return args, nil
 }
 
+// unsafeValueError returns the error of ArgsFor. It suggests the variable that
+// Request.environment sets to the same value, such as HARK_NAME for {name}.
 func unsafeValueError(placeholder, value string) error {
 	variable := "HARK_" + strings.ToUpper(strings.Trim(placeholder, "{}"))
 	return &ParkError{Reason: fmt.Sprintf(

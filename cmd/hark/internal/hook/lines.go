@@ -6,12 +6,15 @@ import "bytes"
 // output, is passed on in pieces.
 const maxLine = 64 << 10
 
-// lineWriter is a writer that splits a program's output into lines. It passes
-// on all complete lines of one Write together. It is not safe for concurrent
-// use.
+// lineWriter splits a program's stdout or stderr into lines. Several programs
+// run at once, and passing on only whole lines keeps their output from being
+// mixed within a line. All complete lines of one Write are passed on together,
+// as one block.
+//
+// A lineWriter is not safe for concurrent use.
 type lineWriter struct {
-	// pass is called with complete lines. It must not keep the block, which is
-	// reused.
+	// pass is called with each block. Every line in it ends with "\n", even if
+	// the program wrote "\r\n". pass must not keep the block, which is reused.
 	pass func(block []byte)
 
 	// inspect is called with each line, if it is not nil.
@@ -19,7 +22,7 @@ type lineWriter struct {
 
 	partial []byte   // the beginning of an incomplete line
 	block   []byte   // complete lines that are not passed on yet
-	last    []string // the last maxQuotedLines lines that are not empty
+	last    []string // the last maxQuotedLines lines that are not blank, for errors
 }
 
 // Write implements io.Writer. It never fails.
@@ -73,8 +76,10 @@ func (l *lineWriter) flush() {
 	}
 }
 
-// close passes on an incomplete last line. The writer remains usable.
-func (l *lineWriter) close() {
+// endLine passes on an incomplete last line as if it had ended. Call it when
+// the program has exited, or has finished a request. Further writes begin a new
+// line.
+func (l *lineWriter) endLine() {
 	if len(l.partial) > 0 {
 		l.add(l.partial)
 		l.partial = nil

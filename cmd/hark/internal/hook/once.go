@@ -18,9 +18,9 @@ import (
 )
 
 // Once starts a new process for each request, which is the default of "hark
-// run". The process reads the request from stdin, and reports its result with
-// its exit code and an optional answer in a file. Once is safe for concurrent
-// use.
+// run", and unrelated to its flag --once. The process reads the request from
+// stdin, and reports its result with its exit code and an optional answer in a
+// file. The package comment describes both. Once is safe for concurrent use.
 type Once struct {
 	Command Command
 	Output  Output
@@ -48,10 +48,12 @@ func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 		return Result{}, err
 	}
 
-	// If the removal fails, the guard of package process tries again.
+	// If the removal fails, package process tries again when this process ends.
 	defer func() { _ = process.RemoveTempDir(dir) }()
 	resultFile := filepath.Join(dir, "result")
 
+	// The values of the request's Secrets are hidden on stderr and in errors.
+	// Stdout is passed on unchanged.
 	hide := r.newRedactor()
 	stdout := &lineWriter{pass: func(block []byte) { o.Output.Pass(r, Stdout, block) }}
 	stderr := &lineWriter{
@@ -72,8 +74,8 @@ func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 	}
 
 	exitErr := p.Wait(ctx, killAfterOrDefault(o.KillAfter))
-	stderr.close()
-	stdout.close()
+	stderr.endLine()
+	stdout.endLine()
 
 	a, answerErr := readAnswer(resultFile, hide)
 	if errors.Is(answerErr, fs.ErrNotExist) {
@@ -83,22 +85,25 @@ func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 	}
 	hide.redactAnswer(&a)
 
-	// The answer decides the result only after exit code 0.
+	// The answer decides the result only after exit code 0. Otherwise it can only
+	// add a reason or the time of the retry.
 	switch {
 	case exitErr != nil:
 		lastOutput := hide.lastOutput(stderr.last, stdout.last)
-		return Result{}, errorOfRun(exitErr, a, answerErr, lastOutput)
+		return Result{}, errorOfFailedProcess(exitErr, a, answerErr, lastOutput)
 	case answerErr != nil:
 		return Result{}, answerErr
 	}
 	return a.toResult()
 }
 
-// errorOfRun returns the error of a run whose process failed or was stopped. a
-// and answerErr are the results of readAnswer.
-func errorOfRun(exitErr error, a answer, answerErr error, lastOutput string) error {
+// errorOfFailedProcess returns the error of a run whose process failed or was
+// stopped. exitErr is the result of Process.Wait, and a and answerErr are those
+// of readAnswer.
+func errorOfFailedProcess(exitErr error, a answer, answerErr error, lastOutput string) error {
 	exit, exited := errors.AsType[*exec.ExitError](exitErr)
 	if !exited {
+		// The run was canceled, or its output could not be read.
 		return exitErr
 	}
 
@@ -109,8 +114,9 @@ func errorOfRun(exitErr error, a answer, answerErr error, lastOutput string) err
 	return err
 }
 
-// readAnswer reads the answer of a program that has ended. An empty file means
-// done.
+// readAnswer reads the answer of a program that has ended. An empty file yields
+// the zero answer, which means success. If the program has not created the
+// file, the error matches fs.ErrNotExist.
 func readAnswer(path string, hide redactor) (answer, error) {
 	// Opening a pipe would block forever.
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
@@ -132,7 +138,9 @@ func readAnswer(path string, hide redactor) (answer, error) {
 }
 
 // warnOfAnswerOnStdout warns if the last line of stdout is an answer with
-// requeueAfter, retryAfter or park.
+// requeueAfter, retryAfter or park. last holds the last lines. Other answers
+// cause no warning, because a line such as {} or {"error":"..."} may well be
+// ordinary output.
 func (o *Once) warnOfAnswerOnStdout(last []string, hide redactor) {
 	if len(last) == 0 {
 		return
@@ -165,10 +173,13 @@ type ExitError struct {
 	// names the signal.
 	Code int
 
-	// LastOutput holds the error of the program's answer, or else its last lines
-	// on stderr, or else on stdout. It lacks the values of the run's Secret.
+	// LastOutput holds the error in the program's answer, or else its last lines
+	// on stderr, or else those on stdout. The values of the request's Secrets are
+	// hidden.
 	LastOutput string
-	Err        error
+
+	// Err is the error of package exec.
+	Err error
 }
 
 // Error implements error.

@@ -11,8 +11,9 @@ import (
 // Output receives the output of programs in whole lines. Its methods must be
 // safe for concurrent use. A slow one slows the program down.
 type Output interface {
-	// Pass receives complete lines that the program wrote to stdout or stderr while
-	// it handled r. r is nil before the first request.
+	// Pass receives complete lines that the program wrote to stdout or stderr
+	// while it handled r. r is nil for what the program of a Stream writes before
+	// its first request. Pass must not keep lines.
 	Pass(r *Request, from Channel, lines []byte)
 
 	// Warn reports a mistake of the program. The mistake changes no result.
@@ -45,15 +46,20 @@ const (
 // process keeps it open.
 const linger = time.Second
 
-// outputReader reads stdout or stderr of a program that answers one request
-// after the other. Answers have their own pipe, so an answer can overtake the
-// lines before it. This process therefore writes a mark into the program's
-// output between two requests: the lines before it belong to the first one.
+// outputReader reads stdout or stderr of a program that Stream keeps running.
+//
+// Each line should be attributed to the request that caused it. But answers
+// have their own pipe, so an answer can overtake the lines that were printed
+// before it. Between two requests, flush therefore writes a mark into the same
+// pipe as the program, and waits until the mark has been read. All lines before
+// the mark belong to the earlier request.
 type outputReader struct {
-	// The ends of the pipe. Both the program and flush write to it.
-	read, write *os.File
+	// The ends of the pipe. Both the program and flush write to writeEnd.
+	readEnd, writeEnd *os.File
 
-	mark  []byte        // a zero byte and random text
+	// mark is a zero byte followed by random text, so that the program's output
+	// does not contain it by chance.
+	mark  []byte
 	marks chan struct{} // gets a value for each mark that was read; room for one
 
 	// lines belongs to forwardLines, until that returns and closes ended.
@@ -64,18 +70,18 @@ type outputReader struct {
 // newOutputReader creates a pipe, and starts a goroutine that copies it to
 // lines until close is called.
 func newOutputReader(lines lineWriter) (*outputReader, error) {
-	read, write, err := os.Pipe()
+	readEnd, writeEnd, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
 
 	o := &outputReader{
-		read:  read,
-		write: write,
-		mark:  []byte("\x00" + rand.Text()),
-		marks: make(chan struct{}, 1),
-		ended: make(chan struct{}),
-		lines: lines,
+		readEnd:  readEnd,
+		writeEnd: writeEnd,
+		mark:     []byte("\x00" + rand.Text()),
+		marks:    make(chan struct{}, 1),
+		ended:    make(chan struct{}),
+		lines:    lines,
 	}
 	go o.forwardLines()
 	return o, nil
@@ -84,12 +90,12 @@ func newOutputReader(lines lineWriter) (*outputReader, error) {
 // forwardLines passes lines on until the pipe ends.
 func (o *outputReader) forwardLines() {
 	defer close(o.ended)
-	defer o.lines.close()
+	defer o.lines.endLine()
 
 	buffer := make([]byte, 32<<10)
 	held := 0 // bytes at the front of buffer that are left from the last read
 	for {
-		n, err := o.read.Read(buffer[held:])
+		n, err := o.readEnd.Read(buffer[held:])
 		rest := o.forwardMarked(buffer[:held+n])
 		if err != nil {
 			_, _ = o.lines.Write(rest) // it never fails
@@ -115,7 +121,7 @@ func (o *outputReader) forwardMarked(data []byte) (rest []byte) {
 
 		// A mark ends the output of a request, even in the middle of a line.
 		_, _ = o.lines.Write(before)
-		o.lines.close()
+		o.lines.endLine()
 
 		// The error of a later request must not quote these lines.
 		o.lines.last = nil
@@ -137,7 +143,7 @@ func (o *outputReader) cutPartialMark(data []byte) (output, partialMark []byte) 
 // flush returns when all output that the program has written so far has been
 // passed on. It returns the cause of ctx if that ends first.
 func (o *outputReader) flush(ctx context.Context) error {
-	if _, err := o.write.Write(o.mark); err != nil {
+	if _, err := o.writeEnd.Write(o.mark); err != nil {
 		// The program has ended, which the caller will notice.
 		return nil
 	}
@@ -153,12 +159,12 @@ func (o *outputReader) flush(ctx context.Context) error {
 
 // close waits until all output of an ended program has been passed on.
 func (o *outputReader) close() {
-	_ = o.write.Close()
+	_ = o.writeEnd.Close()
 
 	// The pipe ends when all writers have closed it, but a process that the
 	// program left behind may never do so. Closing this end interrupts the read.
-	timer := time.AfterFunc(linger, func() { _ = o.read.Close() })
+	timer := time.AfterFunc(linger, func() { _ = o.readEnd.Close() })
 	defer timer.Stop()
 	<-o.ended
-	_ = o.read.Close()
+	_ = o.readEnd.Close()
 }

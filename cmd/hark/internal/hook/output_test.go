@@ -88,7 +88,7 @@ func FuzzOutputReader_splitsAtMarks(f *testing.F) {
 				if err := e.flush(t.Context()); err != nil {
 					t.Fatal(err)
 				}
-				plain.close()
+				plain.endLine()
 				if !bytes.Equal(passed.Bytes(), want.Bytes()) {
 					t.Fatalf("%.100q before mark %d; want %.100q", passed.Bytes(), i, want.Bytes())
 				}
@@ -97,7 +97,7 @@ func FuzzOutputReader_splitsAtMarks(f *testing.F) {
 			_, _ = plain.Write(part)
 			for rest := part; len(rest) > 0; {
 				n := 1 + random.IntN(len(rest))
-				if _, err := e.write.Write(rest[:n]); err != nil {
+				if _, err := e.writeEnd.Write(rest[:n]); err != nil {
 					t.Fatal(err)
 				}
 				rest = rest[n:]
@@ -105,7 +105,7 @@ func FuzzOutputReader_splitsAtMarks(f *testing.F) {
 		}
 
 		e.close()
-		plain.close()
+		plain.endLine()
 		if !bytes.Equal(passed.Bytes(), want.Bytes()) {
 			t.Errorf("passed on %.100q; want %.100q", passed.Bytes(), want.Bytes())
 		}

@@ -20,13 +20,16 @@ type resultPipe struct {
 	path   string
 	reader *os.File
 
-	// writer stays open until close, so that the reader sees no end between two
-	// answers.
+	// writer is never written to. It is kept open because a FIFO reports EOF
+	// whenever it has no writer, as it would between two answers.
 	writer *os.File
-	ended  chan struct{} // closed when the reading has ended
+
+	// ended is closed when the read function of openResultPipe has returned.
+	ended chan struct{}
 }
 
-// openResultPipe creates the pipe, and calls read in a goroutine.
+// openResultPipe creates the pipe, and calls read once, in a goroutine. The
+// reader ends only after close has been called.
 func openResultPipe(read func(io.Reader)) (*resultPipe, error) {
 	dir, err := process.TempDir()
 	if err != nil {
@@ -52,7 +55,8 @@ func (p *resultPipe) openEnds() (err error) {
 		return &os.PathError{Op: "mkfifo", Path: p.path, Err: err}
 	}
 
-	// With O_WRONLY, the call would block until there is a reader.
+	// Opening one end of a FIFO blocks until the other end is open. O_RDWR avoids
+	// that for the writer, and the reader then finds a writer.
 	p.writer, err = os.OpenFile(p.path, os.O_RDWR, 0)
 	if err != nil {
 		return err
@@ -65,7 +69,8 @@ func (p *resultPipe) openEnds() (err error) {
 	return err
 }
 
-// close waits until the answers of an ended program are read, and removes the pipe.
+// close removes the pipe. Call it after the program has ended. It first waits
+// for the remaining answers to be read, but no longer than linger.
 func (p *resultPipe) close() {
 	// The reader sees the end once all writers are closed, but a process that
 	// the program left behind may keep its own open.
@@ -77,6 +82,6 @@ func (p *resultPipe) close() {
 
 	_ = p.reader.Close()
 
-	// If the removal fails, the guard of package process tries again.
+	// If the removal fails, package process tries again when this process ends.
 	_ = process.RemoveTempDir(filepath.Dir(p.path))
 }

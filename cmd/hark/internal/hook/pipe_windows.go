@@ -19,7 +19,7 @@ type resultPipe struct {
 	path       string
 	listener   net.Listener
 	disconnect context.CancelFunc // closes all connections
-	reading    sync.WaitGroup
+	reading    sync.WaitGroup     // counts accept, and a goroutine for each connection
 }
 
 // openResultPipe creates the pipe. It calls read in a goroutine each time a
@@ -37,7 +37,8 @@ func openResultPipe(read func(io.Reader)) (*resultPipe, error) {
 	return p, nil
 }
 
-// accept reads all connections until the listener is closed.
+// accept calls read for each new connection, until the listener is closed. When
+// ctx ends, the connections are closed, which interrupts those calls.
 func (p *resultPipe) accept(ctx context.Context, read func(io.Reader)) {
 	for {
 		connection, err := p.listener.Accept()
@@ -53,7 +54,9 @@ func (p *resultPipe) accept(ctx context.Context, read func(io.Reader)) {
 	}
 }
 
-// close waits until the answers of an ended program are read, and removes the pipe.
+// close removes the pipe. Call it after the program has ended. It waits for the
+// remaining answers to be read, and closes the connections that are still open
+// after linger.
 func (p *resultPipe) close() {
 	_ = p.listener.Close()
 

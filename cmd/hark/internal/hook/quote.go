@@ -21,8 +21,8 @@ const (
 )
 
 // lastOutput returns the last lines of stderr, or of stdout if there are none,
-// as one line for an error. It redacts before it cuts, because a value that was
-// cut may not be found.
+// as one line for an error. It redacts the lines before it shortens them,
+// because the rest of a value that was cut off would no longer be recognized.
 func (hide redactor) lastOutput(stderr, stdout []string) string {
 	last := stderr
 	if len(last) == 0 {
@@ -46,9 +46,9 @@ func truncate(text string) string {
 	return text
 }
 
-// newRedactor returns a redactor for the old and new values of the request's
-// Secret, and for those of related Secrets. All texts of a run share it,
-// because it prepares the search once.
+// newRedactor returns a redactor for the values of all Secrets in the request:
+// the old and new states of its own object, and the related objects. A redactor
+// prepares its search at its first call, so it pays to use one for many texts.
 func (r *Request) newRedactor() redactor {
 	related := slices.Collect(maps.Values(r.Related))
 	for _, byType := range r.Optional {
@@ -93,10 +93,11 @@ func (r *Request) secretVersions() []map[string]any {
 	return versions
 }
 
+// secretWithData returns an object that package redact reads like a Secret.
 func secretWithData(data any) map[string]any { return map[string]any{"data": data} }
 
-// redactAnswer replaces the values of the request's Secret in the texts of an
-// answer.
+// redactAnswer removes the values of Secrets from those fields of an answer
+// that an error may quote.
 func (hide redactor) redactAnswer(a *answer) {
 	for _, text := range [...]*string{a.Park, a.Error} {
 		if text != nil {
@@ -104,7 +105,9 @@ func (hide redactor) redactAnswer(a *answer) {
 		}
 	}
 
-	// A valid duration must stay as it is. An invalid one is quoted in an error.
+	// A valid duration must stay as it is, even if a Secret has the same value.
+	// Only an invalid one is quoted. The error of parsePause is not shown here, so
+	// it needs no field name.
 	for _, text := range [...]*string{a.RequeueAfter, a.RetryAfter} {
 		if text == nil {
 			continue

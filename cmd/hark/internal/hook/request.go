@@ -12,8 +12,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Schema names the format of a Request, the JSON document that a program reads
-// for each run. Users' scripts depend on the JSON names in this file.
+// Schema names the format of a Request, the JSON document that the program of
+// "hark run" reads for each run. Users' scripts depend on the JSON names in
+// this file.
 const Schema = "hark.run/v1"
 
 // Unselected is the type of a request for an object that exists, but has left
@@ -42,25 +43,34 @@ func (k Key) String() string {
 
 // Cause is a change, or another reason for a run.
 type Cause struct {
+	// Type is the type of the change. A cause without a change, such as a
+	// requeue, appears as a modification.
 	Type watch.EventType `json:"type"`
 
-	// Cause is one of:
-	//   - initial, watch, relist or resync, for a change
-	//   - takeover, if another process may have handled the change
-	//   - scope, if a namespace has entered or left
+	// Cause is a telemetry.Reason, for example:
+	//   - initial, watch, relist or resync, for an event of the informer
+	//   - takeover, if this process has just become responsible for the object
+	//   - scope, if a namespace has entered or left the set of watched ones
 	//   - requeue, if the program or a person has asked for the run
-	Cause           string    `json:"cause"`
-	ResourceVersion string    `json:"resourceVersion"`
-	Time            time.Time `json:"time"` // when it arrived, in UTC
+	Cause string `json:"cause"`
 
-	// Key is set for the change of a related object, which has no Diff.
+	// ResourceVersion is that of the changed object after the change, or before
+	// it for a deletion.
+	ResourceVersion string `json:"resourceVersion"`
+
+	// Time is when the cause arrived, in UTC.
+	Time time.Time `json:"time"`
+
+	// Key is set if the changed object is a related one, and not the object of
+	// the request.
 	Key *Key `json:"key,omitempty"`
 
 	// Own is true if the program made the change, according to its field manager.
 	Own bool `json:"own,omitempty"`
 
-	// Diff lists the changed fields of a modification, and is then never null.
-	// Other causes have none.
+	// Diff lists the changed fields if the request's own object was modified, and
+	// both of its states could be decoded. Otherwise it is nil. It is a pointer
+	// so that an empty diff is written as [], and not omitted.
 	Diff *[]diff.Change `json:"diff,omitempty"`
 }
 
@@ -73,7 +83,8 @@ type Request struct {
 
 	Key Key `json:"key"`
 
-	// Type sums up the types of all causes.
+	// Type sums up the types of all causes. For example, it is ADDED for an
+	// object that was created and then updated.
 	Type watch.EventType `json:"type"`
 
 	// Object is the newest state, by default without managedFields. It is null if
@@ -91,8 +102,9 @@ type Request struct {
 	// list is null while the server lacks its type.
 	Optional map[string]map[string][]map[string]any `json:"optional,omitempty"`
 
-	// Causes are the changes since the last successful run, in order. If there are
-	// many, the last entry stands for all newer changes, and its diff covers them.
+	// Causes holds the changes that the program has not yet handled, the oldest
+	// first. A retry gets those of the failed run again. If there are many
+	// changes, the last entry stands for all newer ones.
 	Causes []Cause `json:"causes"`
 
 	// Merged is the number of changes that this run handles, minus one.
@@ -158,7 +170,8 @@ func (r *Request) resourceVersion() string {
 	return version
 }
 
-// joinCauses joins the different causes: "watch", or "initial,watch".
+// joinCauses returns the distinct values of Cause.Cause, separated by commas:
+// "watch", or "initial,watch".
 func (r *Request) joinCauses() string {
 	var names []string
 	for _, c := range r.Causes {

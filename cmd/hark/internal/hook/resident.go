@@ -28,8 +28,10 @@ type residentProgram struct {
 	stdout, stderr *outputReader
 	results        *resultPipe
 
-	// answers receives the text of the open request's answer. It has room for
-	// one, so the sender does not block.
+	// answers receives the text of the answer to the open request, which is the
+	// one that has been sent and not answered. Only one request is open at a
+	// time, and the channel has room for its answer, so the sender does not
+	// block.
 	answers chan []byte
 
 	// ended is closed when the program has ended, and all that it wrote has
@@ -40,8 +42,8 @@ type residentProgram struct {
 	// is set before ended is closed.
 	lastOutput string
 
-	// skipStdoutCheck is set by the first answer or the first AnswerOnStdout.
-	// Stdout is then not inspected.
+	// skipStdoutCheck turns warnOfAnswerOnStdout off. It is set once the program
+	// has answered properly, or once the warning has been given.
 	skipStdoutCheck atomic.Bool
 
 	mu sync.Mutex // guards the fields below
@@ -50,8 +52,8 @@ type residentProgram struct {
 	// send sets it, and the first answer with that id clears it.
 	openID string
 
-	latest *Request // the last request that was sent
-	hide   redactor // for latest
+	latest *Request // the last request that was sent, or nil before the first
+	hide   redactor // hides the Secrets of latest; never nil
 }
 
 // startResident starts a program. Its output and result pipes are closed when
@@ -78,8 +80,8 @@ func startResident(command Command, env []string, output Output) (*residentProgr
 	return r, nil
 }
 
-// start opens the pipes and starts the process. After an error some pipes may
-// be open.
+// start opens the pipes and starts the process. After an error, the caller must
+// call closePipes.
 func (r *residentProgram) start(command Command, env []string) (err error) {
 	r.stdout, err = newOutputReader(lineWriter{
 		pass:    r.passStdout,
@@ -111,8 +113,8 @@ func (r *residentProgram) start(command Command, env []string) (err error) {
 		Args:   command.Args,
 		Env:    slices.Concat(env, []string{resultVariable + "=" + r.results.path}),
 		Stdin:  requests,
-		Stdout: r.stdout.write,
-		Stderr: r.stderr.write,
+		Stdout: r.stdout.writeEnd,
+		Stderr: r.stderr.writeEnd,
 	})
 	if err != nil {
 		_ = stdin.Close()
@@ -147,18 +149,22 @@ func (r *residentProgram) currentRequest() (*Request, redactor) {
 	return r.latest, r.hide
 }
 
+// passStdout passes on lines of stdout unchanged.
 func (r *residentProgram) passStdout(block []byte) {
 	request, _ := r.currentRequest()
 	r.output.Pass(request, Stdout, block)
 }
 
+// passStderr passes on lines of stderr, without the values of the current
+// request's Secrets.
 func (r *residentProgram) passStderr(block []byte) {
 	request, hide := r.currentRequest()
 	r.output.Pass(request, Stderr, []byte(hide(string(block))))
 }
 
 // warnOfAnswerOnStdout warns once if a program that has never answered prints
-// an answer.
+// an answer to stdout. Its author has probably overlooked HARK_RESULT, and the
+// request would otherwise time out without a hint.
 func (r *residentProgram) warnOfAnswerOnStdout(line []byte) {
 	if r.skipStdoutCheck.Load() || !looksLikeAnswer(line) {
 		return
@@ -169,14 +175,14 @@ func (r *residentProgram) warnOfAnswerOnStdout(line []byte) {
 
 // readAnswers reads the result pipe to its end.
 func (r *residentProgram) readAnswers(pipe io.Reader) {
-	// The buffer has room beyond maxAnswer, so that a longer answer is
-	// rejected without stopping the scanner.
+	// The buffer has room beyond maxAnswer, so that an answer which is too long
+	// still becomes a token, and parseAnswer can reject it.
 	scanner := bufio.NewScanner(pipe)
 	scanner.Buffer(nil, 2*maxAnswer)
 	scanner.Split(splitAnswers)
 
 	for scanner.Scan() {
-		if closed := r.closeRequest(scanner.Bytes()); !closed {
+		if isAnswer := r.claimAnswer(scanner.Bytes()); !isAnswer {
 			r.output.Warn(StrayAnswer)
 			continue
 		}
@@ -185,10 +191,10 @@ func (r *residentProgram) readAnswers(pipe io.Reader) {
 	}
 }
 
-// closeRequest closes the open request and returns true if text is its answer.
-// It searches the text for the id instead of parsing it, so that a malformed
-// answer fails its request at once.
-func (r *residentProgram) closeRequest(text []byte) bool {
+// claimAnswer returns true if text is the answer to the open request, which is
+// then no longer open. It searches the text for the id instead of parsing it,
+// so that a malformed answer fails its request at once, and not by a timeout.
+func (r *residentProgram) claimAnswer(text []byte) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
@@ -210,7 +216,8 @@ func (r *residentProgram) roundTrip(
 	}
 
 	if err := r.send(ctx, request, killAfter); err != nil {
-		// The program has ended, or does not read its stdin.
+		// The program has ended, or does not read its stdin. It may have answered
+		// all the same.
 		r.terminate(killAfter)
 		return r.lastAnswer()
 	}
@@ -265,9 +272,9 @@ func (r *residentProgram) writeStdin(
 ) error {
 	// A deadline in the past interrupts a blocked write. On a system without
 	// deadlines for pipes, ending the program does.
-	woken := make(chan struct{})
+	interrupted := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
-		defer close(woken)
+		defer close(interrupted)
 		if err := r.stdin.SetWriteDeadline(time.Unix(1, 0)); err != nil {
 			r.process.Terminate(killAfter)
 		}
@@ -277,14 +284,14 @@ func (r *residentProgram) writeStdin(
 	// If the function has begun, wait for it, so that it does not outlive the
 	// call.
 	if !stop() {
-		<-woken
+		<-interrupted
 	}
 	return err
 }
 
-// lastAnswer returns the answer of a program that has ended, or the error with
-// which it ended. A program may answer and exit at once, and its answer still
-// counts if the exit is noticed first.
+// lastAnswer returns the answer of a program that has ended, or else the error
+// with which it ended. A program may answer and exit at once, and its answer
+// still counts if the exit is noticed first.
 func (r *residentProgram) lastAnswer() ([]byte, error) {
 	select {
 	case text := <-r.answers:
@@ -294,7 +301,8 @@ func (r *residentProgram) lastAnswer() ([]byte, error) {
 	return nil, endedError(r.process.Err(), r.lastOutput)
 }
 
-// terminate ends the program.
+// terminate asks the program to end, kills it if it is still running after
+// killAfter, and waits until its output has been read.
 func (r *residentProgram) terminate(killAfter time.Duration) {
 	_ = r.stdin.Close()
 	r.process.Terminate(killAfter)

@@ -15,14 +15,14 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
-// restartBackoff is the backoff for programs that end without an answer. The
-// first restart has no pause.
+// restartBackoff spaces out the restarts of a program that keeps crashing. It
+// applies from the second crash in a row.
 var restartBackoff = workqueue.Backoff{Base: 100 * time.Millisecond, Max: 30 * time.Second}
 
-// Stream implements --stream, which saves the cost of starting a process for
-// each request. It keeps one program running for each concurrent run, and sends
-// it one request after the other. Run is safe for concurrent use. Call Close
-// after all runs have ended.
+// Stream implements "hark run --stream", which saves the cost of starting a
+// process for each request. It keeps one program running for each concurrent
+// run, and sends it one request after the other. Run is safe for concurrent
+// use. Call Close after all runs have ended.
 type Stream struct {
 	Command Command
 	Output  Output
@@ -41,14 +41,16 @@ type Stream struct {
 type streamSlot struct {
 	number  int              // from 1; the program gets it in HARK_WORKER
 	program *residentProgram // nil when there is none
-	crashes int              // since the last answer
+	crashes int              // exits and failed starts since the last answer
 	crashed time.Time        // when the last crash was noticed
 }
 
 // Run implements engine.Program. It sends the request and waits for the answer.
-// If the program ends without an answer, Run returns an error, and the next
-// request starts a new program. When ctx ends, Run ends the program, and its
-// error wraps the cause and ErrSilent.
+// If the program ends without an answer, Run returns an error, and a later
+// request starts a new program.
+//
+// If ctx ends while Run waits for the answer, Run ends the program, and its
+// error wraps the cause of ctx and ErrSilent.
 func (s *Stream) Run(ctx context.Context, r *Request) (Result, error) {
 	slot := s.acquireSlot()
 	defer s.releaseSlot(slot)
@@ -85,7 +87,9 @@ func (r *Request) resultOfAnswer(text []byte) (Result, error) {
 	return a.toResult()
 }
 
-// acquireSlot returns a free slot, preferably one with a running program.
+// acquireSlot returns an idle slot, preferably one with a running program. If
+// none is idle, it adds one, so the number of slots is limited only by the
+// number of concurrent runs.
 func (s *Stream) acquireSlot() *streamSlot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -121,8 +125,8 @@ func (s *streamSlot) isRunning() bool {
 	return s.program != nil && !chans.IsClosed(s.program.ended)
 }
 
-// dropCrashed removes a program that has ended or closed its stdin, and counts
-// the crash.
+// dropCrashed removes a program that has ended or no longer reads its stdin,
+// and counts the crash. It terminates the program in case it is still running.
 func (s *streamSlot) dropCrashed(killAfter time.Duration) {
 	s.program.terminate(killAfter)
 	s.program = nil
@@ -137,8 +141,8 @@ func (s *Stream) ensureRunning(ctx context.Context, slot *streamSlot) error {
 		return nil
 	}
 
-	// The program has ended between two requests.
 	if slot.program != nil {
+		// The program has ended between two requests.
 		slot.dropCrashed(killAfterOrDefault(s.KillAfter))
 	}
 
@@ -193,7 +197,8 @@ func endedError(err error, lastOutput string) error {
 }
 
 // ErrSilent is wrapped by the error of Stream.Run if the program did not answer
-// in time. Many languages buffer what they write to a pipe.
+// in time. Its text asks about flushing, because many languages buffer what
+// they write to a pipe.
 var ErrSilent = errors.New("no answer with the request's id came in $HARK_RESULT; " +
 	"does the program flush it, and is its JSON complete?")
 
