@@ -14,8 +14,8 @@ import (
 	"github.com/gocampus/hark/internal/display/redact"
 )
 
-// dryRun takes the place of the user's program with --dry-run. It prints the
-// command that would run, and the changes that cause the run.
+// dryRun takes the place of the user's program with "hark run --dry-run". It
+// prints the command that would run, and the changes that cause the run.
 type dryRun struct {
 	command hook.Command
 	output  *reporter
@@ -45,6 +45,7 @@ func (d *dryRun) Run(_ context.Context, r *hook.Request) (hook.Result, error) {
 		"key", r.Key.String(), "command", strings.Join(words, " "), "causes", env.Lang.List(causes))
 	block := []byte(timePrefix() + text.Printable(line) + "\n")
 	if _, err := env.Stdout.Write(appendChanges(block, r)); err != nil {
+		// A retry of this object would not help, so end the whole command.
 		d.output.abort(fmt.Errorf("standard output: %w", err))
 	}
 	return hook.Result{}, nil
@@ -66,9 +67,10 @@ func appendChanges(block []byte, r *hook.Request) []byte {
 	return block
 }
 
-// maskSecrets returns the changes without their values if the request is for a
-// Secret. It masks all fields, not only the data, and leaves the request as it
-// is.
+// maskSecrets returns the changes with masks in place of their values if the
+// request is for a Secret, and otherwise as they are. It masks all fields,
+// because an annotation may hold a copy of the data. It does not modify its
+// arguments.
 func maskSecrets(r *hook.Request, changes []diff.Change) []diff.Change {
 	if r.Key.APIVersion != "v1" || r.Key.Kind != "Secret" {
 		return changes

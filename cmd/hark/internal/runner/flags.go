@@ -22,9 +22,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Flags holds the command-line flags that say when and how a program runs. AddTo
-// declares them, with their help in English and Chinese. EngineOptions validates
-// and converts their values.
+// Flags holds the flags of "hark run" that say when and how its program runs.
+// AddTo declares them, and the help texts there, in English and Chinese,
+// describe each field. EngineOptions validates and converts the values.
 type Flags struct {
 	// Which changes cause runs.
 	on     []string
@@ -53,7 +53,8 @@ type Flags struct {
 	retryParked bool
 }
 
-// FiniteTries is the default of --max-tries for a command that ends by itself.
+// FiniteTries is the default of --max-tries with --once, which must end by
+// itself. The help text of --max-tries repeats the number.
 const FiniteTries = 5
 
 // The values of --on, and their event types in the same order.
@@ -134,14 +135,16 @@ func (f *Flags) AddTo(env *cmdutil.Env, cmd *cobra.Command) {
 	cmdutil.CompletePaths(cmd, "state")
 }
 
-// Filters returns the values of --on and --when as one text.
+// Filters returns the values of --on and --when as one text. It is hashed into
+// the default name of the field manager, so its format must not change.
 func (f *Flags) Filters() string {
 	return strings.Join(slices.Sorted(slices.Values(f.on)), ",") + " " + f.when
 }
 
-// SkipsUpdates reports whether --on or --when may skip an update, although they
-// would select the updated object if it were listed at a start. An expression
-// can only tell the two apart by reading old.
+// SkipsUpdates reports whether --on or --when may reject the update of an
+// object, although they would select the same object in a first list. That is
+// so if --on lacks "update", or if --when reads old, which is its only way to
+// tell an update from a listed object.
 func (f *Flags) SkipsUpdates() bool {
 	if !slices.Contains(f.on, "update") {
 		return true
@@ -154,7 +157,8 @@ func (f *Flags) SkipsUpdates() bool {
 	return err == nil && expression.UsesOld() // EngineOptions reports the error
 }
 
-// EngineOptions returns the engine's options that depend only on the flags.
+// EngineOptions validates the flags, and returns the engine's options that
+// depend only on them. cmd is the command that was passed to AddTo.
 func (f *Flags) EngineOptions(cmd *cobra.Command) (engine.Options, error) {
 	o := engine.Options{Resync: f.resync, Once: f.Once, Options: controller.Options{
 		Workers:      f.workers,
@@ -189,8 +193,9 @@ func (f *Flags) EngineOptions(cmd *cobra.Command) (engine.Options, error) {
 		return o, errors.New("--field-manager must not be empty")
 	}
 
-	// A list shows each object as added and without an old state. Filters that
-	// skip additions or read old thus select changes that a list does not show.
+	// EdgeTriggered says that the filters select changes which a list does not
+	// show. A list shows each object as added and without an old state, so that
+	// holds if --on skips additions, or, further below, if --when reads old.
 	o.EdgeTriggered = !o.On[watch.EventAdded]
 
 	// With --state, the saved failures are retried whatever --on says.
@@ -228,11 +233,14 @@ func whenError(err error) error {
 	return usage
 }
 
-// queueOptions returns the controller's default, as the flags change it.
+// queueOptions returns the controller's default options for its queue, with the
+// flags applied.
 func (f *Flags) queueOptions() (workqueue.Options[controller.Key], error) {
 	o := controller.QueueOptions()
 	o.Debounce = f.debounce
 	if f.fairBy == "none" {
+		// By default each namespace is a lane, which is a group of keys with its own
+		// share of the workers. Without the function, all keys share one lane.
 		o.Lane = nil
 	}
 
@@ -247,10 +255,13 @@ func (f *Flags) queueOptions() (workqueue.Options[controller.Key], error) {
 	}
 
 	retries, interval, err := parseRunsAndTime("retry-limit", f.retryLimit)
+	if err != nil {
+		return o, err
+	}
 	if retries > 0 {
 		o.RetryLimit = rate.NewLimiter(rate.Limit(float64(retries)/interval.Seconds()), retries)
 	}
-	return o, err
+	return o, nil
 }
 
 // checkRanges rejects numbers that are out of range, and --retry-parked without
@@ -292,7 +303,9 @@ func parseBackoff(value string) (workqueue.Backoff, error) {
 	return workqueue.Backoff{Base: base, Max: top}, nil
 }
 
-// parseRunsAndTime reads the value of a flag: RUNS/TIME, or 0.
+// parseRunsAndTime reads a value of the form RUNS/TIME, such as 10/1s. The
+// value "0" means no limit, and yields two zeros. flag is the flag's name, for
+// the error.
 func parseRunsAndTime(flag, value string) (int, time.Duration, error) {
 	if value == "0" {
 		return 0, 0, nil
@@ -309,7 +322,8 @@ func parseRunsAndTime(flag, value string) (int, time.Duration, error) {
 	return runs, d, nil
 }
 
-// parseLaneLabel reads --fair-by, and returns the name of its label, or "".
+// parseLaneLabel validates the value of --fair-by. It returns NAME for
+// label:NAME, and "" for the other values.
 func parseLaneLabel(value string) (string, error) {
 	if value == "namespace" || value == "none" {
 		return "", nil
@@ -322,7 +336,7 @@ func parseLaneLabel(value string) (string, error) {
 	return name, nil
 }
 
-// parseEventTypes reads the types of changes.
+// parseEventTypes converts the values of --on to a set of event types.
 func parseEventTypes(words []string) (map[watch.EventType]bool, error) {
 	if len(words) == 0 {
 		return nil, fmt.Errorf("--on must be of %s, not empty", strings.Join(onWords, ","))

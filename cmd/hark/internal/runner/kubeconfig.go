@@ -18,8 +18,10 @@ import (
 
 // ShareConnection gives the program a kubeconfig that contains hark's
 // connection and nothing else, so that a kubectl in the program talks to the
-// cluster that hark watches. The credentials in the file are renewed until stop
-// is called.
+// cluster that hark watches. namespace becomes its default namespace. The
+// credentials in the file are renewed until stop is called.
+//
+// No file is written for a dry run, which starts no program.
 func (r *Runner) ShareConnection(c *connect.Flags, namespace string) (stop func(), err error) {
 	if r.flags.DryRun {
 		return func() {}, nil
@@ -77,15 +79,16 @@ func (r *Runner) syncKubeconfigCredentials(
 ) {
 	config := c.Resolved
 
-	// No version is empty, so the first round always reloads the kubeconfig. It
-	// may have changed since c.Resolved was read.
+	// A fingerprint is never empty, so the first round always reloads the
+	// kubeconfig. That is needed because it may have changed since c.Resolved was
+	// read.
 	seen := ""
 	for sleep.For(ctx, r.env.PollInterval()) == nil {
-		version := kubeconfigVersion(c)
-		if version == seen {
+		fingerprint := kubeconfigFingerprint(c)
+		if fingerprint == seen {
 			continue
 		}
-		seen = version
+		seen = fingerprint
 
 		// Keep the old credentials if the kubeconfig cannot be loaded, or if the
 		// user has switched to another server.
@@ -105,14 +108,15 @@ func (r *Runner) syncKubeconfigCredentials(
 	}
 }
 
-// kubeconfigVersion returns a text that changes with each of the user's
-// kubeconfig files, and with the hour.
-func kubeconfigVersion(c *connect.Flags) string {
-	version := fmt.Sprint(time.Now().Hour())
+// kubeconfigFingerprint returns a text that changes when one of the user's
+// kubeconfig files is modified. It also changes every hour, which causes the
+// hourly write of syncKubeconfigCredentials.
+func kubeconfigFingerprint(c *connect.Flags) string {
+	fingerprint := fmt.Sprint(time.Now().Hour())
 	for _, file := range c.Loader().ConfigAccess().GetLoadingPrecedence() {
 		if info, err := os.Stat(file); err == nil {
-			version += fmt.Sprintln(file, info.ModTime(), info.Size())
+			fingerprint += fmt.Sprintln(file, info.ModTime(), info.Size())
 		}
 	}
-	return version
+	return fingerprint
 }

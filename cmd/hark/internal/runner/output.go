@@ -19,9 +19,10 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// reporter prints the result of each run and the final summary. It also passes
-// on the programs' output: stdout to stdout, and stderr to stderr. The workers
-// of the engine call it concurrently.
+// reporter writes the output of "hark run": the result of each run, the
+// warnings in warnings.go, and the final summary. It also passes on the
+// programs' output, stdout to stdout and stderr to stderr. The workers of the
+// engine call it concurrently.
 type reporter struct {
 	env *cmdutil.Env
 
@@ -39,8 +40,8 @@ type reporter struct {
 	whenErrors atomic.Int64
 
 	mu       sync.Mutex      // guards the fields below
-	reported map[string]bool // the problems that recordIfNew has seen
-	printed  map[string]bool // keys whose run has printed something
+	reported map[string]bool // the problems that recordIfNew has accepted
+	printed  map[string]bool // the keys with output since their last result
 }
 
 // label identifies a run in each line about it: the object, the type of its
@@ -95,8 +96,9 @@ func (r *reporter) takePrinted(key string) bool {
 	return printed
 }
 
-// WithPrefix puts a prefix before each line. For a terminal it replaces control
-// characters. Otherwise it passes on each byte unchanged.
+// WithPrefix puts a prefix before each line. If onTerminal is set, it also
+// replaces tabs and other control characters, so that the lines cannot send
+// escape sequences to the terminal. Otherwise it passes on each byte unchanged.
 func WithPrefix(prefix string, lines []byte, onTerminal bool) []byte {
 	out := make([]byte, 0, len(lines)+(bytes.Count(lines, []byte("\n"))+1)*len(prefix))
 	for line := range bytes.Lines(lines) {
@@ -110,7 +112,8 @@ func WithPrefix(prefix string, lines []byte, onTerminal bool) []byte {
 	return out
 }
 
-// outcomes holds the message for each result of a run.
+// outcomes holds the message for each result of a run. The outcomes Skipped and
+// Waiting need none, because the engine does not report them.
 var outcomes = map[workqueue.Outcome]text.Message{
 	workqueue.Succeeded:   text.RunDone,
 	workqueue.Requeued:    text.RunRequeued,
@@ -130,6 +133,7 @@ func (r *reporter) printResult(run *controller.Reconcile) {
 	case printed && run.Err == nil:
 		return
 	case run.MayRunElsewhere():
+		// The run was interrupted because another replica may take over its key.
 		outcome = text.RunSuspended
 	case run.Outcome == workqueue.Retried && errors.Is(run.Err, hook.ErrAgain):
 		outcome = text.RunAskedForRetry
@@ -159,8 +163,8 @@ func roundDuration(d time.Duration) time.Duration {
 	return d.Round(100 * time.Millisecond)
 }
 
-// failureReason returns why a run failed, without the last lines of its
-// program, which were already printed.
+// failureReason returns why a run failed, or "" if err is nil. It leaves out
+// the last lines of the program's output, which have already been printed.
 func failureReason(err error) string {
 	if exit, ok := errors.AsType[*hook.ExitError](err); ok {
 		return (&hook.ExitError{Code: exit.Code, Err: exit.Err}).Error()
@@ -175,8 +179,10 @@ func failureReason(err error) string {
 const maxListed = 20
 
 // printSummary prints how many objects had which result. Below that, it lists
-// those that are parked, are failing, or wait for their cleanup.
-func (r *reporter) printSummary(s *engine.Summary, dry bool) {
+// those that are parked (no longer retried), are failing, or still wait for the
+// cleanup of --finalizer. For a dry run, the headline only says how many
+// objects the program would have run for.
+func (r *reporter) printSummary(s *engine.Summary, isDryRun bool) {
 	say := r.env.Say
 
 	// The objects that are done are always counted, and the other results only if
@@ -200,7 +206,7 @@ func (r *reporter) printSummary(s *engine.Summary, dry bool) {
 		"objects", strconv.Itoa(s.Done+s.Undone()),
 		"counts", r.env.Lang.List(counts),
 		"runs", strconv.Itoa(s.Runs))
-	if dry {
+	if isDryRun {
 		headline = say(text.DryRunSummary, "objects", strconv.Itoa(s.Done))
 	}
 

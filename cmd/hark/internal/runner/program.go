@@ -19,9 +19,9 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// A program that cannot be started would fail for every object, with a system
-// error that explains little. The checks in this file find the common mistakes
-// before the first run, and say how to correct them.
+// If the program of "hark run" cannot be started, it would fail for every
+// object, with a system error that explains little. The checks in this file
+// find the common mistakes before the first run, and say how to correct them.
 
 // NoProgramError is the error of a command line without "-- CMD".
 func NoProgramError(env *cmdutil.Env, cmd *cobra.Command) error {
@@ -58,8 +58,8 @@ func SuggestDashes(env *cmdutil.Env, cmd *cobra.Command) (line string, found boo
 	return env.CommandLine(slices.Concat(typed, []string{"--"}, program)), found
 }
 
-// isProgram reports whether a word can only be a program or a path, and no
-// object's name.
+// isProgram reports whether a word is more likely a program than the name of an
+// object, because it is executable or is written as a path.
 func isProgram(word string) bool {
 	isRelativePath := strings.HasPrefix(word, "./") || strings.HasPrefix(word, "../")
 	return IsExecutable(word) || isRelativePath || filepath.IsAbs(word)
@@ -96,7 +96,8 @@ func checkProgram(
 	return command, checkTempDir(env)
 }
 
-// checkTempDir fails if the path of HARK_RESULT cannot be created.
+// checkTempDir fails if no temporary directory can be created. The program
+// needs one for its answers: see HARK_RESULT in package hook.
 func checkTempDir(env *cmdutil.Env) error {
 	dir, err := process.TempDir()
 	if err != nil {
@@ -106,8 +107,9 @@ func checkTempDir(env *cmdutil.Env) error {
 	return process.RemoveTempDir(dir)
 }
 
-// CheckPlaceholders rejects placeholders where they cannot be filled, or are
-// dangerous.
+// CheckPlaceholders rejects placeholders such as {name} in two places. With
+// --stream they cannot be filled in, because one process serves many objects.
+// And in code, as in sh -c 'echo {name}', the object's name would be executed.
 func CheckPlaceholders(env *cmdutil.Env, cmd *cobra.Command, f *Flags, command hook.Command) error {
 	if f.stream && command.HasPlaceholders() {
 		return cmdutil.UsageError(env.Say(text.StreamPlaceholders), env.TryHelp(cmd))
@@ -139,6 +141,7 @@ func programAdvice(env *cmdutil.Env, command hook.Command) string {
 		if IsExecutable(words[0]) {
 			message := text.TryShell
 			if (hook.Command{Args: words}).HasPlaceholders() {
+				// CheckPlaceholders would reject {name} in the code for a shell.
 				message = text.TryUnquoted
 			}
 			return env.Say(message, "words", name, "quoted", console.Quote(name))
@@ -151,22 +154,24 @@ func programAdvice(env *cmdutil.Env, command hook.Command) string {
 	return env.Say(text.TryListFile, "file", console.Quote(name))
 }
 
-// checkScript rejects a script that the system cannot start.
+// checkScript rejects a text file that the system cannot start because of its
+// first line.
 func checkScript(env *cmdutil.Env, path string) error {
 	if runtime.GOOS == "windows" {
 		// Windows does not use "#!" lines.
 		return nil
 	}
 
-	// A program may be a binary, and need not be readable.
-	begin, isText := readTextStart(path)
+	// A binary needs no "#!" line. A file that cannot be read may still be
+	// executable, so it passes too.
+	start, isText := readTextStart(path)
 	if !isText {
 		return nil
 	}
 
 	name := console.Quote(path)
-	begin, hasByteOrderMark := bytes.CutPrefix(begin, []byte("\ufeff"))
-	first, _, _ := strings.Cut(string(begin), "\n")
+	start, hasByteOrderMark := bytes.CutPrefix(start, []byte("\ufeff"))
+	first, _, _ := strings.Cut(string(start), "\n")
 	interpreter, isScript := strings.CutPrefix(first, "#!")
 	words := strings.Fields(interpreter)
 	switch {
@@ -188,19 +193,20 @@ const sniffLen = 512
 
 // readTextStart returns the beginning of a file. isText is false if that cannot
 // be read, or contains a zero byte.
-func readTextStart(path string) (begin []byte, isText bool) {
+func readTextStart(path string) (start []byte, isText bool) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, false
 	}
 	defer func() { _ = file.Close() }()
 
-	begin, err = io.ReadAll(io.LimitReader(file, sniffLen))
-	return begin, err == nil && bytes.IndexByte(begin, 0) < 0
+	start, err = io.ReadAll(io.LimitReader(file, sniffLen))
+	return start, err == nil && bytes.IndexByte(start, 0) < 0
 }
 
-// checkInterpreter fails if the interpreter of the named script does not exist.
-// words are those that follow its "#!".
+// checkInterpreter fails if the interpreter of a script does not exist. name is
+// the script's quoted path, for the message. words holds the words after its
+// "#!", of which there is at least one.
 func checkInterpreter(env *cmdutil.Env, name string, words []string) error {
 	if _, err := os.Stat(words[0]); err != nil {
 		message := env.Say(text.MissingInterpreter, "file", name, "program", words[0])

@@ -25,30 +25,35 @@ import (
 
 // Runner runs a program for the changes of a Source.
 type Runner struct {
-	// New sets these fields, and its caller may adjust them before Run.
+	// New sets the exported fields, and its caller may adjust them before Run.
 	Command   hook.Command
 	Options   engine.Options
 	KillAfter time.Duration // from TERM to KILL; 0 means process.DefaultKillAfter
-	Unlock    func()        // gives up the state file
+	Unlock    func()        // releases the lock on the state file; never nil
 
 	env    *cmdutil.Env
 	flags  *Flags
 	output *reporter // set by Run
 }
 
-// Source delivers the changes of a cluster.
+// Source connects a Runner to a cluster. Package subcommand/run implements it.
 type Source interface {
-	// Start is called before the engine runs, and stop after its last run.
+	// Start is called before the engine runs, for example to join a leader
+	// election. stop is called after the engine has ended.
 	Start(context.Context, *engine.Engine) (stop func() error)
 
-	// Feed delivers the changes until they or ctx end.
+	// Feed adds informers to the engine, and runs them until its context ends. It
+	// is the feed of engine.Engine.Run.
 	Feed(context.Context, *engine.Engine) error
 
-	// CheckSummary returns an error if work is left.
+	// CheckSummary returns an error if the work that is left should fail the
+	// command.
 	CheckSummary(*engine.Summary) error
 }
 
-// New checks the program and its flags, and locks the state file until Unlock.
+// New checks the flags and the program, which holds the words after "--" and
+// must not be empty. It also turns on timestamps in env's log, and locks the
+// state file, if any, until Runner.Unlock is called.
 func New(env *cmdutil.Env, cmd *cobra.Command, f *Flags, program []string) (*Runner, error) {
 	options, err := f.EngineOptions(cmd)
 	if err != nil {
@@ -112,6 +117,8 @@ func (r *Runner) Run(ctx context.Context, source Source) error {
 
 	// The notice of the shutdown must come before the summary.
 	awaitNotice()
+
+	// After an error before the first run, a summary would only distract from it.
 	if err == nil || summary.Runs > 0 {
 		r.output.printSummary(&summary, r.flags.DryRun)
 	}
@@ -120,6 +127,8 @@ func (r *Runner) Run(ctx context.Context, source Source) error {
 	if stdoutErr := r.env.Stdout.Err(); err == nil && !console.ReaderGone(stdoutErr) {
 		err = stdoutErr
 	}
+
+	// Only the first of these errors is reported.
 	return cmp.Or(err, source.CheckSummary(&summary), r.checkWhenErrors(), stopErr)
 }
 
@@ -144,8 +153,9 @@ func (r *Runner) completeOptions(program engine.Program) {
 	r.Options.OnSaveError = r.output.printSaveError
 }
 
-// checkWhenErrors fails a command that ends by itself if an error of --when has
-// skipped a change.
+// checkWhenErrors returns an error if --once is set and --when could not be
+// evaluated for a change. That change was skipped, so the command has not
+// handled every object.
 func (r *Runner) checkWhenErrors() error {
 	skipped := r.output.whenErrors.Load()
 	if skipped == 0 || !r.Options.Once {
@@ -192,7 +202,8 @@ func (r *Runner) newProgram() (engine.Program, func()) {
 	return &hook.Once{Command: r.Command, Output: r.output, KillAfter: r.KillAfter}, func() {}
 }
 
-// RequireAllDone returns a failure with this advice if objects are not done.
+// RequireAllDone returns an error unless the summary is complete and all its
+// objects are done. try is the advice that is printed below the error.
 func (r *Runner) RequireAllDone(s *engine.Summary, try string) error {
 	if s.Clean() {
 		return nil
@@ -203,8 +214,9 @@ func (r *Runner) RequireAllDone(s *engine.Summary, try string) error {
 	return f
 }
 
-// LeftChanges reports, after Run, whether changes were not run that the next
-// process may not see.
+// LeftChanges reports whether the program has missed changes that the next
+// process may not see either, such as deletions. Call it only after the engine
+// has ended, as Source.CheckSummary does.
 func (r *Runner) LeftChanges() bool { return r.output.hasLeftChanges.Load() }
 
 // UndoneError returns a failure about work that was not done. With --once, it

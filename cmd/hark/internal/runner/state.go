@@ -11,11 +11,14 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// The file of --state keeps failures from one process to the next. It is opened
-// in two steps. New locks and reads it. Later, when the cluster and the
-// selected types are known, the command calls ClaimState.
+// The file of "hark run --state" keeps failures from one process to the next.
+// It is opened in two steps. New locks and reads it, so that a damaged or busy
+// file is reported at once. Whether the file belongs to this command can only
+// be checked when the cluster and the selected types are known, and the command
+// then calls ClaimState.
 
-// lockAndReadState locks and reads the state file.
+// lockAndReadState locks the state file and reads it into r.Options.State.
+// Without --state it does nothing. After an error, the file is not locked.
 func (r *Runner) lockAndReadState() error {
 	path := r.flags.State
 	if path == "" {
@@ -43,9 +46,11 @@ func (r *Runner) lockAndReadState() error {
 	return nil
 }
 
-// ClaimState rejects a state file that was saved for other objects. It also
-// writes the file, so that a write error appears before the first run. Without
-// --state it does nothing, and a dry run only checks the file.
+// ClaimState ties the state file to the objects that scope describes. It fails
+// if the file was saved for other objects. Otherwise it sets r.Options.Save,
+// and saves the file once, so that a write error appears before the first run.
+//
+// Without --state it does nothing, and for a dry run it only checks the scope.
 func (r *Runner) ClaimState(scope engine.Scope) error {
 	path := r.flags.State
 	state := r.Options.State

@@ -14,11 +14,12 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
-// This file contains the reporter's warnings, which the engine and package hook
-// trigger through callbacks. A warning says what happened, and what to try.
-// Those that go through recordIfNew are printed only once.
+// This file contains the warnings of "hark run", which the engine and package
+// hook trigger through callbacks. A warning says what happened, and what to
+// try. Those that go through recordIfNew are printed at most once.
 
-// maxProblems limits the number of different problems that are printed.
+// maxProblems limits the number of different problems that are printed, and
+// with it the size of reporter.reported. Further problems are not shown.
 const maxProblems = 100
 
 // recordIfNew records a problem if it is new and fewer than maxProblems came
@@ -46,8 +47,9 @@ func (r *reporter) Warn(warning hook.Warning) {
 	}
 }
 
-// printHotLoop reports a hot loop, and the fields that keep changing. It prints
-// no values, so it cannot reveal a Secret.
+// printHotLoop reports an object whose runs keep triggering each other by their
+// own writes, and names the fields that keep changing. It prints no values, so
+// it cannot reveal a Secret.
 func (r *reporter) printHotLoop(k controller.Key, loop workqueue.Loop, cause telemetry.Cause) {
 	say := r.env.Say
 
@@ -81,8 +83,8 @@ func (r *reporter) describeChange(cause telemetry.Cause) string {
 	return changed
 }
 
-// printStuck reports a run that does not end. It leaves out the stack, which is
-// hark's and says nothing about the program.
+// printStuck reports a run that does not end. It leaves out the goroutine's
+// stack, which shows hark's code and says nothing about the program.
 func (r *reporter) printStuck(run workqueue.Running[controller.Key]) {
 	hint := text.TryRunTimeout
 	if r.hasTimeout {
@@ -92,7 +94,8 @@ func (r *reporter) printStuck(run workqueue.Running[controller.Key]) {
 	r.env.Warn(r.env.Say(text.RunStuck, "key", run.Item.String(), "took", took.String()), hint)
 }
 
-// printAllBusy names the runs that keep all workers busy.
+// printAllBusy names the runs that keep all workers busy. runs must not be
+// empty.
 func (r *reporter) printAllBusy(runs []workqueue.Running[controller.Key]) {
 	var keys []string
 	for _, run := range runs[:min(len(runs), maxListed)] {
@@ -106,7 +109,7 @@ func (r *reporter) printAllBusy(runs []workqueue.Running[controller.Key]) {
 		text.TryMoreWorkers)
 }
 
-// printWhenError prints an error of --when once.
+// printWhenError counts an error of --when, and prints it if its text is new.
 func (r *reporter) printWhenError(k controller.Key, err error) {
 	r.whenErrors.Add(1)
 	if r.recordIfNew("when: " + err.Error()) {
@@ -115,7 +118,9 @@ func (r *reporter) printWhenError(k controller.Key, err error) {
 	}
 }
 
-// printProblem prints a failure of the controller outside of a run, once.
+// printProblem prints a failure of the controller outside of a run, if its text
+// is new. what says what has failed. The known values get a translated message
+// and a hint.
 func (r *reporter) printProblem(what string, err error) {
 	line := what + ": " + err.Error()
 	if !r.recordIfNew(line) {
@@ -135,8 +140,9 @@ func (r *reporter) printProblem(what string, err error) {
 	}
 }
 
-// printLeft names keys whose changes were not run, and which the next process
-// may not see.
+// printLeft names keys with changes for which the program has not run, and
+// which the next process may not see. It also records that for
+// Runner.LeftChanges.
 func (r *reporter) printLeft(left []controller.Key) {
 	r.hasLeftChanges.Store(true)
 
@@ -149,8 +155,8 @@ func (r *reporter) printLeft(left []controller.Key) {
 	r.env.Warn(line, text.TryCleanUpByHand)
 }
 
-// printLeftFinalizers names the objects that keep the finalizer, one line for
-// each namespace.
+// printLeftFinalizers names the objects that keep the finalizer although their
+// namespace is no longer watched. It prints one warning for each namespace.
 func (r *reporter) printLeftFinalizers(keys []controller.Key) {
 	for namespace, names := range controller.NamesByNamespace(keys) {
 		listed := r.env.Lang.List(names[:min(len(names), maxListed)])

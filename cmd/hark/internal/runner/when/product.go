@@ -11,8 +11,10 @@ import (
 	"github.com/google/cel-go/interpreter"
 )
 
-// maxProducts holds the CEL functions whose cost grows with the product of two
-// sizes, and the limit of that product. The time limit cannot interrupt them.
+// maxProducts holds the CEL functions whose cost grows with the product of the
+// sizes of their arguments, and the limit of that product. They need a limit of
+// their own, because maxTime cannot interrupt a function, and a single large
+// object could otherwise stall the --when filter.
 //
 // For example, sets.contains(object.a, object.b) may compare each element of
 // one list with each of the other. With 5,000 elements in both, the product is
@@ -25,9 +27,10 @@ var maxProducts = map[string]float64{
 	"matches": 1e8, "indexOf": 1e8, "lastIndexOf": 1e8, "replace": 1e8, "join": 1e8,
 }
 
-// limitProducts returns a decorator for Compile, which makes the functions of
+// limitProducts returns a decorator, which CEL applies to each step of a
+// program while Compile builds it. The decorator makes the functions of
 // maxProducts fail before they begin too much work. The sizes of constants do
-// not count.
+// not count, because they do not depend on the object.
 func limitProducts(env *cel.Env) interpreter.InterpretableDecoratorV2 {
 	return func(step interpreter.InterpretableV2) (interpreter.InterpretableV2, error) {
 		call, ok := step.(interpreter.InterpretableCall)
@@ -50,15 +53,20 @@ func limitProducts(env *cel.Env) interpreter.InterpretableDecoratorV2 {
 		// that checks them and then calls the implementation. The binding with the
 		// function's own name is the one that accepts all of its overloads.
 		overloads, err := env.Functions()[name].Bindings()
+		if err != nil {
+			return step, err
+		}
 		at := slices.IndexFunc(overloads, func(o *functions.Overload) bool {
 			return o.Operator == name
 		})
 		if at < 0 {
-			return step, err
+			// There is no implementation to wrap, so the call stays as it is.
+			return step, nil
 		}
 
 		limited := func(args ...ref.Val) ref.Val {
 			if productOfSizes(args, factors) > maxProducts[name] {
+				// withoutValues recognizes the beginning of this text.
 				return types.NewErr("operation cancelled: the arguments of %s are too large", name)
 			}
 			return callOverload(overloads[at], args)

@@ -22,9 +22,11 @@ import (
 	"github.com/google/cel-go/ext"
 )
 
-// maxTime limits the loops of one evaluation. CEL's cost limit is not used,
-// because its tracker needs quadratic time for a loop over a list, and charges
-// nearly nothing for comparing large values.
+// maxTime limits one evaluation. CEL checks it only in loops, so product.go
+// limits the expensive functions separately.
+//
+// CEL's cost limit is not used, because its tracker needs quadratic time for a
+// loop over a list, and charges nearly nothing for comparing large values.
 const maxTime = 500 * time.Millisecond
 
 // Expr is a compiled expression. It is safe for concurrent use.
@@ -33,7 +35,8 @@ type Expr struct {
 	ast     *cel.Ast
 }
 
-// UsesOld reports whether the expression reads a variable named old.
+// UsesOld reports whether the expression reads a variable named old. Such an
+// expression can select changes that a list of the objects does not show.
 func (e *Expr) UsesOld() bool {
 	for _, reference := range e.ast.NativeRep().ReferenceMap() {
 		// CEL allows a leading dot, which looks a name up in the root scope.
@@ -52,7 +55,8 @@ type Error struct {
 	// Excerpt is the line with the mistake, and a line below that points at it.
 	Excerpt string
 
-	// Corrected is the expression with a single = replaced by ==, or "".
+	// Corrected is the expression with "==" in place of a mistaken "=". It is ""
+	// if the mistake is another one.
 	Corrected string
 }
 
@@ -89,8 +93,8 @@ func doubleEqualsSign(expression string, at common.Location) string {
 	return strings.Join(lines, "")
 }
 
-// Compile compiles an expression. It returns an *Error if the expression is
-// invalid.
+// Compile compiles an expression. It returns an *Error if CEL rejects the
+// expression, and a plain error if its result cannot be a bool.
 func Compile(text string) (*Expr, error) {
 	env, err := cel.NewEnv(
 		cel.Variable("object", cel.DynType), cel.Variable("old", cel.DynType),
@@ -123,14 +127,16 @@ func Compile(text string) (*Expr, error) {
 	return &Expr{program: program, ast: ast}, nil
 }
 
-// Match evaluates the expression; nil stands for null. It returns an error if a
-// field is missing (test it with has()), if types do not match, or if the
-// evaluation is too expensive.
+// Match evaluates the expression for a change. A nil state is null in CEL.
+// Match returns an error if the expression reads a missing field, if types do
+// not match, or if the evaluation is too expensive. For a Secret, the error
+// quotes no values.
 func (e *Expr) Match(object, old map[string]any) (bool, error) {
 	variables := map[string]any{"object": orNull(object), "old": orNull(old)}
 	value, err := e.evaluate(variables)
 	if errors.Is(err, errTooSlow) {
-		// The process may have been paused, so try once more.
+		// maxTime is wall-clock time, so it also runs out if the process was paused.
+		// Try once more before blaming the expression.
 		value, err = e.evaluate(variables)
 	}
 	if err != nil {
@@ -165,9 +171,9 @@ func isSecret(object map[string]any) bool {
 	return object["kind"] == "Secret" && object["apiVersion"] == "v1"
 }
 
-// withoutValues removes the parts of an error that may quote values. CEL's
-// errors mostly share one type, so it goes by their texts, and hides any
-// unknown text.
+// withoutValues returns an error that cannot quote a value of the object. Most
+// errors of CEL have the same type, so they are told apart by their texts. A
+// known error is cut down to its fixed beginning, and any other is replaced.
 func withoutValues(err error) error {
 	for _, known := range []string{"no such key", "no such overload", "operation cancelled"} {
 		if strings.HasPrefix(err.Error(), known) {
