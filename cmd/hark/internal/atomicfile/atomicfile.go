@@ -20,40 +20,43 @@ import (
 const maxLinks = 40
 
 // Target returns the path that Write would replace, after following all
-// symbolic links. The file need not exist. The caller must not clean the path,
-// because ".." after a link starts at the link's target.
+// symbolic links. The file need not exist, but its directory must. The caller
+// must not pass the path through filepath.Clean, because ".." after a link
+// leads to the parent of the link's target, and Clean would drop both.
 //
-// Target fails if the file is not a regular file, or if the path leads through
-// a link in /proc to an open file, as /dev/stdout does.
+// Target fails if the file exists and is not a regular file, or if the path
+// leads through a link in /proc to an open file, as /dev/stdout does.
 func Target(path string) (string, error) {
-	at := path
+	current := path
+
+	// Each round follows one link, and one more round finds the file itself.
 	for range maxLinks + 1 {
-		dir, name := filepath.Split(at)
+		dir, name := filepath.Split(current)
 		namesDirectory := name == "" || name == "." || name == ".."
 		if namesDirectory {
-			return "", withPathInError(path, at, errDirectory)
+			return "", withPathInError(path, current, errDirectory)
 		}
 
 		// The dot turns an empty dir into the working directory.
 		dir, err := resolveDirectory(dir + ".")
 		if err != nil {
-			return "", withPathInError(path, at, err)
+			return "", withPathInError(path, current, err)
 		}
 
 		// Join cleans the path, which is safe now that dir has no links.
-		at = filepath.Join(dir, name)
-		to, err := os.Readlink(at)
+		current = filepath.Join(dir, name)
+		to, err := os.Readlink(current)
 		switch {
 		case err != nil:
 			// The file is not a link, or does not exist.
-			return at, checkReplaceable(path, at)
+			return current, checkReplaceable(path, current)
 		case strings.HasPrefix(dir, "/proc/"):
 			return "", withPathInError(path, path, errProcLink)
 		case filepath.IsAbs(to):
-			at = to
+			current = to
 		default:
 			// Join would clean away a ".." that follows a link within to.
-			at = dir + string(filepath.Separator) + to
+			current = dir + string(filepath.Separator) + to
 		}
 	}
 	return "", &fs.PathError{Op: "open", Path: path, Err: errors.New("too many links")}
@@ -76,11 +79,11 @@ func resolveDirectory(path string) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		there, err := os.Stat(path)
+		viaPath, err := os.Stat(path)
 		if err != nil {
 			return "", err
 		}
-		if found, err := os.Stat(dir); err == nil && os.SameFile(there, found) {
+		if found, err := os.Stat(dir); err == nil && os.SameFile(viaPath, found) {
 			return dir, nil
 		}
 	}
@@ -102,8 +105,11 @@ func checkReplaceable(path, target string) error {
 }
 
 // Write replaces the content and the mode of a file, or creates it. It follows
-// links. The content is on disk when Write returns. After an error the file is
+// symbolic links, and fails where Target does. After an error the file is
 // unchanged.
+//
+// The content is on disk when Write returns. If the system cannot sync a
+// directory, a crash may still bring back the old file.
 func Write(path string, content []byte, mode fs.FileMode) error {
 	target, temp, err := createTemp(path)
 	if err != nil {
@@ -119,8 +125,9 @@ func Write(path string, content []byte, mode fs.FileMode) error {
 	return nil
 }
 
-// syncDirectory writes the new name to disk, if the system can do that.
-// Otherwise the old file may be back after a crash.
+// syncDirectory writes the entries of a directory to disk, so that a rename
+// survives a crash. It ignores errors, because the file has already been
+// replaced, and not all systems can sync a directory.
 func syncDirectory(name string) {
 	if dir, err := os.Open(name); err == nil {
 		_ = dir.Sync()
@@ -128,7 +135,8 @@ func syncDirectory(name string) {
 	}
 }
 
-// writeAndRename writes the new file and renames it to the target.
+// writeAndRename writes and closes the temporary file, and renames it to
+// target.
 func writeAndRename(target string, temp *os.File, content []byte, mode fs.FileMode) error {
 	// The content must be on disk before the rename, or a crash could leave an
 	// incomplete file under the target's name.
@@ -146,12 +154,13 @@ func writeAndRename(target string, temp *os.File, content []byte, mode fs.FileMo
 	return os.Rename(temp.Name(), target)
 }
 
-// maxBase limits the part of the file's name in the name of the new file. Some
-// encrypted file systems allow only 143 bytes.
+// maxBase is how many bytes of the target's name are used in the name of the
+// temporary file. It leaves room for the prefix and suffix even on encrypted
+// file systems that allow only 143 bytes.
 const maxBase = 100
 
-// createTemp creates the new file in the directory of the target, because a
-// rename does not work across file systems.
+// createTemp resolves path, and creates a temporary file in the directory of
+// its target, because a rename does not work across file systems.
 func createTemp(path string) (target string, temp *os.File, err error) {
 	target, err = Target(path)
 	if err != nil {
@@ -163,6 +172,7 @@ func createTemp(path string) (target string, temp *os.File, err error) {
 	base = strings.ToValidUTF8(base[:min(len(base), maxBase)], "")
 	temp, err = os.CreateTemp(cmp.Or(dir, "."), "."+base+".*")
 	if errors.Is(err, fs.ErrPermission) {
+		// Name the directory, because the file itself may well be writable.
 		err = fmt.Errorf("cannot create a file in %s: %w", filepath.Dir(target), fs.ErrPermission)
 	}
 	if err != nil {
@@ -171,8 +181,10 @@ func createTemp(path string) (target string, temp *os.File, err error) {
 	return target, temp, nil
 }
 
-// withPathInError replaces the path in an error by the caller's path, and its
-// target if that differs.
+// withPathInError returns err as an *fs.PathError about the caller's path. It
+// drops the path that err names, which may be that of the temporary file and
+// would mean nothing to the user. If links lead to another target, the error
+// names that too.
 func withPathInError(path, target string, err error) error {
 	if failed, ok := errors.AsType[*fs.PathError](err); ok {
 		err = failed.Err
