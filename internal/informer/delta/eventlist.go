@@ -11,7 +11,9 @@ import (
 // leaves locking and waiting to the FIFO.
 //
 // The first event of a key always gets an entry, and bound limits the further
-// ones. With a bound of 1, and keys a and b:
+// ones. In this example the bound is 1, and "a 1→2" is a change of the key a
+// from version 1 to 2. The third change is merged, which also adds a mark that
+// reports the overflow:
 //
 //	push a 1→2    [a 1→2]
 //	push a 2→3    [a 1→2] [a 2→3]
@@ -20,12 +22,19 @@ import (
 //
 // Each entry begins with the state at which the previous one of its key ends.
 type eventList struct {
+	// bound is the number of entries that may wait behind an older entry of their
+	// key, or Unbounded.
 	bound int
 
 	// head is the sentinel of a ring of all entries, in the order of arrival.
-	head     entry
-	length   int // the number of entries that are not marks
-	outdated int // the sum of their outdatedBytes
+	head entry
+
+	// length is the number of entries that are not marks.
+	length int
+
+	// outdated is the memory, in bytes, of the intermediate states that merging
+	// would free. It is the sum of entry.counted over all entries.
+	outdated int
 
 	// newest holds the newest entry of each key.
 	newest map[watch.Key]*entry
@@ -48,9 +57,13 @@ type entry struct {
 	merged        int // the number of further changes that were merged into it
 	cause         watch.Cause
 
-	// If the object in before is gone, last is its last known state. isFinal is
-	// set if that comes from a DELETED event.
-	last    *wire.Object
+	// last is the last known state of the object in before, if that object has
+	// been deleted or replaced. It becomes the Old of the Deleted event, and is
+	// nil while the object exists.
+	last *wire.Object
+
+	// isFinal is set if last comes from a DELETED event of the watch, and so is
+	// certain to be the final state.
 	isFinal bool
 
 	// A mark uses only these fields and the ring: see FIFO.Mark.
@@ -66,9 +79,11 @@ type entry struct {
 // is not a hard limit.
 const maxOutdated = 64 << 20
 
-// shrinkAbove is the peak above which an empty eventList.newest is replaced.
+// shrinkAbove is the eventList.peak above which the map of newest entries is
+// replaced once it is empty, to free its memory.
 const shrinkAbove = 256
 
+// newEventList returns an empty list, whose ring consists of only the sentinel.
 func newEventList(bound int) *eventList {
 	l := &eventList{bound: bound, newest: map[watch.Key]*entry{}}
 	l.head.prev = &l.head
@@ -77,7 +92,7 @@ func newEventList(bound int) *eventList {
 }
 
 // push appends a change, or merges it into the newest entry of its key if the
-// list is full.
+// list is full. A list that has a bound drops a resync if its key has an entry.
 func (l *eventList) push(c Change) {
 	waiting := l.newest[c.Key]
 	furtherEvents := l.length - len(l.newest) // those behind the first of their key
@@ -85,21 +100,25 @@ func (l *eventList) push(c Change) {
 
 	switch {
 	case waiting == nil, l.bound == Unbounded:
-		l.append(c, waiting)
+		l.addEntry(c, waiting)
 	case c.Cause == watch.CauseResync:
-		// The waiting event has the newest state.
+		// The waiting event already gives the handler the newest state, so the
+		// resync would add nothing.
 	case hasRoom:
-		l.append(c, waiting)
+		l.addEntry(c, waiting)
 	default:
 		l.merge(waiting, c)
 	}
 }
 
+// empty reports whether the list has neither events nor marks.
 func (l *eventList) empty() bool { return l.head.next == &l.head }
 
-// append adds an entry. older is the newest entry of its key, or nil.
-func (l *eventList) append(c Change, older *entry) {
-	// No event leads from one absence to another.
+// addEntry appends an entry for a change. older is the newest entry of its key
+// so far, or nil.
+func (l *eventList) addEntry(c Change, older *entry) {
+	// The key has no object before or after the change, so there is nothing to
+	// report.
 	if c.Old == nil && c.New == nil {
 		return
 	}
@@ -122,7 +141,9 @@ func (l *eventList) append(c Change, older *entry) {
 	l.recount(e)
 }
 
-// merge adds a change to the waiting entry of its key.
+// merge folds a change into e, the newest entry of its key, and records that
+// the handler misses a state. It removes e if the changes cancel each other
+// out.
 func (l *eventList) merge(e *entry, c Change) {
 	l.markMissedChanges()
 
@@ -133,7 +154,7 @@ func (l *eventList) merge(e *entry, c Change) {
 	e.updateLastState(c)
 	l.recount(e)
 
-	// The changes may cancel each other out, such as a creation and a deletion.
+	// For example, a creation and a deletion leave nothing to report.
 	if !e.producesEvent() {
 		l.unlink(e)
 	}
@@ -147,7 +168,9 @@ func (l *eventList) markMissedChanges() {
 	}
 }
 
-// updateLastState updates last, the final state of the object in before.
+// updateLastState updates last and isFinal for a change that becomes part of
+// the entry. They describe the object in before, so the changes of a successor
+// with another UID leave them alone.
 func (e *entry) updateLastState(c Change) {
 	switch {
 	case e.before == nil:
@@ -174,7 +197,7 @@ func (e *entry) producesEvent() bool {
 	return !sameState(e.before, e.after)
 }
 
-// sameState reports whether two states are equal.
+// sameState reports whether two states, which may be nil, are equal.
 func sameState(a, b *wire.Object) bool {
 	if a == nil || b == nil {
 		return a == b
@@ -195,14 +218,19 @@ func (l *eventList) recount(e *entry) {
 }
 
 // outdatedBytes returns the memory that an entry keeps only because its key has
-// further entries. The newest state of a key is free, because the store has it.
-// So is the state that the handler has seen last: no merge could drop it, and
-// there is only one for each key. So a list or relist of any size counts
-// nothing.
+// further entries, and that merging would therefore free.
+//
+// Two states of each key do not count. The newest is in the store anyway, and
+// the one that the handler has seen last is needed even after a merge. So a
+// list or relist of any size counts as 0, since it has one change for each key.
 func (e *entry) outdatedBytes() (bytes int) {
-	if e.newer != nil && e.after != e.before { // they are the same in a resync
+	// after is an intermediate state if a newer entry follows. In a resync it is
+	// the same object as before, and takes no further memory.
+	if e.newer != nil && e.after != e.before {
 		bytes += objectSize(e.after)
 	}
+
+	// The object of a DELETED event is a copy that only this entry holds.
 	if e.older != nil && e.isFinal {
 		bytes += objectSize(e.last)
 	}
@@ -220,7 +248,8 @@ func objectSize(o *wire.Object) int {
 	return o.Size()
 }
 
-// pop removes and returns the first event or mark.
+// pop removes and returns the first event or mark. It returns false if the list
+// is empty.
 func (l *eventList) pop() (Event, bool) {
 	switch e := l.head.next; {
 	case e == &l.head:
@@ -235,8 +264,9 @@ func (l *eventList) pop() (Event, bool) {
 	}
 }
 
-// popEvent returns the event of the first entry. If the UID has changed, it
-// returns Deleted first, and leaves the entry for Added.
+// popEvent returns the event of e, which is the first entry, and removes e. If
+// the UID has changed, e stands for two events. popEvent then returns the
+// Deleted event, and leaves e in the list for the Added event.
 func (l *eventList) popEvent(e *entry) Event {
 	event := Event{Key: e.key, Cause: e.cause, Merged: e.merged, Received: e.received}
 	switch {

@@ -20,19 +20,24 @@ type FIFO struct {
 	// Pop is not lost.
 	wake chan struct{}
 
-	mu      sync.Mutex
+	mu      sync.Mutex // guards the fields below
 	pending *eventList
 	// asleep is set when Pop finds the queue empty, and cleared by the Wake that
 	// sends it a token.
 	asleep bool
+
+	// closed is set by Close. Pop returns no event after that.
 	closed bool
 }
 
 // Unbounded is the bound of a queue that merges nothing, as in client-go.
 const Unbounded = math.MaxInt
 
-// New returns an empty queue. bound is the number of events that may wait
-// behind the first one of their key. Further changes are merged.
+// New returns an empty queue. bound is the number of events, over all keys,
+// that may wait behind an earlier event of their key. A further change of a key
+// that has a waiting event is merged into that event. The same happens if the
+// waiting events take too much memory (see maxOutdated), unless bound is
+// Unbounded.
 func New(bound int) *FIFO {
 	return &FIFO{wake: make(chan struct{}, 1), pending: newEventList(bound)}
 }
@@ -58,7 +63,9 @@ func (f *FIFO) Mark(reached chan<- struct{}) {
 	}
 }
 
-// MarkMissedChanges reports an overflow, as a merge does. It does not wake Pop.
+// MarkMissedChanges makes Pop return a mark with Event.Overflow, as it does
+// after a merge. It is for changes that the handler has missed for another
+// reason. It does not wake Pop.
 func (f *FIFO) MarkMissedChanges() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -122,6 +129,9 @@ func (f *FIFO) tryPop() (event Event, ok bool, err error) {
 func (f *FIFO) Close() {
 	f.mu.Lock()
 	f.closed = true
+
+	// Replace the list to free the events. Nothing is pushed from now on, so the
+	// bound does not matter.
 	f.pending = newEventList(0)
 	f.mu.Unlock()
 
