@@ -1,10 +1,12 @@
-// Package store keeps the newest version of every object of one kind, with
-// indexes.
+// Package store holds the objects that one watch of an informer has delivered:
+// the newest version of each, with indexes.
 //
 // A Store has one Writer and any number of readers. Reads return snapshots.
+// writer.go and plan.go store single events, and list.go stores a whole list.
 //
-// Writer.Assume adds the server's response to a write, so that reads see the
-// write before the watch delivers it. The response is dropped when the watch
-// reaches its version. AssumeAbsence and AssumeRemoval do the same for objects
-// that are gone.
+// A process should see its own writes, even if the watch is behind. So
+// Writer.Assume adds the server's response to a write to the overlay, which
+// readers see on top of the objects from the watch. The response is dropped
+// when the watch reaches its version. AssumeAbsence and AssumeRemoval hide
+// objects that are gone. See overlay.go and tombstone.go.
 package store

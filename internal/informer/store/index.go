@@ -15,7 +15,8 @@ import (
 // panics, the object is kept under Unindexed, and Stats counts the failure.
 type IndexFunc func(dst []string, object *wire.Object) ([]string, error)
 
-// Unindexed is the value of the objects for which an IndexFunc has failed.
+// Unindexed is the index value under which the objects are kept for which an
+// IndexFunc has failed. The NUL byte keeps it apart from ordinary values.
 const Unindexed = "\x00unindexed"
 
 // index maps each value of an IndexFunc to a bucket of the records that have
@@ -30,6 +31,7 @@ type index struct {
 	buckets   map[string]*indexBucket
 }
 
+// newIndex returns an index without records.
 func newIndex(name string, indexFunc IndexFunc) *index {
 	return &index{name: name, indexFunc: indexFunc, buckets: map[string]*indexBucket{}}
 }
@@ -37,21 +39,26 @@ func newIndex(name string, indexFunc IndexFunc) *index {
 // indexBucket holds the records under one value of an index.
 type indexBucket struct {
 	index *index
-	// value is a copy, because a part of an object's bytes would keep all of them
-	// in memory.
+	// value is the bucket's key in index.buckets. It is a copy, because the
+	// string from the IndexFunc may point into an object, and would keep all its
+	// bytes in memory.
 	value   string
 	members recordSet
-	// alone is the list of only this bucket. The records whose first bucket this
-	// is share it, which saves each an allocation.
+	// alone is the bucketList that holds only this bucket. All records that have
+	// this bucket as their first share it, which saves each of them an
+	// allocation.
 	alone bucketList
 }
 
-// bucketList is an immutable list of buckets, the last one first. nil is empty.
+// bucketList is a linked list of the buckets of a record, which begins with the
+// bucket that was added last. It is immutable, so records can share its nodes.
+// nil is the empty list.
 type bucketList struct {
 	bucket   *indexBucket
 	previous *bucketList
 }
 
+// all iterates over the buckets, beginning with the one that was added last.
 func (l *bucketList) all(yield func(*indexBucket) bool) {
 	for l != nil && yield(l.bucket) {
 		l = l.previous
@@ -75,8 +82,9 @@ func (l *bucketList) without(x *index) *bucketList {
 	return &bucketList{bucket: l.bucket, previous: previous}
 }
 
-// computeValues calls the index function. It returns sorted values without
-// repeats, and a panic as an error.
+// computeValues calls the index function, and returns its values sorted and
+// without repeats. It reuses the memory of dst. If the function fails or
+// panics, the only value is Unindexed, and err says why.
 func (x *index) computeValues(dst []string, object *wire.Object) (values []string, err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -136,8 +144,8 @@ func (x *index) shrink() {
 	x.buckets = buckets
 }
 
-// hasIndexValues reports whether r already has these values. values has one
-// list for each index.
+// hasIndexValues reports whether r is in exactly the buckets of values, which
+// has one sorted list for each index.
 func (r *record) hasIndexValues(indexes []*index, values [][]string) bool {
 	// The list has the last bucket first, so compare from the end.
 	rest := r.buckets
@@ -168,8 +176,11 @@ func (r *record) setIndexValues(indexes []*index, values [][]string) {
 }
 
 // AddIndex adds an index of the present and all later objects. It fails if the
-// name is taken. Nothing else may change the store meanwhile, and a Plan from
-// before the call must not be stored after it.
+// name is taken.
+//
+// Reads may go on meanwhile, but nothing else may change the store, not even
+// Assume. A Plan from before the call must not be stored after it, because it
+// lacks the values of the new index.
 func (w *Writer) AddIndex(name string, indexFunc IndexFunc) error {
 	s := w.store
 	if s.indexPosition(name) >= 0 {
@@ -194,18 +205,20 @@ func (w *Writer) AddIndex(name string, indexFunc IndexFunc) error {
 		}
 	}
 
+	// Assumed objects (see overlay) are in no bucket, and carry their values
+	// themselves. Readers use those, so they are attached only under the lock.
 	assumed := map[*assumption][]string{}
-	for _, e := range s.overlay.entries {
-		if e.object != nil {
-			assumed[e] = compute(e.object)
+	for _, a := range s.overlay.entries {
+		if a.object != nil {
+			assumed[a] = compute(a.object)
 		}
 	}
 
 	// Publish the complete index in one step.
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for e, values := range assumed {
-		e.indexed = append(e.indexed, values)
+	for a, values := range assumed {
+		a.indexed = append(a.indexed, values)
 	}
 	s.indexes = append(s.indexes, x)
 	w.scratch = append(w.scratch, nil)
@@ -229,17 +242,18 @@ func (w *Writer) RemoveIndex(name string) {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, e := range s.overlay.entries {
-		if e.object != nil {
-			e.indexed = slices.Delete(e.indexed, position, position+1)
+	for _, a := range s.overlay.entries {
+		if a.object != nil {
+			a.indexed = slices.Delete(a.indexed, position, position+1)
 		}
 	}
 	s.indexes = slices.Delete(s.indexes, position, position+1)
 	w.scratch = slices.Delete(w.scratch, position, position+1)
 }
 
-// recordSet is a set of records. Most values of an index have few objects, and
-// a map would take more memory than these do. At most one field is set.
+// recordSet is a set of records. Most values of an index have few objects, for
+// which a slice takes less memory than a map. So the set begins as a slice, and
+// becomes a map when it outgrows maxFew. At most one of the fields is set.
 type recordSet struct {
 	few  []*record // up to maxFew
 	many map[*record]struct{}
@@ -255,6 +269,7 @@ func (s recordSet) has(r *record) bool {
 	return isInMany || slices.Contains(s.few, r)
 }
 
+// all iterates over the records, in no particular order.
 func (s recordSet) all(yield func(*record) bool) {
 	// One of the two is empty, so yield is never called again after it has returned
 	// false.
@@ -278,6 +293,7 @@ func (s *recordSet) add(r *record) {
 	}
 }
 
+// remove removes a record, if the set has it.
 func (s *recordSet) remove(r *record) {
 	delete(s.many, r)
 	s.few = slices.DeleteFunc(s.few, func(member *record) bool { return member == r })

@@ -14,11 +14,13 @@ import (
 // collect. Unlisted returns the unmarked keys. EndList then applies all
 // deletions and changes, so readers see the whole relist at once.
 //
-// A list also settles the assumptions, which are the results of own writes that
-// the watch has not delivered: see overlay.
+// A list also settles the overlay, which holds the results of this process's
+// writes that the watch has not delivered: assumptions for written states (see
+// overlay.go), and tombstones for deleted objects (see tombstone.go).
 
-// BeginList starts a list. The store keeps its content until EndList. A
-// consistent list shows the server's state after this call.
+// BeginList starts a list. The store keeps its content until EndList.
+// consistent says that the list will show the server's state from some moment
+// after this call, and not an older one from a cache.
 func (w *Writer) BeginList(consistent bool) {
 	w.round++
 	w.consistent = consistent
@@ -32,9 +34,14 @@ func (w *Writer) BeginList(consistent bool) {
 	}
 }
 
-// NoteListed is the first half of PrepareListed, for an object that will be
-// stored by EndList. If the Outcome is Stored, the caller keeps the plan's New
-// for PrepareAll. Otherwise the record is marked as listed.
+// NoteListed compares a listed object with the store, for a list that is
+// applied as a whole. If the Outcome is Stored, the object is new or changed:
+// the caller keeps the plan's New, and later passes it through PrepareAll to
+// EndList. Otherwise the stored version stays, and its record is marked as
+// listed.
+//
+// Unlike PrepareListed, it does not call the index functions, so the plan must
+// not be passed to Store.
 func (w *Writer) NoteListed(object *wire.Object) Plan {
 	p := w.compareAndMark(object, fromList)
 	if p.Outcome == Stored {
@@ -55,9 +62,12 @@ func (w *Writer) Unlisted() []watch.Key {
 	return keys
 }
 
-// EndList deletes keys, carries out plans and advances to the version of a list,
-// all in one step for readers. It returns the assumed states that the list has
-// skipped. hasForgotten says that there were more than the overlay could keep.
+// EndList deletes keys, carries out plans and advances to the version of a
+// list, all in one step for readers.
+//
+// skipped holds the assumed states that readers may have seen, but that neither
+// the watch nor this list has delivered. hasForgotten says that skipped may be
+// incomplete, because overlay.limitHistory has dropped some states.
 func (w *Writer) EndList(
 	version wire.Version, deleted []watch.Key, plans []Plan,
 ) (skipped []Skipped, hasForgotten bool) {
@@ -90,38 +100,44 @@ func (w *Writer) EndList(
 	return slices.DeleteFunc(skipped, isListed), hasForgotten
 }
 
-// IsRemoved reports whether an object of the running list is known to be
-// removed. Either the list is old, or the server was restored from a backup. A
-// removal during a consistent list does not count, because the server may have
-// taken the list just before it.
+// IsRemoved reports whether the running list contains an object that this
+// process has deleted. In that case either the list is old, or the server was
+// restored from a backup. A deletion after the start of a consistent list does
+// not count, because the server may have taken the list just before it.
 func (w *Writer) IsRemoved(object *wire.Object) bool {
 	s := w.store
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 
 	t := s.overlay.tombstones[object.Key()]
-	if t == nil || !t.hides(object) {
+	switch {
+	case t == nil, !t.hides(object):
 		return false
+	case w.consistent:
+		return t.lists < s.overlay.lists
 	}
-	return !w.consistent || t.lists < s.overlay.lists
+	return true
 }
 
-// dropContradicted handles the end of a consistent list, which includes all
-// writes from before its start. If it contradicts one, the server was restored
-// from a backup, and the list is right. The caller holds mu.
+// dropContradicted drops the assumptions and tombstones that a consistent list
+// contradicts, and returns the states that readers have seen through them. Such
+// a list includes all writes from before its start. If it lacks one, the server
+// was restored from a backup, and the list is right. version is that of the
+// list. The caller holds Store.mu.
 func (w *Writer) dropContradicted(version uint64) (skipped []Skipped) {
 	s := w.store
 	o := &s.overlay
 
-	// An earlier write cannot be newer than the list.
-	for k, e := range o.entries {
-		if e.lists < o.lists && e.version > version {
+	// A write from before the list cannot have a higher version than the list.
+	for k, a := range o.entries {
+		if a.lists < o.lists && a.version > version {
 			skipped = append(skipped, o.takeUpTo(k, math.MaxUint64)...)
 		}
 	}
 
-	// Nor can an earlier removal. And if the list contains the key, that object
-	// exists, and must not be hidden.
+	// The same holds for a deletion from before the list. Its tombstone must also
+	// go if the list contains the key, because that object exists, and must not
+	// be hidden.
 	for k, t := range o.tombstones {
 		r := s.records[k]
 		isListed := r != nil && r.round == w.round

@@ -25,14 +25,19 @@ import (
 // An overlay is guarded by Store.mu.
 type overlay struct {
 	// reached is the version up to which the records have every change, or 0 if
-	// that is unknown.
+	// that is unknown. It is Store.version as a number, except that
+	// Writer.DeleteAt raises it early.
 	reached uint64
-	// listed is set once the store has advanced. If reached is still 0 then, the
-	// server's versions are not integers.
-	listed bool
-	// lists counts the consistent lists that have begun. An assumption or
-	// tombstone with a lower count was made before the newest of them.
+	// hasAdvanced is set by Store.advance, which first runs at the end of the
+	// first list. If reached is still 0 then, the server's versions are not
+	// integers.
+	hasAdvanced bool
+	// lists counts the consistent lists that have begun. Each assumption and
+	// tombstone notes this count. If its count is lower than the current one, its
+	// write came before the newest consistent list, which must therefore include
+	// it.
 	lists uint64
+
 	// forgotten is the highest version that limitHistory has dropped, or 0.
 	forgotten uint64
 
@@ -44,16 +49,20 @@ type overlay struct {
 	// bytes is the size of the objects in byVersion.
 	bytes int
 
-	// tombstones holds the newest removal of each key, and byAge has them too, the
-	// oldest first. The response to a deletion has no version, so nothing says
-	// when the records have reached it. But a UID returns only by a restore from a
-	// backup, so a tombstone may stay. Beyond maxTombstones, those that the
-	// records have passed are dropped.
+	// tombstones holds the newest deletion of each key: see tombstone. The
+	// response to a deletion has no version, so nothing says when the records
+	// have reached it and the tombstone can go. Keeping it is harmless, because a
+	// UID returns only by a restore from a backup. See pruneTombstones for the
+	// limit.
 	tombstones map[watch.Key]*tombstone
-	byAge      []*tombstone
+
+	// byAge holds the tombstones in the order in which they were added. It may
+	// also hold some that have since been replaced or withdrawn.
+	byAge []*tombstone
 }
 
-// assumption is the state of a key at a version.
+// assumption is the state of a key at a version, as the server has reported it
+// ahead of the watch.
 type assumption struct {
 	key     watch.Key
 	object  *wire.Object // nil if the key has no object in the selection
@@ -64,49 +73,53 @@ type assumption struct {
 	// older and newer link the assumptions of one key. Readers see only the
 	// newest. The others are kept for the handlers, in case the watch skips them.
 	older, newer *assumption
-	// indexed holds the values of object in each index. It is nil once newer is set.
+	// indexed holds the values of object in each index, in the order of
+	// Store.indexes. Only readers need them, so it is nil once newer is set.
 	indexed [][]string
 }
 
 // add makes an assumption the newest of its key.
-func (o *overlay) add(e *assumption) {
+func (o *overlay) add(a *assumption) {
 	if o.entries == nil {
 		o.entries = map[watch.Key]*assumption{}
 	}
-	if replaced := o.entries[e.key]; replaced != nil {
-		e.older = replaced
-		replaced.newer = e
+	if replaced := o.entries[a.key]; replaced != nil {
+		a.older = replaced
+		replaced.newer = a
 		replaced.indexed = nil
 	}
 
-	o.entries[e.key] = e
-	o.byVersion = slices.Insert(o.byVersion, o.positionOf(e.version+1), e)
-	o.bytes += sizeOf(e.object)
+	o.entries[a.key] = a
+	o.byVersion = slices.Insert(o.byVersion, o.positionOf(a.version+1), a)
+	o.bytes += sizeOf(a.object)
 
-	// No event confirms the writes to an object outside the selection, so they
-	// would pile up. To handlers, two absences in a row are one.
-	repeatsAbsence := e.object == nil && e.older != nil && e.older.object == nil
+	// Writes to an object that does not match the informer's selector are assumed
+	// as absences. No event confirms them, so they would pile up. Two absences in
+	// a row mean the same to handlers as one, so keep only the newer.
+	repeatsAbsence := a.object == nil && a.older != nil && a.older.object == nil
 	if repeatsAbsence {
-		o.remove(e.older)
+		o.remove(a.older)
 	}
 }
 
-// remove removes an assumption. The newest of a key must be the last to go.
-func (o *overlay) remove(e *assumption) {
-	if e.older != nil {
-		e.older.newer = e.newer
+// remove unlinks an assumption from the overlay. The newest assumption of a key
+// may be removed only after the older ones, because they are reached through
+// it.
+func (o *overlay) remove(a *assumption) {
+	if a.older != nil {
+		a.older.newer = a.newer
 	}
-	if e.newer != nil {
-		e.newer.older = e.older
+	if a.newer != nil {
+		a.newer.older = a.older
 	} else {
-		delete(o.entries, e.key)
+		delete(o.entries, a.key)
 	}
-	o.bytes -= sizeOf(e.object)
+	o.bytes -= sizeOf(a.object)
 
 	// A watch confirms assumptions in the order of their versions, so removing
 	// the first one must not move all the others.
-	at := o.positionOf(e.version)
-	at += slices.Index(o.byVersion[at:], e)
+	at := o.positionOf(a.version)
+	at += slices.Index(o.byVersion[at:], a)
 	if at == 0 {
 		o.byVersion[0] = nil
 		o.byVersion = o.byVersion[1:]
@@ -115,25 +128,30 @@ func (o *overlay) remove(e *assumption) {
 	}
 }
 
-// reuse returns the assumed object that equals one from the watch, or else the
-// latter. Readers may hold the decoded value of the assumed one, and one version
-// must have one pointer. This is decided under the lock, because the response to
-// a write and its event often arrive at the same time.
+// reuse returns the assumed object that equals object, which comes from the
+// watch, or object itself if there is none. The caller stores the result.
+//
+// Readers may already hold the decoded value of the assumed object, and expect
+// one version to have one pointer. The choice is made under Store.mu and not in
+// Prepare, because the response to a write and its event often arrive at the
+// same time.
 func (o *overlay) reuse(object *wire.Object) *wire.Object {
-	for e := o.entries[object.Key()]; e != nil; e = e.older {
-		// Records hold compacted objects, and Assume does not compact its copy.
-		canBeStored := e.object != nil && e.object.IsCompact()
+	for a := o.entries[object.Key()]; a != nil; a = a.older {
+		// Records hold only compacted objects (see wire.Compactor). Assume does not
+		// compact its copy, so that qualifies only if it was compact to begin with.
+		canBeStored := a.object != nil && a.object.IsCompact()
 		if !canBeStored {
 			continue
 		}
-		if e.object.Equal(object) && reflect.DeepEqual(e.object.View(), object.View()) {
-			return e.object
+		if a.object.Equal(object) && reflect.DeepEqual(a.object.View(), object.View()) {
+			return a.object
 		}
 	}
 	return object
 }
 
-// positionOf returns the first place in byVersion that has at least a version.
+// positionOf returns the index of the first element of byVersion whose version
+// is at least version, or len(byVersion) if there is none.
 func (o *overlay) positionOf(version uint64) int {
 	return sort.Search(len(o.byVersion), func(at int) bool {
 		return o.byVersion[at].version >= version
@@ -149,8 +167,8 @@ func sizeOf(object *wire.Object) int {
 }
 
 const (
-	// maxOverlayBytes is reached only if the watch has stopped, or is very far
-	// behind the writes of the process.
+	// maxOverlayBytes is the bound of OverlayIsFull. It is reached only if the
+	// watch has stopped, or is very far behind the writes of the process.
 	maxOverlayBytes = 64 << 20
 	// entryBytes is about the memory of an assumption or a tombstone, without an
 	// object.
@@ -168,14 +186,14 @@ func (w *Writer) OverlayIsFull() bool {
 	return o.bytes+entryBytes*(len(o.byVersion)+len(o.byAge)) > maxOverlayBytes
 }
 
-// DropOverlay forgets all assumptions. Until the next consistent list ends, a
-// read may return an older state than an earlier read did.
+// DropOverlay forgets all assumptions and tombstones. Until the next consistent
+// list ends, a read may return an older state than an earlier read did.
 func (w *Writer) DropOverlay() {
 	s := w.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	o := &s.overlay
-	*o = overlay{reached: o.reached, listed: o.listed, lists: o.lists}
+	*o = overlay{reached: o.reached, hasAdvanced: o.hasAdvanced, lists: o.lists}
 }
 
 // Assume adds a state that the server has sent, such as the response to a
@@ -192,21 +210,25 @@ func (w *Writer) Assume(object *wire.Object) bool {
 	}
 
 	object = object.Clone()
-	e := &assumption{key: object.Key(), object: object, version: versionOf(object)}
+	a := &assumption{key: object.Key(), object: object, version: versionOf(object)}
 	var failures []error
+
+	// s.indexes is read without the lock, because AddIndex and RemoveIndex must
+	// not run at the same time as Assume.
 	for _, x := range s.indexes {
 		values, err := x.computeValues(nil, object)
 		if err != nil {
 			failures = append(failures, err)
 		}
-		e.indexed = append(e.indexed, values)
+		a.indexed = append(a.indexed, values)
 	}
 
-	return s.addAssumption(e, failures)
+	return s.addAssumption(a, failures)
 }
 
-// AssumeAbsence is like Assume for a key that has no object in the selection at
-// a version.
+// AssumeAbsence is like Assume, but records that a key had no object at a
+// version. The object may have been deleted, or may no longer match the
+// informer's selector.
 func (w *Writer) AssumeAbsence(k watch.Key, version uint64) bool {
 	return w.store.addAssumption(&assumption{key: k.Clone(), version: version}, nil)
 }
@@ -218,38 +240,40 @@ func (s *Store) isNewer(k watch.Key, version uint64) bool {
 	return s.isNewerLocked(k, version)
 }
 
-// isNewerLocked reports whether a state is newer than all that the store knows
-// of its key.
+// isNewerLocked reports whether version is newer than all that the store knows
+// of a key: the version that the watch has reached, the key's assumptions, and
+// its record. The caller holds mu.
 func (s *Store) isNewerLocked(k watch.Key, version uint64) bool {
 	o := &s.overlay
 
 	// Before the first list, any version may be assumed. If reached is still 0
 	// after it, the server's versions are not integers, and the watch could never
 	// confirm an assumption.
-	canCompare := o.reached > 0 || !o.listed
+	canCompare := o.reached > 0 || !o.hasAdvanced
 	if !canCompare || version <= o.reached {
 		return false
 	}
 
-	if e := o.entries[k]; e != nil && version <= e.version {
+	if a := o.entries[k]; a != nil && version <= a.version {
 		return false
 	}
 	return version > versionOf(s.recordedObject(k))
 }
 
-// addAssumption adds a state, unless the store has received a newer one while the
-// index functions were running.
-func (s *Store) addAssumption(e *assumption, indexFailures []error) (isAdded bool) {
+// addAssumption adds a state if it is newer than what the store knows of its
+// key. That is checked under the lock, because the store may have received a
+// newer state while Assume was calling the index functions.
+func (s *Store) addAssumption(a *assumption, indexFailures []error) (isAdded bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.isNewerLocked(e.key, e.version) {
+	if !s.isNewerLocked(a.key, a.version) {
 		return false
 	}
 
-	e.period = s.period
-	e.lists = s.overlay.lists
-	s.overlay.add(e)
-	s.overlay.limitHistory(e)
+	a.period = s.period
+	a.lists = s.overlay.lists
+	s.overlay.add(a)
+	s.overlay.limitHistory(a)
 	s.countIndexFailures(indexFailures)
 	return true
 }
@@ -270,7 +294,7 @@ func (s *Store) advance(to wire.Version) (skipped []Skipped) {
 	}
 
 	s.version = to
-	o.listed = true
+	o.hasAdvanced = true
 	o.reached = version
 	skipped = append(skipped, o.takeAllUpTo(version)...)
 

@@ -9,28 +9,34 @@ import (
 // Plan is a prepared change of one object.
 //
 // An object is stored in two phases. Prepare does the slow work without a lock:
-// it compares versions, compacts the object and calls the index functions.
-// Writer.Store then only updates the maps, so readers hardly wait.
+// it compares versions, compacts the object (see wire.Compactor) and calls the
+// index functions. Writer.Store then takes the lock to update the maps, so
+// readers hardly wait.
 type Plan struct {
 	Outcome Outcome
 	// Old is the version in the store, or nil.
 	Old *wire.Object
-	// New is the object, or the copy that Store will keep.
+	// New is the compacted copy that Writer.Store will keep if the Outcome is
+	// Stored. Otherwise it is the object that was passed in.
 	New *wire.Object
 
 	// record is the entry that holds Old, or nil.
 	record *record
-	// indexed and indexFailures are the results of the index functions. They are
-	// the Writer's scratch memory, except in the plans of PrepareAll.
+	// indexed holds the values of New in each index, and indexFailures the errors
+	// of the index functions. Both use the Writer's scratch memory, so they are
+	// valid only until the next plan is prepared. The plans of PrepareAll have
+	// memory of their own.
 	indexed       [][]string
 	indexFailures []error
 }
 
-// Outcome says whether an object is stored.
+// Outcome is the result of comparing an object with the store. It says whether
+// Writer.Store will keep the object.
 type Outcome uint8
 
 const (
-	// Stored means that the object is the newest version.
+	// Stored means that the object will be stored, usually because it is new or
+	// has a newer version.
 	Stored Outcome = iota
 	// Known means that the store already has this version.
 	Known
@@ -38,19 +44,22 @@ const (
 	Stale
 )
 
-// Prepare compares an object with the store, and calls the index functions. These
-// are the user's code, so the caller should not hold a lock. Store must follow
-// before any other change.
+// Prepare compares an object from the watch with the store, and returns the
+// plan for storing it. It calls the index functions, which are the user's code,
+// so the caller should not hold a lock that readers need. The plan must be
+// passed to Store before the Writer prepares or changes anything else.
 //
-// Versions are compared as integers. Other versions count as newer if they
-// differ. The same version with other content counts as newer: some servers use
-// versions again.
+// Versions are compared as integers. If they are not integers, the object
+// counts as newer whenever its version differs. It also counts as newer if it
+// has the same version but other content, because some servers reuse versions.
 func (w *Writer) Prepare(object *wire.Object) Plan {
 	return w.complete(w.compareAndMark(object, fromWatch))
 }
 
-// PrepareListed is like Prepare for an object of a list. It also replaces a
-// newer version, unless the key has changed since BeginList.
+// PrepareListed is like Prepare for an object of a list. A listed object also
+// replaces a newer stored version, because the server may have been restored
+// from a backup. The exception is a key that was stored or listed since
+// BeginList.
 func (w *Writer) PrepareListed(object *wire.Object) Plan {
 	return w.complete(w.compareAndMark(object, fromList))
 }
@@ -88,8 +97,9 @@ const (
 	fromList
 )
 
-// compareAndMark returns a plan with its Outcome. If the stored version stays,
-// it marks the record as seen, so that Unlisted does not report it.
+// compareAndMark compares an object with the store, and returns a plan that
+// still lacks its index values. If the stored version stays, it marks the
+// record as seen in the current list, so that Unlisted does not report it.
 func (w *Writer) compareAndMark(object *wire.Object, from origin) Plan {
 	// Only the Writer changes the records, so it reads them without the lock.
 	p := Plan{Outcome: Stored, New: object, record: w.store.records[object.Key()]}
@@ -155,9 +165,10 @@ func compareVersions(a, b *wire.Object) int {
 	return -1
 }
 
-// sameContent compares two objects of one version. It ignores that in JSON,
-// objects of a watch have kind and apiVersion, and those of a list do not.
-// Otherwise a relist would report them as changed.
+// sameContent reports whether two objects of one version are equal. In JSON,
+// the objects of a watch have kind and apiVersion, whereas the items of a list
+// may not. sameContent ignores that difference, or a relist would report all
+// objects as changed.
 func sameContent(a, b *wire.Object) bool {
 	switch {
 	case a.Equal(b):

@@ -9,11 +9,17 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
-// This file answers queries by index. To find the pods with app=web on the node
-// n1, Select walks through the smaller of those two buckets, and keeps the
-// records that are also in the other. It adds the matching assumptions (see
-// overlay), and leaves out the records that the overlay hides. The unexported
-// methods need Store.mu.
+// This file answers queries by index. An index has a bucket of records for each
+// of its values. To find the pods with app=web on the node n1, Select walks
+// through the smaller of those two buckets, and keeps the records that are also
+// in the other.
+//
+// The buckets hold only what lists and watches have delivered. So Select also
+// adds the matching results of this process's writes, which are called
+// assumptions, and leaves out the records that those writes replace or hide:
+// see overlay.
+//
+// The callers of the unexported methods hold Store.mu.
 
 // Term selects the objects that an index has under any of some values.
 type Term struct {
@@ -22,9 +28,13 @@ type Term struct {
 }
 
 // Select returns a snapshot of the objects that match all terms, in no
-// particular order. It looks only at the objects of the rarest term, and stops
-// at limit unless that is 0. An object that has several values of a term may be
-// returned once for each. A term of an unknown index matches nothing.
+// particular order. Without terms it returns all objects, and a term of an
+// unknown index matches nothing. It returns at most limit objects, unless limit
+// is 0. An object that has several of the values of one term may be returned
+// once for each.
+//
+// Its cost depends on the number of records of the rarest term (see Count), and
+// on the number of assumptions.
 func (s *Store) Select(terms []Term, limit int) []*wire.Object {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -43,12 +53,12 @@ func (s *Store) Select(terms []Term, limit int) []*wire.Object {
 
 	// Assumed objects are in no bucket, so each one must be tested. The terms are
 	// tested before the visibility, because they need no lookup of the key.
-	for _, e := range s.overlay.byVersion {
-		if e.newer != nil {
+	for _, a := range s.overlay.byVersion {
+		if a.newer != nil {
 			continue // readers see only the newest state of a key
 		}
-		isMatch := e.object != nil && s.assumptionMatches(e, terms) && s.showsInsteadOfRecord(e)
-		if isMatch && !add(e.object) {
+		isMatch := a.object != nil && s.assumptionMatches(a, terms) && s.showsInsteadOfRecord(a)
+		if isMatch && !add(a.object) {
 			return objects
 		}
 	}
@@ -64,7 +74,8 @@ func (s *Store) Select(terms []Term, limit int) []*wire.Object {
 	return objects
 }
 
-// Count returns the number of stored objects that Select looks at.
+// Count estimates the cost of Select. It returns the number of records that
+// match the rarest of the terms, or of all records if there are no terms.
 func (s *Store) Count(terms []Term) int {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -72,7 +83,8 @@ func (s *Store) Count(terms []Term) int {
 	return count
 }
 
-// IndexValues returns the values under which an index has objects, sorted.
+// IndexValues returns the values under which an index has objects that readers
+// see, sorted and without Unindexed. It returns nil for an unknown index.
 func (s *Store) IndexValues(name string) (values []string) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -92,8 +104,8 @@ func (s *Store) IndexValues(name string) (values []string) {
 		}
 	}
 
-	for e := range s.visibleAssumptions {
-		values = append(values, e.indexed[position]...)
+	for a := range s.visibleAssumptions {
+		values = append(values, a.indexed[position]...)
 	}
 
 	slices.Sort(values)
@@ -153,9 +165,9 @@ func (s *Store) recordMatches(r *record, terms []Term) bool {
 
 // assumptionMatches reports whether an assumed object matches all terms. Their
 // indexes must exist.
-func (s *Store) assumptionMatches(e *assumption, terms []Term) bool {
+func (s *Store) assumptionMatches(a *assumption, terms []Term) bool {
 	return matchesAll(terms, func(index, value string) bool {
-		return slices.Contains(e.indexed[s.indexPosition(index)], value)
+		return slices.Contains(a.indexed[s.indexPosition(index)], value)
 	})
 }
 

@@ -14,39 +14,49 @@ import (
 // concurrent use.
 //
 // It has two layers. The records are what lists and watches have delivered. The
-// overlay holds the results of own writes until the watch delivers them too.
-// Reads combine both: see visible.go.
+// overlay holds the results of this process's writes until the watch delivers
+// them too. Reads combine both: see visible.go.
 type Store struct {
-	mu sync.RWMutex
+	mu sync.RWMutex // guards the fields below, except where they say otherwise
 	// version is the resourceVersion up to which records has every change.
 	version wire.Version
-	// records changes only through the Writer, which may therefore read it
-	// without mu.
+	// records holds the objects from lists and watches. It changes only through
+	// the Writer, which may therefore read it without mu.
 	records map[watch.Key]*record
-	// overlay has newer states, which readers see instead of the records.
+	// overlay holds the results of writes, which readers see instead of the
+	// records.
 	overlay overlay
 
 	peak  int // largest len(records) since the map was made
-	bytes int // of all objects in records
+	bytes int // the total size of the objects in records
 
-	// indexes also sets the order of Plan.indexed and assumption.indexed.
+	// indexes holds the indexes in a fixed order. The index values of an object,
+	// as in Plan.indexed and assumption.indexed, are kept in the same order.
 	indexes        []*index
 	indexFailures  uint64 // failed calls of index functions
 	lastIndexError error  // of the newest such call
 
-	// period counts the periods in which the watch has made progress: see
-	// Writer.NoteProgress.
-	period      uint64
-	periodBegan time.Time // only the writer uses it
+	// period is a coarse clock for the age of the overlay's entries, which ticks
+	// only while the watch makes progress: see Writer.NoteProgress.
+	period uint64
+
+	// periodBegan is when period last changed. Only the Writer uses it, so it
+	// needs no lock.
+	periodBegan time.Time
 }
 
-// record is the entry of one key.
+// record is the entry of one key in Store.records. The indexes point to records
+// and not to objects, so an update leaves them alone unless its values change.
 type record struct {
-	object *wire.Object
-	// round is the Writer's round in which the object was last stored or listed.
+	object *wire.Object // never nil
+
+	// round is the value of Writer.round when the object was last stored or
+	// listed. It lets a list find the objects that it lacks: see list.go.
 	round uint64
-	// buckets are its places in the indexes, added in the order of the indexes and
-	// then of their values. Only the Writer uses this field.
+
+	// buckets lists the index buckets that contain the record. They are added in
+	// the order of the indexes, and within an index in the order of their values.
+	// Only the Writer uses this field.
 	buckets *bucketList
 }
 
@@ -83,7 +93,7 @@ func (s *Store) Len() int {
 }
 
 // Snapshot returns all objects of one moment, in no particular order.
-func (s *Store) Snapshot() []*wire.Object { return s.Select(nil, 0) }
+func (s *Store) Snapshot() []*wire.Object { return s.Select(nil, 0 /* no limit */) }
 
 // indexPosition returns the position of an index in s.indexes, or -1.
 func (s *Store) indexPosition(name string) int {
@@ -92,8 +102,10 @@ func (s *Store) indexPosition(name string) int {
 
 // Stats describes the size of a store and the failures of its indexes.
 type Stats struct {
+	// Objects is the number of objects that readers see.
 	Objects int
-	// Bytes is the size of the objects as the server sent them.
+	// Bytes is the size of the objects from lists and watches, as the server sent
+	// them. It does not include the overlay.
 	Bytes int
 	// Assumed is the number of keys with a state that the watch has not reached.
 	Assumed int

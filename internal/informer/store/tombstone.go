@@ -12,21 +12,25 @@ import (
 // not see it while the DELETED event is on its way. It also hides all earlier
 // objects of its key.
 //
-// An assumption cannot do that, because the response to a deletion may not say
-// at which version it happened. So a tombstone goes by the UID. For example,
-// one for the UID A at version 7 hides A at 9 and a predecessor at 5, but not a
-// successor at 12.
+// The results of other writes are kept as assumptions (see overlay.go), which
+// are ordered by version. That does not work here, because the response to a
+// deletion may not say at which version it happened. So a tombstone identifies
+// the object by its UID. For example, a tombstone for the UID A at version 7
+// hides A at version 9 and a predecessor at version 5, but not a successor at
+// version 12.
 type tombstone struct {
 	key     watch.Key
 	uid     string
-	version uint64 // of a state of the object
+	version uint64 // the resourceVersion of any state of the object
 	lists   uint64 // overlay.lists when it was added
 	period  uint64 // Store.period when it was added
 }
 
 // maxTombstones is the number of tombstones that are kept even if they hide
-// nothing now. A late watch may still bring their objects back, for example if
-// one had left a selector and returned before it was deleted.
+// nothing at the moment. A late watch may still bring their objects back, for
+// example if an object had stopped matching the selector and matched it again
+// before it was deleted. The limit is exceeded while the oldest tombstone is
+// still needed.
 const maxTombstones = 1024
 
 // hides reports whether object, which may be nil, is the removed one or a
@@ -35,13 +39,15 @@ func (t *tombstone) hides(object *wire.Object) bool {
 	return object != nil && (object.UID() == t.uid || versionOf(object) <= t.version)
 }
 
-// AssumeRemoval hides an object that the server has removed. version is that of
-// any of its states. AssumeRemoval does nothing if the version is 0, or the UID
-// is "".
+// AssumeRemoval hides an object that the server has removed from readers.
+// version is that of any of its states. AssumeRemoval does nothing if the
+// version is 0 or the UID is "", because a tombstone needs both.
 func (w *Writer) AssumeRemoval(k watch.Key, uid string, version uint64) {
 	if version == 0 || uid == "" {
 		return
 	}
+
+	// The strings may point into a response, which they would keep in memory.
 	t := &tombstone{key: k.Clone(), uid: strings.Clone(uid), version: version}
 
 	s := w.store
@@ -88,8 +94,10 @@ func (s *Store) pruneTombstones() {
 	}
 }
 
-// withdrawTombstone drops a tombstone that has turned out to be wrong. It
-// returns the absence that readers have seen instead of the stored object.
+// withdrawTombstone drops a tombstone that has turned out to be wrong. If it
+// was hiding a stored object, readers have seen the key as absent, and that
+// absence is returned as a skipped state for the handlers. Otherwise the result
+// is nil. The caller holds mu.
 func (s *Store) withdrawTombstone(t *tombstone) []Skipped {
 	delete(s.overlay.tombstones, t.key)
 	if !t.hides(s.recordedObject(t.key)) {

@@ -22,12 +22,13 @@ func (s *Store) recordedObject(k watch.Key) *wire.Object {
 	return nil
 }
 
-// newestObject returns the newer one of the record and the assumption of a key,
-// or nil.
+// newestObject returns the object of a key's record or assumption, whichever is
+// newer, without regard to tombstones. It returns nil if there is neither, or
+// if the newer one is an assumed absence.
 func (s *Store) newestObject(k watch.Key) *wire.Object {
 	recorded := s.recordedObject(k)
-	if e := s.overlay.entries[k]; e != nil && e.version > versionOf(recorded) {
-		return e.object
+	if a := s.overlay.entries[k]; a != nil && a.version > versionOf(recorded) {
+		return a.object
 	}
 	return recorded
 }
@@ -53,17 +54,19 @@ func (s *Store) isOverlaid(r *record) bool {
 	return mayDiffer && s.visibleObject(k) != r.object
 }
 
-// showsInsteadOfRecord reports whether readers get an object from an assumption.
-// Between Writer.Store and Confirm, the record may have that very object.
-func (s *Store) showsInsteadOfRecord(e *assumption) bool {
-	return s.visibleObject(e.key) == e.object && s.recordedObject(e.key) != e.object
+// showsInsteadOfRecord reports whether readers see the object of an assumption,
+// and would not find that object among the records. Between Writer.Store and
+// Writer.Confirm, the record and the assumption may hold the same object, which
+// a list must not return twice.
+func (s *Store) showsInsteadOfRecord(a *assumption) bool {
+	return s.visibleObject(a.key) == a.object && s.recordedObject(a.key) != a.object
 }
 
 // visibleAssumptions iterates over the assumed objects that readers see.
 func (s *Store) visibleAssumptions(yield func(*assumption) bool) {
-	for _, e := range s.overlay.entries {
-		isVisible := e.object != nil && s.showsInsteadOfRecord(e)
-		if isVisible && !yield(e) {
+	for _, a := range s.overlay.entries {
+		isVisible := a.object != nil && s.showsInsteadOfRecord(a)
+		if isVisible && !yield(a) {
 			return
 		}
 	}
@@ -72,7 +75,9 @@ func (s *Store) visibleAssumptions(yield func(*assumption) bool) {
 // visibleCount returns the number of objects that readers see.
 func (s *Store) visibleCount() int {
 	n := len(s.records)
-	count := func(k watch.Key) {
+
+	// correct replaces the record of a key in n by what readers see of that key.
+	correct := func(k watch.Key) {
 		if s.records[k] != nil {
 			n--
 		}
@@ -83,11 +88,11 @@ func (s *Store) visibleCount() int {
 
 	// Correct the number once for each key that the overlay mentions.
 	for k := range s.overlay.entries {
-		count(k)
+		correct(k)
 	}
 	for k := range s.overlay.tombstones {
 		if s.overlay.entries[k] == nil {
-			count(k)
+			correct(k)
 		}
 	}
 	return n

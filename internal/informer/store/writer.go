@@ -10,9 +10,13 @@ import (
 // Writer is the write side of a Store. It stores the events of a watch and the
 // objects of a list: see Plan and BeginList.
 //
-// Only one goroutine at a time may use it, usually the reflector's. But any may
-// call Assume, AssumeAbsence, AssumeRemoval, OverlayIsFull, GetStored and
-// AllStored.
+// Only one goroutine at a time may use it, usually the reflector's. The
+// exceptions are Assume, AssumeAbsence, AssumeRemoval, OverlayIsFull, GetStored
+// and AllStored, which any goroutine may call. See AddIndex for a restriction.
+//
+// In the names of its methods, "stored" refers to the objects that lists and
+// watches have delivered. "Assumed" refers to the results of this process's
+// writes, which readers see ahead of the watch: see overlay.
 type Writer struct {
 	store     *Store
 	compactor wire.Compactor
@@ -23,14 +27,17 @@ type Writer struct {
 	// consistent says whether that list is a consistent read.
 	consistent bool
 
-	// scratch and errs hold the results of the index functions for the current
-	// object. scratch has one element for each index.
+	// scratch holds the values of the current object in each index, in the order
+	// of Store.indexes. Its memory is reused for the next object.
 	scratch [][]string
-	errs    []error
+
+	// errs holds the failures of the index functions for the current object.
+	errs []error
 }
 
-// HasFixedVersion reports whether the store has objects, and a sample of them
-// all have the version of object. Some aggregated APIs never change it.
+// HasFixedVersion reports whether the server seems to give all objects the same
+// resourceVersion, as some aggregated APIs do. That is the case if the store
+// has objects, and a small sample of them all have the version of object.
 func (w *Writer) HasFixedVersion(object *wire.Object) bool {
 	const sampleSize = 8
 
@@ -47,8 +54,9 @@ func (w *Writer) HasFixedVersion(object *wire.Object) bool {
 	return sampled > 0
 }
 
-// Store carries out a plan. It changes nothing unless the Outcome is Stored.
-// It may replace the plan's New by an equal object, as EndList does too.
+// Store carries out a plan from one of the Prepare methods. It changes nothing
+// unless the Outcome is Stored. It may replace p.New by an equal assumed object
+// (see overlay.reuse), so the caller must read that field after the call.
 func (w *Writer) Store(p *Plan) {
 	if p.Outcome != Stored {
 		return
@@ -101,7 +109,8 @@ func (w *Writer) Overwrite(deleted []watch.Key, plans []Plan) {
 	}
 }
 
-// Put calls Prepare and Store.
+// Put prepares and stores an object in one call, and returns the plan. It
+// stores nothing if the store already has this version or a newer one.
 func (w *Writer) Put(object *wire.Object) Plan {
 	p := w.Prepare(object)
 	w.Store(&p)
@@ -116,8 +125,8 @@ func (s *Store) countIndexFailures(errs []error) {
 	}
 }
 
-// GetStored returns the stored version of a key, or nil, without responses from
-// Assume.
+// GetStored returns the object that lists and watches have delivered for a key,
+// or nil. Unlike Store.Get, it ignores the overlay.
 func (w *Writer) GetStored(k watch.Key) *wire.Object {
 	s := w.store
 	s.mu.RLock()
@@ -125,7 +134,7 @@ func (w *Writer) GetStored(k watch.Key) *wire.Object {
 	return s.recordedObject(k)
 }
 
-// AllStored returns all stored versions, without responses from Assume.
+// AllStored is like GetStored for all keys, in no particular order.
 func (w *Writer) AllStored() []*wire.Object {
 	s := w.store
 	s.mu.RLock()
@@ -160,14 +169,16 @@ func (w *Writer) Delete(k watch.Key) *wire.Object {
 	return w.store.deleteLocked(k)
 }
 
-// DeleteAt is Delete and Confirm for an event of the watch.
+// DeleteAt handles a DELETED event of the watch, whose object has the given
+// version. It returns the results of Delete and Confirm.
 func (w *Writer) DeleteAt(k watch.Key, version wire.Version) (old *wire.Object, skipped []Skipped) {
 	s := w.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	// No record is left to compare a late response with, and that response must
-	// not bring the object back before the caller gets to Advance.
+	// The response to an earlier write of the object may still arrive. No record
+	// is left to show that it is outdated, so Assume would bring the object back.
+	// Raising reached prevents that until the caller gets to Advance.
 	s.overlay.reached = max(s.overlay.reached, version.Number())
 
 	old = s.deleteLocked(k)
@@ -203,7 +214,8 @@ func (w *Writer) Shrink() {
 	s.shrink(s.peak * 7 / 8)
 }
 
-// shrinkFrom is the size from which shrink copies the maps.
+// shrinkFrom is the Store.peak below which the maps are too small to be worth
+// copying.
 const shrinkFrom = 1024
 
 // shrink copies the maps if at most limit objects are left, because a Go map
@@ -225,7 +237,8 @@ func (s *Store) shrink(limit int) {
 	}
 }
 
-// HasObjects reports whether any object is stored.
+// HasObjects reports whether any object is stored. It takes no lock, because
+// only the Writer's goroutine changes the records.
 func (w *Writer) HasObjects() bool { return len(w.store.records) > 0 }
 
 // HasAssumptions reports whether any assumed state waits for the watch.

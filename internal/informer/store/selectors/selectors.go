@@ -19,8 +19,9 @@ import (
 )
 
 const (
-	// MaxLabels bounds the labels with an index. An index takes 30 to 150 bytes
-	// for each object, the most if all values differ.
+	// MaxLabels is the default for the number of label keys that get an index in
+	// one informer: see Indexes.Limit. An index takes 30 to 150 bytes for each
+	// object, the most if all values differ.
 	MaxLabels = 8
 	// fewCandidates is the number of objects up to which checking each one is
 	// better than a further index.
@@ -36,8 +37,8 @@ const (
 // Indexes holds the indexes that reads have added to one informer. They stay
 // until it stops. The zero value is ready to use.
 type Indexes struct {
-	// Limit takes the place of MaxLabels, unless it is 0. Lowering it removes no
-	// index.
+	// Limit is the number of label keys that may get an index. 0 means MaxLabels.
+	// Lowering it removes no index.
 	Limit atomic.Int32
 
 	// adding is held while an index is built. Reads of existing indexes do not
@@ -56,14 +57,16 @@ func (s *Indexes) names() map[string]bool {
 	return nil
 }
 
-// term is a condition that an index can answer: an object has one of the values.
+// term is a condition of a read that an index can answer, together with what is
+// needed to build that index.
 type term struct {
 	informer.Term
-	label string // "" for the owner
+	label string // the key of the label, or "" if the term selects by owner
 }
 
-// termsOf returns the conditions of a read that an index can answer. Other
-// operators need a look at each object.
+// termsOf returns the conditions of a read that an index can answer: the owner,
+// and the label requirements with =, == or in. It leaves out the other
+// operators, for which the caller must look at each object.
 func termsOf(ownerUID string, selectors []labels.Selector) (terms []term) {
 	if ownerUID != "" {
 		terms = append(terms, term{
@@ -72,6 +75,8 @@ func termsOf(ownerUID string, selectors []labels.Selector) (terms []term) {
 	}
 
 	for _, selector := range selectors {
+		// A selector that matches nothing has no requirements. It needs no term,
+		// because the caller applies the selector anyway.
 		requirements, _ := selector.Requirements()
 		for _, r := range requirements {
 			switch r.Operator() {
@@ -109,10 +114,15 @@ func (t term) indexFunc() informer.IndexFunc {
 	}
 }
 
-// Narrow appends index terms for ownerUID and selectors to terms, until few
-// candidates remain. It may first build a missing index. The result matches a
-// superset of the wanted objects, so the caller must still filter by owner and
-// labels. An empty ownerUID or namespace means any.
+// Narrow prepares a read of the informer's store that selects by controlling
+// owner or by labels. It appends index terms for ownerUID and selectors to
+// terms, and returns the result, which the caller passes to Store.Select. An
+// empty ownerUID or namespace means any.
+//
+// Narrow builds a missing index if it can, which blocks while all objects are
+// indexed. It adds no further terms once few candidates remain. So the result
+// may match more than the wanted objects, and the caller must still filter by
+// owner and labels.
 func (s *Indexes) Narrow(
 	i *informer.Informer,
 	namespace string,
@@ -150,7 +160,8 @@ func (s *Indexes) Narrow(
 func (s *Indexes) Len() int { return len(s.names()) }
 
 // ensureIndex builds the index of a term unless it exists. It returns false if
-// the limit is reached, or if the informer is busy storing a change.
+// the limit of label indexes is reached, or if the informer is busy storing a
+// change. In the latter case, a later read tries again.
 func (s *Indexes) ensureIndex(i *informer.Informer, t term) bool {
 	if s.names()[t.Index] {
 		return true
