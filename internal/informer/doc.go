@@ -1,6 +1,7 @@
 // Package informer keeps a local copy of the objects of one kind, and calls
-// handlers when they change. It decodes nothing. The public package informer,
-// the controller, the drop-in and the tool are all built on its one Informer.
+// handlers when they change. It works on encoded objects, and leaves decoding
+// to its users. Those are the public package informer, the controller, the
+// replacement for client-go's informers (package dropin) and the hark command.
 //
 // # The path of an update
 //
@@ -29,12 +30,13 @@
 // internal/controller/events.go, and the worker's function is reconcile in
 // internal/controller/reconcile.go.
 //
-// In client-go one DeltaFIFO lies before the Store. Here each handler has one
-// behind it, so a slow handler delays neither the Store nor another handler.
+// In client-go, a single DeltaFIFO comes before the Store. Here each handler
+// has its own, which comes after the Store, so a slow handler delays neither
+// the Store nor another handler.
 //
 // # Files
 //
-// The stations have a file each:
+// The main files follow that path:
 //
 //	informer.go  the Informer, its life cycle and its locks
 //	watcher.go   one Reflector with its store
@@ -55,12 +57,16 @@
 //
 // # Events
 //
-// A handler gets every change of the Store, in order. Only at the bound of its
-// FIFO are several changes merged into one event: see
-// HandlerOptions.MaxPending. An object that was deleted and created again causes
-// Deleted and Added, never Modified. A handler gets an older state only after a
-// complete list: when the server was restored from a backup, or when the watch
-// missed a change.
+// A handler gets every change that a list or watch makes to the Store, in
+// order. The exception is a handler that falls so far behind that its FIFO is
+// full. Several changes of an object are then merged into one event: see
+// HandlerOptions.MaxPending.
+//
+// An object that was deleted and created again causes Deleted and Added, not
+// Modified. A handler sees an object go back to an older state only after a
+// complete list, either because the server was restored from a backup, or
+// because the watch missed a change. Options.TrustsWatch turns off the check
+// that ensures this.
 //
 // The counterpart in client-go is
 // https://pkg.go.dev/k8s.io/client-go/tools/cache#SharedInformer.

@@ -28,31 +28,37 @@ type Handler struct {
 	options  HandlerOptions
 	fifo     *delta.FIFO
 
-	closing chan struct{} // closed by Close
-	done    chan struct{} // closed after Close and the last call
-	synced  chan struct{} // see Synced
+	// closing is closed by the first call of Close.
+	closing chan struct{}
+
+	// done is closed once Close has been called and no call of the handler is
+	// running.
+	done chan struct{}
+
+	// synced is closed when the handler's goroutine reaches the mark (see
+	// delta.FIFO.Mark) that follows the initial events in fifo.
+	synced chan struct{}
 
 	delivered atomic.Uint64 // counts the calls of handle
 
-	mu     sync.Mutex
-	closed bool
-	panics uint64
+	mu     sync.Mutex // guards the fields below
+	closed bool       // Close was called, so no further call may begin
+	panics uint64     // counts the calls of handle that panicked
 
 	// calling is set from beginCall until endCall. If Close finds it set, it
 	// leaves the closing of done to endCall.
 	calling bool
 }
 
-// Event is a change of one object. A handler may keep Old and New; they keep
-// their bytes in memory.
+// Event is a change of one object. A handler may keep Old and New after it has
+// returned, which keeps the bytes of those objects in memory.
 type Event struct {
 	// Type is watch.EventAdded, EventModified or EventDeleted.
 	Type watch.EventType
 	Key  watch.Key
 
-	// Old is the state in this handler's previous event of the object. It is nil
-	// for Added. For Deleted it is the last known state, or nil if the handler
-	// never got one.
+	// Old is the state before the change. It is nil for Added. For Deleted it is
+	// the last known state of the object.
 	Old *wire.Object
 
 	// New is the newest state. It is nil for Deleted, and equals Old for a resync.
@@ -61,16 +67,17 @@ type Event struct {
 	// Cause says why the handler gets the event.
 	Cause watch.Cause
 
-	// FinalStateUnknown is set on a Deleted that comes from a list, where the
-	// object was missing. Old may then be out of date.
+	// FinalStateUnknown is set on a Deleted that does not come from a DELETED
+	// event of the watch, for example because a relist lacked the object, or
+	// because its namespace is no longer watched. Old may then be out of date.
 	FinalStateUnknown bool
 
 	// Merged is the number of further changes in this event: see
 	// HandlerOptions.MaxPending.
 	Merged int
 
-	// Received is when the informer stored the change, or began the resync or the
-	// handler.
+	// Received is when the event was queued for the handler. For a merged event,
+	// it is the time of the last change.
 	Received time.Time
 }
 
@@ -88,10 +95,10 @@ type HandlerOptions struct {
 	Name string
 
 	// MaxPending bounds the number of events that wait behind an earlier event of
-	// the same key. 0 means 65,536, and a negative value allows none. The states
-	// between these events may take 64 MiB, including their decoded views. The
-	// first change of each key counts toward neither bound, so a relist of any
-	// size fits. delta.Unbounded lifts both bounds.
+	// the same key. 0 means 65,536, and a negative value allows no such events. A
+	// second bound limits the intermediate states that these events hold to about
+	// 64 MiB. The first waiting event of each key counts toward neither bound, so
+	// a relist of any size fits. The value delta.Unbounded lifts both bounds.
 	//
 	// Below the bounds, the handler gets every event. At a bound, a change is
 	// merged into the last waiting event of its key, so the handler misses the
@@ -100,9 +107,12 @@ type HandlerOptions struct {
 	MaxPending int
 
 	// OnMissedChanges is called in the handler's goroutine when readers of the
-	// Store may have seen states that the handler has missed: after a merge, when
-	// a list has skipped more states of Informer.Assume than could be kept, and
-	// when an optional kind comes or goes. It may be nil, and must not panic.
+	// Store may have seen a state for which the handler gets no event. That
+	// happens when changes were merged (see MaxPending), when a relist has
+	// skipped more writes of this process than the Store could remember (see
+	// Informer.Assume), when a list contains an object that this process has
+	// deleted, and when an optional kind comes or goes. It may be nil, and must
+	// not panic.
 	OnMissedChanges func()
 
 	// Resync is the interval at which the handler gets all objects again, as
@@ -110,12 +120,13 @@ type HandlerOptions struct {
 	Resync time.Duration
 }
 
-// PanicError is a panic of a handler.
+// PanicError describes a call of a handler that panicked, or that called
+// runtime.Goexit.
 type PanicError struct {
-	Handler string
-	Event   Event
-	Value   any
-	Stack   []byte
+	Handler string // HandlerOptions.Name
+	Event   Event  // the argument of the call
+	Value   any    // the argument of panic, or ErrGoexit
+	Stack   []byte // the stack of the handler's goroutine at the panic
 }
 
 // Error implements error.
@@ -132,7 +143,7 @@ var errClosed = errors.New("informer: the handler is closed")
 
 // Handle registers a handler, before or during Run. The handler gets an Added
 // event for each existing object, then every change, one at a time. Handle
-// returns ErrStopped after Run has returned. It panics if handle is nil.
+// returns ErrStopped if the informer has stopped. It panics if handle is nil.
 func (i *Informer) Handle(handle func(Event), o HandlerOptions) (*Handler, error) {
 	if handle == nil {
 		panic("informer: a handler is missing")
@@ -162,12 +173,15 @@ func (i *Informer) Handle(handle func(Event), o HandlerOptions) (*Handler, error
 		h.pushExisting()
 	}
 
-	// If the informer syncs later, markSyncedIfDue adds this mark.
+	// The handler is synced when it reaches this mark. If the informer is not
+	// synced yet, partSet.markSyncedIfDue adds the mark later.
 	if chans.IsClosed(i.synced) {
 		h.fifo.Mark(h.synced)
 	}
 
 	if i.state == started {
+		// Before Run there is no context for the goroutines, so Informer.start
+		// starts them.
 		i.startHandler(h)
 	}
 	return h, nil
@@ -218,7 +232,7 @@ func (h *Handler) run(ctx context.Context) {
 var ErrGoexit = errors.New("runtime.Goexit was called")
 
 // callHandler calls the handler once, unless it is closed or ctx has ended. It
-// reports a panic.
+// recovers from a panic of the handler, and passes it to reportPanic.
 func (h *Handler) callHandler(ctx context.Context, change delta.Event) {
 	if ctx.Err() != nil || !h.beginCall() {
 		return
@@ -253,8 +267,9 @@ func (h *Handler) callHandler(ctx context.Context, change delta.Event) {
 	value = nil
 }
 
-// handleMark reports missed changes, and tells a caller of Flush or Synced that
-// the handler has come this far.
+// handleMark handles a mark, which stands for a position in the FIFO and not
+// for a change. It calls OnMissedChanges if the mark reports an overflow, and
+// then releases whoever waits for this position, in Flush or on Synced.
 func (h *Handler) handleMark(mark delta.Event) {
 	mustReport := mark.Overflow && h.options.OnMissedChanges != nil
 	if mustReport && h.beginCall() {
@@ -330,13 +345,15 @@ func (i *Informer) removeHandler(h *Handler) {
 	h.fifo.Close()
 }
 
-// Synced is closed when the handler has handled all objects that existed when
-// it was registered, or when the Store was synced if that was later.
+// Synced returns a channel that is closed when the handler has handled its
+// initial events. Those cover the objects that existed when the handler was
+// registered, or when the informer became synced, whichever was later.
 func (h *Handler) Synced() <-chan struct{} { return h.synced }
 
-// WaitSync waits until Synced. If ctx ends first, the error says what is
-// missing. It returns ErrStopped if the informer stopped, and another error if
-// the handler was closed.
+// WaitSync waits until the channel of Synced is closed. If ctx ends first, the
+// error says whether the informer or the handler is behind. WaitSync returns
+// ErrStopped if the informer stops first, and another error if the handler is
+// closed first.
 func (h *Handler) WaitSync(ctx context.Context) error {
 	var err error
 	select {
@@ -357,14 +374,15 @@ func (h *Handler) WaitSync(ctx context.Context) error {
 	return err
 }
 
-// Flush waits until the handler has handled all changes that are in the Store.
-// It returns the cause of ctx, ErrStopped, or another error if the handler is
-// closed. Do not call it in the handler.
+// Flush waits until the handler has handled the changes that lists and watches
+// have stored before the call. If that does not happen, it returns the cause of
+// ctx, ErrStopped, or an error that says that the handler is closed. The
+// handler must not call Flush, because it would wait for itself.
 func (h *Handler) Flush(ctx context.Context) error {
 	reached := make(chan struct{})
 
 	// A change is stored and queued under mu, so holding it puts the mark behind
-	// every change that a reader can have seen.
+	// every stored change that a reader can have seen.
 	h.informer.mu.Lock()
 	h.fifo.Mark(reached)
 	h.informer.mu.Unlock()

@@ -14,17 +14,20 @@ import (
 	"github.com/gocampus/hark/internal/scope"
 )
 
-// ErrStopped is returned by an informer after Run has returned.
+// ErrStopped is returned once the informer has stopped, which happens shortly
+// after the context of Run has ended.
 var ErrStopped = errors.New("informer: the informer is stopped")
 
 // Options configures an Informer. The zero value is ready to use.
 type Options struct {
-	// Scope says which namespaces the informer caches. Unless it is the zero
+	// Scope says which namespaces the informer caches, and may change while it
+	// runs. The zero value means all that the source selects. For any other
 	// value, the source must be a DivisibleSource.
 	Scope scope.Scope
 
-	// Reflector says how to list and watch. Its functions are called for all
-	// watches, also concurrently.
+	// Reflector says how to list and watch. An informer may have several watches,
+	// which call the functions in these options concurrently. The informer
+	// overrides some fields: see New and watcher.reflectorOptions.
 	Reflector reflector.Options
 
 	// Optional says that the server may lack the kind. The informer then syncs
@@ -35,20 +38,22 @@ type Options struct {
 	AllowStale bool
 
 	// TrustsWatch stores each event of the watch as it comes, as client-go does.
-	// Otherwise one that contradicts the Store causes a list. It is for sources
-	// whose versions may mean nothing, such as a fake clientset.
+	// Without it, an event that contradicts the Store causes a relist. It is
+	// meant for sources whose resourceVersions may mean nothing, such as a fake
+	// clientset.
 	TrustsWatch bool
 
-	// Restores is notified when the server's state has gone back in time, as
-	// after a restore from a backup. The informer lists again when another one
-	// reports that. It may be nil.
+	// Restores connects the informers of one server. An informer that finds that
+	// the server's state has gone back in time, as after a restore from a backup,
+	// reports that to Restores, and the informers then list again. It may be nil.
 	Restores *restore.Notifier
 
 	// Indexes are the initial indexes of the store, by name.
 	Indexes map[string]IndexFunc
 
-	// OnPanic is called for each panic of a handler, in its goroutine. The
-	// handler gets the next event all the same. See also HandlerStatus.
+	// OnPanic is called for each panic of a handler, in the handler's goroutine.
+	// The handler still gets the next event. OnPanic may be nil, in which case
+	// panics are only counted in HandlerStatus.
 	OnPanic func(*PanicError)
 }
 
@@ -61,17 +66,21 @@ type Options struct {
 type Informer struct {
 	options Options
 	store   Store
-	parts   *partSet // owns the watchers, which run the reflectors
 
-	// writing is shared by the goroutines that store events, lists and own writes.
-	// It is held exclusively to change the indexes or the scope (see
-	// partSet.step), and by anyone else who must keep those goroutines out.
+	// parts tracks which namespaces the informer caches. It owns the watchers,
+	// each of which runs one reflector and holds the objects of that watch.
+	parts *partSet
+
+	// writing is held for reading by the goroutines that change the stores: the
+	// reflectors, and the callers of Assume. They can share it, because each
+	// store has a lock of its own. It is held exclusively to keep all of them
+	// out, for example while the indexes or the scope change (see partSet.step).
 	writing sync.RWMutex
 	indexes map[string]IndexFunc // changes only while writing is held exclusively
 
-	// mu is held while a change is stored and passed to the handlers. So a new
-	// handler gets each change exactly once: with the store's objects, or as an
-	// event.
+	// mu guards the fields below. It is also held while a change is stored and
+	// passed to the handlers. So a new handler gets each change exactly once:
+	// either among the store's objects, or as an event.
 	mu          sync.Mutex
 	handlers    []*Handler
 	state       lifeCycle
@@ -87,8 +96,9 @@ type Informer struct {
 	changed      chan struct{}          // closed and replaced by wakeWaiters
 	waitingReads map[Read]chan struct{} // the open channels of whenCurrent
 
-	// pending holds the oldest write first. The slice is replaced under waitMu and
-	// never modified, so readers take no lock.
+	// pending holds the writes that readers must wait for, the oldest first. The
+	// slice is replaced under waitMu and never modified, so it can be read
+	// without the lock.
 	pending atomic.Pointer[[]*PendingWrite]
 }
 
@@ -121,9 +131,12 @@ func New(source protocol.Source, o Options) *Informer {
 		i.indexes[NamespaceIndex] = IndexByNamespace
 	}
 
-	// Otherwise a failed first list may be retried from the server's cache, which
-	// can be arbitrarily old.
+	// Unless stale reads are allowed, insist on a consistent first list. The
+	// reflector might otherwise retry a failed list from the server's cache,
+	// which can be arbitrarily old.
 	i.options.Reflector.Consistent = !o.AllowStale
+
+	// Readers that wait for a stale store must learn when it is current again.
 	i.options.Reflector.OnStale = func() {
 		i.wakeWaiters()
 		if o.Reflector.OnStale != nil {
@@ -138,9 +151,9 @@ func New(source protocol.Source, o Options) *Informer {
 // Store returns the local copy of the objects.
 func (i *Informer) Store() *Store { return &i.store }
 
-// Run lists and watches until ctx ends. It returns nil after the last call of a
-// handler has returned. A second call returns an error, which is ErrStopped
-// after the end of the first.
+// Run lists and watches until ctx ends. It then waits for the running calls of
+// handlers, and returns nil. Run may be called only once: a further call
+// returns an error, which is ErrStopped if the informer has stopped by then.
 func (i *Informer) Run(ctx context.Context) error {
 	if err := i.start(ctx); err != nil {
 		return err
@@ -161,8 +174,8 @@ func (i *Informer) Run(ctx context.Context) error {
 	return nil
 }
 
-// Stopped is closed when the Store no longer follows the server, because the
-// context of Run has ended.
+// Stopped returns a channel that is closed when the Store no longer follows the
+// server, because the context of Run has ended.
 func (i *Informer) Stopped() <-chan struct{} { return i.ended }
 
 // start marks the informer as running, and starts the handlers that were added
@@ -205,17 +218,21 @@ func (i *Informer) startHandler(h *Handler) {
 	}
 }
 
-// spawn calls f in a goroutine, with the context of Run. It does nothing unless
-// the informer runs.
+// spawn calls f in a goroutine that Run waits for, and passes it the context of
+// Run. It does nothing unless the informer is running. The caller must not hold
+// mu.
 func (i *Informer) spawn(f func(context.Context)) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if ctx := i.runCtx; i.state == started {
+
+	if i.state == started {
+		ctx := i.runCtx
 		i.running.Go(func() { f(ctx) })
 	}
 }
 
-// isStopping reports whether the context of Run has ended.
+// isStopping reports whether the context of Run has ended. It becomes true
+// earlier than Stopped is closed, which first waits for the watches to end.
 func (i *Informer) isStopping() bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -225,14 +242,15 @@ func (i *Informer) isStopping() bool {
 	return i.state == stopped
 }
 
-// Synced is closed when the Store has all objects, except those of namespaces
-// that cannot be listed: see package placement. For handlers see
+// Synced returns a channel that is closed when the first lists are in the
+// Store. A namespace that cannot be listed does not delay that, as long as
+// another one can: see package placement. The handlers may still be behind: see
 // Handler.Synced.
 func (i *Informer) Synced() <-chan struct{} { return i.synced }
 
-// WaitSync waits until Synced. If ctx ends first, the error has the reason,
-// such as a missing permission. It returns ErrStopped if the informer stops
-// first.
+// WaitSync waits until the channel of Synced is closed. If ctx ends first, the
+// error has the reason, such as a missing permission. WaitSync returns
+// ErrStopped if the informer stops first.
 func (i *Informer) WaitSync(ctx context.Context) error {
 	select {
 	case <-i.synced:
@@ -259,8 +277,9 @@ func (i *Informer) WaitSync(ctx context.Context) error {
 	return fmt.Errorf("informer: not synced (%w): %s", context.Cause(ctx), status.Phase)
 }
 
-// waitError translates the result of a wait for the callers of this package,
-// which know only one ErrStopped.
+// waitError prepares the result of a wait for the callers of this package. It
+// turns reflector.ErrStopped into ErrStopped, so that they need to check for
+// only one of the two, and prefixes other errors with the package's name.
 func waitError(err error) error {
 	switch {
 	case err == nil:
@@ -284,22 +303,23 @@ func (i *Informer) wakeWaiters() {
 	}
 }
 
-// nextChange returns a channel that wakeWaiters closes.
+// nextChange returns a channel that the next call of wakeWaiters closes.
 func (i *Informer) nextChange() <-chan struct{} {
 	i.waitMu.Lock()
 	defer i.waitMu.Unlock()
 	return i.changed
 }
 
-// await returns nil once holds returns true. It checks again after each
-// wakeWaiters, so holds may depend only on the scope and the state of the
-// watches. The error is the cause of ctx, or ErrStopped.
-func (i *Informer) await(ctx context.Context, holds func() bool) error {
+// await blocks until isMet returns true. It calls isMet again only after
+// wakeWaiters, so the condition may depend only on the scope and the state of
+// the watches. If ctx ends or the informer stops first, await returns the cause
+// of ctx or ErrStopped.
+func (i *Informer) await(ctx context.Context, isMet func() bool) error {
 	for {
 		// Take the channel first, or a change right after the check would be
 		// missed.
 		changed := i.nextChange()
-		if holds() {
+		if isMet() {
 			return nil
 		}
 		select {

@@ -17,34 +17,44 @@ import (
 //	stale          its watch keeps failing, or must catch up: see read_stale.go
 //	pending write  the Store lacks the result of a write: see writes_pending.go
 //
-// The first two return at once. For a pending write the read first blocks: see
-// writes_wait.go.
+// In the first two cases, the read fails at once with a *watch.NotYetError. For
+// a pending write it first blocks for a while: see writes_wait.go.
+//
+// Readiness is tracked for each part of the informer's scope, which is a
+// namespace, a shard, or all objects: see scope_parts.go.
 
-// Read is a read of the Store.
+// Read describes what a caller of BeginRead wants to read, and which kinds of
+// incomplete answer it accepts.
 type Read struct {
 	// Key is the object to read. A key without a name stands for a list of its
 	// namespace, and the zero key for a list of all namespaces.
 	Key watch.Key
 
-	// Reader identifies the reconcile that reads, and equals the
-	// PendingWrite.Writer of its writes. The lists of a reconcile wait only for
-	// its own writes, and it blocks only for those that are likely to arrive
-	// soon. Reader is nil for other readers, which wait for all writes.
+	// Reader identifies the reconcile that reads, and is nil for any other
+	// reader. It equals the PendingWrite.Writer of the writes of that reconcile.
+	//
+	// A reconcile waits less than other readers do, because it occupies a worker
+	// and can be repeated later. Its lists wait only for its own writes (see
+	// PendingWrite.concerns), and it blocks only for writes that are likely to
+	// arrive soon (see PendingWrite.await).
 	Reader any
 
 	// Timeout limits how long the read blocks for a pending write. The time
 	// starts at the write, so all its readers share one deadline.
 	Timeout time.Duration
 
-	// AsksServer lets the read ask for the result of a pending write when Timeout
-	// has ended, and block for the answer. It is for readers that are not retried.
+	// AsksServer lets the read ask the server for the result of a pending write
+	// once Timeout has passed, and block for the answer. It is meant for readers
+	// that are not retried, and has no effect if Reader is set.
 	AsksServer bool
 
-	// AsIs accepts a Store that is stale, or lacks a write. It is for handlers,
-	// which get an event for all that is missing.
+	// AsIs accepts a Store that is stale, or lacks the result of a write. It is
+	// meant for event handlers, because they will get an event for each change
+	// that the Store still lacks.
 	AsIs bool
 
-	// Partial lets a list of all namespaces go without those that are not listed yet.
+	// Partial lets a list of all namespaces succeed while some namespaces are not
+	// listed yet. Such a read does not keep any namespace in the Store.
 	Partial bool
 }
 
@@ -68,9 +78,13 @@ func (e *OutsideScopeError) Error() string {
 // Unwrap returns ErrOutsideSelection.
 func (e *OutsideScopeError) Unwrap() error { return ErrOutsideSelection }
 
-// BeginRead returns no error if the Store can answer a read. The namespaces of
-// the read then stay in the Store until end is called. The error is a
-// *watch.NotYetError, an *OutsideScopeError, ErrKindMissing or ErrStopped.
+// BeginRead checks whether the Store can answer a read, and may first block for
+// a pending write. If it returns no error, the caller reads the Store and then
+// calls end once. Until then, the namespaces of the read stay in the Store,
+// even if they leave the scope (but see Read.Partial).
+//
+// The error is a *watch.NotYetError, an *OutsideScopeError, ErrKindMissing or
+// ErrStopped.
 func (i *Informer) BeginRead(ctx context.Context, r Read) (end func(), err error) {
 	// Block first, because the scope and the watches may change during the wait.
 	// pending is nil unless a write is still missing afterwards.
@@ -80,16 +94,24 @@ func (i *Informer) BeginRead(ctx context.Context, r Read) (end func(), err error
 	if notYet, ok := errors.AsType[*watch.NotYetError](err); ok {
 		notYet.Done = i.whenCurrent(r)
 	}
-	if err != nil || pending == nil {
-		return end, err
+	if err != nil {
+		return nil, err
 	}
 
-	// The Store is current, except for a write that this read must see.
-	end()
-	return nil, &watch.NotYetError{Reason: watch.PendingWrite, Key: pending.Key, Done: pending.done}
+	if pending != nil {
+		// The Store is current, except for a write that this read must see.
+		end()
+		return nil, &watch.NotYetError{
+			Reason: watch.PendingWrite,
+			Key:    pending.Key,
+			Done:   pending.done,
+		}
+	}
+	return end, nil
 }
 
-// Check returns the error of BeginRead for a read without a Timeout.
+// Check returns the error that BeginRead would return, for a caller that reads
+// nothing. It takes no context, so it is meant for reads that do not block.
 func (i *Informer) Check(r Read) error {
 	end, err := i.BeginRead(context.Background(), r)
 	if err == nil {
@@ -99,7 +121,8 @@ func (i *Informer) Check(r Read) error {
 }
 
 // pinIfCurrent is like BeginRead, but ignores pending writes and does not set
-// NotYetError.Done.
+// NotYetError.Done. If the read can go ahead, it pins the parts that the read
+// needs, which keeps them in the Store until unpin is called.
 func (i *Informer) pinIfCurrent(r Read) (unpin func(), err error) {
 	if chans.IsClosed(i.ended) {
 		return nil, ErrStopped
@@ -119,6 +142,7 @@ func (i *Informer) pinIfCurrent(r Read) (unpin func(), err error) {
 		}
 	}
 
+	// Those parts must be listed, and their watches must still follow the server.
 	if err := s.checkSynced(r.Key.Namespace, parts); err != nil {
 		return nil, err
 	}
@@ -134,8 +158,9 @@ func (i *Informer) pinIfCurrent(r Read) (unpin func(), err error) {
 	return s.pin(parts), nil
 }
 
-// checkSynced returns an error unless the parts for the read of a namespace are
-// listed. The caller holds mu.
+// checkSynced returns an error unless the informer is synced, and all of parts
+// are listed. namespace is that of the read, or "" for all. The caller holds
+// mu.
 func (s *partSet) checkSynced(namespace string, parts []string) error {
 	for _, name := range parts {
 		if s.machine.Part(name).State.IsReadable() {
@@ -162,8 +187,9 @@ func (s *partSet) checkSynced(namespace string, parts []string) error {
 	return nil
 }
 
-// checkCurrent returns an error unless a watcher that has listed still follows
-// the server.
+// checkCurrent returns an error if the store of a watcher cannot answer a read
+// although its first list has ended: the store is stale, or its kind is gone or
+// unavailable.
 func (w *watcher) checkCurrent(r Read) error {
 	refusesStale := !r.AsIs && !w.isAllowedToBeStale()
 	switch unavailable := w.unavailable.Load(); {
@@ -186,8 +212,9 @@ func (w *watcher) checkCurrent(r Read) error {
 	}
 }
 
-// whenCurrent returns a channel that is closed when the namespace of a read is
-// neither stale nor unlisted.
+// whenCurrent returns the NotYetError.Done of a refused read: a channel that is
+// closed when the namespace of the read is listed and not stale, or when
+// waiting has become pointless, for example because the informer has stopped.
 func (i *Informer) whenCurrent(r Read) <-chan struct{} {
 	// Reduce the read to what matters for the wait, so that readers share
 	// channels.

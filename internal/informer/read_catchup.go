@@ -12,16 +12,24 @@ import (
 )
 
 // A process that takes over a Lease must see what the previous leader wrote,
-// but its watches may be behind. This file lets it wait until they have caught
-// up. See contributing/decisions/0019-a-term-begins-with-current-caches.md.
+// but its watches may be behind. This file lets the controller wait until they
+// have caught up, before it starts to reconcile. See
+// contributing/decisions/0019-a-term-begins-with-current-caches.md.
+//
+// A list is called consistent if it shows the server's newest state, and not
+// that of a cache. A part is a namespace or shard that the informer caches: see
+// scope_parts.go.
 
 // CatchUp makes sure that no later read is older than the server was at the
 // time of the call. Each watch either proves that it is current or lists again:
 // see reflector.Reflector.CatchUp.
 //
-// CatchUp does not wait for a watch whose requests keep failing or hang. Such a
-// watch counts as stale until it has caught up, so only its readers wait. The
-// error wraps the cause of ctx, or is ErrStopped.
+// CatchUp does not wait for a watch whose requests keep failing or hang. It
+// marks the store of that watch as stale until the watch has caught up, so only
+// the readers of that store wait. Reads that accept a stale store (see
+// Read.AsIs and Options.AllowStale) may thus still get an older state.
+//
+// The error wraps the cause of ctx, or is ErrStopped.
 func (i *Informer) CatchUp(ctx context.Context) error {
 	return i.catchUpSince(ctx, i.parts.nextLists())
 }
@@ -31,14 +39,17 @@ func (i *Informer) CatchUp(ctx context.Context) error {
 func (i *Informer) RetryNow() {
 	for _, w := range i.parts.allWatchers() {
 		if w.reflector.Status().Reason != nil {
-			// CatchUp fails only when the watch stops.
+			// Reflector.CatchUp is called only because it ends the pause before the
+			// next request. It fails only when the watch stops.
 			i.spawn(func(ctx context.Context) { _ = w.reflector.CatchUp(ctx) })
 		}
 	}
 }
 
-// HasCaughtUp reports whether the watch of all namespaces, if there is one, has
-// caught up for each earlier CatchUp.
+// HasCaughtUp reports whether the watch of all namespaces has finished each
+// catch-up that CatchUp has left running, and each relist that its readers wait
+// for. It ignores the watches of single namespaces, and is true if there are
+// only those.
 func (i *Informer) HasCaughtUp() bool {
 	isBehind := func(w *watcher) bool { return w.staleMarks.Load() > 0 }
 	return !slices.ContainsFunc(i.parts.watchersFor(placement.Shared), isBehind)
@@ -60,14 +71,22 @@ func (i *Informer) WaitSyncUnlessFailing(ctx context.Context) error {
 
 // sharedCatchUp is one catch-up that serves several calls of CatchUpTogether.
 type sharedCatchUp struct {
-	calls     chan struct{}       // signaled by each call
-	nextLists map[*watcher]uint64 // at the newest call; Informer.mu guards it
-	done      chan struct{}       // closed when err is set
-	err       error
+	// calls is signaled by each call that joins, which postpones the catch-up.
+	calls chan struct{}
+
+	// nextLists is the result of partSet.nextLists at the newest call.
+	// Informer.mu guards it while calls can still join.
+	nextLists map[*watcher]uint64
+
+	// done is closed when the catch-up has ended. err may be read after that.
+	done chan struct{}
+	err  error
 }
 
-// CatchUpTogether is like CatchUp, but first waits a moment for further calls.
-// It is for shards, which move one after the other.
+// CatchUpTogether is like CatchUp, but first waits a moment for further calls,
+// and then catches up once for all of them. It is meant for a controller with
+// shards, each of which has its own Lease. A process often gains several of
+// those in quick succession, and each might otherwise cause a list.
 func (i *Informer) CatchUpTogether(ctx context.Context) error {
 	shared := i.joinCatchUp()
 	if shared == nil {
@@ -124,8 +143,9 @@ func (i *Informer) runCatchUp(ctx context.Context, shared *sharedCatchUp) {
 	}
 }
 
-// nextLists returns the number of each watcher's next consistent list: see
-// watcher.listsBegun.
+// nextLists returns the number that each watcher's next consistent list will
+// have: see watcher.listsBegun. That list begins after this call, so it
+// includes all writes up to now.
 func (s *partSet) nextLists() map[*watcher]uint64 {
 	numbers := map[*watcher]uint64{}
 	for _, w := range s.allWatchers() {
@@ -148,14 +168,14 @@ func (i *Informer) catchUpSince(ctx context.Context, nextLists map[*watcher]uint
 	var running sync.WaitGroup
 	for w, list := range nextLists {
 		if w.listsEnded.Load() < list {
-			running.Go(func() { errs <- w.catchUp(ctx) })
+			running.Go(func() { errs <- w.catchUpOrMarkStale(ctx) })
 		}
 	}
 	running.Wait()
 	close(errs)
 
-	// A watcher also returns nil if a stop has ended its wait, and that must not
-	// pass for success.
+	// catchUpOrMarkStale also returns nil if the informer's stop has ended its
+	// wait, and that must not pass for success.
 	if i.isStopping() {
 		return ErrStopped
 	}
@@ -195,8 +215,10 @@ func (s *partSet) isAnyPending(parts []string) bool {
 	})
 }
 
-// catchUp is CatchUp for one watcher.
-func (w *watcher) catchUp(ctx context.Context) error {
+// catchUpOrMarkStale is CatchUp for one watcher. It returns nil when the
+// watcher has caught up, or when its requests fail or hang and its store has
+// been marked as stale. The error is the cause of ctx.
+func (w *watcher) catchUpOrMarkStale(ctx context.Context) error {
 	// The catch-up runs with the informer's context, because it must go on if the
 	// caller stops waiting for it.
 	caughtUp := make(chan struct{})
@@ -204,9 +226,12 @@ func (w *watcher) catchUp(ctx context.Context) error {
 		defer close(caughtUp)
 		w.awaitCurrent(ctx, w.reflector.CatchUp)
 	})
-	err := waitUnlessFailing(ctx, caughtUp, w.reflector.Status)
-	if err != nil || chans.IsClosed(caughtUp) {
+
+	if err := waitUnlessFailing(ctx, caughtUp, w.reflector.Status); err != nil {
 		return err
+	}
+	if chans.IsClosed(caughtUp) {
+		return nil
 	}
 
 	// The watch is failing or hanging. Let the caller go on, but hold back the
@@ -267,11 +292,12 @@ const (
 	debounceLimit = 10 * time.Second
 )
 
-// debounce waits for a pause in the requests, but no longer than debounceLimit.
-// Shards move slowly on a slow server, so the pause adapts: it is debounceGaps
-// times the longest gap so far, and at least minDebounce. For example, after
-// requests at 0 and 200 ms, debounce returns at 1 s.
-func debounce(ctx context.Context, requests <-chan struct{}) {
+// debounce waits for a pause in the signals, but no longer than debounceLimit.
+// The signals come from shards that this process gains one by one. That takes
+// longer on a slow server, so the pause adapts: it is debounceGaps times the
+// longest gap so far, and at least minDebounce. For example, after signals at 0
+// and 200 ms, debounce returns at 1 s.
+func debounce(ctx context.Context, signals <-chan struct{}) {
 	ctx, cancel := context.WithTimeout(ctx, debounceLimit)
 	defer cancel()
 
@@ -279,7 +305,7 @@ func debounce(ctx context.Context, requests <-chan struct{}) {
 	for {
 		last := time.Now()
 		select {
-		case <-requests:
+		case <-signals:
 			pause = max(pause, debounceGaps*time.Since(last))
 		case <-time.After(pause):
 			return

@@ -8,10 +8,14 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// A store is stale if it may be far behind the server, and BeginRead then
-// refuses to read it. That is the case while its watch keeps failing, while it
-// is unclear whether its kind still exists, and while it is marked as stale
-// because it waits for a relist or for CatchUp.
+// A store is stale if it may be far behind the server. A reconcile that read it
+// could act on objects that have long changed, so BeginRead refuses the read,
+// unless Read.AsIs or Options.AllowStale applies. The store of a watcher is
+// stale in three cases:
+//
+//	its watch has been failing for reflector.Options.StaleAfter
+//	it has objects, and it is unclear whether their kind still exists
+//	markStale was called, because it waits for a relist or for CatchUp
 
 // isStale reports whether the store may be far behind the server for a key. A
 // key without a name stands for all objects.
@@ -21,16 +25,18 @@ func (w *watcher) isStale(k watch.Key) bool {
 	case w.reflector.IsStale():
 		return true
 	case isGone:
-		// A server that is starting may deny a kind that it has. Until that is ruled
-		// out, nobody knows whether the stored objects still exist.
+		// A server that is starting may deny a kind that it has. Until that is
+		// ruled out, nobody knows whether the stored objects still exist. The marks
+		// of markStale do not count here, because a missing kind cannot be listed.
 		return !isCertain && w.hasLeftovers(k)
 	}
 	return w.staleMarks.Load() > 0
 }
 
-// hasLeftovers reports whether the store has objects of a key although their
-// kind is gone. The watch has missed their deletions, or the kind is only
-// hidden, so handlers get no event for them.
+// hasLeftovers reports whether the store still has the object of k, although
+// the server says that its kind is gone. If k has no name, any object counts.
+// Either the watch has missed the deletions, or the server only hides the kind
+// for the moment, so the objects stay in the store and handlers get no event.
 func (w *watcher) hasLeftovers(k watch.Key) bool {
 	switch isGone, _ := w.reflector.IsKindGone(); {
 	case !isGone, w.informer.options.Optional:
@@ -42,16 +48,18 @@ func (w *watcher) hasLeftovers(k watch.Key) bool {
 	return len(w.writer.AllStored()) > 0
 }
 
-// isAllowedToBeStale reports whether Options.AllowStale applies now. It applies
-// only if the watch cannot follow the server. Readers still wait for the relist
-// of a working watch.
+// isAllowedToBeStale reports whether Options.AllowStale is set and applies now.
+// The option is meant for outages, so it applies only while the watch cannot
+// follow the server. If the watch works and merely relists, readers still wait
+// for that list.
 func (w *watcher) isAllowedToBeStale() bool {
 	isGone, _ := w.reflector.IsKindGone()
 	cannotFollow := isGone || w.reflector.IsStale()
 	return cannotFollow && w.informer.options.AllowStale
 }
 
-// markStale makes the store stale until unmark is called.
+// markStale makes the store stale until unmark is called, which must happen
+// only once. Several marks may exist at the same time.
 func (w *watcher) markStale() (unmark func()) {
 	w.staleMarks.Add(1)
 	return func() {
@@ -67,8 +75,9 @@ func (w *watcher) relist() {
 	w.relistThen(unmark)
 }
 
-// relistThen asks for a consistent list in the background, and calls done
-// afterwards. It does nothing unless the informer is running.
+// relistThen asks for a consistent list in the background, and calls done when
+// that list is complete or the watcher has stopped. If the informer is not
+// running, it does nothing, and does not call done.
 func (w *watcher) relistThen(done func()) {
 	w.informer.spawn(func(ctx context.Context) {
 		defer done()
@@ -76,14 +85,18 @@ func (w *watcher) relistThen(done func()) {
 	})
 }
 
-// awaitCurrent calls catchUp, which is the reflector's Refresh or CatchUp, and
-// waits until the store is current.
-func (w *watcher) awaitCurrent(ctx context.Context, catchUp func(context.Context) error) {
-	if catchUp(ctx) == nil {
-		// catchUp also returns for a namespace that cannot be listed. That failure
-		// ends with the next complete list, which is a consistent one.
-		_ = w.informer.await(ctx, func() bool { return !w.hasFailed() })
+// awaitCurrent calls update, which is the reflector's Refresh or CatchUp, and
+// waits until the store is current. It returns early if ctx ends or the watcher
+// stops.
+func (w *watcher) awaitCurrent(ctx context.Context, update func(context.Context) error) {
+	// Both waits fail only at a stop, and then nobody needs the store any more.
+	if err := update(ctx); err != nil {
+		return
 	}
+
+	// update also returns nil for a namespace that cannot be listed. That failure
+	// ends with the next complete list, which is a consistent one.
+	_ = w.informer.await(ctx, func() bool { return !w.hasFailed() })
 }
 
 // listAfterRestore relists each synced watch when Options.Restores reports that
@@ -102,5 +115,7 @@ func (i *Informer) listAfterRestore() {
 func (w *watcher) hasFailed() bool {
 	w.parts.mu.RLock()
 	defer w.parts.mu.RUnlock()
-	return w.parts.watchers[w.name] == w && w.parts.machine.FailureOf(w.name) != placement.NoFailure
+
+	isRunning := w.parts.watchers[w.name] == w
+	return isRunning && w.parts.machine.FailureOf(w.name) != placement.NoFailure
 }

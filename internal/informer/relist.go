@@ -12,8 +12,10 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file stores a list. The reflector calls Begin, then Put for each object,
-// and then Commit. Handlers get the difference from the Store as events:
+// This file holds the methods of reflector.Sink that store a list. The
+// reflector calls Begin, then Put for each object, and then Commit. Handlers
+// get the difference from the Store as events. Here a@1 is the object a at
+// resourceVersion 1:
 //
 //	Store   a@1  b@2       c@3
 //	list    a@1  b@7                d@8
@@ -24,14 +26,24 @@ import (
 // the old pods gone and the new ones missing. A relist that fails changes
 // nothing.
 //
-// The first list is stored as it arrives. There is no earlier state to mix it
-// with, and its handlers and indexes can use each object while it is decoded.
+// The first list is usually stored as it arrives. There is no earlier state to
+// mix it with, and handlers and indexes can use each object while it is
+// decoded. resetList, Put and deferEvent have the exceptions.
+//
+// The calls of step report a list to the placement.Machine, which decides when
+// the listed namespaces become readable: see scope_step.go.
 
 // deferredChange is the last state that the running list contains for a key.
 type deferredChange struct {
-	object    *wire.Object
-	isDeleted bool // object is from a DELETED event in a streaming list
-	position  int  // of the key in the list
+	object *wire.Object
+
+	// isDeleted is set if object is the final state from a DELETED event, which
+	// a streaming list may deliver before its end.
+	isDeleted bool
+
+	// position is the size of watcher.deferred when the change arrived. Sorting
+	// by it restores the order of the list.
+	position int
 }
 
 // Begin implements reflector.Sink. It starts a list. A consistent list shows
@@ -44,7 +56,8 @@ func (w *watcher) Begin(isConsistent bool) {
 	})
 }
 
-// resetList forgets what the watcher knows about the previous list.
+// resetList prepares the watcher and its store for a new list. It discards the
+// deferred changes of an earlier list that has broken off.
 func (w *watcher) resetList(isConsistent bool) {
 	if isConsistent {
 		w.listsBegun.Add(1)
@@ -57,21 +70,23 @@ func (w *watcher) resetList(isConsistent bool) {
 	// Only a first list into an empty store is stored as it arrives. The store may
 	// have objects before the sync, if an earlier try has broken off.
 	w.deferred = nil
-	if w.synced || w.writer.HasObjects() {
+	if w.hasListed || w.writer.HasObjects() {
 		w.startDeferring()
 	}
 }
 
-// startDeferring lets the rest of the running list wait for its end.
+// startDeferring makes the remaining objects of the running list wait in
+// w.deferred until Commit.
 func (w *watcher) startDeferring() {
 	if w.deferred == nil {
 		w.deferred = map[watch.Key]deferredChange{}
 	}
 }
 
-// Put implements reflector.Sink. It stores or defers a listed object. It
-// returns true once the list has shown any state that is older than what the
-// store knows.
+// Put implements reflector.Sink. It stores a listed object, or defers it until
+// Commit. stale is true once the running list has contained an older version of
+// a stored object, or an object that this process has deleted. For an object
+// outside of the scope it is always false.
 func (w *watcher) Put(object *wire.Object) (stale bool) {
 	w.informer.writing.RLock()
 	defer w.informer.writing.RUnlock()
@@ -85,8 +100,10 @@ func (w *watcher) Put(object *wire.Object) (stale bool) {
 		w.hasRemoved = true
 	}
 
-	// The list may skip states of own writes. Handlers must get those before
-	// their successors, and only the end of the list tells which they are.
+	// Readers may have seen the results of this process's writes (see
+	// Informer.Assume), and the list may skip those states. Handlers must get
+	// them before any later state, but only the end of the list tells which ones
+	// were skipped.
 	if w.writer.HasAssumptions() {
 		w.startDeferring()
 	}
@@ -99,8 +116,8 @@ func (w *watcher) Put(object *wire.Object) (stale bool) {
 	return w.hasRemoved || w.hasOlder
 }
 
-// deferEvent handles a change that a streaming list delivers before its end. It
-// is a part of that list.
+// deferEvent handles an event that a streaming list delivers before its end.
+// The event belongs to that list, so it waits for Commit too.
 func (w *watcher) deferEvent(t watch.EventType, object *wire.Object) {
 	w.startDeferring()
 	switch t {
@@ -113,7 +130,8 @@ func (w *watcher) deferEvent(t watch.EventType, object *wire.Object) {
 	}
 }
 
-// deferObject keeps an object for the end of the list, unless it is unchanged.
+// deferObject keeps a new or changed object for the end of the list. It sets
+// hasOlder if the object is older than the stored one.
 func (w *watcher) deferObject(object *wire.Object) {
 	if w.hasDeferredNewer(object) {
 		return
@@ -152,23 +170,26 @@ func (w *watcher) deferChange(change deferredChange) {
 // listCause returns the cause of the changes in a list. The list that finds an
 // optional kind available again counts as a first list.
 func (w *watcher) listCause() watch.Cause {
-	if w.synced && w.unavailable.Load() == nil {
+	if w.hasListed && w.unavailable.Load() == nil {
 		return watch.CauseRelist
 	}
 	return watch.CauseInitial
 }
 
-// Commit implements reflector.Sink. It ends a complete list. keepUnlisted is
-// set if the list contained an unreadable object, which may be any of those
-// that seem to be missing.
+// Commit implements reflector.Sink. It ends a complete list, and deletes the
+// stored objects that the list lacks, unless keepUnlisted is set. The reflector
+// sets that if the list contained an unreadable object, because that object may
+// be any of those that seem to be missing.
 func (w *watcher) Commit(version wire.Version, keepUnlisted bool) {
 	// The list may have revealed that an optional kind is cluster-scoped.
 	if w.parts.hasLostNamespaces() {
 		w.parts.step(w.parts.followScope)
 	}
 
+	// The check for a restore compares the list with the version of the store, so
+	// it must come before storeList replaces that version.
 	w.reportIfRestored(version)
-	w.commit(version, keepUnlisted)
+	w.storeList(version, keepUnlisted)
 	w.step(func(m *placement.Machine) []placement.Effect {
 		w.isListing = false
 		w.reached = version.Number()
@@ -194,9 +215,9 @@ func (w *watcher) reportIfRestored(version wire.Version) {
 	}
 }
 
-// commit stores the deferred changes of a complete list in one step, and passes
-// them to the handlers.
-func (w *watcher) commit(version wire.Version, keepUnlisted bool) {
+// storeList stores the deferred changes of a complete list in one step, and
+// passes them to the handlers.
+func (w *watcher) storeList(version wire.Version, keepUnlisted bool) {
 	i := w.informer
 	i.writing.RLock()
 	defer i.writing.RUnlock()
@@ -210,9 +231,10 @@ func (w *watcher) commit(version wire.Version, keepUnlisted bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 
-	// Deletions go first. A handler may keep pods by their IP address, and a new
-	// pod may have the address of a deleted one.
 	skipped, hasForgotten := w.writer.EndList(version, deleted, plans)
+
+	// changes begins with the deletions, because a handler may keep pods by their
+	// IP address, and a new pod may have the address of a deleted one.
 	for _, p := range plans {
 		changes = append(changes, delta.Change{
 			Key:   p.New.Key(),
@@ -223,15 +245,17 @@ func (w *watcher) commit(version wire.Version, keepUnlisted bool) {
 	}
 	w.notifyInOrder(changes, skipped)
 
-	// No event describes own writes that were too many to keep, a kind that has
-	// become available, or a removed object that is back.
+	// In three cases, readers may have seen something that no event describes:
+	// the list has skipped more writes of this process than the store could
+	// remember, an optional kind has become available, or the list contains an
+	// object that this process has deleted.
 	wasUnavailable := w.unavailable.Swap(nil) != nil
 	lacksEvents := hasForgotten || wasUnavailable || w.hasRemoved
 	if lacksEvents {
 		i.markMissedChanges()
 	}
 
-	w.synced = true
+	w.hasListed = true
 	if w.isConsistent {
 		w.listsEnded.Store(w.listsBegun.Load())
 	}
@@ -272,7 +296,8 @@ func (w *watcher) changedObjects() (objects []*wire.Object) {
 	return objects
 }
 
-// deletionsOf returns the changes for keys that are about to be deleted.
+// deletionsOf returns the changes for keys that are about to be deleted. Their
+// Final is nil unless the list has delivered a DELETED event for the key.
 func (w *watcher) deletionsOf(deleted []watch.Key) (changes []delta.Change) {
 	for _, k := range deleted {
 		changes = append(changes, delta.Change{
@@ -285,14 +310,15 @@ func (w *watcher) deletionsOf(deleted []watch.Key) (changes []delta.Change) {
 	return changes
 }
 
-// suspend handles a list that has found an optional kind unavailable. It is
-// called from partSet.step.
+// suspend handles a list that has found an optional kind unavailable. The
+// stored objects stay, but reads fail until a later list succeeds. It is called
+// from partSet.step.
 func (w *watcher) suspend(reason *watch.Error) {
 	before := w.unavailable.Swap(reason)
 	hasChanged := before == nil || before.Type != reason.Type
 
-	// Nobody reads the assumed writes now, and the next list is consistent, so it
-	// will have their results.
+	// Reads fail from now on, so the results of this process's writes need not be
+	// kept. The next list is consistent, and will contain them.
 	w.writer.DropOverlay()
 
 	// The answer counts as a complete list. Otherwise pending writes would wait
@@ -300,8 +326,8 @@ func (w *watcher) suspend(reason *watch.Error) {
 	w.listsEnded.Store(w.listsBegun.Load())
 
 	// Reads get a different answer from now on, but no event says so.
-	if hasChanged && w.synced {
+	if hasChanged && w.hasListed {
 		w.informer.markMissedChanges()
 	}
-	w.synced = true
+	w.hasListed = true
 }

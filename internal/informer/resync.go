@@ -30,11 +30,13 @@ func (h *Handler) resyncLoop(ctx context.Context) {
 	}
 }
 
-// resyncBatch is the number of keys for which Resync holds the informer's lock.
+// resyncBatch is the number of keys that Resync queues each time it takes
+// Informer.mu.
 const resyncBatch = 256
 
-// Resync adds all objects to the handler's queue. It works in batches, so that
-// the watch can store changes in between.
+// Resync queues a Modified event for each stored object. It works in batches,
+// so that the watch can store changes in between. Unless the handler's FIFO is
+// unbounded, an object that already has a waiting event gets no further one.
 func (h *Handler) Resync() {
 	var keys []watch.Key
 	for _, object := range h.informer.store.allStored() {

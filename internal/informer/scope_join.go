@@ -15,10 +15,14 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// A namespace that enters the scope may join the shared watch of all
-// namespaces, which has ignored its events so far. It gets a list of its own,
-// taken at exactly the version that the watch has reached. The watch need not
-// restart, because its later events apply to that list.
+// An informer that caches many namespaces uses one shared watch of all
+// namespaces, and ignores the events of those outside of its scope (see
+// scope_parts.go). When a further namespace enters the scope, its objects are
+// therefore missing, and listing all namespaces again would be expensive.
+//
+// So the namespace joins the running watch. It gets a list of its own, taken at
+// exactly the version that the watch has reached. The watch need not restart,
+// because its later events apply to that list.
 //
 // Suppose that the namespace "shop" enters while the watch is at version 100:
 //
@@ -29,10 +33,11 @@ import (
 //
 // If the list fails, the namespace gets a watch of its own.
 
-// join is the state of a part that is Joining.
+// join is the state of a namespace from startJoin until finishJoin or endJoins.
+// Informer.writing guards it, as it does watcher.joins.
 type join struct {
-	backlog []backlogEvent // the events since the version of the list
-	cancel  context.CancelFunc
+	backlog []backlogEvent     // the events since the version of the list
+	cancel  context.CancelFunc // ends the request for the list
 }
 
 // backlogEvent is an event that waits for the list of its namespace.
@@ -56,8 +61,8 @@ const joinTimeout = 30 * time.Second
 
 // startJoin lists a namespace in the background. It is called from partSet.step.
 func (w *watcher) startJoin(namespace string) {
-	// The join fails without a request if the watch has no version, or is behind
-	// what readers have already seen of the namespace.
+	// The join fails without a request if the watch has no numeric version, or is
+	// behind what readers have already seen of the namespace (see setFloor).
 	version := w.reached
 	isUsable := version != 0 && version >= w.floors[namespace]
 	source := w.parts.divisibleSource().InNamespace(namespace)
@@ -86,6 +91,7 @@ func (w *watcher) storeJoined(namespace string, j *join, objects []*wire.Object)
 	w.informer.writing.Lock()
 	defer w.informer.writing.Unlock()
 
+	// The entry is gone or belongs to a later join if this one was canceled.
 	if w.joins[namespace] == j {
 		for _, object := range objects {
 			w.writer.Put(object)
@@ -94,15 +100,16 @@ func (w *watcher) storeJoined(namespace string, j *join, objects []*wire.Object)
 }
 
 // finishJoin applies the backlog to the stored list of a namespace, and reports
-// the outcome to the placement.Machine. If listErr is set, that drops the
-// objects again, and gives the namespace a watch of its own.
+// the outcome to the placement.Machine, which assigns namespaces to watches. If
+// listErr is nil, the machine makes the namespace readable. Otherwise it drops
+// the objects again, and gives the namespace a watch of its own.
 func (w *watcher) finishJoin(namespace string, j *join, listErr error) {
 	s := w.parts
 	s.informer.writing.Lock()
 	defer s.informer.writing.Unlock()
 
-	// In the meantime the part may have left, or a relist may have replaced the
-	// join.
+	// In the meantime the namespace may have left the scope, or a relist of all
+	// namespaces may have replaced the join.
 	if w.joins[namespace] != j {
 		return
 	}
@@ -121,9 +128,11 @@ func (w *watcher) finishJoin(namespace string, j *join, listErr error) {
 	s.stepLocked(func() []placement.Effect { return s.machine.JoinEnded(namespace, isListed) })
 }
 
-// endJoins drops the backlogs of some parts, and ends their lists.
-func (w *watcher) endJoins(parts []string) {
-	for _, name := range parts {
+// endJoins drops the backlogs of some namespaces, and cancels their lists. It
+// skips those that are not joining. The caller holds Informer.writing
+// exclusively.
+func (w *watcher) endJoins(namespaces []string) {
+	for _, name := range namespaces {
 		if j := w.joins[name]; j != nil {
 			j.cancel()
 			delete(w.joins, name)
@@ -131,9 +140,10 @@ func (w *watcher) endJoins(parts []string) {
 	}
 }
 
-// setFloor records a resourceVersion of a namespace that readers may have seen,
-// for example through another watch. If the namespace later joins this watcher,
-// its list must be at least that new.
+// setFloor records the floor of a namespace: a resourceVersion that readers may
+// have seen, for example through another watch. If the namespace later joins
+// this watcher, its list must be at least that new, or its objects would go
+// back in time.
 func (w *watcher) setFloor(namespace string, version uint64) {
 	w.floors[namespace] = max(w.floors[namespace], version)
 	w.dropReachedFloors()
@@ -144,7 +154,8 @@ func (w *watcher) dropReachedFloors() {
 	maps.DeleteFunc(w.floors, func(_ string, floor uint64) bool { return floor <= w.reached })
 }
 
-// listAt returns the objects of a source as they were at a version.
+// listAt returns the objects of a source as they were at a version. It returns
+// errNoVersion if the server answers with another version.
 func listAt(ctx context.Context, source protocol.Source, version uint64) ([]*wire.Object, error) {
 	exact := strconv.FormatUint(version, 10)
 	list, err := source.List(ctx, protocol.ListOptions{ResourceVersion: exact, Exact: true})

@@ -14,10 +14,14 @@ import (
 	"github.com/gocampus/hark/internal/scope/placement"
 )
 
-// An informer's scope consists of parts, which enter and leave as a whole. A
-// part is a namespace, a shard, or all objects: see scope.Scope. It is stored
-// either by a watcher of its own namespace, or by the shared watcher of all
-// namespaces. A state machine, placement.Machine, decides which.
+// An informer's scope is the set of namespaces that it caches, and may change
+// while it runs: a namespace may gain a label, or the process may gain a shard,
+// which is the group of namespaces that belongs to one Lease.
+//
+// The scope consists of parts, which enter and leave as a whole. A part is a
+// namespace, a shard, or all objects: see scope.Scope. It is stored either by a
+// watcher of its own namespace, or by the shared watcher of all namespaces. A
+// state machine, placement.Machine, decides which.
 //
 // This file passes the changes of the scope to that machine. Its other inputs
 // are in scope_watcher.go. scope_step.go carries out its decisions, and
@@ -32,8 +36,9 @@ type partSet struct {
 	source   protocol.Source
 	scope    scope.Scope
 
-	// isDivided is false if the only part is wholeKind. It changes at most once:
-	// see DivisibleSource.Namespaced.
+	// isDivided is false if the only part is wholeKind, because the scope is
+	// unlimited or the kind has no namespaces. It changes at most once, to false,
+	// if an optional kind turns out to have no namespaces: see hasLostNamespaces.
 	isDivided atomic.Bool
 
 	// shards holds the shards that this process held at the last followShards. It
@@ -41,12 +46,20 @@ type partSet struct {
 	shards atomic.Pointer[[]int]
 
 	// scopeChanges collects the changed namespaces that the machine has not been
-	// told about yet. It also wakes run when a leaving part loses its last pin.
+	// told about yet. It is also signaled to wake run when a part that is leaving
+	// may have no readers left: see scope_pins.go.
 	scopeChanges *scope.Changes
 
-	listeners  scope.Listeners // of NotifyParts
-	goroutines sync.WaitGroup  // grows only while ctx is set
-	ctx        context.Context // nil unless run runs; Informer.writing guards it
+	// listeners holds the subscribers of Informer.NotifyParts.
+	listeners scope.Listeners
+
+	// ctx is the context of run, and is nil before and after it. Informer.writing
+	// guards it.
+	ctx context.Context
+
+	// goroutines counts the goroutines of all watchers. It grows only while ctx is
+	// set, so that run can wait for it.
+	goroutines sync.WaitGroup
 
 	// The fields below change only in step, which holds Informer.writing and mu.
 	// Either is enough to read them.
@@ -61,7 +74,8 @@ type partSet struct {
 	endedCounts reflector.Counts // of the watchers that have stopped
 }
 
-// newPartSet returns a set without parts. It chooses when parts share a watch.
+// newPartSet returns a set that has no parts until the first followScope. It
+// chooses from the form of the scope whether parts may share a watch.
 func newPartSet(i *Informer, source protocol.Source) *partSet {
 	s := &partSet{
 		informer:     i,
@@ -78,9 +92,11 @@ func newPartSet(i *Informer, source protocol.Source) *partSet {
 		// There is one part, or the parts are shards, which no request can select.
 		s.machine = placement.New(placement.Always)
 	case s.scope.Namespaces.IsFixed():
-		// RBAC may allow only these namespaces.
+		// The user has named the namespaces, and RBAC may allow only these, so each
+		// gets a watch of its own.
 		s.machine = placement.New(placement.Never)
 	default:
+		// The set of namespaces may grow to hundreds, too many for a watch each.
 		s.machine = placement.New(placement.WhenMany)
 	}
 	return s
@@ -106,8 +122,9 @@ func (s *partSet) partOf(namespace string) string {
 	return strconv.Itoa(s.scope.Shards.ShardOf(namespace))
 }
 
-// inScope reports whether the informer should have a namespace. It sees a
-// change of the set before the machine does.
+// inScope reports whether the informer should cache a namespace. It consults
+// Scope.Namespaces directly, so it sees a change of that set before the machine
+// does. For shards it uses heldShards.
 func (s *partSet) inScope(namespace string) bool {
 	switch {
 	case !s.isDivided.Load(), namespace == "":
@@ -128,8 +145,9 @@ func (s *partSet) heldShards() []int {
 	return nil
 }
 
-// wantedParts returns the parts that the informer should have, unless they are
-// not known yet.
+// wantedParts returns the parts that the informer should have. isKnown is false
+// while Scope.Namespaces is still incomplete, as before the first list of the
+// Namespaces that match a selector.
 func (s *partSet) wantedParts() (names []string, isKnown bool) {
 	switch {
 	case !s.isDivided.Load():
@@ -179,7 +197,8 @@ func (s *partSet) run(ctx context.Context) {
 	s.goroutines.Wait()
 }
 
-// startWatchers runs the watchers that exist, and lets later ones run.
+// startWatchers sets s.ctx, so that watchers start as soon as they are created.
+// It also starts those that a step has created before Run.
 func (s *partSet) startWatchers(ctx context.Context) {
 	s.informer.writing.Lock()
 	defer s.informer.writing.Unlock()
@@ -228,8 +247,9 @@ func (s *partSet) followScope() []placement.Effect {
 	return s.machine.Update(changed, entered, time.Now())
 }
 
-// hasLostNamespaces reports whether an optional kind has turned out to have no
-// namespaces, and the machine does not know that.
+// hasLostNamespaces reports whether an optional kind has turned out to be
+// cluster-scoped, while the scope is still divided into parts. The next
+// followScope then merges them into one.
 func (s *partSet) hasLostNamespaces() bool {
 	return s.isDivided.Load() && !s.divisibleSource().Namespaced()
 }
@@ -271,6 +291,8 @@ func (s *partSet) followShards() (parts []string) {
 		return parts
 	}
 
+	// Otherwise the parts are the namespaces of the set that lie in those shards.
+	// If the set is not known yet, followScope ignores the result.
 	names, _ := s.scope.Namespaces.Names()
 	return slices.DeleteFunc(names, func(name string) bool {
 		return isUnchanged(s.scope.Shards.ShardOf(name))

@@ -7,14 +7,18 @@ import (
 	"github.com/gocampus/hark/internal/scope/placement"
 )
 
-// A namespace or shard may leave the scope while a reconcile is reading it. If
-// its objects vanished then, the reconcile would take them for deleted. So each
-// read and reconcile pins the parts that it uses, and a part that is leaving
-// stays in the Store until its last pin is gone.
+// A namespace may leave the informer's scope while a reconcile is reading it.
+// If its objects vanished then, the reconcile would conclude that they were
+// deleted. So reads and reconciles pin the parts that they use, where a part is
+// a namespace, a shard, or all objects (see scope_parts.go). A part that is
+// leaving stays in the Store until its last pin is gone.
 
 // pins counts the reads and reconciles that use a part.
 type pins struct {
-	count atomic.Int64 // grows only under partSet.mu
+	// count is the number of pins. It grows only while partSet.mu is held for
+	// reading, so it cannot grow during releaseUnpinned. It shrinks without a
+	// lock.
+	count atomic.Int64
 
 	// isAwaited is set when the part is leaving. The last call of unpin then
 	// wakes partSet.run.
@@ -25,7 +29,9 @@ type pins struct {
 	unpin func()
 }
 
-// newPins returns a count of zero. wake is what partSet.run waits for.
+// newPins returns the counter for a part that nobody uses yet. When the last
+// pin of a leaving part is removed, it signals wake, on which partSet.run
+// waits.
 func newPins(wake *scope.Changes) *pins {
 	p := new(pins)
 	p.unpin = func() {
@@ -54,8 +60,10 @@ func (p *pins) wakeAtZero() (isZero bool) {
 	return p.count.Load() == 0
 }
 
-// pin keeps some readable parts until unpin is called. The caller holds mu.
+// pin keeps some parts in the Store until unpin is called. The parts must be
+// readable, because only those have an entry in s.pins. The caller holds mu.
 func (s *partSet) pin(names []string) (unpin func()) {
+	// Most reads need one part, and can do without an allocation.
 	if len(names) == 1 {
 		return s.pins[names[0]].add()
 	}
@@ -71,8 +79,9 @@ func (s *partSet) pin(names []string) (unpin func()) {
 	}
 }
 
-// Pin keeps a namespace readable until unpin is called once, even if it leaves
-// the scope. Pin fails if the namespace has left already, or is not readable.
+// Pin keeps a namespace readable, even if it leaves the scope, until unpin is
+// called. unpin must be called exactly once. ok is false if the namespace is
+// not in the scope, is leaving, or is not listed yet.
 func (i *Informer) Pin(namespace string) (unpin func(), ok bool) {
 	s := i.parts
 	s.mu.RLock()
@@ -87,8 +96,9 @@ func (i *Informer) Pin(namespace string) (unpin func(), ok bool) {
 	return s.pins[name].add(), true
 }
 
-// releaseUnpinned drops the parts that are Leaving and that nobody reads any
-// more. Pass it to partSet.step, whose lock keeps readers from adding a pin
+// releaseUnpinned drops the parts that are leaving and have no pins. For the
+// other leaving parts, it arranges for partSet.run to wake up at their last
+// unpin. Pass it to partSet.step, whose lock keeps readers from adding a pin
 // between the check and the release.
 func (s *partSet) releaseUnpinned() (effects []placement.Effect) {
 	for _, name := range s.machine.Leaving() {

@@ -10,10 +10,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file answers questions about an informer's scope, and changes nothing in
-// it. The exported methods tell a controller which parts (namespaces or shards)
-// it can work on. The others lead a read or write to the watchers of its
-// namespace.
+// This file answers questions about an informer's scope, which is the set of
+// namespaces that it caches. The scope consists of parts, each of which is a
+// namespace, a shard, or all objects: see scope_parts.go. The exported methods
+// tell a controller which parts it can work on. The others find the watchers
+// that a read or write of a namespace concerns.
 //
 // A watcher's store may contain a part that is still being listed for the
 // scope. Such a part is not visible: neither readers nor handlers get its
@@ -63,9 +64,11 @@ func (s *partSet) failureOf(name string) *watch.Error {
 	return s.watchers[p.Watch].reflector.Status().Reason
 }
 
-// Serial returns a number that grows each time a part becomes ready for Pin, or
-// 0 while it is not ready. exists reports whether Parts includes it. If the
-// kind has no namespaces, any name stands for its only part.
+// Serial lets a controller notice that a part has left the scope and returned.
+// It returns a number that grows each time the part becomes ready for Pin, or 0
+// while it is not ready. exists reports whether Parts includes the part. If the
+// scope is not divided, as for a kind without namespaces, any name stands for
+// its only part.
 func (i *Informer) Serial(name string) (serial uint64, exists bool) {
 	s := i.parts
 	s.mu.RLock()
@@ -89,8 +92,8 @@ func (i *Informer) NotifyParts(changes *scope.Changes) (stop func()) {
 	return i.parts.listeners.Add(changes)
 }
 
-// CannotList reports whether a part of the scope is not listed, and its
-// requests keep failing.
+// CannotList reports whether a part of the scope is not listed, and the
+// requests of its watch have failed at least repeatedFailures times in a row.
 func (i *Informer) CannotList(name string) bool {
 	s := i.parts
 	s.mu.RLock()
@@ -114,9 +117,11 @@ func (s *partSet) allWatchers() []*watcher {
 	return slices.Collect(maps.Values(s.watchers))
 }
 
-// watchersFor returns the watchers that receive the events of a namespace, its
-// own watcher first. The shared one is included even if it ignores these events
-// now, because the namespace may join it later.
+// watchersFor returns the watchers that receive the events of a namespace:
+// first the watcher of only that namespace, and then the shared watcher of all
+// namespaces, as far as they exist. The shared one is included even if it
+// ignores these events now, because the namespace may move to it later. It is
+// left out if it is retired: see watcher.isRetired.
 func (s *partSet) watchersFor(namespace string) (found []*watcher) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -130,8 +135,8 @@ func (s *partSet) watchersFor(namespace string) (found []*watcher) {
 	return found
 }
 
-// watcherOf returns the watcher of a part if readers see its objects, or nil.
-// The caller holds mu.
+// watcherOf returns the watcher that stores a part, or nil if the part is
+// unknown or not visible. The caller holds mu.
 func (s *partSet) watcherOf(name string) *watcher {
 	if p := s.machine.Part(name); p.State.IsVisible() {
 		return s.watchers[p.Watch]
@@ -140,8 +145,8 @@ func (s *partSet) watcherOf(name string) *watcher {
 }
 
 // eachWatcherOf calls f for the watchers that may have visible objects of a
-// namespace. "" stands for all. It holds mu meanwhile, so each part is
-// complete, or left out.
+// namespace, or of any namespace if that is "". f runs under mu, so no part
+// becomes visible or is dropped between two calls.
 func (s *partSet) eachWatcherOf(namespace string, f func(*watcher)) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -157,8 +162,9 @@ func (s *partSet) eachWatcherOfLocked(namespace string, f func(*watcher)) {
 		return
 	}
 
-	// The shared watcher may have both visible and hidden parts. keepVisible
-	// separates them.
+	// The watcher of a single namespace counts only if that is visible. The
+	// shared watcher may have both visible and hidden parts, so it always counts,
+	// and f can separate them with keepVisible.
 	for name, w := range s.watchers {
 		if w.hasSeveralParts() || s.watcherOf(name) == w {
 			f(w)
@@ -182,8 +188,8 @@ func (s *partSet) collect(namespace string, read func(*watcher) []*wire.Object) 
 	return all
 }
 
-// keepVisible removes the objects of a watcher that readers must not see. The
-// caller holds mu.
+// keepVisible removes the objects of hidden parts from objects, which come from
+// the store of w. It modifies the slice in place. The caller holds mu.
 func (s *partSet) keepVisible(w *watcher, objects []*wire.Object) []*wire.Object {
 	if !w.hasSeveralParts() {
 		return objects

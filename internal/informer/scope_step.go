@@ -13,9 +13,11 @@ import (
 )
 
 // This file carries out the decisions of the placement.Machine, which assigns
-// the parts of the scope (namespaces or shards) to watchers. A step passes one
-// input to the machine, such as "this list has ended", and performs the effects
-// that it returns, such as "show these objects to the handlers".
+// the parts of the informer's scope to watchers. A part is a namespace, a
+// shard, or all objects: see scope_parts.go. A step passes one input to the
+// machine, such as "this list has ended", and performs the effects that it
+// returns, such as "show these objects to the handlers". placement.EffectKind
+// describes each effect.
 //
 // A step holds Informer.writing exclusively, and Informer.mu, so no event is
 // stored and no handler is added meanwhile. The input also runs under
@@ -33,17 +35,19 @@ func (s *partSet) step(input func() []placement.Effect) {
 func (s *partSet) stepLocked(input func() []placement.Effect) {
 	i := s.informer
 
-	// A step may end what readers wait for. These calls run after mu is released.
+	// A step may end what readers wait for. These calls take Informer.waitMu,
+	// which must not be held together with i.mu, so they are deferred first in
+	// order to run after i.mu is released.
 	defer i.wakeWaiters()
 	defer i.settleDelivered()
 
 	i.mu.Lock()
 	defer i.mu.Unlock()
 
-	// Readers are locked out only while the machine and the tables change. The
-	// states of the parts decide what they see, so the effects make no difference
-	// to them. Each effect's watcher is noted now, because a later Stop may take it
-	// out of the table.
+	// Readers are locked out only while the machine, s.watchers and s.pins
+	// change. What they see depends on the states of the parts, so they need not
+	// wait for the slower work in perform. The watcher of each effect is noted
+	// now, because a later Stop in the same step may remove it from s.watchers.
 	s.mu.Lock()
 	effects := input()
 	watchers := make([]*watcher, len(effects))
@@ -59,8 +63,9 @@ func (s *partSet) stepLocked(input func() []placement.Effect) {
 	i.wakeHandlers()
 }
 
-// updateTables makes s.watchers and s.pins agree with the machine, and returns
-// the watcher of the effect. The caller holds mu.
+// updateTables applies an effect to s.watchers and s.pins, and announces opened
+// and dropped parts to the listeners. It returns the watcher that the effect
+// concerns. The caller holds mu.
 func (s *partSet) updateTables(e placement.Effect) *watcher {
 	w := s.watchers[e.Watch]
 	switch e.Kind {
@@ -119,7 +124,8 @@ func (s *partSet) perform(e placement.Effect, w *watcher) {
 }
 
 // showToHandlers queues Added events for objects that have entered the scope.
-// The newest goes first, as with the keys of a first list.
+// It sorts objects in place so that the most recently changed goes first, which
+// is also the order in which a controller takes the keys of its first list.
 func (s *partSet) showToHandlers(objects []*wire.Object) {
 	slices.SortFunc(objects, func(a, b *wire.Object) int {
 		newestFirst := cmp.Compare(b.Version().Number(), a.Version().Number())
@@ -153,12 +159,13 @@ func (s *partSet) stopWatcher(w *watcher) {
 	}
 
 	// If w had found an optional kind unavailable and other watchers replace it,
-	// the kind may be available now: it is cluster-scoped, or RBAC allows only
-	// watches per namespace. The first lists of the new watchers do not report
-	// that to the handlers.
+	// the kind may be available now: it has turned out to be cluster-scoped, or
+	// RBAC allows only watches per namespace. Reads then begin to succeed, but
+	// the new watchers never knew the kind as unavailable, so they would not tell
+	// the handlers.
 	isUnavailable := func(w *watcher) bool { return w.unavailable.Load() != nil }
-	isReplaced := w.name == placement.Shared || !s.isDivided.Load()
-	if isReplaced && isUnavailable(w) {
+	hasSuccessors := w.name == placement.Shared || !s.isDivided.Load()
+	if hasSuccessors && isUnavailable(w) {
 		others := slices.Collect(maps.Values(s.watchers))
 		if !slices.ContainsFunc(others, isUnavailable) {
 			s.informer.markMissedChanges()
@@ -184,8 +191,9 @@ func (s *partSet) markSyncedIfDue() {
 	}
 
 	// A reflector publishes its status only after it has committed its list. Wait
-	// for that, so that a synced informer does not report such a watch as unsynced.
-	// The informer goes on without the other watches.
+	// for that, so that a synced informer does not report such a watch as
+	// unsynced. A watch that is neither required nor has a readable part is
+	// failing or has only just started, and the informer syncs without it.
 	for name, w := range s.watchers {
 		mustBeSynced := s.machine.IsRequired(name) || s.machine.HasReadableParts(name)
 		if mustBeSynced && !chans.IsClosed(w.reflector.Synced()) {

@@ -14,23 +14,29 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file connects a watcher to its informer's scope. It reports the
-// watcher's lists and failures to the placement.Machine, and carries out what
-// that asks of one watcher, such as dropping a part (a namespace or shard) or
-// listing again. scope_parts.go introduces these terms.
+// This file connects a watcher to its informer's scope, which is the set of
+// namespaces that the informer caches. The scope consists of parts (namespaces
+// or shards), and the placement.Machine assigns each part either to a watcher
+// of its own, or to the shared watcher of all namespaces: see scope_parts.go.
+//
+// The watcher reports its lists and failures to that machine, and carries out
+// the machine's requests, such as dropping a part or listing again. Both happen
+// "in a step", that is, under the locks of partSet.step.
 
 const (
-	// maxPartBackoff limits the pause after a failure in one namespace, so that a
-	// Role that comes late is noticed soon.
+	// maxPartBackoff is the default of reflector.Options.MaxBackoff for the watch
+	// of a single namespace. It is short, so that a Role that is created after
+	// its namespace is noticed soon.
 	maxPartBackoff = 10 * time.Second
 
-	// forbiddenGrace is how long lists may be forbidden without consequences. A
-	// kube-apiserver that starts forbids all requests until it has read the
-	// roles. The parts of a shared watch would then get a watch each, for good.
+	// forbiddenGrace is the reflector.Options.ForbiddenGrace of a divided scope.
+	// A kube-apiserver that is starting forbids all requests until it has read
+	// the roles. Without a grace period, each restart would move the namespaces
+	// of the shared watch to a watch each, where they would stay.
 	forbiddenGrace = 4 * time.Second
 
-	// repeatedFailures is the number of failures in a row after which the
-	// informer goes on without a namespace.
+	// repeatedFailures is the number of failures in a row from which a watch
+	// counts as failing, so that the informer stops waiting for it.
 	repeatedFailures = 2
 )
 
@@ -67,8 +73,9 @@ func (w *watcher) beginListInScope(m *placement.Machine) []placement.Effect {
 	// This list replaces the joins that are under way.
 	w.endJoins(slices.Collect(maps.Keys(w.joins)))
 
-	// Waiting parts may use the list only if it cannot be older than what readers
-	// have seen of them (see setFloor). A consistent list never is.
+	// Parts that wait for their first list may use this one only if it cannot be
+	// older than what readers have seen of them. w.floors holds the versions that
+	// they have seen, and a consistent list is at least as new as all of those.
 	w.dropReachedFloors()
 	if w.isConsistent {
 		clear(w.floors)
@@ -86,8 +93,9 @@ func (w *watcher) beginListInScope(m *placement.Machine) []placement.Effect {
 	return effects
 }
 
-// handleUnavailable handles a list that is forbidden, a failed first list of a
-// namespace, and an optional kind that is unavailable.
+// handleUnavailable is the reflector's OnUnavailable. It tells the machine that
+// the informer must go on without this watch, because its list is forbidden,
+// the first list of its namespace fails, or its optional kind is unavailable.
 func (w *watcher) handleUnavailable(reason *watch.Error) {
 	// The request may have revealed that an optional kind is cluster-scoped.
 	if w.parts.hasLostNamespaces() {
@@ -97,29 +105,32 @@ func (w *watcher) handleUnavailable(reason *watch.Error) {
 	w.step(func(m *placement.Machine) []placement.Effect {
 		switch {
 		case w.needsOwnWatches(reason):
-			// This says nothing about an optional kind, because RBAC may still allow
-			// single namespaces. ListFailed below gives each its own watch.
+			// RBAC may still allow single namespaces, so even an optional kind does not
+			// count as unavailable. The machine gives each namespace its own watch.
 			w.isRetired.Store(true)
+			return m.ListFailed(w.name, placement.Forbidden, time.Now())
 		case w.informer.options.Optional:
 			w.suspend(reason)
 			return m.KindUnavailable(w.name)
-		case reason.Type != watch.ErrorForbidden:
+		case reason.Type == watch.ErrorForbidden:
+			return m.ListFailed(w.name, placement.Forbidden, time.Now())
+		default:
 			return m.ListFailed(w.name, placement.Failing, time.Now())
 		}
-		return m.ListFailed(w.name, placement.Forbidden, time.Now())
 	})
 }
 
-// needsOwnWatches reports whether a failure only says that each namespace needs
-// its own watch.
+// needsOwnWatches reports whether reason, which may be nil, forbids a watch of
+// all namespaces that could be replaced by a watch for each namespace.
 func (w *watcher) needsOwnWatches(reason *watch.Error) bool {
 	isForbidden := reason != nil && reason.Type == watch.ErrorForbidden
 	return isForbidden && w.name == placement.Shared && w.parts.hasNamespaceParts()
 }
 
-// isReplaced reports whether watches per namespace replace this forbidden one.
-// Its status is then not reported. A watch that has synced is replaced only
-// after forbiddenGrace, when handleUnavailable retires it.
+// isReplaced reports whether this is a forbidden shared watch that watches per
+// namespace replace. Its failure is then harmless, and is not reported to the
+// user. A watch that has synced is replaced only after forbiddenGrace, when
+// handleUnavailable retires it.
 func (w *watcher) isReplaced(status reflector.Status) bool {
 	return w.needsOwnWatches(status.Reason) && (!status.Synced || w.isRetired.Load())
 }
@@ -130,7 +141,8 @@ func (w *watcher) handleStatus(status reflector.Status) {
 	i := w.informer
 	cannotListNamespace := !status.Synced && keepsFailing(status) && w.name != placement.Shared
 
-	// Every case wakes those who wait for a change, because a step does that too.
+	// Readers may be waiting for the new status. The first two cases run a step,
+	// which calls wakeWaiters itself.
 	switch {
 	case cannotListNamespace:
 		w.step(func(m *placement.Machine) []placement.Effect {
@@ -170,9 +182,10 @@ func (w *watcher) objectsOf(parts []string) []*wire.Object {
 func (w *watcher) drop(parts []string) {
 	w.endJoins(parts)
 
-	// A write that is recognized by its content has no known version, so no later
-	// state of this watch is certain to include it. If its namespace returns, only
-	// a consistent list will do.
+	// A pending write with IsShownBy is recognized by the content of its object.
+	// Its version may be unknown, so no later state of this watch is certain to
+	// include it. If its namespace returns, only a consistent list will do, which
+	// the highest possible floor enforces.
 	for _, p := range w.informer.pendingWrites() {
 		awaitsContent := p.watcher == w && p.IsShownBy != nil
 		if awaitsContent && slices.Contains(parts, p.Key.Namespace) {
@@ -185,14 +198,17 @@ func (w *watcher) drop(parts []string) {
 	}
 	w.writer.Shrink()
 
-	// Otherwise the end of the running list would bring the objects back.
+	// Forget the deferred changes of these parts too, or the end of the running
+	// list would bring their objects back.
 	maps.DeleteFunc(w.deferred, func(k watch.Key, _ deferredChange) bool {
 		return slices.Contains(parts, w.parts.partOf(k.Namespace))
 	})
 }
 
-// requestList asks for a consistent relist in the background. It is skipped if
-// no part needs it by then. requestList is called in a step.
+// requestList asks for a consistent relist in the background, for parts that
+// have entered the scope. Unlike relist, it does not make the store stale, and
+// the list is skipped if no part needs it by then. requestList is called in a
+// step.
 func (w *watcher) requestList() {
 	if w.listRequests == nil {
 		w.listRequests = make(chan struct{}, 1)

@@ -18,8 +18,8 @@ import (
 // methods for lists are in relist.go.
 
 // Apply implements reflector.Sink. It receives each event of the watch. follows
-// is false if the event contradicts the Store, and the reflector then lists
-// again.
+// says whether the event follows from the content of the Store. If it does not,
+// as with a MODIFIED for an unknown object, the reflector lists again.
 func (w *watcher) Apply(t watch.EventType, object *wire.Object) (follows bool) {
 	w.informer.writing.RLock()
 	defer w.informer.writing.RUnlock()
@@ -33,17 +33,22 @@ func (w *watcher) Apply(t watch.EventType, object *wire.Object) (follows bool) {
 	namespace := object.Key().Namespace
 	switch state := w.stateOf(namespace); {
 	case state.IsStored():
-		// This is always the case unless the informer has a Scope.
-		return w.apply(t, object)
+		// This is the usual case, and the only one for an informer without a Scope.
+		return w.dispatchEvent(t, object)
 	case state == placement.Joining:
-		// The namespace is being listed, and the event must wait for that list.
+		// The namespace has just entered the scope and is being listed, so the
+		// event must wait for that list: see scope_join.go.
 		w.joins[namespace].keep(t, object)
+	default:
+		// The namespace is outside of the scope, belongs to another watcher, or
+		// waits for a list that will include this change.
 	}
 	return true
 }
 
-// apply handles an event of a namespace that this watcher stores.
-func (w *watcher) apply(t watch.EventType, object *wire.Object) (follows bool) {
+// dispatchEvent handles an event of a namespace that this watcher stores. It
+// ignores unknown types of event.
+func (w *watcher) dispatchEvent(t watch.EventType, object *wire.Object) (follows bool) {
 	switch {
 	case w.isListing:
 		w.deferEvent(t, object)
@@ -82,9 +87,9 @@ func (w *watcher) applyAddOrUpdate(t watch.EventType, object *wire.Object) (foll
 	return isNew == (t == watch.EventAdded)
 }
 
-// applyDelete handles a DELETED event. It ignores an event for an earlier
-// object of the same key. Such an event contradicts the Store, as does one for
-// an unknown key.
+// applyDelete handles a DELETED event, whose object is final. It deletes
+// nothing and returns false if the key is unknown, or if the event is about an
+// earlier object with the same key, which the stored one has replaced.
 func (w *watcher) applyDelete(final *wire.Object) (follows bool) {
 	i := w.informer
 	i.mu.Lock()
@@ -100,6 +105,8 @@ func (w *watcher) applyDelete(final *wire.Object) (follows bool) {
 	}
 
 	_, skipped := w.writer.DeleteAt(current.Key(), final.Version())
+
+	// final may borrow the reflector's buffer, so the handlers get a copy.
 	w.notify(delta.Change{
 		Key:   current.Key(),
 		Old:   current,
@@ -111,9 +118,10 @@ func (w *watcher) applyDelete(final *wire.Object) (follows bool) {
 	return current.UID() == final.UID()
 }
 
-// storeAndNotify puts an object into the Store, and its change into the
-// DeltaFIFOs. Both happen under one lock, so a handler that is added meanwhile
-// gets the change exactly once.
+// storeAndNotify puts the object of a plan into the Store, and its change into
+// the DeltaFIFOs. Both happen under one lock, so a handler that is added
+// meanwhile gets the change exactly once. It does nothing if the plan has found
+// the object to be known or outdated.
 func (w *watcher) storeAndNotify(plan store.Plan, cause watch.Cause) {
 	if plan.Outcome != store.Stored {
 		return
@@ -128,8 +136,10 @@ func (w *watcher) storeAndNotify(plan store.Plan, cause watch.Cause) {
 	w.notify(delta.Change{Key: plan.New.Key(), Old: plan.Old, New: plan.New, Cause: cause}, skipped)
 }
 
-// notify passes a change to the handlers, after the states of own writes that
-// the watch has skipped. Usually there are none. The caller holds Informer.mu.
+// notify passes a change to the handlers. skipped holds the results of this
+// process's writes that readers have seen, but that the watch has not
+// delivered. Usually there are none; otherwise the handlers get them first (see
+// writes_replay.go). The caller holds Informer.writing and Informer.mu.
 func (w *watcher) notify(change delta.Change, skipped []store.Skipped) {
 	if len(skipped) == 0 {
 		w.informer.notifyHandlers(change)
@@ -138,8 +148,9 @@ func (w *watcher) notify(change delta.Change, skipped []store.Skipped) {
 	w.notifyInOrder([]delta.Change{change}, skipped)
 }
 
-// notifyHandlers pushes a change, unless its namespace is still entering the
-// Scope. The caller holds writing and mu.
+// notifyHandlers pushes a change, unless its namespace is still being listed in
+// order to enter the Scope. The handlers get such a namespace as a whole, from
+// partSet.showToHandlers. The caller holds writing and mu.
 func (i *Informer) notifyHandlers(change delta.Change) {
 	if i.isVisible(change.Key) {
 		i.pushChange(change)
@@ -173,8 +184,9 @@ func (i *Informer) wakeHandlers() {
 }
 
 // Advance implements reflector.Sink. It records that the store has every change
-// up to version. Handlers get the own writes that the watch has passed without
-// an event.
+// up to version. If the watch has passed a write of this process without an
+// event for it, Advance passes that write to the handlers. It starts a relist
+// if the watch is long overdue with a write.
 func (w *watcher) Advance(version wire.Version) {
 	w.informer.writing.RLock()
 	defer w.informer.writing.RUnlock()

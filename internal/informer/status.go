@@ -18,12 +18,13 @@ type Status struct {
 	// describes the one with the worst problem, and has the sums of their counts.
 	Reflector reflector.Status
 	// Scope describes the namespaces of an informer, such as "namespaces with
-	// team=web". It is "" for all, and for a single named one.
+	// team=web". It is "" if the informer watches all namespaces, or a single
+	// named one.
 	Scope string
-	// Watches is sorted by namespace.
-	Watches  []WatchStatus
+	// Watches has the state of each watch, sorted by namespace.
+	Watches []WatchStatus
+	// Handlers has the state of each handler, in the order of registration.
 	Handlers []HandlerStatus
-
 	// Objects is the number of objects in the store.
 	Objects int
 	// Bytes is the size of the objects as the server sent them. The store usually
@@ -92,8 +93,9 @@ func (i *Informer) Watches() []WatchStatus {
 	return watches
 }
 
-// CannotListAnyPart reports whether the informer watches single namespaces, and
-// can list none of them. It is false for an optional kind.
+// CannotListAnyPart reports whether the informer is limited to certain
+// namespaces, and can list none of them. It is false for an optional kind,
+// because the informer can do without that.
 func (i *Informer) CannotListAnyPart() bool {
 	s := i.parts
 	if i.options.Optional {
@@ -103,12 +105,18 @@ func (i *Informer) CannotListAnyPart() bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 
-	// FailureOf alone is not enough. While no part is readable, it records only
-	// forbidden lists, and not other failures.
 	for name, w := range s.watchers {
-		hasNeverListed := !s.machine.HasReadableParts(name) && w.reflector.Status().Reason != nil
-		cannotList := hasNeverListed || s.machine.FailureOf(name) != placement.NoFailure
-		if !cannotList || s.machine.IsRequired(name) {
+		switch {
+		case s.machine.IsRequired(name):
+			// The informer is not limited to certain namespaces.
+			return false
+		case s.machine.FailureOf(name) != placement.NoFailure:
+			// The informer has decided to go on without this watch.
+		case !s.machine.HasReadableParts(name) && w.reflector.Status().Reason != nil:
+			// The first list is failing. FailureOf does not show that while no
+			// namespace is readable, unless the list is forbidden.
+		default:
+			// This watch has listed, or can be expected to.
 			return false
 		}
 	}
@@ -173,23 +181,22 @@ func (i *Informer) summarize(watches []WatchStatus) (summary reflector.Status) {
 	return summary
 }
 
-// severity ranks a watch for the summary; higher is worse. A failure that the
-// informer cannot go on without ranks above one that it can, and a missing kind
-// is the mildest of those.
+// severity ranks a watch for the summary; higher is worse.
 func severity(w WatchStatus) int {
 	switch {
 	case w.Reason != nil && !w.Unavailable:
-		return 4
+		return 4 // it fails, and the informer cannot go on without it
 	case w.Reason != nil && w.Reason.Type != watch.ErrorNotFound:
-		return 3
+		return 3 // it fails, but the informer goes on without it
 	case w.Reason != nil:
-		return 2
+		return 2 // the server lacks its kind, and the informer goes on without it
 	case w.Phase != reflector.PhaseWatching:
-		return 1
+		return 1 // it has no failure, but is not watching, as during a list
 	}
 	return 0
 }
 
+// addCounts returns the sum of each counter in a and b.
 func addCounts(a, b reflector.Counts) reflector.Counts {
 	a.Lists += b.Lists
 	a.Watches += b.Watches
@@ -211,7 +218,8 @@ type Availability struct {
 	Refused bool // the kind is forbidden, or its aggregated server is unreachable
 }
 
-// Availability returns the zero value unless the kind is optional.
+// Availability returns what the watches have found out about an optional kind.
+// It returns the zero value if the kind is not optional.
 func (i *Informer) Availability() (a Availability) {
 	if !i.options.Optional {
 		return a

@@ -9,16 +9,20 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Store is an informer's local copy of the objects. It combines the stores of
-// the informer's watchers, of which there is usually one, and hides the
-// namespaces that are still entering the scope.
+// Store is an informer's local copy of the objects. An informer usually has one
+// watcher (a reflector with a store.Store), but may have one for each
+// namespace. Store combines their objects, and hides the namespaces that have
+// entered the informer's scope but are not completely listed yet.
 //
 // Reads never wait for the network or for handlers, so the result may be
 // incomplete or stale. Call Informer.BeginRead first to rule that out. A Store
 // is safe for concurrent use.
 type Store struct {
-	informer  *Informer
-	namespace string // the argument of ForNamespace
+	informer *Informer
+
+	// namespace limits the reads of many objects to the watcher of one namespace.
+	// It is "" for all watchers. See ForNamespace.
+	namespace string
 }
 
 // ForNamespace returns a Store that reads only from the watch that serves a
@@ -37,8 +41,8 @@ func (s *Store) Get(k watch.Key) (*wire.Object, bool) {
 	return object, object != nil
 }
 
-// lookUp returns the result of read for the watcher of a key, or nil if its
-// namespace is not visible.
+// lookUp calls read with the watcher that stores a key, and returns the result.
+// It returns nil if the key's namespace is hidden or outside of the scope.
 func (s *Store) lookUp(k watch.Key, read func(*watcher) *wire.Object) *wire.Object {
 	parts := s.informer.parts
 	parts.mu.RLock()
@@ -54,7 +58,7 @@ func (s *Store) Len() (n int) {
 	parts := s.informer.parts
 	parts.eachWatcherOf(s.namespace, func(w *watcher) {
 		if w.hasSeveralParts() {
-			// The store may also hold parts that readers must not see yet.
+			// This watcher may also hold namespaces that readers must not see yet.
 			n += len(parts.keepVisible(w, w.store.Snapshot()))
 		} else {
 			n += w.store.Len()
@@ -63,8 +67,8 @@ func (s *Store) Len() (n int) {
 	return n
 }
 
-// InPart returns the objects of a part, in no particular order: see
-// Informer.PartOf.
+// InPart returns the objects of a part, in no particular order. A part is a
+// namespace, a shard, or all objects, and Informer.PartOf returns its name.
 func (s *Store) InPart(name string) (objects []*wire.Object) {
 	parts := s.informer.parts
 	candidates := s.All()
@@ -91,7 +95,7 @@ func (s *Store) All() iter.Seq[*wire.Object] {
 // values, and nothing if there is no such index.
 func (s *Store) Indexed(index string, values ...string) iter.Seq[*wire.Object] {
 	return s.iterate(func(w *watcher) []*wire.Object {
-		return w.store.Select([]Term{{Index: index, Values: values}}, 0)
+		return w.store.Select([]Term{{Index: index, Values: values}}, 0 /* no limit */)
 	})
 }
 
@@ -116,7 +120,8 @@ func (s *Store) iterate(read func(*watcher) []*wire.Object) iter.Seq[*wire.Objec
 // Term selects the objects that an index has under any of some values.
 type Term = store.Term
 
-// Count returns the number of objects that Select looks at.
+// Count estimates the cost of Select. It returns the number of stored objects
+// that match the most selective term: see store.Store.Count.
 func (s *Store) Count(terms []Term) (count int) {
 	s.informer.parts.eachWatcherOf(s.namespace, func(w *watcher) { count += w.store.Count(terms) })
 	return count
@@ -130,8 +135,9 @@ func (s *Store) Select(terms []Term, limit int) []*wire.Object {
 	})
 }
 
-// IndexValues returns the values under which an index has objects, once for
-// each watch.
+// IndexValues returns the values under which an index has objects. It is meant
+// for an informer without a Scope. With one, a value appears once for each
+// watch that has it, and may belong to a hidden namespace.
 func (s *Store) IndexValues(index string) (values []string) {
 	s.informer.parts.eachWatcherOf(s.namespace, func(w *watcher) {
 		values = append(values, w.store.IndexValues(index)...)
@@ -139,23 +145,25 @@ func (s *Store) IndexValues(index string) (values []string) {
 	return values
 }
 
-// allStored returns the objects that handlers know: those from the watch,
-// without the states of Assume.
+// allStored returns the objects that lists and watches have delivered, which
+// are the states that handlers get. Unlike All, it ignores the results of this
+// process's writes (see Informer.Assume).
 func (s *Store) allStored() []*wire.Object {
 	return s.informer.parts.collect(s.namespace, func(w *watcher) []*wire.Object {
 		return w.writer.AllStored()
 	})
 }
 
-// GetStored returns the state of a key that handlers know, or nil.
+// GetStored is like allStored for one key. It returns nil if there is no such
+// object.
 func (s *Store) GetStored(k watch.Key) *wire.Object {
 	return s.lookUp(k, func(w *watcher) *wire.Object { return w.writer.GetStored(k) })
 }
 
 // IndexFunc appends to dst the values under which an index keeps the object,
 // and returns the result. It is called for each new version, and must be safe
-// for concurrent use. When it fails or panics the object is missing in that
-// index, and Status counts the failure.
+// for concurrent use. If it fails or panics, the object is found only by
+// Store.Unindexed, and Status counts the failure.
 type IndexFunc = store.IndexFunc
 
 // NamespaceIndex is the name of the index of IndexByNamespace. An informer with
@@ -175,9 +183,10 @@ func (i *Informer) AddIndex(name string, values IndexFunc) error {
 	return i.addIndex(name, values)
 }
 
-// TryAddIndex is like AddIndex, but gives up and returns false if a change is
-// being stored. It is for readers, which must not wait for the index functions
-// of others.
+// TryAddIndex is like AddIndex, but does not wait for a change that is being
+// stored. It returns false in that case, and if the name is taken. It is meant
+// for readers that add an index on the fly, because storing a change calls the
+// user's index functions, and a read must not wait for those.
 func (i *Informer) TryAddIndex(name string, values IndexFunc) (isAdded bool) {
 	if !i.writing.TryLock() {
 		return false

@@ -11,11 +11,15 @@ import (
 )
 
 // This file changes the Store without comparing versions, as client-go does.
-// Package dropin needs that for fake clientsets, whose versions may mean
-// nothing, and for callers that write to an informer's store themselves. It
-// works only for informers without a Scope.
+// Package dropin, which offers the informer behind client-go's interfaces,
+// needs that for fake clientsets, whose versions may mean nothing, and for
+// callers that write to an informer's store themselves.
+//
+// The code here works only for informers without a Scope. Those have a single
+// watcher, which is named placement.Shared.
 
-// applyUnchecked handles an event under Options.TrustsWatch.
+// applyUnchecked handles an event under Options.TrustsWatch. It copies the
+// object, which may borrow the reflector's buffer.
 func (w *watcher) applyUnchecked(t watch.EventType, object *wire.Object) {
 	switch t {
 	case watch.EventAdded, watch.EventModified:
@@ -46,7 +50,9 @@ func (w *watcher) deleteUnchecked(final *wire.Object) {
 
 	old, skipped := w.writer.DeleteAt(final.Key(), final.Version())
 
-	// client-go also reports the deletion of an object that it does not know.
+	// client-go also reports the deletion of an object that it does not know. If
+	// there are skipped states, the handlers learn of the object from those, and
+	// notify adds its deletion.
 	if old == nil && len(skipped) == 0 {
 		old = final
 	}
@@ -64,15 +70,18 @@ func (w *watcher) advanceAndNotify(to wire.Version, change delta.Change, skipped
 	w.notify(change, skipped)
 }
 
-// Overwrite stores objects and deletes keys, in one step for readers. An object
-// wins over the deletion of its key, and no two objects may have the same key.
+// Overwrite stores objects and deletes keys, in one step for readers. If a key
+// is both among the objects and in deleted, the object is stored. No two
+// objects may have the same key.
 //
-// It also works before Run. Handlers get no event, and the next event or list
-// replaces the result.
+// Overwrite also works before Run. Handlers get no event for it, and the next
+// list, or the next event of the same key, replaces the result.
 func (i *Informer) Overwrite(objects []*wire.Object, deleted []watch.Key) {
 	i.writing.Lock()
 	defer i.writing.Unlock()
 
+	// Without a Scope, all keys become visible together, so any key tells whether
+	// the first list has begun.
 	if !i.isVisible(watch.Key{}) {
 		i.parts.openStoreEarly()
 	}
@@ -103,7 +112,7 @@ func (s *partSet) openStoreEarly() {
 }
 
 // Version returns the resourceVersion up to which the Store has every change,
-// or "" before the first list.
+// or "" before the first list has ended.
 func (i *Informer) Version() (version string) {
 	i.parts.eachWatcherOf("", func(w *watcher) { version = w.store.Version() })
 	return version

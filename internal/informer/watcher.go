@@ -13,34 +13,44 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// watcher is one Reflector with its Store. An informer has just one, unless its
-// Scope needs a watch for each namespace. As the reflector's Sink, it stores
-// each change and passes it on to the handlers.
+// watcher is one Reflector with the store that it fills. As the reflector's
+// Sink, it stores each change and passes it on to the handlers (see sink.go and
+// relist.go).
+//
+// An informer has just one watcher, unless its Scope limits it to certain
+// namespaces. It may then have a watcher for each of them, and a shared one
+// that watches all namespaces: see scope_parts.go.
 //
 // Some of its methods are called "in a step", that is, from partSet.step. The
 // caller then holds Informer.writing exclusively, and Informer.mu.
 type watcher struct {
 	informer  *Informer
 	reflector *reflector.Reflector
-	store     *store.Store
-	writer    *store.Writer // of store
+	store     *store.Store  // the read side of the watcher's objects
+	writer    *store.Writer // their write side
 
 	// The following fields track lists (see relist.go). The reflector's goroutine
 	// changes them, and drop also prunes deferred in a step.
 
-	// synced is set once a list has ended, or has found an optional kind
-	// unavailable.
-	synced bool
+	// hasListed is set once a list has ended, or has found an optional kind
+	// unavailable. It is never cleared.
+	hasListed bool
 
 	// deferred holds the changes that wait for the end of the running list. It is
 	// nil between lists, and while a first list is being stored as it arrives.
 	deferred map[watch.Key]deferredChange
 
-	// listsBegun counts the consistent lists. listsEnded is the number of the
-	// last one that was complete, or has found an optional kind unavailable.
-	listsBegun, listsEnded atomic.Uint64
+	// listsBegun counts the consistent lists that have begun, and so gives each a
+	// number. A consistent list shows the server's newest state, so the list with
+	// the number listsBegun+1 will include every write up to now.
+	listsBegun atomic.Uint64
 
-	// These fields describe the running list.
+	// listsEnded is the number of the last consistent list that was complete, or
+	// has found an optional kind unavailable.
+	// Invariant: listsEnded <= listsBegun
+	listsEnded atomic.Uint64
+
+	// These fields describe the running list, and Begin resets them.
 	isConsistent bool // it shows the server's newest state
 	hasRemoved   bool // it has an object that this process has removed
 	hasOlder     bool // it has an older version of a stored object
@@ -49,33 +59,52 @@ type watcher struct {
 	// suspend until the end of the next list.
 	unavailable atomic.Pointer[watch.Error]
 
-	// staleMarks counts the calls of markStale that have not been undone. Any
-	// goroutine may change it.
+	// staleMarks counts the calls of markStale that have not been undone. The
+	// store is stale while it is positive. Any goroutine may change it.
 	staleMarks atomic.Int32
 
 	// The remaining fields tie the watcher to the scope (see scope_watcher.go).
 	parts *partSet
 	name  string // its namespace, or placement.Shared for all namespaces
 
-	// fullSource selects all the watcher's objects. source is what the reflector
-	// reads, and changes only in Begin. It selects almost nothing while this
-	// process holds no shard.
-	fullSource, source protocol.Source
+	// fullSource selects all the objects that the watcher is responsible for.
+	fullSource protocol.Source
 
-	// isRetired is set when other watchers take over its namespaces, because it
-	// has stopped, or because RBAC forbids its cluster-wide requests.
+	// source is what the reflector reads. It is fullSource, except while this
+	// process has nothing to cache because it holds no shard: see
+	// beginListInScope. It changes only in Begin.
+	source protocol.Source
+
+	// isRetired is set when the watcher no longer serves its namespaces, so that
+	// no reader may wait for it to deliver a write. That is the case once it has
+	// stopped, and while RBAC forbids its cluster-wide requests and watchers of
+	// single namespaces take over.
 	isRetired atomic.Bool
 
-	// These fields change while Informer.writing is held: either exclusively, or
-	// shared by the reflector's goroutine.
-	ctx          context.Context // nil before start
-	cancel       context.CancelFunc
-	isStopped    bool
-	isListing    bool              // from Begin until Commit
-	reached      uint64            // it has received every change up to this version
-	joins        map[string]*join  // of each part that is Joining
-	floors       map[string]uint64 // by namespace: see setFloor
-	listRequests chan struct{}     // nil before the first requestList
+	// The fields below change while Informer.writing is held: either exclusively,
+	// or shared by the reflector's goroutine.
+
+	ctx       context.Context    // of the watcher's goroutines; nil before start
+	cancel    context.CancelFunc // ends ctx; nil before start
+	isStopped bool               // set by stop
+	isListing bool               // set from Begin until Commit
+
+	// reached is the resourceVersion up to which the watcher has received every
+	// change. It is 0 before the first list has ended, and if the server's
+	// versions are not integers.
+	reached uint64
+
+	// joins holds the namespaces that are being listed on their own, in order to
+	// join this running watch: see scope_join.go.
+	joins map[string]*join
+
+	// floors holds, by namespace, a resourceVersion that readers may have seen
+	// and that this watch may not have reached yet: see setFloor.
+	floors map[string]uint64
+
+	// listRequests wakes serveListRequests. It is nil until the first requestList
+	// starts that goroutine.
+	listRequests chan struct{}
 }
 
 // newWatcher returns a watcher that does not run yet. It is called in a step.
@@ -115,12 +144,15 @@ func (w *watcher) reflectorOptions() reflector.Options {
 		o.OnUnavailable = w.handleUnavailable
 		o.OnlyForbidden = !i.options.Optional
 	}
+
+	// A brief refusal must not make the namespaces change their watch.
 	if w.parts.isDivided.Load() {
 		o.ForbiddenGrace = forbiddenGrace
 	}
 
-	// The namespaces of a late watcher may have been read before, even by another
-	// process, so it must not start from an older state.
+	// A watcher that starts after the sync serves namespaces that may have been
+	// read before, even by another process. So it must not start from an older
+	// state in the server's cache.
 	if chans.IsClosed(i.synced) {
 		o.Consistent = true
 	}
@@ -147,9 +179,11 @@ func (w *watcher) start() {
 }
 
 // spawn calls f in a goroutine, with a context that ends with the watcher. It
-// does nothing unless the informer is running. It is called in a step.
+// does nothing unless the informer is running. The caller holds
+// Informer.writing exclusively.
 func (w *watcher) spawn(f func(context.Context)) {
-	if ctx := w.ctx; w.parts.ctx != nil {
+	if w.parts.ctx != nil {
+		ctx := w.ctx
 		w.parts.goroutines.Go(func() { f(ctx) })
 	}
 }

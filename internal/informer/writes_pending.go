@@ -11,9 +11,15 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// PendingWrite is a write whose result the Store lacks, so that its readers
-// must wait. The wait ends as soon as the watch delivers the result, a
-// consistent list that began after the write is complete, or Settle is called.
+// PendingWrite is a write of this process whose result the Store lacks, usually
+// because the response did not contain the object. Reads that the write
+// concerns must wait, or they would return the state from before it. The wait
+// ends as soon as the watch delivers the result, a consistent list that began
+// after the write is complete, Settle is called, or the watch stops.
+//
+// Package factory adds the writes. For most of them it calls AwaitWatch, then
+// asks the server for the result if that is still missing, and calls Settle or
+// Delay. The readers' side is in writes_wait.go.
 //
 // For example, the response to scaling a Deployment has the new
 // resourceVersion, say 105, but not the Deployment. A PendingWrite with that
@@ -28,15 +34,20 @@ type PendingWrite struct {
 	// may be nil.
 	Writer any
 
-	// Version and IsShownBy say when the watch has delivered the result: it has
-	// reached Version, and IsShownBy returns true for the object of Key, which is
-	// nil if there is none. Either may be left out. If both are, no event can end
-	// the wait.
-	Version   uint64
+	// Version is the resourceVersion that the Store must reach in order to have
+	// the result, or 0 if that is unknown.
+	Version uint64
+
+	// IsShownBy reports whether the stored object of Key shows the result. Its
+	// argument is nil if there is no such object. IsShownBy may be nil.
+	//
+	// If both Version and IsShownBy are set, both conditions must be met. If
+	// neither is, no event can end the wait.
 	IsShownBy func(*wire.Object) bool
 
-	// IsAmbiguous says that IsShownBy may also be true for an older state. It
-	// then counts only after Delay.
+	// IsAmbiguous says that IsShownBy may also return true for a state from
+	// before the write. The Store then cannot end the wait until Delay has been
+	// called, because an answer from the server is more reliable.
 	IsAmbiguous bool
 
 	// IsEvent says that the process knows of the write from an event of another
@@ -55,25 +66,28 @@ type PendingWrite struct {
 	delayed chan struct{} // closed by Delay
 	asked   chan struct{} // closed by ask
 
-	// ask ends AwaitWatch. It returns the time of its first call.
+	// ask makes AwaitWatch return, so that its caller asks the server now. It may
+	// be called many times, and returns the time of its first call.
 	ask func() time.Time
 }
 
-// WaitLimit is how long readers wait for writes that the server does not
-// confirm. A watch that works is trusted to be no later than that, as it is for
-// all other changes.
+// WaitLimit is how long readers should wait for a write that neither the watch
+// nor the server confirms. A working watch is trusted to be no later than that.
+// This package does not enforce the limit; packages factory and controller do.
 const WaitLimit = 40 * time.Second
 
-// maxPendingWrites bounds Informer.pending. Beyond it the informer lists again.
+// maxPendingWrites is the size of Informer.pending above which the pending
+// writes of one watcher are replaced by a relist.
 const maxPendingWrites = 4096
 
-// AddPendingWrite makes the readers of a write wait. It returns nil if there is
-// nothing to wait for: the Store has the result already, no watch covers the
-// namespace, or the informer has stopped.
+// AddPendingWrite makes the reads that a write concerns wait for its result. It
+// returns the added copy of write, or nil if there is nothing to wait for: the
+// Store has the result already, no watch covers the namespace, or the informer
+// has stopped.
 func (i *Informer) AddPendingWrite(write PendingWrite) *PendingWrite {
 	p := &write
 	p.bindTo(i)
-	if p.watcher == nil || p.isOver() {
+	if p.watcher == nil || p.canSettle() {
 		return nil
 	}
 
@@ -94,7 +108,7 @@ func (i *Informer) AddPendingWrite(write PendingWrite) *PendingWrite {
 
 	// If the result has arrived since the check above, settleDelivered may have
 	// run too early to see p.
-	if p.isOver() {
+	if p.canSettle() {
 		p.Settle()
 	}
 
@@ -110,7 +124,7 @@ func (i *Informer) AddPendingWrite(write PendingWrite) *PendingWrite {
 func (i *Informer) Lacks(write *PendingWrite) bool {
 	probe := *write
 	probe.bindTo(i)
-	return probe.watcher != nil && !probe.isOver()
+	return probe.watcher != nil && !probe.canSettle()
 }
 
 // bindTo records which watcher and which list will deliver the result. The
@@ -156,19 +170,21 @@ func (i *Informer) settle(matches func(*PendingWrite) bool) {
 func (i *Informer) settleDelivered() {
 	// This runs after each batch of events, so take the lock only if there is
 	// something to do.
-	if slices.ContainsFunc(i.pendingWrites(), (*PendingWrite).isOver) {
-		i.settle((*PendingWrite).isOver)
+	if slices.ContainsFunc(i.pendingWrites(), (*PendingWrite).canSettle) {
+		i.settle((*PendingWrite).canSettle)
 	}
 }
 
-// isOver reports whether the watcher has the result of the write, or is no
-// longer read.
-func (p *PendingWrite) isOver() bool {
+// canSettle reports whether there is no reason left to wait for the write,
+// because its watcher has the result, or no longer serves readers.
+func (p *PendingWrite) canSettle() bool {
 	w := p.watcher
 	switch {
 	case w.listsEnded.Load() >= p.nextList:
+		// A consistent list that began after the write has been stored.
 		return true
 	case w.isRetired.Load(), chans.IsClosed(w.informer.ended):
+		// This watcher will never deliver the result.
 		return true
 	case p.Version == 0 && p.IsShownBy == nil:
 		// Nothing in the store can prove that the result has arrived.
@@ -194,12 +210,14 @@ func (p *PendingWrite) isOver() bool {
 }
 
 // hasEnded reports whether the write is settled, or is about to be.
-func (p *PendingWrite) hasEnded() bool { return chans.IsClosed(p.done) || p.isOver() }
+func (p *PendingWrite) hasEnded() bool { return chans.IsClosed(p.done) || p.canSettle() }
 
-// AwaitWatch gives the watch some time to deliver the result, before the caller
-// asks the server. It returns early when the write or ctx has ended, or a
-// reader wants the server's answer. It also does so when the watch fails,
-// unless IsEvent is set: events are too many to send a request for each.
+// AwaitWatch gives the watch up to limit to deliver the result, before the
+// caller asks the server. It returns early when the write is settled, when ctx
+// ends, or when a reader wants the server's answer.
+//
+// It also returns early when the watch fails, except for a write with IsEvent.
+// There are too many of those to send a request for each.
 func (p *PendingWrite) AwaitWatch(ctx context.Context, limit time.Duration) {
 	timeout := time.After(limit)
 	for {
@@ -230,18 +248,19 @@ func (p *PendingWrite) Settle() {
 	p.watcher.informer.settle(func(other *PendingWrite) bool { return other == p })
 }
 
-// Done is closed when the wait has ended.
+// Done returns a channel that is closed when the write is settled.
 func (p *PendingWrite) Done() <-chan struct{} { return p.done }
 
 // Delay records that the result will not come soon, so that reconciles stop
-// blocking for it. Calls must not overlap.
+// blocking for it, and are refused at once instead. Delay may be called more
+// than once, but not concurrently.
 func (p *PendingWrite) Delay() {
 	if !chans.IsClosed(p.delayed) {
 		close(p.delayed)
 	}
 
 	// An ambiguous state in the store counts as the result from now on.
-	if p.isOver() {
+	if p.canSettle() {
 		p.Settle()
 	}
 }

@@ -11,9 +11,10 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Readers see the writes of the process before handlers do. If a relist then
-// skips such a state, handlers must still get it, because a worker may have acted
-// on it. This file puts those states and the changes of the list into one order.
+// Readers see the writes of this process before handlers do: see
+// Informer.Assume. If the watch then breaks off, the relist may skip such a
+// state. Handlers must still get it, because a worker may have acted on it.
+// This file puts the skipped states and the changes of the list into one order.
 //
 // Suppose that handlers know the pod "old". While the watch is down, somebody
 // deletes it, and the process creates "a", deletes "a", and creates "b". All
@@ -24,11 +25,12 @@ import (
 //	delete a     each followed by its deletion, if it was its object's last
 //	add b        finally, the current objects, in the order of the list
 //
-// A list does not say when an object was deleted, so each deletion comes as early
-// as it can. A handler that keeps pods by their address then never removes a
-// successor.
+// A list does not say when an object was deleted, so each deletion comes as
+// early as it can. If "delete old" came after "add b", a handler that keeps
+// pods by their address would remove the entry of "b".
 
-// rankedChange is a change with its place in that order.
+// rankedChange is a change with its place in the order shown above. Handlers
+// get lower ranks first.
 type rankedChange struct {
 	delta.Change
 
@@ -43,11 +45,13 @@ const (
 )
 
 // notifyInOrder passes the changes that were just stored to the handlers, along
-// with the skipped states. A key has at most one change. The caller holds
-// Informer.writing and Informer.mu.
+// with the skipped states. changes must have at most one element for each key.
+// notifyInOrder may modify skipped. The caller holds Informer.writing and
+// Informer.mu.
 func (w *watcher) notifyInOrder(changes []delta.Change, skipped []store.Skipped) {
-	// A watch of all namespaces also gets the writes to those that another
-	// watcher serves. It drops their events, so it has not skipped anything.
+	// The watcher of all namespaces also assumes the writes to namespaces that it
+	// does not store (see partSet.watchersFor). It ignores their events, so those
+	// writes only seem to be skipped.
 	skipped = slices.DeleteFunc(skipped, func(s store.Skipped) bool {
 		return !w.stateOf(s.Key.Namespace).IsStored()
 	})
@@ -74,7 +78,9 @@ func (w *watcher) orderChanges(changes []delta.Change, skipped []store.Skipped) 
 		delete(byKey, change.Key)
 	}
 
-	// The other keys end where they began, usually without an object.
+	// The remaining keys have skipped states but no change, for example because
+	// an object was both created and deleted while the watch was down. Their
+	// history ends at the stored state at which it began.
 	for _, s := range skipped {
 		if states := byKey[s.Key]; states != nil {
 			stored := w.writer.GetStored(s.Key)
@@ -91,8 +97,9 @@ func (w *watcher) orderChanges(changes []delta.Change, skipped []store.Skipped) 
 	return ranked
 }
 
-// appendHistory divides the change of one key into the steps that lead through
-// its skipped states.
+// appendHistory appends to ranked the steps that lead from whole.Old through
+// the skipped states to whole.New. skipped holds the states of that one key,
+// the oldest first.
 func appendHistory(
 	ranked []rankedChange, whole delta.Change, skipped []store.Skipped,
 ) []rankedChange {

@@ -11,33 +11,40 @@ import (
 // This file decides how long BeginRead blocks for a PendingWrite, which is a
 // write whose result the Store lacks.
 //
-// A reconcile blocks only briefly. Its read is then refused, and it is repeated
-// later. The repetition asks the server instead of waiting for the watch again.
-// Any other reader blocks until its Read.Timeout ends.
+// A reconcile blocks only briefly, because it occupies a worker. If the result
+// is still missing then, its read is refused, and the controller repeats the
+// reconcile later. The reads of that repetition ask the server instead of
+// waiting for the watch again.
+//
+// Any other reader is not repeated. It blocks until its Read.Timeout ends, and
+// then asks the server if Read.AsksServer is set.
 
 // repetitionKey is the context key of WithRepetition.
 var repetitionKey = new(byte)
 
-// WithRepetition returns the context for work that is repeated because a
-// pending write has refused its read. Each repetition may meet a new write, so
-// waiting for the watch again might never end. Its reads ask the server instead.
+// WithRepetition returns the context for a reconcile that is repeated because
+// one of its reads was refused for a pending write. Each repetition may meet a
+// new write, so waiting for the watch again might never end. Reads with this
+// context ask the server instead.
 //
-// If that brings no answer, a read calls goOnWithout with the writes that the
-// Store lacks. It is refused unless that returns true.
+// If the server does not answer either, the read calls goOnWithout with the
+// writes that the Store still lacks. The read goes ahead without them if
+// goOnWithout returns true, and is refused otherwise.
 func WithRepetition(ctx context.Context, goOnWithout func([]*PendingWrite) bool) context.Context {
 	return context.WithValue(ctx, repetitionKey, goOnWithout)
 }
 
-// awaitPendingWrites blocks for the writes that concern a read. It returns one
-// that is still pending then, or nil.
+// awaitPendingWrites blocks for the writes that concern a read. It returns nil
+// if the read can go ahead, and otherwise a write that is still pending.
 func (i *Informer) awaitPendingWrites(ctx context.Context, r Read) *PendingWrite {
 	if r.AsIs {
 		return nil
 	}
 
-	// Writes that begin during the read do not concern it, so a busy writer
-	// cannot keep it waiting. The newest goes first, because a late watch ends the
-	// older ones one by one, and each would begin a new timeout.
+	// Collect the writes once, so that a busy writer cannot keep the read waiting
+	// by adding new ones. Wait for the newest first, because its deadline is the
+	// last. The other order would let a late watch end the writes one by one, and
+	// each might extend the wait.
 	var awaited []*PendingWrite
 	for _, p := range slices.Backward(i.pendingWrites()) {
 		if p.concerns(r) && !p.watcher.isAllowedToBeStale() {
@@ -81,8 +88,8 @@ func awaitInRepetition(
 	return nil
 }
 
-// concerns reports whether a read waits for the write. A read of the written
-// object always does.
+// concerns reports whether a read must wait for the write. A Get of the written
+// object always must, whoever has made the write.
 func (p *PendingWrite) concerns(r Read) bool {
 	bothHaveNamespaces := p.Key.Namespace != "" && r.Key.Namespace != ""
 	switch {
@@ -97,26 +104,29 @@ func (p *PendingWrite) concerns(r Read) bool {
 	return r.Reader == nil || r.Reader == p.Writer
 }
 
-// await blocks a read for a limited time. It returns true if the write has
-// ended.
+// await blocks a read for the write, within the limits that r sets. It returns
+// true if the write has ended.
 func (p *PendingWrite) await(ctx context.Context, r Read) bool {
 	if p.hasEnded() {
 		return true
 	}
 
-	// A blocked reconcile occupies a worker that other keys need. So it does not
-	// block after Delay, or for a watch that is already late with an earlier write.
+	// A blocked reconcile occupies a worker that other keys need. So it stops
+	// blocking at Delay, and its timeout starts at the oldest write that the same
+	// watch still owes. If the watch is already late with that one, the reconcile
+	// does not block at all.
 	if r.Reader != nil {
 		return p.block(ctx, p.oldestOfSameWatch().since.Add(r.Timeout), p.delayed)
 	}
 
-	if p.block(ctx, p.since.Add(r.Timeout), nil) {
+	if p.block(ctx, p.since.Add(r.Timeout), nil /* giveUp */) {
 		return true
 	}
 	return r.AsksServer && p.askServer(ctx)
 }
 
-// awaitAgain is await for a repetition. It asks the server first.
+// awaitAgain is await for a read under WithRepetition. It asks the server
+// first, and only then waits for the watch.
 func (p *PendingWrite) awaitAgain(ctx context.Context) bool {
 	if p.hasEnded() || p.askServer(ctx) {
 		return true
@@ -127,14 +137,15 @@ func (p *PendingWrite) awaitAgain(ctx context.Context) bool {
 	if p.Version == 0 {
 		return false
 	}
-	return p.block(ctx, p.oldestOfSameWatch().since.Add(answerTimeout), nil)
+	return p.block(ctx, p.oldestOfSameWatch().since.Add(answerTimeout), nil /* giveUp */)
 }
 
 // answerTimeout is how long a read blocks after it has asked the server.
 const answerTimeout = 5 * time.Second
 
-// askServer wakes the caller of AwaitWatch, which then lists the written
-// object, and blocks for the answer. It returns true if the write has ended.
+// askServer wakes the caller of AwaitWatch, who then lists the written object.
+// It blocks until that list is answered, Delay is called, or answerTimeout has
+// passed, and returns true if the write has ended.
 func (p *PendingWrite) askServer(ctx context.Context) bool {
 	since := p.ask()
 
