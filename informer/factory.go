@@ -36,24 +36,35 @@ type Options struct {
 // Factory shares informers: it has one for each combination of kind, namespaces
 // and selectors. It is safe for concurrent use.
 //
-// An informer runs as long as anything uses it. Factory.Run uses the informers
-// that For and Select return, and a hark.Controller uses those of the kinds
-// that it watches.
+// An informer runs as long as it has a user. Factory.Run counts as a user of
+// the informers that For and Select return, and a running hark.Controller
+// counts as a user of the informers for the kinds that it watches.
 type Factory struct {
 	handle[*factory.Factory]
 
+	// shared owns the untyped informers, and counts their users. Controllers get
+	// it through the handle above.
 	shared  *factory.Factory
 	options Options
 
-	// stopped is closed when the context of Run has ended. The fields below do
-	// not change after that.
+	// stopped is closed, under mu, when the context of Run has ended. The fields
+	// below do not change after that.
 	stopped chan struct{}
 
-	mu        sync.Mutex
-	started   bool                      // Run was called
-	informers []*factory.Shared         // the factory is one user of each
-	handlers  map[*untyped.Handler]bool // of AddHandler, at least until they are done
-	indexes   []addedIndex              // removed at the end of Run
+	mu      sync.Mutex // guards the fields below
+	started bool       // Run was called
+
+	// informers holds each informer that For or Select has returned, once. The
+	// factory counts as one user of each until the end of Run.
+	informers []*factory.Shared
+
+	// handlers holds the handlers of AddHandler, which Run must close and wait
+	// for. Registration.Close removes those whose last call has returned.
+	handlers map[*untyped.Handler]bool
+
+	// indexes holds the indexes of AddIndex. Run removes them at its end, because
+	// a controller may keep their informers running.
+	indexes []addedIndex
 }
 
 // handle gives Hark's other packages the implementation behind a public type.
@@ -136,7 +147,9 @@ func (f *Factory) stop() {
 
 func (f *Factory) isStopped() bool { return chans.IsClosed(f.stopped) }
 
-// acquire returns a shared informer, which the factory uses until the end of Run.
+// acquire returns the shared informer for a kind, a selection, and the
+// namespaces that rule describes. The factory uses it until the end of Run, and
+// starts it now if Run is running. After Run, acquire returns ErrStopped.
 func (f *Factory) acquire(
 	kind kube.Kind, o listwatch.Options, rule factory.Rule,
 ) (*factory.Shared, error) {
@@ -174,20 +187,20 @@ func (f *Factory) rememberIndex(index addedIndex) error {
 	return nil
 }
 
-// WaitSync waits until every informer returned by For or Select has synced. If
-// ctx or Run ends first, the error names each informer that is not synced and
-// its reason, such as a missing permission.
+// WaitSync waits until every informer that For or Select has returned so far
+// has synced. If ctx ends or an informer stops first, the error names each
+// informer that is not synced and its reason, such as a missing permission.
 func (f *Factory) WaitSync(ctx context.Context) error {
-	f.mu.Lock()
-
 	// The slice needs no copy, because it is only appended to.
+	f.mu.Lock()
 	informers := f.informers
 	f.mu.Unlock()
 
 	var errs []error
 	for _, i := range informers {
-		// An informer cannot sync before its namespaces are known. If that is what
-		// it waits for, the informer of the Namespaces has the reason.
+		// With LabeledNamespaces, an informer cannot sync until a second informer
+		// has listed the Namespaces. If that one fails, report its error, because
+		// it has the real reason.
 		namespaces := i.Namespaces()
 		if namespaces != nil && namespaces.Informer.WaitSync(ctx) != nil {
 			i = namespaces

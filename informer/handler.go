@@ -13,7 +13,11 @@ import (
 
 // Handler holds the functions that an informer calls, one call at a time. Each
 // may be nil. They may keep their objects, but must not modify them, as in
-// client-go. If T is a kube.View, they get only the updates that change it.
+// client-go.
+//
+// If T is a kube.View, an update from the watch that changes none of its fields
+// is skipped. The functions may still get an unchanged view after a relist, a
+// resync, or a merge (see MaxPending).
 type Handler[T any] struct {
 	OnAdd func(object *T)
 
@@ -27,13 +31,14 @@ type Handler[T any] struct {
 	OnDelete func(last *T)
 
 	// OnLeave is called for each object of a namespace that is no longer watched:
-	// see LabeledNamespaces. The objects were not deleted, so OnDelete and the
-	// other functions are not called. If the namespace is watched again, its
+	// see LabeledNamespaces. The objects were not deleted, so OnDelete, OnKey and
+	// OnEvent are not called for them. If the namespace is watched again, its
 	// objects are added again.
 	OnLeave func(last *T)
 
-	// OnKey is called for each addition, update and deletion, and decodes
-	// nothing. Set it to the Add of a work queue.
+	// OnKey is called with the object's key for each addition, update and
+	// deletion. It does not cause the object to be decoded. It is typically set
+	// to the Add method of a work queue.
 	OnKey func(watch.Key)
 
 	// OnEvent is like OnKey, and also says what has happened.
@@ -82,18 +87,22 @@ type Event struct {
 	FinalStateUnknown bool
 }
 
-// AddHandler adds a handler, before or during Factory.Run. It gets each
-// existing object as added, then every change. A slow handler does not delay
-// the others. A panic is logged. An object that cannot be decoded is logged
-// too, and reaches only OnKey and OnEvent. AddHandler returns ErrStopped after
-// Run.
+// AddHandler adds a handler, before or during Factory.Run. The handler gets
+// each existing object as added, and then the changes. It has its own
+// goroutine, so a slow handler does not delay the others.
+//
+// If the handler panics, the panic is logged, and the handler still gets the
+// next event. An object that cannot be decoded is logged too, and reaches only
+// OnKey and OnEvent. AddHandler returns ErrStopped after Run.
 func (i *Informer[T]) AddHandler(h Handler[T]) (*Registration, error) {
 	f := i.factory
 	options := untyped.HandlerOptions{
 		Name:            h.Name,
 		MaxPending:      h.MaxPending,
 		OnMissedChanges: h.OnMissedChanges,
-		Resync:          max(0, cmp.Or(h.Resync, f.options.Resync)),
+
+		// Here a negative value means never, for which the untyped handler uses 0.
+		Resync: max(0, cmp.Or(h.Resync, f.options.Resync)),
 	}
 
 	f.mu.Lock()
@@ -148,12 +157,13 @@ func (i *Informer[T]) dispatch(h *Handler[T], e untyped.Event) {
 	case h.OnUpdate != nil:
 		// If the old state cannot be decoded, the new one stands in for it.
 		old, _ := i.decode(e.Old)
-		i.callWithObject(func(new *T) { h.OnUpdate(cmp.Or(old, new), new) }, e)
+		onUpdate := func(current *T) { h.OnUpdate(cmp.Or(old, current), current) }
+		i.callWithObject(onUpdate, e)
 	}
 }
 
 // callWithObject decodes the object of an event and passes it to call. If call
-// is nil, nothing is decoded.
+// is nil, nothing is decoded. If decoding fails, it logs the error instead.
 func (i *Informer[T]) callWithObject(call func(*T), e untyped.Event) {
 	if call == nil {
 		return
@@ -200,11 +210,13 @@ func (r *Registration) Close() {
 	}
 }
 
-// Done is closed after Close or the end of Factory.Run, when the last call of
-// the handler has returned. Do not wait for it in the handler.
+// Done returns a channel that is closed after Close or the end of Factory.Run,
+// when the last call of the handler has returned. Do not wait for it in the
+// handler.
 func (r *Registration) Done() <-chan struct{} { return r.untyped.Done() }
 
-// WaitSync waits until the handler has handled all objects that existed when it
-// was added. If ctx ends first, the error says what is missing. WaitSync also
-// fails when the handler is closed.
+// WaitSync waits until the informer has synced, and the handler has handled the
+// objects that existed then, or when it was added if that was later. If ctx
+// ends first, the error says what is missing. WaitSync also fails if the
+// handler is closed first.
 func (r *Registration) WaitSync(ctx context.Context) error { return r.untyped.WaitSync(ctx) }

@@ -50,7 +50,7 @@ var (
 type Informer[T any] struct {
 	handle[*factory.Shared]
 
-	shared  *factory.Shared
+	shared  *factory.Shared // the untyped informer, which others may use too
 	factory *Factory
 	decodes decoded.Cache // the decoded objects that readers share
 }
@@ -119,8 +119,9 @@ func findKind[T any](
 	return f.shared.WaitKind(ctx, gvk, nil)
 }
 
-// decode returns the view that the store keeps for an object, or else decodes
-// the object.
+// decode returns an object as a *T. If T is a kube.View, the store may already
+// keep a decoded value, which decode then returns, so the caller must not
+// modify the result.
 func (i *Informer[T]) decode(raw *wire.Object) (*T, error) {
 	if kept := view.Kept[T](raw); kept != nil {
 		return kept, nil
@@ -133,8 +134,9 @@ func (i *Informer[T]) decode(raw *wire.Object) (*T, error) {
 	return object, nil
 }
 
-// checkRunning returns an error after the end of the factory's Run. The shared
-// informer may go on for others.
+// checkRunning returns an error that wraps ErrStopped once the context of the
+// factory's Run has ended. The shared informer cannot tell that itself, because
+// it keeps running if a controller still uses it.
 func (i *Informer[T]) checkRunning() error {
 	if i.factory.isStopped() {
 		return fmt.Errorf("%s: %w", i.shared.Source.Name(), ErrStopped)
@@ -145,10 +147,10 @@ func (i *Informer[T]) checkRunning() error {
 // readOf returns the options with which the store is read for a key. A key
 // without a name stands for a list.
 //
-// Unlike a reconcile, the caller is not retried. So the read blocks for a
-// pending write, and asks the server if the watch does not deliver it in time.
-// It accepts that some namespaces are not listed yet, which listAll reports
-// separately.
+// The caller of Get or List is not retried automatically. So if the store lacks
+// the result of one of this process's writes, the read blocks, and asks the
+// server if the watch does not deliver the result in time. The read accepts
+// that some namespaces are not listed yet, which listAll reports separately.
 func readOf(k watch.Key) untyped.Read {
 	return untyped.Read{Key: k, Timeout: factory.ReadTimeout, AsksServer: true, Partial: true}
 }
@@ -174,6 +176,7 @@ func (i *Informer[T]) GetReadOnly(ctx context.Context, k watch.Key) (*T, error) 
 	return i.get(ctx, k, decoded.ReadOnly)
 }
 
+// get implements Get and GetReadOnly.
 func (i *Informer[T]) get(ctx context.Context, k watch.Key, access decoded.Access) (*T, error) {
 	if err := i.checkRunning(); err != nil {
 		return nil, err
@@ -209,6 +212,7 @@ func (i *Informer[T]) ListReadOnly(
 	return i.list(ctx, namespace, selector, decoded.ReadOnly)
 }
 
+// list implements List and ListReadOnly.
 func (i *Informer[T]) list(
 	ctx context.Context, namespace string, selector labels.Selector, access decoded.Access,
 ) ([]*T, error) {
@@ -217,9 +221,15 @@ func (i *Informer[T]) list(
 		selector = labels.Everything()
 	}
 
+	// candidatesIn uses the label indexes to rule out most objects that do not
+	// match. It reads the store only when its result is iterated.
+	candidatesIn := func(namespace string) iter.Seq[*wire.Object] {
+		return i.shared.Candidates(namespace, "" /* any owner */, nil /* terms */, selector)
+	}
+
 	switch {
 	case namespace == "" || !source.Kind().Namespaced:
-		return i.listAll(ctx, i.shared.Candidates("", "", nil, selector), selector, access)
+		return i.listAll(ctx, candidatesIn(""), selector, access)
 	case !source.CoversNamespace(namespace):
 		return nil, fmt.Errorf("list %s in namespace %q: %w",
 			source.Kind(), namespace, ErrOutsideSelection)
@@ -240,7 +250,7 @@ func (i *Informer[T]) list(
 	}
 	defer end()
 
-	return i.decodeMatching(i.shared.Candidates(namespace, "", nil, selector), selector, access)
+	return i.decodeMatching(candidatesIn(namespace), selector, access)
 }
 
 // listAll returns the matching candidates of all namespaces. If a namespace is
@@ -268,8 +278,9 @@ func (i *Informer[T]) listAll(
 	}
 	end()
 
-	// The second read finds out whether any namespace is missing. If none is, it
-	// keeps them all in the store until the list is done.
+	// The second read is not Partial, so it fails if any namespace is missing. If
+	// none is, it keeps them all in the store until the list is done. It is AsIs,
+	// because the first read has already checked everything else.
 	end, incompleteErr := i.shared.BeginRead(ctx, untyped.Read{AsIs: true})
 	if incompleteErr == nil {
 		defer end()
@@ -296,6 +307,8 @@ func (i *Informer[T]) decodeMatching(
 	factory.SortByKey(matching)
 
 	kind := i.shared.Source.Kind()
+
+	// Unlike make, Grow leaves the result nil if nothing matches.
 	objects := slices.Grow([]*T(nil), len(matching))
 	var decodeErr error
 	for _, raw := range matching {
@@ -347,10 +360,12 @@ func (i *Informer[T]) AddIndex(name string, values func(*T) []string) (*Index[T]
 	return &Index[T]{informer: i, name: name}, nil
 }
 
-// List returns copies of the objects that have a value, sorted by namespace and
-// name. The errors are those of Informer.List. List also fails while an object
-// is missing from the index: it cannot be decoded, or the index function has
-// panicked.
+// List returns copies of the objects that the index has under value, sorted by
+// namespace and name. The errors are those of Informer.List.
+//
+// An object is missing from the index if it cannot be decoded, or if the index
+// function has panicked for it. While there is such an object, List returns an
+// error along with the objects that it has found.
 func (x *Index[T]) List(ctx context.Context, value string) ([]*T, error) {
 	return x.list(ctx, value, decoded.ReadWrite)
 }
@@ -360,6 +375,7 @@ func (x *Index[T]) ListReadOnly(ctx context.Context, value string) ([]*T, error)
 	return x.list(ctx, value, decoded.ReadOnly)
 }
 
+// list implements List and ListReadOnly.
 func (x *Index[T]) list(ctx context.Context, value string, access decoded.Access) ([]*T, error) {
 	shared := x.informer.shared
 	candidates := shared.Informer.Store().Indexed(x.name, value)

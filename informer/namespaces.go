@@ -11,9 +11,11 @@ import (
 
 // Namespaces says which namespaces informers and controllers watch. The zero
 // value means all. Make other values with NamedNamespaces, LabeledNamespaces or
-// NamespaceSet.Namespaces. If RBAC forbids one namespace, the others are still
-// watched. If a namespace is no longer watched, its objects are not reported as
-// deleted. See
+// NamespaceSet.Namespaces.
+//
+// If RBAC forbids one of the selected namespaces, the others are still watched.
+// If a namespace is no longer selected, its objects are passed to
+// Handler.OnLeave, and are not reported as deleted. See
 // https://github.com/gocampus/hark/blob/main/docs/guide/namespaces.md.
 type Namespaces struct{ handle[factory.Rule] }
 
@@ -25,9 +27,11 @@ func NamedNamespaces(names ...string) Namespaces {
 }
 
 // LabeledNamespaces selects namespaces by a label selector, such as
-// "team=shop", and follows changes of their labels. That needs the permission
-// to list and watch Namespaces, and a Role in each namespace or a ClusterRole.
-// "" means all namespaces.
+// "team=shop", and follows changes of their labels. An empty selector means all
+// namespaces.
+//
+// The program needs the permission to list and watch Namespaces. For the
+// objects in them, it needs either a Role in each namespace or a ClusterRole.
 func LabeledNamespaces(selector string) Namespaces {
 	return Namespaces{opaque.Wrap(factory.Rule{Selector: selector})}
 }
@@ -39,9 +43,11 @@ type NamespaceSet struct{ set *scope.NamespaceSet }
 
 // NewNamespaceSet returns an empty set.
 func NewNamespaceSet() *NamespaceSet {
+	// The argument describes the set in logs and in the status of informers.
 	s := scope.NewNamespaceSet("set by the program")
 
-	// Informers wait until a set is known, so declare it known and empty.
+	// A new set counts as incomplete, and informers would not sync until the
+	// first call of Set. Mark it as complete and empty instead.
 	s.Set(nil)
 	return &NamespaceSet{set: s}
 }
@@ -52,11 +58,12 @@ func (s *NamespaceSet) Namespaces() Namespaces {
 	return Namespaces{opaque.Wrap(factory.Rule{Set: s.set})}
 }
 
-// Set replaces the namespaces. They need not exist. It returns at once: new
-// namespaces are listed in the background. If a name is invalid, Set changes
-// nothing and returns an error.
+// Set replaces the content of the set. The namespaces need not exist yet. Set
+// returns at once, and informers list the new namespaces in the background. If
+// a name is invalid, Set changes nothing and returns an error.
 func (s *NamespaceSet) Set(namespaces ...string) error {
 	for _, name := range namespaces {
+		// Validate accepts "", because for a watch that means all namespaces.
 		if name == "" {
 			return errors.New("informer: a namespace of a NamespaceSet has no name")
 		}

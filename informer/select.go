@@ -14,12 +14,13 @@ type SelectOptions struct {
 	LabelSelector string
 	FieldSelector string
 
-	// DropManagedFields removes metadata.managedFields, often half of an object.
-	// Do not set it if you use client-go's Extract functions: the next Apply would
-	// erase fields.
+	// DropManagedFields removes metadata.managedFields from the cached objects,
+	// which often halves their size. Do not set it if you use client-go's Extract
+	// functions for server-side apply. They would find that your manager owns no
+	// fields, and the next Apply would erase those that it does own.
 	DropManagedFields bool
 
-	// MaxObject limits the bytes of one object; 0 means 16 MiB.
+	// MaxObject limits the size of one object, in bytes. 0 means 16 MiB.
 	MaxObject int
 
 	// Optional lets the informer count as synced even if the CRD of the kind is
@@ -35,8 +36,9 @@ type SelectOptions struct {
 	// answer.
 	AllowStale bool
 
-	// JSON asks for JSON instead of protobuf. Select sets it for a Go type
-	// without generated code. Custom resources are always in JSON.
+	// JSON asks the server for JSON instead of protobuf. You need not set it for
+	// a Go type without generated protobuf code, because Select then does so
+	// itself. Custom resources are always sent as JSON.
 	JSON bool
 
 	// MetadataOnly asks for objects as metav1.PartialObjectMetadata. A server that
