@@ -9,12 +9,16 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/internal/display/diff"
-	"github.com/gocampus/hark/kube"
-
 	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/display/diff"
 	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/kube"
 )
+
+// This file finds out who has made a change of an object. A watch event does
+// not say so, but the object's metadata.managedFields list its field managers,
+// such as "kubectl-edit" or "kubelet". telemetry.Cause.Writers narrows these
+// down to the candidates, and authorOf picks the author among them.
 
 // writerCounts counts the changes of the last minute by their author, which is
 // the field manager that made them. The overview uses it to show who causes the
@@ -22,20 +26,27 @@ import (
 type writerCounts struct {
 	changes recentSums
 
-	mu          sync.Mutex
-	stepStart   time.Time // of the current step, which lasts for sampleInterval
-	seen        int       // changes since stepStart
-	lastSampled time.Time // when a change was last left to chance
+	// mu guards the state of the sampling, which exactChanges explains.
+	mu sync.Mutex
+	// stepStart is when the current step began. The sampling starts afresh in
+	// each step, which lasts for sampleInterval.
+	stepStart time.Time
+	// seen is the number of changes since stepStart, whether decoded or not.
+	seen int
+	// lastSampled is the time of the last change whose weight was above 1.
+	lastSampled time.Time
 }
 
-// exactChanges controls the sampling of changes, whose writers can only be
-// found by decoding them. In each step, the first 50 changes are all decoded.
-// Of the next 50, one in two is decoded and counts twice, then one in three,
-// and so on. So 100,000 changes in a step cost about 400 decodings.
+// exactChanges is the number of changes in each step that are all counted
+// exactly. Finding the author of a change requires decoding the object, which
+// is too slow to do for every event of a busy informer. So of the next 50
+// changes, one in two is decoded and counts twice, then one in three, and so
+// on. That way, 100,000 changes in a step cost about 400 decodings.
 const exactChanges = 50
 
-// count is the Changed hook. It attributes a change to its writer, unless the
-// sampling skips it.
+// count is called by the Changed hook. It attributes a change to its author,
+// unless the sampling skips it. Earlier changes that were merged into this one
+// are attributed to the same author.
 func (w *writerCounts) count(change telemetry.Cause) {
 	now := time.Now()
 	if weight := w.nextWeight(now); rand.N(weight) == 0 {
@@ -43,8 +54,8 @@ func (w *writerCounts) count(change telemetry.Cause) {
 	}
 }
 
-// nextWeight counts a change, and returns n if it is to be decoded with a
-// probability of 1/n.
+// nextWeight counts a change as seen, and returns its weight n. The caller
+// decodes the change with a probability of 1/n, and then counts it n times.
 func (w *writerCounts) nextWeight(now time.Time) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -71,6 +82,7 @@ func (w *writerCounts) isSampled(now time.Time) bool {
 
 // writerOf returns the field manager that made a change, or "" if it is not known.
 func writerOf(change telemetry.Cause) string {
+	// A likely writer is good enough for statistics, so it need not be certain.
 	writers, _ := change.Writers()
 
 	// Comparing the versions decodes both in full. authorOf needs the result only
@@ -85,8 +97,9 @@ func writerOf(change telemetry.Cause) string {
 	return strings.Clone(authorOf(change.Kind, writers, fields))
 }
 
-// authorOf returns the field manager that made changes, or "" if it is not
-// known. The candidates in writers come from Cause.Writers.
+// authorOf returns the field manager that made a change, or "" if it is not
+// known. writers holds the candidates, which come from Cause.Writers. changes
+// holds the changed fields, the most telling first, and may be empty.
 func authorOf(
 	kind *kube.Kind, writers []metav1.ManagedFieldsEntry, changes []dashapi.FieldChange,
 ) string {
@@ -111,8 +124,9 @@ func authorOf(
 	return ""
 }
 
-// fieldOwner returns the manager whose fields match path most closely, or "" if
-// there is none or a tie.
+// fieldOwner returns the manager whose fields match path most closely. It
+// returns "" if no manager's fields match, or if two managers match equally
+// well.
 func fieldOwner(writers []metav1.ManagedFieldsEntry, path string) string {
 	owner, longest := "", 0
 	for _, w := range writers {
@@ -127,12 +141,14 @@ func fieldOwner(writers []metav1.ManagedFieldsEntry, path string) string {
 	return owner
 }
 
+// isPod reports whether a kind is the Pod of the core group.
 func isPod(kind *kube.Kind) bool { return kind.GVK.GroupKind() == schema.GroupKind{Kind: "Pod"} }
 
-// ownedPrefixLen measures how closely the best of fields matches path. A field
-// matches if it contains path or lies within it, and the shorter of the two
-// gives the length. For example, the field "spec.template" matches the path
-// "spec.template.spec" with len("spec.template").
+// ownedPrefixLen measures how closely the fields of one manager match path. A
+// field matches if it contains path or lies within it, and the length of the
+// match is that of the shorter of the two. For example, the field
+// "spec.template" matches the path "spec.template.spec" with
+// len("spec.template"). The result is the longest match, or 0 if there is none.
 func ownedPrefixLen(fields *metav1.FieldsV1, path string) (longest int) {
 	if fields == nil {
 		return 0
@@ -150,7 +166,8 @@ func ownedPrefixLen(fields *metav1.FieldsV1, path string) (longest int) {
 	return longest
 }
 
-// isSubpath reports whether path is outer or a part of it.
+// isSubpath reports whether path is outer itself, or names a field or a list
+// element within outer.
 func isSubpath(path, outer string) bool {
 	rest, ok := strings.CutPrefix(path, outer)
 	return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')

@@ -7,27 +7,33 @@ import (
 	"github.com/gocampus/hark/internal/display/dashapi"
 )
 
-// This file judges whether a controller keeps up with its queue, from the
-// samples of the queue's depth and from the reconciles in progress.
+// This file judges whether a controller keeps up with its queue. A long queue
+// alone does not tell, because it may be draining after a start. So the
+// judgment rests on how long the oldest key has waited, on the periodic samples
+// of the queue's depth (see sample.go), and on the runs (reconciles) in
+// progress.
 
-// The states of a controller that works, beside those of its Leases.
+// Values of dashapi.Controller.State. The others are notStarted, and those in
+// replicas.go for a process that is not the leader.
 const (
-	idle       = "idle"
-	working    = "working"
-	keepingUp  = "keeping-up"
-	backlog    = "backlog"
-	catchingUp = "catching-up"
-	behind     = "behind"
-	allBusy    = "all-busy"
-	allStuck   = "all-stuck"
-	stopped    = "stopped"
+	idle       = "idle"        // nothing is queued or running, and runs are rare
+	working    = "working"     // it is busy, but its queue reveals no waits
+	keepingUp  = "keeping-up"  // no key has waited longer than usualWait
+	backlog    = "backlog"     // keys wait longer, without a clear trend
+	catchingUp = "catching-up" // the backlog shrinks
+	behind     = "behind"      // the backlog grows
+	allBusy    = "all-busy"    // all workers are busy, and none has finished lately
+	allStuck   = "all-stuck"   // the reconciles of all workers seem to hang
+	stopped    = "stopped"     // the controller has stopped
 )
 
 const (
-	// usualWait is the longest wait of a key with which a controller keeps up.
+	// usualWait is how long a key may wait in the queue of a controller that
+	// still counts as keeping up.
 	usualWait = 10 * time.Second
-	// longWait is how long a key must have waited, or a reconcile must have
-	// run, before the overview reports it.
+	// longWait is how long a key must have waited before its controller can count
+	// as behind, and how long a reconcile must have run to count as slow. It is
+	// also the time over which trendOf normally judges a backlog.
 	longWait = 30 * time.Second
 	// trendWindow is the longest time over which a backlog is judged.
 	trendWindow = 5 * time.Minute
@@ -37,10 +43,14 @@ const (
 
 // trend says how a backlog develops.
 type trend struct {
+	// state is working, keepingUp, backlog, catchingUp or behind.
 	state string
-	// rates are set for catchingUp and behind, and left for catchingUp.
+	// rates holds the rates that led to the state. It is set only for catchingUp
+	// and behind.
 	rates dashapi.Rates
-	left  time.Duration
+	// left is the expected time until the queue is empty. It is set only for
+	// catchingUp.
+	left time.Duration
 }
 
 // trendOf judges the queue of a busy controller by the last half minute, or by
@@ -57,6 +67,7 @@ type trend struct {
 // rate is not known. A level backlog is neither catching up nor behind. It is
 // usual in a rollout, where each write queues its key again.
 func trendOf(samples []sample, c *dashapi.Controller, now time.Time) trend {
+	// Another library's queue may not reveal how long its keys have waited.
 	if c.LengthOnly {
 		return trend{state: stateByLength(samples, c)}
 	}
@@ -90,10 +101,14 @@ func trendOf(samples []sample, c *dashapi.Controller, now time.Time) trend {
 }
 
 // referenceSamples returns the samples with which trendOf compares the present.
-// Within the span that it judges, peak is the sample with the deepest queue,
-// first is the earliest one during the oldest key's wait, and middle is the
-// earliest one in the second half of that wait. Each may be nil, but first is
-// set whenever middle is.
+// It looks back until the span covers longWait and trendRuns reconciles, but no
+// further than trendWindow. Within that span:
+//
+//   - peak is the sample with the deepest queue.
+//   - first is the earliest sample since the oldest key was queued.
+//   - middle is the earliest sample in the second half of that key's wait.
+//
+// Each may be nil, but first is set whenever middle is.
 func referenceSamples(
 	samples []sample, c *dashapi.Controller, now time.Time,
 ) (peak, first, middle *sample) {
@@ -116,8 +131,9 @@ func referenceSamples(
 			middle = s
 		}
 
-		// The span starts after the end of a reconcile. Starting just before
-		// one would count it without the time that it took.
+		// Let the span start at a sample that was taken shortly after a reconcile
+		// ended. If it started shortly before, that reconcile would be counted
+		// without the time that it took, and slow reconciles would seem too fast.
 		followsRun := i > 0 && samples[i-1].counts.Runs < s.counts.Runs
 		isLongEnough := age >= longWait && c.Counts.Runs-s.counts.Runs >= trendRuns
 		if followsRun && isLongEnough {
@@ -127,8 +143,9 @@ func referenceSamples(
 	return peak, first, middle
 }
 
-// stateByLength judges a queue that tells only its length. That cannot show
-// whether the controller keeps up, because a short queue may starve a key.
+// stateByLength judges a queue that reveals only its length, and returns
+// backlog or working. It never returns keepingUp, because even in a short queue
+// one key may have waited for very long.
 func stateByLength(samples []sample, c *dashapi.Controller) string {
 	// The length includes a running key that has been added again. That one
 	// waits for its own reconcile, and more workers would not help it.
@@ -137,8 +154,8 @@ func stateByLength(samples []sample, c *dashapi.Controller) string {
 		return working
 	}
 
-	// The waits of the keys are not known, so it takes a queue that was not empty
-	// in the last two samples either.
+	// A queue that is not empty now may be drained in a moment. Call it a backlog
+	// only if it was not empty in the last two samples either.
 	n := len(samples)
 	hasLasted := n >= 2 && samples[n-1].depth > 0 && samples[n-2].depth > 0
 	if hasLasted && c.Keys.Queued > 0 {
@@ -147,6 +164,7 @@ func stateByLength(samples []sample, c *dashapi.Controller) string {
 	return working
 }
 
+// ratesBetween returns the growth per second between two sets of totals.
 func ratesBetween(before, after dashapi.ControllerCounts, elapsed time.Duration) dashapi.Rates {
 	return dashapi.Rates{
 		Queued:   rate(after.Queued, before.Queued, elapsed),
@@ -155,7 +173,9 @@ func ratesBetween(before, after dashapi.ControllerCounts, elapsed time.Duration)
 	}
 }
 
-// workState returns the state of a controller that may work.
+// workState returns the state of a controller that has started and is allowed
+// to work. The cases are in the order of their importance, and the trend of the
+// queue applies if none of them does.
 func workState(snap *controllerSnapshot, c *dashapi.Controller, t trend) string {
 	isAllBusy := !c.AllBusySince.IsZero()
 	switch {
@@ -171,7 +191,7 @@ func workState(snap *controllerSnapshot, c *dashapi.Controller, t trend) string 
 }
 
 // workFindings returns the problems and the notices about the workers and the
-// queue of a controller.
+// queue of a controller. c.State must be set already.
 func (r *recorder) workFindings(
 	c *dashapi.Controller, now time.Time,
 ) (problems, notices []dashapi.Attention) {
@@ -184,16 +204,16 @@ func (r *recorder) workFindings(
 	}
 	problems = r.stuckKeys()
 
+	// c.State already says how the queue develops. The trend adds the figures.
 	t := trendOf(r.samples.all(), c, now)
 	a := dashapi.Attention{
-		Code:        t.state,
+		Code:        c.State,
 		Controllers: []string{c.Name},
 		Since:       c.OldestQueued,
 		Keys:        c.Keys.Queued,
 	}
 	switch c.State {
 	case behind:
-		a.Code = behind
 		a.PerSecond = &t.rates
 		problems = append(problems, a)
 	case catchingUp:
@@ -206,8 +226,10 @@ func (r *recorder) workFindings(
 	return problems, notices
 }
 
-// workerFinding says that all workers are stuck or busy, or else that one
-// reconcile is slow. It returns false if none of that is the case.
+// workerFinding returns an entry if all workers are stuck or busy, or else if
+// the oldest reconcile is slow. A reconcile that is stuck does not count as
+// slow, because stuckKeys reports it. The result is false if there is nothing
+// to report.
 func (r *recorder) workerFinding(c *dashapi.Controller, now time.Time) (dashapi.Attention, bool) {
 	keys := r.snapshot().runningKeys()
 	if len(keys) == 0 {
@@ -218,6 +240,7 @@ func (r *recorder) workerFinding(c *dashapi.Controller, now time.Time) (dashapi.
 
 	switch {
 	case c.State == allStuck || !c.AllBusySince.IsZero():
+		// No worker has become free since the newest reconcile started.
 		a := dashapi.Attention{
 			Code:        allBusy,
 			Controllers: []string{c.Name},

@@ -22,29 +22,32 @@ import (
 // owner. The dashboard notices this in the response to the write, and lists the
 // Pod on the owner's page.
 
-// maxUnwatched limits keyHistory.unwatched. The oldest child is forgotten.
+// maxUnwatched limits keyHistory.unwatched. When the list is full, the oldest
+// child is forgotten.
 const maxUnwatched = 8
 
-// unwatchedChild is a child that this process has written with labels that no
-// watch of the controller selects.
+// unwatchedChild is an object that is owned by one of the controller's objects,
+// and that this process has written with labels that no watch of the controller
+// selects. It is kept in the history of its owner.
 type unwatchedChild struct {
 	kind     *selectedKind
 	key      watch.Key
-	ownerUID string
+	ownerUID string // tells the owner from a later object of the same name
 	// written and version are the time and the resourceVersion of the write.
 	written time.Time
 	version uint64
 }
 
-// selectedKind is a kind that a controller watches only with label selectors.
-// It implements writes.Subscriber, and so finds unwatched children in the
-// responses to writes, without a request. Its fields do not change once it has
-// subscribed.
+// selectedKind is a kind that a controller watches, with the label selectors of
+// those watches. It implements writes.Subscriber, through which the client's
+// HTTP transport reports the response to each write of this process. So finding
+// unwatched children costs no extra request. The fields do not change once the
+// selectedKind has subscribed.
 type selectedKind struct {
 	recorder  *recorder
 	resource  schema.GroupResource
-	name      string
-	selectors []labels.Selector
+	name      string            // such as "Pod"
+	selectors []labels.Selector // one for each informer of the kind
 }
 
 // subscribeToWrites begins to look for unwatched children. The controller must
@@ -84,9 +87,12 @@ func (r *recorder) watchedKinds() map[schema.GroupResource]*selectedKind {
 	return kinds
 }
 
-// unsubscribeFromWrites undoes subscribeToWrites, and prevents a later call.
+// unsubscribeFromWrites cancels the subscriptions of subscribeToWrites, and
+// prevents new ones.
 func (r *recorder) unsubscribeFromWrites() {
-	// This waits for a call that is under way, and otherwise uses the Once up.
+	// If a worker is in subscribeToWrites, Do waits for it, so that subscriptions
+	// is complete and safe to read. If no worker has got there yet, the empty
+	// function ensures that none will.
 	r.subscribing.Do(func() {})
 	for _, cancel := range r.subscriptions {
 		cancel()
@@ -100,7 +106,8 @@ func (s *selectedKind) Resource() string { return s.resource.Resource }
 // keeps no objects.
 func (s *selectedKind) Current(watch.Key) *wire.Object { return nil }
 
-// Apply implements writes.Subscriber.
+// Apply implements writes.Subscriber. It updates the unwatched children after
+// this process has written or deleted an object of the kind.
 func (s *selectedKind) Apply(w *writes.Write, _ *wire.Object) {
 	switch {
 	case w.Effect == writes.Stored:
@@ -144,8 +151,9 @@ func (s *selectedKind) recordWrittenChild(w *writes.Write) {
 	})
 }
 
-// forgetDeletedChild removes a child from all histories, because the response
-// to a deletion does not name the owner.
+// forgetDeletedChild forgets a child that this process has deleted. It has to
+// search all histories, because the response to a deletion need not name the
+// owner.
 func (s *selectedKind) forgetDeletedChild(k watch.Key) {
 	r := s.recorder
 	r.mu.Lock()
@@ -157,8 +165,10 @@ func (s *selectedKind) forgetDeletedChild(k watch.Key) {
 	}
 }
 
-// forgetSelectedChild forgets a child that has entered a cache after its write.
-// Otherwise it would count as unwatched again once it is deleted.
+// forgetSelectedChild is called for each change of a watched object. If the
+// change adds an unwatched child to a cache, somebody has corrected its labels,
+// and the child is forgotten. unwatchedChildren hides the child anyway while it
+// is cached, but would list it again after its deletion.
 func (r *recorder) forgetSelectedChild(cause telemetry.Cause) {
 	if cause.Type != watch.EventAdded || cause.New == nil || !r.hasHadUnwatched.Load() {
 		return
@@ -206,9 +216,12 @@ func (r *recorder) ownerOf(child *wire.Object) (k watch.Key, isOwned bool) {
 // somebody else has changed their labels.
 func (r *recorder) unwatchedChildren(owner *wire.Object) (children []dashapi.UnwatchedChild) {
 	for _, c := range slices.Backward(r.copyHistory(owner.Key()).unwatched) {
-		// Histories are kept by name, so a child may be that of an earlier owner.
-		if c.ownerUID != owner.UID() ||
-			slices.ContainsFunc(r.controller.Status().Informers, c.isCachedBy) {
+		// Histories are kept by name, so the child may belong to a deleted object
+		// that had the same name as owner.
+		if c.ownerUID != owner.UID() {
+			continue
+		}
+		if slices.ContainsFunc(r.controller.Status().Informers, c.isCachedBy) {
 			continue
 		}
 
@@ -228,7 +241,8 @@ func (r *recorder) unwatchedChildren(owner *wire.Object) (children []dashapi.Unw
 	return children
 }
 
-// isCachedBy reports whether the child is in an informer's store.
+// isCachedBy reports whether the child is in an informer's store. It scans the
+// store, because telemetry.Informer offers no lookup by key.
 func (c unwatchedChild) isCachedBy(i telemetry.Informer) bool {
 	if i.All == nil || i.Kind.GVR.GroupResource() != c.kind.resource {
 		return false

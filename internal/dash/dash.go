@@ -23,43 +23,54 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Options configure a Dashboard. The fields are documented at the Options of the
-// public package observe/dash, which is converted to this type.
+// Options configure a Dashboard. The public package observe/dash documents the
+// fields. It converts its own Options to this type, so the two must have the
+// same fields.
 type Options struct {
 	Program string
 	Actions bool
 	Hosts   []string
 }
 
-// Dashboard shows controllers and informers. It is an http.Handler for the page
-// and its data. It is also a telemetry.Observer. It is safe for concurrent use,
-// and a nil *Dashboard records nothing.
+// Dashboard shows the state of controllers and informers. As a
+// telemetry.Observer, it records what the controllers do. As an http.Handler,
+// it serves the web page and the JSON documents that the page displays.
+//
+// A Dashboard is safe for concurrent use. Attach and ShowInformer do nothing on
+// a nil *Dashboard, so that a program can pass nil to turn the dashboard off.
 type Dashboard struct {
 	options Options
 	token   string // see Token
 	started time.Time
 
 	mux     http.ServeMux
-	origins http.CrossOriginProtection
-	marker  *redact.Marker // hides the values of Secrets
-	// turns is a semaphore that is held while a document about keys is built.
-	turns chan struct{}
+	origins http.CrossOriginProtection // checks requests to requeue
+	marker  *redact.Marker             // hides the values of Secrets
+	// buildSlots is a semaphore that limits how many requests for /api/keys are
+	// worked on at once: see serveLimited.
+	buildSlots chan struct{}
 
 	// numControllers is len(controllers), for use without mu. It is at least 1
-	// once a controller has been attached, so recorders can divide by it.
+	// once a controller has been attached, so recorder.versionsLimit can divide
+	// by it.
 	numControllers atomic.Int32
 	// server holds the API server's version as a string, once it is known.
 	server atomic.Value
 
-	// These say who causes the load. Each has its own lock.
-	workerTime recentSums // seconds by namespace
-	writers    writerCounts
-	load       loadCache
+	// These fields say who causes the load: see load.go. Each has its own lock.
+	workerTime recentSums   // the seconds spent in reconciles, by namespace
+	writers    writerCounts // the changes of objects, by field manager
+	load       loadCache    // the result that was last computed from them
 
-	mu          sync.Mutex // guards the fields below
+	mu sync.Mutex // guards the fields below
+	// controllers has a recorder for each controller, in the order in which they
+	// were attached.
 	controllers []*recorder
-	stopped     bool // the only controller has stopped
-	informers   []*informerSet
+	// stopped is set if controllers has a single entry, whose controller has
+	// stopped. removeController sets it, and addController clears it.
+	stopped bool
+	// informers holds the informers that are shown without a controller.
+	informers []*informerSet
 }
 
 // New returns a dashboard that shows nothing yet.
@@ -69,19 +80,22 @@ func New(o Options) *Dashboard {
 	}
 
 	d := &Dashboard{
-		options: o,
-		token:   rand.Text(),
-		marker:  redact.NewMarker(),
-		started: time.Now(),
-		turns:   make(chan struct{}, maxBuilding),
+		options:    o,
+		token:      rand.Text(),
+		marker:     redact.NewMarker(),
+		started:    time.Now(),
+		buildSlots: make(chan struct{}, maxBuilding),
 	}
 	d.addRoutes()
 	return d
 }
 
-// AskServer asks the API server for its version, which the page shows. A
-// dashboard with a controller asks by itself. If the request fails, the page
-// shows no version.
+// AskServer asks the API server for its version, which the page shows. It
+// blocks until the request has ended. The hooks from Attach call it, so a
+// program needs to call it only if it attaches nothing.
+//
+// The version is merely informative, so errors are ignored. The page then shows
+// no version.
 func (d *Dashboard) AskServer(ctx context.Context, client *kube.Client) {
 	api, err := discovery.NewDiscoveryClientForConfigAndClient(client.Config(), client.HTTP())
 	if err != nil {
@@ -99,15 +113,20 @@ func (d *Dashboard) AskServer(ctx context.Context, client *kube.Client) {
 // from its own address: "http://HOST/#token=TOKEN".
 func (d *Dashboard) Token() string { return d.token }
 
-// Attach implements telemetry.Observer. A second controller of one name is shown
-// as NAME-2. A controller is removed when it stops. The last one is shown as
-// stopped until another one is attached.
+// Attach implements telemetry.Observer. It returns the hooks through which the
+// dashboard learns what c does. If another controller has the same name, c is
+// shown as NAME-2, NAME-3 and so on.
+//
+// A controller is removed from the dashboard when it stops. The exception is
+// the last remaining controller, which is shown as stopped until another one is
+// attached.
 func (d *Dashboard) Attach(c telemetry.Controller) telemetry.Hooks {
 	if d == nil {
 		return telemetry.Hooks{}
 	}
 
 	status := c.Status()
+	// c has no queue, so there are no reconciles to record.
 	if status.InformersOnly {
 		return d.withServerVersion(telemetry.Hooks{
 			Changed: d.writers.count,
@@ -126,6 +145,7 @@ func (d *Dashboard) Attach(c telemetry.Controller) telemetry.Hooks {
 			r.forgetSelectedChild(cause)
 		},
 		Run: func(ctx context.Context) {
+			// takeSamples returns when ctx ends, so the steps after it clean up.
 			r.takeSamples(ctx)
 			r.unsubscribeFromWrites()
 			d.removeController(r)
@@ -133,8 +153,10 @@ func (d *Dashboard) Attach(c telemetry.Controller) telemetry.Hooks {
 	})
 }
 
-// withServerVersion extends hooks so that they also call AskServer, with the
-// first client that connects. inner.Run must not be nil.
+// withServerVersion returns hooks that call those of inner, and also call
+// AskServer with the first client that connects. The request is made in the Run
+// hook, because Connected has no context and should not wait for the server.
+// inner.Run must not be nil.
 func (d *Dashboard) withServerVersion(inner telemetry.Hooks) telemetry.Hooks {
 	hooks := inner
 	clients := make(chan *kube.Client, 1)
@@ -163,9 +185,10 @@ func (d *Dashboard) withServerVersion(inner telemetry.Hooks) telemetry.Hooks {
 	return hooks
 }
 
-// addController returns a new recorder for c, under a name that no other one
-// has. It replaces a controller that is shown as stopped.
+// addController adds a recorder for c, under a name that no other recorder has,
+// and returns it. It removes a controller that is shown as stopped.
 func (d *Dashboard) addController(name string, c telemetry.Controller) *recorder {
+	// Status takes the controller's locks, so call it before taking mu.
 	status := c.Status()
 
 	d.mu.Lock()

@@ -13,8 +13,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file builds the page of a single key: its state, its last runs, what it
-// has read, and its object.
+// This file builds the document for the page of a single key (the namespace and
+// name of an object that a controller reconciles). The page shows the key's
+// state, its last runs (reconciles), what those have read, and its object.
 
 // noNamespace stands for the namespace of a cluster-scoped object in an ID.
 const noNamespace = "-"
@@ -25,7 +26,9 @@ func (r *recorder) keyID(k watch.Key) string {
 	return r.name + "/" + cmp.Or(k.Namespace, noNamespace) + "/" + k.Name
 }
 
-// findKey returns the controller and the key that an ID names.
+// findKey is the inverse of recorder.keyID. It returns an error if the ID is
+// malformed or names no controller, but does not check that the controller has
+// the key.
 func (d *Dashboard) findKey(id string) (*recorder, watch.Key, error) {
 	// Count from the end, because a controller's name may contain slashes.
 	parts := strings.Split(id, "/")
@@ -61,7 +64,7 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 
 	now := time.Now()
 	informers, ids := d.informerList(now)
-	status := r.status(now, ids)
+	status := r.controllerDocument(now, ids)
 	snap := r.snapshot()
 	details := &dashapi.KeyDetails{Time: now, WaitsFor: status.WaitsFor, Runs: []dashapi.Run{}}
 
@@ -73,6 +76,8 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 		snap = r.snapshot()
 	}
 
+	// Take the key's state from the best source that knows it: the queue, the
+	// cache, or the history of an object that is gone.
 	i, hasEntry := snap.keyIndex[k]
 	var found keyEntry
 	switch {
@@ -100,6 +105,8 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 	if exists {
 		details.Object = d.redactedObject(snap.kind, object)
 		details.UnwatchedChildren = r.unwatchedChildren(object)
+		// Another library's queue may not tell whether a run is due, so at least
+		// say whether the object has changed since the last one.
 		if r.hasForeignQueue && found.State != running {
 			details.Changed = r.hasChangedSinceRun(object)
 		}
@@ -126,7 +133,7 @@ func (r *recorder) staleInformers(
 }
 
 // hasChangedSinceRun reports whether the last run of an object is known to have
-// seen another version.
+// seen a different version than the given one.
 func (r *recorder) hasChangedSinceRun(object *wire.Object) bool {
 	// The version is 0 if no run is remembered, or the last one had no object.
 	reconciled := r.copyHistory(object.Key()).reconciledVersion
@@ -136,7 +143,9 @@ func (r *recorder) hasChangedSinceRun(object *wire.Object) bool {
 // maxReads limits the reads on the page of a key.
 const maxReads = 100
 
-// addReads adds what a key depends on, if its controller tracks that.
+// addReads adds the Gets and Lists that the key's reconciles have made, and
+// whose results requeue the key when they change. It adds nothing if the
+// controller does not track reads.
 func (r *recorder) addReads(k watch.Key, details *dashapi.KeyDetails) {
 	tracker, ok := r.controller.(telemetry.ReadTracker)
 	if !ok {
@@ -157,21 +166,26 @@ func (r *recorder) addReads(k watch.Key, details *dashapi.KeyDetails) {
 	}
 }
 
-// unknownKeyError is the error of a key that a controller does not have. Its
-// code is for programs, and package dashapi lists the values.
+// unknownKeyError is the error for a key that a controller does not have.
+// writeError sends the code along with the text, so that clients can tell the
+// reasons apart. The documentation of package dashapi lists the codes.
 type unknownKeyError struct{ code, text string }
 
+// unknownKeyf returns an unknownKeyError with a formatted text.
 func unknownKeyf(code, format string, args ...any) error {
 	return &unknownKeyError{code: code, text: fmt.Sprintf(format, args...)}
 }
 
 func (e *unknownKeyError) Error() string { return e.text }
 
-// explainUnknownKey says why a controller does not have an object.
+// explainUnknownKey returns an unknownKeyError that says why a controller does
+// not have an object. The object may exist nevertheless: the informer of its
+// kind may be failing, may not have listed yet, or may watch only some
+// namespaces or labels.
 func (r *recorder) explainUnknownKey(k watch.Key, status *dashapi.Controller) error {
 	var scopes []string
 	synced := true
-	for _, i := range r.informers() {
+	for _, i := range r.informerDocuments() {
 		if i.Resource != status.Kind {
 			continue
 		}
@@ -188,11 +202,14 @@ func (r *recorder) explainUnknownKey(k watch.Key, status *dashapi.Controller) er
 	}
 
 	switch {
-	case len(scopes) == 0 && r.controller.Status().Synced: // it does not show its informers
+	case len(scopes) == 0 && r.controller.Status().Synced:
+		// The controller works, but reports no informer that could explain more.
 		return unknownKeyf("not-watched", "%s knows no key %s", r.name, k)
 	case len(scopes) == 0 || !synced:
 		return unknownKeyf("not-synced", "%s has not been listed yet", status.Kind)
 	case scopes[0] == "all namespaces" || scopes[0] == "cluster":
+		// These two results of describeSelection mean that all objects are watched,
+		// so there is no selection to point out.
 		return unknownKeyf("not-watched", "the cache has no %s %s", status.ObjectKind, k)
 	}
 	return unknownKeyf("not-watched", "the cache has no %s %s among those that %s watches (%s)",
@@ -212,7 +229,11 @@ func (r *recorder) addHistory(k *keyEntry, details *dashapi.KeyDetails) {
 		shown.Key = "" // the page names the key already
 		details.Runs = append(details.Runs, shown)
 	}
-	if k.Kind != "" && !r.hasForeignQueue { // the steps are those of an object
+
+	// The steps follow a change from the watch to its run. The items of a plain
+	// workqueue have no Kind and no watch, and with another library's queue it is
+	// not known which change caused a run.
+	if k.Kind != "" && !r.hasForeignQueue {
 		details.Steps = stepTimes(k, history.runs)
 	}
 }
@@ -221,6 +242,7 @@ func (r *recorder) addHistory(k *keyEntry, details *dashapi.KeyDetails) {
 // way from the watch to the end of its run, in seconds after it was received.
 // It returns nil if that is not known.
 func stepTimes(k *keyEntry, runs []*finishedRun) *dashapi.Steps {
+	// An informer stores a change as soon as it receives it, so Stored is 0.
 	steps := &dashapi.Steps{Stored: new(0.0)}
 	offset := func(t time.Time) *float64 { return new(max(0, t.Sub(steps.Received).Seconds())) }
 
@@ -241,19 +263,21 @@ func stepTimes(k *keyEntry, runs []*finishedRun) *dashapi.Steps {
 		return nil
 	}
 
-	// Otherwise, find the last run that a change has caused.
+	// Otherwise, find the last run that a change has caused, and skip the retries
+	// and requeues after it. If no such run is remembered, take the oldest run.
 	i := len(runs) - 1
 	isObjectChange := func(c *runCause) bool { return c.Kind != "" }
 	for i > 0 && !slices.ContainsFunc(runs[i].causes, isObjectChange) {
-		i-- // tries that follow a change belong to it
+		i--
 	}
 
-	// Measure from the earliest change that this run handled.
-	first := runs[i]
-	added := first.Started.Add(-time.Duration(first.Waited * float64(time.Second)))
-	delivered := added
-	steps.Received = added
-	for _, c := range first.causes {
+	// Measure from the earliest change that this run handled. If it handled none,
+	// measure from the time at which the key was queued.
+	run := runs[i]
+	queuedAt := run.Started.Add(-time.Duration(run.Waited * float64(time.Second)))
+	delivered := queuedAt
+	steps.Received = queuedAt
+	for _, c := range run.causes {
 		isEarlier := !c.received.IsZero() && c.received.Before(steps.Received)
 		if isObjectChange(c) && isEarlier {
 			steps.Received = c.received
@@ -261,13 +285,14 @@ func stepTimes(k *keyEntry, runs []*finishedRun) *dashapi.Steps {
 		}
 	}
 	steps.Delivered = offset(delivered)
-	steps.Queued = offset(added)
-	steps.Started = offset(first.Started)
-	steps.Ended = offset(first.Ended)
+	steps.Queued = offset(queuedAt)
+	steps.Started = offset(run.Started)
+	steps.Ended = offset(run.Ended)
 	return steps
 }
 
-// runDocument returns the document of a run.
+// runDocument returns the document of a run. It may decode objects and search
+// the error for Secrets, so the caller must not hold mu.
 func (r *recorder) runDocument(run *finishedRun) dashapi.Run {
 	shown := run.Run
 	shown.Error = run.errorText()

@@ -15,17 +15,20 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// This file shows which fields a change affected. That requires decoding both
-// versions of the object, so for the cause of a run it is put off until a page
-// asks for it.
+// This file shows which fields a change of an object affected. That requires
+// decoding both versions of the object, which would slow down the workers. So
+// the cause of a reconcile only keeps the two versions, and they are compared
+// when a request first asks for that cause.
 
 const (
-	maxFields = 20  // of a diff
-	maxValue  = 400 // bytes of a value in it
+	maxFields = 20  // the number of changed fields that a diff lists
+	maxValue  = 400 // the bytes of an old or new value that a diff shows
 )
 
-// causeDocument returns the document of a change. The first call adds the
-// author and the changed fields, if the versions are still remembered.
+// causeDocument returns the document of a cause. If the cause still has the
+// versions of its object, causeDocument first derives the author and the
+// changed fields from them, and stores those in c for later calls. The caller
+// must not hold mu.
 func (r *recorder) causeDocument(c *runCause) dashapi.Cause {
 	r.mu.Lock()
 	shown := c.Cause
@@ -36,14 +39,16 @@ func (r *recorder) causeDocument(c *runCause) dashapi.Cause {
 		return shown
 	}
 
-	// Decode without holding mu, which workers need for every reconcile.
+	// Decode without holding mu, which workers need for every reconcile. Two
+	// requests may thus compare the same versions, which is harmless.
 	if change.Old != nil {
 		shown.Diff = diffVersions(change.Kind, change.Old, change.New)
 	}
-	writers, _ := change.Writers()
+	writers, _ := change.Writers() // a likely writer is shown too
 	shown.By = authorOf(change.Kind, writers, shown.Diff)
 
-	// The result takes the place of the two versions.
+	// Keep the result, and let go of the two versions, which are no longer
+	// needed.
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c.By = shown.By
@@ -52,8 +57,9 @@ func (r *recorder) causeDocument(c *runCause) dashapi.Cause {
 	return shown
 }
 
-// diffVersions returns up to maxFields fields that differ between two versions,
-// or none if one cannot be decoded. The values of Secrets are hidden.
+// diffVersions returns up to maxFields fields that differ between two versions
+// of an object, ordered by fieldSortWeight. It returns nil if either version
+// cannot be decoded. The values of Secrets are hidden.
 func diffVersions(kind *kube.Kind, from, to *wire.Object) (changes []dashapi.FieldChange) {
 	var before, after unstructured.Unstructured
 	if codec.Decode(kind.GVK, from, &before) != nil || codec.Decode(kind.GVK, to, &after) != nil {
@@ -81,8 +87,10 @@ func diffVersions(kind *kube.Kind, from, to *wire.Object) (changes []dashapi.Fie
 	return changes
 }
 
-// fieldSortWeight sorts timestamps, generations and conditions to the end,
-// because people look at the first field.
+// fieldSortWeight returns the rank of a changed field in a diff, where lower
+// comes first. Conditions, timestamps and generations usually change along with
+// something more telling. They go last, because readers look at the first
+// field, and because the diff is cut off after maxFields.
 func fieldSortWeight(path string) int {
 	switch {
 	case strings.HasSuffix(path, "Time"),
@@ -95,13 +103,16 @@ func fieldSortWeight(path string) int {
 	return 0
 }
 
-// encodeShortValue encodes a value. If the JSON is too long, the result is a
-// string with its beginning.
+// encodeShortValue encodes a value as JSON. If that takes more than maxValue
+// bytes, it returns a JSON string with the beginning of the encoding instead,
+// so that the result is still valid JSON.
 func encodeShortValue(value any) json.RawMessage {
 	encoded, err := json.Marshal(value)
 	if err != nil || len(encoded) <= maxValue { // decoded JSON always encodes
 		return encoded
 	}
-	encoded, _ = json.Marshal(strings.ToValidUTF8(string(encoded[:maxValue]), "") + "…")
+
+	beginning := strings.ToValidUTF8(string(encoded[:maxValue]), "")
+	encoded, _ = json.Marshal(beginning + "…") // a string always encodes
 	return encoded
 }

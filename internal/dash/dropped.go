@@ -10,10 +10,12 @@ import (
 	"github.com/gocampus/hark/internal/telemetry"
 )
 
-// This file records the events that a controller's filters (predicates) drop,
-// so that the page of a key can show which changes were never reconciled.
+// This file records the events that a controller's filters (predicates) drop. A
+// user who wonders why an edit had no effect can then see, on the page of the
+// object's key, which changes no run (reconcile) has seen.
 
-// maxUnreconciled limits keyHistory.unreconciled. The oldest change is forgotten.
+// maxUnreconciled limits keyHistory.unreconciled. When the list is full, the
+// oldest change is forgotten.
 const maxUnreconciled = 8
 
 // objectChange is a dropped change of a key's own object, with the
@@ -32,8 +34,9 @@ func versionOf(object *wire.Object) uint64 {
 	return object.Version().Number()
 }
 
-// recordFiltered counts a dropped event. If that is a change, it remembers it
-// until a run has seen its result.
+// recordFiltered is the Filtered hook. It counts a dropped event. If the event
+// is a change whose result no run has seen, it also remembers the change until
+// a run does. A deletion has no new version, and so is only counted.
 func (r *recorder) recordFiltered(cause telemetry.Cause) {
 	version := versionOf(cause.New)
 	r.updateHistory(cause.Key, func(history *keyHistory) {
@@ -49,6 +52,9 @@ func (r *recorder) recordFiltered(cause telemetry.Cause) {
 			r.droppedVersions.release(history.unreconciled[0].runCause)
 			history.unreconciled = slices.Delete(history.unreconciled, 0, 1)
 		}
+
+		// Dropped changes get half as much memory as the causes of runs, in addition
+		// to theirs.
 		c := history.newRunCause(cause, cause.Queued)
 		r.droppedVersions.add(c, r.versionsLimit()/2)
 		history.unreconciled = append(history.unreconciled, objectChange{
@@ -58,9 +64,12 @@ func (r *recorder) recordFiltered(cause telemetry.Cause) {
 	})
 }
 
-// forgetReconciledChanges forgets the dropped changes that a run has seen, or
-// all of them if it had no object. The caller holds mu.
+// forgetReconciledChanges records which version of the object a run has seen,
+// and forgets the dropped changes up to that version. If the run had no object,
+// it forgets all of them. The caller holds mu.
 func (r *recorder) forgetReconciledChanges(history *keyHistory, ended *telemetry.Reconcile) {
+	// The run for a deleted object has no Object, but may have its last known
+	// state.
 	history.reconciledVersion = versionOf(cmp.Or(ended.Object, ended.Last))
 	var later []objectChange
 	for _, c := range history.unreconciled {
@@ -73,8 +82,9 @@ func (r *recorder) forgetReconciledChanges(history *keyHistory, ended *telemetry
 	history.unreconciled = later
 }
 
-// droppedDocument describes the changes of a key that a filter has dropped. It
-// returns nil if there are none.
+// droppedDocument describes the events of a key that a filter has dropped. It
+// returns nil if there are none. history must come from copyHistory, because
+// the caller must not hold mu.
 func (r *recorder) droppedDocument(k *keyEntry, history *keyHistory) *dashapi.Dropped {
 	if history.dropped.Count == 0 {
 		return nil

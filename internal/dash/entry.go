@@ -9,27 +9,34 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// keyEntry is the state of one key, as a row of the dashboard shows it. A
-// search visits the entries of all keys, so the embedded document lacks the
-// fields that are costly to compute: ID, Terminating and Cause.
-// recorder.keyDocument adds them.
+// keyEntry is the state of one key (the namespace and name of an object that a
+// controller reconciles), as a row in the dashboard's list of keys shows it.
+//
+// A search visits the entries of all keys, but displays only one page of them.
+// So the embedded dashapi.Key lacks the fields that are costly to compute: ID,
+// Terminating and Cause. recorder.keyDocument adds them to the displayed rows.
 type keyEntry struct {
 	name watch.Key
 	dashapi.Key
 
 	// These are copied from telemetry.KeyStatus.
-	cause *telemetry.Cause
-	loop  *workqueue.Loop
-	stack string
+	cause *telemetry.Cause // the newest cause of the current or next run, or nil
+	loop  *workqueue.Loop  // nil unless the queue slows the key down
+	stack string           // of a reconcile that hangs or has panicked
 
-	// ahead is the number of keys that run before a queued one.
+	// ahead is the number of queued keys that are expected to run before this
+	// one. It is 0 if the key is not queued, or the queue does not reveal its
+	// order.
 	ahead int
-	// failingSince is the first remembered failure since the last success, for
-	// a key that is Failing.
+	// failingSince is meaningful only if Failing is set. It starts as the time at
+	// which the current State began. If the key is being retried,
+	// recorder.addRuns moves it back to the first remembered failure since the
+	// last success.
 	failingSince time.Time
 }
 
-// The states of a key: see dashapi.Key.
+// The values of dashapi.Key.State. Most are explained at telemetry.State. The
+// last two are the dashboard's own, for keys that the controller does not list.
 const (
 	running      = string(telemetry.Running)
 	queued       = string(telemetry.Queued)
@@ -41,17 +48,19 @@ const (
 	elsewhere    = string(telemetry.Elsewhere)
 	unreconciled = string(telemetry.Unreconciled)
 	outdated     = string(telemetry.Outdated)
-	done         = "done"
-	abandoned    = "abandoned" // its last run failed, and only its history is left
+	done         = "done"      // no run is due
+	abandoned    = "abandoned" // the last run failed, and the object is gone
 )
 
-// These select keys like a state: see dashapi.KeyCounts.
+// These are not states, but a request can filter keys by them as if they were.
+// See the fields of the same names in dashapi.KeyCounts.
 const (
 	failing       = "failing"
 	missingObject = "missing-object"
 )
 
-// newKeyEntry converts the status of a key.
+// newKeyEntry converts the status that a controller reports for a key. kind is
+// the kind of the controller's objects, such as "Deployment".
 func newKeyEntry(k *telemetry.KeyStatus, kind string) keyEntry {
 	e := keyEntry{
 		name:         k.Key,
@@ -77,11 +86,15 @@ func newKeyEntry(k *telemetry.KeyStatus, kind string) keyEntry {
 	switch k.State {
 	case telemetry.Retrying, telemetry.Parked:
 		e.Failing = true
-	case telemetry.Waiting: // Error has the reason of the wait, and Next is only its limit
+	case telemetry.Waiting:
+		// Waiting for a cache is no failure, although Error says what the key waits
+		// for. Next is only the latest time of the next run, so it is not shown.
 		e.Failing = false
 		e.Next = time.Time{}
 	}
 
+	// The class and the lane determine a key's place in the queue, so they
+	// matter only for a key that is running or is going to run.
 	switch k.State {
 	case telemetry.Running, telemetry.Queued, telemetry.Retrying, telemetry.Scheduled:
 		e.Class = k.Class.String()
@@ -90,11 +103,13 @@ func newKeyEntry(k *telemetry.KeyStatus, kind string) keyEntry {
 	return e
 }
 
-// isRetried reports whether a key has failed since its last success, and is not
-// parked.
+// isRetried reports whether a key has failed since its last success, and is
+// going to be tried again. A parked key has failed too, but is not retried
+// until its object changes.
 func (k *keyEntry) isRetried() bool { return k.Failing && k.State != parked }
 
-// idleEntry returns the state of an object whose key is not in the queue.
+// idleEntry returns the entry of an object that is not in s.keys, which means
+// that the controller has no work for it.
 func (s *controllerSnapshot) idleEntry(name watch.Key) keyEntry {
 	k := keyEntry{
 		name: name,
@@ -115,8 +130,9 @@ func (s *controllerSnapshot) idleEntry(name watch.Key) keyEntry {
 	return k
 }
 
-// historyOnlyEntry returns the state of a key that has only remembered runs. The
-// key must be in lastRuns.
+// historyOnlyEntry returns the entry of a key that is neither in the cache nor
+// in the queue, but whose runs (reconciles) the dashboard still remembers. That
+// is typically a deleted object. The key must be in s.lastRuns.
 func (s *controllerSnapshot) historyOnlyEntry(name watch.Key) keyEntry {
 	k := s.idleEntry(name)
 	if last := s.lastRuns[name]; last.failed {
@@ -126,8 +142,8 @@ func (s *controllerSnapshot) historyOnlyEntry(name watch.Key) keyEntry {
 	return k
 }
 
-// keyDocument completes an entry with ID, Terminating and Cause, which only the
-// keys on the page need.
+// keyDocument returns the document of a key that is to be displayed. It adds
+// ID, Terminating and Cause to the entry.
 func (r *recorder) keyDocument(k keyEntry) dashapi.Key {
 	k.ID = r.keyID(k.name)
 	object, exists := r.controller.Object(k.name)
@@ -138,10 +154,12 @@ func (r *recorder) keyDocument(k keyEntry) dashapi.Key {
 	isDue := k.State == queued || k.State == running
 	switch last := history.lastRun(); {
 	case k.State == elsewhere, k.State == unreconciled, k.State == outdated:
-		// It is not known whether a run is due.
+		// In these states, it is not known whether a run is due, so neither cause
+		// would be reliable.
 	case k.cause != nil && (isDue || !k.cause.Tried):
-		// A cause that was tried is shown as a retry, which only fits once that
-		// retry is due.
+		// A cause is Tried if a failed run had it too, and is then shown as
+		// "retry". Until that retry is due, the next case shows why the failed run
+		// took place.
 		k.Cause = new(r.causeDocument(history.newRunCause(*k.cause, k.Since)))
 	case !isDue && last != nil && len(last.causes) > 0:
 		k.Cause = new(r.causeDocument(last.causes[len(last.causes)-1]))
@@ -149,7 +167,8 @@ func (r *recorder) keyDocument(k keyEntry) dashapi.Key {
 	return k.Key
 }
 
-// countKey counts a key in its state.
+// countKey adds a key to the count of its state, and to Failing and
+// MissingObject if they apply. Abandoned keys have no count of their own.
 func countKey(c *dashapi.KeyCounts, k *keyEntry) {
 	if k.isRetried() {
 		c.Failing++

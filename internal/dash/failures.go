@@ -16,21 +16,25 @@ import (
 // This file groups failing keys by their errors, so that the overview shows a
 // single line if a thousand keys fail for the same reason.
 
-// maxFailureLines limits the lines for each of the codes panic, parked and retrying.
+// maxFailureLines limits how many problems are listed for each of the three
+// results of failureCode.
 const maxFailureLines = 5
 
 // panicPrefix is the beginning of the error of a run that panicked. The status
 // of a key has only the text of its error, so the type cannot be checked.
 var panicPrefix = strings.TrimSuffix((&workqueue.PanicError{}).Error(), "<nil>")
 
-// failingKey is a key with the results of errorPatterns.
+// failingKey is a key that has failed since its last success.
 type failingKey struct {
 	*keyEntry
-	id                 string
+	id string // see recorder.keyID
+	// pattern is the key's error without IDs and quoted words. anonymous also
+	// lacks the key's own name and namespace. Both come from errorPatterns.
 	pattern, anonymous string
 }
 
-// groupFailingKeys returns a problem for each cause of failures.
+// groupFailingKeys returns a problem for each group of keys that fail in the
+// same way, up to maxFailureLines for each code. A group may span controllers.
 func groupFailingKeys(controllers []*recorder) (list []dashapi.Attention) {
 	byCode := map[string][]failingKey{}
 	for _, r := range controllers {
@@ -54,7 +58,8 @@ func groupFailingKeys(controllers []*recorder) (list []dashapi.Attention) {
 	return list
 }
 
-// failureCode returns the code of the problem that a failing key belongs to.
+// failureCode returns the dashapi.Attention.Code for a failing key: "panic",
+// "parked" (it is not retried until its object changes) or "retrying".
 func failureCode(k *keyEntry) string {
 	switch {
 	case strings.HasPrefix(k.Error, panicPrefix):
@@ -100,8 +105,9 @@ func groupByCause(keys []failingKey) [][]failingKey {
 	})
 }
 
-// describeFailures describes each of the first groups by its first key. The
-// last problem counts the keys of the other groups.
+// describeFailures returns a problem for each of the first maxFailureLines
+// groups, with the error of the group's first key as an example. The keys of
+// any further groups are counted in the field More of the last problem.
 func describeFailures(code string, groups [][]failingKey) (list []dashapi.Attention) {
 	for _, keys := range groups {
 		if len(list) == maxFailureLines {
@@ -123,8 +129,9 @@ func describeFailures(code string, groups [][]failingKey) (list []dashapi.Attent
 	return list
 }
 
-// urlWithPath matches a URL from its "://" on, and captures the host. It also
-// takes a closing quote, or the host would count as a quoted word.
+// urlWithPath matches a URL from its "://" on, and captures the host. The match
+// includes a closing quote. If that quote stayed next to the host,
+// errorPatterns would take the host for a quoted word and hide it.
 var urlWithPath = regexp.MustCompile(`://([^/\s"]+)[^\s"]*"?`)
 
 // errorPatterns reduces an error to the words that describe its cause. In

@@ -11,28 +11,33 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file bounds the memory of a recorder. It drops the histories of deleted
-// objects, and the oldest of the object versions that are kept to show diffs.
+// This file bounds the memory of a recorder, which remembers the runs
+// (reconciles) of one controller. Two things would otherwise pile up. The
+// histories of deleted objects are dropped by a periodic sweep. The old and new
+// versions of changed objects, which are kept to show diffs, are dropped by
+// keptVersions when they exceed a number of bytes.
 
 const (
-	// sweepInterval is the time between two sweeps, which call forgetDeleted.
+	// sweepInterval is the least time between two sweeps. A sweep is a call of
+	// forgetDeleted, which recorder.takeSamples makes.
 	sweepInterval = time.Minute
 
-	// keepDeleted is the time after which a sweep drops the history of a deleted
-	// object.
+	// keepDeleted is how long the history of a deleted object is kept, counted
+	// from the sweep that first finds the object gone.
 	keepDeleted = time.Hour
 
-	// maxDeleted is how many such histories a sweep keeps, not counting those
-	// that it has only just marked.
+	// maxDeleted is how many histories of deleted objects a sweep keeps, in
+	// addition to those that it is the first to find gone.
 	maxDeleted = 100
 )
 
 // forgetDeleted drops the histories of deleted objects that are too old or too
-// many. The first sweep that misses an object only marks its history, so that
-// it can still be seen until the next one.
+// many. The first sweep that finds an object gone only sets goneSince in its
+// history. So a user has at least until the next sweep to look at the last
+// runs, even if many objects were deleted at once.
 //
-// Apart from sweeps, any history may be displaced when the recorder exceeds
-// maxFailed or maxOthers.
+// Independently of sweeps, touchHistory may drop any history when the recorder
+// exceeds maxFailed or maxOthers.
 func (r *recorder) forgetDeleted(now time.Time) {
 	gone := r.goneKeys()
 
@@ -62,7 +67,8 @@ func (r *recorder) forgetDeleted(now time.Time) {
 	}
 }
 
-// goneKeys returns the remembered keys that have neither an object nor work.
+// goneKeys returns the remembered keys for which the controller has neither an
+// object in its cache nor work in its queue. The caller must not hold mu.
 func (r *recorder) goneKeys() sets.Set[watch.Key] {
 	r.mu.Lock()
 	gone := sets.KeySet(r.keys)
@@ -74,6 +80,7 @@ func (r *recorder) goneKeys() sets.Set[watch.Key] {
 		return exists
 	})
 	if len(gone) == 0 {
+		// Avoid the call of Keys, which copies the whole queue.
 		return nil
 	}
 
@@ -84,7 +91,8 @@ func (r *recorder) goneKeys() sets.Set[watch.Key] {
 	return gone
 }
 
-// forgetHistory forgets a remembered key. The caller holds mu.
+// forgetHistory drops the history of a key, and releases the objects in its
+// causes. The key must be in r.keys. The caller holds mu.
 func (r *recorder) forgetHistory(k watch.Key) {
 	history := r.keys[k]
 	history.list.Remove(history.element)
@@ -98,10 +106,17 @@ func (r *recorder) forgetHistory(k watch.Key) {
 	}
 }
 
-// versionsLimit returns the limit of runVersions in bytes. It grows with the
-// number of remembered keys, between a floor and a ceiling. Those two are for
-// the whole dashboard, so each controller gets an equal share of them. The
-// caller holds mu.
+// The terms of versionsLimit, in bytes.
+const (
+	versionBytesPerKey = 8 << 10
+	minVersionBytes    = 2 << 20
+	maxVersionBytes    = 16 << 20
+)
+
+// versionsLimit returns the limit of r.runVersions in bytes. It allows
+// versionBytesPerKey for each remembered key, but stays between minVersionBytes
+// and maxVersionBytes. These two bounds are for the whole dashboard, so each
+// controller gets an equal share of them. The caller holds mu.
 func (r *recorder) versionsLimit() int {
 	controllers := int(r.board.numControllers.Load())
 	return min(
@@ -109,19 +124,26 @@ func (r *recorder) versionsLimit() int {
 		maxVersionBytes/controllers)
 }
 
-// keptVersions limits the memory of the old and new objects that runCauses
-// hold. A cause that loses them before they were compared is shown without a
-// diff. recorder.mu guards it.
+// keptVersions limits the memory that causes take with the old and new versions
+// of their objects (runCause.versions). It takes the versions away from the
+// oldest causes first. If that happens before causeDocument has compared them,
+// the cause is shown without a diff and without an author.
+//
+// A cause whose versions have been compared stays in the list and keeps its
+// size, because it then holds the diff in their place. recorder.mu guards a
+// keptVersions.
 type keptVersions struct {
 	causes list.List // of *runCause, the oldest first
-	bytes  int       // of those causes, with their versions
+	bytes  int       // the sum of runCause.bytes and causeOverhead over causes
 }
 
-// causeOverhead is the size of a cause without its versions, in bytes.
+// causeOverhead is the estimated size of a cause without its versions, in
+// bytes.
 const causeOverhead = 512
 
-// add counts the versions of a cause, and forgets older ones above a limit of
-// bytes. The newest cause stays even if it alone exceeds the limit.
+// add starts to account for the versions of c, if it has any. It then releases
+// the oldest causes until at most limit bytes are left. c itself stays, even if
+// it alone exceeds the limit.
 func (v *keptVersions) add(c *runCause, limit int) {
 	if c.versions == nil {
 		return
@@ -134,8 +156,8 @@ func (v *keptVersions) add(c *runCause, limit int) {
 	}
 }
 
-// release forgets the versions of causes. It skips those that have none, or
-// have lost them already.
+// release drops the versions of causes, and stops accounting for them. It skips
+// causes that were never added, or have been released already.
 func (v *keptVersions) release(causes ...*runCause) {
 	for _, c := range causes {
 		if c.element == nil {

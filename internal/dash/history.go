@@ -16,53 +16,70 @@ import (
 )
 
 const (
-	maxRuns  = 8    // runs in a history
-	maxError = 2000 // bytes of an error's text
+	maxRuns  = 8    // the number of runs that a keyHistory keeps
+	maxError = 2000 // the bytes of an error's text that are kept
 )
 
 // keyHistory is what the dashboard remembers about one key: its last runs
 // (reconciles), and what happened to its object in between. It belongs to a
 // recorder, whose mutex guards it.
 type keyHistory struct {
-	runs   []*finishedRun // at most maxRuns, the oldest first: see add
-	gap    int            // the number of forgotten runs between runs[0] and runs[1]
-	recent recentCount    // the runs of the last minute
-	// manual is set from a requeue on the dashboard until the run that it causes.
+	// runs holds at most maxRuns runs, the oldest first. It is empty if the
+	// history was created for something else, such as a dropped event.
+	runs []*finishedRun
+	// gap is the number of forgotten runs between runs[0] and runs[1]. It is
+	// positive only while add holds on to the first of a series of failures.
+	gap int
+	// recent counts the runs of the last minute, including forgotten ones.
+	recent recentCount
+	// manual is set when a user requeues the key on the dashboard, and cleared
+	// when the resulting run is recorded.
 	manual bool
 
 	// list is recorder.failed or recorder.others, and element is the key's
 	// place in it.
 	list    *list.List
 	element *list.Element
-	// goneSince is when forgetDeleted first missed the object, or zero.
+	// goneSince is when forgetDeleted first found the object gone, or zero. It is
+	// reset by any update of the history, and by a sweep that finds the object
+	// again.
 	goneSince time.Time
-	// waitingSince is when the current series of reconciles with the outcome
-	// Waiting began. It is zero if the last one had another outcome.
+	// waitingSince is when the key began to wait for a cache or the API server,
+	// which is the end of the first of a series of reconciles with the outcome
+	// Waiting. It is zero if the last reconcile had another outcome.
 	waitingSince time.Time
 
 	// dropped counts the events of the object that a filter dropped.
 	dropped dashapi.Dropped
-	// reconciledVersion is the resourceVersion of the object in the last run,
-	// or 0. unreconciled has the last dropped changes of the object that are
-	// newer, the oldest first.
+	// reconciledVersion is the resourceVersion of the object that the last run
+	// saw. It is 0 if there was no run, or the run had no object.
 	reconciledVersion uint64
-	unreconciled      []objectChange
+	// unreconciled holds the last dropped changes that are newer than
+	// reconciledVersion, the oldest first.
+	unreconciled []objectChange
 
-	unwatched []unwatchedChild // the oldest first
+	// unwatched holds the object's children that the controller's watches miss,
+	// the oldest first: see children.go.
+	unwatched []unwatchedChild
 }
 
-// finishedRun is a run that has ended. The embedded Run lacks Key, Error and
-// Causes, which recorder.runDocument adds on demand.
+// finishedRun is a run that has ended. The embedded Run lacks Key, Error,
+// WaitUnknown and Causes, which recorder.runDocument adds on demand. The fields
+// do not change once the run is in a history, so they can be read without a
+// lock.
 type finishedRun struct {
 	dashapi.Run
 	key    watch.Key
-	failed bool
-	next   time.Duration // the delay until the next run, if one was scheduled
-	loop   workqueue.Loop
+	failed bool           // the reconcile returned an error, even if only ErrAgain
+	next   time.Duration  // the delay until the next run, if one was scheduled
+	loop   workqueue.Loop // the series of runs that the key has triggered itself
 	causes []*runCause
-	// rawError may have values of Secrets if redacted is not nil. Only
-	// errorText may be shown.
+
+	// rawError is the truncated text of the error. It may contain the values of
+	// Secrets, so show errorText instead.
 	rawError string
+	// redacted is the error itself if its text has to be searched for the values
+	// of Secrets, and otherwise nil.
 	redacted *redact.Error
 }
 
@@ -83,9 +100,10 @@ func newFinishedRun(ended *telemetry.Reconcile) *finishedRun {
 		},
 	}
 
-	// This runs in a worker, so do not ask a redact.Error for its text, which
-	// would search for the Secrets now. errorText does that on demand.
-	//nolint:errorlint // an error around it has another text
+	// Asking a redact.Error for its text starts the search for Secrets, which
+	// would delay the worker that calls this function. So keep the error, and let
+	// errorText ask for the text on demand.
+	//nolint:errorlint // an error that wraps it has a text of its own
 	if redacted, ok := ended.Err.(*redact.Error); ok {
 		run.redacted = redacted
 		run.rawError = truncate(redacted.Cause.Error())
@@ -115,20 +133,26 @@ func truncate(text string) string {
 	return text
 }
 
-// runCause is a cause of a run. causeDocument completes its document.
+// runCause is a reason for a run, such as the change of an object. The embedded
+// Cause lacks By and Diff until recorder.causeDocument computes them from
+// versions. Once a runCause is in a history, recorder.mu guards those two
+// fields, versions and element.
 type runCause struct {
 	dashapi.Cause
 	received time.Time // when the informer received the change
 
-	// versions holds the old and the new object. It is nil if there is no new
-	// one, and once they have been compared or forgotten.
+	// versions holds the changed object as it was before and after the change. It
+	// is nil if the cause has no new object, as for a deletion or a retry. It
+	// becomes nil when causeDocument has compared the two, or keptVersions has
+	// released them.
 	versions *telemetry.Cause
 	bytes    int           // the size of those objects
 	element  *list.Element // in keptVersions, or nil
 }
 
-// newRunCause converts a cause of the key's next run, which was queued at the
-// given time. h may be nil.
+// newRunCause converts a cause of the key's next run, which was queued at
+// queuedAt. The history provides the previous run, from which the backoff of a
+// retry and the delay of a RequeueAfter are derived. h may be nil.
 func (h *keyHistory) newRunCause(cause telemetry.Cause, queuedAt time.Time) *runCause {
 	c := &runCause{
 		Cause: dashapi.Cause{
@@ -142,6 +166,7 @@ func (h *keyHistory) newRunCause(cause telemetry.Cause, queuedAt time.Time) *run
 	last := h.lastRun()
 	switch {
 	case cause.Tried:
+		// A failed run had this cause too, and already shows its details.
 		c.Cause = dashapi.Cause{Type: "retry"}
 		if last != nil {
 			c.Backoff = max(0, queuedAt.Sub(last.Ended).Seconds())
@@ -152,8 +177,13 @@ func (h *keyHistory) newRunCause(cause telemetry.Cause, queuedAt time.Time) *run
 			c.After = last.next.Seconds()
 		}
 	case cause.Reason == telemetry.ReasonProgram && h != nil && h.manual:
+		// The controller reports a requeue on the dashboard like one by the
+		// program.
 		c.Type = "manual"
 	case cause.Kind != nil && (cause.IsChange() || cause.Type == watch.EventDeleted):
+		// A deletion is described whatever its Reason. Other events name their
+		// object only if they are changes, unlike those of a first list or a
+		// resync.
 		c.setChange(cause)
 	}
 	return c
@@ -185,8 +215,9 @@ func (h *keyHistory) lastRun() *finishedRun {
 	return h.runs[len(h.runs)-1]
 }
 
-// firstTry returns the index at which the failures before the last run begin, or
-// that of the last run if it follows no failure. h must have a run.
+// firstTry returns the index in h.runs of the first of the consecutive failures
+// that precede the last run. If no failure precedes the last run, it returns
+// the index of that run. h.runs must not be empty.
 func (h *keyHistory) firstTry() int {
 	i := len(h.runs) - 1
 	for i > 0 && h.runs[i-1].failed {
@@ -195,12 +226,16 @@ func (h *keyHistory) firstTry() int {
 	return i
 }
 
-// add remembers a run. If there are too many, it forgets and returns the oldest
-// one. It keeps the first failure since the last success, because that run
-// shows what has changed. After ten failures in a row, for example, it has try
-// 1, a gap of two, and tries 4 to 10.
+// add remembers a run. If the history then has more than maxRuns, add removes
+// one run and returns it. Otherwise it returns nil.
+//
+// Normally the oldest run is removed. But in a long series of failures the
+// first one is kept, because its causes show which change started the failures.
+// After ten failures in a row, for example, the history has try 1, a gap of
+// two, and tries 4 to 10.
 func (h *keyHistory) add(r *finishedRun) (forgotten *finishedRun) {
-	// Runs with the same error share its text and its Secrets.
+	// A key often fails with the same error again and again. To save memory, such
+	// runs share one copy of the text, and of the Secrets to hide in it.
 	if last := h.lastRun(); last != nil && r.failed && last.rawError == r.rawError {
 		r.rawError = last.rawError
 		r.redacted = cmp.Or(last.redacted, r.redacted)
@@ -223,7 +258,8 @@ func (h *keyHistory) add(r *finishedRun) (forgotten *finishedRun) {
 	return forgotten
 }
 
-// consecutiveRuns returns the last runs, up to a gap.
+// consecutiveRuns returns the remembered runs after the gap, or all of them if
+// there is no gap.
 func (h *keyHistory) consecutiveRuns() []*finishedRun {
 	if h.gap > 0 {
 		return h.runs[1:]
@@ -232,7 +268,8 @@ func (h *keyHistory) consecutiveRuns() []*finishedRun {
 }
 
 // runsPerMinute returns the number of runs that have ended in the last minute.
-// If the remembered runs cover less than that, it returns their rate.
+// If the remembered runs cover less than a minute, it extrapolates from their
+// rate, so that a loop that has just begun is not understated.
 func (h *keyHistory) runsPerMinute(now time.Time) int {
 	runs := h.consecutiveRuns()
 	first := slices.IndexFunc(runs, func(r *finishedRun) bool {
@@ -242,8 +279,9 @@ func (h *keyHistory) runsPerMinute(now time.Time) int {
 	case first < 0:
 		return 0
 	case first > 0 || len(runs) == 1:
-		// If an older run is remembered, so are all of the last minute, and they
-		// can be counted. A single run gives no rate.
+		// If first > 0, a run from before the last minute is remembered. Then so
+		// are all later runs, and they can simply be counted. A single run is
+		// counted too, because it gives no rate.
 		return len(runs) - first
 	}
 

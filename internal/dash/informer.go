@@ -23,17 +23,24 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file converts the status of informers into documents. It also shows the
-// informers that belong to no observed controller.
+// This file converts the status of informers into the documents of package
+// dashapi. In doing so, it sums up an informer's phase and last error in one
+// word, its state, which the page displays and problems.go uses as the code of
+// a problem. The file also shows informers that belong to no observed
+// controller.
 
 // informerSet is a changing set of informers that belong to no controller.
 type informerSet struct {
-	status  func() telemetry.Status
+	// status returns the current informers in Status.Informers.
+	status func() telemetry.Status
+	// samples holds their recent totals of events, from which rates are derived.
 	samples samples
 }
 
-// ShowInformer shows an informer that no controller uses, until ctx ends. status
-// returns its state.
+// ShowInformer shows an informer that no controller uses. It blocks until ctx
+// ends, and then removes the informer from the dashboard. status returns the
+// informer's current state, and must be safe for concurrent use. On a nil
+// Dashboard, ShowInformer returns at once.
 func (d *Dashboard) ShowInformer(ctx context.Context, status func() telemetry.Informer) {
 	if d == nil {
 		return
@@ -61,7 +68,7 @@ func (d *Dashboard) showInformers(ctx context.Context, status func() telemetry.S
 	wait.NonSlidingUntil(func() {
 		events := map[string]uint64{}
 		for _, i := range status().Informers {
-			events[informerID(new(informerDocument(i)))] = i.Reflector.Counts.Events
+			events[informerIdentity(new(informerDocument(i)))] = i.Reflector.Counts.Events
 		}
 		set.samples.add(sample{time: time.Now(), events: events})
 	}, sampleInterval, ctx.Done())
@@ -71,7 +78,10 @@ func (d *Dashboard) showInformers(ctx context.Context, status func() telemetry.S
 const maxUnobserved = 10
 
 // unobservedNotices returns notices about controllers that the dashboard cannot
-// see, so that it does not claim that all is well.
+// see, such as those of controller-runtime without harkctrl.Wrap. Without a
+// notice, the page would claim that all is well while they fail, or while they
+// wait for this process to become the leader. shown holds the controllers that
+// the dashboard does see.
 func (d *Dashboard) unobservedNotices(shown []dashapi.Controller) (notices []dashapi.Attention) {
 	_, sets := d.controllersAndInformers()
 	byName := map[string]dashapi.Unobserved{}
@@ -108,7 +118,9 @@ func (d *Dashboard) unobservedNotices(shown []dashapi.Controller) (notices []das
 	})
 }
 
-// informerDocument converts the state of an informer for the documents.
+// informerDocument converts the status of an informer. The result lacks
+// EventsPerSecond, and its ID may not be unique. Dashboard.informerList
+// completes both.
 func informerDocument(status telemetry.Informer) dashapi.Informer {
 	kind := status.Kind
 	r := status.Reflector
@@ -158,8 +170,9 @@ func informerDocument(status telemetry.Informer) dashapi.Informer {
 	return doc
 }
 
-// setInformerState sets State and Since. The state is a simplified phase of the
-// reflector, unless a failure overrides it.
+// setInformerState sets doc.State and doc.Since. doc.Stale must be set already.
+// The state starts as a simplified phase of the reflector, and each of the
+// later steps may override it.
 func setInformerState(doc *dashapi.Informer, status *telemetry.Informer) {
 	r := &status.Reflector
 	doc.State = r.Phase.String()
@@ -171,8 +184,9 @@ func setInformerState(doc *dashapi.Informer, status *telemetry.Informer) {
 		doc.State = "watching"
 	}
 
-	if r.Reason != nil {
-		if state := failureState(r.Reason); state != "" && doc.Phase != "stopped" {
+	// A failure says more than the phase, unless the informer has stopped.
+	if r.Reason != nil && r.Phase != reflector.PhaseStopped {
+		if state := failureState(r.Reason); state != "" {
 			doc.State = state
 			doc.Since = r.Failing
 
@@ -186,11 +200,14 @@ func setInformerState(doc *dashapi.Informer, status *telemetry.Informer) {
 		}
 	}
 
+	// It is no failure if the server lacks a kind that the program has declared
+	// optional.
 	if status.IsMissingOptional() && doc.State == "missing" {
 		doc.State = "optional"
 	}
 
-	// "stale" is the last resort, because any other failure also gives the cause.
+	// A stale cache may be far behind the server. Show that as the state only if
+	// no failure is shown, because a failure also tells why the cache is stale.
 	if doc.Stale && !isFailing(doc) {
 		doc.State = "stale"
 		if r.Reason != nil {
@@ -199,8 +216,9 @@ func setInformerState(doc *dashapi.Informer, status *telemetry.Informer) {
 	}
 }
 
-// reasonDocument describes why an informer fails. If the watches of several
-// namespaces fail, it names them.
+// reasonDocument describes why an informer fails. An informer may have a watch
+// for each of several namespaces. If more than one of those fails, the message
+// names up to maxNamespaces of them.
 func reasonDocument(reason *watch.Error, watches []informer.WatchStatus) *dashapi.Reason {
 	message := reason.Error()
 	if namespaces := failingNamespaces(watches); len(namespaces) > 1 {
@@ -224,9 +242,12 @@ func failingNamespaces(watches []informer.WatchStatus) (namespaces []string) {
 	return namespaces
 }
 
-// describeSelection says which objects are selected, as in "namespace shop,
-// app=web". scope describes the informer's set of namespaces, or is "" without
-// one.
+// describeSelection says which objects an informer caches, as in "namespace
+// shop, app=web". If the informer follows a changing set of namespaces, scope
+// describes that set. Otherwise scope is "".
+//
+// recorder.explainUnknownKey compares the result with "all namespaces" and
+// "cluster".
 func describeSelection(kind kube.Kind, o listwatch.Options, scope string) string {
 	parts := []string{"all namespaces"}
 	switch {
@@ -246,8 +267,10 @@ func describeSelection(kind kube.Kind, o listwatch.Options, scope string) string
 	return strings.Join(parts, ", ")
 }
 
-// failureState returns the state of an informer after a failure, or "" if the
-// informer recovers at once.
+// failureState returns the state of an informer whose last request failed with
+// reason. It returns "" for errors from which an informer recovers in its
+// normal course, such as an expired resourceVersion. Each other result must be
+// listed in codesBySeverity.
 func failureState(reason *watch.Error) string {
 	switch reason.Type {
 	case watch.ErrorForbidden:
@@ -264,6 +287,8 @@ func failureState(reason *watch.Error) string {
 		if reason.Code >= http.StatusBadRequest {
 			return "server-error"
 		}
+		// There is no error status from the server. Tell a server that does not
+		// answer in time from one that cannot be reached at all.
 		timeout, ok := errors.AsType[net.Error](error(reason))
 		timedOut := ok && timeout.Timeout()
 		hasNoDetails := reason.Code == 0 && reason.Err == nil
@@ -275,8 +300,8 @@ func failureState(reason *watch.Error) string {
 	return ""
 }
 
-// isFailing reports whether an informer does not receive changes now, though it
-// should.
+// isFailing reports whether an informer should be receiving changes, but is
+// not.
 func isFailing(i *dashapi.Informer) bool {
 	switch i.State {
 	case "watching", "listing", "stopped", "optional":

@@ -10,8 +10,10 @@ import (
 	"github.com/gocampus/hark/internal/display/dashapi"
 )
 
-// keySearch answers a request for /api/keys. It finds one page in a single pass
-// over all keys, without sorting more than about two pages at a time.
+// keySearch answers a request for /api/keys, which lists the keys (the objects
+// to reconcile) of all controllers. There may be very many keys, of which the
+// client wants one page. So the search visits each key once, and never holds or
+// sorts more than about two pages of them.
 //
 // With a limit of 2, suppose that the keys e, b, g, a and d arrive. The fifth
 // one causes the rows to be sorted and trimmed to a, b and d. From then on d is
@@ -19,16 +21,24 @@ import (
 type keySearch struct {
 	keyQuery
 
-	rows   []keyRow      // candidates for the page
-	cutoff *sortPosition // later rows are not on the page; nil if unknown
+	// rows holds the candidates for the page. They are in order only directly
+	// after trimRows.
+	rows []keyRow
+	// cutoff is the position of the last row that trimRows has kept. A key that
+	// sorts after it cannot be on the page. It is nil until there have been more
+	// rows than fit on the page.
+	cutoff *sortPosition
 
-	// The result. The sets collect its Namespaces and Kinds.
-	list       dashapi.KeyList
+	// list is the result. addKey maintains its counts.
+	list dashapi.KeyList
+	// namespaces and kinds collect the values of all visited keys, even of those
+	// that do not match, because the page offers them as filters.
 	namespaces sets.Set[string]
 	kinds      sets.Set[string]
 }
 
-// keyRow is a key with its position.
+// keyRow is a candidate for the page: a key, its position in the sorted list,
+// and the recorder of its controller.
 type keyRow struct {
 	sortPosition
 	recorder *recorder
@@ -45,7 +55,8 @@ func (d *Dashboard) listKeys(q keyQuery) dashapi.KeyList {
 		s.list.Controllers = append(s.list.Controllers, r.name)
 		r.forEachKey(func(k *keyEntry) { s.addKey(r, k) })
 
-		// Deleted objects are only found by a search for text.
+		// Deleted objects are listed only in a search for text, where the user may
+		// be looking for what became of one.
 		if s.text != "" {
 			s.addHistoryOnlyKeys(r)
 		}
@@ -53,6 +64,7 @@ func (d *Dashboard) listKeys(q keyQuery) dashapi.KeyList {
 	s.list.Namespaces = sets.List(s.namespaces.Delete(""))
 	s.list.Kinds = sets.List(s.kinds)
 
+	// If a row is left beyond the page, there is a next page.
 	s.trimRows()
 	if len(s.rows) > q.limit {
 		s.rows = s.rows[:q.limit]
@@ -64,8 +76,9 @@ func (d *Dashboard) listKeys(q keyQuery) dashapi.KeyList {
 	return s.list
 }
 
-// forEachKey calls visit for all keys of a controller. visit must not keep its
-// argument, which is reused.
+// forEachKey calls visit for each key that is in a controller's queue or cache.
+// visit must not modify its argument, which may belong to a shared snapshot.
+// Nor may it keep the argument, which may be reused for the next key.
 func (r *recorder) forEachKey(visit func(*keyEntry)) {
 	snap := r.snapshot()
 	for i := range snap.keys {
@@ -82,19 +95,22 @@ func (r *recorder) forEachKey(visit func(*keyEntry)) {
 	}
 }
 
-// addKey counts a key, and adds it to the page if it matches the query.
+// addKey counts a key, and makes it a candidate if it matches the query and may
+// belong on the requested page.
 func (s *keySearch) addKey(r *recorder, k *keyEntry) {
 	s.list.Total++
 	s.namespaces.Insert(k.name.Namespace)
 	s.kinds.Insert(k.Kind)
-	isInScope := (s.controller == "" || s.controller == r.name) &&
+
+	matchesFilters := (s.controller == "" || s.controller == r.name) &&
 		(s.namespace == "" || s.namespace == k.name.Namespace) &&
 		(s.kind == "" || s.kind == k.Kind)
-	if !isInScope || !s.matchesText(k) {
+	if !matchesFilters || !s.matchesText(k) {
 		return
 	}
 
-	// The counts by state apply every filter except the state itself.
+	// Count before filtering by state, so that the page can show how many keys
+	// the user would get by choosing another state.
 	countKey(&s.list.Counts, k)
 	if !s.matchesState(k) {
 		return
@@ -118,7 +134,9 @@ func (s *keySearch) isPastCutoff(p *sortPosition) bool {
 	return s.cutoff != nil && s.compare(p, s.cutoff) > 0
 }
 
-// matchesState reports whether a key passes the filter by state.
+// matchesState reports whether a key passes the filter by state. Besides real
+// states, the filter may contain failing and missingObject, which apply to keys
+// in several states.
 func (s *keySearch) matchesState(k *keyEntry) bool {
 	if k.isRetried() && slices.Contains(s.states, failing) {
 		return true
@@ -129,8 +147,9 @@ func (s *keySearch) matchesState(k *keyEntry) bool {
 	return len(s.states) == 0 || slices.Contains(s.states, k.State)
 }
 
-// trimRows sorts the rows. It keeps one more than the page has, which shows
-// that there is a next page.
+// trimRows sorts the rows, drops those that cannot be on the page, and updates
+// the cutoff. It keeps one row more than fits on the page, from which listKeys
+// learns that there is a next page.
 func (s *keySearch) trimRows() {
 	slices.SortFunc(s.rows, func(a, b keyRow) int {
 		return s.compare(&a.sortPosition, &b.sortPosition)
@@ -141,8 +160,9 @@ func (s *keySearch) trimRows() {
 	}
 }
 
-// addHistoryOnlyKeys adds the keys that have remembered runs, but are neither in
-// the queue nor in the cache. forEachKey visits all others.
+// addHistoryOnlyKeys adds the keys that match the text of the query and have
+// remembered reconciles, but are neither in the queue nor in the cache.
+// forEachKey visits all other keys.
 func (s *keySearch) addHistoryOnlyKeys(r *recorder) {
 	snap := r.snapshot()
 	for name := range snap.lastRuns {
@@ -156,9 +176,9 @@ func (s *keySearch) addHistoryOnlyKeys(r *recorder) {
 	}
 }
 
-// matchesText reports whether the text of the query, which is in lower case,
-// occurs in the namespace, the name or the last error of a key. Even names may
-// have capitals, for example those of Roles.
+// matchesText reports whether the text of the query occurs in the namespace,
+// the name, NAMESPACE/NAME or the last error of a key. It ignores case, even in
+// names, because some names have capitals, for example those of Roles.
 func (s *keySearch) matchesText(k *keyEntry) bool {
 	matches := func(text string) bool { return strings.Contains(strings.ToLower(text), s.text) }
 	switch {

@@ -15,15 +15,18 @@ import (
 // maxLoadRows limits the namespaces and the writers that a Load names.
 const maxLoadRows = 5
 
-// loadCache holds the newest Load, because computing it visits all keys and objects.
+// loadCache holds the newest Load, because computing one visits all keys and
+// all cached objects.
 type loadCache struct {
+	// mu is held while a Load is computed, so that concurrent requests wait for
+	// one result instead of each computing their own.
 	mu       sync.Mutex
 	document dashapi.Load
-	expires  time.Time
+	expires  time.Time // zero until the first Load is computed
 }
 
-// loadDocument returns the current Load. It is cached by the same rule as a
-// snapshot, so it may be slightly old.
+// loadDocument returns a recent Load. A result is reused for minCacheTime, or
+// for costFactor times as long as it took to compute if that is longer.
 func (d *Dashboard) loadDocument() dashapi.Load {
 	d.load.mu.Lock()
 	defer d.load.mu.Unlock()
@@ -60,14 +63,16 @@ func (d *Dashboard) measureLoad(now time.Time) dashapi.Load {
 // namespaceLoads holds the load of all namespaces.
 type namespaceLoads struct {
 	byName map[string]*dashapi.NamespaceLoad
-	others dashapi.NamespaceLoad // of namespaces whose names are not remembered
+	// others holds the worker time whose namespaces recentSums has dropped.
+	others dashapi.NamespaceLoad
 }
 
 // getOrAdd returns the entry of a namespace, for the caller to update.
 func (l *namespaceLoads) getOrAdd(namespace string) *dashapi.NamespaceLoad {
 	load := l.byName[namespace]
 	if load == nil {
-		// Copy the name, or it might keep a whole object in memory.
+		// The name may point into the bytes of a cached object. Copy it, so that it
+		// does not keep that object in memory.
 		load = &dashapi.NamespaceLoad{Name: strings.Clone(namespace)}
 		l.byName[load.Name] = load
 	}
@@ -84,8 +89,8 @@ func (d *Dashboard) loadByNamespace(now time.Time) *namespaceLoads {
 		loads.getOrAdd(namespace).WorkerTime = seconds
 	}
 
-	// workerTime covers only reconciles that have ended. Add the running ones,
-	// and count the queued keys.
+	// d.workerTime covers only reconciles that have ended. Add the part of each
+	// running one that lies within recentWindow, and count the queued keys.
 	controllers, _ := d.controllersAndInformers()
 	for _, r := range controllers {
 		keys := r.snapshot().keys
@@ -108,12 +113,14 @@ func (d *Dashboard) loadByNamespace(now time.Time) *namespaceLoads {
 	return loads
 }
 
-// readableInformers returns the informers that show their objects, each once.
+// readableInformers returns the informers whose cached objects can be iterated.
+// They are keyed by informerIdentity, so that an informer that several
+// controllers share is counted once.
 func (d *Dashboard) readableInformers() map[string]telemetry.Informer {
 	readable := map[string]telemetry.Informer{}
 	add := func(i telemetry.Informer) {
 		if i.All != nil {
-			readable[informerID(new(informerDocument(i)))] = i
+			readable[informerIdentity(new(informerDocument(i)))] = i
 		}
 	}
 
@@ -131,8 +138,9 @@ func (d *Dashboard) readableInformers() map[string]telemetry.Informer {
 	return readable
 }
 
-// heaviest returns the namespaces with the largest share of any figure, and the
-// sums of the others.
+// heaviest returns up to maxLoadRows namespaces, the heaviest first, and the
+// sums of all others. A namespace is ranked by the largest of its three shares:
+// of the queued keys, of the worker time, and of the cached bytes.
 func (l *namespaceLoads) heaviest() (top []dashapi.NamespaceLoad, others dashapi.NamespaceLoad) {
 	total := l.others
 	for _, load := range l.byName {
@@ -160,13 +168,14 @@ func (l *namespaceLoads) heaviest() (top []dashapi.NamespaceLoad, others dashapi
 	return top, others
 }
 
+// addLoad adds the figures of load to sum.
 func addLoad(sum, load *dashapi.NamespaceLoad) {
 	sum.Waiting += load.Waiting
 	sum.WorkerTime += load.WorkerTime
 	sum.Bytes += load.Bytes
 }
 
-// share returns a part of a total, or 0 without a total.
+// share returns part divided by total, or 0 if total is not positive.
 func share[N int | float64](part, total N) float64 {
 	if total <= 0 {
 		return 0

@@ -11,9 +11,16 @@ import (
 )
 
 // This file reports keys that are reconciled again and again, for example
-// because each reconcile changes its own object. A loop that the queue slows
-// down is a problem. One that it does not slow down is only a notice, and so is
-// a key that runs very often for an unknown reason.
+// because each reconcile writes a new timestamp into its own object. The
+// workqueue counts the runs (reconciles) that a key triggers itself in a
+// workqueue.Loop. After a number of them, it makes the key pause between its
+// runs, and sets Loop.Rest. The overview distinguishes three cases:
+//
+//   - A slowed key has to pause. That is a problem, with the code "loop".
+//   - A looping key triggers itself, but does not have to pause. That is a
+//     notice, with the code "looping" or "changing".
+//   - A frequent key runs very often for an unknown reason. That is a notice
+//     too, with the code "frequent".
 
 // minLoopRuns is how many times in a row a key must trigger itself to get a
 // notice. It is only a notice, because a workflow may have that many steps.
@@ -23,17 +30,20 @@ const minLoopRuns = 8
 // Neither polling once a second nor retries with a backoff reach it.
 const frequentRuns = 120
 
-// repeatingKeys returns the notices about keys that run again and again.
+// repeatingKeys returns up to two notices: one for all looping keys, and one
+// for all frequent keys.
 func (r *recorder) repeatingKeys(now time.Time) []dashapi.Attention {
 	code := "looping"
-	if r.hasForeignQueue { // it is not known who has changed the object during a run
+	if r.hasForeignQueue {
+		// With another library's queue, it is known that the object changed during
+		// each run, but not that the run itself changed it.
 		code = "changing"
 	}
 	looping := r.loopingKeys(now)
 	notices := r.describeLoop(code, looping, now)
 
-	// A key whose loop is known needs no second line. It is either in looping or,
-	// if it has a Rest, slowed down and so listed as a problem.
+	// Leave out the frequent keys that are reported already, as looping or as
+	// slowed.
 	snap := r.snapshot()
 	frequent := slices.DeleteFunc(slices.Collect(maps.Keys(snap.frequent)), func(k watch.Key) bool {
 		return !looping[k].IsZero() || snap.lastRuns[k].loop.Rest > 0
@@ -42,6 +52,8 @@ func (r *recorder) repeatingKeys(now time.Time) []dashapi.Attention {
 		return notices
 	}
 
+	// Name the key with the most runs. In a tie, take the smallest key, so that
+	// the notice does not change with the order of the map.
 	k := slices.MaxFunc(frequent, func(a, b watch.Key) int {
 		return cmp.Or(snap.frequent[a]-snap.frequent[b], b.Compare(a))
 	})
@@ -50,8 +62,8 @@ func (r *recorder) repeatingKeys(now time.Time) []dashapi.Attention {
 	})
 }
 
-// loopingKeys returns since when keys keep triggering themselves without being
-// slowed down, which a Rest in their loop would show.
+// loopingKeys returns the keys that keep triggering themselves but are not
+// slowed down, each with the time at which its loop began.
 func (r *recorder) loopingKeys(now time.Time) map[watch.Key]time.Time {
 	since := map[watch.Key]time.Time{}
 	for k, last := range r.snapshot().lastRuns {
@@ -69,8 +81,8 @@ func (r *recorder) loopingKeys(now time.Time) map[watch.Key]time.Time {
 	return since
 }
 
-// slowedKeys returns since when keys are in a loop for which the queue slows
-// them down.
+// slowedKeys returns the keys for which isSlowed is true, each with the time at
+// which its loop began.
 func (r *recorder) slowedKeys(now time.Time) map[watch.Key]time.Time {
 	since := map[watch.Key]time.Time{}
 	for _, k := range r.snapshot().keys {
@@ -81,8 +93,10 @@ func (r *recorder) slowedKeys(now time.Time) map[watch.Key]time.Time {
 	return since
 }
 
-// describeLoop returns one line for all keys, because one bug makes all objects
-// loop. It names the oldest loop.
+// describeLoop returns a single entry with the given code for all keys in
+// since, or none if since is empty. One entry is enough, because one bug
+// usually makes all objects loop. It names the key with the oldest loop, and
+// counts the others.
 func (r *recorder) describeLoop(
 	code string, since map[watch.Key]time.Time, now time.Time,
 ) []dashapi.Attention {
@@ -105,14 +119,16 @@ func (r *recorder) describeLoop(
 	}}
 }
 
-// isSlowed reports whether the queue slows a key down that has run in the last
-// minute. A key that only waits in a backlog causes no load.
+// isSlowed reports whether the queue slows a key down, and the key has run
+// recently. A slowed key that has only waited in a long queue for the last
+// minute is not worth reporting, because it causes no load.
 func (r *recorder) isSlowed(k *keyEntry, now time.Time) bool {
 	return k.loop != nil && r.copyHistory(k.name).runsPerMinute(now) > 0
 }
 
-// loopDocument describes the loop of a key. It names the first field and the
-// writer of a recent change, which are the likely cause.
+// loopDocument describes the loop of a key, which began at since. As the likely
+// cause, it names the first changed field and the author of a change from the
+// newest run that has a diff. If no run has one, Field and By stay empty.
 func (r *recorder) loopDocument(k watch.Key, since, now time.Time) *dashapi.Loop {
 	history := r.copyHistory(k)
 	loop := &dashapi.Loop{Runs: history.runsPerMinute(now), Since: since}

@@ -14,7 +14,9 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// This file renders the cached object for the page of its key.
+// This file renders a cached object as YAML, for the page that shows the
+// details of its key. Anybody who can create objects controls this input, so
+// both its size and its depth are limited.
 
 // maxYAML limits the bytes of an object on its page.
 const maxYAML = 64 << 10
@@ -23,7 +25,10 @@ const maxYAML = 64 << 10
 // indented by its depth, so a small but deep object could produce a huge text.
 const maxYAMLDepth = 64
 
-// redactedObject renders an object as YAML, without the values of Secrets.
+// redactedObject renders an object as YAML, without its managedFields and
+// without the values of a Secret. If the object cannot be decoded or rendered,
+// the YAML is a comment with the error, so that the rest of the page can still
+// be shown.
 func (d *Dashboard) redactedObject(kind kube.Kind, object *wire.Object) *dashapi.Object {
 	shown := &dashapi.Object{ResourceVersion: object.ResourceVersion()}
 	var decoded unstructured.Unstructured
@@ -33,9 +38,12 @@ func (d *Dashboard) redactedObject(kind kube.Kind, object *wire.Object) *dashapi
 		return shown
 	}
 
+	// The finalizers tell the user what a deletion is waiting for.
 	if object.Deleting() {
 		shown.Finalizers = decoded.GetFinalizers()
 	}
+
+	// Like kubectl, leave out the lengthy managedFields.
 	decoded.SetManagedFields(nil)
 	if redact.Applies(kind.GVK.Group, kind.GVK.Kind) {
 		d.marker.Secret(decoded.Object)
@@ -46,6 +54,7 @@ func (d *Dashboard) redactedObject(kind kube.Kind, object *wire.Object) *dashapi
 		text = []byte("# " + err.Error() + "\n")
 	}
 	if len(text) > maxYAML {
+		// The cut may split a character, whose remainder ToValidUTF8 removes.
 		text = fmt.Appendf(bytes.ToValidUTF8(text[:maxYAML], nil),
 			"\n# … %d KiB / %d KiB: kubectl get -o yaml\n", maxYAML>>10, len(text)>>10)
 	}

@@ -9,10 +9,10 @@ import (
 )
 
 // This file builds the overview, which the page receives once a second: all
-// controllers and informers, their last runs, and their problems.
+// controllers and informers, the last runs (reconciles), and the problems.
 
-// controllersAndInformers returns the controllers and informers, in the order
-// in which they were added.
+// controllersAndInformers returns copies of d.controllers and d.informers,
+// which the caller can use without holding mu.
 func (d *Dashboard) controllersAndInformers() ([]*recorder, []*informerSet) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -24,6 +24,8 @@ func (d *Dashboard) stateDocument() dashapi.Status {
 	now := time.Now()
 	controllers, _ := d.controllersAndInformers()
 	informers, ids := d.informerList(now)
+	// The lists start out empty rather than nil, so that they are encoded as []
+	// and not as null.
 	s := dashapi.Status{
 		Schema:      dashapi.Schema,
 		Time:        now,
@@ -35,18 +37,19 @@ func (d *Dashboard) stateDocument() dashapi.Status {
 		Controllers: []dashapi.Controller{},
 		Runs:        []dashapi.Run{},
 	}
-	s.Server, _ = d.server.Load().(string)
+	s.Server, _ = d.server.Load().(string) // "" until the server has answered
 	if d.options.Actions {
 		s.Actions = append(s.Actions, "requeue")
 	}
 
 	for _, r := range controllers {
-		s.Controllers = append(s.Controllers, r.status(now, ids))
-		s.Runs = append(s.Runs, r.lastRuns()...)
+		s.Controllers = append(s.Controllers, r.controllerDocument(now, ids))
+		s.Runs = append(s.Runs, r.lastRunDocuments()...)
 	}
 	slices.SortStableFunc(s.Runs, func(a, b dashapi.Run) int { return b.Ended.Compare(a.Ended) })
 	s.Runs = s.Runs[:min(len(s.Runs), maxLastRuns)]
 
+	// The problems are derived from the informers and controllers above.
 	s.Attention, s.Notices = findProblems(&s, controllers)
 	s.Notices = append(s.Notices, d.unobservedNotices(s.Controllers)...)
 	s.Moves = lastMoves(controllers)
@@ -54,21 +57,22 @@ func (d *Dashboard) stateDocument() dashapi.Status {
 	return s
 }
 
-// informerID returns the key by which the dashboard tells informers apart. Those
-// with the same kind, selection and content count as one. It is not the shorter
-// dashapi.Informer.ID that users see.
-func informerID(s *dashapi.Informer) string {
+// informerIdentity returns the string by which the dashboard tells informers
+// apart. Informers with the same resource, version, selection and content count
+// as one. The identity is internal, and users see the shorter
+// dashapi.Informer.ID instead.
+func informerIdentity(s *dashapi.Informer) string {
 	return s.Resource + " " + s.Version + " " + s.Scope + " " + s.Content
 }
 
-// informerList returns each informer once, even if several controllers use it.
-// ids maps the result of informerID to the ID that users see.
+// informerList returns the document of each informer once, even if several
+// controllers use it. ids maps each informerIdentity to the ID that users see.
 func (d *Dashboard) informerList(now time.Time) (list []dashapi.Informer, ids map[string]string) {
 	controllers, informers := d.controllersAndInformers()
 	list = []dashapi.Informer{}
 	ids = map[string]string{}
 	add := func(s dashapi.Informer, samples []sample) {
-		identity := informerID(&s)
+		identity := informerIdentity(&s)
 		if ids[identity] != "" {
 			return
 		}
@@ -81,7 +85,7 @@ func (d *Dashboard) informerList(now time.Time) (list []dashapi.Informer, ids ma
 
 	for _, r := range controllers {
 		samples := r.samples.all()
-		for _, s := range r.informers() {
+		for _, s := range r.informerDocuments() {
 			add(s, samples)
 		}
 	}
@@ -97,8 +101,11 @@ func (d *Dashboard) informerList(now time.Time) (list []dashapi.Informer, ids ma
 	return list, ids
 }
 
-// qualifyInformerIDs extends the IDs, in both list and ids, by what tells the
-// informers apart: the scope if several share a resource, and the content.
+// qualifyInformerIDs extends the IDs in both list and ids, so that users can
+// tell the informers of one resource apart. It appends the selection (Scope) if
+// several informers have the same resource, and the Content if an informer does
+// not cache whole objects. For example, "pods" may become "pods (namespace
+// shop, metadata only)".
 func qualifyInformerIDs(list []dashapi.Informer, ids map[string]string) {
 	ofResource := map[string]int{}
 	for _, s := range list {
@@ -116,22 +123,25 @@ func qualifyInformerIDs(list []dashapi.Informer, ids map[string]string) {
 		}
 		if len(details) > 0 {
 			s.ID += " (" + strings.Join(details, ", ") + ")"
-			ids[informerID(s)] = s.ID
+			ids[informerIdentity(s)] = s.ID
 		}
 	}
 }
 
-// status returns the complete document of a controller. ids comes from informerList.
-func (r *recorder) status(now time.Time, ids map[string]string) dashapi.Controller {
+// controllerDocument returns the complete document of a controller. It starts
+// from the cached snapshot, and adds the current totals, the event handlers,
+// the rates and the state. ids comes from informerList.
+func (r *recorder) controllerDocument(now time.Time, ids map[string]string) dashapi.Controller {
 	snap := r.snapshot()
 	doc := snap.status
 	doc.Counts = r.totals(doc.Keys.Queued)
 
-	// Until the controller starts, the objects of its own kind count as queued.
-	// Their informer is the first one. That does not hold with Leases, where
-	// other processes may get the objects, nor if another library decides what to
-	// queue.
-	informers := r.informers()
+	// Before a controller starts, its queue may not hold its objects yet,
+	// although each of them is going to be reconciled. So count them as queued.
+	// The informer of the controller's own kind is the first one. This does not
+	// apply with leader election, where other processes may get the objects, nor
+	// if another library decides what to queue.
+	informers := r.informerDocuments()
 	queuesAllObjects := len(doc.Leases) == 0 && !doc.ForeignQueue
 	if doc.State == notStarted && len(informers) > 0 && queuesAllObjects {
 		doc.Keys.Queued = max(doc.Keys.Queued, informers[0].Objects)
@@ -140,7 +150,7 @@ func (r *recorder) status(now time.Time, ids map[string]string) dashapi.Controll
 	doc.Handlers = []dashapi.Handler{}
 	for _, i := range informers {
 		h := sumHandlers(&i, snap.handlerName)
-		h.Informer = ids[informerID(&i)]
+		h.Informer = ids[informerIdentity(&i)]
 		doc.Handlers = append(doc.Handlers, h)
 		if doc.State == notStarted && !i.Synced {
 			doc.WaitsFor = append(doc.WaitsFor, h.Informer)
@@ -157,6 +167,7 @@ func (r *recorder) status(now time.Time, ids map[string]string) dashapi.Controll
 	doc.LastHandled = r.lastHandled
 	hasStopped := r.stopped
 	r.mu.Unlock()
+
 	switch {
 	case hasStopped:
 		doc.State = stopped
@@ -167,7 +178,8 @@ func (r *recorder) status(now time.Time, ids map[string]string) dashapi.Controll
 	return doc
 }
 
-// sumHandlers adds up those event handlers of an informer that have a given name.
+// sumHandlers adds up the event handlers that the named controller has on an
+// informer. Synced is taken from the informer itself.
 func sumHandlers(i *dashapi.Informer, name string) dashapi.Handler {
 	h := dashapi.Handler{Synced: i.Synced}
 	for _, other := range i.Handlers {
@@ -180,12 +192,14 @@ func sumHandlers(i *dashapi.Informer, name string) dashapi.Handler {
 	return h
 }
 
-// lastRuns returns the last runs of all keys.
-func (r *recorder) lastRuns() []dashapi.Run {
+// lastRunDocuments returns the last runs of all keys of the controller, the
+// newest last.
+func (r *recorder) lastRunDocuments() []dashapi.Run {
 	r.mu.Lock()
 	last := slices.Clone(r.last)
 	r.mu.Unlock()
 
+	// runDocument takes mu itself, and may be slow.
 	var runs []dashapi.Run
 	for _, run := range last {
 		runs = append(runs, r.runDocument(run))

@@ -11,14 +11,21 @@ import (
 )
 
 // This file assembles two lists of the overview: problems, which need
-// attention, and notices, which may be harmless. One cause should result in one
-// line, so what follows from a listed problem is left out.
+// attention, and notices, which may be harmless. Both consist of
+// dashapi.Attention entries, whose Code says what is wrong.
+//
+// One cause should result in one line, so the consequences of a listed problem
+// are left out. For example, if the API server is unreachable, the overview
+// says so once, and not again for each informer, each Lease and each waiting
+// key.
 
 // settleTime is how long a temporary failure must last before it is shown as a
 // problem.
 const settleTime = 5 * time.Second
 
-// codesBySeverity lists the codes of Attention, the worst first.
+// codesBySeverity lists the codes of problems, the worst first. It must contain
+// every such code, because one that is missing would be sorted to the top. The
+// first nine are the states of informers that setInformerState assigns.
 var codesBySeverity = []string{
 	"forbidden", "unauthorized", "missing", "throttled", "unreachable", "silent",
 	"server-error", "undecodable", "stale",
@@ -26,15 +33,15 @@ var codesBySeverity = []string{
 	"loop", "fight", leaseUnusable,
 }
 
-// connectionCodes are the problems that all informers have at once, because they
-// are those of the connection to the server.
+// connectionCodes are the problems that concern the connection to the server,
+// and so usually affect all informers at once.
 var connectionCodes = []string{"unauthorized", "throttled", "unreachable", "silent", "server-error"}
 
 // temporaryCodes are the problems of an informer that often end by themselves.
 var temporaryCodes = []string{"throttled", "unreachable", "silent", "server-error"}
 
 // findProblems returns the problems, the worst first, and the notices.
-// controllers has the recorder of each of s.Controllers.
+// controllers[i] must be the recorder of s.Controllers[i].
 func findProblems(
 	s *dashapi.Status, controllers []*recorder,
 ) (problems, notices []dashapi.Attention) {
@@ -68,22 +75,24 @@ func findProblems(
 	return append([]dashapi.Attention{}, problems...), notices
 }
 
-// addLeaseFindings adds the problems of Leases to those of the informers, and
-// also returns the notices about Leases.
+// addLeaseFindings returns the problems of the informers together with those of
+// the Leases of leader election, and also the notices about Leases. It may
+// modify ofInformers.
 func addLeaseFindings(
 	ofInformers []dashapi.Attention, s *dashapi.Status,
 ) (problems, notices []dashapi.Attention) {
 	problems = ofInformers
 	hasFailingInformer := len(ofInformers) > 0
-	connection := slices.IndexFunc(problems, isOfConnection)
+	outage := slices.IndexFunc(problems, isConnectionProblem)
 
 	for _, a := range leaseFindings(s.Controllers, hasFailingInformer, s.Time) {
 		switch {
 		case a.Code == takingOver:
 			notices = append(notices, a)
-		case connection >= 0 && a.Code == noWorker:
-			// One outage causes both, so they share a line.
-			problems[connection].Leases = appendNew(problems[connection].Leases, a.Leases...)
+		case outage >= 0 && a.Code == noWorker:
+			// A Lease cannot be renewed without a connection to the server, so
+			// mention it in the line about the connection.
+			problems[outage].Leases = appendNew(problems[outage].Leases, a.Leases...)
 		default:
 			problems = append(problems, a)
 		}
@@ -91,8 +100,10 @@ func addLeaseFindings(
 	return problems, notices
 }
 
-// inactivityNotices returns a notice if a controller has stopped, or if it has
-// not started and none of the problems explains why.
+// inactivityNotices returns at most one notice about a controller that does not
+// work. The controller may have stopped, may wait for another library's leader
+// election, or may wait for its caches. The last case gets no notice if a
+// problem of one of its informers already explains it.
 func (r *recorder) inactivityNotices(
 	c *dashapi.Controller, problems []dashapi.Attention,
 ) []dashapi.Attention {
@@ -106,7 +117,7 @@ func (r *recorder) inactivityNotices(
 	case c.State == standby && len(c.Leases) == 0:
 		// Another library runs the election, and there may be no leader at all.
 		return notice("not-elected", r.attached)
-	case c.State == notStarted && !hasProblem(problems, c.Name, isOfInformer):
+	case c.State == notStarted && !hasProblem(problems, c.Name, isInformerProblem):
 		return notice("starting", r.attached)
 	}
 	return nil
@@ -121,12 +132,22 @@ func hasProblem(
 	})
 }
 
-func isOfInformer(a dashapi.Attention) bool   { return a.Informer != "" }
-func isOfConnection(a dashapi.Attention) bool { return slices.Contains(connectionCodes, a.Code) }
-func isOutage(a dashapi.Attention) bool       { return a.Stale || isOfConnection(a) }
+// isInformerProblem reports whether a problem concerns an informer or one of its
+// event handlers.
+func isInformerProblem(a dashapi.Attention) bool { return a.Informer != "" }
 
-// informerProblems returns a problem for each informer that fails, but only one
-// for each problem of the connection.
+// isConnectionProblem reports whether a problem concerns the connection to the
+// API server.
+func isConnectionProblem(a dashapi.Attention) bool {
+	return slices.Contains(connectionCodes, a.Code)
+}
+
+// isOutage reports whether a problem makes reconciles wait, either for a stale
+// cache or for the API server.
+func isOutage(a dashapi.Attention) bool { return a.Stale || isConnectionProblem(a) }
+
+// informerProblems returns a problem for each informer that fails. Informers
+// that have the same problem with the connection share one entry.
 func informerProblems(s *dashapi.Status) (list []dashapi.Attention) {
 	for _, i := range s.Informers {
 		// Give a temporary failure some time to pass, unless the cache is already
@@ -141,11 +162,13 @@ func informerProblems(s *dashapi.Status) (list []dashapi.Attention) {
 		same := slices.IndexFunc(list, func(other dashapi.Attention) bool {
 			return other.Code == a.Code
 		})
-		if same < 0 || !isOfConnection(a) {
+		if same < 0 || !isConnectionProblem(a) {
 			list = append(list, a)
 			continue
 		}
 
+		// Merge this informer into the entry of the first one with the same
+		// problem.
 		first := &list[same]
 		first.MoreInformers++
 		first.Controllers = appendNew(first.Controllers, a.Controllers...)
@@ -179,15 +202,17 @@ func overrunHandlers(s *dashapi.Status) (list []dashapi.Attention) {
 	return list
 }
 
-// keysWithMissingObjects returns one notice for all keys that have read an
-// object which does not exist, unless they all fail. That is no problem by
-// itself, because the object may be optional.
+// keysWithMissingObjects returns one notice for all keys whose reconciles have
+// tried to read an object that is not in the cache. It is not a problem,
+// because the object may be optional. There is no notice if all of these keys
+// are failing or running.
 func (r *recorder) keysWithMissingObjects() []dashapi.Attention {
 	snap := r.snapshot()
 
-	// A failing key is listed as a problem anyway, and a running one may be about
-	// to create the object. Of the others take the smallest, so that the example
-	// does not change with the order of the map.
+	// Choose the key whose missing object serves as the example. Skip failing
+	// keys, which are listed as problems anyway, and running keys, which may be
+	// about to create the object. Of the others take the smallest, so that the
+	// example does not change with the order of the map.
 	var example *watch.Key
 	for k := range snap.missing {
 		i, hasState := snap.keyIndex[k]
@@ -212,8 +237,8 @@ func (r *recorder) keysWithMissingObjects() []dashapi.Attention {
 	return []dashapi.Attention{a}
 }
 
-// fightingKeys returns a problem for each of the oldest fights, in which
-// another writer keeps undoing the change of a reconcile.
+// fightingKeys returns a problem for each of the maxNamed oldest fights. In a
+// fight, another writer keeps undoing the change that a reconcile makes.
 func (r *recorder) fightingKeys() []dashapi.Attention {
 	return nameFirst(r.snapshot().fights, func(f telemetry.Fight) dashapi.Attention {
 		a := dashapi.Attention{
@@ -247,6 +272,10 @@ func informerProblem(i *dashapi.Informer, controllers []dashapi.Controller) dash
 			continue
 		}
 		a.Controllers = append(a.Controllers, c.Name)
+
+		// Count the keys that this informer holds up. Before the controller has
+		// started, those are all queued keys. Later, they are the keys that wait
+		// because the cache is stale.
 		switch {
 		case c.State == notStarted:
 			a.Keys += c.Keys.Queued
@@ -257,11 +286,13 @@ func informerProblem(i *dashapi.Informer, controllers []dashapi.Controller) dash
 	return a
 }
 
-// waitingKeys returns one problem for all keys that wait for a cache or the
-// server, with the reason of the oldest, unless all waits are short.
+// waitingKeys returns one problem for all keys that wait for a cache or the API
+// server, with the reason of the key that has waited longest. It returns none
+// until that key has waited for settleTime.
 //
-// A key whose history is forgotten has a zero Since, and so counts as very old.
-// That is intended: it takes many waiting keys to displace a history.
+// A key whose history has been forgotten has a zero Since, and so counts as
+// having waited very long. That is intended, because a history is displaced
+// only if very many keys wait.
 func (r *recorder) waitingKeys(now time.Time) []dashapi.Attention {
 	snap := r.snapshot()
 	var oldest *keyEntry
@@ -288,17 +319,20 @@ func (r *recorder) waitingKeys(now time.Time) []dashapi.Attention {
 // too slow.
 const overrunEvents = 1000
 
+// usesInformer reports whether a controller uses the informer with the given
+// dashapi.Informer.ID.
 func usesInformer(c *dashapi.Controller, informer string) bool {
 	return slices.ContainsFunc(c.Handlers, func(h dashapi.Handler) bool {
 		return h.Informer == informer
 	})
 }
 
-// maxNamed limits the stuck keys, and the keys in a fight, that are named as
-// problems of one controller.
+// maxNamed limits how many keys of one controller are named as stuck, as being
+// in a fight, or as occupying all workers.
 const maxNamed = 3
 
-// nameFirst describes the first keys of a list. The last problem counts the rest.
+// nameFirst returns a problem for each of the first maxNamed keys. If there are
+// more keys, the field More of the last problem counts them.
 func nameFirst[K any](keys []K, describe func(K) dashapi.Attention) []dashapi.Attention {
 	var list []dashapi.Attention
 	for _, k := range keys[:min(len(keys), maxNamed)] {
@@ -310,7 +344,8 @@ func nameFirst[K any](keys []K, describe func(K) dashapi.Attention) []dashapi.At
 	return list
 }
 
-// stuckKeys returns the keys whose reconciles are stuck, the oldest first.
+// stuckKeys returns a problem for each of the maxNamed oldest reconciles that
+// seem to hang: see workqueue.Running.
 func (r *recorder) stuckKeys() []dashapi.Attention {
 	var stuck []*keyEntry
 	keys := r.snapshot().keys

@@ -24,7 +24,7 @@ type keyQuery struct {
 	text                        string // in lower case
 
 	sort       string // one of allSorts
-	descending bool
+	descending bool   // reverses the order of positionOf
 
 	limit int           // the size of a page
 	after *sortPosition // the last row of the page before; nil for the first page
@@ -36,7 +36,8 @@ const (
 	maxLimit     = 500
 )
 
-// The valid values of the parameters "state" and "sort".
+// The valid values of the parameters "state" and "sort". Package dashapi
+// documents them for clients, and positionOf implements the orders.
 var (
 	allStates = []string{
 		running, queued, unreconciled, outdated, retrying, parked, scheduled, waiting, done,
@@ -45,8 +46,8 @@ var (
 	allSorts = []string{"urgency", "age", "tries", "duration", "next", "key"}
 )
 
-// parseQuery parses and validates the parameters. Its errors are meant for the
-// client.
+// parseQuery parses and validates the parameters of a request for /api/keys.
+// Its errors are meant for the client.
 func parseQuery(v url.Values) (q keyQuery, err error) {
 	q = keyQuery{
 		controller: v.Get("controller"),
@@ -93,10 +94,12 @@ func parseQuery(v url.Values) (q keyQuery, err error) {
 }
 
 // sortPosition is the position of a key in a sorted list. Its encoded form is
-// the cursor with which a client asks for the next page.
+// the cursor with which a client asks for the next page. Unlike an offset, a
+// position stays meaningful when other keys come and go between two requests.
+// The fields are exported for encoding/json.
 type sortPosition struct {
-	By         float64 // the value that is sorted by
-	Since      int64   // when the state began, in Unix microseconds
+	By         float64 // the value to sort by, the lowest first: see positionOf
+	Since      int64   // when the key's state began, in Unix microseconds
 	Controller string
 	Key        watch.Key
 }
@@ -117,8 +120,9 @@ func parseSortPosition(text string) (*sortPosition, error) {
 	return p, json.Unmarshal(encoded, p)
 }
 
-// compare orders two positions. Key and controller break ties, so that a cursor
-// identifies exactly one place in the list.
+// compare orders two positions, in the manner of cmp.Compare. The key and the
+// controller break ties, so that a cursor identifies exactly one place in the
+// list.
 func (q *keyQuery) compare(p, other *sortPosition) int {
 	if q.descending {
 		p, other = other, p
@@ -158,8 +162,10 @@ func (q *keyQuery) positionOf(controller string, k *keyEntry) sortPosition {
 	return p
 }
 
-// urgency sorts the keys that need attention to the top, and queued keys by
-// their expected wait.
+// urgency returns a key's rank in the default order, where the keys that need
+// attention come first. Those are the keys whose reconcile hangs, then the
+// parked keys, which have failed and are not retried, and then those that fail
+// or wait for a cache.
 func urgency(k *keyEntry) float64 {
 	switch {
 	case k.Stuck:
@@ -171,7 +177,9 @@ func urgency(k *keyEntry) float64 {
 	case k.State == running:
 		return 3
 	case k.State == queued:
-		return 4 + k.Wait/(k.Wait+1) // less than 5
+		// Order queued keys by their expected wait. The fraction grows with the
+		// wait but stays below 1, so they remain ahead of the next rank.
+		return 4 + k.Wait/(k.Wait+1)
 	}
 	return 5
 }

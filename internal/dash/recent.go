@@ -8,21 +8,25 @@ import (
 	"time"
 )
 
-// This file contains two counters for the events of the last minute: recentSums
-// for the load by namespace or writer, and recentCount for the runs of one key.
-// Both divide the minute into periods, and drop a period as a whole.
+// This file contains two counters for the events of the last minute. recentSums
+// adds up the load by namespace or by field manager, and recentCount counts the
+// reconciles of one key. Neither stores single events. They divide the minute
+// into periods, and drop the oldest period as a whole, so they cover slightly
+// less than a minute.
 
 const (
+	// recentWindow is the longest time that the counters look back.
 	recentWindow = time.Minute
-	// keptNames bounds the names in a period. When there are twice as many,
-	// only the keptNames largest amounts stay.
+	// keptNames bounds the memory of a period of recentSums. When a period has
+	// twice this many names, it keeps those with the keptNames largest amounts.
+	// Waiting for twice the number avoids a sort for each new name.
 	keptNames = 100
 )
 
-// sums are amounts by name.
+// sums holds an amount for each name, such as seconds for each namespace.
 type sums struct {
 	byName map[string]float64
-	others float64 // of names that were dropped
+	others float64 // the total of the names that keepLargest has removed
 }
 
 // largestFirst returns the names in descending order of their amounts.
@@ -41,15 +45,17 @@ func (s *sums) keepLargest(n int) {
 	}
 }
 
-// recentSums holds the sums of the last 50 to 60 seconds. Its memory is bounded:
-// among many names, the small amounts count as others. The zero value is ready
-// to use. It is safe for concurrent use.
+// recentSums adds up amounts by name over the last 50 to 60 seconds. To bound
+// its memory, it gives up the names of small amounts when there are many names,
+// and adds those amounts to sums.others. The zero value is ready to use. It is
+// safe for concurrent use.
 type recentSums struct {
 	mu      sync.Mutex
 	periods []period // the oldest first
 }
 
-// period holds the sums of one sampleInterval.
+// period holds the amounts that were added within one sampleInterval from
+// start. A period begins with its first amount, so idle times have no period.
 type period struct {
 	start time.Time
 	sums
@@ -97,8 +103,10 @@ func (r *recentSums) total(now time.Time) sums {
 	return total
 }
 
-// recentCount counts the events of the last 55 to 60 seconds. Unlike recentSums,
-// it is small enough for each key to have one.
+// recentCount counts the events of the last 55 to 60 seconds. Unlike
+// recentSums, it is small enough for each key to have one. The zero value is
+// ready to use. It has no lock, and relies on that of the keyHistory that
+// contains it.
 type recentCount struct {
 	newest  time.Time                         // the start of periods[0]
 	periods [recentWindow / countPeriod]int32 // the newest first
@@ -125,8 +133,9 @@ func (c *recentCount) total(now time.Time) (sum int) {
 	return sum
 }
 
-// periodsUntil returns how many periods have passed since c.newest, up to
-// len(c.periods).
+// periodsUntil returns how many whole periods lie between c.newest and now, up
+// to len(c.periods). It returns 0 if now is earlier, which happens because
+// callers read the clock before they get the lock.
 func (c *recentCount) periodsUntil(now time.Time) int {
 	return int(min(max(now.Sub(c.newest), 0), recentWindow) / countPeriod)
 }

@@ -16,65 +16,84 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// The limits of a recorder. At each, the oldest entry is forgotten.
+// The limits of a recorder. When one is exceeded, the entry that was updated
+// least recently is forgotten.
 const (
 	maxLastRuns = 10   // entries of recorder.last
-	maxFailed   = 8000 // keys whose last run failed
-	maxOthers   = 2000 // other keys
-
-	// The objects in the causes of runs may take versionBytesPerKey for each
-	// remembered key, within these bounds, of which each controller gets an equal
-	// share. Those in dropped changes may take half as much again.
-	versionBytesPerKey = 8 << 10
-	minVersionBytes    = 2 << 20
-	maxVersionBytes    = 16 << 20
+	maxFailed   = 8000 // histories of keys whose last run failed
+	maxOthers   = 2000 // histories of all other keys
 )
 
-// recorder remembers the last runs (reconciles) of one controller, by key. The
-// controller's workers and event handlers fill it through the hooks that
-// Dashboard.Attach returns, and HTTP requests read it.
+// recorder remembers the last runs (reconciles) of one controller, so that the
+// dashboard can show why each key ran and with which result. The controller
+// itself knows only the present state of its keys.
+//
+// The controller's workers and event handlers fill the recorder through the
+// hooks that Dashboard.Attach returns, and HTTP requests read it. Both need mu,
+// so slow work, such as decoding objects, is left to the requests and is done
+// without the lock.
 type recorder struct {
 	// These do not change.
 	board           *Dashboard
 	name            string // unique within board
 	controller      telemetry.Controller
 	attached        time.Time
-	hasForeignQueue bool // see telemetry.Status.ForeignQueue
+	hasForeignQueue bool // another library runs the queue and the workers
 
 	// These have their own locks.
 	snapshots snapshotCache
 	samples   samples
 
-	// These serve the search for unwatched children: see children.go.
-	client atomic.Pointer[kube.Client] // of the controller's first informer, or nil
+	// The following fields are used to find unwatched children, which are objects
+	// that the controller writes but its watches miss: see children.go.
+
+	// client is the client of the first informer that has connected, or nil.
+	client atomic.Pointer[kube.Client]
 	// subscribing calls subscribeToWrites before the first run.
 	subscribing sync.Once
 	// subscriptions holds a cancel function for each subscription to writes. It
 	// is written only within subscribing.Do.
 	subscriptions []func()
-	// hasHadUnwatched is set with the first unwatched child. Until then no
-	// event and no deletion has to look for one.
+	// hasHadUnwatched is set when the first unwatched child is found, and is
+	// never cleared. Until then, events and deletions skip the search for a child
+	// to forget.
 	hasHadUnwatched atomic.Bool
 
 	// mu guards the fields below, and the histories and causes in them.
-	mu   sync.Mutex
+	mu sync.Mutex
+	// keys holds the history of each remembered key.
 	keys map[watch.Key]*keyHistory
-	// Each of the keys is in one of these lists, the least recently used first.
-	// There are two, so that many successes do not displace a failure.
+	// Each key in keys is in exactly one of these lists: in failed if its last run
+	// failed, and otherwise in others. The least recently updated key comes first.
+	// There are two lists so that many successes do not displace a failure.
 	failed, others list.List
-	last           []*finishedRun // the last runs of all keys, the newest last
-	started        uint64         // counts.Runs plus the runs in progress
-	counts         dashapi.ControllerCounts
-	lastHandled    time.Time // when a run last handled a change successfully
-	stopped        bool
-	// Dropped changes have their own limit, so that many of them do not
-	// displace the cause of a failure.
-	runVersions, droppedVersions keptVersions
+	// last holds the last runs of all keys together, the newest last.
+	last []*finishedRun
+
+	// counts holds the totals of the runs that have ended. Its field Queued stays
+	// 0, because totals computes it on demand.
+	counts dashapi.ControllerCounts
+	// started is counts.Runs plus the number of runs in progress.
+	started uint64
+	// lastHandled is the end of the last successful run that a change has caused.
+	// It stays zero with a foreign queue, where the causes are not certain.
+	lastHandled time.Time
+	// stopped is set once the controller has stopped.
+	stopped bool
+
+	// runVersions limits the memory of the objects in the causes of runs.
+	runVersions keptVersions
+	// droppedVersions does the same for the changes that a filter has dropped. It
+	// is separate so that many dropped changes do not displace the cause of a
+	// failure.
+	droppedVersions keptVersions
 }
 
-// runStarted is the Started hook.
+// runStarted is the Started hook. It counts a reconcile as started. The first
+// call also starts the search for unwatched children.
 func (r *recorder) runStarted(ctx context.Context, _ *telemetry.Reconcile) context.Context {
-	// By now the controller has its informers, and no reconcile has written yet.
+	// This is the right moment to subscribe, because the controller has its
+	// informers by now, and no reconcile has written anything yet.
 	r.subscribing.Do(r.subscribeToWrites)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -83,12 +102,13 @@ func (r *recorder) runStarted(ctx context.Context, _ *telemetry.Reconcile) conte
 }
 
 // runEnded is the Ended hook. It counts a reconcile, and adds it to the history
-// of its key and to the overview.
+// of its key and to the overview. A reconcile that was skipped, or that has to
+// wait for a cache, does not count as a run and is not remembered.
 func (r *recorder) runEnded(_ context.Context, ended *telemetry.Reconcile) {
 	run := newFinishedRun(ended)
 	_, panicked := errors.AsType[*workqueue.PanicError](ended.Err)
 
-	// ErrAgain only asks for another try, so the totals leave it out.
+	// ErrAgain only asks for another try, so it is not counted as a failure.
 	isFailure := run.failed && !errors.Is(ended.Err, workqueue.ErrAgain)
 
 	r.mu.Lock()
@@ -96,13 +116,15 @@ func (r *recorder) runEnded(_ context.Context, ended *telemetry.Reconcile) {
 
 	r.updateWaitingSince(run.key, ended.Outcome, run.Ended)
 	if !ended.IsCounted() {
-		// runStarted has counted it before the outcome was known.
+		// Undo the count of runStarted, which could not know the outcome.
 		r.started--
 		return
 	}
 
-	r.counts.Runs++
+	// The load covers only recentWindow, so a longer run counts with that part.
 	r.board.workerTime.add(run.Ended, run.key.Namespace, min(ended.Duration, recentWindow).Seconds())
+
+	r.counts.Runs++
 	if isFailure {
 		r.counts.Failures++
 	}
@@ -116,8 +138,10 @@ func (r *recorder) runEnded(_ context.Context, ended *telemetry.Reconcile) {
 	r.rememberRun(history, run)
 }
 
-// recordCauses adds the causes of a reconcile to its run, which is not in the
-// history yet. The caller holds mu.
+// recordCauses adds the causes of a reconcile to its run, and updates
+// r.lastHandled and history.manual accordingly. The run must not be in the
+// history yet, because a retry is described relative to the previous run. The
+// caller holds mu.
 func (r *recorder) recordCauses(history *keyHistory, run *finishedRun, ended *telemetry.Reconcile) {
 	for i, cause := range ended.Causes {
 		isHandledChange := cause.IsChange() && !run.failed
@@ -125,15 +149,18 @@ func (r *recorder) recordCauses(history *keyHistory, run *finishedRun, ended *te
 			r.lastHandled = run.Ended
 		}
 
-		// An earlier run already shows a cause that was tried. The last one is
-		// kept as a retry if this run would have no cause otherwise.
+		// A cause is Tried if an earlier, failed run had it too. That run already
+		// shows it, so it is skipped here. But if all causes are Tried, the last
+		// one is kept, and is shown as "retry".
 		isOnlyCause := i == len(ended.Causes)-1 && len(run.causes) == 0
 		if cause.Tried && !isOnlyCause {
 			continue
 		}
 		shown := history.newRunCause(cause, ended.Started.Add(-ended.Waited))
 
-		// To a watch, an object that leaves the selection looks deleted.
+		// A watch reports an object that no longer matches its selectors as
+		// deleted. If the controller has found out that the object still exists,
+		// show that instead.
 		leftSelection := ended.Absence == telemetry.Unselected && cause.Old == ended.Last
 		if leftSelection && shown.Event == "deleted" {
 			shown.Event = run.Absence
@@ -154,7 +181,10 @@ func (r *recorder) recordCauses(history *keyHistory, run *finishedRun, ended *te
 // rememberRun adds a run to the history of its key and to r.last. The caller
 // holds mu.
 func (r *recorder) rememberRun(history *keyHistory, run *finishedRun) {
-	// The overview lists more runs than a key keeps, and still needs their causes.
+	// A key keeps maxRuns runs, which is fewer than the overview lists. So a run
+	// that the key forgets may still be in r.last, and then still needs the
+	// objects in its causes. runVersions releases those when it reaches its
+	// limit.
 	forgotten := history.add(run)
 	if forgotten != nil && !slices.Contains(r.last, forgotten) {
 		r.runVersions.release(forgotten.causes...)
@@ -186,9 +216,9 @@ func (r *recorder) updateWaitingSince(k watch.Key, outcome workqueue.Outcome, en
 }
 
 // touchHistory returns the history of a key, creating it if necessary, and
-// marks it as the most recently used. The key's last run, which may be nil,
-// decides which list it belongs to. If that list is then too long, its oldest
-// history is forgotten. The caller holds mu.
+// marks it as the most recently updated. last is the key's last run, or nil. It
+// decides whether the key goes into r.failed or r.others. If that list is then
+// too long, the history at its front is forgotten. The caller holds mu.
 func (r *recorder) touchHistory(k watch.Key, last *finishedRun) *keyHistory {
 	history := r.keys[k]
 	if history == nil {
@@ -224,9 +254,10 @@ func (r *recorder) updateHistory(k watch.Key, change func(*keyHistory)) {
 	change(r.touchHistory(k.Clone(), last))
 }
 
-// copyHistory returns a copy of the history of a key, which may be empty. It can
-// be read without mu, except for the causes, which it shares with the original:
-// read those through causeDocument.
+// copyHistory returns a copy of the history of a key, or an empty history if
+// the key is not remembered. The copy can be read without mu. The exception is
+// the causes of its runs and changes, which are shared with the original and
+// must be read through causeDocument.
 func (r *recorder) copyHistory(k watch.Key) *keyHistory {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -8,21 +8,26 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
-// This file shows leader election and shards: who holds each Lease, whether one
-// has been without a working holder for too long, and how they have moved
-// between replicas.
+// This file shows how the replicas of a program divide the work. With plain
+// leader election there is one Lease, whose holder reconciles all objects. With
+// shards, the objects are divided into subsets that each have their own Lease.
+// The dashboard shows who holds each Lease, whether a Lease has had no working
+// holder for too long, and how Leases have moved between replicas.
 
 const (
-	// noWorker is the state of a controller, and the code of a problem, if no
-	// process is known to work.
+	// noWorker is the code of a problem if no process is known to work under a
+	// Lease. It is also the state of a controller if that is so for all its
+	// Leases.
 	noWorker = "no-worker"
-	// takingOver replaces noWorker for as long as a failover may take.
+	// takingOver replaces noWorker, as a notice, while the vacancy may still be a
+	// normal failover: see leaseCode.
 	takingOver = "taking-over"
 	// leaseUnusable is the code of a problem if another process holds a Lease
 	// that this one lacks the permission to use.
 	leaseUnusable = "lease-unusable"
-	// standby is the state while another process works, or while the election
-	// is not Hark's and this process has not won it.
+	// standby is the state of a controller while only other processes work. It is
+	// also the state while this process has not won an election that another
+	// library runs, such as controller-runtime.
 	standby = "standby"
 )
 
@@ -34,8 +39,8 @@ const (
 	maxMoves = 5
 )
 
-// addReplicas adds the Leases to the document of a controller. It sets the
-// State if this process works with none of them.
+// addReplicas adds the Leases to the document of a controller. If this process
+// works under none of them, it also sets c.State, unless that is set already.
 func addReplicas(c *dashapi.Controller, s membership.Status, now time.Time) {
 	c.Identity = s.Identity
 
@@ -60,18 +65,24 @@ func addReplicas(c *dashapi.Controller, s membership.Status, now time.Time) {
 	}
 
 	switch {
-	case worksHere || c.State != "":
+	case c.State != "":
 		// A State that is set already, such as notStarted, takes precedence.
+	case worksHere:
+		// controllerDocument derives the State from the queue and the workers.
 	case len(c.Others) > 0:
 		c.State = standby
 	default:
+		// All Leases are vacant, and the first one stands for them all.
 		c.State = leaseCode(c.Leases[0], now)
 	}
 }
 
-// leaseCode returns the code of the problem or notice that a Lease has, or "".
-// The Reason is that of this process, so it says nothing about another one that
-// holds the Lease.
+// leaseCode returns the code of the problem or notice that a Lease has, or ""
+// if it has none.
+//
+// l.Reason describes the attempts of this process only. So if another process
+// holds the Lease, the work is being done whatever the Reason. The only problem
+// then is a missing permission, because this process could never take over.
 func leaseCode(l dashapi.Lease, now time.Time) string {
 	// A Lease is vacant for a while in every failover. That is a problem only if
 	// something has failed, or if it lasts too long.
@@ -90,15 +101,18 @@ func leaseCode(l dashapi.Lease, now time.Time) string {
 	return ""
 }
 
-// leaseFindings returns one problem or notice for each reason that the Leases
-// report. It leaves out Leases that only wait for caches, if those are reported
-// already.
+// leaseFindings returns the problems and notices about Leases, one for each
+// combination of code and reason. It leaves out the Leases of stopped
+// controllers.
 func leaseFindings(
 	controllers []dashapi.Controller, hasFailingInformer bool, now time.Time,
 ) (list []dashapi.Attention) {
 	for _, c := range controllers {
 		for _, l := range c.Leases {
 			code := leaseCode(l, now)
+
+			// A process does not work under a Lease until its caches are current. If
+			// the overview already says that they are not, the Lease adds nothing.
 			waitsForCaches := l.Reason == membership.ReasonNotSynced ||
 				l.Reason == membership.ReasonNotStarted || l.Reason == membership.ReasonCatchingUp
 			followsFromCaches := waitsForCaches && (c.State == notStarted || hasFailingInformer)
@@ -128,9 +142,10 @@ func mergeLeaseFinding(
 		})
 	}
 
-	isOldest := list[i].Since.IsZero() || l.Changed.Before(list[i].Since)
-	// If the Lease has a leader, Changed does not say when the requests
+	// Date the entry from the earliest vacancy. A Lease that has a holder gives no
+	// date, because its Changed does not say when the requests of this process
 	// began to fail.
+	isOldest := list[i].Since.IsZero() || l.Changed.Before(list[i].Since)
 	if l.Vacant && isOldest {
 		list[i].Since = l.Changed
 	}
@@ -149,8 +164,9 @@ func appendNew(list []string, names ...string) []string {
 	return list
 }
 
-// lastMoves returns the last changes of holders, the newest first. Each appears
-// once, even if several controllers share the Lease.
+// lastMoves returns up to maxMoves recent moves, the newest first. A move is a
+// change of a Lease's holder. Each appears once, even if several controllers
+// share the Lease.
 func lastMoves(controllers []*recorder) (moves []dashapi.Move) {
 	for _, r := range controllers {
 		for _, m := range slices.Backward(r.snapshot().moves) {
@@ -171,9 +187,11 @@ func lastMoves(controllers []*recorder) (moves []dashapi.Move) {
 	return trimMoves(moves)
 }
 
-// trimMoves shortens a list that has the newest move first. It first drops the
-// oldest of those that only create or balance shards: many of them follow a
-// failover, and would hide it.
+// trimMoves shortens a list of moves, which has the newest first, to maxMoves.
+// It drops routine moves first, starting with the oldest. A move is routine if
+// it gives a new Lease its first holder, or evens out the shards among the
+// replicas. Many such moves follow a failover, and would otherwise push the
+// failover itself off the list.
 func trimMoves(moves []dashapi.Move) []dashapi.Move {
 	for i := len(moves) - 1; i >= 0 && len(moves) > maxMoves; i-- {
 		isFirstHolder := moves[i].Reason == string(membership.MoveCreated) && moves[i].From == ""

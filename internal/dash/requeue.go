@@ -15,8 +15,9 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
-// This file serves POST /api/requeue. It is the only request that affects a
-// controller, and so the only one that needs the token.
+// This file serves POST /api/requeue, with which a user has objects reconciled
+// at once. It is the only request that affects a controller, and so the only
+// one that needs Dashboard.Token.
 
 // maxRequeueBytes bounds the body of a request to requeue.
 const maxRequeueBytes = 1 << 20
@@ -30,7 +31,8 @@ var (
 	errBadBody = errors.New(`the body must be like {"keys": ["CONTROLLER/NAMESPACE/NAME"]}`)
 )
 
-// serveRequeue handles a request to requeue keys.
+// serveRequeue handles a request to requeue keys. A key that cannot be requeued
+// does not fail the request, but is listed in the response with the reason.
 func (d *Dashboard) serveRequeue(w http.ResponseWriter, r *http.Request) {
 	if code, err := d.authorize(r); err != nil {
 		writeError(w, code, err)
@@ -57,14 +59,17 @@ func (d *Dashboard) serveRequeue(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, http.StatusOK, result)
 }
 
-// requeueKey requeues a key. It returns "" on success, and otherwise the reason
-// why the key was left alone.
-func (d *Dashboard) requeueKey(id string) string {
+// requeueKey requeues the key with the given ID (see recorder.keyID). It
+// returns "" on success. Otherwise it returns the reason why the key was left
+// alone, as a value of dashapi.LeftKey.Why.
+func (d *Dashboard) requeueKey(id string) (whyNot string) {
 	r, k, err := d.findKey(id)
 	if err != nil {
 		return "unknown"
 	}
 
+	// A key in the queue needs no object, because the reconcile of a deletion may
+	// be retried too. Any other key must be that of a cached object.
 	snap := r.snapshot()
 	if i, ok := snap.keyIndex[k]; ok {
 		if entry := &snap.keys[i]; !canRunSooner(entry) {
@@ -81,18 +86,21 @@ func (d *Dashboard) requeueKey(id string) string {
 	if err := r.controller.Requeue(k); err != nil {
 		r.updateHistory(k, func(h *keyHistory) { h.manual = false })
 		if errors.Is(err, telemetry.ErrNotWorking) {
+			// This process is not the leader for the key.
 			return elsewhere
 		}
 		return err.Error()
 	}
 
-	// Let the next request show the effect.
+	// Discard the cached state of the queue, so that the next request shows the
+	// key as queued.
 	r.invalidateSnapshot()
 	return ""
 }
 
-// canRunSooner reports whether a requeue may help a key. It cannot if the key is
-// already running, or queued as urgent.
+// canRunSooner reports whether a requeue could make a key run sooner. It could
+// not if the key is already running, or is queued in the class Urgent, which is
+// where a requeue would put it.
 func canRunSooner(k *keyEntry) bool {
 	if k.State == queued {
 		return k.Class != workqueue.Urgent.String()
@@ -100,9 +108,10 @@ func canRunSooner(k *keyEntry) bool {
 	return k.State != running
 }
 
-// authorize checks a request to requeue keys. The request must have the token,
-// and come from the dashboard's own page or from a program. code is the HTTP
-// status that goes with an error.
+// authorize returns an error unless a request may requeue keys. Options.Actions
+// must be set, and the request must have a JSON body and the token. If it comes
+// from a browser, its origin must be the dashboard itself or one of
+// Options.Hosts. code is the HTTP status that goes with the error.
 func (d *Dashboard) authorize(r *http.Request) (code int, err error) {
 	if !d.options.Actions {
 		return http.StatusForbidden, errReadOnly
@@ -117,8 +126,10 @@ func (d *Dashboard) authorize(r *http.Request) (code int, err error) {
 			r.Header.Get("Origin"))
 	}
 
-	kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
-	if err != nil || kind != "application/json" {
+	// As a second defense against other sites, require a content type that an HTML
+	// form cannot send.
+	mediaType, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	if err != nil || mediaType != "application/json" {
 		return http.StatusUnsupportedMediaType, errors.New("Content-Type must be application/json")
 	}
 

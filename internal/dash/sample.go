@@ -18,12 +18,13 @@ const (
 	maxSamples     = 60 // ten minutes
 )
 
-// sample holds the counts at one moment.
+// sample holds the totals at one moment. A sample of an informerSet has only
+// time and events.
 type sample struct {
 	time   time.Time
 	depth  int // queued keys
 	counts dashapi.ControllerCounts
-	events map[string]uint64 // by informerID
+	events map[string]uint64 // the total of each informer, by informerIdentity
 }
 
 // samples holds the last samples, the oldest first. It is safe for concurrent
@@ -33,6 +34,7 @@ type samples struct {
 	list []sample
 }
 
+// add appends a sample, and drops the oldest one if there are too many.
 func (s *samples) add(next sample) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -51,8 +53,9 @@ func (s *samples) all() []sample {
 	return s.list[:len(s.list):len(s.list)]
 }
 
-// takeSamples takes samples until ctx ends, and sweeps the histories of deleted
-// objects along the way. Then it marks the controller as stopped.
+// takeSamples takes a sample every sampleInterval until ctx ends, and then
+// marks the controller as stopped. It also calls forgetDeleted every
+// sweepInterval, which saves that task a goroutine of its own.
 func (r *recorder) takeSamples(ctx context.Context) {
 	lastSweep := time.Now()
 	wait.NonSlidingUntil(func() {
@@ -68,17 +71,19 @@ func (r *recorder) takeSamples(ctx context.Context) {
 	r.stopped = true
 }
 
+// takeSample returns the current totals of the controller and its informers.
 func (r *recorder) takeSample() sample {
 	s := sample{time: time.Now(), events: map[string]uint64{}}
-	// The queue may hold keys of other kinds too, so the depth comes from the
-	// snapshot. That visits all keys, so skip it if the queue is empty.
+	// The queue may also hold keys that are not the controller's own objects, so
+	// its length is not the depth that the page shows. The snapshot has that
+	// depth. Taking one visits all keys, so skip it if the queue is empty.
 	if r.controller.Status().Queue.Queued > 0 {
 		s.depth = r.snapshot().status.Keys.Queued
 	}
 
 	s.counts = r.totals(s.depth)
-	for _, i := range r.informers() {
-		s.events[informerID(&i)] = i.Counts.Events
+	for _, i := range r.informerDocuments() {
+		s.events[informerIdentity(&i)] = i.Counts.Events
 	}
 	return s
 }
@@ -89,8 +94,8 @@ func (r *recorder) totals(depth int) dashapi.ControllerCounts {
 	defer r.mu.Unlock()
 	counts := r.counts
 
-	// No hook reports that a key is queued. So count those that have started and
-	// those that still wait.
+	// No hook reports that a key was queued. But a key that was queued has
+	// normally either started to run or is still waiting, so add up those two.
 	counts.Queued = r.started + uint64(depth)
 	return counts
 }
@@ -98,18 +103,19 @@ func (r *recorder) totals(depth int) dashapi.ControllerCounts {
 // rate returns the growth of a count per second. It assumes that at least half
 // a sampleInterval has elapsed, so that a few events in a few milliseconds do
 // not result in a high rate.
-func rate(now, before uint64, elapsed time.Duration) float64 {
-	if now < before {
+func rate(current, before uint64, elapsed time.Duration) float64 {
+	if current < before {
 		// The total of queued keys falls if a key leaves without a counted run.
 		return 0
 	}
-	return round(float64(now-before) / max(elapsed, sampleInterval/2).Seconds())
+	return round(float64(current-before) / max(elapsed, sampleInterval/2).Seconds())
 }
 
-// round keeps two decimals.
+// round rounds a non-negative number to two decimals.
 func round(x float64) float64 { return float64(int64(x*100+0.5)) / 100 }
 
-// rateBaseline returns the newest sample that is old enough to compute a rate,
+// rateBaseline returns the sample with which to compare the present to get a
+// rate. That is the newest sample that is at least half a sampleInterval old,
 // or else the oldest one. It returns false if there are no samples.
 func rateBaseline(list []sample, now time.Time) (sample, bool) {
 	for i := len(list) - 1; i >= 0; i-- {
@@ -120,7 +126,8 @@ func rateBaseline(list []sample, now time.Time) (sample, bool) {
 	return sample{}, false
 }
 
-// chartOf returns the samples as the page draws them.
+// chartOf returns the data of the page's charts: the depth of the queue and the
+// reconciles per second, for each interval between two samples.
 func chartOf(list []sample) dashapi.History {
 	h := dashapi.History{Step: int(sampleInterval.Seconds()), Depth: []int{}, Runs: []float64{}}
 	for i := 1; i < len(list); i++ {

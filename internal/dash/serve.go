@@ -18,18 +18,26 @@ import (
 // This file is the HTTP side of the Dashboard: its routes, the static page, and
 // the protections against other sites and slow clients.
 
+// pageFiles holds the HTML, scripts and styles of the web page.
+//
 //go:embed page
-var files embed.FS
+var pageFiles embed.FS
 
-// policy lets the page load nothing but its own files and documents.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; " +
+// contentSecurityPolicy lets the page load nothing but its own files and
+// documents. The page displays texts from the cluster, so this limits the harm
+// if one of them were ever treated as markup.
+const contentSecurityPolicy = "default-src 'none'; " +
+	"script-src 'self'; style-src 'self'; img-src 'self'; " +
 	"connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// extendWriteDeadline gives the client 30 seconds to read the next document. A
-// client that never reads would keep its goroutine forever.
+// writeTimeout is how long a client may take to read one document.
+const writeTimeout = 30 * time.Second
+
+// extendWriteDeadline gives the client writeTimeout to read the next document.
+// Without a deadline, a client that never reads would block its handler forever.
 func extendWriteDeadline(w http.ResponseWriter) {
 	// The error is ignored, because not every writer supports deadlines.
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(30 * time.Second))
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
 }
 
 // ServeHTTP implements http.Handler. The dashboard may be served below a
@@ -38,7 +46,7 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	extendWriteDeadline(w)
 
 	h := w.Header()
-	h.Set("Content-Security-Policy", policy)
+	h.Set("Content-Security-Policy", contentSecurityPolicy)
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
@@ -59,6 +67,7 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	d.mux.ServeHTTP(w, r)
 }
 
+// addRoutes registers the web page, and the API that package dashapi documents.
 func (d *Dashboard) addRoutes() {
 	d.mux.HandleFunc("GET /{$}", servePage)
 	d.mux.HandleFunc("GET /{file}", servePage)
@@ -74,11 +83,13 @@ func (d *Dashboard) addRoutes() {
 	d.mux.HandleFunc("POST /api/requeue", d.serveRequeue)
 }
 
+// serveInformers serves /api/informers.
 func (d *Dashboard) serveInformers(w http.ResponseWriter, _ *http.Request) {
 	list, _ := d.informerList(time.Now())
 	writeJSON(w, http.StatusOK, dashapi.InformerList{Time: time.Now(), Informers: list})
 }
 
+// serveKeys serves one page of /api/keys.
 func (d *Dashboard) serveKeys(w http.ResponseWriter, r *http.Request) {
 	q, err := parseQuery(r.URL.Query())
 	if err != nil {
@@ -93,21 +104,25 @@ func (d *Dashboard) serveKeys(w http.ResponseWriter, r *http.Request) {
 // object.
 const maxBuilding = 2
 
-// serveLimited waits for its turn, builds a document and sends it. An error
-// means 404. The turn ends before the sending, so a client that does not read
-// delays no other.
+// serveLimited calls build and sends the resulting document. It first waits
+// until fewer than maxBuilding other requests are building theirs. An error
+// from build is sent with the status 404, because the only thing that can fail
+// is finding a key. If the request has the parameter fresh=true, build sees new
+// snapshots of the controllers instead of cached ones.
 func (d *Dashboard) serveLimited(
 	w http.ResponseWriter, r *http.Request, build func() (any, error),
 ) {
 	select {
-	case d.turns <- struct{}{}:
+	case d.buildSlots <- struct{}{}:
 	case <-r.Context().Done():
 		writeError(w, http.StatusServiceUnavailable, errors.New("the dashboard is busy: try again"))
 		return
 	}
 
+	// Release the slot before sending, so that a client that does not read delays
+	// no other. The deferred call also releases it if build panics.
 	document, err := func() (any, error) {
-		defer func() { <-d.turns }()
+		defer func() { <-d.buildSlots }()
 		if r.URL.Query().Get("fresh") == "true" {
 			d.invalidateSnapshots()
 		}
@@ -129,11 +144,13 @@ func (d *Dashboard) invalidateSnapshots() {
 	}
 }
 
+// servePage serves a file of the web page.
 func servePage(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-cache")
-	http.ServeFileFS(w, r, files, "page/"+cmp.Or(r.PathValue("file"), "index.html"))
+	http.ServeFileFS(w, r, pageFiles, "page/"+cmp.Or(r.PathValue("file"), "index.html"))
 }
 
+// writeJSON sends a document with the given HTTP status.
 func writeJSON(w http.ResponseWriter, code int, document any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
@@ -144,6 +161,7 @@ func writeJSON(w http.ResponseWriter, code int, document any) {
 	_ = encoder.Encode(document) // an error means that the client is gone
 }
 
+// writeError sends an error in the format that package dashapi documents.
 func writeError(w http.ResponseWriter, code int, err error) {
 	document := map[string]string{"error": err.Error()}
 	if why, ok := errors.AsType[*unknownKeyError](err); ok {
@@ -152,8 +170,12 @@ func writeError(w http.ResponseWriter, code int, err error) {
 	writeJSON(w, code, document)
 }
 
-// acceptsHost reports whether the dashboard accepts a host name. This prevents DNS
-// rebinding, where another site's name resolves to the dashboard's address.
+// acceptsHost reports whether the dashboard answers requests with the given
+// Host header. It accepts IP addresses, localhost and Options.Hosts.
+//
+// This prevents DNS rebinding, in which another site makes its own name resolve
+// to the dashboard's address. The browser would then let that site's scripts
+// read the dashboard. Such requests still carry the other site's name.
 func (d *Dashboard) acceptsHost(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
@@ -170,7 +192,8 @@ func (d *Dashboard) isConfiguredHost(name string) bool {
 	})
 }
 
-// serveEvents sends the state once a second as server-sent events.
+// serveEvents sends the document of /api/state once a second as a server-sent
+// event, until the request ends or a write fails.
 func (d *Dashboard) serveEvents(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")

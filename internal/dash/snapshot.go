@@ -12,33 +12,46 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// controllerSnapshot is the state of a controller and its keys. Requests share
-// it, so it must not be modified once snapshot has returned it.
+// controllerSnapshot is a copy of the state of a controller and its keys, from
+// which the dashboard answers requests. It combines what the controller reports
+// with what its recorder remembers of past runs (reconciles). The parts are
+// read one after the other while the controller works, so they may disagree
+// slightly.
+//
+// Requests share a snapshot, so it must not be modified once recorder.snapshot
+// has returned it.
 type controllerSnapshot struct {
 	time time.Time     // when it was taken
 	took time.Duration // how long that took
 
 	// These come from the controller's Status.
-	kind        kube.Kind
-	status      dashapi.Controller // recorder.status completes a copy of it
+	kind        kube.Kind          // of the objects that it reconciles
+	status      dashapi.Controller // controllerDocument completes a copy of it
 	handlerName string             // the name of its event handlers
 	stuck       int                // the number of stuck reconciles
-	fights      []telemetry.Fight
-	moves       []membership.Move
+	fights      []telemetry.Fight  // objects in which another writer undoes its changes
+	moves       []membership.Move  // the last changes of the holders of its Leases
 
-	// These come from its cache and its queue.
-	objects  []watch.Key
-	keys     []keyEntry                   // the keys that are not idle
-	keyIndex map[watch.Key]int            // the index of each of them in keys
-	missing  map[watch.Key]telemetry.Read // see telemetry.ReadTracker.MissingObjects
+	// objects holds the keys of all cached objects of the controller's own kind.
+	objects []watch.Key
+	// keys holds the keys that are not idle, for example because they are queued,
+	// running or failing. Such a key need not have an object.
+	keys []keyEntry
+	// keyIndex holds the index in keys of each of those keys.
+	keyIndex map[watch.Key]int
+	// missing holds the keys whose reconciles have tried to read an object that is
+	// not in the cache, each with one such read. It is nil if the controller does
+	// not track reads.
+	missing map[watch.Key]telemetry.Read
 
 	// These come from the recorder's histories.
 	lastRuns map[watch.Key]*finishedRun // the last run of each key
 	frequent map[watch.Key]int          // runs in the last minute, if at least frequentRuns
 }
 
-// missingObjectOf names an object that a key has read but that does not exist,
-// as in "Secret shop/tls". It returns "" if there is none.
+// missingObjectOf names an object that the reconcile of k has tried to read but
+// that is not in the cache, as in "Secret shop/tls". It returns "" if there is
+// none.
 func (s *controllerSnapshot) missingObjectOf(k watch.Key) string {
 	read, isMissing := s.missing[k]
 	if !isMissing {
@@ -50,8 +63,10 @@ func (s *controllerSnapshot) missingObjectOf(k watch.Key) string {
 // snapshotCache holds the newest snapshot, because the workers cannot use the
 // queue while it is copied, and a long queue takes a while.
 type snapshotCache struct {
+	// mu is held while a snapshot is taken, so that concurrent requests share the
+	// result. It is acquired before recorder.mu.
 	mu     sync.Mutex
-	newest *controllerSnapshot
+	newest *controllerSnapshot // nil at first, and after invalidateSnapshot
 }
 
 // A snapshot is reused for minCacheTime, or for costFactor times as long as it
@@ -109,8 +124,8 @@ func (r *recorder) takeSnapshot(now time.Time) *controllerSnapshot {
 		snap.missing = tracker.MissingObjects()
 	}
 
-	// The State stays empty if the controller may work. recorder.status then
-	// derives it from the queue and the workers.
+	// The State stays empty if nothing keeps the controller from working.
+	// controllerDocument then derives it from the queue and the workers.
 	doc := &snap.status
 	switch {
 	case status.AwaitsElection:
@@ -140,6 +155,7 @@ func (s *controllerSnapshot) addKeys(keys []telemetry.KeyStatus, status *telemet
 		}
 		entry.MissingObject = s.missingObjectOf(k.Key)
 		if status.ForeignQueue {
+			// The classes of priority are those of Hark's own queue.
 			entry.Class = ""
 		}
 
@@ -153,20 +169,24 @@ func (s *controllerSnapshot) addKeys(keys []telemetry.KeyStatus, status *telemet
 		}
 	}
 
+	// Another library's queue may reveal only its length. Then the keys above do
+	// not tell how many are queued, nor since when.
 	if status.LengthOnly {
 		doc.Keys.Queued = status.Queue.Queued
 		doc.OldestQueued = time.Time{}
 	}
 
-	// Idle keys can miss an object too, and the loop has not counted those.
+	// An idle key can have a missing object too, and the loop has not visited the
+	// idle keys. So replace its count.
 	doc.Keys.MissingObject = len(s.missing)
 }
 
 // notStarted is the state of a controller whose caches are not complete yet.
 const notStarted = "not-started"
 
-// informers returns the documents of the controller's informers.
-func (r *recorder) informers() []dashapi.Informer {
+// informerDocuments returns the documents of the controller's informers. Unlike
+// a snapshot, they are not cached.
+func (r *recorder) informerDocuments() []dashapi.Informer {
 	var list []dashapi.Informer
 	for _, s := range r.controller.Status().Informers {
 		list = append(list, informerDocument(s))
@@ -182,7 +202,8 @@ func (r *recorder) invalidateSnapshot() {
 }
 
 // addRuns completes a new snapshot with what only the histories know: the last
-// run of each key, and since when a key has been waiting or failing.
+// run of each key, which keys run very often, and since when a key has been
+// waiting or failing. snap.keys must be filled in already.
 func (r *recorder) addRuns(snap *controllerSnapshot) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -213,6 +234,9 @@ func (r *recorder) addRuns(snap *controllerSnapshot) {
 		if entry.isRetried() && last.failed {
 			entry.failingSince = history.runs[history.firstTry()].Ended
 		}
+
+		// Date a retrying key from its first failure, and a scheduled key from the
+		// run that asked for the next one.
 		switch entry.State {
 		case retrying:
 			entry.Since = entry.failingSince
