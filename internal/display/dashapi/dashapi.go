@@ -9,9 +9,10 @@
 //	POST api/requeue     {"keys": ["ID"]} → Requeued
 //
 // Times are in RFC 3339, durations in seconds. Fields that do not apply are
-// absent. Errors are {"error": "…"} with a status of 400 or more. The error for
-// an unknown key also has a "code": not-synced, not-watched, or not-known while
-// its informer fails.
+// absent. Errors are {"error": "…"} with a status of 400 or more. If a
+// controller does not have a requested key, the error also has a "code":
+// not-synced if the kind has not been listed yet, not-known while its informer
+// fails, and otherwise not-watched.
 //
 // A key names the object that a controller reconciles, and a run is one
 // reconcile of a key.
@@ -33,8 +34,9 @@
 // The states of keys may be some seconds old if there are many. With the
 // parameter fresh=true, api/keys and api/keys/ID read them again.
 //
-// api/requeue runs keys before all others. It needs dash.Options.Actions, the
-// header "Authorization: Bearer TOKEN" with Dashboard.Token, and "Content-Type:
+// api/requeue has keys reconciled before all others, or in their turn if the
+// controller has a ForeignQueue. It needs dash.Options.Actions, the header
+// "Authorization: Bearer TOKEN" with Dashboard.Token, and "Content-Type:
 // application/json".
 package dashapi
 
@@ -46,30 +48,33 @@ const Schema = "hark.dash/v1"
 
 // Status is the document of /api/state: the whole overview.
 type Status struct {
-	Schema  string    `json:"schema"`
-	Time    time.Time `json:"time"`
-	Program string    `json:"program"`
-	Started time.Time `json:"started"`
+	Schema  string    `json:"schema"`  // the constant Schema
+	Time    time.Time `json:"time"`    // when the document was built
+	Program string    `json:"program"` // the name of the observed program
+	Started time.Time `json:"started"` // when its dashboard was created
 	// Server is the version of the API server; "" if it is not known.
 	Server string `json:"server,omitempty"`
 	// Actions lists what the dashboard allows: "requeue" or nothing.
 	Actions []string `json:"actions"`
 
-	// Attention lists the problems, the worst first. One cause has one entry.
+	// Attention lists the problems, the worst first. The consequences of a listed
+	// problem get no entries of their own.
 	Attention []Attention `json:"attention"`
-	// Notices describe what need not be a problem, but rules out an all-clear.
-	// All is well only if both lists are empty.
+	// Notices lists conditions that may be harmless, such as a backlog. A client
+	// should say that all is well only if both lists are empty.
 	Notices []Attention `json:"notices,omitempty"`
 
-	// Moves are the last five changes of a Lease's holder, the newest first. If
-	// there are more, those that only create or balance shards are dropped
-	// first.
+	// Moves holds up to five recent changes of a Lease's holder, the newest
+	// first. If there are more, routine changes are left out first: those that
+	// give a new Lease its first holder, or spread Leases evenly among the
+	// replicas.
 	Moves []Move `json:"moves,omitempty"`
 
 	Informers   []Informer   `json:"informers"`
 	Controllers []Controller `json:"controllers"`
 	Load        Load         `json:"load"`
-	// Runs are the last ones of all controllers, the newest first.
+	// Runs holds the last reconciles of all controllers together, the newest
+	// first.
 	Runs []Run `json:"runs"`
 }
 
@@ -85,8 +90,9 @@ type Move struct {
 
 // Load says who causes the load of the whole program.
 type Load struct {
-	// Namespaces are those with the largest share of any figure, the largest
-	// first. Others holds the sums of the rest.
+	// Namespaces holds the namespaces with the largest share of the queued keys,
+	// the worker time or the cached bytes, the largest first. Others holds the
+	// sums of the rest.
 	Namespaces []NamespaceLoad `json:"namespaces,omitempty"`
 	Others     NamespaceLoad   `json:"others,omitzero"`
 	// Writers are the field managers with the most changes in about the last
@@ -105,8 +111,8 @@ type NamespaceLoad struct {
 	// Waiting is the number of queued keys. It is incomplete if a controller has
 	// LengthOnly.
 	Waiting int `json:"waiting"`
-	// WorkerTime is the duration of its runs in about the last minute, with
-	// those that have not ended.
+	// WorkerTime is the total duration of the namespace's runs in about the last
+	// minute, including the runs that are still in progress.
 	WorkerTime float64 `json:"workerTime"`
 	// Bytes is the size of its cached objects as the server sent them.
 	Bytes int `json:"bytes"`
@@ -166,8 +172,9 @@ type Attention struct {
 	Leases []string `json:"leases,omitempty"`
 	Reason string   `json:"reason,omitempty"`
 
-	// Error is an example. The errors of the other failing Keys differ from it
-	// only in names and ids.
+	// Error is the text of an error behind the problem. If several keys fail, it
+	// is that of one key, and the errors of the others differ from it only in
+	// names and IDs.
 	Error string    `json:"error,omitempty"`
 	Since time.Time `json:"since,omitzero"`
 
@@ -183,12 +190,15 @@ type Attention struct {
 	// fight, such as "Secret shop/db".
 	Object string `json:"object,omitempty"`
 
-	// Key is set if only one key fails or lacks an object, and for "slow",
-	// "stuck", "loop", "looping" and "fight". Only a few such entries are
-	// listed. In the last one, More counts those that were left out.
-	Key  string `json:"key,omitempty"`
-	More int    `json:"more,omitempty"`
-	// Field, By and Runs are those of a Loop. In a fight, By is the other writer.
+	// Key is the ID of the affected key. It is set if only one key fails or lacks
+	// an object, and for "slow", "stuck", "fight", "loop", "looping", "changing"
+	// and "frequent".
+	Key string `json:"key,omitempty"`
+	// More counts further keys that get no entry of their own, because only a few
+	// entries are listed for each code. It is set in the last of those entries.
+	More int `json:"more,omitempty"`
+	// Field, By and Runs have the same meaning as in a Loop. In a fight, Field is
+	// the contested field, and By is the other writer.
 	Field string `json:"field,omitempty"`
 	By    string `json:"by,omitempty"`
 	Runs  int    `json:"runs,omitempty"`
@@ -209,18 +219,21 @@ type Informer struct {
 	// Content whenever it is set.
 	ID       string `json:"id"`
 	Resource string `json:"resource"`
-	// Scope is "all namespaces", "namespace NAME" or "cluster", and the selectors.
+	// Scope says which objects are cached. It is "all namespaces", "namespace
+	// NAME", "cluster" or the description of a changing set of namespaces,
+	// followed by any selectors.
 	Scope string `json:"scope"`
-	// Content is "view TYPE", "metadata only" or "identity only". It is empty
+	// Content says how much of each object is cached: "view TYPE" (only the
+	// fields of that Go struct), "metadata only" or "identity only". It is empty
 	// for whole objects.
 	Content string `json:"content,omitempty"`
 	Version string `json:"version"`
 
-	// State is watching, listing or stopped, or one of these problems:
+	// State is watching, listing, stopped, or optional (the server lacks the
+	// kind, and the program allows that). Otherwise it names a problem:
 	// forbidden, unauthorized, missing, throttled, unreachable, server-error,
-	// undecodable, optional (the kind is missing, which is allowed), silent
-	// (the server does not answer in time), or stale (Stale is set, and no
-	// other problem is known).
+	// undecodable, silent (the server does not answer in time), or stale (Stale
+	// is set, and no other problem is known).
 	State string `json:"state"`
 	// Phase is the name of a reflector.Phase.
 	Phase string `json:"phase"`
@@ -267,7 +280,8 @@ type InformerCounts struct {
 }
 
 // Handler is the state of an event handler, which connects an informer to a
-// controller. It is listed under both, and names the other one.
+// controller. It is listed under both. An entry in Informer.Handlers names the
+// Controller, and an entry in Controller.Handlers names the Informer.
 type Handler struct {
 	Informer   string `json:"informer,omitempty"`
 	Controller string `json:"controller,omitempty"`
@@ -289,7 +303,7 @@ type Controller struct {
 	// State is not-started, idle, keeping-up, catching-up, behind, all-busy,
 	// all-stuck, stopped, or one of these:
 	//
-	//   - backlog: a key has waited for over 10 s, and no trend is known yet.
+	//   - backlog: a key has waited for over 10 s, and there is no clear trend.
 	//   - standby: this process leads for none of its Leases, or waits for an
 	//     election that Hark does not run. In the latter case, Leases is empty.
 	//   - no-worker: neither this process nor any other is known to lead.
@@ -299,15 +313,16 @@ type Controller struct {
 	// backlog then means that the last two samples have found keys in the queue,
 	// and that no worker is free or more keys are queued than running.
 	State string `json:"state"`
-	// ForeignQueue is set if the queue and the workers are not Hark's, so that
-	// less is known about them.
+	// ForeignQueue is set if another library, such as controller-runtime, fills
+	// the queue and runs the workers. Less is then known about them.
 	ForeignQueue bool `json:"foreignQueue,omitempty"`
-	// LengthOnly is set if such a queue reveals only its length, and not its
-	// keys.
+	// LengthOnly is set if a ForeignQueue reveals only its length, and not which
+	// keys wait or since when.
 	LengthOnly bool `json:"lengthOnly,omitempty"`
 
-	// Identity is the name of this process in the Leases, and Others names the
-	// other working processes. Their runs and failures appear in no document.
+	// Identity is the name of this process in the Leases of leader election, and
+	// Others names the other processes that hold one. A dashboard shows only the
+	// runs and failures of its own process.
 	Identity string   `json:"identity,omitempty"`
 	Leases   []Lease  `json:"leases,omitempty"`
 	Others   []string `json:"others,omitempty"`
@@ -339,8 +354,9 @@ type Lease struct {
 	Holder string    `json:"holder,omitempty"`
 	Since  time.Time `json:"since,omitzero"`
 
-	// Working is set while this process is the leader, and Vacant while there
-	// is none. Changed is when either of them last changed.
+	// Working is set while this process holds the Lease and may reconcile. Vacant
+	// is set while no process is known to do so. If neither is set, Holder is
+	// another process. Changed is when either flag last changed.
 	Working bool      `json:"working"`
 	Vacant  bool      `json:"vacant,omitempty"`
 	Changed time.Time `json:"changed,omitzero"`
@@ -372,8 +388,8 @@ type KeyCounts struct {
 	// Failing is not a state. It counts the keys that have failed since their
 	// last success and are not parked. They may be retrying, queued or running.
 	Failing int `json:"failing,omitempty"`
-	// MissingObject is not a state either. It counts the keys that have read an
-	// object that does not exist.
+	// MissingObject is not a state either. It counts the keys whose reconciles
+	// have tried to read an object that is not in the cache.
 	MissingObject int `json:"missing-object,omitempty"`
 }
 
@@ -385,7 +401,9 @@ type ControllerCounts struct {
 	Panics   uint64 `json:"panics"`
 }
 
-// Rates are averages per second over about the last ten seconds.
+// Rates holds averages per second. In Controller.PerSecond they cover about the
+// last ten seconds, and in Attention.PerSecond the time over which the backlog
+// was judged.
 type Rates struct {
 	Queued   float64 `json:"queued"`
 	Runs     float64 `json:"runs"`
@@ -412,8 +430,13 @@ type Requeued struct {
 	Left     []LeftKey `json:"left,omitempty"`
 }
 
-// LeftKey is a key that was not requeued. Why is running, queued (and already
-// urgent), elsewhere, unknown, or the text of the controller's error.
+// LeftKey is a key that was not requeued. Why is one of these:
+//
+//   - running: the key is being reconciled.
+//   - queued: the key is already queued as urgent.
+//   - elsewhere: this process is not the leader for the key.
+//   - unknown: there is no such key.
+//   - the text of any other error that the controller returned.
 type LeftKey struct {
 	Key string `json:"key"`
 	Why string `json:"why"`

@@ -14,8 +14,8 @@ type Key struct {
 	ID string `json:"id"`
 	// Kind is "" for the items of a plain workqueue, which have no objects.
 	Kind string `json:"kind"`
-	// Holder is the process that holds the key's Lease, if State is
-	// "elsewhere".
+	// Holder is set if State is "elsewhere", which means that this process is not
+	// the leader for the key. It names the leader, if one is known.
 	Holder string `json:"holder,omitempty"`
 
 	// State is "done", "abandoned", or a telemetry.State such as "running",
@@ -24,18 +24,23 @@ type Key struct {
 	// process does not try again.
 	State string    `json:"state"`
 	Since time.Time `json:"since,omitzero"`
-	// Failing is set from a failure until the next success, whatever the State.
+	// Failing is set from a failure until the next success, even while the key is
+	// queued or running again. It is not set while State is "waiting".
 	Failing bool `json:"failing,omitempty"`
 	// Stuck is set if the current run seems to hang: see workqueue.Running.
 	Stuck bool `json:"stuck,omitempty"`
 	// Terminating is set if the key's object is being deleted, whatever the State.
 	Terminating bool `json:"terminating,omitempty"`
-	// MissingObject is an object that the key has read and that does not exist,
-	// such as "Secret shop/db", or "".
+	// MissingObject names an object that the key's reconcile has tried to read
+	// but that is not in the cache, such as "Secret shop/db". It is "" if there
+	// is none.
 	MissingObject string `json:"missingObject,omitempty"`
 
-	// Class (routine, change or urgent) and Lane determine the place in the
-	// queue. They are set for a key that runs or waits for a run.
+	// Class and Lane determine the key's place in the queue. Class is its
+	// priority: routine, change or urgent. Lane is the group of keys, such as a
+	// namespace, that takes turns with other groups. They are set only if State
+	// is running, queued, retrying or scheduled. Class is absent with a
+	// Controller.ForeignQueue.
 	Class string `json:"class,omitempty"`
 	Lane  string `json:"lane,omitempty"`
 	// Wait is how much longer a queued key is expected to wait, if no other key
@@ -67,11 +72,14 @@ type KeyList struct {
 	Next string `json:"next,omitempty"`
 
 	// Counts covers the keys that pass all filters except that for the state.
-	Counts      KeyCounts `json:"counts"`
-	Controllers []string  `json:"controllers"`
-	Namespaces  []string  `json:"namespaces"`
-	Kinds       []string  `json:"kinds"`
-	Keys        []Key     `json:"keys"`
+	Counts KeyCounts `json:"counts"`
+	// Controllers, Namespaces and Kinds list the values that a client can offer as
+	// filters. They include those of keys that do not pass the current filters.
+	Controllers []string `json:"controllers"`
+	Namespaces  []string `json:"namespaces"`
+	Kinds       []string `json:"kinds"`
+	// Keys is the requested page.
+	Keys []Key `json:"keys"`
 }
 
 // KeyDetails is the document of /api/keys/ID.
@@ -98,8 +106,8 @@ type KeyDetails struct {
 	Dropped *Dropped `json:"dropped,omitempty"`
 	Loop    *Loop    `json:"loop,omitempty"`
 
-	// Reads are the first 100 reads that the key depends on. MoreReads counts
-	// the others.
+	// Reads lists up to 100 of the reads that the key's runs have made, and whose
+	// results requeue the key when they change. MoreReads counts the others.
 	Reads     []Read `json:"reads,omitempty"`
 	MoreReads int    `json:"moreReads,omitempty"`
 
@@ -108,12 +116,13 @@ type KeyDetails struct {
 	UnwatchedChildren []UnwatchedChild `json:"unwatchedChildren,omitempty"`
 	Runs              []Run            `json:"runs"`
 
-	// Object is absent if it does not exist any more.
+	// Object is absent if the cache does not have the key's object.
 	Object *Object `json:"object,omitempty"`
 }
 
-// Read is a Get or, if List is set, a List that a run made. Empty is set if the
-// cache now holds no object that matches it.
+// Read is a read from the cache that a run made. It is a List if List is set,
+// and otherwise a Get of the object with Name. Empty is set if the cache now
+// holds no object that matches the read.
 type Read struct {
 	Kind      string `json:"kind"`
 	Namespace string `json:"namespace,omitempty"`
@@ -123,10 +132,11 @@ type Read struct {
 	Empty     bool   `json:"empty,omitempty"`
 }
 
-// UnwatchedChild is an object whose changes the controller does not see,
-// although the key's object controls it. When this process last wrote it, its
-// labels matched none of Selectors, with which the controller watches its kind.
-// That may be intended, and the child may have been deleted since.
+// UnwatchedChild is an object that the key's object owns, but whose changes the
+// controller does not see. The controller watches the child's kind only with
+// the label selectors in Selectors, and when this process last wrote the child,
+// its labels matched none of them. That may be intended, and the child may have
+// been deleted since.
 type UnwatchedChild struct {
 	Kind      string    `json:"kind"`
 	Namespace string    `json:"namespace,omitempty"`
@@ -136,9 +146,13 @@ type UnwatchedChild struct {
 }
 
 // Steps follows the newest change of an object from the watch to the end of its
-// run. Each step is given in seconds after Received, and the change is waiting
-// for the first one that is missing. A change is stored as soon as it is
-// received.
+// run. The informer receives and stores the change, and delivers it to the
+// controller's event handler. Then the key is queued, and its run starts and
+// ends.
+//
+// Each step is given in seconds after Received. The steps that the change has
+// not reached yet are absent. Stored is always 0, because a change is stored as
+// soon as it is received.
 type Steps struct {
 	Received  time.Time `json:"received"`
 	Stored    *float64  `json:"stored,omitempty"`
@@ -154,7 +168,9 @@ type Stale struct {
 	Since    time.Time `json:"since"`
 }
 
-// Dropped describes the changes that the controller's filters dropped.
+// Dropped describes the events of an object that the controller's filters
+// (predicates) dropped. Count is their number, and Last is the time of the
+// newest.
 type Dropped struct {
 	Count int       `json:"count"`
 	Last  time.Time `json:"last"`
@@ -164,10 +180,11 @@ type Dropped struct {
 	Unreconciled []Cause `json:"unreconciled,omitempty"`
 }
 
-// Loop says that a key runs again and again for its own changes, so that the
-// queue slows it down. Runs is the recent number of runs in a minute. If a
-// change caused one of the last runs, Field is a field that it changed, and
-// By is its writer.
+// Loop describes a key whose runs keep triggering the next one by their own
+// writes, so that the queue slows it down. Runs is the recent number of runs
+// per minute, and Since is when the loop began. If the diff of a recent run is
+// known, Field is a field that changed, and By is the field manager that
+// changed it.
 type Loop struct {
 	Field string    `json:"field"`
 	By    string    `json:"by,omitempty"`
@@ -211,10 +228,14 @@ type Run struct {
 
 // Cause is why a key ran.
 type Cause struct {
-	// Type is initial, watch, relist, resync or scope for an event of an object.
-	// It is retry after a failure, after for RequeueAfter, and manual for a
-	// requeue on the dashboard. For program, other, takeover and requeue-all, see
-	// telemetry.Reason.
+	// Type is one of these:
+	//
+	//   - initial, watch, relist, resync or scope for an event of an object: see
+	//     watch.Cause.
+	//   - retry if the previous run failed.
+	//   - after if the previous run returned RequeueAfter.
+	//   - manual if a user requeued the key on the dashboard.
+	//   - program, other, takeover or requeue-all: see telemetry.Reason.
 	Type string `json:"type"`
 	// Backoff is the pause before a retry. After is the pause that the previous run
 	// asked for. Both are in seconds.
@@ -228,18 +249,19 @@ type Cause struct {
 	Kind      string `json:"kind,omitempty"`
 	Namespace string `json:"namespace,omitempty"`
 	Name      string `json:"name,omitempty"`
-	// Read is set if the key runs because it has read the object.
+	// Read is set if the key runs because an earlier run has read the changed
+	// object.
 	Read bool `json:"read,omitempty"`
-	// Preceded is set if the change came before the run, but need not have
-	// caused it.
+	// Preceded is set if the change came before the run, but need not have caused
+	// it. No more is known with a Controller.ForeignQueue.
 	Preceded bool `json:"preceded,omitempty"`
-	// By is the field manager that wrote last.
+	// By is the field manager that made the change, or "" if that is not known.
 	By   string    `json:"by,omitempty"`
 	Time time.Time `json:"time,omitzero"`
 	// Merged counts further changes that are merged into this one.
 	Merged int `json:"merged,omitempty"`
-	// Diff lists the changed fields, as long as the dashboard remembers both
-	// versions of the object.
+	// Diff lists the first changed fields. It is absent if the dashboard had to
+	// forget the two versions of the object before it compared them.
 	Diff []FieldChange `json:"diff,omitempty"`
 }
 

@@ -1,9 +1,21 @@
-// Package diff finds the fields that differ between two versions of an object.
+// Package diff finds the fields that differ between two versions of an object,
+// so that the dashboard and the hark command can show what a change did. It
+// works on decoded JSON (maps, slices, strings, numbers, booleans, nil).
 //
-// It works on decoded JSON (maps, slices, strings, numbers, booleans, nil). It
-// matches the elements of a list by their name, type or another field that
-// identifies them. So a container that moves does not change the other containers,
-// nor does a new condition change those after it.
+// For example, from the first of these objects to the second,
+//
+//	{"spec": {"paused": true, "containers": [{"name": "web", "image": "v1"}]}}
+//	{"spec": {"containers": [{"name": "log"}, {"name": "web", "image": "v2"}]}}
+//
+// Compare finds three changes:
+//
+//	spec.containers[name=web].image   changed from "v1" to "v2"
+//	spec.containers[name=log]         added
+//	spec.paused                       removed
+//
+// The container web is recognized although its index has changed. That is
+// because the elements of a list are matched by their name, type or another
+// identifying field where they have one, and only otherwise by their position.
 package diff
 
 import (
@@ -35,8 +47,8 @@ const (
 	Removed
 )
 
-// ignoredPaths holds the fields that Compare leaves out, because every write
-// changes them.
+// ignoredPaths holds the fields that Compare leaves out. The API server updates
+// them along with other fields, so they say nothing about a change.
 var ignoredPaths = map[string]bool{
 	"metadata.managedFields":   true,
 	"metadata.resourceVersion": true,
@@ -46,13 +58,16 @@ var ignoredPaths = map[string]bool{
 // limit, one long name would be copied into the path of every field below it.
 const maxPath = 512
 
-// Compare returns the changes from old to new. The fields of an object are in
-// the order of their names. An added or removed field is one change, together
-// with everything in it, and so is a field with a very long path. Compare
-// ignores metadata.managedFields and metadata.resourceVersion.
-func Compare(old, new map[string]any) []Change {
+// Compare returns the changes from older to newer, or nil if there are none. It
+// visits the fields of each object in the order of their names, and ignores
+// metadata.managedFields and metadata.resourceVersion.
+//
+// A field that was added or removed is a single change, together with
+// everything in it. Compare also does not descend into a list of plain values,
+// nor into a field whose path is longer than maxPath.
+func Compare(older, newer map[string]any) []Change {
 	var c comparison
-	c.compareObjects("", old, new)
+	c.compareObjects("", older, newer)
 	return c.changes
 }
 
@@ -63,40 +78,40 @@ type comparison struct{ changes []Change }
 
 // compareValues descends into two objects or two lists, and compares anything
 // else as a whole.
-func (c *comparison) compareValues(path string, old, new any) {
+func (c *comparison) compareValues(path string, older, newer any) {
 	if len(path) > maxPath {
-		c.compareWhole(path, old, new)
+		c.compareWhole(path, older, newer)
 		return
 	}
 
-	switch old := old.(type) {
+	switch older := older.(type) {
 	case map[string]any:
-		if new, ok := new.(map[string]any); ok {
-			c.compareObjects(path, old, new)
+		if newer, ok := newer.(map[string]any); ok {
+			c.compareObjects(path, older, newer)
 			return
 		}
 	case []any:
-		if new, ok := new.([]any); ok {
-			c.compareLists(path, old, new)
+		if newer, ok := newer.([]any); ok {
+			c.compareLists(path, older, newer)
 			return
 		}
 	}
-	c.compareWhole(path, old, new)
+	c.compareWhole(path, older, newer)
 }
 
 // compareWhole records one change if the values differ.
-func (c *comparison) compareWhole(path string, old, new any) {
-	if !reflect.DeepEqual(old, new) {
-		c.recordChanged(path, old, new)
+func (c *comparison) compareWhole(path string, older, newer any) {
+	if !reflect.DeepEqual(older, newer) {
+		c.recordChanged(path, older, newer)
 	}
 }
 
 // compareObjects compares the fields of two objects, in the order of their
 // names.
-func (c *comparison) compareObjects(path string, old, new map[string]any) {
-	names := slices.Collect(maps.Keys(old))
-	for name := range new {
-		if _, both := old[name]; !both {
+func (c *comparison) compareObjects(path string, older, newer map[string]any) {
+	names := slices.Collect(maps.Keys(older))
+	for name := range newer {
+		if _, both := older[name]; !both {
 			names = append(names, name)
 		}
 	}
@@ -107,8 +122,8 @@ func (c *comparison) compareObjects(path string, old, new map[string]any) {
 		if ignoredPaths[fieldPath] {
 			continue
 		}
-		before, inOld := old[name]
-		after, inNew := new[name]
+		before, inOld := older[name]
+		after, inNew := newer[name]
 		switch {
 		case !inOld:
 			c.recordAdded(fieldPath, after)
@@ -120,14 +135,14 @@ func (c *comparison) compareObjects(path string, old, new map[string]any) {
 	}
 }
 
-func (c *comparison) recordChanged(path string, old, new any) {
-	c.changes = append(c.changes, Change{Path: path, Op: Changed, Old: old, New: new})
+func (c *comparison) recordChanged(path string, older, newer any) {
+	c.changes = append(c.changes, Change{Path: path, Op: Changed, Old: older, New: newer})
 }
 
-func (c *comparison) recordAdded(path string, new any) {
-	c.changes = append(c.changes, Change{Path: path, Op: Added, New: new})
+func (c *comparison) recordAdded(path string, newer any) {
+	c.changes = append(c.changes, Change{Path: path, Op: Added, New: newer})
 }
 
-func (c *comparison) recordRemoved(path string, old any) {
-	c.changes = append(c.changes, Change{Path: path, Op: Removed, Old: old})
+func (c *comparison) recordRemoved(path string, older any) {
+	c.changes = append(c.changes, Change{Path: path, Op: Removed, Old: older})
 }

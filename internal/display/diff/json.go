@@ -26,7 +26,8 @@ func (c Change) MarshalJSON() ([]byte, error) {
 	return compactJSON(out)
 }
 
-// compactJSON encodes v as JSON without escaping HTML characters.
+// compactJSON is like json.Marshal, but does not escape <, > and &. People and
+// scripts read the values of a change, and it is not embedded in HTML.
 func compactJSON(v any) ([]byte, error) {
 	var buffer bytes.Buffer
 	encoder := json.NewEncoder(&buffer)

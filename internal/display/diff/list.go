@@ -10,41 +10,40 @@ import (
 // change all the elements after it.
 
 // mergeKeys are the fields that identify an element of a list in the APIs of
-// Kubernetes. They come from x-kubernetes-list-map-keys and patchMergeKey in its
-// schemas. The first suitable field is used: every element must have it, and no
-// two elements of a list may have the same value.
+// Kubernetes. They come from x-kubernetes-list-map-keys and patchMergeKey in
+// its schemas. Compare has no schema, so findMergeKey tries them in this order.
 var mergeKeys = [...]string{
 	"name", "type", "uid", "key", "containerPort", "port", "mountPath",
 	"devicePath", "ip", "topologyKey", "resourceName",
 }
 
-// compareLists matches the elements of two lists by a merge key if they have
-// one, and otherwise by their position.
-func (c *comparison) compareLists(path string, old, new []any) {
-	if !allAreObjects(old) || !allAreObjects(new) {
+// compareLists compares two lists. If they hold objects, it matches the
+// elements by a merge key where possible, and otherwise by their position.
+func (c *comparison) compareLists(path string, older, newer []any) {
+	if !allAreObjects(older) || !allAreObjects(newer) {
 		// A list of plain values (arguments, finalizers) is compared as a whole.
-		c.compareWhole(path, old, new)
+		c.compareWhole(path, older, newer)
 		return
 	}
 
-	if keyField, ok := mergeKey(old, new); ok {
-		c.compareKeyedLists(path, keyField, old, new)
+	if keyField, ok := findMergeKey(older, newer); ok {
+		c.compareKeyedLists(path, keyField, older, newer)
 		return
 	}
-	c.compareByPosition(path, old, new)
+	c.compareByPosition(path, older, newer)
 }
 
 // compareByPosition compares the elements that have the same index.
-func (c *comparison) compareByPosition(path string, old, new []any) {
-	for i := range max(len(old), len(new)) {
+func (c *comparison) compareByPosition(path string, older, newer []any) {
+	for i := range max(len(older), len(newer)) {
 		elementPath := path + "[" + strconv.Itoa(i) + "]"
 		switch {
-		case i >= len(old):
-			c.recordAdded(elementPath, new[i])
-		case i >= len(new):
-			c.recordRemoved(elementPath, old[i])
+		case i >= len(older):
+			c.recordAdded(elementPath, newer[i])
+		case i >= len(newer):
+			c.recordRemoved(elementPath, older[i])
 		default:
-			c.compareValues(elementPath, old[i], new[i])
+			c.compareValues(elementPath, older[i], newer[i])
 		}
 	}
 }
@@ -56,12 +55,12 @@ func (c *comparison) compareByPosition(path string, old, new []any) {
 //	containers[name=a]    removed
 //	containers[name=d]    added
 //	containers[*].name    changed from [a b c] to [c b d]
-func (c *comparison) compareKeyedLists(path, keyField string, old, new []any) {
-	before := indexByKey(old, keyField)
-	after := indexByKey(new, keyField)
+func (c *comparison) compareKeyedLists(path, keyField string, older, newer []any) {
+	before := indexByKey(older, keyField)
+	after := indexByKey(newer, keyField)
 
 	var oldOrder []any
-	for _, id := range keyValues(old, keyField) {
+	for _, id := range keyValues(older, keyField) {
 		if _, inBoth := after[id]; !inBoth {
 			c.recordRemoved(path+elementSelector(keyField, id), before[id])
 			continue
@@ -71,7 +70,7 @@ func (c *comparison) compareKeyedLists(path, keyField string, old, new []any) {
 	}
 
 	var newOrder []any
-	for _, id := range keyValues(new, keyField) {
+	for _, id := range keyValues(newer, keyField) {
 		if _, inBoth := before[id]; !inBoth {
 			c.recordAdded(path+elementSelector(keyField, id), after[id])
 			continue
@@ -79,10 +78,11 @@ func (c *comparison) compareKeyedLists(path, keyField string, old, new []any) {
 		newOrder = append(newOrder, id)
 	}
 
-	// Only the elements in both lists count, so that adding or removing one is
-	// not also reported as a new order.
+	// oldOrder and newOrder hold only the elements that are in both lists, so
+	// that adding or removing an element is not also reported as a new order.
 	if !slices.Equal(oldOrder, newOrder) {
-		c.recordChanged(path+"[*]."+keyField, keyValues(old, keyField), keyValues(new, keyField))
+		orderPath := path + "[*]." + keyField
+		c.recordChanged(orderPath, keyValues(older, keyField), keyValues(newer, keyField))
 	}
 }
 
@@ -96,10 +96,11 @@ func allAreObjects(list []any) bool {
 	return true
 }
 
-// mergeKey returns the first field that identifies the elements of both lists.
-func mergeKey(old, new []any) (string, bool) {
+// findMergeKey returns the first of mergeKeys that identifies the elements in
+// each of the two lists. It returns false if there is none.
+func findMergeKey(older, newer []any) (string, bool) {
 	for _, keyField := range mergeKeys {
-		if isUniqueKey(keyField, old) && isUniqueKey(keyField, new) {
+		if isUniqueKey(keyField, older) && isUniqueKey(keyField, newer) {
 			return keyField, true
 		}
 	}
@@ -124,7 +125,8 @@ func isUniqueKey(keyField string, list []any) bool {
 	return true
 }
 
-// keyValues returns the identifying values of a list, in its order.
+// keyValues returns the value of keyField in each element, in the order of the
+// list. isUniqueKey must be true for the list.
 func keyValues(list []any, keyField string) []any {
 	out := make([]any, len(list))
 	for i, element := range list {
@@ -133,7 +135,9 @@ func keyValues(list []any, keyField string) []any {
 	return out
 }
 
-// indexByKey returns the elements of a list by their identifying values.
+// indexByKey returns the elements of a list by their value of keyField.
+// isUniqueKey must be true for the list, which ensures that the values can be
+// map keys.
 func indexByKey(list []any, keyField string) map[any]any {
 	out := make(map[any]any, len(list))
 	for _, element := range list {

@@ -5,10 +5,14 @@ import (
 	"strings"
 )
 
-// Managed returns the paths of the fields that an entry of managedFields owns,
-// in the syntax of Change.Path. The dashboard uses them to find out who made a
-// change. A list element that is not identified by exactly one key is returned
-// as the path of the whole list.
+// Managed returns the paths of the fields that an entry of
+// metadata.managedFields owns, in the syntax of Change.Path and in no
+// particular order. The dashboard matches them with the paths of a diff to find
+// out who made a change.
+//
+// A path can select a list element only by a single key. For any other element,
+// such as a port that is identified by its number and protocol, Managed returns
+// the path of the whole list. So a path may occur more than once.
 //
 // fieldsV1 is the JSON of the entry's field set. If it is malformed, Managed
 // returns nil. For its format, see
@@ -33,6 +37,8 @@ func appendManagedPaths(paths []string, path string, fields map[string]any) []st
 	}
 
 	for name, value := range fields {
+		// In a valid field set, each value is a set. Anything else counts as a
+		// leaf.
 		below, _ := value.(map[string]any)
 		if field, isField := strings.CutPrefix(name, "f:"); isField {
 			paths = appendManagedPaths(paths, appendField(path, field), below)
@@ -59,6 +65,7 @@ func managedElementSelector(name string) (selector string) {
 		return ""
 	}
 
+	// The loop runs once, for the only key.
 	for key, id := range keys {
 		selector = elementSelector(key, id)
 	}

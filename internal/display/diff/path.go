@@ -23,9 +23,10 @@ func appendField(path, name string) string {
 	return path + "." + name
 }
 
-// elementSelector returns the part of a path that selects an element of a list:
-// [name=web].
-func elementSelector(name string, id any) string {
+// elementSelector returns the part of a path that selects the list element
+// whose keyField has the value id, such as [name=web]. A string with special
+// characters is quoted.
+func elementSelector(keyField string, id any) string {
 	value := fmt.Sprint(id)
 
 	// Between brackets a dot is not a separator, so [ip=10.0.0.1] needs no quotes.
@@ -34,7 +35,7 @@ func elementSelector(name string, id any) string {
 			value = strconv.Quote(value)
 		}
 	}
-	return "[" + name + "=" + value + "]"
+	return "[" + keyField + "=" + value + "]"
 }
 
 // isPlainName reports whether a name can stand in a path without quotes.

@@ -1,5 +1,11 @@
 // Package podstatus computes the columns READY, STATUS and RESTARTS of "kubectl
-// get pods". The tool prints them, and harktest serves them in its tables.
+// get pods". The hark command prints them, and the test server harktest serves
+// them in its tables.
+//
+// These columns are not fields of a pod. The API server derives them in
+// printPod (k8s.io/kubernetes/pkg/printers/internalversion), whose rules this
+// package follows. A sidecar is an init container with the restart policy
+// Always, which keeps running beside the regular containers.
 package podstatus
 
 import (
@@ -43,7 +49,8 @@ func Of(pod *corev1.Pod) Summary {
 		s.addContainers(pod)
 	}
 
-	// A pod that has finished keeps its status while it is deleted.
+	// A deletion overrides the status, unless the pod has finished. If the pod's
+	// node is lost, nobody knows whether it is really terminating.
 	if pod.DeletionTimestamp != nil {
 		switch {
 		case pod.Status.Reason == "NodeLost":
@@ -55,9 +62,12 @@ func Of(pod *corev1.Pod) Summary {
 	return s
 }
 
-// addInitContainers adds the init containers to the summary, up to the first one
-// that the pod still waits for. It returns true if there is none. Once the pod
-// is initialized, only the restarts of sidecars count.
+// addInitContainers adds the init containers to the summary, up to the first
+// one that the pod still waits for. That container then determines the status.
+// It returns true if the pod waits for none.
+//
+// It also sets s.Restarts. Once the pod is initialized, only the restarts of
+// sidecars count.
 func (s *Summary) addInitContainers(pod *corev1.Pod) (initialized bool) {
 	sidecars := sidecarNames(pod)
 	s.Containers += len(sidecars)
@@ -98,8 +108,7 @@ func (s *Summary) addInitContainers(pod *corev1.Pod) (initialized bool) {
 	return true
 }
 
-// sidecarNames returns the init containers that keep running beside the regular
-// containers.
+// sidecarNames returns the names of the pod's sidecars.
 func sidecarNames(pod *corev1.Pod) (names []string) {
 	for _, c := range pod.Spec.InitContainers {
 		if c.RestartPolicy != nil && *c.RestartPolicy == corev1.ContainerRestartPolicyAlways {
@@ -149,14 +158,16 @@ func Reason(state corev1.ContainerState) string {
 	return fmt.Sprintf("ExitCode:%d", state.Terminated.ExitCode)
 }
 
-func isConditionTrue(pod *corev1.Pod, kind corev1.PodConditionType) bool {
-	return findCondition(pod, kind).Status == corev1.ConditionTrue
+// isConditionTrue reports whether the pod has a condition with the status True.
+func isConditionTrue(pod *corev1.Pod, conditionType corev1.PodConditionType) bool {
+	return findCondition(pod, conditionType).Status == corev1.ConditionTrue
 }
 
-// findCondition returns the condition of the type, or the zero one.
-func findCondition(pod *corev1.Pod, kind corev1.PodConditionType) corev1.PodCondition {
+// findCondition returns the pod's condition of the given type, or a zero
+// condition if it has none.
+func findCondition(pod *corev1.Pod, conditionType corev1.PodConditionType) corev1.PodCondition {
 	for _, c := range pod.Status.Conditions {
-		if c.Type == kind {
+		if c.Type == conditionType {
 			return c
 		}
 	}

@@ -10,11 +10,13 @@ import (
 )
 
 // Marker redacts Secrets for the dashboard, so that a reader can see that a
-// value changed without learning the value.
+// value has changed without learning the value.
 //
 // It replaces each value by a mark: "REDACTED/" followed by seven characters of
-// a keyed hash, which is valid base64. Equal values in other fields or objects
-// have different marks, and the random key prevents checking a guess.
+// a keyed hash. Like Mask, a mark is valid base64. The hash covers the object's
+// UID and the value's place in the object, so marks do not reveal that two
+// values are equal. Its key is random, so a reader cannot check a guess by
+// computing its mark.
 //
 // A Marker is safe for concurrent use.
 type Marker struct{ key [32]byte }
@@ -26,13 +28,15 @@ func NewMarker() *Marker {
 	return m
 }
 
-// Secret is like the function Secret, but uses marks in place of Mask.
+// Secret is like the function Secret, but replaces values and annotations by
+// marks. Labels still get Mask, because a mark is not a valid label value.
 func (m *Marker) Secret(secret map[string]any) {
 	maskSecret(secret, encodedAndDecodedValues(secret), m.replacerFor(secret))
 }
 
 // replacerFor returns the replacer that marks the values of one object. It
-// leaves alone those that are already replaced.
+// keeps values that are masked already, because their marks would say nothing
+// about the real values.
 func (m *Marker) replacerFor(object map[string]any) replacer {
 	metadata, _ := object["metadata"].(map[string]any)
 	uid := fmt.Sprint(metadata["uid"])
@@ -45,7 +49,8 @@ func (m *Marker) replacerFor(object map[string]any) replacer {
 	}
 }
 
-// markFor returns the mark of a value at a place in an object.
+// markFor returns the mark of a value. uid identifies the object, and place the
+// value's position in it, such as "data/password".
 func (m *Marker) markFor(uid, place string, value any) string {
 	hash := hmac.New(sha256.New, m.key[:])
 	content, _ := json.Marshal([]any{uid, place, value}) // never fails for decoded JSON

@@ -25,11 +25,12 @@ type patterns struct {
 	// is set if such a piece has n bytes.
 	lengths map[string]uint64
 
-	// split holds the values whose parts were already added. Like splitBudget,
-	// it is used only while patternsOf runs.
+	// split holds the values that addWithParts has already split into parts, so
+	// that it does not split them again. Like splitBudget, it is used only while
+	// patternsOf runs.
 	split map[string]bool
-	// splitBudget is the number of bytes that may still be split for the current
-	// value.
+	// splitBudget is the number of bytes that addWithParts may still split.
+	// patternsOf resets it for each value.
 	splitBudget int
 }
 
@@ -38,8 +39,9 @@ const (
 	// divided. They match even if a program has truncated or wrapped the value.
 	// It must be below 64, the number of bits in an entry of lengths.
 	pieceSize = 32
-	// splitsPerByte limits how often the bytes of a value are split. Parts have
-	// parts, as in a=b=c=d.
+	// splitsPerByte limits the work of splitting a value to this multiple of its
+	// length. A limit is needed because parts have parts: a=b=c=d contains the
+	// setting b=c=d, which contains c=d, so the work could grow quadratically.
 	splitsPerByte = 16
 	// maxShortValue is the length in bytes up to which a value is also added in
 	// other encodings, and a line is examined for a setting or a password.
@@ -68,7 +70,8 @@ func patternsOf(values []string) *patterns {
 	return p
 }
 
-// decimalBytes returns bytes as fmt prints them, without the brackets.
+// decimalBytes returns raw as fmt prints a []byte with %v, but without the
+// brackets, such as "104 105".
 func decimalBytes(raw []byte) string {
 	var text []byte
 	for _, b := range raw {
@@ -78,8 +81,10 @@ func decimalBytes(raw []byte) string {
 	return strings.TrimSpace(string(text))
 }
 
-// add adds pieces that cover a text. The last two may overlap, because a short
-// remainder would be too short to search for, or would match harmless text.
+// add divides a text into pieces of pieceSize bytes, and adds them. A shorter
+// text is a single piece. The last piece is taken from the end of the text and
+// may overlap the one before it, because the mere remainder could be too short
+// to search for, or could match harmless text.
 func (p *patterns) add(text string) {
 	text = strings.Trim(text, "\r\n")
 	for end := pieceSize; end < len(text); end += pieceSize {
@@ -88,8 +93,9 @@ func (p *patterns) add(text string) {
 	p.addPiece(text[max(0, len(text)-pieceSize):])
 }
 
-// addPiece adds a piece without the newlines around it, so that masking a match
-// does not join two lines.
+// addPiece adds a piece, unless it is shorter than shortestLeak. It first trims
+// the newlines around the piece, so that masking a match does not join two
+// lines.
 func (p *patterns) addPiece(piece string) {
 	piece = strings.Trim(piece, "\r\n")
 	if len(piece) >= shortestLeak {
@@ -106,8 +112,10 @@ var (
 	urlPassword = regexp.MustCompile(`:([^:/@\s]+)@`)
 )
 
-// addWithParts adds a value and, while splitBudget lasts, the parts of it that a
-// program might print on their own.
+// addWithParts adds a value and, while splitBudget lasts, the parts of it that
+// a program might print on their own. For example, a value may be a
+// configuration file, of which an error message quotes one line or only the
+// password.
 func (p *patterns) addWithParts(value string) {
 	if len(value) < shortestLeak || p.split[value] {
 		return
@@ -129,6 +137,7 @@ func (p *patterns) addWithParts(value string) {
 		p.addWithParts(string(decoded))
 	}
 
+	// Split a text into its lines, and a single line into its parts.
 	value = strings.TrimSpace(value)
 	if strings.Contains(value, "\n") {
 		for line := range strings.Lines(value) {
@@ -145,7 +154,7 @@ func (p *patterns) addWithParts(value string) {
 func (p *patterns) addLine(line string) {
 	p.add(line)
 	if len(line) > maxShortValue {
-		return // its pieces are enough
+		return // too long to examine, but its pieces still match
 	}
 
 	for _, part := range [...]*regexp.Regexp{setting, urlPassword} {

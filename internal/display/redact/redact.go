@@ -2,7 +2,7 @@
 //
 // Secret, Pair and Marker replace the values in a Secret itself. They take the
 // object as decoded JSON, and change it in place. Text hides the values where
-// they leaked into other text, such as an error message.
+// they have leaked into other text, such as an error message.
 package redact
 
 import (
@@ -16,7 +16,8 @@ const (
 	// Mask replaces a value of a Secret. It is valid base64, so that the Secret
 	// can still be decoded.
 	Mask = "REDACTED"
-	// MaskChanged replaces a value that differs from the older version.
+	// MaskChanged replaces a value that differs from the one in the older version
+	// of the Secret: see Pair. It is valid base64 too.
 	MaskChanged = "REDACTED/CHANGED"
 	// Withheld replaces a text that is too expensive to search, or whose
 	// Secrets cannot be decoded.
@@ -26,7 +27,9 @@ const (
 // valueFields are the fields in which a Secret holds its values.
 var valueFields = [...]string{"data", "stringData"}
 
-// isMask reports whether value is Mask, MaskChanged or the mark of a Marker.
+// isMask reports whether value is one of the replacements of this package:
+// Mask, MaskChanged, or a mark that a Marker has made. A Secret may pass
+// through this package more than once.
 func isMask(value string) bool {
 	hasFormOfMark := strings.HasPrefix(value, Mask+"/") && len(value) == len(MaskChanged)
 	return value == Mask || hasFormOfMark
@@ -35,26 +38,29 @@ func isMask(value string) bool {
 // Applies reports whether a kind is the Secret of the core group.
 func Applies(group, kind string) bool { return group == "" && kind == "Secret" }
 
-// Secret replaces all values of data and stringData, and labels and annotations
-// that may contain a copy of them, such as kubectl's last-applied-configuration.
-// It keeps the names of the keys.
+// Secret replaces all values in the data and stringData of a Secret by Mask,
+// and keeps their keys. It also replaces the labels and annotations that may
+// contain a copy of a value, such as kubectl's last-applied-configuration.
 func Secret(secret map[string]any) {
 	maskSecret(secret, encodedAndDecodedValues(secret), maskReplacer(nil))
 }
 
-// Pair replaces the values of two versions of one Secret. A comparison still
-// shows which values have changed.
-func Pair(old, new map[string]any) {
+// Pair is like Secret for two versions of one Secret. Where a value or an
+// annotation differs between them, the newer version gets MaskChanged instead
+// of Mask. So a diff of the results still shows which values have changed.
+func Pair(older, newer map[string]any) {
 	// Either version may contain a copy of the other's values.
-	leaks := append(encodedAndDecodedValues(old), encodedAndDecodedValues(new)...)
+	leaks := append(encodedAndDecodedValues(older), encodedAndDecodedValues(newer)...)
 
-	// The new version goes first, because it is compared with the old values.
-	maskSecret(new, leaks, maskReplacer(old))
-	maskSecret(old, leaks, maskReplacer(nil))
+	// Mask the newer version first, because that compares its values with those
+	// of the older version, which must still be intact.
+	maskSecret(newer, leaks, maskReplacer(older))
+	maskSecret(older, leaks, maskReplacer(nil))
 }
 
-// replacer returns the replacement of a value. field is data, stringData or
-// annotations. name is the key in it, or "" if the whole field is replaced.
+// replacer is a function that returns the replacement for a value. field is
+// "data", "stringData" or "annotations". name is the value's key within that
+// field, or "" if the field is malformed and is replaced as a whole.
 type replacer func(field, name string, value any) any
 
 // maskReplacer returns a replacer that uses MaskChanged for a value that
@@ -69,7 +75,8 @@ func maskReplacer(older map[string]any) replacer {
 	}
 }
 
-// valueOf returns one value of a field. name is "" for the whole field.
+// valueOf returns the value at the place that field and name describe, as for a
+// replacer, and whether the object has such a value.
 func valueOf(object map[string]any, field, name string) (any, bool) {
 	if field == "annotations" {
 		object, _ = object["metadata"].(map[string]any)
@@ -85,7 +92,7 @@ func valueOf(object map[string]any, field, name string) (any, bool) {
 }
 
 // maskSecret replaces the values of a Secret, and the labels and annotations
-// that may contain one of the values in leaks.
+// that may contain one of the strings in leaks.
 func maskSecret(secret map[string]any, leaks []string, replace replacer) {
 	maskValues(secret, replace)
 
@@ -113,12 +120,12 @@ func maskValues(secret map[string]any, replace replacer) {
 	}
 }
 
-// maskLabels replaces the labels that may contain one of leaks.
-func maskLabels(secret map[string]any, leaks func() *patterns) {
+// maskLabels replaces the labels in which one of the patterns may occur.
+func maskLabels(secret map[string]any, search func() *patterns) {
 	metadata, _ := secret["metadata"].(map[string]any)
 	labels, _ := metadata["labels"].(map[string]any)
 	for name, value := range labels {
-		if written, _ := value.(string); leaks().mayOccurIn(written) {
+		if written, _ := value.(string); search().mayOccurIn(written) {
 			// The other replacements contain a slash, which is not valid in a
 			// label value.
 			labels[name] = Mask
@@ -126,19 +133,20 @@ func maskLabels(secret map[string]any, leaks func() *patterns) {
 	}
 }
 
-// maskAnnotations replaces the annotations that may contain one of leaks.
-func maskAnnotations(object map[string]any, leaks func() *patterns, replace replacer) {
+// maskAnnotations replaces the annotations for which mayContainSecret is true.
+func maskAnnotations(object map[string]any, search func() *patterns, replace replacer) {
 	metadata, _ := object["metadata"].(map[string]any)
 	annotations, _ := metadata["annotations"].(map[string]any)
 	for name, value := range annotations {
-		if value != nil && mayContainSecret(name, value, leaks) {
+		if value != nil && mayContainSecret(name, value, search) {
 			annotations[name] = replace("annotations", name, value)
 		}
 	}
 }
 
-// shortestLeak is the length of the shortest value that is searched for in
-// texts. Shorter values, such as "yes", occur in any text.
+// shortestLeak is the length in bytes of the shortest value that is searched
+// for in texts. Shorter values, such as "yes", would match too much harmless
+// text, and so are not hidden there.
 const shortestLeak = 6
 
 // encodedAndDecodedValues returns the values of a Secret that are worth
@@ -170,14 +178,17 @@ func encodedAndDecodedValues(secret map[string]any) []string {
 }
 
 // mayContainSecret reports whether an annotation may contain a copy of the
-// Secret: by its name, because it contains JSON or gzip in base64, or because it
-// contains one of the values.
-func mayContainSecret(name string, value any, leaks func() *patterns) bool {
+// Secret's values. It errs on the side of hiding: besides annotations in which
+// one of the patterns occurs, it includes those that cannot be searched
+// reliably.
+func mayContainSecret(name string, value any, search func() *patterns) bool {
 	written, ok := value.(string)
 	if !ok {
 		// A value that is not a string cannot be searched.
 		return true
 	}
+	// kubectl apply stores the whole Secret in such an annotation. An annotation
+	// that is masked already was found to be sensitive earlier.
 	if strings.Contains(name, "last-applied") || isMask(written) {
 		return true
 	}
@@ -191,5 +202,5 @@ func mayContainSecret(name string, value any, leaks func() *patterns) bool {
 			return true
 		}
 	}
-	return leaks().mayOccurIn(written)
+	return search().mayOccurIn(written)
 }

@@ -11,7 +11,8 @@ import (
 )
 
 // This file searches a text for the values of Secrets, even if they are
-// escaped. It decodes the escapes, and remembers where each byte came from.
+// escaped. It decodes the escapes, and remembers where each byte came from. The
+// strings to search for are in a patterns, which patterns.go builds.
 //
 // For example, the value "open sesame" does not occur in "pw=open%20sesame&x".
 // It does occur at [3:14] of the decoded text "pw=open sesame&x". These bytes
@@ -22,9 +23,11 @@ const (
 	// escapeLevels is how deeply escapes may be nested. A URL inside JSON has
 	// two levels.
 	escapeLevels = 2
-	// lookupsPerByte limits the map lookups for each byte of the text. With
-	// five schemes and two levels, up to 1 + 5 + 25 versions of the text are
-	// searched, each with about one lookup per byte.
+	// lookupsPerByte limits the map lookups for each byte of the text, so that a
+	// crafted Secret cannot make the search arbitrarily slow. The limit leaves
+	// room for the normal case: with the five escapeSchemes and two levels, up to
+	// 1 + 5 + 25 versions of the text are searched, each with about one lookup
+	// per byte.
 	lookupsPerByte = 40
 )
 
@@ -32,13 +35,15 @@ const (
 // expensive to search.
 func (p *patterns) mayOccurIn(text string) bool { return p.maskMatches(text) != text }
 
-// maskMatches returns text with the matches replaced by Mask. If the search is
-// too expensive, it withholds the text.
+// maskMatches returns text with the matches replaced by Mask. If the search
+// exceeds its budget, it may have missed a match, so the whole text is replaced
+// by Withheld.
 func (p *patterns) maskMatches(text string) string {
 	if len(p.pieces) == 0 {
 		return text
 	}
 
+	// Before any escape is decoded, each byte is its own origin.
 	original := unescapedText{text: text, origin: make([]int, len(text)+1)}
 	for i := range original.origin {
 		original.origin[i] = i
@@ -85,7 +90,7 @@ type textSearch struct {
 func (s *textSearch) markMatches(input unescapedText, depth int) {
 	// Try every position, even within a match, because matches may overlap.
 	// Without a match the length is 0, and nothing is marked.
-	marked := 0 // the end of the marked original bytes
+	marked := 0 // the end of the last match, up to which no byte needs marking again
 	for start := 0; start+shortestLeak <= len(input.text); start++ {
 		if s.budget < 0 {
 			return
@@ -115,7 +120,8 @@ func (s *textSearch) matchPrefix(text string) int {
 	s.budget--
 	lengths := s.lengths[text[:shortestLeak]]
 
-	// Each bit stands for a length that is worth trying. Take the highest first.
+	// Bit n of lengths is set if a pattern of n bytes begins like text. Try the
+	// highest bit first, to find the longest match.
 	for lengths != 0 {
 		length := bits.Len64(lengths) - 1
 		lengths &^= 1 << length
@@ -145,6 +151,8 @@ type escapeScheme struct {
 	unescape func(string) string // decodes such a match
 }
 
+// escapeSchemes lists the ways in which a program may have escaped a value
+// before printing it. lookupsPerByte depends on their number.
 var escapeSchemes = [...]escapeScheme{
 	// Strings of Go and JSON. A surrogate pair counts as one escape.
 	{
@@ -204,6 +212,7 @@ func unescapeBackslash(escape string) string {
 	return text
 }
 
+// unescapeURL decodes an escape such as %20, or a plus sign.
 func unescapeURL(escape string) string {
 	text, _ := url.QueryUnescape(escape) // the expressions match only valid escapes
 	return text

@@ -5,19 +5,23 @@ import (
 	"sync"
 )
 
-// Text returns text with the values of the secrets replaced by Mask. A text
-// that is too expensive to search is replaced by Withheld.
+// Text returns text with the values of the secrets replaced by Mask. Each
+// secret is a Secret as decoded JSON. If the secrets are too large, or the text
+// is too expensive to search, the whole text is replaced by Withheld.
 //
-// The search is a best effort. It finds values of at least six bytes, and their
-// parts: lines, strings in JSON, values of settings, and passwords in URLs.
-// They may be escaped for Go, JSON, URLs, HTML or a shell.
+// The search is a best effort. It finds values of at least six bytes
+// (shortestLeak), and these parts of them: lines, strings in JSON, the values
+// of settings such as key=value, and passwords in URLs. They may be escaped for
+// Go, JSON, URLs, HTML or a shell.
 //
 // Call Text before truncating a text, because the remainder of a value that was
 // cut may not be recognized.
 func Text(text string, secrets ...map[string]any) string { return TextFunc(secrets...)(text) }
 
-// TextFunc returns a function like Text for several texts. It prepares the
-// search once, at its first call. The function is safe for concurrent use.
+// TextFunc returns a function that does what Text does, for callers that redact
+// several texts with the same secrets. The function prepares the search once,
+// when it is first needed, so the secrets must not be modified afterwards. It
+// is safe for concurrent use.
 func TextFunc(secrets ...map[string]any) func(text string) string {
 	if sizeOfValues(secrets) > maxValueBytes {
 		return withhold
@@ -42,7 +46,8 @@ func TextFunc(secrets ...map[string]any) func(text string) string {
 // it, TextFunc withholds texts instead of searching them.
 const maxValueBytes = 512 << 10
 
-// sizeOfValues returns the total length of the values, without decoding them.
+// sizeOfValues returns the total length in bytes of the values of the secrets,
+// as they are written.
 func sizeOfValues(secrets []map[string]any) (size int) {
 	for _, secret := range secrets {
 		for _, field := range valueFields {
@@ -57,7 +62,8 @@ func sizeOfValues(secrets []map[string]any) (size int) {
 }
 
 // withhold replaces a text by Withheld, unless it is too short to contain a
-// value. It keeps a final newline.
+// value that would be searched for. It keeps a final newline, so that a
+// withheld line of output does not run into the next one.
 func withhold(text string) string {
 	if len(text) < shortestLeak {
 		return text
@@ -77,6 +83,9 @@ type Error struct {
 	Text func() string
 }
 
+// Error returns the redacted message.
 func (e *Error) Error() string { return e.Text() }
 
+// Unwrap returns the original error, for errors.Is and errors.As. Do not print
+// the result, because its message is not redacted.
 func (e *Error) Unwrap() error { return e.Cause }
