@@ -49,7 +49,7 @@ func TestDemo_answersQuestions(t *testing.T) {
 
 	// Which key has failed, and why? Requeue it.
 	p.says(".alerts", "default/invoices is parked, not retried any more")
-	p.says(".alerts", "default/checkout fails and is retried")
+	p.says(".alerts", "default/checkout is failing and will be retried")
 	p.click(".alerts a")
 	p.says("h1", "default/invoices")
 	p.says(".answer", `Not reconciled: parked`)

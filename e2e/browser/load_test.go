@@ -82,8 +82,8 @@ func TestOverview_showsALiveOperator(t *testing.T) {
 	web := httptest.NewServer(leader.board)
 	t.Cleanup(web.Close)
 	p := open(t, web.URL, view{1280, 720, "en", "light"})
-	p.says(".alerts", "shop/checkout fails and is retried")
-	p.says(".notices", "blog/comments has read Secret default/comments-db, which is not in the cache")
+	p.says(".alerts", "shop/checkout is failing and will be retried")
+	p.says(".notices", "blog/comments tried to read Secret default/comments-db, which is not in the cache")
 	p.says(".notices", "sites is catching up")
 	if *pictures != "" {
 		time.Sleep(15 * time.Second) // so that the charts have some points

@@ -98,7 +98,7 @@ var troubles = map[string]onCall{
 	},
 	"failing key": {
 		plant: one("fail"), after: time.Minute, standby: standsBy, firing: []string{"ControllerFailingKeys"},
-		leader: told{1, []string{"default/x-0 fails and is retried", "dns provider: 503"}, []string{"fails and is retried"}, []string{"dns provider: 503"}},
+		leader: told{1, []string{"default/x-0 is failing and will be retried", "dns provider: 503"}, []string{"is failing and will be retried"}, []string{"dns provider: 503"}},
 	},
 	"keys that fail in turn, each for a moment": {
 		plant: func(o *operator, _, _ *pod) {
@@ -110,7 +110,7 @@ var troubles = map[string]onCall{
 				}
 			})
 		},
-		after: 50 * time.Second, standby: standsBy, leader: told{alerts: 1, page: []string{"fails and is retried"}},
+		after: 50 * time.Second, standby: standsBy, leader: told{alerts: 1, page: []string{"is failing and will be retried"}},
 	},
 	"a parked key beside a missing Secret": {
 		plant: func(o *operator, _, _ *pod) {
@@ -190,7 +190,7 @@ var troubles = map[string]onCall{
 	},
 	"a hundred missing Secrets": {
 		plant: hundred("quiet secret"), after: time.Minute, firing: []string{"ControllerMissingObjects"},
-		leader: told{page: []string{"100 keys have read an object that is not in the cache"}},
+		leader: told{page: []string{"100 keys tried to read an object that is not in the cache"}},
 	},
 	"a hundred calls that hang": {
 		plant: hundred("hang"), after: 6 * time.Minute, firing: []string{"ControllerStuck"},
@@ -215,7 +215,7 @@ var troubles = map[string]onCall{
 	},
 	"missing Secret, handled": {
 		plant: three("quiet secret"), after: time.Minute, standby: standsBy, firing: []string{"ControllerMissingObjects"},
-		leader:  told{page: []string{"3 keys have read an object that is not in the cache", "Secret default/comments-db"}, inspect: []string{"Secret default/comments-db"}},
+		leader:  told{page: []string{"3 keys tried to read an object that is not in the cache", "Secret default/comments-db"}, inspect: []string{"Secret default/comments-db"}},
 		keyPage: []string{"Secret default/comments-db is not in the cache", "List of Secret in kube-public is empty"},
 	},
 	"deadlock": {
@@ -269,13 +269,13 @@ var troubles = map[string]onCall{
 	},
 	"revoked permission": {
 		plant: failWatches(harktest.Fault{Resource: "secrets", Code: 403}), after: time.Minute, firing: []string{"InformerStale"},
-		leader:  told{1, []string{"secrets: forbidden", "The cache is stale; 1 key waits in sites", "!fails and is retried"}, []string{"1 key waits"}, []string{"cache is stale"}},
+		leader:  told{1, []string{"secrets: forbidden", "The cache is stale; 1 key waits in sites", "!is failing and will be retried"}, []string{"1 key waits"}, []string{"cache is stale"}},
 		standby: told{alerts: 1, page: []string{"secrets: forbidden", "!no leader", "!0 keys wait"}, inspect: []string{"cache is stale", "!0 keys wait"}},
 		keyPage: []string{"waits for a cache", "!is not in the cache"},
 	},
 	"throttled watch": {
 		plant: failWatches(harktest.Fault{Resource: "secrets", Code: 429}), after: time.Minute, firing: []string{"InformerStale"},
-		leader:  told{alerts: 1, page: []string{"secrets: throttled", "!fails and is retried"}},
+		leader:  told{alerts: 1, page: []string{"secrets: throttled", "!is failing and will be retried"}},
 		standby: told{alerts: 1, page: []string{"secrets: throttled", "!no leader"}},
 	},
 	"failing server": {

@@ -190,7 +190,7 @@ function controller(c, state) {
     <div class="row"><h4>${c.name}</h4>
       <span class="soft">${c.kind !== c.name && (c.objectKind || c.kind)} <span class="from">${knownSources(c).length > 0 && t('from', { informers: list(knownSources(c).map(h => h.informer)) })}</span></span>
       ${['failing', 'parked', 'waiting', 'missing-object', 'unreconciled', 'scheduled', 'elsewhere'].map(state => c.keys[state] > 0 && html`<a href="${keys(state)}">
-        ${word(state, html`${number(c.keys[state])} <span class="lower">${name(state)}</span>`)}</a>`)}
+        ${word(state, t('keysInState', { n: c.keys[state], state: html`<span class="lower">${name(state)}</span>` }))}</a>`)}
       <span class="push">${word(verdict, waits ? t('waitsFor', { informer: list(c.waitsFor) })
         : c.state === 'standby' && c.others ? t('standbyFor', { others: list(c.others), o: c.others.length }) : name(c.state))}</span></div>
     <dl class="gauges">

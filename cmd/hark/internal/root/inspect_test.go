@@ -202,7 +202,7 @@ func TestInspect_staysTrueUnderABacklog(t *testing.T) {
 	for args, want := range map[string][]string{
 		"": {
 			`! rollout/data/hangs is stuck`,
-			`! 2 keys fail and are retried +60m +refused`,
+			`! 2 keys are failing and will be retried +60m +refused`,
 			`FAILING`,
 			`1/2 +2 `,
 			`NAMESPACE +QUEUED +WORKER TIME +CACHED`,

@@ -40,7 +40,7 @@ var (
 		"{keys} {keys:key is|keys are} parked, not retried any more",
 		"{keys} 个 key 已搁置，不再重试")
 	AttentionRetrying = message(
-		"{keys} {keys:key fails and is|keys fail and are} retried",
+		"{keys} {keys:key is|keys are} failing and will be retried",
 		"{keys} 个 key 失败，正在重试")
 	AttentionPanic = message("{keys} {keys:key|keys} panicked", "{keys} 个 key 运行时 panic")
 
@@ -136,18 +136,18 @@ var (
 		"{key} was reconciled {runs} times in the last minute",
 		"{key} 在最近一分钟调谐了 {runs} 次")
 	NoticeMissingObjects = message(
-		"{controllers}: {keys} keys have read an object that is not in the cache, such as {object}",
+		"{controllers}: {keys} keys tried to read an object that is not in the cache, such as {object}",
 		"{controllers}：{keys} 个 key 读取的对象不在缓存中，例如 {object}")
 )
 
 // If only one key is affected, these replace the headlines that count keys.
 var (
 	OneKeyParked   = message("{key} is parked, not retried any more", "{key} 已搁置，不再重试")
-	OneKeyRetrying = message("{key} fails and is retried", "{key} 失败，正在重试")
+	OneKeyRetrying = message("{key} is failing and will be retried", "{key} 失败，正在重试")
 	OneKeyPanics   = message("{key} panics when it runs", "{key} 运行时 panic")
 
 	OneKeyMissesObject = message(
-		"{key} has read {object}, which is not in the cache",
+		"{key} tried to read {object}, which is not in the cache",
 		"{key} 读取的 {object} 不在缓存中")
 )
 
