@@ -7,9 +7,15 @@ import (
 	"github.com/gocampus/hark/internal/election/lease"
 )
 
-// This file spreads the Leases over the processes. There is no coordinator: each
-// process looks at the holders of all Leases, and decides which one to ask for,
-// which to hand over, and how long to leave a free one to others.
+// This file spreads the Leases over the processes. The keys are divided into
+// shards, each with its own Lease. There is no coordinator: each process looks
+// at the holders of all Leases, and decides which one to ask for, which to hand
+// over, and how long to leave a free one to others.
+//
+// Two things take precedence over even shares. A process is "ready" if its
+// caches are synced, and Leases go to ready processes first: see package
+// membership. The "layout" in the first Lease says how the keys are divided,
+// and a process with another layout may take only that Lease.
 
 const (
 	// A process leaves a free Lease to others for delayPerLease times the number
@@ -18,7 +24,8 @@ const (
 	delayPerLease = 10 * time.Millisecond
 	maxDelay      = 50 * time.Millisecond
 
-	// unreadyDelay is added to that if not all members of the process are ready.
+	// unreadyDelay is added to that delay if the process is not ready, so that a
+	// ready process comes first.
 	unreadyDelay = 5 * time.Second
 )
 
@@ -41,7 +48,7 @@ func (e *Elector) balance(now time.Time) {
 	// away.
 	giveAll := e.notReadyReason() != nil && slices.ContainsFunc(e.shards, (*shard).isRequested)
 
-	// With another layout this process can use only the first Lease, so there is
+	// A process with another layout can use only the first Lease, so it has
 	// nothing to balance.
 	layoutDiffers := e.layoutDiffers()
 	if layoutDiffers {
@@ -50,18 +57,18 @@ func (e *Elector) balance(now time.Time) {
 	}
 
 	for i, s := range e.shards {
-		before := s.machine
+		before := s.machine // a Machine is a comparable value
 		s.machine.SetAcquireDelay(delay)
 		s.machine.SetWanted(i == ask)
 
-		// Drain hands a Lease over, and keeps this process from taking it. It is
-		// undone only when the release is complete, so a hand-over that has begun
-		// always finishes.
+		// Drain makes the machine release the Lease if it holds it, and keeps it
+		// from taking the Lease. Resume is called only when the release is
+		// complete, so a hand-over that has begun always finishes.
 		surplus := slices.Contains(give, i)
 		awaitsLayout := layoutDiffers && i > 0
-		yields := giveAll && s.machine.IsRecordedHolder()
+		yieldsToReady := giveAll && s.machine.IsRecordedHolder()
 		switch {
-		case surplus, awaitsLayout, yields:
+		case surplus, awaitsLayout, yieldsToReady:
 			s.machine.Drain()
 		case s.machine.Drained():
 			s.machine.Resume()
@@ -86,9 +93,10 @@ func (e *Elector) acquireDelay(claims []lease.Claim) time.Duration {
 	}
 	delay := min(time.Duration(held)*delayPerLease, maxDelay)
 
+	// Leave the first Lease to the processes that agree with its layout. If it
+	// was never held, it has no layout yet, and there are no such processes.
 	firstWasHeld := !e.shards[0].machine.Record().Acquired.IsZero()
 	if e.layoutDiffers() && firstWasHeld {
-		// Leave the Lease first to the processes that agree with its layout.
 		delay = e.times.Retry
 	}
 	if e.notReadyReason() != nil {
@@ -110,7 +118,8 @@ func (e *Elector) layoutDiffers() bool {
 	return e.shards[0].machine.Record().Layout != e.options.shardLayout()
 }
 
-// claim returns the holder of the shard, for balancing. The caller holds mu.
+// claim returns who counts as the holder of the shard's Lease for balancing,
+// and who asks for the Lease. The caller holds mu.
 func (s *shard) claim(now time.Time) lease.Claim {
 	record := s.machine.Record()
 	mine := s.machine.IsRecordedHolder()

@@ -14,7 +14,8 @@
 //   - The layout says how the keys are divided into shards. It is stored in the
 //     first Lease, and a process works only while its own layout matches.
 //   - A member is a controller, or other work that needs the Leases.
-//   - A term is one uninterrupted right to work on a shard.
+//   - A term is a period in which this process holds the Lease of a shard without
+//     interruption, and so may work on its keys.
 //   - A hand-over is the planned end of a term: the members finish their work,
 //     and then the Lease is released.
 package election

@@ -20,38 +20,43 @@ var ErrLeaseLost = errors.New("replicas: the lease was not renewed in time")
 
 // ErrHandedOver is the context.Cause of a reconcile that is cancelled by a
 // planned failover, in which its shard moves to another process.
-var ErrHandedOver = errors.New("replicas: the lease is handed over to another process, and the reconcile has not ended in time")
+var ErrHandedOver = errors.New(
+	"replicas: the lease is handed over to another process, and the reconcile has not ended in time")
 
-// Elector holds the Leases of one process, one for each shard of the keys. Run
-// acquires and renews them. Controllers Join it as members, and are called for
-// each "term", which is a period in which the process holds a Lease without
-// interruption. An Elector is safe for concurrent use.
+// Elector holds the Leases of one process. The keys are divided into shards,
+// each with its own Lease, and plain leader election has a single shard.
+//
+// Run acquires and renews the Leases. Controllers Join the Elector as members,
+// and are called for each "term", which is a period in which the process holds
+// a Lease without interruption. An Elector is safe for concurrent use.
 type Elector struct {
 	leases  *leaseClient
-	options Options
-	times   lease.Times
-	shards  []*shard // at least one; the first Lease stores Options.shardLayout
+	options Options     // with the defaults filled in
+	times   lease.Times // from options
+	shards  []*shard    // at least one; the first Lease stores Options.shardLayout
 
 	mu sync.Mutex // guards the fields below, and the state of the shards
 
-	// logs holds the lines that wait for the Logger. It is nil between elections,
-	// so those lines are dropped.
+	// logs buffers the lines that wait for the Logger: see log.go. It is nil
+	// while no election runs, and lines are then dropped.
 	logs chan slog.Record
 
-	// election is the current or the last one, and nil before the first Run.
+	// election is the current or the last period in which Run was active. It is
+	// nil before the first Run.
 	election *election
 
 	// members holds the members that have not left, the oldest first.
 	members []*member
 
-	// stopping is set from the end of the last context of Run until the next
-	// election. Meanwhile no new work begins, and the Leases are released.
+	// stopping is set when the contexts of all calls of Run have ended, and
+	// cleared when the next election starts. Meanwhile no new work begins, and
+	// the Leases are released.
 	stopping bool
 
-	// runningShards is the number of shards whose run has not returned.
+	// runningShards is the number of shards for which shard.run has not returned.
 	runningShards int
 
-	// moves is Status.Moves. Its elements never change.
+	// moves holds the latest changes of holder, the oldest first, for Status.
 	moves []membership.Move
 
 	// changed is closed and replaced when the status changes.
@@ -115,8 +120,9 @@ func hashKey(k watch.Key) uint64 {
 	_, _ = hash.Write([]byte(k.Namespace + "\x00" + k.Name + "\x00"))
 	h := hash.Sum64()
 
-	// The end of a text changes only the low bits of FNV. These steps of
-	// MurmurHash3 spread them.
+	// ShardOf uses the high bits of the hash, but the last bytes of the input
+	// hardly affect those bits in FNV. So "web-1" and "web-2" would land in the
+	// same shard. These final steps of MurmurHash3 mix all bits.
 	h = (h ^ h>>33) * 0xff51afd7ed558ccd
 	h = (h ^ h>>33) * 0xc4ceb9fe1a85ec53
 	return h ^ h>>33

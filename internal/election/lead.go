@@ -7,9 +7,12 @@ import (
 )
 
 // Lead is like Run, and calls work each time this process gets the Lease of a
-// shard. It joins the Elector as a member that is always ready, and merges the
-// ways in which leadership can end into the one context of work. The public
-// replicas.Elector.Lead states the contract.
+// shard. The public replicas.Elector.Lead states the contract.
+//
+// Lead joins the Elector as a member that is always ready. A member has to
+// watch two signals: Term.Ending for a planned hand-over of the Lease, and its
+// context for the loss of the Lease. Lead merges both with ctx, so that work
+// has only one context to watch.
 func (e *Elector) Lead(ctx context.Context, work func(ctx context.Context, shard int)) error {
 	m := e.Join(func(termCtx context.Context, t *membership.Term) {
 		workCtx, cancel := context.WithCancelCause(ctx)
@@ -28,6 +31,7 @@ func (e *Elector) Lead(ctx context.Context, work func(ctx context.Context, shard
 
 		work(workCtx, t.Shard)
 	})
+	// Leave waits for the calls of work, so none of them outlives Lead.
 	defer m.Leave()
 
 	m.SetReady(nil)

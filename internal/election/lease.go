@@ -38,12 +38,14 @@ const (
 	// wantedByAnnotation names a process that asks the holder for the Lease.
 	wantedByAnnotation = "hark.gocampus.github.io/wanted-by"
 
-	// layoutAnnotation says how the keys are divided into shards. Only the first
-	// Lease has it.
+	// layoutAnnotation says how the keys are divided into shards, each of which
+	// has its own Lease. Only the first Lease has the annotation.
 	layoutAnnotation = "hark.gocampus.github.io/shards"
 
-	// stateAnnotation is a lease.State and the renewTime that it belongs to.
-	// client-go keeps annotations when it takes a Lease, but changes that time.
+	// stateAnnotation holds a lease.State, followed by the renewTime of the write
+	// that set it. A process on client-go keeps the annotations when it takes a
+	// Lease, but changes the renewTime. So the time shows whether the state is
+	// still that of the current holder.
 	stateAnnotation = "hark.gocampus.github.io/holder-state"
 )
 
@@ -88,11 +90,13 @@ func (c *leaseClient) newInformer(name string) *informer.Informer {
 }
 
 // do sends a request for a Lease, and returns the resulting Lease. A read of a
-// Lease that does not exist returns nil without an error. A write sends a copy
-// of newest with the values of the request's record. newest is the last known
-// state of the Lease, or nil if there is none.
+// Lease that does not exist returns nil without an error.
+//
+// base is the last known state of the Lease, or nil if there is none. A write
+// sends a copy of base with the values of the request's record, or creates the
+// Lease if it does not exist.
 func (c *leaseClient) do(
-	ctx context.Context, name string, request lease.Request, newest *coordinationv1.Lease,
+	ctx context.Context, name string, request lease.Request, base *coordinationv1.Lease,
 ) (*coordinationv1.Lease, error) {
 	if request.Action == lease.Read {
 		answer := &coordinationv1.Lease{}
@@ -105,9 +109,9 @@ func (c *leaseClient) do(
 
 	// The copy keeps the fields of other clients. It also has the
 	// resourceVersion, so the server refuses the write if the Lease has changed.
-	object := newest.DeepCopy()
+	object := base.DeepCopy()
 	call := c.rest.Put().Name(name)
-	if request.Record.Missing || newest == nil {
+	if request.Record.Missing || base == nil {
 		object = &coordinationv1.Lease{
 			ObjectMeta: metav1.ObjectMeta{Namespace: c.namespace, Name: name},
 		}

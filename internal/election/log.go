@@ -12,12 +12,16 @@ import (
 // a Logger that blocks would keep the Leases from being renewed. So the lines go
 // into a buffer, and a separate goroutine writes them.
 
-// maxWaitingLogs bounds the lines that wait for a slow Logger.
+// maxWaitingLogs bounds the lines that wait for a slow Logger. Further lines
+// are dropped. The documentation of replicas.Options.Logger states this number.
 const maxWaitingLogs = 1000
 
-// startLogging starts a goroutine that passes the queued lines to logger. stop
-// waits until the last line is written, but for a second at most. The caller
-// must hold mu for startLogging, and must not hold it for stop.
+// startLogging starts a goroutine that passes the queued lines to logger. The
+// caller holds mu.
+//
+// stop must be called without mu. It waits until the last line is written, but
+// for a second at most, so that a blocked Logger cannot keep Run from
+// returning.
 func (e *Elector) startLogging(logger *slog.Logger) (stop func()) {
 	lines := e.logs
 	done := make(chan struct{})
@@ -60,8 +64,8 @@ func (s *shard) log(level slog.Level, message string, args ...any) {
 	}
 }
 
-// logMove queues a line about a move from one process to another. The caller
-// holds mu.
+// logMove queues a line about a change of the holder. It skips a move without a
+// known former holder, such as that of a new Lease. The caller holds mu.
 func (s *shard) logMove(move *membership.Move) {
 	if move.From != "" {
 		s.log(slog.LevelInfo, "lease has moved", "from", move.From, "to", move.To,
@@ -69,8 +73,9 @@ func (s *shard) logMove(move *membership.Move) {
 	}
 }
 
-// logStatusChange queues a line about the change since the last status. The
-// caller holds mu.
+// logStatusChange queues at most one line about the difference between status
+// and shard.lastStatus. If several things have changed, the first case below
+// wins. The caller holds mu.
 func (s *shard) logStatusChange(status membership.LeaseStatus) {
 	// A problem is logged once, and again only if it has gone away in between.
 	if status.Reason == "" {
@@ -95,7 +100,8 @@ func (s *shard) logStatusChange(status membership.LeaseStatus) {
 	case stoppedWorking:
 		s.log(slog.LevelWarn, "lease lost, runs are suspended",
 			"holder", status.Holder, "reason", status.Message,
-			"hint", "they resume with the Lease; if this recurs, check the latency of the API server and the CPU limit of the pod")
+			"hint", "they resume with the Lease; if this recurs, "+
+				"check the latency of the API server and the CPU limit of the pod")
 	case s.err != nil && status.Message != s.loggedFailure:
 		// Compare with the last line and not with the last status, because reads
 		// may succeed between writes that fail.

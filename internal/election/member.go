@@ -11,16 +11,19 @@ import (
 )
 
 // member is a controller, or other work, that runs under the Leases of an
-// Elector. It implements membership.Member. The readiness of all members
-// together decides whether the process competes for Leases or offers its own to
-// others.
+// Elector. It implements membership.Member.
+//
+// The readiness of all members together decides whether the process competes
+// for Leases or offers its own to others. Package membership states these rules
+// and their reasons, and defines the words shard, term and hand-over.
 type member struct {
 	elector *Elector
-	lead    func(context.Context, *membership.Term)
+	// lead is the function that was passed to Join.
+	lead func(context.Context, *membership.Term)
 
-	// leads counts the running calls of lead. It grows only under Elector.mu,
-	// and only before Leave.
-	leads sync.WaitGroup
+	// leadCalls counts the running calls of lead. It grows only under Elector.mu
+	// while the member is in Elector.members, so Leave can wait for it safely.
+	leadCalls sync.WaitGroup
 
 	// Elector.mu guards these fields.
 
@@ -28,7 +31,7 @@ type member struct {
 
 	// newcomer is set if the member has joined while the process held a Lease,
 	// until it is ready for the first time. The problem of a newcomer does not
-	// make the process unready.
+	// make the process unready, as long as another member is ready.
 	newcomer bool
 
 	// terms holds, for each shard, the last term that the member got, or nil.
@@ -41,14 +44,16 @@ var (
 	errNoMember = errors.New("no controller or other member is running")
 )
 
-// Join adds a member, which is not ready at first.
+// Join adds a member, which is not ready until it calls SetReady(nil).
 //
 // lead is called in a new goroutine for each term, which is a period in which
-// the process holds one Lease without interruption. A member gets the terms of
-// the Leases that the process already holds as soon as it is ready. The context
-// ends with the cause ErrLeaseLost when the right to work ends. In a hand-over
-// the Lease is renewed until the lead calls of all members have returned. The
-// next term of a shard also waits for them.
+// the process holds one Lease without interruption. As soon as the member is
+// ready, it also gets the terms that have already begun.
+//
+// If the Lease is lost, the context of lead ends with the cause ErrLeaseLost.
+// In a hand-over, the Lease is renewed until lead has returned in all members.
+// In both cases, the next term of the shard begins only after these calls have
+// returned.
 func (e *Elector) Join(lead func(context.Context, *membership.Term)) membership.Member {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -82,18 +87,19 @@ func (m *member) Leave() {
 	// one that was lost, because it signals only a clean hand-over.
 	for _, t := range m.terms {
 		if t != nil && t.shard.term == t.shared {
-			t.end()
+			t.closeEnding()
 		}
 	}
 
-	// This comes first, so that a process that is stopping does not mark its
-	// Leases as not ready because it has no members left.
+	// stopIfUnused goes before updateReadiness. Otherwise a process that is
+	// stopping would mark its Leases as not ready, merely because it has no
+	// members left.
 	e.stopIfUnused()
 	e.updateReadiness()
 	e.mu.Unlock()
 
 	// Wait without the lock, which each lead call takes when it ends.
-	m.leads.Wait()
+	m.leadCalls.Wait()
 }
 
 // SetReady implements membership.Member.
@@ -108,6 +114,7 @@ func (m *member) SetReady(problem error) {
 		m.newcomer = false
 	}
 
+	// The election depends on whether there is a problem, and not on which one.
 	if changed {
 		e.updateReadiness()
 	}
@@ -126,7 +133,8 @@ func (e *Elector) notReadyReason() error {
 		return errNoMember
 	}
 
-	// If no member is ready, even the problem of a newcomer counts.
+	// Newcomers are left out to protect the work of the ready members. Without a
+	// ready member there is no such work, so any problem counts.
 	if !e.hasReadyMember() {
 		return e.members[0].problem
 	}

@@ -23,21 +23,24 @@ type holderHistory struct {
 	holder string       // the last holder that a record named
 	since  time.Time    // when that holder took the Lease
 
-	// lastSuccess is shard.lastSuccess at the last call of recordMove. Any record that
-	// follows was written after it.
+	// lastSuccess is the value of shard.lastSuccess at the last call of
+	// recordMove. The server had no newer record than the one above at that time,
+	// so any later move happened after it.
 	lastSuccess time.Time
 
-	// askedWhileNotReady is set while another process asks for the Lease, if the
-	// holder was NotReady during that time.
+	// askedWhileNotReady is set if another process is asking for the Lease, and
+	// the holder has been lease.NotReady at some time since the request. The
+	// holder may recover before it releases the Lease, so the release alone does
+	// not show this reason.
 	askedWhileNotReady bool
 
 	// release is why the Lease was last released.
 	release membership.MoveReason
 }
 
-// recordMove compares the newest record with the one before. If the holder has
-// changed, it records the move and returns it. Otherwise it returns nil. The
-// caller holds mu.
+// recordMove compares the newest record with the one before. If the Lease has a
+// new holder, it adds the move to Elector.moves and returns it. Otherwise it
+// returns nil. The caller holds mu.
 func (s *shard) recordMove(now time.Time) *membership.Move {
 	h := &s.history
 	next := s.machine.Record()
@@ -82,15 +85,17 @@ func (s *shard) recordMove(now time.Time) *membership.Move {
 	return &move
 }
 
-// moveTime returns when the holder of next took the Lease. The clocks of other
-// processes may be wrong, so it keeps the result between the last sign of the
-// old record and now. The arrival of a watch event is no such sign: a watch that
-// resumes delivers old events. lastSuccess is when a request was sent whose
-// response did not show next yet, or zero.
+// moveTime returns when the holder of next took the Lease. lastSuccess is when
+// a request was sent whose response did not show next yet, or zero.
+//
+// The time in next comes from the clock of another process, which may be wrong.
+// So the result is kept between the last time at which old is known to have
+// been current, and now. The arrival of a watch event says nothing about that
+// time, because a watch that resumes delivers old events.
 func moveTime(old, next lease.Record, lastSuccess, now time.Time) time.Time {
-	// A new holder without a new Acquired is the result of an edit. The
-	// exception is after a release, which sets Acquired too, perhaps to the same
-	// time.
+	// Acquired is useless if somebody has edited only the name of the holder, and
+	// left the old time. An unchanged time is believed only after a release,
+	// which sets Acquired too, perhaps to the same value as the new holder does.
 	followsRelease := old.Holder == "" && !next.Renewed.Equal(old.Renewed)
 	keptOldTime := next.Acquired.Equal(old.Acquired) && !followsRelease
 	if next.Acquired.IsZero() || keptOldTime {
@@ -109,12 +114,15 @@ func (e *Elector) addMove(move membership.Move) {
 	e.moves = append(e.moves[excess:], move)
 }
 
-// releaseReason infers from a record why its holder gave the Lease up.
+// releaseReason infers why a holder gave the Lease up. released is the record
+// of the release or, if this process has missed that, the last record before
+// it.
 func (s *shard) releaseReason(released lease.Record) membership.MoveReason {
 	isSharded := len(s.shards) > 1
 	switch {
 	case isSharded && released.State == lease.NotReady:
-		// A holder that is not ready gives up all shards when it is asked for one.
+		// A holder that is not ready gives up all its Leases when it is asked for
+		// one, so this one need not have been asked for.
 		return membership.MoveNotReady
 	case released.Wanted == "":
 		return membership.MoveReleased
@@ -128,9 +136,12 @@ func (s *shard) releaseReason(released lease.Record) membership.MoveReason {
 // moveReason explains the step from one record to another, which has a new holder.
 func (s *shard) moveReason(old, next lease.Record) membership.MoveReason {
 	// If this process is the new holder, old is the very record that it has
-	// replaced. Otherwise it may have missed a release in between, unless the
-	// times fit an expiry: the Lease was idle for about its duration, plus at most
-	// the time for which a process leaves a free Lease to others.
+	// replaced. Otherwise it may have missed a release between old and next, and
+	// has to judge by the times.
+	//
+	// They fit an expiry if the Lease was idle for its duration, plus at most the
+	// time for which a process leaves a free Lease to others. The times come from
+	// two clocks, so they may also fall short by a second.
 	idle := next.Acquired.Sub(old.Renewed)
 	fitsExpiry := idle > old.Duration-time.Second &&
 		idle < old.Duration+unreadyDelay+s.times.Retry

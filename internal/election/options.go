@@ -17,7 +17,8 @@ import (
 )
 
 // Options configure an Elector. The fields are documented at the public
-// replicas.Options, which is converted to this type.
+// replicas.Options. That type is converted to this one, so both must have the
+// same fields in the same order.
 type Options struct {
 	Namespace     string
 	Name          string
@@ -34,8 +35,9 @@ type Options struct {
 // maxShards is the highest valid Options.Shards.
 const maxShards = 100
 
-// withDefaults returns o with the default of each option that is not set, except
-// for Identity.
+// withDefaults returns o with the default of each option that is not set. It
+// leaves Identity to New, because that default is random, and Logger to
+// startElection, because that one depends on the context of Run.
 func (o Options) withDefaults() Options {
 	o.Namespace = cmp.Or(o.Namespace, podNamespace())
 	o.Shards = cmp.Or(o.Shards, 1)
@@ -59,7 +61,8 @@ func (o Options) Validate() error {
 		return errors.New("replicas: Options.Name is missing: name the Lease that all replicas share")
 	}
 
-	// The name must also be valid with the suffix of the highest possible shard.
+	// Further shards have Leases called NAME-1, NAME-2 and so on. Check the
+	// longest name that any number of shards can produce.
 	longest := o.Name + "-" + strconv.Itoa(maxShards-1)
 	for _, name := range []string{o.Name, longest} {
 		if wrong := content.IsDNS1123Subdomain(name); len(wrong) > 0 {
@@ -77,7 +80,8 @@ func (o Options) Validate() error {
 			o.Shards, maxShards)
 	}
 	if o.DivideCache && !o.ByNamespace {
-		return errors.New("replicas: Options.DivideCache needs Options.ByNamespace, so that an object and its children are in one shard")
+		return errors.New("replicas: Options.DivideCache needs Options.ByNamespace, " +
+			"so that an object and its children are in one shard")
 	}
 	if err := o.times().Check(); err != nil {
 		return fmt.Errorf("replicas: Options: %w", err)
@@ -94,8 +98,9 @@ func newIdentity() string {
 }
 
 // shardLayout returns the text by which the first Lease says how the keys are
-// divided into shards. Processes with different layouts do not work
-// at the same time.
+// divided into shards, or "" if they are not divided. Processes with different
+// layouts could reconcile the same key under different Leases, so they do not
+// work at the same time: see lease.Machine.LayoutAgreed.
 func (o Options) shardLayout() string {
 	switch {
 	case o.Shards == 1:

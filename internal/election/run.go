@@ -16,13 +16,14 @@ import (
 	"github.com/gocampus/hark/internal/logs"
 )
 
-// election is one period in which an Elector competes for its Leases. Several
-// parts of a program may call Run on the same Elector. The first of these
-// "users" starts an election, and the others join it. When the last one leaves,
-// the election releases the Leases and ends. A later Run starts a new one.
+// election is one period in which an Elector competes for its Leases.
+//
+// Several parts of a program may call Run on the same Elector, and each call is
+// a "user" of the election. The first user starts the election, and the others
+// join it. When the last user leaves, the election releases the Leases and
+// ends. A later Run starts a new election.
 type election struct {
-	// users holds the Done channel of each call of Run that takes part. Elector.mu
-	// guards it.
+	// users holds the Done channel of each user's context. Elector.mu guards it.
 	users []<-chan struct{}
 
 	done chan struct{} // closed when all goroutines of the election have ended
@@ -81,16 +82,20 @@ func (e *Elector) removeUser(ctx context.Context, from *election) (last bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
+	// Calls with the same context have equal entries, so it does not matter which
+	// of them is removed.
 	at := slices.Index(from.users, ctx.Done())
 	from.users = slices.Delete(from.users, at, at+1)
 	e.stopIfUnused()
 	return len(from.users) == 0
 }
 
-// stopIfUnused begins the hand-over of all shards if the contexts of all users
-// have ended. It looks at the contexts rather than the number of users, because
-// a member may leave before the calls of Run have woken up and removed
-// themselves. The caller holds mu.
+// stopIfUnused begins to give up all Leases if the contexts of all users have
+// ended. The caller holds mu.
+//
+// It looks at the contexts rather than the number of users, because
+// member.Leave calls it too. A controller that stops with the same context as
+// Run may leave before Run has woken up and removed its user.
 func (e *Elector) stopIfUnused() {
 	if e.election == nil || e.stopping {
 		return
@@ -128,6 +133,8 @@ func (e *Elector) startElection(ctx context.Context) {
 	logger := logs.Adapt(cmp.Or(e.options.Logger, logs.FromContext(ctx)))
 	stopLogging := e.startLogging(logger)
 	go func() {
+		// Closing done comes last, because it allows the next election to start,
+		// which replaces Elector.logs and resets the shards.
 		started.err = e.runShards(ctx)
 		e.leases.client.CloseIdle()
 		stopLogging()
@@ -162,7 +169,7 @@ func (e *Elector) runShards(ctx context.Context) error {
 }
 
 // markShardEnded counts a shard whose run has returned. It wakes the first
-// shard, which waits for all others.
+// shard, which waits for all others: see shard.releaseDeadline.
 func (e *Elector) markShardEnded() {
 	e.mu.Lock()
 	defer e.mu.Unlock()

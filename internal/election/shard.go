@@ -9,6 +9,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/election/lease"
 	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/encoding/codec"
@@ -24,6 +25,8 @@ import (
 //
 // The last two report back through updateMachine, which wakes run.
 type shard struct {
+	// The Elector is embedded because all shards share its mutex, options and
+	// members.
 	*Elector
 	index int    // in Elector.shards
 	name  string // of the Lease
@@ -33,6 +36,7 @@ type shard struct {
 
 	// The fields below are guarded by Elector.mu.
 
+	// machine decides which request is due, and whether this process may work.
 	machine lease.Machine
 
 	// object is the Lease of the machine's newest record, or nil before the
@@ -40,36 +44,39 @@ type shard struct {
 	// are kept.
 	object *coordinationv1.Lease
 
-	// term is set while this process may work on the shard. Only updateTerm and
-	// reset change it.
+	// term is the current period in which this process may work on the shard, or
+	// nil if it may not. Only updateTerm and reset change it.
 	term *sharedTerm
 
 	// previous is the last term that has ended, or nil.
 	previous *sharedTerm
 
-	// unfinished counts the calls of Term.LetExpire whose work still runs. It
-	// outlasts an election.
-	unfinished int
+	// stuckWork counts the calls of Term.LetExpire whose work still runs. While
+	// it is positive, a stopping process does not release the Lease. reset keeps
+	// it, because such work can outlast an election.
+	stuckWork int
 
-	// lastSuccess is when the last successful request was sent. The failure of an
-	// earlier read is ignored. It also bounds the time of a move: see moveTime.
+	// lastSuccess is when the request was sent whose success was reported last.
+	// handleError ignores the failure of a read that is older, and moveTime uses
+	// it to date a change of the holder.
 	lastSuccess time.Time
 
-	// err is the failure of the last request that counts. Each success clears it.
+	// err is the last failure of a request, for the status. handleError leaves
+	// out harmless and outdated failures, and each success clears it.
 	err error
 
 	// lastStatus is what Status returns. updateTerm keeps it current.
 	lastStatus membership.LeaseStatus
 
-	// history explains the next change of the holder.
+	// history is what recordMove needs to explain the next change of the holder.
 	history holderHistory
 
-	// loggedFailure is the last failure in the log. It is "" once the status has
-	// no Reason.
+	// loggedFailure is the message of the last failure in the log, so that it is
+	// not repeated. It is cleared once the status has no Reason.
 	loggedFailure string
 
-	// loggedOffer is set while this process leads with caches that are not
-	// synced, once the log has said so.
+	// loggedOffer is set once the log has said that this process leads with
+	// caches that are not synced. It is cleared when that state ends.
 	loggedOffer bool
 }
 
@@ -84,7 +91,8 @@ func newShard(e *Elector, index int) *shard {
 	return s
 }
 
-// reset forgets the Lease. No request and no work of a member may be running.
+// reset forgets all that is known about the Lease, for a new election. No
+// request and no lead call of a member may be running.
 func (s *shard) reset() {
 	// Only the first Lease stores how the keys are divided.
 	layout := ""
@@ -109,9 +117,9 @@ func (s *shard) reset() {
 // String returns the namespace and name of the Lease.
 func (s *shard) String() string { return s.options.Namespace + "/" + s.name }
 
-// watchLease watches the Lease and passes its changes to the machine. The watch
-// makes a hand-over quick. If it fails, the machine reads the Lease every
-// RetryPeriod.
+// watchLease watches the Lease until ctx ends, and passes its changes to the
+// machine. The watch only makes a hand-over quicker. Without it, the machine
+// polls the Lease, so the errors of the informer can be ignored.
 func (s *shard) watchLease(ctx context.Context) {
 	watcher := s.leases.newInformer(s.name)
 	_, err := watcher.Handle(func(e informer.Event) {
@@ -146,16 +154,18 @@ func (s *shard) setBaseLease(object *coordinationv1.Lease) {
 }
 
 // run sends the requests of the machine, until the process stops and the Lease
-// is released. It returns an error if the Lease is left to expire. send must not
-// block, because run also ends the term on time. Its base is the Lease that a
-// write replaces.
+// is released. It returns an error if the Lease is left to expire.
+//
+// run passes each request to send, together with the Lease object that a write
+// replaces. send must not block, because run is also responsible for ending the
+// term at its deadline.
 func (s *shard) run(send func(request lease.Request, base *coordinationv1.Lease)) error {
 	timer := time.NewTimer(s.times.Retry) // the loop resets it
 	defer timer.Stop()
 
-	// ended is when the last work of a stopping process ended, or zero. From
+	// workEnded is when the last work of a stopping process ended, or zero. From
 	// then on, only the release is left to do.
-	var ended time.Time
+	var workEnded time.Time
 	for {
 		s.mu.Lock()
 		now := time.Now()
@@ -164,24 +174,24 @@ func (s *shard) run(send func(request lease.Request, base *coordinationv1.Lease)
 		// A release would let another process start while stuck work still runs
 		// here. Letting the Lease expire gives this process time to exit.
 		workHasEnded := s.stopping && s.machine.ActiveWork() == 0
-		mustLetExpire := s.unfinished > 0 && s.machine.IsRecordedHolder()
+		mustLetExpire := s.stuckWork > 0 && s.machine.IsRecordedHolder()
 		if workHasEnded && mustLetExpire {
 			s.mu.Unlock()
-			return fmt.Errorf("replicas: the lease %s is not released, because work is still running: others can take it when it expires after %v",
-				s, s.times.Duration)
+			return fmt.Errorf("replicas: the lease %s is not released, because work is still running: "+
+				"others can take it when it expires after %v", s, s.times.Duration)
 		}
 
-		if workHasEnded && ended.IsZero() {
-			ended = now
+		if workHasEnded && workEnded.IsZero() {
+			workEnded = now
 		}
 
 		request, next := s.beginRequest(now)
 		base := s.object
-		giveUpAt, mayEnd := s.releaseDeadline(ended)
-		finished := s.machine.Drained() || !now.Before(giveUpAt)
+		giveUpAt, mayReturn := s.releaseDeadline(workEnded)
+		releasedOrLate := s.machine.Drained() || !now.Before(giveUpAt)
 		s.mu.Unlock()
 
-		if mayEnd && finished {
+		if mayReturn && releasedOrLate {
 			return s.checkReleased()
 		}
 		if request.Action != lease.None {
@@ -220,15 +230,17 @@ func (s *shard) beginRequest(now time.Time) (request lease.Request, next time.Ti
 // result is zero and false while run must go on in any case. The caller holds
 // mu.
 func (s *shard) releaseDeadline(workEnded time.Time) (deadline time.Time, ok bool) {
-	// The other shards may work only while the layout is confirmed, so the first
-	// one keeps reading its Lease until they have ended.
+	// The first Lease says how the keys are divided, and the other shards may
+	// work only while that is confirmed: see mayWork. So the first shard keeps
+	// reading its Lease until the others have ended.
 	othersNeedIt := s.index == 0 && s.runningShards > 1
 	if workEnded.IsZero() || othersNeedIt {
 		return time.Time{}, false
 	}
 
-	// Allow for only two tries if requests are already failing, and otherwise for
-	// a slow renewal and then a slow release.
+	// If requests are already failing, allow for only two more tries. Otherwise
+	// allow for a renewal that is under way and then the release, each of which
+	// may take up to Deadline.
 	if s.err != nil {
 		return workEnded.Add(2 * s.times.Retry), true
 	}
@@ -249,12 +261,7 @@ func earliest(times ...time.Time) (first time.Time) {
 }
 
 // wakeUp lets run ask the machine again.
-func (s *shard) wakeUp() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
+func (s *shard) wakeUp() { chans.TrySignal(s.wake) }
 
 // checkReleased returns an error if others have to wait for the Lease to expire.
 func (s *shard) checkReleased() error {
@@ -263,7 +270,8 @@ func (s *shard) checkReleased() error {
 	if !s.machine.IsRecordedHolder() {
 		return nil
 	}
-	return fmt.Errorf("replicas: the lease %s could not be released, others can take it when it expires after %v: %w",
+	return fmt.Errorf("replicas: the lease %s could not be released, "+
+		"others can take it when it expires after %v: %w",
 		s, s.times.Duration, cmp.Or(s.err, context.DeadlineExceeded))
 }
 
@@ -299,19 +307,22 @@ func (s *shard) handleError(ctx context.Context, request lease.Request, err erro
 		return
 	}
 
-	// The longer pauses are for a server that is slow but answers. After a
-	// failure, go back to the usual ones.
+	// A latency makes the machine pause longer between requests, which suits a
+	// server that is slow but answers. After a failure, go back to the usual
+	// pauses.
 	s.machine.SetLatency(0)
 	awaitedWrite := s.machine.HandleFailure(request)
 
-	// Report the error only if nothing has superseded the request. "Not
-	// found" is harmless for an update, since the Lease can be created
-	// again. For a creation it means that the namespace does not exist.
 	recentRead := request.Action == lease.Read && !request.Sent.Before(s.lastSuccess)
-	current := awaitedWrite || recentRead
-	deleted := isNotFound(err) && !request.Record.Missing
-	harmless := deleted || ctx.Err() == context.Canceled
-	if current && !harmless {
+	switch {
+	case !awaitedWrite && !recentRead:
+		// A newer request or record has superseded this request.
+	case isNotFound(err) && !request.Record.Missing:
+		// The Lease was deleted, and can be created again. For a creation, the
+		// same error means that the namespace does not exist, and is reported.
+	case ctx.Err() == context.Canceled:
+		// The election has ended, and has cancelled its remaining requests.
+	default:
 		s.err = err
 	}
 }

@@ -12,7 +12,13 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
-// notSyncedMessage is the text to which Status appends the problem of a member.
+// This file computes the status of the election, which the dashboard, the
+// metrics and the log show. There is one status for each shard, that is, for
+// each subset of the keys with its own Lease. A "term" is a period in which
+// this process may work on a shard: see sharedTerm.
+
+// notSyncedMessage is the LeaseStatus.Message of a process that is not ready.
+// Status recognizes it, and appends the problem that a controller has reported.
 const notSyncedMessage = "the caches of this process are not synced"
 
 // Status returns who holds each Lease and, if nobody works on a shard, why not.
@@ -40,9 +46,11 @@ func (e *Elector) Status() membership.Status {
 	return status
 }
 
-// StatusChanged returns a channel that is closed at the next change of Status. Get
-// the channel before the status, so that no change is missed. Another problem of a
-// controller that is already not ready does not count as a change.
+// StatusChanged returns a channel that is closed at the next change of Status.
+// Get the channel before the status, so that no change is missed.
+//
+// If a controller that is not ready reports a different problem, the Message
+// changes but the channel is not closed.
 func (e *Elector) StatusChanged() <-chan struct{} {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -90,8 +98,9 @@ func (s *shard) status(now time.Time) membership.LeaseStatus {
 // the first case below wins. The caller holds mu.
 func (s *shard) statusReason(now time.Time) (reason, message string) {
 	// The first Lease stores the layout, which says how the keys are divided into
-	// shards. An empty layout stands for one shard, but is also that of a Lease
-	// that is new or not read yet. Only a holder tells the two apart.
+	// shards. An empty layout stands for one shard, but a Lease that is new or
+	// has not been read yet has an empty layout too. So the empty layout is
+	// believed only if the Lease has a holder.
 	first := s.shards[0].machine.Record()
 	firstInUse := first.Layout != "" || first.Holder != ""
 	record := s.machine.Record()
@@ -115,7 +124,8 @@ func (s *shard) statusReason(now time.Time) (reason, message string) {
 			"the number of shards changes: work begins when all processes with another number have stopped"
 	case s.layoutDiffers() && firstInUse:
 		return membership.ReasonShardsDiffer, fmt.Sprintf(
-			"the number of shards is %s in other processes and %s in this one, which waits until they have stopped",
+			"the number of shards is %s in other processes and %s in this one, "+
+				"which waits until they have stopped",
 			cmp.Or(first.Layout, "1"), cmp.Or(s.options.shardLayout(), "1"))
 	case s.machine.Draining() && record.Wanted != "":
 		return membership.ReasonMoving,

@@ -9,12 +9,16 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
-// sharedTerm is one uninterrupted right of the process to work on one shard. All
-// members share it: the lead function of each is called once for the term.
+// sharedTerm is a "term": a period in which the process holds the Lease of one
+// shard without interruption, and so may work on its keys. All members, which
+// are the controllers that have joined the Elector, share the term. The lead
+// function of each is called at most once for it.
 //
-// A term ends in one of two ways. If the Lease is lost, its context is cancelled
-// at once. In a hand-over, the members are asked to finish, and the term lasts
-// until they have done so and the Lease is released. Elector.mu guards it.
+// A term ends in one of two ways. If the Lease is lost, the term's context is
+// cancelled at once. In a hand-over, the members are asked to finish, and the
+// term lasts until they have done so and the Lease is released.
+//
+// Elector.mu guards the fields.
 type sharedTerm struct {
 	ctx    context.Context // of the lead calls
 	cancel context.CancelCauseFunc
@@ -23,7 +27,8 @@ type sharedTerm struct {
 	// changes that time.
 	acquired time.Time
 
-	// resumed is set if no other process can have worked since shard.previous.
+	// resumed is set if the term continues shard.previous, because no other
+	// process can have worked in between.
 	resumed bool
 
 	// handsOver is set once a hand-over has begun. No further member gets the
@@ -40,14 +45,15 @@ type sharedTerm struct {
 type memberTerm struct {
 	shard  *shard
 	shared *sharedTerm
-	ending chan struct{}
+	ending chan struct{} // see membership.Lease.Ending
 }
 
 // Ending implements membership.Lease.
 func (t *memberTerm) Ending() <-chan struct{} { return t.ending }
 
-// end closes Ending. The caller holds Elector.mu.
-func (t *memberTerm) end() {
+// closeEnding asks the member to finish. Both a hand-over and Leave call it, so
+// the channel may be closed already. The caller holds Elector.mu.
+func (t *memberTerm) closeEnding() {
 	if !chans.IsClosed(t.ending) {
 		close(t.ending)
 	}
@@ -59,8 +65,8 @@ func (t *memberTerm) Valid() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	// Do not rely on the shard's timer, which may not have fired yet if the
-	// process was paused.
+	// End the term here if its deadline has passed. The timer of shard.run may
+	// not have fired yet if the process was paused.
 	if now := time.Now(); s.term == t.shared && !s.mayWork(now) {
 		s.updateTerm(now)
 	}
@@ -73,11 +79,11 @@ func (t *memberTerm) LetExpire() (finished func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	s.unfinished++
+	s.stuckWork++
 	return sync.OnceFunc(func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.unfinished--
+		s.stuckWork--
 	})
 }
 
@@ -87,16 +93,20 @@ func (s *shard) mayWork(now time.Time) bool {
 	return s.machine.HoldsLease(now) && s.shards[0].machine.LayoutAgreed(now)
 }
 
-// mayBeginTerm reports whether a term may begin. The lead calls of the previous
-// one must have returned. A process without a ready member may only continue its
-// previous term.
+// mayBeginTerm reports whether a term may begin. The caller holds mu.
 func (s *shard) mayBeginTerm(now time.Time) bool {
 	if !s.mayWork(now) {
 		return false
 	}
+
+	// No term begins while the Lease is being given up, or before the lead calls
+	// of the previous term have returned.
 	if s.machine.Draining() || s.machine.ActiveWork() > 0 {
 		return false
 	}
+
+	// A process that is not ready keeps the work that it has, so a late renewal
+	// must not take its term away for good.
 	return s.hasReadyMember() || s.continuesPreviousTerm()
 }
 
@@ -119,6 +129,8 @@ func (s *shard) updateTerm(now time.Time) {
 		s.beginHandOver(t)
 	}
 
+	// Remember how far the first Lease had got while the term was valid, for
+	// continuesPreviousTerm.
 	if s.term != nil {
 		s.term.transitions = s.shards[0].machine.Record().Transitions
 	}
@@ -131,7 +143,7 @@ func (s *shard) beginHandOver(t *sharedTerm) {
 	t.handsOver = true
 	for _, m := range s.members {
 		if s.isLastTermOf(t, m) {
-			m.terms[s.index].end()
+			m.terms[s.index].closeEnding()
 		}
 	}
 }
@@ -154,11 +166,13 @@ func (s *shard) continuesPreviousTerm() bool {
 		return false
 	}
 
-	// Keeping this Lease is not enough. A process with another layout may have
-	// worked on the same keys under other Leases. For that it must have taken the
-	// first Lease, and another process must have taken it back to restore the
-	// layout. So fewer than two transitions rule it out. A negative number proves
-	// nothing, because the Lease was then created again or restored.
+	// Keeping this Lease is not enough, because a process that divides the keys
+	// in another way may have worked on the same keys under other Leases. For
+	// that, the first Lease must have changed hands twice: once to that process,
+	// and once to a process that restored the present layout.
+	//
+	// A negative difference proves nothing, because the first Lease was then
+	// created again or restored from a backup.
 	transitions := s.shards[0].machine.Record().Transitions - t.transitions
 	return transitions == 0 || transitions == 1
 }
@@ -172,6 +186,8 @@ func (s *shard) beginTerm(now time.Time) {
 		acquired: s.machine.Record().Acquired,
 		resumed:  s.continuesPreviousTerm(),
 	}
+
+	// The holder has not changed, so recordMove will not list the interruption.
 	if s.term.resumed {
 		s.addMove(membership.Move{
 			Time:   now,
@@ -187,9 +203,11 @@ func (s *shard) beginTerm(now time.Time) {
 	s.wakeUp()
 }
 
-// shareTerm calls lead of the ready members that do not have the term yet. A
-// member that is not ready may only continue its previous term. The machine
-// counts each call as active work. The caller holds mu.
+// shareTerm starts a call of lead for each ready member that does not have the
+// current term yet. A member that is not ready gets the term only if it
+// continues that member's previous one. The machine counts each call as active
+// work, and does not release the Lease before the call has returned. The caller
+// holds mu.
 func (s *shard) shareTerm(now time.Time) {
 	shared := s.term
 	if shared == nil {
@@ -205,13 +223,13 @@ func (s *shard) shareTerm(now time.Time) {
 
 		allowed := s.machine.BeginWork(now)
 		if !allowed {
-			// The hand-over has begun.
+			// A hand-over has begun, or the right to work has just run out.
 			return
 		}
 
 		t := &memberTerm{shard: s, shared: shared, ending: make(chan struct{})}
 		m.terms[s.index] = t
-		m.leads.Go(func() {
+		m.leadCalls.Go(func() {
 			defer s.updateMachine(func(time.Time) { s.machine.EndWork() })
 			m.lead(shared.ctx, &membership.Term{Shard: s.index, Resumed: resumed, Lease: t})
 		})

@@ -8,9 +8,9 @@ type Claim struct {
 	Wanted string // the process that asks the holder for the Lease
 }
 
-// minLead is how many more Leases a holder must have than the process that gets
-// one of them.
-const minLead = 2
+// minSurplus is how many more Leases a holder must have than the process that
+// gets one of them.
+const minSurplus = 2
 
 // Balance spreads several Leases evenly over the processes that hold or want one.
 // Each process calls it with its own identity, me, and gets indexes into leases:
@@ -34,7 +34,7 @@ func Balance(me string, leases []Claim) (give []int, ask int) {
 	// or several requests together could leave this process with too few Leases.
 	for i, l := range leases {
 		isRequested := l.Holder == me && l.Wanted != ""
-		if isRequested && held[me] >= held[l.Wanted]+minLead {
+		if isRequested && held[me] >= held[l.Wanted]+minSurplus {
 			give = append(give, i)
 			held[me]--
 			held[l.Wanted]++
@@ -47,7 +47,8 @@ func Balance(me string, leases []Claim) (give []int, ask int) {
 // leaseToAskFor returns the index of the Lease that the process me should
 // request, or -1. held is the number of Leases of each holder.
 func leaseToAskFor(me string, leases []Claim, held map[string]int) int {
-	// Ask for nothing while there are free Leases to take.
+	// Free Leases are counted under the holder "". Ask for nothing while there is
+	// one to take.
 	if held[""] > 0 {
 		return -1
 	}
@@ -63,7 +64,7 @@ func leaseToAskFor(me string, leases []Claim, held map[string]int) int {
 	ask := -1
 	for i, l := range leases {
 		switch {
-		case l.Holder == me || held[l.Holder] < held[me]+minLead:
+		case l.Holder == me || held[l.Holder] < held[me]+minSurplus:
 			// Moving this Lease would not make the shares more equal.
 		case l.Wanted == me:
 			// A process makes one request at a time.
@@ -77,11 +78,12 @@ func leaseToAskFor(me string, leases []Claim, held map[string]int) int {
 	return ask
 }
 
-// preferenceRank returns a hash that breaks ties, so that processes which ask
-// the same holder tend to choose different Leases.
-func preferenceRank(identity string, lease int) uint32 {
+// preferenceRank returns a hash of a process and the index of a Lease. It
+// breaks ties, so that processes which ask the same holder tend to choose
+// different Leases.
+func preferenceRank(identity string, index int) uint32 {
 	h := fnv.New32a()
-	_, _ = h.Write([]byte{byte(lease), byte(lease >> 8)})
+	_, _ = h.Write([]byte{byte(index), byte(index >> 8)})
 	_, _ = h.Write([]byte(identity))
 	return h.Sum32()
 }

@@ -2,25 +2,30 @@
 //
 // Machine is the whole protocol as a plain value. It has no goroutine, lock,
 // clock or I/O: package election sends its requests and passes the responses to
-// it. Six rules keep two holders from working at the same time, whatever the
+// it. A "run" is any work that needs the Lease, from Machine.BeginWork to
+// EndWork.
+//
+// Six rules keep two holders from working at the same time, whatever the
 // network does:
 //
-//   - The holder may work for Times.Deadline after it sent its last acknowledged
-//     write. The time of the response does not count.
-//   - Runs end at that deadline.
-//   - The Lease is released when the last run has ended.
-//   - A process is the holder only if it has written its name itself.
-//   - Only the holder releases it.
-//   - Each write names the version that it replaces, so the API server refuses a
-//     write that is based on an old one.
+//   - The holder may work for Times.Deadline after it sent its last
+//     acknowledged write. The time of the response does not count, because it
+//     may be late.
+//   - The caller must end its runs at that deadline.
+//   - The holder releases the Lease only after its last run has ended.
+//   - A process is the holder only if it has written its name into the Lease
+//     itself.
+//   - A process releases only a Lease that it holds.
+//   - Each write names the version that it replaces, so the API server refuses
+//     a write that is based on an old one.
 //
-// Another process may take the Lease if its record has not changed for the
-// record's duration and its own. That process counts from the time when it
-// received the record. This is later than the holder's deadline: a write is sent
-// before it is stored, and stored before others receive it. The clocks may show
-// different times. Their rates may differ by the ratio of Duration to Deadline.
-//
-// A "run" is any work that needs the Lease, from Machine.BeginWork to EndWork.
+// Another process may take the Lease once it has seen no renewal for the
+// duration in the Lease, or for its own Times.Duration if that is longer. It
+// counts from the time when it received the last renewal. So its wait ends
+// after the holder's deadline, because a write is sent before it is stored, and
+// stored before others receive it. The clocks of the processes may show
+// different times, and their rates may differ by the ratio of Duration to
+// Deadline.
 //
 // The records are those of client-go's leader election, so programs with either
 // can share one Lease.

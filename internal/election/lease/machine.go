@@ -9,7 +9,8 @@ import (
 // The caller sends the requests that NextRequest returns (request.go), and
 // passes responses and watch events to the Handle methods (response.go). The
 // methods in this file say whether the process may work, and set what it wants.
-// All times come from the caller's clock, with their monotonic readings.
+// A "run" is any work that needs the Lease, from BeginWork to EndWork. All times
+// come from the caller's clock, with their monotonic readings.
 //
 // For example, with a Deadline of 10 s and a Duration of 15 s:
 //
@@ -47,8 +48,8 @@ type Machine struct {
 
 	// The requests of this process.
 
-	// mustRead is set at the start and after a failed write. Nothing is written
-	// until a record arrives.
+	// mustRead is set at the start and after a failed write, when the state of
+	// the Lease is unknown. Nothing is written until a record arrives.
 	mustRead bool
 
 	// pending is the write whose result is not known yet, if there is one.
@@ -74,7 +75,7 @@ type Machine struct {
 	holdsFrom time.Time
 
 	// agreedFrom is when the last request was sent whose response had this
-	// process's layout.
+	// process's layout. LayoutAgreed holds for Times.Deadline from then on.
 	agreedFrom time.Time
 
 	// What the caller has set.
@@ -96,8 +97,10 @@ func New(identity, layout string, t Times) Machine {
 }
 
 // IsRecordedHolder reports whether this process has written itself into the
-// newest record. If another client has written its name there, the former holder
-// may still work.
+// newest record. It is not enough that the record has this process's name: if
+// somebody else has edited the name in, the former holder may still be working.
+// A recorded holder may have missed its deadline, so only HoldsLease says
+// whether it may work.
 func (m *Machine) IsRecordedHolder() bool {
 	named := m.record.Holder == m.identity && !m.record.Missing
 	ownWrite := !m.acquired.IsZero() && m.record.Acquired.Equal(m.acquired)
@@ -112,11 +115,18 @@ func (m *Machine) HoldsLease(now time.Time) bool {
 // HoldsUntil returns when HoldsLease becomes false unless the Lease is renewed.
 func (m *Machine) HoldsUntil() time.Time { return m.holdsFrom.Add(m.times.Deadline) }
 
-// LayoutAgreed reports whether this process and all others that may work divide
-// the keys in the same way. All processes compare their layout with the Layout
-// of one Lease. A process with another layout that takes this Lease waits until
-// LayoutAgreed is false in all others. LayoutAgreed becomes false by time alone;
-// reading the Lease makes it true again.
+// LayoutAgreed reports whether this process and all others that may work have
+// the same layout.
+//
+// A program may divide its keys among several Leases, and its layout says how.
+// Two processes with different layouts could work on the same key under
+// different Leases. So all processes compare their layout with the
+// Record.Layout of one Lease, the first. A process with another layout that
+// takes this Lease waits until LayoutAgreed is false in all others: see
+// nextLayout.
+//
+// For that wait to be enough, LayoutAgreed becomes false by time alone, unless
+// reading or renewing the Lease confirms the layout.
 func (m *Machine) LayoutAgreed(now time.Time) bool {
 	if m.record.Layout != m.layout {
 		return false
@@ -128,8 +138,9 @@ func (m *Machine) LayoutAgreed(now time.Time) bool {
 	return m.layout == "" || readRecently
 }
 
-// LayoutAgreedUntil returns when LayoutAgreed becomes false unless the Lease is
-// read; zero is never.
+// LayoutAgreedUntil returns when LayoutAgreed becomes false unless the layout
+// is confirmed. It returns zero if the keys are not divided, which needs no
+// confirmation.
 func (m *Machine) LayoutAgreedUntil() time.Time {
 	if m.layout == "" {
 		return time.Time{}
@@ -137,8 +148,8 @@ func (m *Machine) LayoutAgreedUntil() time.Time {
 	return m.agreedFrom.Add(m.times.Deadline)
 }
 
-// Expired reports whether another process has not renewed the Lease for so long
-// that this process may take it.
+// Expired reports whether the wait for the last holder is over, because it has
+// released the Lease or has not renewed it for long enough.
 func (m *Machine) Expired(now time.Time) bool {
 	return now.Sub(m.renewalSeen) >= m.expiresAfter
 }
@@ -160,19 +171,20 @@ func (m *Machine) SetLatency(d time.Duration) {
 // SetAcquireDelay sets how long this process leaves a free Lease to others.
 func (m *Machine) SetAcquireDelay(d time.Duration) { m.acquireDelay = d }
 
-// SetReady sets whether this process can work; a new machine can. A process that
-// is not ready neither takes a Lease nor asks for one. It renews its own with
-// the State NotReady. A ready process asks for such a Lease.
+// SetReady sets whether this process can work; a new machine can. A process
+// that is not ready asks for no Lease, and takes a free one only after
+// SetPartlyReady. If it holds the Lease, it renews it with the State NotReady,
+// which makes ready processes ask for it.
 func (m *Machine) SetReady(ready bool) { m.notReady = !ready }
 
 // SetPartlyReady sets whether a process that is not ready can do a part of its
 // work. Then it takes a free Lease, with the State NotReady.
 func (m *Machine) SetPartlyReady(partly bool) { m.partlyReady = partly }
 
-// SetWanted sets whether to ask another process for its Lease. The holder sees the
-// request in Record.Wanted. If the holder releases the Lease, other processes
-// leave it to this one for Times.Retry. If the holder renews the Lease instead,
-// the request is refused.
+// SetWanted sets whether to ask another process for its Lease. The holder sees
+// the request in Record.Wanted. If the holder releases the Lease, other
+// processes leave it to this one for Times.Retry. If the holder renews the
+// Lease without having begun to Drain, the request is refused.
 func (m *Machine) SetWanted(want bool) { m.asking = want }
 
 // BeginWork counts a run and returns true, unless no run may start now.
@@ -187,7 +199,9 @@ func (m *Machine) BeginWork(now time.Time) bool {
 // EndWork records the end of a run that BeginWork has allowed.
 func (m *Machine) EndWork() { m.runs-- }
 
-// Drain allows no further runs. The Lease is released when the last run has ended.
+// Drain gives the Lease up: no further run may begin, and the Lease is released
+// when the last run has ended. Until Resume, the machine does not take the
+// Lease either.
 func (m *Machine) Drain() { m.draining = true }
 
 // Resume ends Drain: this process may take the Lease and begin runs again.

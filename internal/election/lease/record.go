@@ -30,11 +30,12 @@ type Record struct {
 type State string
 
 const (
-	// HandingOver means that the holder releases the Lease when its runs have
-	// ended.
+	// HandingOver means that the holder is finishing its work, and then releases
+	// the Lease.
 	HandingOver State = "handing-over"
 
-	// NotReady means that the holder gives the Lease to any process that asks.
+	// NotReady means that the holder cannot do all of its work, and gives the
+	// Lease to any process that asks.
 	NotReady State = "not-ready"
 )
 
@@ -51,8 +52,8 @@ func (r Record) Released() bool {
 	return free && looksReleased
 }
 
-// Changing is the Layout while a holder waits until all processes with another
-// Layout have stopped.
+// Changing is the Layout while a holder that divides the keys in a new way
+// waits until all processes with the former Layout have stopped working.
 const Changing = "changing"
 
 // truncateTime returns a time with the precision that a Lease stores.

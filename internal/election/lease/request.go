@@ -49,14 +49,16 @@ type Request struct {
 // None and the time of the next call. That time is zero if only an input can
 // change the result.
 func (m *Machine) NextRequest(now time.Time) (Request, time.Time) {
-	// A write goes before a read. While one is pending, the next has to wait,
-	// and is the very same request if the action has not changed.
+	// A write goes before a read. While an earlier write is unanswered, the next
+	// one waits for the retry period.
 	action, at := m.nextWriteDue(now)
 	followsPending := action != None && m.pending.Action != None
 	if again := m.lastWrite.Add(m.times.Retry + m.latency); followsPending && at.Before(again) {
 		at = again
 	}
 	if action != None && !now.Before(at) {
+		// Repeat an unanswered write unchanged. It keeps its times, so the result
+		// is the same whichever of the attempts the server applies.
 		if action != m.pending.Action {
 			record := m.beginWrite(action, now)
 			m.pending = Request{Action: action, Record: record, Sent: now}
@@ -78,7 +80,8 @@ func (m *Machine) NextRequest(now time.Time) (Request, time.Time) {
 	return Request{}, at
 }
 
-// beginWrite begins a write and returns its record.
+// beginWrite returns the record that a write with this action stores. For an
+// Acquire or a Release, it also notes in the machine that the write is sent.
 func (m *Machine) beginWrite(action Action, now time.Time) Record {
 	r := m.record
 	if action == Ask {
@@ -101,9 +104,9 @@ func (m *Machine) beginWrite(action Action, now time.Time) Record {
 	return m.beginAcquire(r, now)
 }
 
-// beginRelease ends the right to work, and returns r as a released Lease. It
-// cannot wait for the response, because the server may apply the release even if
-// none arrives.
+// beginRelease ends the right to work, and returns r as a released Lease. The
+// right must end before the request is sent, because the server may apply the
+// release even if no response arrives.
 func (m *Machine) beginRelease(r Record, now time.Time) Record {
 	m.lastAcquire = time.Time{}
 	m.holdsFrom = time.Time{}
@@ -120,8 +123,9 @@ func (m *Machine) beginRelease(r Record, now time.Time) Record {
 func (m *Machine) beginAcquire(r Record, now time.Time) Record {
 	// Unless this is a renewal, the Lease gets a new holder.
 	if !m.IsRecordedHolder() {
-		// An earlier attempt may still arrive. Keep its time for a while, so
-		// that it is recognized as this process's own.
+		// An earlier attempt to take the Lease may still reach the server. Use the
+		// same acquireTime for a while, so that IsRecordedHolder recognizes the
+		// record of either attempt.
 		if now.Sub(m.acquired) >= m.times.Duration {
 			m.acquired = truncateTime(now)
 		}
@@ -138,7 +142,8 @@ func (m *Machine) beginAcquire(r Record, now time.Time) Record {
 	r.Duration = wholeSeconds(m.times.Duration)
 	r.Renewed = renewalTime(now)
 
-	// A renewal refuses the request of another process, except in a hand-over.
+	// A renewal refuses the request of another process for the Lease. The request
+	// stays if this process is about to release the Lease anyway.
 	if !m.draining {
 		r.Wanted = ""
 	}
@@ -146,9 +151,10 @@ func (m *Machine) beginAcquire(r Record, now time.Time) Record {
 	return r
 }
 
-// nextLayout returns the Layout that an Acquire writes. To replace another
-// layout, the holder first writes Changing for Times.Duration, in which the
-// processes with that layout stop working.
+// nextLayout returns the Layout that an Acquire writes, which says how the keys
+// are divided among Leases: see LayoutAgreed. To replace another layout, the
+// holder first writes Changing for Times.Duration, in which the processes with
+// that layout stop working.
 func (m *Machine) nextLayout(now time.Time) string {
 	switch m.record.Layout {
 	case m.layout, "":
@@ -187,13 +193,17 @@ func (m *Machine) nextWriteDue(now time.Time) (Action, time.Time) {
 		// This process has no use for the Lease.
 		return None, time.Time{}
 	case m.notReady:
-		// A partly ready process takes a free Lease, but asks for none.
+		// A partly ready process takes the Lease once it is free, but does not ask
+		// the holder for it.
 	case m.record.Wanted != "", m.record.Missing, m.Expired(now):
 		// A process has already asked, or there is no holder to ask.
 	case markedNotReady:
-		// The holder is not ready. Ask before its next renewal.
+		// The holder is not ready, so ask for its Lease. The delay lets processes
+		// with fewer Leases ask first. It is kept below Retry, because each renewal
+		// starts it again.
 		return Ask, m.renewalSeen.Add(min(m.acquireDelay, m.times.Retry/2))
 	case m.asking:
+		// The caller wants this Lease: see SetWanted.
 		return Ask, now
 	}
 	return Acquire, m.acquirableAt()
@@ -222,12 +232,16 @@ func (m *Machine) readDue(now time.Time) (at time.Time, ok bool) {
 		// twice in that time, so as not to miss it if the watch is broken.
 		pause /= 2
 	default:
-		// A holder renews at least every half Deadline. If the watch is silent for
-		// a little longer, it may be broken, so poll instead. Read earlier if
-		// LayoutAgreed would run low, because watch events do not extend it.
+		// This process stands by, and relies on the watch. A holder renews at least
+		// every half Deadline, so a watch that is silent for a little longer may be
+		// broken. Poll the Lease then.
 		at = m.lastWatchEvent.Add(m.times.Deadline/2 + m.times.Retry/4)
-		if agree := m.agreedFrom.Add(m.times.Deadline / 2); m.layout != "" && agree.Before(at) {
-			at = agree
+
+		// Watch events do not extend LayoutAgreed, so read when half of its time
+		// has passed.
+		confirmAt := m.agreedFrom.Add(m.times.Deadline / 2)
+		if m.layout != "" && confirmAt.Before(at) {
+			at = confirmAt
 		}
 	}
 

@@ -28,9 +28,10 @@ func (m *Machine) HandleWatchEvent(now time.Time, r Record) {
 }
 
 // HandleResponse handles the Lease that the API server returned for a request.
-// If a newer record has arrived meanwhile, that record stays. Otherwise the
-// answer replaces the known record, even with a lower version: the server was
-// restored from a backup.
+//
+// If a newer record has arrived meanwhile, that record stays. If no other
+// record has arrived, r replaces the known one even with a lower version, which
+// means that the server was restored from a backup.
 func (m *Machine) HandleResponse(now time.Time, request Request, r Record) {
 	if request == m.pending {
 		m.pending = Request{}
@@ -49,8 +50,9 @@ func (m *Machine) matchesKnownVersion(r Record) bool {
 	return r.Version == m.record.Version && r.Missing == m.record.Missing
 }
 
-// updateLayoutAgreement extends LayoutAgreed if r has the layout of this
-// process. The server must have held r at some time after from.
+// updateLayoutAgreement extends LayoutAgreed if r divides the keys among Leases
+// in the same way as this process does. The server must have held r at some
+// time after from.
 func (m *Machine) updateLayoutAgreement(from time.Time, r Record) {
 	if r.Missing || m.layout == "" {
 		return
@@ -60,9 +62,10 @@ func (m *Machine) updateLayoutAgreement(from time.Time, r Record) {
 	}
 }
 
-// HandleFailure handles a request that failed or timed out. A write may still
-// take effect later, so the Lease is read before the next one. HandleFailure
-// returns true if the machine was waiting for this write.
+// HandleFailure handles a request that failed or timed out. If it is the write
+// that the machine is waiting for, HandleFailure returns true. That write may
+// still take effect later, so the Lease is read before the next one. The
+// failure of a read or of a superseded write changes nothing.
 func (m *Machine) HandleFailure(request Request) bool {
 	if request != m.pending {
 		return false
@@ -74,7 +77,8 @@ func (m *Machine) HandleFailure(request Request) bool {
 }
 
 // HandleConflict handles a write that the server refused because the Lease has
-// changed. Unless the change is known, the next request reads the Lease at once.
+// changed. If the machine was still waiting for that write, it has not seen the
+// change yet, so it reads the Lease without the usual pause.
 func (m *Machine) HandleConflict(request Request) {
 	if m.HandleFailure(request) {
 		m.lastRead = time.Time{}
@@ -133,8 +137,10 @@ func (m *Machine) adoptRecord(now time.Time, r Record) {
 func (m *Machine) adoptDeletion(now time.Time, version uint64) {
 	old := m.record
 
-	// Deleting a Lease does not stop its holder. Unless that is this
-	// process, wait as if the Lease had just been renewed.
+	// Deleting a Lease does not stop its holder. If that is this process, it may
+	// create the Lease again at once. Otherwise wait as if the Lease had just
+	// been renewed. A Lease that this process has never seen, or knew to be
+	// missing, starts no new wait.
 	switch {
 	case m.HoldsLease(now):
 		m.expiresAfter = 0
@@ -173,5 +179,8 @@ func (m *Machine) restartExpiry(now time.Time, old Record) {
 		// may have removed the name by an edit, while the holder still works. The
 		// longer duration applies, in case the holder has other settings.
 		m.expiresAfter = max(r.Duration, m.times.Duration)
+	default:
+		// The Lease shows no sign of a holder, as when a manifest has created it
+		// empty. The length of the wait stays as it was.
 	}
 }

@@ -8,8 +8,8 @@ import (
 // Times are the durations of the protocol. All processes that share a Lease
 // should use the same ones.
 type Times struct {
-	// Duration is how long a record must stay unchanged before another process may
-	// take the Lease. It is written to the Lease in whole seconds.
+	// Duration is how long a Lease must go without a renewal before another
+	// process may take it. It is rounded up to whole seconds in the Lease.
 	Duration time.Duration
 
 	// Deadline is how long the holder may work after it sent its last acknowledged
@@ -17,8 +17,8 @@ type Times struct {
 	// different rates, and for runs that end slowly.
 	Deadline time.Duration
 
-	// Retry is the time between two attempts. An attempt may take up to
-	// Deadline, so several can be in flight.
+	// Retry is the usual time between two attempts to acquire or renew the Lease.
+	// An attempt may take up to Deadline, so several can be in flight.
 	Retry time.Duration
 }
 
@@ -32,8 +32,8 @@ func (t Times) Check() error {
 		return fmt.Errorf("RenewDeadline must be at least three times RetryPeriod, which is %v: it is %v",
 			t.Retry, t.Deadline)
 	case t.Duration < t.Deadline+t.Retry:
-		return fmt.Errorf("LeaseDuration must be at least RenewDeadline and RetryPeriod together, which are %v: it is %v",
-			t.Deadline+t.Retry, t.Duration)
+		return fmt.Errorf("LeaseDuration must be at least RenewDeadline and RetryPeriod together, "+
+			"which are %v: it is %v", t.Deadline+t.Retry, t.Duration)
 	}
 	return nil
 }

@@ -1,31 +1,51 @@
 // Package membership is the contract between an election.Elector and the
 // controllers that work under its Leases. It also defines the Elector's status.
 //
+// The objects are divided into shards, and each shard has a Lease. Plain leader
+// election has a single shard. A term is a period in which this process holds
+// the Lease of one shard without interruption, and so may work on its objects.
+//
 // A controller becomes a Member by passing a function, lead, to Elector.Join.
 // Once the member is ready, the Elector calls lead with a Term for each Lease
-// that the process holds. A term ends either by the loss of the Lease, which
-// cancels the context of lead, or by a "hand-over": the Elector closes
-// Term.Ending, waits for lead to return, and then releases the Lease.
+// that the process holds. A term ends in one of two ways:
+//
+//   - The Lease is lost. The Elector cancels the context of lead.
+//   - The Lease is handed over. The Elector closes Term.Ending, waits for lead
+//     to return, and then releases the Lease.
+//
+// # Readiness
+//
+// A leader whose caches do not follow the server cannot do its work, so a Lease
+// should go to a process whose caches do. Each member reports its state with
+// SetReady, and a process is ready if it has members and all of them are ready.
+//
+// There is one exception, so that starting another controller does not cause a
+// failover. A member that joins while the process holds a Lease is left out
+// until it is ready for the first time, provided that some other member is
+// ready.
+//
+// A process that is not ready behaves as follows:
+//
+//   - It keeps its Leases and terms until a ready process asks for a Lease,
+//     because the other processes may have the same problem.
+//   - It does not ask other processes for their Leases.
+//   - If at least one of its members is ready, it still takes a free Lease, so
+//     that this member can work. It first waits for election.unreadyDelay,
+//     which lets a ready process come first.
 package membership
 
 // Member is a part of a process that works under its Leases, such as a controller.
 type Member interface {
-	// SetReady sets why the member cannot work. nil means that its caches are
-	// synced and follow the server. The status shows a problem with the reason
-	// NotSynced. SetReady does not block.
-	//
-	// A process is ready if it has members, and all are ready. A member that
-	// joins while the process holds a Lease counts only from its first
-	// SetReady(nil), so it disturbs no work while it starts.
-	//
-	// A process that is not ready keeps its Leases and terms until a ready
-	// process asks for them. It asks for none. If one of its members is ready,
-	// it takes a Lease that has been free for 5 s.
+	// SetReady tells the Elector whether the member can work. problem is nil if
+	// the member's caches are synced and follow the server. Otherwise it says
+	// what is wrong, for the LeaseStatus.Message of ReasonNotSynced. The package
+	// comment describes the effect on the election. SetReady does not block.
 	SetReady(problem error)
 
 	// Leave removes the member. It closes Term.Ending of the member's terms, and
-	// waits for its lead calls. So lead must not call it. The other members keep
-	// their terms. A further call only waits.
+	// waits until the member's calls of lead have returned, so calling it from
+	// lead would deadlock. The other members keep their terms. Leave may be
+	// called more than once.
 	Leave()
 }
 
@@ -35,9 +55,11 @@ type Term struct {
 	// Shard is the result of Elector.ShardOf for the keys of the term.
 	Shard int
 
-	// Resumed is set if this member had the previous term, and the process has
-	// kept the Lease but renewed it late. No other process can have worked on
-	// the shard since.
+	// Resumed is set if this term continues the member's previous one. That term
+	// was interrupted, typically by a late renewal, but no other process can have
+	// worked on the shard since. The member may therefore keep its state and
+	// carry on, whereas after another leader it must first bring its caches up to
+	// date. A member gets a resumed term even if it is not ready.
 	Resumed bool
 
 	Lease
@@ -45,21 +67,31 @@ type Term struct {
 
 // Lease is the Lease of a shard during one Term. Its methods do not block.
 type Lease interface {
-	// Ending is closed when a clean hand-over begins: the Elector stops, the
-	// shard moves, or the member leaves. A hand-over always ends the term. The
-	// loss of the Lease does not close Ending.
+	// Ending returns a channel that is closed when the member should finish its
+	// work and return from lead: the Elector stops, the shard moves to another
+	// process, or the member leaves. This cannot be undone. The loss of the Lease
+	// does not close the channel, but cancels the context of lead.
 	Ending() <-chan struct{}
 
-	// Valid reports whether the right to work still exists, as it does during a
-	// hand-over. It reads the clock, so it is correct just after the process was
-	// paused. If it returns false, the term's context has ended.
+	// Valid checks the term's deadline against the clock, and returns true if the
+	// member may still work, as it may during a hand-over.
+	//
+	// After the process was paused, the deadline may have passed although the
+	// Elector's timer has not fired yet. Valid then ends the term itself. So
+	// whenever it returns false, the context of lead has been cancelled.
 	Valid() bool
 
-	// LetExpire says that work of the term still runs although its lead call is
-	// about to return. Call finished when that work has ended. If the Elector
-	// stops before that, it neither renews nor releases the Lease. So other
-	// processes wait until the Lease has expired, and this process has that time
-	// to exit. This also holds if the member has left long before. LetExpire has
-	// no effect on a shard that moves while the Elector runs.
+	// LetExpire is for a member that must return from lead although some of its
+	// work still runs, such as a reconcile that hangs. If the Elector released
+	// the Lease, the next leader would start beside that work. The member calls
+	// LetExpire before lead returns, and finished when the work has ended.
+	//
+	// If the Elector stops before finished is called, it neither renews nor
+	// releases the Lease, even if the member has left long before. Other
+	// processes must then wait for the Lease to expire, which gives this process
+	// time to exit.
+	//
+	// LetExpire does not delay a shard that moves while the Elector keeps
+	// running.
 	LetExpire() (finished func())
 }

@@ -8,11 +8,12 @@ type Status struct {
 	// Identity of this process in Leases.
 	Identity string
 
-	// Leases is indexed by shard.
+	// Leases has an entry for each shard, which is a subset of the objects with
+	// its own Lease. Plain leader election has one.
 	Leases []LeaseStatus
 
-	// Moves are the latest failovers, in the order in which this process saw
-	// them. It keeps 20, or twice the number of shards if that is more.
+	// Moves are the latest changes of holder, in the order in which this process
+	// saw them. The Elector drops older ones: see its addMove.
 	Moves []Move
 }
 
@@ -24,8 +25,9 @@ type LeaseStatus struct {
 	// Holder is the identity of the process that the Lease names, or "".
 	Holder string
 
-	// Since is when the holder took the Lease: the Time of that Move or, if it
-	// came before this process, the Lease's acquireTime.
+	// Since is when the Holder took the Lease, or zero if there is no Holder. It
+	// is the Time of the Move if this process has seen one, and otherwise the
+	// Lease's acquireTime.
 	Since time.Time
 
 	// Working is set while this process is the leader for the Lease, and may
@@ -33,7 +35,8 @@ type LeaseStatus struct {
 	Working bool
 
 	// Vacant is set if there is no leader: this process is not Working, and no
-	// other one holds the Lease and renews it.
+	// other process holds the Lease and renews it. On a standby, Working and
+	// Vacant are both false.
 	Vacant bool
 
 	// Changed is when Working or Vacant has last changed, by the clock of this
@@ -60,37 +63,42 @@ const (
 	ReasonNotRenewed    = "NotRenewed"    // the holder has not renewed the Lease in time
 	ReasonNotSynced     = "NotSynced"     // caches do not follow the server
 	ReasonNoHolder      = "NoHolder"      // nobody holds the Lease
-	ReasonCatchingUp    = "CatchingUp"    // the new leader makes its caches current
+	ReasonCatchingUp    = "CatchingUp"    // caches are being updated; set by a controller
 )
 
 // Move records a failover: a Lease got a new holder, or this process has it
 // again after a loss.
 type Move struct {
-	// Time is when the new holder took the Lease, even if this process has seen
-	// that later. It comes from the holder's clock, but is neither in the future
-	// nor before the last time at which the Lease is known to have been
-	// unchanged. If the holder needed several attempts while this process was
-	// cut off, it is the time of an attempt that has failed, at most
-	// Options.LeaseDuration earlier.
+	// Time is when the new holder took the Lease, even if this process learned of
+	// it later.
+	//
+	// It comes from the holder's clock, which may be wrong. So it is limited to
+	// the period in which the move can have happened: from when the Lease was
+	// last known to be unchanged, until this process saw the move.
+	//
+	// A holder that needs several attempts writes the time of an earlier one. So
+	// if this process was cut off meanwhile, Time may be up to
+	// election.Options.LeaseDuration too early.
 	Time time.Time
 
 	// Lease is its namespace and name.
 	Lease string
 
-	// From is the former holder. It is "" if there was none, or if it had
-	// released the Lease before this process started.
+	// From is the former holder. It is "" if there was none, if the holder had
+	// released the Lease before this process started, and for MoveResumed.
 	From string
 
 	// To is the new holder.
-	To     string
+	To string
+
+	// Reason is inferred from the changes of the Lease, which does not store it.
 	Reason MoveReason
 }
 
 // MoveReason says why a Lease has moved.
 type MoveReason string
 
-// The values of Move.Reason. Only MoveExpired and MoveResumed follow a failure
-// of the holder or of its connection.
+// The values of Move.Reason.
 const (
 	// MoveCreated means that the Lease is new.
 	MoveCreated MoveReason = "Created"
