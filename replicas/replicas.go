@@ -44,15 +44,15 @@ type Options struct {
 	// https://github.com/gocampus/hark/blob/main/docs/guide/replicas.md.
 	DivideCache bool
 
-	// LeaseDuration is how long a Lease must stay unchanged before another
+	// LeaseDuration is how long a Lease must go without a renewal before another
 	// process may take it: 15 s by default. It must be at least RenewDeadline
 	// plus RetryPeriod.
 	LeaseDuration time.Duration
 
 	// RenewDeadline is how long the leader may keep reconciling without renewing
 	// its Lease: 10 s by default. It is also the timeout of a request for the
-	// Lease. If these requests take half of it or more, reconciles are
-	// interrupted.
+	// Lease. If these requests take half of RenewDeadline or more, renewals are
+	// confirmed too late, and reconciles are interrupted.
 	RenewDeadline time.Duration
 
 	// RetryPeriod is the time between two attempts to acquire or renew a Lease:
@@ -83,7 +83,8 @@ var ErrHandedOver = election.ErrHandedOver
 // start. It does not exit, and resumes when it has the Lease again.
 type Elector struct{ handle }
 
-// handle lets a hark.Manager reach the implementation of an Elector.
+// handle lets a hark.Manager reach the implementation of an Elector, without
+// making it part of the API: see package opaque.
 type handle = opaque.Handle[*election.Elector]
 
 // New returns the Elector of one program. It sends no request before Run. It
@@ -116,11 +117,14 @@ func (e *Elector) Run(ctx context.Context) error { return opaque.Unwrap(e).Run(c
 // client-go's OnStartedLeading, for work other than a controller that only the
 // leader may do.
 //
-// The context of work ends with ctx, when the shard moves to another process, or
-// with the cause ErrLeaseLost. work must then return quickly. After a loss,
-// another process may start when LeaseDuration minus RenewDeadline has passed.
-// Otherwise the Lease is renewed until work has returned. If work returns early,
-// the process keeps the Lease.
+// work must return quickly when its context ends, which happens in two ways:
+//
+//   - ctx has ended, or the shard moves to another process. The Lease is then
+//     renewed until work has returned.
+//   - The Lease is lost, and the cause is ErrLeaseLost. Another process may start
+//     when LeaseDuration minus RenewDeadline has passed, even if work still runs.
+//
+// If work returns before its context ends, the process keeps the Lease.
 //
 // The process tries to acquire the Leases at once, so call Lead only after the
 // caches that work reads have synced. Lead returns after ctx has ended and all
