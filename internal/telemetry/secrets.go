@@ -23,14 +23,19 @@ const maxSecretBytes = 64 << 10
 // to use. It is safe for concurrent use.
 type Secrets struct {
 	mu sync.Mutex
-	// bytes is the size of the Secrets. Once it exceeds maxSecretBytes, read
-	// stays nil, because Hide then withholds the whole text and needs no values.
+
+	// bytes is the total size of the Secrets that were added.
 	bytes int
-	read  map[*wire.Object]*kube.Kind
+
+	// read holds these Secrets, each with the kind that is needed to decode it.
+	// It is nil once bytes exceeds maxSecretBytes, because Hide then withholds
+	// the whole text and needs no values.
+	read map[*wire.Object]*kube.Kind
 }
 
-// Add remembers objects if they are Secrets. It skips nil objects, and does
-// nothing if s or kind is nil.
+// Add remembers objects if they are Secrets, and skips nil objects. It does
+// nothing if kind is nil, or if s is nil, as it is for a read outside of a
+// reconcile.
 func (s *Secrets) Add(kind *kube.Kind, objects ...*wire.Object) {
 	if s == nil || kind == nil || !redact.Applies(kind.GVK.Group, kind.GVK.Kind) {
 		return
@@ -56,9 +61,12 @@ func (s *Secrets) Add(kind *kube.Kind, objects ...*wire.Object) {
 	}
 }
 
-// Hide wraps err in an error whose text lacks the values of the Secrets. The
-// search for them is put off until the text is first read. If the Secrets exceed
-// maxSecretBytes or cannot be decoded, the whole text is withheld.
+// Hide wraps err in an error whose text lacks the values of the Secrets. It
+// returns err itself if that is nil or no Secret was added.
+//
+// The Secrets are decoded only when the text is first read. If they exceed
+// maxSecretBytes or cannot be decoded, the values are unknown, so the whole
+// text is withheld.
 func (s *Secrets) Hide(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -22,27 +22,31 @@ type Status struct {
 	// Kind of the objects that it reconciles. It is a guess until the server
 	// has confirmed it.
 	Kind kube.Kind
-	// FieldManager is the name under which it writes.
+	// FieldManager is the name under which the controller writes.
 	FieldManager string
-	// Synced is set once it has seen all objects.
+	// Synced is set once the controller has seen all existing objects.
 	Synced bool
-	// Waiting says what is missing until Synced is set. After that it names a
-	// kind whose watches are all stale, unless the controller allows that.
-	// Otherwise it is "".
+	// Waiting says what keeps the controller from working, or is "". Until Synced
+	// is set, that is a first list or the like. Later it is a kind whose watches
+	// have all stopped following the server, unless the controller is allowed to
+	// work with a stale cache.
 	Waiting string
 
-	// Informers are all that it uses. Those of its own kind come first.
+	// Informers are the informers that the controller uses. Those of the kind
+	// that it reconciles come first.
 	Informers []Informer
-	// InformersOnly is set for informers without a queue. Of the fields below,
+	// InformersOnly is set if the status describes a cache without a queue or
+	// workers, such as that of a controller-runtime manager. Of the fields below,
 	// only Unobserved and AwaitsElection then apply.
 	InformersOnly bool
-	// Unobserved are controllers of the process that observers do not see.
+	// Unobserved lists the controllers of the process to which no observer is
+	// attached, because harkctrl does not wrap them.
 	Unobserved []Unobserved
 
-	// Replicas is the state of the leader election. It has no Leases if there
-	// is none. After this process has acquired a Lease, and until its caches
-	// are known to be current, the Lease is not Working and has the reason
-	// CatchingUp.
+	// Replicas is the state of the leader election. It has no Leases if there is
+	// no election. A controller that has just got a Lease first brings its caches
+	// up to date. Meanwhile that Lease is shown as not Working, with
+	// membership.ReasonCatchingUp.
 	Replicas membership.Status
 	// AwaitsElection is set if the controller has not started only because this
 	// process is not the leader in an election that Hark does not run, such as
@@ -50,38 +54,40 @@ type Status struct {
 	// there is a leader.
 	AwaitsElection bool
 
-	// ForeignQueue is set if another library fills the queue and runs the
-	// workers. Informers then lacks the controller's other watches, and Looping
-	// and Fights are not known. Causes say what has changed since the last
-	// reconcile, which need not have triggered this one.
+	// ForeignQueue is set if another library, such as controller-runtime, fills
+	// the queue and runs the workers. Hark then sees less. Informers lacks the
+	// watches that only the other library knows, and Looping and Fights are
+	// empty. Reconcile.Causes says what has changed since the last reconcile,
+	// which need not be what has triggered this one.
 	ForeignQueue bool
 	// LengthOnly is set if a ForeignQueue tells nothing but its length: neither
-	// which keys wait, nor since when, nor in which class.
+	// which keys wait, nor since when, nor with which priority.
 	LengthOnly bool
 	// Queue holds the statistics of the workqueue.
 	Queue workqueue.Stats
 
 	// Counts are those of the reconciles that have ended.
 	Counts workqueue.Counts
-	// Workers is the limit of concurrent reconciles. Running holds the start
-	// time of each current one.
+	// Workers is the limit of concurrent reconciles.
 	Workers int
+	// Running holds the start time of each reconcile in progress.
 	Running []time.Time
-	// Stuck is the number of current reconciles that are stuck: see
-	// workqueue.Running.
+	// Stuck is the number of reconciles in progress that seem to hang. Package
+	// stuck defines when that is.
 	Stuck int
-	// AllBusySince is set if all workers are busy and none has finished for 30
-	// seconds: see workqueue.PoolStats.
+	// AllBusySince is zero unless all workers are busy and none has finished for
+	// a while: see workqueue.PoolStats.
 	AllBusySince time.Time
-	// Looping is the number of keys that are slowed down for a hot loop. It
-	// counts up to 1,000.
+	// Looping is the number of keys that are slowed down for a hot loop, in which
+	// the writes of each reconcile trigger the next one. It counts up to 1,000.
 	Looping int
 	// Fights lists up to 1,000 fights that were active in the last minute, the
 	// oldest first.
 	Fights []Fight
 }
 
-// Unobserved is a controller of which only the numbers of its reconciles are known.
+// Unobserved is a controller without observers, of which only the numbers of
+// reconciles and of failures are known.
 type Unobserved struct {
 	Name           string
 	Runs, Failures int
@@ -93,7 +99,7 @@ type Fight struct {
 	Key watch.Key
 	// Since is when the controller noticed it.
 	Since time.Time
-	// Change is the newest change that the key has made.
+	// Change is the newest change that the key's reconcile has made.
 	Change Cause
 	// Writer is the field manager of the other writer, or "" if that is not known.
 	Writer string
@@ -111,14 +117,16 @@ type Informer struct {
 	All iter.Seq[*wire.Object] `json:"-"`
 }
 
-// IsMissingOptional reports whether the server lacks the informer's optional
-// kind. That is not a failure.
+// IsMissingOptional reports whether the informer's kind is marked as optional,
+// and the server does not have it. Its requests then fail, but that is expected
+// until the CRD is installed.
 func (i *Informer) IsMissingOptional() bool {
 	reason := i.Reflector.Reason
 	return i.Options.Optional && reason != nil && reason.Type == watch.ErrorNotFound
 }
 
-// State is the state of a key.
+// State says what a controller is doing with a key. A key with nothing to do
+// has no State.
 type State string
 
 // The states of a key.
@@ -137,11 +145,11 @@ const (
 	Waiting State = "waiting"
 	// A Skipped key was never queued, because a filter dropped all its changes.
 	Skipped State = "skipped"
-	// A key is Elsewhere if this process does not work on it.
+	// A key is Elsewhere if this process is not the leader for it.
 	Elsewhere State = "elsewhere"
 
-	// The other states occur only with a Status.ForeignQueue. They do not say
-	// whether the key is queued.
+	// The other states occur only with a Status.ForeignQueue. They are inferred
+	// from the versions of the object, and do not say whether the key is queued.
 	Unreconciled State = "unreconciled" // no reconcile of the object has begun in this process
 	Outdated     State = "outdated"     // the object has changed since its last reconcile began
 )
@@ -153,38 +161,45 @@ type KeyStatus struct {
 	// Since is when the State began, or zero.
 	Since time.Time
 
-	// Class and Lane decide its place in the queue.
+	// Class is the key's priority in the queue.
 	Class workqueue.Class
-	Lane  string
+	// Lane is the group of keys, such as a namespace, that the key belongs to.
+	// The queue shares the workers fairly among the lanes.
+	Lane string
 	// Wait is how much longer a Queued key is expected to wait. It is 0 until a
 	// reconcile has ended, and while all workers are stuck.
 	Wait time.Duration
 
 	// Failing is set from a failure until the next success, whatever the State.
 	Failing bool
-	// Tries is the number of reconciles since the last success. Error is that
-	// of the last one.
+	// Tries is the number of reconciles since the last success.
 	Tries int
+	// Error is the text of the last reconcile's error, or "".
 	Error string
-	// Next is when a key that is Retrying or Scheduled is queued. With Limited
-	// that time has passed, and the key waits for the limit of all retries.
-	Next    time.Time
+	// Next is when a delayed key, such as one that is Retrying or Scheduled, is
+	// due to be queued. It is zero for other keys.
+	Next time.Time
+	// Limited is set if Next has passed, but the retry still waits for the rate
+	// limit that all retries share: see workqueue.Options.RetryLimit.
 	Limited bool
 
-	// Stuck and Stack are those of workqueue.Running, for a Running key. A
-	// Retrying key has the Stack of its panic.
+	// Stuck is set if the key is Running, and its reconcile seems to hang.
 	Stuck bool
+	// Stack shows where the reconcile of a Running key hangs, or where that of a
+	// Retrying key has panicked. It is "" if there is nothing to show.
 	Stack string
 	// Cause is the newest cause of the current or the next reconcile, or nil.
 	Cause *Cause
 	// Holder is the other process that holds the Lease of a key that is
 	// Elsewhere, or "".
 	Holder string
-	// Loop is nil unless the key is in a hot loop, and so slowed down.
+	// Loop is nil unless the key is slowed down for a hot loop: see
+	// Status.Looping.
 	Loop *workqueue.Loop
 }
 
-// WaitingFor says why a controller with these informers is not synced.
+// WaitingFor returns the Status.Waiting of a controller that has these
+// informers and is not synced yet.
 func WaitingFor(informers []Informer) string {
 	if len(informers) == 0 {
 		return "waiting for the kinds that it watches"

@@ -15,14 +15,15 @@ import (
 // This file answers two questions about the change in a Cause: who made it, and
 // which fields it affected.
 
-// Writers returns the entries of managedFields whose managers made the change.
-// It returns none if managedFields do not show them, as for a deletion or a
-// removed field. It decodes the metadata.
+// Writers returns the entries of metadata.managedFields whose managers made the
+// change. It returns none if managedFields do not show them, as for a deletion
+// or a removed field. It decodes the metadata of both objects.
 //
 // An entry has the time of its manager's last write, in seconds
 // (https://kubernetes.io/docs/reference/using-api/server-side-apply/). So a
-// second write within a second may change no entry. Writers then returns the
-// newest entries, and certain is false.
+// second write within the same second may change no entry. Writers then guesses
+// that the entries with the latest time made the change. certain is true only
+// if entries are returned and are not such a guess.
 func (c *Cause) Writers() (entries []metav1.ManagedFieldsEntry, certain bool) {
 	// A request to delete an object with finalizers only sets its
 	// deletionTimestamp, which no manager owns.
@@ -45,8 +46,9 @@ func writersBetween(
 	// A manager has written if its entry is new, has another time, or has
 	// gained a field. Losing a field proves nothing, because another manager
 	// may have removed it.
-	var changed, newest []metav1.ManagedFieldsEntry
-	removed := len(after) < len(before)
+	var changed []metav1.ManagedFieldsEntry
+	var newest []metav1.ManagedFieldsEntry // the unchanged entries with the latest time
+	lostFields := len(after) < len(before) // an entry disappears with its last field
 	for _, e := range after {
 		old, known := byWriter[writerOf(e)]
 		rewritten := !known || !e.Time.Equal(old.Time)
@@ -54,7 +56,7 @@ func writersBetween(
 		case rewritten || hasExtraField(e.FieldsV1, old.FieldsV1):
 			changed = append(changed, e)
 		case hasExtraField(old.FieldsV1, e.FieldsV1):
-			removed = true
+			lostFields = true
 		case len(newest) == 0 || newest[0].Time.Before(e.Time):
 			newest = append(newest[:0], e)
 		case e.Time.Equal(newest[0].Time):
@@ -62,11 +64,13 @@ func writersBetween(
 		}
 	}
 
-	// If fields were only removed, that explains the change, and whoever removed
-	// them has left no trace. Naming the newest entries would then be a wrong
-	// guess, so fall back on them only if managedFields show no change at all.
-	if len(changed) > 0 || removed {
-		return changed, len(changed) > 0
+	switch {
+	case len(changed) > 0:
+		return changed, true
+	case lostFields:
+		// The removal explains the change, and whoever made it has left no trace.
+		// Naming the newest entries would be a wrong guess.
+		return nil, false
 	}
 	return newest, false
 }
@@ -113,8 +117,12 @@ func hasExtraField(a, b *metav1.FieldsV1) bool {
 	return !setB.contains(setA)
 }
 
-// fieldSet is a decoded metav1.FieldsV1. Its keys name fields and elements of
-// lists, and "." the enclosing field itself.
+// fieldSet is a decoded metav1.FieldsV1: a tree of the fields that a manager
+// owns. Its keys name fields and elements of lists, and "." stands for the
+// enclosing field itself. For example, the owner of this set owns the map of
+// labels, and the label app in it:
+//
+//	{"f:labels": {".": {}, "f:app": {}}}
 type fieldSet map[string]fieldSet
 
 // contains reports whether s has all members of other.
@@ -131,8 +139,9 @@ func (s fieldSet) contains(other fieldSet) bool {
 	return true
 }
 
-// hasItself reports whether the enclosing field is a member. A member without
-// members below it is written as {}.
+// hasItself reports whether the field that encloses s is in the set, and not
+// only fields below it. If nothing below it is in the set, that is written as
+// {} without a ".".
 func (s fieldSet) hasItself() bool {
 	_, found := s["."]
 	return found || len(s) == 0

@@ -27,9 +27,12 @@ func AddPool[T comparable](s *telemetry.Status, pool workqueue.PoolStats[T]) {
 	}
 }
 
-// All iterates over the items that are not idle, each once: the running ones,
-// the queued ones in their expected order, the delayed ones, and the parked
-// ones. It sets neither Key, Error nor Cause.
+// All iterates over the items that are not idle, each once. The running items
+// come first, then the queued ones in their expected order, then the delayed
+// ones. Last come the parked items, which have failed and are not retried.
+//
+// The caller must fill in KeyStatus.Key, Error and Cause, which depend on what
+// the items stand for.
 func All[T comparable](pool *workqueue.Pool[T]) iter.Seq2[T, telemetry.KeyStatus] {
 	return func(yield func(T, telemetry.KeyStatus) bool) {
 		stats := pool.Stats()
@@ -45,7 +48,8 @@ func All[T comparable](pool *workqueue.Pool[T]) iter.Seq2[T, telemetry.KeyStatus
 			}
 		}
 
-		// A parked item may be in the queue as well, and must not be yielded twice.
+		// An item stays parked until its next run has ended, so it may be in the
+		// queue as well. It must not be yielded twice.
 		parkedInQueue := map[T]bool{}
 		byState := [][]workqueue.Entry[T]{queue.Processing, queue.Queued, queue.Delayed}
 		for _, entries := range byState {
@@ -84,7 +88,8 @@ func describe[T comparable](e *workqueue.Entry[T], workers int) telemetry.KeySta
 		s.Tries = e.Failed.Tries
 	}
 	if e.Loop.Rest > 0 {
-		// Only a loop that the queue slows down has a Rest.
+		// The item's own writes keep triggering it. Such a loop is reported only
+		// once the queue slows it down, by a Rest between the runs.
 		s.Loop = new(e.Loop)
 	}
 
@@ -104,8 +109,9 @@ func describe[T comparable](e *workqueue.Entry[T], workers int) telemetry.KeySta
 	case e.Waiting:
 		s.State = telemetry.Waiting
 	case e.Failed != nil && e.Failed.Outcome == workqueue.Parked:
-		// The item has a change pending, which is delayed because its own failed
-		// run may have made it. Until then it is shown as parked.
+		// A change will end the parking. The queue delays it, because the failed
+		// run may have made that change itself. Until it is due, the item is shown
+		// as parked.
 		s.State = telemetry.Parked
 		s.Since = endOf(e.Failed)
 	case e.Failed != nil && e.Failed.Outcome == workqueue.Retried:
@@ -130,8 +136,9 @@ func describeParked[T comparable](last *workqueue.Attempt[T]) telemetry.KeyStatu
 	}
 }
 
-// PanicStack returns the stack of a workqueue.PanicError from the call of panic
-// on, and "" for other errors.
+// PanicStack returns the stack of a workqueue.PanicError, and "" for other
+// errors. It drops the frames above the call of panic, which only show how the
+// panic was recovered.
 func PanicStack(err error) string {
 	panicked, ok := errors.AsType[*workqueue.PanicError](err)
 	if !ok {
@@ -143,4 +150,5 @@ func PanicStack(err error) string {
 	return string(panicked.Stack[start:])
 }
 
+// endOf returns when an attempt ended.
 func endOf[T comparable](a *workqueue.Attempt[T]) time.Time { return a.Started.Add(a.Duration) }

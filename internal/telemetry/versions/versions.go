@@ -1,6 +1,9 @@
 // Package versions says what has changed in an object since its last reconcile.
-// It is for queues whose event handlers are not Hark's, and so do not say why
-// they add a key.
+//
+// The dashboard and the traces show why each reconcile runs. Hark's own event
+// handlers record that, but those of controller-runtime only add a key to the
+// queue. So package harkctrl infers the cause, by comparing the object with the
+// version that the previous reconcile began with.
 package versions
 
 import (
@@ -60,8 +63,9 @@ func (l *Last) Forget(k watch.Key) {
 	}
 }
 
-// State returns telemetry.Unreconciled or telemetry.Outdated if the store has a
-// version with which no reconcile has begun, and otherwise "".
+// State returns telemetry.Unreconciled if no reconcile of the object has begun,
+// and telemetry.Outdated if the object has changed since the last one began. It
+// returns "" if the object is unchanged or does not exist.
 func (l *Last) State(k watch.Key) telemetry.State {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -78,9 +82,12 @@ func (l *Last) State(k watch.Key) telemetry.State {
 	return ""
 }
 
-// Advance records that a reconcile begins. It returns the current object, or
-// nil, and how that has changed since the last reconcile. The cause has no
-// times, and is zero if no change is known.
+// Advance records that a reconcile of k begins. It returns the current object,
+// and how that has changed since the last reconcile. The cause has no times,
+// because no event was seen, and is zero if no change is known.
+//
+// If the object does not exist, Advance records nothing, and returns nil and
+// the zero cause.
 func (l *Last) Advance(kind *kube.Kind, k watch.Key) (*wire.Object, telemetry.Cause) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
