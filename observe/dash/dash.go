@@ -28,11 +28,12 @@ type Dashboard struct {
 	core *core.Dashboard
 }
 
-// observer makes a Dashboard an observe.Observer.
+// observer makes a Dashboard an observe.Observer: see package opaque.
 type observer = opaque.Handle[telemetry.Observer]
 
 // New returns a dashboard, which is empty until a manager gets it as an observer.
 func New(o Options) *Dashboard {
+	// The conversion requires both Options to have the same fields.
 	d := core.New(core.Options(o))
 	return &Dashboard{observer: telemetry.Public(d), core: d}
 }

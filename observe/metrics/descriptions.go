@@ -5,21 +5,23 @@ import (
 )
 
 // metric describes one of the metrics that a Collector exports. The package
-// comment lists them for users.
+// comment lists them for users. Those of Leases are in replicas.go.
+//
+// The help texts call an object in the work queue a "key".
 type metric struct {
 	*prometheus.Desc
-	name string
-	kind prometheus.ValueType // unused for a histogram
+	name      string               // a Desc does not reveal it
+	valueType prometheus.ValueType // unused for a histogram
 }
 
 func newCounter(name, help string, labels ...string) metric {
 	desc := prometheus.NewDesc(name, help, labels, nil)
-	return metric{Desc: desc, name: name, kind: prometheus.CounterValue}
+	return metric{Desc: desc, name: name, valueType: prometheus.CounterValue}
 }
 
 func newGauge(name, help string, labels ...string) metric {
 	desc := prometheus.NewDesc(name, help, labels, nil)
-	return metric{Desc: desc, name: name, kind: prometheus.GaugeValue}
+	return metric{Desc: desc, name: name, valueType: prometheus.GaugeValue}
 }
 
 // describeHistogram returns a metric whose series come from newHistogram.
@@ -33,17 +35,17 @@ var (
 		"Total number of reconciliations per controller", "controller", "result")
 	errorCount = newCounter("controller_runtime_reconcile_errors_total",
 		"Total number of reconciliation errors per controller", "controller")
-	terminal = newCounter("controller_runtime_terminal_reconcile_errors_total",
+	terminalErrors = newCounter("controller_runtime_terminal_reconcile_errors_total",
 		"Total number of terminal reconciliation errors per controller", "controller")
 	panics = newCounter("controller_runtime_reconcile_panics_total",
 		"Total number of reconciliation panics per controller", "controller")
 	timeouts = newCounter("controller_runtime_reconcile_timeouts_total",
 		"Total number of reconciliation timeouts per controller", "controller")
-	durations = describeHistogram("controller_runtime_reconcile_time_seconds",
+	reconcileTime = describeHistogram("controller_runtime_reconcile_time_seconds",
 		"Length of time per reconciliation per controller", "controller")
 	workers = newGauge("controller_runtime_max_concurrent_reconciles",
 		"Maximum number of concurrent reconciles per controller", "controller")
-	active = newGauge("controller_runtime_active_workers",
+	activeWorkers = newGauge("controller_runtime_active_workers",
 		"Number of currently used workers per controller", "controller")
 )
 
@@ -56,15 +58,15 @@ var (
 		"Total number of adds handled by workqueue", "name", "controller")
 	retries = newCounter("workqueue_retries_total",
 		"Total number of retries handled by workqueue", "name", "controller")
-	waits = describeHistogram("workqueue_queue_duration_seconds",
+	queueDuration = describeHistogram("workqueue_queue_duration_seconds",
 		"How long in seconds an item stays in workqueue before being requested",
 		"name", "controller")
-	works = describeHistogram("workqueue_work_duration_seconds",
+	workDuration = describeHistogram("workqueue_work_duration_seconds",
 		"How long in seconds processing an item from workqueue takes", "name", "controller")
-	unfinished = newGauge("workqueue_unfinished_work_seconds",
+	unfinishedWork = newGauge("workqueue_unfinished_work_seconds",
 		"How many seconds of work is in progress and not yet in work_duration",
 		"name", "controller")
-	longest = newGauge("workqueue_longest_running_processor_seconds",
+	longestRunning = newGauge("workqueue_longest_running_processor_seconds",
 		"How many seconds the longest running processor has been running",
 		"name", "controller")
 )
@@ -73,16 +75,16 @@ var (
 var (
 	synced = newGauge("hark_controller_synced",
 		"Whether the controller waits for no first list", "controller")
-	oldest = newGauge("hark_oldest_queued_seconds",
+	oldestQueued = newGauge("hark_oldest_queued_seconds",
 		"How long the oldest queued key has waited", "controller")
-	parked = newGauge("hark_parked_keys",
+	parkedKeys = newGauge("hark_parked_keys",
 		"Keys that are not retried until their object or a related one changes",
 		"controller")
-	failing = newGauge("hark_failing_keys",
+	failingKeys = newGauge("hark_failing_keys",
 		"Keys that have failed since their last success, and are not parked", "controller")
-	waiting = newGauge("hark_waiting_keys",
+	waitingKeys = newGauge("hark_waiting_keys",
 		"Keys that wait for a cache or the API server, which is no failure", "controller")
-	queued = newGauge("hark_queued_keys",
+	queuedKeys = newGauge("hark_queued_keys",
 		"Queued keys by class; urgent ones count as changes", "controller", "class")
 	stuck = newGauge("hark_stuck_reconciles",
 		"Reconciles that run past their timeout, for 5 minutes without one, or in a deadlock",
@@ -90,12 +92,12 @@ var (
 	allBusy = newGauge("hark_all_workers_busy_seconds",
 		"How long all workers have been busy without finishing, from 30 seconds on",
 		"controller")
-	missing = newGauge("hark_missing_object_keys",
+	missingObjectKeys = newGauge("hark_missing_object_keys",
 		"Keys that have read an object which is not in the cache, and have not failed",
 		"controller")
-	failingFor = newGauge("hark_oldest_failing_seconds",
+	oldestFailing = newGauge("hark_oldest_failing_seconds",
 		"How long the key that has been failing longest has done so", "controller")
-	looping = newGauge("hark_looping_keys",
+	loopingKeys = newGauge("hark_looping_keys",
 		"Keys that are slowed down because each reconcile causes the next one", "controller")
 	fights = newGauge("hark_fights",
 		"Changes that a key keeps making because another writer keeps undoing them",
@@ -116,21 +118,24 @@ var (
 		"informer")
 	lastEvent = newGauge("hark_informer_last_event_timestamp_seconds",
 		"When the API server last sent anything", "informer")
-	pending = newGauge("hark_handler_pending_events",
+	pendingEvents = newGauge("hark_handler_pending_events",
 		"Events that wait for a handler", "informer", "handler")
 )
 
-// standardMetrics have the names of controller-runtime and client-go.
-// ownMetrics are the others.
+// standardMetrics have the names of controller-runtime and client-go, and
+// ownMetrics are the others. A new metric must be added to one of these lists,
+// because subset.Collect drops all other series.
 var (
 	standardMetrics = []metric{
-		reconciles, errorCount, terminal, panics, timeouts, durations, workers, active,
-		depth, adds, retries, waits, works, unfinished, longest, master,
+		reconciles, errorCount, terminalErrors, panics, timeouts, reconcileTime,
+		workers, activeWorkers,
+		depth, adds, retries, queueDuration, workDuration, unfinishedWork, longestRunning,
+		leaderStatus,
 	}
 	ownMetrics = []metric{
-		synced, oldest, parked, failing, waiting, queued, stuck, allBusy, looping, fights,
-		missing, failingFor,
-		objects, events, relists, watchFailures, stale, lastEvent, pending,
-		holder, acquired, reason,
+		synced, oldestQueued, parkedKeys, failingKeys, waitingKeys, queuedKeys,
+		stuck, allBusy, loopingKeys, fights, missingObjectKeys, oldestFailing,
+		objects, events, relists, watchFailures, stale, lastEvent, pendingEvents,
+		leaseHolder, leaseAcquired, leaseReason,
 	}
 )

@@ -13,7 +13,8 @@
 // If the registry already has metrics with these names, Hark adds the prefix
 // "hark_" to its own.
 //
-//	controller_runtime_reconcile_total{controller,result}   result: success, error, requeue_after, requeue
+//	controller_runtime_reconcile_total{controller,result}
+//	    result: success, error, requeue_after, requeue
 //	controller_runtime_reconcile_errors_total{controller}
 //	controller_runtime_terminal_reconcile_errors_total{controller}
 //	controller_runtime_reconcile_panics_total{controller}
@@ -21,7 +22,9 @@
 //	controller_runtime_reconcile_time_seconds{controller}
 //	controller_runtime_max_concurrent_reconciles{controller}
 //	controller_runtime_active_workers{controller}
-//	workqueue_depth{name,controller,priority}               priority: -100 for routine work (first list, resync, polling), otherwise 0
+//	workqueue_depth{name,controller,priority}
+//	    priority: -100 for routine work (first list, resync, polling),
+//	    otherwise 0
 //	workqueue_adds_total{name,controller}
 //	workqueue_retries_total{name,controller}
 //	workqueue_queue_duration_seconds{name,controller}
@@ -45,25 +48,45 @@
 // # Additional metrics
 //
 // These metrics have no counterpart in controller-runtime. A key is an object
-// in the work queue:
+// in the work queue, and a standby is a replica that is not the leader:
 //
-//	hark_controller_synced{controller}                 1 once the first lists are complete, and on a standby of harkctrl
-//	hark_oldest_queued_seconds{controller}             how long the oldest queued key has waited
-//	hark_parked_keys{controller}                       keys that are not retried any more
-//	hark_failing_keys{controller}                      keys that have failed since their last success, and are not parked
-//	hark_oldest_failing_seconds{controller}            how long the first of those has been failing
-//	hark_waiting_keys{controller}                      keys that wait for a cache or the server; counted neither as reconciles nor as errors
-//	hark_queued_keys{controller,class}                 class: change (also urgent keys), routine
-//	hark_stuck_reconciles{controller}                  reconciles past their timeout, 5 minutes without one, or in a deadlock
-//	hark_all_workers_busy_seconds{controller}          how long no worker has been free or has finished; 0 below 30 s
-//	hark_missing_object_keys{controller}               keys whose Get of a kind of hark.Reads has found no object, unless they fail
-//	hark_looping_keys{controller}                      keys that are slowed down for a hot loop
-//	hark_fights{controller}                            changes that another writer keeps undoing
+//	hark_controller_synced{controller}
+//	    1 once the first lists are complete; also 1 on a standby that waits
+//	    for controller-runtime's leader election
+//	hark_oldest_queued_seconds{controller}
+//	    how long the oldest queued key has waited
+//	hark_parked_keys{controller}
+//	    keys that have failed, and are not retried until their object or a
+//	    related one changes
+//	hark_failing_keys{controller}
+//	    keys that have failed since their last success, and are not parked
+//	hark_oldest_failing_seconds{controller}
+//	    the longest time for which one of these keys has been failing
+//	hark_waiting_keys{controller}
+//	    keys that wait for a cache or the server; counted neither as
+//	    reconciles nor as errors
+//	hark_queued_keys{controller,class}
+//	    class: routine for a first list, a resync or polling, and change for
+//	    all other keys
+//	hark_stuck_reconciles{controller}
+//	    reconciles that have outlasted their timeout, or at least 5 minutes
+//	    if they have none, or that are in a deadlock
+//	hark_all_workers_busy_seconds{controller}
+//	    how long no worker has been free or has finished; 0 below 30 s
+//	hark_missing_object_keys{controller}
+//	    keys whose reconcile has not failed, but has tried to Get an object
+//	    that does not exist; only for the kinds of hark.Reads
+//	hark_looping_keys{controller}
+//	    keys that are slowed down because each reconcile triggers the next
+//	hark_fights{controller}
+//	    changes that another writer keeps undoing
 //	hark_informer_objects{informer}
 //	hark_informer_events_total{informer}
 //	hark_informer_relists_total{informer}
-//	hark_informer_failures{informer}                   failed requests since the last event
-//	hark_informer_stale{informer}                      1 once requests have failed for 40 s, or have been silent for 160 s
+//	hark_informer_failures{informer}
+//	    failed requests since the last event
+//	hark_informer_stale{informer}
+//	    1 once requests have failed for 40 s, or have been silent for 160 s
 //	hark_informer_last_event_timestamp_seconds{informer}
 //	hark_handler_pending_events{informer,handler}
 //
@@ -75,9 +98,12 @@
 // leader_election_master_status and the following metrics. Every replica
 // reports all Leases, including those that it does not hold:
 //
-//	hark_lease_holder_info{name,holder}                1 for the process that holds the Lease
-//	hark_lease_acquired_timestamp_seconds{name}        when the holder took it
-//	hark_lease_status_reason{name,reason}              why there is no leader, or why this process is about to stop leading
+//	hark_lease_holder_info{name,holder}
+//	    1 for the process that holds the Lease
+//	hark_lease_acquired_timestamp_seconds{name}
+//	    when the holder took it
+//	hark_lease_status_reason{name,reason}
+//	    why there is no leader, or why this process is about to stop leading
 //
 // The reasons are explained in
 // https://github.com/gocampus/hark/blob/main/docs/operate/troubleshooting.md#there-is-no-leader.

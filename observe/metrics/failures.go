@@ -10,8 +10,13 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// failures records since when each key of a controller has been failing. A mere
-// count cannot tell one key that keeps failing from many that each fail once.
+// failures records since when each key of a controller has been failing, for
+// hark_oldest_failing_seconds. A mere count cannot tell one key that keeps
+// failing from many that each fail once.
+//
+// A failed key is either retried after a backoff, or "parked": it is not tried
+// again until its object or a related one changes.
+//
 // The zero value is ready to use, and is safe for concurrent use.
 type failures struct {
 	mu   sync.Mutex
@@ -20,17 +25,19 @@ type failures struct {
 
 // failure describes a key whose last reconcile failed.
 type failure struct {
-	since    time.Time // the first one since the last success
-	retry    time.Time // when the next try is due
+	since    time.Time // when the first failure after the last success ended
+	retry    time.Time // when the next try is due; unused if isParked
 	isParked bool      // the key is not retried until something changes
 }
 
-// overdueRetry is the time after which a key counts as gone if its retry has
-// not come, as after a failover.
+// overdueRetry is how long after its due time a retry is still expected. After
+// that, the key is assumed to have left the queue, for example because another
+// process has become its leader.
 const overdueRetry = 20 * time.Minute
 
-// observeEnd records the outcome of a reconcile. One that only waits for a
-// cache neither begins nor ends a series of failures.
+// observeEnd records the outcome of a reconcile. A failure begins or continues
+// a series of failures, and any other outcome ends it. The exception is a
+// reconcile that has to wait for a cache, which changes nothing.
 func (f *failures) observeEnd(r *telemetry.Reconcile) {
 	if r.Outcome == workqueue.Waiting {
 		return
@@ -56,22 +63,27 @@ func (f *failures) observeEnd(r *telemetry.Reconcile) {
 	f.keys[r.Item.Clone()] = next
 }
 
-// sweep forgets the keys that have left the queue without a reconcile, and
-// returns the longest time for which a remaining key has been failing. Parked
-// keys do not count for that time.
-func (f *failures) sweep(q *workqueue.Stats) (longest time.Duration) {
+// forgetDropped forgets the keys that have left the queue without a reconcile.
+// q holds the current statistics of the queue.
+func (f *failures) forgetDropped(q *workqueue.Stats) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	// No hook reports a dropped key, so infer it from the queue's counts and
-	// from overdue retries.
+	// No hook reports a dropped key, so it has to be inferred. A key is gone if
+	// the queue has no key in that state at all, or if its retry is long overdue.
 	maps.DeleteFunc(f.keys, func(_ watch.Key, entry failure) bool {
 		if entry.isParked {
 			return q.Parked == 0
 		}
 		return q.Failing == 0 || time.Since(entry.retry) > overdueRetry
 	})
+}
 
+// longest returns the longest time for which a key has been failing. Parked
+// keys do not count.
+func (f *failures) longest() (longest time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	for _, entry := range f.keys {
 		if !entry.isParked {
 			longest = max(longest, time.Since(entry.since))
@@ -80,8 +92,9 @@ func (f *failures) sweep(q *workqueue.Stats) (longest time.Duration) {
 	return longest
 }
 
-// forgetDeleted forgets a parked key with its object, because a predicate may
-// drop the reconcile of that deletion.
+// forgetDeleted forgets a parked key whose object was deleted. A predicate may
+// filter out the deletion, and no further reconcile would then clear the entry.
+// A key that is retried needs no such help, because its retry still comes.
 func (f *failures) forgetDeleted(k watch.Key) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -45,34 +45,44 @@ func newHistogram(of metric, buckets []float64, labels prometheus.Labels) histog
 }
 
 // Desc implements prometheus.Metric. It returns the description that the
-// Collector has registered, by which subset.Collect selects the series. That of
-// the embedded Histogram is another one, with constant labels.
+// Collector has registered, because subset.Collect selects the series by
+// comparing these pointers. The embedded Histogram has a description of its
+// own, which would not match.
 func (h histogram) Desc() *prometheus.Desc { return h.of.Desc }
 
-// histograms holds the histograms of one controller. waits and works observe
-// every key that leaves the queue. durations leaves out the reconciles that
-// were skipped or had to wait for a cache.
-type histograms struct{ waits, works, durations histogram }
+// histograms holds the histograms of one controller.
+type histograms struct {
+	// queueDuration is how long a key was queued before a worker took it.
+	queueDuration histogram
+
+	// workDuration is how long the worker was then busy with the key.
+	workDuration histogram
+
+	// reconcileTime is like workDuration, but leaves out the reconciles that were
+	// skipped or had to wait for a cache, as the counts of reconciles do.
+	reconcileTime histogram
+}
 
 func newHistograms(name string) histograms {
-	queue := prometheus.Labels{"name": name, "controller": name}
+	queueLabels := prometheus.Labels{"name": name, "controller": name}
+	controllerLabels := prometheus.Labels{"controller": name}
 	return histograms{
-		waits:     newHistogram(waits, queueBuckets, queue),
-		works:     newHistogram(works, queueBuckets, queue),
-		durations: newHistogram(durations, reconcileBuckets, prometheus.Labels{"controller": name}),
+		queueDuration: newHistogram(queueDuration, queueBuckets, queueLabels),
+		workDuration:  newHistogram(workDuration, queueBuckets, queueLabels),
+		reconcileTime: newHistogram(reconcileTime, reconcileBuckets, controllerLabels),
 	}
 }
 
 // observeStart is the Started hook. It records how long the key was queued.
 func (h *histograms) observeStart(ctx context.Context, r *telemetry.Reconcile) context.Context {
-	h.waits.Observe(r.Waited.Seconds())
+	h.queueDuration.Observe(r.Waited.Seconds())
 	return ctx
 }
 
 // observeEnd records how long a reconcile took.
 func (h *histograms) observeEnd(_ context.Context, r *telemetry.Reconcile) {
-	h.works.Observe(r.Duration.Seconds())
+	h.workDuration.Observe(r.Duration.Seconds())
 	if r.IsCounted() {
-		h.durations.Observe(r.Duration.Seconds())
+		h.reconcileTime.Observe(r.Duration.Seconds())
 	}
 }

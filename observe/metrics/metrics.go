@@ -21,8 +21,9 @@ import (
 
 // Options configure a Collector. The zero value is ready to use.
 type Options struct {
-	// OmitStandard leaves out the metrics that have controller-runtime's names,
-	// because the program reports them otherwise.
+	// OmitStandard leaves out the metrics that have controller-runtime's names.
+	// Set it if something else in the program already reports them for these
+	// controllers.
 	OmitStandard bool
 }
 
@@ -34,10 +35,13 @@ type Collector struct {
 
 	mu          sync.Mutex
 	controllers []*controller
-	stopped     bool // the only controller has stopped
+
+	// allStopped is set if no controller runs any more. controllers then holds
+	// only the final values of the one that stopped last: see remove.
+	allStopped bool
 }
 
-// observer makes a Collector an observe.Observer.
+// observer makes a Collector an observe.Observer: see package opaque.
 type observer = opaque.Handle[telemetry.Observer]
 
 // New returns a collector without controllers, and registers its metrics. Add
@@ -91,20 +95,20 @@ func registerStandard(registry prometheus.Registerer, metrics prometheus.Collect
 	return fmt.Errorf("metrics: %w", err)
 }
 
-// attach adds a controller. The second controller of one name has the
-// label NAME-2. The metrics of a controller end when it stops. Those of the
-// last controller stay until another one is attached.
+// attach adds a controller, and returns the hooks that feed its metrics. If
+// another controller has the same name, the new one is labelled NAME-2, NAME-3
+// and so on, because Prometheus rejects duplicate series.
 func (c *Collector) attach(to telemetry.Controller) telemetry.Hooks {
 	status := to.Status()
 	name := sanitizeLabel(status.Name)
 	added := &controller{name: name, status: to.Status}
-	added.reads, _ = to.(telemetry.ReadTracker)
+	added.reads, _ = to.(telemetry.ReadTracker) // optional
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.stopped {
+	if c.allStopped {
 		c.controllers = nil
-		c.stopped = false
+		c.allStopped = false
 	}
 
 	sameName := func(other *controller) bool { return other.name == added.name }
@@ -132,8 +136,12 @@ func (c *Collector) attach(to telemetry.Controller) telemetry.Hooks {
 	}
 }
 
-// remove drops a controller that has stopped. If it is the last one, its final
-// status stays, without the references that would keep its caches in memory.
+// remove drops the series of a controller that has stopped.
+//
+// If no other controller is left, the final values stay until another one is
+// attached, so that a scrape after the stop still finds them. They are kept in
+// a copy, without the references that would keep the controller's caches in
+// memory.
 func (c *Collector) remove(stopped *controller) {
 	last := stopped.status()
 	totalAdds := stopped.updateAdds(&last.Queue)
@@ -144,7 +152,7 @@ func (c *Collector) remove(stopped *controller) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.controllers) == 1 {
-		c.stopped = true
+		c.allStopped = true
 		c.controllers = []*controller{{
 			name:       stopped.name,
 			status:     func() telemetry.Status { return last },
@@ -190,7 +198,7 @@ type sink func(prometheus.Metric)
 
 // send passes on one value of a counter or a gauge.
 func (out sink) send(m metric, value float64, labels ...string) {
-	out(prometheus.MustNewConstMetric(m.Desc, m.kind, value, labels...))
+	out(prometheus.MustNewConstMetric(m.Desc, m.valueType, value, labels...))
 }
 
 // unixSeconds returns t as a Prometheus timestamp.
@@ -206,17 +214,19 @@ func (c *Collector) collect(out sink) {
 	// that each series is sent only once.
 	informers := map[string]informer.Status{}
 	leases := map[string]membership.LeaseStatus{}
-	for _, controller := range controllers {
-		status := controller.status()
+	for _, ctrl := range controllers {
+		status := ctrl.status()
 		if !status.InformersOnly {
-			controller.collect(out, &status)
+			ctrl.collect(out, &status)
 		}
 
 		for _, i := range status.Informers {
 			mergeInformer(informers, i)
 		}
 
-		// A Lease counts as working if any controller works with it.
+		// Each controller reports whether it works under the Lease, and one may
+		// still be updating its caches while another already works. Prefer the
+		// status of one that works.
 		for _, l := range status.Replicas.Leases {
 			if name := sanitizeLabel(l.Lease); !leases[name].Working {
 				leases[name] = l
@@ -261,7 +271,7 @@ func collectInformer(out sink, name string, status informer.Status) {
 		byHandler[sanitizeLabel(h.Name)] += h.Pending
 	}
 	for handler, n := range byHandler {
-		out.send(pending, float64(n), name, handler)
+		out.send(pendingEvents, float64(n), name, handler)
 	}
 }
 

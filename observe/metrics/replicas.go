@@ -8,22 +8,27 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
-// The metrics of leader election and shards, for each Lease. The first has the
-// name that controller-runtime uses.
+// The metrics of leader election. Each has a series for each Lease, of which
+// there are several if the objects are divided into shards. The first metric
+// has the name that controller-runtime uses.
 var (
-	master = newGauge("leader_election_master_status",
+	leaderStatus = newGauge("leader_election_master_status",
 		"Whether this process works with the Lease", "name")
-	holder = newGauge("hark_lease_holder_info",
+	leaseHolder = newGauge("hark_lease_holder_info",
 		"The process that the Lease names", "name", "holder")
-	acquired = newGauge("hark_lease_acquired_timestamp_seconds",
+	leaseAcquired = newGauge("hark_lease_acquired_timestamp_seconds",
 		"When the holder took the Lease", "name")
-	reason = newGauge("hark_lease_status_reason",
+	leaseReason = newGauge("hark_lease_status_reason",
 		"Why no process works with the Lease, or why this one is about to stop",
 		"name", "reason")
 )
 
-// collectLeases reports the metrics of Leases. Like controller-runtime, it
-// labels a Lease without its namespace, unless another one has taken that name.
+// collectLeases reports the metrics of Leases. The keys of leases have the form
+// "namespace/name".
+//
+// As in controller-runtime, the label of a Lease is its name alone. If Leases
+// in several namespaces share a name, all but the first keep their namespace,
+// because Prometheus rejects duplicate series.
 func collectLeases(out sink, leases map[string]membership.LeaseStatus) {
 	taken := map[string]bool{}
 
@@ -35,13 +40,13 @@ func collectLeases(out sink, leases map[string]membership.LeaseStatus) {
 			taken[short] = true
 		}
 
-		out.send(master, boolToFloat(lease.Working), name)
+		out.send(leaderStatus, boolToFloat(lease.Working), name)
 		if lease.Holder != "" {
-			out.send(holder, 1, name, sanitizeLabel(lease.Holder))
-			out.send(acquired, unixSeconds(lease.Since), name)
+			out.send(leaseHolder, 1, name, sanitizeLabel(lease.Holder))
+			out.send(leaseAcquired, unixSeconds(lease.Since), name)
 		}
 		if lease.Reason != "" {
-			out.send(reason, 1, name, lease.Reason)
+			out.send(leaseReason, 1, name, lease.Reason)
 		}
 	}
 }

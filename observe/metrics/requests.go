@@ -47,5 +47,6 @@ func (t *countingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-// WrappedRoundTripper lets client-go close idle connections and find their settings.
+// WrappedRoundTripper lets client-go reach the underlying transport, to close
+// its idle connections and to read its TLS settings.
 func (t *countingTransport) WrappedRoundTripper() http.RoundTripper { return t.next }

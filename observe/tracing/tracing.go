@@ -29,23 +29,27 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
-// Annotation holds the W3C trace context of the last change of an object.
-// Programs that set it with Annotate link their trace to the reconciles that
-// the change causes.
+// Annotation is the name of the annotation in which Annotate stores a W3C trace
+// context. The span of a reconcile is linked to the trace in its object's
+// annotation, until a later write replaces or removes that.
 const Annotation = "hark.gocampus.github.io/traceparent"
 
 // scope is the instrumentation scope of the spans.
 const scope = "github.com/gocampus/hark/observe/tracing"
 
-// Observer is an observe.Observer that makes a span named "reconcile NAME" of
-// each reconcile. The span has an event for each cause, and is linked to the
-// trace in the object's Annotation.
+// Observer is an observe.Observer that records a span named "reconcile NAME"
+// for each reconcile, where NAME is that of the controller. The span has an
+// event for each change or other cause that has led to the reconcile, and is
+// linked to the trace in the object's Annotation.
+//
+// No span is exported for a reconcile that was skipped, or that has to wait for
+// a cache.
 type Observer struct {
 	observer
 	tracer trace.Tracer
 }
 
-// observer makes an Observer an observe.Observer.
+// observer makes an Observer an observe.Observer: see package opaque.
 type observer = opaque.Handle[telemetry.Observer]
 
 // New returns an Observer. A nil provider means that of otel.SetTracerProvider,
@@ -114,7 +118,9 @@ func spanOptions(name string, r *telemetry.Reconcile) []trace.SpanStartOption {
 	return options
 }
 
-// addCauseEvent adds a cause to a span, at the time when it was received.
+// addCauseEvent adds an event to a span for one cause of its reconcile, at the
+// time when the cause was received. The event is named after the type of the
+// change, or else after the reason, such as "requeue".
 func addCauseEvent(span trace.Span, c telemetry.Cause) {
 	attributes := []attribute.KeyValue{attribute.String("hark.cause", string(c.Reason))}
 	if c.Kind != nil {
@@ -146,8 +152,10 @@ func (o *Observer) endSpan(ctx context.Context, r *telemetry.Reconcile) {
 	}
 	span.SetAttributes(attribute.Stringer("hark.outcome", r.Outcome))
 
+	// ErrAgain only asks for another reconcile.
+	failed := r.Err != nil && !errors.Is(r.Err, workqueue.ErrAgain)
 	switch {
-	case r.Err != nil && !errors.Is(r.Err, workqueue.ErrAgain):
+	case failed:
 		// OTLP would refuse the whole batch if a text were not valid UTF-8.
 		text := strings.ToValidUTF8(r.Err.Error(), "\uFFFD")
 		span.RecordError(errors.New(text))
@@ -159,7 +167,8 @@ func (o *Observer) endSpan(ctx context.Context, r *telemetry.Reconcile) {
 
 // Annotate adds the trace context of ctx to the annotations of an object that
 // is about to be written, and returns them. It modifies the map in place, or
-// allocates one if it is nil.
+// allocates one if it is nil. If ctx has no span, Annotate returns the
+// annotations unchanged.
 func Annotate(ctx context.Context, annotations map[string]string) map[string]string {
 	carrier := propagation.MapCarrier{}
 	propagation.TraceContext{}.Inject(ctx, carrier)
