@@ -8,9 +8,11 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// stableKinds can be watched on every server since Kubernetes 1.25. As in
-// client-go, they need no discovery. Each API version has its namespaced and
-// its cluster-scoped kinds, separated by spaces.
+// stableKinds lists the built-in kinds that can be watched on every server
+// since Kubernetes 1.25. Client.KindFor answers from this table without asking
+// the server, just as the typed clients of client-go need no discovery. Each
+// API version has its namespaced and its cluster-scoped kinds, separated by
+// spaces.
 var stableKinds = map[string]struct{ namespaced, cluster string }{
 	"v1": {
 		namespaced: "ConfigMap Endpoints Event LimitRange PersistentVolumeClaim Pod PodTemplate " +

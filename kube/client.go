@@ -23,9 +23,9 @@ import (
 
 // Options configure a Client. The zero value is ready to use.
 type Options struct {
-	// ResponseTimeout limits the time until the server begins to answer a request.
-	// It does not limit how long a list or watch takes. 0 means the
-	// configuration's Timeout, or 2 minutes without one.
+	// ResponseTimeout limits the time until the server begins to answer a list or
+	// watch, but not how long the response then takes. It also limits a discovery
+	// as a whole. 0 means the configuration's Timeout, or 2 minutes without one.
 	ResponseTimeout time.Duration
 	// RediscoverInterval is the minimum time before the Client repeats
 	// discovery to look for an unknown kind. The default is 5 seconds.
@@ -49,7 +49,8 @@ type Client struct {
 	discovery *discoveryCache
 }
 
-// handle gives Hark's informers the connection behind a Client.
+// handle gives Hark's informers the connection behind a Client, without making
+// it part of the API: see package opaque.
 type handle = opaque.Handle[*connection.Connection]
 
 func (c *Client) connection() *connection.Connection { return opaque.Unwrap(c) }
@@ -67,8 +68,10 @@ func Connect(o Options) (*Client, error) {
 }
 
 // New returns a Client for a configuration. It does not contact the server.
-// Make all other clients from Client.Config, and not from cfg: a controller
-// logs a warning if its Reconcile writes with such a client.
+//
+// Make all other clients from Client.Config, and not from cfg, so that informers
+// show their writes immediately. A controller logs a warning if its Reconcile
+// writes with a client that was made from cfg.
 //
 // The Client uses the configuration's transport, authentication, proxies, user
 // agent and rate limit. The default user agent is client-go's, which begins
@@ -95,10 +98,11 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("kube: server address %q: %w", config.Host, err)
 	}
-	prefix := strings.TrimRight(base.Path, "/")
+	prefix := strings.TrimRight(base.Path, "/") // not empty behind some proxies
 
-	// The hub shows the writes of this process to the informers. It must be
-	// installed before any client is made from the configuration.
+	// Wrap the configuration's transport, so that the informers see the responses
+	// to this process's writes. That must happen before any client is made from
+	// the configuration.
 	hub := writes.Install(config)
 	client, err := newHTTPClient(config)
 	if err != nil {
@@ -174,7 +178,9 @@ func limiterOf(config *rest.Config) flowcontrol.RateLimiter {
 }
 
 // withoutCrossHostRedirects returns a copy of client that does not follow a
-// redirect to another host: client-go would send the user's credentials there.
+// redirect to another host or scheme, because client-go would send the user's
+// credentials there. The caller gets the redirect as the response instead, as
+// it does after maxRedirects.
 func withoutCrossHostRedirects(client *http.Client) *http.Client {
 	c := *client
 	c.CheckRedirect = func(next *http.Request, via []*http.Request) error {
@@ -188,6 +194,7 @@ func withoutCrossHostRedirects(client *http.Client) *http.Client {
 	return &c
 }
 
+// firstPositive returns the first duration above 0, or 0 if there is none.
 func firstPositive(durations ...time.Duration) time.Duration {
 	for _, d := range durations {
 		if d > 0 {

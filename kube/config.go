@@ -63,8 +63,8 @@ func LoadConfig(o ConfigOptions) (*rest.Config, string, error) {
 		return nil, "", configError(err, o, rules)
 	}
 
-	// Pin the context, so that a later "kubectl config use-context" does not
-	// change whose credentials are loaded.
+	// Pin the context for the renewals below, so that a later "kubectl config
+	// use-context" does not change whose credentials are loaded.
 	if raw, err := loader.RawConfig(); err == nil && o.Context == "" {
 		overrides.CurrentContext = raw.CurrentContext
 	}

@@ -25,19 +25,20 @@ import (
 // discoveryCache asks the API server which kinds it serves, for a Client. It is
 // safe for concurrent use.
 //
-// A full discovery covers all API groups and can be slow, so its result is kept.
-// It is repeated only when a kind is missing, and the result is older than
-// interval. A question about a single group takes one small request, whose
-// response is not kept.
+// A full discovery covers all API groups and can be slow, so its result is
+// kept. It is repeated only if the result is older than interval and there is a
+// reason to doubt it: it lacks a kind that is asked for, or the server no
+// longer finds a kind that it lists. A question about a single group takes one
+// small request, whose response is not kept.
 type discoveryCache struct {
 	config   *rest.Config
 	http     *http.Client
 	timeout  time.Duration // of one discovery
 	interval time.Duration // between discoveries that unknown kinds cause
 
-	// turn is a lock that allows one discovery at a time. It is a channel, so that
-	// the wait for it can end with a context.
-	turn chan struct{}
+	// refreshLock allows one full discovery at a time. It is a channel with a
+	// buffer of one, so that the wait for it can end with a context.
+	refreshLock chan struct{}
 	// current is the newest result, or nil before the first full discovery.
 	current atomic.Pointer[discoveryResult]
 }
@@ -46,17 +47,18 @@ func newDiscoveryCache(
 	config *rest.Config, client *http.Client, timeout, interval time.Duration,
 ) *discoveryCache {
 	return &discoveryCache{
-		config:   config,
-		http:     client,
-		timeout:  timeout,
-		interval: interval,
-		turn:     make(chan struct{}, 1),
+		config:      config,
+		http:        client,
+		timeout:     timeout,
+		interval:    interval,
+		refreshLock: make(chan struct{}, 1),
 	}
 }
 
-// findKind returns the kind that match finds in the current result. match
-// returns an error if it finds nothing. If the result is then older than the
-// interval, findKind asks the server again, and calls match once more.
+// findKind returns the kind that match finds in the result of a full discovery.
+// match returns an error if it finds nothing. findKind tries the kept result
+// first. It asks the server if there is none yet, or if match fails on a result
+// that is older than the interval.
 func (c *discoveryCache) findKind(
 	ctx context.Context, match func(*discoveryResult) (Kind, error),
 ) (Kind, error) {
@@ -81,11 +83,11 @@ func (c *discoveryCache) refresh(
 	ctx context.Context, known *discoveryResult,
 ) (*discoveryResult, error) {
 	select {
-	case c.turn <- struct{}{}:
+	case c.refreshLock <- struct{}{}:
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
-	defer func() { <-c.turn }()
+	defer func() { <-c.refreshLock }()
 
 	// Another caller may have run a discovery while this one was waiting.
 	if current := c.current.Load(); current != known {
@@ -210,7 +212,7 @@ func (c *discoveryCache) FindOtherVersion(
 }
 
 // hasOtherVersion asks the server, by one small request, whether it has the API
-// group of gv in another version.
+// group of gv in another version. It returns false if the request fails.
 func (c *discoveryCache) hasOtherVersion(ctx context.Context, gv schema.GroupVersion) bool {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
@@ -221,7 +223,8 @@ func (c *discoveryCache) hasOtherVersion(ctx context.Context, gv schema.GroupVer
 
 	var group metav1.APIGroup
 	if client.RESTClient().Get().AbsPath("apis", gv.Group).Do(ctx).Into(&group) != nil {
-		// The caller already has an error to report.
+		// This request only tries to explain a "not found" that an informer has
+		// got, and the informer reports that error.
 		return false
 	}
 	return slices.ContainsFunc(group.Versions, func(v metav1.GroupVersionForDiscovery) bool {
@@ -229,9 +232,9 @@ func (c *discoveryCache) hasOtherVersion(ctx context.Context, gv schema.GroupVer
 	})
 }
 
-// IsGone reports whether the server has a kind in no version, and false if in
-// doubt. It first repeats a discovery that is older than the interval. It
-// implements connection.Discovery.
+// IsGone returns true if the server has a kind in no version, and false if in
+// doubt. It first runs a full discovery, unless the kept result is newer than
+// the interval. It implements connection.Discovery.
 func (c *discoveryCache) IsGone(
 	ctx context.Context, gvr schema.GroupVersionResource, gvk schema.GroupVersionKind,
 ) bool {
@@ -257,16 +260,17 @@ func (c *discoveryCache) IsGone(
 	return !result.hasName(gvr)
 }
 
-// maxDiscovery limits the bytes of one discovery. It is enough for 20,000
-// custom resources.
-const maxDiscovery = 16 << 20
+// maxDiscoveryBytes limits the total size of the responses in one discovery. It
+// is enough for 20,000 custom resources.
+const maxDiscoveryBytes = 16 << 20
 
 // newDiscoveryClient returns a client whose requests end with the context.
 func (c *discoveryCache) newDiscoveryClient(ctx context.Context) (*discovery.DiscoveryClient, error) {
-	limited := bounded.Client(c.http, maxDiscovery)
+	limited := bounded.Client(c.http, maxDiscoveryBytes)
 	limited.Transport = contextTransport{ctx: ctx, next: limited.Transport}
 
-	// Turn a refused redirect into an error that names its target.
+	// The Client's CheckRedirect refuses a redirect to another host by passing it
+	// on as the response. Turn that into an error that names the target.
 	limited.CheckRedirect = func(next *http.Request, via []*http.Request) error {
 		if c.http.CheckRedirect(next, via) == nil {
 			return nil

@@ -21,10 +21,12 @@ type discoveryResult struct {
 	fetched   time.Time
 	mapper    meta.RESTMapper
 	resources map[schema.GroupVersion][]metav1.APIResource
-	// shortNames are in the server's order of groups, as kubectl uses them.
+	// shortNames are in the server's order of groups. If two resources have the
+	// same short name, the first wins, as in kubectl.
 	shortNames []shortName
-	// failed holds the group versions that did not answer, such as an aggregated API
-	// whose server is down. Their resources are those of the previous result.
+	// failed holds the group versions that did not answer, such as an aggregated
+	// API whose server is down. Their resources are those of the previous result,
+	// if there is one.
 	failed map[schema.GroupVersion]error
 }
 
@@ -98,17 +100,17 @@ func (d *discoveryResult) addShortNames(gv schema.GroupVersion, resources []meta
 // resolveResourceOrKind finds a kind as kubectl does: by resource, version and
 // group, by resource and group, or by the kind's name.
 func (d *discoveryResult) resolveResourceOrKind(arg string) (Kind, bool) {
-	// "a.b.c" may mean the resource a in version b of group c, or in group b.c.
-	// full is the first reading, or nil if arg has fewer than two dots, and plain
-	// is the second. The mapper's errors can be ignored, because they leave gvk
-	// empty.
-	full, plain := schema.ParseResourceArg(arg)
+	// "a.b.c" may mean the resource a in version b of group c, or the resource a
+	// in group b.c. withVersion is the first reading, or nil if arg has fewer
+	// than two dots, and withoutVersion is the second. The mapper's errors can be
+	// ignored, because they leave gvk empty.
+	withVersion, withoutVersion := schema.ParseResourceArg(arg)
 	var gvk schema.GroupVersionKind
-	if full != nil {
-		gvk, _ = d.mapper.KindFor(d.expandShortName(*full))
+	if withVersion != nil {
+		gvk, _ = d.mapper.KindFor(d.expandShortName(*withVersion))
 	}
 	if gvk.Empty() {
-		gvk, _ = d.mapper.KindFor(d.expandShortName(plain.WithVersion("")))
+		gvk, _ = d.mapper.KindFor(d.expandShortName(withoutVersion.WithVersion("")))
 	}
 	if !gvk.Empty() {
 		return d.kindOf(gvk.GroupKind(), gvk.Version)
@@ -186,15 +188,17 @@ func (d *discoveryResult) failedGroupsError() error {
 }
 
 // missingKindError returns the error for a name that resolveResourceOrKind does
-// not find. If only the version is wrong, the error names the right one.
+// not find. If the name is found without its version, the error says in which
+// version the server has the kind.
 func (d *discoveryResult) missingKindError(arg string) *NoKindError {
-	if full, _ := schema.ParseResourceArg(arg); full != nil {
-		kind, ok := d.resolveResourceOrKind(full.GroupResource().String())
-		if ok && kind.GVR.Group == full.Group {
+	// The name may have the form resource.version.group, with a wrong version.
+	if withVersion, _ := schema.ParseResourceArg(arg); withVersion != nil {
+		kind, ok := d.resolveResourceOrKind(withVersion.GroupResource().String())
+		if ok && kind.GVR.Group == withVersion.Group {
 			return &NoKindError{
-				Resource: full.Resource,
-				Group:    full.Group,
-				Version:  full.Version,
+				Resource: withVersion.Resource,
+				Group:    withVersion.Group,
+				Version:  withVersion.Version,
 				Served:   kind.GVR.Version,
 				Err:      d.failedGroupsError(),
 			}
@@ -214,6 +218,7 @@ func (d *discoveryResult) missingKindError(arg string) *NoKindError {
 	return missing
 }
 
-// isVersion matches the version in "pods.v1", which reads like a group. The
-// name of that kind is "pods.v1." or "pods".
+// isVersion matches an API version such as "v1" or "v2beta1". Users write
+// "pods.v1" for a kind of the core group, but kubectl's syntax reads that "v1"
+// as a group. The accepted names are "pods.v1." and "pods".
 var isVersion = regexp.MustCompile(`^v[0-9]+((alpha|beta)[0-9]+)?$`).MatchString

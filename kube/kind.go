@@ -100,9 +100,10 @@ func (e *NoKindError) Unwrap() error { return e.Err }
 // Resolve returns the kind with a name that kubectl accepts: "pods", "po", "Pod",
 // "deployments.apps", "deployments.v1.apps", "widgets.example.com".
 //
-// The Client asks the server for its kinds once, and again for an unknown name,
-// at most once in Options.RediscoverInterval. The error is a *NoKindError, a
-// *watch.Error if discovery has failed, or the cause of ctx.
+// The Client asks the server for all its kinds once, and keeps the result. For
+// an unknown name it asks again, if the result is older than
+// Options.RediscoverInterval. The error is a *NoKindError, a *watch.Error if
+// discovery has failed, or the cause of ctx.
 func (c *Client) Resolve(ctx context.Context, arg string) (Kind, error) {
 	return c.discovery.findKind(ctx, func(result *discoveryResult) (Kind, error) {
 		if kind, ok := result.resolveResourceOrKind(arg); ok {
@@ -143,12 +144,18 @@ func (c *Client) GVKFor(object any) (schema.GroupVersionKind, error) {
 		err = fmt.Errorf("kube: the kind of %T is not known: %w", object, err)
 		return schema.GroupVersionKind{}, err
 	}
+
+	// A type may be registered under several kinds. Take the first.
 	return kinds[0], nil
 }
 
-// KindFor returns the kind with a GroupVersionKind. It needs no request for a
-// stable built-in kind, and one request for any other kind that exists. It
-// returns the errors of Resolve.
+// KindFor returns the kind with a GroupVersionKind. It returns the errors of
+// Resolve.
+//
+// A stable built-in kind, such as Pod, needs no request. For another kind,
+// KindFor asks the server for that group and version alone, unless the Client
+// has already discovered all kinds. It falls back on the discovery of all kinds
+// if that finds nothing, or if gvk has no version.
 func (c *Client) KindFor(ctx context.Context, gvk schema.GroupVersionKind) (Kind, error) {
 	if kind, ok := lookupBuiltInKind(gvk); ok {
 		return kind, nil

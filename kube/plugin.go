@@ -15,7 +15,9 @@ type cancelableTransport struct{ next http.RoundTripper }
 func (t cancelableTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	ctx := r.Context()
 
-	// The plugin's transport sets a header, perhaps after this call has returned.
+	// client-go's transport for the plugin sets the Authorization header on the
+	// request that it is given. That may happen after this call has returned,
+	// when the caller owns the request again, so pass on a copy.
 	r = r.Clone(ctx)
 
 	// done has no buffer, so either the caller takes the response, or the
@@ -42,5 +44,6 @@ func (t cancelableTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 	}
 }
 
-// WrappedRoundTripper lets client-go find the connections.
+// WrappedRoundTripper lets client-go reach the underlying transport. Without
+// it, Client.CloseIdle could not close the idle connections.
 func (t cancelableTransport) WrappedRoundTripper() http.RoundTripper { return t.next }
