@@ -1,6 +1,6 @@
-// Package connection holds what the packages kube and listwatch share: the
-// connection of a kube.Client, and the translation of failed requests into a
-// *watch.Error.
+// Package connection holds what package kube shares with package listwatch,
+// which sends the requests of informers: the connection of a kube.Client, and
+// the translation of failed requests into a *watch.Error.
 package connection
 
 import (
@@ -19,15 +19,20 @@ import (
 	"github.com/gocampus/hark/internal/writes"
 )
 
-// Connection leads to one API server as one user. Its fields do not change.
+// Connection leads to one API server as one user. kube.New creates it. It is
+// shared, so whoever needs other values must change a copy.
 type Connection struct {
+	// Config is the configuration from which further clients are made.
 	Config *rest.Config
-	HTTP   *http.Client
+
+	// HTTP is the client for Config. It adds the credentials to each request.
+	HTTP *http.Client
 
 	// Base is the address of the server. Its path ends without a slash.
 	Base *url.URL
 
-	// Limiter limits the rate of lists.
+	// Limiter limits the rate of lists. As in client-go, watches do not wait for
+	// it.
 	Limiter flowcontrol.RateLimiter
 
 	// ResponseTimeout limits the time until a response begins.
@@ -36,8 +41,9 @@ type Connection struct {
 	// Discovery is asked when the server does not find a resource.
 	Discovery Discovery
 
-	// Writes passes the writes of HTTP, and of all clients that are made from
-	// Config, on to the informers.
+	// Writes passes the responses to writes on to the informers, so that their
+	// caches show a write before its watch event arrives. It sees the requests of
+	// the field HTTP, and of all clients that are made from Config.
 	Writes *writes.Hub
 
 	// Restores lets one informer tell the others that the server may have been
@@ -45,7 +51,7 @@ type Connection struct {
 	Restores *restore.Notifier
 }
 
-// Do sends a request with HTTP, and reports it to client-go's global counter,
+// Do sends a request with c.HTTP, and reports it to client-go's global counter,
 // as a rest.Request does. controller-runtime and k8s.io/component-base export
 // that counter as rest_client_requests_total.
 func (c *Connection) Do(request *http.Request) (*http.Response, error) {
@@ -59,13 +65,15 @@ func (c *Connection) Do(request *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-// Discovery explains why a server does not find a resource.
+// Discovery explains why a server does not find a resource: its CRD may have
+// moved to another version, or may have been deleted. Package kube implements
+// it. Both methods may send requests.
 type Discovery interface {
 	// FindOtherVersion returns the kind of a resource in another version, if the
 	// server has one.
 	FindOtherVersion(context.Context, schema.GroupVersionResource) (schema.GroupVersionKind, bool)
 
-	// IsGone reports whether a recent discovery shows that the server has a kind
-	// in no version.
+	// IsGone returns true if a recent discovery shows that the server has a kind
+	// in no version, and false if in doubt.
 	IsGone(context.Context, schema.GroupVersionResource, schema.GroupVersionKind) bool
 }

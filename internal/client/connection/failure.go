@@ -34,6 +34,8 @@ type Request struct {
 	SkipRateLimit bool
 }
 
+// String returns the request as messages name it: "list pods in all
+// namespaces".
 func (r Request) String() string { return r.Verb + " " + r.What }
 
 // TransportError returns the error for a request without a response.
@@ -110,9 +112,9 @@ func (r Request) ReadError(err error) *watch.Error {
 // maxSample limits the bytes that are read of a body that is not an API object.
 const maxSample = 4 << 10
 
-// NotAPIServerError returns the error for a response that is not from an API
-// server, such as the login page of a proxy. It wraps err, and quotes the
-// beginning of body.
+// NotAPIServerError returns the error for a successful response that is not
+// from an API server, such as the login page of a proxy. It wraps err, and
+// quotes an excerpt of body.
 func (r Request) NotAPIServerError(contentType string, err error, body io.Reader) *watch.Error {
 	// Whatever can be read is enough for an excerpt.
 	raw, _ := io.ReadAll(io.LimitReader(body, maxSample))

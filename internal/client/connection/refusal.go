@@ -30,8 +30,8 @@ type refusal struct {
 	text       string        // an excerpt of a body that is not a Status
 }
 
-// ResponseError reads a response with the code of a failure, and returns its
-// error.
+// ResponseError returns the error for a response whose status code is not a
+// success. It reads the body, but does not close it.
 func (r Request) ResponseError(response *http.Response) *watch.Error {
 	return r.refusalError(readRefusal(response))
 }
@@ -50,7 +50,7 @@ func (r Request) StatusError(status metav1.Status) *watch.Error {
 // maxStatusBody limits the bytes that are read of a refusal.
 const maxStatusBody = 64 << 10
 
-// readRefusal reads a response with the code of a failure.
+// readRefusal reads a response whose status code is not a success.
 func readRefusal(response *http.Response) refusal {
 	refused := refusal{retryAfter: parseRetryAfter(response.Header.Get("Retry-After"), time.Now())}
 
@@ -64,7 +64,11 @@ func readRefusal(response *http.Response) refusal {
 		refused.text = excerpt(raw)
 	}
 
+	// The code of the response counts, whatever the body says.
 	refused.status.Code = int32(response.StatusCode)
+
+	// A redirect gets here if the client has refused to follow it. Its target
+	// says more than its body.
 	isRedirect := response.StatusCode/100 == 3
 	if location := response.Header.Get("Location"); isRedirect && location != "" {
 		refused.text = "a redirect that is not followed, to " + RedactURL(location)
@@ -109,7 +113,8 @@ func parseRetryAfter(header string, now time.Time) time.Duration {
 // header takes precedence over the pause that the Status names.
 func (r Request) refusalError(refused refusal) *watch.Error {
 	if refused.retryAfter == 0 && refused.status.Details != nil {
-		refused.retryAfter = time.Duration(max(0, refused.status.Details.RetryAfterSeconds)) * time.Second
+		seconds := max(0, refused.status.Details.RetryAfterSeconds)
+		refused.retryAfter = time.Duration(seconds) * time.Second
 	}
 
 	errorType := classifyStatus(refused.status)
@@ -125,8 +130,9 @@ func (r Request) refusalError(refused refusal) *watch.Error {
 // of a kind whose CRD was deleted. The quotes are those that excerpt adds.
 const plainNotFound = `"404 page not found"`
 
-// errorMessage returns the message for a refusal. It does not repeat the
-// request if the server's message names it.
+// errorMessage returns the message for a refusal: the request, followed by the
+// server's message or a description of its response. The request is left out of
+// a refusal by RBAC, which names it already.
 func (r Request) errorMessage(errorType watch.ErrorType, refused refusal) string {
 	message := refused.status.Message
 	lacksDetails := message == "" && (refused.text == "" || refused.text == plainNotFound)
@@ -153,9 +159,9 @@ func httpStatusText(code int) string {
 	return strings.TrimSpace(strconv.Itoa(code) + " " + http.StatusText(code))
 }
 
-// classifyStatus returns the error type of a Status. It looks at the reason
-// first, because a code can have several: 504 means a too large version or a
-// timeout.
+// classifyStatus returns the error type of a Status. The code alone is not
+// enough: 504 means either a timeout, or that the server has not reached the
+// requested resourceVersion.
 func classifyStatus(status metav1.Status) watch.ErrorType {
 	err := &apierrors.StatusError{ErrStatus: status}
 	switch {

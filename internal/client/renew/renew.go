@@ -22,11 +22,13 @@ const minLoadInterval = time.Second
 
 // Credentials changes config so that its requests call load when the server
 // answers 401 Unauthorized, or presents a certificate that config does not
-// trust. If load returns other credentials for the same server, requests use
-// these from then on, and the failed request is repeated unless it has a body.
+// trust. load is called at most once in minLoadInterval by each transport that
+// is made from config. It must not call Credentials on the configuration that
+// it returns.
 //
+// If load returns other credentials for the same server, requests use these
+// from then on, and the failed request is repeated unless it has a body.
 // Requests whose Authorization header is not that of config are left alone.
-// load must not call Credentials.
 func Credentials(config *rest.Config, load func() (*rest.Config, error)) {
 	original := rest.CopyConfig(config)
 	config.Wrap(func(base http.RoundTripper) http.RoundTripper {
@@ -40,8 +42,9 @@ func Credentials(config *rest.Config, load func() (*rest.Config, error)) {
 	})
 }
 
-// renewingTransport sends requests with the newest credentials. It lies below
-// client-go's authentication, which keeps setting the original header.
+// renewingTransport sends requests with the newest credentials. client-go's
+// authentication wraps it, and knows nothing of renewals. So requests keep
+// arriving with the original Authorization header, which send replaces.
 type renewingTransport struct {
 	load           func() (*rest.Config, error)
 	base           http.RoundTripper    // the transport of the original config
@@ -55,8 +58,9 @@ type renewingTransport struct {
 	lastLoad time.Time               // when load was last called, even if it failed
 }
 
-// authenticatedTransport is a configuration and a transport with its
-// credentials. It does not change.
+// authenticatedTransport is a configuration, and a transport that sends its
+// credentials. A renewal makes a new one instead of changing it, so comparing
+// pointers shows whether a renewal has happened.
 type authenticatedTransport struct {
 	config    *rest.Config
 	transport http.RoundTripper
@@ -89,8 +93,9 @@ func (t *renewingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.send(next, r)
 }
 
-// isAuthOrCertFailure reports whether the server refuses the credentials, or
-// the client the certificate.
+// isAuthOrCertFailure reports whether the server has refused the client's
+// credentials, or the client has refused the server's certificate. A newer
+// kubeconfig may cure either.
 func isAuthOrCertFailure(response *http.Response, err error) bool {
 	if err != nil {
 		_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
@@ -167,8 +172,9 @@ func (t *renewingTransport) transportFor(config *rest.Config) (http.RoundTripper
 		return nil, err
 	}
 
-	// base passes the responses to writes on to the caches. The new connections
-	// bypass it, so they need the same wrapper.
+	// base contains the wrapper of package writes, which shows this process's
+	// writes in the informers' caches. The new connections bypass base, so they
+	// need such a wrapper of their own.
 	return writes.WrapLike(t.base, fresh), nil
 }
 
@@ -195,7 +201,8 @@ func authorizationHeader(c *rest.Config) string {
 	return ""
 }
 
-// WrappedRoundTripper lets client-go find the connections' settings.
+// WrappedRoundTripper lets client-go reach the original transport, to read its
+// TLS settings and its dialer.
 func (t *renewingTransport) WrappedRoundTripper() http.RoundTripper { return t.base }
 
 // CloseIdleConnections closes the idle connections of the original transport
