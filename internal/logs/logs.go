@@ -15,9 +15,10 @@ import (
 // Adapt returns the logger to use for one that the user has passed. Nil means
 // slog.Default().
 //
-// logr has no warnings, and would show them as information. So a logger that
-// comes from logr.ToSlogHandler gets a handler that passes failures on as
-// errors.
+// logr has no level for warnings, and would show Hark's warnings about failures
+// as information. So if the logger comes from logr.ToSlogHandler, Adapt replaces
+// its handler by one that passes these warnings on as errors. Any other logger
+// is returned unchanged.
 func Adapt(logger *slog.Logger) *slog.Logger {
 	logger = cmp.Or(logger, slog.Default())
 	if _, isAdapted := logger.Handler().(handler); isAdapted {
@@ -50,7 +51,7 @@ func FromContext(ctx context.Context) *slog.Logger {
 }
 
 // NewContext returns a context in which logr.FromContext and klog.FromContext
-// find a logger.
+// find logger. If logger only adapts a logr logger, they find the original.
 func NewContext(ctx context.Context, logger *slog.Logger) context.Context {
 	if h, isLogr := logger.Handler().(handler); isLogr {
 		return logr.NewContext(ctx, h.logger)
@@ -76,8 +77,9 @@ func (h handler) Enabled(_ context.Context, level slog.Level) bool {
 // skips them, so that it reports the file and line of that code.
 const callDepth = 3
 
-// Handle implements slog.Handler. A warning is an error if it has the attribute
-// "error" or "reason".
+// Handle implements slog.Handler. A warning counts as a failure, and is logged
+// as an error, if the record has the attribute "error" or "reason". Those are
+// the names under which Hark logs what went wrong.
 func (h handler) Handle(_ context.Context, r slog.Record) error {
 	attrs := slices.Collect(r.Attrs)
 	errorIndex := slices.IndexFunc(attrs, func(a slog.Attr) bool {
