@@ -1,9 +1,9 @@
-// Package podgen makes realistic pods for tests and benchmarks, from the
-// samples in pods.ndjson.
+// Package podgen makes realistic pods for tests, benchmarks and the demo, by
+// varying the first pod in pods.ndjson.
 //
 // The pods of one ReplicaSet differ in name, UID, version, node, addresses,
 // container IDs, times and the name of their token's volume. Those of different
-// ReplicaSets differ in labels, environment, images and owner too.
+// ReplicaSets differ in namespace, labels, environment, images and owner too.
 package podgen
 
 import (
@@ -39,8 +39,9 @@ var sample = sync.OnceValue(func() *corev1.Pod {
 type Options struct {
 	// Siblings is the number of pods in a ReplicaSet; 0 means 50.
 	Siblings int
-	// Generation of the pod. Another generation has the same name and UID, and
-	// another version and status.
+	// Generation counts the updates of the pod, and is not its
+	// metadata.generation. Another Generation has the same name and UID, and
+	// another resourceVersion and status.
 	Generation int
 }
 
@@ -49,12 +50,18 @@ func Pod(i int, o Options) *corev1.Pod {
 	if o.Siblings == 0 {
 		o.Siblings = 50
 	}
-	set := i / o.Siblings
+	replicaSet := i / o.Siblings
 
 	pod := sample().DeepCopy()
-	b := &podBuilder{setRand: seededRand(replicaSetSeed, set), podRand: seededRand(podSeed, i)}
-	b.setReplicaSetFields(pod, set)
-	b.setIdentity(pod, i, nameSuffix(set, i%o.Siblings), o.Generation)
+	b := &podBuilder{
+		replicaSetRand: seededRand(replicaSetSeed, replicaSet),
+		podRand:        seededRand(podSeed, i),
+	}
+
+	// Later steps use what earlier ones have set. The steps also draw from the
+	// same random sequences, so another order would yield other pods.
+	b.setReplicaSetFields(pod, replicaSet)
+	b.setIdentity(pod, i, nameSuffix(replicaSet, i%o.Siblings), o.Generation)
 	b.setSpec(pod, i)
 	b.setStatus(pod, seededRand(generationSeed, i*generationsPerPod+o.Generation))
 	return pod
@@ -76,14 +83,16 @@ func seededRand(seed, n int) *rand.Rand { return rand.New(rand.NewPCG(uint64(see
 // nameSuffix returns 20 bits that look random. They differ among the pods of a
 // ReplicaSet, because multiplying by an odd number is a permutation modulo
 // 2^20.
-func nameSuffix(set, sibling int) int { return (set*0x2545f + sibling*0x9e375) & 0xfffff }
+func nameSuffix(replicaSet, sibling int) int {
+	return (replicaSet*0x2545f + sibling*0x9e375) & 0xfffff
+}
 
 // podBuilder turns a copy of the sample into one particular pod. It relies on
 // the sample's layout: the main container is followed by a sidecar, the first
 // volume is a ConfigMap, and the last one holds the token.
 type podBuilder struct {
-	setRand *rand.Rand // yields the same numbers for all pods of the ReplicaSet
-	podRand *rand.Rand // yields the same numbers for all generations of the pod
+	replicaSetRand *rand.Rand // yields the same numbers for all pods of the ReplicaSet
+	podRand        *rand.Rand // yields the same numbers for all generations of the pod
 
 	// Values that earlier steps leave for later ones.
 	service string    // from setReplicaSetFields
@@ -105,11 +114,13 @@ func randomUID(r *rand.Rand) string {
 
 // setReplicaSetFields sets the fields that the pods of a ReplicaSet have in
 // common.
-func (b *podBuilder) setReplicaSetFields(pod *corev1.Pod, set int) {
-	b.service = fmt.Sprintf("service-%d", set)
-	team := fmt.Sprintf("team-%d", set%97)
-	hash := randomHex(b.setRand, 10)
-	version := fmt.Sprintf("v1.%d.%d", set%7, set%11)
+func (b *podBuilder) setReplicaSetFields(pod *corev1.Pod, replicaSet int) {
+	// The moduli are arbitrary. They make ReplicaSets share namespaces and
+	// versions, as they do in a real cluster.
+	b.service = fmt.Sprintf("service-%d", replicaSet)
+	team := fmt.Sprintf("team-%d", replicaSet%97)
+	hash := randomHex(b.replicaSetRand, 10)
+	version := fmt.Sprintf("v1.%d.%d", replicaSet%7, replicaSet%11)
 
 	pod.Namespace = team
 	pod.GenerateName = b.service + "-" + hash + "-"
@@ -121,12 +132,12 @@ func (b *podBuilder) setReplicaSetFields(pod *corev1.Pod, set int) {
 		"pod-template-hash":          hash,
 		"team":                       team,
 	})
-	pod.Annotations["checksum/config"] = randomHex(b.setRand, 32)
+	pod.Annotations["checksum/config"] = randomHex(b.replicaSetRand, 32)
 	pod.Annotations["kubectl.kubernetes.io/default-container"] = b.service
 
 	owner := &pod.OwnerReferences[0]
 	owner.Name = b.service + "-" + hash
-	owner.UID = types.UID(randomUID(b.setRand))
+	owner.UID = types.UID(randomUID(b.replicaSetRand))
 
 	b.setContainer(pod, "registry.example.com/"+team+"/"+b.service+":"+version)
 }
@@ -141,8 +152,8 @@ func (b *podBuilder) setContainer(pod *corev1.Pod, image string) {
 		e := &c.Env[i]
 		switch {
 		case strings.HasPrefix(e.Name, "SETTING_"):
-			e.Name = fmt.Sprintf("SETTING_%d_%s", i, randomHex(b.setRand, 2))
-			e.Value = "value-" + randomHex(b.setRand, 16) + "-of-" + b.service
+			e.Name = fmt.Sprintf("SETTING_%d_%s", i, randomHex(b.replicaSetRand, 2))
+			e.Value = "value-" + randomHex(b.replicaSetRand, 16) + "-of-" + b.service
 		case e.ValueFrom != nil && e.ValueFrom.SecretKeyRef != nil:
 			e.ValueFrom.SecretKeyRef.Name = b.service + "-db"
 		}
@@ -160,14 +171,19 @@ func (b *podBuilder) setContainer(pod *corev1.Pod, image string) {
 	status := &pod.Status.ContainerStatuses[0]
 	status.Name = b.service
 	status.Image = image
-	status.ImageID = image[:strings.LastIndexByte(image, ':')] + "@sha256:" + randomHex(b.setRand, 64)
+	repository := image[:strings.LastIndexByte(image, ':')]
+	status.ImageID = repository + "@sha256:" + randomHex(b.replicaSetRand, 64)
 }
 
 // setIdentity sets the name, UID, resourceVersion and time of creation.
 func (b *podBuilder) setIdentity(pod *corev1.Pod, i, suffix, generation int) {
 	pod.Name = fmt.Sprintf("%s%05x", pod.GenerateName, suffix)
 	pod.UID = types.UID(randomUID(b.podRand))
+
+	// The versions of one generation lie above those of the one before, for up to
+	// ten million pods.
 	pod.ResourceVersion = fmt.Sprint(100_000 + i + generation*10_000_000)
+
 	b.created = time.Date(2026, 5, 28, 20, 26, 47, 0, time.UTC).Add(time.Duration(i) * time.Second)
 	pod.CreationTimestamp = metav1.NewTime(b.created)
 }
@@ -194,14 +210,15 @@ func (b *podBuilder) setSpec(pod *corev1.Pod, i int) {
 }
 
 // setStatus sets the times, addresses and container IDs.
-func (b *podBuilder) setStatus(pod *corev1.Pod, generation *rand.Rand) {
+func (b *podBuilder) setStatus(pod *corev1.Pod, generationRand *rand.Rand) {
 	at := func(seconds int) metav1.Time {
 		return metav1.NewTime(b.created.Add(time.Duration(seconds) * time.Second))
 	}
 
-	// Generations differ only in when the third and fourth conditions, Ready and
-	// ContainersReady, last changed.
-	changed := 10 + generation.IntN(1_000_000)
+	// The numbers are seconds after the creation, in the order of the sample's
+	// conditions. The statuses of two generations differ only in when the third
+	// and fourth conditions, Ready and ContainersReady, last changed.
+	changed := 10 + generationRand.IntN(1_000_000)
 	for c, seconds := range []int{2, 1, changed, changed, 0} {
 		pod.Status.Conditions[c].LastTransitionTime = at(seconds)
 	}
