@@ -1,5 +1,5 @@
 // Package probes serves the liveness and readiness probes of a pod, for both
-// hark.Manager and "hark run".
+// hark.Manager and the command-line tool in cmd/hark.
 package probes
 
 import (

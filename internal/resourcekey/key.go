@@ -1,6 +1,8 @@
 // Package resourcekey identifies an object by its resource, namespace and name.
-// One controller of "hark run" can reconcile several kinds, so a watch.Key alone
-// would be ambiguous in its queue.
+//
+// A watch.Key has only the last two. That would be ambiguous in the queue of a
+// controller that reconciles several kinds, as that of the command "hark run"
+// can.
 package resourcekey
 
 import (

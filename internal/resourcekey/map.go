@@ -7,9 +7,11 @@ import (
 	"strings"
 )
 
-// Map is a map that groups its keys by namespace, so that it finds those of
-// one namespace without scanning the others. The zero value is an empty map. It
-// is not safe for concurrent use.
+// Map is a map from Keys to values that groups the keys by namespace. When a
+// controller stops watching a namespace, In finds the keys of that namespace
+// without scanning the others.
+//
+// The zero value is an empty map. A Map is not safe for concurrent use.
 type Map[V any] struct {
 	byNamespace map[string]map[Key]V // no inner map is empty
 	size        int                  // the total length of the inner maps
@@ -33,8 +35,8 @@ func (m *Map[V]) Set(k Key, value V) {
 	if values == nil {
 		values = map[Key]V{}
 
-		// The string may point into the bytes of an object, which the map must not
-		// keep alive.
+		// The namespace may be a substring of a cached object's bytes. This entry
+		// can outlive k, and must not keep that object in memory.
 		m.byNamespace[strings.Clone(k.Namespace)] = values
 	}
 
@@ -71,7 +73,8 @@ func (m *Map[V]) All() iter.Seq2[Key, V] {
 	}
 }
 
-// Part is a set of keys, such as those of one namespace or one shard.
+// Part is a set of keys that a controller takes on or gives up together: those
+// of one namespace, or those of one shard, which are guarded by the same Lease.
 type Part interface {
 	// Has reports whether a key belongs to the part.
 	Has(Key) bool
