@@ -48,6 +48,9 @@ func AllBusy(log *slog.Logger, runs []Run) {
 		"keys", strings.Join(keys, ", "),
 		"stacks", strings.Join(stacks, "\n"))
 
+	// Package stuck does not make this report if each run was already stuck for
+	// another reason. So if all are stuck, it has just found that they all wait
+	// for a mutex.
 	if allStuck {
 		log.Error("all workers wait for a mutex, and none has finished; " +
 			"look for a deadlock in the stacks")
