@@ -239,7 +239,7 @@ func (o *observedController) noteReaders(
 	}
 
 	cause := telemetry.CauseOf(new(i.Kind()), e)
-	cause.Read = true
+	cause.IsViaRead = true
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, reader := range readers {

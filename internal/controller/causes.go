@@ -62,12 +62,12 @@ func continues(next, earlier *telemetry.Cause) bool {
 	return sameObject && next.Type == watch.EventModified
 }
 
-// MarkTried returns a copy of causes with Tried set, for the retry of a
+// MarkTried returns a copy of causes with WasTried set, for the retry of a
 // reconcile that failed or was interrupted.
 func MarkTried(causes []telemetry.Cause) []telemetry.Cause {
 	tried := slices.Clone(causes) // observers may keep the original
 	for i := range tried {
-		tried[i].Tried = true
+		tried[i].WasTried = true
 	}
 	return tried
 }

@@ -87,7 +87,7 @@ func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e informer.Event) {
 		c.ReportChange(cause)
 	}
 
-	cause.Read = s.MapsToReaders
+	cause.IsViaRead = s.MapsToReaders
 	if e.Cause != watch.CauseResync {
 		c.enqueueForChange(keys, cause)
 	} else {

@@ -297,7 +297,7 @@ func (c *Controller) handleScopeEvent(s *Source, cause telemetry.Cause, e inform
 	}
 
 	keys, err := c.mapEvent(s, cause.Kind, e)
-	cause.Read = s.MapsToReaders
+	cause.IsViaRead = s.MapsToReaders
 	for _, k := range keys {
 		if !c.opensWithKey(s, e.Key, k) {
 			c.enqueueOrDrop(k, cause, routine)

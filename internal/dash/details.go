@@ -159,7 +159,7 @@ func (r *recorder) addReads(k watch.Key, details *dashapi.KeyDetails) {
 			Kind:      read.Kind.GVK.Kind,
 			Namespace: read.Key.Namespace,
 			Name:      read.Key.Name,
-			List:      read.List,
+			List:      read.IsList,
 			Selector:  read.Selector,
 			Empty:     read.IsEmpty,
 		})
@@ -248,7 +248,7 @@ func stepTimes(k *keyEntry, runs []*finishedRun) *dashapi.Steps {
 
 	// A change whose first run has not ended is not in runs yet.
 	isDue := k.State == queued || k.State == running
-	hasNewChange := k.cause != nil && !k.cause.Tried && !k.cause.Received.IsZero()
+	hasNewChange := k.cause != nil && !k.cause.WasTried && !k.cause.Received.IsZero()
 	if c := k.cause; isDue && hasNewChange {
 		steps.Received = c.Received
 		steps.Delivered = offset(c.Queued)

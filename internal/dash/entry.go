@@ -156,7 +156,7 @@ func (r *recorder) keyDocument(k keyEntry) dashapi.Key {
 	case k.State == elsewhere, k.State == unreconciled, k.State == outdated:
 		// In these states, it is not known whether a run is due, so neither cause
 		// would be reliable.
-	case k.cause != nil && (isDue || !k.cause.Tried):
+	case k.cause != nil && (isDue || !k.cause.WasTried):
 		// A cause is Tried if a failed run had it too, and is then shown as
 		// "retry". Until that retry is due, the next case shows why the failed run
 		// took place.

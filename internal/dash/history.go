@@ -165,7 +165,7 @@ func (h *keyHistory) newRunCause(cause telemetry.Cause, queuedAt time.Time) *run
 
 	last := h.lastRun()
 	switch {
-	case cause.Tried:
+	case cause.WasTried:
 		// A failed run had this cause too, and already shows its details.
 		c.Cause = dashapi.Cause{Type: "retry"}
 		if last != nil {
@@ -196,7 +196,7 @@ func (c *runCause) setChange(cause telemetry.Cause) {
 	c.Kind = cause.Kind.GVK.Kind
 	c.Namespace = k.Namespace
 	c.Name = k.Name
-	c.Read = cause.Read
+	c.Read = cause.IsViaRead
 
 	if cause.New != nil {
 		c.versions = new(cause)

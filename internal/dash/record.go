@@ -153,7 +153,7 @@ func (r *recorder) recordCauses(history *keyHistory, run *finishedRun, ended *te
 		// shows it, so it is skipped here. But if all causes are Tried, the last
 		// one is kept, and is shown as "retry".
 		isOnlyCause := i == len(ended.Causes)-1 && len(run.causes) == 0
-		if cause.Tried && !isOnlyCause {
+		if cause.WasTried && !isOnlyCause {
 			continue
 		}
 		shown := history.newRunCause(cause, ended.Started.Add(-ended.Waited))

@@ -92,7 +92,7 @@ func (t *Tracker) MissingObjects() map[watch.Key]telemetry.Read {
 func (r *read) describe() telemetry.Read {
 	described := telemetry.Read{Kind: r.kind.options.Kind}
 	if r.list != nil {
-		described.List = true
+		described.IsList = true
 		described.Key.Namespace = r.list.Namespace
 		described.Selector = r.list.describeTerms(described.Kind)
 		described.IsEmpty = r.kind.options.Stores.ListsNothing(r.list.Query)

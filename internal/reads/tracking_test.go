@@ -94,7 +94,7 @@ func TestReads_followsAnObjectFromBeforeItsCreation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var causes rig.Lines
 		started := rig.Hooks{Started: func(ctx context.Context, r *telemetry.Reconcile) context.Context {
-			causes.Add(fmt.Sprint(r.Causes[0].Key.Name, " ", r.Causes[0].Read))
+			causes.Add(fmt.Sprint(r.Causes[0].Key.Name, " ", r.Causes[0].IsViaRead))
 			return ctx
 		}}
 		shared := hark.ManagerOptions{Observers: []observe.Observer{telemetry.Public(started)}}

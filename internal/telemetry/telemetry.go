@@ -142,8 +142,8 @@ type Read struct {
 	// "" means all namespaces.
 	Key watch.Key
 
-	// List is set for a List, and false for a Get.
-	List bool
+	// IsList is set for a List, and false for a Get.
+	IsList bool
 
 	// Selector describes the conditions of a List other than the namespace, such
 	// as "app=web, owner=UID". If Secrets are listed by an index, the value that
@@ -261,13 +261,13 @@ type Cause struct {
 	// Merged is the number of earlier causes that were merged into this one.
 	Merged int
 
-	// Tried is set if an earlier reconcile had this cause too, but failed or was
-	// interrupted.
-	Tried bool
+	// WasTried is set if an earlier reconcile had this cause too, but failed or
+	// was interrupted.
+	WasTried bool
 
-	// Read is set if the key was queued because an earlier reconcile of it has
-	// read the changed object: see ReadTracker.
-	Read bool
+	// IsViaRead is set if the key was queued because an earlier reconcile of it
+	// has read the changed object: see ReadTracker.
+	IsViaRead bool
 
 	// Kind, Key and Type describe the changed object. They are zero without one.
 	Kind *kube.Kind

@@ -129,7 +129,7 @@ func (readingKeys) MissingObjects() map[watch.Key]telemetry.Read { return nil }
 func (readingKeys) Reads(watch.Key) []telemetry.Read {
 	return []telemetry.Read{
 		{Kind: secretKind, Key: watch.Key{Namespace: "shop", Name: "login"}},
-		{Kind: secretKind, Key: watch.Key{Namespace: "shop"}, List: true, Selector: "app=web"},
+		{Kind: secretKind, Key: watch.Key{Namespace: "shop"}, IsList: true, Selector: "app=web"},
 	}
 }
 
@@ -138,11 +138,11 @@ func TestInspect_showsWhatAKeyReads(t *testing.T) {
 	hooks := board.Attach(readingKeys{})
 	ended := &telemetry.Reconcile{Causes: []telemetry.Cause{
 		{
-			Reason: telemetry.ReasonWatch,
-			Read:   true,
-			Kind:   secretKind,
-			Key:    watch.Key{Namespace: "shop", Name: "login"},
-			Type:   watch.EventModified,
+			Reason:    telemetry.ReasonWatch,
+			IsViaRead: true,
+			Kind:      secretKind,
+			Key:       watch.Key{Namespace: "shop", Name: "login"},
+			Type:      watch.EventModified,
 		},
 	}}
 	ended.Item = watch.Key{Namespace: "shop", Name: "cart"}
