@@ -170,7 +170,7 @@ func (m *machine) handleInitialChange(e *protocol.Event, now time.Time, out *eff
 	if !m.list.sawChange {
 		m.extendDeadline(now, m.settings.streamIdle)
 	}
-	out.add(effect{kind: apply})
+	out.add(effect{kind: apply, isItem: e.Type == watch.EventAdded})
 }
 
 // recordListed records the size and the version of an object that the sink gets

@@ -212,6 +212,7 @@ type effect struct {
 	watch      protocol.WatchOptions
 	version    wire.Version
 	delay      time.Duration
+	isItem     bool // apply: the event is an item of a streaming list
 	consistent bool // begin: the list is a consistent read
 	keep       bool // commit: the list was incomplete, so delete nothing
 	err        *watch.Error

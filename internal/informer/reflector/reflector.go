@@ -263,7 +263,11 @@ func (l *loop) step(ctx context.Context, in input) {
 func (l *loop) performEffect(ctx context.Context, e *effect, in input) {
 	switch e.kind {
 	case apply:
-		l.applyEvent(in.event)
+		if e.isItem {
+			l.putItem(in.event.Object)
+		} else {
+			l.applyEvent(in.event)
+		}
 	case advance:
 		l.reflector.sink.Advance(e.version)
 	case openList:
@@ -325,14 +329,8 @@ func (l *loop) commitList(e *effect) {
 	l.reflector.releaseWaiters(currentIf(l.isConsistent))
 }
 
-// applyEvent passes an event to the sink. An ADDED event of a streaming list is
-// a list item.
+// applyEvent passes a change to the sink.
 func (l *loop) applyEvent(e *protocol.Event) {
-	if l.machine.phase == PhaseStreaming && e.Type == watch.EventAdded {
-		l.putItem(e.Object)
-		return
-	}
-
 	// A change that does not fit is no contradiction during a list, because the
 	// sink does not hold the complete state yet.
 	follows := l.reflector.sink.Apply(e.Type, e.Object)

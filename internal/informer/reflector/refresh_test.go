@@ -42,12 +42,18 @@ func TestRefresh_returnsAfterAListWithAnUnreadableObject(t *testing.T) {
 // startLarge runs a reflector whose first list takes a second, and is too large
 // to be preferred to a proof.
 func startLarge(t *testing.T, answers ...watchtest.Answer) (*Reflector, *watchtest.Source) {
+	return startLargeWith(t, discardSink{}, answers...)
+}
+
+func startLargeWith(
+	t *testing.T, sink Sink, answers ...watchtest.Answer,
+) (*Reflector, *watchtest.Source) {
 	items := slices.Repeat([]string{"a@1"}, maxSmallList/watchtest.Object("a@1").Size()+1)
 	list := watchtest.Stream("5", items)
 	list.Steps[0].Wait = time.Second
 
 	source := watchtest.New(append([]watchtest.Answer{list}, answers...)...)
-	r := New(source, discardSink{}, Options{})
+	r := New(source, sink, Options{})
 	go r.Run(t.Context())
 	return r, source
 }
@@ -125,6 +131,35 @@ func TestCatchUp_waitsForAListIfNoBookmarkComes(t *testing.T) {
 		r, source := startLarge(t, watchtest.List("9"), watchtest.Watch(), watchtest.Stream("9", nil))
 		time.Sleep(time.Minute)
 		wantCatchUp(t, r, proofIdle)
+		wantRequests(t, source, streamRequest, versionRequest, `watch rv="5"`, streamRequest)
+	})
+}
+
+// listCheckingSink fails the test if it gets an item outside of a list.
+type listCheckingSink struct {
+	discardSink
+	t         *testing.T
+	isListing bool
+}
+
+func (s *listCheckingSink) Begin(bool)                { s.isListing = true }
+func (s *listCheckingSink) Commit(wire.Version, bool) { s.isListing = false }
+
+func (s *listCheckingSink) Put(object *wire.Object) bool {
+	if !s.isListing {
+		s.t.Errorf("Put(%s) was called outside of a list", watchtest.Text(object))
+	}
+	return false
+}
+
+// An event that does not raise the version ends the proof, and a streaming list
+// begins in the same step. The event does not belong to that list.
+func TestCatchUp_takesAnOldEventForNoItemOfTheNextList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, source := startLargeWith(t, &listCheckingSink{t: t},
+			watchtest.List("9"), watchtest.Watch(watchtest.Added("b@3")), watchtest.Stream("9", nil))
+		time.Sleep(time.Minute)
+		wantCatchUp(t, r, 0)
 		wantRequests(t, source, streamRequest, versionRequest, `watch rv="5"`, streamRequest)
 	})
 }
