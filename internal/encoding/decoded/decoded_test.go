@@ -390,3 +390,26 @@ func TestPassOn_freesTheValueOfAnOldObjectThatLivesOn(t *testing.T) {
 		}
 	})
 }
+
+func TestTakeHotCount_leavesOutReplacedVersions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		values := NewValues(reflect.TypeFor[*corev1.Pod]())
+		read := func(o *wire.Object) any {
+			value, _ := values.Read(o, longList, func(*wire.Object) (any, error) { return new(corev1.Pod), nil })
+			return value
+		}
+
+		// Two long lists make the object hot.
+		old, next := object(t, wire.Protobuf, pod("a", "7")), object(t, wire.Protobuf, pod("a", "8"))
+		read(old)
+		read(old)
+		value := read(next)
+		values.PassOn(old, next)
+
+		time.Sleep(sweepInterval + time.Second)
+		if hot := values.TakeHotCount(); hot != 1 {
+			t.Errorf("%d objects count as hot; want 1", hot)
+		}
+		runtime.KeepAlive([]any{old, next, value})
+	})
+}

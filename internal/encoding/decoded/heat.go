@@ -168,7 +168,9 @@ func (s *slot) coolDown() (isStillHot bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	if s.heat.isIdle {
+	// PassOn takes the value from a slot, but leaves the slot registered.
+	wasReplaced := s.kept == nil
+	if wasReplaced || s.heat.isIdle {
 		s.kept = nil
 
 		// With its old counts, the very next read would make the object hot again.
