@@ -36,11 +36,6 @@ type SelectOptions struct {
 	// answer.
 	AllowStale bool
 
-	// JSON asks the server for JSON instead of protobuf. You need not set it for
-	// a Go type without generated protobuf code, because Select then does so
-	// itself. Custom resources are always sent as JSON.
-	JSON bool
-
 	// MetadataOnly asks for objects as metav1.PartialObjectMetadata. A server that
 	// cannot do that sends whole objects.
 	MetadataOnly bool
@@ -56,7 +51,6 @@ func (o SelectOptions) sourceOptions() listwatch.Options {
 		MaxObject:         o.MaxObject,
 		Optional:          o.Optional,
 		AllowStale:        o.AllowStale,
-		JSON:              o.JSON,
 		MetadataOnly:      o.MetadataOnly,
 	}
 }

@@ -52,7 +52,7 @@ func As[T any](obj *wire.Object) (*T, error) {
 //
 // If an object in protobuf is decoded into an Unstructured, the result has only
 // the fields that this program's client-go knows. To get all fields, the
-// informer must read JSON: see informer.SelectOptions.JSON.
+// informer must read JSON, which listwatch.OptionsFor arranges.
 func Decode(gvk schema.GroupVersionKind, obj *wire.Object, into any) error {
 	if obj == nil {
 		return errors.New("decode: there is no object")

@@ -211,7 +211,7 @@ func TestDecode_namesTheObjectAndItsVersionInErrors(t *testing.T) {
 		{
 			"a type without protobuf",
 			func() error { return Decode(podKind, good, new(gear)) },
-			"SelectOptions.JSON",
+			"only from JSON",
 		},
 		{
 			"unstructured of no kind, protobuf",

@@ -29,7 +29,7 @@ func decodeTyped(obj *wire.Object, into any) error {
 	// embeds only ObjectMeta inherits an Unmarshal method, which would misread
 	// the whole object as an ObjectMeta.
 	if !view.HasOwnUnmarshal(reflect.TypeOf(into).Elem()) {
-		return errors.New("this type cannot be decoded from protobuf; set SelectOptions.JSON")
+		return errors.New("this type cannot be decoded from protobuf, only from JSON")
 	}
 	return decodeFromCopy(obj, into.(protobufDecoder).Unmarshal)
 }

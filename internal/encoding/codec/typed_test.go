@@ -168,7 +168,7 @@ func TestDecode_refusesProtobufForTypesWithoutGeneratedCode(t *testing.T) {
 		new(map[string]any),
 	} {
 		err := Decode(podKind, object(t, wire.Protobuf, pod("a", "7")), into)
-		if err == nil || !strings.Contains(err.Error(), "SelectOptions.JSON") {
+		if err == nil || !strings.Contains(err.Error(), "only from JSON") {
 			t.Errorf("%T: %v; want an error that names the option", into, err)
 		}
 	}

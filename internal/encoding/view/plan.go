@@ -59,7 +59,7 @@ type Plan struct {
 // protobufDecoder is implemented by the types with generated protobuf code.
 type protobufDecoder interface{ Unmarshal([]byte) error }
 
-var errNoProtobuf = errors.New("this view cannot be decoded from protobuf; set SelectOptions.JSON")
+var errNoProtobuf = errors.New("this view cannot be decoded from protobuf, only from JSON")
 
 // New returns the plan of a view type. It fails if the type is not a valid
 // view, for example because it has a field that the kind lacks, or that has
