@@ -237,7 +237,7 @@ func (e *encodedEvents) next() (event protocol.Event, received receivedObject, e
 }
 
 func (e *encodedEvents) Close() error {
-	e.unusedWatch.Stop()
+	defer e.unusedWatch.Stop()
 	return e.body.Close()
 }
 

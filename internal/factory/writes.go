@@ -104,13 +104,11 @@ func (s subscriber) applyObject(w *writes.Write, before *wire.Object) (isHandled
 	case certain && !selected:
 		// The object does not match the selectors now, so hide any earlier state.
 		s.Informer.AssumeAbsence(w.Key, w.Version)
-	case !certain:
-		// The object may not belong in this store.
-		return s.expectVersion(w, before, false)
-	case !s.Source.CanStore(w, w.Object):
-		// The object is selected, but the response has another API version or format
-		// than the store, or has only metadata.
-		return s.expectVersion(w, before, true)
+	case !certain, !s.Source.CanStore(w, w.Object):
+		// The response must stay out of the store. Either the object may not belong
+		// there, or the response has another API version or format than the store,
+		// or has only metadata.
+		return s.expectVersion(w, before, certain)
 	case s.id.options.DropManagedFields:
 		stripped := w.Object.WithoutManagedFields()
 		s.Informer.Assume(s.Source.ApplyView(stripped))
