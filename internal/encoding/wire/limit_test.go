@@ -11,8 +11,6 @@ import (
 	"testing/iotest"
 
 	"google.golang.org/protobuf/encoding/protowire"
-
-	"github.com/gocampus/hark/watch"
 )
 
 func TestWatchReader_skipsAFrameOverTheLimit(t *testing.T) {

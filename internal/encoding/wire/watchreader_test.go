@@ -14,8 +14,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
-	"github.com/gocampus/hark/watch"
 )
 
 func bookmark(resourceVersion string, annotations map[string]string) *corev1.Pod {
