@@ -6,10 +6,11 @@ import (
 	"strings"
 )
 
-// A Baseline is what a run with a fault is compared with: several runs without a
-// fault, which all have the same checkpoints. From the ways in which these differ
-// among themselves, it learns which names and values are random. It is not safe
-// for concurrent use.
+// A Baseline is what a run with a fault is compared with: several runs without
+// a fault. These must all have the same checkpoints, the ends of steps at which
+// runs are compared. From the ways in which the runs differ among themselves,
+// the Baseline learns which names and values are random. It is not safe for
+// concurrent use.
 type Baseline struct {
 	runs []*view // at least two; the first one supplies the expected values
 
@@ -30,8 +31,10 @@ func NewBaseline(runs ...*Run) *Baseline {
 	return empty.With(runs...)
 }
 
-// With returns the baseline of other runs of the same controller. It keeps what
-// b has learned about names and fields.
+// With returns a baseline that consists of the given runs instead of those of
+// b. They must be at least two runs of the same controller. The result keeps
+// what b has learned about names and fields, and adds the fields that are
+// random in the new runs. b is not changed.
 func (b *Baseline) With(runs ...*Run) *Baseline {
 	next := &Baseline{words: b.words, keys: b.keys, isRandom: maps.Clone(b.isRandom)}
 	for _, r := range runs {
@@ -61,8 +64,9 @@ func (b *Baseline) learnRandomFields(step int) {
 	}
 }
 
-// distinctValues returns how many different values the runs have in a field at a
-// checkpoint. Runs that lack the field do not count.
+// distinctValues returns how many different values the runs have in a field at
+// a checkpoint. id is the canonical name of the objects, such as
+// "pods/default/web-*". Runs that lack the field do not count.
 func (b *Baseline) distinctValues(step int, id, path string) int {
 	distinct := map[string]bool{}
 	for _, run := range b.runs {
@@ -74,7 +78,9 @@ func (b *Baseline) distinctValues(step int, id, path string) int {
 }
 
 // NeverReady returns the conditions Ready and Available that the user's objects
-// have in the first run, but that are not True at any of its checkpoints.
+// have in the first run, but that are not True at any of its checkpoints. Each
+// has the form "sites.example.com/default/web status.conditions[Ready]". They
+// hint that the controller waits for something that the scenario lacks.
 func (b *Baseline) NeverReady() []string {
 	conditions := []string{"status.conditions[Ready]", "status.conditions[Available]"}
 	run := b.runs[0]

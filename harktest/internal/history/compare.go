@@ -20,8 +20,9 @@ type Comparison struct {
 
 // Rules say what a Comparison must know about the scenario and the fault.
 type Rules struct {
-	// Ignores reports whether a subject may differ. It is called with the name of
-	// an object, and then with that name, a space and the path of a field.
+	// Ignores reports whether a subject may differ. A subject is the name of an
+	// object, or that name followed by a space and the path of a field. At calls
+	// Ignores, so it may be nil only if At is not used.
 	Ignores func(subject string) bool
 	// LateStart is set if the fault may have hidden an intermediate state from the
 	// controller. It returns a run in which the controller starts only after the
@@ -42,7 +43,9 @@ func (b *Baseline) Compare(r *Run, rules Rules) Comparison {
 	return Comparison{Baseline: b, run: newView(r, b.words, b.keys), rules: rules}
 }
 
-// At returns the differences at a checkpoint, the most telling one first.
+// At returns the differences from the first reference at the checkpoint of a
+// step, the most telling one first. A difference that another reference does
+// not confirm has the excuse ByChance.
 func (c Comparison) At(step int) []Difference {
 	found := pair{Comparison: c, reference: c.runs[0], step: step}.differences()
 
@@ -128,10 +131,10 @@ func keysOfBoth[V any](a, b map[string]V) []string {
 	return slices.Compact(keys)
 }
 
-// lateStart returns the run in which the controller sees only the final state.
-// If the fault hides no state, or if that run failed, it returns the reference
-// instead. A difference from the reference is then also one from the late start,
-// so nothing is excused on that account.
+// lateStart returns the run in which the controller sees only the final state:
+// see Rules.LateStart. If the fault hides no state, or if that run failed, it
+// returns the reference instead. A difference from the reference is then also
+// one from the late start, so nothing is excused on that account.
 func (p pair) lateStart() *view {
 	if p.rules.LateStart == nil || p.rules.LateStart(p.step) == nil {
 		return p.reference
@@ -140,13 +143,13 @@ func (p pair) lateStart() *view {
 }
 
 // compareCounts compares how many objects of a group exist, were created and
-// were deleted. The result has no Text if there is no difference. An object that
-// is missing, left over or not replaced raises an alarm, unless a state that the
-// controller has not seen explains it.
+// were deleted. The result has no Text if there is no difference. An object
+// that is missing, left over or not replaced gets no excuse, and so can fail
+// the test, unless a state that the controller has not seen explains it.
 func (p pair) compareCounts(id string, got, want *group) Difference {
 	have, wanted := len(got.objects), len(want.objects)
 	counts := fmt.Sprintf("%d exist instead of %d", have, wanted)
-	skipsStates := p.rules.LateStart != nil
+	hidesStates := p.rules.LateStart != nil
 
 	// The reference has replaced an object if one was created in this step, and
 	// its controller has deleted more of them than that of the run.
@@ -163,7 +166,7 @@ func (p pair) compareCounts(id string, got, want *group) Difference {
 		// runs with an old configuration.
 		const text = "the old one is still there; " +
 			"without the fault the controller deletes it, and a new one is created"
-		return Difference{Verdict: Kept, Text: text, Excuse: excuseIf(skipsStates, byLateStart)}
+		return Difference{Verdict: Kept, Text: text, Excuse: excuseIf(hidesStates, byLateStart)}
 	case got.created > want.created:
 		// The extra objects are gone again, which is normally harmless. During a
 		// foreground deletion, it shows that the controller recreates the children
@@ -184,21 +187,23 @@ func (p pair) compareCounts(id string, got, want *group) Difference {
 // excuseOfSurplus returns why the run may have more objects in a group than the
 // reference, or "".
 func (p pair) excuseOfSurplus(id string, got, want *group) string {
-	// The objects may stay if they also do after a late start. An object of the
-	// user may be there only because the late controller missed the step in which
-	// it would have deleted it. That excuses a run that missed a whole step too,
-	// but not one that merely lost some events.
+	// Surplus objects are excused if a controller that starts late leaves them
+	// too. Objects of the user are a special case: the late controller may leave
+	// one only because it missed the whole step in which it would have deleted
+	// it. That excuses a run that missed a whole step too, but not a run that
+	// merely lost some events.
 	mayStay := !got.isCreatedByUser || p.rules.SkipsStep
 	lateHasThem := len(p.lateStart().groupAt(p.step, id).objects) >= len(got.objects)
 	if mayStay && lateHasThem {
 		return byLateStart
 	}
 
-	// After a missed state (LateStart is set), an object may merely have a
-	// different name. That is assumed if the name never occurs in the reference,
-	// so that want has no changes, and if the run has no more objects of the
-	// resource in total.
-	if p.rules.LateStart == nil || want.changes != nil {
+	// After a missed state, an object may merely have a different name. That is
+	// assumed if the name never occurs in the reference, and if the run has no
+	// more objects of the resource in total.
+	hidesStates := p.rules.LateStart != nil
+	isNewName := want.changes == nil
+	if !hidesStates || !isNewName {
 		return ""
 	}
 	gotTotal := p.run.stateAt(p.step).count(got.resource)

@@ -96,10 +96,11 @@ var (
 	recordPath = regexp.MustCompile(`^status\.|(^|\.)metadata\.(annotations|labels)\.`)
 )
 
-// excuseOfField returns why a field with a different value is only a note, or ""
-// if it raises an alarm. It can raise one if the user has set it, if it is in
-// the status, the finalizers or the state outside of the cluster, or if an
-// update was lost.
+// excuseOfField returns why a field with a different value is only a note, or
+// "" if it raises an alarm. A field that the user wrote last always raises one.
+// Other fields can raise one only if an update was lost, or if they are in the
+// status, the finalizers, the deletionTimestamp or the state outside of the
+// cluster.
 //
 // item equals path, unless the field is in a list item that only one of the runs
 // has. It is then the path of that item.
@@ -115,12 +116,14 @@ func (p pair) excuseOfField(id, path, item string) string {
 
 	switch {
 	case writer == service.User:
+		// Without the fault, the user's value stays, so it must stay here too.
 		return ""
 	case writer == service.Cluster && p.run.lastWrite(p.step, id, path).Author == service.Cluster:
 		return byCluster
 	case !mustAgree && !isLostUpdate:
 		return byChoice
 	case isMessage, p.run.hasEnded(p.step, id, item), p.reference.hasEnded(p.step, id, item):
+		// A message, or a condition that has ended, only tells of the way to a state.
 		return byWording
 	}
 	return excuseIf(p.dependsOnMissedState(id, path), byLateStart)
@@ -141,9 +144,11 @@ func (p pair) dependsOnMissedState(id, path string) bool {
 		return false
 	}
 
-	// A field that a late start does not produce stems from an earlier state. The
-	// run may lack it, having missed that state. The run may also still have it if
-	// the user has deleted an object, because the field may be left from that one.
+	// A field that is absent after a late start stems from an earlier state. The
+	// run may lack the field because it missed that state. If the user has
+	// deleted an object, the run may also still have the field, as a leftover of
+	// that object. Fields that record earlier states (recordPath) may differ in
+	// any case.
 	mayOutliveOwner := slices.ContainsFunc(p.run.Changes, func(c Change) bool {
 		return c.Step <= p.step && c.IsDeletionByUser()
 	})
@@ -175,10 +180,10 @@ func hasMask(value string) bool {
 		strings.Contains(value, "*")
 }
 
-// compareMasked compares a time or a random value. The values themselves differ
-// in any two runs, so it compares who has written the field, whether the step
-// has changed it, and whether its copies match. The text is "" if all that
-// agrees.
+// compareMasked compares a field that holds a time or a random value, and
+// returns the Text and Excuse of a Difference. The values themselves differ
+// between runs. So it compares who has written the field, whether the step has
+// changed it, and whether its copies match. The text is "" if all that agrees.
 func (p pair) compareMasked(id, path string) (text, excuse string) {
 	run, reference := p.run.verbatim, p.reference.verbatim
 	got, want := run.valuesAt(p.step, id, path), reference.valuesAt(p.step, id, path)
@@ -192,6 +197,7 @@ func (p pair) compareMasked(id, path string) (text, excuse string) {
 
 	switch {
 	case got == nil, writer == service.Cluster:
+		// There is no value to compare, or none that the controller could influence.
 		return "", ""
 	case writer == service.User && run.lastWrite(p.step, id, path).Author == service.Controller:
 		return "the controller has replaced the value that a step has set", ""

@@ -18,8 +18,9 @@ import (
 // maxShownFields bounds the fields in the description of a change.
 const maxShownFields = 4
 
-// changedFields returns the sorted paths that an update changed, and all fields
-// of the new object.
+// changedFields returns the sorted paths of the fields that an update changed,
+// and all fields of the new object. It compares the values as v presents them,
+// so it misses a change of a time unless v is a verbatim view.
 func (v *view) changedFields(c *Change) (paths []string, values fieldValues) {
 	old, values := v.fieldsOfObject(c.Old), v.fieldsOfObject(c.New)
 	isUnchanged := func(path string) bool { return slices.Equal(old[path], values[path]) }
@@ -75,7 +76,7 @@ type write struct {
 }
 
 // writesOf returns the controller's writes in a range of steps, including both
-// ends.
+// ends. It returns nil if the run has no checkpoint for the step to.
 func (c Comparison) writesOf(v *view, from, to int) (writes []write) {
 	for i := range v.Changes[:v.Checkpoints[to].Changes] {
 		change := &v.Changes[i]
@@ -154,8 +155,9 @@ var shownAuthors = map[service.Author]string{
 	service.Others:     "others",
 }
 
-// Timeline describes the changes since a step and a time, without those of the
-// simulated cluster.
+// Timeline describes the first changes from a step and a time on, one per line.
+// It leaves out those of the simulated cluster. After maxTimeline lines, it
+// ends with "…".
 func (c Comparison) Timeline(step int, since time.Duration) (lines []string) {
 	for i := range c.run.Changes {
 		change := &c.run.Changes[i]
@@ -171,7 +173,8 @@ func (c Comparison) Timeline(step int, since time.Duration) (lines []string) {
 	return lines
 }
 
-// LastChanges describes the last changes by anybody.
+// LastChanges describes the last maxTimeline changes, including those of the
+// simulated cluster.
 func (c Comparison) LastChanges() (lines []string) {
 	changes := c.run.Changes
 	for i := max(0, len(changes)-maxTimeline); i < len(changes); i++ {
@@ -190,7 +193,8 @@ func (c Comparison) timelineLine(change *Change, who string) string {
 const maxTimeline = 15
 
 // Effects describes what the controller has changed in a step, such as "create
-// pods/default/web-* (3 times)".
+// pods/default/web-* (3 times)". It also tells if the state outside of the
+// cluster has changed since the previous step.
 func (c Comparison) Effects(step int) (effects []string) {
 	counts := map[string]int{}
 	for _, w := range c.writesOf(c.run, step, step) {

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// Difference is one way in which a run differs from those without a fault.
+// Difference is one way in which a run of harktest.Check with a fault differs
+// from the runs without one. Comparison.At returns these.
 type Difference struct {
 	Verdict Verdict
 	Object  string // a canonical name, such as "pods/default/web-*"
@@ -38,7 +39,11 @@ var verdictNames = []string{
 	Differs:  "differs",
 }
 
-// The values of Difference.Excuse.
+// String returns the word with which the Name of a difference begins.
+func (v Verdict) String() string { return verdictNames[v] }
+
+// The values of Difference.Excuse. Reports show them to the user, after "no
+// alarm:". Differences with the excuse byCluster are dropped instead.
 const (
 	byCount     = "the objects at the end are the same"
 	byChoice    = "another value may be as good"
@@ -60,13 +65,14 @@ func excuseIf(applies bool, excuse string) string {
 func (d Difference) String() string { return d.subject() + ": " + d.Text }
 
 // Name returns the same text for the same difference in any run, such as
-// "missing secrets/default/tls". The names of surplus objects lose their hashes
-// and counters, since one defect makes objects with many of them.
+// "missing secrets/default/tls". In the name of a surplus object, a trailing
+// hash or counter becomes "*", because one defect may create many objects that
+// differ only in that suffix.
 func (d Difference) Name() string {
 	if d.Verdict == Surplus {
 		d.Object = numberedSuffix.ReplaceAllString(d.Object, "-*")
 	}
-	return verdictNames[d.Verdict] + " " + d.subject()
+	return d.Verdict.String() + " " + d.subject()
 }
 
 // numberedSuffix matches the last parts of a name that have a digit, or are

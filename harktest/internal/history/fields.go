@@ -38,8 +38,9 @@ func (f fieldValues) sort() {
 // compared.
 const ForeignAnnotation = "harktest.example.com/another-client"
 
-// fieldsOf returns the merged fields of a group's objects. The result is
-// cached, and must not be modified.
+// fieldsOf returns the merged fields of the objects in a group, which share a
+// canonical name such as "pods/default/web-*". Each path thus has the values of
+// all these objects. The result is cached, and must not be modified.
 func (v *view) fieldsOf(g *group) fieldValues {
 	if g.fields != nil {
 		return g.fields
@@ -121,7 +122,8 @@ type keyFunc func(key string) (name string, isRandom bool)
 // keepKey is the keyFunc that changes nothing.
 func keepKey(key string) (name string, isRandom bool) { return key, false }
 
-// flatten returns the fields of decoded JSON.
+// flatten returns the fields of decoded JSON. It masks times, UIDs and random
+// names as v does, and passes each key through canonical.
 func (v *view) flatten(root any, canonical keyFunc) fieldValues {
 	f := flattener{clean: v.clean, canonical: canonical, fields: fieldValues{}}
 	f.walk("", root)

@@ -64,7 +64,9 @@ type Checkpoint struct {
 	Outside any
 }
 
-// Run is the history of one run. It must not change once it is compared.
+// Run is the history of one run of a scenario. It is not safe for concurrent
+// use, and must not change once it is compared, because a Comparison caches
+// what it derives from the run.
 type Run struct {
 	Changes []Change
 	// Checkpoints holds the ends of the steps, by step. It lacks those that the run
@@ -72,9 +74,10 @@ type Run struct {
 	Checkpoints map[int]Checkpoint
 }
 
-// Add appends a change. The server reports a change after it has published it,
-// so the next change of the object may be there already. Add then inserts it
-// before that one.
+// Add records a change, normally at the end. The server reports a change only
+// after it has published it, so the next change of the same object may have
+// been added already. Add then inserts c before that one, to keep the changes
+// of each object in order.
 func (r *Run) Add(c Change) {
 	// No virtual time passes between a change and its report, so only changes of
 	// the same instant can have overtaken c.
@@ -88,7 +91,8 @@ func (r *Run) Add(c Change) {
 }
 
 // LateChanges returns the controller's changes in the last quarter of a step,
-// when it should have come to rest.
+// when it should have come to rest. It returns nil if the step has no
+// checkpoint.
 func (r *Run) LateChanges(step int) (late []Change) {
 	end := r.Checkpoints[step]
 	for _, c := range r.Changes[end.LastQuarter:end.Changes] {

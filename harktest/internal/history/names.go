@@ -10,6 +10,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
+// Names and values with random parts differ in every run of harktest.Check,
+// which would make any two runs look different. This file gives them a
+// canonical form, in which placeholders stand for those parts.
+
 // vocabulary holds the words that occur in the names of objects in every run
 // without a fault. Any other word is random, or is derived from something
 // random, such as a hash of a UID.
@@ -114,6 +118,7 @@ func (v vocabulary) placeholdersOf(r *Run) map[string]string {
 				replacements[c.Key.Name] = name
 			}
 		}
+		// A pod's address depends on the order in which the pods start.
 		if c.Resource == "pods" && c.Subresource == "status" {
 			if address := c.New.Object().(*corev1.Pod).Status.PodIP; address != "" {
 				replacements[address] = "IP"
@@ -138,7 +143,9 @@ func newLongestFirstReplacer(replacements map[string]string) *strings.Replacer {
 
 // maskTimesAndUIDs replaces the times in a text by "TIME", and the UIDs by "UID".
 func maskTimesAndUIDs(text string) string {
-	// The regular expressions are slow, so first look for what any match contains.
+	// The regular expressions are slow, so first look for what any match
+	// contains: two hyphens in a date or a UID, the year 2000, or the first
+	// digits of a Unix time. Keep this in step with timestamp and uid.
 	mayMatch := strings.Count(text, "-") >= 2 ||
 		strings.Contains(text, "2000") ||
 		strings.Contains(text, "946")

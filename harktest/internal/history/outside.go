@@ -32,7 +32,9 @@ func outsideKeysOf(runs []*Run, names vocabulary) outsideKeys {
 	return outsideKeys{words: words, isRandom: randomKeys(keysOfRuns, words)}
 }
 
-// collectKeys returns the keys of a run, at any depth and at any checkpoint.
+// collectKeys returns the keys in the outside state of a run, at any depth and
+// at the end of any step. names is the vocabulary of the names of objects,
+// which a key may contain.
 func collectKeys(run *Run, names vocabulary) keySet {
 	keys := keySet{}
 	v := newView(run, names, outsideKeys{})
@@ -63,7 +65,8 @@ func commonWords(keysOfRuns []keySet) vocabulary {
 	return common
 }
 
-// randomKeys returns the canonical keys under which every run has a key of its own.
+// randomKeys returns the canonical keys, such as "app-*", for which every run
+// has a matching key that no other run has.
 func randomKeys(keysOfRuns []keySet, words vocabulary) map[string]bool {
 	runsWithKey := map[string]int{}
 	for _, keys := range keysOfRuns {
@@ -87,8 +90,10 @@ func randomKeys(keysOfRuns []keySet, words vocabulary) map[string]bool {
 	return random
 }
 
-// canonical replaces the random words of a key by "*". A key that is unlike the
-// random ones keeps its words, even new ones.
+// canonical is the keyFunc for the state outside of the cluster. It replaces
+// the random words of a key by "*", if the result is one of the forms in
+// isRandom. It returns any other key unchanged, even if that key has unknown
+// words, so that a report can name it.
 func (k outsideKeys) canonical(key string) (name string, isRandom bool) {
 	name = k.words.canonical(key)
 	if name != key && k.isRandom[name] {

@@ -90,12 +90,14 @@ func showItem(fields fieldValues, item string) string {
 }
 
 // withoutSecrets returns the fields of the object id whose paths begin with
-// prefix, with the values of Secrets hidden.
+// prefix, with the values of Secrets hidden. The result is only for display:
+// the values of each field are joined into one text.
 func (c Comparison) withoutSecrets(id, prefix string, fields fieldValues) fieldValues {
 	shown := fieldValues{}
 	for path, values := range fields {
 		switch {
 		case !strings.HasPrefix(path, prefix):
+			// The caller has not asked for this field.
 		case strings.HasPrefix(id, "secrets/") && strings.HasPrefix(path, "data."):
 			shown[path] = []string{"a hidden value"}
 		default:
@@ -105,8 +107,9 @@ func (c Comparison) withoutSecrets(id, prefix string, fields fieldValues) fieldV
 	return shown
 }
 
-// HideSecrets removes from a text the values of all Secrets in the run, and in the
-// first run without a fault.
+// HideSecrets masks in a text the values of the Secrets in the run, and in the
+// first run without a fault. Like redact.Text, it is a best effort, and does
+// not find very short values.
 func (c Comparison) HideSecrets(text string) string {
 	var secrets []map[string]any
 	for _, change := range slices.Concat(c.run.Changes, c.runs[0].Changes) {
@@ -121,9 +124,9 @@ func (c Comparison) HideSecrets(text string) string {
 }
 
 // canonicalSecret returns an unstructured Secret with the values of secret as
-// Canonical returns them, since a report may also show that form. It omits short
-// values, which may be a mere placeholder such as "UID". That would otherwise be
-// hidden wherever it occurs.
+// Canonical returns them, since a report may also show that form. It omits
+// values shorter than minUniqueLength. Such a value may be a mere placeholder,
+// which would then be hidden wherever it occurs.
 func (c Comparison) canonicalSecret(secret *corev1.Secret) map[string]any {
 	values := map[string]any{}
 	for name, value := range secret.Data {

@@ -63,6 +63,7 @@ func (g *group) add(c *Change) {
 
 	switch {
 	case c.Author != service.Controller:
+		// Only what the controller does is counted.
 	case c.Old == nil:
 		g.created++
 	case c.IsDeletion():
@@ -79,7 +80,8 @@ func (g *group) needsComparison(c *Change) bool {
 	}
 
 	// The setup is the same in every run, and what the simulated cluster writes
-	// follows from other objects. Claims still matter, because they hold data.
+	// follows from other objects. PersistentVolumeClaims matter even if the
+	// cluster has created them, because they hold data.
 	isSetup := c.Author == service.User && c.Step == 0
 	isDerived := c.Author == service.Cluster && c.Resource != "persistentvolumeclaims"
 	return !isSetup && !isDerived
@@ -96,7 +98,7 @@ type view struct {
 	// times and random parts. Its own field verbatim is nil.
 	verbatim *view
 
-	// states caches the results of stateAt.
+	// states caches the results of stateAt, by step.
 	states map[int]state
 	// flattened caches the results of fieldsOfObject, because most objects are in
 	// several states.
@@ -208,9 +210,11 @@ func (v *view) isSetByUser(step int, values []string) bool {
 	return false
 }
 
-// lastWrite returns the last change of a field before a checkpoint. If there is
-// none, the Author of the result is the Cluster. The state outside of the
-// cluster has no history, and counts as written by the controller in this step.
+// lastWrite returns the last change of a field before the checkpoint of a step.
+// If there is none, the result has only an Author, service.Cluster, because
+// neither the user nor the controller has written the field. The state outside
+// of the cluster has no history, and counts as written by the controller in
+// this step.
 func (v *view) lastWrite(step int, id, path string) Change {
 	if id == outsideID {
 		return Change{Author: service.Controller, Step: step}
