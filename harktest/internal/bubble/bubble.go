@@ -47,7 +47,8 @@ func (e *StallError) IsMutex() bool { return strings.Contains(e.State, "Mutex") 
 func (e *StallError) IsBusy() bool { return e.State == "running" || e.State == "runnable" }
 
 // limit returns the real time for which the clock may stand still for this
-// reason. The monitor polls, so it gives up somewhat later.
+// reason. A busy goroutine gets the most, because it may be doing useful work
+// on a slow machine. The monitor polls, so it gives up somewhat later.
 func (e *StallError) limit() time.Duration {
 	switch {
 	case e.IsMutex():
@@ -58,9 +59,10 @@ func (e *StallError) limit() time.Duration {
 	return 5 * time.Second
 }
 
-// Run calls f in a bubble. Goroutines that are left when f returns never run
-// again. If the clock stops, Run gives the bubble up and returns the reason.
-// Otherwise it returns nil.
+// Run calls f in a bubble, and returns nil when f has returned. Goroutines that
+// are still blocked then never run again. If the clock stops for too long, Run
+// returns the reason instead. It cannot end the bubble in that case, so f and
+// its goroutines are left behind, and may still be running.
 func Run(t *testing.T, f func()) *StallError {
 	// synctest.Test does not return while the clock stands still. So it runs in a
 	// goroutine of its own, which can be left behind.
@@ -119,7 +121,9 @@ func (m *monitor) wait() *StallError {
 			stall = findStall(name)
 		}
 
-		// Each sort of stall has its own limit, so another sort starts from zero.
+		// stalledFor is the real time for which the clock has stood still for the
+		// same sort of reason. Each sort has its own limit, so another sort starts
+		// from zero.
 		continues := stall != nil && previous != nil && stall.limit() == previous.limit()
 		if !continues {
 			stalledFor = 0
@@ -162,9 +166,9 @@ func allStacks() string {
 	}
 }
 
-// findStall returns a goroutine of a bubble that keeps its clock from
+// findStall returns a goroutine that keeps the clock of the named bubble from
 // advancing, or nil. Of several, it picks the one with the longest limit. So a
-// running one comes first, as the others may only be waiting for it.
+// running goroutine comes first, because the others may only be waiting for it.
 func findStall(bubble string) *StallError {
 	var found []*StallError
 	for stack := range strings.SplitSeq(allStacks(), "\n\n") {
