@@ -14,9 +14,10 @@ import (
 // errAborted is returned if the handler aborts before it sends a header.
 var errAborted = errors.New("the server has broken the connection")
 
-// RoundTrip calls a handler in a new goroutine, and returns when it has sent the
-// header. The handler's context ends when the request's context does, and when
-// the body of the response is closed.
+// RoundTrip calls a handler in a new goroutine, and returns when the handler
+// has sent the header. It fails if the handler aborts before that. The body is
+// streamed, so the caller must read or close it. The handler's context ends
+// when the request's context does, or when the body of the response is closed.
 func RoundTrip(h http.Handler, sent *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancel(sent.Context())
 	received := sent.WithContext(ctx)
@@ -48,7 +49,7 @@ func RoundTrip(h http.Handler, sent *http.Request) (*http.Response, error) {
 		Proto:         "HTTP/1.1",
 		ProtoMajor:    1,
 		ProtoMinor:    1,
-		Header:        w.sent,
+		Header:        w.sentHeader,
 		ContentLength: -1,
 		Body:          body{Reader: reader, cancel: cancel},
 		Request:       sent,
@@ -70,13 +71,14 @@ func (b body) Close() error {
 type responseWriter struct {
 	header http.Header
 	body   *io.PipeWriter
-	// began is closed once code and sent are set. It is also closed if the handler
-	// aborts before it has sent a header; code then stays 0.
+	// began is closed once code and sentHeader are set, so RoundTrip may then
+	// read them without a lock. It is also closed if the handler aborts before it
+	// has sent a header; code then stays 0.
 	began chan struct{}
 	code  int
-	// sent is a copy of header for the client, since the handler may go on
+	// sentHeader is a copy of header for the client, since the handler may go on
 	// changing the original.
-	sent http.Header
+	sentHeader http.Header
 }
 
 // serve calls the handler and ends the body. As in net/http, a panic with
@@ -111,7 +113,7 @@ func (w *responseWriter) WriteHeader(code int) {
 	}
 
 	w.code = code
-	w.sent = w.header.Clone()
+	w.sentHeader = w.header.Clone()
 	close(w.began)
 }
 
