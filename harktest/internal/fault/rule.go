@@ -58,8 +58,10 @@ type Request struct {
 
 // matches reports whether the rule selects a request.
 func (r *Rule) matches(req Request) bool {
-	return selects(r.Verb, req.Verb) &&
-		(selects(r.Resource, req.Resource) || r.Resource == req.Resource+"."+req.Group) &&
+	// A rule may name a resource with its group, as in "deployments.apps".
+	isOfResource := selects(r.Resource, req.Resource) || r.Resource == req.Resource+"."+req.Group
+	return isOfResource &&
+		selects(r.Verb, req.Verb) &&
 		selects(r.Namespace, req.Namespace) &&
 		selects(r.Name, req.Name) &&
 		selects(r.Subresource, req.Subresource)

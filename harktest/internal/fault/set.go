@@ -19,10 +19,13 @@ type Set struct {
 type activeRule struct {
 	Rule
 
-	// skip is the number of matching requests that still succeed first. left is
-	// the number that still fail after those; it is unused if Times is 0.
-	skip, left int
-	lifted     chan struct{} // closed once the rule is removed from its Set
+	// skipsLeft is the number of matching requests that still succeed first. It
+	// counts down from Skip.
+	skipsLeft int
+	// timesLeft is the number of requests that still fail after those. It counts
+	// down from Times, and is unused if Times is 0, which means no limit.
+	timesLeft int
+	lifted    chan struct{} // closed once the rule is removed from its Set
 }
 
 // Effect is a rule that applies to a request.
@@ -37,7 +40,13 @@ func (e *Effect) Lifted() <-chan struct{} { return e.lifted }
 
 // Inject activates a rule. lift ends it; further calls have no effect.
 func (s *Set) Inject(r Rule) (lift func()) {
-	rule := &activeRule{Rule: r, skip: r.Skip, left: r.Times, lifted: make(chan struct{})}
+	rule := &activeRule{
+		Rule:      r,
+		skipsLeft: r.Skip,
+		timesLeft: r.Times,
+		lifted:    make(chan struct{}),
+	}
+
 	s.mu.Lock()
 	s.rules = append(s.rules, rule)
 	s.mu.Unlock()
@@ -58,17 +67,17 @@ func (s *Set) Apply(req Request) []Effect {
 
 	var effects []Effect
 	for _, rule := range s.rules {
-		isUsedUp := rule.Times > 0 && rule.left == 0
+		isUsedUp := rule.Times > 0 && rule.timesLeft == 0
 		if !rule.matches(req) || isUsedUp {
 			continue
 		}
-		if rule.skip > 0 {
-			rule.skip--
+		if rule.skipsLeft > 0 {
+			rule.skipsLeft--
 			continue
 		}
 
 		if rule.Times > 0 {
-			rule.left--
+			rule.timesLeft--
 		}
 		effects = append(effects, Effect{Rule: rule.Rule, lifted: rule.lifted})
 	}
@@ -87,7 +96,8 @@ func (s *Set) AppliedCount() int {
 
 // EventDelay returns the longest EventDelay of the rules that match a watch,
 // and a channel that is closed when that rule is lifted. Without such a rule,
-// both results are zero. It does not count the request.
+// both results are zero. Unlike Apply, it does not count the request, so an
+// open watch can call it again to learn of new rules.
 func (s *Set) EventDelay(req Request) (delay time.Duration, lifted <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
