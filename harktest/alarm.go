@@ -16,22 +16,24 @@ import (
 // verdicts collects what one call of Check finds: alarms, which fail the test
 // unless the scenario accepts them, and notes, which are only logged.
 //
-// One defect usually shows under many faults. To keep the report short, each
-// symptom is reported once per family of faults, such as "after a crash".
-//
-// A plan describes one fault, and is tried in a subtest of its own. The full
-// name of a symptom is its name followed by the family of that fault.
+// Check tries each fault, which a plan describes, in a subtest of its own. One
+// defect usually shows in many of these. To keep the report short, similar
+// faults form a family, such as "after a crash", and each symptom is reported
+// once per family. The full name of a symptom is its name followed by that
+// family, as in "missing secrets/default/tls after a crash".
 type verdicts struct {
 	report Report
 
-	// ignores and accepts match the patterns of Scenario.Ignore and Scenario.Accept.
-	ignores, accepts func(string) bool
+	// ignores reports whether Scenario.Ignore lists an object or a field.
+	ignores func(subject string) bool
+	// accepts reports whether Scenario.Accept lists the full name of a symptom.
+	accepts func(fullName string) bool
 
 	// isNoted holds the differences that noteOnce has reported.
 	isNoted map[noteID]bool
-	// lastNote is the heading of the last of report.Notes. noteOnce adds further
-	// differences of the same plan below it.
-	lastNote string
+	// lastHeading is the text with which the last of report.Notes was created.
+	// noteOnce adds further differences of the same plan below it.
+	lastHeading string
 	// shownBy maps the full name of each reported symptom to the subtests that
 	// showed it. It keeps the first one for each type of fault, because different
 	// types may reveal different causes.
@@ -76,8 +78,9 @@ func (v *verdicts) failsTest(f finding) bool {
 	return slices.ContainsFunc(f.symptoms, func(s symptom) bool { return !v.accepts(f.fullName(s)) })
 }
 
-// raise reports a finding as an alarm, unless it has no new symptom. It fails t
-// if one of the new symptoms is not accepted.
+// raise records that the current subtest showed a finding, and reports the
+// finding as an alarm if it has a new symptom. It fails t if one of the new
+// symptoms is not accepted.
 func (v *verdicts) raise(t *testing.T, f finding) {
 	t.Helper()
 	if len(f.symptoms) == 0 {
@@ -134,8 +137,8 @@ func (v *verdicts) addAlarm(alarm Alarm) {
 
 // note adds a note to the report.
 func (v *verdicts) note(format string, args ...any) {
-	v.lastNote = fmt.Sprintf(format, args...)
-	v.report.Notes = append(v.report.Notes, v.lastNote)
+	v.lastHeading = fmt.Sprintf(format, args...)
+	v.report.Notes = append(v.report.Notes, v.lastHeading)
 }
 
 // noteOnce adds a note about a difference, unless the same family of faults
@@ -152,15 +155,17 @@ func (v *verdicts) noteOnce(t *testing.T, r *trial, excuse, name, text string) {
 	}
 	v.isNoted[id] = true
 
+	// The differences of one plan share a note, whose heading describes the
+	// fault.
 	heading := fmt.Sprintf("%s: %s", path.Base(t.Name()), r.describeFault())
-	if heading != v.lastNote {
+	if heading != v.lastHeading {
 		v.note("%s", heading)
 	}
 	v.report.Notes[len(v.report.Notes)-1] += fmt.Sprintf("\n    %s (no alarm: %s)", text, excuse)
 }
 
-// summarize logs the evidence, the notes and the alarms, and fails a check that
-// has tested nothing.
+// summarize logs the report of a check. It fails t if no fault was injected,
+// because the check has then tested nothing.
 func (c *checker) summarize(t *testing.T) {
 	t.Helper()
 	c.noteCaveats()

@@ -8,8 +8,8 @@ import (
 
 // Report is the result of Check.
 type Report struct {
-	// Plans is the number of faults that were tried. Each fault has a subtest,
-	// which plays the scenario again.
+	// Plans is the number of faults that were injected. Each fault has a subtest,
+	// which plays the scenario again. Skipped subtests do not count.
 	Plans int
 	// Alarms are the defects that were found, including those of Scenario.Accept.
 	Alarms []Alarm
@@ -22,10 +22,12 @@ type Report struct {
 
 // Alarm is a defect that Check found.
 type Alarm struct {
-	// Name is its first symptom, such as "missing secrets/default/tls".
+	// Name is the first symptom of the defect, such as "missing
+	// secrets/default/tls".
 	Name string
-	// Symptoms holds the texts for Scenario.Accept: each symptom with each family of
-	// faults that caused it.
+	// Symptoms holds the texts by which Scenario.Accept can accept the defect.
+	// Each is a symptom followed by the family of faults that caused it, such as
+	// "missing secrets/default/tls after a crash".
 	Symptoms []string
 	// Plan is the name of the first subtest that showed it. It is "" if the
 	// defect needs no fault.
@@ -82,7 +84,10 @@ func Check(t *testing.T, s Scenario) Report {
 		return c.report // the test has already failed
 	}
 
-	c.tryAll(t, "", plansOf(&s, reference, c.baseline))
+	c.tryAll(t, "" /* prefix */, plansOf(&s, reference, c.baseline))
+
+	// An object may also be deleted while the controller still works on its
+	// creation. Shortened scenarios bring these two steps together.
 	for _, steps := range earlyDeletions(&s, reference) {
 		c.tryEarlyDeletion(t, steps)
 	}

@@ -16,23 +16,25 @@ import (
 // scenario once for each plan, which describes a fault, and compares the state
 // after each step with the baseline, a set of runs without a fault.
 //
-// A difference is at first only a suspicion. It becomes an alarm, which fails
-// the test, if it recurs in several longer runs. Otherwise it is logged as a
-// note, together with an excuse that says why it is no alarm.
+// A difference is at first only a suspicion. It becomes an alarm if it recurs
+// in several longer runs, and then fails the test unless Scenario.Accept lists
+// it. Otherwise it is logged as a note, together with an excuse: a text that
+// says why it is no alarm.
 type checker struct {
 	*checkState
 	scenario *Scenario
 	// baseline is set before the first plan is tried.
 	baseline *history.Baseline
 
-	// patient and lateStarts cache the results of patientBaseline and
-	// playLateStart, by step. A nil entry in lateStarts stands for a run that
-	// failed, and is not played again.
-	patient    map[int]*history.Baseline
+	// patient caches the results of patientBaseline, by step.
+	patient map[int]*history.Baseline
+	// lateStarts caches the results of playLateStart, by step. A nil entry stands
+	// for a run that failed, and is not played again.
 	lateStarts map[int]*history.Run
 }
 
-// checkState is shared by all checkers of one call of Check.
+// checkState is shared by all checkers of one call of Check: the one for the
+// full scenario, and those that tryEarlyDeletion creates.
 type checkState struct {
 	*verdicts
 	documents documentCache
@@ -58,9 +60,9 @@ const (
 	// patience is the time that a controller gets to repair a difference. It
 	// covers the usual periods of RequeueAfter.
 	patience = 15 * time.Minute
-	// references is the number of runs without a fault. It takes three to tell a
-	// random value from one that is sometimes wrong.
-	references = 3
+	// referenceRuns is the number of runs without a fault that form a baseline.
+	// It takes three to tell a random value from one that is sometimes wrong.
+	referenceRuns = 3
 	// confirmations is the number of runs that must show an alarm again, and also
 	// the number of runs without a fault that must not show it. One would not do:
 	// a choice that depends on the order of a Go map goes the rare way in one of
@@ -102,7 +104,7 @@ func (c *checker) tryEarlyDeletion(t *testing.T, steps []Step) {
 	// The shortened scenario needs a baseline of its own.
 	var runs []*history.Run
 	var reference *trial
-	for variant := range references {
+	for variant := range referenceRuns {
 		reference = shortChecker.play(t, trialOptions{lastStep: len(steps), variant: variant})
 		if err := cmp.Or(reference.failure, reference.exitErr); err != nil || reference.isRunaway {
 			c.note("%q was not tried right after the creation, "+
@@ -114,8 +116,9 @@ func (c *checker) tryEarlyDeletion(t *testing.T, steps []Step) {
 	}
 	shortChecker.baseline = history.NewBaseline(runs...)
 
-	// Try only the plans that cut the creation short. Steps count from 1, so this
-	// is the number of the last step but one.
+	// Try only the plans in which the deletion comes before the controller has
+	// finished with the creation. Steps count from 1, so the creation, which is
+	// the last step but one, has the number len(steps)-1.
 	creation := len(steps) - 1
 	plans := slices.DeleteFunc(
 		plansOf(&short, reference, shortChecker.baseline),
@@ -124,8 +127,10 @@ func (c *checker) tryEarlyDeletion(t *testing.T, steps []Step) {
 	shortChecker.tryAll(t, "early-deletion-", plans)
 }
 
-// play plays the scenario once, and raises the alarms that need no confirmation.
-// It ends the test if the clock stops.
+// play plays the scenario, and raises the alarms that need no confirmation:
+// those for panics and for violations of the invariant. If the virtual clock
+// stops because of a mutex, play tries once more without latency. After any
+// other stall, it ends the test.
 func (c *checker) play(t *testing.T, o trialOptions) *trial {
 	t.Helper()
 	o.skipsLatency = c.skipsLatency
@@ -178,8 +183,9 @@ func adviceOnStall(stall *bubble.StallError) string {
 		"If it uses wait.NeverStop, set that variable to ctx.Done() in Scenario.Controller."
 }
 
-// try plays one plan, and judges its steps in order. It stops at the first alarm
-// that is not accepted, because that defect disturbs the later steps.
+// try plays one plan, and judges its steps in order. It stops at the first
+// alarm that is not accepted, because that defect disturbs the later steps. It
+// skips the test if the run never gets to the fault.
 func (c *checker) try(t *testing.T, p plan) {
 	t.Helper()
 	run := c.play(t, trialOptions{
@@ -226,7 +232,7 @@ func (c *checker) compare(
 		SkipsStep:    run.plan.skipsStep(),
 		IsForeground: run.plan.fault == foreground,
 	}
-	if run.plan.skipsStates() {
+	if run.plan.hidesStates() {
 		rules.LateStart = func(step int) *history.Run { return c.playLateStart(t, step) }
 	}
 	return baseline.Compare(&run.history, rules)
@@ -303,8 +309,9 @@ func (c *checker) replay(t *testing.T, suspicion finding) (_ finding, hasRecurre
 		lastStep:   step,
 		patience:   patience,
 		maxChanges: changeLimit(baseline),
-		// The first run of a conflict added an annotation, and may differ only
-		// because the controller passed that on. These runs add none.
+		// To cause a conflict, the suspicious run added an annotation. It may
+		// differ only because the controller copied that annotation to other
+		// objects, so the confirming runs add none.
 		conflictsByVersion: true,
 	}
 
@@ -327,8 +334,10 @@ func (c *checker) replay(t *testing.T, suspicion finding) (_ finding, hasRecurre
 }
 
 // confirmationsOf returns the number of runs in which a suspicion must recur.
+// The suspicion must have a symptom.
 func confirmationsOf(suspicion finding) int {
-	if strings.HasPrefix(suspicion.symptoms[0].name, "differs ") {
+	// The name of a difference begins with its verdict: see history.Difference.Name.
+	if strings.HasPrefix(suspicion.symptoms[0].name, history.Differs.String()+" ") {
 		return confirmationsOfValue
 	}
 	return confirmations

@@ -17,8 +17,9 @@ import (
 // annotation. One that retries its stale copy with the new resourceVersion
 // overwrites it.
 
-// causeConflict changes the object of a request as another client would, so that
-// the resourceVersion in the request is out of date.
+// causeConflict changes the object of a request as another client would, so
+// that the resourceVersion in the request is out of date. It does nothing if
+// the server does not have the object.
 func (r *trial) causeConflict(info httpapi.RequestInfo) {
 	kind := r.server.service.ServedKind(info.GVR())
 	if kind == nil {
@@ -74,9 +75,13 @@ func (r *trial) firstUndoing(resource string) *history.Change {
 	return nil
 }
 
-// checkForeignChange raises an alarm if the controller has undone the change
-// that caused a conflict. It may do so on purpose: a run in which the objects
-// have that change from the start shows whether it does.
+// checkForeignChange raises an alarm if the controller has undone the foreign
+// change in a run with a conflict.
+//
+// Some controllers remove unknown annotations on purpose, which is no lost
+// update. To find out, checkForeignChange plays a run without a conflict, in
+// which all objects have the annotation from the start. If the controller
+// removes it there too, the result is only a note.
 func (c *checker) checkForeignChange(t *testing.T, run *trial) {
 	t.Helper()
 	if run.plan.fault != conflict {

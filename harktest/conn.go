@@ -61,7 +61,9 @@ func (c *connections) trackState(conn net.Conn, state http.ConnState) {
 	}
 }
 
-// closeAll resets every connection, as the end of a process does.
+// closeAll resets every open connection, as the end of a process does, and
+// cancels its requests. The connections stay in c.open until net/http reports
+// them to trackState.
 func (c *connections) closeAll() {
 	c.mu.Lock()
 	broken := maps.Clone(c.open)

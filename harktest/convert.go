@@ -18,7 +18,9 @@ import (
 // unstructured: a test may pass a pod as *unstructured.Unstructured, or use its
 // own Go type for a custom resource that the server stores as unstructured.
 
-// copyInto sets obj to a deep copy of version, in the API version of k.
+// copyInto sets obj to a deep copy of a stored version of an object, converted
+// to the API version of k. It fails if obj has a Go type that cannot hold the
+// kind.
 func copyInto(obj Object, k *kind.Kind, version *object.Version) error {
 	stored, err := version.ObjectAs(k)
 	if err != nil {
@@ -75,6 +77,8 @@ func toStoredType(k *kind.Kind, obj Object) (runtime.Object, error) {
 		return out, nil
 	}
 
+	// obj has a Go type other than the stored one. That is valid only for a custom
+	// resource that the server stores as unstructured.
 	if !k.IsUnstructured() {
 		return nil, fmt.Errorf("harktest: %T is not the type of %v, which is %T", obj, k.GVK, out)
 	}

@@ -18,9 +18,10 @@ import (
 )
 
 // This file records what goes wrong in the controller during a trial, which is
-// one run under Check. Errors are normal, and matter only if they never end.
-// Panics and violations of Scenario.Invariant are called problems, and always
-// raise an alarm.
+// one run under Check. Errors are normal, and matter only if they never end:
+// see checkRecovery. Panics and violations of Scenario.Invariant are called
+// problems. They raise an alarm at once, without the further runs that confirm
+// a difference.
 
 // controllerError is an error that the controller has reported, or a write that
 // the server has rejected.
@@ -54,8 +55,9 @@ func (r *trial) recordError(err error, message string) {
 	r.addError(controllerError{text: message})
 }
 
-// addError records an error with the current step and time. An error that is
-// reported twice at the same instant, as through two channels, counts once.
+// addError records an error with the current step and time, unless the run is
+// over. An error may be reported twice in a row at the same instant, for
+// example through the context and through the logger. It then counts once.
 func (r *trial) addError(e controllerError) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -90,8 +92,10 @@ func (r *trial) errorsIn(step int) []controllerError {
 }
 
 // errorAfterRestart returns the last error that the controller has reported
-// after trialOptions.restartsAtEnd. It returns "" if there is none, or if a
-// successful write has followed.
+// after the restart of trialOptions.restartsAtEnd. It ignores rejected writes,
+// errors that also came at the first start, and errors after which the
+// controller changed an object. It returns "" if none is left. The run must be
+// over.
 func (r *trial) errorAfterRestart() string {
 	// A change by the controller shows that it got past the errors before it.
 	since := r.restartedAt
@@ -152,8 +156,9 @@ func (errorSink) Info(int, string, ...any)         {}
 func (s errorSink) WithValues(...any) logr.LogSink { return s }
 func (s errorSink) WithName(string) logr.LogSink   { return s }
 
-// Error implements logr.LogSink. Besides the error, it records the panics that
-// Hark's pools and informers log with their stack.
+// Error implements logr.LogSink. Besides the error, it records a panic if the
+// attribute "stack" shows one. Hark logs recovered panics that way, in
+// internal/workqueue, internal/manager and internal/factory.
 func (s errorSink) Error(err error, message string, keysAndValues ...any) {
 	s.trial.recordError(err, message)
 	for pair := range slices.Chunk(keysAndValues, 2) {
@@ -176,7 +181,8 @@ type problem struct {
 // contains a counter, each violation has a new name.
 const maxProblems = 5
 
-// recordProblem records a problem, unless one of the same name is known.
+// recordProblem records a problem, unless one of the same name is known, the
+// run has maxProblems already, or the run is over.
 func (r *trial) recordProblem(name, text string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -193,8 +199,8 @@ func (r *trial) recordProblem(name, text string) {
 }
 
 // checkInvariant calls Scenario.Invariant, and records its error as a problem.
-// A run with a late start is exempt, because its steps take place without the
-// controller.
+// A run with trialOptions.startsLate is exempt, because its steps take place
+// without the controller.
 func (r *trial) checkInvariant() {
 	if r.scenario.Invariant == nil || r.startsLate {
 		return

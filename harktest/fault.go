@@ -14,8 +14,8 @@ import (
 
 // Fault selects requests and says how they fail. All fields that are set apply
 // together. Faults that match the same request apply in the order of injection.
-// Direct access ([Server.Create] and so on) is not affected by faults. Numbers
-// and times must not be negative.
+// Methods such as [Server.Create] bypass HTTP, and so are not affected by
+// faults. Numbers and times must not be negative.
 type Fault struct {
 	// Verb selects requests by their verb: get, list, watch, create, update, patch,
 	// delete or deletecollection; "" for any.
@@ -103,9 +103,10 @@ type Fault struct {
 	NoInitialEnd bool
 }
 
-// Inject makes requests fail until lift is called. lift may be called more than
-// once. Inject panics if the fault is invalid: a code out of range, or a negative
-// number.
+// Inject makes the requests that f selects fail, until lift is called or
+// f.Times is reached. lift may be called more than once. Inject panics if the
+// fault is invalid: it has a code out of range, a negative number, or a
+// forbidden combination with EventDelay.
 func (s *Server) Inject(f Fault) (lift func()) {
 	if err := f.validate(); err != nil {
 		panic("harktest: Inject: " + err.Error())

@@ -11,13 +11,16 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// A finding is what Check found wrong at one step of one run, with all that is
-// needed to describe it to the user. A finding without symptoms means that all
-// is well.
+// A finding is what Check found wrong at one step of one run (a trial), with
+// all that is needed to describe it to the user. verdicts.raise turns it into
+// an Alarm. A finding without symptoms means that all is well, and its other
+// fields may then be unset.
 type finding struct {
-	trial      *trial
-	step       int
-	symptoms   []symptom // the most telling one first
+	trial    *trial
+	step     int
+	symptoms []symptom // the most telling one first
+	// comparison compares the run with those without a fault, or with itself if
+	// the symptoms need no baseline. It puts the run's changes into words.
 	comparison history.Comparison
 	// isDifference is set if the symptoms are differences from the runs without a
 	// fault at the end of the step, rather than, say, a panic during it.
@@ -50,7 +53,8 @@ func (f finding) fullNames() (names []string) {
 	return names
 }
 
-// problemsOf returns the panics and the violations of the invariant in a run.
+// problemsOf returns a finding for each panic and each violation of the
+// invariant that a run has recorded.
 func problemsOf(r *trial) (found []finding) {
 	for _, p := range r.problems {
 		comparison := selfComparison(r)
@@ -68,7 +72,8 @@ func problemsOf(r *trial) (found []finding) {
 	return found
 }
 
-// runawayOf returns the finding for a run that was stopped as a hot loop.
+// runawayOf returns the finding for a runaway: a run that was stopped early,
+// because the controller was in a hot loop. See trial.simulateLatency.
 func runawayOf(r *trial, comparison history.Comparison) finding {
 	s := loopSymptom(r, comparison)
 	s.text += fmt.Sprintf("\nCheck has stopped the run there as an endless loop, after %d requests",
@@ -78,6 +83,8 @@ func runawayOf(r *trial, comparison history.Comparison) finding {
 
 // loopSymptom describes what a hot loop does, judging by its last second.
 func loopSymptom(r *trial, comparison history.Comparison) symptom {
+	// r.burst.last is the time of the last request. The times in the history
+	// count from r.began.
 	since := r.burst.last.Sub(r.began) - time.Second
 	var changes []history.Change
 	for _, c := range r.history.Changes {
@@ -122,8 +129,9 @@ func (f finding) describeSymptoms() string {
 
 	extra, lacking := f.comparison.FirstWrites(f.firstAffectedStep(), f.step)
 
-	// Differences are reported from the runs that confirmed them, in which the
-	// controller had the time of patience to repair them.
+	// The title names the constant patience, because a difference is reported
+	// from a confirming run (see checker.replay). In such a run, the controller
+	// had that much extra time to repair it.
 	return section(fmt.Sprintf("%.0f minutes after %s:", patience.Minutes(), step), lines...) +
 		section("The first write that differs:", extra) +
 		section("The first write that is left out:", lacking)

@@ -28,7 +28,8 @@ var (
 	// checking is held during a call of Check.
 	checking sync.Mutex
 	// currentTrial is the run of a scenario that gets the errors and panics of
-	// utilruntime, or nil outside of Check.
+	// utilruntime. checker.play sets it before each run. It is nil outside of
+	// Check.
 	currentTrial atomic.Pointer[trial]
 )
 
@@ -52,9 +53,10 @@ func takeOverHandlers() (restore func()) {
 // installHandlers wraps utilruntime's handlers of errors and panics. It does so
 // only once, because goroutines of other tests may read the variables.
 //
-// The original handlers are not called during a run. One of them compares the
-// time with that of the program's start, and so would sleep for years in a
-// bubble.
+// While currentTrial is set, the original handlers are not called. One of them
+// limits the rate of errors by comparing the time with that of the program's
+// start. The clock of a synctest bubble begins in the year 2000, so that
+// handler would sleep for years.
 var installHandlers = sync.OnceFunc(func() {
 	onError, onPanic := utilruntime.ErrorHandlers, utilruntime.PanicHandlers
 

@@ -34,8 +34,9 @@ type Kind struct {
 	Scale bool
 }
 
-// Register adds a kind to the server. It fails if the group and version already
-// have a kind with that name or plural.
+// Register adds a kind to the server. It fails if the version or the kind's
+// name is missing, or if the group and version already have a kind with that
+// name or plural.
 func (s *Server) Register(k Kind) error {
 	added := &kind.Kind{
 		GVK:        k.GroupVersionKind,

@@ -44,11 +44,11 @@ func (s *Server) Load(in io.Reader) (int, error) {
 // documentCache keeps the parsed inputs of Load, so that the runs of a Check
 // parse their CRDs only once. A nil documentCache is valid, and keeps nothing.
 type documentCache struct {
-	byText sync.Map // of []*unstructured.Unstructured, which nobody modifies
+	byText sync.Map // from the input, as a string, to []*unstructured.Unstructured
 }
 
-// parse is like parseDocuments, but caches the result. The caller must not
-// modify the documents.
+// parse is like parseDocuments, but caches the result if there was no error.
+// The caller must not modify the documents.
 func (c *documentCache) parse(in io.Reader) ([]*unstructured.Unstructured, error) {
 	if c == nil {
 		return parseDocuments(in)
@@ -94,6 +94,7 @@ func (s *Server) loadDocument(u *unstructured.Unstructured) (int, error) {
 		return s.loadItems(u, items)
 	}
 
+	// A document that was saved from a cluster has a version of that cluster.
 	u.SetResourceVersion("")
 	if err := s.preload(u); err != nil {
 		return 0, err

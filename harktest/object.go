@@ -19,9 +19,12 @@ import (
 // HTTP, so they meet no faults and do not appear in Server.Requests.
 
 // Object is any API object: a generated type such as *corev1.Pod, a registered
-// type, or *unstructured.Unstructured with apiVersion and kind. The Go type of a
-// CustomResourceDefinition needs no registration. It needs apiVersion and kind
-// unless exactly one served kind and version has the type's name.
+// type, or *unstructured.Unstructured with apiVersion and kind.
+//
+// Your own Go type for a custom resource needs no registration once the server
+// has its CustomResourceDefinition. Set apiVersion and kind in such an object,
+// unless the type is named like the kind, and exactly one group and version
+// serves a custom kind of that name.
 type Object interface {
 	runtime.Object
 	metav1.Object
@@ -150,6 +153,7 @@ func (s *Server) Patch(
 	return s.accessObject(ctx, obj, func(t service.Target) (*object.Version, error) {
 		o := service.WriteOptions{Manager: directManager}
 		if patchType == types.ApplyYAMLPatchType {
+			// It makes no difference here whether Apply has created the object.
 			version, _, err := s.service.Apply(t, patch, o)
 			return version, err
 		}

@@ -62,8 +62,9 @@ type Options struct {
 	// RequestLimit is the number of requests that are kept for Requests. Default
 	// 10,000.
 	RequestLimit int
-	// Story simulates nodes and some controllers until the server is closed; see
-	// RunStory. If it is nil, nothing is simulated.
+	// Story configures a simulation of nodes and some built-in controllers, which
+	// runs until the server is closed; see Server.RunStory. If it is nil, nothing
+	// is simulated.
 	Story *StoryOptions
 }
 

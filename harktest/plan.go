@@ -12,12 +12,12 @@ import (
 type plan struct {
 	fault faultType
 	step  int // 0 is the start of the controller
-	// request is set for the faults of a single request.
+	// request is set for the faults of a single request, and is otherwise zero.
 	request requestID
-	// resource is the resource whose watch is affected by lateWatch or
+	// watchedResource is the resource whose watch is affected by lateWatch or
 	// brokenWatch. If it is set with lostResponse or overtaken, its watch is late
-	// in addition to that fault.
-	resource string
+	// in addition to that fault. It is "" in all other plans.
+	watchedResource string
 }
 
 // faultType says what goes wrong in a plan.
@@ -97,14 +97,15 @@ func (p plan) name() string {
 		words = words[2:]
 	}
 
-	hasRequest := p.request.nth > 0
+	hasRequest := p.request != requestID{}
 	if hasRequest {
 		words = append(words, p.request.verb, p.request.resource, p.request.name, p.request.nth)
 	}
-	if hasRequest && p.resource != "" {
+	if hasRequest && p.watchedResource != "" {
+		// The late watch is that of the request's resource, which is named already.
 		words = append(words, faultNames[lateWatch])
 	} else {
-		words = append(words, p.resource)
+		words = append(words, p.watchedResource)
 	}
 
 	// Unlike Sprint, Sprintln puts a space between any two operands.
@@ -133,11 +134,11 @@ func (p plan) describe(s *Scenario) string {
 			s.describeStep(p.step+1), p.request)
 	case lateWatch:
 		return fmt.Sprintf("The watch of %s is %v late, so the controller's cache is stale.",
-			p.resource, watchDelay)
+			p.watchedResource, watchDelay)
 	case brokenWatch:
 		return in + fmt.Sprintf("the watch of %s is broken for %v. "+
 			"The controller then lists again, and sees only the newest state.",
-			p.resource, watchOutage)
+			p.watchedResource, watchOutage)
 	case downForOneStep:
 		return fmt.Sprintf("The process is down during %s, and starts %v later.",
 			s.describeStep(p.step), restartDelay)
@@ -158,24 +159,29 @@ func (p plan) describe(s *Scenario) string {
 func (p plan) skipsStep() bool { return p.fault == overtaken || p.fault == downForTwoSteps }
 
 // delaysWatch reports whether the watch of the plan's resource is late in all steps.
-func (p plan) delaysWatch() bool { return p.resource != "" && p.fault != brokenWatch }
+func (p plan) delaysWatch() bool { return p.watchedResource != "" && p.fault != brokenWatch }
 
-// skipsStates reports whether the controller may miss a state that it sees
+// hidesStates reports whether the fault may hide an intermediate state of an
+// object from the controller, although the controller sees that state in a run
 // without the fault.
-func (p plan) skipsStates() bool { return p.skipsStep() || p.fault == brokenWatch }
+func (p plan) hidesStates() bool { return p.skipsStep() || p.fault == brokenWatch }
 
-// family returns the same text for all faults that look alike to a controller.
-// A symptom is reported, and can be accepted, once for each family.
+// family returns the name of the family of a run's fault. Faults that look
+// alike to a controller share a family. A symptom is reported, and can be
+// accepted, once for each family.
 //
 // A plan that combines a late watch with another fault counts as a stale cache.
 func (r *trial) family() string {
 	p := r.plan
 	switch {
-	case p.skipsStep() && !p.delaysWatch(), r.startsLate:
+	case r.startsLate:
+		// Such a run has no plan, but its controller misses the earlier steps.
+		return "after a missed step"
+	case p.skipsStep() && !p.delaysWatch():
 		return "after a missed step"
 	case p.fault == noFault:
 		return "without a fault"
-	case p.resource != "":
+	case p.watchedResource != "":
 		return "with a stale cache"
 	case p.fault == foreground:
 		return "in a foreground deletion"
@@ -194,7 +200,7 @@ func (r *trial) describeFault() string {
 	}
 	text := r.plan.describe(r.scenario)
 	if r.plan.delaysWatch() && r.plan.fault != lateWatch {
-		text += fmt.Sprintf(" The watch of %s is %v late.", r.plan.resource, watchDelay)
+		text += fmt.Sprintf(" The watch of %s is %v late.", r.plan.watchedResource, watchDelay)
 	}
 	return text
 }

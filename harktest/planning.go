@@ -43,14 +43,17 @@ func plansForRequest(
 		plans = append(plans, plan{fault: fault, step: sent.step, request: sent.id})
 	}
 	addWithLateWatch := func(fault faultType) {
-		p := plan{fault: fault, step: sent.step, request: sent.id, resource: sent.id.mainResource()}
-		if reference.watched[p.resource] {
+		resource := sent.id.mainResource()
+		if reference.watched[resource] {
+			p := plan{fault: fault, step: sent.step, request: sent.id, watchedResource: resource}
 			plans = append(plans, p)
 		}
 	}
 
-	// A request that changed nothing is only refused. That is not tried at the
-	// start, when a process may exit after any error, nor for each round of a poll.
+	// For a request that changed nothing, such as a read, the only fault is a
+	// refusal. It is not tried at the start (step 0), because a process may exit
+	// after any error there. Nor is it tried for a poll, which merely repeats an
+	// earlier request.
 	if !sent.hasChanged {
 		if sent.step > 0 && !sent.isPoll {
 			add(refused)
@@ -65,7 +68,8 @@ func plansForRequest(
 		add(conflict)
 	}
 
-	// The user's next step can overtake the write, unless this step is the last.
+	// The user's next step can overtake the write, except at the controller's
+	// start and in the last step.
 	if sent.step > 0 && sent.step < len(s.Steps) {
 		add(overtaken)
 		// With a late watch, the next step meets a cache that lacks this write.
@@ -85,16 +89,17 @@ func plansForRequest(
 func plansForWatches(reference *trial) (plans []plan) {
 	changed := changedResources(reference)
 	for _, resource := range slices.Sorted(maps.Keys(changed)) {
-		plans = append(plans, plan{fault: lateWatch, resource: resource})
+		plans = append(plans, plan{fault: lateWatch, watchedResource: resource})
 		for _, step := range changed[resource] {
-			plans = append(plans, plan{fault: brokenWatch, step: step, resource: resource})
+			plans = append(plans, plan{fault: brokenWatch, step: step, watchedResource: resource})
 		}
 	}
 	return plans
 }
 
 // changedResources returns the steps in which the objects of each watched
-// resource have changed.
+// resource have changed. It leaves out step 0, which is the setup and the start
+// of the controller.
 func changedResources(reference *trial) map[string][]int {
 	steps := map[string][]int{}
 	for _, c := range reference.history.Changes {
@@ -139,9 +144,10 @@ func deletesOwner(changes []history.Change, step int) bool {
 	return false
 }
 
-// earlyDeletions returns shortened scenarios, in which a creation is followed at
-// once by the later step that deletes the object. For example, the steps
-// "create, scale, upgrade, delete" yield "create, delete".
+// earlyDeletions returns shortened scenarios, in which a creation is followed
+// at once by the later step that deletes the object. For example, the steps
+// "create, scale, upgrade, delete" yield "create, delete". There is at most one
+// such scenario for each creating step.
 func earlyDeletions(s *Scenario, reference *trial) (scenarios [][]Step) {
 	createdIn := map[types.UID]int{}
 	isShortened := map[int]bool{} // by the step of the creation
@@ -154,9 +160,9 @@ func earlyDeletions(s *Scenario, reference *trial) (scenarios [][]Step) {
 		case c.Old == nil:
 			createdIn[c.New.Meta().GetUID()] = c.Step
 		case c.IsDeletion():
-			// creation is 0 for an object that no step created. A deletion in the very
-			// next step needs no shortened scenario, because the plans of the full one
-			// already let it overtake the creation.
+			// creation is 0 for an object that no step created. A deletion in the
+			// very next step needs no shortened scenario, because the plans of the
+			// full scenario already let that deletion overtake the creation.
 			creation := createdIn[c.Old.Meta().GetUID()]
 			hasStepsBetween := creation > 0 && c.Step > creation+1
 			if hasStepsBetween && !isShortened[creation] {

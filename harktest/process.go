@@ -29,7 +29,8 @@ import (
 // inject faults into their requests.
 //
 // Goroutines cannot be killed. So a crash cancels their context, fails their
-// reads, and ends each of them when it next tries to write.
+// reads, and ends each of them when it next tries to write an object other than
+// an Event or a Lease.
 type process struct {
 	*trial                    // the run to which it belongs
 	cancel context.CancelFunc // ends the context of Scenario.Controller
@@ -56,7 +57,8 @@ func (r *trial) startProcess() {
 	go p.run(ctx)
 }
 
-// run calls Scenario.Controller. A panic or an error counts as a crash.
+// run calls Scenario.Controller. A panic counts as a crash, and so does an
+// error that is returned before ctx ends.
 func (p *process) run(ctx context.Context) {
 	defer func() {
 		if value := recover(); value != nil {
@@ -110,9 +112,10 @@ func (p *process) exitIfDead() {
 	}
 }
 
-// RoundTrip implements http.RoundTripper. Requests for discovery, Events and
-// Leases are not tracked: they get no faults and take no time. After a crash
-// they fail like reads, even if they are writes.
+// RoundTrip implements http.RoundTripper. It tracks requests for objects, which
+// means that it records them for the plans, and may inject a fault. Requests
+// for discovery, Events and Leases are not tracked, and take no time. After a
+// crash they fail like reads, even if they are writes.
 func (p *process) RoundTrip(request *http.Request) (*http.Response, error) {
 	info := httpapi.InfoOf(request)
 	resource := info.GVR().GroupResource().String()
@@ -145,7 +148,8 @@ func (p *process) send(request *http.Request) (*http.Response, error) {
 	return direct.RoundTrip(http.HandlerFunc(p.server.serve), request.WithContext(ctx))
 }
 
-// read sends a get or a list, unless the plan refuses it.
+// read sends a get or a list, unless the plan, which says where the run has its
+// fault, refuses this request.
 func (p *process) read(request *http.Request, info httpapi.RequestInfo) (*http.Response, error) {
 	p.simulateLatency(readLatency)
 	sent := p.countRequest(request, info)
@@ -203,7 +207,8 @@ func (p *process) write(request *http.Request, info httpapi.RequestInfo) (*http.
 
 // yieldToStep begins a step early, and lets it overtake the current write. It
 // waits for the step for a second at most, because the step may itself wait for
-// the controller, whose writes are held up meanwhile.
+// the controller, whose writes are held up meanwhile. A short pause follows, in
+// which the cluster and the caches can react to the step.
 func (p *process) yieldToStep(step int) {
 	select {
 	case <-p.beginStep(step):
@@ -212,8 +217,10 @@ func (p *process) yieldToStep(step int) {
 	p.simulateLatency(writeLatency)
 }
 
-// sendWrite sends a write, and records what it did. The caller must hold
-// p.writing, so that all new changes by the controller stem from this request.
+// sendWrite sends a write, records what it did, and checks the invariant if it
+// changed an object. It pauses if the write created a child of a removed owner.
+// The caller must hold p.writing, so that all new changes by the controller
+// stem from this request.
 func (p *process) sendWrite(request *http.Request, sent sentRequest) (*http.Response, error) {
 	p.mu.Lock()
 	changesBefore := p.controllerChanges

@@ -7,9 +7,10 @@ import (
 // This file makes the requests of a controller under Check take virtual time,
 // and stops a controller that sends them in a hot loop.
 
-// While a request takes its virtual time, all other goroutines run until they
-// wait. So the controller's caches have each write before its response arrives,
-// unless a fault delays them, and runs do not depend on the scheduler.
+// The virtual clock advances only when all goroutines wait. So while a request
+// sleeps for its latency, the controller's informers handle all pending events.
+// The caches thus have each write before its response arrives, unless a fault
+// delays them, and the outcome depends less on the scheduler.
 const (
 	readLatency  = time.Millisecond
 	writeLatency = 2 * time.Millisecond // before and after it is stored
@@ -20,9 +21,9 @@ const (
 	orphanLatency = time.Second
 )
 
-// With trialOptions.skipsLatency, only one in latenciesPerSleep latencies of a
-// burst takes its time. If none did, a controller that sends requests without a
-// pause would keep the virtual clock from advancing.
+// With trialOptions.skipsLatency, only one in latenciesPerSleep calls of
+// simulateLatency sleeps. If none did, a controller that sends requests without
+// a pause would keep the virtual clock from advancing.
 const latenciesPerSleep = 100
 
 const (
@@ -51,11 +52,14 @@ func (b *burst) add() int {
 	return b.length
 }
 
-// simulateLatency lets a part of a request take its virtual time, and stops the
-// run if the controller is in a hot loop.
+// simulateLatency lets a read, or one half of a write, take its virtual time.
+// It also detects a hot loop, by the length of the burst or by
+// trialOptions.maxChanges, and then stops the run. Such a run is called a
+// runaway.
 //
-// With skipsLatency it rarely sleeps: if the controller holds a lock during a
-// request, another goroutine that waits for the lock stops the clock.
+// With trialOptions.skipsLatency it rarely sleeps. That option is for a
+// controller that holds a mutex during a request. If a second goroutine waits
+// for the mutex, synctest does not advance the clock, and the sleep never ends.
 func (r *trial) simulateLatency(latency time.Duration) {
 	r.mu.Lock()
 	burstLength := r.burst.add()

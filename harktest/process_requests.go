@@ -23,14 +23,18 @@ import (
 // anyName is "the second creation of a pod". The latter also finds the request
 // again if the names are random.
 type sentRequest struct {
-	step        int
-	id, anyName requestID
+	step int // in which the request was sent
+	// id numbers the request among those for the same object. It equals anyName
+	// if the request names no object.
+	id requestID
+	// anyName numbers the request among those with the same verb and resource.
+	anyName requestID
 
 	// hasPrecondition is set if the request may fail because the object has
 	// another resourceVersion.
 	hasPrecondition bool
-	// isPoll is set if the same request was sent at least a second earlier, and no
-	// object has changed since.
+	// isPoll is set if the same request was sent at least a second earlier, and
+	// no object other than an Event or a Lease has changed since.
 	isPoll bool
 
 	// These are set once the server has handled a write.
@@ -78,9 +82,9 @@ func (r *trial) assignNumber(id requestID) requestID {
 	return id
 }
 
-// takeFault returns the plan's fault if it is meant for this request, and
-// otherwise noFault. It records the fault as injected, so the caller must inject
-// it.
+// takeFault returns the fault of the run's plan if it is meant for this
+// request, and otherwise noFault. It records the fault as injected, so the
+// caller must inject it.
 func (r *trial) takeFault(sent sentRequest) faultType {
 	// A plan for a step or a watch has the zero requestID. That matches no
 	// request, because their numbers begin at 1.
@@ -92,7 +96,8 @@ func (r *trial) takeFault(sent sentRequest) faultType {
 	return r.plan.fault
 }
 
-// recordRequest adds a request to the results of the run.
+// recordRequest adds a request to the results of the run, unless the run is
+// over.
 func (r *trial) recordRequest(sent sentRequest) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -114,7 +119,7 @@ func objectNameOf(request *http.Request, info httpapi.RequestInfo) string {
 }
 
 // hasPrecondition reports whether a request demands a certain resourceVersion.
-// An update is assumed to do so.
+// It assumes that of every update, and of every patch that mentions the field.
 func hasPrecondition(request *http.Request, info httpapi.RequestInfo) bool {
 	switch info.Verb {
 	case "update":

@@ -21,10 +21,14 @@ const (
 	watchOutage = 20 * time.Second
 )
 
-// watch opens a watch. During an outage of the resource's watches, it first
-// waits for the end of the outage.
+// watch opens a watch, and records that the controller watches the resource. If
+// the plan of the run makes this watch late, its events are delayed. If the
+// plan breaks it, watch registers it for breakWatches, and during the outage
+// first waits until watches work again.
 func (p *process) watch(request *http.Request, resource string) (*http.Response, error) {
-	mayBreak := p.plan.fault == brokenWatch && p.plan.resource == resource
+	isOfPlan := p.plan.watchedResource == resource
+	mayBreak := isOfPlan && p.plan.fault == brokenWatch
+
 	p.mu.Lock()
 	if !p.isOver {
 		p.watched[resource] = true
@@ -41,7 +45,7 @@ func (p *process) watch(request *http.Request, resource string) (*http.Response,
 		}
 	}
 
-	if p.plan.delaysWatch() && p.plan.resource == resource {
+	if isOfPlan && p.plan.delaysWatch() {
 		request = request.WithContext(httpapi.WithEventDelay(request.Context(), watchDelay))
 	}
 	response, err := p.send(request)
@@ -59,8 +63,9 @@ func (p *process) watch(request *http.Request, resource string) (*http.Response,
 	return response, nil
 }
 
-// breakWatches ends the watches of the plan's resource. When they work again,
-// the server has forgotten the changes in between.
+// breakWatches ends the watches of the plan's resource, and holds up new ones
+// for watchOutage. When they work again, the server has forgotten the changes
+// in between.
 func (r *trial) breakWatches() {
 	outage := make(chan struct{})
 	r.mu.Lock()

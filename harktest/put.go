@@ -10,10 +10,11 @@ import (
 // This file contains the methods that set up the state of a test, bypassing the
 // rules of the API.
 
-// Put stores objects exactly as they are, including status and
+// Put stores objects with the content that they have, including status and
 // deletionTimestamp, and replaces existing ones. It is meant to set up a state
-// that requests cannot create. Nothing is validated, and finalizers are ignored.
-// Missing namespaces are created. The stored objects get new resourceVersions;
+// that requests cannot create, so it skips the validation of a request, and
+// ignores finalizers. Like Preload, it fills in defaults and missing metadata,
+// and creates missing namespaces. The stored objects get new resourceVersions;
 // the arguments are not changed. Put stops with an error at the first object
 // that has an unknown kind or cannot be stored.
 func (s *Server) Put(objects ...Object) error {
@@ -50,12 +51,15 @@ func (s *Server) Drop(objects ...Object) error {
 	return nil
 }
 
-// Preload stores objects quickly and unchecked, including their status, as the
-// initial state of a test. Names are required. Missing namespaces are created,
-// and existing ones are replaced. Missing defaults, UIDs, times, generations and
-// pod phases are filled in. The server owns the objects from then on. Preload
-// stops with an error at the first object that exists, has an unknown kind, or
-// has an invalid name.
+// Preload stores objects quickly, including their status, as the initial state
+// of a test. It skips the validation of a request, but each object needs a
+// name. Missing defaults, UIDs, times, generations and pod phases are filled
+// in, and missing namespaces are created. The server may keep the arguments, so
+// the caller must not use them again.
+//
+// Preload stops with an error at the first object that exists already, has an
+// unknown kind, or has an invalid name. A Namespace that exists is replaced
+// instead.
 func (s *Server) Preload(objects ...Object) error {
 	for _, obj := range objects {
 		if err := s.preload(obj); err != nil {

@@ -49,14 +49,15 @@ func isDuplicateName(err error) bool {
 	return strings.Contains(err.Error(), "name") && strings.Contains(err.Error(), "already exists")
 }
 
-// playWithoutFaults sets the baseline, and returns one of its runs. It fails t
-// and returns nil if the controller loops, or if it has a panic or a violation
-// of the invariant that is not accepted.
+// playWithoutFaults plays the references, sets the baseline and
+// Report.Evidence, and returns the first reference. It fails t and returns nil
+// if the controller loops, or if it has a panic or a violation of the invariant
+// that is not accepted.
 func (c *checker) playWithoutFaults(t *testing.T) *trial {
 	t.Helper()
 	var trials []*trial
 	var runs []*history.Run
-	for variant := range references {
+	for variant := range referenceRuns {
 		run := c.playReference(t, trialOptions{lastStep: len(c.scenario.Steps), variant: variant})
 		loop := c.findLoop(t, run)
 		c.raise(t, loop)
@@ -70,8 +71,9 @@ func (c *checker) playWithoutFaults(t *testing.T) *trial {
 	}
 	c.baseline = history.NewBaseline(runs...)
 
-	// Report how the runs differ among themselves. Each difference is only a note,
-	// because the run is part of the baseline.
+	// Report how the runs differ among themselves, which judgeStep does in notes.
+	// Its finding is ignored: a run that is part of the baseline cannot differ
+	// from all runs in it, so each difference has an excuse.
 	for _, run := range trials[1:] {
 		comparison := c.compare(t, run, c.baseline)
 		for step := range run.lastStep + 1 {
@@ -83,8 +85,9 @@ func (c *checker) playWithoutFaults(t *testing.T) *trial {
 	return trials[0]
 }
 
-// collectEvidence fills in Report.Evidence from a reference, and warns of
-// anything that would make the faults meaningless.
+// collectEvidence fills in Report.Evidence, which tells the user what the
+// controller did in a reference. It adds notes on anything that would make the
+// faults meaningless, and fails t if the controller has changed nothing at all.
 func (c *checker) collectEvidence(t *testing.T, run *trial) {
 	t.Helper()
 	comparison := c.compare(t, run, c.baseline)
@@ -106,7 +109,8 @@ func (c *checker) collectEvidence(t *testing.T, run *trial) {
 	}
 }
 
-// collectEvidenceOfStep does the work of collectEvidence for one step.
+// collectEvidenceOfStep does the work of collectEvidence for one step. If the
+// controller had errors in the step, it also checks that they end.
 func (c *checker) collectEvidenceOfStep(
 	t *testing.T, run *trial, comparison history.Comparison, step int,
 ) {
@@ -136,8 +140,9 @@ func (c *checker) collectEvidenceOfStep(
 }
 
 // checkRecovery reports a controller whose errors in a step do not end. It
-// restarts the controller to find out, because after a terminal error or in a
-// long backoff, a failing controller is silent.
+// plays the scenario again up to that step, waits longer, and restarts the
+// controller. The restart is needed because a failing controller is silent
+// after a terminal error or in a long backoff.
 func (c *checker) checkRecovery(t *testing.T, run *trial, step int) {
 	t.Helper()
 	longer := c.playReference(t, trialOptions{
@@ -152,9 +157,10 @@ func (c *checker) checkRecovery(t *testing.T, run *trial, step int) {
 		return
 	}
 
-	// Errors are only a note if a later step may bring what the controller needs,
-	// or if this step takes it away. So the controller must succeed in the last
-	// step before the final deletions, and must not leave a deletion unfinished.
+	// Lasting errors need not be a defect: a later step may bring what the
+	// controller needs, or this step may have deleted it. So they raise an alarm
+	// only in the last step before the final deletions, or if they leave a
+	// deletion unfinished at the end.
 	blocksDeletion := step == run.lastStep && longer.hasUnfinishedDeletion()
 	mustSucceed := step == run.lastStepBeforeDeletions() || blocksDeletion
 
@@ -199,8 +205,9 @@ func selfComparison(r *trial) history.Comparison {
 }
 
 // findLoop returns a finding with a symptom if the controller does not come to
-// rest without a fault, and otherwise an empty one. It ends the test if the
-// controller merely needs more time than Scenario.Settle.
+// rest in a reference, and otherwise an empty finding. It may play a longer run
+// to be sure, and ends the test if the controller merely needs more time than
+// Scenario.Settle.
 func (c *checker) findLoop(t *testing.T, run *trial) finding {
 	t.Helper()
 	if run.isRunaway {

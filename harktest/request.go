@@ -32,15 +32,16 @@ type Request struct {
 
 	// Code is the HTTP status, or 0 if none has been sent yet.
 	Code int
-	// Start is the time at which the request arrived. Ended is true once the
-	// response is complete, and Duration is the time that it took. An open watch has
-	// not ended.
-	Start    time.Time
-	Ended    bool
+	// Start is the time at which the request arrived.
+	Start time.Time
+	// Ended is true once the response is complete. An open watch has not ended.
+	Ended bool
+	// Duration is the time that the request took. It is final once Ended is true.
 	Duration time.Duration
 }
 
-// requestLog keeps the last requests.
+// requestLog keeps the last requests for Server.Requests. It is safe for
+// concurrent use.
 type requestLog struct {
 	limit int // Options.RequestLimit
 
@@ -48,8 +49,9 @@ type requestLog struct {
 	list []*Request // oldest first; only the last limit are shown
 }
 
-// recordRequest records a new request and returns a function that records its
-// outcome.
+// recordRequest records a new request. It returns a function that records the
+// status code, and whether the response is complete. That function may be
+// called more than once. recordRequest is the hook httpapi.Options.Record.
 func (l *requestLog) recordRequest(
 	r *http.Request, info httpapi.RequestInfo,
 ) func(code int, ended bool) {

@@ -5,8 +5,9 @@ import "github.com/gocampus/hark/harktest/internal/object"
 // This file contains the faults that affect the whole server. For those of
 // single requests, see Fault.
 
-// Compact forgets all past versions. A list or watch from one of them gets 410.
-// Open watches go on.
+// Compact forgets all past resourceVersions, as a compaction of etcd does. A
+// list or watch that needs one of them then fails with the status 410. Open
+// watches go on.
 func (s *Server) Compact() { s.store.Compact(0 /* the newest version */) }
 
 // CloseWatches ends all watches, as their timeout would. Changes made after it
@@ -17,11 +18,12 @@ func (s *Server) CloseWatches() { s.handler.CloseWatches() }
 type RestartOptions struct {
 	// Forget drops the history. Only the newest version of each object remains.
 	Forget bool
-	// Renumber gives all objects new versions, beginning after StartVersion, as
-	// after restoring a backup. It implies Forget. Versions become lower than before
-	// unless StartVersion, at most 1<<62, is high.
+	// Renumber gives all objects new resourceVersions, as after restoring a
+	// backup. It implies Forget.
 	Renumber bool
-	// StartVersion is used only with Renumber.
+	// StartVersion is the resourceVersion after which Renumber begins, at most
+	// 1<<62. Unless it is high, the new versions are lower than the old ones. It
+	// has no effect without Renumber.
 	StartVersion uint64
 }
 

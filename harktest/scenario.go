@@ -25,8 +25,8 @@ type Scenario struct {
 	Setup func(*Server) error
 	// Controller runs the controller until ctx ends, as main would. All its
 	// clients must be made from config. It is called again after a crash, so it
-	// must create all its in-memory state anew. If it returns an error, that
-	// counts as the exit of the process.
+	// must create all its in-memory state anew. If it returns an error before ctx
+	// ends, that counts as the exit of the process.
 	//
 	// It runs in virtual time, so it must not open a socket, as for metrics or
 	// probes. For controller-runtime set Metrics.BindAddress to "0", and
@@ -45,8 +45,8 @@ type Scenario struct {
 	// nil.
 	Outside func() any
 	// Invariant returns an error for a state that must never occur. It is called
-	// after each change by the controller, and at the end of each step. It may be
-	// nil.
+	// after each change by the controller, except those of Events and Leases, and
+	// at the end of each step that the controller gets to finish. It may be nil.
 	Invariant func(*Server) error
 	// Others runs your stand-ins for controllers that the simulated cluster lacks,
 	// such as that of another operator, until ctx ends. No faults are injected
@@ -121,6 +121,8 @@ func nameOf(object Object) string {
 	return kind + " " + object.GetName()
 }
 
+// validate returns an error if a required field is missing, or a duration is
+// negative.
 func (s *Scenario) validate() error {
 	switch {
 	case s.Controller == nil:

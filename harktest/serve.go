@@ -43,10 +43,11 @@ func (s *Server) newHTTPServer() *http.Server {
 	return server
 }
 
-// closingAfterWatches tells HTTP/1 clients not to use the connection of a watch
-// again. Otherwise net/http since Go 1.27 reads on for 50 ms when a watch is
-// stopped. It waits for a mutex meanwhile, so in a testing/synctest bubble that
-// time would never pass.
+// closingAfterWatches tells HTTP/1 clients not to reuse the connection of a
+// watch. Since Go 1.27, a client of net/http that stops a watch keeps reading
+// for 50 ms in order to reuse the connection, and waits for a mutex meanwhile.
+// That wait stops the clock of a testing/synctest bubble, so the 50 ms would
+// never pass.
 func closingAfterWatches(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ProtoMajor == 1 && httpapi.InfoOf(r).Verb == "watch" {
@@ -69,7 +70,8 @@ func (panicLogFilter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// serve handles a request, and counts it so that Close can wait for it.
+// serve handles a request, and counts it so that Close can wait for it. After
+// Close, it aborts the request as a broken connection would.
 func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	// The lock ensures that no request is added once Close has begun to wait.
 	s.mu.Lock()
@@ -109,6 +111,7 @@ func (s *Server) listenAndServe(addr string) error {
 		// Serve ends with Close or GoDown, and a loopback listener has no other
 		// errors.
 		if s.tls != nil {
+			// No files are named, because TLSConfig has the certificate.
 			_ = s.http.ServeTLS(listener, "", "")
 		} else {
 			_ = s.http.Serve(listener)

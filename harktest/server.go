@@ -130,13 +130,15 @@ func (s *Server) initHTTP() error {
 	return nil
 }
 
-// startStory runs Options.Story until the server is closed.
+// startStory starts the simulated cluster of Options.Story, if there is one. It
+// runs until ctx ends.
 func (s *Server) startStory(ctx context.Context) {
 	if s.options.Story == nil {
 		return
 	}
 	s.serving.Go(func() {
-		// RunStory returns only when the server ends.
+		// The options are valid, so RunStory normally returns only when Close ends
+		// ctx. There is no caller to take its error.
 		_ = s.RunStory(ctx, *s.options.Story)
 	})
 }
@@ -152,9 +154,10 @@ func Start(t testing.TB) *Server {
 // StartWith starts a server and closes it when the test ends. If the server
 // cannot start, the test fails.
 //
-// In a testing/synctest bubble, code that ends with t.Context can first send its
-// last requests, such as the release of a Lease. If it needs time to end, the
-// test must wait for it.
+// With Options.InMemory in a testing/synctest bubble, the server first waits
+// until all other goroutines are blocked. So code that stops when t.Context
+// ends can send its last requests, such as the release of a Lease. If that code
+// sleeps or waits for a timer before it does so, the test must wait for it.
 func StartWith(t testing.TB, o Options) *Server {
 	t.Helper()
 	s, err := New(o)
@@ -210,6 +213,7 @@ func (s *Server) Close() {
 	}
 	s.conns.closeAll()
 
+	// Breaking the connections has canceled their requests, so these waits end.
 	s.serving.Wait()
 	s.conns.served.Wait()
 }

@@ -57,14 +57,18 @@ func (o StoryOptions) validate() error {
 	return nil
 }
 
-// RunStory simulates nodes and some controllers of a cluster until ctx ends, and
-// returns its cause. Pods are scheduled, become Running with an address and
-// ready containers, and end within their grace period. Deployments get replica
-// sets, and these get pods. Disruption budgets count their pods. Ready nodes
-// lose their taint. Owned objects are deleted with their owners, and deleted
-// namespaces are emptied. Watches see a new pod as ADDED, MODIFIED (scheduled,
-// Pending) and MODIFIED (Running), and a deleted one as MODIFIED (twice) and
-// DELETED. RunStory fails at once if an option is negative.
+// RunStory simulates nodes and some controllers of a cluster until ctx ends,
+// and returns the cause of that end. It fails at once if an option is negative,
+// or if it cannot create the nodes.
+//
+// Pods are scheduled, become Running with an address and ready containers, and
+// end within their grace period. Watches see a new pod as ADDED, MODIFIED
+// (scheduled, Pending) and MODIFIED (Running), and a deleted one as MODIFIED
+// (twice) and DELETED.
+//
+// Deployments get ReplicaSets, and ReplicaSets get pods. Disruption budgets
+// count their pods. Ready nodes lose their taint. Owned objects are deleted
+// with their owners, and deleted namespaces are emptied.
 //
 // A StatefulSet gets its pods and their PersistentVolumeClaims, and adopts
 // orphaned pods. It follows its podManagementPolicy, its updateStrategy and its
@@ -76,7 +80,9 @@ func (o StoryOptions) validate() error {
 // A Job follows parallelism, completions, completionMode and suspend. Its pods
 // succeed after JobDuration. To make it fail, set the phase of more pods than
 // its backoffLimit to Failed. Deadlines, ttlSecondsAfterFinished, and success
-// and failure policies are ignored.
+// and failure policies are ignored. A pod that is deleted while it runs is
+// replaced, and counts neither as succeeded nor as failed, whereas Kubernetes
+// counts it as failed.
 //
 // DaemonSets get no pods, and CronJobs no Jobs.
 func (s *Server) RunStory(ctx context.Context, o StoryOptions) error {

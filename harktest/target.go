@@ -20,8 +20,9 @@ import (
 // as Server.Get: its kind, namespace and name. A client would put these into
 // the URL.
 
-// resolveTarget returns the kind and key of an object. The default namespace is
-// "default".
+// resolveTarget returns the kind, namespace and name of an object. For a
+// namespaced kind, an empty namespace means "default". It fails if obj is nil,
+// or if the server does not store its kind.
 func (s *Server) resolveTarget(obj Object) (service.Target, error) {
 	t, err := s.resolveTargetUnprefixed(obj)
 	if err != nil {
@@ -31,7 +32,7 @@ func (s *Server) resolveTarget(obj Object) (service.Target, error) {
 }
 
 // resolveTargetUnprefixed is like resolveTarget, but its errors do not begin
-// with the package's name.
+// with the package's name. It is for callers that put their own context first.
 func (s *Server) resolveTargetUnprefixed(obj Object) (service.Target, error) {
 	k, err := s.kindOf(obj)
 	if err != nil {
@@ -61,6 +62,8 @@ func (s *Server) kindOf(obj Object) (*kind.Kind, error) {
 		return nil, unknownKindError(obj)
 	}
 
+	// A kind such as TokenReview can only be created. The server answers the
+	// request, but keeps no object.
 	if !k.SupportsVerb("get") {
 		return nil, fmt.Errorf("%s: the server does not store this kind: create it with a client",
 			describeTarget(k.GVK.Kind, obj))
@@ -91,8 +94,8 @@ func (s *Server) customKindNamed(name string) *kind.Kind {
 }
 
 // describeTarget formats an object's name for an error.
-func describeTarget(kind string, obj Object) string {
-	return cmp.Or(strings.TrimSpace(kind+" "+obj.GetName()), "object")
+func describeTarget(kindName string, obj Object) string {
+	return cmp.Or(strings.TrimSpace(kindName+" "+obj.GetName()), "object")
 }
 
 // unknownKindError returns the error for an unknown kind. For unstructured

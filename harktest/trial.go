@@ -14,9 +14,10 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// A trial is one run of a scenario under Check, with at most one fault. It
-// starts a server and the controller, performs the steps, and records all that
-// happens. It runs in a testing/synctest bubble, so waiting costs no real time.
+// A trial is one run of a scenario under Check, with the fault that its plan
+// describes, if any. It starts a server and the controller, performs the steps,
+// and records what happens. It runs in a testing/synctest bubble, so waiting
+// costs no real time.
 //
 // Step 0 is the start of the controller, and the steps of the scenario count
 // from 1. The trial injects the faults that concern a whole step; those of
@@ -48,8 +49,9 @@ type trial struct {
 type trialOptions struct {
 	// plan is the fault to inject, if any.
 	plan plan
-	// variant shifts the clock and the resourceVersions, which reveals the fields
-	// that are derived from them.
+	// variant numbers the runs of a baseline, from 0. Each variant starts with a
+	// later clock and higher resourceVersions, which reveals the fields that are
+	// derived from these.
 	variant int
 	// skipsLatency leaves out most of the latency of requests: see simulateLatency.
 	skipsLatency bool
@@ -62,8 +64,8 @@ type trialOptions struct {
 	// changes than this; 0 means no limit.
 	maxChanges int
 
-	// startsLate keeps the controller down until the last step. Steps that need it
-	// then fail, which is ignored.
+	// startsLate keeps the controller down until the last step has taken place.
+	// Steps that need the controller then fail, which is ignored.
 	startsLate bool
 	// restartsAtEnd restarts the controller after the last step, and then waits
 	// for Scenario.Settle once more.
@@ -73,7 +75,9 @@ type trialOptions struct {
 	// changes only the resourceVersion instead, because a controller may rightly
 	// pass the annotation on to children.
 	conflictsByVersion bool
-	// annotatesAll adds that annotation to every new object.
+	// annotatesAll adds the annotation of a conflict to every new object. That
+	// shows whether the controller removes it even without a conflict: see
+	// checkForeignChange.
 	annotatesAll bool
 }
 
@@ -90,17 +94,19 @@ type trialProgress struct {
 
 	process           *process // nil while the controller is down
 	controllerChanges int      // how many changes all processes of the run have made
-	burst             burst
+	burst             burst    // the latest series of requests, which reveals a hot loop
 
-	// counts holds how often each request was sent in this step, and firstSent
-	// when it was first sent since the last change of any object. In their keys,
-	// nth is 0.
-	counts    map[requestID]int
+	// counts holds how often each request was sent in this step. In its keys, nth
+	// is 0.
+	counts map[requestID]int
+	// firstSent holds when each request was first sent since the last recorded
+	// change, which reveals polling. In its keys, nth is 0 too.
 	firstSent map[requestID]time.Time
 
 	// watches holds the watches that the plan may break.
 	watches map[*openWatch]bool
-	// outage is nil until these break, and is closed when they work again.
+	// outage is nil until those watches break, and is closed when they work
+	// again.
 	outage chan struct{}
 }
 
@@ -113,7 +119,7 @@ type trialResults struct {
 
 	hasFault    bool          // the fault of the plan was injected
 	faultAt     time.Duration // when that first happened
-	restartedAt time.Duration // see trialOptions.restartsAtEnd
+	restartedAt time.Duration // when trialOptions.restartsAtEnd took effect, or 0
 
 	failure   error // from a step, Scenario.Setup or Scenario.Outside
 	exitErr   error // the last error that Scenario.Controller returned by itself
@@ -205,8 +211,9 @@ func (r *trial) shutDown(cancel context.CancelFunc) {
 	r.server.Close()
 }
 
-// playStep does a step with its faults, and waits for the controller. It returns
-// false if the run must end.
+// playStep does a step with its faults, waits for the controller, and records a
+// checkpoint. It returns false if the run must end, because something has
+// failed or the controller is in a hot loop.
 func (r *trial) playStep(step int) bool {
 	// Requests are numbered within their step, so that a plan finds its request
 	// even if an earlier step took more or fewer requests this time.
@@ -233,8 +240,9 @@ func (r *trial) playStep(step int) bool {
 	}
 	lastQuarter := r.settle(wait)
 	if r.plan.skipsStep() && step == r.plan.step {
-		// The state after a skipped step cannot be that of a run without a fault, so
-		// it gets no checkpoint.
+		// The next step began before the controller had finished this one. This
+		// state cannot match that of a run without a fault, so it gets no
+		// checkpoint, which is where runs are compared.
 		return !r.hasRunAway()
 	}
 

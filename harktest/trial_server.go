@@ -18,7 +18,8 @@ import (
 )
 
 // This file sets up the server of a trial, which is one run under Check. Hooks
-// in that server let the trial record every change, and adjust some writes.
+// in that server let the trial record the changes of objects, and adjust some
+// writes.
 
 // The timing of the simulated cluster, in virtual time.
 const (
@@ -82,7 +83,8 @@ func (r *trial) admit(next, old runtime.Object) {
 }
 
 // assignClusterIP fills in the address of next if it is a Service. An update
-// without an address keeps the old one.
+// without an address keeps the old one. A Service of the type ExternalName has
+// no address, and so loses any that it had.
 func assignClusterIP(next, old runtime.Object) {
 	svc, isService := next.(*corev1.Service)
 	if !isService {
@@ -119,8 +121,9 @@ func clusterIPOf(svc *corev1.Service) string {
 	return fmt.Sprintf("198.51.100.%d", hash%hosts+1)
 }
 
-// recordChange adds a change to the history. old is nil for a creation, and next
-// for a removal. It is the hook service.Options.OnChange.
+// recordChange adds a change to the history, unless the run is over or the
+// object is an Event or a Lease. old is nil for a creation, and next for a
+// removal. It is the hook service.Options.OnChange.
 func (r *trial) recordChange(t service.Target, old, next *object.Version) {
 	resource := t.Kind.StorageName()
 	r.mu.Lock()
@@ -158,9 +161,10 @@ func isBookkeeping(resource string) bool {
 		resource == "leases.coordination.k8s.io"
 }
 
-// choosePropagation turns a step's deletion into a foreground deletion if the
-// plan calls for that, unless the step asks for a policy other than the
-// default. It is the hook service.Options.BeforeDelete.
+// choosePropagation injects the fault foreground. If the run's plan has that
+// fault in the current step, it turns the step's deletions into foreground
+// deletions, except those that ask for a policy other than the default. It is
+// the hook service.Options.BeforeDelete.
 func (r *trial) choosePropagation(t service.Target, o *metav1.DeleteOptions) {
 	if r.plan.fault != foreground || t.Author != service.User {
 		return
