@@ -72,6 +72,23 @@ func TestFault_matchesItsFields(t *testing.T) {
 	}
 }
 
+func TestFault_addsRetryAfterToItsOwnStatus(t *testing.T) {
+	s := harktest.Start(t)
+	s.Inject(harktest.Fault{
+		Status:     &metav1.Status{Status: metav1.StatusFailure, Code: http.StatusTooManyRequests},
+		RetryAfter: 3 * time.Second,
+	})
+
+	response, err := httpClient(t, s).Get(s.URL() + "/api/v1/pods")
+	if err != nil {
+		t.Fatal(err)
+	}
+	response.Body.Close()
+	if got := response.Header.Get("Retry-After"); got != "3" {
+		t.Errorf("Retry-After = %q; want 3", got)
+	}
+}
+
 func TestFault_hasAReasonAndRetryAfter(t *testing.T) {
 	s := harktest.Start(t)
 	for _, tc := range []struct {
