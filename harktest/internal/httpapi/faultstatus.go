@@ -19,41 +19,64 @@ import (
 // details. So these are filled in as a real server would.
 
 // status returns the Status with which the fault answers its request, or nil if
-// it causes no error. The fault's own Status takes precedence over its Code,
-// and the default code is 500.
+// the fault causes no error.
 func (f *appliedFault) status() *metav1.Status {
-	code := f.Code
-	if f.Status != nil || f.EventError {
-		code = cmp.Or(code, http.StatusInternalServerError)
-	}
-
-	if f.Status != nil {
-		status := f.Status.DeepCopy()
-		status.Code = cmp.Or(status.Code, int32(code))
-		return status
-	}
-	if code == 0 {
+	var status *metav1.Status
+	switch {
+	case f.Status != nil:
+		// The test has supplied the whole Status, in which only the code may be
+		// missing. It is copied because all requests of the fault share it.
+		status = f.Status.DeepCopy()
+		status.Code = cmp.Or(status.Code, int32(f.Code), defaultFaultCode)
+	case f.Code != 0:
+		status = f.statusForCode(f.Code)
+	case f.EventError:
+		// An ERROR event needs a Status even if the test has described none.
+		status = f.statusForCode(defaultFaultCode)
+	default:
 		return nil
 	}
 
-	// Retry-After counts whole seconds, so round up.
-	retrySeconds := int((f.RetryAfter + time.Second - 1) / time.Second)
-	status := &f.info.typicalError(code, retrySeconds).ErrStatus
-	status.Message = cmp.Or(f.Message, status.Message)
-	status.Reason = cmp.Or(f.Reason, status.Reason)
-	if retrySeconds > 0 {
-		if status.Details == nil {
-			status.Details = &metav1.StatusDetails{}
-		}
-		status.Details.RetryAfterSeconds = int32(retrySeconds)
+	if f.RetryAfter > 0 {
+		setRetryAfter(status, f.RetryAfter)
 	}
 	return status
 }
 
-// typicalError returns an error with the given code that a real server might
-// send for the request. retrySeconds is the time after which the client may
-// retry, or 0 to name none.
-func (i RequestInfo) typicalError(code, retrySeconds int) *apierrors.StatusError {
+// defaultFaultCode is the code of an injected error for which the test has not
+// chosen one.
+const defaultFaultCode = http.StatusInternalServerError
+
+// statusForCode returns the typical Status for a code, with the fault's Message
+// and Reason in place of the typical ones if they are set.
+func (f *appliedFault) statusForCode(code int) *metav1.Status {
+	status := &f.info.typicalError(code).ErrStatus
+	status.Message = cmp.Or(f.Message, status.Message)
+	status.Reason = cmp.Or(f.Reason, status.Reason)
+	return status
+}
+
+// setRetryAfter records in a Status how long the client should wait before it
+// retries. Handler.writeError copies that time to the Retry-After header.
+func setRetryAfter(status *metav1.Status, delay time.Duration) {
+	if status.Details == nil {
+		status.Details = &metav1.StatusDetails{}
+	}
+
+	// Retry-After counts whole seconds, so round up.
+	status.Details.RetryAfterSeconds = int32((delay + time.Second - 1) / time.Second)
+}
+
+// typicalError returns an error with the given code, and with the reason that a
+// real server usually gives for that code.
+//
+// The message is only an approximation, because it is built from the method and
+// the URL alone. For example, the URL of a create does not contain the name of
+// the new object, so the error for 409 has an empty name. The error for 410
+// always has the wording for a list, even on a watch. A test that depends on
+// the text can set the fault's Message.
+func (i RequestInfo) typicalError(code int) *apierrors.StatusError {
+	const noRetryAfter = 0 // appliedFault.status sets the delay, for any code
 	resource := schema.GroupResource{Group: i.Group, Resource: i.Resource}
 
 	switch {
@@ -70,17 +93,17 @@ func (i RequestInfo) typicalError(code, retrySeconds int) *apierrors.StatusError
 	case code == http.StatusGone:
 		return apierrors.NewResourceExpired("The resourceVersion for the provided list is too old.")
 	case code == http.StatusTooManyRequests:
-		return apierrors.NewTooManyRequests("please try again later", retrySeconds)
+		return apierrors.NewTooManyRequests("please try again later", noRetryAfter)
 	case code == http.StatusInternalServerError:
 		return apierrors.NewInternalError(errInjected)
 	case code == http.StatusServiceUnavailable:
 		return apierrors.NewServiceUnavailable("apiserver is shutting down")
 	case code == http.StatusGatewayTimeout:
 		const message = "request did not complete within the allotted timeout"
-		return apierrors.NewTimeoutError(message, retrySeconds)
+		return apierrors.NewTimeoutError(message, noRetryAfter)
 	}
 	return apierrors.NewGenericServerResponse(
-		code, i.Verb, resource, i.Name, "", retrySeconds, false, /* isUnexpectedResponse */
+		code, i.Verb, resource, i.Name, "", noRetryAfter, false, /* isUnexpectedResponse */
 	)
 }
 
