@@ -16,9 +16,9 @@ import (
 // before it serves anything.
 //
 // A server on localhost is within reach of every page that is open in the
-// user's browser, so requests from foreign pages are always refused. Other
-// requests need the bearer token, if one is configured. There is no
-// authorization beyond that.
+// user's browser, so requests from pages of other origins are refused. If
+// Options.Token is set, the remaining requests must carry that bearer token,
+// unless their path is public. There is no authorization beyond that.
 func (h *Handler) checkAccess(r *http.Request) error {
 	switch {
 	case isCrossOrigin(r):

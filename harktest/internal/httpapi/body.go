@@ -40,11 +40,13 @@ func readBody(r *http.Request) ([]byte, error) {
 	return body, nil
 }
 
-// bufferBody reads the whole body of a request, and replaces r.Body with a copy
-// of as many bytes as readBody needs. It fails if the connection breaks.
+// bufferBody reads the body of a request to its end, and replaces r.Body with a
+// copy in memory. Of a body that is too long, it keeps only enough for readBody
+// to reject it. It fails if the connection breaks.
 //
-// It is called before a request waits, because net/http notices that an
-// HTTP/1.1 client disconnected only once the body was read.
+// Call it before making a request wait. net/http notices that an HTTP/1.1
+// client has disconnected only once the body has been read, so the wait would
+// otherwise outlast the client.
 func bufferBody(r *http.Request) error {
 	if r.Body == nil || r.Body == http.NoBody {
 		return nil
@@ -61,19 +63,20 @@ func bufferBody(r *http.Request) error {
 	return err
 }
 
-// readObject reads the body as an object of a kind.
+// readObject reads the body as an object of the kind k, in any media type that
+// k accepts.
 func (h *Handler) readObject(
 	w http.ResponseWriter, r *http.Request, k *kind.Kind,
 ) (runtime.Object, error) {
-	return h.readObjectOfKind(w, r, k.GVK, object.AcceptedMediaTypes(k))
+	return h.decodeBody(w, r, k.GVK, object.AcceptedMediaTypes(k))
 }
 
-// readObjectOfKind reads the body as an object of the kind gvk. The body must
-// have one of the given media types.
-func (h *Handler) readObjectOfKind(
-	w http.ResponseWriter, r *http.Request, gvk schema.GroupVersionKind, types []string,
+// decodeBody reads the body and decodes it as an object of the kind gvk. The
+// body must have one of the given media types.
+func (h *Handler) decodeBody(
+	w http.ResponseWriter, r *http.Request, gvk schema.GroupVersionKind, mediaTypes []string,
 ) (runtime.Object, error) {
-	mediaType, err := requestMediaType(r, types)
+	mediaType, err := requestMediaType(r, mediaTypes)
 	if err != nil {
 		return nil, adviseJSON(err, gvk)
 	}
@@ -84,13 +87,15 @@ func (h *Handler) readObjectOfKind(
 
 	obj, err := h.service.Decoder().Decode(body, mediaType, gvk, parseFieldValidation(w, r))
 	if errors.Is(err, object.ErrMediaType) {
-		return nil, unsupportedMediaError(types)
+		return nil, unsupportedMediaError(mediaTypes)
 	}
 	return obj, err
 }
 
-// adviseJSON adds advice to the error for a CRD in an unsupported media type.
-// The clientset for CRDs sends protobuf, which a real server accepts.
+// adviseJSON takes the error for an unsupported media type, and adds advice to
+// its message if the object is a CRD. The clientset for CRDs sends protobuf,
+// which a real server accepts but this one does not, so the user needs to be
+// told how to switch to JSON.
 func adviseJSON(err error, gvk schema.GroupVersionKind) error {
 	refusal, ok := errors.AsType[*apierrors.StatusError](err)
 	if ok && gvk.Group == "apiextensions.k8s.io" {
@@ -104,7 +109,7 @@ func adviseJSON(err error, gvk schema.GroupVersionKind) error {
 func readAs[T runtime.Object](
 	h *Handler, w http.ResponseWriter, r *http.Request, gvk schema.GroupVersionKind,
 ) (typed T, err error) {
-	obj, err := h.readObjectOfKind(w, r, gvk, supportedMediaTypes(nil /* any kind */))
+	obj, err := h.decodeBody(w, r, gvk, supportedMediaTypes(nil /* any kind */))
 	if err != nil {
 		return typed, err
 	}
@@ -118,27 +123,27 @@ func readAs[T runtime.Object](
 }
 
 // requestMediaType returns the media type of a request's body, which must be
-// one of types. A body without a Content-Type is taken to be JSON.
-func requestMediaType(r *http.Request, types []string) (string, error) {
+// one of mediaTypes. A body without a Content-Type is taken to be JSON.
+func requestMediaType(r *http.Request, mediaTypes []string) (string, error) {
 	header := r.Header.Get("Content-Type")
 	if header == "" {
 		return object.MediaJSON, nil
 	}
 
 	mediaType, _, err := mime.ParseMediaType(header)
-	if err != nil || !slices.Contains(types, mediaType) {
-		return "", unsupportedMediaError(types)
+	if err != nil || !slices.Contains(mediaTypes, mediaType) {
+		return "", unsupportedMediaError(mediaTypes)
 	}
 	return mediaType, nil
 }
 
 // unsupportedMediaError returns the error 415, which lists the accepted types.
-func unsupportedMediaError(types []string) error {
+func unsupportedMediaError(mediaTypes []string) error {
 	return &apierrors.StatusError{ErrStatus: metav1.Status{
 		Status: metav1.StatusFailure,
 		Code:   http.StatusUnsupportedMediaType,
 		Reason: metav1.StatusReasonUnsupportedMediaType,
 		Message: "the body of the request was in an unknown format - " +
-			"accepted media types include: " + strings.Join(types, ", "),
+			"accepted media types include: " + strings.Join(mediaTypes, ", "),
 	}}
 }

@@ -14,9 +14,9 @@ import (
 
 // This file serves discovery, from which clients learn the server's groups,
 // versions and resources. There are two formats. In the aggregated one, /api
-// describes the whole core group, and /apis all other groups. In the older one,
-// these paths list only groups and versions, and the client asks for the
-// resources of each version separately.
+// describes the whole core group, and /apis all other groups. In the older,
+// unaggregated one, these paths list only groups and versions, and the client
+// asks for the resources of each version separately.
 
 // rootPaths returns the paths that a request for "/" lists.
 func (h *Handler) rootPaths() []string {
@@ -83,7 +83,10 @@ func (h *Handler) serveNamedGroups(w http.ResponseWriter, r *http.Request) error
 	return h.writeObject(w, r, http.StatusOK, gvk, list)
 }
 
-func isCoreGroup(g kind.Group) bool  { return g.Name == "" }
+// isCoreGroup reports whether g is the group of pods and services, which is the
+// only one without a name.
+func isCoreGroup(g kind.Group) bool { return g.Name == "" }
+
 func isNamedGroup(g kind.Group) bool { return g.Name != "" }
 
 // aggregatedContentType is the content type of aggregated discovery.
@@ -107,7 +110,8 @@ func (h *Handler) usesAggregatedDiscovery(r *http.Request) bool {
 	})
 }
 
-// writeAggregated describes the included groups in the aggregated format.
+// writeAggregated responds in the aggregated format, with the groups for which
+// include returns true.
 func (h *Handler) writeAggregated(w http.ResponseWriter, include func(kind.Group) bool) error {
 	list := &discoveryv2.APIGroupDiscoveryList{}
 	for _, g := range h.service.Kinds().Groups() {
@@ -120,6 +124,8 @@ func (h *Handler) writeAggregated(w http.ResponseWriter, include func(kind.Group
 		return err
 	}
 
+	// The client tells the two formats apart by the Content-Type, so writeObject,
+	// which would send a plain application/json, cannot be used.
 	w.Header().Set("Content-Type", aggregatedContentType)
 	w.Header().Add("Vary", "Accept")
 	_, _ = w.Write(body) // fails only if the client has disconnected
@@ -175,7 +181,7 @@ func responseKind(k *kind.Kind, gvk schema.GroupVersionKind) *metav1.GroupVersio
 	return &metav1.GroupVersionKind{Group: gvk.Group, Version: gvk.Version, Kind: gvk.Kind}
 }
 
-// apiGroup describes a group in the format of unaggregated discovery.
+// apiGroup describes a named group in the format of unaggregated discovery.
 func apiGroup(g kind.Group) metav1.APIGroup {
 	group := metav1.APIGroup{Name: g.Name}
 	for _, v := range g.Versions {
@@ -201,8 +207,8 @@ func (h *Handler) serveGroup(w http.ResponseWriter, r *http.Request, name string
 	return nil
 }
 
-// serveResources answers /api/v1 and /apis/GROUP/VERSION.
-func (h *Handler) serveResources(
+// serveResourceList answers /api/v1 and /apis/GROUP/VERSION.
+func (h *Handler) serveResourceList(
 	w http.ResponseWriter, r *http.Request, group, version string,
 ) error {
 	kinds, found := h.kindsAt(versionPath(group, version))

@@ -1,6 +1,9 @@
-// Package httpapi is the HTTP layer of harktest's API server. It reads requests,
-// calls package service, and writes responses in the format that the client
-// accepts. It also carries out the faults that package fault decides on.
+// Package httpapi is the HTTP layer of harktest's API server. It reads
+// requests, calls package service, which holds the objects and the rules of the
+// API, and writes responses in the format that the client accepts. It also
+// carries out faults: the errors, delays and damaged events that a test has
+// asked for with harktest.Server.Inject. Package fault decides which requests
+// they affect.
 //
 // A request passes through these files:
 //

@@ -11,23 +11,26 @@ import (
 	"github.com/gocampus/hark/internal/sleep"
 )
 
-// appliedFault is a fault that a test injected, together with a request that it
-// matches. harktest.Fault documents its fields. A fault is "lifted" when the
-// test removes it.
-//
-// This file carries out the faults that delay, fail or throttle a request.
-// Those that change the events of a watch are in watchfaults.go.
+// This file carries out the injected faults that delay, fail or throttle a
+// request. Those that change the events of a watch are in watchfaults.go and
+// outbox.go.
+
+// appliedFault is a fault that a test has injected, together with one request
+// that the fault matches. harktest.Fault documents its fields. A fault is
+// "lifted" when the test removes it.
 type appliedFault struct {
 	fault.Effect
 	info RequestInfo
 }
 
-// serveWithFaults carries out the faults that apply to a request. It serves the
-// request unless a fault has answered it.
+// serveWithFaults carries out the faults that apply to a request, in the order
+// of their injection. It then serves the request, unless a fault has answered
+// or aborted it, or the client has given up.
 func (h *Handler) serveWithFaults(w http.ResponseWriter, r *http.Request, info RequestInfo) {
 	faults := h.takeFaults(info)
 	if slices.ContainsFunc(faults, appliedFault.delaysResponse) {
-		// An unread body would hide that the client disconnects during the delay.
+		// net/http notices that a client has disconnected only once the body has
+		// been read, and a delay must end when that happens.
 		if err := bufferBody(r); err != nil {
 			return // the client went away
 		}
@@ -37,19 +40,20 @@ func (h *Handler) serveWithFaults(w http.ResponseWriter, r *http.Request, info R
 		f := &faults[i]
 		if f.Delay > 0 {
 			if err := sleep.For(r.Context(), f.Delay); err != nil {
-				return
+				return // the client went away
 			}
 		}
 
-		// Silent watches and error events are left to applyInterruptFault, because
-		// they may begin after some events.
+		// A watch may deliver some events before it falls silent or sends an ERROR
+		// event, so watchWriter.applyInterruptFault handles those two faults.
+		status := f.status()
 		switch {
 		case f.Refuse:
 			abortConnection()
 		case f.Silent && info.Verb != "watch":
-			hangUntilLifted(r, f)
-		case f.status() != nil && !f.EventError:
-			h.writeError(w, r, &apierrors.StatusError{ErrStatus: *f.status()})
+			hangThenAbort(r, f)
+		case status != nil && !f.EventError:
+			h.writeError(w, r, &apierrors.StatusError{ErrStatus: *status})
 			return
 		}
 
@@ -58,7 +62,7 @@ func (h *Handler) serveWithFaults(w http.ResponseWriter, r *http.Request, info R
 				ResponseWriter: w,
 				request:        r,
 				rule:           &f.Rule,
-				left:           f.CutAfterBytes,
+				bytesUntilCut:  f.CutAfterBytes,
 			}
 		}
 	}
@@ -66,8 +70,9 @@ func (h *Handler) serveWithFaults(w http.ResponseWriter, r *http.Request, info R
 	h.serve(w, r, info, faults)
 }
 
-// takeFaults returns the faults that apply to a request. It counts the request
-// against their Skip and Times, so it must be called only once.
+// takeFaults returns the faults that apply to a request. It also counts the
+// request against the Skip and Times of each matching fault, so it must be
+// called only once for a request.
 func (h *Handler) takeFaults(info RequestInfo) []appliedFault {
 	if h.options.Faults == nil {
 		return nil
@@ -102,9 +107,9 @@ func (f appliedFault) delaysResponse() bool {
 // the value that tells net/http to do so without logging.
 func abortConnection() { panic(http.ErrAbortHandler) }
 
-// hangUntilLifted blocks until the client gives up or the fault is lifted, and
+// hangThenAbort blocks until the client gives up or the fault is lifted, and
 // then aborts the request. Like abortConnection, it never returns.
-func hangUntilLifted(r *http.Request, f *appliedFault) {
+func hangThenAbort(r *http.Request, f *appliedFault) {
 	select {
 	case <-r.Context().Done():
 	case <-f.Lifted():
@@ -112,10 +117,11 @@ func hangUntilLifted(r *http.Request, f *appliedFault) {
 	abortConnection()
 }
 
-// removalDelay returns a function that waits for the RemovalDelay of the
-// faults, or nil if they have none. The service calls it before it removes an
-// object. If the client gives up, the function aborts the request, and the
-// object stays.
+// removalDelay returns a function that waits for the RemovalDelay of each fault
+// in turn, or nil if no fault has one. The service calls the function just
+// before it removes an object, so that a test can let another write race with
+// the deletion. If the client gives up during the wait, the function aborts the
+// request, and the object stays.
 func removalDelay(r *http.Request, faults []appliedFault) func() {
 	if !slices.ContainsFunc(faults, func(f appliedFault) bool { return f.RemovalDelay > 0 }) {
 		return nil
@@ -139,16 +145,20 @@ func removalDelay(r *http.Request, faults []appliedFault) func() {
 // throttledWriter simulates a connection that is slow, or that breaks.
 type throttledWriter struct {
 	http.ResponseWriter
-	request *http.Request
-	rule    *fault.Rule
-	left    int // bytes until the connection breaks, if CutAfterBytes is set
+	request *http.Request // its context ends the pauses between pieces
+	rule    *fault.Rule   // only BytesPerSecond and CutAfterBytes are used
+
+	// bytesUntilCut is the number of bytes that may still be sent before the
+	// connection breaks. It is meaningless if rule.CutAfterBytes is 0.
+	bytesUntilCut int
 }
 
 // Unwrap lets http.ResponseController reach the connection.
 func (w *throttledWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// ticksPerSecond is the number of pieces in which a second's bytes are sent.
-const ticksPerSecond = 20
+// piecesPerSecond is the number of pieces into which throttledWriter divides
+// the bytes of one second.
+const piecesPerSecond = 20
 
 // Write sends data in pieces, at the rate that the rule allows.
 func (w *throttledWriter) Write(data []byte) (int, error) {
@@ -177,7 +187,7 @@ func (w *throttledWriter) waitForPiece(data []byte) ([]byte, error) {
 		return data, nil
 	}
 
-	size := min(len(data), max(rate/ticksPerSecond, 1))
+	size := min(len(data), max(rate/piecesPerSecond, 1))
 	pause := time.Duration(size) * time.Second / time.Duration(rate)
 	ctx := w.request.Context()
 	if err := sleep.For(ctx, pause); err != nil {
@@ -186,16 +196,19 @@ func (w *throttledWriter) waitForPiece(data []byte) ([]byte, error) {
 	return data[:size], nil
 }
 
-// writePiece sends a piece, and breaks the connection at CutAfterBytes.
+// writePiece sends a piece. If the response thereby reaches CutAfterBytes, it
+// sends only the bytes up to that limit, and aborts the request instead of
+// returning.
 func (w *throttledWriter) writePiece(piece []byte) (int, error) {
-	cut := w.rule.CutAfterBytes > 0 && len(piece) >= w.left
+	cut := w.rule.CutAfterBytes > 0 && len(piece) >= w.bytesUntilCut
 	if cut {
-		piece = piece[:w.left]
+		piece = piece[:w.bytesUntilCut]
 	}
 	n, err := w.ResponseWriter.Write(piece)
-	w.left -= n
+	w.bytesUntilCut -= n
 
-	// Without a flush, the piece would wait in the buffer of net/http.
+	// Without a flush, the piece would wait in the buffer of net/http. If the
+	// flush fails because the client is gone, a later write reports that.
 	if cut || w.rule.BytesPerSecond > 0 {
 		_ = http.NewResponseController(w.ResponseWriter).Flush()
 	}

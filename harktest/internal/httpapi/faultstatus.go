@@ -14,9 +14,10 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// This file builds the errors of injected faults. A test usually specifies only
-// a status code, but clients also look at the reason, the message and the
-// details. So these are filled in as a real server would.
+// This file builds the errors of the faults that a test injects (see
+// harktest.Fault). A test usually specifies only a status code, but clients
+// also look at the reason, the message and the details of the Status in the
+// response. So this file fills those in with plausible values.
 
 // status returns the Status with which the fault answers its request, or nil if
 // the fault causes no error.

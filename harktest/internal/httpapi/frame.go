@@ -21,12 +21,15 @@ import (
 // In protobuf it is a metav1.WatchEvent, preceded by its length in four bytes.
 // Each method appends a frame to dst and returns the extended slice.
 type frameEncoder struct {
-	request *http.Request
-	kind    *kind.Kind
-	format  responseFormat // appendEvent sets its omitColumns
+	request *http.Request // the watch; its parameters say what a table includes
+	kind    *kind.Kind    // the watched kind
+	// format is the negotiated format of the response. It stays the same, except
+	// that appendEvent sets omitColumns after the first event.
+	format responseFormat
 }
 
-// appendEvent appends an event that carries an object of the watched kind.
+// appendEvent appends an event that carries v, which is one version of an
+// object of the watched kind.
 func (f *frameEncoder) appendEvent(
 	dst []byte, t watch.EventType, v *object.Version,
 ) ([]byte, error) {

@@ -13,13 +13,14 @@ import (
 
 // Options configures a Handler.
 type Options struct {
-	// BookmarkInterval is the time between bookmarks on a quiet watch. It must be
-	// positive.
+	// BookmarkInterval is the time between the bookmarks of a watch that allows
+	// them. It must be positive.
 	BookmarkInterval time.Duration
-	// WatchTimeout ends a watch that asked for no timeout. It must be positive.
+	// WatchTimeout is the time after which a watch ends if its client has asked
+	// for no timeout. It must be positive.
 	WatchTimeout time.Duration
-	// WatchLag is the maximum number of unread events of a watch; 0 means as many as
-	// the history keeps.
+	// WatchLag is the number of unread changes that a watch may fall behind
+	// before the server ends it. 0 means as many as the store keeps.
 	WatchLag int
 
 	// NoCompression turns off the compression of lists.
@@ -29,17 +30,22 @@ type Options struct {
 	// NoAggregatedDiscovery answers discovery by group and version only.
 	NoAggregatedDiscovery bool
 
-	// Token is the bearer token that requests must carry; "" for none.
+	// Token is the bearer token that requests must carry, except for /version and
+	// the health checks. If it is "", no token is needed.
 	Token string
 	// Version is the response to /version.
 	Version version.Info
 
-	// Faults holds the faults to inject. It may be nil.
+	// Faults holds the faults that tests have injected. It may be nil.
 	Faults *fault.Set
-	// Record, if set, is called when a request arrives. It returns a function that
-	// is called when the response begins, and again with ended set when the
-	// request is complete. code is the response's status code, or 0 if there was
-	// no response. All calls come from the goroutine that serves the request.
+	// Record, if set, is called when a request arrives, and returns a function
+	// that follows the progress of that request. The function is called with
+	// ended set to false when the header of the response is written, and with
+	// ended set to true when the request is complete. code is the response's
+	// status code. If the request ends without a response, there is only the
+	// second call, and code is 0.
+	//
+	// All calls come from the goroutine that serves the request.
 	Record func(r *http.Request, info RequestInfo) func(code int, ended bool)
 }
 
@@ -69,8 +75,8 @@ func (h *Handler) CloseWatches() {
 	close(closing)
 }
 
-// watchesClosed returns a channel that is closed when the current watches must
-// end.
+// watchesClosed returns a channel that is closed by the next call of
+// CloseWatches.
 func (h *Handler) watchesClosed() <-chan struct{} {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -102,25 +108,25 @@ type statusRecorder struct {
 	http.ResponseWriter
 	onStatus func(code int, ended bool)
 
-	code  int  // 0 until the header is written
-	ended bool // the request is complete
+	code int // 0 until the header is written
 }
 
 // end records that the request is complete.
 func (w *statusRecorder) end() {
-	w.ended = true
-	w.onStatus(w.code, w.ended)
+	w.onStatus(w.code, true /* ended */)
 }
 
 // WriteHeader implements http.ResponseWriter.
 func (w *statusRecorder) WriteHeader(code int) {
 	w.code = code
-	w.onStatus(w.code, w.ended)
+	w.onStatus(w.code, false /* ended */)
 	w.ResponseWriter.WriteHeader(code)
 }
 
 // Write implements http.ResponseWriter.
 func (w *statusRecorder) Write(data []byte) (int, error) {
+	// The underlying writer would send the default header without calling
+	// WriteHeader above, so the code would not be recorded.
 	if w.code == 0 {
 		w.WriteHeader(http.StatusOK)
 	}

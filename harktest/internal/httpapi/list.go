@@ -19,10 +19,11 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// This file serves lists. Each stored object caches its encodings, so a list in
-// compact JSON or protobuf is not marshaled as a whole. The cached bytes of its
-// items are streamed to the client, with the rest of the list written around
-// them.
+// This file serves lists. The store caches the encodings of each object, so a
+// list of whole objects in compact JSON or protobuf is not marshaled in one
+// piece. Instead, the cached bytes of its items are streamed to the client,
+// with the rest of the list written around them. Lists in other formats are
+// assembled in memory, and are not compressed.
 
 func (h *Handler) serveList(w http.ResponseWriter, r *http.Request, t service.Target) error {
 	o, err := parseListOptions(r)
@@ -46,9 +47,9 @@ func (h *Handler) writeList(
 	}
 
 	switch {
-	case format.form == asTable:
+	case format.representation == asTable:
 		return writeTable(w, r, k, list, format)
-	case format.form == asMetadataList:
+	case format.representation == asMetadataList:
 		return writeMetadataList(w, list, format)
 	case format.isProtobuf():
 		return h.streamProtobuf(w, r, k, list, format)
@@ -81,7 +82,8 @@ func (h *Handler) streamJSON(
 	w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, format responseFormat,
 ) error {
 	// Encode all items before the header is sent, while an error can still be
-	// reported. The size decides on compression, and the encodings are cached.
+	// reported. Their total size decides whether the response is compressed. The
+	// work is not repeated below, because the encodings are cached.
 	size := 0
 	for _, record := range list.Records {
 		raw, err := record.Value.JSON(k)
@@ -135,7 +137,8 @@ func jsonListOpening(k *kind.Kind, list *service.List) (string, error) {
 		return "", err
 	}
 
-	// A real server includes the empty token in lists of custom resources.
+	// In a list of custom resources, a real server includes the continue token
+	// even if it is empty, whereas ListMeta omits it.
 	if k.Custom && list.Continue == "" {
 		meta = append([]byte(`{"continue":"",`), meta[len("{"):]...)
 	}
@@ -151,7 +154,8 @@ const (
 	listItemsField    = 2
 )
 
-// streamProtobuf is like streamJSON, for protobuf.
+// streamProtobuf is like streamJSON, for protobuf. As with a single object, the
+// list is wrapped in an envelope that names its kind; see wrapInEnvelope.
 func (h *Handler) streamProtobuf(
 	w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, format responseFormat,
 ) error {
@@ -201,9 +205,11 @@ const compressAbove = 128 << 10
 // listBufferSize is the size in bytes of the writes of an uncompressed list.
 const listBufferSize = 64 << 10
 
-// beginCompressibleResponse sends the header of a response of about size bytes,
-// which is compressed if it is large and the client accepts that. The caller
-// writes the body to out, and then calls finish.
+// beginCompressibleResponse sends the header of a response of about size bytes.
+// The response is compressed if it is large, the client accepts gzip, and
+// Options.NoCompression is not set. The caller writes the body to out, and then
+// calls finish. finish ignores errors, because they only mean that the client
+// has disconnected.
 func (h *Handler) beginCompressibleResponse(
 	w http.ResponseWriter, r *http.Request, format responseFormat, size int,
 ) (out io.Writer, finish func()) {

@@ -24,7 +24,7 @@ import (
 //
 //	application/json;as=Table;g=meta.k8s.io;v=v1, application/json
 
-// objectRepresentation is the form in which a response presents its objects.
+// objectRepresentation says how a response presents its objects.
 type objectRepresentation uint8
 
 const (
@@ -34,11 +34,12 @@ const (
 	asMetadataList                             // as metav1.PartialObjectMetadataList
 )
 
-// responseFormat is the negotiated form of a response.
+// responseFormat is the result of the negotiation: how a response presents its
+// objects, and how it is encoded.
 type responseFormat struct {
-	encoding string // object.MediaJSON, MediaYAML or MediaProtobuf
-	form     objectRepresentation
-	pretty   bool // indent JSON
+	encoding       string // object.MediaJSON, MediaYAML or MediaProtobuf
+	representation objectRepresentation
+	pretty         bool // indent JSON
 
 	// omitColumns leaves out the column definitions of a table. It is not
 	// negotiated: a watch sets it after its first event.
@@ -106,9 +107,9 @@ func parseAccept(header string) []acceptClause {
 	return clauses
 }
 
-// representation returns the form that the clause asks for with its parameters
-// as, g and v, and whether the server supports it. Tables are not available in
-// protobuf.
+// representation returns the representation that the clause asks for with its
+// parameters as, g and v, and whether the server supports it. Tables are not
+// available in protobuf.
 func (c acceptClause) representation() (objectRepresentation, bool) {
 	as, named := c.params["as"]
 	if !named {
@@ -131,10 +132,13 @@ func (c acceptClause) representation() (objectRepresentation, bool) {
 	return asWhole, false
 }
 
-// encodingFor returns the encoding that the clause asks for, and whether form
-// is available in it. types are the encodings of the objects' kind.
-func (c acceptClause) encodingFor(form objectRepresentation, types []string) (string, bool) {
-	isMetadata := form == asMetadata || form == asMetadataList
+// encodingFor returns the encoding that the clause asks for, and whether the
+// representation is available in that encoding. types are the media types that
+// the objects' kind supports.
+func (c acceptClause) encodingFor(
+	representation objectRepresentation, types []string,
+) (string, bool) {
+	isMetadata := representation == asMetadata || representation == asMetadataList
 	switch {
 	case c.isWildcard():
 		return object.MediaJSON, true
@@ -145,8 +149,9 @@ func (c acceptClause) encodingFor(form objectRepresentation, types []string) (st
 	return c.mediaType, slices.Contains(types, c.mediaType)
 }
 
-// negotiate chooses the format of a response with objects of kind k. k is nil
-// for other responses, such as a Status, which are only available whole.
+// negotiate chooses the format of a response with objects of kind k. It returns
+// the error 406 if the client accepts none that is available. k is nil for
+// other responses, such as a Status.
 func negotiate(r *http.Request, k *kind.Kind) (responseFormat, error) {
 	format := responseFormat{encoding: object.MediaJSON, pretty: wantsPretty(r)}
 	header := r.Header.Get("Accept")
@@ -164,19 +169,21 @@ func negotiate(r *http.Request, k *kind.Kind) (responseFormat, error) {
 
 	// The first clause that can be served wins.
 	for _, c := range clauses {
-		form, ok := c.representation()
-		isAvailable := ok && (form == asWhole || k != nil)
-		if !isAvailable {
+		representation, ok := c.representation()
+		if !ok {
 			continue
 		}
+		if k == nil && representation != asWhole {
+			continue // tables and metadata exist only for the objects of a kind
+		}
 
-		if encoding, ok := c.encodingFor(form, types); ok {
-			format.form = form
+		if encoding, ok := c.encodingFor(representation, types); ok {
+			format.representation = representation
 			format.encoding = encoding
 			return format, nil
 		}
 	}
-	return format, notAcceptableError(supportedMediaTypes(nil))
+	return format, notAcceptableError(supportedMediaTypes(nil /* any kind */))
 }
 
 // checkMediaTypes returns an error if no clause accepts one of types. For
@@ -192,29 +199,32 @@ func checkMediaTypes(clauses []acceptClause, types []string) error {
 	return service.GenericStatusError(http.StatusNotAcceptable, message)
 }
 
-// negotiateOne is negotiate for a response of one object.
+// negotiateOne is like negotiate, for a response of one object. It fails if the
+// client asks for a list of metadata.
 func negotiateOne(r *http.Request, k *kind.Kind) (responseFormat, error) {
 	format, err := negotiate(r, k)
-	if err == nil && format.form == asMetadataList {
-		err = listFormMismatchError("PartialObjectMetadataList", "not a list", goTypeName(k))
+	if err == nil && format.representation == asMetadataList {
+		err = listMismatchError("PartialObjectMetadataList", "not a list", goTypeName(k))
 	}
 	return format, err
 }
 
-// negotiateList is negotiate for a list.
+// negotiateList is like negotiate, for a list. It fails if the client asks for
+// the metadata of a single object.
 func negotiateList(r *http.Request, k *kind.Kind) (responseFormat, error) {
 	format, err := negotiate(r, k)
-	if err == nil && format.form == asMetadata {
-		err = listFormMismatchError("PartialObjectMetadata", "a list", goTypeName(k)+"List")
+	if err == nil && format.representation == asMetadata {
+		err = listMismatchError("PartialObjectMetadata", "a list", goTypeName(k)+"List")
 	}
 	return format, err
 }
 
-// negotiateWatch is negotiate for a watch, which does not support YAML.
+// negotiateWatch is like negotiate, for a watch. It fails if the client asks
+// for YAML, which watches do not support.
 func negotiateWatch(r *http.Request, k *kind.Kind) (responseFormat, error) {
 	format, err := negotiate(r, k)
-	if format.form == asMetadataList {
-		format.form = asMetadata // each event carries a single object
+	if format.representation == asMetadataList {
+		format.representation = asMetadata // each event carries a single object
 	}
 
 	if err == nil && format.encoding == object.MediaYAML {
@@ -229,10 +239,13 @@ func negotiateWatch(r *http.Request, k *kind.Kind) (responseFormat, error) {
 	return format, err
 }
 
-// listFormMismatchError returns the API's error if the client wants the form of
-// a list for one object, or the reverse.
-func listFormMismatchError(wanted, actual, goType string) error {
+// listMismatchError returns the API's error for a client that asks for the
+// representation of a list when the response is one object, or the reverse.
+// wanted names that representation, and actual is "a list" or "not a list".
+func listMismatchError(wanted, actual, goType string) error {
 	const message = "you requested %s, but the requested object is %s (%s)"
+
+	// Only the code and the reason of this error are kept.
 	err := notAcceptableError(nil).(*apierrors.StatusError)
 	err.ErrStatus.Message = fmt.Sprintf(message, wanted, actual, goType)
 	return err
@@ -255,9 +268,9 @@ func notAcceptableError(types []string) error {
 	}}
 }
 
-// wantsPretty reports whether to indent JSON. Unless the parameter pretty
-// decides, it is indented for curl, Wget and browsers, whose output people
-// read.
+// wantsPretty reports whether to indent JSON. If the request has the parameter
+// pretty, that decides. Otherwise JSON is indented for curl, Wget and browsers,
+// because people read their output.
 func wantsPretty(r *http.Request) bool {
 	if pretty := r.URL.Query().Get("pretty"); pretty != "" {
 		return pretty == "true" || pretty == "1"

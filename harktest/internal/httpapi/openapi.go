@@ -73,13 +73,15 @@ func (h *Handler) serveOpenAPIV2(w http.ResponseWriter, r *http.Request) error {
 	})
 }
 
-// openAPIProtobuf is the media type that kubectl asks for if version 3 of the
-// document is missing.
+// openAPIProtobuf is the media type in which kubectl asks for the v2 document.
+// It does so if it finds no v3 document.
 const openAPIProtobuf = "application/com.github.proto-openapi.spec.v2@v1.0+protobuf"
 
-// openAPIV2Protobuf returns the empty v2 document in protobuf.
+// openAPIV2Protobuf returns the empty v2 document in protobuf. The document has
+// so few fields that they are encoded by hand.
 func (h *Handler) openAPIV2Protobuf() []byte {
-	// The field numbers of the messages Info and Document.
+	// The field numbers of the messages Info and Document in OpenAPIv2.proto, from
+	// github.com/google/gnostic-models.
 	const (
 		infoTitle   = 1
 		infoVersion = 2
@@ -101,6 +103,8 @@ func (h *Handler) openAPIV2Protobuf() []byte {
 	return appendField(document, documentPaths, "")
 }
 
+// acceptsJSON reports whether the client accepts JSON. One that sends no Accept
+// header accepts anything.
 func acceptsJSON(r *http.Request) bool {
 	header := r.Header.Get("Accept")
 	return header == "" || slices.ContainsFunc(parseAccept(header), func(c acceptClause) bool {

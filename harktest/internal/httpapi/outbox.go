@@ -13,11 +13,14 @@ import (
 // passes it on in the same order once the delay is over. Without a delay, each
 // call of sendDue empties the outbox.
 type outbox struct {
-	// The delay is the longest EventDelay of the faults that match the request,
-	// but at least minDelay.
-	faults   *fault.Set // may be nil
-	request  fault.Request
-	minDelay time.Duration // see WithEventDelay
+	// faults holds all faults that tests have injected into the server, and may
+	// be nil. The delay is the longest EventDelay of those that match request.
+	faults *fault.Set
+	// request describes the watch, for matching it against the faults.
+	request fault.Request
+	// minDelay is a lower bound of the delay, which applies even without a
+	// fault. It comes from WithEventDelay.
+	minDelay time.Duration
 
 	// batches holds what was read but not sent yet, the oldest first.
 	batches []outgoingBatch
@@ -46,9 +49,11 @@ func (o *outbox) add(events []service.Event, bookmark uint64) {
 // sendDue writes the batches that have waited long enough. ok is false if the
 // watch must end.
 //
-// If batches are left, the caller must call again when due fires, or when
-// lifted is closed because the delaying fault was removed. Otherwise both are
-// nil.
+// If batches are left, the caller must call sendDue again when due fires, which
+// is when the oldest of them has waited long enough. It must also do so when
+// lifted is closed, which means that the test has removed the fault that delays
+// them. lifted is nil if no fault does. If no batches are left, both channels
+// are nil.
 func (o *outbox) sendDue(w *watchWriter) (due <-chan time.Time, lifted <-chan struct{}, ok bool) {
 	// The delay is looked up each time, so that lifting a fault also releases the
 	// events that are already waiting.
@@ -80,7 +85,10 @@ func (o *outbox) sendDue(w *watchWriter) (due <-chan time.Time, lifted <-chan st
 type eventDelayKey struct{}
 
 // WithEventDelay returns a context that delays the events of the watches that
-// use it, and of no others. It works only for requests within the process.
+// are requested with it. Unlike an injected EventDelay, it leaves other watches
+// of the same resource alone; harktest.Check uses it to delay only the
+// controller under test. A context does not cross the network, so this works
+// only for requests that are passed to the Handler within the process.
 func WithEventDelay(ctx context.Context, delay time.Duration) context.Context {
 	return context.WithValue(ctx, eventDelayKey{}, delay)
 }

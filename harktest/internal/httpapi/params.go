@@ -40,7 +40,7 @@ func decodeQuery(r *http.Request, options runtime.Object) error {
 }
 
 // parseWriteOptions reads and checks the options of a create, update or patch.
-// The warnings of the write will be added to w.
+// The Warn function in the result adds a Warning header to w.
 func parseWriteOptions(w http.ResponseWriter, r *http.Request) (service.WriteOptions, error) {
 	query := r.URL.Query()
 	o := service.WriteOptions{
@@ -61,15 +61,15 @@ func parseWriteOptions(w http.ResponseWriter, r *http.Request) (service.WriteOpt
 func validateWriteOptions(r *http.Request) error {
 	query := r.URL.Query()
 	dryRun := query["dryRun"]
-	fields := query.Get("fieldValidation")
+	validation := query.Get("fieldValidation")
 	manager := query.Get("fieldManager")
 
 	switch r.Method {
 	case http.MethodPost:
-		o := metav1.CreateOptions{DryRun: dryRun, FieldValidation: fields, FieldManager: manager}
+		o := metav1.CreateOptions{DryRun: dryRun, FieldValidation: validation, FieldManager: manager}
 		return invalidOptionsError("CreateOptions", metavalidation.ValidateCreateOptions(&o))
 	case http.MethodPatch:
-		o := metav1.PatchOptions{DryRun: dryRun, FieldValidation: fields, FieldManager: manager}
+		o := metav1.PatchOptions{DryRun: dryRun, FieldValidation: validation, FieldManager: manager}
 		if query.Has("force") {
 			// Force must stay nil without the parameter, because even force=false is
 			// invalid for a patch other than an apply.
@@ -79,14 +79,15 @@ func validateWriteOptions(r *http.Request) error {
 		errs := metavalidation.ValidatePatchOptions(&o, types.PatchType(patchType))
 		return invalidOptionsError("PatchOptions", errs)
 	default:
-		o := metav1.UpdateOptions{DryRun: dryRun, FieldValidation: fields, FieldManager: manager}
+		o := metav1.UpdateOptions{DryRun: dryRun, FieldValidation: validation, FieldManager: manager}
 		return invalidOptionsError("UpdateOptions", metavalidation.ValidateUpdateOptions(&o))
 	}
 }
 
-// parseFieldValidation reads the parameter fieldValidation. Unknown fields are
-// an error, cause a warning (the default), or are ignored. parseWriteOptions
-// has already refused other values.
+// parseFieldValidation reads the parameter fieldValidation, which says whether
+// an unknown field in the body is an error, is ignored, or causes a warning. A
+// warning is the default. Invalid values are not reported here, but by
+// parseWriteOptions.
 func parseFieldValidation(w http.ResponseWriter, r *http.Request) object.FieldValidation {
 	switch r.URL.Query().Get("fieldValidation") {
 	case metav1.FieldValidationStrict:
@@ -117,6 +118,8 @@ func (h *Handler) readDeleteOptions(r *http.Request) (metav1.DeleteOptions, erro
 	return o, invalidOptionsError("DeleteOptions", metavalidation.ValidateDeleteOptions(&o))
 }
 
+// decodeDeleteBody decodes the DeleteOptions in the body of a request. They may
+// be in any encoding, whichever kind is being deleted.
 func (h *Handler) decodeDeleteBody(r *http.Request, body []byte) (metav1.DeleteOptions, error) {
 	mediaType, err := requestMediaType(r, supportedMediaTypes(nil /* any kind */))
 	if err != nil {
@@ -130,11 +133,13 @@ func (h *Handler) decodeDeleteBody(r *http.Request, body []byte) (metav1.DeleteO
 	return *options, nil
 }
 
-// invalidOptionsError returns the API's error for invalid options of a kind
-// such as "PatchOptions", or nil if errs is empty.
-func invalidOptionsError(kind string, errs field.ErrorList) error {
+// invalidOptionsError returns the API's error for invalid options, or nil if
+// errs is empty. optionsKind is the kind of the options, such as
+// "PatchOptions".
+func invalidOptionsError(optionsKind string, errs field.ErrorList) error {
 	if len(errs) == 0 {
 		return nil
 	}
-	return apierrors.NewInvalid(schema.GroupKind{Group: metav1.GroupName, Kind: kind}, "", errs)
+	groupKind := schema.GroupKind{Group: metav1.GroupName, Kind: optionsKind}
+	return apierrors.NewInvalid(groupKind, "" /* name */, errs)
 }

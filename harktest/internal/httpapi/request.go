@@ -18,7 +18,8 @@ import (
 // "scale".
 type RequestInfo struct {
 	// Verb is get, list, watch, create, update, patch, delete or
-	// deletecollection. For any other request it is the method in lower case.
+	// deletecollection. If the path names no resource, or the API has no verb for
+	// the HTTP method, Verb is the method in lower case.
 	Verb string
 
 	Group       string // "" for the core group
@@ -42,8 +43,9 @@ func (i RequestInfo) GVR() schema.GroupVersionResource {
 // InfoOf returns the description of a request.
 func InfoOf(r *http.Request) RequestInfo { return parseRequestInfo(r, r.URL.Query()) }
 
-// parseRequestInfo parses the paths /api/VERSION/… and /apis/GROUP/VERSION/….
-// For any other path it sets only the verb.
+// parseRequestInfo parses the paths /api/VERSION/… and /apis/GROUP/VERSION/…,
+// which name a resource. For any other path, including those of discovery, it
+// sets only the verb.
 func parseRequestInfo(r *http.Request, query url.Values) RequestInfo {
 	info := RequestInfo{Verb: strings.ToLower(r.Method)}
 	parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
@@ -99,8 +101,8 @@ func (i *RequestInfo) setFromPath(parts []string) {
 	}
 }
 
-// isTrue reads a boolean parameter as a real server does: every value but "0"
-// and "false" is true, even an empty one.
+// isTrue reads a boolean parameter as a real server does: if the parameter is
+// present, every value but "0" and "false" is true, even an empty one.
 func isTrue(query url.Values, name string) bool {
 	values, found := query[name]
 	return found && values[0] != "0" && !strings.EqualFold(values[0], "false")
@@ -108,7 +110,7 @@ func isTrue(query url.Values, name string) bool {
 
 // verbOf returns the API verb for an HTTP method. name is empty for a
 // collection.
-func verbOf(method, name string, watch bool) string {
+func verbOf(method, name string, isWatch bool) string {
 	switch method {
 	case http.MethodPost:
 		return "create"
@@ -122,7 +124,7 @@ func verbOf(method, name string, watch bool) string {
 		}
 		return "delete"
 	case http.MethodGet:
-		if watch {
+		if isWatch {
 			return "watch"
 		}
 		if name == "" {

@@ -22,6 +22,10 @@ import (
 // This file writes the responses that consist of one object or one error. An
 // object is first encoded in protobuf or compact JSON. If the client wants YAML
 // or indentation, writeBody converts the JSON.
+//
+// A "stored object" is an object.Version: one version of an object from the
+// server's store, which caches its encodings. Other objects, such as a Status
+// or a Scale, are built for one response.
 
 var (
 	statusKind  = schema.GroupVersionKind{Version: "v1", Kind: "Status"}
@@ -32,18 +36,23 @@ var (
 // the empty fields contentEncoding (3) and contentType (4) of runtime.Unknown.
 const protobufTail = "\x1a\x00\x22\x00"
 
-// encodeStoredObject encodes an object in the API version of k, with its
-// apiVersion and kind. The result is JSON unless encoding is protobuf.
+// encodeStoredObject encodes a stored object in the API version of k, with its
+// apiVersion and kind. The result is JSON unless encoding is protobuf. It may
+// be the cached encoding itself, so the caller must not modify it.
 func encodeStoredObject(k *kind.Kind, v *object.Version, encoding string) ([]byte, error) {
 	if encoding == object.MediaProtobuf {
 		raw, err := v.Protobuf(k)
 		return wrapInEnvelope(k.GVK, raw), err
 	}
 
-	// Only the JSON of an unstructured object already names its kind.
 	raw, err := v.JSON(k)
-	if err != nil || k.IsUnstructured() {
-		return raw, err
+	if err != nil {
+		return nil, err
+	}
+
+	// Only the JSON of an unstructured object already names its kind.
+	if k.IsUnstructured() {
+		return raw, nil
 	}
 	return object.AppendTypedJSON(nil, k.GVK, raw), nil
 }
@@ -91,7 +100,7 @@ func (h *Handler) writeStoredObject(
 func encodeNegotiated(
 	r *http.Request, format responseFormat, k *kind.Kind, v *object.Version,
 ) ([]byte, error) {
-	switch format.form {
+	switch format.representation {
 	case asTable:
 		input := &tableInput{objects: []*object.Version{v}, omitColumns: format.omitColumns}
 		return encodeTable(r, k, input)
@@ -101,7 +110,8 @@ func encodeNegotiated(
 	return encodeStoredObject(k, v, format.encoding)
 }
 
-// writeObject writes an object that is not stored.
+// writeObject writes an object that is not stored, in the encoding that the
+// client accepts, or in JSON if it accepts none.
 func (h *Handler) writeObject(
 	w http.ResponseWriter,
 	r *http.Request,
@@ -111,7 +121,7 @@ func (h *Handler) writeObject(
 ) error {
 	// Fall back on JSON, because even the error about an Accept header has to be
 	// sent in some form.
-	format, err := negotiate(r, nil)
+	format, err := negotiate(r, nil /* no kind */)
 	if err != nil {
 		format = responseFormat{encoding: object.MediaJSON}
 	}
@@ -182,7 +192,9 @@ func (h *Handler) writeError(w http.ResponseWriter, r *http.Request, err error) 
 	_ = h.writeObject(w, r, int(status.Code), statusKind, status) // a Status always encodes
 }
 
-// statusOf converts an error to a Status. Unknown errors get the code 500.
+// statusOf converts an error to a Status. An error of the API carries its own.
+// An object that has no protobuf encoding gets the code 406, and any other
+// error gets 500.
 func statusOf(err error) *metav1.Status {
 	// APIStatus is not an error type, so errors.AsType cannot be used.
 	var known apierrors.APIStatus
@@ -211,7 +223,8 @@ func retryAfter(status *metav1.Status) int32 {
 	return status.Details.RetryAfterSeconds
 }
 
-// newWarningFunc returns a function that adds a warning to the response, once.
+// newWarningFunc returns a function that adds a Warning header to the response,
+// unless the response already has the same warning.
 func newWarningFunc(w http.ResponseWriter) func(string) {
 	return func(warning string) {
 		// 299 is a "miscellaneous persistent warning", and "-" stands for an

@@ -11,15 +11,19 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// userName is the user of all requests.
+// userName is the name under which reviews and injected errors refer to the
+// client. The server does not tell users apart.
 const userName = "harktest-admin"
 
-// serveCreateOnly answers a POST of a kind that can only be created and is
-// never stored. Except for Binding, these are reviews such as
-// SelfSubjectAccessReview: questions that the server answers in their status.
+// serveCreateOnly answers a POST of a kind that supports only the verb create,
+// and whose objects are never stored. One such kind is Binding, which assigns a
+// pod to a node. The others are reviews, such as SelfSubjectAccessReview. A
+// review is a question, and the server answers it by returning the object with
+// its status filled in.
 //
 // The server has no authorization, so every access review says "allowed". A
-// test that needs a forbidden request injects a fault.
+// test that needs a forbidden request injects a harktest.Fault with the code
+// 403.
 func (h *Handler) serveCreateOnly(
 	w http.ResponseWriter, r *http.Request, target service.Target, obj runtime.Object,
 ) error {

@@ -13,9 +13,10 @@ import (
 // functions either writes a response or returns an error, which serve sends as
 // a Status.
 //
-// faults are the injected faults that match the request. serveWithFaults
-// already carried them out, except for what is specific to watches and
-// deletions.
+// faults are the injected faults that match the request. The caller,
+// serveWithFaults, has already carried out their delays and errors. They are
+// passed on because a fault can also change the events of a watch, or pause a
+// deletion.
 func (h *Handler) serve(
 	w http.ResponseWriter, r *http.Request, info RequestInfo, faults []appliedFault,
 ) {
@@ -44,11 +45,11 @@ func (h *Handler) serveNonResource(w http.ResponseWriter, r *http.Request) error
 	case parts[0] == "apis" && len(parts) == 1:
 		return h.serveNamedGroups(w, r)
 	case parts[0] == "api" && len(parts) == 2:
-		return h.serveResources(w, r, "", parts[1])
+		return h.serveResourceList(w, r, "", parts[1])
 	case parts[0] == "apis" && len(parts) == 2:
 		return h.serveGroup(w, r, parts[1])
 	case parts[0] == "apis" && len(parts) == 3:
-		return h.serveResources(w, r, parts[1], parts[2])
+		return h.serveResourceList(w, r, parts[1], parts[2])
 	case parts[0] == "openapi":
 		return h.serveOpenAPI(w, r, parts[1:])
 	case r.URL.Path == "/":
@@ -70,7 +71,7 @@ func (h *Handler) serveResource(
 	w http.ResponseWriter, r *http.Request, info RequestInfo, faults []appliedFault,
 ) error {
 	k := h.service.ServedKind(info.GVR())
-	if k == nil || k.Unserved {
+	if k == nil || k.Unserved { // a CRD may have a version only for storage
 		return h.serveUnknownResource(w, r, info)
 	}
 
@@ -97,8 +98,9 @@ func (h *Handler) serveResource(
 	return h.serveMainResource(w, r, info, target, faults)
 }
 
-// pathMatchesScope reports whether the path contains a namespace exactly if the
-// kind is namespaced. A collection may omit it, to mean all namespaces.
+// pathMatchesScope reports whether the namespace in a path fits the kind. A
+// cluster-scoped kind must not have one. A namespaced kind needs one, except in
+// the path of a collection, which then covers all namespaces.
 func pathMatchesScope(k *kind.Kind, info RequestInfo) bool {
 	if !k.Namespaced {
 		return info.Namespace == ""
@@ -115,8 +117,10 @@ func supportsMethod(k *kind.Kind, info RequestInfo) bool {
 	switch info.Verb {
 	case "create":
 		// A POST goes either to a collection, or to a subresource of one object.
-		isSubresource := info.Subresource != ""
-		return isCollection != isSubresource && !spansNamespaces
+		if info.Subresource != "" {
+			return !isCollection && !spansNamespaces
+		}
+		return isCollection && !spansNamespaces
 	case "update", "patch":
 		return !isCollection
 	case "deletecollection":
@@ -154,8 +158,9 @@ func (h *Handler) serveMainResource(
 		return h.servePatch(w, r, t)
 	case "delete":
 		return h.serveDelete(w, r, t, faults)
+	default: // deletecollection, because supportsMethod allows no other verb
+		return h.serveDeleteCollection(w, r, t, faults)
 	}
-	return h.serveDeleteCollection(w, r, t, faults)
 }
 
 // serveUnknownResource answers a request for a resource that is not served. The
@@ -164,7 +169,8 @@ func (h *Handler) serveUnknownResource(
 	w http.ResponseWriter, r *http.Request, info RequestInfo,
 ) error {
 	isBuiltInGroup := slices.ContainsFunc(h.service.Kinds().All(), func(k *kind.Kind) bool {
-		return !k.Custom && !k.Unserved && k.GVK.Group == info.Group
+		isBuiltIn := !k.Custom && !k.Unserved
+		return isBuiltIn && k.GVK.Group == info.Group
 	})
 	if isBuiltInGroup {
 		return notFoundError()
@@ -173,8 +179,8 @@ func (h *Handler) serveUnknownResource(
 	return nil
 }
 
-// notFoundError is the API's response to an unknown path below a known group
-// and version.
+// notFoundError returns the API's error for an unknown path within a known
+// group.
 func notFoundError() error {
 	return service.GenericStatusError(http.StatusNotFound, "404 page not found")
 }

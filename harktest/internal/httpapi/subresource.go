@@ -32,6 +32,7 @@ func (h *Handler) serveSubresource(
 		return methodNotAllowedError()
 	}
 
+	// These subresources have a request or a response of their own.
 	switch sub.Name {
 	case "scale":
 		return h.serveScale(w, r, info, t)
@@ -43,13 +44,16 @@ func (h *Handler) serveSubresource(
 		return h.serveLog(w, r, t)
 	}
 
+	// For the others, the service limits a write to the part of the object that
+	// t.Subresource covers.
 	switch info.Verb {
 	case "get":
 		return h.serveGet(w, r, t)
 	case "update":
 		return h.serveUpdate(w, r, t)
+	default:
+		return h.servePatch(w, r, t)
 	}
-	return h.servePatch(w, r, t)
 }
 
 // serveScale answers a request for the scale subresource.
@@ -79,6 +83,7 @@ func (h *Handler) executeScaleRequest(
 		return h.service.PatchScale(t, patch, options)
 	}
 
+	// The remaining verb is update.
 	options, err := parseWriteOptions(w, r)
 	if err != nil {
 		return nil, err
@@ -110,7 +115,7 @@ func (h *Handler) createBinding(w http.ResponseWriter, r *http.Request, t servic
 	return h.bindPod(w, r, t, binding)
 }
 
-// bindPod assigns the pod t to a node.
+// bindPod assigns the pod t to the node that b names, and writes the response.
 func (h *Handler) bindPod(
 	w http.ResponseWriter, r *http.Request, t service.Target, b *corev1.Binding,
 ) error {
@@ -124,8 +129,8 @@ func (h *Handler) bindPod(
 	return h.writeSuccess(w, r)
 }
 
-// createEviction deletes the pod t. Unlike a real server, it does not check
-// disruption budgets.
+// createEviction answers a POST to the eviction subresource by deleting the pod
+// t. Unlike a real server, it does not check disruption budgets.
 func (h *Handler) createEviction(w http.ResponseWriter, r *http.Request, t service.Target) error {
 	eviction, err := readAs[*policyv1.Eviction](h, w, r, evictionKind)
 	if err != nil {
@@ -135,6 +140,7 @@ func (h *Handler) createEviction(w http.ResponseWriter, r *http.Request, t servi
 		return service.BadRequest("name in URL does not match name in Eviction object")
 	}
 
+	// A dry run can be requested in the Eviction or in the URL.
 	var o metav1.DeleteOptions
 	if eviction.DeleteOptions != nil {
 		o = *eviction.DeleteOptions
@@ -148,8 +154,8 @@ func (h *Handler) createEviction(w http.ResponseWriter, r *http.Request, t servi
 	return h.writeSuccess(w, r)
 }
 
-// serveLog answers an empty log: nothing runs in the containers of this
-// server's pods.
+// serveLog responds with an empty log if the pod t exists, because nothing runs
+// in the containers of this server's pods.
 func (h *Handler) serveLog(w http.ResponseWriter, r *http.Request, t service.Target) error {
 	if _, err := h.service.Get(t); err != nil {
 		return err

@@ -13,9 +13,12 @@ import (
 	"github.com/gocampus/hark/harktest/internal/table"
 )
 
-// tableInput is the content of a metav1.Table, the form in which kubectl get
-// asks for objects. Package table computes the columns and cells, and this file
-// assembles the response.
+// This file encodes objects as a metav1.Table, which is what kubectl get asks
+// for. Package table computes the columns and the cells, and this file
+// assembles the response from them.
+
+// tableInput is what encodeTable turns into a table: a list, a single object,
+// or the object of one watch event.
 type tableInput struct {
 	objects []*object.Version // one for each row
 	meta    metav1.ListMeta   // empty unless the table shows a list
@@ -53,7 +56,8 @@ func encodeTable(r *http.Request, k *kind.Kind, input *tableInput) ([]byte, erro
 		result.ColumnDefinitions = table.Columns(k)
 	}
 
-	// A table of a single object has the resourceVersion of that object.
+	// A table that does not show a list has no resourceVersion yet, and gets that
+	// of its single object.
 	if len(input.objects) == 1 && result.ResourceVersion == "" {
 		result.ResourceVersion = input.objects[0].Meta().GetResourceVersion()
 	}
@@ -69,7 +73,8 @@ func encodeTable(r *http.Request, k *kind.Kind, input *tableInput) ([]byte, erro
 }
 
 // tableRow returns the row of an object. include is the request's includeObject
-// parameter, which says how much of the object the row carries.
+// parameter, which says how much of the object the row carries besides its
+// cells. An unknown value is an error.
 func tableRow(k *kind.Kind, v *object.Version, include string) (metav1.TableRow, error) {
 	obj, err := v.ObjectAs(k)
 	if err != nil {

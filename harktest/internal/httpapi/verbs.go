@@ -12,9 +12,11 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// This file serves the verbs other than list and watch. Each function reads the
-// request, lets the service carry it out on the target t, and writes the
-// result. If it returns an error instead, Handler.serve sends that as a Status.
+// This file serves the verbs other than list and watch. Each serve function
+// reads the request, lets package service carry it out, and writes the result.
+// Its parameter t names the object or the collection that the path refers to.
+// If it returns an error instead of writing a response, Handler.serve sends
+// that as a Status.
 
 func (h *Handler) serveGet(w http.ResponseWriter, r *http.Request, t service.Target) error {
 	stored, err := h.service.GetAt(t, r.URL.Query().Get("resourceVersion"))
@@ -34,7 +36,8 @@ func (h *Handler) serveCreate(w http.ResponseWriter, r *http.Request, t service.
 		return err
 	}
 
-	// Kinds that can only be created are never stored.
+	// A kind that supports no other verb, such as TokenReview, is a question or
+	// a command to the server. Its objects are never stored.
 	if slices.Equal(t.Kind.AllVerbs(), []string{"create"}) {
 		return h.serveCreateOnly(w, r, t, obj)
 	}
@@ -46,6 +49,8 @@ func (h *Handler) serveCreate(w http.ResponseWriter, r *http.Request, t service.
 	return h.writeStoredObject(w, r, http.StatusCreated, t.Kind, stored)
 }
 
+// serveUpdate answers a PUT, which replaces an object or one of its
+// subresources.
 func (h *Handler) serveUpdate(w http.ResponseWriter, r *http.Request, t service.Target) error {
 	options, err := parseWriteOptions(w, r)
 	if err != nil {
@@ -112,7 +117,8 @@ func readPatch(
 		return patch, options, err
 	}
 	if patch.Type == types.ApplyYAMLPatchType {
-		// An apply must name its manager. The user agent is no substitute.
+		// An apply must name its field manager itself, so undo the default that
+		// parseWriteOptions takes from the user agent.
 		options.Manager = r.URL.Query().Get("fieldManager")
 	}
 
@@ -138,8 +144,10 @@ func parsePatchType(r *http.Request, k *kind.Kind) (types.PatchType, error) {
 	return "", service.GenericStatusError(http.StatusUnsupportedMediaType, message)
 }
 
-// serveDelete deletes an object. If a finalizer or a grace period keeps it, the
-// response is the object. Otherwise it is, for most kinds, a Status.
+// serveDelete deletes an object. If a finalizer or a grace period keeps the
+// object, the response is the object. Otherwise it is, for most kinds, a
+// Status. faults are the faults that a test has injected, which may pause the
+// deletion; see removalDelay.
 func (h *Handler) serveDelete(
 	w http.ResponseWriter, r *http.Request, t service.Target, faults []appliedFault,
 ) error {
@@ -182,7 +190,7 @@ func deleteReturnsObject(k *kind.Kind) bool {
 }
 
 // serveDeleteCollection deletes the selected objects, and responds with their
-// list.
+// list. faults have the same meaning as for serveDelete.
 func (h *Handler) serveDeleteCollection(
 	w http.ResponseWriter, r *http.Request, t service.Target, faults []appliedFault,
 ) error {

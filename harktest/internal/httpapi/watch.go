@@ -17,8 +17,11 @@ import (
 // takes this path:
 //
 //	service.Watch   reads it from the store
-//	outbox          holds it back, if events are to be delayed
-//	watchWriter     applies the other faults, encodes it and sends it
+//	outbox          holds it back, if a test has asked for late events
+//	watchWriter     encodes it and sends it
+//
+// faults are the faults that a test has injected into this request. watchWriter
+// applies them, for example by dropping or corrupting an event.
 func (h *Handler) serveWatch(
 	w http.ResponseWriter,
 	r *http.Request,
@@ -35,15 +38,16 @@ func (h *Handler) serveWatch(
 		return err
 	}
 
-	// A watch needs no body, but an unread one would hide that the client has
-	// disconnected.
+	// A watch needs no body, but net/http notices that a client has disconnected
+	// only once the body has been read.
 	if err := bufferBody(r); err != nil {
 		return nil // the client went away
 	}
 
 	streamFaults := newWatchFaults(faults)
 	if streamFaults.ignoreVersion && options.SendInitialEvents == nil {
-		// Without a resourceVersion, a watch begins with all existing objects.
+		// A test has injected the fault IgnoreVersion. Without a resourceVersion,
+		// the watch begins with all existing objects.
 		options.ResourceVersion = ""
 	}
 	changes, openErr := h.service.Watch(t, options, h.options.WatchLag)
@@ -51,8 +55,9 @@ func (h *Handler) serveWatch(
 		return openErr
 	}
 
-	// The client may call CloseWatches as soon as it has the header, so the watch
-	// must count as open before that.
+	// A test may call CloseWatches as soon as its client has the header. The
+	// channel is fetched before the header is sent, or this watch could miss the
+	// call.
 	closed := h.watchesClosed()
 	writer := newWatchWriter(
 		w, frameEncoder{request: r, kind: t.Kind, format: format}, streamFaults,
@@ -82,7 +87,8 @@ func (h *Handler) serveWatch(
 }
 
 // parseWatchOptions returns the options of a watch, with their defaults. name
-// is the object in the path. Only the older form, /watch/…/NAME, contains one.
+// is the name of an object in the path, to which the watch is then limited. It
+// is empty except in the older form of the path, /watch/…/NAME.
 func (h *Handler) parseWatchOptions(
 	r *http.Request, name string,
 ) (metainternal.ListOptions, error) {
@@ -131,10 +137,12 @@ type watchStream struct {
 	timers watchTimers
 	closed <-chan struct{} // closed by CloseWatches
 
-	// removed is closed when the kind is no longer served. wait then sets
-	// isRemoved, and sets the channel to nil so that it does not fire again.
-	removed   <-chan struct{}
-	isRemoved bool
+	// removed is closed when the CRD of the watched kind is deleted or changed.
+	// wait then sets the field to nil, so that the channel does not fire again.
+	removed <-chan struct{}
+	// isDraining is set by wait once removed is closed. The watch then sends its
+	// remaining events and ends.
+	isDraining bool
 }
 
 // run sends the initial events, and then each change. It returns at the
@@ -163,9 +171,11 @@ func (s *watchStream) run() {
 		// Wake is nil if the store may have more events already. A bookmark is held
 		// back until the watch has caught up with them.
 		hasReadAll := batch.Wake != nil
-		var bookmark uint64
+		var bookmark uint64 // its resourceVersion, or 0 for no bookmark
 		if hasReadAll && s.wantsBookmark {
-			bookmark = batch.Version // 0 while the watch is at a future version
+			// Version is 0 if the client has asked for a resourceVersion that the
+			// store has not reached yet. The bookmark is then skipped.
+			bookmark = batch.Version
 			s.wantsBookmark = false
 		}
 
@@ -184,7 +194,7 @@ func (s *watchStream) run() {
 		// The watch of a removed kind ends only here, after one more poll has
 		// fetched its last events, and once none of them is still delayed (due is
 		// nil).
-		if s.isRemoved && due == nil {
+		if s.isDraining && due == nil {
 			return
 		}
 		if !s.wait(batch.Wake, due, lifted) {
@@ -193,9 +203,13 @@ func (s *watchStream) run() {
 	}
 }
 
-// wait blocks until there may be more to send, and notes if that is a bookmark
-// or the last events of a removed kind. It returns false if the watch must end.
-// changed comes from the store, and due and lifted from outbox.sendDue.
+// wait blocks until there may be more to send. It returns false if the watch
+// must end. If the cause is a bookmark timer or the removal of the kind, wait
+// records that in wantsBookmark or isDraining.
+//
+// changed is closed at the next change in the store. due fires when a delayed
+// event is to be sent, and lifted is closed when the test removes the delay.
+// Those two come from outbox.sendDue, and may be nil.
 func (s *watchStream) wait(
 	changed <-chan struct{}, due <-chan time.Time, lifted <-chan struct{},
 ) bool {
@@ -208,7 +222,7 @@ func (s *watchStream) wait(
 	case <-s.timers.finalBookmark.C:
 		s.wantsBookmark = s.allowsBookmarks
 	case <-s.removed:
-		s.isRemoved = true
+		s.isDraining = true
 		s.removed = nil
 
 	case <-s.closed:

@@ -6,12 +6,13 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// watchFaults combines the injected faults that apply to one watch. Some change
-// the watch as a whole. The others let AfterEvents events pass, and then drop,
-// repeat or corrupt events, or interrupt the watch. watchWriter consults them
-// for each event. harktest.Fault documents their fields.
+// watchFaults combines the faults that a test has injected into one watch.
+// harktest.Fault documents their fields. Some faults change the watch as a
+// whole, for example by suppressing its bookmarks. The others let AfterEvents
+// events pass, and then drop, repeat or corrupt events, or interrupt the watch.
+// watchWriter consults the faults for each event that it writes.
 type watchFaults struct {
-	list []*watchFault // in the order of their injection
+	list []*faultProgress // in the order of their injection
 
 	// Each of these is set if any fault in the list asks for it.
 	noBookmarks   bool // send no bookmarks at all
@@ -20,8 +21,9 @@ type watchFaults struct {
 	ignoreVersion bool // ignore the resourceVersion of the request
 }
 
-// watchFault is a fault, and how far it has been carried out on one watch.
-type watchFault struct {
+// faultProgress is a fault, with a record of how far it has been carried out on
+// one watch.
+type faultProgress struct {
 	appliedFault
 
 	dropped   int  // events dropped so far, at most DropEvents
@@ -35,27 +37,30 @@ type watchFault struct {
 
 func newWatchFaults(faults []appliedFault) watchFaults {
 	var all watchFaults
-	for _, e := range faults {
-		all.list = append(all.list, &watchFault{appliedFault: e})
-		all.noBookmarks = all.noBookmarks || e.NoBookmarks
-		all.ignoreVersion = all.ignoreVersion || e.IgnoreVersion
-		all.noInitial = all.noInitial || e.NoInitialEvents
-		all.noInitialEnd = all.noInitialEnd || e.NoInitialEnd
+	for _, f := range faults {
+		all.list = append(all.list, &faultProgress{appliedFault: f})
+		all.noBookmarks = all.noBookmarks || f.NoBookmarks
+		all.ignoreVersion = all.ignoreVersion || f.IgnoreVersion
+		all.noInitial = all.noInitial || f.NoInitialEvents
+		all.noInitialEnd = all.noInitialEnd || f.NoInitialEnd
 	}
 	return all
 }
 
-// applyToEvent returns the events to send in place of e, which n events have
-// preceded, and advances the faults. With AfterEvents set to 2, the events a b
-// c d are sent as:
+// applyToEvent returns the events to send in place of e, and records the
+// progress of the faults. position is the number of events that came before e.
+// For example, with AfterEvents set to 2, the events a b c d are sent as:
 //
 //	DropEvents: 1     a b d
 //	DoubleEvents: 1   a b c c d
 //	ReplayEvents: 2   a b a b c d
-func (w *watchFaults) applyToEvent(n int, e service.Event) []service.Event {
+//
+// A fault that sets several of these fields does one thing to each event: it
+// first drops events, then doubles the following ones, and then replays.
+func (faults *watchFaults) applyToEvent(position int, e service.Event) []service.Event {
 	result := []service.Event{e}
-	for _, f := range w.list {
-		if n < f.AfterEvents {
+	for _, f := range faults.list {
+		if position < f.AfterEvents {
 			f.rememberForReplay(e)
 			continue
 		}
@@ -75,7 +80,9 @@ func (w *watchFaults) applyToEvent(n int, e service.Event) []service.Event {
 	return result
 }
 
-func (f *watchFault) rememberForReplay(e service.Event) {
+// rememberForReplay adds an event to f.recent, and drops the oldest one if
+// there are then more than ReplayEvents.
+func (f *faultProgress) rememberForReplay(e service.Event) {
 	if f.ReplayEvents == 0 {
 		return
 	}
@@ -85,9 +92,10 @@ func (f *watchFault) rememberForReplay(e service.Event) {
 	}
 }
 
-// applyInterruptFault carries out the Silent and EventError faults that are
-// due. It returns false after it sent an error event. With a Silent fault it
-// does not return, but blocks and finally aborts the request.
+// applyInterruptFault carries out a Silent or EventError fault once the watch
+// has had AfterEvents events. It returns true if no such fault is due, and
+// false after it has sent an ERROR event. For a Silent fault it does not
+// return: it blocks, and finally aborts the request.
 func (w *watchWriter) applyInterruptFault() bool {
 	for _, f := range w.faults.list {
 		if w.eventCount < f.AfterEvents {
@@ -98,7 +106,7 @@ func (w *watchWriter) applyInterruptFault() bool {
 		// flushed.
 		if f.Silent {
 			w.flush()
-			hangUntilLifted(w.request, &f.appliedFault)
+			hangThenAbort(w.request, &f.appliedFault)
 		}
 		if f.EventError {
 			w.writeError(f.status())
@@ -109,7 +117,9 @@ func (w *watchWriter) applyInterruptFault() bool {
 }
 
 // applyCorruptionFault carries out the CutEvent and MalformedEvent faults that
-// are due. They damage the last frame of the buffer, which begins at start.
+// are due. They damage the last frame (encoded event) in the buffer, which
+// begins at the offset start. For CutEvent it sends half of the frame, and
+// aborts the request instead of returning.
 func (w *watchWriter) applyCorruptionFault(start int) {
 	for _, f := range w.faults.list {
 		if w.eventCount < f.AfterEvents || f.corrupted {
@@ -130,7 +140,8 @@ func (w *watchWriter) applyCorruptionFault(start int) {
 }
 
 // corruptObject makes the object in the last frame of the buffer undecodable.
-// The frame, which begins at start, itself stays valid.
+// The frame begins at the offset start. Its end stays recognizable, so the
+// client can go on to read the next event.
 func (w *watchWriter) corruptObject(start int) {
 	frame := w.buffer[start:]
 	if w.format.isProtobuf() {
@@ -139,12 +150,15 @@ func (w *watchWriter) corruptObject(start int) {
 	}
 
 	// A number in place of the metadata is valid JSON, but not a valid object.
+	// The original metadata moves to the key "was", to keep the braces balanced.
 	broken := bytes.Replace(frame, []byte(`"metadata":{`), []byte(`"metadata":7,"was":{`), 1)
 	w.buffer = append(w.buffer[:start], broken...)
 }
 
 // corruptProtobuf overwrites the second half of a frame with 0xff, which is not
-// valid protobuf. It spares the magic number and the tail of the envelope.
+// valid protobuf. The object in the frame is wrapped in an envelope (see
+// wrapInEnvelope), which begins with a magic number and ends with protobufTail.
+// Those two are left intact.
 func corruptProtobuf(frame []byte) {
 	const magic = "k8s\x00"
 	envelope := bytes.Index(frame, []byte(magic))

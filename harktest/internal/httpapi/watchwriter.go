@@ -10,13 +10,15 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// watchWriter writes the events of one watch to its response. It collects their
-// frames in a buffer, which it writes when it is full or when flush is called.
-// Only the goroutine that serves the request uses it.
+// watchWriter writes the events of one watch to its response. It encodes each
+// event as a frame (see frameEncoder) and collects the frames in a buffer,
+// which it writes when the buffer is full or when flush is called. Only the
+// goroutine that serves the request uses it.
 //
-// The methods that return a bool return false if the watch must end: the client
-// disconnected, an event could not be encoded, or a fault interrupted it. Those
-// that carry out faults are in watchfaults.go.
+// The methods that return a bool return false if the watch must end, because
+// the client has disconnected, an event could not be encoded, or a fault that a
+// test injected has interrupted the watch. The methods that carry out such
+// faults are in watchfaults.go.
 type watchWriter struct {
 	frameEncoder
 	response http.ResponseWriter
@@ -25,8 +27,9 @@ type watchWriter struct {
 
 	// buffer holds the frames that are not written to response yet.
 	buffer []byte
-	// eventCount is the number of completed calls of writeEvent, even if a fault
-	// dropped or repeated the event. It is compared with a fault's AfterEvents.
+	// eventCount is the number of events that writeEvent has handled. An event
+	// counts once even if a fault dropped or repeated it, and bookmarks do not
+	// count. A fault begins when eventCount reaches its AfterEvents.
 	eventCount int
 }
 
@@ -51,10 +54,11 @@ func (w *watchWriter) writeHeader() {
 	_ = w.control.Flush()
 }
 
-// writeInitialEvents writes the existing objects and, for a streaming list, the
-// bookmark that ends them (KEP-3157).
+// writeInitialEvents writes an ADDED event for each existing object, if the
+// watch is to begin with those. For a streaming list (KEP-3157), it then writes
+// the bookmark that marks their end. Faults can suppress either part.
 func (w *watchWriter) writeInitialEvents(changes *service.Watch) bool {
-	records, version, marksEnd := changes.InitialObjects()
+	records, version, needsBookmark := changes.InitialObjects()
 	if !w.faults.noInitial {
 		for _, record := range records {
 			if !w.writeEvent(service.Event{Type: watch.Added, Version: record.Value}) {
@@ -64,7 +68,7 @@ func (w *watchWriter) writeInitialEvents(changes *service.Watch) bool {
 	}
 
 	isSuppressed := w.faults.noInitialEnd || w.faults.noBookmarks
-	if !marksEnd || isSuppressed {
+	if !needsBookmark || isSuppressed {
 		return true
 	}
 	return w.writeAnnotatedBookmark(version, map[string]string{
@@ -111,6 +115,9 @@ func (w *watchWriter) writeBookmark(version uint64) bool {
 	return w.writeAnnotatedBookmark(version, nil)
 }
 
+// writeAnnotatedBookmark writes a bookmark whose object has the given
+// annotations, which may be nil. The caller has checked that no fault
+// suppresses it.
 func (w *watchWriter) writeAnnotatedBookmark(version uint64, annotations map[string]string) bool {
 	var err error
 	w.buffer, err = w.appendBookmark(w.buffer, version, annotations)
@@ -157,8 +164,10 @@ func (w *watchWriter) writeBuffer() bool {
 	return err == nil
 }
 
-// flush writes the buffered frames and flushes the connection. Even if the
-// buffer is empty, the connection may still hold what writeBufferIfFull wrote.
+// flush writes the buffered frames and flushes the connection. The connection
+// is flushed even if the buffer is empty, because it may still hold what
+// writeBufferIfFull wrote. A ResponseWriter that cannot flush is no reason to
+// end the watch.
 func (w *watchWriter) flush() bool {
 	if len(w.buffer) > 0 && !w.writeBuffer() {
 		return false
