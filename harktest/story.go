@@ -91,14 +91,14 @@ func (s *Server) RunStory(ctx context.Context, o StoryOptions) error {
 	}
 
 	options := story.Options{
-		Nodes:        o.Nodes,
-		Schedule:     o.ScheduleDelay,
-		Start:        o.StartDelay,
-		Stop:         o.StopDelay,
-		Job:          o.JobDuration,
-		Namespace:    o.namespaceDelay,
-		IsUnroutable: o.isUnroutable,
-		Before:       o.BeforeReaction,
+		Nodes:          o.Nodes,
+		ScheduleDelay:  o.ScheduleDelay,
+		StartDelay:     o.StartDelay,
+		StopDelay:      o.StopDelay,
+		JobDuration:    o.JobDuration,
+		NamespaceDelay: o.namespaceDelay,
+		IsUnroutable:   o.isUnroutable,
+		BeforeReaction: o.BeforeReaction,
 	}
 	return story.New(s.service, options).Run(ctx)
 }

@@ -19,15 +19,17 @@ import (
 // PodDisruptionBudget up to date. For example, a budget with minAvailable 2
 // that selects 3 ready pods allows 1 disruption.
 
-// enqueueBudgets queues the budgets of a namespace in which a pod changed.
+// enqueueBudgets queues all budgets of a namespace in which a pod changed,
+// because any of them may select the pod.
 func (s *Story) enqueueBudgets(namespace string) {
 	for _, budget := range s.cluster.List(budgetResource, namespace) {
 		s.queue.add(budget, time.Now())
 	}
 }
 
-// reconcileBudget updates the status of a disruption budget: how many pods may be
-// evicted.
+// reconcileBudget updates the status of a disruption budget, which says how
+// many pods may be evicted. The returned delay is always 0, because each change
+// of a pod queues the budget.
 func (s *Story) reconcileBudget(ref Ref) time.Duration {
 	budget := getObject[policyv1.PodDisruptionBudget](s, ref)
 	if budget == nil {
@@ -59,11 +61,15 @@ type budgetPods struct {
 	expected int32
 	// healthy counts the ready pods that are neither evicted nor being deleted.
 	healthy int32
-	// disrupted holds the pods that were evicted but are not being deleted yet, by
-	// name, with the time of their eviction.
+	// disrupted holds the pods that were evicted but are not being deleted yet,
+	// by name, with the time of their eviction. It is the part of the budget's
+	// status.disruptedPods that still applies. This server's evictions ignore
+	// budgets, so that field has entries only if a client has written them.
 	disrupted map[string]metav1.Time
 }
 
+// countBudgetPods counts the pods that selector matches in the namespace of a
+// budget.
 func (s *Story) countBudgetPods(
 	budget *policyv1.PodDisruptionBudget, selector labels.Selector,
 ) budgetPods {
@@ -75,6 +81,8 @@ func (s *Story) countBudgetPods(
 			continue
 		}
 
+		// A replica set contributes all its replicas with its first pod, so that
+		// pods that are missing at the moment are expected too.
 		switch set := s.replicaSetOfPod(pod); {
 		case set == nil:
 			pods.expected++
@@ -111,7 +119,9 @@ func (s *Story) replicaSetOfPod(pod *corev1.Pod) *appsv1.ReplicaSet {
 }
 
 // desiredHealthy returns the number of healthy pods that a budget requires. A
-// percentage refers to the expected pods, and is rounded up.
+// percentage refers to the expected pods, and is rounded up. A budget that sets
+// neither maxUnavailable nor minAvailable requires one pod. It fails if a value
+// is neither a number nor a percentage.
 func desiredHealthy(budget *policyv1.PodDisruptionBudget, expected int) (int32, error) {
 	toCount := func(value *intstr.IntOrString) (int, error) {
 		return intstr.GetScaledValueFromIntOrPercent(value, expected, true /* roundUp */)

@@ -13,10 +13,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file simulates the life of PersistentVolumeClaims. Every claim is bound
-// at once. The controller of stateful sets also creates claims for its pods,
-// and sets their owners so that the garbage collector deletes them at the right
-// time.
+// This file simulates the life of PersistentVolumeClaims. reconcileClaim binds
+// every claim at once. The other functions belong to the stateful set
+// controller (statefulset.go), which creates claims for its pods, and sets the
+// owners of those claims so that the garbage collector deletes them at the
+// right time.
 
 // reconcileClaim makes a claim Bound, with the capacity that it requests. It
 // creates no volume.
@@ -41,9 +42,10 @@ func claimOf(pod *corev1.Pod, template *corev1.PersistentVolumeClaim) Ref {
 	return Ref{Resource: claimResource, Key: watch.Key{Namespace: pod.Namespace, Name: name}}
 }
 
-// createAndMountClaims creates the missing claims of a new pod, and adds all
-// its claims to its volumes. It returns false if the pod must not be created
-// yet, because a write failed or an earlier claim is still going away.
+// createAndMountClaims creates the missing claims of a pod that is about to be
+// created, and adds all its claims to its volumes. It returns false if the pod
+// must not be created yet, because a write of this reconcile has failed, or
+// because a claim of an earlier pod with the same name is still going away.
 func (s *Story) createAndMountClaims(set *appsv1.StatefulSet, pod *corev1.Pod) bool {
 	for _, template := range set.Spec.VolumeClaimTemplates {
 		ref := claimOf(pod, &template)
@@ -51,7 +53,8 @@ func (s *Story) createAndMountClaims(set *appsv1.StatefulSet, pod *corev1.Pod) b
 		case existing == nil:
 			s.createClaim(ref, set, &template)
 		case isGoingAway(existing):
-			// The deletion of the claim may not queue the set, so ask for a retry.
+			// The removal of a claim queues only its owners, and the set may not be
+			// one of them. So ask for a retry.
 			s.needsRetry = true
 		}
 		mountClaim(pod, template.Name, ref.Key.Name)
@@ -96,9 +99,10 @@ func isPodReference(owner metav1.OwnerReference) bool {
 	return owner.APIVersion == "v1" && owner.Kind == "Pod"
 }
 
-// applyRetentionPolicy sets the owner of a pod's claims as the set's retention
-// policy demands. It keeps their other owners, and leaves a claim alone if one
-// of those controls it.
+// applyRetentionPolicy sets the owner of a pod's claims as the set's
+// persistentVolumeClaimRetentionPolicy demands. Owners other than the set and
+// the pod are kept. If such an owner is the controller of a claim, that claim
+// is not changed at all.
 func (s *Story) applyRetentionPolicy(set *appsv1.StatefulSet, ordinal int, pod *corev1.Pod) {
 	wanted := wantedClaimOwners(set, ordinal, pod)
 	for _, template := range set.Spec.VolumeClaimTemplates {
@@ -126,8 +130,11 @@ func (s *Story) applyRetentionPolicy(set *appsv1.StatefulSet, ordinal int, pod *
 	}
 }
 
-// wantedClaimOwners returns the owner with which the claims of a pod are to be
-// deleted: the pod, the set, or none.
+// wantedClaimOwners returns the owner reference that the claims of a pod should
+// have, if any. The garbage collector deletes a claim together with its owner.
+// So the owner is the pod if a scale-down removes the pod and is to delete its
+// claims. Otherwise it is the set, if the claims are to be deleted with the
+// set. Claims that are to be retained get no owner.
 func wantedClaimOwners(
 	set *appsv1.StatefulSet, ordinal int, pod *corev1.Pod,
 ) []metav1.OwnerReference {

@@ -30,11 +30,13 @@ type cluster struct {
 
 	// watches holds the open watches from which Poll reads.
 	watches map[*kind.Kind]*service.Watch
-	// kinds holds the kind in which each resource is stored, which a write needs.
-	// CRDs add kinds at any time, so refreshKinds and RegisterKind update it.
+	// kinds maps each resource to the kind (API version) in which the server
+	// stores its objects, because the service needs that kind for a write. CRDs
+	// add kinds at any time, so refreshKinds and RegisterKind update the map.
 	kinds map[schema.GroupResource]*kind.Kind
-	// reported holds the objects that exist according to the changes that Poll has
-	// reported. It reveals the deletions that a failed watch missed.
+	// reported holds the objects that exist according to the changes that Poll
+	// has reported so far. When a watch has failed, comparing them with the
+	// objects that really exist reveals the deletions that the watch missed.
 	reported map[Ref]metav1.Object
 }
 
@@ -85,8 +87,9 @@ func newCluster(s *service.Service) *cluster {
 var writeOptions = service.WriteOptions{Manager: "kube-controller-manager"}
 
 // refreshKinds records the server's current kinds in c.kinds, and returns them.
-// It skips those that cannot be watched, and those whose objects are stored as
-// another kind (their Hub), so that each object is seen once.
+// It skips the kinds that cannot be watched. Of a CRD with several versions, it
+// takes only the storage version (the one without a Hub), so that each object
+// is seen once.
 func (c *cluster) refreshKinds() (kinds []*kind.Kind) {
 	for _, k := range c.service.Kinds().All() {
 		if k.Hub == nil && k.SupportsVerb("watch") {
@@ -97,8 +100,9 @@ func (c *cluster) refreshKinds() (kinds []*kind.Kind) {
 	return kinds
 }
 
-// target returns the service's address of an object, for a write by the
-// cluster.
+// target returns the address by which the service knows an object. It names the
+// simulated cluster as the author, so that harktest can tell these writes from
+// those of a test or of the controller under test.
 func (c *cluster) target(ref Ref) service.Target {
 	return service.Target{
 		Kind:      c.kinds[ref.Resource],
@@ -161,7 +165,8 @@ func (c *cluster) pollKind(k *kind.Kind, handle func(Change)) {
 // openWatch starts to watch a kind, and calls handle with the deletions that an
 // earlier watch missed, and then with the existing objects.
 func (c *cluster) openWatch(k *kind.Kind, handle func(Change)) error {
-	opened, err := c.service.Watch(service.Target{Kind: k}, service.ListOptions{}, 0)
+	const lag = 0 // the watch may fall behind by as many changes as the store keeps
+	opened, err := c.service.Watch(service.Target{Kind: k}, service.ListOptions{}, lag)
 	if err != nil {
 		return err
 	}
@@ -217,8 +222,9 @@ func (c *cluster) Resources() (resources []schema.GroupResource) {
 	return resources
 }
 
-// RegisterKind records a kind in c.kinds, so that its objects can be written,
-// and returns its resource. ok is false if the kind is not served.
+// RegisterKind records the storage version of a kind in c.kinds, so that its
+// objects can be written. It returns the resource of the kind, and whether that
+// is namespaced. ok is false if the server does not know the kind.
 func (c *cluster) RegisterKind(
 	gvk schema.GroupVersionKind,
 ) (resource schema.GroupResource, namespaced, ok bool) {
@@ -232,7 +238,7 @@ func (c *cluster) RegisterKind(
 	return k.Resource(), k.Namespaced, true
 }
 
-// List returns the objects of a resource in a namespace.
+// List returns references to the objects of a resource in a namespace.
 func (c *cluster) List(resource schema.GroupResource, namespace string) (refs []Ref) {
 	snapshot := c.service.Store().LatestSnapshot(resource.String())
 	for record := range snapshot.All(namespace, watch.Key{}) {
@@ -241,7 +247,8 @@ func (c *cluster) List(resource schema.GroupResource, namespace string) (refs []
 	return refs
 }
 
-// Get returns an object, or nil. It must not be changed.
+// Get returns an object, or nil if it does not exist. The object is shared with
+// the store, so the caller must not modify it.
 func (c *cluster) Get(ref Ref) metav1.Object {
 	if record := c.service.Store().Get(ref.Resource.String(), ref.Key); record != nil {
 		return record.Value.Object().(metav1.Object)
@@ -249,7 +256,8 @@ func (c *cluster) Get(ref Ref) metav1.Object {
 	return nil
 }
 
-// Load stores a new object without validation.
+// Load stores a new object with its status, which Create would discard, and
+// almost without validation.
 func (c *cluster) Load(ref Ref, obj metav1.Object) error {
 	return c.service.Load(c.target(ref), obj.(runtime.Object))
 }
@@ -266,8 +274,10 @@ func (c *cluster) Bind(ref Ref, b *corev1.Binding) error {
 	return err
 }
 
-// Update changes a copy of an object, and writes it to a subresource or, for "",
-// to the object. It may call change several times.
+// Update calls change with a copy of an object, and writes the result to the
+// given subresource, or to the object itself if subresource is "". It writes
+// nothing if the copy stays the same. change may be called several times, each
+// time with a fresh copy.
 func (c *cluster) Update(ref Ref, subresource string, change func(metav1.Object)) error {
 	t := c.target(ref)
 	t.Subresource = subresource
@@ -291,19 +301,20 @@ func (c *cluster) Update(ref Ref, subresource string, change func(metav1.Object)
 
 // Delete deletes an object.
 func (c *cluster) Delete(ref Ref, o metav1.DeleteOptions) error {
-	_, _, err := c.service.Delete(c.target(ref), o, nil)
+	_, _, err := c.service.Delete(c.target(ref), o, nil /* beforeRemoval */)
 	return err
 }
 
-// getObject is cluster.Get for a Go type. It also returns nil if the object is
-// of another type.
+// getObject is like cluster.Get, but returns the object as a *T. It returns nil
+// if the object does not exist or has another type.
 func getObject[T any](s *Story, ref Ref) *T {
 	obj, _ := any(s.cluster.Get(ref)).(*T)
 	return obj
 }
 
-// update is cluster.Update for an object of a Go type. If the write fails, it
-// asks for a retry of the current reconcile and returns false.
+// update is like cluster.Update, for an object of the Go type T. If the write
+// fails, it marks the object that is being reconciled for a retry, and returns
+// false.
 func update[T metav1.Object](s *Story, ref Ref, subresource string, change func(T)) bool {
 	err := s.cluster.Update(ref, subresource, func(obj metav1.Object) { change(obj.(T)) })
 	return s.recordWrite(err)

@@ -22,11 +22,14 @@ import (
 
 var deploymentKind = appsv1.SchemeGroupVersion.WithKind("Deployment")
 
-// revisionAnnotation numbers the templates of a deployment.
+// revisionAnnotation holds the revision of a replica set. Revisions count the
+// rollouts of a deployment from 1. The deployment has the annotation too, with
+// the revision of its newest set.
 const revisionAnnotation = "deployment.kubernetes.io/revision"
 
 // reconcileDeployment takes the next step of a rollout. The resulting change of
-// a replica set queues the deployment for the step after it.
+// a replica set queues the deployment for the step after it, so the returned
+// delay is always 0.
 func (s *Story) reconcileDeployment(ref Ref) time.Duration {
 	deployment := getObject[appsv1.Deployment](s, ref)
 	if deployment == nil || deployment.DeletionTimestamp != nil {
@@ -38,7 +41,8 @@ func (s *Story) reconcileDeployment(ref Ref) time.Duration {
 
 	sets := s.replicaSetsOf(deployment)
 
-	// Find the set of the current template. If there is none, the template is new.
+	// Find the set of the current template, which is called the newest below. If
+	// there is none, the template needs a rollout, unless rollouts are paused.
 	hash := templateHash(&deployment.Spec.Template)
 	i := slices.IndexFunc(sets, func(set *appsv1.ReplicaSet) bool {
 		return set.Labels[appsv1.DefaultDeploymentUniqueLabelKey] == hash
@@ -52,7 +56,7 @@ func (s *Story) reconcileDeployment(ref Ref) time.Duration {
 
 	newest := sets[i]
 	old := slices.Delete(slices.Clone(sets), i, i+1)
-	if next := nextRevision(old); revision(newest) < next {
+	if next := nextRevision(old); revisionOf(newest) < next {
 		// A rollback reuses an old set, which now gets the highest revision.
 		update(s, refTo(replicaSetResource, newest), "", func(set *appsv1.ReplicaSet) {
 			metav1.SetMetaDataAnnotation(&set.ObjectMeta, revisionAnnotation, strconv.Itoa(next))
@@ -79,9 +83,10 @@ func (s *Story) startRollout(ref Ref, d *appsv1.Deployment, hash string, revisio
 	}
 }
 
-// scaleForRollout scales the newest set to all replicas at once. Old pods stand
-// in for those that are not ready: with 3 replicas and 1 new pod ready, the old
-// sets keep 2 pods in total.
+// scaleForRollout scales the newest set to the wanted number of replicas at
+// once. It scales the old sets down, but keeps one old pod for each new one
+// that is not ready yet. For example, with 3 replicas of which 1 new pod is
+// ready, the old sets keep at most 2 pods in total.
 func (s *Story) scaleForRollout(newest *appsv1.ReplicaSet, old []*appsv1.ReplicaSet, want int32) {
 	s.scaleReplicaSet(newest, want)
 
@@ -123,12 +128,15 @@ func (s *Story) replicaSetsOf(d *appsv1.Deployment) []*appsv1.ReplicaSet {
 		}
 	}
 
-	slices.SortFunc(sets, func(a, b *appsv1.ReplicaSet) int { return revision(a) - revision(b) })
+	slices.SortFunc(sets, func(a, b *appsv1.ReplicaSet) int {
+		return revisionOf(a) - revisionOf(b)
+	})
 	return sets
 }
 
-// revision returns the revision of a set, or 0 if no deployment has numbered it.
-func revision(set *appsv1.ReplicaSet) int {
+// revisionOf returns the revision of a set, or 0 if no deployment has numbered
+// the set.
+func revisionOf(set *appsv1.ReplicaSet) int {
 	n, err := strconv.Atoi(set.Annotations[revisionAnnotation])
 	if err != nil {
 		return 0
@@ -140,7 +148,7 @@ func revision(set *appsv1.ReplicaSet) int {
 func nextRevision(sets []*appsv1.ReplicaSet) int {
 	last := 0
 	for _, set := range sets {
-		last = max(last, revision(set))
+		last = max(last, revisionOf(set))
 	}
 	return last + 1
 }
@@ -153,7 +161,7 @@ func templateHash(t *corev1.PodTemplateSpec) string {
 	}
 
 	h := fnv.New32a()
-	_, _ = h.Write(data)
+	_, _ = h.Write(data) // a hash never returns an error
 	return rand.SafeEncodeString(fmt.Sprint(h.Sum32()))
 }
 
@@ -192,7 +200,8 @@ func (s *Story) createReplicaSet(d *appsv1.Deployment, name, hash string, revisi
 func setDeploymentStatus(
 	d *appsv1.Deployment, newest *appsv1.ReplicaSet, sets []*appsv1.ReplicaSet,
 ) {
-	metav1.SetMetaDataAnnotation(&d.ObjectMeta, revisionAnnotation, strconv.Itoa(revision(newest)))
+	revision := strconv.Itoa(revisionOf(newest))
+	metav1.SetMetaDataAnnotation(&d.ObjectMeta, revisionAnnotation, revision)
 
 	status := &d.Status
 	status.Replicas = 0
@@ -210,7 +219,8 @@ func setDeploymentStatus(
 }
 
 // setRolloutConditions sets the conditions Available and Progressing. The
-// counts in the deployment's status must be up to date.
+// counts in the deployment's status must be up to date. Unlike on a real
+// cluster, Available requires all replicas, because maxUnavailable is ignored.
 func setRolloutConditions(d *appsv1.Deployment, newest *appsv1.ReplicaSet) {
 	available := appsv1.DeploymentCondition{
 		Type:   appsv1.DeploymentAvailable,
@@ -267,9 +277,9 @@ func (s *Story) reportDeploymentFailure(ref Ref, message string) {
 	}
 }
 
-// setDeploymentCondition adds a condition, or replaces the one of its type. The
-// transition time changes only with the status, and the update time only with
-// the status or the reason.
+// setDeploymentCondition adds a condition, or replaces the one of its type.
+// LastTransitionTime changes only if the condition's Status does.
+// LastUpdateTime changes only if its Status or its Reason does.
 func setDeploymentCondition(status *appsv1.DeploymentStatus, condition appsv1.DeploymentCondition) {
 	at := now()
 	condition.LastTransitionTime = at

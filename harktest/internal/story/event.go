@@ -18,13 +18,13 @@ import (
 type involvedObject struct {
 	kind   schema.GroupVersionKind
 	object metav1.Object
-	host   string // the node that reports it, or ""
+	host   string // the node to name as the source of the Event, or ""
 }
 
 // recordEvent creates an Event about an object. eventType is Normal or Warning,
 // and source is the reporting component, such as "kubelet".
 func (s *Story) recordEvent(about involvedObject, eventType, reason, source, message string) {
-	version, kind := about.kind.ToAPIVersionAndKind()
+	apiVersion, kind := about.kind.ToAPIVersionAndKind()
 	event := &corev1.Event{
 		ObjectMeta: metav1.ObjectMeta{
 			Name:      s.nextEventName(about.object.GetName()),
@@ -32,7 +32,7 @@ func (s *Story) recordEvent(about involvedObject, eventType, reason, source, mes
 		},
 		InvolvedObject: corev1.ObjectReference{
 			Kind:            kind,
-			APIVersion:      version,
+			APIVersion:      apiVersion,
 			Namespace:       about.object.GetNamespace(),
 			Name:            about.object.GetName(),
 			UID:             about.object.GetUID(),
@@ -53,12 +53,13 @@ func (s *Story) recordEvent(about involvedObject, eventType, reason, source, mes
 	_ = s.cluster.Create(refTo(eventResource, event), event)
 }
 
-// nextEventName returns a new name for an Event about an object. It begins with
-// the object's name unless that is too long, as in client-go's recorder.
-func (s *Story) nextEventName(object string) string {
+// nextEventName returns a new name for an Event about the named object. As in
+// client-go's recorder, that is the object's name followed by a timestamp, or a
+// UUID if the result would be too long.
+func (s *Story) nextEventName(objectName string) string {
 	// The counter keeps two Events at the same instant apart.
 	s.eventCount++
-	name := fmt.Sprintf("%s.%x", object, time.Now().UnixNano()+s.eventCount)
+	name := fmt.Sprintf("%s.%x", objectName, time.Now().UnixNano()+s.eventCount)
 	if len(name) > validation.DNS1123SubdomainMaxLength {
 		return string(uuid.NewUUID())
 	}

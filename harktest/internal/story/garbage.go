@@ -48,7 +48,8 @@ func (s *Story) unindexDependent(ref Ref) {
 	delete(s.ownerRefs, ref)
 }
 
-// enqueueOwners queues the owners under which an object is indexed.
+// enqueueOwners queues the owners that an object had when indexDependent was
+// last called for it.
 func (s *Story) enqueueOwners(ref Ref) {
 	for _, ownerRef := range s.ownerRefs[ref] {
 		if owner, served := s.resolveOwner(ref, ownerRef); served {
@@ -63,8 +64,10 @@ func (s *Story) enqueueDependents(owner types.UID) {
 	}
 }
 
-// resolveOwner returns the object that an owner reference of ref points to, and
-// registers its kind with the cluster. served is false for an unknown kind.
+// resolveOwner returns the object that ownerRef, an owner reference of the
+// object ref, points to. It also registers the owner's kind with s.cluster, so
+// that the owner can be written. served is false if the server does not know
+// that kind.
 func (s *Story) resolveOwner(ref Ref, ownerRef metav1.OwnerReference) (owner Ref, served bool) {
 	gvk := schema.FromAPIVersionAndKind(ownerRef.APIVersion, ownerRef.Kind)
 	resource, namespaced, served := s.cluster.RegisterKind(gvk)
@@ -75,9 +78,11 @@ func (s *Story) resolveOwner(ref Ref, ownerRef metav1.OwnerReference) (owner Ref
 	return owner, served
 }
 
-// collectGarbage does the garbage collector's work for an object. One that is
-// not being deleted is checked against its owners. Otherwise, one kind of
-// finalizer is handled; its removal queues the object again for the next.
+// collectGarbage does the garbage collector's work for an object. If the object
+// is not being deleted, it is checked against its owners. If it is being
+// deleted, collectGarbage works on one kind of finalizer that the collector is
+// responsible for. Removing that finalizer is a change, which queues the object
+// again for the next kind.
 func (s *Story) collectGarbage(ref Ref, obj metav1.Object) {
 	switch {
 	case obj.GetDeletionTimestamp() == nil:
@@ -88,8 +93,9 @@ func (s *Story) collectGarbage(ref Ref, obj metav1.Object) {
 			object.SetFinalizers(kept)
 		})
 	case slices.Contains(obj.GetFinalizers(), metav1.FinalizerOrphanDependents):
-		// The finalizer stays until all dependents are released. Otherwise the rest
-		// would lose their owner, and be collected.
+		// If a write fails (needsRetry), the finalizer must stay. Otherwise the
+		// owner would disappear while some dependents still refer to it, and those
+		// would be deleted instead of orphaned.
 		s.orphanDependents(obj)
 		if !s.needsRetry {
 			delete(s.dependents, obj.GetUID())
@@ -106,7 +112,8 @@ func (s *Story) collectGarbage(ref Ref, obj metav1.Object) {
 }
 
 // isStorageProtectionFinalizer reports whether a finalizer protects a claim or
-// volume in use. The collector removes it at once, because volumes hold no
+// a volume that is in use. A real cluster has separate controllers for these.
+// Here the collector removes them at once, because simulated volumes hold no
 // data.
 func isStorageProtectionFinalizer(finalizer string) bool {
 	return finalizer == "kubernetes.io/pvc-protection" || finalizer == "kubernetes.io/pv-protection"
@@ -119,10 +126,13 @@ func isDeletingInForeground(obj metav1.Object) bool {
 		slices.Contains(obj.GetFinalizers(), metav1.FinalizerDeleteDependents)
 }
 
-// hasBlockingDependents reports whether an owner still waits for an owned
-// object. As with the real garbage collector, an object that blocks itself is
-// never deleted, nor is a cycle of objects that are all being deleted in the
-// foreground.
+// hasBlockingDependents reports whether an owner that is being deleted in the
+// foreground must still wait, because one of its dependents refers to it with
+// blockOwnerDeletion.
+//
+// As with the real garbage collector, that wait can last forever: if an object
+// blocks its own deletion, or if objects that block each other in a cycle are
+// all being deleted in the foreground.
 func (s *Story) hasBlockingDependents(owner types.UID) bool {
 	blocksOwner := func(ownerRef metav1.OwnerReference) bool {
 		return ownerRef.UID == owner && blocksOwnerDeletion(ownerRef)
@@ -140,10 +150,13 @@ func blocksOwnerDeletion(ownerRef metav1.OwnerReference) bool {
 	return ownerRef.BlockOwnerDeletion != nil && *ownerRef.BlockOwnerDeletion
 }
 
-// collectDependent checks an object against its owners. If one of them lives
-// on, the object stays and loses the references to the others. Otherwise it is
-// deleted. That happens in the foreground if an owner waits for it and it has
-// dependents of its own.
+// collectDependent deletes an object that has owner references but no living
+// owner, as classifyOwners defines it. If only some of the owners are living,
+// the object stays, and loses its references to the other owners.
+//
+// If an owner is waiting for the object, and the object has dependents of its
+// own, then the object is deleted in the foreground too. The owner thus waits
+// for the whole tree below it.
 func (s *Story) collectDependent(ref Ref, obj metav1.Object) {
 	owners := obj.GetOwnerReferences()
 	if len(owners) == 0 {
@@ -197,9 +210,10 @@ func (s *Story) classifyOwners(
 	return living, hasWaitingOwner
 }
 
-// mayFormOwnerCycle reports whether a dependent of an object is being deleted
-// in the foreground. It then waits for its own dependents, which may include
-// the object.
+// mayFormOwnerCycle reports whether the object with the given UID has a
+// dependent that is being deleted in the foreground. Such a dependent waits for
+// its own dependents, and the object may be among them. The references are not
+// followed, so the result can be true without a cycle.
 func (s *Story) mayFormOwnerCycle(uid types.UID) bool {
 	for dependent := range s.dependents[uid] {
 		if obj := s.cluster.Get(dependent); obj != nil && isDeletingInForeground(obj) {
@@ -209,7 +223,8 @@ func (s *Story) mayFormOwnerCycle(uid types.UID) bool {
 	return false
 }
 
-// unblockOwners lets the owners be deleted before the object, to break a cycle.
+// unblockOwners sets blockOwnerDeletion to false in all owner references of an
+// object, so that its owners no longer wait for it.
 func (s *Story) unblockOwners(ref Ref) {
 	update(s, ref, "", func(object metav1.Object) {
 		refs := object.GetOwnerReferences()
@@ -220,9 +235,9 @@ func (s *Story) unblockOwners(ref Ref) {
 	})
 }
 
-// orphanDependents removes an owner from the objects that it owns.
-func (s *Story) orphanDependents(obj metav1.Object) {
-	uid := obj.GetUID()
+// orphanDependents removes the references to owner from all of its dependents.
+func (s *Story) orphanDependents(owner metav1.Object) {
+	uid := owner.GetUID()
 	isOwner := func(ownerRef metav1.OwnerReference) bool { return ownerRef.UID == uid }
 	for dependent := range s.dependents[uid] {
 		update(s, dependent, "", func(object metav1.Object) {

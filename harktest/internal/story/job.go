@@ -15,27 +15,37 @@ import (
 )
 
 // This file simulates the job controller, with parallelism, completions, the
-// backoff limit, suspension and Indexed jobs. The pods succeed on their own
-// after Options.Job; see completePod. The server sets the defaults of a job, so
-// the pointers in its spec that have a default are never nil.
+// backoff limit, suspension and Indexed jobs. The simulated kubelet lets the
+// pods of a job succeed after Options.JobDuration; see completePod. The server
+// sets the defaults of a job, so Parallelism, BackoffLimit, CompletionMode and
+// Suspend in its spec are never nil. Completions may be.
 
 var jobKind = batchv1.SchemeGroupVersion.WithKind("Job")
 
 // jobPods holds the pods of a job by their state.
 type jobPods struct {
-	active    []*corev1.Pod // neither ended nor being deleted, the oldest first
-	succeeded []*corev1.Pod // including deleted ones
-	failed    []*corev1.Pod // including deleted ones
+	// active holds the pods that have not ended and are not being deleted, the
+	// oldest first.
+	active []*corev1.Pod
+	// succeeded holds the pods that reached the phase Succeeded, even if they
+	// were deleted afterwards.
+	succeeded []*corev1.Pod
+	// failed holds the pods that reached the phase Failed, even if they were
+	// deleted afterwards. A pod that is deleted before it ends does not count as
+	// failed, and is simply replaced.
+	failed []*corev1.Pod
 }
 
 // reconcileJob runs the pods of a job until enough have succeeded, or too many
-// have failed.
+// have failed. It returns 0, because it waits for changes of the pods and not
+// for a time.
 func (s *Story) reconcileJob(ref Ref) time.Duration {
 	job := getObject[batchv1.Job](s, ref)
 	if job == nil || !needsJobController(job) {
 		return 0
 	}
 
+	// Delete the newest pods if too many are active, or create the missing ones.
 	pods := s.trackJobPods(job)
 	want := wantedActivePods(job, pods)
 	surplus := pods.active[min(want, len(pods.active)):]
@@ -44,6 +54,9 @@ func (s *Story) reconcileJob(ref Ref) time.Duration {
 	}
 	s.createJobPods(job, pods, want-len(pods.active))
 
+	// The status describes the pods as they were before this step. The creation
+	// or deletion of a pod queues its owner (see handleChange), so the next
+	// reconcile of the job corrects the counts.
 	update(s, ref, "status", func(latest *batchv1.Job) { setJobStatus(&latest.Status, job, pods) })
 	return 0
 }
@@ -51,16 +64,17 @@ func (s *Story) reconcileJob(ref Ref) time.Duration {
 // needsJobController reports whether a job is unfinished, not being deleted,
 // and not managed by another controller.
 func needsJobController(job *batchv1.Job) bool {
-	isForeign := job.Spec.ManagedBy != nil && *job.Spec.ManagedBy != batchv1.JobControllerName
-	if isForeign || job.DeletionTimestamp != nil {
+	managedBy := job.Spec.ManagedBy
+	hasOtherController := managedBy != nil && *managedBy != batchv1.JobControllerName
+	if hasOtherController || job.DeletionTimestamp != nil {
 		return false
 	}
 	return !hasJobCondition(&job.Status, batchv1.JobComplete) &&
 		!hasJobCondition(&job.Status, batchv1.JobFailed)
 }
 
-// trackJobPods returns the pods of a job. It remembers those that ended, so
-// that they still count after their deletion.
+// trackJobPods returns the pods of a job. It also records those that have ended
+// in s.endedPods, so that they still count after their deletion.
 func (s *Story) trackJobPods(job *batchv1.Job) (pods jobPods) {
 	if s.endedPods[job.UID] == nil {
 		s.endedPods[job.UID] = map[types.UID]*corev1.Pod{}
@@ -110,9 +124,9 @@ func exceedsBackoffLimit(job *batchv1.Job, pods jobPods) bool {
 	return len(pods.failed) > int(*job.Spec.BackoffLimit)
 }
 
-// createJobPods creates n pods, or none if n is negative. It stops once a write
-// of this reconcile has failed. The pods of an Indexed job get the lowest free
-// indexes.
+// createJobPods creates n pods, or none if n is not positive. It stops once a
+// write of this reconcile has failed. The pods of an Indexed job get the lowest
+// completion indexes that no active or succeeded pod has.
 func (s *Story) createJobPods(job *batchv1.Job, pods jobPods, n int) {
 	// The index of a failed pod is free again, so that its work is retried.
 	taken := completionIndexes(slices.Concat(pods.active, pods.succeeded))
@@ -199,8 +213,9 @@ func setJobStatus(status *batchv1.JobStatus, job *batchv1.Job, pods jobPods) {
 }
 
 // setJobOutcome marks a job as failed or complete, if it is. The real
-// controller announces each outcome with an interim condition, which is set
-// here together with the final one.
+// controller first announces the outcome with the condition FailureTarget or
+// SuccessCriteriaMet, and adds Failed or Complete later. Here both conditions
+// are set at once.
 func setJobOutcome(status *batchv1.JobStatus, job *batchv1.Job, pods jobPods) {
 	needed := int32(1) // without completions, one success is enough
 	if job.Spec.Completions != nil {
@@ -224,19 +239,21 @@ func setJobOutcome(status *batchv1.JobStatus, job *batchv1.Job, pods jobPods) {
 }
 
 // hasJobCondition reports whether a condition is present and true.
-func hasJobCondition(status *batchv1.JobStatus, kind batchv1.JobConditionType) bool {
+func hasJobCondition(status *batchv1.JobStatus, conditionType batchv1.JobConditionType) bool {
 	return slices.ContainsFunc(status.Conditions, func(c batchv1.JobCondition) bool {
-		return c.Type == kind && c.Status == corev1.ConditionTrue
+		return c.Type == conditionType && c.Status == corev1.ConditionTrue
 	})
 }
 
-// setJobCondition sets a condition, unless it has that value already.
+// setJobCondition adds a condition, or replaces the one of the same type. If
+// that already has the given value, it is left alone, so that it keeps its
+// times.
 func setJobCondition(
-	status *batchv1.JobStatus, kind batchv1.JobConditionType,
+	status *batchv1.JobStatus, conditionType batchv1.JobConditionType,
 	value corev1.ConditionStatus, reason, message string,
 ) {
 	condition := batchv1.JobCondition{
-		Type:               kind,
+		Type:               conditionType,
 		Status:             value,
 		Reason:             reason,
 		Message:            message,
@@ -244,7 +261,7 @@ func setJobCondition(
 		LastTransitionTime: now(),
 	}
 
-	hasType := func(c batchv1.JobCondition) bool { return c.Type == kind }
+	hasType := func(c batchv1.JobCondition) bool { return c.Type == conditionType }
 	switch i := slices.IndexFunc(status.Conditions, hasType); {
 	case i < 0:
 		status.Conditions = append(status.Conditions, condition)

@@ -12,29 +12,32 @@ import (
 // This file simulates the namespace controller. A deleted namespace is kept by
 // the finalizer in its spec until the controller has emptied it.
 
-// enqueueNamespace queues a namespace in which an object was deleted.
+// enqueueNamespace queues a namespace in which an object was deleted, because
+// the namespace may have been waiting to become empty.
 func (s *Story) enqueueNamespace(name string) {
 	s.queue.add(Ref{Resource: namespaceResource, Key: watch.Key{Name: name}}, time.Now())
 }
 
 // reconcileNamespace deletes the contents of a namespace that is being deleted,
-// and then removes its finalizer. It first waits for Options.Namespace, and
-// returns the remaining time until that is over.
+// and removes its finalizer once it is empty. Until Options.NamespaceDelay has
+// passed since the deletion, it does nothing and returns the remaining time.
 func (s *Story) reconcileNamespace(ref Ref) time.Duration {
 	namespace := getObject[corev1.Namespace](s, ref)
 	if namespace == nil || namespace.DeletionTimestamp == nil {
 		return 0
 	}
 
-	wait := time.Until(namespace.DeletionTimestamp.Add(s.options.Namespace))
-	if s.options.Namespace > 0 && wait > 0 {
+	// Without a delay there is no wait, even if the deletionTimestamp lies in
+	// the future.
+	wait := time.Until(namespace.DeletionTimestamp.Add(s.options.NamespaceDelay))
+	if s.options.NamespaceDelay > 0 && wait > 0 {
 		return wait
 	}
 
 	left := s.deleteContents(namespace.Name)
 	if left > 0 {
 		// Finalizers or grace periods keep some objects. The removal of each queues
-		// the namespace again.
+		// the namespace again, and a failed deletion has asked for a retry.
 		return 0
 	}
 

@@ -30,7 +30,8 @@ func (s *Story) createNodes() error {
 	return nil
 }
 
-// newNode returns a node that is ready. index counts from 0.
+// newNode returns a node that is ready. index is its position in s.nodes, which
+// determines its address.
 func (s *Story) newNode(name string, index int) *corev1.Node {
 	capacity := corev1.ResourceList{
 		corev1.ResourceCPU:    resource.MustParse("8"),
@@ -60,7 +61,7 @@ func (s *Story) newNode(name string, index int) *corev1.Node {
 				{Type: corev1.NodeHostName, Address: name},
 			},
 			NodeInfo: corev1.NodeSystemInfo{
-				KubeletVersion:          "v1.37.2",
+				KubeletVersion:          "v1.37.2", // does not follow the version of the server
 				OperatingSystem:         "linux",
 				Architecture:            "amd64",
 				OSImage:                 "harktest",
@@ -71,7 +72,9 @@ func (s *Story) newNode(name string, index int) *corev1.Node {
 	}
 }
 
-// reconcileNode removes the not-ready taint from a node that is ready.
+// reconcileNode removes the not-ready taint from a node that is ready, as the
+// node lifecycle controller of a real cluster does. It returns 0, because it
+// never needs a requeue after a delay.
 func (s *Story) reconcileNode(ref Ref) time.Duration {
 	node := getObject[corev1.Node](s, ref)
 	if node == nil || !isNodeReady(node) {
@@ -96,9 +99,9 @@ func isNotReadyTaint(taint corev1.Taint) bool {
 	return taint.Key == corev1.TaintNodeNotReady && taint.Effect == corev1.TaintEffectNoSchedule
 }
 
-// hostIP returns the address of the node with the given index, counting from
-// 172.18.0.2. With IsUnroutable it is in a network that is reserved for
-// documentation (RFC 5737).
+// hostIP returns the address of the node with the given index. The first node
+// has 172.18.0.2. With Options.IsUnroutable it has 203.0.113.2, in a network
+// that is reserved for documentation (RFC 5737).
 func (s *Story) hostIP(index int) string {
 	if s.options.IsUnroutable {
 		return fmt.Sprintf("203.0.113.%d", index+2)

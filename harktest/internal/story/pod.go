@@ -12,10 +12,14 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// This file simulates the scheduler and the kubelets. No container runs: a pod
-// waits in each stage for the time that Options sets, and is then moved on by a
-// write. The functions that return a duration return how long the pod must
-// still wait, or 0 if it needs no requeue.
+// This file simulates the scheduler and the kubelets. No container runs.
+// Instead, a pod passes through stages (see podStage), and waits in each for
+// the time that Options sets. Then a write moves the pod on, and the resulting
+// change queues it for the next stage.
+//
+// reconcilePod and the functions for the stages return how long the pod must
+// still wait, so that it is reconciled again after that time. They return 0 if
+// there is nothing to wait for but the next change of the pod.
 
 var podKind = corev1.SchemeGroupVersion.WithKind("Pod")
 
@@ -35,13 +39,14 @@ const (
 	stageStopping                  // to be removed, after its deletion
 )
 
-// enterStage moves a pod into a stage, unless it is there already, and returns
-// how much of the stage's whole duration is left.
-func (s *Story) enterStage(uid types.UID, stage podStage, whole time.Duration) time.Duration {
+// enterStage moves a pod into a stage that lasts for duration, unless the pod
+// is in that stage already. It returns the time that the pod must still spend
+// there, which is 0 or negative once the stage is over.
+func (s *Story) enterStage(uid types.UID, stage podStage, duration time.Duration) time.Duration {
 	if !s.isInStage(uid, stage) {
 		s.podStates[uid] = &podState{stage: stage, since: time.Now()}
 	}
-	return whole - time.Since(s.podStates[uid].since)
+	return duration - time.Since(s.podStates[uid].since)
 }
 
 func (s *Story) isInStage(uid types.UID, stage podStage) bool {
@@ -81,7 +86,7 @@ func (s *Story) reconcilePod(ref Ref) time.Duration {
 // schedulePod binds a pod to a node once its delay has passed. The nodes take
 // turns, regardless of the pod's requests and constraints.
 func (s *Story) schedulePod(ref Ref, pod *corev1.Pod) time.Duration {
-	left := s.enterStage(pod.UID, stageNew, s.options.Schedule)
+	left := s.enterStage(pod.UID, stageNew, s.options.ScheduleDelay)
 	if left > 0 {
 		return left
 	}
@@ -102,7 +107,7 @@ func (s *Story) schedulePod(ref Ref, pod *corev1.Pod) time.Duration {
 
 // startPod makes a scheduled pod Running once its delay has passed.
 func (s *Story) startPod(ref Ref, pod *corev1.Pod) time.Duration {
-	left := s.enterStage(pod.UID, stageScheduled, s.options.Start)
+	left := s.enterStage(pod.UID, stageScheduled, s.options.StartDelay)
 	if left > 0 {
 		return left
 	}
@@ -125,8 +130,10 @@ func (s *Story) startPod(ref Ref, pod *corev1.Pod) time.Duration {
 	return 0
 }
 
-// allocatePodIP returns the next address of 10.244.0.0/16, or with IsUnroutable
-// of 192.0.2.1 to 192.0.2.254. After the last one it starts over.
+// allocatePodIP returns the next address of 10.244.0.0/16. With
+// Options.IsUnroutable it uses 192.0.2.1 to 192.0.2.254 instead, which are
+// reserved for documentation (RFC 5737). After the last address it starts over,
+// even if the first ones are still in use.
 func (s *Story) allocatePodIP() string {
 	// The counter skips 0 when it wraps around.
 	s.lastPodIP = max(s.lastPodIP+1, 1)
@@ -143,7 +150,7 @@ func belongsToJob(pod *corev1.Pod) bool {
 
 // completePod lets the pod of a job succeed when it has run for long enough.
 func (s *Story) completePod(ref Ref, pod *corev1.Pod) time.Duration {
-	left := s.enterStage(pod.UID, stageRunning, s.options.Job)
+	left := s.enterStage(pod.UID, stageRunning, s.options.JobDuration)
 	if left > 0 {
 		return left
 	}
@@ -151,18 +158,19 @@ func (s *Story) completePod(ref Ref, pod *corev1.Pod) time.Duration {
 	return 0
 }
 
-// stopPod ends a pod that is being deleted, within its grace period.
+// stopPod removes a pod that is being deleted, after Options.StopDelay or after
+// its grace period, whichever is shorter.
 func (s *Story) stopPod(ref Ref, pod *corev1.Pod) time.Duration {
-	grace := s.options.Stop
+	grace := s.options.StopDelay
 	if pod.DeletionGracePeriodSeconds != nil {
 		grace = min(grace, time.Duration(*pod.DeletionGracePeriodSeconds)*time.Second)
 	}
 
-	// The Events are recorded only when the pod enters the stage, which must be
-	// checked before the next call moves it there.
-	first := !s.isInStage(pod.UID, stageStopping)
+	// A pod is reconciled several times while it stops, but the Events are to be
+	// recorded once. So check the stage before enterStage changes it.
+	isEntering := !s.isInStage(pod.UID, stageStopping)
 	left := s.enterStage(pod.UID, stageStopping, grace)
-	if first {
+	if isEntering {
 		for _, c := range pod.Spec.Containers {
 			s.recordPodEvent(pod, "Killing", "kubelet", "Stopping container "+c.Name)
 		}
@@ -180,20 +188,21 @@ func (s *Story) stopPod(ref Ref, pod *corev1.Pod) time.Duration {
 	return 0
 }
 
-// podFromTemplate returns a new pod of an owner, with generateName and without a
-// name.
+// podFromTemplate returns a new pod that owner controls. The pod has no name,
+// but a generateName that is derived from the name of the owner.
 func podFromTemplate(
-	template *corev1.PodTemplateSpec, owner metav1.Object, kind schema.GroupVersionKind,
+	template *corev1.PodTemplateSpec, owner metav1.Object, ownerKind schema.GroupVersionKind,
 ) *corev1.Pod {
 	pod := &corev1.Pod{ObjectMeta: *template.ObjectMeta.DeepCopy(), Spec: *template.Spec.DeepCopy()}
 	pod.GenerateName = owner.GetName() + "-"
 	pod.Name = ""
 	pod.Namespace = owner.GetNamespace()
-	pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, kind)}
+	pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, ownerKind)}
 	return pod
 }
 
-// deletePod deletes a pod, unless it is being deleted already.
+// deletePod deletes a pod, unless it is being deleted already. If that fails,
+// the object that is being reconciled is retried.
 func (s *Story) deletePod(pod *corev1.Pod) {
 	if pod.DeletionTimestamp == nil {
 		s.recordWrite(s.cluster.Delete(refTo(podResource, pod), metav1.DeleteOptions{}))

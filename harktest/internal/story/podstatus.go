@@ -45,15 +45,15 @@ func countReady(pods []*corev1.Pod) (ready int32) {
 }
 
 // setRunningStatus sets the status of a pod whose init containers completed and
-// whose other containers started just now. host is the IP address of its node.
-func setRunningStatus(pod *corev1.Pod, ip, host string) {
+// whose other containers started just now. hostIP is the address of its node.
+func setRunningStatus(pod *corev1.Pod, podIP, hostIP string) {
 	at := now()
 	pod.Status.Phase = corev1.PodRunning
 	pod.Status.StartTime = &at
-	pod.Status.PodIP = ip
-	pod.Status.PodIPs = []corev1.PodIP{{IP: ip}}
-	pod.Status.HostIP = host
-	pod.Status.HostIPs = []corev1.HostIP{{IP: host}}
+	pod.Status.PodIP = podIP
+	pod.Status.PodIPs = []corev1.PodIP{{IP: podIP}}
+	pod.Status.HostIP = hostIP
+	pod.Status.HostIPs = []corev1.HostIP{{IP: hostIP}}
 	pod.Status.ObservedGeneration = pod.Generation
 
 	addRunningConditions(pod, at)
@@ -73,8 +73,9 @@ var runningConditions = []corev1.PodConditionType{
 	corev1.PodScheduled,
 }
 
-// addRunningConditions adds the runningConditions that a pod lacks. Those that
-// it already has are kept, even if they are false.
+// addRunningConditions adds each of the runningConditions that a pod lacks,
+// with the status True. A condition that the pod already has is kept as it is,
+// even if it is false.
 func addRunningConditions(pod *corev1.Pod, at metav1.Time) {
 	for _, conditionType := range runningConditions {
 		hasType := func(c corev1.PodCondition) bool { return c.Type == conditionType }
@@ -103,6 +104,8 @@ func setSucceededStatus(pod *corev1.Pod) {
 		}
 	}
 
+	// A pod has no start time if a test, and not setRunningStatus, made it
+	// Running.
 	startedAt := *cmp.Or(pod.Status.StartTime, &at)
 	completed := completedState(startedAt, at)
 	pod.Status.ContainerStatuses = containerStatuses(pod, pod.Spec.Containers, completed)
@@ -122,8 +125,8 @@ func completedState(startedAt, finishedAt metav1.Time) corev1.ContainerState {
 	}
 }
 
-// containerStatuses returns a status for each container, which is ready and in
-// the given state.
+// containerStatuses returns a status for each of the given containers of a pod.
+// Each status has the given state, and says that the container is ready.
 func containerStatuses(
 	pod *corev1.Pod, containers []corev1.Container, state corev1.ContainerState,
 ) []corev1.ContainerStatus {

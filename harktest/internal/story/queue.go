@@ -6,12 +6,16 @@ import (
 	"time"
 )
 
-// delayQueue holds the objects that wait to be reconciled. Each is in it at
-// most once, with the earliest time that it was added for. It is not safe for
-// concurrent use.
+// delayQueue is the workqueue of the simulated controllers. It holds the
+// objects that wait to be reconciled, each with the time at which it is due. An
+// object that is added several times is held once, with the earliest of those
+// times.
+//
+// It is a plain map, so nextDue and popDue look at every item. It is not safe
+// for concurrent use.
 type delayQueue struct {
 	items map[Ref]dueTime
-	added int // counts the additions, to number them
+	added int // how often add has set a due time; the source of dueTime.order
 }
 
 // dueTime is when an item is due. Items with the same time are due in the order
@@ -25,7 +29,8 @@ func (d dueTime) compare(other dueTime) int {
 	return cmp.Or(d.at.Compare(other.at), cmp.Compare(d.order, other.order))
 }
 
-// add makes an item due at a time, unless it is already due by then.
+// add makes an object due at the given time. If the object is already queued
+// for that time or an earlier one, add does nothing.
 func (q *delayQueue) add(ref Ref, at time.Time) {
 	if old, found := q.items[ref]; found && !at.Before(old.at) {
 		return
@@ -34,7 +39,8 @@ func (q *delayQueue) add(ref Ref, at time.Time) {
 	q.items[ref] = dueTime{at: at, order: q.added}
 }
 
-// nextDue returns when the next item is due. It is zero if there is none.
+// nextDue returns the earliest time at which an item is due, or the zero time
+// if the queue is empty.
 func (q *delayQueue) nextDue() (first time.Time) {
 	for _, entry := range q.items {
 		if first.IsZero() || entry.at.Before(first) {
@@ -44,15 +50,18 @@ func (q *delayQueue) nextDue() (first time.Time) {
 	return first
 }
 
-// popDue removes and returns the items that are due now, the earliest first.
-func (q *delayQueue) popDue(now time.Time) []Ref {
+// popDue removes and returns the items that are due at or before t, the
+// earliest first.
+func (q *delayQueue) popDue(t time.Time) []Ref {
 	var due []Ref
 	for ref, entry := range q.items {
-		if !entry.at.After(now) {
+		if !entry.at.After(t) {
 			due = append(due, ref)
 		}
 	}
 
+	// The due times are in the map, so the items are sorted before they are
+	// removed from it.
 	slices.SortFunc(due, func(x, y Ref) int { return q.items[x].compare(q.items[y]) })
 
 	for _, ref := range due {

@@ -15,8 +15,10 @@ import (
 
 var replicaSetKind = appsv1.SchemeGroupVersion.WithKind("ReplicaSet")
 
-// reconcileReplicaSet creates or deletes pods until a replica set has the number
-// in its spec.
+// reconcileReplicaSet creates or deletes pods until a replica set has the
+// number in its spec, and updates its status. A set that is being deleted only
+// gets its status updated. The returned delay is always 0, because each change
+// of a pod queues its set.
 func (s *Story) reconcileReplicaSet(ref Ref) time.Duration {
 	set := getObject[appsv1.ReplicaSet](s, ref)
 	if set == nil {
@@ -64,11 +66,12 @@ func (s *Story) podsInDeletionOrder(set *appsv1.ReplicaSet) []*corev1.Pod {
 	return pods
 }
 
-// scalePods creates the missing pods of a set, or deletes the surplus from the
-// front of pods. It stops creating at the first pod that is rejected.
+// scalePods creates the missing pods of a set, or deletes the surplus ones.
+// pods is the result of podsInDeletionOrder. If the creation of a pod fails,
+// the remaining ones are left to the retry.
 func (s *Story) scalePods(set *appsv1.ReplicaSet, pods []*corev1.Pod) {
-	// A set that a test has loaded was not validated, so its replicas may be
-	// negative.
+	// A test can put a set into the store without validation (see service.Load),
+	// so its replicas may be negative.
 	want := max(0, int(*set.Spec.Replicas))
 	for range want - len(pods) {
 		pod := podFromTemplate(&set.Spec.Template, set, replicaSetKind)

@@ -26,7 +26,8 @@ import (
 var statefulSetKind = appsv1.SchemeGroupVersion.WithKind("StatefulSet")
 
 // reconcileStatefulSet gives a stateful set one pod for each ordinal, and
-// replaces the pods of older templates.
+// replaces the pods of older templates. The returned delay is always 0, because
+// each change of a pod queues its set.
 func (s *Story) reconcileStatefulSet(ref Ref) time.Duration {
 	set := getObject[appsv1.StatefulSet](s, ref)
 	if set == nil || set.DeletionTimestamp != nil {
@@ -35,12 +36,17 @@ func (s *Story) reconcileStatefulSet(ref Ref) time.Duration {
 
 	s.rememberTemplates(set)
 	pods := s.adoptOrdinalPods(set)
+
+	// The claims of a surplus pod must get their owner before the pod is deleted,
+	// or they would not be collected with it.
 	for ordinal, pod := range pods {
 		s.applyRetentionPolicy(set, ordinal, pod)
 	}
 
 	s.advanceStatefulSet(set, pods)
 
+	// The status describes the pods as they were before this step. Each created
+	// or deleted pod queues the set again, which corrects it.
 	update(s, ref, "status", func(latest *appsv1.StatefulSet) {
 		setStatefulSetStatus(&latest.Status, set, pods)
 	})
@@ -65,9 +71,11 @@ func updateRevisionOf(set *appsv1.StatefulSet) string {
 	return set.Name + "-" + templateHash(&set.Spec.Template)
 }
 
-// rememberTemplates keeps the templates of a set's current and update revision,
-// and forgets the others. The spec no longer contains the former, but
-// createOrdinalPod may still need it.
+// rememberTemplates records the template in a set's spec under its revision,
+// and keeps the template of the current revision if that was recorded earlier.
+// It forgets all others. During a rollout, the spec no longer contains the
+// template of the current revision, but createOrdinalPod still needs it for the
+// pods below the partition.
 func (s *Story) rememberTemplates(set *appsv1.StatefulSet) {
 	templates := map[string]*corev1.PodTemplateSpec{updateRevisionOf(set): &set.Spec.Template}
 	if current := s.templates[set.UID][set.Status.CurrentRevision]; current != nil {
@@ -76,7 +84,7 @@ func (s *Story) rememberTemplates(set *appsv1.StatefulSet) {
 	s.templates[set.UID] = templates
 }
 
-// ordinals returns the range of the ordinals that a set wants. It excludes end.
+// ordinals returns the range [start, end) of the ordinals that a set wants.
 func ordinals(set *appsv1.StatefulSet) (start, end int) {
 	if set.Spec.Ordinals != nil {
 		start = int(set.Spec.Ordinals.Start)
@@ -94,7 +102,8 @@ func scalesInOrder(set *appsv1.StatefulSet) bool {
 	return set.Spec.PodManagementPolicy != appsv1.ParallelPodManagement
 }
 
-// partition returns the lowest ordinal that gets the newest template.
+// partition returns the lowest ordinal that gets the template of the update
+// revision. The pods below it stay at the current revision.
 func partition(set *appsv1.StatefulSet) int {
 	start, _ := ordinals(set)
 	rolling := set.Spec.UpdateStrategy.RollingUpdate
@@ -104,8 +113,9 @@ func partition(set *appsv1.StatefulSet) int {
 	return start
 }
 
-// adoptOrdinalPods returns the pods of a set by their ordinals. It adopts those
-// without a controller that have the right name and labels.
+// adoptOrdinalPods returns the pods of a set by their ordinals. If a pod has
+// the name of an ordinal and matches the selector, but has no controller, it
+// makes the set its controller, and includes the pod in the result.
 func (s *Story) adoptOrdinalPods(set *appsv1.StatefulSet) map[int]*corev1.Pod {
 	selector, err := metav1.LabelSelectorAsSelector(set.Spec.Selector)
 	if err != nil {
@@ -136,8 +146,9 @@ func (s *Story) adoptOrdinalPods(set *appsv1.StatefulSet) map[int]*corev1.Pod {
 	return pods
 }
 
-// createOrdinalPods creates the missing pods, the lowest first. It returns
-// false if the set must wait for one of them, or for a retry.
+// createOrdinalPods creates the missing pods, the lowest ordinal first, and
+// deletes those that have ended so that they are created again. It returns
+// false if the set must wait for a pod to become ready, or for a retry.
 func (s *Story) createOrdinalPods(set *appsv1.StatefulSet, pods map[int]*corev1.Pod) bool {
 	start, end := ordinals(set)
 	for ordinal := start; ordinal < end && !s.needsRetry; ordinal++ {
@@ -159,8 +170,9 @@ func (s *Story) createOrdinalPods(set *appsv1.StatefulSet, pods map[int]*corev1.
 
 // createOrdinalPod creates a pod and its claims.
 func (s *Story) createOrdinalPod(set *appsv1.StatefulSet, ordinal int) {
-	// A pod below the partition comes back with the old template. If the story has
-	// never seen that template, the pod gets the new one.
+	// A pod below the partition comes back with the old template. If the spec
+	// changed before the simulation began, that template is unknown, and the pod
+	// gets the new one.
 	revision := updateRevisionOf(set)
 	if ordinal < partition(set) && s.templates[set.UID][set.Status.CurrentRevision] != nil {
 		revision = set.Status.CurrentRevision
@@ -196,8 +208,10 @@ func (s *Story) deleteSurplusPods(set *appsv1.StatefulSet, pods map[int]*corev1.
 	return true
 }
 
-// replaceOutdatedPod deletes the highest pod of an older template, once those
-// above it are ready.
+// replaceOutdatedPod takes one step of a rolling update. Of the pods at or
+// above the partition, it deletes the highest one that has an older template,
+// provided that all pods above it are ready. A later reconcile creates that pod
+// again from the new template. With the strategy OnDelete it does nothing.
 func (s *Story) replaceOutdatedPod(set *appsv1.StatefulSet, pods map[int]*corev1.Pod) {
 	if set.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType {
 		return

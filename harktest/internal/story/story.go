@@ -13,27 +13,32 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
-// Options configures a Story. The zero value works; New sets the default
-// delays.
+// Options configures a Story. The zero value works, because New replaces a
+// delay of 0 with its default.
 type Options struct {
 	// Nodes is the number of nodes. The default is 1.
 	Nodes int
 
-	Schedule time.Duration // until a new pod is bound to a node
-	Start    time.Duration // until a bound pod is running
-	Stop     time.Duration // until a deleted pod is gone, at most
-	Job      time.Duration // until the running pod of a job succeeds
-	// Namespace is how long a deleted namespace is left alone before its contents
-	// are deleted.
-	Namespace time.Duration
+	// ScheduleDelay is the time until a new pod is bound to a node.
+	ScheduleDelay time.Duration
+	// StartDelay is the time until a pod that has a node is running.
+	StartDelay time.Duration
+	// StopDelay is the time until a deleted pod is removed, unless its grace
+	// period is shorter.
+	StopDelay time.Duration
+	// JobDuration is the time for which the pod of a job runs before it succeeds.
+	JobDuration time.Duration
+	// NamespaceDelay is the time until the contents of a deleted namespace are
+	// deleted. Unlike the other delays, it has no default: 0 means at once.
+	NamespaceDelay time.Duration
 
 	// IsUnroutable gives pods and nodes addresses that are reserved for
 	// documentation, so a client that dials one reaches no real host.
 	IsUnroutable bool
-	// Before, if not nil, is called with each change before the story reacts to
-	// it. All simulated controllers wait until it returns. It must not modify the
-	// object.
-	Before func(context.Context, schema.GroupVersionResource, metav1.Object)
+	// BeforeReaction, if not nil, is called with each change before the simulated
+	// controllers react to it. They all wait until it returns. It must not modify
+	// the object.
+	BeforeReaction func(context.Context, schema.GroupVersionResource, metav1.Object)
 }
 
 // Story simulates what happens in a cluster after a write: a deployment gets a
@@ -50,27 +55,32 @@ type Story struct {
 	// queue holds the objects that wait to be reconciled.
 	queue delayQueue
 	// needsRetry is set if the object that is being reconciled must be tried
-	// again, usually because a write failed. It is reset for each object.
+	// again, usually because a write failed (see recordWrite). reconcileDue
+	// clears it before each object, so a controller can also read it to learn
+	// whether the current reconcile has had a failure so far.
 	needsRetry bool
 	// backoff holds the last delay of each object that is being retried.
 	backoff map[Ref]time.Duration
 
-	// dependents holds the objects that each owner owns, by the owner's UID.
-	// ownerRefs holds the references under which each of them was added, so that
-	// it can be taken out again when they change.
+	// dependents maps the UID of an owner to the objects that have an owner
+	// reference to it. handleChange maintains it, so it lags behind the writes
+	// that were made since the last poll of the cluster.
 	dependents map[types.UID]map[Ref]struct{}
-	ownerRefs  map[Ref][]metav1.OwnerReference
+	// ownerRefs is the reverse of dependents. It holds the owner references under
+	// which each object was indexed, so that the object can be taken out of
+	// dependents again when its references change.
+	ownerRefs map[Ref][]metav1.OwnerReference
 
 	// The next three maps are keyed by the UID of an object. forget removes its
 	// entry when it is deleted.
 
-	// podStates holds the stage that each pod is in.
+	// podStates holds the stage that each pod last entered; see enterStage.
 	podStates map[types.UID]*podState
 	// templates holds the pod templates of each stateful set by revision, in place
 	// of ControllerRevisions.
 	templates map[types.UID]map[string]*corev1.PodTemplateSpec
-	// endedPods holds the pods of each job that succeeded or failed, even if they
-	// were deleted since.
+	// endedPods holds, for each job, the pods that were seen to have succeeded or
+	// failed, by their own UID. They stay in it after they are deleted.
 	endedPods map[types.UID]map[types.UID]*corev1.Pod
 
 	nodes      []string // the names of the simulated nodes; set when Run begins
@@ -81,10 +91,10 @@ type Story struct {
 
 // New returns a Story that acts on the objects of s.
 func New(s *service.Service, o Options) *Story {
-	o.Schedule = cmp.Or(o.Schedule, 200*time.Millisecond)
-	o.Start = cmp.Or(o.Start, 800*time.Millisecond)
-	o.Stop = cmp.Or(o.Stop, 500*time.Millisecond)
-	o.Job = cmp.Or(o.Job, 2*time.Second)
+	o.ScheduleDelay = cmp.Or(o.ScheduleDelay, 200*time.Millisecond)
+	o.StartDelay = cmp.Or(o.StartDelay, 800*time.Millisecond)
+	o.StopDelay = cmp.Or(o.StopDelay, 500*time.Millisecond)
+	o.JobDuration = cmp.Or(o.JobDuration, 2*time.Second)
 
 	return &Story{
 		cluster:    newCluster(s),
@@ -99,7 +109,8 @@ func New(s *service.Service, o Options) *Story {
 	}
 }
 
-// Run simulates the cluster until ctx ends, and returns its cause.
+// Run creates the nodes, and then simulates the cluster until ctx ends. It
+// returns the cause of ctx, or the error if a node cannot be created.
 func (s *Story) Run(ctx context.Context) error {
 	if err := s.createNodes(); err != nil {
 		return err
@@ -134,12 +145,13 @@ func (s *Story) waitForWork(ctx context.Context, wake <-chan struct{}) bool {
 	return true
 }
 
-// handleChange updates the index of dependents, and queues the objects that a
-// change affects.
+// handleChange passes a change to Options.BeforeReaction. It then updates the
+// index of dependents, forgets the object if it was deleted, and queues the
+// objects that the change affects.
 func (s *Story) handleChange(ctx context.Context, change Change) {
 	obj := change.Object
-	if s.options.Before != nil {
-		s.options.Before(ctx, change.Resource, obj)
+	if s.options.BeforeReaction != nil {
+		s.options.BeforeReaction(ctx, change.Resource, obj)
 	}
 
 	// The owners may have changed, so both the old and the new ones are queued.
@@ -154,8 +166,10 @@ func (s *Story) handleChange(ctx context.Context, change Change) {
 		s.enqueueOwners(ref)
 	}
 
-	// The garbage collector handles objects of any kind: one that is being deleted
-	// may have a finalizer for it, and one with owners may have lost them.
+	// The object itself is queued if its kind has a controller, or if the garbage
+	// collector may have work to do. An object that is being deleted may have a
+	// finalizer that the collector must remove, and the owners of an object may
+	// no longer exist.
 	concernsCollector := obj.GetDeletionTimestamp() != nil || len(obj.GetOwnerReferences()) > 0
 	if reconcilers[ref.Resource] != nil || concernsCollector {
 		s.queue.add(ref, time.Now())
@@ -229,8 +243,9 @@ func (s *Story) reconcile(ref Ref) {
 	}
 }
 
-// recordWrite takes the result of a write. If the write failed, it marks the
-// object that is being reconciled for a retry.
+// recordWrite takes the result of a write, and returns whether the write
+// succeeded. If it failed, recordWrite marks the object that is being
+// reconciled for a retry. The error itself is dropped.
 func (s *Story) recordWrite(err error) (succeeded bool) {
 	if err != nil {
 		s.needsRetry = true
