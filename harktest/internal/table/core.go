@@ -14,8 +14,9 @@ import (
 )
 
 // This file defines what kubectl get shows for most kinds of the core group.
-// Each printer lists the columns of a kind, and the function below it returns
-// the cells of an object in the same order.
+// Each printer (see table.go) lists the columns of a kind, and the function
+// below it returns the cells of an object in the same order. Its parameter m is
+// the metadata of the object.
 
 var podPrinter = newPrinter(podCells,
 	text("Name"),
@@ -73,8 +74,9 @@ func serviceCells(s *corev1.Service, m metav1.Object) []any {
 	}
 }
 
-// serviceExternalIP returns the external addresses in a service's spec. It does
-// not read the status, so a load balancer stays pending.
+// serviceExternalIP returns the external name or addresses in a service's spec.
+// It does not read the status, so a load balancer without such addresses is
+// always shown as pending.
 func serviceExternalIP(s *corev1.Service) string {
 	switch {
 	case s.Spec.Type == corev1.ServiceTypeExternalName:
@@ -160,9 +162,9 @@ func nodeRoles(n *corev1.Node) string {
 }
 
 // nodeAddress returns the first address of a type, or "<none>".
-func nodeAddress(n *corev1.Node, kind corev1.NodeAddressType) string {
+func nodeAddress(n *corev1.Node, addressType corev1.NodeAddressType) string {
 	for _, a := range n.Status.Addresses {
-		if a.Type == kind {
+		if a.Type == addressType {
 			return a.Address
 		}
 	}
@@ -199,7 +201,7 @@ func eventCells(event *corev1.Event, _ metav1.Object) []any {
 		source,
 		strings.TrimSpace(event.Message),
 		formatTimeSince(first),
-		int64(max(event.Count, 1)),
+		int64(max(event.Count, 1)), // newer clients leave the count at 0
 		event.Name,
 	}
 }
@@ -300,7 +302,8 @@ func endpointsCells(e *corev1.Endpoints, m metav1.Object) []any {
 	return []any{e.Name, formatEndpoints(e), age(m)}
 }
 
-// formatEndpoints lists the first few combinations of a ready address and a port.
+// formatEndpoints lists the first three combinations of a ready address and a
+// port, and counts the rest.
 func formatEndpoints(e *corev1.Endpoints) string {
 	var list []string
 	for _, subset := range e.Subsets {

@@ -36,7 +36,8 @@ func customColumns(k *kind.Kind) []metav1.TableColumnDefinition {
 }
 
 // customCells returns the name of an object, and a cell for each column of its
-// CRD. Those cells are empty unless the object is unstructured.
+// CRD. A JSONPath is evaluated on the map of an unstructured object, so those
+// cells stay empty if the object has a Go type of its own.
 func customCells(k *kind.Kind, obj runtime.Object, m metav1.Object) []any {
 	cells := []any{m.GetName()}
 	custom, isUnstructured := obj.(*unstructured.Unstructured)
@@ -75,7 +76,8 @@ func findValues(c kind.Column, object map[string]any) []reflect.Value {
 		return nil
 	}
 
-	// There is one result for each pair of braces.
+	// FindResults returns one list of values for each expression in braces, and
+	// the path above is a single expression.
 	results, err := path.FindResults(object)
 	if err != nil || len(results) == 0 {
 		return nil
@@ -84,11 +86,12 @@ func findValues(c kind.Column, object map[string]any) []reflect.Value {
 }
 
 // formatCell formats a value for the type of its column. A date is shown as an
-// age.
+// age, or as "<invalid>" if it is not an RFC 3339 timestamp. Numbers and
+// booleans are left for the client to format.
 func formatCell(c kind.Column, value any) any {
 	switch c.Type {
 	case "date":
-		timestamp, _ := value.(string)
+		timestamp, _ := value.(string) // any other type fails to parse as ""
 		at, err := time.Parse(time.RFC3339, timestamp)
 		if err != nil {
 			return "<invalid>"

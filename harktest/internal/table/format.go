@@ -23,7 +23,8 @@ func creationTime(m metav1.Object) string {
 	return m.GetCreationTimestamp().UTC().Format(time.RFC3339)
 }
 
-// formatTimeSince returns a rounded duration such as "5m30s" or "12d".
+// formatTimeSince returns the time since t as a rounded duration, such as
+// "5m30s" or "12d". It returns "<unknown>" if t is not set.
 func formatTimeSince(t metav1.Time) string {
 	if t.IsZero() {
 		return "<unknown>"
@@ -31,7 +32,7 @@ func formatTimeSince(t metav1.Time) string {
 	return duration.HumanDuration(time.Since(t.Time))
 }
 
-// formatBool formats a boolean as the API does.
+// formatBool returns "True" or "False", or "<unset>" for nil.
 func formatBool(value *bool) string {
 	switch {
 	case value == nil:
@@ -42,7 +43,8 @@ func formatBool(value *bool) string {
 	return "False"
 }
 
-// formatLabels formats labels as in "app=web,tier=front".
+// formatLabels formats labels as in "app=web,tier=front". It returns "<none>"
+// if there are none.
 func formatLabels(set map[string]string) string {
 	return orNone(metav1.FormatLabelSelector(&metav1.LabelSelector{MatchLabels: set}))
 }

@@ -15,8 +15,9 @@ import (
 )
 
 // This file defines what kubectl get shows for the kinds of networking, RBAC,
-// coordination, storage and policy. Each printer lists the columns of a kind,
-// and the function below it returns the cells of an object in the same order.
+// coordination, storage and policy. Each printer (see table.go) lists the
+// columns of a kind, and the function below it returns the cells of an object
+// in the same order. Its parameter m is the metadata of the object.
 
 var endpointSlicePrinter = newPrinter(endpointSliceCells,
 	text("Name"),
@@ -58,10 +59,12 @@ var ingressPrinter = newPrinter(ingressCells,
 func ingressCells(ingress *networkingv1.Ingress, m metav1.Object) []any {
 	var addresses []string
 	for _, address := range ingress.Status.LoadBalancer.Ingress {
-		// A load balancer usually has only one of the two.
+		// A load balancer usually has either an IP address or a host name, so
+		// joining the two yields the one that is set.
 		addresses = append(addresses, address.IP+address.Hostname)
 	}
 
+	// An ingress has no ports of its own. It serves HTTP, and with TLS also HTTPS.
 	ports := "80"
 	if len(ingress.Spec.TLS) > 0 {
 		ports = "80, 443"

@@ -20,8 +20,9 @@ type printer struct {
 	cells func(obj runtime.Object, m metav1.Object) []any
 }
 
-// newPrinter returns a printer for objects of type T. It takes effect once it
-// is listed in printers.
+// newPrinter returns a printer for objects of type T. cells must return one
+// value for each of the columns, in their order. A new printer must be added to
+// the variable printers, or it is not used.
 func newPrinter[T runtime.Object](cells func(T, metav1.Object) []any, columns ...column) printer {
 	return printer{
 		objectType: reflect.TypeFor[T](),
@@ -37,6 +38,8 @@ type column struct {
 	isWide   bool   // only kubectl get -o wide shows the column
 }
 
+// These functions return a column whose cells have the respective type.
+
 func text(name string) column    { return column{name: name, dataType: "string"} }
 func integer(name string) column { return column{name: name, dataType: "integer"} }
 func date(name string) column    { return column{name: name, dataType: "date"} }
@@ -48,8 +51,9 @@ func wide(name string) column { return column{name: name, dataType: "string", is
 // metadataDocs holds the documentation of ObjectMeta's fields, by JSON name.
 var metadataDocs = metav1.ObjectMeta{}.SwaggerDoc()
 
-// definition returns the column in the form of the API. Only the columns that
-// show the name or the creation time have a description.
+// definition returns the column in the form of the API. The columns "Name" and
+// "Age", and those of the type date, are described by the documentation of the
+// metadata that they show. Other columns have no description.
 func (c column) definition() metav1.TableColumnDefinition {
 	definition := metav1.TableColumnDefinition{Name: c.name, Type: c.dataType}
 	if c.name == "Name" {
@@ -110,10 +114,12 @@ func indexByType(all ...printer) map[reflect.Type]printer {
 	return index
 }
 
-// nameAndAge holds the default columns.
+// nameAndAge holds the columns of a kind that has neither a printer nor columns
+// from a CRD.
 var nameAndAge = []column{text("Name"), text("Age")}
 
-// Columns returns the columns of a kind.
+// Columns returns the columns of a kind: those that its CRD declares, or else
+// those of its printer, or else a name and an age.
 func Columns(k *kind.Kind) []metav1.TableColumnDefinition {
 	if len(k.Columns) > 0 {
 		return customColumns(k)

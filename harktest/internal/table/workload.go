@@ -13,8 +13,9 @@ import (
 )
 
 // This file defines what kubectl get shows for the kinds that manage pods. Each
-// printer lists the columns of a kind, and the function below it returns the
-// cells of an object in the same order.
+// printer (see table.go) lists the columns of a kind, and the function below it
+// returns the cells of an object in the same order. Its parameter m is the
+// metadata of the object.
 
 var deploymentPrinter = newPrinter(deploymentCells,
 	text("Name"),
@@ -78,6 +79,7 @@ var replicationControllerPrinter = newPrinter(replicationControllerCells,
 )
 
 func replicationControllerCells(r *corev1.ReplicationController, m metav1.Object) []any {
+	// Unlike in the other kinds, the template is optional here.
 	names, images := "<none>", "<none>"
 	if r.Spec.Template != nil {
 		names, images = containerNamesAndImages(r.Spec.Template)
@@ -171,24 +173,24 @@ func jobCells(job *batchv1.Job, m metav1.Object) []any {
 
 // jobStatus sums up a job in one word.
 func jobStatus(job *batchv1.Job) string {
-	holds := map[batchv1.JobConditionType]bool{}
+	isTrue := map[batchv1.JobConditionType]bool{}
 	for _, c := range job.Status.Conditions {
-		holds[c.Type] = c.Status == corev1.ConditionTrue
+		isTrue[c.Type] = c.Status == corev1.ConditionTrue
 	}
 
 	// Several conditions may be true at once. The final ones take precedence.
 	switch {
-	case holds[batchv1.JobComplete]:
+	case isTrue[batchv1.JobComplete]:
 		return "Complete"
-	case holds[batchv1.JobFailed]:
+	case isTrue[batchv1.JobFailed]:
 		return "Failed"
 	case job.DeletionTimestamp != nil:
 		return "Terminating"
-	case holds[batchv1.JobSuspended]:
+	case isTrue[batchv1.JobSuspended]:
 		return "Suspended"
-	case holds[batchv1.JobFailureTarget]:
+	case isTrue[batchv1.JobFailureTarget]:
 		return "FailureTarget"
-	case holds[batchv1.JobSuccessCriteriaMet]:
+	case isTrue[batchv1.JobSuccessCriteriaMet]:
 		return "SuccessCriteriaMet"
 	}
 	return "Running"
