@@ -1,4 +1,6 @@
-// Package openapi makes OpenAPI v3 schemas of Go types by reflection: names,
-// types, documentation, and how lists are patched. It covers what kubectl explain
-// and kubectl apply need.
+// Package openapi builds the OpenAPI v3 documents of harktest's API server,
+// which package httpapi serves. They contain what kubectl explain and kubectl
+// apply need: the names, types and documentation of fields, and how lists are
+// patched. The schema of a built-in kind is derived from its Go type by
+// reflection, and that of a custom resource comes from its CRD.
 package openapi

@@ -54,11 +54,12 @@ func untypedName(k *kind.Kind) string {
 // addCommonFields returns a copy of a custom resource's schema with the fields
 // apiVersion, kind and metadata. It adds the schemas that these refer to.
 func (s Schemas) addCommonFields(schema Schema) Schema {
-	// The schema belongs to the kind, and must not be changed.
+	// The schema belongs to the kind, and must not be changed. Clone is shallow,
+	// so the properties, which may be missing, need a copy of their own.
 	schema = maps.Clone(schema)
-	own, _ := schema["properties"].(Schema)
+	declared, _ := schema["properties"].(Schema)
 	properties := Schema{}
-	maps.Copy(properties, own)
+	maps.Copy(properties, declared)
 
 	// PartialObjectMetadata consists of exactly these three fields.
 	s.addFields(reflect.TypeFor[metav1.PartialObjectMetadata](), properties)
@@ -66,13 +67,16 @@ func (s Schemas) addCommonFields(schema Schema) Schema {
 	return schema
 }
 
+// gvkOf returns the group, version and kind in the form that the extension
+// x-kubernetes-group-version-kind uses.
 func gvkOf(k *kind.Kind) map[string]any {
 	return map[string]any{"group": k.GVK.Group, "version": k.GVK.Version, "kind": k.GVK.Kind}
 }
 
-// describePaths returns the "paths" section, with the operations on single
-// objects. kubectl looks there for the parameter fieldValidation, which shows
-// that the server validates fields.
+// describePaths returns the "paths" section. It lists only the operations that
+// create, read, patch and replace an object, whether or not a kind supports
+// them. kubectl looks there for the parameter fieldValidation, which shows that
+// the server validates fields.
 func describePaths(base string, kinds []*kind.Kind) map[string]any {
 	paths := map[string]any{}
 	for _, k := range kinds {
@@ -90,7 +94,8 @@ func describePaths(base string, kinds []*kind.Kind) map[string]any {
 	return paths
 }
 
-// operation describes one action on a kind, with the parameters of a write.
+// operation describes one action on a kind, such as "patch". Every action gets
+// the parameters of a write, even "get".
 func operation(k *kind.Kind, action string) map[string]any {
 	parameter := func(name string) map[string]any {
 		return map[string]any{

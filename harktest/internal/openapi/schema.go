@@ -27,9 +27,9 @@ type Schemas map[string]Schema
 // refPrefix precedes the name of a schema in a reference to it.
 const refPrefix = "#/components/schemas/"
 
-// customSchemas describes the types whose JSON does not follow from their
-// fields.
-var customSchemas = map[reflect.Type]Schema{
+// fixedSchemas describes the types that encode themselves, so that their JSON
+// does not follow from their Go fields.
+var fixedSchemas = map[reflect.Type]Schema{
 	reflect.TypeFor[metav1.Time]():          {"type": "string", "format": "date-time"},
 	reflect.TypeFor[metav1.MicroTime]():     {"type": "string", "format": "date-time"},
 	reflect.TypeFor[metav1.Duration]():      {"type": "string"},
@@ -45,8 +45,8 @@ var customSchemas = map[reflect.Type]Schema{
 	},
 }
 
-// Add adds the schema of a struct type and of all types that it uses, and
-// returns its name.
+// Add adds the schema of a struct type and those of all structs that it uses,
+// unless they are there already. It returns the name of the schema of t.
 func (s Schemas) Add(t reflect.Type) string {
 	name := modelName(t)
 	if s[name] != nil {
@@ -60,8 +60,8 @@ func (s Schemas) Add(t reflect.Type) string {
 	if doc := docsOf(t)[""]; doc != "" {
 		schema["description"] = doc
 	}
-	if custom, ok := customSchemas[t]; ok {
-		maps.Copy(schema, custom)
+	if fixed, ok := fixedSchemas[t]; ok {
+		maps.Copy(schema, fixed)
 		return name
 	}
 
@@ -96,7 +96,9 @@ func (s Schemas) addFields(t reflect.Type, properties Schema) (required []any) {
 
 		name = cmp.Or(name, field.Name)
 		properties[name] = s.addProperty(field, docs[name])
-		if !strings.Contains(options, "omit") && field.Type.Kind() != reflect.Pointer {
+
+		isOptional := strings.Contains(options, "omit") || field.Type.Kind() == reflect.Pointer
+		if !isOptional {
 			required = append(required, name)
 		}
 	}
@@ -155,8 +157,10 @@ func (s Schemas) addType(t reflect.Type) Schema {
 	return Schema{}
 }
 
-// docsOf returns the documentation that a generated type carries: of its fields
-// by their JSON names, and of itself by "".
+// docsOf returns the documentation that is generated into the types of the
+// Kubernetes API. The keys are the JSON names of the fields, and the key ""
+// holds the documentation of the type itself. It returns nil for a type without
+// documentation.
 func docsOf(t reflect.Type) map[string]string {
 	documented, ok := reflect.Zero(t).Interface().(interface{ SwaggerDoc() map[string]string })
 	if !ok {
