@@ -17,9 +17,12 @@ import (
 )
 
 // Apply performs a server-side apply. body holds the fields that o.Manager
-// wants to own, as YAML or JSON. Apply merges them into the object, or creates
-// the object if it is missing; created reports which. It returns a conflict if
-// it would change a field of another manager, unless o.Force is set.
+// wants to own, as YAML or JSON. Apply merges them into the object. If the
+// object is missing, Apply creates it, unless the target is a subresource. If
+// err is nil, created reports whether the object is new.
+//
+// Apply returns a Conflict error if it would change a field of another manager,
+// unless o.Force is set.
 func (s *Service) Apply(
 	t Target, body []byte, o WriteOptions,
 ) (version *object.Version, created bool, err error) {
@@ -28,16 +31,17 @@ func (s *Service) Apply(
 		return nil, false, err
 	}
 
-	// The field manager sets the defaults and managedFields as it merges.
-	o.tracked = true
+	// The field manager, which does the merging, also sets the defaults and
+	// managedFields.
+	o.skipDefaultAndTrack = true
 
 	// Try again if another client changes or creates the object in the meantime.
 	for {
-		version, created, err = s.tryApply(t, wanted, o)
-		// Together with an error, created means that a creation was attempted.
-		lostRace := errors.Is(err, mvcc.ErrConflict) || created && apierrors.IsAlreadyExists(err)
-		if !lostRace {
-			return version, created, err
+		version, wasMissing, err := s.tryApply(t, wanted, o)
+		changedByOther := errors.Is(err, mvcc.ErrConflict)
+		createdByOther := wasMissing && apierrors.IsAlreadyExists(err)
+		if !changedByOther && !createdByOther {
+			return version, wasMissing, err
 		}
 	}
 }
@@ -73,7 +77,8 @@ func decodeYAMLOrJSON(body []byte) (*unstructured.Unstructured, error) {
 		body = converted
 	}
 
-	// This decoder turns integers into int64, like those of other requests.
+	// encoding/json would decode every number as a float64. This decoder turns
+	// integers into int64, as the decoders of other requests do.
 	obj := &unstructured.Unstructured{}
 	if err := utiljson.Unmarshal(body, &obj.Object); err != nil {
 		return nil, err
@@ -111,7 +116,7 @@ func checkApply(t Target, wanted *unstructured.Unstructured, o WriteOptions) err
 func (s *Service) tryApply(
 	t Target, wanted *unstructured.Unstructured, o WriteOptions,
 ) (version *object.Version, wasMissing bool, err error) {
-	manager, err := s.fieldManager(t)
+	manager, err := s.fieldManagerFor(t)
 	if err != nil {
 		return nil, false, apierrors.NewInternalError(err)
 	}
@@ -126,6 +131,8 @@ func (s *Service) tryApply(
 	}
 
 	version, err = s.tryUpdate(t, record, func(current runtime.Object) (runtime.Object, error) {
+		// The field manager needs the apiVersion and kind, which stored objects
+		// with a Go type lack.
 		current.GetObjectKind().SetGroupVersionKind(t.Kind.GVK)
 		return manager.Apply(current, wanted.DeepCopy(), o.Manager, o.Force)
 	}, o)
@@ -146,8 +153,8 @@ func (s *Service) createByApply(
 		return nil, CheckName(obj, t) // the API's error for a missing name
 	}
 
-	// A client that sends a UID means an object that no longer exists. Create
-	// would discard the UID and succeed.
+	// A client that sends a UID wants to change an object that no longer exists.
+	// Create would discard the UID and succeed, so it is checked here.
 	if accessor.GetUID() != "" {
 		return nil, t.conflictError(errors.New(
 			"uid mismatch: the provided object specified uid " + string(accessor.GetUID()) +

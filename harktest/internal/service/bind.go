@@ -28,7 +28,7 @@ func (s *Service) Bind(t Target, b *corev1.Binding, o WriteOptions) (*object.Ver
 	}
 
 	t.Subresource = "binding"
-	o.tracked = true // a binding has no field manager
+	o.skipDefaultAndTrack = true // a binding records no owner in managedFields
 	return s.Update(t, func(current runtime.Object) (runtime.Object, error) {
 		pod := current.(*corev1.Pod)
 		if err := checkBindable(t, pod, b); err != nil {
@@ -39,8 +39,8 @@ func (s *Service) Bind(t Target, b *corev1.Binding, o WriteOptions) (*object.Ver
 	}, o)
 }
 
-// checkBindable returns a conflict if the binding is meant for another pod of
-// the same name, or if the pod no longer needs a node.
+// checkBindable returns a Conflict error if the binding is meant for another
+// pod of the same name, or if the pod is being deleted or already has a node.
 func checkBindable(t Target, pod *corev1.Pod, b *corev1.Binding) error {
 	switch {
 	case b.UID != "" && b.UID != pod.UID:

@@ -14,21 +14,29 @@ import (
 )
 
 // This file contains the last step of every write, which puts the finished
-// object into the store. The functions that take a record return
-// mvcc.ErrConflict if it is no longer current. Their caller then reads the
-// object again and starts over.
+// object into the store.
+//
+// A write holds no lock between reading an object and storing the result, so
+// another write may come in between. The functions that replace or remove an
+// object therefore take the Record that the write has read, and return
+// mvcc.ErrConflict if that record is no longer current. Most callers then read
+// the object again and start over.
 
 // storeChange is one creation, update or removal in the store.
 type storeChange = mvcc.Change[*object.Version]
 
-// commit stores a change and carries out its consequences: a change of a CRD
-// updates the served kinds, and any other change is reported to
-// Options.OnChange.
+// commit stores a change and carries out its consequences. A change of a
+// CustomResourceDefinition (CRD) updates the kinds that are served. Any other
+// change is reported to Options.OnChange. Either may advance the deletion of a
+// CRD, and so cause further writes before commit returns.
 func (s *Service) commit(t Target, c storeChange) error {
 	if c.Resource == crdStorage {
 		if err := s.commitDefinition(c); err != nil {
 			return err
 		}
+
+		// These steps write to the store themselves, so they can run only after
+		// commitDefinition has released definitionsMu.
 		s.finalizeDefinition(c.Key.Name)
 		s.reassignFreedNames(c.Key.Name)
 		return nil
@@ -53,8 +61,8 @@ func (s *Service) commit(t Target, c storeChange) error {
 	s.reportChange(t, before, c)
 
 	if hasDefinition && c.Delete {
-		// The CRD, which is named after the resource, may be waiting for this
-		// removal.
+		// If the CRD is being deleted, it may be waiting for this removal. The name
+		// of a CRD, PLURAL.GROUP, is also the name of its resource in the store.
 		s.finalizeDefinition(c.Resource)
 	}
 	return nil
@@ -98,6 +106,8 @@ func (s *Service) commitNew(t Target, obj runtime.Object, o WriteOptions) (*obje
 		return version, nil
 	}
 
+	// On a real server this check belongs to the storage layer, which a dry run
+	// does not reach.
 	if v := version.Meta().GetResourceVersion(); v != "" && v != "0" {
 		return nil, errors.New("resourceVersion should not be set on objects to be created")
 	}
@@ -123,9 +133,14 @@ func (s *Service) alreadyExistsError(t Target) error {
 	return err
 }
 
-// commitIfChanged replaces a record with an object of the target's kind, unless
-// the stored form stays the same. That form includes the version in which a
-// custom resource is stored.
+// commitIfChanged replaces a record with next, an object of the target's kind,
+// and returns the result. If next would be stored exactly as the record is,
+// nothing is written and the record's value is returned, so that watches get no
+// event.
+//
+// The comparison includes the API version in which a custom resource is stored.
+// After its CRD has got a new storage version, even an update without changes
+// therefore rewrites the object.
 func (s *Service) commitIfChanged(
 	t Target, record *Record, next runtime.Object, dryRun bool,
 ) (*object.Version, error) {
@@ -140,8 +155,8 @@ func (s *Service) commitIfChanged(
 	return s.commitUnlessDryRun(t, record, version, dryRun)
 }
 
-// isNoOpUpdate reports whether a new version changes nothing. Both versions
-// still have the old resourceVersion.
+// isNoOpUpdate reports whether storing next in place of old would change
+// nothing. next must still have the resourceVersion of old.
 func isNoOpUpdate(old, next *object.Version) bool {
 	k := old.Kind()
 
@@ -216,7 +231,8 @@ func (s *Service) commitRemoval(t Target, record *Record) (*object.Version, erro
 	return last, nil
 }
 
-// toStoredVersion converts an object of kind k to a version that can be stored.
+// toStoredVersion converts an object of kind k to its storage kind, and wraps
+// it for the store. The result may share its memory with obj.
 func toStoredVersion(k *kind.Kind, obj runtime.Object) (*object.Version, error) {
 	stored, err := toStorageKind(k, obj)
 	if err != nil {
@@ -225,7 +241,9 @@ func toStoredVersion(k *kind.Kind, obj runtime.Object) (*object.Version, error) 
 	return object.New(k.StorageKind(), stored), nil
 }
 
-// toStorageKind converts obj from the kind of a request to the stored kind.
+// toStorageKind converts obj from k, the API version of a request, to the API
+// version in which it is stored. These differ only for a CRD with several
+// versions. Otherwise obj itself is returned.
 func toStorageKind(k *kind.Kind, obj runtime.Object) (runtime.Object, error) {
 	if k.ToHub == nil {
 		return obj, nil

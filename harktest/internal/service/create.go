@@ -25,7 +25,11 @@ func (s *Service) Create(t Target, obj runtime.Object, o WriteOptions) (*object.
 	if err != nil {
 		return nil, BadRequest("%v", err)
 	}
-	deduplicateOwners(m, o)
+
+	// An object that has been through the field manager already stems from an
+	// apply. That is a patch, whose owners a real server checks after admission.
+	afterAdmission := o.skipDefaultAndTrack
+	deduplicateOwners(m, o, afterAdmission)
 
 	if m.GetGenerateName() == "" {
 		return s.tryCreate(t, obj, o)
@@ -55,7 +59,8 @@ func (s *Service) createWithGenerateName(
 	}
 }
 
-// conflictingName returns the name that an AlreadyExists error is about.
+// conflictingName returns the name that err is about. err must come from
+// alreadyExistsError.
 func conflictingName(err error) string {
 	status, _ := errors.AsType[*apierrors.StatusError](err)
 	return status.ErrStatus.Details.Name
@@ -69,24 +74,25 @@ func (s *Service) tryCreate(t Target, obj runtime.Object, o WriteOptions) (*obje
 	}
 	clearSystemMetadata(metadataOf(obj))
 
-	// The client owns the fields that it sends and their defaults, not the fields
-	// that the server adds later.
-	obj, err := s.defaultAndTrack(t, nil, obj, o)
+	// Ownership is recorded before the server sets its fields below, so that the
+	// client owns only the fields that it has sent and their defaults.
+	obj, err := s.defaultAndTrack(t, nil /* old */, obj, o)
 	if err != nil {
 		return nil, err
 	}
 
 	setSystemMetadata(t.Kind, metadataOf(obj))
 
-	// A status can be set only through its subresource. Nodes are the exception,
-	// because a kubelet sends the status with the new node.
+	// If the kind has a status subresource, the status can be set only there.
+	// Nodes are the exception, because a kubelet sends the status with the new
+	// node.
 	if t.Kind.Status && t.Kind.StorageName() != "nodes" {
 		clearStatus(obj)
 	}
 	if err := prepareForCreate(t, obj); err != nil {
 		return nil, err
 	}
-	s.beforeStore(obj, nil)
+	s.beforeStore(obj, nil /* old */)
 
 	if err := validateCreate(t, obj); err != nil {
 		return nil, err

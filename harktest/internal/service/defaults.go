@@ -35,8 +35,10 @@ func setDefaultPointer[T any](field **T, value T) {
 	}
 }
 
-// applyDefaults sets the API's defaults for common kinds, and those of the
-// definition for custom resources.
+// applyDefaults sets the defaults of obj, an object of kind k: those of the API
+// for the common built-in kinds, and those of the schema in its
+// CustomResourceDefinition for a custom resource. An unstructured object also
+// gets the apiVersion and kind of k.
 func applyDefaults(k *kind.Kind, obj runtime.Object) {
 	if k.IsUnstructured() {
 		obj.GetObjectKind().SetGroupVersionKind(k.GVK)
@@ -111,6 +113,8 @@ func defaultStatefulSet(s *appsv1.StatefulSet) {
 	setDefaultPointer(&s.Spec.RevisionHistoryLimit, 10)
 	setDefault(&s.Spec.PodManagementPolicy, appsv1.OrderedReadyPodManagement)
 
+	// Unlike a deployment, a stateful set gets the rollingUpdate field only if it
+	// names no strategy at all.
 	strategy := &s.Spec.UpdateStrategy
 	if strategy.Type == "" {
 		strategy.Type = appsv1.RollingUpdateStatefulSetStrategyType
@@ -145,7 +149,9 @@ func defaultJob(j *batchv1.Job) {
 	}
 	setDefaultPointer(&j.Spec.Parallelism, 1)
 
-	// The first default that is set wins, so special cases come first.
+	// setDefaultPointer keeps a value that is set, so the default for the special
+	// case must come before the general one. The same holds for
+	// PodReplacementPolicy below.
 	if j.Spec.BackoffLimitPerIndex != nil {
 		setDefaultPointer(&j.Spec.BackoffLimit, math.MaxInt32)
 	}
@@ -159,6 +165,7 @@ func defaultJob(j *batchv1.Job) {
 	}
 	setDefaultPointer(&j.Spec.PodReplacementPolicy, batchv1.TerminatingOrFailed)
 
+	// A job without labels gets those of its pod template.
 	if len(j.Labels) == 0 {
 		j.Labels = maps.Clone(j.Spec.Template.Labels)
 	}

@@ -32,7 +32,8 @@ func defaultPod(p *corev1.Pod) {
 	defaultPodSpec(&p.Spec)
 }
 
-// defaultRequests requests the limit of each resource that has no request.
+// defaultRequests sets the request of each resource that has only a limit to
+// that limit.
 func defaultRequests(r *corev1.ResourceRequirements) {
 	if r.Requests == nil && len(r.Limits) > 0 {
 		r.Requests = corev1.ResourceList{}
@@ -44,14 +45,17 @@ func defaultRequests(r *corev1.ResourceRequirements) {
 	}
 }
 
-// defaultHostPorts sets the host ports of a container in the host's network.
+// defaultHostPorts sets each missing hostPort to the containerPort. It is for
+// pods in the host's network, where the two are the same port.
 func defaultHostPorts(ports []corev1.ContainerPort) {
 	for i := range ports {
 		setDefault(&ports[i].HostPort, ports[i].ContainerPort)
 	}
 }
 
-// syncPodIPs makes podIP the first of podIPs. If they disagree, podIP wins.
+// syncPodIPs makes podIP equal to the first element of podIPs, by filling in
+// whichever is missing. If both are set and disagree, podIPs is replaced by a
+// list with only podIP.
 func syncPodIPs(s *corev1.PodStatus) {
 	first := ""
 	if len(s.PodIPs) > 0 {
@@ -191,8 +195,9 @@ var latestImage = regexp.MustCompile(
 		`[a-z0-9]+(([._]|__|-+|/)[a-z0-9]+)*` + // the repository, such as "team/my-app"
 		`(:latest(@(sha256:[a-f0-9]{64}|sha384:[a-f0-9]{96}|sha512:[a-f0-9]{128}))?)?$`)
 
-// defaultPullPolicy returns Always for a valid image with the tag latest, which
-// is implied if the image has neither a tag nor a digest.
+// defaultPullPolicy returns Always for a valid image name with the tag latest,
+// and IfNotPresent for any other. A name with neither a tag nor a digest counts
+// as having the tag latest.
 func defaultPullPolicy(image string) corev1.PullPolicy {
 	// Look for the tag only after the last slash, because a colon may also
 	// precede the port of a registry.
@@ -200,6 +205,8 @@ func defaultPullPolicy(image string) corev1.PullPolicy {
 	name, _, hasDigest := strings.Cut(name, "@")
 	_, tag, hasTag := strings.Cut(name, ":")
 
+	// latestImage is needed as well, because an invalid name gets IfNotPresent
+	// whatever its tag.
 	isLatest := tag == "latest" || (!hasTag && !hasDigest)
 	if isLatest && latestImage.MatchString(image) {
 		return corev1.PullAlways

@@ -11,8 +11,12 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// crdStorage is the name under which CustomResourceDefinitions (CRDs) are
-// stored.
+// This file parses CustomResourceDefinitions, which the code calls definitions
+// or CRDs, and sets their defaults and status.storedVersions. The other files
+// named definition*.go build on it to serve the kinds that CRDs describe.
+
+// crdStorage is the name under which CRDs are stored. It must equal the result
+// of Kind.StorageName for their row in the table of package kind.
 const crdStorage = "customresourcedefinitions.apiextensions.k8s.io"
 
 // definitionKind is the kind of CRDs themselves.
@@ -98,7 +102,8 @@ func readDefinition(obj runtime.Object) (*definition, error) {
 	return &d, nil
 }
 
-// setDefinitionDefaults sets the defaults of a definition.
+// setDefinitionDefaults sets the defaults of a CRD: its singular name, its list
+// kind, and its conversion. It leaves a malformed CRD unchanged.
 func setDefinitionDefaults(u *unstructured.Unstructured) {
 	d, err := readDefinition(u)
 	if err != nil {
@@ -139,7 +144,9 @@ func setConversionDefaults(spec map[string]any) {
 	}
 }
 
-// initDefinitionStatus sets the first status of a new definition.
+// initDefinitionStatus replaces the status of a new CRD with one that has only
+// storedVersions. The accepted names and the conditions are added when the CRD
+// is stored; see setAcceptedNames.
 func initDefinitionStatus(obj runtime.Object) error {
 	d, err := readDefinition(obj)
 	if err != nil {
@@ -151,7 +158,8 @@ func initDefinitionStatus(obj runtime.Object) error {
 	return addStoredVersion(u, d)
 }
 
-// prepareDefinitionUpdate adds a new storage version to the status.
+// prepareDefinitionUpdate records in the status of an updated CRD that its
+// storage version has changed, if it has.
 func prepareDefinitionUpdate(obj runtime.Object) error {
 	d, err := readDefinition(obj)
 	if err != nil {
@@ -160,7 +168,9 @@ func prepareDefinitionUpdate(obj runtime.Object) error {
 	return addStoredVersion(obj.(*unstructured.Unstructured), d)
 }
 
-// addStoredVersion adds the storage version to status.storedVersions.
+// addStoredVersion adds the storage version of a CRD to status.storedVersions,
+// the list of the versions in which objects may have been stored, unless it is
+// there already. d is the parsed form of u, and the result is written to u.
 func addStoredVersion(u *unstructured.Unstructured, d *definition) error {
 	stored := d.Status.StoredVersions
 	for _, v := range d.Spec.Versions {

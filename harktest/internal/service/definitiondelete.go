@@ -10,11 +10,15 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file deletes a CRD together with its custom resources. Delete marks the
-// CRD and adds cleanupFinalizer. Storing that change calls finalizeDefinition,
-// which purges the CRD, that is, deletes all its objects. Objects with
-// finalizers of their own may stay for a while. When the last one is gone,
-// cleanupFinalizer is removed, and the CRD with it unless it has others.
+// This file deletes a CustomResourceDefinition (CRD) together with its custom
+// resources. That takes three steps:
+//
+//  1. Delete marks the CRD with a deletionTimestamp and adds cleanupFinalizer.
+//  2. Storing the marked CRD calls finalizeDefinition, which deletes all of
+//     its custom resources. This is called a purge. Custom resources with
+//     finalizers of their own may stay for a while.
+//  3. When the last custom resource is gone, finalizeDefinition removes
+//     cleanupFinalizer. That removes the CRD, unless it has other finalizers.
 
 // cleanupFinalizer delays the removal of a CRD until its objects are gone.
 const cleanupFinalizer = "customresourcecleanup.apiextensions.k8s.io"
@@ -25,7 +29,8 @@ const (
 	reasonDeletionInProgress = "InstanceDeletionInProgress"
 )
 
-// markDefinitionDeleting starts the deletion of a definition.
+// markDefinitionDeleting gives a CRD its deletionTimestamp, cleanupFinalizer
+// and the condition Terminating. The caller stores the result.
 func markDefinitionDeleting(u *unstructured.Unstructured) error {
 	now := timestamp(time.Now())
 	u.SetDeletionTimestamp(&now)
@@ -53,8 +58,9 @@ func setTerminating(u *unstructured.Unstructured, reason, message string) error 
 	return setDefinitionStatus(u, d.Status)
 }
 
-// finalizeDefinition advances the deletion of a CRD, if one is under way. It is
-// called after each change of the CRD, and each removal of one of its objects.
+// finalizeDefinition advances the deletion of the named CRD, if one is under
+// way. commit calls it after each change of the CRD, and after each removal of
+// one of its custom resources. The caller must not hold s.definitionsMu.
 func (s *Service) finalizeDefinition(name string) {
 	kinds, ok := s.beginPurge(name)
 	if !ok {
@@ -68,14 +74,16 @@ func (s *Service) finalizeDefinition(name string) {
 	}
 	s.endPurge(name)
 
-	// Look for remaining objects only after endPurge. An earlier removal is then
-	// seen here, and a later one runs finalizeDefinition again.
+	// While the purge runs, calls of finalizeDefinition by other removals return
+	// at once. Looking for remaining objects only after endPurge makes up for
+	// that: a removal before endPurge is seen here, and a later one can begin a
+	// purge of its own.
 	mustWait := isServed && s.hasObjects(name)
 
 	s.editDefinition(name, func(crd *unstructured.Unstructured) (changed bool) {
 		switch {
 		case !awaitsCleanup(crd):
-			return false
+			return false // cleanupFinalizer is gone already
 		case mustWait:
 			return markCleanupInProgress(crd)
 		}
@@ -84,7 +92,8 @@ func (s *Service) finalizeDefinition(name string) {
 	})
 }
 
-// hasObjects reports whether any object of a resource exists.
+// hasObjects reports whether any object of a resource exists. The resource of a
+// CRD's objects has the same name as the CRD, PLURAL.GROUP.
 func (s *Service) hasObjects(resource string) bool {
 	for range s.store.LatestSnapshot(resource).All("", watch.Key{}) {
 		return true
@@ -104,9 +113,10 @@ func removeCleanupFinalizer(crd *unstructured.Unstructured) {
 	crd.SetFinalizers(slices.DeleteFunc(crd.GetFinalizers(), isCleanup))
 }
 
-// markCleanupInProgress records in a CRD's status that it waits for its
-// objects. It does so only once, because each write of the CRD leads here
-// again.
+// markCleanupInProgress records in a CRD's status that it waits for its custom
+// resources. It changes nothing if the status says so already. Each write of
+// the CRD calls finalizeDefinition again, so the writes would otherwise never
+// end.
 func markCleanupInProgress(crd *unstructured.Unstructured) (changed bool) {
 	isInProgress := func(c definitionCondition) bool { return c.Reason == reasonDeletionInProgress }
 	d, err := readDefinition(crd)
@@ -118,28 +128,33 @@ func markCleanupInProgress(crd *unstructured.Unstructured) (changed bool) {
 	return err == nil
 }
 
-// beginPurge claims the deletion of a CRD's objects, and returns its kinds. ok
-// is false if the CRD is not being deleted, or another purge is running.
-// Otherwise the caller must call endPurge.
+// beginPurge claims the deletion of a CRD's custom resources, and returns the
+// CRD's kinds. Without the claim, each removal during a purge would start
+// another purge inside the first.
+//
+// ok is false if the CRD is not being deleted, or if a purge is running
+// already. If ok is true, the caller must call endPurge.
 func (s *Service) beginPurge(name string) (kinds []*kind.Kind, ok bool) {
 	s.definitionsMu.Lock()
 	defer s.definitionsMu.Unlock()
 
-	d := s.definitions[name]
-	isTerminating := d != nil && d.terminating
-	if !isTerminating || d.purging {
+	served := s.definitions[name]
+	isTerminating := served != nil && served.terminating
+	if !isTerminating || served.purging {
 		return nil, false
 	}
-	d.purging = true
-	return d.kinds, true
+	served.purging = true
+	return served.kinds, true
 }
 
 // endPurge releases the claim of beginPurge.
 func (s *Service) endPurge(name string) {
 	s.definitionsMu.Lock()
 	defer s.definitionsMu.Unlock()
-	if d := s.definitions[name]; d != nil {
-		d.purging = false
+
+	// The CRD may have been removed during the purge.
+	if served := s.definitions[name]; served != nil {
+		served.purging = false
 	}
 }
 
@@ -150,7 +165,8 @@ func (s *Service) deleteAllOfKind(k *kind.Kind) {
 	for record := range s.store.LatestSnapshot(k.StorageName()).All("", watch.Key{}) {
 		t.Namespace = record.Key.Namespace
 		t.Name = record.Key.Name
-		// The object may be gone already.
+		// The error is ignored, because another request may have removed the object
+		// already. finalizeDefinition checks afterwards whether any are left.
 		_, _, _ = s.deleteTarget(t, deleteRequest{})
 	}
 }

@@ -12,14 +12,17 @@ import (
 	"github.com/gocampus/hark/harktest/internal/kind"
 )
 
-// This file translates a CRD into kinds for the registry, one for each version.
-// All versions share their objects, which are written in the storage version.
-// Converting an object changes its apiVersion, as with the strategy None;
-// conversion webhooks are not called.
+// This file translates a CustomResourceDefinition (CRD) into kinds for the
+// registry, one for each of its API versions. All versions share the same
+// objects, which are written in the storage version. kind.Kind calls that
+// version the hub. Converting an object to another version changes its
+// apiVersion, as the conversion strategy None does. Conversion webhooks are not
+// called.
 
 // servedKinds returns the kinds to register for a CRD. The storage version
-// comes first, and is included even if clients cannot use it. There are no
-// kinds until the CRD is established.
+// comes first. It is included even if it is not served, because the other
+// versions store their objects in it. There are no kinds until the CRD has the
+// condition Established.
 func (d *definition) servedKinds() []*kind.Kind {
 	if !d.Status.isConditionTrue(conditionEstablished) {
 		return nil
@@ -32,7 +35,7 @@ func (d *definition) servedKinds() []*kind.Kind {
 		// Even the storage version needs a conversion, because objects may have
 		// been stored before it became the storage version.
 		k.FromHub = storageReader(k)
-		if i > 0 {
+		if isStorageVersion := i == 0; !isStorageVersion {
 			k.Hub = kinds[0]
 			k.ToHub = storageWriter(kinds[0])
 		}
@@ -57,7 +60,9 @@ func (d *definition) versionsStorageFirst() []definitionVersion {
 	return append(storage, others...)
 }
 
-// kindForVersion describes one version of a CRD under its accepted names.
+// kindForVersion returns the kind for one version of a CRD, without its
+// conversions. It uses status.acceptedNames, because a name in the spec may be
+// taken by another CRD.
 func (d *definition) kindForVersion(v definitionVersion) *kind.Kind {
 	names := d.Status.AcceptedNames
 	k := &kind.Kind{
@@ -139,7 +144,7 @@ func storageReader(k *kind.Kind) func(runtime.Object) (runtime.Object, error) {
 }
 
 // storageWriter returns a function that converts custom resources to the
-// storage kind k.
+// storage kind k, and sets the defaults of k's schema.
 func storageWriter(k *kind.Kind) func(runtime.Object) (runtime.Object, error) {
 	return func(obj runtime.Object) (runtime.Object, error) {
 		stored := copyAsKind(k, obj)

@@ -13,10 +13,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file computes the status of a CRD, which says under which names it is
-// served. Two CRDs of a group cannot share a name. If both ask for the short
-// name "w", the second is stored with the condition NamesAccepted=False, and is
-// not served until the name becomes free.
+// This file computes the status of a CustomResourceDefinition (CRD), which says
+// under which names it is served. Two CRDs of a group cannot share a name. For
+// example, if a new CRD asks for a short name that another one has, it is
+// stored with the condition NamesAccepted=False, and is not served until the
+// name becomes free. A CRD that is served already keeps its old name instead.
 
 // definitionStatus is the status of a CustomResourceDefinition.
 type definitionStatus struct {
@@ -66,7 +67,8 @@ func (s *definitionStatus) setCondition(c definitionCondition) {
 	s.Conditions[i] = c
 }
 
-// setDefinitionStatus writes names and conditions to the status of an object.
+// setDefinitionStatus writes the accepted names and the conditions of s to the
+// CRD u. It leaves status.storedVersions unchanged.
 func setDefinitionStatus(u *unstructured.Unstructured, s definitionStatus) error {
 	var conditions []any
 	for _, c := range s.Conditions {
@@ -84,16 +86,18 @@ func setDefinitionStatus(u *unstructured.Unstructured, s definitionStatus) error
 		u.Object, s.AcceptedNames.toUnstructured(), "status", "acceptedNames")
 }
 
-// takenNames holds the names that are in use in an API group. A name conflicts
-// only with those in the same set.
+// takenNames holds the names that are in use in an API group. Names of
+// resources and names of kinds are kept apart, because they do not conflict
+// with each other.
 type takenNames struct {
 	resources map[string]bool // plurals, singulars and short names
 	kinds     map[string]bool // kinds and list kinds
 }
 
-// takenNames returns the names that are in use in a group, other than by the
-// CRD named except. The caller holds s.definitionsMu.
-func (s *Service) takenNames(group, except string) takenNames {
+// namesTakenIn returns the names that are in use in a group, other than by the
+// CRD named except. The caller holds s.definitionsMu, so that no CRD gains or
+// loses a name in the meantime.
+func (s *Service) namesTakenIn(group, except string) takenNames {
 	taken := takenNames{resources: map[string]bool{}, kinds: map[string]bool{}}
 	for _, d := range s.otherDefinitions(group, except) {
 		taken.add(d.Status.AcceptedNames)
@@ -139,9 +143,10 @@ func (t takenNames) add(n definitionNames) {
 	t.kinds[n.ListKind] = true
 }
 
-// acceptNames copies the names that are free from the spec to the status, and
-// updates the conditions. Where a name is taken, the one that was accepted
-// earlier stays. If several names conflict, the condition reports the last.
+// acceptNames copies the names that are free from the spec of d to its status,
+// and updates the conditions NamesAccepted and Established. If a name is taken,
+// the status keeps the name that it had before. If several names are taken,
+// NamesAccepted reports the last conflict.
 func (d *definition) acceptNames(taken takenNames) {
 	condition := definitionCondition{
 		Type:    conditionNamesAccepted,
@@ -161,7 +166,7 @@ func (d *definition) acceptNames(taken takenNames) {
 	names := &d.Status.AcceptedNames
 	report("PluralConflict", acceptName(&names.Plural, wanted.Plural, taken.resources))
 	report("SingularConflict", acceptName(&names.Singular, wanted.Singular, taken.resources))
-	report("ShortNamesConflict", acceptAll(&names.ShortNames, wanted.ShortNames, taken.resources))
+	report("ShortNamesConflict", acceptList(&names.ShortNames, wanted.ShortNames, taken.resources))
 	report("KindConflict", acceptName(&names.Kind, wanted.Kind, taken.kinds))
 	report("ListKindConflict", acceptName(&names.ListKind, wanted.ListKind, taken.kinds))
 	names.Categories = wanted.Categories // CRDs may share these
@@ -170,8 +175,8 @@ func (d *definition) acceptNames(taken takenNames) {
 	d.setEstablished(condition.Status == "True")
 }
 
-// acceptName sets *accepted to wanted, or returns an error if that is a new
-// name and is taken.
+// acceptName sets *accepted to wanted. If wanted differs from *accepted and is
+// taken, it returns an error instead.
 func acceptName(accepted *string, wanted string, taken map[string]bool) error {
 	if wanted != *accepted && taken[wanted] {
 		return fmt.Errorf("%q is already in use", wanted)
@@ -180,8 +185,8 @@ func acceptName(accepted *string, wanted string, taken map[string]bool) error {
 	return nil
 }
 
-// acceptAll is acceptName for a list. It accepts all of the names or none.
-func acceptAll(accepted *[]string, wanted []string, taken map[string]bool) error {
+// acceptList is acceptName for a list. It accepts all of the names or none.
+func acceptList(accepted *[]string, wanted []string, taken map[string]bool) error {
 	var conflicts []string
 	for _, name := range wanted {
 		if !slices.Contains(*accepted, name) && taken[name] {
@@ -200,12 +205,13 @@ func acceptAll(accepted *[]string, wanted []string, taken map[string]bool) error
 }
 
 // setEstablished sets the condition Established, which means that the CRD is
-// served. accepted is whether all its names are accepted.
-func (d *definition) setEstablished(accepted bool) {
+// served. allAccepted says whether all of its names are accepted. Once the
+// condition is true, setEstablished leaves it so.
+func (d *definition) setEstablished(allAccepted bool) {
 	switch {
 	case d.Status.isConditionTrue(conditionEstablished):
 		// After a later conflict, the CRD is still served under its old names.
-	case accepted:
+	case allAccepted:
 		d.Status.setCondition(definitionCondition{
 			Type:    conditionEstablished,
 			Status:  "True",

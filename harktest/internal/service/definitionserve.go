@@ -18,6 +18,10 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file keeps the registry of kinds in step with the stored
+// CustomResourceDefinitions (CRDs). commit passes each write of a CRD to
+// commitDefinition, which registers, replaces or removes the CRD's kinds.
+
 // servedDefinition links a stored CRD to the kinds that are registered for it.
 // Service.definitionsMu guards it.
 //
@@ -29,7 +33,9 @@ type servedDefinition struct {
 	// the CRD is established.
 	kinds []*kind.Kind
 
-	// These identify the state of the CRD from which kinds was derived.
+	// uid, generation and names identify the state of the CRD from which kinds
+	// was derived. names holds the accepted names, which are in the status and so
+	// can change without a new generation.
 	uid        types.UID
 	generation int64
 	names      definitionNames
@@ -38,36 +44,39 @@ type servedDefinition struct {
 	// created from then on.
 	terminating bool
 
-	// purging is set while finalizeDefinition deletes the CRD's objects. It keeps
-	// each of those removals from starting the same work again.
+	// purging is set while finalizeDefinition deletes the CRD's custom resources.
+	// Each of those removals calls finalizeDefinition again, which returns at
+	// once while purging is set.
 	purging bool
 }
 
-// hasSameSource reports whether d and other stem from the same CRD, with the
+// hasSameSource reports whether sd and other stem from the same CRD, with the
 // same spec and accepted names.
-func (d *servedDefinition) hasSameSource(other *servedDefinition) bool {
-	return d.uid == other.uid &&
-		d.generation == other.generation &&
-		equality.Semantic.DeepEqual(d.names, other.names)
+func (sd *servedDefinition) hasSameSource(other *servedDefinition) bool {
+	return sd.uid == other.uid &&
+		sd.generation == other.generation &&
+		equality.Semantic.DeepEqual(sd.names, other.names)
 }
 
 // checkDefinitionActive rejects a new object whose CRD is gone or being
 // deleted. The caller holds s.definitionsMu.
 func (s *Service) checkDefinitionActive(t Target) error {
-	d := s.definitions[t.Kind.StorageName()]
+	served := s.definitions[t.Kind.StorageName()]
 	switch {
-	// If the UID differs, the CRD was deleted and created again after the request
-	// had looked up its kind.
-	case d == nil || d.uid != t.Kind.Definition:
+	case served == nil || served.uid != t.Kind.Definition:
+		// The CRD was deleted after the request had looked up its kind. If the UID
+		// differs, another CRD has taken its name since.
 		return GenericStatusError(http.StatusNotFound, "404 page not found")
-	case d.terminating:
+	case served.terminating:
 		reason := errors.New("create not allowed while custom resource definition is terminating")
 		return apierrors.NewForbidden(t.Kind.Resource(), t.Name, reason)
 	}
 	return nil
 }
 
-// commitDefinition stores a definition and updates the served kinds.
+// commitDefinition stores or removes a CRD, and updates the served kinds. It
+// holds s.definitionsMu throughout, so that two CRDs cannot both be given the
+// same free name.
 func (s *Service) commitDefinition(c storeChange) error {
 	s.definitionsMu.Lock()
 	defer s.definitionsMu.Unlock()
@@ -107,7 +116,7 @@ func (s *Service) setAcceptedNames(v *object.Version) (*definition, error) {
 		return d, nil
 	}
 
-	d.acceptNames(s.takenNames(d.Spec.Group, d.Metadata.Name))
+	d.acceptNames(s.namesTakenIn(d.Spec.Group, d.Metadata.Name))
 
 	// A CRD must not replace a kind that was registered without one.
 	for _, k := range d.servedKinds() {
@@ -130,8 +139,9 @@ func (s *Service) removeServedKinds(name string) error {
 	return s.kinds.Replace(old.kinds, nil)
 }
 
-// updateServedKinds registers the kinds of a new or changed CRD. The caller
-// holds s.definitionsMu for writing.
+// updateServedKinds records a new or changed CRD in s.definitions, and replaces
+// its registered kinds if they are out of date. The caller holds
+// s.definitionsMu for writing.
 func (s *Service) updateServedKinds(name string, d *definition) error {
 	old := s.definitions[name]
 	if old == nil {
@@ -175,8 +185,9 @@ func (s *Service) ServedKind(gvr schema.GroupVersionResource) *kind.Kind {
 	return s.kinds.ByResource(gvr)
 }
 
-// reassignFreedNames is called after the named CRD was changed or removed. It
-// passes any names that became free to the CRDs that wait for them.
+// reassignFreedNames is called after the named CRD was changed or removed,
+// which may have freed some of its names. It passes those to the other CRDs of
+// the group that wait for them.
 func (s *Service) reassignFreedNames(changed string) {
 	// The name of a CRD has the form PLURAL.GROUP.
 	_, group, _ := strings.Cut(changed, ".")
@@ -184,9 +195,11 @@ func (s *Service) reassignFreedNames(changed string) {
 	for _, d := range s.otherDefinitions(group, changed) {
 		lacksNames := !d.Status.isConditionTrue(conditionNamesAccepted)
 		if lacksNames && d.Metadata.DeletionTimestamp == nil {
-			// Storing the CRD unchanged is enough, because commitDefinition accepts the
-			// names. Each such write leads here again, so it is made only if it gains a
-			// name. Otherwise two waiting CRDs would rewrite each other forever.
+			// Storing the waiting CRD unchanged is enough, because commitDefinition
+			// computes its accepted names anew. So wouldGainNames edits nothing, and
+			// only decides whether to write. Each write calls reassignFreedNames
+			// again, so without that test two waiting CRDs would rewrite each other
+			// forever.
 			s.editDefinition(d.Metadata.Name, s.wouldGainNames)
 		}
 	}
@@ -202,7 +215,7 @@ func (s *Service) wouldGainNames(crd *unstructured.Unstructured) bool {
 	before := d.Status.AcceptedNames
 
 	s.definitionsMu.RLock()
-	d.acceptNames(s.takenNames(d.Spec.Group, d.Metadata.Name))
+	d.acceptNames(s.namesTakenIn(d.Spec.Group, d.Metadata.Name))
 	s.definitionsMu.RUnlock()
 
 	return d.Status.isConditionTrue(conditionNamesAccepted) ||
@@ -210,8 +223,12 @@ func (s *Service) wouldGainNames(crd *unstructured.Unstructured) bool {
 }
 
 // editDefinition calls edit with a copy of a CRD, and stores the copy if edit
-// returns true. A CRD that is being deleted is removed with its last finalizer.
-// Conflicts are retried, and other errors are ignored.
+// returns true. If the CRD is being deleted and the copy has no finalizers
+// left, the CRD is removed instead. After a conflict, editDefinition starts
+// over.
+//
+// Other errors are ignored. The edit is the consequence of a write that has
+// already succeeded, and must not make that request fail.
 func (s *Service) editDefinition(name string, edit func(*unstructured.Unstructured) bool) {
 	for {
 		record := s.store.Get(crdStorage, watch.Key{Name: name})

@@ -23,19 +23,23 @@ import (
 //	running pod                  marked, with its grace period
 //	pod without a node           marked, and then removed
 //
-// It returns the object's last version, and whether the object is gone.
+// If err is nil, version is the last state of the object, and gone reports
+// whether it was removed, or would be if this were not a dry run.
 //
-// beforeRemoval, if not nil, lets other writes race with the deletion. Delete
-// calls it after deciding to remove an object without marking it. It then
-// removes the newest version, even if that has gained a finalizer.
+// A real server first decides to remove an object and then removes it, so
+// another write can come in between. beforeRemoval, if not nil, lets the caller
+// provoke that race. Delete calls it after deciding to remove an object without
+// marking it, except in a dry run. Delete then removes the newest state of the
+// object, even if that has gained a finalizer.
 func (s *Service) Delete(
 	t Target, o metav1.DeleteOptions, beforeRemoval func(),
 ) (version *object.Version, gone bool, err error) {
 	return s.deleteTarget(t, deleteRequest{options: o, beforeRemoval: beforeRemoval})
 }
 
-// DeleteInOneStep is like Delete, but an object that can be removed at once is
-// not marked first.
+// DeleteInOneStep is like Delete, but a pod that has nothing to wait for is
+// removed in one write, without being marked first. Objects that wait for a
+// finalizer or a grace period are still only marked.
 func (s *Service) DeleteInOneStep(t Target, o metav1.DeleteOptions) error {
 	_, _, err := s.deleteTarget(t, deleteRequest{options: o, oneStep: true})
 	return err
@@ -45,7 +49,8 @@ func (s *Service) DeleteInOneStep(t Target, o metav1.DeleteOptions) error {
 type deleteRequest struct {
 	options metav1.DeleteOptions
 
-	// oneStep skips the marking of an object that is removed at once.
+	// oneStep removes a pod that has nothing to wait for without marking it
+	// first. See DeleteInOneStep.
 	oneStep bool
 
 	// beforeRemoval may be nil. See Delete.
@@ -97,7 +102,9 @@ func (s *Service) tryDelete(
 	next := object.New(t.Kind, old.Copy())
 	wasMarked := old.Meta().GetDeletionTimestamp() != nil
 
-	// A CRD is only marked here. finalizeDefinition removes it after its objects.
+	// The first deletion of a CustomResourceDefinition (CRD) only marks it.
+	// Storing the mark starts the deletion of its custom resources, after which
+	// finalizeDefinition removes the CRD.
 	crd, isUnstructured := next.Object().(*unstructured.Unstructured)
 	isCRD := isUnstructured && t.Kind.StorageName() == crdStorage
 	if isCRD && !wasMarked {
@@ -108,6 +115,7 @@ func (s *Service) tryDelete(
 		return version, false, err
 	}
 
+	// markForDeletion changes next in place, which is safe until it is stored.
 	switch markForDeletion(next.Object(), d) {
 	case leaveUnchanged:
 		return old, false, nil
@@ -132,8 +140,9 @@ func (s *Service) tryDelete(
 // writes, in which controllers can see the mark.
 const markedPodLifetime = time.Millisecond
 
-// commitThenRemove replaces a record with a marked object, removes it in a
-// second write, and returns its last version.
+// commitThenRemove replaces a record with a marked pod, removes the pod in a
+// second write, and returns its last state. Between the two writes it may sleep
+// for markedPodLifetime. A dry run does neither write.
 func (s *Service) commitThenRemove(
 	t Target, record *Record, marked runtime.Object, d deleteRequest,
 ) (*object.Version, error) {
@@ -157,8 +166,9 @@ func (s *Service) commitThenRemove(
 	return s.commitRemoval(t, current)
 }
 
-// removeNewest removes the object that has the name now. Like a real server it
-// checks only the preconditions.
+// removeNewest removes whichever object has the target's name now. Like a real
+// server, it checks the preconditions of the request, but does not look at
+// finalizers again.
 func (s *Service) removeNewest(t Target, p *metav1.Preconditions) (*object.Version, error) {
 	for {
 		record := s.currentRecord(t)
@@ -197,12 +207,13 @@ func checkDeletePreconditions(t Target, m metav1.Object, p *metav1.Preconditions
 	return nil
 }
 
-// DeleteCollection deletes all objects that a list returns, and returns them.
-// It passes beforeRemoval to each Delete.
+// DeleteCollection lists objects, calls Delete with o and beforeRemoval for
+// each of them, and returns the list. It skips objects that are gone by then,
+// and stops at the first other error.
 func (s *Service) DeleteCollection(
-	t Target, l ListOptions, o metav1.DeleteOptions, beforeRemoval func(),
+	t Target, which ListOptions, o metav1.DeleteOptions, beforeRemoval func(),
 ) (*List, error) {
-	list, err := s.List(t, l)
+	list, err := s.List(t, which)
 	if err != nil {
 		return nil, err
 	}

@@ -11,21 +11,24 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// A deletionAction is what Delete must do with an object. An object that waits
-// for finalizers or a grace period is not removed, but marked: it gets a
-// deletionTimestamp, and a later request removes it. This file makes that
-// decision and sets the marks, without touching the store.
+// This file decides whether Delete removes an object or only marks it. An
+// object that waits for finalizers or a grace period is marked: it gets a
+// deletionTimestamp, and a later request removes it. The functions here change
+// a copy of the object, and do not touch the store.
+
+// A deletionAction is what Delete must do with an object.
 type deletionAction int
 
 const (
-	leaveUnchanged        deletionAction = iota // its grace period is already running
-	storeMarked                                 // it has something to wait for
-	storeMarkedThenRemove                       // it is a pod with nothing to wait for
-	removeAtOnce                                // it needs no mark
+	leaveUnchanged        deletionAction = iota // the request does not shorten a running grace period
+	storeMarked                                 // the object has something to wait for
+	storeMarkedThenRemove                       // the object is a pod with nothing to wait for
+	removeAtOnce                                // the object needs no mark
 )
 
-// markForDeletion gives obj the finalizers and marks that a request calls for,
-// and returns what to do with it.
+// markForDeletion returns what to do with obj. It also changes obj as the
+// request calls for: it sets the finalizers of the propagation policy, and the
+// deletionTimestamp and grace period if obj is to be stored as marked.
 func markForDeletion(obj runtime.Object, d deleteRequest) deletionAction {
 	m := metadataOf(obj)
 
@@ -50,7 +53,7 @@ func markForDeletion(obj runtime.Object, d deleteRequest) deletionAction {
 		markDeleting(obj)
 		return storeMarked
 	case graceful && !d.oneStep:
-		// The API always marks a pod before it removes it.
+		// A real server marks a pod even if it removes the pod right afterwards.
 		markGracefulDeletion(m, seconds)
 		return storeMarkedThenRemove
 	}
@@ -64,8 +67,9 @@ func isReadyForRemoval(m metav1.Object) bool {
 	return m.GetDeletionTimestamp() != nil && len(m.GetFinalizers()) == 0 && !hasGracePeriod
 }
 
-// waitsForContentDeletion reports whether an object waits for a controller that
-// removes its contents.
+// waitsForContentDeletion reports whether obj is a namespace that still has
+// finalizers in its spec. The namespace controller removes its own when it has
+// deleted the objects in the namespace.
 func waitsForContentDeletion(obj runtime.Object) bool {
 	namespace, ok := obj.(*corev1.Namespace)
 	return ok && len(namespace.Spec.Finalizers) > 0
@@ -75,9 +79,12 @@ func waitsForContentDeletion(obj runtime.Object) bool {
 // negative one.
 const negativeGraceSeconds = 1
 
-// gracePeriod returns whether a deletion is graceful, which only that of a pod
-// can be, and its grace period. The period is 0 if the deletion is not
-// graceful, or if the pod has no containers to stop.
+// gracePeriod returns whether a deletion is graceful, and its grace period.
+// Only the deletion of a pod can be graceful. For any other the period is 0.
+//
+// A graceful deletion may have a period of 0 too. In particular, a pod that has
+// no node or has ended gets 0 whatever the request asks for, because it has no
+// containers to stop.
 func gracePeriod(obj runtime.Object, o metav1.DeleteOptions) (graceful bool, seconds int64) {
 	pod, ok := obj.(*corev1.Pod)
 	if !ok {
@@ -104,8 +111,9 @@ func gracePeriod(obj runtime.Object, o metav1.DeleteOptions) (graceful bool, sec
 	return true, seconds
 }
 
-// shortenedGracePeriod returns the grace period of an object that is already
-// being deleted. Another deletion can only shorten it.
+// shortenedGracePeriod is gracePeriod for a pod that is already marked. Another
+// deletion can shorten the period, but not extend it. requested is nil if the
+// request names no period.
 func shortenedGracePeriod(m metav1.Object, requested *int64) (graceful bool, seconds int64) {
 	current := ptr.Deref(m.GetDeletionGracePeriodSeconds(), 0)
 	switch {
@@ -157,7 +165,7 @@ func markDeleting(obj runtime.Object) {
 		namespace.Status.Phase = corev1.NamespaceTerminating
 		return
 	}
-	m.SetDeletionGracePeriodSeconds(new(int64))
+	m.SetDeletionGracePeriodSeconds(ptr.To[int64](0))
 }
 
 // bumpGenerationIfUnmarked counts the start of a deletion as a new generation,

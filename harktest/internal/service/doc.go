@@ -14,6 +14,10 @@
 //	validate.go       check the result
 //	commit.go         store it
 //
+// The word "version" has three uses here. An API version, such as apps/v1, is
+// part of a kind.Kind. A resourceVersion is a number that the store counts up
+// with each change. An object.Version is one object at one resourceVersion.
+//
 // The files definition*.go serve CustomResourceDefinitions, which the code calls
 // definitions or CRDs.
 package service

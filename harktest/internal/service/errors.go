@@ -16,7 +16,8 @@ import (
 // This file contains the errors that several verbs share. Their codes and
 // messages imitate those of a real API server.
 
-// ErrModified is the API's error for an update of an old version.
+// ErrModified is the explanation in the API's Conflict error for an update that
+// is based on an old resourceVersion.
 var ErrModified = errors.New(
 	"the object has been modified; please apply your changes to the latest version and try again")
 
@@ -68,13 +69,15 @@ func (t Target) conflictError(err error) error {
 }
 
 // kindConflictError is like conflictError, but names the kind instead of the
-// resource. The API does so for deletions.
+// resource, as a real server does if a precondition of a deletion fails.
 func (t Target) kindConflictError(err error) error {
-	kind := schema.GroupResource{Group: t.Kind.GVK.Group, Resource: t.Kind.GVK.Kind}
-	return apierrors.NewConflict(kind, t.Name, err)
+	subject := schema.GroupResource{Group: t.Kind.GVK.Group, Resource: t.Kind.GVK.Kind}
+	return apierrors.NewConflict(subject, t.Name, err)
 }
 
-// storeErrorToAPI converts an error of the store to the API's.
+// storeErrorToAPI converts the error of a read from the store. A
+// resourceVersion that is too new becomes a timeout, and one that is too old
+// becomes Expired (410). Anything else is an internal error.
 func storeErrorToAPI(err error) error {
 	if future, ok := errors.AsType[*mvcc.FutureError](err); ok {
 		return tooLargeVersionError(future.Version, future.Current)

@@ -33,25 +33,30 @@ type managerKey struct {
 	subresource string
 }
 
-// defaultAndTrack sets the defaults of next, the object of a request. Then it
-// makes the request's manager the owner of the fields that differ from old,
-// which is nil for a new object. It does nothing if o.tracked is set.
+// defaultAndTrack sets the defaults of next, the object of a request, and
+// tracks its fields: it records in managedFields that o.Manager owns the fields
+// that differ from old. old is nil for a new object. The caller must go on with
+// the returned object.
+//
+// If o.skipDefaultAndTrack is set, next is returned unchanged.
 func (s *Service) defaultAndTrack(
 	t Target, old *object.Version, next runtime.Object, o WriteOptions,
 ) (runtime.Object, error) {
-	if o.tracked {
+	if o.skipDefaultAndTrack {
 		return next, nil
 	}
 	applyDefaults(t.Kind, next)
 
-	// Without TrackFields, tracking begins with an object's first apply.
+	// Without Options.TrackFields, tracking begins when an object first has
+	// managedFields, usually from an apply. Until then, any that the client sends
+	// are dropped.
 	hasManagers := old != nil && len(old.Meta().GetManagedFields()) > 0
 	if !s.options.TrackFields && !hasManagers {
 		metadataOf(next).SetManagedFields(nil)
 		return next, nil
 	}
 
-	manager, err := s.fieldManager(t)
+	manager, err := s.fieldManagerFor(t)
 	if err != nil {
 		return nil, apierrors.NewInternalError(err)
 	}
@@ -67,8 +72,10 @@ func (s *Service) defaultAndTrack(
 	return manager.UpdateNoErrors(live, next, o.Manager), nil
 }
 
-// restoreManagedFieldTimes restores the times of managedFields if nothing else
-// in the object has changed, so that the write makes no new version.
+// restoreManagedFieldTimes gives next the managedFields of old if the two
+// objects differ only in the times of those entries. The field manager may
+// renew a time for a change that the server then undoes, and that alone must
+// not give the object a new resourceVersion.
 func restoreManagedFieldTimes(old *object.Version, next runtime.Object) {
 	m := metadataOf(next)
 	before := old.Meta().GetManagedFields()
@@ -91,16 +98,17 @@ func restoreManagedFieldTimes(old *object.Version, next runtime.Object) {
 	}
 }
 
-// fieldManager returns the field manager of a kind. It is created on first use,
-// because that takes longer than the server's start.
-func (s *Service) fieldManager(t Target) (*fieldManager, error) {
-	k := managerKey{kind: t.Kind, subresource: t.Subresource}
+// fieldManagerFor returns the field manager of the target's kind and
+// subresource. It is created on first use, because creating one takes longer
+// than starting the server.
+func (s *Service) fieldManagerFor(t Target) (*fieldManager, error) {
+	key := managerKey{kind: t.Kind, subresource: t.Subresource}
 
 	s.managersMu.Lock()
-	get := s.managers[k]
+	get := s.managers[key]
 	if get == nil {
 		get = sync.OnceValues(func() (*fieldManager, error) { return newFieldManager(s.kinds, t) })
-		s.managers[k] = get
+		s.managers[key] = get
 	}
 	s.managersMu.Unlock()
 
@@ -108,13 +116,13 @@ func (s *Service) fieldManager(t Target) (*fieldManager, error) {
 	return get()
 }
 
-// dropFieldManagers removes the field managers of kinds that are no longer
-// served.
+// dropFieldManagers removes the field managers of old, the kinds that a change
+// of their CRD is about to replace.
 func (s *Service) dropFieldManagers(old []*kind.Kind) {
 	s.managersMu.Lock()
 	defer s.managersMu.Unlock()
-	maps.DeleteFunc(s.managers, func(k managerKey, _ func() (*fieldManager, error)) bool {
-		return slices.Contains(old, k.kind)
+	maps.DeleteFunc(s.managers, func(key managerKey, _ func() (*fieldManager, error)) bool {
+		return slices.Contains(old, key.kind)
 	})
 }
 
@@ -159,14 +167,15 @@ func ignoredFieldsByVersion(kinds *kind.Registry, t Target) map[string][]string 
 	return ignored
 }
 
-// fieldManagerScheme is the part of a scheme that the field manager of a kind
-// needs.
+// fieldManagerScheme stands in for a runtime.Scheme in the field manager of one
+// kind. It converts and creates objects of that kind, and sets their defaults.
 type fieldManagerScheme struct {
 	kind *kind.Kind
 }
 
-// ConvertToVersion implements runtime.ObjectConvertor. The field manager
-// converts objects to the versions that their managers have used.
+// ConvertToVersion implements runtime.ObjectConvertor. Each entry of
+// managedFields names the API version in which it was written, and the field
+// manager converts the object to that version to compare it.
 func (s fieldManagerScheme) ConvertToVersion(
 	in runtime.Object, target runtime.GroupVersioner,
 ) (runtime.Object, error) {
@@ -189,6 +198,8 @@ func (s fieldManagerScheme) ConvertToVersion(
 		return nil, runtime.NewNotRegisteredErrForKind(kind.SchemeName, to)
 	}
 
+	// The field manager's merge yields an unstructured object, which must get
+	// the kind's Go type back.
 	if isUnstructured {
 		in = s.kind.New()
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, in); err != nil {
@@ -199,7 +210,8 @@ func (s fieldManagerScheme) ConvertToVersion(
 	return in, nil
 }
 
-// Convert implements runtime.ObjectConvertor.
+// Convert implements runtime.ObjectConvertor. It always fails, because the
+// field manager uses only ConvertToVersion.
 func (s fieldManagerScheme) Convert(in, out, context any) error {
 	return errors.New("service: conversion into a given object is not needed")
 }

@@ -21,9 +21,9 @@ import (
 // ListOptions are the API's options of lists and watches.
 type ListOptions = internalversion.ListOptions
 
-// List is one page of a list. The service keeps no state between pages: the
-// continue token names the version of the first page, and the store's history
-// supplies the objects as they were then.
+// List is one page of a list. The service keeps no state between pages.
+// Instead, the continue token names the resourceVersion of the first page, and
+// the store's history supplies the objects as they were at that version.
 type List struct {
 	// Records holds the objects in the order of their keys.
 	Records []*Record
@@ -32,14 +32,16 @@ type List struct {
 	// Continue is the token for the next page, or "" on the last one.
 	Continue string
 	// Remaining is the number of objects after this page. It is nil on the last
-	// page, and for a list with a selector.
+	// page. As on a real server, it is also nil for a list with a label or field
+	// selector.
 	Remaining *int64
 }
 
 // storeSnapshot holds the objects of one kind at one resourceVersion.
 type storeSnapshot = mvcc.Snapshot[*object.Version]
 
-// List returns the objects of a kind. For the options see
+// List returns one page of the objects that the target and the selectors in o
+// match. For the meaning of the resourceVersion in o, see
 // https://kubernetes.io/docs/reference/using-api/api-concepts/#resource-versions.
 func (s *Service) List(t Target, o ListOptions) (*List, error) {
 	if err := validateListOptions(&o); err != nil {
@@ -65,7 +67,7 @@ func (s *Service) List(t Target, o ListOptions) (*List, error) {
 	// limit.
 	limit := o.Limit
 	if o.ResourceVersion == "0" && o.Continue == "" {
-		limit = 0
+		limit = 0 // no limit
 	}
 
 	list := &List{ResourceVersion: strconv.FormatUint(snapshot.Version, 10)}
@@ -93,9 +95,11 @@ func (s *Service) snapshotForFirstPage(k *kind.Kind, o ListOptions) (storeSnapsh
 
 	// Without resourceVersionMatch, a paginated list asks for exactly its
 	// version, and any other list for one that is at least as new.
-	exact := o.ResourceVersionMatch == metav1.ResourceVersionMatchExact ||
-		o.ResourceVersionMatch == "" && o.Limit > 0
-	if exact && version > 0 {
+	isExact := o.ResourceVersionMatch == metav1.ResourceVersionMatchExact
+	if o.ResourceVersionMatch == "" {
+		isExact = o.Limit > 0
+	}
+	if isExact && version > 0 {
 		return s.exactSnapshot(k, version)
 	}
 
@@ -119,8 +123,9 @@ func (s *Service) exactSnapshot(k *kind.Kind, version uint64) (storeSnapshot, er
 	return snapshot, nil
 }
 
-// fillPage adds up to limit matching records that follow start. A limit of 0
-// means all of them.
+// fillPage adds up to limit matching records that follow the key start. A limit
+// of 0 means all of them. If more records match, it also sets l.Continue, and
+// l.Remaining if there are no selectors.
 func (l *List) fillPage(snapshot storeSnapshot, sel objectSelector, start watch.Key, limit int64) {
 	for record := range snapshot.All(sel.namespace, start) {
 		if !sel.matches(record) {
@@ -154,6 +159,7 @@ const (
 	// tokenAPIVersion names the format of a token.
 	tokenAPIVersion = "meta.k8s.io/v1"
 	// newestVersion makes a token continue with whatever state is the newest.
+	// Such a token is offered to a client whose own token has expired.
 	newestVersion = -1
 )
 
@@ -212,12 +218,14 @@ func (s *Service) snapshotForContinue(k *kind.Kind, o ListOptions) (storeSnapsho
 		return storeSnapshot{}, watch.Key{}, err
 	}
 
-	if token.Version <= newestVersion {
+	// As on a real server, any negative version stands for newestVersion.
+	if token.Version < 0 {
 		return s.store.LatestSnapshot(k.StorageName()), start, nil
 	}
 
-	// A version that the store has not reached counts as expired too. A token can
-	// name one after a simulated restore from a backup.
+	// SnapshotAt fails if the version is too old, or if the store has not reached
+	// it. Both count as expired. The second case arises after
+	// mvcc.Store.SimulateRestore, which can lower the store's version.
 	snapshot, err := s.store.SnapshotAt(k.StorageName(), uint64(token.Version))
 	if err != nil {
 		// Offer a token that goes on from the same key in the newest state.

@@ -20,9 +20,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file lets tests arrange the store directly, without the rules of the
-// API. A loaded object keeps the status, UID and timestamps that Create would
-// discard.
+// This file lets tests put objects into the store directly, without most rules
+// of the API. This is called loading. A loaded object keeps the status, UID and
+// timestamps that Create would discard.
 
 // ifExists says what to do if a loaded object exists already.
 type ifExists int
@@ -32,9 +32,13 @@ const (
 	replaceIfExists
 )
 
-// Load stores an object almost without validation, and takes ownership of it.
-// It fills in defaults and missing metadata, and creates the object's namespace
-// if necessary. It fails if the object exists, unless that is a namespace.
+// Load stores obj under the namespace and name of the target, and takes
+// ownership of it. It checks only that the metadata is well-formed and that the
+// name fits into a URL, and for a CRD that it can be served. It fills in
+// defaults and missing metadata, and creates the namespace if necessary.
+//
+// If the object exists, Load returns an AlreadyExists error. The exception is
+// an existing namespace, which Load replaces.
 func (s *Service) Load(t Target, obj runtime.Object) error {
 	mode := failIfExists
 	if _, isNamespace := obj.(*corev1.Namespace); isNamespace {
@@ -60,9 +64,9 @@ func (s *Service) LoadOrReplace(t Target, obj runtime.Object) error {
 	}
 }
 
-// tryLoad makes one attempt to load an object. It returns mvcc.ErrConflict if
-// the object exists or, with replaceIfExists, if another request wrote it in
-// the meantime.
+// tryLoad makes one attempt to load an object. With failIfExists, it returns
+// mvcc.ErrConflict if the object exists. With replaceIfExists, it returns that
+// error if another request has written the object in the meantime.
 func (s *Service) tryLoad(t Target, obj runtime.Object, mode ifExists) error {
 	if err := object.CheckMeta(obj); err != nil {
 		return err
@@ -113,8 +117,10 @@ func (s *Service) ensureNamespace(t Target) error {
 	return err
 }
 
-// commitPacked stores a loaded object and packs it: if it has a protobuf
-// encoding, only that and the metadata stay in memory.
+// commitPacked stores a loaded object and then packs it, because a test may
+// load very many. Of a packed object, only the metadata and the protobuf
+// encoding stay in memory. Kinds without that encoding are stored as usual. See
+// object.Version.
 func (s *Service) commitPacked(t Target, obj runtime.Object, mode ifExists) error {
 	version := object.New(t.Kind, obj)
 	version.PrepareForPack()

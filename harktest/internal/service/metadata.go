@@ -23,7 +23,8 @@ import (
 // the timestamps and the generation. Create discards what the client sent and
 // sets these fields, and Update carries them over from the stored object.
 
-// metadataOf returns the metadata of an object of a served kind.
+// metadataOf returns the metadata of obj, which must be of a served kind.
+// Changing the result changes obj.
 func metadataOf(obj runtime.Object) metav1.Object { return obj.(metav1.Object) }
 
 // timestamp returns t as the API stores it: in UTC, and in whole seconds.
@@ -60,11 +61,12 @@ func setSystemMetadata(k *kind.Kind, m metav1.Object) {
 	}
 }
 
-// restoreSystemMetadata restores the metadata that clients cannot change.
+// restoreSystemMetadata copies the server's metadata from the stored object,
+// old, to that of an update, m. Most of these fields are overwritten. The UID
+// and the grace period are only filled in if the client has omitted them, so
+// that validation can reject a different value.
 func restoreSystemMetadata(m, old metav1.Object) {
 	m.SetGeneration(old.GetGeneration())
-
-	// A different UID is left in place, so that validation rejects it.
 	m.SetUID(cmp.Or(m.GetUID(), old.GetUID()))
 	m.SetCreationTimestamp(old.GetCreationTimestamp())
 
@@ -88,7 +90,9 @@ func (t Target) affectsGeneration() bool {
 	return false
 }
 
-// specChanged reports whether an update increases metadata.generation.
+// specChanged reports whether next differs from old in a way that increases
+// metadata.generation. Not every kind has a field named spec, so this compares
+// all top-level fields except for the metadata and the status.
 func specChanged(k *kind.Kind, next, old runtime.Object) bool {
 	if u, ok := next.(*unstructured.Unstructured); ok {
 		return customSpecChanged(k, u.Object, old.(*unstructured.Unstructured).Object)
@@ -138,8 +142,13 @@ func customSpecChanged(k *kind.Kind, next, old map[string]any) bool {
 	return false
 }
 
-// deduplicateOwners removes repeated owner references, and warns the client.
-func deduplicateOwners(m metav1.Object, o WriteOptions) {
+// deduplicateOwners removes repeated owner references, and warns the client if
+// there were any.
+//
+// afterAdmission only selects the wording of the warning. A real server checks
+// the body of a creation or replacement at once, but the result of a patch only
+// after its admission webhooks have run, and says so in the warning.
+func deduplicateOwners(m metav1.Object, o WriteOptions, afterAdmission bool) {
 	var unique []metav1.OwnerReference
 	var repeated []string
 	for _, ref := range m.GetOwnerReferences() {
@@ -157,10 +166,8 @@ func deduplicateOwners(m metav1.Object, o WriteOptions) {
 	}
 	m.SetOwnerReferences(unique)
 
-	// A real server looks at the result of a patch only after its webhooks have
-	// run, and its warning says so. o.tracked marks that late stage here.
 	when := ""
-	if o.tracked {
+	if afterAdmission {
 		when = " after mutating admission happens"
 	}
 	o.warn(".metadata.ownerReferences contains duplicate entries" + when +

@@ -15,10 +15,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// This file contains the special rules for namespaces. A namespace must exist
-// before objects are created in it, and accepts no more once it is being
-// deleted. The service does not delete its contents: a controller does that,
-// and then removes its finalizer through FinalizeNamespace.
+// This file contains the special rules for namespaces. Create requires the
+// namespace of a new object to exist, and not to be in deletion. The service
+// does not delete the contents of a deleted namespace. As in a real cluster,
+// that is left to a controller, which then removes the namespace's finalizer
+// through FinalizeNamespace.
 
 // namespacesResource names the resource in errors about a namespace.
 var namespacesResource = schema.GroupResource{Resource: "namespaces"}
@@ -36,7 +37,7 @@ func (s *Service) CreateNamespaces(names ...string) error {
 	for _, name := range names {
 		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
 		t := Target{Kind: s.kinds.ByObject(namespace)}
-		if _, err := s.Create(t, namespace, WriteOptions{tracked: true}); err != nil {
+		if _, err := s.Create(t, namespace, WriteOptions{skipDefaultAndTrack: true}); err != nil {
 			return err
 		}
 	}
@@ -86,8 +87,10 @@ func checkDeletable(t Target) error {
 	return nil
 }
 
-// FinalizeNamespace replaces a namespace's spec.finalizers. A namespace that is
-// being deleted is removed with its last finalizer.
+// FinalizeNamespace implements the subresource namespaces/finalize. It replaces
+// a namespace with obj, except for the status. Unlike an ordinary update, it
+// can change spec.finalizers. A namespace that is being deleted is removed once
+// both spec.finalizers and metadata.finalizers are empty.
 func (s *Service) FinalizeNamespace(
 	t Target, obj runtime.Object, o WriteOptions,
 ) (*object.Version, error) {

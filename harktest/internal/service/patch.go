@@ -43,10 +43,14 @@ func init() {
 type Patch struct {
 	Type types.PatchType
 	Data []byte
+
+	// FieldValidation applies to the patched object, not to Data.
 	object.FieldValidation
 }
 
-// Patch changes an object by a JSON, merge or strategic merge patch.
+// Patch changes an object by a JSON, merge or strategic merge patch. If another
+// write changes the object in the meantime, the patch is applied again to the
+// newer state. For a server-side apply, see Apply.
 func (s *Service) Patch(t Target, p Patch, o WriteOptions) (*object.Version, error) {
 	return s.Update(t, func(current runtime.Object) (runtime.Object, error) {
 		next, err := s.patchObject(t.Kind.GVK, current, p)
@@ -58,7 +62,8 @@ func (s *Service) Patch(t Target, p Patch, o WriteOptions) (*object.Version, err
 }
 
 // patchObject returns the result of applying p to current, which is of kind
-// gvk. It sets the apiVersion and kind of current.
+// gvk. As a side effect it sets the apiVersion and kind of current, because a
+// patch may refer to them and stored objects with a Go type lack them.
 func (s *Service) patchObject(
 	gvk schema.GroupVersionKind, current runtime.Object, p Patch,
 ) (runtime.Object, error) {
@@ -100,9 +105,11 @@ func invalidPatchError(value string, err error) error {
 	})
 }
 
-// invalidStrategicResultError is invalidPatchError for a strategic merge patch.
-// A real server converts the result of such a patch from a map instead of
-// decoding it from JSON. This function does the same, to get the same message.
+// invalidStrategicResultError is invalidPatchError for a strategic merge patch
+// whose result, after, has failed to decode with err. A real server converts
+// such a result from a map instead of decoding it from JSON, and so words the
+// error differently. This function repeats that conversion to get the same
+// message, and falls back to err if the conversion yields none.
 func invalidStrategicResultError(after []byte, current runtime.Object, p Patch, err error) error {
 	var result, patch map[string]any
 	if json.Unmarshal(after, &result) != nil || json.Unmarshal(p.Data, &patch) != nil {
@@ -183,7 +190,8 @@ func strategicPatchError(err error) error {
 }
 
 // PatchTypes returns the media types of the patches that a kind supports. A
-// strategic merge patch needs a Go type, whose tags contain the merge keys.
+// strategic merge patch needs a Go type, because struct tags tell it by which
+// key to merge the elements of a list.
 func PatchTypes(k *kind.Kind) []string {
 	accepted := []string{string(types.JSONPatchType), string(types.MergePatchType)}
 	if !k.IsUnstructured() {

@@ -15,8 +15,9 @@ import (
 // defaults, in its admission plugins and storage strategies. It runs after
 // managedFields are computed, so the client does not own these fields.
 
-// prepareForCreate sets the fields that the API sets in new objects of some
-// kinds: the first status, and labels with the object's own name.
+// prepareForCreate sets the fields that the API adds to new objects of some
+// kinds, such as their first status, the tolerations of a pod, and the selector
+// of a job. obj must have its final name and its UID.
 func prepareForCreate(t Target, obj runtime.Object) error {
 	switch o := obj.(type) {
 	case *corev1.Pod:
@@ -29,8 +30,8 @@ func prepareForCreate(t Target, obj runtime.Object) error {
 	case *batchv1.Job:
 		generateJobSelector(o)
 	case *corev1.Namespace:
-		// The defaults could not set the label if the name was generated after
-		// them.
+		// applyDefaults sets this label too, but it runs before a name is
+		// generated.
 		setNamespaceNameLabel(o)
 		o.Status.Phase = corev1.NamespaceActive
 		if !slices.Contains(o.Spec.Finalizers, corev1.FinalizerKubernetes) {
@@ -44,8 +45,10 @@ func prepareForCreate(t Target, obj runtime.Object) error {
 	return nil
 }
 
-// generateJobSelector labels the pods of a job with its name and UID, and
-// selects them by the UID.
+// generateJobSelector labels the pod template of a job with the job's name and
+// UID, and makes the job select its pods by the UID. A job with a manual
+// selector is left alone. j must have its defaults, so that ManualSelector is
+// not nil.
 func generateJobSelector(j *batchv1.Job) {
 	if *j.Spec.ManualSelector {
 		return
@@ -66,6 +69,8 @@ func generateJobSelector(j *batchv1.Job) {
 	setDefaultPointer(&j.Spec.Selector, metav1.LabelSelector{})
 	j.Spec.Selector.MatchLabels = labels.Merge(byUID, j.Spec.Selector.MatchLabels)
 
+	// A job without labels gets those of its template. defaultJob does the same,
+	// but the template may have had none at that time.
 	if len(j.Labels) == 0 {
 		j.Labels = maps.Clone(j.Spec.Template.Labels)
 	}
@@ -79,7 +84,8 @@ func prepareKindForUpdate(t Target, next, old runtime.Object) error {
 	}
 
 	if pod, ok := next.(*corev1.Pod); ok {
-		// Admission sets the priority only once, so a pod keeps it.
+		// These two fields are set only when a pod is created. An update that omits
+		// them keeps the stored values.
 		before := old.(*corev1.Pod)
 		setDefault(&pod.Spec.Priority, before.Spec.Priority)
 		setDefault(&pod.Spec.PreemptionPolicy, before.Spec.PreemptionPolicy)
@@ -115,8 +121,8 @@ func qosClass(p *corev1.PodSpec) corev1.PodQOSClass {
 	return corev1.PodQOSBurstable
 }
 
-// notReadySeconds is the default of the admission plugin
-// DefaultTolerationSeconds.
+// notReadySeconds is how long a pod tolerates a failed node by default. The
+// value is that of the admission plugin DefaultTolerationSeconds.
 const notReadySeconds = 300
 
 // addDefaultTolerations lets a pod stay for notReadySeconds on a node that is

@@ -30,8 +30,9 @@ func clearStatus(obj runtime.Object) {
 }
 
 // restoreReadOnlyFields copies the fields that a request cannot change from old
-// to next. The two then share memory, so old must be a copy of the stored
-// object.
+// to next. For an update of the status, it also fills in what the client may
+// leave out; see defaultStatus. next and old then share memory, so old must be
+// a copy of the stored object.
 func restoreReadOnlyFields(t Target, next, old runtime.Object) {
 	switch {
 	case t.Subresource == "status":
@@ -40,7 +41,9 @@ func restoreReadOnlyFields(t Target, next, old runtime.Object) {
 		defaultStatus(next, old)
 	case t.Subresource == "approval": // of a CertificateSigningRequest
 		restoreAllFieldsExcept(next, old, "status")
-	case t.Subresource == "" && t.Kind.Status, t.Subresource == "finalize":
+	case t.Subresource == "finalize": // of a Namespace
+		restoreField(next, old, "status")
+	case t.Subresource == "" && t.Kind.Status:
 		restoreField(next, old, "status")
 	}
 
@@ -61,8 +64,10 @@ func defaultStatus(next, old runtime.Object) {
 	}
 }
 
-// statusIgnoresMetadata reports whether an update of the status ignores all
-// metadata. Most older kinds accept metadata together with a status.
+// statusIgnoresMetadata reports whether an update of the status ignores changes
+// of the labels, annotations, finalizers and owner references. That is so for
+// custom resources and the newer built-in kinds. The older kinds accept most
+// such changes together with a status, as they do on a real server.
 func statusIgnoresMetadata(k *kind.Kind) bool {
 	if k.Custom {
 		return true
@@ -95,8 +100,10 @@ func restoreStatusMetadata(k *kind.Kind, next, old runtime.Object) {
 	}
 }
 
-// ignoredFields returns the fields that restoreReadOnlyFields restores. A
-// manager does not become their owner by sending them.
+// ignoredFields returns the paths that the field manager of an endpoint
+// ignores, so that a client does not become the owner of a field that it cannot
+// change there. The cases follow those of restoreReadOnlyFields and
+// restoreStatusMetadata, and must be kept in step with them.
 func ignoredFields(k *kind.Kind, subresource string) []string {
 	switch {
 	case !k.Status:
@@ -115,36 +122,37 @@ func ignoredFields(k *kind.Kind, subresource string) []string {
 	return []string{"spec"}
 }
 
-// restoreField copies one top-level field, given by its JSON name, from old to
-// next.
-func restoreField(next, old runtime.Object, part string) {
+// restoreField copies one top-level field from old to next. jsonName is its
+// name in JSON, such as "status".
+func restoreField(next, old runtime.Object, jsonName string) {
 	if u, ok := next.(*unstructured.Unstructured); ok {
-		if value, found := old.(*unstructured.Unstructured).Object[part]; found {
-			u.Object[part] = value
+		if value, found := old.(*unstructured.Unstructured).Object[jsonName]; found {
+			u.Object[jsonName] = value
 		} else {
-			delete(u.Object, part)
+			delete(u.Object, jsonName)
 		}
 		return
 	}
 
 	// The Go name is the capitalized JSON name.
-	name := strings.ToUpper(part[:1]) + part[1:]
+	name := strings.ToUpper(jsonName[:1]) + jsonName[1:]
 	if field := reflect.ValueOf(next).Elem().FieldByName(name); field.IsValid() {
 		field.Set(reflect.ValueOf(old).Elem().FieldByName(name))
 	}
 }
 
-// restoreAllFieldsExcept copies the top-level fields from old to next, except
-// for part, the metadata, apiVersion and kind.
-func restoreAllFieldsExcept(next, old runtime.Object, part string) {
+// restoreAllFieldsExcept copies the top-level fields from old to next. It skips
+// the field whose JSON name is except, and also the metadata, apiVersion and
+// kind.
+func restoreAllFieldsExcept(next, old runtime.Object, except string) {
 	if u, ok := next.(*unstructured.Unstructured); ok {
 		for name := range u.Object {
-			if !isTypeOrObjectMeta(name) && name != part {
+			if !isTypeOrObjectMeta(name) && name != except {
 				delete(u.Object, name)
 			}
 		}
 		for name, value := range old.(*unstructured.Unstructured).Object {
-			if !isTypeOrObjectMeta(name) && name != part {
+			if !isTypeOrObjectMeta(name) && name != except {
 				u.Object[name] = value
 			}
 		}
@@ -155,7 +163,7 @@ func restoreAllFieldsExcept(next, old runtime.Object, part string) {
 	from := reflect.ValueOf(old).Elem()
 	for i := range to.NumField() {
 		name := to.Type().Field(i).Name
-		if !isTypeOrObjectMeta(name) && !strings.EqualFold(name, part) {
+		if !isTypeOrObjectMeta(name) && !strings.EqualFold(name, except) {
 			to.Field(i).Set(from.Field(i))
 		}
 	}

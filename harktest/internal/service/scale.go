@@ -20,9 +20,10 @@ import (
 )
 
 // This file implements the scale subresource, through which kubectl scale and
-// autoscalers change the replicas of any kind. A Scale is never stored. A read
-// derives it from the object, using the paths in kind.Scale. A write derives
-// it, changes it, and copies the number of replicas back.
+// autoscalers change the replicas of an object without knowing its kind. A
+// Scale is never stored. A read derives it from the object, using the paths in
+// kind.Scale. A write derives the Scale in the same way, changes it, and copies
+// the number of replicas back to the object.
 
 // GetScale returns the scale subresource of an object.
 func (s *Service) GetScale(t Target) (*autoscalingv1.Scale, error) {
@@ -39,8 +40,9 @@ func (s *Service) GetScale(t Target) (*autoscalingv1.Scale, error) {
 	return scale, err
 }
 
-// noReplicas stands for the replicas of a custom resource that lacks the field.
-// A real server uses the same sentinel.
+// noReplicas is the value of spec.replicas in the Scale of a custom resource
+// that lacks the field. Such a Scale cannot be read, and a write must set the
+// replicas. A real server uses the same sentinel.
 const noReplicas = math.MinInt32
 
 // scaleOfVersion is scaleOf for a stored object, which it converts to kind k.
@@ -92,8 +94,10 @@ func int32At(fields map[string]any, path string) int32 {
 	return 0
 }
 
-// selectorText returns a selector as text. Custom resources have text in their
-// status, replication controllers have labels, and other kinds a LabelSelector.
+// selectorText returns the selector at a path as text, or "" if there is none.
+// The field has one of three forms: it is text already in a custom resource, a
+// map of labels in a replication controller, and a LabelSelector in the other
+// kinds.
 func selectorText(fields map[string]any, path string) (string, error) {
 	value, found := kind.Lookup(fields, path)
 	if path == "" || !found {
@@ -178,46 +182,53 @@ func (s *Service) applyScale(t Target, body []byte, o WriteOptions) (*autoscalin
 		return nil, fmt.Errorf("failed to create typed patch object (/; %v): %w", scaleKind.GVK, err)
 	}
 
-	manager, err := s.fieldManager(t.scaleTarget())
+	manager, err := s.fieldManagerFor(t.scaleTarget())
 	if err != nil {
 		return nil, apierrors.NewInternalError(err)
 	}
-	o.tracked = true
+
+	// manager.Apply records who owns the replicas, so nextScale must not.
+	o.skipDefaultAndTrack = true
 	return s.updateScale(t, func(current runtime.Object) (runtime.Object, error) {
 		return manager.Apply(current, wanted.DeepCopy(), o.Manager, o.Force)
 	}, o)
 }
 
-// updateScale updates an object by a change of its Scale.
+// updateScale applies change to the Scale of an object, stores the object with
+// the new number of replicas, and returns its new Scale.
 func (s *Service) updateScale(
 	t Target, change Transform, o WriteOptions,
 ) (*autoscalingv1.Scale, error) {
 	// changeReplicas records who owns the replicas, so the update of the whole
 	// object must not do that again.
-	whole := o
-	whole.tracked = true
+	objectOptions := o
+	objectOptions.skipDefaultAndTrack = true
 	version, err := s.Update(t, func(current runtime.Object) (runtime.Object, error) {
 		return s.changeReplicas(t, current, change, o)
-	}, whole)
+	}, objectOptions)
 	if err != nil {
 		return nil, err
 	}
 	return scaleOfVersion(t.Kind, version)
 }
 
-// changeReplicas derives the Scale of an object, changes it, and writes the
-// result back. The Scale carries the managers of the object's replicas, so that
-// an apply detects conflicts with them.
+// changeReplicas derives the Scale of obj, applies change to it, and writes the
+// new number of replicas back to obj.
+//
+// Ownership of the replicas is recorded in the managedFields of obj, under a
+// path that depends on the kind. changeReplicas translates those entries to the
+// Scale and back, so that an apply of the Scale detects a conflict with a
+// manager that has set the replicas in the object itself.
 func (s *Service) changeReplicas(
 	t Target, obj runtime.Object, change Transform, o WriteOptions,
 ) (runtime.Object, error) {
-	owners := managedfields.NewScaleHandler(
+	ownership := managedfields.NewScaleHandler(
 		metadataOf(obj).GetManagedFields(), t.Kind.GVK.GroupVersion(), s.replicasPaths(t.Kind))
 	old, err := scaleOf(t.Kind, obj)
 	if err != nil {
 		return nil, err
 	}
-	old.ManagedFields, err = owners.ToSubresource()
+	old.ManagedFields, err = ownership.ToSubresource()
 	if err != nil {
 		return nil, err
 	}
@@ -234,7 +245,7 @@ func (s *Service) changeReplicas(
 	// update.
 	m := metadataOf(obj)
 	m.SetResourceVersion(cmp.Or(scale.ResourceVersion, m.GetResourceVersion()))
-	entries, err := owners.ToParent(scale.ManagedFields)
+	entries, err := ownership.ToParent(scale.ManagedFields)
 	m.SetManagedFields(entries)
 	return obj, err
 }
@@ -263,7 +274,7 @@ func (s *Service) nextScale(
 	return scale, nil
 }
 
-// replicasPaths returns the path of the replicas in each version of a kind.
+// replicasPaths returns the path of the replicas in each API version of a kind.
 func (s *Service) replicasPaths(k *kind.Kind) managedfields.ResourcePathMappings {
 	paths := managedfields.ResourcePathMappings{}
 

@@ -12,7 +12,8 @@ import (
 )
 
 // objectSelector decides which objects a list returns and which changes a watch
-// sends. An object must match all of its fields.
+// sends. An object is selected if it is in the namespace, and matches both the
+// label selector and the field selector.
 type objectSelector struct {
 	// namespace is that of the request, or "" for all namespaces.
 	namespace string
@@ -21,8 +22,9 @@ type objectSelector struct {
 	labels labels.Selector
 	fields fields.Selector
 
-	// name is the metadata.name that fields requires, or "". It rules out other
-	// objects by their key, without computing their fields.
+	// name is the metadata.name that the field selector requires, or "" if it
+	// requires none. It lets matches rule out other objects by their key, without
+	// computing their fields.
 	name string
 }
 
@@ -41,6 +43,8 @@ func newObjectSelector(t Target, o ListOptions) (objectSelector, error) {
 		return sel, nil
 	}
 
+	// Check each field that the selector names, and replace aliases such as
+	// spec.host with the name under which an object offers the value.
 	transformed, err := o.FieldSelector.Transform(func(name, value string) (string, string, error) {
 		known, ok := object.FieldName(t.Kind, name)
 		if !ok {
@@ -81,14 +85,8 @@ func (sel *objectSelector) matches(r *Record) bool {
 // sends one. An object that begins to match is ADDED, and one that no longer
 // matches is DELETED.
 func (sel *objectSelector) eventFor(e *mvcc.Event[*object.Version]) (Event, bool) {
-	// matches checks the namespace too, but is skipped below if there are no
-	// selectors.
-	if sel.namespace != "" && e.Current.Key.Namespace != sel.namespace {
-		return Event{}, false
-	}
-
-	matchedBefore := e.Prev != nil && (sel.empty() || sel.matches(e.Prev))
-	matchesNow := e.Type != mvcc.Deleted && (sel.empty() || sel.matches(e.Current))
+	matchedBefore := e.Prev != nil && sel.matches(e.Prev)
+	matchesNow := e.Type != mvcc.Deleted && sel.matches(e.Current)
 	switch {
 	case matchedBefore && matchesNow:
 		return Event{Type: watch.Modified, Version: e.Current.Value}, true

@@ -13,26 +13,31 @@ import (
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
-// Record is a version of an object as the store holds it, with its key.
+// Record is one state of an object as the store holds it: its key, its
+// resourceVersion and its content.
 type Record = mvcc.Record[*object.Version]
 
 // Options configures a Service.
 type Options struct {
-	// TrackFields records managedFields for every write, as a real server does.
-	// By default, only objects changed by server-side apply have them.
+	// TrackFields records managedFields for creations, updates and patches, as a
+	// real server does. By default, the service maintains managedFields only for
+	// objects that already have some, usually from a server-side apply.
 	TrackFields bool
 
-	// BeforeStore, if not nil, may change each object that is created or updated,
-	// like a mutating webhook. It is not called for subresources. old is nil for
-	// a creation, and must not be changed.
+	// BeforeStore, if not nil, may change next, an object that is being created
+	// or updated, like a mutating webhook. old is nil for a creation, and must
+	// not be changed. BeforeStore runs before validation, and again if the write
+	// starts over. It is not called for subresources, nor by Load and Touch.
 	BeforeStore func(next, old runtime.Object)
 
-	// OnChange, if not nil, is called after each change of an object other than a
-	// CRD, by the goroutine that made the change. old is nil for a creation, and
-	// new is nil for a removal.
-	OnChange func(t Target, old, new *object.Version)
+	// OnChange, if not nil, is called after each write of an object other than a
+	// CustomResourceDefinition (CRD), by the goroutine that made the write. old
+	// is nil for a creation, and next is nil for a removal. OnChange must not
+	// write to the service, because it may run under definitionsMu.
+	OnChange func(t Target, old, next *object.Version)
 
-	// BeforeDelete, if not nil, may change the options of each deletion.
+	// BeforeDelete, if not nil, may change the options of a deletion before they
+	// are validated. ForceRemove takes no options, and does not call it.
 	BeforeDelete func(Target, *metav1.DeleteOptions)
 }
 
@@ -49,16 +54,18 @@ type Service struct {
 	options Options
 	decoder *object.Decoder
 
-	// managersMu guards managers, each of whose functions creates its field
-	// manager on the first call. It may be taken under definitionsMu.
+	// managersMu guards managers. It may be taken while definitionsMu is held.
 	managersMu sync.Mutex
-	managers   map[managerKey]func() (*fieldManager, error)
+	// managers holds a function for each kind and subresource that has needed a
+	// field manager. The function creates that manager on its first call.
+	managers map[managerKey]func() (*fieldManager, error)
 
-	// definitionsMu guards definitions, which has an entry for each stored CRD,
-	// by name. It is held for writing while a CRD is stored, and for reading
-	// while a new custom resource is stored.
+	// definitionsMu guards definitions. It is also held for writing while a CRD
+	// is stored, and for reading while a new custom resource is stored, so that
+	// no custom resource is created after the deletion of its CRD has begun.
 	definitionsMu sync.RWMutex
-	definitions   map[string]*servedDefinition
+	// definitions has an entry for each stored CRD, by name.
+	definitions map[string]*servedDefinition
 }
 
 // New returns a service that serves kinds and keeps their objects in store.
@@ -82,7 +89,9 @@ func (s *Service) Decoder() *object.Decoder { return s.decoder }
 // Store returns the underlying store.
 func (s *Service) Store() *mvcc.Store[*object.Version] { return s.store }
 
-// Get returns the newest version of an object.
+// Get returns the newest state of an object, or a NotFound error. The result is
+// in the API version in which it is stored, which may differ from that of the
+// target; see object.Version.ConvertTo.
 func (s *Service) Get(t Target) (*object.Version, error) {
 	record := s.currentRecord(t)
 	if record == nil {
@@ -92,6 +101,8 @@ func (s *Service) Get(t Target) (*object.Version, error) {
 }
 
 // GetAt is like Get, but fails if the server has not reached resourceVersion.
+// As in the API, resourceVersion is a lower bound: the result is still the
+// newest state.
 func (s *Service) GetAt(t Target, resourceVersion string) (*object.Version, error) {
 	version, err := parseResourceVersion(resourceVersion)
 	if err != nil {
@@ -129,14 +140,16 @@ type WriteOptions struct {
 	Manager string
 	// DryRun computes the result and stores nothing.
 	DryRun bool
-	// Force takes over fields of an apply that other managers own.
+	// Force lets a server-side apply take over fields that other managers own.
 	Force bool
 	// Warn sends a warning to the client. It may be nil.
 	Warn func(warning string)
 
-	// tracked is set once the object has its defaults and managedFields, or needs
-	// none. defaultAndTrack then leaves it alone.
-	tracked bool
+	// skipDefaultAndTrack turns off the step that sets an object's defaults and
+	// managedFields; see defaultAndTrack. Applies and writes of the scale
+	// subresource set it because they call the field manager themselves. Bind and
+	// CreateNamespaces set it because they record no manager.
+	skipDefaultAndTrack bool
 }
 
 // warn sends warnings to the client, if it accepts them.

@@ -21,14 +21,16 @@ type Target struct {
 	Name        string     // "" for a collection
 	Subresource string     // "" for the object itself
 
-	// Author is who makes the request.
+	// Author is who makes the request. It is not part of the URL.
 	Author Author
 }
 
 // Key returns the namespace and name of the target.
 func (t Target) Key() watch.Key { return watch.Key{Namespace: t.Namespace, Name: t.Name} }
 
-// CheckName rejects an object whose name or namespace differs from the target's.
+// CheckName returns a BadRequest error unless obj has the name of the target.
+// It also rejects a different namespace, but only if both obj and the target
+// have one.
 func CheckName(obj runtime.Object, t Target) error {
 	m, err := meta.Accessor(obj)
 	if err != nil {
@@ -55,8 +57,9 @@ func CheckName(obj runtime.Object, t Target) error {
 	return nil
 }
 
-// setOrCheckNamespace sets the namespace of the request, and rejects an object
-// with another one. Cluster-scoped objects lose their namespace.
+// setOrCheckNamespace gives an object the namespace of the request. It fails if
+// an object of a namespaced kind already names another one. An object of a
+// cluster-scoped kind loses any namespace that it names.
 func setOrCheckNamespace(t Target, m metav1.Object) error {
 	hasOtherNamespace := m.GetNamespace() != "" && m.GetNamespace() != t.Namespace
 	if t.Kind.Namespaced && hasOtherNamespace {
@@ -67,11 +70,12 @@ func setOrCheckNamespace(t Target, m metav1.Object) error {
 	return nil
 }
 
-// Author says who makes a request. The service only passes it on to OnChange
-// and BeforeDelete.
+// Author says who makes a request, so that harktest.Check can tell the writes
+// of the controller under test from all others. The service does not act on it,
+// and only passes it on to Options.OnChange and Options.BeforeDelete.
 type Author uint8
 
-// The authors.
+// The possible authors of a request. User is the default.
 const (
 	User       Author = iota // the test itself
 	Cluster                  // the simulated controllers of package story

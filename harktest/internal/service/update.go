@@ -15,15 +15,20 @@ import (
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
-// Transform computes the new object from a copy of the current one. Both have
-// the target's kind. It is called again after a conflict.
+// Transform computes the new object of an update. current is a copy of the
+// stored object in the target's API version, which the Transform may change and
+// return. If another write changes the object in the meantime, the Transform is
+// called again with the newer state.
 type Transform func(current runtime.Object) (runtime.Object, error)
 
-// Update changes an object, or the part that the target's subresource covers.
-// Replacements and patches are built on it, and differ in their Transform.
+// Update changes an object, or the part of it that the target's subresource
+// covers. Replacements and patches are built on Update, and differ in their
+// Transform.
 //
-// If the new object has a resourceVersion, it must be the current one. An
-// update that changes nothing creates no new version.
+// If the new object has a resourceVersion other than "0", it must be the
+// current one, or Update returns a Conflict error. An update that changes
+// nothing stores nothing. One that removes the last finalizer of an object that
+// is being deleted may remove the object; see isReadyForRemoval.
 func (s *Service) Update(t Target, change Transform, o WriteOptions) (*object.Version, error) {
 	for {
 		record := s.currentRecord(t)
@@ -37,10 +42,10 @@ func (s *Service) Update(t Target, change Transform, o WriteOptions) (*object.Ve
 	}
 }
 
-// Replace replaces an object with the client's version. If that has a UID, it
-// must be the current one.
+// Replace replaces an existing object with obj, by the rules of Update. If obj
+// has a UID, it must be that of the existing object.
 func (s *Service) Replace(t Target, obj runtime.Object, o WriteOptions) (*object.Version, error) {
-	deduplicateOwners(metadataOf(obj), o)
+	deduplicateOwners(metadataOf(obj), o, false /* afterAdmission */)
 	return s.Update(t, replaceWith(t, obj), o)
 }
 
@@ -55,8 +60,9 @@ func replaceWith(t Target, obj runtime.Object) Transform {
 	}
 }
 
-// Put is like Replace, but for some kinds it creates a missing object; created
-// reports that.
+// Put implements the HTTP method PUT. It is like Replace, but creates a missing
+// object if the kind allows that; see kind.Kind.CreatedByUpdate. If err is nil,
+// created reports whether the object is new.
 func (s *Service) Put(
 	t Target, obj runtime.Object, o WriteOptions,
 ) (version *object.Version, created bool, err error) {
@@ -69,7 +75,9 @@ func (s *Service) Put(
 			return version, false, err
 		}
 
-		// A client that sends a UID means an object that no longer exists.
+		// A client that sends a UID wants to update an object that no longer
+		// exists, so no new one is created. The empty UID stands for the missing
+		// object.
 		if err := t.checkUID(metadataOf(obj).GetUID(), ""); err != nil {
 			return nil, false, err
 		}
@@ -80,8 +88,10 @@ func (s *Service) Put(
 	}
 }
 
-// createMissing creates the object of an update or apply. Unlike Create, it
-// accepts any resourceVersion, which a dry run returns unchanged.
+// createMissing creates an object that an update or apply did not find. Such a
+// request may carry a resourceVersion, which Create would reject, so it is
+// dropped. A dry run skips that check of Create, and returns the
+// resourceVersion as the client has sent it.
 func (s *Service) createMissing(
 	t Target, obj runtime.Object, o WriteOptions,
 ) (*object.Version, error) {
@@ -94,9 +104,9 @@ func (s *Service) createMissing(
 // tryUpdate makes one attempt at Update. It returns mvcc.ErrConflict if the
 // record is out of date.
 //
-// The steps have the order of k8s.io/apiserver. Defaults and managedFields come
-// first, in the version of the request. Then the server restores and sets its
-// own fields, and validates.
+// The steps have the same order as in k8s.io/apiserver. Defaults and
+// managedFields come first, in the API version of the request. Then the server
+// restores and sets its own fields, and validates the result.
 func (s *Service) tryUpdate(
 	t Target, record *Record, change Transform, o WriteOptions,
 ) (*object.Version, error) {
@@ -117,10 +127,8 @@ func (s *Service) tryUpdate(
 		return nil, err
 	}
 
-	// From here on, tracked only selects the wording of the warning about
-	// duplicate owners.
-	o.tracked = true
-	deduplicateOwners(metadataOf(next), o)
+	// Replace has done this already, but a patch can add duplicates too.
+	deduplicateOwners(metadataOf(next), o, true /* afterAdmission */)
 
 	sentVersion := metadataOf(next).GetResourceVersion()
 	if err := t.checkResourceVersion(sentVersion, old.Meta().GetResourceVersion()); err != nil {
@@ -134,8 +142,9 @@ func (s *Service) tryUpdate(
 	}
 	restoreManagedFieldTimes(old, next)
 
-	// An update that removes the last finalizer completes the deletion. The client
-	// gets the updated object, but that state is never stored.
+	// If the object is being deleted and has nothing left to wait for, this
+	// update completes the deletion. The client gets the updated object, but that
+	// state is never stored.
 	if isReadyForRemoval(metadataOf(next)) && !waitsForContentDeletion(next) {
 		return object.New(t.Kind, next), s.removeUnlessDryRun(t, record, o.DryRun)
 	}
@@ -149,6 +158,7 @@ func (s *Service) prepareUpdate(t Target, next runtime.Object, old *object.Versi
 	// that it equals the stored object if it changes nothing else.
 	m := metadataOf(next)
 	m.SetResourceVersion(old.Meta().GetResourceVersion())
+
 	restoreReadOnlyFields(t, next, old.Copy())
 	restoreSystemMetadata(m, old.Meta())
 	if !t.Kind.Custom {
@@ -182,8 +192,9 @@ func (t Target) checkUID(sent, current types.UID) error {
 		t.Kind.Plural, t.Key(), sent, current))
 }
 
-// checkResourceVersion rejects an update that is based on an old version. Most
-// built-in kinds also allow an unconditional update, which names no version.
+// checkResourceVersion rejects an update that is based on an old
+// resourceVersion. It also rejects an unconditional update, which names none,
+// if the kind requires one. Most built-in kinds do not.
 func (t Target) checkResourceVersion(sent, current string) error {
 	switch unconditional := sent == "" || sent == "0"; {
 	case unconditional && t.Kind.UpdateNeedsVersion():

@@ -31,7 +31,10 @@ var (
 // validateCreate checks a new object.
 func validateCreate(t Target, obj runtime.Object) error {
 	m := metadataOf(obj)
-	errs := validateContent(t, obj, nil)
+
+	// As on a real server, the common rules for metadata are checked only once
+	// the kind's own rules are met.
+	errs := validateContent(t, obj, nil /* old */)
 	if len(errs) == 0 {
 		errs = validation.ValidateObjectMetaAccessor(
 			m, t.Kind.Namespaced, nameValidator(t.Kind), metadataPath)
@@ -62,6 +65,7 @@ func nameValidator(k *kind.Kind) validation.ValidateNameFunc {
 }
 
 // validatePathSegment accepts any name that can be a segment of a URL path.
+// prefix is true if name is a generateName, to which a suffix will be added.
 func validatePathSegment(name string, prefix bool) []string {
 	if prefix {
 		return content.IsPathSegmentPrefix(name)
@@ -69,9 +73,10 @@ func validatePathSegment(name string, prefix bool) []string {
 	return content.IsPathSegmentName(name)
 }
 
-// validateContent checks the fields outside the metadata. It rejects only
-// objects that the server cannot work with. obj must have its defaults, and old
-// is nil for a creation.
+// validateContent checks the few fields outside the metadata that the server
+// relies on: the replicas of deployments and replica sets, and the fields of a
+// CustomResourceDefinition (CRD) that are needed to serve it. obj must have its
+// defaults, and old is nil for a creation.
 func validateContent(t Target, obj, old runtime.Object) field.ErrorList {
 	switch obj := obj.(type) {
 	case *appsv1.Deployment:
@@ -92,8 +97,8 @@ func validateReplicas(replicas int32) field.ErrorList {
 	return validation.ValidateNonnegativeField(int64(replicas), specPath.Child("replicas"))
 }
 
-// validateDefinition checks only that a CRD can be served. old is nil for a
-// creation.
+// validateDefinition checks that a CRD can be served, and that an update keeps
+// its existing objects readable. old is nil for a creation.
 func validateDefinition(next, old *unstructured.Unstructured) field.ErrorList {
 	d, err := readDefinition(next)
 	if err != nil {

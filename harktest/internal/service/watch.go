@@ -10,7 +10,9 @@ import (
 
 // Event is one event of a watch.
 type Event struct {
-	Type    apiwatch.EventType
+	Type apiwatch.EventType
+	// Version is the object that the event carries, at the resourceVersion of the
+	// change.
 	Version *object.Version
 }
 
@@ -22,19 +24,25 @@ type Watch struct {
 	selector objectSelector
 	cursor   *mvcc.Cursor[*object.Version]
 
-	// initial holds the objects that existed at initialVersion, if the client
+	// initial holds the objects that existed when the watch began, if the client
 	// wants them. The first Poll drops them.
-	initial        []*Record
+	initial []*Record
+	// initialVersion is the resourceVersion of the state in initial. It is 0 if
+	// the watch does not begin with the existing objects.
 	initialVersion uint64
-	// needsBookmark is set if a bookmark must follow the initial objects, as it
-	// does in a streaming list.
+	// needsBookmark is set if a bookmark must follow the initial objects. That is
+	// how a streaming list (sendInitialEvents=true) tells a client that accepts
+	// bookmarks that the list is complete.
 	needsBookmark bool
 }
 
-// Watch opens a watch. lag is how many unread changes of the kind it tolerates
-// before Poll fails, including those that its selectors exclude; 0 means as
-// many as the history keeps. If the resourceVersion is too old, the error has
-// the code 410, and the caller should send it as an event.
+// Watch opens a watch. If the resourceVersion in o is too old, the error has
+// the code 410, and the caller should send it to the client as an event.
+//
+// lag is how far the reader may fall behind: Poll fails if more than lag
+// changes are unread. All changes of the kind count, even those that the
+// selectors exclude. A lag of 0 means as many changes as the store's history
+// keeps.
 func (s *Service) Watch(t Target, o ListOptions, lag int) (*Watch, error) {
 	if err := validateListOptions(&o); err != nil {
 		return nil, err
@@ -56,7 +64,7 @@ func (s *Service) Watch(t Target, o ListOptions, lag int) (*Watch, error) {
 		return w, w.startWithInitialEvents(s, t, version, lag)
 	case o.SendInitialEvents == nil && version == 0:
 		// By default, a watch without a version begins with the existing objects.
-		return w, w.startWithInitialEvents(s, t, 0, lag)
+		return w, w.startWithInitialEvents(s, t, version, lag)
 	case version == 0:
 		// The client has declined the initial events.
 		_, w.cursor = s.store.WatchNewest(t.Kind.StorageName(), lag)
@@ -96,18 +104,22 @@ func (w *Watch) InitialObjects() (records []*Record, version uint64, needsBookma
 
 // Batch is the result of one Poll.
 type Batch struct {
+	// Events holds the events for the client. It may be empty although changes
+	// were read, if the selectors exclude them all.
 	Events []Event
 	// Version is the version up to which the watch has read all changes.
 	Version uint64
-	// Wake is closed at the next change. It is nil if there may be more events now.
+	// Wake is closed at the next change of the kind. It is nil if there may be
+	// more events already, in which case the caller should call Poll again.
 	Wake <-chan struct{}
 }
 
 // pollLimit is the maximum number of events in a batch.
 const pollLimit = 512
 
-// Poll returns the next events without blocking. An error ends the watch: its
-// reader was too slow, or the store simulated a restore from a backup.
+// Poll returns the next events without blocking. An error ends the watch. It is
+// mvcc.ErrOverrun if the reader has fallen too far behind, or mvcc.ErrReset if
+// the store has simulated a restore from a backup.
 func (w *Watch) Poll() (Batch, error) {
 	// The caller is done with the initial objects, so release them.
 	w.initial = nil
