@@ -28,7 +28,7 @@ const (
 	MediaProtobuf = "application/vnd.kubernetes.protobuf"
 )
 
-// ErrMediaType is returned for a body that has none of these media types.
+// ErrMediaType is returned for a body that is not JSON, YAML or protobuf.
 var ErrMediaType = errors.New("object: unknown media type")
 
 // errKindRemoved is the API's response if a kind was removed during a request.
@@ -42,9 +42,12 @@ var errKindRemoved = apierrors.NewGenericServerResponse(
 type Decoder struct {
 	kinds *kind.Registry
 
-	// Both maps are keyed by media type. The strict serializers also report
-	// unknown and duplicate fields.
-	lenient, strict map[string]runtime.Serializer
+	// lenient holds a serializer for each media type. They ignore unknown and
+	// duplicate fields.
+	lenient map[string]runtime.Serializer
+	// strict is like lenient, but its serializers for JSON and YAML report such
+	// fields in an error, which they return together with the decoded object.
+	strict map[string]runtime.Serializer
 }
 
 // AcceptedMediaTypes lists the media types that an object of a kind can be sent
@@ -79,28 +82,32 @@ func NewDecoder(kinds *kind.Registry) *Decoder {
 	}
 }
 
-// FieldValidation controls the handling of unknown and duplicate fields. By
-// default they are ignored.
+// FieldValidation says what to do about unknown and duplicate fields in a body,
+// like the API's query parameter fieldValidation. The zero value ignores them.
 type FieldValidation struct {
-	// Strict makes them an error.
+	// Strict rejects a body that has such fields.
 	Strict bool
-	// Warn is called for each such field unless they are errors. It may be nil.
+	// Warn, if not nil, is called with a message for each such field, unless
+	// Strict is set.
 	Warn func(string)
 }
 
-// WarnAbout calls Warn for each field in a strict decoding error.
-func (v FieldValidation) WarnAbout(strict error) {
-	known, ok := runtime.AsStrictDecodingError(strict)
+// WarnAbout calls Warn for each field that unknownFields, the error of a strict
+// serializer, reports. It does nothing for nil or any other error.
+func (v FieldValidation) WarnAbout(unknownFields error) {
+	strictErr, ok := runtime.AsStrictDecodingError(unknownFields)
 	if !ok || v.Warn == nil {
 		return
 	}
-	for _, err := range known.Errors() {
+	for _, err := range strictErr.Errors() {
 		v.Warn(err.Error())
 	}
 }
 
-// Decode reads a body as an object of kind gvk. A body without a kind is also
-// read as gvk.
+// Decode reads a body as an object of kind gvk. The body of a built-in kind may
+// omit its apiVersion and kind, but that of a custom resource may not. Decode
+// returns ErrMediaType for an unknown media type. Its other errors are those of
+// the API, and can be sent to the client as they are.
 func (d *Decoder) Decode(
 	body []byte, mediaType string, gvk schema.GroupVersionKind, v FieldValidation,
 ) (runtime.Object, error) {
@@ -136,7 +143,8 @@ func (d *Decoder) Decode(
 		return nil, decodeError(err, actual, gvk, body)
 	}
 
-	// Unknown fields come after the more serious errors, which take precedence.
+	// Unknown fields are reported only now, so that a wrong kind or invalid
+	// metadata takes precedence.
 	if unknownFields != nil && v.Strict {
 		return nil, decodeError(unknownFields, actual, gvk, body)
 	}
@@ -178,9 +186,10 @@ func CheckMeta(obj runtime.Object) error {
 	return json.Unmarshal(raw, &metav1.ObjectMeta{})
 }
 
-// DecodePatched reads the JSON of a patched object. unknownFields reports
-// unknown or duplicate fields, and comes with a usable object. The caller must
-// wrap either error in the API's error for an invalid patch.
+// DecodePatched reads the JSON of a patched object, which must be of kind gvk.
+// If err is nil, obj is usable, and unknownFields reports its unknown and
+// duplicate fields, if any. The caller decides whether these are an error, and
+// words the response as the API does for an invalid patch.
 func (d *Decoder) DecodePatched(
 	body []byte, gvk schema.GroupVersionKind,
 ) (obj runtime.Object, unknownFields, err error) {
@@ -251,7 +260,8 @@ func checkCustomResourceGVK(body []byte, mediaType string, want schema.GroupVers
 	return nil
 }
 
-// checkKind refuses a body of another kind or version, in the API's words.
+// checkKind returns the API's error if a body has another group, kind or API
+// version than its URL.
 func checkKind(actual, want schema.GroupVersionKind) error {
 	if actual.Kind != want.Kind || actual.Group != want.Group {
 		return apierrors.NewBadRequest(fmt.Sprintf(

@@ -11,9 +11,10 @@ import (
 )
 
 // This file encodes objects for responses. An object with a Go type is encoded
-// once, in the bare form that it has inside a list: without apiVersion and
-// kind. A response or watch event that contains just that object adds them to
-// the cached bytes, with AppendTypedJSON or AppendEnvelopeHeader.
+// in the bare form that it has inside a list, without apiVersion and kind, and
+// Version caches those bytes. A response or watch event that contains a single
+// object needs the two fields. AppendTypedJSON and AppendEnvelopeHeader add
+// them, so that the object need not be encoded a second time.
 
 // ErrNoProtobuf is returned for an object that has no protobuf encoding.
 var ErrNoProtobuf = errors.New("object: no protobuf encoding")
@@ -33,7 +34,8 @@ func encodeProtobuf(obj runtime.Object) ([]byte, error) {
 }
 
 // AppendTypedJSON appends the JSON object bare to dst, with kind and apiVersion
-// as its first fields. bare must begin with a brace, and contain neither.
+// as its first fields. bare must begin with a brace, and must not have these
+// two fields already.
 //
 //	{"spec":{}}   becomes   {"kind":"Pod","apiVersion":"v1","spec":{}}
 func AppendTypedJSON(dst []byte, gvk schema.GroupVersionKind, bare []byte) []byte {
@@ -43,6 +45,7 @@ func AppendTypedJSON(dst []byte, gvk schema.GroupVersionKind, bare []byte) []byt
 	dst = append(dst, gvk.GroupVersion().String()...)
 	dst = append(dst, '"')
 
+	// The fields of bare follow, without its opening brace.
 	if len(bare) > len(`{}`) {
 		dst = append(dst, ',')
 	}
@@ -86,7 +89,8 @@ func AppendEnvelopeHeader(dst []byte, gvk schema.GroupVersionKind, size int) []b
 }
 
 // PartialMetadata returns only the metadata of an object, as the API does for a
-// request for PartialObjectMetadata.
+// request for PartialObjectMetadata. The result shares its maps and slices with
+// m.
 func PartialMetadata(m metav1.Object) *metav1.PartialObjectMetadata {
 	return &metav1.PartialObjectMetadata{
 		TypeMeta: metav1.TypeMeta{APIVersion: "meta.k8s.io/v1", Kind: "PartialObjectMetadata"},

@@ -18,13 +18,13 @@ import (
 )
 
 // This file supports field selectors, such as "spec.nodeName=node-1". A
-// selector cannot name any path in an object: the API offers a fixed set of
-// fields for each kind. To add a field, list it in fieldNames, and set its
-// value in selectableFields.
+// selector cannot name an arbitrary path in an object, because the API offers
+// only a fixed set of fields for each kind. To add a field, list it in
+// builtinFields, and set its value in fieldValues.
 
-// fieldNames lists the selectable fields of the built-in kinds, other than name
+// builtinFields lists the selectable fields of the built-in kinds, other than name
 // and namespace. Its keys are results of Kind.StorageName.
-var fieldNames = map[string][]string{
+var builtinFields = map[string][]string{
 	"pods": {
 		"spec.nodeName",
 		"spec.restartPolicy",
@@ -60,7 +60,9 @@ var fieldNames = map[string][]string{
 }
 
 // FieldName returns the key in Version.Fields for a field that a selector
-// names, and whether the kind supports that field.
+// names, and whether the kind supports that field. A custom resource supports
+// the selectable fields of its storage version, because Version.Fields is
+// computed from the stored object.
 func FieldName(k *kind.Kind, name string) (string, bool) {
 	switch {
 	case name == "metadata.name", name == "metadata.namespace" && k.Namespaced:
@@ -70,7 +72,7 @@ func FieldName(k *kind.Kind, name string) (string, bool) {
 		return "spec.nodeName", true
 	}
 
-	isSupported := slices.Contains(fieldNames[k.StorageName()], name) ||
+	isSupported := slices.Contains(builtinFields[k.StorageName()], name) ||
 		slices.Contains(k.StorageKind().SelectableFields, name)
 	return name, isSupported
 }
@@ -81,16 +83,16 @@ func UnknownFieldError(k *kind.Kind, name string) error {
 	switch {
 	case k.StorageName() == "jobs.batch":
 		return fmt.Errorf("field label %q not supported for Job", name)
-	case k.Custom || fieldNames[k.StorageName()] != nil:
+	case k.Custom || builtinFields[k.StorageName()] != nil:
 		return fmt.Errorf("field label not supported: %s", name)
 	}
 	return fmt.Errorf(
 		`%q is not a known field selector: only "metadata.name", "metadata.namespace"`, name)
 }
 
-// selectableFields returns the values that field selectors are matched against.
-// It must agree with fieldNames.
-func selectableFields(k *kind.Kind, obj runtime.Object, m metav1.Object) fields.Set {
+// fieldValues returns the values that field selectors are matched against. It
+// must set every key that FieldName can return for a supported field.
+func fieldValues(k *kind.Kind, obj runtime.Object, m metav1.Object) fields.Set {
 	set := fields.Set{"metadata.name": m.GetName()}
 	if k.Namespaced {
 		set["metadata.namespace"] = m.GetNamespace()
@@ -149,8 +151,8 @@ func addEventFields(set fields.Set, e *corev1.Event) {
 	set["source"] = cmp.Or(e.Source.Component, e.ReportingController)
 }
 
-// addCustomFields adds the selectableFields of a CRD. A missing field has the
-// empty value.
+// addCustomFields adds the fields that a CustomResourceDefinition declares as
+// selectable. A field that the object lacks has the empty value.
 func addCustomFields(set fields.Set, k *kind.Kind, u *unstructured.Unstructured) {
 	for _, path := range k.SelectableFields {
 		if value, found := kind.Lookup(u.Object, path); found {

@@ -22,10 +22,11 @@ import (
 // that all requests and watches share them. Once it is stored, its content does
 // not change and it is safe for concurrent use.
 //
-// A version can be packed to save memory. It then drops the decoded object, and
-// keeps its metadata and protobuf encoding. Packing takes two steps, because
-// the metadata must be detached before readers see it, whereas the encoding
-// must contain the resourceVersion:
+// A Version can be packed to save memory. It then drops the decoded object, and
+// keeps only a copy of the metadata and the protobuf encoding. Packing takes
+// two steps. The metadata must be copied before the Version is stored, because
+// readers use it without a lock from then on. The encoding can be made only
+// afterwards, because it contains the resourceVersion, which the store assigns:
 //
 //	v.PrepareForPack()
 //	// Commit v to the store, which calls SetResourceVersion.
@@ -33,20 +34,23 @@ import (
 type Version struct {
 	kind *kind.Kind
 
-	// object is nil after Pack. It is then decoded from protobuf when needed.
+	// object is the decoded object, or nil once v is packed. It is atomic because
+	// Pack clears it while readers may be using v.
 	object atomic.Pointer[runtime.Object]
 
-	// meta is available even after Pack. It is part of the object until
-	// PrepareForPack replaces it with a copy.
+	// meta is the object's metadata, which is available even if v is packed. It
+	// points into the object until PrepareForPack replaces it with a copy.
 	meta metav1.Object
 
-	// These are computed on first use.
+	// The encodings and the values for field selectors are computed on first use.
+	// They must not be asked for while the object can still change.
 	json     lazyEncoding
 	protobuf lazyEncoding
 	fields   func() fields.Set
 
-	// conversions caches the results of ConvertTo, at most one for each GVK. The
-	// slice is replaced, and never changed in place.
+	// conversions caches the results of ConvertTo, at most one for each API
+	// version. Readers take no lock, so the slice is replaced and never changed
+	// in place.
 	conversions atomic.Pointer[[]*Version]
 }
 
@@ -83,7 +87,7 @@ func New(k *kind.Kind, obj runtime.Object) *Version {
 	v := &Version{kind: k, meta: accessor}
 	v.object.Store(&obj)
 	v.fields = sync.OnceValue(func() fields.Set {
-		return selectableFields(v.kind, v.Object(), v.meta)
+		return fieldValues(v.kind, v.Object(), v.meta)
 	})
 	return v
 }
@@ -103,14 +107,15 @@ func (v *Version) SetResourceVersion(version uint64) {
 }
 
 // PrepareForPack makes it possible to Pack v later. It must be called before v
-// is stored.
+// is stored. It does nothing for a kind without a protobuf encoding.
 func (v *Version) PrepareForPack() {
 	obj := *v.object.Load()
 	if !v.kind.HasProtobuf() {
 		return
 	}
 
-	// The metadata is detached, so that it does not keep the rest alive.
+	// A pointer to the metadata inside the object would keep the whole object in
+	// memory, so v.meta gets a copy.
 	if field := reflect.ValueOf(obj).Elem().FieldByName("ObjectMeta"); field.IsValid() {
 		if m, ok := field.Interface().(metav1.ObjectMeta); ok {
 			v.meta = &m
@@ -186,14 +191,15 @@ func (v *Version) Labels() labels.Set { return v.meta.GetLabels() }
 func (v *Version) Fields() fields.Set { return v.fields() }
 
 // isStoredAs reports whether readers of kind k get the stored object as it is.
-// A kind without FromHub has no CRD, and so only one version. The others are
-// compared by name, because a change of the CRD replaces its Kind values.
+// A kind without FromHub has no CustomResourceDefinition (CRD), and so only one
+// API version. Other kinds are compared by GVK and not by pointer, because a
+// change of the CRD replaces its Kind values while its objects stay.
 func (v *Version) isStoredAs(k *kind.Kind) bool {
 	return k.FromHub == nil || k.GVK == v.kind.GVK
 }
 
-// ConvertTo returns v as kind k, which must be one of the API versions of its
-// kind. The result is cached, and is v itself if no conversion is needed.
+// ConvertTo returns v in another API version, k, which must belong to the same
+// kind as v. The result is cached, and is v itself if no conversion is needed.
 func (v *Version) ConvertTo(k *kind.Kind) (*Version, error) {
 	if v.isStoredAs(k) {
 		return v, nil
