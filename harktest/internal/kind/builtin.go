@@ -30,17 +30,20 @@ import (
 )
 
 // This file lists the kinds that every Registry starts with. To serve another
-// built-in kind, add a row to builtinTable.
+// built-in kind, add a row to builtinTable. If its updates follow unusual
+// rules, also list it in update.go.
 
 // builtinEntry is a row in the table of built-in kinds.
 type builtinEntry struct {
-	// object is nil if k8s.io/api lacks the type, or has it only in newer
-	// versions. Naming such a type here would break the build with the older ones,
-	// so toKind looks it up at run time.
+	// object is an empty object of the kind's Go type. It is nil if k8s.io/api
+	// lacks the type, or has it only in newer releases. Naming such a type here
+	// would break the build with older releases, so toKind looks it up at run
+	// time.
 	object runtime.Object
 
-	// names lists the plural and then the short names. If object is nil, the
-	// plural has the form "plural/Kind".
+	// names lists the plural and then the short names, separated by spaces, as in
+	// "configmaps cm". If object is nil, no Go type supplies the name of the
+	// kind, so that follows the plural, as in "apiservices/APIService".
 	names string
 
 	// features lists any of these words:
@@ -54,7 +57,7 @@ type builtinEntry struct {
 	features string
 }
 
-// groupEntries is one version of one group.
+// groupEntries holds the rows for one version of one API group.
 type groupEntries struct {
 	group, version string
 	entries        []builtinEntry
@@ -261,10 +264,12 @@ func (e builtinEntry) toKind(groupVersion schema.GroupVersion) *Kind {
 	return k
 }
 
-// newIfAvailable returns an object of a kind that only newer versions of
-// k8s.io/api have, or nil.
+// newIfAvailable returns an empty object of a kind if the release of k8s.io/api
+// in this build has a type for it, and nil otherwise.
 func newIfAvailable(gvk schema.GroupVersionKind) runtime.Object {
-	// Programs may add their own types to the scheme. Those are ignored.
+	// A program may add types of its own to client-go's global scheme. Those are
+	// ignored, so that the server does not depend on what its user has
+	// registered.
 	object, err := scheme.Scheme.New(gvk)
 	if err != nil || !strings.HasPrefix(reflect.TypeOf(object).Elem().PkgPath(), "k8s.io/api/") {
 		return nil

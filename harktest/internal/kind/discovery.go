@@ -10,8 +10,9 @@ import (
 )
 
 // This file supplies the contents of the discovery documents, from which
-// clients learn the groups, versions, verbs and subresources of a server. Each
-// list has the order that a real server uses.
+// clients learn the groups, versions, verbs and subresources of a server.
+// Package httpapi turns them into responses. The order of the lists imitates
+// that of a real server.
 
 // Group is an API group with its served versions, the preferred one first.
 type Group struct {
@@ -25,7 +26,9 @@ type Version struct {
 	Kinds []*Kind
 }
 
-// Groups returns the served groups in the order of their registration.
+// Groups returns the groups that have a served kind, in the order in which the
+// first kind of each was registered. The built-in groups thus come first, in
+// the order of builtinTable.
 func (r *Registry) Groups() []Group {
 	var groups []Group
 	for _, k := range r.All() {
@@ -80,7 +83,8 @@ var customVerbs = []string{
 	"delete", "deletecollection", "get", "list", "patch", "create", "update", "watch",
 }
 
-// AllVerbs returns the verbs of the main resource in the order of discovery.
+// AllVerbs returns the verbs of the kind itself, as opposed to its
+// subresources, in the order of discovery. The result must not be changed.
 func (k *Kind) AllVerbs() []string {
 	switch {
 	case k.Verbs != nil:

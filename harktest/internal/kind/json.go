@@ -61,33 +61,35 @@ func (k *Kind) SetSchemaDefaults(obj runtime.Object) {
 // spec.replicas, {"spec": {}} becomes {"spec": {"replicas": 1}}. But {} stays
 // empty, unless spec has a default too.
 func setSchemaDefaults(value, schema any) {
-	rules, _ := schema.(map[string]any)
-	if rules == nil {
-		return
+	keywords, _ := schema.(map[string]any)
+	if keywords == nil {
+		return // the schema does not describe this value
 	}
 
 	switch value := value.(type) {
 	case []any:
 		for _, item := range value {
-			setSchemaDefaults(item, rules["items"])
+			setSchemaDefaults(item, keywords["items"])
 		}
 	case map[string]any:
-		properties, _ := rules["properties"].(map[string]any)
+		properties, _ := keywords["properties"].(map[string]any)
 		for name, property := range properties {
-			rule, _ := property.(map[string]any)
+			fieldSchema, _ := property.(map[string]any)
 
 			// An explicit null counts as missing, unless the field is nullable.
-			given, set := value[name]
-			isMissing := !set || given == nil && rule["nullable"] != true
-			if isMissing && rule["default"] != nil {
-				value[name] = runtime.DeepCopyJSONValue(rule["default"])
+			given, found := value[name]
+			isInvalidNull := given == nil && fieldSchema["nullable"] != true
+			isMissing := !found || isInvalidNull
+			if isMissing && fieldSchema["default"] != nil {
+				// All objects of the kind share the schema, so each needs a copy.
+				value[name] = runtime.DeepCopyJSONValue(fieldSchema["default"])
 			}
-			setSchemaDefaults(value[name], rule)
+			setSchemaDefaults(value[name], fieldSchema)
 		}
 
 		// A map with arbitrary keys has one schema for all its values.
 		for _, item := range value {
-			setSchemaDefaults(item, rules["additionalProperties"])
+			setSchemaDefaults(item, keywords["additionalProperties"])
 		}
 	}
 }

@@ -24,11 +24,13 @@ type Kind struct {
 	Categories []string
 	Namespaced bool
 
-	// Verbs lists the verbs of the main resource. nil means all verbs.
+	// Verbs lists the verbs of the kind itself, as opposed to its subresources.
+	// nil means all verbs; see AllVerbs.
 	Verbs []string
 	// Generation is true if metadata.generation counts changes of the spec.
 	Generation bool
-	// Warning, if not empty, is sent with all responses.
+	// Warning, if not empty, is sent to the clients that use this kind, for
+	// example because it is deprecated.
 	Warning string
 
 	// Status is true if there is a status subresource. The main resource then
@@ -39,12 +41,17 @@ type Kind struct {
 	// Extra lists the subresources other than status and scale.
 	Extra []Subresource
 
-	// Custom is true if the kind is not built in. The other fields of this group
-	// are set only for such kinds.
+	// Custom is true if the kind is not built in, but comes from a CRD or was
+	// registered by a test.
 	Custom bool
+
+	// The remaining exported fields are set only for kinds that have a CRD.
+
 	// Definition is the UID of the kind's CRD, or "" if it has none.
 	Definition types.UID
-	// Unserved is true for a storage version that clients cannot use.
+	// Unserved is true for a storage version that its CRD does not serve. Clients
+	// cannot use such a kind, but it is registered because the other versions
+	// store their objects in it.
 	Unserved bool
 	// Schema is the OpenAPI schema as decoded JSON, or nil.
 	Schema map[string]any
@@ -54,14 +61,16 @@ type Kind struct {
 	// selectors may name.
 	SelectableFields []string
 
-	// Hub is the version in which all versions of a CRD store their objects. It
-	// is nil if objects are stored as this kind.
+	// Hub is the storage version of the kind's CRD: the API version in which the
+	// objects of all its versions are written. It is nil if this kind is the
+	// storage version itself, or has no CRD.
 	Hub *Kind
-	// ToHub returns a copy of an object, converted to Hub. It is nil if Hub is.
+	// ToHub returns a copy of an object of this kind, converted to Hub. It is nil
+	// if Hub is nil.
 	ToHub func(runtime.Object) (runtime.Object, error)
 	// FromHub returns a copy of a stored object, converted to this kind. It is
-	// nil for a kind without a CRD. The hub itself needs it for objects that were
-	// stored before it became the hub.
+	// set for every version of a CRD. Even the storage version needs it, for
+	// objects that were written while another version was the storage version.
 	FromHub func(runtime.Object) (runtime.Object, error)
 
 	typ     reflect.Type  // the objects' struct type; nil if they are unstructured
@@ -70,7 +79,11 @@ type Kind struct {
 
 // Scale says where the fields of the scale subresource are, as JSON paths
 // without the leading dot: "spec.replicas".
-type Scale struct{ Spec, Status, Selector string }
+type Scale struct {
+	Spec     string // the desired number of replicas
+	Status   string // the actual number of replicas
+	Selector string // the selector of the pods, or "" if there is none
+}
 
 // Column is an additionalPrinterColumn of a CustomResourceDefinition.
 type Column struct {
@@ -109,8 +122,9 @@ func (k *Kind) StorageKind() *Kind {
 	return k
 }
 
-// Removed returns a channel that is closed when the Registry drops k. That also
-// happens when its CRD changes, and a new Kind takes its place.
+// Removed returns a channel that is closed when the Registry drops k, so that
+// the watches of k can end. That also happens when its CRD changes, and a new
+// Kind takes its place. The channel is nil until k is registered.
 func (k *Kind) Removed() <-chan struct{} { return k.removed }
 
 // IsUnstructured reports whether objects are kept as *unstructured.Unstructured.

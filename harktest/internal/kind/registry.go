@@ -14,20 +14,23 @@ import (
 )
 
 // Registry is the set of kinds that a server serves. It starts with the
-// built-in kinds, and changes as CRDs come and go. It also stands in for a
-// runtime.Scheme in apimachinery's serializers. It is safe for concurrent use.
+// built-in kinds, and changes as CustomResourceDefinitions (CRDs) come and go.
+// It also stands in for a runtime.Scheme in apimachinery's serializers. It is
+// safe for concurrent use.
 type Registry struct {
 	mu sync.RWMutex // guards the fields below
 
 	// order holds all kinds, in the order in which they were added.
 	order []*Kind
 
-	// resources and kinds index them by the names in a URL and in an object.
+	// resources indexes the kinds by the names that appear in a URL.
 	resources map[schema.GroupVersionResource]*Kind
-	kinds     map[schema.GroupVersionKind]*Kind
 
-	// types indexes those that have a Go type. It never shrinks, because only the
-	// kinds of CRDs are removed, and they are unstructured.
+	// kinds indexes the kinds by the apiVersion and kind of their objects.
+	kinds map[schema.GroupVersionKind]*Kind
+
+	// types indexes the kinds that have a Go type. It never shrinks, because only
+	// the kinds of CRDs are removed, and those have no Go type.
 	types map[reflect.Type]*Kind
 }
 
@@ -47,14 +50,16 @@ func NewRegistry() *Registry {
 	return r
 }
 
-// Add registers a kind. It fails if the group and version already have another
-// kind with one of its names.
+// Add registers a kind. It fails if the group and version already have a kind
+// with the same name or plural. Short names and singulars are not checked.
 func (r *Registry) Add(k *Kind) error { return r.Replace(nil, []*Kind{k}) }
 
-// Replace removes the old kinds and registers the next ones in one step, so
-// that readers always find a name that is in both lists. It sets the Singular
-// of kinds that lack one. If a name is missing or taken, Replace fails and
-// leaves the registry unchanged.
+// Replace removes the kinds in old and registers those in next. It does both in
+// one step, so that a concurrent request never misses a kind that is merely
+// being replaced. It sets the Singular of kinds that lack one.
+//
+// Replace fails and leaves the registry unchanged if a kind in next has no
+// version, name or plural, or if its name or plural is taken.
 func (r *Registry) Replace(old, next []*Kind) error {
 	for _, k := range next {
 		isNamed := k.GVK.Version != "" && k.GVK.Kind != "" && k.Plural != ""
@@ -107,8 +112,8 @@ func (r *Registry) add(k *Kind) {
 	r.order = append(r.order, k)
 }
 
-// remove unregisters a kind, if it is registered, which ends its watches. The
-// caller holds r.mu for writing.
+// remove unregisters a kind, if it is registered, and closes its Removed
+// channel. The caller holds r.mu for writing.
 func (r *Registry) remove(k *Kind) {
 	// The pointers are compared, because another kind may have the name by now.
 	if r.resources[k.GVR()] != k {
@@ -156,18 +161,22 @@ func (r *Registry) All() []*Kind {
 	return slices.Clone(r.order)
 }
 
-// VersionsOf returns the kinds that share their stored objects with k.
+// VersionsOf returns the registered API versions of k's kind, which all share
+// the same stored objects. They include k itself unless it has been removed.
 func (r *Registry) VersionsOf(k *Kind) []*Kind {
 	name := k.StorageName()
 	return slices.DeleteFunc(r.All(), func(other *Kind) bool { return other.StorageName() != name })
 }
 
 // SchemeName is what a real server calls its scheme in errors about an unknown
-// kind. apimachinery names a scheme after a position in the source code.
+// kind. It looks like a position in source code because apimachinery names a
+// scheme after the place where it was created.
 const SchemeName = "pkg/runtime/scheme.go:111"
 
-// New implements runtime.ObjectCreater for the serializers. DeleteOptions exist
-// in every group.
+// New implements runtime.ObjectCreater for the serializers. Besides the
+// registered kinds, it knows the bodies of subresources, such as Scale. It also
+// accepts DeleteOptions in any group, because clients send them with the
+// apiVersion of the object to be deleted.
 func (r *Registry) New(gvk schema.GroupVersionKind) (runtime.Object, error) {
 	if gvk.Kind == "DeleteOptions" {
 		return &metav1.DeleteOptions{}, nil
@@ -181,7 +190,9 @@ func (r *Registry) New(gvk schema.GroupVersionKind) (runtime.Object, error) {
 	return nil, runtime.NewNotRegisteredErrForKind(SchemeName, gvk)
 }
 
-// ObjectKinds implements runtime.ObjectTyper.
+// ObjectKinds implements runtime.ObjectTyper. For an object of an unregistered
+// kind, it returns the kind that the object itself names. The second result
+// says whether the type is unversioned, which none is here.
 func (r *Registry) ObjectKinds(obj runtime.Object) ([]schema.GroupVersionKind, bool, error) {
 	if k := r.ByObject(obj); k != nil {
 		return []schema.GroupVersionKind{k.GVK}, false, nil

@@ -24,7 +24,8 @@ var createdByUpdate = sets.New(
 )
 
 // UpdateNeedsVersion reports whether an update must contain a resourceVersion.
-// That of a custom resource always must.
+// That is so for all custom resources, and for the built-in kinds in
+// updateNeedsVersion.
 func (k *Kind) UpdateNeedsVersion() bool {
 	return k.StorageKind().Custom || updateNeedsVersion.Has(k.StorageName())
 }
