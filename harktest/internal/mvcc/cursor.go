@@ -2,8 +2,9 @@ package mvcc
 
 import "errors"
 
-// ErrOverrun is returned by Poll when a cursor has more unread events than its
-// lag allows.
+// ErrOverrun is returned by Poll when a cursor has fallen too far behind: it
+// has more unread events than its lag allows, or the store has dropped one of
+// them.
 var ErrOverrun = errors.New("mvcc: the watcher is too slow")
 
 // ErrReset is returned by Poll if SimulateRestore was called after the cursor
@@ -18,16 +19,20 @@ type Cursor[V Value] struct {
 	store    *Store[V]
 	resource string
 
-	// epoch is the store's epoch when the cursor was created.
+	// epoch is Store.epoch, the number of simulated restores, at the time when
+	// the cursor was created. Once the two differ, the cursor's position is
+	// meaningless.
 	epoch uint64
-	// after is the version from which the watch started. If that was in the
-	// future, the events up to it are skipped as they arrive.
+	// after is the version from which the watch started. Only later events are
+	// returned. A client may name a version that the store has not reached yet,
+	// in which case the events up to that version are read but skipped.
 	after uint64
 	// lag is the greatest number of unread events that Poll tolerates.
 	lag int
 
-	// seq is the sequence number of the next unread event; see resourceTable. It
-	// is the only field that changes.
+	// seq is the sequence number of the next unread event. Unlike versions,
+	// sequence numbers count the events of one resource without gaps; see
+	// resourceTable. seq is the only field that changes.
 	seq uint64
 }
 
@@ -74,21 +79,26 @@ func (s *Store[V]) newCursor(resource string, seq, after uint64, lag int) *Curso
 
 // Batch is the result of Poll.
 type Batch[V any] struct {
+	// Events holds the events in the order of their versions.
 	Events []Event[V]
-	// Version is the version up to which everything has been read, this batch
-	// included. For a cursor that starts in the future, it is 0 until the store
-	// reaches that version. But a batch that is cut off at the limit always has
-	// the version of the last event that was read, even if that was skipped.
+
+	// Version is the version up to which the cursor has read all events,
+	// including those of this batch. If Poll stopped at its limit, that is the
+	// version of the last event that it read, even if it skipped that event.
+	// Otherwise it is the store's newest version, or 0 while the store has not
+	// reached the version from which the cursor starts.
 	Version uint64
+
 	// Wake is closed at the next event. It is nil if there may be more events
 	// already, in which case the caller should call Poll again.
 	Wake <-chan struct{}
 }
 
-// Poll returns unread events without blocking. It returns at most limit, which
-// must be positive. After ErrOverrun or ErrReset the cursor cannot be used any
-// more.
+// Poll returns at most limit unread events, without blocking. limit must be
+// positive. If Poll returns ErrOverrun or ErrReset, the cursor cannot be used
+// any more.
 func (c *Cursor[V]) Poll(limit int) (Batch[V], error) {
+	// A read lock is not enough, because joining the waiters changes the table.
 	s := c.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -102,7 +112,8 @@ func (c *Cursor[V]) Poll(limit int) (Batch[V], error) {
 	// lag.
 	t := s.tables[c.resource]
 	hasLostEvents := c.seq < t.first
-	if hasLostEvents || t.nextSeq()-c.seq > uint64(c.lag) {
+	exceedsLag := t.nextSeq()-c.seq > uint64(c.lag)
+	if hasLostEvents || exceedsLag {
 		return Batch[V]{}, ErrOverrun
 	}
 

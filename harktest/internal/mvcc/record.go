@@ -10,9 +10,10 @@ import (
 // lead from one record to the next, and snapshots of a whole resource. None of
 // them changes once it is returned, so they are used without a lock.
 
-// Value is a stored value. SetResourceVersion is called once with the value's
-// version, before the value becomes visible. It runs under the store's lock and
-// must be quick. The store never changes a value afterwards.
+// Value is a stored value. The store calls SetResourceVersion once, before the
+// value becomes visible to readers, and never changes the value afterwards. The
+// call is made under the store's lock, so it must be quick and must not use the
+// store.
 type Value interface{ SetResourceVersion(version uint64) }
 
 // Record is one version of one object. It is immutable.
@@ -32,11 +33,13 @@ const (
 	Deleted
 )
 
-// Event is one change. Prev is nil for Created. For Deleted, Current is the
-// object's last state under the version of the deletion.
+// Event is one change of one object.
 type Event[V any] struct {
-	Type    EventType
-	Prev    *Record[V]
+	Type EventType
+	// Prev is the record before the change. It is nil for Created.
+	Prev *Record[V]
+	// Current is the record after the change, and is never nil. For Deleted, it
+	// holds the object's last state under the version of the deletion.
 	Current *Record[V]
 }
 

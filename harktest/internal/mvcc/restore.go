@@ -23,12 +23,14 @@ func (s *Store[V]) SimulateRestore(start uint64, copyOf func(V) V) {
 		toWake = append(toWake, t.waiters.detach())
 	}
 
+	// The new epoch is what makes the existing cursors fail.
 	s.tables = fresh.tables
 	s.version = fresh.version
 	s.compacted = fresh.version
 	s.epoch++
 	s.mu.Unlock()
 
+	// The waiters will need the lock, so they are woken after its release.
 	for _, w := range toWake {
 		w.wake()
 	}
@@ -52,7 +54,8 @@ func (s *Store[V]) renumberedCopy(start uint64, copyOf func(V) V) *Store[V] {
 		fresh.tables[old.resource].root.ReplaceOrInsert(record)
 	}
 
-	// Without a history, the newest state is also the oldest that can be read.
+	// A table's floor is the oldest state that can be read from it. Without a
+	// history, that is the newest state.
 	for _, t := range fresh.tables {
 		t.floor = fresh.version
 		t.floorRoot = t.root

@@ -8,7 +8,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// DefaultHistory is how many past events of each resource a store keeps.
+// DefaultHistory is how many past events of each resource a store keeps, unless
+// Options.History says otherwise.
 const DefaultHistory = 10_000
 
 // Options configures a Store. The zero value is valid.
@@ -36,9 +37,9 @@ type Store[V Value] struct {
 	tables map[string]*resourceTable[V]
 	// version is that of the newest change. Only SimulateRestore can lower it.
 	version uint64
-	// compacted is the lowest version that can be listed or watched from. For a
-	// resource that has outgrown its history, the limit may be higher; see
-	// resourceTable.floor.
+	// compacted is the lowest version that can be listed or watched from. Compact
+	// and SimulateRestore set it. For a resource that has dropped old events, the
+	// limit may be higher; see resourceTable.floor.
 	compacted uint64
 	// epoch counts the calls of SimulateRestore. Cursors of an earlier epoch get
 	// ErrReset.
@@ -107,7 +108,8 @@ func (c Change[V]) eventType() EventType {
 }
 
 // Commit makes one change under the next version and returns its record. It
-// returns ErrConflict if the key is not at the version c.Expect.
+// returns ErrConflict if the key is not at the version c.Expect, or if c
+// deletes a key that does not exist.
 func (s *Store[V]) Commit(c Change[V]) (*Record[V], error) {
 	s.mu.Lock()
 	var tableWaiters, storeWaiters waiters
@@ -221,9 +223,9 @@ func (s *Store[V]) oldestVersion(resource string) uint64 {
 	return oldest
 }
 
-// Compact makes the versions below version unavailable to new snapshots and
-// cursors. 0 or a version in the future means the newest one. It discards no
-// events, so open cursors continue.
+// Compact simulates a compaction of etcd: it makes the versions below version
+// unavailable to new snapshots and cursors. 0 or a version in the future means
+// the newest one. Compact discards no events, so open cursors continue.
 func (s *Store[V]) Compact(version uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -19,15 +19,19 @@ type resourceTable[V any] struct {
 	// root is the newest state.
 	root *tree[V]
 
-	// window holds the newest events, oldest first, and at most limit of them.
-	// first is the sequence number of window[0].
+	// window holds the newest events, oldest first.
 	window []historyEntry[V]
-	limit  int
-	first  uint64
+	// limit is the greatest length of window. It does not change.
+	limit int
+	// first is the sequence number of window[0], and so also the number of events
+	// that have left the window.
+	first uint64
 
-	// floor is the version of the last forgotten event, and floorRoot is the
-	// state after it. Versions below floor cannot be read.
-	floor     uint64
+	// floor is the version of the last event that has left the window, or 0 if
+	// none has. Versions below floor cannot be read. Store.SimulateRestore, which
+	// drops all events, sets it to the store's new version.
+	floor uint64
+	// floorRoot is the state at the version floor, before the events in window.
 	floorRoot *tree[V]
 
 	// waiters are woken by the next event.

@@ -23,7 +23,8 @@ func newTree[V any]() *tree[V] {
 }
 
 // compareKeys orders keys as an API server's storage does: by the text
-// "namespace/name", in which the namespace "a-b" comes before "a".
+// "namespace/name". The slash matters. Because "-" sorts before "/", the
+// namespace "a-b" comes before the namespace "a".
 func compareKeys(a, b watch.Key) int {
 	if a.Namespace == b.Namespace {
 		return strings.Compare(a.Name, b.Name)
