@@ -20,9 +20,12 @@ var ErrInterrupted = errors.New("interrupted")
 //
 // Calling stop restores the previous handling of these three signals.
 func Interruptible(parent context.Context) (ctx context.Context, stop func()) {
-	// A write to a closed pipe must return an error rather than kill the
-	// process, so that temporary files are still removed.
-	signal.Ignore(syscall.SIGPIPE)
+	// A write to a closed pipe must return an error rather than kill the process,
+	// so that temporary files are still removed. Subscribing to SIGPIPE has that
+	// effect, although nobody reads the channel. Ignoring the signal would have
+	// it too, but the programs of "hark run" would inherit that, and a loop in a
+	// script's "loop | head -1" would never end.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 
 	// SIGHUP stays ignored if the parent process ignored it, as nohup does.
 	// SIGINT does not: shells ignore it for the background jobs of a script,
