@@ -1,9 +1,10 @@
-// Package process runs a program and all processes that it starts.
+// Package process runs a program, and ends all processes that it has started.
 //
-// On Unix a program gets its own session, on Windows a job object. Its
-// processes are ended together, at the latest when the program or this process
-// ends. So the next run for the same object does not meet processes of the last
-// one. These processes escape:
+// "hark run" starts a program for each object that changes. If a child of that
+// program stayed behind, it could work on the object at the same time as the
+// next run. So on Unix a program gets its own session, and on Windows a job
+// object. The processes in it are ended together, at the latest when the
+// program or this process ends. These processes escape:
 //
 //   - On Unix, those in another session. A program that must leave a process
 //     behind can start it with setsid.

@@ -21,15 +21,17 @@ type group struct {
 	job windows.Handle // 0 after release
 }
 
-// start starts the program and puts it into a job, together with the processes
-// that it starts. Processes that it starts in its first moments, before that, are
-// not in the job.
+// start starts the program and puts it into a job. The processes that the
+// program starts from then on belong to the job too, but any that it starts
+// before that moment do not.
 func (g *group) start(cmd *exec.Cmd) error {
 	job, err := newJob()
 	if err != nil {
 		return err
 	}
 
+	// In a process group of its own, the program does not get the terminal's
+	// Ctrl+C, and terminate can signal it without signaling hark.
 	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: windows.CREATE_NEW_PROCESS_GROUP}
 	if err := cmd.Start(); err != nil {
 		_ = windows.CloseHandle(job)
@@ -69,7 +71,8 @@ func newJob() (windows.Handle, error) {
 func (g *group) join() error {
 	const access = windows.PROCESS_SET_QUOTA | windows.PROCESS_TERMINATE |
 		windows.PROCESS_QUERY_LIMITED_INFORMATION // for hasExited
-	process, err := windows.OpenProcess(access, false, g.pid)
+	const inheritHandle = false
+	process, err := windows.OpenProcess(access, inheritHandle, g.pid)
 	if err != nil {
 		return err
 	}
@@ -98,7 +101,8 @@ type jobAccountingInfo struct {
 
 const basicAccountingInformation = 1 // JobObjectBasicAccountingInformation
 
-// hasLeftovers reports whether the job has processes.
+// hasLeftovers reports whether the job is known to have running processes. It
+// returns false after release, and if the job cannot be queried.
 func (g *group) hasLeftovers() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -143,6 +147,7 @@ func (g *group) release() {
 // could kill the programs while this process is suspended.
 func Watchdog(ctx context.Context, _ time.Duration) { <-ctx.Done() }
 
-// Without a guard, there is nobody to tell about temporary directories.
+// On Unix, these two functions tell the guard process about temporary
+// directories. Windows has no guard, so they do nothing.
 func notifyDirCreated(string) {}
 func notifyDirRemoved(string) {}

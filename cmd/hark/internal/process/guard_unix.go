@@ -15,16 +15,22 @@ import (
 	"time"
 )
 
-// guardName is the guard's name in the list of processes.
+// A process that is killed by SIGKILL cannot end its children or remove its
+// temporary files. The guard does that for it. It is a second process of this
+// executable, which the main process tells through a pipe which sessions and
+// temporary directories exist. When the main process ends for any reason, the
+// pipe closes, and the guard cleans up. See decision 14 in
+// contributing/decisions.
+//
+// The first half of this file runs in the guard, and the second half in the
+// main process.
+
+// guardName is the guard's os.Args[0], which is shown in the list of processes.
 const guardName = "hark-run-guard"
 
-// The guard is a second process of this program. The main process tells it
-// through a pipe which sessions and temporary directories exist. When the main
-// process ends for any reason, even by SIGKILL, the pipe closes and the guard
-// cleans them up. See decision 14 in contributing/decisions.
-//
-// The guard starts here, before most packages are initialized, so that it stays
-// small.
+// init turns this process into the guard if startGuard has started it. That
+// happens here, before most packages are initialized, so that the guard uses
+// little memory.
 func init() {
 	if os.Args[0] == guardName {
 		runGuard()
@@ -48,8 +54,8 @@ const guardMessageFormat = "%c%d %q\n"
 
 // The values of guardMessage.what.
 const (
-	sessionStarted = '+' // number is the session
-	sessionEnded   = '-' // number is the session
+	sessionStarted = '+' // number is the session's ID
+	sessionEnded   = '-' // number is the session's ID
 	dirCreated     = 'd' // path is the directory
 	dirRemoved     = 'r' // path is the directory
 
@@ -72,7 +78,8 @@ func runGuard() {
 	g.cleanUp()
 }
 
-// readGuardMessages parses standard input, and closes messages at its end.
+// readGuardMessages parses standard input. It closes messages when the input
+// ends or cannot be parsed.
 func readGuardMessages(messages chan<- guardMessage) {
 	defer close(messages)
 	in := bufio.NewReader(os.Stdin)
@@ -87,7 +94,7 @@ func readGuardMessages(messages chan<- guardMessage) {
 
 // guardState is what the guard has learned from the main process.
 type guardState struct {
-	running map[int]bool     // sessions
+	running map[int]bool     // the IDs of the running sessions
 	dirs    map[string]bool  // temporary directories
 	overdue <-chan time.Time // fires when a heartbeat is late; nil if none is due
 }
@@ -110,6 +117,7 @@ func (g *guardState) follow(messages <-chan guardMessage) {
 	}
 }
 
+// apply updates the state with one message from the main process.
 func (g *guardState) apply(m guardMessage) {
 	switch m.what {
 	case sessionStarted:
@@ -129,8 +137,9 @@ func (g *guardState) apply(m guardMessage) {
 	}
 }
 
-// cleanUp keeps killing until the sessions are empty, and then removes the
-// temporary directories.
+// cleanUp kills the running sessions, and then removes the temporary
+// directories. A process may start a child just before it is killed, so cleanUp
+// repeats the signal until the sessions are empty or guardPatience has passed.
 func (g *guardState) cleanUp() {
 	deadline := time.Now().Add(guardPatience)
 	for len(g.running) > 0 && time.Now().Before(deadline) {
@@ -154,18 +163,19 @@ const guardPatience = 10 * time.Second
 
 // The rest of this file runs in the main process.
 
-// sessions holds the running sessions.
+// sessions is this process's connection to its guard.
 var sessions guardedSessions
 
 // guardedSessions reports sessions to the guard. It also remembers them, so
 // that it can tell a new guard if the old one is killed.
 type guardedSessions struct {
-	mu             sync.Mutex // guards the fields below
-	running        map[int]bool
+	mu             sync.Mutex    // protects the fields below, and orders the messages
+	running        map[int]bool  // the IDs of the running sessions
 	guard          *os.File      // a pipe to the guard, nil when there is none
 	heartbeatLimit time.Duration // the limit of the running Watchdog, or 0
 }
 
+// add tells the guard to kill a session when this process ends.
 func (g *guardedSessions) add(session int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -177,6 +187,7 @@ func (g *guardedSessions) add(session int) {
 	g.notifyGuard(guardMessage{what: sessionStarted, number: session})
 }
 
+// remove tells the guard to forget a session, whose ID the system may reuse.
 func (g *guardedSessions) remove(session int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -199,9 +210,9 @@ func notifyDirRemoved(dir string) {
 }
 
 // notifyGuard sends a message to the guard. If no guard is running, it starts
-// one and sends it all sessions and directories instead, so these must already
-// reflect the message. If that fails, the next call tries again. The caller
-// holds mu.
+// one, and sends it the whole of g.running and tempDirs instead of the message.
+// The caller must therefore have updated those two first. If the guard cannot
+// be started, the next call tries again. The caller holds mu.
 func (g *guardedSessions) notifyGuard(m guardMessage) {
 	if g.send(m) {
 		return
@@ -227,8 +238,12 @@ func (g *guardedSessions) send(m guardMessage) bool {
 	return err == nil
 }
 
-// Watchdog makes the guard kill all programs if this process does not run for
-// as long as limit, because it is stopped or starved. It returns when ctx ends.
+// Watchdog makes the guard kill all programs if this process does not get to
+// run for as long as limit, for example because it was sent SIGSTOP. A frozen
+// process cannot renew its Lease, so its programs would otherwise run beside
+// those of the next leader.
+//
+// Watchdog returns when ctx ends. Only one call may be active at a time.
 func Watchdog(ctx context.Context, limit time.Duration) {
 	// With several heartbeats per limit, a late one does no harm.
 	tick := time.NewTicker(limit / 8)
@@ -243,7 +258,7 @@ func Watchdog(ctx context.Context, limit time.Duration) {
 		sessions.heartbeatLimit = limit
 		sessions.send(guardMessage{what: heartbeat, number: int(limit.Milliseconds())})
 	}
-	defer announce(0)
+	defer announce(0) // tells the guard to expect no more heartbeats
 
 	for {
 		announce(limit)
@@ -271,8 +286,8 @@ func startGuard() *os.File {
 	}
 	defer func() { _ = read.Close() }()
 
-	// The name makes init run the guard. In a session of its own, it survives a
-	// signal to the process group of hark.
+	// The name makes init run the guard. In a session of its own, the guard
+	// survives a signal to the process group of hark.
 	cmd := &exec.Cmd{
 		Path:        path,
 		Args:        []string{guardName},

@@ -7,11 +7,14 @@ import (
 	"syscall"
 )
 
-// Process 1 of a container becomes the parent of all orphans, and must reap
-// them. It cannot tell them from the children that os/exec waits for, such as
-// client-go's credential plugins. So it does nothing else, and runs this
-// program again as its child. This happens in init, before most packages are
-// initialized, so that process 1 stays small.
+// init takes over if this is process 1, as it usually is in a container.
+//
+// Process 1 becomes the parent of all orphans, and must reap them. But waiting
+// for any child would also take away the exit status of the children that
+// os/exec waits for, such as client-go's credential plugins. So process 1 only
+// reaps and forwards signals, and starts this executable again as a child that
+// does the real work. That happens here, before most packages are initialized,
+// so that process 1 uses little memory.
 func init() {
 	if os.Getpid() != 1 {
 		return
@@ -33,8 +36,9 @@ func runInit() (int, error) {
 		return 0, err
 	}
 
-	// Subscribe before the child starts, so that no signal is lost. An ignored
-	// SIGHUP stays ignored.
+	// Subscribe before the child starts, so that no signal is lost. If SIGHUP is
+	// ignored, as under nohup, subscribing to it would keep the child from
+	// inheriting that.
 	received := make(chan os.Signal, 8)
 	signal.Notify(received, syscall.SIGINT, syscall.SIGTERM, syscall.SIGQUIT)
 	if !signal.Ignored(syscall.SIGHUP) {
@@ -52,11 +56,13 @@ func runInit() (int, error) {
 	return reapUntilExit(child.Pid)
 }
 
+// forwardSignals passes the received signals on to the child, except for a
+// SIGINT that has probably come from the terminal.
 func forwardSignals(received <-chan os.Signal, child *os.Process) {
 	for s := range received {
 		if s == syscall.SIGINT && hasTerminal() {
-			// Ctrl+C has reached the child too, and a second one would end it at
-			// once.
+			// The terminal has sent Ctrl+C to the child too. The child would take
+			// a copy for a second Ctrl+C, and exit without a clean shutdown.
 			continue
 		}
 
@@ -78,14 +84,15 @@ func hasTerminal() bool {
 // reapUntilExit reaps all children until the given one has ended. It returns
 // the exit code that a shell would report.
 func reapUntilExit(child int) (int, error) {
+	const anyChild = -1
 	for {
 		var status syscall.WaitStatus
-		pid, err := syscall.Wait4(-1, &status, 0, nil)
+		pid, err := syscall.Wait4(anyChild, &status, 0, nil)
 		if err != nil && err != syscall.EINTR {
 			return 0, err
 		}
 		if pid != child {
-			continue
+			continue // an orphan has ended, or a signal has interrupted the wait
 		}
 
 		if status.Signaled() {

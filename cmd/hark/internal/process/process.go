@@ -10,14 +10,16 @@ import (
 )
 
 const (
-	// DefaultKillAfter is the time between the request to end and the kill.
+	// DefaultKillAfter is the usual killAfter for Wait and Terminate: the time
+	// between asking a program to end and killing it.
 	DefaultKillAfter = 5 * time.Second
 
-	// linger limits how long output is read after the program has ended, if another
-	// of its processes keeps the output open.
+	// linger limits how long output is read after the program has ended. A child
+	// of the program may keep the output open indefinitely.
 	linger = time.Second
 
-	// leftoverGrace is the time that such processes get to end.
+	// leftoverGrace is the time that leftovers get to end before they are killed.
+	// Leftovers are the processes of a group that outlive its program.
 	leftoverGrace = 500 * time.Millisecond
 
 	// pollPause is the time between two checks of a group whose program has ended.
@@ -31,7 +33,8 @@ type Spec struct {
 	Path string
 	Args []string
 
-	// Env is the complete environment.
+	// Env is the complete environment. As in os/exec, nil means that of this
+	// process.
 	Env []string
 
 	// Stdin is the program's input; nil means empty. It is no error if the program
@@ -71,14 +74,14 @@ func Start(s Spec) (*Process, error) {
 	return p, nil
 }
 
-// run starts the program, sends the result of that to started, and waits for
-// the end of its group.
-//
-// It stays on one thread. On Linux the program is set up to be killed when its
-// parent dies, and the kernel takes the parent to be the thread that started
-// it. Another goroutine could otherwise lock that thread and end it.
+// run starts the program, sends the error of the start or nil to started, and
+// waits for the end of the group.
 func (p *Process) run(started chan<- error) {
 	defer close(p.ended)
+
+	// On Linux the kernel kills the program when its parent dies, and takes the
+	// parent to be the thread that started it. Keep that thread until the program
+	// has ended, or another goroutine could lock the thread and end it.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 
@@ -117,11 +120,13 @@ func (p *Process) endLeftovers() {
 }
 
 // Ended returns a channel that is closed when the program and its whole group
-// have ended.
+// have ended. A leftover process that does not die when it is killed delays
+// that only briefly.
 func (p *Process) Ended() <-chan struct{} { return p.ended }
 
-// Err returns the program's result once Ended is closed: nil for exit code 0, an
-// *exec.ExitError, or an error of reading its output.
+// Err returns the program's result: nil for exit code 0, an *exec.ExitError, or
+// an error of copying its input or output. It must not be called before Ended
+// is closed.
 func (p *Process) Err() error { return p.err }
 
 // Wait waits for the end of the group and returns Err. If ctx ends first, it asks

@@ -10,17 +10,22 @@ import (
 )
 
 // endWithParent makes the kernel kill the program when this process ends. The
-// guard kills the whole session, but learns of it only after the start.
+// guard process (see guard_unix.go) does that for the whole session, but it
+// learns of a session only after the program has started, which leaves a gap.
 func endWithParent(attributes *syscall.SysProcAttr) { attributes.Pdeathsig = syscall.SIGKILL }
 
-// signalSession sends s to all processes of a session, and reports whether any is
-// running. Signal 0 only checks. It covers processes outside the leader's process
-// group, such as those of "timeout".
+// signalSession sends s to all processes of a session, and returns whether
+// there were any. Signal 0 sends nothing, and only checks for processes.
+//
+// Signaling the leader's process group is not enough, because commands such as
+// timeout(1) create a process group of their own within the session.
 func signalSession(session int, s syscall.Signal) (running bool) {
+	// A negative ID names a process group, and the leader's group has the same
+	// ID as the session.
 	groupErr := syscall.Kill(-session, s)
 
-	// That has reached the leader's process group. No system call signals a
-	// whole session, so the other processes must be found in /proc.
+	// No system call signals a whole session, so the other processes must be
+	// found in /proc. Without /proc, the leader's group has to do.
 	proc, err := os.Open("/proc")
 	if err != nil {
 		return groupErr == nil

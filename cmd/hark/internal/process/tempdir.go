@@ -6,9 +6,11 @@ import (
 	"sync"
 )
 
-// tempDirs is the set of paths from TempDir that have not been removed yet. It
-// is updated before the guard is notified, because a new guard is told its
-// content.
+// tempDirs is the set of paths from TempDir that have not been removed yet.
+//
+// It must be updated before notifyDirCreated or notifyDirRemoved is called.
+// These may have to start a new guard process (see guard_unix.go), which then
+// learns of the directories from this set.
 var tempDirs sync.Map
 
 // TempDir creates a temporary directory with mode 0700, and returns its
@@ -41,10 +43,11 @@ func RemoveTempDir(dir string) error {
 	return nil
 }
 
-// Exit removes all directories of TempDir and ends this process.
+// Exit removes all directories of TempDir and ends this process. Use it instead
+// of os.Exit, which skips the deferred calls of RemoveTempDir.
 func Exit(code int) {
 	for dir := range tempDirs.Range {
-		_ = os.RemoveAll(dir.(string)) // the guard tries again
+		_ = os.RemoveAll(dir.(string)) // on Unix, the guard tries again
 	}
 	os.Exit(code)
 }
