@@ -13,9 +13,11 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
-// This file runs the leader election of --leader-elect and --shards. There is
-// one Lease for each shard, or a single one without --shards. A process "works"
-// under a Lease while it may run the program for the objects of that Lease.
+// This file runs the leader election, which keeps several replicas of "hark run"
+// from running the program for the same object. With --leader-elect there is a
+// single Lease. With --shards the objects are divided into subsets, called
+// shards, and each has a Lease of its own. A process "works" under a Lease while
+// it may run the program for the objects of that Lease.
 
 // createElector sets c.elector and passes it to the runner. Without
 // --leader-elect it does nothing.
@@ -31,7 +33,9 @@ func (c *clusterSource) createElector() error {
 		o.Name, o.Identity = c.defaultLease()
 	}
 
-	// In a pod, the elector defaults to the namespace of the pod.
+	// Unless the user has chosen a namespace for the Lease, use that of
+	// --namespace or the context. In a pod it stays empty, because the elector
+	// then uses the namespace of the pod.
 	if o.Namespace == "" && !c.flags.Selection.Connection.InPod() {
 		o.Namespace = c.cluster.DefaultNamespace
 	}
@@ -46,7 +50,8 @@ func (c *clusterSource) createElector() error {
 }
 
 // joinElection takes part in the leader election until ctx ends or stop is
-// called. stop waits for the release of the Leases, and returns its error.
+// called. stop waits until the Leases have been released, and returns the
+// elector's error. Without --leader-elect, joinElection does nothing.
 func (c *clusterSource) joinElection(ctx context.Context) (stop func() error) {
 	if c.elector == nil {
 		return func() error { return nil }
@@ -71,8 +76,9 @@ func (c *clusterSource) joinElection(ctx context.Context) (stop func() error) {
 	})
 	running.Go(func() { c.logLeases(electionCtx, changed, ended) })
 
-	// If this process is frozen, its programs must die before another process
-	// may take over. The watchdog outlives ctx, because the last runs do.
+	// If this process is frozen, its programs must die before another process may
+	// take over. The watchdog does not end with ctx, because programs still run
+	// during the shutdown that follows.
 	watchdogCtx, stopWatchdog := context.WithCancel(context.WithoutCancel(ctx))
 	running.Go(func() { process.Watchdog(watchdogCtx, c.flags.Replicas.freezeLimit()) })
 
@@ -85,8 +91,9 @@ func (c *clusterSource) joinElection(ctx context.Context) (stop func() error) {
 	}
 }
 
-// updateLeaderless takes the Leases under which some process works out of
-// c.leaderless, and notes the current reason for the others.
+// updateLeaderless removes a Lease from c.leaderless once this or another
+// process is seen to lead it. The Lease is never added again. For the Leases
+// that remain, it records the current reason why they have no leader.
 func (c *clusterSource) updateLeaderless(status membership.Status) {
 	for _, l := range status.Leases {
 		hasHealthyHolder := l.Reason == "" && l.Holder != ""
@@ -99,9 +106,14 @@ func (c *clusterSource) updateLeaderless(status membership.Status) {
 }
 
 // checkLeasesWereHeld keeps a replica from ending successfully although nobody
-// did the work. It returns an error if no process was seen to work at all, or
-// if a Lease never had a leader and its requests were failing. A shard without
-// a leader for any other reason may only have waited for its turn.
+// did the work. It returns an error in two cases:
+//
+//   - No Lease was ever seen to have a leader, and the program never ran here.
+//   - Some Lease was never seen to have a leader, and the last reason for that
+//     was a forbidden or failed request.
+//
+// Other Leases without a leader are no error, because the command may have
+// ended before a replica got around to taking them.
 //
 // runs is the number of runs of this process. The election must have ended.
 func (c *clusterSource) checkLeasesWereHeld(runs int) error {
@@ -118,7 +130,7 @@ func (c *clusterSource) checkLeasesWereHeld(runs int) error {
 	return nil
 }
 
-// holdsLease reports whether a Lease names this process.
+// holdsLease reports whether any Lease names this process as its holder.
 func (c *clusterSource) holdsLease() bool {
 	status := c.elector.Status()
 	return slices.ContainsFunc(status.Leases, func(l membership.LeaseStatus) bool {

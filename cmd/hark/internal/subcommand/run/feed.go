@@ -19,15 +19,21 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Feed implements runner.Source. It runs the informers of the primary and the
-// related targets, and attaches each to the engine. It returns when ctx ends or
-// a target fails for good.
+// Feed implements runner.Source. It runs the informers, and attaches each to
+// the engine, which turns their events into runs of the program. There are
+// informers for the primary targets, for which the program runs, and for the
+// related targets, which are further input; see Related.
+//
+// Feed returns when ctx ends, or when a target fails in a way that a retry
+// cannot mend.
 func (c *clusterSource) Feed(ctx context.Context, eng *engine.Engine) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 
 	targets := c.cluster.FollowTargets(c.primary, c.reportMissing)
 	options := c.followOptions()
+
+	// With --namespace-selector, there is also an informer for Namespaces.
 	if source, i, ok := options.Scopes.Namespaces(); ok {
 		eng.AddNamespaces(source, i)
 	}
@@ -38,8 +44,9 @@ func (c *clusterSource) Feed(ctx context.Context, eng *engine.Engine) error {
 	var seenKinds sync.Map // a set of kube.Kind
 	options.Handle = func(kind kube.Kind, _ informer.Event) { seenKinds.Store(kind, true) }
 
-	// unready counts the targets whose existing objects have not all arrived.
-	// The last one to become ready calls Sync.
+	// unready counts the targets, primary and related, whose existing objects
+	// have not all arrived. Engine.Sync must be called once, after the last
+	// informer was attached, so the last target to become ready calls it.
 	var unready atomic.Int64
 	unready.Store(int64(len(targets) + c.countRelatedTargets()))
 	options.Ready = func() {
@@ -56,7 +63,8 @@ func (c *clusterSource) Feed(ctx context.Context, eng *engine.Engine) error {
 		}
 	}
 
-	// The first follower to end stops all others.
+	// The watch of Namespaces, each list of related targets and the primary
+	// targets run side by side. The first of them to end stops all others.
 	var following sync.WaitGroup
 	following.Go(func() { cancel(options.Scopes.Run(ctx)) })
 	for r := range c.related {
@@ -69,7 +77,8 @@ func (c *clusterSource) Feed(ctx context.Context, eng *engine.Engine) error {
 	return c.explainUnavailable(err)
 }
 
-// followOptions returns the options that result from the flags.
+// followOptions returns the options for package follow, which runs the
+// informers. The primary and the related targets share them.
 func (c *clusterSource) followOptions() follow.Options {
 	options := c.cluster.FollowOptions()
 	options.Say = func(line string) {
@@ -79,8 +88,8 @@ func (c *clusterSource) followOptions() follow.Options {
 	if c.flags.Program.Once {
 		options.Tries = runner.FiniteTries
 
-		// The finalizer needs a watch, because it waits for the events of its
-		// patches.
+		// A single pass needs no permission to watch, except with a finalizer: the
+		// engine then waits for the events of its own patches.
 		options.ListsSuffice = c.runner.Options.Finalizer == ""
 	}
 	options.AllowStale = c.flags.allowStale
@@ -104,7 +113,8 @@ func (c *clusterSource) followOptions() follow.Options {
 func (c *clusterSource) primaryAttacher(
 	eng *engine.Engine,
 ) func(*listwatch.Source, *informer.Informer) error {
-	// A resource may have several sources, but appears on the dashboard once.
+	// A resource may have several informers, for example with different
+	// selectors, but must appear on the dashboard only once.
 	var shown sync.Map
 	return func(source *listwatch.Source, i *informer.Informer) error {
 		resource := source.Kind().String()
@@ -134,20 +144,27 @@ func (c *clusterSource) explainUnavailable(err error) error {
 	return err
 }
 
-// printStale says what a stale cache means for the runs.
+// printStale warns that the cache of a kind may be far behind the server,
+// because its watch keeps failing, and says whether the program still runs.
 func (c *clusterSource) printStale(kind string) {
 	switch {
 	case c.flags.allowStale:
 		c.env.Warn(c.env.Say(text.CacheStaleAllowed, "kind", kind), text.TryFixWatch)
-	case !c.flags.Program.Once:
-		// With --once, runs do not wait, but fail with the reason.
+	case c.flags.Program.Once:
+		// No warning is needed. The runs do not wait for the cache, but fail
+		// with the reason.
+	default:
 		c.env.Warn(c.env.Say(text.CacheStale, "kind", kind), text.TryFixWatch)
 	}
 }
 
-// warnOfEmptySelections names the types for which a selector matches nothing.
-// The selector may be meant for another type. It adds the kinds that it checks
-// to seenKinds, so that each is named only once.
+// warnOfEmptySelections warns of each primary kind for which --selector or
+// --field-selector matches nothing, if the user has given several targets.
+// These flags apply to all types, but the user may have meant them for only
+// one.
+//
+// seenKinds holds the kinds that have objects. The kinds that are checked are
+// added to it, so that a kind with several namespaces gets only one warning.
 func (c *clusterSource) warnOfEmptySelections(seenKinds *sync.Map) {
 	selector := cmp.Or(c.flags.Selection.Selector, c.flags.Selection.FieldSelector)
 	if selector == "" || len(c.cluster.Targets) < 2 {

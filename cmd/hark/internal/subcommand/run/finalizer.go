@@ -16,9 +16,9 @@ import (
 	"github.com/gocampus/hark/internal/controller/finalizer"
 )
 
-// This file defines and checks --finalizer, which keeps a deleted object until
-// the program has cleaned up after it. The engine adds and removes the
-// finalizer.
+// This file defines and checks the flag --finalizer of "hark run". It keeps a
+// deleted object in the cluster until the user's program has handled the
+// deletion. Package engine adds the finalizer to the objects, and removes it.
 
 // addFinalizerFlags adds --finalizer and --former-finalizer to a command.
 func (f *Options) addFinalizerFlags(env *cmdutil.Env, cmd *cobra.Command) {
@@ -46,8 +46,10 @@ func (f *Options) checkFinalizer(env *cmdutil.Env, cmd *cobra.Command) error {
 	return nil
 }
 
-// checkFinalizerPermissions returns an error if the server denies a verb that
-// the finalizer needs.
+// checkFinalizerPermissions returns an error if the server says that this
+// process may not list, watch or patch a primary target, which is one that the
+// program runs for. The finalizer needs all three verbs. Without a finalizer,
+// as in a dry run, nothing is checked.
 func (c *clusterSource) checkFinalizerPermissions(ctx context.Context) error {
 	if c.runner.Options.Finalizer == "" {
 		return nil
@@ -61,8 +63,9 @@ func (c *clusterSource) checkFinalizerPermissions(ctx context.Context) error {
 	reviews := authorization.SelfSubjectAccessReviews()
 
 	for _, target := range c.primary {
-		// With --namespace-selector, each namespace may grant different
-		// permissions. A request that fails later names the missing one.
+		// With --namespace-selector, the namespaces are not known yet, and each may
+		// grant different permissions. So it is left to the real requests to report
+		// a missing one.
 		if target.Scope.BySelector {
 			continue
 		}
@@ -75,9 +78,9 @@ func (c *clusterSource) checkFinalizerPermissions(ctx context.Context) error {
 	return nil
 }
 
-// isDenied asks the server whether this process may use a verb on a target. If
-// the review itself fails, isDenied returns false, and leaves it to the first
-// real request to report a denial.
+// isDenied asks the server about a verb on a target, and reports whether the
+// server denies it. If the review itself fails, isDenied returns false, and
+// leaves it to the first real request to report a denial.
 func (c *clusterSource) isDenied(
 	ctx context.Context, reviews authorizationclient.SelfSubjectAccessReviewInterface,
 	verb string, target selection.ResolvedTarget,

@@ -19,20 +19,22 @@ import (
 	"github.com/gocampus/hark/observe/metrics"
 )
 
-// health holds what --health serves to the kubelet's probes and to Prometheus.
-// Without that flag it is nil, and setEngine and recordConnectionNotice do
+// health holds the state that "hark run --health" serves to the kubelet's
+// probes and to Prometheus. Without that flag there is no health, so setEngine
+// and recordConnectionNotice may be called on a nil pointer, and then do
 // nothing.
 type health struct {
 	initialReason string // why hark is not ready, while recentLines is empty
 	collector     *metrics.Collector
 
 	mu          sync.Mutex     // guards what follows
-	engine      *engine.Engine // nil before it runs
-	recentLines []string       // the last lines about connections
+	engine      *engine.Engine // runs the program; nil until setEngine is called
+	recentLines []string       // the last two lines of recordConnectionNotice
 }
 
 // serveHealth sets c.health, and serves /healthz, /readyz and /metrics until
-// stop is called. Without --health it does nothing.
+// stop is called. It must be called before the client is created. Without
+// --health it does nothing.
 func (c *clusterSource) serveHealth() (stop func(), err error) {
 	if c.flags.health == "" {
 		return func() {}, nil
@@ -55,6 +57,8 @@ func (c *clusterSource) serveHealth() (stop func(), err error) {
 		return nil, cmdutil.UsageError(message, c.env.Say(text.TryHealthPort))
 	}
 	c.health = &health{initialReason: c.env.Say(text.NoAnswerYet), collector: collector}
+
+	// The client will count its requests in the same registry.
 	c.flags.Selection.Connection.Metrics = registry
 
 	mux := http.NewServeMux()
@@ -63,8 +67,11 @@ func (c *clusterSource) serveHealth() (stop func(), err error) {
 	return c.env.Serve(listener, mux), nil
 }
 
-// unreadyReason returns "" if all objects are known and no kind is stale, and
-// otherwise the reason.
+// unreadyReason returns why /readyz fails, or "" if hark is ready.
+//
+// Until the first lists have arrived, the reason is the latest news about the
+// connection. After that the engine decides, and reports for example a cache
+// whose watch keeps failing.
 func (h *health) unreadyReason() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -74,20 +81,23 @@ func (h *health) unreadyReason() string {
 	return cmp.Or(strings.Join(h.recentLines, "\n"), h.initialReason)
 }
 
-// setEngine serves the state of an engine from now on.
+// setEngine makes the metrics and the readiness probe report on e.
 func (h *health) setEngine(e *engine.Engine) {
 	if h == nil {
 		return
 	}
-	e.Attach(opaque.Unwrap(h.collector), "")
+
+	const allResources = ""
+	e.Attach(opaque.Unwrap(h.collector), allResources)
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.engine = e
 }
 
-// recordConnectionNotice keeps a line for unreadyReason, together with the line
-// before it, because the notice of a failure is followed by a line of advice.
+// recordConnectionNotice remembers a line that says what hark is waiting for,
+// so that unreadyReason can report it. The previous line is kept too, because a
+// failure comes as two lines: the notice, and then the advice.
 func (h *health) recordConnectionNotice(line string) {
 	if h == nil {
 		return

@@ -11,11 +11,13 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
-// leaseLog tells the user which process is the leader, or why there is none.
+// leaseLog tells the user which replica of "hark run" is the leader, or why
+// there is none. The election has a single Lease or, with --shards, one for
+// each shard (a subset of the objects).
 //
-// A single Lease without a problem is printed at once. Any other status waits
-// for settleTime, so that a brief problem is not printed at all, and shards that
-// move together cause one line.
+// If there is a single Lease and it has no problem, its status is printed at
+// once. Any other status waits for settleTime, so that a brief problem is not
+// printed at all, and shards that move together cause one line.
 type leaseLog struct {
 	source *clusterSource
 	moves  moveLog
@@ -25,10 +27,13 @@ type leaseLog struct {
 	warned   bool   // whether warnOfOtherCommand printed its warning
 }
 
+// settleTime is how long leaseLog holds back a status that may still change.
 const settleTime = time.Second
 
-// logLeases prints the status of the election until ended is closed. changed
-// signals the first change of the status.
+// logLeases prints the status of the election, and keeps c.leaderless up to
+// date, until ended is closed. changed is a result of Elector.StatusChanged
+// from before the elector was started. electionCtx ends when this process
+// begins to leave the election.
 func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-chan struct{}) {
 	log := leaseLog{source: c, moves: moveLog{env: c.env}}
 	var settleTimer <-chan time.Time // nil unless a status waits to be printed
@@ -55,6 +60,7 @@ func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-
 		c.updateLeaderless(status)
 		log.record(status)
 
+		// A single Lease has no other moves that could share its line.
 		isSingle := len(status.Leases) == 1
 		if settled || isSingle {
 			log.moves.flush()
@@ -72,7 +78,8 @@ func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-
 	}
 }
 
-// record remembers what later lines need to know of a status.
+// record queues the new changes of leadership in a status for printing, and
+// notes for finish whether this process is a leader.
 func (log *leaseLog) record(status membership.Status) {
 	log.moves.add(status.Moves)
 	log.working = slices.ContainsFunc(status.Leases, func(l membership.LeaseStatus) bool {
@@ -80,7 +87,8 @@ func (log *leaseLog) record(status membership.Status) {
 	})
 }
 
-// printIfChanged prints a status, unless that would repeat the last line.
+// printIfChanged prints a status, unless there is nothing to say about it or
+// the line would repeat the last one.
 func (log *leaseLog) printIfChanged(status membership.Status) {
 	if line := log.source.describeLeadership(status); line != "" && line != log.lastLine {
 		log.lastLine = line
@@ -92,8 +100,8 @@ func (log *leaseLog) printIfChanged(status membership.Status) {
 func (log *leaseLog) finish() {
 	log.moves.flush()
 
-	// working is from before this process began to leave. If a Lease still names
-	// it, the release has failed.
+	// log.working dates from before this process began to leave. If a Lease still
+	// names this process, the release has failed, and must not be announced.
 	if c := log.source; log.working && !c.holdsLease() {
 		c.env.LogMessage(text.LeaseReleased, "lease", c.leaseNames())
 	}
@@ -172,13 +180,14 @@ func leaseHint(reason string) text.Message {
 	return text.TryReplicaLogs
 }
 
-// leaseNames names the Leases of all shards.
+// leaseNames returns what messages call the Leases of this election.
 func (c *clusterSource) leaseNames() string {
 	all := c.elector.Status().Leases
 	return nameLeases(c.env, all[0].Lease, len(all))
 }
 
-// nameLeases names a number of Leases by the first one.
+// nameLeases returns a short name for count Leases: the name of the first one,
+// and how many more there are.
 func nameLeases(env *cmdutil.Env, first string, count int) string {
 	if count == 1 {
 		return first

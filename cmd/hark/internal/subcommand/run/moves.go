@@ -9,20 +9,21 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
-// moveLog prints why Leases moved from one process to another. A process that
-// stops gives up all its shards at once, so moves that differ only in their
-// Lease share a line.
+// moveLog prints why the Leases of the leader election moved from one process
+// to another. With --shards there are many Leases, and a process that stops
+// gives up all of its own at once. So moves are collected by add and printed by
+// flush, and those that differ only in their Lease share a line.
 type moveLog struct {
 	env     *cmdutil.Env
-	known   []membership.Move // those of the last call of add
+	known   []membership.Move // the history that add was last called with
 	pending []moveGroup       // not printed yet
 }
 
 // moveGroup stands for the moves between two processes that have the same
 // reason and fall into the same second.
 type moveGroup struct {
-	first membership.Move
-	count int
+	first membership.Move // its Lease and time are the ones that are printed
+	count int             // the number of moves, including first
 }
 
 // includes reports whether a move belongs to the group.
@@ -31,10 +32,12 @@ func (g moveGroup) includes(m membership.Move) bool {
 	return isSameSecond && g.first.From == m.From && g.first.To == m.To && g.first.Reason == m.Reason
 }
 
-// add notes moves for the next flush. moves is membership.Status.Moves, a
-// history that repeats the entries of earlier calls, so only the new ones
-// count. It leaves out Leases that had no holder, and moves that only balance
-// the shards.
+// add notes the new moves for the next flush. moves is membership.Status.Moves,
+// a history that repeats the entries of earlier calls.
+//
+// Two kinds of move are routine, and are not printed: taking a Lease that had
+// no holder, and handing one over to spread the Leases evenly among the
+// processes.
 func (l *moveLog) add(moves []membership.Move) {
 	for _, m := range moves {
 		isRoutine := m.From == "" || m.Reason == membership.MoveBalanced
@@ -57,6 +60,8 @@ func (l *moveLog) flush() {
 		m := g.first
 		leases := nameLeases(l.env, m.Lease, g.count)
 		at := m.Time.Local().Format(cmdutil.ClockFormat)
+
+		// The dashboard has a text for each reason, under this key.
 		why, _ := text.DashState("move." + string(m.Reason))
 		l.env.Log(text.Printable(l.env.Say(text.LeaseMoved,
 			"lease", leases, "from", m.From, "to", m.To, "time", at, "why", l.env.Say(why))))

@@ -15,24 +15,28 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
-// This file derives the names that the user did not choose: those of the Lease
-// and of the field manager. The replicas of one job must arrive at the same
-// names, so they are computed from the selection and the command.
+// This file derives the default names of the Lease for leader election, and of
+// the field manager. A "job" here is one use of "hark run", which may have
+// several replicas. The replicas of a job must arrive at the same names, so
+// these are computed from the selected objects and the user's command.
 
-// defaultLease returns the name of the Lease, and this process's identity in it.
+// defaultLease returns the name of the Lease, and this process's identity in
+// it.
 //
-// A process with different arguments may be a new version of the same job, or
-// another job, and hark cannot know which. Two leaders do more harm than a job
-// that stands by, so the name leaves out the arguments of a program or script.
-// The identity contains a hash of them, for warnOfOtherCommand.
+// A process that passes other arguments to the same program may be a new
+// version of the same job, or another job, and hark cannot know which. Two
+// leaders of one job do more harm than a job that stands by needlessly, so the
+// name leaves out the arguments. The identity contains a hash of them, so that
+// warnOfOtherCommand can point out the difference.
 //
-// For a command such as kubectl, only the arguments say what the job is. They
-// are then part of the name, and defaultLease prints a notice about that.
+// The exception is a general command such as kubectl, where only the arguments
+// say what the job is. They are then part of the name, and defaultLease prints
+// a notice about that.
 func (c *clusterSource) defaultLease() (name, identity string) {
 	scope := c.stateScope()
-	job, named := c.runner.Command.ProgramName()
+	job, nameIdentifiesJob := c.runner.Command.ProgramName()
 	words := append(scope.Words(), job)
-	if !named {
+	if !nameIdentifiesJob {
 		words = append(words, c.runner.Command.Args...)
 		c.env.LogMessage(text.LeaseByArguments, "command", job)
 	}
@@ -51,7 +55,8 @@ func (c *clusterSource) commandHashSuffix() string {
 }
 
 // warnOfOtherCommand prints a warning if a process with another command holds a
-// Lease of the default name. It reports whether it did.
+// Lease, because two different jobs may be sharing it by accident. It returns
+// whether it printed one. A Lease that the user has named is never warned of.
 func (c *clusterSource) warnOfOtherCommand(status membership.Status) bool {
 	if c.flags.Replicas.Options.Name != "" {
 		return false
@@ -70,11 +75,11 @@ func (c *clusterSource) warnOfOtherCommand(status membership.Status) bool {
 // defaultFieldManager returns a name that the processes of one job share, and
 // other jobs do not.
 //
-// Two jobs with the same name would take each other's writes for their own.
-// Unlike the default name of the Lease, this one therefore depends on the
-// filters and on all arguments of the program. If the user has named the Lease,
-// that name is used instead, because it identifies the job even when those
-// change.
+// Two jobs with the same field manager would take each other's writes for their
+// own. Unlike the default name of the Lease, this name therefore depends on the
+// flags that filter events, and on all arguments of the program. If the user
+// has named the Lease, the result depends only on that Lease, which identifies
+// the job even when its filters and arguments change.
 func (c *clusterSource) defaultFieldManager() string {
 	if lease := c.flags.Replicas.Options; lease.Name != "" {
 		namespace := cmp.Or(lease.Namespace, c.cluster.DefaultNamespace)

@@ -29,8 +29,9 @@ import (
 type Related struct {
 	Relation engine.Relation
 
-	// Optional is the type of --related-optional as the user wrote it, or ""
-	// for all types of --related.
+	// Optional is "" for the list that all --related flags with this Relation
+	// share. Each type of --related-optional has a list of its own, because the
+	// server may lack it. Optional is then that type, as the user wrote it.
 	Optional string
 }
 
@@ -81,7 +82,9 @@ func (f *Options) parseRelated(env *cmdutil.Env, cmd *cobra.Command) error {
 	return nil
 }
 
-// parseRelation reads RELATION=TYPE, the value of a flag.
+// parseRelation parses RELATION=TYPE, the value of the named flag. It returns a
+// usage error if the value is invalid, or if the program's filters would keep
+// it from seeing changes of the related objects.
 func (f *Options) parseRelation(
 	env *cmdutil.Env, cmd *cobra.Command, flag, value string,
 ) (engine.Relation, []selection.Target, error) {
@@ -99,7 +102,8 @@ func (f *Options) parseRelation(
 	case err != nil:
 		problem = "--" + flag + ": " + err.Error()
 	case !slices.Contains(on, "add"):
-		// After a related change, the filters see the primary object as added.
+		// When a related object changes, the filters see the primary object as
+		// added. Without "add" in --on, they would drop every such change.
 		problem = env.Say(text.RelatedNeedsAdd)
 	case relation == engine.Referenced && f.Program.SkipsUpdates():
 		// A skipped update could add a reference that no run would ever follow.
@@ -117,7 +121,7 @@ func (f *Options) Related() []Related {
 	})
 }
 
-// relations returns the relations of all lists, sorted.
+// relations returns the relations of all lists, sorted and without duplicates.
 func (f *Options) relations() []engine.Relation {
 	var all []engine.Relation
 	for _, list := range f.Related() {
@@ -126,16 +130,20 @@ func (f *Options) relations() []engine.Relation {
 	return slices.Compact(all)
 }
 
-// RelatedCluster returns the targets of a list. Unless its relation is
-// engine.All, their default namespaces are those in which the primary targets
-// can have related objects.
+// RelatedCluster returns a copy of c whose targets are those of a list.
+//
+// It also decides in which namespaces they are watched, unless a target names
+// its own. For engine.All these are the namespaces of the flags. For the other
+// relations they are the namespaces of the primary targets, because related
+// objects elsewhere would belong to no primary object.
 func (f *Options) RelatedCluster(
 	c *selection.Cluster, list Related, primary []selection.ResolvedTarget,
 ) *selection.Cluster {
 	related := c.WithTargets(f.related[list])
 	related.Optional = list.Optional != ""
 	if list.Relation == engine.All {
-		// Every primary object needs the whole list, whatever its shard.
+		// With --divide-cache, a replica caches only its own share of the
+		// namespaces, its shards. But every primary object needs this whole list.
 		related.Scope.ByShards = false
 		return related
 	}
@@ -149,7 +157,9 @@ func (f *Options) RelatedCluster(
 			related.Scope.BySelector = false
 		}
 
-		// A Namespace is in the same shard as the objects in it.
+		// A Namespace is cluster-scoped, so the shards do not narrow its cache. But
+		// it is in the same shard as the objects in it, so the replica that runs
+		// the program for it has these objects.
 		sharesShard := list.Relation.IsByNamespace() && p.Kind.GVK == listwatch.NamespaceKind.GVK
 		if !p.Scope.ByShards && !sharesShard {
 			related.Scope.ByShards = false
@@ -164,7 +174,8 @@ func (f *Options) RelatedCluster(
 	return related
 }
 
-// CheckScopes returns a usage error if two kinds can never have the relation.
+// CheckScopes returns a usage error if a primary and a related kind can never
+// have the relation, because one of them is cluster-scoped; see canRelate.
 func CheckScopes(
 	env *cmdutil.Env, r engine.Relation, primary, related []selection.ResolvedTarget,
 ) error {
@@ -180,19 +191,28 @@ func CheckScopes(
 	return nil
 }
 
-// canRelate reports whether the scopes of two kinds allow a relation. A
-// Namespace counts as being in itself, and Kubernetes does not let a namespaced
-// object own a cluster-scoped one.
+// canRelate reports whether objects of two kinds can have a relation, given
+// which of the kinds are namespaced.
 func canRelate(r engine.Relation, primary, related kube.Kind) bool {
-	hasNamespace := primary.Namespaced || primary.String() == "namespaces"
-	lacksNamespace := r.IsByNamespace() && !(hasNamespace && related.Namespaced)
-	cannotOwn := r == engine.Owned && primary.Namespaced && !related.Namespaced
-	return !lacksNamespace && !cannotOwn
+	switch {
+	case r.IsByNamespace():
+		// Both objects need a namespace. A Namespace counts as being in itself.
+		hasNamespace := primary.Namespaced || primary.String() == "namespaces"
+		return hasNamespace && related.Namespaced
+	case r == engine.Owned && primary.Namespaced:
+		// Kubernetes does not let a namespaced object own a cluster-scoped one.
+		return related.Namespaced
+	}
+	return true
 }
 
-// resolveTargets looks up the targets, and sets c.primary and c.related. With
-// --related or --finalizer it waits for all kinds, because their scopes decide
-// what is watched and checked.
+// resolveTargets looks up the targets on the server, and sets c.primary and
+// c.related.
+//
+// Normally a kind that the server lacks does not hold up the others. With
+// related objects or --finalizer, resolveTargets waits until all kinds exist,
+// because it depends on the kinds which namespaces are watched and which
+// permissions are checked.
 func (c *clusterSource) resolveTargets(ctx context.Context) (err error) {
 	policy := selection.WaitIfUnreachable
 	if c.flags.Program.Once {
@@ -223,8 +243,8 @@ func (c *clusterSource) resolveTargets(ctx context.Context) (err error) {
 	return nil
 }
 
-// followRelated runs the informers of a list. It takes the options of the
-// primary targets.
+// followRelated runs the informers of a list until ctx ends or one of them
+// fails. o is a copy of the options of the primary targets, which it adapts.
 func (c *clusterSource) followRelated(
 	ctx context.Context, eng *engine.Engine, r Related, o follow.Options,
 ) error {

@@ -18,11 +18,12 @@ import (
 )
 
 // ReplicaFlags are the flags with which several replicas of "hark run" elect a
-// leader, or divide the objects into shards. The --leader-elect flags have the
-// same names as in Kubernetes' own components (k8s.io/component-base).
+// leader, or divide the objects into shards: subsets that each have a Lease and
+// a leader of their own. The --leader-elect flags have the same names as in
+// Kubernetes' own components (k8s.io/component-base).
 type ReplicaFlags struct {
-	Elect   bool // --leader-elect, which --shards implies
-	Options election.Options
+	Elect   bool             // --leader-elect, which --shards implies
+	Options election.Options // the other flags; Shards is 0 without --shards
 }
 
 // addTo adds the flags to a command.
@@ -64,14 +65,15 @@ var conflictsWithElection = map[string]text.Message{
 	"dry-run": text.ElectionExcludesDryRun,
 }
 
-// maxShards is the limit of election.Options.Shards.
+// maxShards is the limit of election.Options.Shards. It must equal the constant
+// of the same name in package election.
 const maxShards = 100
 
 // parse sets the options that other flags imply. It returns a usage error for
 // flags that are invalid or cannot be combined.
 func (f *ReplicaFlags) parse(env *cmdutil.Env, cmd *cobra.Command) error {
 	f.Elect = f.Elect || f.Options.Shards != 0
-	f.Options.ByNamespace = f.Options.DivideCache
+	f.Options.ByNamespace = f.Options.DivideCache // the elector requires it
 
 	if conflict := f.describeConflict(env, cmd.Flags()); conflict != "" {
 		return cmdutil.UsageError(conflict, env.TryHelp(cmd))
@@ -91,7 +93,9 @@ func (f *ReplicaFlags) describeConflict(env *cmdutil.Env, flags *pflag.FlagSet) 
 		return env.Say(text.DivideNeedsShards)
 	}
 
-	// Visit sees the flags on the command line, even one such as --once=false.
+	// Visit sees only the flags on the command line. That includes one such as
+	// --once=false, which is no conflict. Of several conflicts, the one that is
+	// visited last is reported.
 	flags.Visit(func(flag *pflag.Flag) {
 		why, listed := conflictsWithElection[flag.Name]
 		excludesElection := listed && flag.Value.String() != "false"
@@ -126,8 +130,9 @@ func checkName(flag, name string, validate func(string) []string) error {
 	return nil
 }
 
-// leaseTimeFlags replaces the names of the times in election.Options with the
-// names of their flags.
+// leaseTimeFlags rewrites an error of election.Options.Validate for the command
+// line. It drops the error's prefix, and replaces the names of the fields with
+// those of their flags, so it must match the wording of that error.
 var leaseTimeFlags = strings.NewReplacer(
 	"replicas: Options: ", "",
 	"LeaseDuration", "--leader-elect-lease-duration",
@@ -162,10 +167,12 @@ func checkLeaseTimes(o election.Options) error {
 	return errors.New(leaseTimeFlags.Replace(problem))
 }
 
-// safetyMargin is the time from the last moment at which this process may work
-// without a renewal to the first moment at which another process may. killAfter
-// and freezeLimit use only a part of it, so that the programs are gone before it
-// ends: with the default flags, 3 s and 4 s of 5 s.
+// safetyMargin returns the time that is left to end the programs when renewals
+// of the Lease fail. This process stops working RenewDeadline after its last
+// renewal, and another process may take over after LeaseDuration.
+//
+// killAfter and freezeLimit use only a part of the margin, so that the programs
+// are gone before it ends: with the default flags, 3 s and 4 s of 5 s.
 func (f *ReplicaFlags) safetyMargin() time.Duration {
 	return f.Options.LeaseDuration - f.Options.RenewDeadline
 }

@@ -72,7 +72,10 @@ func AddFlags(env *cmdutil.Env, cmd *cobra.Command) *Options {
 		"Go on running CMD with old objects while a watch keeps failing; by default runs wait after 40s",
 		"监听持续失败时，继续用旧数据运行 CMD；默认在失败 40s 后暂缓运行"))
 
+	// The program must see the changes of an object in order, so the object must
+	// not move from the watch of one argument to that of another.
 	f.Selection.ByKey = true
+
 	f.Program.AddTo(env, cmd)
 	f.Replicas.addTo(env, cmd)
 
@@ -95,8 +98,10 @@ func addProgramCompletion(env *cmdutil.Env, cmd *cobra.Command) {
 	}
 }
 
-// ParseArgs checks the arguments and the flags about the cluster. It returns
-// the targets and the words after "--", or a usage error.
+// ParseArgs checks the arguments, and the flags for the selection, the
+// finalizer, related objects and replicas. The flags in f.Program are left to
+// package runner. It returns the targets and the words after "--", or a usage
+// error.
 func (f *Options) ParseArgs(
 	env *cmdutil.Env, cmd *cobra.Command, args []string,
 ) (targets []selection.Target, program []string, err error) {
@@ -114,17 +119,21 @@ func (f *Options) ParseArgs(
 	return targets, args[dash:], err
 }
 
-// run checks the flags and arguments, then runs the program until the command's
-// context ends.
+// run checks the flags and arguments, and then runs the program for each change
+// until the command's context ends. With --once, it returns when the existing
+// objects have been handled.
 func (f *Options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error {
 	targets, program, err := f.ParseArgs(env, cmd, args)
 	if err != nil {
 		return err
 	}
 
-	// Read NoWait before --once sets it: only an explicit --no-wait keeps
-	// forbidden namespaces from being skipped.
+	// A forbidden namespace is skipped unless the user has given --no-wait. So
+	// NoWait must be read before --once sets it below.
 	c := &clusterSource{env: env, flags: f, skipsForbiddenNamespaces: !f.Selection.NoWait}
+
+	// A command with --once is expected to end, so by default it does not wait
+	// for something that is missing.
 	if f.Program.Once && !f.Selection.Wait {
 		f.Selection.NoWait = true
 	}
@@ -150,6 +159,8 @@ func (f *Options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 	}
 	defer c.board.Close()
 
+	// This comes before Connect, so that the client's requests appear in the
+	// metrics.
 	stopHealth, err := c.serveHealth()
 	if err != nil {
 		return err

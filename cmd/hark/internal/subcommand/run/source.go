@@ -34,16 +34,19 @@ type clusterSource struct {
 	skipsForbiddenNamespaces bool
 
 	// run sets these before it starts the runner.
-	primary []selection.ResolvedTarget // the objects for which the program runs
-	related map[Related][]selection.ResolvedTarget
-	elector *election.Elector // nil without --leader-elect
+	primary []selection.ResolvedTarget             // the objects for which the program runs
+	related map[Related][]selection.ResolvedTarget // further input of the program
+	elector *election.Elector                      // nil without --leader-elect
 
-	// leaderless maps each Lease for which no leader has been seen to the last
-	// reason for that. logLeases owns it until the election ends.
+	// leaderless holds the Leases that have never been seen to have a leader,
+	// each with its last membership.LeaseStatus.Reason. It needs no lock, because
+	// only the goroutine of logLeases uses it while the election runs, and
+	// checkLeasesWereHeld reads it afterwards.
 	leaderless map[string]string
 }
 
-// run looks up the targets, prints what is run, and runs it.
+// run looks up and checks the targets, tells the user what is about to run, and
+// then hands over to the runner until that ends.
 func (c *clusterSource) run(ctx context.Context) error {
 	connection := c.flags.Selection.Connection
 	stopSharing, err := c.runner.ShareConnection(connection, c.cluster.DefaultNamespace)
@@ -81,14 +84,20 @@ func (c *clusterSource) run(ctx context.Context) error {
 	return c.runner.Run(ctx, c)
 }
 
-// Start implements runner.Source.
+// Start implements runner.Source. It connects the engine to --health, and joins
+// the leader election.
 func (c *clusterSource) Start(ctx context.Context, eng *engine.Engine) (stop func() error) {
 	c.health.setEngine(eng)
 	return c.joinElection(ctx)
 }
 
-// CheckSummary implements runner.Source. With replicas, unfinished work is only
-// an error if the next process may not see it.
+// CheckSummary implements runner.Source. It is always an error if the objects
+// were not all listed.
+//
+// Beyond that, a process without leader election fails if any object is not
+// done. With leader election, the next leader takes over such objects. The
+// process then fails only if it leaves work that the next leader cannot see,
+// such as a deletion, or if the election itself did not work.
 func (c *clusterSource) CheckSummary(s *engine.Summary) error {
 	switch {
 	case len(s.UnlistedNamespaces) > 0:
