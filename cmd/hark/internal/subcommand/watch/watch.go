@@ -18,7 +18,7 @@ type options struct {
 	selection *selection.Flags
 	printing  *cmdutil.PrintFlags
 	dash      *dashserver.Flags
-	watchOnly bool
+	watchOnly bool // --watch-only
 }
 
 // NewCommand returns the command "hark watch".
@@ -77,6 +77,8 @@ func (o *options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 	// An unreachable server is an error, unless the user has given --wait.
 	found, err := cluster.AwaitTargets(ctx, selection.FailIfUnreachable)
 	if err != nil {
+		// Ctrl+C is a normal end even now. The end of --for is not, because the
+		// empty output would look as if there were no objects.
 		return cmdutil.IgnoreEnd(ctx, cluster.FailIfTimeUp(err))
 	}
 	if err := cluster.CheckSelectorIsUsed(found); err != nil {
@@ -88,7 +90,7 @@ func (o *options) run(env *cmdutil.Env, cmd *cobra.Command, args []string) error
 
 	following := cluster.FollowOptions()
 	following.Printer = newPrinter(printing, found)
-	following.AllowStale = true
+	following.AllowStale = true // nothing here acts on the cached objects
 	following.Out = env.Stdout
 	following.HideManagedFields = !o.selection.ManagedFields
 	following.SkipExisting = o.watchOnly
@@ -107,7 +109,8 @@ func printsAllFields(o printer.Options) bool {
 }
 
 // newPrinter returns a printer for the targets. Its lines include the kind if
-// there is more than one target.
+// the user has given more than one target. The length of found does not show
+// that, because a target has an entry for each of its namespaces.
 func newPrinter(o printer.Options, found []selection.ResolvedTarget) *printer.Printer {
 	for _, f := range found {
 		if f.Missing == nil {
