@@ -10,19 +10,22 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// connectionReporter decides which states of a connection are printed: the first
-// failure, each failure for another kind of reason, and the recovery. Retries
-// are not printed.
+// connectionReporter turns the states of one watch into notices for the user. A
+// failing watch is retried again and again, and a line for each retry would
+// flood the terminal. So the reporter prints only the first failure of an
+// outage, each later failure of another category, and the recovery.
+//
+// It is not safe for concurrent use; the stream that owns it holds stream.mu.
 type connectionReporter struct {
 	kind      kube.Kind
-	namespace string
+	namespace string // "" for all namespaces
 	lang      text.Lang
-	// isOneOfMany is true if the informer watches its namespaces one by one.
-	// Notices then name the namespace.
-	isOneOfMany bool
+	// isPerNamespace is true if the informer has a separate watch for each of its
+	// namespaces. Notices then name the namespace.
+	isPerNamespace bool
 
-	// reported holds the categories of the failures that were printed during
-	// the current outage. It is nil while the connection works.
+	// reported holds each failureReason.category that was printed during the
+	// current outage. It is nil while the connection works.
 	reported map[string]bool
 }
 
@@ -80,7 +83,7 @@ func (r *connectionReporter) hint(err *watch.Error, why failureReason) string {
 // name returns what notices call the watch.
 func (r *connectionReporter) name() string {
 	name := displayName(r.kind)
-	if r.isOneOfMany {
+	if r.isPerNamespace {
 		return r.lang.Say(text.KindInNamespace, "kind", name, "namespace", r.namespace)
 	}
 	return name
@@ -90,15 +93,18 @@ func (r *connectionReporter) name() string {
 // kind that the server lacks, only the name of the resource may be known.
 func displayName(kind kube.Kind) string { return cmp.Or(kind.GVK.Kind, kind.String()) }
 
-// interruptsEvents reports whether a failure interrupts events or makes
-// everything be listed again. Other failures are handled at once, such as a
-// server without streaming lists. status.Reason must not be nil.
+// interruptsEvents reports whether a failure is worth a notice, because it
+// delays events or makes the informer list everything again. The reflector
+// works around other failures at once. For example, it falls back to an
+// ordinary list if the server has no streaming lists. status.Reason must not be
+// nil.
 func interruptsEvents(status reflector.Status) bool {
 	return status.Phase == reflector.PhaseWatching || status.Phase == reflector.PhaseWaiting ||
 		status.Reason.Type == watch.ErrorExpired
 }
 
-// failureMessages holds the message for each type of error.
+// failureMessages holds the message for each type of error, except for
+// watch.ErrorBadObject, which update leaves out.
 var failureMessages = map[watch.ErrorType]text.Message{
 	watch.ErrorUnavailable:     text.ConnectionLost,
 	watch.ErrorExpired:         text.WatchExpired,
@@ -123,7 +129,9 @@ func (r *connectionReporter) permissionCheckCommand(reason *watch.Error) string 
 		"verb", verb, "resource", r.kind.String(), "scope", r.namespaceFlags())
 }
 
-// isAboutWatch reports whether the server's refusal names the verb watch.
+// isAboutWatch reports whether the server has refused the verb watch rather
+// than list. Only the text of the API server's message tells them apart, as in:
+// User "jane" cannot watch resource "pods".
 func isAboutWatch(reason *watch.Error) bool {
 	return strings.Contains(reason.Message, "cannot watch ")
 }

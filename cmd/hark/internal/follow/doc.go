@@ -3,7 +3,8 @@
 // passes them to a function. Apart from the events, it prints notices about its
 // connections, for example when one is lost or restored.
 //
-// Every change is printed once. If the output is slower than the cluster, events
-// are queued. When the queue is full (see informer.HandlerOptions.MaxPending),
-// changes to the same object are merged, and the user is told so.
+// Each event of a watch is normally printed by itself. If the output is slower
+// than the cluster, events are queued. When the queue is full (see
+// Options.MaxPending), changes to the same object are merged, and the user is
+// told so.
 package follow

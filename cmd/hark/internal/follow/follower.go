@@ -19,8 +19,8 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// DefaultWaiting is the default of Options.Waiting.
-const DefaultWaiting = 1 << 14
+// DefaultMaxPending is the default of Options.MaxPending.
+const DefaultMaxPending = 1 << 14
 
 // Target describes the objects that one informer watches: a kind, and a
 // selection of its objects.
@@ -42,8 +42,8 @@ type Options struct {
 
 	Client *kube.Client
 	// Scopes holds the sets of namespaces that the informers are limited to. It
-	// is required for targets with a ScopeRule or OtherNamespaces, and the caller
-	// runs it.
+	// is required if a target has a Selection.Scope or OtherNamespaces. The
+	// caller must call Scopes.Run beside Follower.Run.
 	Scopes *Scopes
 	// Reflector tunes lists and watches. The Follower sets its callbacks.
 	Reflector reflector.Options
@@ -51,12 +51,13 @@ type Options struct {
 	JSON bool
 	// AllowStale lets reads of a cache succeed although its watch keeps failing.
 	AllowStale bool
-	// ByKey rejects targets that differ only in their selectors; see
-	// Selections.Add.
+	// ByKey is for callers that need the events of an object in order. It rejects
+	// targets that differ only in their selectors; see Selections.Add.
 	ByKey bool
 
 	// What to do with events.
 
+	// Printer formats the events for Out.
 	Printer *printer.Printer
 	// Out receives one Write for each event.
 	Out io.Writer
@@ -65,12 +66,12 @@ type Options struct {
 	Handle func(kube.Kind, informer.Event)
 	// SkipExisting leaves the objects of the first list out of Out.
 	SkipExisting bool
-	// HideManagedFields leaves metadata.managedFields out of the output. Without
-	// Dash they are not stored.
+	// HideManagedFields leaves metadata.managedFields out of the output. They are
+	// then not even cached, unless Dash is set.
 	HideManagedFields bool
-	// Waiting is the number of events of a target that may wait for Out before
-	// changes of one object are merged; 0 means DefaultWaiting.
-	Waiting int
+	// MaxPending is the number of events of a target that may wait for Out or
+	// Handle before changes of one object are merged; 0 means DefaultMaxPending.
+	MaxPending int
 
 	// How to report on connections.
 
@@ -91,14 +92,16 @@ type Options struct {
 	// or resource, or for new credentials. Lost connections are still
 	// re-established.
 	NoWait bool
-	// ListsSuffice suppresses the error of a forbidden watch after a complete
-	// list.
+	// ListsSuffice is for callers that need only the existing objects. If the
+	// list succeeds but the watch is forbidden, there is no error or notice.
 	ListsSuffice bool
-	// SkipForbiddenNamespaces continues without a forbidden namespace as long as
-	// there are others, regardless of NoWait and Tries.
+	// SkipForbiddenNamespaces applies to an informer that watches several
+	// namespaces one by one. A forbidden namespace then gets a notice instead of
+	// ending the Follower, regardless of NoWait and Tries. It is not skipped if
+	// the informer can list none of its namespaces at the start.
 	SkipForbiddenNamespaces bool
-	// OptionalNames suppresses the notice that a named object does not exist,
-	// and with NoWait the error.
+	// OptionalNames accepts a target that names an object that does not exist.
+	// Otherwise such a target causes a notice or, with NoWait, an error.
 	OptionalNames bool
 	// Tries is how often a target's first list may fail before Run returns a
 	// *RefusedError; 0 means no limit.
@@ -108,13 +111,14 @@ type Options struct {
 
 	// Attach is called for each informer before it runs.
 	Attach func(*listwatch.Source, *informer.Informer) error
-	// Ready is called for each target once its existing objects are printed, or
-	// as soon as it turns out to duplicate another.
+	// Ready is called for each target once its existing objects have been printed
+	// or passed to Handle, or as soon as the target turns out to duplicate
+	// another. Calls for different targets may overlap.
 	Ready func()
 	// Printed is called after each event that was written to Out.
 	Printed func(informer.Event)
-	// OnStale is called with the name of a kind when its cache becomes stale. It
-	// must return quickly.
+	// OnStale is called with the name of a kind when its cache becomes stale,
+	// which means that it may be far behind the server. It must return quickly.
 	OnStale func(kind string)
 }
 
@@ -127,21 +131,25 @@ type Follower struct {
 	// mu guards taken and the Printer. It is held while Out writes, so that the
 	// events of different targets do not interleave.
 	mu    sync.Mutex
-	taken Selections // what the targets have claimed so far
+	taken Selections // the selections that are already watched; see claim
 }
 
 // New returns a Follower. It does nothing before Run.
 func New(o Options) *Follower {
-	o.Waiting = cmp.Or(o.Waiting, DefaultWaiting)
+	o.MaxPending = cmp.Or(o.MaxPending, DefaultMaxPending)
 	if o.Say == nil {
 		o.Say = func(string) {}
 	}
 	return &Follower{options: o, taken: Selections{}}
 }
 
-// Run follows the targets until ctx ends, and returns its cause. It ends earlier,
-// with a *RefusedError or the error of Out, if the server refuses a request for
-// good or Out fails.
+// Run follows the targets until ctx ends, and returns its cause. It ends
+// earlier at the first error of any target:
+//
+//   - a *RefusedError, if the server refuses a request and the options rule out
+//     a retry;
+//   - the error of Target.Resolve, Options.Attach, the Printer or Out;
+//   - an error for targets that overlap, or for a panic in a handler.
 func (f *Follower) Run(ctx context.Context, targets []Target) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -162,8 +170,9 @@ func (f *Follower) Run(ctx context.Context, targets []Target) error {
 // complete, in all namespaces of their scope.
 func (f *Follower) Synced() int { return int(f.synced.Load()) }
 
-// RefusedError is returned when the server refuses a request and a retry would not
-// help.
+// RefusedError is returned when a list or watch fails, and the Follower does
+// not try again. Either a retry would not help, or Options.NoWait or
+// Options.Tries rules it out.
 type RefusedError struct {
 	Err *watch.Error
 	// Check is a command that shows the missing permission, or "".
@@ -173,7 +182,7 @@ type RefusedError struct {
 // Error implements error.
 func (e *RefusedError) Error() string { return e.Err.Error() }
 
-// Unwrap returns the server's response.
+// Unwrap returns e.Err.
 func (e *RefusedError) Unwrap() error { return e.Err }
 
 // runInformer runs the informer of one target until ctx ends. Calling cancel
@@ -203,7 +212,7 @@ func (f *Follower) runInformer(
 	stream.cancel = cancel
 	handler, err := stream.informer.Handle(stream.handleEvent, informer.HandlerOptions{
 		Name:       kind.String(),
-		MaxPending: f.options.Waiting,
+		MaxPending: f.options.MaxPending,
 	})
 	if err != nil {
 		return err
@@ -233,7 +242,9 @@ func (f *Follower) streamFor(kind kube.Kind, target Target, namespaces []string)
 	options.AllowStale = f.options.AllowStale
 	options.AnyVersion = target.AnyVersion
 
-	// A single namespace is watched directly. Only several need a scope.
+	// A source can request either one namespace or all of them. To watch several,
+	// the source stays unrestricted, and the informer gets a scope: a set of
+	// namespaces that it watches one by one.
 	options.Namespace = ""
 	if len(namespaces) == 1 {
 		options.Namespace = namespaces[0]
@@ -250,8 +261,13 @@ func (f *Follower) streamFor(kind kube.Kind, target Target, namespaces []string)
 	return s
 }
 
-// claim reserves the namespaces of a target that no earlier target watches with
-// the same selection, and returns them. "" stands for all namespaces.
+// claim returns the namespaces of a target that no earlier target watches with
+// the same selection, and records them in f.taken. "" stands for all
+// namespaces. It returns an error if the target overlaps an earlier one in any
+// other way.
+//
+// This cannot be checked before Run, because the kind of a target may be
+// unknown until its CRD is installed.
 func (f *Follower) claim(kind kube.Kind, target Target) (namespaces []string, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

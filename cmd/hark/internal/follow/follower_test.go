@@ -110,9 +110,9 @@ func TestFollower_mergesAndCountsChangesForASlowOutput(t *testing.T) {
 	}
 	endArrived := make(chan struct{})
 	f := begin(t, Options{
-		Printer: printer.New(printer.Options{Format: printer.JSON}),
-		Out:     out,
-		Waiting: waiting,
+		Printer:    printer.New(printer.Options{Format: printer.JSON}),
+		Out:        out,
+		MaxPending: waiting,
 		Attach: func(_ *listwatch.Source, i *informer.Informer) error {
 			_, err := i.Handle(func(e informer.Event) {
 				if e.Key.Name == "end" {

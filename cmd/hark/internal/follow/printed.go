@@ -38,7 +38,8 @@ func toPrinterEvent(
 		event.Object, event.Err = Decode(kind, object)
 	}
 	if needsOld {
-		// Any error has already been reported, when this state was the new one.
+		// The error is dropped, because the old state was the new state of an
+		// earlier event, and is not what this event reports.
 		event.Old, _ = Decode(kind, e.Old)
 	}
 	return event

@@ -26,6 +26,8 @@ type failureReason struct {
 // in the user's language. All others keep their text.
 func reasonOf(e *watch.Error, lang text.Lang) failureReason {
 	category := e.Type.String()
+	// A kind that moves to another version is news, even if it has already been
+	// reported as missing.
 	if other, ok := errors.AsType[*kube.NoKindError](e.Err); ok {
 		category += ", served in " + other.Served
 	}

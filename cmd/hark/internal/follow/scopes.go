@@ -16,8 +16,8 @@ import (
 // ScopeRule limits a selection to a set of namespaces that may change over time.
 // The zero value allows all namespaces.
 type ScopeRule struct {
-	BySelector bool // only those of ScopeOptions.Selector
-	ByShards   bool // only those of ScopeOptions.Shards
+	BySelector bool // only the namespaces that match ScopeOptions.Selector
+	ByShards   bool // only the namespaces in ScopeOptions.Shards
 }
 
 // ScopeOptions configures Scopes. Each field to which a ScopeRule refers must be
@@ -28,7 +28,8 @@ type ScopeOptions struct {
 	// Once keeps the namespaces that Selector selects at the start, and ignores
 	// later changes. It cannot be combined with Shards.
 	Once bool
-	// Shards is the share of the namespaces that belongs to this replica.
+	// Shards is the share of the namespaces that belongs to this process, if the
+	// replicas of "hark run --divide-cache" divide them among themselves.
 	Shards scope.Shards
 }
 
@@ -38,29 +39,35 @@ type ScopeOptions struct {
 // informer for Namespaces.
 type Scopes struct {
 	options ScopeOptions
-	// selected holds the namespaces that match the selector, and namespaces is
-	// the stream that watches them. Both are nil without a selector.
-	selected   *scope.NamespaceSet
+
+	// selected holds the names of the namespaces that match the selector. It is
+	// nil without a selector.
+	selected *scope.NamespaceSet
+	// namespaces runs the informer from which selected is filled. It is nil
+	// without a selector.
 	namespaces *stream
 
-	mu    sync.Mutex
+	mu    sync.Mutex                     // guards named
 	named map[string]*scope.NamespaceSet // the results of internSet, by sorted names
 }
 
 // NewScopes returns the scopes of a command. It is not known which namespaces
-// match the selector until Run has listed them. Only Dash and the options for
-// connections are used from o.
-func NewScopes(o Options, rules ScopeOptions) *Scopes {
-	s := &Scopes{options: rules, named: map[string]*scope.NamespaceSet{}}
-	if rules.Selector == "" {
+// match the selector until Run has listed them.
+//
+// o holds the options of the command's Follower. The informer for Namespaces
+// connects, reports failures and gives up as o says, but its events are not
+// passed to o.Out or o.Handle.
+func NewScopes(o Options, scopeOptions ScopeOptions) *Scopes {
+	s := &Scopes{options: scopeOptions, named: map[string]*scope.NamespaceSet{}}
+	if scopeOptions.Selector == "" {
 		return s
 	}
 
-	options := listwatch.NamespaceOptions(rules.Selector)
+	options := listwatch.NamespaceOptions(scopeOptions.Selector)
 	options.AllowStale = o.AllowStale
 	source := listwatch.New(o.Client, listwatch.NamespaceKind, options)
 	s.namespaces = New(o).newStream(source, scope.Scope{})
-	s.selected = scope.NewNamespaceSet("with " + rules.Selector)
+	s.selected = scope.NewNamespaceSet("with " + scopeOptions.Selector)
 	return s
 }
 
@@ -75,7 +82,7 @@ func (s *Scopes) Namespaces() (source *listwatch.Source, i *informer.Informer, o
 
 // scopeOf returns the scope for an informer that is limited by a rule and a
 // list of namespaces. The list takes precedence over the selector. s may be nil
-// if both are empty.
+// if the rule is the zero value and the list is empty.
 func (s *Scopes) scopeOf(rule ScopeRule, names []string) scope.Scope {
 	var result scope.Scope
 	if rule.ByShards {
@@ -159,7 +166,8 @@ func (s *Scopes) handleFirstList(ctx context.Context) {
 	}
 }
 
-// printChange prints a notice when a namespace enters or leaves the scope.
+// printChange prints a notice when a namespace enters or leaves the scope. The
+// first list is no change, and with ScopeOptions.Once the scope never changes.
 func (s *Scopes) printChange(e informer.Event) {
 	if s.options.Once || e.Cause == watch.CauseInitial {
 		return

@@ -13,8 +13,8 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// Selection is the part of a kind that one informer watches. The zero value
-// selects all.
+// Selection describes which objects of a kind are watched. The zero value
+// selects all of them.
 type Selection struct {
 	// Namespace is "" for all namespaces. It is ignored for cluster-scoped kinds.
 	Namespace string
@@ -50,16 +50,19 @@ func fieldSelector(selector, name string) string {
 	return "metadata.name=" + name + "," + selector
 }
 
-// Selections holds the selections of each kind. No two of them match the same
-// object at the same time.
+// Selections holds the selections that a command watches, by kube.Kind.String.
+// Add makes sure that no two of them match the same object at the same time,
+// because each change of that object would be reported twice.
 type Selections map[string][]Selection
 
 // Add adds a selection, unless an equal one is already there. It returns an
-// error if the selection overlaps another.
+// error if the selection may match an object that another one matches too.
 //
-// With byKey, disjoint selectors are not enough, and the selections must differ
-// in namespace or name. An object could otherwise move from one watch to the
-// other, and the events of two watches arrive in no particular order.
+// Set byKey if the events of each object must arrive in order. Selectors that
+// exclude each other, such as v=1 and v=2, are then an error too, and the
+// selections must differ in namespace or name. An object whose label changes
+// would otherwise move from one watch to the other, and the events of two
+// watches arrive in no particular order.
 func (all Selections) Add(kind kube.Kind, s Selection, byKey bool) (added bool, err error) {
 	if !kind.Namespaced {
 		s.Namespace = ""
@@ -114,7 +117,7 @@ func namesOverlap(a, b string) bool { return a == b || a == "" || b == "" }
 func fieldsExclude(a, b string) bool {
 	both, err := fields.ParseSelector(a + "," + b)
 	if err != nil {
-		return false
+		return false // assume that they overlap
 	}
 
 	return slices.ContainsFunc(both.Requirements(), func(r fields.Requirement) bool {

@@ -11,9 +11,13 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file reacts to the states of an informer's watches: it tells the user
+// about failures and recoveries, and decides when a failure ends the command.
+
 // handleStatus is called whenever one of the stream's watches changes its
-// state. It looks at all of them, and for each either does nothing, prints a
-// notice, or ends the Follower because a retry cannot help.
+// state. The argument does not say which watch that is, so handleStatus looks
+// at all of them. For each it either does nothing, prints a notice, or ends the
+// Follower.
 func (s *stream) handleStatus(reflector.Status) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -29,10 +33,10 @@ func (s *stream) handleStatus(reflector.Status) {
 		reporter := s.reporters[w.Namespace]
 		if reporter == nil {
 			reporter = &connectionReporter{
-				kind:        s.source.Kind(),
-				namespace:   cmp.Or(w.Namespace, s.source.Options().Namespace),
-				isOneOfMany: w.Namespace != "",
-				lang:        s.follower.options.Lang,
+				kind:           s.source.Kind(),
+				namespace:      cmp.Or(w.Namespace, s.source.Options().Namespace),
+				isPerNamespace: w.Namespace != "",
+				lang:           s.follower.options.Lang,
 			}
 		}
 		reporters[w.Namespace] = reporter
@@ -41,7 +45,9 @@ func (s *stream) handleStatus(reflector.Status) {
 	s.reporters = reporters
 }
 
-// handleStale calls Options.OnStale when the first of the watches becomes stale.
+// handleStale is called when a watch may have become stale, so that its cache
+// may be far behind the server, or may have recovered. It calls Options.OnStale
+// when the first watch becomes stale, and not again until all have recovered.
 func (s *stream) handleStale() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -56,9 +62,10 @@ func (s *stream) handleStale() {
 	}
 }
 
-// reportPresence prints one notice for all watches when an optional kind is
-// missing or has appeared. A missing optional kind is not a failure, so the
-// watches that report it are left out of the result. s.mu must be held.
+// reportPresence prints one notice for all watches when a kind with
+// Selection.Optional is missing or has appeared. It returns the watches that
+// still need to be reported: a missing optional kind is not a failure, so those
+// that miss it are removed from the slice. s.mu must be held.
 func (s *stream) reportPresence(watches []informer.WatchStatus) []informer.WatchStatus {
 	missesKind := func(w informer.WatchStatus) bool {
 		return w.Reason != nil && w.Reason.Type == watch.ErrorNotFound
@@ -67,8 +74,9 @@ func (s *stream) reportPresence(watches []informer.WatchStatus) []informer.Watch
 		return w.Phase == reflector.PhaseWatching && w.Reason == nil
 	}
 
-	// The watches notice a change one after the other. The kind counts as back
-	// only when none misses it and one works. Until then the last notice stands.
+	// The watches notice a change one after the other. To keep the notices from
+	// alternating, the kind counts as back only when no watch misses it and at
+	// least one works.
 	isMissing := slices.ContainsFunc(watches, missesKind)
 	isServed := !isMissing && slices.ContainsFunc(watches, isWatching)
 	switch {
@@ -82,8 +90,9 @@ func (s *stream) reportPresence(watches []informer.WatchStatus) []informer.Watch
 	return slices.DeleteFunc(watches, missesKind)
 }
 
-// reportWatch reports the state of one watch, and ends the Follower if the server
-// refuses a request and a retry cannot help. s.mu must be held.
+// reportWatch prints the notices for the state of one watch. If the watch has
+// failed and is not to be retried, it ends the Follower instead. s.mu must be
+// held.
 func (s *stream) reportWatch(reporter *connectionReporter, status reflector.Status) {
 	if status.Synced && !s.kind.Watchable {
 		return // the list is all that this kind offers
@@ -100,7 +109,7 @@ func (s *stream) reportWatch(reporter *connectionReporter, status reflector.Stat
 
 	// A namespace that may be skipped does not end the Follower. It gets a notice
 	// instead, and its watch keeps trying.
-	isSkipped := isForbidden && reporter.isOneOfMany && s.maySkipNamespace()
+	isSkipped := isForbidden && reporter.isPerNamespace && s.maySkipNamespace()
 	isFinal := isPermanent(status, s.follower.options.NoWait) || s.shouldGiveUp(status)
 	if isFinal && !isSkipped {
 		refused := &RefusedError{Err: status.Reason}
@@ -126,7 +135,8 @@ func (s *stream) maySkipNamespace() bool {
 	return chans.IsClosed(s.informer.Synced()) || !s.informer.CannotListAnyPart()
 }
 
-// shouldGiveUp reports whether the first list has failed too often.
+// shouldGiveUp reports whether the first list has failed as often as
+// Options.Tries allows.
 func (s *stream) shouldGiveUp(status reflector.Status) bool {
 	limit := s.follower.options.Tries
 	isFirstListFailing := !status.Synced && status.Reason != nil
@@ -134,20 +144,21 @@ func (s *stream) shouldGiveUp(status reflector.Status) bool {
 	return isFirstListFailing && isAtLimit
 }
 
-// isPermanent reports whether a watch waits after an error that is not worth a
-// retry. An invalid request or invalid credentials are permanent only before
-// the first list; credentials that worked once may be renewed. With noWait, a
-// missing permission or resource and invalid credentials are always permanent.
+// isPermanent reports whether a watch is waiting to retry after an error for
+// which the command should fail instead. noWait is Options.NoWait.
 func isPermanent(status reflector.Status, noWait bool) bool {
 	if status.Phase != reflector.PhaseWaiting || status.Reason == nil {
 		return false
 	}
 	switch status.Reason.Type {
 	case watch.ErrorForbidden, watch.ErrorNotFound:
+		// Somebody may yet grant the permission or install the CRD.
 		return noWait
 	case watch.ErrorUnauthorized:
+		// Credentials that have worked before may be renewed.
 		return noWait || !status.Synced
 	case watch.ErrorInvalid:
+		// A request that has never worked is a mistake, such as a bad selector.
 		return !status.Synced
 	}
 	return false

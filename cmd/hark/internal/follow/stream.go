@@ -27,9 +27,11 @@ import (
 // informer has several watches if it watches several namespaces one by one.
 type stream struct {
 	follower *Follower
-	kind     kube.Kind // in the version that was found first
 	source   *listwatch.Source
 	informer *informer.Informer
+	// kind is the kind at the start. With Target.AnyVersion, source.Kind may
+	// later return another version.
+	kind kube.Kind
 	// name is set if the target selects a single object by its name.
 	name string
 	// cancel ends the whole Follower. It is set before run is called.
@@ -43,19 +45,22 @@ type stream struct {
 	// isMissing is true between the notice that an optional kind is missing and
 	// the notice that it has appeared.
 	isMissing bool
-	// isStale is set from the call of Options.OnStale until no watch is stale.
+	// isStale is true while the cache of any watch may be far behind the server.
+	// handleStale uses it to report that only once.
 	isStale bool
 }
 
-// newStream returns a stream with a new informer for source. It starts nothing.
-func (f *Follower) newStream(source *listwatch.Source, scope scope.Scope) *stream {
+// newStream returns a stream with a new informer for source. The informer is
+// limited to the namespaces of within, unless that is the zero value. newStream
+// starts nothing.
+func (f *Follower) newStream(source *listwatch.Source, within scope.Scope) *stream {
 	s := &stream{follower: f, kind: source.Kind(), source: source}
 	tuning := f.options.Reflector
 	tuning.OnStatus = s.handleStatus
 	tuning.OnStale = s.handleStale
 	tuning.OnBadObject = s.reportBadObject
 	s.informer = informer.New(source, informer.Options{
-		Scope:      scope,
+		Scope:      within,
 		Reflector:  tuning,
 		Optional:   source.Options().Optional,
 		AllowStale: source.Options().AllowStale,
@@ -99,8 +104,8 @@ func (s *stream) reportSlowList(ctx context.Context) {
 	}
 }
 
-// handleEvent passes an event to Options.Handle, or else prints it. Calls do
-// not overlap.
+// handleEvent passes an event to Options.Handle, or else prints it. The calls
+// for one stream do not overlap, but those for different streams may.
 func (s *stream) handleEvent(e informer.Event) {
 	f := s.follower
 	if f.options.Handle != nil {
@@ -109,8 +114,8 @@ func (s *stream) handleEvent(e informer.Event) {
 	}
 
 	if e.Type == watch.EventDeleted && e.Cause == watch.CauseScope {
-		// The object still exists. A notice has said why its namespace is no
-		// longer watched.
+		// The object was not deleted, but its namespace is no longer watched.
+		// Scopes prints a notice about that.
 		return
 	}
 
@@ -139,7 +144,8 @@ func (s *stream) handleEvent(e informer.Event) {
 	}
 }
 
-// print writes one event.
+// print formats an event and writes it to Out. Before the first event that
+// stands for several changes, it tells the user that changes are being merged.
 func (f *Follower) print(event printer.Event) error {
 	if event.Merged > 0 {
 		f.mergeNotice.Do(func() { f.printNotice(text.ChangesMerged) })
@@ -156,8 +162,11 @@ func (f *Follower) print(event printer.Event) error {
 }
 
 // reportReady waits until handler has seen the existing objects, and then calls
-// Options.Ready. If the target names an object that does not exist, it prints a
-// notice first. With NoWait, it ends the Follower instead.
+// Options.Ready.
+//
+// If the target names an object that does not exist, the user is told first, or
+// with Options.NoWait the Follower is ended instead. Options.OptionalNames
+// turns both off.
 func (s *stream) reportReady(ctx context.Context, handler *informer.Handler) {
 	if handler.WaitSync(ctx) != nil {
 		return // ctx has ended
