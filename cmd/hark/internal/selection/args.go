@@ -23,8 +23,9 @@ type Target struct {
 	Kind string // as the user wrote it, such as "po" or "widgets.example.com"
 	Name string // "" for all objects
 
-	// These options override the flags unless they are empty. The namespaces are
-	// sorted and joined by commas.
+	// These are the options :n=, :l= and :f=. Each overrides the corresponding
+	// flag unless it is empty. namespaces is everyNamespace, or sorted names
+	// joined by commas; it is a string so that Targets can be compared with ==.
 	namespaces, selector, fieldSelector string
 }
 
@@ -32,7 +33,7 @@ type Target struct {
 // this name.
 const everyNamespace = "ALL"
 
-// String returns the target as an argument.
+// String returns the target in the syntax of ParseTargets.
 func (t Target) String() string {
 	arg := t.Kind
 	parts := []struct{ prefix, value string }{
@@ -109,8 +110,9 @@ func parseStandalone(arg string) ([]Target, error) {
 // because names such as system:node contain colons too.
 var optionStart = regexp.MustCompile(`:[a-zA-Z-]+=`)
 
-// cutOptions returns an argument without its options, and a target that has only
-// these.
+// cutOptions splits an argument such as "pods/web:n=shop" into the text before
+// the options, and a Target in which only the options are set. It returns an
+// error if an option is unknown, repeated, empty or invalid.
 func cutOptions(arg string) (head string, t Target, err error) {
 	// parts[0] precedes the options, and parts[i+1] is the value of option i.
 	parts := optionStart.Split(arg, -1)
@@ -131,11 +133,13 @@ func cutOptions(arg string) (head string, t Target, err error) {
 	if err != nil {
 		return "", t, err
 	}
-	_, err = labels.Parse(t.selector)
-	if err == nil {
-		_, err = fields.ParseSelector(t.fieldSelector)
+	if _, err := labels.Parse(t.selector); err != nil {
+		return "", t, err
 	}
-	return parts[0], t, err
+	if _, err := fields.ParseSelector(t.fieldSelector); err != nil {
+		return "", t, err
+	}
+	return parts[0], t, nil
 }
 
 // normalizeNamespaces checks the value of :n=. It sorts the names and removes
@@ -210,7 +214,7 @@ func uniqueTargets(targets []Target) []Target {
 // widgets.example.com and widgets.v1.example.com, or "".
 func groupOf(kind string) string {
 	_, group, _ := strings.Cut(kind, ".")
-	if version, rest, both := strings.Cut(group, "."); both && connect.IsVersion(version) {
+	if first, rest, hasDot := strings.Cut(group, "."); hasDot && connect.IsVersion(first) {
 		return rest
 	}
 	return group
@@ -235,8 +239,8 @@ func hasVersion(kind string) bool {
 }
 
 // hasCustomGroup reports whether a type's name contains the group of a custom
-// resource, such as widgets.example.com. Its CRD may not exist yet.
-// Built-in types exist from the start.
+// resource, such as widgets.example.com. The group of a CRD must contain a dot,
+// but so do some built-in groups, such as networking.k8s.io.
 func hasCustomGroup(kind string) bool {
 	group := groupOf(kind)
 	return strings.Contains(group, ".") && !scheme.Scheme.IsGroupRegistered(group)

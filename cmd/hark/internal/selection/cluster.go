@@ -34,32 +34,40 @@ type Cluster struct {
 	// DefaultNamespace is the first namespace of --namespace, or that of the
 	// context. It is not affected by --all-namespaces.
 	DefaultNamespace string
-	// Scope limits Namespaces further. Neither applies to a target with
-	// namespaces of its own.
+	// Scope limits the namespaces further, to those that match
+	// --namespace-selector or that belong to this replica. A target that names
+	// its own namespaces with :n= ignores both Namespaces and Scope.
 	Scope follow.ScopeRule
-	// Optional says that the server may lack the targets. Each must have a
-	// Target.Resource.
+	// Optional says that it is no error if the server lacks the types of the
+	// targets. Target.Resource must then succeed for each of them.
 	Optional bool
 }
 
-// Connect reads the kubeconfig and sends no request. The caller must call
-// Client.CloseIdle.
+// Connect reads the kubeconfig, and returns a Cluster for the targets. It sends
+// no request. The caller must call Client.CloseIdle when it is done.
 func Connect(env *cmdutil.Env, flags *Flags, targets []Target) (*Cluster, error) {
-	client, home, err := flags.Connection.Client()
+	client, defaultNamespace, err := flags.Connection.Client()
 	if err != nil {
 		return nil, err
 	}
 
-	c := &Cluster{env: env, flags: flags, Targets: targets, Client: client, DefaultNamespace: home}
+	c := &Cluster{
+		env:              env,
+		flags:            flags,
+		Targets:          targets,
+		Client:           client,
+		DefaultNamespace: defaultNamespace,
+	}
 	c.Scope.BySelector = flags.NamespaceSelector() != ""
 	if !flags.allNamespaces && !c.Scope.BySelector {
-		c.Namespaces = cmp.Or(strings.Join(flags.Connection.Namespaces, ","), home)
+		c.Namespaces = cmp.Or(strings.Join(flags.Connection.Namespaces, ","), defaultNamespace)
 	}
 	return c, nil
 }
 
-// Follow watches until ctx ends. It fails if the time of --for ends before all
-// targets are listed.
+// Follow watches the targets until ctx ends or the Follower fails, and returns
+// the cause. If the time of --for ends before all targets are listed, it
+// returns the failure of FailIfTimeUp. It sets o.Scopes itself.
 func (c *Cluster) Follow(ctx context.Context, o follow.Options, targets []follow.Target) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -82,8 +90,9 @@ func (c *Cluster) Follow(ctx context.Context, o follow.Options, targets []follow
 }
 
 // FailIfTimeUp turns the expiry of --for into a failure, and returns other
-// errors unchanged. Use it as long as not all targets have been listed: the
-// expiry is otherwise a normal end, and the output would pass for complete.
+// errors unchanged. That expiry is normally a successful end. Call FailIfTimeUp
+// if some target has not been listed yet, so that the user does not take the
+// partial output for complete.
 func (c *Cluster) FailIfTimeUp(err error) error {
 	if errors.Is(err, cmdutil.ErrTimeUp) {
 		return cmdutil.NewFailure(c.env.Say(text.NeverSynced), c.env.Say(text.TryLongerFor), nil)
@@ -92,7 +101,8 @@ func (c *Cluster) FailIfTimeUp(err error) error {
 }
 
 // CheckSelectorIsUsed returns a usage error if --namespace-selector applies to
-// no target. The command would work on more objects than the user expects.
+// no target, for example because all are cluster-scoped. The command would
+// otherwise work on more objects than the user expects.
 func (c *Cluster) CheckSelectorIsUsed(resolved []ResolvedTarget) error {
 	isUsed := slices.ContainsFunc(resolved, func(r ResolvedTarget) bool { return r.Scope.BySelector })
 	if c.Scope.BySelector && !isUsed {
@@ -102,8 +112,9 @@ func (c *Cluster) CheckSelectorIsUsed(resolved []ResolvedTarget) error {
 	return nil
 }
 
-// WithTargets returns the same connection with other targets. The selectors of
-// the flags do not apply to them.
+// WithTargets returns a copy of c with the same client and other targets.
+// --selector and --field-selector do not apply to these targets, but the flags
+// that select namespaces do.
 func (c *Cluster) WithTargets(targets []Target) *Cluster {
 	other := *c
 	flags := *c.flags
@@ -128,9 +139,12 @@ func (c *Cluster) FollowOptions() follow.Options {
 	}
 }
 
-// FollowTargets converts the targets for package follow. The entries for the
-// namespaces of one argument, which ResolveTargets returns next to each other,
-// become one target. onMissing may be nil.
+// FollowTargets converts resolved targets to those of package follow.
+// ResolveTargets returns adjacent entries for the namespaces of one Target.
+// These are joined again, so that a single informer watches them.
+//
+// onMissing is called while the Follower waits for a type that the server
+// lacks. It may be nil.
 func (c *Cluster) FollowTargets(resolved []ResolvedTarget, onMissing MissingFunc) []follow.Target {
 	var targets []follow.Target
 	for i, r := range resolved {

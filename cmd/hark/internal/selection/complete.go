@@ -18,10 +18,12 @@ import (
 )
 
 const (
-	// completionTimeout limits the time of one completion.
+	// completionTimeout limits each request for a completion, because the user's
+	// shell is blocked meanwhile.
 	completionTimeout = 3 * time.Second
-	// completionNames limits the number of names to choose from.
-	completionNames = 500
+	// maxCompletedNames limits the number of objects that are listed in a
+	// namespace to complete a name.
+	maxCompletedNames = 500
 )
 
 // addCompletions sets up shell completion for the arguments and the connection
@@ -77,11 +79,13 @@ var namespacesResource = schema.GroupVersionResource{Version: "v1", Resource: "n
 // "a,kube-" or "pods:n=kube-".
 func (f *Flags) completeNamespaceList(ctx context.Context, typed string) []string {
 	last := strings.LastIndexAny(typed, ",=") + 1
-	return addPrefix(typed[:last], f.objectNames(ctx, namespacesResource, "", typed[last:]))
+	names := f.objectNames(ctx, namespacesResource, metav1.NamespaceNone, typed[last:])
+	return addPrefix(typed[:last], names)
 }
 
-// completeArgument completes the argument that follows args. In the examples
-// below, the cursor is at the end.
+// completeArgument returns the choices for typed, the unfinished argument that
+// follows args. ParseTargets describes the syntax. In the examples below, the
+// cursor is at the end.
 func (f *Flags) completeArgument(ctx context.Context, args []string, typed string) []string {
 	kind, name, hasSlash := strings.Cut(typed, "/")
 	options := optionStart.FindAllString(typed, -1)
@@ -136,8 +140,9 @@ func (f *Flags) matchingKinds(typed string) []string {
 	return filterByPrefix(typed, out)
 }
 
-// completeObjectNames returns the names of objects of a type that begin with the
-// typed text.
+// completeObjectNames returns the names of objects of a type that begin with
+// the typed text. It searches the namespaces of --namespace, or that of the
+// context.
 func (f *Flags) completeObjectNames(ctx context.Context, kind, typed string) []string {
 	client, namespace, err := f.Connection.Client()
 	if err != nil {
@@ -155,7 +160,7 @@ func (f *Flags) completeObjectNames(ctx context.Context, kind, typed string) []s
 	// --namespace. Compact removes that duplicate.
 	namespaces := append([]string{namespace}, f.Connection.Namespaces...)
 	if !found.Namespaced {
-		namespaces = []string{""}
+		namespaces = []string{metav1.NamespaceNone}
 	}
 	var names []string
 	for _, namespace := range slices.Compact(namespaces) {
@@ -165,8 +170,8 @@ func (f *Flags) completeObjectNames(ctx context.Context, kind, typed string) []s
 }
 
 // objectNames returns the names in a namespace that begin with the typed text.
-// To be quick, it requests only the metadata of the first completionNames
-// objects.
+// To be quick, it requests only the metadata of the first maxCompletedNames
+// objects, so it may miss names in a large namespace.
 func (f *Flags) objectNames(
 	ctx context.Context, resource schema.GroupVersionResource, namespace, typed string,
 ) []string {
@@ -181,7 +186,7 @@ func (f *Flags) objectNames(
 	}
 
 	list, err := client.Resource(resource).Namespace(namespace).List(ctx, metav1.ListOptions{
-		Limit: completionNames,
+		Limit: maxCompletedNames,
 	})
 	if err != nil {
 		return nil

@@ -35,10 +35,13 @@ type Flags struct {
 
 	// The remaining fields are set by the command, and not by flags.
 
-	// NamespaceIsHome allows one --namespace beside --namespace-selector. That
-	// namespace then selects no objects; "hark manifest" runs its pods there.
+	// NamespaceIsHome is set by "hark manifest", where --namespace also says in
+	// which namespace the pods run. It allows one --namespace beside
+	// --namespace-selector, which is otherwise a conflict. The selector alone
+	// then decides which objects are watched.
 	NamespaceIsHome bool
-	// ByKey rejects arguments that differ only in their selectors; see
+	// ByKey is set by a command that needs the events of each object in order. It
+	// rejects arguments that differ only in their selectors; see
 	// follow.Selections.Add.
 	ByKey bool
 	// ListOnly accepts kinds that can be listed but not watched.
@@ -82,7 +85,8 @@ func AddFlags(env *cmdutil.Env, cmd *cobra.Command) *Flags {
 	return f
 }
 
-// ParseArgs parses the arguments and checks that the flags fit them.
+// ParseArgs parses the arguments as ParseTargets does, and checks that the
+// flags are valid and fit them. Its errors are mistakes on the command line.
 func (f *Flags) ParseArgs(args []string) ([]Target, error) {
 	targets, err := ParseTargets(args)
 	if err != nil {
@@ -107,6 +111,7 @@ func (f *Flags) ParseArgs(args []string) ([]Target, error) {
 	case f.Wait && f.NoWait:
 		return nil, errors.New("--wait and --no-wait exclude each other")
 	case f.Selector != "" && !slices.ContainsFunc(targets, isUnnamed):
+		// --selector does not apply to named objects, so it would have no effect.
 		return nil, errors.New("name cannot be provided when a selector is specified")
 	}
 	return targets, nil

@@ -21,8 +21,9 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// ResolvedTarget is a Target whose type was looked up on the server. A Target
-// with several namespaces yields one for each.
+// ResolvedTarget is a Target, an argument from the command line, whose type was
+// looked up on the server. A Target with several namespaces yields one
+// ResolvedTarget for each of them.
 type ResolvedTarget struct {
 	// Selection combines the target's name and options with the flags.
 	follow.Selection
@@ -34,8 +35,9 @@ type ResolvedTarget struct {
 	Missing *kube.NoKindError
 }
 
-// MissingFunc is called in a goroutine of its own for a type that the server
-// does not have. ctx ends when the type appears.
+// MissingFunc lets a command show that it is waiting for a type that the server
+// does not have. It is called in a goroutine of its own, and may block until
+// ctx ends, which happens when the wait is over.
 type MissingFunc func(ctx context.Context, resource, namespace string, reason error)
 
 // ServerPolicy says what a command does if the server is unreachable at the
@@ -48,12 +50,14 @@ const (
 	WaitIfUnreachable
 )
 
-// AwaitTargets looks up the targets and checks that they can be watched. The
-// policy and the flags decide whether it waits for an unreachable server.
+// AwaitTargets is like ResolveTargets, but also checks that the namespaces of
+// the targets exist. If the server is unreachable, the policy and the flags
+// decide whether it fails or waits. It does not wait for a missing type, but
+// may return that as ResolvedTarget.Missing; see shouldWaitForKind.
 func (c *Cluster) AwaitTargets(ctx context.Context, policy ServerPolicy) ([]ResolvedTarget, error) {
 	found, err := c.resolveAndCheck(ctx)
-	mayWait := !c.flags.NoWait && (c.flags.Wait || policy == WaitIfUnreachable)
-	if !connect.IsUnreachable(err) || !mayWait {
+	mustRetry := connect.IsUnreachable(err) && c.shouldWaitForServer(policy)
+	if !mustRetry {
 		return found, err
 	}
 
@@ -69,19 +73,35 @@ func (c *Cluster) AwaitTargets(ctx context.Context, policy ServerPolicy) ([]Reso
 	return found, err
 }
 
-// AwaitKinds is AwaitTargets, but also waits until no kind is missing.
+// shouldWaitForServer reports whether to wait for an unreachable server.
+func (c *Cluster) shouldWaitForServer(policy ServerPolicy) bool {
+	switch {
+	case c.flags.NoWait:
+		return false
+	case c.flags.Wait:
+		return true
+	}
+	return policy == WaitIfUnreachable
+}
+
+// AwaitKinds is like AwaitTargets, but also waits until no kind is missing.
+// onMissing may be nil.
 func (c *Cluster) AwaitKinds(
 	ctx context.Context, policy ServerPolicy, onMissing MissingFunc,
 ) ([]ResolvedTarget, error) {
 	for {
 		found, err := c.AwaitTargets(ctx, policy)
-		i := slices.IndexFunc(found, func(r ResolvedTarget) bool { return r.Missing != nil })
-		if err != nil || i < 0 {
+		if err != nil {
 			return found, err
 		}
+		i := slices.IndexFunc(found, func(r ResolvedTarget) bool { return r.Missing != nil })
+		if i < 0 {
+			return found, nil
+		}
 
-		// The kind is dropped, because the next round resolves all targets again.
-		// Their selections depend on whether it is namespaced.
+		// The kind that awaitKind returns is not used. A target's selections depend
+		// on whether its kind is namespaced, so the next round resolves all targets
+		// again.
 		if _, err := c.awaitKind(ctx, found[i], onMissing); err != nil {
 			return nil, err
 		}
@@ -109,8 +129,9 @@ func (c *Cluster) resolveAndCheck(ctx context.Context) ([]ResolvedTarget, error)
 	return found, nil
 }
 
-// ResolveTargets looks up the kind of each target. If two arguments name the
-// same kind ("po", "pods"), it is watched once.
+// ResolveTargets looks up the kind of each target, and does not wait. Arguments
+// that select the same objects, such as "po" and "pods", yield only one entry.
+// It is a usage error if they overlap in any other way.
 func (c *Cluster) ResolveTargets(ctx context.Context) ([]ResolvedTarget, error) {
 	var out []ResolvedTarget
 	taken := follow.Selections{}
@@ -153,7 +174,8 @@ func (c *Cluster) kindOfTarget(
 	switch {
 	case isMissing && c.Optional:
 		// The informer itself waits for an optional kind, and needs only the
-		// resource's name for that. Cluster.Optional requires a name that has it.
+		// resource and group for that. The target has both, because
+		// Cluster.Optional requires it.
 		resource, _ := t.Resource()
 		return listwatch.GuessResource(resource), nil, nil
 	case isMissing && t.Kind == "all":
@@ -165,6 +187,7 @@ func (c *Cluster) kindOfTarget(
 	case err != nil:
 		return kube.Kind{}, nil, err
 	case !c.canFollow(kind):
+		// The message has the form of a server's refusal in kubectl.
 		return kube.Kind{}, nil, &cmdutil.Failure{
 			Code: cmdutil.ExitError,
 			Message: fmt.Sprintf("Error from server (MethodNotAllowed): the server does not allow "+
@@ -209,17 +232,21 @@ func (c *Cluster) selections(t Target, namespaced bool) (all []follow.Selection)
 }
 
 // shouldWaitForKind reports whether to wait for a type that the server lacks.
-// That is the default if its name contains the group of a custom resource. Other
-// types need --wait, and must not be served in another version, because only a
-// custom resource can gain a version.
 func (c *Cluster) shouldWaitForKind(kind string, missing *kube.NoKindError) bool {
+	// A name such as widgets.example.com probably belongs to a CRD that is yet to
+	// be installed, or to gain the requested version.
 	if hasCustomGroup(kind) && !c.flags.NoWait {
 		return true
 	}
+
+	// Any other name may be mistyped, so the user must ask for the wait. It is
+	// pointless if the server has the type in another version, because only a
+	// custom resource can gain a version.
 	return c.flags.Wait && missing.Served == ""
 }
 
-// resolveKind asks the server's discovery for a type, within the time limit.
+// resolveKind asks the server's discovery for a type, within the time limit of
+// connect.Flags.Timeout.
 func (c *Cluster) resolveKind(ctx context.Context, kind string) (kube.Kind, error) {
 	resolve := func(ctx context.Context) (kube.Kind, error) { return c.Client.Resolve(ctx, kind) }
 	return connect.WithTimeout(ctx, c.env, c.Client, c.flags.Connection.Timeout(), resolve)
@@ -255,15 +282,17 @@ func (c *Cluster) awaitKind(
 }
 
 // checkNamespace rejects a namespace that does not exist, or waits for it with
-// --wait. The check is skipped inside a pod, and without permission to read the
-// namespace.
+// --wait. A watch of such a namespace succeeds, so a mistyped name would
+// otherwise look like an empty namespace. The check is skipped inside a pod,
+// and without permission to read the namespace.
 func (c *Cluster) checkNamespace(ctx context.Context, namespace string) error {
 	if c.flags.Connection.InPod() {
 		return nil
 	}
 
 	err := c.getNamespace(ctx, namespace)
-	if !apierrors.IsNotFound(err) || !c.flags.Wait {
+	mustWait := apierrors.IsNotFound(err) && c.flags.Wait
+	if !mustWait {
 		return err
 	}
 
@@ -293,8 +322,9 @@ func (c *Cluster) getNamespace(ctx context.Context, namespace string) error {
 	return err
 }
 
-// poll calls done until it returns true or ctx ends. The pause before each call
-// begins at Env.PollInterval, and doubles up to five times that.
+// poll calls done until it returns true, or returns an error if ctx ends first.
+// The pause before each call begins at Env.PollInterval, and doubles up to five
+// times that.
 func (c *Cluster) poll(ctx context.Context, done func() bool) error {
 	first := c.env.PollInterval()
 	for pause := first; ; pause = min(2*pause, 5*first) {
