@@ -36,8 +36,9 @@ type Flags struct {
 	// requests.
 	Metrics prometheus.Registerer
 
-	// Resolved is set by Config to a copy of its result that lacks hark's own
-	// settings, such as the rate limit.
+	// Resolved is the configuration as the kubeconfig and the flags describe it,
+	// without hark's own settings such as the rate limit. It is nil until Config
+	// or Client has succeeded. "hark run" passes it on to its programs.
 	Resolved *rest.Config
 }
 
@@ -49,7 +50,8 @@ func newFlags(env *cmdutil.Env) *Flags {
 	}
 }
 
-// Client returns a client and the namespace. It sends no request.
+// Client returns a client and the default namespace, which is the first of
+// --namespace or else that of the context. It sends no request.
 func (f *Flags) Client() (*kube.Client, string, error) {
 	config, namespace, err := f.Config()
 	if err != nil {
@@ -120,8 +122,8 @@ func (f *Flags) Config() (*rest.Config, string, error) {
 	return config, namespace, nil
 }
 
-// checkTLSFiles rejects a certificate or key that is too large for client-go to
-// read into memory, such as /dev/zero.
+// checkTLSFiles rejects a certificate or key that is too large, or is a device
+// such as /dev/zero. client-go would try to read all of it into memory.
 func (f *Flags) checkTLSFiles(config *rest.Config) error {
 	for _, path := range []string{config.CAFile, config.CertFile, config.KeyFile} {
 		if isTooLargeOrDevice(path) {
@@ -142,7 +144,7 @@ func (f *Flags) checkConfigExists(config *rest.Config) error {
 	}
 
 	// The configuration has already been loaded. This second load only serves to
-	// get the error that lists those places.
+	// get the error that lists the places that were searched.
 	_, _, err := kube.LoadConfig(kube.ConfigOptions{
 		Kubeconfig: f.Kubeconfig,
 		Context:    f.Overrides.CurrentContext,
@@ -175,7 +177,8 @@ func (f *Flags) isLocalhostFallback(config *rest.Config) bool {
 	return isUnconfigured && config.Host == fallbackServer
 }
 
-// InPod reports whether the configuration is that of the pod that hark runs in.
+// InPod reports whether hark runs in a pod and has been given no other server,
+// so that client-go connects with the pod's service account.
 func (f *Flags) InPod() bool {
 	return f.namesNoServer() && f.Env.Getenv("KUBERNETES_SERVICE_HOST") != ""
 }

@@ -48,6 +48,8 @@ func Explain(env *cmdutil.Env, err error) *cmdutil.Failure {
 		return f
 	}
 
+	// What remains are failed requests. A ServerError comes from WithTimeout or a
+	// command, and a RefusedError from a list or watch that was given up.
 	if server, ok := errors.AsType[*ServerError](err); ok {
 		explainServerError(env, f, server)
 	}
@@ -153,8 +155,8 @@ func statusOf(err error) (metav1.Status, bool) {
 	return metav1.Status{}, false
 }
 
-// reasons maps the types of errors to the reasons of the Kubernetes API. Types
-// that are not listed have no reason.
+// reasons maps the errors of a list or watch to the reasons of the Kubernetes
+// API, which kubectl prints. Other types yield metav1.StatusReasonUnknown.
 var reasons = map[watch.ErrorType]metav1.StatusReason{
 	watch.ErrorForbidden:       metav1.StatusReasonForbidden,
 	watch.ErrorUnauthorized:    metav1.StatusReasonUnauthorized,
@@ -164,7 +166,7 @@ var reasons = map[watch.ErrorType]metav1.StatusReason{
 }
 
 // explainStatus fills in f with the server's error response, in kubectl's
-// format.
+// format. It adds advice only for the responses that have a likely remedy.
 func explainStatus(env *cmdutil.Env, f *cmdutil.Failure, answer metav1.Status) {
 	if answer.Reason == metav1.StatusReasonUnauthorized {
 		f.Message = "error: You must be logged in to the server (Unauthorized)"
@@ -181,6 +183,7 @@ func explainStatus(env *cmdutil.Env, f *cmdutil.Failure, answer metav1.Status) {
 	case metav1.StatusReasonForbidden:
 		f.Try = env.Say(text.TryLogin)
 	case metav1.StatusReasonBadRequest:
+		// The server rejects a field selector with "field label not supported".
 		if strings.Contains(answer.Message, "field label") {
 			f.Try = env.Say(text.TryFieldSelector)
 		}
@@ -191,12 +194,15 @@ func explainStatus(env *cmdutil.Env, f *cmdutil.Failure, answer metav1.Status) {
 	}
 }
 
-// IsUnreachable reports whether err means that the server is down, starting or
-// overloaded, so that waiting for it may help.
+// IsUnreachable reports whether err is a *ServerError that means that the
+// server is down, starting or overloaded, so that waiting for it may help.
 func IsUnreachable(err error) bool {
 	server, ok := errors.AsType[*ServerError](err)
-	if !ok || isCertificateError(server.Err) {
+	if !ok {
 		return false
+	}
+	if isCertificateError(server.Err) {
+		return false // the server is up, but is not trusted
 	}
 	if _, ok := errors.AsType[*kube.NoKindError](server.Err); ok {
 		return false // the server has answered
@@ -213,6 +219,8 @@ func IsUnreachable(err error) bool {
 		answer.Code == http.StatusTooManyRequests
 }
 
+// isCertificateError reports whether the server's certificate failed
+// verification.
 func isCertificateError(err error) bool {
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return true

@@ -11,7 +11,8 @@ import (
 
 // flagMistakes lists the configuration errors that are caused by a flag, with
 // advice for each. These errors have no type of their own, so they are
-// recognized by a part of their text.
+// recognized by a part of their text. The last one is worded by kube.New, and
+// the others by client-go.
 var flagMistakes = []struct {
 	part string
 	try  text.Message

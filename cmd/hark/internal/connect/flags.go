@@ -12,8 +12,8 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 )
 
-// FlagAnnotation marks the connection flags, which the help lists in a section
-// of their own.
+// FlagAnnotation is the key in pflag.Flag.Annotations that marks a connection
+// flag. The help lists these flags in a section of their own.
 const FlagAnnotation = "hark_connection"
 
 // AddFlags adds kubectl's connection flags to a command, such as --kubeconfig,
@@ -25,7 +25,8 @@ func AddFlags(env *cmdutil.Env, cmd *cobra.Command) *Flags {
 		"`命名空间`，可重复指定或用逗号分隔；默认用 context 中的"), f.addNamespaces)
 
 	names := clientcmd.RecommendedConfigOverrideFlags("")
-	names.ClusterOverrideFlags.APIServer.ShortName = "s"
+	names.ClusterOverrideFlags.APIServer.ShortName = "s" // as in kubectl
+
 	// client-go leaves out a flag that has no name. API servers no longer accept
 	// passwords, and --namespace is replaced by a flag that takes a list.
 	names.AuthOverrideFlags.Username.LongName = ""

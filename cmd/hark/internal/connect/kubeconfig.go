@@ -16,11 +16,12 @@ import (
 )
 
 // KubeconfigFor returns a kubeconfig with a single context that connects as
-// config does. "hark run" passes it to the programs that it starts. The name of
-// the context defaults to "hark".
+// config does. "hark run" passes it to the programs that it starts, so that
+// they talk to the same cluster. The context has the given name, or "hark" if
+// that is empty, and the given default namespace.
 //
-// The result refers to files of tokens and certificates by their paths, because
-// their content may be rotated.
+// If config names files for tokens or certificates, the result refers to them
+// by their paths instead of copying them, because their content may be rotated.
 func KubeconfigFor(config *rest.Config, name, namespace string) ([]byte, error) {
 	cluster, err := clusterEntry(config)
 	if err != nil {
@@ -96,13 +97,14 @@ func userEntry(config *rest.Config) *api.AuthInfo {
 		ImpersonateUID:        config.Impersonate.UID,
 		ImpersonateGroups:     config.Impersonate.Groups,
 		ImpersonateUserExtra:  config.Impersonate.Extra,
-		// The loader has already made the plugin's path absolute.
-		AuthProvider: config.AuthProvider,
-		Exec:         config.ExecProvider,
+		AuthProvider:          config.AuthProvider,
+		// The loader has already made a relative path of the plugin absolute.
+		Exec: config.ExecProvider,
 	}
 
 	if _, err := os.Stat(user.TokenFile); err == nil {
-		// client-go prefers the file to the token, but other clients do not.
+		// client-go prefers the file to the token, but other clients do not. They
+		// would keep using the token after the file has been rotated.
 		user.Token = ""
 	}
 	return user
@@ -119,8 +121,9 @@ func absolutePath(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// The path may begin with "..", which Join removes without regard to
-	// symbolic links.
+	// The path may begin with "..", which Join resolves by dropping the last
+	// element of dir. That gives the wrong directory if the element is a symbolic
+	// link, so the links are resolved first.
 	dir, err = filepath.EvalSymlinks(dir)
 	if err != nil {
 		return "", err
@@ -129,8 +132,9 @@ func absolutePath(path string) (string, error) {
 }
 
 // IsDefaultConnection reports whether a client without any flags would connect
-// as content says. It compares bytes, so content must be a result of
-// KubeconfigFor with the default name.
+// as the kubeconfig in content says, so that a program can do without that
+// kubeconfig. It compares bytes, so content must be a result of KubeconfigFor
+// with the default name.
 func IsDefaultConnection(env *cmdutil.Env, content []byte) bool {
 	config, namespace, err := newFlags(env).Config()
 	if err != nil {

@@ -17,9 +17,10 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// maxKubeconfig limits the size of a kubeconfig. It is enough for thousands of
-// clusters. The same limit applies to the files of certificates and keys.
-const maxKubeconfig = 16 << 20
+// maxFileSize limits the size of a kubeconfig, a certificate or a key, all of
+// which are read into memory. It is enough for a kubeconfig with thousands of
+// clusters.
+const maxFileSize = 16 << 20
 
 // CopyPipedFiles makes sure that kubeconfigs and certificates can be read more
 // than once, by hark and by the programs that it runs. A pipe, as in
@@ -73,10 +74,13 @@ func copyPipedCertificates(env *cmdutil.Env, cmd *cobra.Command) error {
 	names := [...]string{clientcmd.FlagCAFile, clientcmd.FlagCertFile, clientcmd.FlagKeyFile}
 	for _, name := range names {
 		path, err := cmd.Flags().GetString(name)
-		// Flags.Config reports a file that is too large or is a device.
-		if err != nil || path == "" || isTooLargeOrDevice(path) {
-			continue
+		if err != nil || path == "" {
+			continue // the command lacks the flag, or the user has not given it
 		}
+		if isTooLargeOrDevice(path) {
+			continue // Flags.Config reports that
+		}
+
 		path, err = copyIfPipe(cmd.Context(), env, path)
 		if err != nil {
 			return err
@@ -88,16 +92,19 @@ func copyPipedCertificates(env *cmdutil.Env, cmd *cobra.Command) error {
 	return nil
 }
 
-// copyIfPipe copies a file that can be read only once to a temporary file, and
-// returns the path of the copy. For a regular file it returns path. It does the
-// same for a file that is empty or cannot be opened, and leaves it to client-go
-// to report that. A file larger than maxKubeconfig is an error.
+// copyIfPipe copies a pipe or a device, which can be read only once, to a
+// temporary file, and returns the path of the copy. A regular file needs no
+// copy, so its own path is returned.
+//
+// The path is also returned unchanged if it is missing, a directory, empty or
+// cannot be opened, which leaves it to client-go to deal with. It is an error
+// if the content is larger than maxFileSize, or cannot be read or copied.
 func copyIfPipe(ctx context.Context, env *cmdutil.Env, path string) (string, error) {
 	info, err := os.Stat(path)
 	switch {
 	case err != nil || info.IsDir():
 		return path, nil
-	case info.Size() > maxKubeconfig:
+	case info.Size() > maxFileSize:
 		return "", largeKubeconfigError(env, path)
 	case info.Mode().IsRegular():
 		return path, nil
@@ -116,13 +123,13 @@ func copyIfPipe(ctx context.Context, env *cmdutil.Env, path string) (string, err
 	defer file.Close()
 
 	// One byte more than the limit is enough to tell that it is exceeded.
-	content, err := io.ReadAll(io.LimitReader(file, maxKubeconfig+1))
+	content, err := io.ReadAll(io.LimitReader(file, maxFileSize+1))
 	switch {
 	case ctx.Err() != nil:
 		return "", context.Cause(ctx)
 	case err != nil:
 		return "", cmdutil.NewFailure(fmt.Sprintf("kubeconfig: %v", err), "", err)
-	case len(content) > maxKubeconfig:
+	case len(content) > maxFileSize:
 		return "", largeKubeconfigError(env, path)
 	case len(content) == 0:
 		return path, nil
@@ -134,7 +141,7 @@ func copyIfPipe(ctx context.Context, env *cmdutil.Env, path string) (string, err
 // a device such as /dev/zero. It returns false for a pipe.
 func isTooLargeOrDevice(path string) bool {
 	info, err := os.Stat(path)
-	return err == nil && (info.Size() > maxKubeconfig || info.Mode()&os.ModeDevice != 0)
+	return err == nil && (info.Size() > maxFileSize || info.Mode()&os.ModeDevice != 0)
 }
 
 func largeKubeconfigError(env *cmdutil.Env, path string) error {

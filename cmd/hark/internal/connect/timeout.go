@@ -17,12 +17,13 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// DefaultTimeout limits each of the first requests to a server, so that a wrong
-// address is reported within 10 seconds.
+// DefaultTimeout limits each of the first requests to a server, such as those
+// for discovery, so that a wrong address is reported within 10 seconds.
 const DefaultTimeout = 8 * time.Second
 
 // ErrNoAnswer is the error in the ServerError of a request that exceeded the
-// limit of WithTimeout.
+// limit of WithTimeout. Its text names the default limit; Explain reports the
+// one that was actually used.
 var ErrNoAnswer = errors.New("no answer within " + DefaultTimeout.String())
 
 // ServerError is a failed request, together with the server that it was sent to.
@@ -46,9 +47,13 @@ func (f *Flags) Timeout() time.Duration {
 }
 
 // WithTimeout runs step, which sends one of the first requests to the server,
-// with a time limit. The time that a credential plugin takes does not count,
-// because it may wait for a login in a browser. If the server or the plugin is
-// slow, the user is told what the command is waiting for.
+// with a time limit. If the server or a credential plugin is slow, the user is
+// told what the command is waiting for.
+//
+// A credential plugin may wait for a login in a browser, so its time does not
+// count. With a plugin, the limit therefore applies only from the moment that a
+// request has its credentials until its response begins, and step may be called
+// more than once.
 //
 // The error is a *ServerError, or the cause of ctx.
 func WithTimeout[T any](
@@ -68,6 +73,7 @@ func WithTimeout[T any](
 	if plugin := client.Config().ExecProvider; plugin == nil {
 		notice.begin(text.WaitingForAnswer, "server", server)
 	} else {
+		// The plugin runs first, so the clock stands still until GetConn.
 		timer.Stop()
 		loggingIn.Store(true)
 		notice.begin(text.WaitingForPlugin, "command", filepath.Base(plugin.Command))
@@ -110,7 +116,7 @@ func WithTimeout[T any](
 type waitNotice struct {
 	env *cmdutil.Env
 
-	mu sync.Mutex
+	mu sync.Mutex // guards the fields below
 	// stop cancels the notice of the current wait. It is nil before the first
 	// call of begin.
 	stop func()
