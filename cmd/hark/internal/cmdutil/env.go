@@ -40,12 +40,12 @@ type Process struct {
 type Hooks struct {
 	// Reflector tunes lists and watches.
 	Reflector reflector.Options
-	// Poll is the first pause between checks for something that does not exist yet;
-	// 0 means a second.
+	// Poll is the result of Env.PollInterval; 0 means a second.
 	Poll time.Duration
 	// Slow is the result of Env.SlowAfter; 0 means 3 seconds.
 	Slow time.Duration
-	// DemoPause is the pause between parts of the demo; 0 means its default.
+	// DemoPause is the pause between the parts of "hark demo"; 0 means its
+	// default.
 	DemoPause time.Duration
 	// DemoPods is the number of pods that the demo caches; 0 means its default.
 	DemoPods int
@@ -54,8 +54,8 @@ type Hooks struct {
 	KillAfter time.Duration
 	// ReadTimeout limits the time to read a request in Serve; 0 means 10 seconds.
 	ReadTimeout time.Duration
-	// Ready is called for each target when all its existing objects have been
-	// printed.
+	// Ready, unless nil, is called for each watched target when all its existing
+	// objects have been handled; see follow.Options.Ready.
 	Ready func()
 }
 
@@ -81,15 +81,16 @@ type Env struct {
 
 	// CommandPath is the full command, such as "hark watch".
 	CommandPath string
-	// CanWait is true if the command has the flag --wait.
+	// CanWait is true if the command has the flag --wait, so that the advice for
+	// an error may suggest it.
 	CanWait bool
 	// Timestamps makes Log begin each message with the time.
 	Timestamps bool
 
 	// These fields change while the command runs.
 
-	// TempDir holds the files of WritePrivate, and is "" until its first call.
-	// It is removed when the command ends.
+	// TempDir is a directory from process.TempDir, which root.Main removes when
+	// the command ends. It is "" until WritePrivate or the command creates it.
 	TempDir string
 	// loggedWaits is the set of lines that SayIfSlow has printed.
 	loggedWaits sync.Map
@@ -166,16 +167,22 @@ func (env *Env) PollInterval() time.Duration { return cmp.Or(env.Hooks.Poll, tim
 func (env *Env) WritePrivate(content []byte) (path string, err error) {
 	if env.TempDir == "" {
 		env.TempDir, err = process.TempDir()
+		if err != nil {
+			return "", env.tempDirFailure(err)
+		}
 	}
-	if err == nil {
-		path = filepath.Join(env.TempDir, rand.Text())
-		err = os.WriteFile(path, content, 0o600)
-	}
-	if err != nil {
-		try := env.Say(text.TryWritableTempDir, "folder", os.TempDir(), "command", env.CommandPath)
-		return "", NewFailure(err.Error(), try, err)
+
+	path = filepath.Join(env.TempDir, rand.Text())
+	if err := os.WriteFile(path, content, 0o600); err != nil {
+		return "", env.tempDirFailure(err)
 	}
 	return path, nil
+}
+
+// tempDirFailure adds to err the advice to use a writable temporary directory.
+func (env *Env) tempDirFailure(err error) error {
+	try := env.Say(text.TryWritableTempDir, "folder", os.TempDir(), "command", env.CommandPath)
+	return NewFailure(err.Error(), try, err)
 }
 
 // CommandLine returns the command that calls hark with args, quoted for a

@@ -36,8 +36,9 @@ type Failure struct {
 	Try string
 	// Err is the cause, or nil.
 	Err error
-	// Undone says that the command left work undone. It then fails even if
-	// standard output was closed, which otherwise counts as a normal end.
+	// Undone says that the command was to finish some work, and did not. Ctrl+C
+	// and a closed standard output normally count as a successful end, whatever
+	// the error. With Undone, the command fails in these cases too.
 	Undone bool
 }
 
@@ -45,12 +46,14 @@ func (f *Failure) Error() string { return f.Message }
 
 func (f *Failure) Unwrap() error { return f.Err }
 
-// NewFailure returns an error with advice and exit code 1. err is the cause, or nil.
+// NewFailure returns a Failure with the code ExitError, and puts "error: "
+// before the message. try is the advice, or "". err is the cause, or nil.
 func NewFailure(message, try string, err error) *Failure {
 	return &Failure{Code: ExitError, Message: "error: " + message, Try: try, Err: err}
 }
 
-// UsageError returns an error about the command line, with exit code 2.
+// UsageError is like NewFailure for a mistake on the command line. Its code is
+// ExitUsage.
 func UsageError(message, try string) *Failure {
 	return &Failure{Code: ExitUsage, Message: "error: " + message, Try: try}
 }

@@ -41,7 +41,9 @@ func (env *Env) NoArguments(cmd *cobra.Command, args []string) error {
 	return UsageError(message, env.TryHelp(cmd))
 }
 
-// AddFormatFlag adds --output to a command that prints text or one JSON document.
+// AddFormatFlag adds --output to a command that prints text or one JSON
+// document. It returns the variable that receives the value, which
+// Env.CheckFormat checks.
 func AddFormatFlag(env *Env, cmd *cobra.Command) *string {
 	format := cmd.Flags().StringP("output", "o", "text", env.Pick(
 		"Output `format`: text or json",
@@ -63,7 +65,9 @@ func (env *Env) CheckFormat(cmd *cobra.Command, format string) error {
 	return UsageError(message, env.TryHelp(cmd))
 }
 
-// PrintFlags are the flags of commands that print events.
+// PrintFlags are the flags of commands that print events, such as "hark watch".
+// A command creates them with AddPrintFlags, and calls Options once they are
+// parsed.
 type PrintFlags struct {
 	output        string
 	color         *string
@@ -97,11 +101,15 @@ func (f *PrintFlags) Options(env *Env, cmd *cobra.Command) (printer.Options, err
 	}
 
 	color, err := env.UseColor(cmd, *f.color)
+	if err != nil {
+		return printer.Options{}, err
+	}
+
 	return printer.Options{
 		Format:  format,
 		Lang:    env.Lang,
 		Diff:    f.diff,
 		Explain: f.explain,
 		Color:   color,
-	}, err
+	}, nil
 }

@@ -24,9 +24,11 @@ func AddForFlag(env *Env, cmd *cobra.Command) *time.Duration {
 var ErrTimeUp = fmt.Errorf("the time given by --for is up: %w", context.DeadlineExceeded)
 
 // CommandContext returns the context in which a command does its work. It ends
-// when the context of cmd does, when the limit is reached, or when the reader
-// of standard output goes away. A limit of 0 means no limit, and a negative one
-// is a usage error.
+// when the context of cmd does, when the limit is reached, or when
+// console.WhileRead notices that the reader of standard output has gone. A
+// limit of 0 means no limit, and a negative one is a usage error.
+//
+// The caller must call the cancel function when the command is done.
 func (env *Env) CommandContext(
 	cmd *cobra.Command, limit time.Duration,
 ) (context.Context, context.CancelFunc, error) {

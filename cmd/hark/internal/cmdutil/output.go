@@ -41,7 +41,10 @@ func (o *Output) Err() error {
 // ClockFormat is the layout of the time at the beginning of a line.
 const ClockFormat = "15:04:05"
 
-// Log writes lines about the progress of a command to standard error.
+// Log writes lines about the progress of a command to standard error, and adds
+// the final newline. The lines may contain text from the cluster, so they pass
+// through text.PrintableLines, which keeps them from controlling the terminal.
+// Log is safe for concurrent use.
 func (env *Env) Log(lines string) {
 	if env.Timestamps {
 		lines = "[" + time.Now().Format(ClockFormat) + "] " + lines
@@ -57,8 +60,8 @@ func (env *Env) Warn(warning string, hint text.Message) {
 	env.Log(text.Printable(OneLine(warning)) + "\ntry: " + env.Say(hint))
 }
 
-// WriteStderr writes to standard error and ignores errors. It is safe for
-// concurrent use.
+// WriteStderr writes a block to standard error in one piece. It ignores errors,
+// because there is nowhere left to report them. It is safe for concurrent use.
 func (env *Env) WriteStderr(block []byte) {
 	env.stderrMu.Lock()
 	defer env.stderrMu.Unlock()

@@ -15,10 +15,11 @@ var ErrInterrupted = errors.New("interrupted")
 
 // Interruptible returns a context that ends at the first Ctrl+C, SIGTERM or
 // SIGHUP, so that the command can shut down cleanly. A Ctrl+C after that ends
-// the process at once, with code 130, together with the programs that
+// the process at once with ExitInterrupted, together with the programs that
 // "hark run" started. A second SIGTERM does not, because timeout(1) sends two.
 //
-// Calling stop restores the previous handling of these three signals.
+// Calling stop restores the previous handling of these three signals. SIGPIPE
+// remains harmless until the process ends.
 func Interruptible(parent context.Context) (ctx context.Context, stop func()) {
 	// A write to a closed pipe must return an error rather than kill the process,
 	// so that temporary files are still removed. Subscribing to SIGPIPE has that
