@@ -1,4 +1,6 @@
-// Package console quotes words for a shell, and notices a closed pipe.
+// Package console deals with the shell around a command. It quotes the words of
+// commands that hark suggests to the user, and notices when the reader of a
+// pipe has gone, as in "hark watch pods | head -1".
 package console
 
 import (
@@ -6,20 +8,20 @@ import (
 	"strings"
 )
 
-// plainWord lists the characters that a shell does not interpret. On Windows,
-// they include the backslash.
-const plainWord = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+:,@%" +
+// plainCharacters lists the characters that a shell does not interpret. On
+// Windows, they include the backslash.
+const plainCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+:,@%" +
 	string(filepath.Separator)
 
-// Quote returns a path as one word for a POSIX shell. It adds quotes only if
-// they are needed.
-func Quote(path string) string {
-	special := func(r rune) bool { return !strings.ContainsRune(plainWord, r) }
-	if path != "" && !strings.ContainsFunc(path, special) {
-		return path
+// Quote quotes a text so that a POSIX shell reads it as one word. It adds
+// quotes only if the text is empty, or has a character outside plainCharacters.
+func Quote(word string) string {
+	special := func(r rune) bool { return !strings.ContainsRune(plainCharacters, r) }
+	if word != "" && !strings.ContainsFunc(word, special) {
+		return word
 	}
 
-	// Nothing can be escaped within single quotes, so a quote in the path goes
+	// Nothing can be escaped within single quotes, so a quote in the word goes
 	// between two quoted parts: it's becomes 'it'\''s'.
-	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

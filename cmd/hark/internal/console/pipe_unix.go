@@ -35,6 +35,7 @@ func waitForBrokenPipe(ctx context.Context, out *os.File) bool {
 	defer cancelReader.Close()
 	stop := context.AfterFunc(ctx, func() { _ = cancelWriter.Close() })
 	defer func() {
+		// If ctx has not ended, the function above has not closed the writer.
 		if stop() {
 			_ = cancelWriter.Close()
 		}
