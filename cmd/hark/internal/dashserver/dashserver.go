@@ -56,6 +56,8 @@ func AddFlags(env *cmdutil.Env, cmd *cobra.Command, defaults Defaults) *Flags {
 
 // Server is a running dashboard server.
 type Server struct {
+	// Dashboard is nil if the dashboard is off. Close, ShowMissing and Announce
+	// can be called all the same.
 	*dash.Dashboard
 	// URL is the address to open in a browser. If actions are allowed, it
 	// includes their token.
@@ -137,8 +139,10 @@ func (f *Flags) splitAddr(env *cmdutil.Env, cmd *cobra.Command) (host, port stri
 	return host, port, nil
 }
 
-// allowedHosts returns the names that the dashboard answers to: those of
-// --dash-host, the host on which it listens, and the name of the machine.
+// allowedHosts returns the host names that the dashboard accepts in a request:
+// those of --dash-host, the host on which it listens, and the name of the
+// machine. The dashboard also accepts localhost and IP addresses, and rejects
+// other names to prevent DNS rebinding.
 func (f *Flags) allowedHosts(listenHost string) []string {
 	names := append(slices.Clone(f.hosts), listenHost)
 	if name, err := os.Hostname(); err == nil {
@@ -164,7 +168,7 @@ func (s *Server) ShowMissing(ctx context.Context, resource, namespace string, re
 	missing := telemetry.Informer{
 		Kind: kube.Kind{
 			GVR:        schema.ParseGroupResource(resource).WithVersion(""),
-			Namespaced: true,
+			Namespaced: true, // unknown so far, and assumed
 		},
 		Options: listwatch.Options{Namespace: namespace},
 		Status: informer.Status{Reflector: reflector.Status{
