@@ -8,7 +8,8 @@
 //	2    an invalid command line
 //	130  a second Ctrl+C ended the program at once
 //
-// An error is printed on one line, worded as kubectl words it. A further line
+// An error is printed on one line, in kubectl's words if kubectl has the same
+// error. An excerpt may follow that shows the place of the error, and a line
 // that begins with "try:" may offer advice.
 //
 // The larger commands have their own packages below ../subcommand, and share the

@@ -21,11 +21,11 @@ func newHelpCommand(env *cmdutil.Env) *cobra.Command {
 		Short: env.Say(text.HelpShort),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			target, rest, err := cmd.Root().Find(args)
-			if err == nil && len(rest) > 0 {
-				err = rejectUnknownCommand(env, cmd.Root(), rest)
-			}
 			if err != nil {
 				return err
+			}
+			if len(rest) > 0 {
+				return rejectUnknownCommand(env, cmd.Root(), rest)
 			}
 			return target.Help()
 		},
@@ -80,6 +80,7 @@ func useLine(cmd *cobra.Command) string {
 	return cmd.CommandPath() + " COMMAND"
 }
 
+// indent indents each line of a block by two spaces.
 func indent(block string) string {
 	return "  " + strings.ReplaceAll(block, "\n", "\n  ")
 }
@@ -101,7 +102,8 @@ func writeCommands(env *cmdutil.Env, page *strings.Builder, cmd *cobra.Command) 
 	writeTable(page, rows)
 }
 
-// writeFlags lists the command's flags, then those of the connection.
+// writeFlags lists the flags of a command. The many flags that it shares with
+// kubectl for the connection to a cluster come last, in a section of their own.
 func writeFlags(env *cmdutil.Env, page *strings.Builder, cmd *cobra.Command) {
 	var own, connection [][]string
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) {

@@ -18,9 +18,10 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// Main runs one invocation and returns its exit code. It returns when the command
-// is done or ctx ends. The end of ctx is not an error. When Main returns,
-// everything that it started has ended.
+// Main runs one invocation of hark, prints its error, if any, and returns its
+// exit code. It returns when the command is done, or has shut down after the
+// end of ctx. The end of ctx is no error in itself, but a command may fail
+// because of work that it left undone.
 func Main(ctx context.Context, p cmdutil.Process) int {
 	discardLogs()
 
@@ -49,7 +50,8 @@ func reportResult(env *cmdutil.Env, err error) int {
 		return cmdutil.ExitDone
 	}
 	if err == nil {
-		// Not every write is checked, but Stdout remembers the first error.
+		// A command may ignore the errors of its writes, but lost output must not
+		// pass for success. Stdout has remembered the first error.
 		err = env.Stdout.Err()
 	}
 	if err == nil {
@@ -62,8 +64,9 @@ func reportResult(env *cmdutil.Env, err error) int {
 }
 
 // wasEndedByUser reports whether the command was interrupted, or its reader had
-// seen enough, as in "hark watch pods | head -1". It returns false if the command
-// left work undone, because that is a failure whatever the reason.
+// seen enough, as in "hark watch pods | head -1". It returns false for an error
+// with cmdutil.Failure.Undone, because that is a failure whatever ended the
+// command.
 func wasEndedByUser(env *cmdutil.Env, err error) bool {
 	if failure, ok := errors.AsType[*cmdutil.Failure](err); ok && failure.Undone {
 		return false

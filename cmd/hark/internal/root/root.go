@@ -93,7 +93,9 @@ func prepareCommand(env *cmdutil.Env, cmd *cobra.Command) error {
 
 // flagAdvice returns what to try after the flags of cmd failed to parse.
 func flagAdvice(env *cmdutil.Env, cmd *cobra.Command, err error) string {
-	// If the user has forgotten "--", the flag may be meant for the program.
+	// "hark run" and "hark manifest" take a program after "--", as their usage
+	// lines show. If the user has forgotten the "--", the flag may be meant for
+	// that program.
 	if strings.Contains(cmd.Use, "-- CMD") && !slices.Contains(env.Arguments, "--") {
 		if try, found := runner.SuggestDashes(env, cmd); found {
 			return try
@@ -107,8 +109,9 @@ func flagAdvice(env *cmdutil.Env, cmd *cobra.Command, err error) string {
 	return env.TryHelp(cmd)
 }
 
-// rejectUnknownCommand rejects arguments of a command with subcommands: such an
-// argument is an unknown subcommand.
+// rejectUnknownCommand returns a usage error unless args is empty. args is what
+// remains after cobra has looked for a subcommand of parent, so its first word
+// is an unknown command.
 func rejectUnknownCommand(env *cmdutil.Env, parent *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -129,7 +132,7 @@ func rejectUnknownCommand(env *cmdutil.Env, parent *cobra.Command, args []string
 // one, or "".
 func similarFlag(flags *pflag.FlagSet, typed string) string {
 	if len(typed) == 1 {
-		return "" // any flag with this letter would do
+		return "" // a single letter says too little about what was meant
 	}
 
 	// cobra has suggestions only for commands that can run, so each flag is

@@ -25,7 +25,7 @@ var released string
 // buildDescription describes how this program was built.
 type buildDescription struct {
 	Schema   string `json:"schema"`
-	Version  string `json:"version"` // of the module; "devel" outside of a release
+	Version  string `json:"version"` // of the release or module; "devel" if unknown
 	Commit   string `json:"commit,omitempty"`
 	Date     string `json:"date,omitempty"` // of the commit
 	Modified bool   `json:"modified"`       // built from a changed work tree
@@ -52,7 +52,7 @@ func printVersion(env *cmdutil.Env, cmd *cobra.Command, format string) error {
 		return err
 	}
 
-	info, _ := debug.ReadBuildInfo()
+	info, _ := debug.ReadBuildInfo() // buildOf accepts nil
 	b := buildOf(info)
 	if format == "json" {
 		return cmdutil.WriteJSON(env.Stdout, b)
