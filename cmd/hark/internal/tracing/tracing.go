@@ -1,5 +1,6 @@
-// Package tracing sends the spans of "hark run" to the OpenTelemetry endpoint in
-// the environment.
+// Package tracing sends the spans of "hark run" to an OpenTelemetry collector,
+// if the standard OTEL_ environment variables name one. Package observe/tracing
+// creates the spans, and this package sets up their export.
 package tracing
 
 import (
@@ -28,8 +29,11 @@ const flushTimeout = 5 * time.Second
 // OTEL_EXPORTER_OTLP_TRACES_ENDPOINT. The SDK reads the other OTEL_ variables
 // from the environment of the process.
 //
-// Calling stop sends the remaining spans. The first error of tracing is passed
-// to onError, and later ones are dropped.
+// An error of tracing does not stop the command. The first one is passed to
+// onError, and later ones are dropped. If the endpoint is invalid, the observer
+// is nil too.
+//
+// stop is never nil. It sends the remaining spans, for at most flushTimeout.
 func Observer(getenv func(string) string, onError func(error)) (o telemetry.Observer, stop func()) {
 	endpoint := tracesEndpoint(getenv)
 	if endpoint == "" {
@@ -81,7 +85,9 @@ func newHTTPExporter(ctx context.Context, endpoint string) (sdk.SpanExporter, er
 	return otlptracehttp.New(ctx, otlptracehttp.WithEndpointURL(endpoint))
 }
 
-// Parent returns the value of TRACEPARENT for the span of ctx, or "".
+// Parent returns the W3C traceparent of the span in ctx, or "" if there is
+// none. A program gets it in the variable TRACEPARENT, so that it can continue
+// the trace.
 func Parent(ctx context.Context) string { return spans.Annotate(ctx, nil)[spans.Annotation] }
 
 // errorReportingExporter passes the first error of an exporter to onError. It
@@ -93,11 +99,12 @@ type errorReportingExporter struct {
 }
 
 // ExportSpans implements sdk.SpanExporter.
-func (e *errorReportingExporter) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) error {
-	e.report(e.SpanExporter.ExportSpans(ctx, spans))
+func (e *errorReportingExporter) ExportSpans(ctx context.Context, batch []sdk.ReadOnlySpan) error {
+	e.report(e.SpanExporter.ExportSpans(ctx, batch))
 	return nil
 }
 
+// report passes err to onError, unless it is nil or an error was passed before.
 func (e *errorReportingExporter) report(err error) {
 	if err != nil {
 		e.once.Do(func() { e.onError(err) })
