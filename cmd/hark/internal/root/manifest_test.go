@@ -172,6 +172,19 @@ func TestManifest_setsResources(t *testing.T) {
 	}
 }
 
+func TestManifest_namesTheSameRequestAboveItsLimitEveryTime(t *testing.T) {
+	args := strings.Fields("hark manifest -s 127.0.0.1:1 cm --image i " +
+		"--requests memory=2Gi,cpu=2 --limits memory=1Gi,cpu=1 -- ./x")
+
+	// An order that depends on a map would differ in some of these runs.
+	for range 100 {
+		got := run(t.Context(), nil, args...)
+		if want := "more cpu than --limits"; !strings.Contains(got.err, want) {
+			t.Fatalf("no %q in\n%s", want, got.err)
+		}
+	}
+}
+
 func TestManifest_saysHowToReachMetricsAndDashboard(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	const forward = `  kubectl -n ops port-forward "$(kubectl -n ops get lease job -o jsonpath='{.spec.holderIdentity}' | cut -d_ -f1)" `
