@@ -221,8 +221,10 @@ func parseResources(
 		limit, isLimited := r.Limits[name]
 		return isLimited && amount.Cmp(limit) > 0
 	}
-	for name, amount := range r.Requests {
-		if exceedsLimit(name, amount) {
+
+	// The order of a map is random, and the error should be the same every time.
+	for _, name := range knownResources {
+		if amount, isGiven := r.Requests[name]; isGiven && exceedsLimit(name, amount) {
 			return r, errors.New(env.Say(text.RequestAboveLimit, "resource", string(name)))
 		}
 	}
