@@ -21,11 +21,16 @@ import (
 type manifestBuilder struct {
 	*options
 
-	// These fields are parsed from the options.
-	grants   []grant           // resolveGrants completes them, and adds those of hark
-	scripts  map[string]string // contents by file name
+	// grants holds the permissions of the pods. At first these are the values of
+	// --allow. resolveGrants then looks up their types, and adds the permissions
+	// that hark itself needs.
+	grants []grant
+	// scripts holds the contents of the files of --script, by their base names.
+	scripts map[string]string
+	// settings holds the variables, volumes and resources of the container.
 	settings containerSettings
-	dashPort int // 0 without a dashboard
+	// dashPort is the port of the dashboard in the pods, or 0 if it is off.
+	dashPort int
 
 	// namespace is where the pods run. printManifest sets it after connecting.
 	namespace string
@@ -64,6 +69,9 @@ func (b *manifestBuilder) yamlDocuments(env *cmdutil.Env, args []string) ([]byte
 	rules := b.rbacRules()
 
 	comment := env.Say(text.ManifestPermissions)
+
+	// With --namespace-selector, the manifest grants more than the pods need
+	// (see rbacObjects), so tell the user how to narrow that.
 	if len(rules.selected) > 0 {
 		comment += "\n" + env.Say(text.ManifestClusterBinding,
 			"role", b.selectedRoleName(), "account", b.namespace+":"+b.name)
@@ -113,7 +121,8 @@ func (b *manifestBuilder) labels() map[string]string {
 	return map[string]string{"app.kubernetes.io/name": b.name}
 }
 
-// objectMeta returns the metadata of an object with the deployment's name.
+// objectMeta returns the metadata of an object in the pods' namespace that is
+// named as --name says.
 func (b *manifestBuilder) objectMeta() metav1.ObjectMeta {
 	return metav1.ObjectMeta{Namespace: b.namespace, Name: b.name, Labels: b.labels()}
 }
@@ -122,7 +131,12 @@ func typeMeta(apiVersion, kind string) metav1.TypeMeta {
 	return metav1.TypeMeta{APIVersion: apiVersion, Kind: kind}
 }
 
-// leaseNames returns the names of the Leases, as replicas.Options builds them.
+// leaseNames returns the names of the Leases for leader election. There is one
+// Lease, unless --shards divides the objects among the pods, in which case each
+// of these subsets has its own.
+//
+// The pods may update only these Leases, so the names must be those that
+// replicas.Options.Name describes: NAME, NAME-1, NAME-2 and so on.
 func (b *manifestBuilder) leaseNames() []string {
 	names := []string{b.name}
 	for i := 1; i < b.run.Replicas.Options.Shards; i++ {
@@ -131,19 +145,21 @@ func (b *manifestBuilder) leaseNames() []string {
 	return names
 }
 
-// accessAdvice says how to reach the metrics and the dashboard of the pod that
-// holds the Lease.
+// accessAdvice returns lines that tell the user how to reach the metrics and
+// the dashboard of the leader. If there are several Leases, that is the pod
+// that holds the first.
 func (b *manifestBuilder) accessAdvice(env *cmdutil.Env) string {
-	ports := strconv.Itoa(int(b.healthPort()))
-	addresses := env.Say(text.ManifestMetrics, "url", "http://localhost:"+ports+"/metrics")
+	metricsPort := strconv.Itoa(int(b.healthPort()))
+	ports := metricsPort
+	addresses := env.Say(text.ManifestMetrics, "url", "http://localhost:"+metricsPort+"/metrics")
 	if b.dashPort != 0 {
-		port := strconv.Itoa(b.dashPort)
-		ports += " " + port
-		addresses += "\n" + env.Say(text.ManifestDashboard, "url", "http://localhost:"+port+"/")
+		dashPort := strconv.Itoa(b.dashPort)
+		ports += " " + dashPort
+		addresses += "\n" + env.Say(text.ManifestDashboard, "url", "http://localhost:"+dashPort+"/")
 	}
 
-	// The identity of a Lease's holder is the name of its pod, up to an
-	// underscore.
+	// "hark run" writes the variable POD_NAME into the Lease, followed by an
+	// underscore and a suffix. So cut leaves the name of the leader's pod.
 	kubectl := "kubectl -n " + b.namespace
 	leader := kubectl + " get lease " + b.name +
 		" -o jsonpath='{.spec.holderIdentity}' | cut -d_ -f1"

@@ -16,12 +16,27 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// Directories that every pod has.
+// This file implements the flags of "hark manifest" that configure the
+// container in which hark and the user's program run. newManifestBuilder parses
+// them into containerSettings, which deployment.go copies into the pod.
+//
+// The parameter for the cmdutil.Env, which translates messages, is named cli
+// here, because "env" would suggest environment variables.
+
+// Directories that every pod of the manifest has.
 const (
-	// tempDir is the one to which the program can write.
+	// tempDir is the only directory in which the program can keep files,
+	// because the root file system is read-only.
 	tempDir = "/tmp"
 	// serviceAccountDir is where Kubernetes mounts the pod's credentials.
 	serviceAccountDir = "/var/run/secrets/kubernetes.io/serviceaccount"
+)
+
+// The resources that a pod requests, unless --requests or a lower limit says
+// otherwise.
+const (
+	defaultCPURequest    = "100m"
+	defaultMemoryRequest = "128Mi"
 )
 
 // containerFlags are the flags of "hark manifest" that provide the user's
@@ -36,21 +51,23 @@ type containerFlags struct {
 }
 
 // add defines the flags on cmd.
-func (f *containerFlags) add(env *cmdutil.Env, cmd *cobra.Command) {
+func (f *containerFlags) add(cli *cmdutil.Env, cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringArrayVarP(&f.variables, "env", "e", nil, env.Pick(
+	flags.StringArrayVarP(&f.variables, "env", "e", nil, cli.Pick(
 		"Set an environment variable, `NAME=VALUE`; for a credential use --from; can be repeated",
 		"设置环境变量：`NAME=VALUE`；凭据请用 --from；可重复指定"))
-	flags.StringArrayVar(&f.sources, "from", nil, env.Pick(
+	flags.StringArrayVar(&f.sources, "from", nil, cli.Pick(
 		"Set a variable for each key of this `object`, secret/NAME or configmap/NAME; can be repeated",
 		"把此`对象`（secret/NAME 或 configmap/NAME）的每个键设为环境变量；可重复指定"))
-	flags.StringArrayVar(&f.mounts, "mount", nil, env.Pick(
+	flags.StringArrayVar(&f.mounts, "mount", nil, cli.Pick(
 		"Mount a Secret or ConfigMap as files: `OBJECT=DIRECTORY`, such as secret/tls=/etc/tls; can be repeated",
 		"把 Secret 或 ConfigMap 挂载为文件：`OBJECT=DIRECTORY`，如 secret/tls=/etc/tls；可重复指定"))
-	flags.StringSliceVar(&f.requests, "requests", nil, env.Pick(
-		"`Resources` that each pod requests; by default cpu=100m,memory=128Mi",
-		"每个 Pod 请求的`资源`；默认为 cpu=100m,memory=128Mi"))
-	flags.StringSliceVar(&f.limits, "limits", nil, env.Pick(
+
+	const defaultRequests = "cpu=" + defaultCPURequest + ",memory=" + defaultMemoryRequest
+	flags.StringSliceVar(&f.requests, "requests", nil, cli.Pick(
+		"`Resources` that each pod requests; by default "+defaultRequests,
+		"每个 Pod 请求的`资源`；默认为 "+defaultRequests))
+	flags.StringSliceVar(&f.limits, "limits", nil, cli.Pick(
 		"`Resources` that each pod may use at most, such as memory=512Mi; by default no limits",
 		"每个 Pod 最多可用的`资源`，如 memory=512Mi；默认不限"))
 }
@@ -66,16 +83,16 @@ type containerSettings struct {
 }
 
 // parse checks the flags and converts them to the settings of the pod.
-func (f *containerFlags) parse(env *cmdutil.Env) (s containerSettings, err error) {
-	s.variables, err = parseVariables(env, f.variables)
+func (f *containerFlags) parse(cli *cmdutil.Env) (s containerSettings, err error) {
+	s.variables, err = parseVariables(cli, f.variables)
 	if err != nil {
 		return s, err
 	}
-	s.sources, err = parseSources(env, f.sources)
+	s.sources, err = parseSources(cli, f.sources)
 	if err != nil {
 		return s, err
 	}
-	s.volumes, s.mounts, err = parseMounts(env, f.mounts)
+	s.volumes, s.mounts, err = parseMounts(cli, f.mounts)
 	if err != nil {
 		return s, err
 	}
@@ -87,14 +104,17 @@ func (f *containerFlags) parse(env *cmdutil.Env) (s containerSettings, err error
 	})
 	s.mounts = append(s.mounts, corev1.VolumeMount{Name: "tmp", MountPath: tempDir})
 
-	s.resources, err = parseResources(env, f.requests, f.limits)
+	s.resources, err = parseResources(cli, f.requests, f.limits)
 	return s, err
 }
 
-// parseVariables returns the default variables and those of --env. The last
-// value of a name counts.
-func parseVariables(env *cmdutil.Env, pairs []string) ([]corev1.EnvVar, error) {
+// parseVariables returns the variables POD_NAME and HOME, and those of --env.
+// If a name occurs more than once, its last value wins, so --env can also
+// replace these two.
+func parseVariables(cli *cmdutil.Env, pairs []string) ([]corev1.EnvVar, error) {
 	variables := []corev1.EnvVar{
+		// "hark run" begins its identity in the leader election with POD_NAME.
+		// So the Lease tells which pod is the leader, as accessAdvice assumes.
 		{
 			Name: "POD_NAME",
 			ValueFrom: &corev1.EnvVarSource{
@@ -109,8 +129,9 @@ func parseVariables(env *cmdutil.Env, pairs []string) ([]corev1.EnvVar, error) {
 		name, value, hasValue := strings.Cut(pair, "=")
 		if !hasValue || len(validation.IsEnvVarName(name)) > 0 {
 			// The message leaves out the pair, which may contain a credential.
-			return nil, errors.New(env.Say(text.BadEnv))
+			return nil, errors.New(cli.Say(text.BadEnv))
 		}
+
 		variables = slices.DeleteFunc(variables, func(v corev1.EnvVar) bool {
 			return v.Name == name
 		})
@@ -125,7 +146,8 @@ type dataObject struct {
 	isSecret bool
 }
 
-// parseDataObject parses secret/NAME or configmap/NAME.
+// parseDataObject parses secret/NAME or configmap/NAME. Like kubectl, it also
+// accepts the plurals and the short name cm, in any case.
 func parseDataObject(value string) (object dataObject, ok bool) {
 	kind, name, _ := strings.Cut(value, "/")
 	if len(validation.IsDNS1123Subdomain(name)) > 0 {
@@ -160,34 +182,36 @@ func (o dataObject) volumeSource() corev1.VolumeSource {
 }
 
 // parseSources parses the values of --from.
-func parseSources(env *cmdutil.Env, values []string) (sources []corev1.EnvFromSource, err error) {
+func parseSources(cli *cmdutil.Env, values []string) (sources []corev1.EnvFromSource, err error) {
 	for _, value := range values {
 		object, ok := parseDataObject(value)
 		if !ok {
-			return nil, errors.New(env.Say(text.BadFrom, "value", value))
+			return nil, errors.New(cli.Say(text.BadFrom, "value", value))
 		}
 		sources = append(sources, object.envSource())
 	}
 	return sources, nil
 }
 
-// parseMounts parses the values of --mount. A directory must not overlap that of
-// another mount, including those that the pod has by itself.
+// parseMounts parses the values of --mount, and returns a volume and its mount
+// for each. One mount would hide the files of another, so it rejects a
+// directory that contains or lies within that of an earlier --mount, or one of
+// the directories that the manifest reserves.
 func parseMounts(
-	env *cmdutil.Env, values []string,
+	cli *cmdutil.Env, values []string,
 ) (volumes []corev1.Volume, mounts []corev1.VolumeMount, err error) {
 	taken := []string{tempDir, scriptsDir, serviceAccountDir}
 	for i, value := range values {
 		source, dir, _ := strings.Cut(value, "=")
 		object, ok := parseDataObject(source)
 		if !ok || !path.IsAbs(dir) {
-			return nil, nil, errors.New(env.Say(text.BadMount, "value", value))
+			return nil, nil, errors.New(cli.Say(text.BadMount, "value", value))
 		}
 
 		dir = path.Clean(dir)
 		overlaps := func(other string) bool { return isWithin(dir, other) || isWithin(other, dir) }
 		if at := slices.IndexFunc(taken, overlaps); at >= 0 {
-			return nil, nil, errors.New(env.Say(text.MountOverlaps,
+			return nil, nil, errors.New(cli.Say(text.MountOverlaps,
 				"value", value, "directory", taken[at]))
 		}
 		taken = append(taken, dir)
@@ -199,20 +223,23 @@ func parseMounts(
 	return volumes, mounts, nil
 }
 
-// isWithin reports whether a clean, absolute path is dir or lies below it.
-func isWithin(name, dir string) bool { return dir == "/" || strings.HasPrefix(name+"/", dir+"/") }
+// isWithin reports whether inner is the directory outer or lies below it. Both
+// must be clean, absolute paths.
+func isWithin(inner, outer string) bool {
+	return outer == "/" || strings.HasPrefix(inner+"/", outer+"/")
+}
 
 // parseResources parses --requests and --limits. Kubernetes rejects a request
 // above its limit, so that is an error if the user gave the request. A default
 // request is lowered to the limit instead.
 func parseResources(
-	env *cmdutil.Env, requests, limits []string,
+	cli *cmdutil.Env, requests, limits []string,
 ) (r corev1.ResourceRequirements, err error) {
-	r.Requests, err = parseResourceList(env, "requests", requests)
+	r.Requests, err = parseResourceList(cli, "requests", requests)
 	if err != nil {
 		return r, err
 	}
-	r.Limits, err = parseResourceList(env, "limits", limits)
+	r.Limits, err = parseResourceList(cli, "limits", limits)
 	if err != nil {
 		return r, err
 	}
@@ -225,13 +252,13 @@ func parseResources(
 	// The order of a map is random, and the error should be the same every time.
 	for _, name := range knownResources {
 		if amount, isGiven := r.Requests[name]; isGiven && exceedsLimit(name, amount) {
-			return r, errors.New(env.Say(text.RequestAboveLimit, "resource", string(name)))
+			return r, errors.New(cli.Say(text.RequestAboveLimit, "resource", string(name)))
 		}
 	}
 
 	defaults := corev1.ResourceList{
-		corev1.ResourceCPU:    resource.MustParse("100m"),
-		corev1.ResourceMemory: resource.MustParse("128Mi"),
+		corev1.ResourceCPU:    resource.MustParse(defaultCPURequest),
+		corev1.ResourceMemory: resource.MustParse(defaultMemoryRequest),
 	}
 	for name, amount := range defaults {
 		if exceedsLimit(name, amount) {
@@ -251,15 +278,17 @@ var knownResources = []corev1.ResourceName{
 	corev1.ResourceEphemeralStorage,
 }
 
-// parseResourceList parses the pairs NAME=AMOUNT of a flag.
-func parseResourceList(env *cmdutil.Env, flag string, pairs []string) (corev1.ResourceList, error) {
+// parseResourceList parses the pairs NAME=AMOUNT of --requests or --limits.
+// flag is the name of that flag, for the error. Without pairs, the result is an
+// empty map and not nil, so that the caller can add to it.
+func parseResourceList(cli *cmdutil.Env, flag string, pairs []string) (corev1.ResourceList, error) {
 	list := corev1.ResourceList{}
 	for _, pair := range pairs {
 		name, value, _ := strings.Cut(pair, "=")
 		amount, err := resource.ParseQuantity(value)
 		isAmount := err == nil && amount.Sign() >= 0
 		if !isAmount || !slices.Contains(knownResources, corev1.ResourceName(name)) {
-			return nil, errors.New(env.Say(text.BadResources, "flag", flag, "value", pair))
+			return nil, errors.New(cli.Say(text.BadResources, "flag", flag, "value", pair))
 		}
 		list[corev1.ResourceName(name)] = amount
 	}

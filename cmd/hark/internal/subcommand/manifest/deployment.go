@@ -17,13 +17,16 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/connect"
 )
 
-// This file builds the Deployment that "hark manifest" prints, including the
-// command line of "hark run" in its pods.
+// This file builds the Deployment that "hark manifest" prints. Its pods execute
+// "hark run", which runs the user's program for each object that changes, so
+// the file also builds that command line.
 
 // Fixed settings of the pods.
 const (
-	// releaseTime is the time that a pod gets after --grace, to kill the
-	// programs that still run and to release its Leases.
+	// releaseTime is added to --grace, the time for which hark lets running
+	// programs finish when it is stopped. In this extra time, hark kills the
+	// programs that still run and releases its Leases, before the kubelet kills
+	// hark.
 	releaseTime = 15 * time.Second
 
 	// nonRootUser is the ID of the user that runs hark, whatever the image says.
@@ -105,6 +108,7 @@ func (b *manifestBuilder) harkContainer(args []string) corev1.Container {
 	}
 }
 
+// httpProbe returns a probe for a path that "hark run --health" serves.
 func httpProbe(path string) *corev1.Probe {
 	return &corev1.Probe{
 		ProbeHandler: corev1.ProbeHandler{
@@ -134,9 +138,9 @@ func (o *options) healthPort() int32 {
 	return 8080
 }
 
-// podArguments returns the command line of hark in the pod: the types to watch,
-// the flags that the user set on cmd, those that every pod needs, and the
-// user's program.
+// podArguments returns the arguments of hark in the pod: "run", the types to
+// watch, the flags that the user set on cmd and that isPassedOn accepts, the
+// flags that every pod needs, and the user's program.
 func (o *options) podArguments(cmd *cobra.Command, types, program []string) []string {
 	args := append([]string{"run"}, types...)
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
@@ -148,13 +152,14 @@ func (o *options) podArguments(cmd *cobra.Command, types, program []string) []st
 		}
 	})
 
-	// A single namespace needs no flag, because it is the pod's own.
+	// The pods run in the first namespace of --namespace, and hark watches the
+	// namespace of its pod by default. So the flag is needed only for several.
 	if namespaces := o.run.Selection.Connection.Namespaces; len(namespaces) > 1 {
 		args = append(args, "--namespace="+strings.Join(namespaces, ","))
 	}
 
-	// Visit has skipped the flags that the user did not set, and "hark run" does
-	// not share this default.
+	// Visit has skipped the flags that the user did not set. That is wrong for
+	// --dash, because "hark run" has another default than this command.
 	if !cmd.Flags().Changed("dash") {
 		args = append(args, "--dash="+defaultDashAddr)
 	}
@@ -170,7 +175,8 @@ func (o *options) podArguments(cmd *cobra.Command, types, program []string) []st
 	return args
 }
 
-// manifestOnlyFlags are the flags that only shape the manifest.
+// manifestOnlyFlags are the flags that only shape the manifest, and that "hark
+// run" would reject. The list must name every flag that addOwnFlags defines.
 var manifestOnlyFlags = []string{
 	"name", "image", "replicas", "allow", "script", "env", "from", "mount", "requests", "limits",
 }
@@ -181,7 +187,9 @@ func isPassedOn(flag *pflag.Flag) bool {
 	case flag.Name == "namespace":
 		return false // podArguments adds it if necessary
 	case flag.Annotations[connect.FlagAnnotation] != nil:
-		return false // the pod connects with its ServiceAccount
+		// This is a flag such as --kubeconfig, but the pod connects with its
+		// ServiceAccount.
+		return false
 	}
 	return !slices.Contains(manifestOnlyFlags, flag.Name)
 }
@@ -200,9 +208,10 @@ func flagValues(flag *pflag.Flag) []string {
 	return []string{strings.Join(list.GetSlice(), ",")}
 }
 
-// escapeReferences keeps Kubernetes from replacing $(NAME) and $$ in an
-// argument or a variable. Kubernetes leaves any other $ alone, so a value
-// without these two needs no escapes.
+// escapeReferences escapes an argument or the value of a variable, so that the
+// container gets it unchanged. Kubernetes would replace $(NAME) by the value of
+// a variable, and $$ by $. It leaves any other $ alone, so a value without
+// these two is returned as it is, which keeps the manifest readable.
 func escapeReferences(value string) string {
 	if strings.Contains(value, "$(") || strings.Contains(value, "$$") {
 		return strings.ReplaceAll(value, "$", "$$")

@@ -1,6 +1,8 @@
-// Package manifest implements "hark manifest", which prints the YAML that runs
-// a command line of "hark run" in a cluster: a Deployment with leader election,
-// and the RBAC objects for its permissions.
+// Package manifest implements "hark manifest". The command "hark run" watches
+// objects, and runs a program of the user for each one that changes. "hark
+// manifest" takes the same command line, and prints the YAML that runs it in a
+// cluster: a Deployment with leader election, and the RBAC objects for its
+// permissions.
 //
 // The command only reads from the cluster. The user applies the output.
 package manifest
@@ -32,7 +34,7 @@ type options struct {
 	run *run.Options
 
 	// The other flags only shape the manifest.
-	name        string   // --name; printManifest sets the default
+	name        string   // --name; if that is "", printManifest sets it
 	image       string   // --image
 	replicas    int32    // --replicas
 	allow       []string // --allow
@@ -40,7 +42,8 @@ type options struct {
 	container   containerFlags
 }
 
-// notInPod lists the flags of "hark run" that this command does not accept.
+// notInPod lists the flags of "hark run" that this command does not accept. The
+// names must be those that run.AddFlags defines.
 var notInPod = []string{
 	// These make no sense in a Deployment.
 	"once", "for", "dry-run", "state", "retry-parked", "wait", "no-wait",
@@ -85,7 +88,8 @@ func (o *options) addRunFlags(env *cmdutil.Env, cmd *cobra.Command) {
 	})
 	cmd.ValidArgsFunction = scratch.ValidArgsFunction
 
-	// Two of the inherited flags mean something else for a pod.
+	// Two of the inherited flags differ from those of "hark run": --dash has
+	// another default, and --namespace also says where the pods run.
 	o.run.Dash.Addr = defaultDashAddr
 	cmd.Flags().Lookup("dash").DefValue = defaultDashAddr
 	cmd.Flags().Lookup("dash").Usage = env.Pick(
@@ -116,7 +120,9 @@ func (o *options) addOwnFlags(env *cmdutil.Env, cmd *cobra.Command) {
 	o.container.add(env, cmd)
 }
 
-// printManifest prints the objects that run a program in the cluster.
+// printManifest runs the command. It writes the manifest to stdout, and advice
+// on how to reach the pods to stderr. args holds the types to watch and, after
+// "--", the user's program with its arguments.
 func printManifest(env *cmdutil.Env, cmd *cobra.Command, o *options, args []string) error {
 	// Check the command line before connecting to the cluster.
 	targets, program, err := o.parseRunArgs(env, cmd, args)
@@ -131,8 +137,9 @@ func printManifest(env *cmdutil.Env, cmd *cobra.Command, o *options, args []stri
 		return cmdutil.AsUsageError(env, cmd, err)
 	}
 
-	// RBAC rules need the group and resource of each type, which the server
-	// knows.
+	// RBAC rules need the group and resource of each type, which only the
+	// server knows. The primary types are those for whose objects the program
+	// runs, unlike those of --related.
 	cluster, err := selection.Connect(env, o.run.Selection, targets)
 	if err != nil {
 		return err
@@ -151,6 +158,8 @@ func printManifest(env *cmdutil.Env, cmd *cobra.Command, o *options, args []stri
 	}
 	builder.namespace = cluster.DefaultNamespace
 
+	// The pods get the types as the user wrote them. parseRunArgs has made sure
+	// that there is a "--".
 	types := args[:cmd.ArgsLenAtDash()]
 	documents, err := builder.yamlDocuments(env, o.podArguments(cmd, types, program))
 	if err != nil {
@@ -173,13 +182,16 @@ func (o *options) parseRunArgs(
 	env *cmdutil.Env, cmd *cobra.Command, args []string,
 ) (targets []selection.Target, program []string, err error) {
 	o.run.Replicas.Elect = true            // the pods always elect a leader
-	o.run.Selection.NoWait = true          // a missing type is an error
+	o.run.Selection.NoWait = true          // fail for a missing type, do not wait for it
 	o.run.Selection.NamespaceIsHome = true // --namespace also says where the pods run
 
 	targets, program, err = o.run.ParseArgs(env, cmd, args)
 	if err != nil {
 		return nil, nil, err
 	}
+
+	// The options of the engine are built only because that validates flags
+	// such as --workers.
 	if _, err := o.run.Program.EngineOptions(cmd); err != nil {
 		return nil, nil, cmdutil.AsUsageError(env, cmd, err)
 	}
@@ -201,7 +213,8 @@ func (o *options) checkOwnFlags(env *cmdutil.Env, cmd *cobra.Command, program []
 		return usageError(fmt.Sprintf("--replicas must be at least 1, not %d", o.replicas))
 	}
 
-	// Without --name, the objects are named after the program.
+	// Without --name, the objects are named after the program. That needs a
+	// name that says what the job is, which sync.py does and kubectl does not.
 	if o.name == "" {
 		file, isNamed := commandOf(program).ProgramName()
 		if !isNamed || slugOf(file) == "" {
@@ -232,17 +245,20 @@ func slugOf(file string) string {
 	return run.Slug(strings.TrimSuffix(file, filepath.Ext(file)))
 }
 
+// commandOf converts the words after "--", of which there must be at least one.
 func commandOf(program []string) hook.Command {
 	return hook.Command{Path: program[0], Args: program[1:]}
 }
 
-// parseDashPort returns the port of --dash, or 0 if the dashboard is off.
+// parseDashPort returns the port of --dash, or 0 if the dashboard is off. It
+// rejects an address with the port 0, because the user could not know which
+// port to forward.
 func parseDashPort(env *cmdutil.Env, addr string) (int, error) {
 	if addr == "" || addr == "off" {
 		return 0, nil
 	}
 
-	// After an error the port is empty, which Atoi rejects.
+	// If SplitHostPort fails, digits is empty, which Atoi rejects.
 	_, digits, _ := net.SplitHostPort(addr)
 	port, err := strconv.Atoi(digits)
 	if err != nil || len(validation.IsValidPortNum(port)) > 0 {

@@ -1,7 +1,6 @@
 package manifest
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -22,6 +21,9 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 )
 
+// This file works out which permissions the pods of "hark manifest" need, and
+// builds the roles and bindings that give them to the pods' ServiceAccount.
+
 // grant is a permission that the manifest gives to the pods, because the user
 // asked for it with --allow or because hark needs it.
 //
@@ -29,13 +31,14 @@ import (
 // learns from the server that this means deployments in the group apps.
 // rbacRules converts it to a rule, and rbacObjects puts that into a Role.
 type grant struct {
-	verbs       []string
-	subresource string // "" for the resource itself
+	verbs       []string // such as "get" and "patch"
+	subresource string   // "" for the resource itself
 
-	// targets are the types and names as the user wrote them. They are nil in
-	// the grants for hark.
+	// targets are the types and names as the user wrote them in --allow. They
+	// are nil in the grants that resolveGrants adds for hark itself.
 	targets []selection.Target
-	// resolved holds their resources and namespaces. resolveGrants sets it.
+	// resolved holds the resources and namespaces to which the grant applies.
+	// It is nil until resolveGrants sets it.
 	resolved []selection.ResolvedTarget
 }
 
@@ -43,8 +46,9 @@ type grant struct {
 var knownVerbs = strings.Fields(
 	"get list watch create update patch delete deletecollection bind escalate impersonate use")
 
-// commonSubresources are refused as object names. A user who writes pods/log,
-// as in an RBAC rule, means the subresource and not a pod named "log".
+// commonSubresources are refused as object names in --allow. A user who writes
+// pods/log, as in an RBAC rule, means the subresource and not a pod named
+// "log".
 var commonSubresources = strings.Fields("status scale finalizers log exec eviction portforward")
 
 // parseGrant parses a value of --allow, which has the form
@@ -57,7 +61,8 @@ func parseGrant(env *cmdutil.Env, value string) (g grant, err error) {
 	g.subresource = subresource
 	g.targets, err = selection.ParseTargets([]string{arg})
 
-	// An RBAC rule cannot have a selector.
+	// ParseTargets also accepts label and field selectors, which an RBAC rule
+	// cannot have. All mistakes get the same error, which shows the right form.
 	hasSelector := strings.Contains(arg, ":l=") || strings.Contains(arg, ":f=")
 	hasBadSubresource := hasSubresource && len(validation.IsDNS1123Label(subresource)) > 0
 	hasUnknownVerb := slices.ContainsFunc(g.verbs, func(verb string) bool {
@@ -69,10 +74,13 @@ func parseGrant(env *cmdutil.Env, value string) (g grant, err error) {
 			"value", value, "verbs", strings.Join(knownVerbs, ",")))
 	}
 
+	// A user who has written :sub= knows how to name a subresource, so a name
+	// such as "log" is then really that of an object.
+	if hasSubresource {
+		return g, nil
+	}
 	for _, t := range g.targets {
-		// With :sub=, the user has named the subresource, so the name is meant as
-		// one of an object.
-		if !hasSubresource && slices.Contains(commonSubresources, t.Name) {
+		if slices.Contains(commonSubresources, t.Name) {
 			return g, errors.New(env.Say(text.SubresourceAsName, "value", value, "name", t.Name))
 		}
 	}
@@ -91,7 +99,9 @@ func (b *manifestBuilder) resolveGrants(
 		return err
 	}
 
-	// The program may use kinds that cannot be watched.
+	// The program may use kinds that cannot be watched, so accept those from
+	// here on. cluster sees the change, because it points to the same flags.
+	// This must come after resolveWatched, whose kinds have to be watchable.
 	b.run.Selection.ListOnly = true
 	for i, g := range b.grants {
 		b.grants[i].resolved, err = cluster.WithTargets(g.targets).ResolveTargets(ctx)
@@ -102,6 +112,8 @@ func (b *manifestBuilder) resolveGrants(
 
 	forInformers := grant{verbs: []string{"list", "watch"}, resolved: watched}
 	b.grants = slices.Insert(b.grants, 0, forInformers)
+
+	// With --finalizer, hark patches the objects to add and remove it.
 	if b.run.Finalizer != "" {
 		b.grants = append(b.grants, grant{verbs: []string{"patch"}, resolved: primary})
 	}
@@ -117,8 +129,10 @@ func (b *manifestBuilder) resolveWatched(
 	watched := slices.Clone(primary)
 	for _, r := range b.run.Related() {
 		related, err := b.run.RelatedCluster(cluster, r, primary).ResolveTargets(ctx)
-		err = cmp.Or(err, run.CheckScopes(env, r.Relation, primary, related))
 		if err != nil {
+			return nil, err
+		}
+		if err := run.CheckScopes(env, r.Relation, primary, related); err != nil {
 			return nil, err
 		}
 		watched = append(watched, related...)
@@ -135,9 +149,14 @@ func (b *manifestBuilder) resolveWatched(
 
 // ruleSet holds RBAC rules, grouped by where they apply.
 type ruleSet struct {
+	// byNamespace holds the rules for single namespaces, by their names.
 	byNamespace map[string][]rbacv1.PolicyRule
+	// clusterWide holds the rules for all namespaces, and for the kinds that have
+	// none.
 	clusterWide []rbacv1.PolicyRule
-	selected    []rbacv1.PolicyRule // for the namespaces of --namespace-selector
+	// selected holds the rules for the namespaces that match
+	// --namespace-selector, which can change while the pods run.
+	selected []rbacv1.PolicyRule
 }
 
 // rbacRules returns the rules for leader election and for the resolved grants.
@@ -187,8 +206,8 @@ func (b *manifestBuilder) leaseRules() []rbacv1.PolicyRule {
 		ResourceNames: b.leaseNames(),
 		Verbs:         []string{"get", "list", "watch", "update"},
 	}, {
-		// A deleted Lease must be created again. RBAC cannot limit that request
-		// to a name.
+		// The manifest contains the Leases, but hark must be able to create one
+		// again if it is deleted. RBAC cannot limit a create request to a name.
 		APIGroups: []string{coordinationv1.GroupName},
 		Resources: []string{"leases"},
 		Verbs:     []string{"create"},
@@ -255,12 +274,14 @@ func (b *manifestBuilder) boundClusterRole(
 	return []runtime.Object{role, binding}
 }
 
+// subjects returns the subjects of every binding: the pods' ServiceAccount.
 func (b *manifestBuilder) subjects() []rbacv1.Subject {
 	return []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: b.namespace, Name: b.name}}
 }
 
-// qualifiedName returns the name for objects outside the pods' namespace. It
-// must include that namespace to be unique.
+// qualifiedName returns the name for roles and bindings outside the pods'
+// namespace. It includes that namespace, because two manifests with the same
+// --name in different namespaces would otherwise overwrite each other's roles.
 func (b *manifestBuilder) qualifiedName() string { return "hark:" + b.namespace + ":" + b.name }
 
 // selectedRoleName returns the name of the ClusterRole for ruleSet.selected.

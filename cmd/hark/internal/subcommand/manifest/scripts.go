@@ -17,15 +17,17 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// This file implements --script, which ships local files to the pods in a
-// ConfigMap, so that the user need not build an image for each change. The
-// ConfigMap is mounted as the working directory of the program.
+// This file implements the flag --script of "hark manifest". It ships local
+// files to the pods in a ConfigMap, so that the user need not build an image
+// for each change. The ConfigMap is mounted as the working directory of the
+// user's program.
 
 // scriptsDir is where the pod mounts the scripts.
 const scriptsDir = "/scripts"
 
-// maxScriptBytes limits the total size of the scripts. "kubectl apply" copies an
-// object to an annotation of at most 256 KiB, and escapes need room too.
+// maxScriptBytes limits the total size of the scripts. "kubectl apply" copies
+// an object as JSON to an annotation of at most 256 KiB, and the escapes of
+// JSON need room too. text.BadScriptContent quotes this limit.
 const maxScriptBytes = 128 << 10
 
 // readScripts returns the contents of the files at paths, by their base names.
@@ -36,9 +38,9 @@ func readScripts(env *cmdutil.Env, paths, program []string) (map[string]string, 
 	size := 0
 	for _, path := range paths {
 		// The path may be a pipe, which blocks until its writer is done.
-		stop := env.SayIfSlow(text.WaitingForPipe, "file", path)
+		stopNotice := env.SayIfSlow(text.WaitingForPipe, "file", path)
 		content, err := os.ReadFile(path)
-		stop()
+		stopNotice()
 		if err != nil {
 			return nil, fmt.Errorf("--script: %w", err)
 		}
@@ -56,7 +58,7 @@ func readScripts(env *cmdutil.Env, paths, program []string) (map[string]string, 
 		}
 		scripts[name] = string(content)
 	}
-	return scripts, checkProgram(env, scripts, program[0])
+	return scripts, checkExecutable(env, scripts, program[0])
 }
 
 // usesWrongPath reports whether a command line refers to the script at localPath
@@ -75,27 +77,29 @@ func usesWrongPath(program []string, localPath string) bool {
 	})
 }
 
-// checkProgram rejects a program in the directory of the scripts that a pod
-// could not start.
-func checkProgram(env *cmdutil.Env, scripts map[string]string, program string) error {
-	name, isRelative := strings.CutPrefix(program, "./")
+// checkExecutable checks the first word of the user's command line. If scripts
+// are shipped and that word is ./NAME, then NAME must be one of the scripts,
+// and the kernel must be able to start it.
+func checkExecutable(env *cmdutil.Env, scripts map[string]string, executable string) error {
+	name, isRelative := strings.CutPrefix(executable, "./")
 	if len(scripts) == 0 || !isRelative {
 		return nil // the program is assumed to come from the image
 	}
 
-	// The kernel needs "#!" in the first two bytes, and does not take a carriage
-	// return for the end of that line.
+	// The kernel needs "#!" in the first two bytes, so a byte order mark must
+	// not precede it. And it takes a carriage return at the end of that line
+	// for a part of the interpreter's name or argument.
 	content, shipped := scripts[name]
 	firstLine, _, _ := strings.Cut(content, "\n")
 	switch {
 	case !shipped:
-		return errors.New(env.Say(text.ScriptNotShipped, "file", program))
+		return errors.New(env.Say(text.ScriptNotShipped, "file", executable))
 	case strings.HasPrefix(firstLine, "\ufeff"):
-		return errors.New(env.Say(text.ByteOrderMark, "file", program))
+		return errors.New(env.Say(text.ByteOrderMark, "file", executable))
 	case !strings.HasPrefix(firstLine, "#!"):
-		return errors.New(env.Say(text.NoShebang, "file", program))
+		return errors.New(env.Say(text.NoShebang, "file", executable))
 	case strings.HasSuffix(firstLine, "\r"):
-		return errors.New(env.Say(text.WindowsLineEnds, "file", program))
+		return errors.New(env.Say(text.WindowsLineEnds, "file", executable))
 	}
 	return nil
 }
@@ -111,7 +115,8 @@ func (b *manifestBuilder) scriptsConfigMap() *corev1.ConfigMap {
 	return scripts
 }
 
-// mountScripts changes pod so that the scripts are its working directory.
+// mountScripts mounts the ConfigMap in the only container of pod, as its
+// working directory. It also annotates pod with a checksum of the scripts.
 func mountScripts(pod *corev1.PodTemplateSpec, scripts *corev1.ConfigMap) {
 	// The checksum is part of the template, so a changed script starts a
 	// rollout. It is stable, because fmt prints a map in the order of its keys.
