@@ -1,7 +1,8 @@
 package text
 
-// This file holds the narration of "hark demo", in the order in which package
-// tour prints it.
+// This file holds the narration of "hark demo", mostly in the order in which
+// package tour prints it. The demo has seven parts. Their titles contain their
+// numbers, which must match the order in tour's playParts.
 
 // The introduction, before the first part.
 var (
@@ -20,7 +21,8 @@ var (
 		"每一行都是同一个 watch 上的一个事件，没有任何轮询。")
 )
 
-// Part 2: many changes cause few runs.
+// Part 2: many changes cause few runs of a worker. {last} is the number of the
+// change that the last run has read.
 var (
 	DemoBurstTitle = message(
 		"2/7 A burst: {changes} changes to the one key {key} (the workqueue holds a key once, however often it is added)",
@@ -33,8 +35,8 @@ var (
 		"informer 的回调只把 key 加入 workqueue。worker 正忙时，这个 key 在队列里只排一次。下一次运行读到的是最新状态。")
 )
 
-// Part 3: retries, with a line for each attempt. {gap} is the backoff before
-// it.
+// Part 3: retries, with a line for each attempt. {try} is the number of the
+// attempt, and {gap} is the time since the previous one ended.
 var (
 	DemoRetryTitle = message(
 		"3/7 A key that fails is retried: {key} needs {missing}, which does not exist yet",
@@ -67,20 +69,24 @@ var (
 		"控制器：{key} 已有 replicas={replicas}：无需处理")
 )
 
-// Part 5: a new object overtakes a backlog.
+// Part 5: a new object overtakes a backlog. {work} is the duration of one
+// reconcile, {waited} is how long the new object waited for its own, and
+// {saved} is how long the objects that it overtook would have taken.
 var (
 	DemoBacklogTitle = message(
 		"5/7 A new object overtakes a backlog: a controller starts with {objects} old objects, one worker, and {work} for each",
 		"5/7 新对象不必等待积压：控制器启动时有 {objects} 个旧对象，只有一个 worker，每个要处理 {work}")
 	DemoBacklogDone = message(
-		"{key} ran after {wait}, ahead of {overtaken} old {overtaken:object|objects}.",
-		"{key} 等待 {wait} 就得到处理，排在 {overtaken} 个旧对象之前。")
+		"{key} ran after {waited}, ahead of {overtaken} old {overtaken:object|objects}.",
+		"{key} 等待 {waited} 就得到处理，排在 {overtaken} 个旧对象之前。")
 	DemoBacklogWhy = message(
-		"Changes go before unchanged objects. In a first-in, first-out queue it would have waited {wait} longer.",
-		"有变化的对象优先处理。如果队列是先进先出的，它还要再等 {wait}。")
+		"Changes go before unchanged objects. In a first-in, first-out queue it would have waited {saved} longer.",
+		"有变化的对象优先处理。如果队列是先进先出的，它还要再等 {saved}。")
 )
 
-// Part 6: the same controller on both informers. {side} is client-go or Hark.
+// Part 6: the same controller on both informers. Here and in part 7, {side} is
+// the name of the informer, "client-go" or "Hark". {clientgo} and {hark} are
+// the numbers of pods that the controller has created on each.
 var (
 	DemoLateWatchTitle = message(
 		"6/7 A late watch: the same controller runs on client-go's informer, and then on Hark's",
@@ -92,8 +98,8 @@ var (
 		"{side}: reconcile {number} sees {seen} {seen:pod|pods} and creates {created}",
 		"{side}：第 {number} 次调谐看到 {seen} 个 Pod，创建了 {created} 个")
 	DemoLateWatchDone = message(
-		"Pods on the API server: {peer} with client-go, {hark} with Hark.",
-		"API server 上实际的 Pod 数：client-go {peer} 个，Hark {hark} 个。")
+		"Pods on the API server: {clientgo} with client-go, {hark} with Hark.",
+		"API server 上实际的 Pod 数：client-go {clientgo} 个，Hark {hark} 个。")
 	DemoLateWatchWhy = message(
 		"client-go's cache waits for the watch, so the controller created {extra} too many; avoiding that takes extra code. Hark's cache showed the controller's own writes at once.",
 		"client-go 的缓存要等 watch 事件到了才更新，所以控制器多建了 {extra} 个，要避免就得另写代码。用 Hark 时，控制器立刻就能从缓存读到自己的写入。")
@@ -137,8 +143,8 @@ var (
 	DemoGoesOn = message("Ctrl+C to quit", "Ctrl+C 退出")
 
 	DemoGoesOnFor = message(
-		"It continues for another {time} (--for {limit}). Ctrl+C to quit",
-		"还会继续 {time}（--for {limit}）。Ctrl+C 退出")
+		"It continues for another {left} (--for {limit}). Ctrl+C to quit",
+		"还会继续 {left}（--for {limit}）。Ctrl+C 退出")
 )
 
 // The last line, if --for ends the demo after or during its parts, or if a step
@@ -150,8 +156,8 @@ var (
 		"Time is up; the whole demo takes about {seconds} s.",
 		"时间到；完整演示大约需要 {seconds} 秒。")
 	DemoStuck = message(
-		"part {part} of the demo made no progress within {time}: {reason}",
-		"演示的第 {part} 部分在 {time} 内没有进展：{reason}")
+		"part {part} of the demo made no progress within {timeout}: {reason}",
+		"演示的第 {part} 部分在 {timeout} 内没有进展：{reason}")
 )
 
 // The errors of the two keys that fail on purpose. They appear only on the

@@ -1,5 +1,6 @@
-// Package demo implements "hark demo". It handles the flags, the temporary
-// directory and the dashboard, and leaves the demo itself to package tour.
+// Package demo implements "hark demo", which shows informers and controllers at
+// work without a cluster. It handles the flags, the temporary directory and the
+// dashboard, and leaves the demo itself to package tour.
 package demo
 
 import (
@@ -26,24 +27,27 @@ func NewCommand(env *cmdutil.Env) *cobra.Command {
 		Args:    env.NoArguments,
 	}
 
-	f := &demoOptions{
+	// By default the dashboard takes a free port, and lets the user requeue keys.
+	dashDefaults := dashserver.Defaults{Addr: "127.0.0.1:0", Actions: true}
+	f := &demoFlags{
 		limit: cmdutil.AddForFlag(env, cmd),
 		color: cmdutil.AddColorFlag(env, cmd),
-		dash:  dashserver.AddFlags(env, cmd, dashserver.Defaults{Addr: "127.0.0.1:0", Actions: true}),
+		dash:  dashserver.AddFlags(env, cmd, dashDefaults),
 	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return runDemo(env, cmd, f) }
 	return cmd
 }
 
-// demoOptions are the flags of "hark demo".
-type demoOptions struct {
-	limit *time.Duration // --for
-	color *string
-	dash  *dashserver.Flags
+// demoFlags are the flags of "hark demo".
+type demoFlags struct {
+	limit *time.Duration    // --for; 0 means no limit
+	color *string           // --color
+	dash  *dashserver.Flags // --dash and the flags that belong to it
 }
 
-// runDemo runs the demo until the command's context ends.
-func runDemo(env *cmdutil.Env, cmd *cobra.Command, f *demoOptions) error {
+// runDemo runs the demo until it fails, the user interrupts it, or the time of
+// --for is up.
+func runDemo(env *cmdutil.Env, cmd *cobra.Command, f *demoFlags) error {
 	colored, err := env.UseColor(cmd, *f.color)
 	if err != nil {
 		return err
@@ -57,7 +61,7 @@ func runDemo(env *cmdutil.Env, cmd *cobra.Command, f *demoOptions) error {
 		For:   *f.limit,
 	}
 
-	// The kubeconfig holds a token, so it goes into the directory that is
+	// The kubeconfig holds a token, so it goes into env.TempDir, which is
 	// removed when the command ends.
 	env.TempDir, err = process.TempDir()
 	if err != nil {

@@ -19,17 +19,19 @@ const (
 	backlogNamespace = "backlog"
 	// backlogObjects is the number of old objects.
 	backlogObjects = 200
-	// backlogWork is the duration of one reconcile.
+	// backlogWork is how long the reconcile of an old object takes.
 	backlogWork = 50 * time.Millisecond
 	// backlogHeadStart is the number of old objects that are reconciled before
 	// the new one is created.
 	backlogHeadStart = 10
-	// newObject is the name of the object that overtakes the backlog.
-	newObject = "new"
+	// newObjectName is the name of the object that overtakes the backlog.
+	newObjectName = "new"
 )
 
-// playBacklog starts a controller that finds many old objects, and then creates
-// a new one. It counts the old objects that the new one overtakes.
+// playBacklog plays the fifth part of the demo, which shows that a change does
+// not wait behind the objects that existed when a controller started. It starts
+// a controller that finds many old objects, creates a new one, and counts the
+// old objects that the new one overtakes.
 func (p *player) playBacklog(ctx context.Context, tasks *taskGroup) error {
 	p.screen.printTitle(text.DemoBacklogTitle,
 		"objects", strconv.Itoa(backlogObjects), "work", backlogWork.String())
@@ -52,28 +54,28 @@ func (p *player) playBacklog(ctx context.Context, tasks *taskGroup) error {
 		return err
 	}
 
-	p.screen.printCommand("kubectl -n " + backlogNamespace + " create configmap " + newObject)
+	p.screen.printCommand("kubectl -n " + backlogNamespace + " create configmap " + newObjectName)
 	created := time.Now()
-	if err := p.createInBacklog(ctx, newObject); err != nil {
+	if err := p.createInBacklog(ctx, newObjectName); err != nil {
 		return err
 	}
 	if err := p.await(ctx, w.reached); err != nil {
 		return err
 	}
 
-	key := hark.Key{Namespace: backlogNamespace, Name: newObject}
+	key := hark.Key{Namespace: backlogNamespace, Name: newObjectName}
 	p.screen.printExplanationWithTime(text.DemoBacklogDone, "key", key.String(),
-		"wait", time.Since(created).Round(time.Millisecond).String(),
+		"waited", time.Since(created).Round(time.Millisecond).String(),
 		"overtaken", strconv.Itoa(w.overtaken))
 	p.screen.printExplanation(text.DemoBacklogWhy,
-		"wait", (time.Duration(w.overtaken) * backlogWork).String())
+		"saved", (time.Duration(w.overtaken) * backlogWork).String())
 	return nil
 }
 
 // createBacklog creates the namespace and the old objects.
 func (p *player) createBacklog(ctx context.Context) error {
-	object := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: backlogNamespace}}
-	if _, err := p.core.Namespaces().Create(ctx, object, metav1.CreateOptions{}); err != nil {
+	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: backlogNamespace}}
+	if _, err := p.core.Namespaces().Create(ctx, ns, metav1.CreateOptions{}); err != nil {
 		return err
 	}
 
@@ -95,7 +97,8 @@ func (p *player) createInBacklog(ctx context.Context, name string) error {
 }
 
 // backlogWorker counts the reconciles until it reaches the new object. It needs
-// no lock, because the controller has only one worker.
+// no lock, because the controller has only one worker, and playBacklog reads
+// overtaken only after reached is closed.
 type backlogWorker struct {
 	oldRuns int           // reconciles of old objects
 	busy    chan struct{} // closed when oldRuns reaches backlogHeadStart
@@ -110,6 +113,7 @@ type backlogWorker struct {
 }
 
 // reconcile spends backlogWork on each old object that precedes the new one.
+// After the new object there is nothing left to measure, so it returns at once.
 func (w *backlogWorker) reconcile(
 	ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap,
 ) (hark.Result, error) {
@@ -117,7 +121,7 @@ func (w *backlogWorker) reconcile(
 		return hark.Result{}, nil
 	}
 
-	if k.Name == newObject {
+	if k.Name == newObjectName {
 		w.isReached = true
 		w.overtaken = backlogObjects - w.oldRuns
 		close(w.reached)

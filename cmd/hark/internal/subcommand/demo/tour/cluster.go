@@ -15,18 +15,20 @@ import (
 	"github.com/gocampus/hark/observe"
 )
 
-// This file simulates the cluster behind the demo's API server, and holds the
-// helpers with which several parts use it.
+// This file simulates the cluster behind the demo's API server. It also holds
+// helpers that several parts of the demo share.
 
 // simulate acts as a scheduler, a kubelet and the controllers of Deployments,
-// slowly enough for people to follow.
+// slowly enough for people to follow. It runs until ctx ends.
 func (p *player) simulate(ctx context.Context) error {
 	return p.server.RunStory(ctx, harktest.StoryOptions{
 		ScheduleDelay: p.options.Pause / 2,
 		StartDelay:    p.options.Pause + p.options.Pause/2,
 		StopDelay:     p.options.Pause,
-		// A pod is shown before it gets a node, and a Deployment before its pods are
-		// created.
+		// Delay each reaction of the cluster until its cause is on the screen.
+		// For example, a Deployment is then printed before its pods. Only
+		// objects in the demo's namespace are printed, so the others are not
+		// waited for.
 		BeforeReaction: func(
 			ctx context.Context, resource schema.GroupVersionResource, object metav1.Object,
 		) {
@@ -38,7 +40,8 @@ func (p *player) simulate(ctx context.Context) error {
 	})
 }
 
-// createConfigMap creates a ConfigMap as "kubectl create" would.
+// createConfigMap creates a ConfigMap in the demo's namespace, as
+// "kubectl create" would.
 func (p *player) createConfigMap(ctx context.Context, name string, data map[string]string) error {
 	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data}
 	_, err := p.core.ConfigMaps(namespace).Create(ctx, object, metav1.CreateOptions{
@@ -47,11 +50,12 @@ func (p *player) createConfigMap(ctx context.Context, name string, data map[stri
 	return err
 }
 
-// newManager returns a manager without a log, because the screen and the
-// dashboard show the reconciles and their errors.
-func (p *player) newManager(namespace string, observers ...observe.Observer) *hark.Manager {
+// newManager returns a manager whose controllers watch one namespace. Its log
+// is discarded, because log lines would disturb the narration. The demo prints
+// errors itself, or shows them on the dashboard.
+func (p *player) newManager(watched string, observers ...observe.Observer) *hark.Manager {
 	return hark.NewManager(p.client, hark.ManagerOptions{
-		Namespaces: informer.NamedNamespaces(namespace),
+		Namespaces: informer.NamedNamespaces(watched),
 		Observers:  observers,
 		Logger:     slog.New(slog.DiscardHandler),
 	})

@@ -25,9 +25,12 @@ const (
 	firstReplicas  = 1 // what the Deployment is created with
 )
 
-// playController creates a Deployment with one replica. When that is ready, it
-// starts a controller that scales every Deployment to three. The controller
-// keeps running.
+// playController plays the fourth part of the demo. It creates a Deployment
+// with firstReplicas replicas. When these are ready, it starts a controller
+// that scales Deployments up to wantedReplicas, and waits for the new pods.
+//
+// The controller keeps running after this part, so that it also reacts to the
+// user's kubectl.
 func (p *player) playController(ctx context.Context, tasks *taskGroup) error {
 	web := hark.Key{Namespace: namespace, Name: "web"}
 	p.screen.printTitle(text.DemoControllerTitle,
@@ -69,7 +72,8 @@ func (p *player) playController(ctx context.Context, tasks *taskGroup) error {
 	return p.await(ctx, ready)
 }
 
-// startScaler starts the controller, which runs until ctx ends.
+// startScaler starts the controller, which reports to the dashboard if there is
+// one, and runs until ctx ends. kind must be that of Deployments.
 func (p *player) startScaler(ctx context.Context, tasks *taskGroup, kind kube.Kind) {
 	s := &scaler{player: p, kind: kind}
 	manager := p.newManager(namespace, telemetry.Public(p.options.Dash))
@@ -99,7 +103,7 @@ func newDeployment(name string) *appsv1.Deployment {
 }
 
 // readyReplicas returns the ready replicas of the Deployment after an event, or
-// -1 if the event has no new state.
+// -1 if the event has no new state that can be decoded.
 func readyReplicas(e informer.Event) int32 {
 	d, err := codec.As[appsv1.Deployment](e.New)
 	if err != nil {
@@ -111,10 +115,12 @@ func readyReplicas(e informer.Event) int32 {
 // scaler scales Deployments up to the wanted number of replicas.
 type scaler struct {
 	player *player
-	kind   kube.Kind
+	kind   kube.Kind // that of Deployments
 
-	// scaled holds a key from its update until a reconcile sees the result, so
-	// that the success is printed only once.
+	// scaled is the set of keys whose Deployment the scaler has updated, but
+	// not yet seen with enough replicas. Every later change of the status
+	// causes another reconcile, and the set keeps those from printing the
+	// success again. The values are nil.
 	scaled sync.Map
 }
 
@@ -128,8 +134,9 @@ func (s *scaler) reconcile(
 		return hark.Result{}, nil
 	}
 
-	// The controller and the printer have separate informers. Wait until this
-	// version is on the screen, so that the lines below come after it.
+	// The lines about the Deployment's changes come from another informer (see
+	// printChanges), which may be behind. Wait until this version is on the
+	// screen, so that the reaction is printed below its cause.
 	if version, err := strconv.ParseUint(d.ResourceVersion, 10, 64); err == nil {
 		s.player.printed.wait(ctx, s.kind.GVR, version)
 	}

@@ -31,39 +31,49 @@ type Options struct {
 	Kubeconfig string
 	// Lang is the language of the narration. Default English.
 	Lang text.Lang
-	// Color marks event types.
+	// Color colours the event types, such as Added and Deleted.
 	Color bool
-	// Pause is the time between steps, so that people can read along. Pods take
-	// about as long to start and stop. 0 means 1 s.
+	// Pause is the time between steps, so that people can read along. The
+	// simulated pods take about as long to start and stop. 0 means 1 s.
 	Pause time.Duration
-	// Pods is the number of pods with which the heaps are compared. 0 means 2,000.
+	// Pods is the number of pods that both informers cache when their memory is
+	// compared. 0 means defaultPods.
 	Pods int
-	// For is the time after which ctx ends with context.DeadlineExceeded. The demo
-	// only prints it. 0 means no limit.
+	// For is the value of --for, or 0 if there is no limit. The demo only
+	// prints it. It is up to the caller to end the context of Run after this
+	// time, with a cause that matches context.DeadlineExceeded.
 	For time.Duration
-	// Dash shows the demo in a browser, at DashURL. Nil means no dashboard.
-	Dash    *dash.Dashboard
+	// Dash shows the demo's informers and controllers in a browser. Nil means no
+	// dashboard.
+	Dash *dash.Dashboard
+	// DashURL is the address at which the caller serves Dash.
 	DashURL string
 }
 
 const (
 	// namespace is the one whose pods and Deployments appear on the screen.
 	namespace = "default"
-	// stepTimeout limits the time of each step.
+	// stepTimeout limits each call of await, so that a demo that is stuck fails
+	// instead of hanging.
 	stepTimeout = 30 * time.Second
-	// playSeconds is the approximate duration of all parts with the default pauses.
+	// playSeconds is roughly how long the whole demo takes with the default
+	// pause. It is printed if --for ends the demo earlier.
 	playSeconds = "20"
-	// defaultPods makes the caches far larger than anything that the idle
-	// controllers of the earlier parts allocate meanwhile.
+	// defaultPods is the default of Options.Pods. With this many pods, the
+	// caches are far larger than what the rest of the process allocates while
+	// they are measured.
 	defaultPods = 2000
 )
 
 // errFinished is the cause that ends the tasks of a part, or of the whole demo.
 var errFinished = errors.New("demo: finished")
 
-// Run plays all parts, and then keeps the server running until ctx ends. The end
-// of ctx is never an error. If its cause is context.DeadlineExceeded, Run prints
-// that the time is up.
+// Run plays all parts of the demo (see player), and then keeps the server
+// running until ctx ends, so that the user can try kubectl on it. It returns an
+// error if the setup, a part, a background task or the output fails.
+//
+// If ctx ends with the cause context.DeadlineExceeded, Run prints that the time
+// is up.
 func Run(ctx context.Context, o Options) error {
 	o.Pause = cmp.Or(o.Pause, time.Second)
 	o.Pods = cmp.Or(o.Pods, defaultPods)
@@ -96,27 +106,32 @@ func Run(ctx context.Context, o Options) error {
 	return p.run(ctx)
 }
 
-// player plays the seven parts of the demo, one after the other. Each part has a
-// file of its own. It writes to the server as a user would, and waits until the
-// effect is on the screen.
+// player plays the demo. The demo has seven parts, each of which shows one
+// feature and has a file of its own. Typically a part prints its title, writes
+// to the server as a user would, and waits for the effect before it goes on.
 type player struct {
 	options Options
-	started time.Time
+	started time.Time // when Run was called
 
-	// The cluster and its clients. These are the clients of single groups,
-	// because a whole clientset would make the first build much longer.
+	// server is the API server of the simulated cluster, and client is the
+	// connection to it that the informers use.
 	server *harktest.Server
 	client *kube.Client
-	core   coreclient.CoreV1Interface
-	apps   appsclient.AppsV1Interface
+	// core and apps make the demo's writes. They are clients of single API
+	// groups, because a whole clientset would make the first build much longer.
+	core coreclient.CoreV1Interface
+	apps appsclient.AppsV1Interface
 
-	// The output, and two ways to wait for it: controllers wait for a
-	// resourceVersion to be printed, and parts for an event.
-	screen  *screen
+	// screen receives the narration and the events.
+	screen *screen
+	// printed lets a controller wait until the change that it reacts to is on
+	// the screen.
 	printed printedVersions
-	events  eventWaiter
+	// events lets a part wait until the effect of its write is on the screen.
+	events eventWaiter
 
-	// part is the number of the part that is being played, counted from 1.
+	// part is the number of the part that is being played, counted from 1, or 0
+	// before the first. await names it in its error.
 	part int
 }
 
@@ -136,6 +151,9 @@ func (p *player) createTypedClients() (err error) {
 func (p *player) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	tasks := &taskGroup{cancel: cancel}
+
+	// Deferred calls run in reverse order, so the tasks are told to end before
+	// they are waited for.
 	defer tasks.running.Wait()
 	defer cancel(errFinished)
 
@@ -150,14 +168,18 @@ func (p *player) run(ctx context.Context) error {
 	err := p.playParts(ctx, tasks)
 	switch {
 	case p.screen.Err() != nil:
+		// The output is broken, so nothing more can be shown.
 		return p.screen.Err()
 	case ctx.Err() == nil && err == nil:
-		// All parts have been played.
+		// All parts have been played. A task may still fail while the user tries
+		// things out, which also ends ctx.
 		p.printEpilogue()
 		<-ctx.Done()
 		p.printIfTimeIsUp(ctx, text.DemoTimeUp)
 	case ctx.Err() != nil && tasks.firstError() == nil:
-		// The demo was ended from outside, which is not an error.
+		// ctx has ended although no task has failed, so the caller has ended
+		// the demo. That is no failure, even if it made the current part return
+		// err.
 		p.printIfTimeIsUp(ctx, text.DemoCutShort, "seconds", playSeconds)
 		return nil
 	}
@@ -172,7 +194,9 @@ func (p *player) printIfTimeIsUp(ctx context.Context, m text.Message, pairs ...s
 	}
 }
 
-// playParts plays one part after the other.
+// playParts starts to print the changes of pods, and plays one part after the
+// other. It stops at the first error. The titles in package text contain the
+// numbers of the parts, and so depend on the order here.
 func (p *player) playParts(ctx context.Context, tasks *taskGroup) error {
 	if err := p.showPods(ctx, tasks); err != nil {
 		return err
@@ -218,16 +242,18 @@ func (p *player) printEpilogue() {
 	} else {
 		left := max(0, p.options.For-time.Since(p.started)).Round(time.Second)
 		p.screen.printExplanation(text.DemoGoesOnFor,
-			"time", left.String(), "limit", p.options.For.String())
+			"left", left.String(), "limit", p.options.For.String())
 	}
 }
 
-// pause lets people read.
+// pause waits for Options.Pause, so that people can read, or until ctx ends.
 func (p *player) pause(ctx context.Context) {
-	_ = sleep.For(ctx, p.options.Pause) // the next step sees the end itself
+	// The only error is the end of ctx, which the next step notices by itself.
+	_ = sleep.For(ctx, p.options.Pause)
 }
 
-// await waits until happened is closed. It returns an error after a timeout.
+// await waits until happened is closed. It returns an error if ctx ends or
+// stepTimeout passes first.
 func (p *player) await(ctx context.Context, happened <-chan struct{}) error {
 	select {
 	case <-happened:
@@ -237,13 +263,15 @@ func (p *player) await(ctx context.Context, happened <-chan struct{}) error {
 	case <-time.After(stepTimeout):
 		err := context.DeadlineExceeded
 		message := p.options.Lang.Say(text.DemoStuck,
-			"part", strconv.Itoa(p.part), "time", stepTimeout.String(), "reason", err.Error())
+			"part", strconv.Itoa(p.part), "timeout", stepTimeout.String(), "reason", err.Error())
 		return cmdutil.NewFailure(message, "", err)
 	}
 }
 
-// printChanges prints the changes of all objects of a kind, as "hark watch" does. It
-// returns when the existing objects are on the screen.
+// printChanges starts a task that prints a line for each change of an object of
+// the kind in the demo's namespace, as "hark watch" does. It returns when the
+// existing objects are on the screen. The task runs until ctx ends, and reports
+// each line to p.printed and p.events.
 func (p *player) printChanges(
 	ctx context.Context, tasks *taskGroup, kind kube.Kind, printing printer.Options,
 ) error {
@@ -258,7 +286,7 @@ func (p *player) printChanges(
 		Lang:       p.options.Lang,
 		Ready:      func() { close(ready) },
 		Dash:       p.options.Dash,
-		AllowStale: true,
+		AllowStale: true, // as in "hark watch", no reconcile reads this cache
 		Printed: func(e informer.Event) {
 			if object := e.Object(); object != nil {
 				p.printed.advance(kind.GVR, object.Version().Number())
@@ -276,8 +304,8 @@ func (p *player) printChanges(
 		return err
 	}
 
-	// From now on, reactions to changes of this kind wait until they are
-	// printed.
+	// p.printed.wait waits only for resources that advance has been called for.
+	// If there are no objects yet, no event has caused such a call.
 	p.printed.advance(kind.GVR, 0)
 	return nil
 }

@@ -15,22 +15,25 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// The fields of a ConfigMap that reconcileSettings reads.
+// The entries in a ConfigMap's data that reconcileSettings reads.
 const (
 	needsField   = "needs"   // the name of another ConfigMap
 	workersField = "workers" // a number
 )
 
-// runFailingController runs a controller with failing keys for the dashboard.
-// One key needs an object that does not exist, and one has an invalid value,
-// which no retry can fix.
+// runFailingController gives the dashboard some failures to show. It creates
+// three ConfigMaps, and runs a controller for ConfigMaps until ctx ends. One of
+// the three is fine, one needs an object that does not exist, and one has an
+// invalid value, which no retry can fix.
 func (p *player) runFailingController(ctx context.Context) error {
 	for name, data := range map[string]map[string]string{
 		"catalog":  {workersField: "2"},
 		"checkout": {needsField: "payment-gateway"},
 		"invoices": {workersField: "three"},
 	} {
-		if err := p.createConfigMap(ctx, name, data); err != nil && !apierrors.IsAlreadyExists(err) {
+		// The user can already reach the server, and may have taken the name.
+		err := p.createConfigMap(ctx, name, data)
+		if err != nil && !apierrors.IsAlreadyExists(err) {
 			return err
 		}
 	}
@@ -44,12 +47,15 @@ func (p *player) runFailingController(ctx context.Context) error {
 	return manager.Run(ctx)
 }
 
-// reconcileSettings checks a ConfigMap. A missing dependency is retried, whereas
-// an invalid number is a permanent error.
+// reconcileSettings checks the entries needsField and workersField of a
+// ConfigMap, if it has them. A missing dependency may still appear, so it is an
+// ordinary error, which is retried. An invalid number is a permanent error, so
+// the key is not tried again until the ConfigMap changes.
 func (p *player) reconcileSettings(
 	ctx context.Context, c *hark.Cache, k hark.Key, settings *corev1.ConfigMap,
 ) (hark.Result, error) {
 	if settings == nil {
+		// The ConfigMap was deleted, so there is nothing to check.
 		return hark.Result{}, nil
 	}
 

@@ -19,8 +19,13 @@ const (
 	lateReconciles = 2 // how often it runs before the watch delivers anything
 )
 
-// playLateWatch runs the same controller on client-go's informer and on Hark's
-// while the watch is late, and counts the pods that each has created.
+// playLateWatch plays the sixth part of the demo. It runs the same controller
+// on client-go's informer and on Hark's, the two sides (see side), while the
+// watch delivers no events, and counts the pods that each has created.
+//
+// client-go's cache learns of a new pod only from the watch, so the controller
+// creates its pods again in the second reconcile. Hark's cache also shows the
+// writes of its own process.
 func (p *player) playLateWatch(ctx context.Context, tasks *taskGroup) error {
 	p.screen.printTitle(text.DemoLateWatchTitle)
 	p.screen.printExplanation(text.DemoLateWatchSetup, "wanted", strconv.Itoa(wantedPods))
@@ -61,8 +66,9 @@ func (p *player) reconcileWithLateWatch(
 		return 0, err
 	}
 
-	// In a cluster, a delay of milliseconds can be enough. This one outlasts the
-	// part, so that the result does not depend on the speed of the machine.
+	// In a real cluster, a delay of milliseconds can be enough to create too
+	// many pods. This delay outlasts the comparison, so that the result does
+	// not depend on the speed of the machine.
 	server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Hour})
 
 	for i := range lateReconciles {
@@ -105,8 +111,12 @@ func createMissingPods(
 // follows from them.
 func (p *player) printLateWatchVerdict(onClientGo, onHark int) {
 	p.screen.printExplanation(text.DemoLateWatchDone,
-		"peer", strconv.Itoa(onClientGo), "hark", strconv.Itoa(onHark))
-	if onClientGo <= wantedPods || onHark != wantedPods {
+		"clientgo", strconv.Itoa(onClientGo), "hark", strconv.Itoa(onHark))
+
+	// Claim an advantage only if client-go created too many pods, and Hark the
+	// right number.
+	showsAdvantage := onClientGo > wantedPods && onHark == wantedPods
+	if !showsAdvantage {
 		p.screen.printExplanation(text.DemoNoAdvantage)
 		return
 	}

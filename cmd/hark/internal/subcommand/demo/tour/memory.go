@@ -13,8 +13,9 @@ import (
 	"github.com/gocampus/hark/harktest"
 )
 
-// playMemory lets client-go's informer and Hark's cache the same pods, and
-// compares how much heap they need.
+// playMemory plays the last part of the demo. It lets client-go's informer and
+// Hark's, the two sides (see side), cache the same pods one after the other,
+// and compares how much each makes the heap grow.
 func (p *player) playMemory(ctx context.Context, tasks *taskGroup) error {
 	p.screen.printTitle(text.DemoMemoryTitle, "pods", strconv.Itoa(p.options.Pods))
 	server, err := newPrivateServer()
@@ -23,8 +24,8 @@ func (p *player) playMemory(ctx context.Context, tasks *taskGroup) error {
 	}
 	defer server.Close()
 
-	// Both informers run until the part ends. If the first were freed while the
-	// second is measured, the second would look too small.
+	// Both informers run until this function returns. If the first were freed
+	// while the second is measured, the second would look too small.
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(errFinished)
 
@@ -62,7 +63,7 @@ func warmUp(ctx context.Context, server *harktest.Server) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = body.Close() }()
+	defer func() { _ = body.Close() }() // the body is only read
 
 	_, err = io.Copy(io.Discard, body)
 	return err
@@ -101,10 +102,12 @@ func measureHeap() float64 {
 	return float64(stats.HeapAlloc) / (1 << 20)
 }
 
-// printMemoryVerdict prints what follows from the heaps of both sides.
+// printMemoryVerdict prints the conclusion from the growth of the heap with
+// each informer, in MiB.
 func (p *player) printMemoryVerdict(onClientGo, onHark float64) {
-	// A heap that did not grow means that something else has freed memory
-	// meanwhile, so the figure proves nothing.
+	// Claim an advantage only if one was measured. If Hark's informer did not
+	// make the heap grow at all, something else has freed memory meanwhile, and
+	// the figure proves nothing.
 	if onHark <= 0 || onHark >= onClientGo {
 		p.screen.printExplanation(text.DemoNoAdvantage)
 		return

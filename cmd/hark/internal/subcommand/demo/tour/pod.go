@@ -34,8 +34,10 @@ func changedPodPhase(e printer.Event) string {
 	return "phase=" + phase
 }
 
-// playPodLifecycle is the first part of the demo: a pod is created, becomes
-// Pending and Running, and is deleted.
+// playPodLifecycle plays the first part of the demo: a pod is created, becomes
+// Pending and Running, and is deleted. The task of showPods prints the events,
+// and this function waits for them, so that each command appears below the
+// effects of the previous one.
 func (p *player) playPodLifecycle(ctx context.Context, _ *taskGroup) error {
 	const image = "nginx:1.27"
 	tmp := watch.Key{Namespace: namespace, Name: "tmp"}
@@ -76,7 +78,7 @@ func (p *player) playPodLifecycle(ctx context.Context, _ *taskGroup) error {
 }
 
 // podPhase returns the phase of the pod after an event, or "" if the event has
-// no new state.
+// no new state that can be decoded.
 func podPhase(e informer.Event) corev1.PodPhase {
 	pod, err := codec.As[corev1.Pod](e.New)
 	if err != nil {

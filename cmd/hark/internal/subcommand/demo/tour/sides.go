@@ -16,11 +16,17 @@ import (
 	"github.com/gocampus/hark/harktest"
 )
 
-// side is one of the two informers that the last parts compare. Its two
-// functions are all that differs between them.
+// side is one of the two informers that the demo compares, in playLateWatch and
+// playMemory: that of client-go, or Hark's replacement for it. To keep the
+// comparison fair, both run through the same code, except for the two functions
+// here.
 type side struct {
-	name        string
-	wrapConfig  func(*rest.Config) *rest.Config
+	// name is printed with the results.
+	name string
+	// wrapConfig returns the configuration of the side's client. Hark's lets the
+	// informer see the client's writes, and client-go's is a plain copy.
+	wrapConfig func(*rest.Config) *rest.Config
+	// newInformer has the signature of cache.NewSharedIndexInformer.
 	newInformer func(
 		cache.ListerWatcher, runtime.Object, time.Duration, cache.Indexers,
 	) cache.SharedIndexInformer
@@ -39,8 +45,10 @@ var (
 	}
 )
 
-// newPrivateServer returns an API server for one comparison. Its faults and
-// pods must not reach the other parts, the dashboard or the user's kubectl.
+// newPrivateServer returns an API server for one comparison. The demo's main
+// server will not do, because a comparison delays watches or stores thousands
+// of pods, which would disturb the other controllers, the dashboard and the
+// user's kubectl.
 func newPrivateServer() (*harktest.Server, error) {
 	return harktest.New(harktest.Options{InMemory: true})
 }
@@ -58,8 +66,10 @@ func (s side) connect(server *harktest.Server) (*coreclient.CoreV1Client, error)
 func (p *player) cachePods(
 	ctx context.Context, tasks *taskGroup, s side, pods coreclient.PodInterface,
 ) (cache.Indexer, error) {
+	const noResync = 0
 	indexers := cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc}
-	informer := s.newInformer(clientgo.ListWatch(pods, nil), &corev1.Pod{}, 0, indexers)
+	allPods := clientgo.ListWatch(pods, nil)
+	informer := s.newInformer(allPods, &corev1.Pod{}, noResync, indexers)
 	if err := informer.SetTransform(stripManagedFields); err != nil {
 		return nil, err
 	}
@@ -71,8 +81,9 @@ func (p *player) cachePods(
 	return informer.GetIndexer(), p.await(ctx, informer.HasSyncedChecker().Done())
 }
 
-// stripManagedFields is the usual way to shrink a cache of client-go. Without
-// it, the comparison would flatter Hark.
+// stripManagedFields removes the managedFields of an object before it is
+// cached. That is the usual way to shrink a cache of client-go, so without it
+// the comparison would flatter Hark.
 func stripManagedFields(object any) (any, error) {
 	if metadata, ok := object.(metav1.Object); ok {
 		metadata.SetManagedFields(nil)

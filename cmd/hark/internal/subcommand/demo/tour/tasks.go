@@ -11,14 +11,15 @@ import (
 // taskGroup runs the background tasks of the demo, such as informers and
 // controllers. The first task that fails ends the demo.
 type taskGroup struct {
-	running sync.WaitGroup
+	running sync.WaitGroup          // counts the tasks that have not returned
 	cancel  context.CancelCauseFunc // ends the demo
 
 	mu  sync.Mutex
 	err error // of the first task that failed
 }
 
-// start runs a task in a new goroutine. An error that only reports the end of
+// start runs a task in a new goroutine. ctx may end before the demo does, if
+// the task is needed only for a while. So an error that only reports the end of
 // ctx is not a failure.
 func (tasks *taskGroup) start(ctx context.Context, run func(context.Context) error) {
 	tasks.running.Go(func() {
@@ -27,6 +28,8 @@ func (tasks *taskGroup) start(ctx context.Context, run func(context.Context) err
 			return
 		}
 
+		// Record the error before ending the demo. Otherwise player.run could
+		// find no error, and conclude that the user has ended the demo.
 		tasks.mu.Lock()
 		tasks.err = cmp.Or(tasks.err, err)
 		tasks.mu.Unlock()
@@ -34,7 +37,7 @@ func (tasks *taskGroup) start(ctx context.Context, run func(context.Context) err
 	})
 }
 
-// firstError returns the error that ended the demo, or nil.
+// firstError returns the error of the first task that failed, or nil.
 func (tasks *taskGroup) firstError() error {
 	tasks.mu.Lock()
 	defer tasks.mu.Unlock()

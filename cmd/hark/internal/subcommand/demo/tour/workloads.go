@@ -10,15 +10,21 @@ import (
 	"github.com/gocampus/hark/internal/podgen"
 )
 
+// This file generates the pods with which playMemory compares the caches of
+// client-go and Hark. A workload is a group of pods from one template, like
+// those of a Deployment. Hark stores similar pods as differences, so the
+// comparison is fair only if there are many small workloads that have little in
+// common.
+
 // maxReplicas is the size of the largest workloads.
 const maxReplicas = 6
 
-// replicaCounts holds the sizes of the workloads, which are used in turn. Hark
-// stores similar pods as differences, so a few large workloads would flatter it.
+// replicaCounts holds the sizes of the workloads, which are used in turn.
 var replicaCounts = []int{1, 2, 1, 3, 1, 2, 1, 1, 2, maxReplicas}
 
-// preloadWorkloads stores the given number of running pods, and returns how
-// many workloads they belong to. The pods are the same in every run.
+// preloadWorkloads stores the given number of running pods in server, and
+// returns how many workloads they belong to. The pods are the same in every
+// run. If ctx ends, it stops early and returns the cause.
 func preloadWorkloads(ctx context.Context, server *harktest.Server, pods int) (int, error) {
 	workloads := 0
 	for pods > 0 && ctx.Err() == nil {
@@ -38,9 +44,12 @@ func preloadWorkloads(ctx context.Context, server *harktest.Server, pods int) (i
 // stem from one template, so each workload gets its own containers, volumes and
 // annotations here.
 func newWorkloadPod(workload, replica int) *corev1.Pod {
+	// podgen makes siblings of maxReplicas consecutive numbers. The seed depends
+	// only on the workload, so that its pods all get the same random values.
 	pod := podgen.Pod(workload*maxReplicas+replica, podgen.Options{Siblings: maxReplicas})
 	random := rand.New(rand.NewPCG(0, uint64(workload)))
 
+	// One workload in four keeps the sidecar container that podgen gives it.
 	if hasSidecar := random.IntN(4) == 0; !hasSidecar {
 		pod.Spec.Containers = pod.Spec.Containers[:1]
 		pod.Status.ContainerStatuses = pod.Status.ContainerStatuses[:1]
@@ -78,8 +87,8 @@ func varyContainer(random *rand.Rand, c *corev1.Container) {
 	}
 }
 
-// randomText returns 5 to maxLength random letters, which have less in common
-// than real names and values do.
+// randomText returns between 5 and maxLength random letters. Such texts have
+// less in common than real names and values do, so they do not favour Hark.
 func randomText(random *rand.Rand, maxLength int) string {
 	const minLength = 5
 	letters := make([]byte, minLength+random.IntN(maxLength-minLength+1))
