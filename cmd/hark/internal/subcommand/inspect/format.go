@@ -17,8 +17,8 @@ import (
 // made of. In a table, "-" means that there is no value, and "?" that the
 // program cannot know it.
 
-// alignColumns aligns the cells of rows, two spaces apart. The last column is
-// not padded.
+// alignColumns returns a line for each row, with the columns aligned and two
+// spaces apart.
 func alignColumns(rows [][]string) []string {
 	return text.Columns(rows, "  ")
 }
@@ -39,7 +39,9 @@ func formatAge(since, now time.Time) string {
 	return formatDuration(now.Sub(since))
 }
 
-// formatDuration formats d as kubectl does, but more precisely below ten seconds.
+// formatDuration formats d as kubectl does, but more precisely below ten
+// seconds. A negative d, such as the time until a retry that is overdue, is
+// shown as 0s.
 func formatDuration(d time.Duration) string {
 	d = max(d, 0)
 	switch {
@@ -67,8 +69,9 @@ func ifKnown(isKnown bool, cell string) string {
 	return cell
 }
 
-// describeNext says how long it takes until a key is queued again, or that it
-// waits for the rate limit of retries. It returns "" if no run is planned.
+// describeNext says how long it takes until a key is queued for a retry or a
+// scheduled reconcile, or that it waits for the rate limit that all retries
+// share. It returns "" if neither is the case.
 func describeNext(env *cmdutil.Env, k *dashapi.Key, now time.Time) string {
 	switch {
 	case k.Limited:
@@ -79,7 +82,8 @@ func describeNext(env *cmdutil.Env, k *dashapi.Key, now time.Time) string {
 	return formatDuration(k.Next.Sub(now))
 }
 
-// describeWait says how long a queued key is expected to wait, or returns "".
+// describeWait says how long a queued key is expected to wait for a worker. It
+// returns "" if there is no estimate.
 func describeWait(env *cmdutil.Env, k *dashapi.Key) string {
 	if k.Wait <= 0 {
 		return ""
@@ -87,8 +91,10 @@ func describeWait(env *cmdutil.Env, k *dashapi.Key) string {
 	return env.Say(text.DashAbout, "age", formatSeconds(k.Wait))
 }
 
-// describeLoop describes a key that runs again and again: its runs per minute
-// and, unless they are "", a field that keeps changing and its writer.
+// describeLoop describes a key that is reconciled again and again. runs is the
+// number of reconciles per minute. field is a field that keeps changing, and
+// writer is the field manager that changes it. Either may be "" if it is not
+// known.
 func describeLoop(env *cmdutil.Env, runs int, field, writer string) string {
 	rate := env.Say(text.LoopRate, "runs", fmt.Sprint(runs))
 	if field == "" {
@@ -100,7 +106,9 @@ func describeLoop(env *cmdutil.Env, runs int, field, writer string) string {
 	return env.Say(text.LoopField, "rate", rate, "field", field)
 }
 
-// formatStack returns a stack below a heading.
+// formatStack returns an empty line, the heading, and the lines of a
+// goroutine's stack. It replaces tabs by spaces, because printLines would treat
+// them as control characters.
 func formatStack(heading, stack string) []string {
 	lines := []string{"", heading}
 	for line := range strings.Lines(stack) {
@@ -118,29 +126,33 @@ func headerRow(env *cmdutil.Env, heads ...text.Message) []string {
 	return row
 }
 
-// translateState translates a code of package dashapi, such as a state or an
-// outcome. It returns unknown codes unchanged.
-func translateState(env *cmdutil.Env, code string) string {
+// translateCode translates a code of package dashapi, such as a state or an
+// outcome. It returns an unknown code unchanged, because the inspected program
+// may be newer than this command.
+func translateCode(env *cmdutil.Env, code string) string {
 	if m, ok := text.DashState(code); ok {
 		return env.Say(m)
 	}
 	return code
 }
 
-// describeInformerState translates the state of an informer. If the cache is
-// stale and the state does not say so, it adds that.
+// describeInformerState translates the state of an informer. isStale means that
+// its cache may be far behind the server, which the result then mentions even
+// if the state is another one, such as "forbidden".
 func describeInformerState(env *cmdutil.Env, state string, isStale bool) string {
 	if !isStale || state == "stale" {
-		return translateState(env, state)
+		return translateCode(env, state)
 	}
-	return env.Say(text.DashStale, "state", translateState(env, state))
+	return env.Say(text.DashStale, "state", translateCode(env, state))
 }
 
 // formatBytes formats a size as the dashboard's web page does: 12 KiB, 14.1 MiB.
+// It returns "-" for 0, which is also the size that a program reports if it
+// does not show its informers.
 func formatBytes(bytes int) string {
 	const KiB, MiB = 1 << 10, 1 << 20
 	switch {
-	case bytes == 0: // also if the program does not show its informers
+	case bytes == 0:
 		return "-"
 	case bytes < MiB:
 		return fmt.Sprintf("%d KiB", (bytes+KiB-1)/KiB) // rounded up

@@ -2,7 +2,10 @@
 // running program as text.
 //
 // The command fetches the JSON documents of package dashapi, and prints one of
-// two pages: the overview (overview.go), or the details of one key (key.go).
+// two pages: the overview (overview.go), or the details of one key (key.go). A
+// key names an object that a controller reconciles, and its ID is
+// CONTROLLER/NAMESPACE/NAME. Package dashapi also defines the paths, parameters
+// and codes that appear here as strings.
 package inspect
 
 import (
@@ -81,7 +84,9 @@ func newDashReader(env *cmdutil.Env, cmd *cobra.Command, args []string) (*dashRe
 			env.Say(text.TryDashAddr, "command", cmd.CommandPath()))
 	}
 
-	// The address that the dashboard printed may include a token.
+	// Paths are appended to base, so nothing may follow its own path. For
+	// example, the address that hark prints may end in #token=..., which is not
+	// needed for reading.
 	base.Fragment = ""
 	base.RawQuery = ""
 	base.Path = strings.TrimSuffix(base.Path, "/") + "/"
@@ -97,8 +102,9 @@ func isHTTP(u *url.URL) bool {
 	return u.Host != "" && (u.Scheme == "http" || u.Scheme == "https")
 }
 
-// fetchJSON requests a path and decodes the response into document. It also
-// returns the raw JSON.
+// fetchJSON requests a path below r.base, and decodes the response into
+// document. It also returns the raw JSON, for -o json. If the dashboard answers
+// with an error, the result is a failure with the dashboard's own text.
 func (r *dashReader) fetchJSON(
 	ctx context.Context, path string, document any,
 ) (json.RawMessage, error) {
@@ -107,8 +113,8 @@ func (r *dashReader) fetchJSON(
 		return nil, err
 	}
 
-	stopWaiting := r.env.SayIfSlow(text.WaitingForAnswer, "server", r.base.Host)
-	defer stopWaiting()
+	stopNotice := r.env.SayIfSlow(text.WaitingForAnswer, "server", r.base.Host)
+	defer stopNotice()
 
 	response, err := r.client.Do(request)
 	if err != nil {
@@ -142,6 +148,8 @@ func (r *dashReader) unreachableError(ctx context.Context, err error) error {
 		return ctx.Err()
 	}
 
+	// A url.Error repeats the address, and the text of a timeout describes the
+	// internals of net/http, so both are replaced by something shorter.
 	reason := err.Error()
 	if wrapped, ok := errors.AsType[*url.Error](err); ok {
 		reason = wrapped.Err.Error()
@@ -164,10 +172,13 @@ func (r *dashReader) noDashboardError() error {
 func (r *dashReader) fetchStatus(ctx context.Context) (*dashapi.Status, json.RawMessage, error) {
 	var status dashapi.Status
 	raw, err := r.fetchJSON(ctx, "api/state", &status)
-	if err == nil && status.Schema != dashapi.Schema {
-		err = r.noDashboardError()
+	if err != nil {
+		return nil, nil, err
 	}
-	return &status, raw, err
+	if status.Schema != dashapi.Schema {
+		return nil, nil, r.noDashboardError()
+	}
+	return &status, raw, nil
 }
 
 // printOverview prints the state of all controllers and informers.
@@ -187,8 +198,9 @@ func (r *dashReader) printOverview(ctx context.Context, format string) error {
 	return printLines(r.env, lines)
 }
 
-// fetchOverview returns the lines of the overview, with the first failing keys
-// and the stacks of the reconciles that occupy all workers.
+// fetchOverview returns the lines of the overview. They end with a table of the
+// first keys that fail or wait for the cluster, and with the stacks that
+// fetchStacks returns.
 func (r *dashReader) fetchOverview(ctx context.Context) ([]string, error) {
 	status, _, err := r.fetchStatus(ctx)
 	if err != nil {
@@ -204,23 +216,30 @@ func (r *dashReader) fetchOverview(ctx context.Context) ([]string, error) {
 	return append(lines, r.fetchStacks(ctx, status)...), nil
 }
 
-// fetchStacks returns the stacks of the running reconciles that the problems
-// and notices in status name, each below a heading.
+// fetchStacks shows where reconciles hang if they occupy all workers of a
+// controller. The status then names the first of their keys in
+// Attention.Running. fetchStacks returns the stacks of these keys, each below a
+// heading.
 func (r *dashReader) fetchStacks(ctx context.Context, status *dashapi.Status) (lines []string) {
 	for _, a := range slices.Concat(status.Attention, status.Notices) {
 		for _, id := range a.Running {
-			var key dashapi.KeyDetails
-			// An error is ignored, because the reconcile may have ended by now.
-			_, err := r.fetchJSON(ctx, "api/keys/"+escapePath(id), &key)
-			if err == nil && key.Stack != "" {
-				lines = append(lines, formatStack(r.env.Say(text.HeadStack)+" "+id, key.Stack)...)
+			var details dashapi.KeyDetails
+			if _, err := r.fetchJSON(ctx, "api/keys/"+escapePath(id), &details); err != nil {
+				// The reconcile may have ended by now, and the overview is
+				// useful without its stack.
+				continue
+			}
+			if details.Stack != "" {
+				heading := r.env.Say(text.HeadStack) + " " + id
+				lines = append(lines, formatStack(heading, details.Stack)...)
 			}
 		}
 	}
 	return lines
 }
 
-// printLines writes lines without the characters that control a terminal.
+// printLines writes lines to stdout. They contain text from the cluster, so it
+// first replaces, in place, the characters that could control a terminal.
 func printLines(env *cmdutil.Env, lines []string) error {
 	for i, line := range lines {
 		lines[i] = text.Printable(line)
@@ -229,14 +248,14 @@ func printLines(env *cmdutil.Env, lines []string) error {
 	return err
 }
 
-// printKey prints the details of a key. The argument is
-// CONTROLLER/NAMESPACE/NAME, or a part of it that matches only one key.
-func (r *dashReader) printKey(ctx context.Context, key, format string) error {
+// printKey prints the details of a key. arg is the full ID of the key, or
+// NAMESPACE/NAME or NAME if only one key ends with that.
+func (r *dashReader) printKey(ctx context.Context, arg, format string) error {
 	// A dashboard answers from a snapshot of its keys, which may lack an object
 	// that was just created. So the first request asks for a fresh one.
-	path := "api/keys/" + escapePath(key) + "?fresh=true"
-	if isPartial := strings.Count(key, "/") < 2; isPartial {
-		id, err := r.findKey(ctx, key)
+	path := "api/keys/" + escapePath(arg) + "?fresh=true"
+	if isPartial := strings.Count(arg, "/") < 2; isPartial {
+		id, err := r.findKey(ctx, arg)
 		if err != nil {
 			return err
 		}
@@ -263,20 +282,22 @@ func (r *dashReader) printKey(ctx context.Context, key, format string) error {
 // lists.
 const maxSuggestions = 5
 
-// findKey returns the full ID for NAME or NAMESPACE/NAME. It fails unless
-// exactly one key matches.
-func (r *dashReader) findKey(ctx context.Context, key string) (id string, err error) {
+// findKey returns the full ID for arg, which is NAME or NAMESPACE/NAME. It
+// searches the dashboard for arg, and fails unless exactly one key on the first
+// page of results has that name.
+func (r *dashReader) findKey(ctx context.Context, arg string) (id string, err error) {
 	// A page of 500 keys is the largest that a dashboard serves.
-	path := "api/keys?fresh=true&limit=500&sort=key&q=" + url.QueryEscape(strings.ToLower(key))
+	path := "api/keys?fresh=true&limit=500&sort=key&q=" + url.QueryEscape(strings.ToLower(arg))
 	var list dashapi.KeyList
 	if _, err := r.fetchJSON(ctx, path, &list); err != nil {
 		return "", err
 	}
 
-	// The search also finds the text in the middle of names, and in errors.
+	// The search also returns keys that have arg in the middle of their name or
+	// in their error, so pick those whose ID ends with it.
 	var matches []string
 	for _, k := range list.Keys {
-		if strings.HasSuffix(k.ID, "/"+key) {
+		if strings.HasSuffix(k.ID, "/"+arg) {
 			matches = append(matches, k.ID)
 		}
 	}
@@ -287,19 +308,20 @@ func (r *dashReader) findKey(ctx context.Context, key string) (id string, err er
 		if list.Next != "" { // the key may be on a later page
 			advice = r.env.Say(text.TryFullKey)
 		}
-		return "", cmdutil.NewFailure(r.explainUnknownKey(ctx, key), advice, nil)
+		return "", cmdutil.NewFailure(r.explainUnknownKey(ctx, arg), advice, nil)
 	case 1:
 		return matches[0], nil
 	default:
 		suggestions := strings.Join(matches[:min(len(matches), maxSuggestions)], ", ")
-		return "", cmdutil.NewFailure(r.env.Say(text.AmbiguousKey, "key", key), suggestions, nil)
+		return "", cmdutil.NewFailure(r.env.Say(text.AmbiguousKey, "key", arg), suggestions, nil)
 	}
 }
 
-// explainUnknownKey says that a key is not known, and names the first thing that
-// may hide its object from the dashboard.
-func (r *dashReader) explainUnknownKey(ctx context.Context, key string) string {
-	unknown := r.env.Say(text.NoSuchKey, "key", key)
+// explainUnknownKey returns the message for an argument that matches no key.
+// The object may exist all the same, so if the dashboard reports a condition
+// that could hide objects from it, the message names the first such condition.
+func (r *dashReader) explainUnknownKey(ctx context.Context, arg string) string {
+	unknown := r.env.Say(text.NoSuchKey, "key", arg)
 	status, _, err := r.fetchStatus(ctx)
 	if err != nil {
 		// The status would only add a hint, so its error must not replace the answer.
@@ -310,7 +332,8 @@ func (r *dashReader) explainUnknownKey(ctx context.Context, key string) string {
 	// controller is not observed or not running.
 	hidingCodes := []string{"unobserved", "not-elected", "starting", "stopped"}
 	for _, a := range slices.Concat(status.Attention, status.Notices) {
-		if a.Informer == "" && !slices.Contains(hidingCodes, a.Code) {
+		mayHideObjects := a.Informer != "" || slices.Contains(hidingCodes, a.Code)
+		if !mayHideObjects {
 			continue
 		}
 		reason := describeProblem(r.env, &a)
@@ -322,8 +345,8 @@ func (r *dashReader) explainUnknownKey(ctx context.Context, key string) string {
 	return unknown
 }
 
-// fetchRetryAdvice says how to retry a parked key, which is one that failed for
-// good. It returns "" for other keys.
+// fetchRetryAdvice says how to retry a parked key, which is one that has failed
+// and is not retried by itself. It returns "" for other keys.
 func (r *dashReader) fetchRetryAdvice(ctx context.Context, k *dashapi.KeyDetails) (string, error) {
 	if k.State != "parked" {
 		return "", nil
@@ -331,8 +354,11 @@ func (r *dashReader) fetchRetryAdvice(ctx context.Context, k *dashapi.KeyDetails
 
 	// Point to the web page only if the dashboard allows requeuing there.
 	status, _, err := r.fetchStatus(ctx)
-	if err != nil || len(status.Actions) == 0 {
-		return r.env.Say(text.AgainIfChanged), err
+	if err != nil {
+		return "", err
+	}
+	if len(status.Actions) == 0 {
+		return r.env.Say(text.AgainIfChanged), nil
 	}
 	return r.env.Say(text.AgainByHand, "url", r.base.String()+"#/keys/"+escapePath(k.ID)), nil
 }

@@ -12,6 +12,10 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file formats the page of "hark inspect" about one key. A key names an
+// object that a controller reconciles, and a run is one reconcile of that key.
+// dashapi.KeyDetails describes the fields and codes that are used here.
+
 // formatKeyDetails returns the lines that "hark inspect ADDR KEY" prints: a
 // title, a table of facts, a stack if there is one, the last runs, and the
 // object. retryAdvice says how to retry a key that failed for good, or is "".
@@ -42,16 +46,17 @@ func formatKeyDetails(env *cmdutil.Env, k *dashapi.KeyDetails, retryAdvice strin
 }
 
 // formatKeyTitle returns the first line: the key, its kind, its state, and the
-// age of that state.
+// age of that state. A key that is done while its object is being deleted is
+// shown as terminating, without an age.
 func formatKeyTitle(env *cmdutil.Env, k *dashapi.KeyDetails) string {
 	state := displayedState(k)
 	if state == "done" && k.Terminating {
 		// Leave out the age, because Since is the end of the last run and not
 		// the time of the deletion.
-		return strings.Join([]string{k.ID, k.Kind, translateState(env, "terminating")}, "  ")
+		return strings.Join([]string{k.ID, k.Kind, translateCode(env, "terminating")}, "  ")
 	}
 	age := formatAge(k.Since, k.Time)
-	return strings.Join([]string{k.ID, k.Kind, translateState(env, state), age}, "  ")
+	return strings.Join([]string{k.ID, k.Kind, translateCode(env, state), age}, "  ")
 }
 
 // displayedState returns the state of a key, or a more specific word if its run
@@ -63,22 +68,25 @@ func displayedState(k *dashapi.KeyDetails) string {
 	case k.Stuck:
 		return "stuck"
 	case hasFinished && isGone:
-		// The newest run says why, unless it still had the object.
+		// The newest run records why it found no object, for example because it
+		// was deleted. If the object was still there at that time, the reason
+		// is not known.
 		return cmp.Or(k.Runs[0].Absence, "not found")
 	}
 	return k.State
 }
 
-// factTable collects what is known about a key, as rows of a name and a value.
+// factTable collects what is known about a key, as rows of a label and a value.
+// Most facts apply only to some keys, and the others get no row.
 type factTable struct {
 	env  *cmdutil.Env
 	rows [][]string
 }
 
 // add adds a row, unless value is empty.
-func (t *factTable) add(name text.Message, value string) {
+func (t *factTable) add(label text.Message, value string) {
 	if value != "" {
-		t.rows = append(t.rows, []string{t.env.Say(name), cmdutil.OneLine(value)})
+		t.rows = append(t.rows, []string{t.env.Say(label), cmdutil.OneLine(value)})
 	}
 }
 
@@ -102,8 +110,8 @@ func (t *factTable) addState(k *dashapi.KeyDetails) {
 
 // addNextRun adds when and why the key runs next, and what it waits for.
 func (t *factTable) addNextRun(k *dashapi.KeyDetails, retryAdvice string) {
-	// A limited key has finished its backoff, and waits for the rate limit that
-	// all retries share. So there is no time to show.
+	// Limited means that the backoff has passed, and that the key now waits for
+	// the rate limit that all retries share. So there is no time to show.
 	if k.Limited {
 		t.add(text.HeadWaitsFor, t.env.Say(text.DashRetryLimit))
 	} else {
@@ -114,23 +122,27 @@ func (t *factTable) addNextRun(k *dashapi.KeyDetails, retryAdvice string) {
 		t.add(text.HeadWhy, describeCause(t.env, k.Cause))
 	}
 
-	// Its place in the queue.
-	t.add(text.HeadClass, translateState(t.env, k.Class))
+	// The key's place in the queue. Its class is its priority, and its lane is
+	// the group of keys, such as a namespace, that takes turns with other
+	// groups.
+	t.add(text.HeadClass, translateCode(t.env, k.Class))
 	t.add(text.HeadLane, k.Lane)
 	t.add(text.HeadExpectedWait, describeWait(t.env, &k.Key))
 	if k.Ahead > 0 {
 		t.add(text.HeadAhead, fmt.Sprint(k.Ahead))
 	}
 
-	// The caches that are not synced, or not current.
+	// The informers whose first list the controller still waits for, and those
+	// that no longer receive changes.
 	t.add(text.HeadWaitsFor, strings.Join(k.WaitsFor, ", "))
 	for _, stale := range k.Stale {
 		t.add(text.HeadStale, stale.Informer+" "+formatAge(stale.Since, k.Time))
 	}
 }
 
-// addMissedChanges adds the reasons why a change may not have led to a run: a
-// filter dropped it, or the controller does not watch the object.
+// addMissedChanges adds the reasons why a change may not have led to a run.
+// Either a filter of the controller dropped the event, or the change was to an
+// owned object (a child) that the controller's label selectors do not match.
 func (t *factTable) addMissedChanges(k *dashapi.KeyDetails) {
 	if k.Dropped != nil {
 		t.add(text.HeadDropped, t.env.Say(text.DashDroppedChanges,
@@ -149,7 +161,8 @@ func (t *factTable) addMissedChanges(k *dashapi.KeyDetails) {
 	}
 }
 
-// addReads adds the objects and lists that the key depends on.
+// addReads adds the objects and lists that the key's runs have read from the
+// cache. A change of one of them runs the key again.
 func (t *factTable) addReads(k *dashapi.KeyDetails) {
 	for _, read := range k.Reads {
 		described := describeRead(t.env, &read)
@@ -196,7 +209,7 @@ func runRow(env *cmdutil.Env, run *dashapi.Run) []string {
 	return []string{
 		formatClock(run.Ended),
 		fmt.Sprint(run.Try),
-		translateState(env, run.Outcome),
+		translateCode(env, run.Outcome),
 		ifKnown(!run.WaitUnknown, formatSeconds(run.Waited)),
 		formatSeconds(run.Duration),
 		strings.Join(causes, "; "),
@@ -229,25 +242,28 @@ func describeRead(env *cmdutil.Env, r *dashapi.Read) string {
 	return list + env.Lang.Colon() + r.Selector
 }
 
-// describeCause describes in one line why a key ran.
+// describeCause describes in one line why a key ran or will run, or which
+// change a filter has dropped.
 func describeCause(env *cmdutil.Env, c *dashapi.Cause) string {
-	why := translateState(env, c.Type)
+	why := translateCode(env, c.Type)
 	switch {
-	case c.Backoff > 0:
+	case c.Backoff > 0: // a retry after a failure
 		return why + " " + formatSeconds(c.Backoff)
-	case c.After > 0:
+	case c.After > 0: // the previous run returned RequeueAfter
 		return why + " " + formatSeconds(c.After)
-	case c.Kind == "":
+	case c.Kind == "": // no object is involved, as in a requeue by hand
 		return why
 	}
 
-	// The cause is a change of an object.
-	parts := []string{c.Kind + " " + c.Name, translateState(env, c.Event)}
+	// The cause is a change of an object. Read means that the change concerns
+	// the key because an earlier run has read that object.
+	parts := []string{c.Kind + " " + c.Name, translateCode(env, c.Event)}
 	if c.Read {
 		parts = []string{env.Say(text.DashCauseWasRead, "change", strings.Join(parts, " "))}
 	}
 
-	// The change came before the run, but need not have caused it.
+	// If another library fills the queue, the dashboard knows only that the
+	// change came before the run, and not whether it was the cause.
 	if c.Preceded {
 		parts = slices.Insert(parts, 0, env.Say(text.DashCauseUnknown))
 	}
@@ -265,7 +281,8 @@ const (
 )
 
 // describeDiff returns a text such as "spec.replicas: 1 → 2" for each of the
-// first changed fields.
+// first maxDiffFields changed fields. "-" stands for the missing value of a
+// field that was added or removed.
 func describeDiff(diff []dashapi.FieldChange) (parts []string) {
 	for i, change := range diff {
 		switch {

@@ -12,11 +12,12 @@ import (
 	"github.com/gocampus/hark/internal/display/dashapi"
 )
 
-// formatOverview returns the lines that "hark inspect ADDR" prints. failing
-// holds the keys to list at the end.
+// formatOverview returns the lines that "hark inspect ADDR" prints about the
+// whole program. failing holds the keys to list at the end. Package dashapi
+// describes the fields and states that appear in this file.
 //
 // The page consists of sections with an empty line between them. Each has a
-// function of its own, which returns nil if there is nothing to show.
+// function of its own, and is left out if that returns no lines.
 func formatOverview(env *cmdutil.Env, status *dashapi.Status, failing []dashapi.Key) []string {
 	sections := [][]string{
 		formatProblems(env, status),
@@ -46,7 +47,9 @@ func formatTitle(env *cmdutil.Env, status *dashapi.Status) string {
 	return strings.Join(head, "  ")
 }
 
-// formatControllers returns the table of controllers, with its footnotes.
+// formatControllers returns the table of controllers, with its footnotes. A
+// controller that runs on another library's queue reveals less, so some of its
+// cells may be "?": see formatFootnotes.
 func formatControllers(env *cmdutil.Env, status *dashapi.Status) []string {
 	if len(status.Controllers) == 0 {
 		return nil
@@ -57,12 +60,13 @@ func formatControllers(env *cmdutil.Env, status *dashapi.Status) []string {
 		text.HeadRunning, text.HeadFailing, text.HeadParked, text.HeadScheduled,
 		text.HeadRunRate, text.HeadLastChange)}
 	for _, c := range status.Controllers {
+		workers := ifKnown(c.Workers > 0, fmt.Sprint(c.Workers)) // 0 means not known
 		rows = append(rows, []string{
 			c.Name,
-			translateState(env, c.State),
+			translateCode(env, c.State),
 			fmt.Sprint(c.Keys.Queued),
 			ifKnown(!c.LengthOnly, formatAge(c.OldestQueued, status.Time)),
-			fmt.Sprintf("%d/%s", c.Keys.Running, ifKnown(c.Workers > 0, fmt.Sprint(c.Workers))),
+			fmt.Sprintf("%d/%s", c.Keys.Running, workers),
 			fmt.Sprint(c.Keys.Failing),
 			fmt.Sprint(c.Keys.Parked),
 			fmt.Sprint(c.Keys.Scheduled),
@@ -107,21 +111,28 @@ func formatFailingKeys(env *cmdutil.Env, failing []dashapi.Key, now time.Time) [
 		text.HeadKey, text.HeadState, text.HeadSince,
 		text.HeadTries, text.HeadNext, text.HeadError)}
 	for _, k := range failing {
+		// A failing key either waits for its retry to become due, or is queued
+		// and waits for a worker. Other keys, such as those that are not
+		// retried, get "-".
 		next := cmp.Or(describeNext(env, &k, now), describeWait(env, &k), "-")
 		rows = append(rows, []string{
-			k.ID, translateState(env, k.State), formatAge(k.Since, now),
+			k.ID, translateCode(env, k.State), formatAge(k.Since, now),
 			fmt.Sprint(k.Tries), next, cmdutil.OneLine(k.Error),
 		})
 	}
 	return alignColumns(rows)
 }
 
-// formatFootnotes says what the table of controllers cannot show. That concerns
-// controllers whose queue is not Hark's (ForeignQueue), and above all those
-// whose queue reveals nothing but its length (LengthOnly).
+// formatFootnotes says what the table of controllers cannot show. If another
+// library, such as controller-runtime, fills a controller's queue and runs its
+// workers (ForeignQueue), the dashboard does not see why keys run. If that
+// queue also reveals nothing but its length (LengthOnly), the dashboard does
+// not even see which keys wait.
 func formatFootnotes(env *cmdutil.Env, controllers []dashapi.Controller) (lines []string) {
 	var lengthOnly []string
 	for _, c := range controllers {
+		// The table has no column for these keys, which only a controller with
+		// a ForeignQueue has.
 		if n := c.Keys.Unreconciled; n > 0 {
 			lines = append(lines,
 				env.Say(text.DashUnreconciled, "controller", c.Name, "keys", fmt.Sprint(n)))
@@ -142,7 +153,8 @@ func formatFootnotes(env *cmdutil.Env, controllers []dashapi.Controller) (lines 
 	return lines
 }
 
-// formatMoves returns a table of when and why Leases changed their holders.
+// formatMoves returns a table of when and why the Leases of leader election
+// changed their holders.
 func formatMoves(env *cmdutil.Env, moves []dashapi.Move) []string {
 	if len(moves) == 0 {
 		return nil
@@ -153,21 +165,23 @@ func formatMoves(env *cmdutil.Env, moves []dashapi.Move) []string {
 	for _, m := range moves {
 		rows = append(rows, []string{
 			formatClock(m.Time), m.Lease, cmp.Or(m.From, "-"), m.To,
-			translateState(env, "move."+m.Reason),
+			translateCode(env, "move."+m.Reason), // text.DashState uses this prefix
 		})
 	}
 	return alignColumns(rows)
 }
 
-// formatLoad returns the tables of the namespaces and the writers that cause
-// the most load.
+// formatLoad returns the tables of the namespaces and the field managers
+// (writers) that cause the most load. It returns neither if the dashboard knows
+// no namespace with load.
 func formatLoad(env *cmdutil.Env, load *dashapi.Load, controllers []dashapi.Controller) []string {
 	if len(load.Namespaces) == 0 {
 		return nil
 	}
 
-	// Without a controller, the dashboard sees neither workers nor queues. The
-	// number of queued keys is also incomplete if any queue hides its keys.
+	// Without a controller, the dashboard sees neither workers nor queues. And
+	// if a queue reveals only its length, its keys cannot be counted by
+	// namespace.
 	isLengthOnly := func(c dashapi.Controller) bool { return c.LengthOnly }
 	knowsWorkers := len(controllers) > 0
 	knowsQueues := knowsWorkers && !slices.ContainsFunc(controllers, isLengthOnly)

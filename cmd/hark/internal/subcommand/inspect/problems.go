@@ -11,9 +11,17 @@ import (
 	"github.com/gocampus/hark/internal/display/dashapi"
 )
 
+// This file formats what "hark inspect" says first: whether anything is wrong.
+// A dashboard reports problems, which a person should look at, and notices,
+// which may be harmless. Both have the type dashapi.Attention, whose
+// documentation lists the codes that appear here, and the fields that each code
+// sets.
+
 // formatProblems returns the first section of the overview. It lists the
 // problems, marked with "!", and then the notices, marked with "-". If there
-// are neither, it says so. A last line names the other working replicas.
+// are neither, it has the lines of formatAllClear instead. If other replicas of
+// the program hold Leases, a last line names them, because their problems are
+// not shown here.
 func formatProblems(env *cmdutil.Env, status *dashapi.Status) []string {
 	var rows [][]string
 	for _, problem := range status.Attention {
@@ -37,8 +45,8 @@ func formatProblems(env *cmdutil.Env, status *dashapi.Status) []string {
 func problemRow(env *cmdutil.Env, mark string, a *dashapi.Attention, now time.Time) []string {
 	headline := describeProblem(env, a)
 
-	// The dashboard lists only a few problems of one sort. In the last of them,
-	// More counts those that it left out.
+	// The dashboard lists only a few entries with the same code. In the last of
+	// them, More counts the keys that got no entry of their own.
 	if a.More > 0 {
 		more := text.AttentionMoreKeys
 		if a.Error != "" {
@@ -46,11 +54,14 @@ func problemRow(env *cmdutil.Env, mark string, a *dashapi.Attention, now time.Ti
 		}
 		headline = env.Say(more, "problem", headline, "keys", fmt.Sprint(a.More))
 	}
-	return []string{mark + headline, formatAge(a.Since, now), describeReason(env, a)}
+	return []string{mark + headline, formatAge(a.Since, now), describeDetails(env, a)}
 }
 
-// formatAllClear returns the lines to print if there is nothing to report. They
-// must not vouch for caches that are still being filled, or for other replicas.
+// formatAllClear returns the lines to print if there are no problems or
+// notices. That need not mean that all is well: nothing may have run yet
+// because the caches are still being filled, or the work may be done by other
+// replicas, of which this dashboard knows nothing. So the lines claim only what
+// is known.
 func formatAllClear(env *cmdutil.Env, status *dashapi.Status) []string {
 	isInFirstList := func(i dashapi.Informer) bool { return i.State == "listing" && !i.Synced }
 	isActive := func(c dashapi.Controller) bool { return c.State != "standby" }
@@ -62,12 +73,13 @@ func formatAllClear(env *cmdutil.Env, status *dashapi.Status) []string {
 		return []string{env.Say(text.DashNoProblems), describeChecks(env, status)}
 	case slices.ContainsFunc(status.Controllers, isActive):
 		return []string{env.Say(text.DashNoProblemsHere), describeChecks(env, status)}
+	default: // other replicas do all the work
+		return []string{env.Say(text.DashStandsBy)}
 	}
-	return []string{env.Say(text.DashStandsBy)}
 }
 
-// otherReplicas returns the sorted names of the other processes that work for
-// any of the controllers.
+// otherReplicas returns the sorted names of the other processes that hold a
+// Lease of any of the controllers, and so reconcile some or all of its objects.
 func otherReplicas(status *dashapi.Status) []string {
 	var others []string
 	for _, c := range status.Controllers {
@@ -122,8 +134,9 @@ var headlines = map[string]text.Message{
 	"frequent":       text.NoticeFrequent,
 }
 
-// headlinesOfOneKey takes precedence over headlines if only one key is
-// affected.
+// headlinesOfOneKey holds texts that name a key instead of counting keys. They
+// take precedence over headlines if only one key is affected, in which case
+// Attention.Key is set.
 var headlinesOfOneKey = map[string]text.Message{
 	"parked":         text.OneKeyParked,
 	"retrying":       text.OneKeyRetrying,
@@ -140,8 +153,10 @@ func describeProblem(env *cmdutil.Env, a *dashapi.Attention) string {
 	}
 
 	// For a failing informer that affects no controller, its state says it all.
-	if _, hasHeadline := headlines[a.Code]; !hasHeadline && len(a.Controllers) == 0 {
-		return informer + env.Lang.Colon() + translateState(env, a.Code)
+	_, hasHeadline := headlines[a.Code]
+	isInformerState := !hasHeadline
+	if isInformerState && len(a.Controllers) == 0 {
+		return informer + env.Lang.Colon() + translateCode(env, a.Code)
 	}
 
 	// Each headline uses only some of these values.
@@ -165,7 +180,8 @@ func headlineFor(a *dashapi.Attention) text.Message {
 		return headline
 	}
 
-	// For a stale informer, Keys counts the keys that wait for it.
+	// If the cache of an informer is stale, the reconciles that need it wait,
+	// and Keys counts their keys.
 	if a.Stale && a.Keys > 0 {
 		return text.AttentionStale
 	}
@@ -175,8 +191,11 @@ func headlineFor(a *dashapi.Attention) text.Message {
 	return text.AttentionInformer
 }
 
-// describeReason returns the details of a problem or a notice, or "".
-func describeReason(env *cmdutil.Env, a *dashapi.Attention) string {
+// describeDetails returns the last column for a problem or a notice. Some codes
+// come with details of their own, such as the contested field if the controller
+// and another writer keep undoing each other's changes (a fight). For the
+// others, the result is the text of the error, or "" if there is none.
+func describeDetails(env *cmdutil.Env, a *dashapi.Attention) string {
 	switch {
 	case a.Code == "loop", a.Code == "looping", a.Code == "changing":
 		return describeLoop(env, a.Runs, a.Field, a.By)
@@ -184,16 +203,16 @@ func describeReason(env *cmdutil.Env, a *dashapi.Attention) string {
 		return a.Field + " (" + a.By + ")"
 	case a.Code == "fight":
 		return a.Field
-	case a.Unobserved != nil:
+	case a.Unobserved != nil: // controllers of which only totals are known
 		var counts []string
 		for _, c := range a.Unobserved {
 			counts = append(counts, env.Say(text.DashUnobservedRuns,
 				"name", c.Name, "failures", fmt.Sprint(c.Failures), "runs", fmt.Sprint(c.Runs)))
 		}
 		return strings.Join(counts, ", ")
-	case a.Running != nil:
+	case a.Running != nil: // the keys that occupy all workers
 		return strings.Join(a.Running, ", ")
-	case a.PerSecond != nil:
+	case a.PerSecond != nil: // the rates of a queue that has a backlog
 		return env.Say(text.DashQueueRates,
 			"come", fmt.Sprint(a.PerSecond.Queued), "done", fmt.Sprint(a.PerSecond.Runs))
 	}
