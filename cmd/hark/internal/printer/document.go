@@ -11,8 +11,8 @@ import (
 )
 
 // eventJSON is the document that -o json and -o yaml print for an event, with
-// the fields in this order. Scripts depend on it; see Schema before changing
-// it.
+// the fields in this order. Most fields are those of Event. Scripts depend on
+// this document, so see Schema before changing it.
 type eventJSON struct {
 	Schema          string         `json:"schema"`
 	Time            string         `json:"time"` // RFC 3339 with nanoseconds, in UTC
@@ -27,7 +27,11 @@ type eventJSON struct {
 	Object          map[string]any `json:"object"` // null when it cannot be decoded
 	Error           string         `json:"error,omitempty"`
 	Merged          int            `json:"merged,omitempty"`
-	Changes         *[]diff.Change `json:"changes,omitempty"` // with --diff, for MODIFIED
+
+	// Changes is set with --diff, if both states of the object are known. It is a
+	// pointer so that omitempty leaves it out in all other cases, but keeps
+	// "changes":[] for a modification without changed fields.
+	Changes *[]diff.Change `json:"changes,omitempty"`
 }
 
 // toEventJSON returns the document for an event that is already redacted.
@@ -50,15 +54,17 @@ func (p *Printer) toEventJSON(event Event, changes []diff.Change) eventJSON {
 		document.Error = event.Err.Error()
 	}
 
-	// Changes points to a slice that is never nil, so that a modification
-	// without changed fields has "changes":[] rather than null.
+	// changes is nil if no field differs, which would be encoded as null. The
+	// copy is never nil.
 	if p.options.Diff && event.hasBothStates() {
 		document.Changes = new(append([]diff.Change{}, changes...))
 	}
 	return document
 }
 
-// appendJSON appends the event as one line of JSON.
+// appendJSON appends the event as one line of JSON. The line may go to a
+// terminal, so characters that are not printable are escaped, whereas <, > and
+// & stay readable.
 func (p *Printer) appendJSON(dst []byte, event Event, changes []diff.Change) ([]byte, error) {
 	buffer := &bytes.Buffer{}
 	encoder := json.NewEncoder(buffer)

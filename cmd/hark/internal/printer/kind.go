@@ -21,14 +21,14 @@ type kindColumn struct {
 // such as the Event of two groups, are shown with their group.
 func newKindColumn(o Options) kindColumn {
 	c := kindColumn{shown: o.ShowKind, labels: make(map[Kind]string, len(o.Kinds))}
-	sameName := make(map[string]int, len(o.Kinds))
+	countByName := make(map[string]int, len(o.Kinds))
 	for _, kind := range o.Kinds {
-		sameName[kind.Kind]++
+		countByName[kind.Kind]++
 	}
 
 	for _, kind := range o.Kinds {
 		label := kind.Kind
-		if sameName[label] > 1 && kind.Group != "" {
+		if countByName[label] > 1 && kind.Group != "" {
 			label += "." + kind.Group
 		}
 		c.labels[kind] = label
@@ -37,9 +37,10 @@ func newKindColumn(o Options) kindColumn {
 	return c
 }
 
-// append appends the column for a kind. Kinds that were unknown to newKindColumn
-// are not aligned.
-func (c kindColumn) append(dst []byte, kind Kind) []byte {
+// appendTo appends the label of a kind and a space to dst, or nothing if the
+// column is not shown. A kind that is not among Options.Kinds is labelled with
+// its name, and may be wider than the column.
+func (c kindColumn) appendTo(dst []byte, kind Kind) []byte {
 	if !c.shown {
 		return dst
 	}

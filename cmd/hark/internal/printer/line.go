@@ -12,13 +12,17 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file implements the format Text, in which an event is one line for
+// people to read. Names and values come from the cluster, so they pass through
+// text.Printable, which keeps them from controlling the terminal.
+
 // timeLayout is the format of the time at the beginning of a line.
 const timeLayout = "15:04:05"
 
 // These limits, in terminal cells, keep lines readable. The JSON and YAML formats
 // print values in full.
 const (
-	maxStatusWidth = 240 // the status of an Event includes its message
+	maxStatusWidth = 240 // a Kubernetes Event's status includes its message
 	maxValueWidth  = 120 // the old or new value of a changed field
 )
 
@@ -48,7 +52,7 @@ func (p *Printer) appendText(dst []byte, event Event, changes []diff.Change) []b
 	dst = append(dst, "] "...)
 	dst = p.appendEventType(dst, event.Type)
 	dst = append(dst, ' ')
-	dst = p.kinds.append(dst, event.Kind)
+	dst = p.kinds.appendTo(dst, event.Kind)
 	dst = append(dst, text.Printable(event.Key.String())...)
 
 	dst = p.appendStatus(dst, event)
@@ -67,6 +71,7 @@ func (p *Printer) appendText(dst []byte, event Event, changes []diff.Change) []b
 }
 
 // appendEventType appends the word for an event type, padded to a fixed width.
+// A type that has no entry in verbs is appended as it is, without a colour.
 func (p *Printer) appendEventType(dst []byte, t watch.EventType) []byte {
 	verb, known := verbs[t]
 	switch {
@@ -92,13 +97,15 @@ func (p *Printer) appendStatus(dst []byte, event Event) []byte {
 		dst = append(dst, text.Truncate(text.Printable(summary), maxStatusWidth)...)
 	}
 
+	// kubectl's word for a pod or namespace that is being deleted is Terminating.
 	if isDeleting(event) && !strings.Contains(summary, "Terminating") {
 		dst = append(dst, " deleting"...)
 	}
 	return dst
 }
 
-// showsStatus reports whether a line shows the object's status.
+// showsStatus reports whether the line for an event shows the object's status.
+// A deleted object no longer has one.
 func showsStatus(event Event) bool { return event.Type != watch.EventDeleted }
 
 // statusOf is the default of Options.Status.
@@ -109,8 +116,9 @@ func statusOf(event Event) string {
 // isDeleting reports whether an object is marked for deletion and still exists.
 func isDeleting(event Event) bool { return event.Deleting && event.Type != watch.EventDeleted }
 
-// explainChanges returns sentences about the change. It returns "" unless
-// Options.Explain is set and there is more to say than the event type.
+// explainChanges returns sentences about an addition or a modification, joined
+// on one line. It returns "" if Options.Explain is not set, if a state that it
+// needs is missing, or if package explain has nothing to say.
 func (p *Printer) explainChanges(event Event, changes []diff.Change) string {
 	if !p.options.Explain || event.Object == nil {
 		return ""
@@ -128,7 +136,9 @@ func (p *Printer) explainChanges(event Event, changes []diff.Change) string {
 }
 
 // AppendChange appends one indented line for a changed field. Its sign is ~ for
-// changed, + for added, - for removed.
+// a changed field, + for an added one, and - for a removed one:
+//
+//	~ spec.replicas: 1 → 2
 func AppendChange(dst []byte, change diff.Change) []byte {
 	path := text.Printable(change.Path)
 	switch change.Op {
@@ -141,7 +151,7 @@ func AppendChange(dst []byte, change diff.Change) []byte {
 		dst, "    ~ %s: %s → %s\n", path, formatValue(change.Old), formatValue(change.New))
 }
 
-// formatValue formats a value as compact JSON of at most maxValueWidth.
+// formatValue formats a value as compact JSON, truncated to maxValueWidth.
 func formatValue(v any) string {
 	var b strings.Builder
 	encoder := json.NewEncoder(&b)

@@ -1,8 +1,8 @@
-// Package printer formats events: as text lines, JSON lines, YAML documents or
-// names.
+// Package printer formats the events that "hark watch" prints: as text lines,
+// JSON lines, YAML documents or names.
 //
-// A Printer turns one event into bytes, without I/O or a clock. Secrets are
-// redacted in every format.
+// A Printer turns one event into bytes, without I/O or a clock. The values of
+// Secrets are redacted in every format.
 package printer
 
 import (
@@ -20,8 +20,9 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Schema names the format of JSON and YAML documents. New fields keep the name. A
-// field that is removed or changes its meaning needs a new one.
+// Schema names the format of the JSON and YAML documents, and is their first
+// field. Scripts rely on it. Fields may be added under the same name, but
+// removing a field or changing its meaning needs a new version.
 const Schema = "hark.event/v1"
 
 // Format is how events are written.
@@ -47,28 +48,35 @@ func ParseFormat(value string) (Format, error) {
 		"allowed formats are: text,json,yaml,name", value)
 }
 
-// Kind is the kind of an event's object. The object may lack it, because items of
-// a list have no kind.
+// Kind is the group, version and kind of an object.
 type Kind = schema.GroupVersionKind
 
 // Event is a change of one object.
 type Event struct {
 	// Time is when the change was seen.
 	Time time.Time
+	// Type says whether the object was added, modified or deleted.
 	Type watch.EventType
 	// Cause says how the change was found, for example by the first list or by
 	// a watch.
 	Cause watch.Cause
-	Kind  Kind
-	Key   watch.Key
+	// Kind is given separately, because the items of a list do not contain their
+	// kind.
+	Kind Kind
+	// Key is the namespace and name of the object.
+	Key watch.Key
 	// ResourceVersion is that of the newest known state.
 	ResourceVersion string
-	// Object and Old are the decoded states. They are required only if
-	// NeededStates says so. The Printer may change them.
-	Object, Old map[string]any
-	// Deleting is true if the object has a deletionTimestamp and still exists.
+	// Object is the newest known state, as decoded JSON. It is nil if it could
+	// not be decoded, and may be left out if NeededStates says so. Append
+	// redacts a Secret in place, so the map must not be shared.
+	Object map[string]any
+	// Old is the state before a modification, with the same rules as Object.
+	Old map[string]any
+	// Deleting is true if the object has a deletionTimestamp. It is ignored in
+	// the event for the deletion itself.
 	Deleting bool
-	// Err says why Object could not be decoded.
+	// Err says why Object could not be decoded, or is nil.
 	Err error
 	// Merged is the number of earlier changes that are merged into this event,
 	// because they came faster than they could be printed.
@@ -88,8 +96,9 @@ type Options struct {
 	Diff bool
 	// Explain adds sentences about the change.
 	Explain bool
-	// Status returns the status of an object for a text line. The default is
-	// status.Of. It is not called for deletions.
+	// Status returns the few words about the state of an object that follow its
+	// key in a text line. The default is status.Of. It is not called for a
+	// deletion, or if Event.Object is nil.
 	Status func(Event) string
 	// Color colours the event types in text.
 	Color bool
@@ -103,9 +112,9 @@ type Options struct {
 type Printer struct {
 	options Options
 	kinds   kindColumn
-	// written counts the events so far, because YAML needs a separator before
-	// every document but the first.
-	written int
+	// hasAppended is set by the first call of Append. YAML needs a separator
+	// before every document but the first.
+	hasAppended bool
 }
 
 // New returns a Printer.
@@ -128,15 +137,17 @@ func (p *Printer) NeededStates(event Event) (object, old bool) {
 		return true, old
 	case Text:
 		return showsStatus(event), old
+	default: // Name prints only the kind and the key
+		return false, false
 	}
-	return false, false
 }
 
 // Append appends the formatted event, including its final newline, to dst. For
-// a Secret, it may redact event.Object and event.Old in place.
+// a Secret, it may redact event.Object and event.Old in place. It fails only if
+// the event cannot be encoded as JSON or YAML.
 func (p *Printer) Append(dst []byte, event Event) ([]byte, error) {
-	first := p.written == 0
-	p.written++
+	isFirst := !p.hasAppended
+	p.hasAppended = true
 	if p.options.Format == Name {
 		return appendName(dst, event), nil
 	}
@@ -146,7 +157,7 @@ func (p *Printer) Append(dst []byte, event Event) ([]byte, error) {
 	case JSON:
 		return p.appendJSON(dst, event, changes)
 	case YAML:
-		if !first {
+		if !isFirst {
 			dst = append(dst, "---\n"...)
 		}
 		return p.appendYAML(dst, event, changes)
@@ -155,7 +166,8 @@ func (p *Printer) Append(dst []byte, event Event) ([]byte, error) {
 }
 
 // redactAndDiff hides the values of a Secret in the states of the event, in
-// place. For a modification, it returns the changed fields.
+// place. For a modification of which both states are known, it also returns the
+// changed fields.
 func (p *Printer) redactAndDiff(event Event) []diff.Change {
 	isSecret := redact.Applies(event.Kind.Group, event.Kind.Kind)
 	var changes []diff.Change
@@ -167,8 +179,9 @@ func (p *Printer) redactAndDiff(event Event) []diff.Change {
 		changes = diff.Compare(event.Old, event.Object)
 	}
 
-	// This is needed after Pair too, which gives the changed values a different
-	// mask. That mask belongs in the changes, but not in the printed object.
+	// Pair has marked the changed values with redact.MaskChanged, so that
+	// Compare could find them. The printed object should have the plain mask
+	// throughout, so it is redacted even if Pair has already run.
 	if isSecret && event.Object != nil {
 		redact.Secret(event.Object)
 	}

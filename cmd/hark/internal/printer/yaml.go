@@ -24,8 +24,10 @@ func (p *Printer) appendYAML(dst []byte, event Event, changes []diff.Change) ([]
 		return dst, err
 	}
 
-	// The line is well-formed, but the levels around the object can take it
-	// beyond the nesting that the JSON decoder accepts.
+	// The fields are taken from the JSON, so that both formats agree. That JSON
+	// is well-formed, so Valid fails only if it is nested more deeply than the
+	// decoder allows. An object just within that limit exceeds it once it is
+	// wrapped in the event.
 	if !json.Valid(line) {
 		return append(dst, line...), nil
 	}
@@ -44,14 +46,19 @@ func (p *Printer) appendYAML(dst []byte, event Event, changes []diff.Change) ([]
 	return q.appendEscaped(dst, string(out)), err
 }
 
-// maxDepth limits the nesting of a document in block style, because the size of
-// the indentation grows with the depth times the number of lines.
+// maxDepth is the deepest nesting that is printed as indented YAML. Every line
+// is indented by its depth, so a small but very deep object would otherwise
+// produce a huge document.
 const maxDepth = 64
 
-// quoter escapes the unprintable characters that the YAML encoder leaves as they
-// are. Escapes work only within double quotes. The encoder has no option to
-// force those, but it uses them for any string with a zero byte. So such a
-// string gets a zero byte and a mark, which are removed from the output again.
+// quoter escapes the unprintable characters that the YAML encoder leaves as
+// they are, so that they do not reach the terminal.
+//
+// YAML has escapes only within double quotes. The encoder has no option to
+// force those quotes, but it uses them for any string that contains a zero
+// byte. So markStrings appends a zero byte and a random mark to each string
+// that needs escapes. After encoding, appendEscaped removes both again, and
+// escapes the characters.
 //
 // For example, with <ZWSP> standing for a zero-width space:
 //
@@ -68,8 +75,10 @@ type quoter struct {
 // encoder, which itself escapes the control characters below the space.
 func needsEscape(r rune) bool { return r > '~' && !text.IsPrintable(r) }
 
-// markStrings returns a value with marks at the strings that need escapes. It
-// may change value. If it sets q.tooDeep, the result is incomplete.
+// markStrings returns value with a mark on each string that needs escapes.
+// depth is the nesting of value within the document. It changes slices in
+// place. If it finds a value deeper than maxDepth, it sets q.tooDeep, and the
+// result must not be used.
 func (q *quoter) markStrings(value any, depth int) any {
 	if depth > maxDepth {
 		q.tooDeep = true
@@ -100,7 +109,9 @@ func (q *quoter) markStrings(value any, depth int) any {
 	return value
 }
 
-// appendEscaped appends a document without its marks, and with escapes.
+// appendEscaped appends the encoder's output to dst. It removes the marks, and
+// escapes the unprintable characters, which the marks have put within double
+// quotes.
 func (q *quoter) appendEscaped(dst []byte, document string) []byte {
 	for _, r := range strings.ReplaceAll(document, `\0`+q.mark, "") {
 		switch {
@@ -115,10 +126,12 @@ func (q *quoter) appendEscaped(dst []byte, document string) []byte {
 	return dst
 }
 
-// orderedFields decodes a valid JSON object, and keeps the order of its
-// top-level fields. It does the same for each element of the field "changes". A
-// YAML parser would keep the order too, but rejects some JSON, such as U+0080
-// and long keys.
+// orderedFields decodes a JSON object for the YAML encoder, which would sort
+// the fields of a map by name. The result keeps the order of the top-level
+// fields, and of the fields of each element of "changes".
+//
+// Parsing the JSON as YAML would keep the order too, but the YAML parser
+// rejects some valid JSON, such as the character U+0080 and long keys.
 func orderedFields(object []byte) (fields yaml.MapSlice, err error) {
 	var values map[string]any
 	if err := utiljson.Unmarshal(object, &values); err != nil {
@@ -133,7 +146,8 @@ func orderedFields(object []byte) (fields yaml.MapSlice, err error) {
 		name, _ := decoder.Token()
 		value := values[name.(string)]
 
-		// Decode consumes the value even if it is not an array.
+		// The decoder must get past the value to reach the next name. Decode
+		// does that even if it fails because the value is not an array.
 		var elements []json.RawMessage
 		if decoder.Decode(&elements) == nil && name == "changes" {
 			for i, change := range elements {

@@ -9,8 +9,9 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// condition is an entry of status.conditions. Conditions are compared by their
-// type, and a new message or timestamp alone does not count as a change.
+// condition is an entry of status.conditions. The conditions of two versions of
+// an object are matched by their type. A condition has changed if its status or
+// reason differs, but not if only its message or a timestamp does.
 type condition struct {
 	conditionType   string // such as "Ready"
 	status          string // "True", "False" or "Unknown"
@@ -21,10 +22,15 @@ type condition struct {
 	oldStatus string
 }
 
-// describeConditions describes the conditions that changed. The types in
-// e.minorConditions are mentioned only if there is nothing else to say.
+// describeConditions is the step of Modified that describes the changed
+// conditions of any kind of object. The types in e.minorConditions are
+// mentioned only if there is no other sentence so far. A condition that was
+// removed is not mentioned.
 func (e *explanation) describeConditions() {
+	// changedConditions compares the objects themselves, so the changed fields
+	// are only consumed here, to keep describeOtherFields from naming them.
 	e.consumeChanges("status.conditions")
+
 	var minor []condition
 	for _, c := range e.changedConditions() {
 		if slices.Contains(e.minorConditions, c.conditionType) {
@@ -41,13 +47,14 @@ func (e *explanation) describeConditions() {
 	}
 }
 
-// describeCondition adds the sentence for a changed condition. There is none
-// for a new condition that is not true and has neither a reason nor a message.
+// describeCondition adds the sentence for a changed condition, with its message
+// or reason if it has one. A new condition that has neither and is not true
+// tells the reader nothing, and gets no sentence.
 func (e *explanation) describeCondition(c condition) {
-	switch reason := cmp.Or(c.message, c.reason); {
-	case reason != "":
+	switch why := cmp.Or(c.message, c.reason); {
+	case why != "":
 		e.addSentence(text.ConditionBecause,
-			"type", c.conditionType, "status", c.status, "reason", shortenMessage(reason))
+			"type", c.conditionType, "status", c.status, "reason", shortenMessage(why))
 	case c.status == "True" || c.oldStatus != "":
 		e.addSentence(text.ConditionIs, "type", c.conditionType, "status", c.status)
 	}
@@ -62,7 +69,8 @@ func (e *explanation) changedConditions() []condition {
 	}
 
 	var out []condition
-	for _, c := range conditionsOf(e.new) {
+	for _, c := range conditionsOf(e.now) {
+		// For a new condition, was is the zero value, and so differs.
 		if was := before[c.conditionType]; was.status != c.status || was.reason != c.reason {
 			c.oldStatus = was.status
 			out = append(out, c)

@@ -1,5 +1,6 @@
 // Package explain describes the difference between two versions of an object in
-// plain sentences.
+// plain sentences, such as "scaled from 1 to 3". "hark watch --explain" prints
+// them.
 package explain
 
 import (
@@ -16,11 +17,15 @@ import (
 	"github.com/gocampus/hark/internal/display/diff"
 )
 
-// Modified returns sentences about the changes from old to new, most important
-// first. For an Event it returns none, because an Event has its own message.
-// changes must be the result of diff.Compare for old and new.
+// Modified returns sentences about the changes from old to now, which are two
+// versions of an object as decoded JSON. changes must be the result of
+// diff.Compare for them. The sentences that are specific to the kind come
+// first.
+//
+// There is at least one sentence, except for the kind Event, whose objects have
+// a message of their own.
 func Modified(
-	lang text.Lang, group, kind string, old, new map[string]any, changes []diff.Change,
+	lang text.Lang, group, kind string, old, now map[string]any, changes []diff.Change,
 ) []string {
 	if kind == "Event" {
 		return nil
@@ -28,7 +33,7 @@ func Modified(
 
 	// The steps go from the specific to the general. Each consumes the changes
 	// that it describes, and the last one names what is left.
-	e := &explanation{lang: lang, old: old, new: new, changes: changes}
+	e := &explanation{lang: lang, old: old, now: now, changes: changes}
 	if describe := byKind[group+"/"+kind]; describe != nil {
 		describe(e)
 	}
@@ -38,10 +43,10 @@ func Modified(
 	return e.sentences
 }
 
-// Added returns sentences about a new object: its owner, and for a pod its
-// progress. There may be none.
+// Added returns sentences about a new object: the owner that controls it, and
+// for a pod how far it has got. There may be none.
 func Added(lang text.Lang, group, kind string, object map[string]any) []string {
-	e := &explanation{lang: lang, new: object}
+	e := &explanation{lang: lang, now: object}
 	references, _, _ := unstructured.NestedSlice(object, "metadata", "ownerReferences")
 	for _, r := range references {
 		if owner, _ := r.(map[string]any); owner["controller"] == true {
@@ -77,30 +82,39 @@ var byKind = map[string]func(*explanation){
 // that it was scaled. describeMetadata consumes the second without a word. That
 // leaves spec.paused, which describeOtherFields names by its path.
 type explanation struct {
-	lang     text.Lang
-	old, new map[string]any // old is nil for an added object
+	lang text.Lang
 
-	// changes holds the changes that have not been consumed yet.
+	// old and now are the object before and after the change. old is nil for an
+	// added object.
+	old, now map[string]any
+
+	// changes holds the changes that no step has consumed yet. A step consumes
+	// a change by removing it from here, so that later steps do not mention it
+	// again.
 	changes []diff.Change
-	// minorConditions lists the condition types that are mentioned only if
-	// there is nothing else to say. The method in byKind sets it.
+	// minorConditions lists the condition types that describeConditions
+	// mentions only if there is nothing else to say. The methods in byKind set
+	// it, mostly for conditions that they have described in better words.
 	minorConditions []string
 
 	// sentences is the result so far.
 	sentences []string
 }
 
+// addSentence adds the message m. pairs holds the names and values of its
+// placeholders, as for text.Lang.Say.
 func (e *explanation) addSentence(m text.Message, pairs ...string) {
 	e.sentences = append(e.sentences, e.lang.Say(m, pairs...))
 }
 
-// consumeChanges returns the changes at and below the path, and marks them as
-// described.
+// consumeChanges removes the changes at and below the path from e.changes, and
+// returns them.
 func (e *explanation) consumeChanges(path string) []diff.Change {
 	return e.consumeChangesFunc(func(c diff.Change) bool { return isAtOrBelow(c.Path, path) })
 }
 
-// consumeChangesFunc returns the changes that match, and marks them as described.
+// consumeChangesFunc removes the changes that match from e.changes, and returns
+// them.
 func (e *explanation) consumeChangesFunc(matches func(diff.Change) bool) []diff.Change {
 	// The rest goes into a new slice, because the caller of Modified still uses
 	// the original.
@@ -128,9 +142,10 @@ func isAtOrBelow(path, parent string) bool {
 	return rest == "" || rest[0] == '.' || rest[0] == '['
 }
 
-// consumeMapChanges consumes the changes of the map at the path, and returns one
-// for each changed entry. Their Path is the name of the entry, by which they are
-// sorted.
+// consumeMapChanges consumes the changes of the map at the path, such as
+// metadata.labels. It returns a change for each entry that was added, changed
+// or removed. In these changes, Path is only the name of the entry, and they
+// are sorted by it.
 func (e *explanation) consumeMapChanges(path string) []diff.Change {
 	var out []diff.Change
 	for _, c := range e.consumeChanges(path) {
@@ -167,8 +182,9 @@ const (
 	maxMessageWidth = 200 // a message that is quoted from the object
 )
 
-// describeOtherFields names the changed fields that no sentence describes. It
-// is the last step, and makes sure that there is at least one sentence.
+// describeOtherFields names the changed fields that no sentence describes, up
+// to maxFields, and counts the rest. It is the last step, and makes sure that
+// there is at least one sentence.
 func (e *explanation) describeOtherFields() {
 	fields := e.fieldsWorthNaming()
 	for _, c := range fields[:min(len(fields), maxFields)] {
@@ -190,9 +206,11 @@ func (e *explanation) describeOtherFields() {
 	}
 }
 
-// fieldsWorthNaming returns the remaining changes, without timestamps and the
-// observed generation. Those of the status come last, and only if there is no
-// sentence yet.
+// fieldsWorthNaming returns the remaining changes that a reader is likely to
+// care about. It leaves out the observed generation, and the fields whose names
+// end in "Time", which are taken for timestamps. Changes of the status mostly
+// follow from others, so they come last, and are left out too if there is a
+// sentence already.
 func (e *explanation) fieldsWorthNaming() []diff.Change {
 	var fields, statusFields []diff.Change
 	for _, c := range e.changes {
@@ -216,15 +234,15 @@ func isObservedGeneration(c diff.Change) bool { return c.Path == "status.observe
 
 // describeField names a changed field, with its values if they are short.
 func (e *explanation) describeField(c diff.Change) {
-	old, oldShort := shortValueText(c.Old)
-	value, newShort := shortValueText(c.New)
+	oldText, oldShort := shortValueText(c.Old)
+	newText, newShort := shortValueText(c.New)
 	switch {
 	case c.Op == diff.Removed:
 		e.addSentence(text.FieldRemoved, "path", c.Path)
 	case c.Op == diff.Changed && oldShort && newShort:
-		e.addSentence(text.FieldChanged, "path", c.Path, "old", old, "new", value)
+		e.addSentence(text.FieldChanged, "path", c.Path, "old", oldText, "new", newText)
 	case newShort:
-		e.addSentence(text.FieldSet, "path", c.Path, "new", value)
+		e.addSentence(text.FieldSet, "path", c.Path, "new", newText)
 	case c.Op == diff.Added:
 		e.addSentence(text.FieldAdded, "path", c.Path)
 	default:
@@ -232,8 +250,9 @@ func (e *explanation) describeField(c diff.Change) {
 	}
 }
 
-// shortValueText returns the text of a value, and false for objects, lists and
-// long texts.
+// shortValueText returns a value as text, and whether that fits into a
+// sentence. Objects and lists do not, and their text is "". Nor do strings that
+// have several lines or are wider than maxValueWidth.
 func shortValueText(value any) (string, bool) {
 	switch value := value.(type) {
 	case map[string]any, []any:
@@ -250,11 +269,13 @@ func shortValueText(value any) (string, bool) {
 // shortenMessage truncates a message, such as that of a condition.
 func shortenMessage(message string) string { return text.Truncate(message, maxMessageWidth) }
 
-// decode converts to a typed object and reports whether that succeeded. A nil
-// object, such as the old state of a new pod, leaves into as it is.
+// decode converts object to the API type that into points to, and reports
+// whether that succeeded. A nil object, such as the old state of a new pod,
+// leaves into as it is.
 //
-// Callers drop the failure, because describeOtherFields can still name the
-// changes that they have not consumed.
+// The error is not returned, because an object with a malformed field is no
+// reason to fail. The caller only omits its sentences, and describeOtherFields
+// names the changes that have not been consumed.
 func decode(object map[string]any, into any) bool {
 	return object == nil ||
 		runtime.DefaultUnstructuredConverter.FromUnstructured(object, into) == nil

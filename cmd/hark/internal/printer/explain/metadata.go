@@ -11,11 +11,13 @@ import (
 	"github.com/gocampus/hark/internal/display/diff"
 )
 
-// describeMetadata adds the sentences about an object's metadata, which are the
-// same for all kinds. Like every step of Modified, it consumes the changes that
-// it covers, so that no later step mentions them again.
+// describeMetadata adds the sentences about an object's generation, deletion,
+// finalizers, labels and annotations, which are the same for all kinds. Like
+// every step of Modified, it consumes the changes that it covers, so that no
+// later step mentions them again.
 func (e *explanation) describeMetadata() {
-	// A new generation only accompanies another change.
+	// The generation grows as a result of other changes, so it gets no
+	// sentence.
 	e.consumeChanges("metadata.generation")
 
 	e.describeDeletion()
@@ -33,14 +35,18 @@ func (e *explanation) describeDeletion() {
 	// A timestamp that merely changes is no new deletion: the server moves it
 	// when the grace period is shortened.
 	isNewlyMarked := len(timestamp) > 0 && timestamp[0].Op == diff.Added
-	finalizers := finalizersOf(e.new)
+	finalizers := finalizersOf(e.now)
+
+	// The number is compared as text, because JSON may have been decoded to an
+	// int64 or a float64.
+	isGraceOver := len(grace) > 0 && fmt.Sprint(grace[0].New) == "0"
 
 	switch {
 	case isNewlyMarked && len(finalizers) > 0:
 		e.addSentence(text.MarkedWithFinalizers, "finalizers", e.lang.List(finalizers))
 	case isNewlyMarked:
 		e.addSentence(text.MarkedForDeletion)
-	case len(grace) > 0 && fmt.Sprint(grace[0].New) == "0":
+	case isGraceOver:
 		e.addSentence(text.GracePeriodOver)
 	}
 }
@@ -53,7 +59,7 @@ func (e *explanation) describeFinalizers() {
 	}
 
 	before := finalizersOf(e.old)
-	after := finalizersOf(e.new)
+	after := finalizersOf(e.now)
 	for _, name := range without(before, after) {
 		e.addSentence(text.FinalizerRemoved, "name", name)
 	}
@@ -62,6 +68,8 @@ func (e *explanation) describeFinalizers() {
 	}
 }
 
+// finalizersOf returns metadata.finalizers, or nil if that is missing or
+// malformed.
 func finalizersOf(object map[string]any) []string {
 	names, _, _ := unstructured.NestedStringSlice(object, "metadata", "finalizers")
 	return names
@@ -75,17 +83,17 @@ func without(names, excluded []string) []string {
 // describeLabels names the labels that were set or removed.
 func (e *explanation) describeLabels() {
 	for _, c := range e.consumeMapChanges("metadata.labels") {
-		if c.Op != diff.Removed {
-			value, _ := shortValueText(c.New)
-			e.addSentence(text.LabelSet, "name", c.Path, "value", value)
-		} else {
+		if c.Op == diff.Removed {
 			e.addSentence(text.LabelRemoved, "name", c.Path)
+			continue
 		}
+		value, _ := shortValueText(c.New) // a valid label value is always short
+		e.addSentence(text.LabelSet, "name", c.Path, "value", value)
 	}
 }
 
-// describeAnnotations names the annotations that were set or removed. It shows
-// only short values.
+// describeAnnotations names the annotations that were set or removed, except
+// for ignoredAnnotations. It shows a new value only if it is short.
 func (e *explanation) describeAnnotations() {
 	for _, c := range e.consumeMapChanges("metadata.annotations") {
 		value, isShort := shortValueText(c.New)

@@ -10,16 +10,19 @@ import (
 	"github.com/gocampus/hark/internal/display/diff"
 )
 
-// This file holds the entries of byKind for Nodes, Services, ConfigMaps and
-// Secrets. Each adds sentences to an explanation, and consumes the changes that
-// they cover.
+// This file holds the methods in byKind for Nodes, Services, ConfigMaps and
+// Secrets. Each adds sentences to an explanation. It also consumes the changes
+// that these sentences cover, which keeps later steps from mentioning them
+// again.
 
 // describeNode describes changes of a node's readiness, cordon and taints.
 func (e *explanation) describeNode() {
+	// The readiness is read from the plain object, so it is described even if
+	// the Node cannot be decoded.
 	e.describeNodeReadiness()
 
 	var old, now corev1.Node
-	if !decode(e.old, &old) || !decode(e.new, &now) {
+	if !decode(e.old, &old) || !decode(e.now, &now) {
 		return
 	}
 	e.describeCordon(&now)
@@ -63,21 +66,23 @@ func (e *explanation) describeCordon(now *corev1.Node) {
 func (e *explanation) describeTaints(old, now *corev1.Node) {
 	e.consumeChanges("spec.taints")
 
-	before := sets.New[string]() // with their values
+	// The text of a taint includes its value.
+	oldTexts := sets.New[string]()
 	for _, t := range old.Spec.Taints {
-		before.Insert(t.ToString())
+		oldTexts.Insert(t.ToString())
 	}
 
-	kept := sets.New[corev1.Taint]() // without their values
+	// remaining holds the keys and effects of the current taints, without values.
+	remaining := sets.New[corev1.Taint]()
 	for _, t := range now.Spec.Taints {
-		kept.Insert(corev1.Taint{Key: t.Key, Effect: t.Effect})
-		if !before.Has(t.ToString()) {
+		remaining.Insert(corev1.Taint{Key: t.Key, Effect: t.Effect})
+		if !oldTexts.Has(t.ToString()) {
 			e.addSentence(text.TaintAdded, "taint", t.ToString())
 		}
 	}
 
 	for _, t := range old.Spec.Taints {
-		if !kept.Has(corev1.Taint{Key: t.Key, Effect: t.Effect}) {
+		if !remaining.Has(corev1.Taint{Key: t.Key, Effect: t.Effect}) {
 			e.addSentence(text.TaintRemoved, "taint", t.ToString())
 		}
 	}
@@ -87,7 +92,7 @@ func (e *explanation) describeTaints(old, now *corev1.Node) {
 func (e *explanation) describeService() {
 	changes := e.consumeChanges("status.loadBalancer")
 	var now corev1.Service
-	if len(changes) == 0 || !decode(e.new, &now) {
+	if len(changes) == 0 || !decode(e.now, &now) {
 		return
 	}
 
@@ -102,8 +107,8 @@ func (e *explanation) describeService() {
 	}
 }
 
-// describeData names the changed keys of a ConfigMap or Secret, but never their
-// values.
+// describeData names the changed entries of a ConfigMap or Secret, but never
+// their values.
 func (e *explanation) describeData() {
 	data := e.consumeMapChanges("data")
 	binaryData := e.consumeMapChanges("binaryData")

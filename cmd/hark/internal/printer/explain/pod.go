@@ -9,12 +9,15 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// describePod describes what happened to a pod, in the order of its life:
-// scheduling, containers, readiness, and its end. An added pod is compared with
-// an empty one.
+// describePod adds sentences about what happened to a pod, in the order of its
+// life: scheduling, containers, readiness, and its end. An added pod is
+// compared with an empty one.
+//
+// The changes of the status need not be consumed, because describeOtherFields
+// leaves them out once there is a sentence.
 func (e *explanation) describePod() {
 	var old, now corev1.Pod
-	if !decode(e.old, &old) || !decode(e.new, &now) {
+	if !decode(e.old, &old) || !decode(e.now, &now) {
 		return
 	}
 
@@ -55,7 +58,8 @@ func (e *explanation) describePodConditions() {
 	}
 }
 
-// describePodEnd says that a pod succeeded, or why it failed.
+// describePodEnd says that a pod succeeded, or why it failed. It says nothing
+// about other phases, or about a failure for which the pod gives no reason.
 func (e *explanation) describePodEnd(status *corev1.PodStatus) {
 	switch reason := cmp.Or(status.Message, status.Reason); {
 	case status.Phase == corev1.PodSucceeded:
@@ -65,7 +69,9 @@ func (e *explanation) describePodEnd(status *corev1.PodStatus) {
 	}
 }
 
-// describeContainers compares each container with the old one of the same name.
+// describeContainers compares the status of each container with the old one of
+// the same name. A container without an old status is compared with an empty
+// one.
 func (e *explanation) describeContainers(old, now []corev1.ContainerStatus) {
 	before := map[string]corev1.ContainerStatus{}
 	for _, c := range old {
@@ -110,7 +116,8 @@ func (e *explanation) describeWaiting(old, now corev1.ContainerStatus) {
 
 	switch waiting.Reason {
 	case "", "PodInitializing":
-		// The init containers have sentences of their own.
+		// There is no reason to tell, or the container waits for the init
+		// containers, which have sentences of their own.
 	case "ContainerCreating":
 		e.addSentence(text.ContainerCreating, "name", now.Name)
 	default:
@@ -119,7 +126,9 @@ func (e *explanation) describeWaiting(old, now corev1.ContainerStatus) {
 	}
 }
 
-// lastTermination returns the container's last termination, or nil.
+// lastTermination returns how the container has ended: its current state if
+// that is a termination, or else the end of its previous instance. It returns
+// nil if there is neither.
 func lastTermination(c corev1.ContainerStatus) *corev1.ContainerStateTerminated {
 	return cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
 }
@@ -145,7 +154,8 @@ func (e *explanation) terminationSentence(name string, end *corev1.ContainerStat
 	return e.lang.Say(text.ContainerEndedBecause, "name", name, "code", code, "reason", end.Reason)
 }
 
-// ordinal returns 5th in English and 5 in Chinese.
+// ordinal formats n as an ordinal number, such as 5th. The Chinese messages
+// already contain the word that makes a number ordinal, so they get plain digits.
 func (e *explanation) ordinal(n int) string {
 	number := strconv.Itoa(n)
 	switch {

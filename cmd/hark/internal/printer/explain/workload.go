@@ -12,9 +12,10 @@ import (
 	"github.com/gocampus/hark/internal/display/diff"
 )
 
-// This file holds the entries of byKind for the kinds that run pods. Most first
+// This file holds the methods in byKind for the kinds that run pods. Most first
 // say what the user changed, such as the scale or an image, and then how far
-// the controller has got.
+// the controller has got. Each step consumes the changes that it describes,
+// which keeps later steps from mentioning them again.
 
 func (e *explanation) describeDeployment() {
 	e.describeScaling()
@@ -22,8 +23,9 @@ func (e *explanation) describeDeployment() {
 	e.describeReplicaCounts("spec.replicas", "status.updatedReplicas", text.ReplicasUpdated)
 	e.describeReplicaCounts("spec.replicas", "status.readyReplicas", text.ReplicasReady)
 
-	// Progressing=True is the normal state. Only the end of a rollout gets a
-	// sentence of its own.
+	// Progressing=True is the normal state, so it is a minor condition. Its
+	// reason tells when a rollout has ended, and only that gets a sentence
+	// here.
 	for _, c := range e.changedConditions() {
 		if c.conditionType != "Progressing" || c.status != "True" {
 			continue
@@ -52,7 +54,7 @@ func (e *explanation) describeStatefulSet() {
 	isRollingOut := func(o map[string]any) bool {
 		return valueText(o, "status.currentRevision") != valueText(o, "status.updateRevision")
 	}
-	if isRollingOut(e.old) && !isRollingOut(e.new) {
+	if isRollingOut(e.old) && !isRollingOut(e.now) {
 		e.addSentence(text.RolloutDone)
 	}
 }
@@ -86,26 +88,30 @@ func (e *explanation) describeScaling() {
 	changes := e.consumeChanges("spec.replicas")
 	if len(changes) > 0 {
 		e.addSentence(text.WorkloadScaled,
-			"old", valueText(e.old, "spec.replicas"), "new", valueText(e.new, "spec.replicas"))
+			"old", valueText(e.old, "spec.replicas"), "new", valueText(e.now, "spec.replicas"))
 	}
 }
 
-// describeReplicaCounts adds the message m, such as "2 of 3 ready", if the
-// number at countPath changed. A missing count means 0, and a missing number at
-// wantPath means 1.
+// describeReplicaCounts adds the message m, such as "2 of 3 replicas are
+// ready", if the number at countPath has changed. That number fills the
+// placeholder {count}, and the number at wantPath fills {wanted}. The paths are
+// written with dots.
 func (e *explanation) describeReplicaCounts(wantPath, countPath string, m text.Message) {
 	changes := e.consumeChanges(countPath)
 	if len(changes) == 0 {
 		return
 	}
 
-	count, _ := strconv.Atoi(valueText(e.new, countPath))
-	want, err := strconv.Atoi(valueText(e.new, wantPath))
+	// The API omits a count of 0, which is also what Atoi returns if it fails. A
+	// missing spec.replicas or spec.completions stands for 1.
+	count, _ := strconv.Atoi(valueText(e.now, countPath))
+	want, err := strconv.Atoi(valueText(e.now, wantPath))
 	if err != nil {
 		want = 1
 	}
 
-	// While a workload scales down, "3 of 1 ready" would make no sense.
+	// While a workload scales down, "3 of 1 replicas are ready" would make no
+	// sense, so that message is replaced.
 	isScalingDown := count > want || want == 0
 	if m == text.ReplicasReady && isScalingDown {
 		m = text.SurplusReady
@@ -113,14 +119,16 @@ func (e *explanation) describeReplicaCounts(wantPath, countPath string, m text.M
 	e.addSentence(m, "count", strconv.Itoa(count), "wanted", strconv.Itoa(want))
 }
 
-// describeRollout describes a change of the pod template.
+// describeRollout says that a change of the pod template has started a rollout.
+// It gives the most specific cause: a restart, new images, or any other change.
 func (e *explanation) describeRollout() {
 	// With OnDelete, a new template does not start a rollout.
-	if valueText(e.new, "spec.updateStrategy.type") == "OnDelete" {
+	if valueText(e.now, "spec.updateStrategy.type") == "OnDelete" {
 		return
 	}
 
-	if restartedAt(e.old) != restartedAt(e.new) {
+	// "kubectl rollout restart" only sets an annotation of the template.
+	if restartedAt(e.old) != restartedAt(e.now) {
 		e.consumeChanges("spec.template.metadata")
 		e.addSentence(text.RolloutRestart)
 		return

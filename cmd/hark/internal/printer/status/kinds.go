@@ -29,7 +29,8 @@ func nodeStatus(o map[string]any) string {
 	return state
 }
 
-// dataCountStatus counts what a ConfigMap or Secret holds.
+// dataCountStatus returns the number of entries in a ConfigMap or Secret:
+// "data=2".
 func dataCountStatus(o map[string]any) string {
 	texts, _ := o["data"].(map[string]any)
 	binary, _ := o["binaryData"].(map[string]any)
@@ -64,10 +65,11 @@ func daemonSetStatus(o map[string]any) string {
 		rolloutProgressSuffix(o, "updatedNumberScheduled", want)
 }
 
-// rolloutProgressSuffix returns the unfinished parts of a rollout, each after a
-// space: " updated=2 observed=1/2". It returns "" until a controller has seen
-// the object. updatedField is the field of the status that counts the updated
-// pods.
+// rolloutProgressSuffix returns what is unfinished in a rollout, with a space
+// before each item: " updated=2 observed=1/2". It returns "" if the rollout is
+// complete, or if no controller has seen the object yet. updatedField names the
+// field of the status that counts the updated pods, and want is the number that
+// this field should reach.
 func rolloutProgressSuffix(o map[string]any, updatedField string, want int64) string {
 	observed, seen := intAt(o, "status", "observedGeneration")
 	if !seen {
@@ -84,8 +86,9 @@ func rolloutProgressSuffix(o map[string]any, updatedField string, want int64) st
 	return line
 }
 
-// jobStatus returns the number of successes, or the reason why the job failed. A job
-// without completions needs one success.
+// jobStatus returns the succeeded and the wanted pods, "succeeded=1/3", or the
+// reason why the Job has failed. A Job without spec.completions needs one
+// success.
 func jobStatus(o map[string]any) string {
 	if failed := findCondition(o, "Failed"); failed["status"] == "True" {
 		return formatKeyValue("failed", cmp.Or(textAt(failed, "reason"), "True"))
@@ -118,7 +121,7 @@ func serviceStatus(o map[string]any) string {
 }
 
 // addressStatus returns the first address of the load balancer of a Service or
-// an Ingress.
+// an Ingress, or "address=<pending>" if it has none yet.
 func addressStatus(o map[string]any) string {
 	ingress, _ := valueAt(o, "status", "loadBalancer", "ingress").([]any)
 	for _, element := range ingress {
@@ -137,7 +140,7 @@ func endpointSliceStatus(o map[string]any) string {
 	var have int64
 	for _, element := range list {
 		endpoint, _ := element.(map[string]any)
-		if valueAt(endpoint, "conditions", "ready") != false {
+		if valueAt(endpoint, "conditions", "ready") != false { // true or absent
 			have++
 		}
 	}
@@ -192,8 +195,10 @@ var summaryConditions = []struct{ conditionType, label string }{
 	{conditionType: "Programmed", label: "programmed"},
 }
 
-// genericStatus returns the status of all other kinds: a common condition, a
-// phase or state, or the number of ready replicas.
+// genericStatus returns the status of a kind that is not in byKind, such as a
+// custom resource. It uses the first of these that the object has: one of
+// summaryConditions, status.phase, status.state, or the numbers of ready and
+// wanted replicas. Otherwise it returns "".
 func genericStatus(o map[string]any) string {
 	for _, c := range summaryConditions {
 		if status := textAt(findCondition(o, c.conditionType), "status"); status != "" {

@@ -10,17 +10,20 @@ import (
 	"github.com/gocampus/hark/internal/display/podstatus"
 )
 
-// podStatus returns the status that "kubectl get pods" shows, and why a
-// container last ended: 0/1 CrashLoopBackOff restarts=5 (OOMKilled).
+// podStatus returns the columns READY and STATUS of "kubectl get pods". If
+// containers have restarted, it adds how often, and why the last one ended:
+//
+//	0/1 CrashLoopBackOff restarts=5 (OOMKilled)
 func podStatus(o map[string]any) string {
 	var pod corev1.Pod
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(o, &pod); err != nil {
+		// A field has the wrong type, but the phase may still be readable.
 		return textAt(o, "status", "phase")
 	}
 
 	summary := podstatus.Of(&pod)
 	line := fmt.Sprintf("%d/%d %s", summary.Ready, summary.Containers, summary.Status)
-	line = strings.TrimSpace(line)
+	line = strings.TrimSpace(line) // the status may be empty
 	if summary.Restarts == 0 {
 		return line
 	}
@@ -32,9 +35,9 @@ func podStatus(o map[string]any) string {
 	return line
 }
 
-// lastTerminationReason returns the reason of the latest termination, such as
-// OOMKilled or ExitCode:1. It prefers the exit code to the reason Error, which
-// says less.
+// lastTerminationReason returns the reason for the most recent restart of any
+// container of the pod, such as OOMKilled or ExitCode:1, or "" if none is
+// recorded. It prefers the exit code to the reason Error, which says less.
 func lastTerminationReason(pod *corev1.Pod) string {
 	var last *corev1.ContainerStateTerminated
 	all := [][]corev1.ContainerStatus{pod.Status.ContainerStatuses, pod.Status.InitContainerStatuses}

@@ -1,6 +1,7 @@
-// Package status describes the state of an object in a few words: the status that
-// kubectl shows for a pod, the number of ready replicas, or the condition Ready of
-// a custom resource.
+// Package status describes the state of an object in a few words, for the end
+// of a line of "hark watch". Examples are the status that kubectl shows for a
+// pod, the number of ready replicas, and the condition Ready of a custom
+// resource.
 package status
 
 import (
@@ -9,11 +10,16 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// Of returns the state of a decoded object: "0/1 Pending", or "ready=1/3". During
-// a rollout it adds the unfinished parts: "updated=1" is the number of replicas
-// with the newest template, and "observed=1/2" means that the controller has not
-// seen the newest generation. The words are those of the API and are not
-// translated. Of returns "" if there is nothing to say.
+// Of returns the state of an object of the given API group and kind, such as
+// "0/1 Pending" or "ready=1/3". It returns "" if there is nothing to say.
+// object is decoded JSON, in which any field may be missing or of the wrong
+// type.
+//
+// During a rollout, Of adds what is unfinished. "updated=1" is the number of
+// replicas with the newest template, and "observed=1/2" means that the
+// controller has seen generation 1 of the object, but not yet generation 2.
+//
+// The words are those of the API, and are not translated.
 func Of(group, kind string, object map[string]any) string {
 	if statusOf, known := byKind[group+"/"+kind]; known {
 		return statusOf(object)
@@ -21,7 +27,8 @@ func Of(group, kind string, object map[string]any) string {
 	return genericStatus(object)
 }
 
-// byKind holds the functions for the built-in kinds, by "group/Kind".
+// byKind holds the functions for built-in kinds, by "group/Kind". The name of
+// the core group is empty. All other kinds use genericStatus.
 var byKind = map[string]func(map[string]any) string{
 	"/Pod":                   podStatus,
 	"/Namespace":             phaseStatus,
@@ -66,13 +73,14 @@ func formatRatio(name string, have, want int64) string {
 	return fmt.Sprintf("%s=%d/%d", name, have, want)
 }
 
-// textAt returns the text at the path, or "".
+// textAt returns the string at the path, or "" if there is none.
 func textAt(o map[string]any, path ...string) string {
 	value, _ := valueAt(o, path...).(string)
 	return value
 }
 
-// findCondition returns the condition of the type, or nil.
+// findCondition returns the entry of status.conditions with the given type. If
+// there is none it returns nil, which callers can index like an empty map.
 func findCondition(o map[string]any, conditionType string) map[string]any {
 	conditions, _ := valueAt(o, "status", "conditions").([]any)
 	for _, element := range conditions {
@@ -83,13 +91,15 @@ func findCondition(o map[string]any, conditionType string) map[string]any {
 	return nil
 }
 
-// valueAt returns the value at the path, or nil.
+// valueAt returns the value at the path. It returns nil if the value is
+// missing, or if the path leads through something that is not an object.
 func valueAt(o map[string]any, path ...string) any {
 	value, _, _ := unstructured.NestedFieldNoCopy(o, path...)
 	return value
 }
 
-// intAt returns the whole number at the path, and whether there is one.
+// intAt returns the number at the path, without any fraction, and whether there
+// is a number.
 func intAt(o map[string]any, path ...string) (int64, bool) {
 	switch n := valueAt(o, path...).(type) {
 	case int64:
