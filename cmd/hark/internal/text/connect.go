@@ -1,9 +1,15 @@
 package text
 
 // This file holds what package connect prints while it loads the kubeconfig and
-// makes the first requests to the API server.
+// makes the first requests to the API server. A message whose name begins with
+// Try is a hint below an error. Many of those errors are in kubectl's words,
+// and so are not in the catalogue.
+//
+// In a hint, {command} is the current command, such as "hark watch", and {demo}
+// is only the name of the program, to which the hint appends "demo".
 
-// Notices that say what a slow start is waiting for.
+// Notices that say what a slow start is waiting for. In WaitingForPlugin,
+// {command} is that of the plugin.
 var (
 	WaitingForAnswer = message("waiting for an answer from {server}", "等待 {server} 响应")
 
@@ -15,7 +21,9 @@ var (
 		"等待 {file} 的输入结束")
 )
 
-// Errors and hints for a kubeconfig that is missing or unusable.
+// Errors and hints for a kubeconfig that is missing or unusable. {looked} lists
+// the places that were searched: see ConfigPlaces. The size in LargeKubeconfig
+// must be that of maxKubeconfig in package connect.
 var (
 	NoKubeconfig = message("no kubeconfig was found: {looked}", "找不到 kubeconfig：{looked}")
 

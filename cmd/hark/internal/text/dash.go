@@ -1,7 +1,8 @@
 package text
 
-// This file holds the messages of --dash, and the words for the codes that a
-// dashboard's JSON documents contain.
+// This file holds the messages of the flag --dash, which serves a dashboard of
+// a command's informers and controllers. It also holds the words for the codes
+// in the dashboard's JSON documents.
 
 // The address of the dashboard, printed when a command starts.
 var (
@@ -25,8 +26,10 @@ var (
 		"用 --dash 127.0.0.1:0，由系统选择空闲端口")
 )
 
-// dashStates maps the codes in a dashboard's documents to the words that
-// "hark inspect" prints. A code with several uses is listed under the first.
+// dashStates maps the codes in a dashboard's documents to the words that "hark
+// inspect" prints. The codes must be spelled as package dashapi documents them,
+// which also says what each means. A code with several uses is listed only
+// once: for example, "waiting" is also a state of a key.
 var dashStates = map[string]Message{
 	// The state of an informer.
 	"waiting":  message("waiting", "等待中"),
@@ -79,14 +82,16 @@ var dashStates = map[string]Message{
 	"change":  message("change", "变化"),
 	"urgent":  message("urgent", "紧急"),
 
-	// The result of a run.
+	// The result of a run, which is one reconcile of a key. A run that asked to
+	// be requeued has succeeded, and one that is retried has failed.
 	"skipped":     message("not queued", "未入队"),
 	"succeeded":   message("succeeded", "成功"),
 	"requeued":    message("succeeded", "成功"),
 	"retried":     message("failed", "失败"),
 	"interrupted": message("interrupted", "被中断"),
 
-	// The cause of a run.
+	// The cause of a run. The words for "retry" and "after" are followed by a
+	// duration.
 	"initial": message("existed at the start", "启动时已存在"),
 	"relist":  message("found in a list", "重新列出时发现"),
 	"resync":  message("resync", "resync"),
@@ -110,7 +115,8 @@ var dashStates = map[string]Message{
 	"unselected": message("no longer selected", "不再匹配选择器"),
 	"not found":  message("not in the cache", "不在缓存中"),
 
-	// Why a Lease changed hands. "hark run" prints these too.
+	// Why a Lease changed hands: "move." followed by a membership.MoveReason.
+	// "hark run" prints these too, after the word "because".
 	"move.Created":  message("it was new", "Lease 是新建的"),
 	"move.Released": message("its holder stopped and released it", "原持有者正常退出并释放了它"),
 	"move.NotReady": message("the caches of its holder were not synced", "原持有者的缓存没有同步"),

@@ -1,8 +1,9 @@
 package text
 
-// This file holds the errors that several commands share, and their hints.
-// Where kubectl has words for an error, hark uses them, and only the hint is
-// here.
+// This file holds the errors that several commands share, and their hints. A
+// hint is printed after "try: " below its error, and its name begins with Try.
+// Some hints have no error here, because hark reports that error in kubectl's
+// words, which are not translated.
 
 // Usage errors, from packages root and cmdutil. TryHelp follows most usage
 // errors of all commands.
@@ -56,7 +57,8 @@ var (
 		"kubectl get namespaces；或加 --wait 一直等到它出现")
 )
 
-// Usage errors of --namespace-selector, from package selection.
+// Usage errors of --namespace-selector, from package selection. ":n=" is the
+// suffix with which an argument names its own namespaces, as in pods:n=shop.
 var (
 	SelectorAndNamespaces = message(
 		"--namespace-selector and {flag} exclude each other: choose the namespaces in one way",
@@ -72,7 +74,8 @@ var (
 		"用 -l 按对象自身的标签选择，Namespace 也一样")
 )
 
-// The error of a command whose time ended before it could show anything.
+// The error of a command whose time limit, --for, ended before it had listed
+// the existing objects. Without an error, its output would pass for complete.
 var (
 	NeverSynced = message(
 		"the time given by --for ended before the first list was complete",

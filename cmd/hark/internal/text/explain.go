@@ -2,6 +2,8 @@ package text
 
 // This file holds the sentences with which "hark watch --explain" describes a
 // change. Package explain chooses them by comparing the old and the new object.
+// Several may be joined on one line (see Lang.Sentences), so they begin in
+// lower case and have no full stop.
 
 // The metadata of any object.
 var (
@@ -31,8 +33,8 @@ var (
 	PodFailed        = message("the pod failed: {reason}", "Pod 失败：{reason}")
 )
 
-// The containers of a pod. AndRestarted continues a sentence about a container
-// that ended.
+// The containers of a pod. {count} is an ordinal number, such as "5th" in
+// English. AndRestarted is appended to a sentence about a container that ended.
 var (
 	ContainerCreating = message("container {name} is being created", "正在创建容器 {name}")
 	ContainerStarted  = message("container {name} started", "容器 {name} 已启动")
@@ -67,8 +69,9 @@ var (
 	RolloutDone    = message("the rollout is complete", "滚动更新已完成")
 )
 
-// The counts in a workload's status. SurplusReady avoids "3 of 1 replicas"
-// while it scales down.
+// The counts in a workload's status. {count} is the current number, and
+// {wanted} the desired one. SurplusReady replaces ReplicasReady while a
+// workload scales down, to avoid "3 of 1 replicas".
 var (
 	ReplicasUpdated = message(
 		"{count} of {wanted} replicas {count:is|are} up to date",
@@ -142,7 +145,9 @@ var (
 	GenerationObserved = message("the controller has seen the newest spec", "控制器已看到最新的 spec")
 )
 
-// Changes that no sentence above describes.
+// Changes that no sentence above describes. {path} is that of a field, such as
+// spec.paused. OnlyTimesChanged is the last resort, if no change was worth
+// naming.
 var (
 	FieldChanged         = message("{path} changed from {old} to {new}", "{path} 从 {old} 变为 {new}")
 	FieldSet             = message("{path} set to {new}", "{path} 设为 {new}")

@@ -2,8 +2,12 @@ package text
 
 // This file holds the output of --help. Each command has a Short text for the
 // list of commands, and most have a Long text and Examples for their own page.
-// {command} is the name by which hark was called. The help of run, inspect and
-// manifest is with their other messages.
+// {command} is the name by which hark was called, such as "hark" or "kubectl
+// hark".
+//
+// The help of the commands run, inspect and manifest is with their other
+// messages, in run.go, inspect.go and manifest.go. The help of a flag is next
+// to its definition.
 
 // The headings and fixed phrases of every page.
 var (
@@ -19,7 +23,8 @@ var (
 	HelpDefault = message(" (default {value})", "（默认 {value}）")
 )
 
-// The help of hark itself.
+// The help of hark itself. The exit codes must match the Exit constants of
+// package cmdutil.
 var (
 	RootShort = message(
 		"Show changes of Kubernetes objects, and run programs for them",
@@ -94,7 +99,8 @@ Secret 的值一律隐去；对象中不含 managedFields，除非加上 --show-
 {command} watch pods,deployments -A -o json`)
 )
 
-// The help of "hark demo".
+// The help of "hark demo". DemoLong lists what package tour shows, in the same
+// order.
 var (
 	DemoShort = message(
 		"Show events, retries and a controller, without a cluster",

@@ -4,6 +4,11 @@ package text
 // prints the dashboard of a running program. Its list of problems is in
 // inspect_problems.go. A name that begins with Head is the heading of a column
 // or the label of a row.
+//
+// The command prints an overview, or the details of the key that its argument
+// KEY names. A key stands for an object that a controller reconciles, and a run
+// is one reconcile of a key. A parked key has failed, and is not retried until
+// something changes.
 
 // The help of the command.
 var (
@@ -110,7 +115,8 @@ var (
 	HeadTo    = message("TO", "新持有者")
 )
 
-// The overview's tables of the namespaces and writers that cause the load.
+// The overview's tables of the namespaces and writers that cause the load. A
+// writer is a field manager, as in metadata.managedFields.
 var (
 	DashLoadTitle = message(
 		"Who causes the load? About the last minute counts, including reconciles that began earlier.",
@@ -135,7 +141,10 @@ var (
 	HeadError = message("ERROR", "错误")
 )
 
-// With a KEY: when and where it runs next.
+// With a KEY: when and where it runs next. The class is its priority in the
+// queue, and the lane is the group of keys, such as a namespace, that takes
+// turns with other groups. The Again messages are the value of HeadRunsAgain
+// for a parked key.
 var (
 	HeadAhead        = message("AHEAD", "排在前面")
 	HeadClass        = message("CLASS", "类别")
@@ -163,7 +172,8 @@ var (
 	DashMoreReads   = message("… and {count} more", "……另有 {count} 项")
 )
 
-// With a KEY: the changes for which it has not run. Values follow their label.
+// With a KEY: the changes for which it has not run. Each Head message labels a
+// row, and the Dash messages after it make up the value of that row.
 var (
 	HeadChanged      = message("CHANGED", "有变化")
 	DashSinceLastRun = message("since its last run began", "发生在上次运行开始之后")

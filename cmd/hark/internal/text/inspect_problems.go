@@ -1,8 +1,13 @@
 package text
 
-// This file holds the list of problems near the top of "hark inspect". An
-// Attention message is the headline of something that is wrong, and a Notice of
+// This file holds the list of problems near the top of "hark inspect", which
+// prints the dashboard of a running program. An Attention message is the
+// headline of something that is wrong, and a Notice message is the headline of
 // something that may be normal.
+//
+// The placeholders are filled from the fields of dashapi.Attention, which says
+// what each means. In particular, {keys} usually counts keys, that is, objects
+// to reconcile, but for some problems it counts events or controllers.
 
 // If nothing is wrong, these lines say so, and what was checked.
 var (

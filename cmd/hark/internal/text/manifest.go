@@ -1,7 +1,8 @@
 package text
 
-// This file holds the messages of "hark manifest", which prints the YAML that
-// deploys "hark run" to a cluster.
+// "hark run" watches objects, and runs a program of the user for each one that
+// changes. This file holds the messages of "hark manifest", which prints the
+// YAML that deploys such a command to a cluster.
 
 // The help of the command.
 var (
@@ -44,8 +45,9 @@ service account 和 hark 处理这些类型所需的权限、选主用的 Lease�
 {command} manifest configmaps -A --replicas 3 --shards 8 --image example.com/sync:1 -- ./sync.sh`)
 )
 
-// Notes that accompany the manifest: what it permits, and how to reach its
-// pods.
+// Notes that are printed as a comment at the top of the manifest: what it
+// permits, and how to reach its pods. ManifestClusterBinding is added only for
+// --namespace-selector, because RBAC cannot select namespaces by label.
 var (
 	ManifestPermissions = message(
 		"The roles grant the permissions that hark needs, and those of --allow for the program.",
@@ -64,7 +66,8 @@ To limit them, leave it out, and bind the role in each selected namespace:
 	ManifestDashboard = message("Dashboard: {url}", "仪表盘：{url}")
 )
 
-// Usage errors for a missing flag.
+// Usage errors for a missing flag. --name is needed only if the objects cannot
+// be named after the program, for example because that is kubectl or sh.
 var (
 	ImageFlagMissing = message("--image IMAGE is missing", "缺少 --image IMAGE")
 
@@ -108,7 +111,8 @@ var (
 		"--allow {value} 指的是对象的名字；子资源请写成 :sub={name}")
 )
 
-// Errors of --script, which ships a file with the manifest.
+// Errors of --script, which ships a file with the manifest. The size in
+// BadScriptContent must be that of maxScriptBytes in package manifest.
 var (
 	BadScriptName = message(
 		"--script {file}: file names must differ, and have only ASCII letters, digits and -_.",

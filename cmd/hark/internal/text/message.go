@@ -5,17 +5,22 @@ import (
 	"strings"
 )
 
-// Message is a text in both languages. Placeholders are names in braces:
-// "{namespace}". A word that depends on a number is written "{runs:run|runs}": the
-// first form is used if {runs} is 1. Only this package creates messages.
+// Message is a text in both languages. Only this package creates messages.
+//
+// A placeholder is a name in braces, such as "{namespace}". A word that depends
+// on a number is written "{runs:run|runs}". Its first form is used if the value
+// of {runs} is "1", and its second form otherwise.
 type Message struct{ en, zh string }
 
 // message returns a Message. It has no side effects, so that the compiler can
-// evaluate its calls.
+// evaluate its calls. The tests find the messages by looking for these calls in
+// the source, so both arguments must be string literals.
 func message(en, zh string) Message { return Message{en: en, zh: zh} }
 
-// Say returns m in the language l, with its placeholders replaced. The arguments
-// are pairs of name and value. Braces in values have no meaning.
+// Say returns m in the language l, with its placeholders replaced. pairs holds
+// the name of a placeholder, then its value, and so on. Say panics if a name
+// has no value. Values are inserted as they are, even if they contain braces,
+// and a placeholder that pairs does not name stays in the text.
 //
 //	English.Say(CountDone, "number", "3") // "3 done"
 func (l Lang) Say(m Message, pairs ...string) string {
@@ -27,21 +32,25 @@ func (l Lang) Say(m Message, pairs ...string) string {
 		return sentence
 	}
 
+	// Choose the plurals before the values are inserted, so that a value cannot
+	// be mistaken for a counted word.
 	sentence = applyPlurals(sentence, pairs)
 	replacements := make([]string, len(pairs))
-	for i, part := range pairs {
+	for i, word := range pairs {
 		if isName := i%2 == 0; isName {
-			part = "{" + part + "}"
+			word = "{" + word + "}"
 		}
-		replacements[i] = part
+		replacements[i] = word
 	}
 	return strings.NewReplacer(replacements...).Replace(sentence)
 }
 
-// counted matches a placeholder with a singular and a plural: "{runs:run|runs}".
+// counted matches a word that depends on a number, such as "{runs:run|runs}".
+// Its groups are the name of the number, the singular and the plural.
 var counted = regexp.MustCompile(`\{([a-z]+):([^{}|]*)\|([^{}|]*)\}`)
 
-// applyPlurals replaces counted words by the form for their number.
+// applyPlurals replaces each counted word by its singular if pairs gives its
+// number as "1", and otherwise by its plural.
 func applyPlurals(sentence string, pairs []string) string {
 	return counted.ReplaceAllStringFunc(sentence, func(word string) string {
 		forms := counted.FindStringSubmatch(word)

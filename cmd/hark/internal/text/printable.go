@@ -38,11 +38,14 @@ func PrintableLines(s string) string {
 	return strings.Join(lines, "\n")
 }
 
-// PrintableJSON escapes the characters that are not printable and that JSON
-// allows in strings. The document keeps its meaning.
+// PrintableJSON is like Printable for a valid JSON document, but replaces the
+// unprintable characters by \u escapes, so that the document keeps its meaning.
+// It returns document itself if there is nothing to escape.
 func PrintableJSON(document []byte) []byte {
-	// JSON already escapes the control characters below '~' in strings. Outside
-	// of strings they are white space, which must stay.
+	// Within strings, JSON already escapes the control characters below the
+	// space. Outside of strings they are white space, which must stay. So only
+	// the characters after "~", the last printable one of ASCII, are left to
+	// escape.
 	needsEscape := func(r rune) bool { return r > '~' && !IsPrintable(r) }
 	if !bytes.ContainsFunc(document, needsEscape) {
 		return document
@@ -51,6 +54,7 @@ func PrintableJSON(document []byte) []byte {
 	var out bytes.Buffer
 	for _, r := range string(document) {
 		if needsEscape(r) {
+			// JSON writes a character beyond U+FFFF as a surrogate pair.
 			for _, unit := range utf16.AppendRune(nil, r) {
 				fmt.Fprintf(&out, `\u%04x`, unit)
 			}

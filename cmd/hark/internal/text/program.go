@@ -1,9 +1,14 @@
 package text
 
-// This file holds what package runner prints about a program that "hark run"
-// cannot start, or that answers in the wrong way. Hints follow their error.
+// "hark run" watches objects, and runs a program of the user for each one that
+// changes. This file holds what package runner prints if that program cannot be
+// started, or answers in the wrong way. A hint, whose name begins with Try,
+// follows the error that it belongs to, unless that error comes from the
+// operating system.
 
-// Mistakes in the words after "--".
+// Mistakes in the command line of the program, which follows "--". The
+// placeholders that these errors refer to are those that hark replaces in the
+// program's arguments, such as {name} for the name of the object.
 var (
 	NoProgram = message(
 		"a program to run is missing: it comes after --",
@@ -19,7 +24,8 @@ var (
 		`改用 "$HARK_NAME" 和 "$HARK_NAMESPACE"`)
 )
 
-// Hints for a program that is not found, or is not executable.
+// Hints for a program that is not found, or is not executable. TryUnquoted and
+// TryShell are for a whole command line that was passed as a single argument.
 var (
 	TryProgramPath = message(
 		"install {file}, or write its path, such as ./{file}",
@@ -83,7 +89,8 @@ var (
 		"在程序的凭据过期之前，检查 kubeconfig 和 TMPDIR 的剩余空间")
 )
 
-// Warnings about an answer, the JSON with which a program reports its result.
+// Warnings about an answer, which is the JSON with which a program reports its
+// result. RunLong describes the protocol.
 var (
 	AnswerOnStdout = message(
 		"warning: a line on the program's stdout looks like an answer, but hark reads answers only from $HARK_RESULT",

@@ -1,7 +1,10 @@
 package text
 
-// This file holds what "hark run" prints before the first run of its program:
-// the help, the errors of its flags, and the banner. Hints follow their error.
+// "hark run" watches objects, and runs a program of the user for each one that
+// changes. This file holds what it prints while it starts: the help, the errors
+// of its flags, and the banner. The help text, RunLong, also defines the words
+// that the messages use. A hint, whose name begins with Try, follows the error
+// that it belongs to.
 
 // The help of the command.
 var (
@@ -78,7 +81,9 @@ DELETED 为止。对象不再匹配选择器不算删除。
 {command} run pods,nodes --stream --workers 4 -- python3 watcher.py`)
 )
 
-// Usage errors of --related and --related-optional.
+// Usage errors of --related and --related-optional, which run the program for
+// an object when another object changes, such as one that it owns. {flag} is
+// the name of the flag that was used.
 var (
 	BadRelated = message(
 		"--{flag} must be owned=TYPE, referenced=TYPE, namespace=TYPE or all=TYPE, not {value}",
@@ -97,7 +102,8 @@ var (
 		"--related {relation} 无法关联 {kind} 和 {other}：其中有不属于命名空间的类型")
 )
 
-// Errors of --finalizer and --former-finalizer.
+// Errors of --finalizer and --former-finalizer. {right} is the missing
+// permission, in the words of "kubectl auth can-i".
 var (
 	BadFinalizer = message(
 		`--finalizer must be a name such as example.com/cleanup, not "{value}"`,
@@ -110,7 +116,10 @@ var (
 		"--finalizer 缺少权限：{right}；尚未修改任何对象")
 )
 
-// Errors for a --state file that package runner cannot use.
+// Errors for a --state file that package runner cannot use. The file remembers
+// the objects that have failed and are not retried (parked), so it fits only a
+// command that selects the same objects. {what} names the setting that differs,
+// {kept} is its value in the file, and {asked} its value in this command.
 var (
 	StateInUse = message(
 		"--state {file} is in use by process {process}",
@@ -141,7 +150,9 @@ var (
 	ListingObjects = message("not all objects are listed yet", "尚未列出全部对象")
 )
 
-// The banner, in one form for each way to choose namespaces.
+// The banner, which is the line that says what hark has started to do. It has
+// one form for each way to choose namespaces, and RunningCluster is for types
+// that have none. {command} is the user's program.
 var (
 	RunningNamespace = message(
 		"Running {command} for changes of {kinds} in namespace={namespace}, Ctrl+C to end",

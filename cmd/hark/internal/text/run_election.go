@@ -1,9 +1,14 @@
 package text
 
-// This file holds what "hark run" prints about the leader election of
-// --leader-elect and --shards.
+// This file holds what "hark run" prints about leader election. With
+// --leader-elect, several processes have the same job, which is to run a
+// program for each object that changes, and only the holder of a Lease works.
+// With --shards, the objects are divided into subsets called shards, each with
+// a Lease of its own, so that several processes can work at once.
 
-// Usage errors for flags that exclude or need each other.
+// Usage errors for flags that exclude or need each other. A parked object is
+// one that has failed and is not retried until it changes. The file of --state
+// remembers such objects across restarts.
 var (
 	ElectionExcludesOnce = message(
 		"--once cannot be used with --leader-elect, whose processes do not end by themselves: leave out one of them",
@@ -22,7 +27,9 @@ var (
 		"--divide-cache 需要与 --shards 一起使用，且分片数至少为 2")
 )
 
-// Warnings that the default name of the Lease may not identify the job.
+// Warnings about the default name of the Lease, which hark derives from the
+// command line. Two versions of one job may get different names, and two
+// different jobs may get the same.
 var (
 	LeaseByArguments = message(
 		"warning: the name of the Lease depends on the arguments of {command}. If a rollout changes them, old and new processes both work. --leader-elect-resource-name prevents that",
@@ -32,7 +39,9 @@ var (
 		"警告：持有 Lease {lease} 的 {holder} 使用了不同的命令行。滚动更新期间这是正常的；如果它是另一个任务，请用 --leader-elect-resource-name 为每个任务单独命名")
 )
 
-// The status of a single Lease, printed when it changes.
+// The status of a single Lease, printed when it changes. {identity} is the name
+// of this process in the Lease. If there is a problem, LeaseFailing is printed
+// while this process still works, and LeaseUnused while it does not.
 var (
 	LeaseWorking = message(
 		"Lease {lease}: held by this process since {since}, as {identity}",
@@ -48,8 +57,9 @@ var (
 		"Lease {lease}：本进程可能要停止工作：{reason}")
 )
 
-// The status with --shards, where each shard has a Lease. SeveralLeases fills a
-// {lease} that stands for more than one.
+// The status with --shards. {count} is the number of shards that this process
+// works on, and {all} is the number of all shards. SeveralLeases is the value
+// of {lease} in a message that is about more than one Lease.
 var (
 	ShardsWorking = message(
 		"Lease {lease}: this process works on {count} of {all} shards, as {identity}",
@@ -76,7 +86,8 @@ var (
 		"如果迟迟不恢复，请查看各副本的日志，找出耗时过长的运行或失败的监听")
 )
 
-// A Lease changes hands, or this process gives it up.
+// A Lease changes hands, or this process gives it up. {why} is the text of a
+// code in dashStates that begins with "move.".
 var (
 	LeaseMoved = message(
 		"Lease {lease}: went from {from} to {to} at {time}, because {why}",

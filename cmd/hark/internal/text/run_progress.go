@@ -1,11 +1,16 @@
 package text
 
-// This file holds what "hark run" prints while it works, mostly from package
-// runner. A run is one call of the user's program for one object. A parked
-// object is not retried until it changes. Hints follow their warning.
+// "hark run" watches objects, and runs a program of the user for each one that
+// changes. This file holds what it prints while it works, mostly from package
+// runner.
+//
+// A run is one call of the program for one object, and {key} names that object.
+// A parked object is one that has failed and is not retried until it changes. A
+// hint, whose name begins with Try, follows the warnings that it belongs to.
 
 // The outcome of a run. {run} names the object and the type of its change,
-// followed by RunAttempt from the second attempt on.
+// followed by RunAttempt from the second attempt on. {took} is the duration of
+// the run, and {pause} is the time until the next one.
 var (
 	RunAttempt = message(", try {attempt}", "，第 {attempt} 次")
 	RunDone    = message("{run}: done in {took}", "{run}：已完成，用时 {took}")
@@ -67,7 +72,8 @@ var (
 		"这些字段只交给其中一方管理")
 )
 
-// Runs take unusually long.
+// Runs take unusually long. The hint for RunStuck is TryFindHang if there is a
+// --timeout, and otherwise TryRunTimeout.
 var (
 	RunStuck = message(
 		"{key}: still running after {took}; it keeps its worker",
@@ -86,7 +92,8 @@ var (
 		"查明程序卡在哪里；如果只是慢，请加大 --workers")
 )
 
-// The expression of --when cannot be evaluated for a change.
+// The expression of --when, which decides whether a change causes a run, cannot
+// be evaluated for a change.
 var (
 	WhenFailed = message(
 		"{key}: --when failed, so the change is skipped: {reason}",

@@ -1,10 +1,14 @@
 package text
 
-// This file holds what "hark run" prints when it ends: what it still waits for,
-// a summary, and an error if work is left. A parked object is one that failed
-// and is not retried until it changes.
+// "hark run" watches objects, and runs a program of the user for each one that
+// changes. This file holds what it prints when it ends: what it still waits
+// for, a summary, and an error if work is left.
+//
+// A run is one call of the program for one object. A parked object is one that
+// has failed and is not retried until it changes.
 
-// Package runner prints these while it shuts down.
+// Package runner prints these while it shuts down. RunEnding follows a Ctrl+C,
+// and RunTimeUp the end of --for. {grace} is the value of --grace.
 var (
 	RunEnding = message(
 		"Ending: current runs and waiting deletions may take up to {grace}; Ctrl+C again kills them",
@@ -36,7 +40,9 @@ var (
 		"试运行：程序会处理 {objects} 个对象，实际没有运行")
 )
 
-// The lines of the summary that name unfinished objects.
+// The lines of the summary that name unfinished objects. SummaryCleanup is for
+// an object that is being deleted, and keeps the finalizer of --finalizer until
+// the program has handled the deletion.
 var (
 	SummaryParked = message(
 		"parked: {key}, after {tries} {tries:try|tries}: {reason}",
@@ -66,8 +72,8 @@ var (
 		"用 kubectl get 查看已搁置的对象是否还在")
 )
 
-// The error for unfinished objects. Package run chooses the hint by why they
-// are unfinished.
+// The error for unfinished objects, of which there are {left}. It gets one of
+// these hints, depending on why they are unfinished.
 var (
 	NotAllDone = message(
 		"{left} of {objects} {objects:object|objects} {left:is|are} not done",
@@ -84,7 +90,8 @@ var (
 		"修好程序，再加上 --retry-parked 重新运行")
 )
 
-// Errors for objects and changes that never reached the program.
+// Errors for objects and changes that never reached the program. --when is an
+// expression that decides which changes cause a run.
 var (
 	EndedBeforeListed = message(
 		"hark ended before it had listed all objects: some were not run",

@@ -1,9 +1,13 @@
 package text
 
 // This file holds what hark prints on stderr about its watches. Except for the
-// banner, "hark watch" and "hark run" share these messages.
+// banner, these messages are shared by "hark watch", which prints the changes
+// of objects, and "hark run", which runs a program for them. Package follow
+// runs the watches of both.
 
-// The banner of "hark watch", in one form for each way to choose namespaces.
+// The banner of "hark watch", which is the line that says what it watches. It
+// has one form for each way to choose namespaces, and WatchingCluster is for
+// types that have none.
 var (
 	WatchingNamespace = message(
 		"Watching {kinds} events in namespace={namespace}, Ctrl+C to quit",
@@ -47,8 +51,8 @@ var (
 		"{kind}：等待 API server 返回首次 list 的结果")
 )
 
-// Package follow prints one of these when a watch fails, and the last one when
-// it recovers.
+// Package follow prints one of these when a watch fails, depending on the
+// error. WatchReconnected is printed when the watch has recovered.
 var (
 	ConnectionLost = message(
 		"{kind}: connection lost, reconnecting: {reason}",
@@ -88,7 +92,9 @@ var (
 	ReasonSilent    = message("the server does not answer", "API server 没有响应")
 )
 
-// The line below a failed watch, and the hints that fill its {command}.
+// HintLine is the line below a failed watch, and the hints after it are values
+// of its {command}. In TryCanI, {scope} holds the flags of kubectl for the
+// namespace, with a leading space.
 var (
 	HintLine = message("try: {command}", "try: {command}")
 

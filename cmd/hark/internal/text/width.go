@@ -7,8 +7,9 @@ import (
 	"golang.org/x/text/width"
 )
 
-// This file aligns text on a terminal. Package fmt cannot do that, because it
-// counts runes, and a Chinese character takes two cells.
+// This file aligns text on a terminal, whose lines consist of cells of equal
+// width. Package fmt cannot do that, because it counts runes, and a Chinese
+// character takes two cells.
 
 // Width returns the number of terminal cells of s: two for a wide or fullwidth
 // character (https://www.unicode.org/reports/tr11/), none for a combining or
@@ -21,6 +22,7 @@ func Width(s string) int {
 	return cells
 }
 
+// runeWidth returns the number of cells of r, by the rules of Width.
 func runeWidth(r rune) int {
 	if unicode.In(r, unicode.Mn, unicode.Me, unicode.Cf, unicode.Cc) {
 		return 0
@@ -56,20 +58,22 @@ func Truncate(s string, cells int) string {
 	return s
 }
 
-// Columns aligns the cells of rows, with gap between them. It makes the cells
-// Printable.
+// Columns formats a table, and returns a line for each row. It makes each entry
+// Printable, pads it to the widest entry of its column, and puts gap, which
+// must consist of spaces, between the columns. Rows may differ in length. Lines
+// have no trailing spaces.
 func Columns(rows [][]string, gap string) (lines []string) {
 	widths := map[int]int{}
 	for _, row := range rows {
-		for i, cell := range row {
-			widths[i] = max(widths[i], Width(Printable(cell)))
+		for column, entry := range row {
+			widths[column] = max(widths[column], Width(Printable(entry)))
 		}
 	}
 
 	for _, row := range rows {
 		line := ""
-		for i, cell := range row {
-			line += Pad(Printable(cell), widths[i]) + gap
+		for column, entry := range row {
+			line += Pad(Printable(entry), widths[column]) + gap
 		}
 		lines = append(lines, strings.TrimRight(line, " "))
 	}
