@@ -93,7 +93,7 @@ func (p *player) runStep(ctx context.Context, s *step) (*answer, error) {
 
 	switch s.verb {
 	case "WATCH":
-		return p.openWatch(s)
+		return p.openWatch(ctx, s)
 	case "READ":
 		return p.readEvents(ctx, s)
 	case "CLOSE":

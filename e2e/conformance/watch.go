@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -22,15 +23,20 @@ func (w *watch) close() {
 }
 
 // openWatch opens a watch: "WATCH name path". It stays open after the step.
-func (p *player) openWatch(s *step) (*answer, error) {
+func (p *player) openWatch(ctx context.Context, s *step) (*answer, error) {
 	name, path, _ := strings.Cut(s.target, " ")
 
-	// The context of the step would end the watch too early.
-	ctx, cancel := context.WithTimeout(context.Background(), 2*stepTimeout)
-	response, err := p.send(ctx, "GET", path, s)
+	// ctx ends with the step, and the watch must outlive the step. So the watch
+	// gets a context of its own, which ctx cancels only while this step waits
+	// for the response.
+	watchCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, cancel)
+	defer stop()
+
+	response, err := p.send(watchCtx, "GET", path, s)
 	if err != nil {
 		cancel()
-		return nil, err
+		return nil, cmp.Or(context.Cause(ctx), err)
 	}
 
 	if p.watches[name] != nil {
@@ -55,11 +61,17 @@ func (p *player) readEvents(ctx context.Context, s *step) (*answer, error) {
 		return nil, fmt.Errorf("no watch is called %s", name)
 	}
 
+	// Decode takes no context. The only way to interrupt it is to cancel the
+	// request of the watch.
+	stop := context.AfterFunc(ctx, w.cancel)
+	defer stop()
+
 	a := &answer{status: "read"}
 	for len(a.docs) < count {
 		var event any
 		if err := w.events.Decode(&event); err != nil {
-			return nil, fmt.Errorf("after %d events: %w", len(a.docs), err)
+			cause := cmp.Or(context.Cause(ctx), err)
+			return nil, fmt.Errorf("after %d events: %w", len(a.docs), cause)
 		}
 		a.docs = append(a.docs, event)
 	}
@@ -73,5 +85,6 @@ func (p *player) closeWatch(s *step) (*answer, error) {
 		return nil, fmt.Errorf("no watch is called %s", s.target)
 	}
 	w.close()
+	delete(p.watches, s.target)
 	return &answer{status: "closed"}, nil
 }
