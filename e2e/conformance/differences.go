@@ -8,12 +8,18 @@ import (
 	"strings"
 )
 
-// difference is an accepted difference between the two servers: lines of a
-// transcript that are not compared.
+// difference is an accepted difference between harktest and a real API server.
+// It names lines that are dropped from both servers' transcripts before these
+// are compared.
 type difference struct {
-	scenarios string         // pattern of path.Match for subject/name
-	lines     *regexp.Regexp // those that are dropped
-	reason    string
+	// scenarios selects the scenarios that the difference applies to. It is a
+	// pattern of path.Match for "subject/name", where the subject is the name
+	// of the scenario's file without the extension.
+	scenarios string
+	// lines matches the lines that are dropped.
+	lines *regexp.Regexp
+	// reason says why the difference is accepted.
+	reason string
 }
 
 // parseDifferences parses testdata/differences.txt. Blank lines separate its
@@ -70,7 +76,8 @@ func parseDifference(block string) (*difference, error) {
 	return d, nil
 }
 
-// differencesOf returns the accepted differences of a scenario.
+// differencesOf returns the accepted differences that apply to a scenario,
+// which is given as "subject/name".
 func differencesOf(all []*difference, scenario string) []*difference {
 	return slices.DeleteFunc(slices.Clone(all), func(d *difference) bool {
 		matches, _ := path.Match(d.scenarios, scenario) // parseDifference checked the pattern
@@ -78,7 +85,8 @@ func differencesOf(all []*difference, scenario string) []*difference {
 	})
 }
 
-// removeIgnoredLines removes the lines that are not compared.
+// removeIgnoredLines removes the lines that d matches. It modifies the slice in
+// place, and returns the shortened one.
 func (d *difference) removeIgnoredLines(lines []string) []string {
 	return slices.DeleteFunc(lines, d.lines.MatchString)
 }

@@ -1,11 +1,13 @@
-// Package conformance compares harktest with a real kube-apiserver.
+// Package conformance compares harktest, Hark's API server for Go tests, with a
+// real kube-apiserver.
 //
 // The scenarios in testdata are requests that are sent to both servers. The
 // test fails if the transcripts of the responses differ. The accepted
 // differences are in testdata/differences.txt, with their reasons.
 //
 // Another test sends random sequences of writes, with several field managers.
-// HARK_SEED and -sequences choose them.
+// The environment variable HARK_SEED sets their seed, and the flag -sequences
+// their number.
 //
 // Some values always differ between two servers: uids, times and random names.
 // These are normalized. A resourceVersion is replaced by its rank in the

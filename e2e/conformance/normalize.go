@@ -32,7 +32,8 @@ var (
 	digits     = regexp.MustCompile(`\d+`)
 )
 
-// Patterns for a resourceVersion within a text.
+// Patterns for a resourceVersion within a text. Such a version is not ranked,
+// but replaced by the word VERSION.
 var (
 	versionInError    = regexp.MustCompile(`resource version: \d+( \(\d+\))?|, current: \d+`)
 	versionInConflict = regexp.MustCompile(`(the ResourceVersion in (?:the precondition|record) )\(\d+\)`)
@@ -49,8 +50,9 @@ var (
 	retryTime     = regexp.MustCompile(`retry after [0-9.]+s`)
 )
 
-// normalize rewrites a transcript in place. replace holds pairs of a text and
-// its placeholder.
+// normalize rewrites a transcript in place. replace holds further texts that
+// differ between runs, such as the scenario's namespace, each followed by its
+// placeholder.
 func (t *transcript) normalize(replace []string) {
 	n := &normalizer{names: strings.NewReplacer(replace...), uids: map[string]string{}}
 	for _, a := range t.answers {
@@ -95,10 +97,14 @@ func (n *normalizer) collectVersions(doc any) {
 // server's history, as in lists and bookmarks, and not the version of an
 // object. Writes of other clients change such versions.
 func isListOrBookmark(object map[string]any) bool {
+	// Every stored object has a UID, and lists and bookmarks have none.
 	meta, _ := object["metadata"].(map[string]any)
 	return meta["uid"] == nil
 }
 
+// parseVersion returns the number in a resourceVersion field. It returns false
+// if the field is missing, is not a number, or is "0", which names no
+// particular version.
 func parseVersion(v any) (uint64, bool) {
 	s, _ := v.(string)
 	n, err := strconv.ParseUint(s, 10, 64)
@@ -106,11 +112,13 @@ func parseVersion(v any) (uint64, bool) {
 }
 
 // normalizeValue rewrites a JSON value, and returns the result. key is the name
-// of the field that holds the value, or that holds its list.
+// of the field that holds the value. The items of a list get the key of that
+// list.
 func (n *normalizer) normalizeValue(value any, key string) any {
 	switch x := value.(type) {
 	case []any:
-		// The server sorts these by time, which differs between runs.
+		// The server sorts the entries of managedFields by their times, so
+		// their order differs between runs.
 		if key == "managedFields" {
 			slices.SortStableFunc(x, compareManagers)
 		}
@@ -135,7 +143,7 @@ func (n *normalizer) normalizeObject(object map[string]any) {
 	for _, key := range slices.Sorted(maps.Keys(object)) {
 		value := object[key]
 		switch {
-		case uidText.MatchString(key): // as in managedFields
+		case uidText.MatchString(key): // managedFields identify an owner by its UID
 			delete(object, key)
 			object[n.normalizeText(key)] = n.normalizeValue(value, "")
 		case key == "metadata":
@@ -156,6 +164,9 @@ func (n *normalizer) normalizeMetadata(object map[string]any) {
 	}
 
 	if version, ok := parseVersion(meta["resourceVersion"]); ok {
+		// older counts the objects' versions below this one. Ranks count from
+		// 1. A list or a bookmark is named after the newest object version that
+		// it includes.
 		older, found := slices.BinarySearch(n.versions, version)
 		switch {
 		case !isListOrBookmark(object):
@@ -176,13 +187,15 @@ func (n *normalizer) normalizeField(text, key string) string {
 		return "ADDRESS"
 	case key == "continue" && text != "":
 		return "TOKEN"
-	case key == "cells" && ageCell.MatchString(text):
+	case key == "cells" && ageCell.MatchString(text): // in a row of a Table
 		return "AGE"
 	}
 	return n.normalizeText(text)
 }
 
-// normalizeText rewrites a text within a document.
+// normalizeText replaces the varying parts of any text, such as a string in a
+// document or a header. It gives each UID that it has not seen yet the next
+// number.
 func (n *normalizer) normalizeText(s string) string {
 	s = n.names.Replace(s)
 	s = timeText.ReplaceAllString(s, "TIME")

@@ -13,15 +13,16 @@ import (
 	"time"
 )
 
-// stepTimeout ends a step that hangs, so that the test can name it. A bookmark can
-// take more than a minute.
+// stepTimeout limits each step, so that a step that hangs fails with its line
+// number instead of blocking the whole test. It is this long because a READ can
+// wait more than a minute for a bookmark.
 const stepTimeout = 2 * time.Minute
 
-// userAgent is the player's user agent. The server uses its first word as field
-// manager.
+// userAgent is the player's user agent. A server takes the part before the
+// slash as the field manager of writes that name none.
 const userAgent = "conformance/1.0"
 
-// server is one of the two compared servers.
+// server is one of the two compared servers: harktest or a real kube-apiserver.
 type server struct {
 	url        string
 	client     *http.Client
@@ -36,16 +37,19 @@ type player struct {
 	home   string // the directory in which commands run
 	bin    string // a directory with kubectl
 
-	// What steps leave behind for later ones, by name.
-	vars    map[string]string
+	// vars holds the values of the variables by name, without the braces. It
+	// starts with the predefined ones, and each "let" line sets one.
+	vars map[string]string
+	// watches holds the watches that WATCH steps have opened, by name.
 	watches map[string]*watch
 }
 
 // variable matches the use of a variable, such as {ns}.
 var variable = regexp.MustCompile(`\{[a-z][a-z0-9]*\}`)
 
-// expandVariables replaces the variables of a text. Other words in braces stay,
-// because bodies contain them too.
+// expandVariables replaces the variables in text by their values. A word in
+// braces that names no variable stays as it is, because it may be an ordinary
+// part of a body or a command.
 func (p *player) expandVariables(text string) string {
 	return variable.ReplaceAllStringFunc(text, func(name string) string {
 		if value, ok := p.vars[name[1:len(name)-1]]; ok {
@@ -55,8 +59,10 @@ func (p *player) expandVariables(text string) string {
 	})
 }
 
-// play runs the steps. If a step gets no response, or the response lacks a
-// field that a "let" names, it returns an error and the transcript so far.
+// play runs the steps in order, and closes the watches that they leave open. A
+// response with an error status is an answer like any other. If a step cannot
+// be run, gets no response, or its response lacks a field that a "let" names,
+// play returns an error and the transcript so far.
 func (p *player) play(ctx context.Context, steps []step) (*transcript, error) {
 	defer func() {
 		for _, w := range p.watches {
@@ -86,6 +92,7 @@ func (p *player) play(ctx context.Context, steps []step) (*transcript, error) {
 	return t, nil
 }
 
+// runStep runs one step within stepTimeout, and returns the server's answer.
 func (p *player) runStep(ctx context.Context, s *step) (*answer, error) {
 	timedOut := fmt.Errorf("no response within %v", stepTimeout)
 	ctx, cancel := context.WithTimeoutCause(ctx, stepTimeout, timedOut)
@@ -140,7 +147,9 @@ func newAnswer(response *http.Response, body []byte) (*answer, error) {
 	return a, nil
 }
 
-// send sends a step's headers and body.
+// send sends a request with the headers and the body of a step. It expands the
+// variables in the path and the body, and fails if the path uses an undefined
+// one. The caller must close the body of the response.
 func (p *player) send(ctx context.Context, method, path string, s *step) (*http.Response, error) {
 	path = p.expandVariables(path)
 	if unknown := variable.FindString(path); unknown != "" {
@@ -167,7 +176,8 @@ func (p *player) send(ctx context.Context, method, path string, s *step) (*http.
 	return p.server.client.Do(request)
 }
 
-// runCommand runs a command and returns its output and exit status.
+// runCommand runs a "$" step in a shell whose kubectl talks to p.server. The
+// answer has the command's exit status, and its standard output and error.
 func (p *player) runCommand(ctx context.Context, s *step) (*answer, error) {
 	cmd := exec.CommandContext(ctx, "sh", "-c", p.expandVariables(s.target))
 	cmd.Env = append(os.Environ(),

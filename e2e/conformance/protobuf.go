@@ -13,12 +13,15 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 )
 
-// Scenarios and transcripts are always in JSON. If a step uses protobuf, the
-// player converts its request and its response with the functions below.
+// Scenarios and transcripts show objects in JSON, so that people can read them.
+// If the headers of a step ask for protobuf, the functions in this file convert
+// the body of its request to protobuf, and that of its response back. They know
+// only the built-in kinds. The events of a READ step are not converted.
 
 const protobufType = "application/vnd.kubernetes.protobuf"
 
-// fromJSON converts the JSON of a scenario to the content type of the request.
+// fromJSON converts the body of a request from JSON to protobuf, if contentType
+// asks for that. Otherwise it returns the body unchanged.
 func fromJSON(contentType string, body []byte) ([]byte, error) {
 	if !strings.HasPrefix(contentType, protobufType) {
 		return body, nil
@@ -33,7 +36,8 @@ func fromJSON(contentType string, body []byte) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// toJSON converts a protobuf response to JSON, so that it can be compared.
+// toJSON converts the body of a response to JSON, if contentType says that it
+// is protobuf. Otherwise it returns the body unchanged.
 func toJSON(contentType string, body []byte) ([]byte, error) {
 	if !strings.HasPrefix(contentType, protobufType) || len(body) == 0 {
 		return body, nil
@@ -44,6 +48,7 @@ func toJSON(contentType string, body []byte) ([]byte, error) {
 	return objectToJSON(body)
 }
 
+// objectToJSON converts one object in Kubernetes' protobuf envelope.
 func objectToJSON(data []byte) ([]byte, error) {
 	object, err := runtime.Decode(protobuf.NewSerializer(scheme.Scheme, scheme.Scheme), data)
 	if err != nil {
@@ -52,7 +57,9 @@ func objectToJSON(data []byte) ([]byte, error) {
 	return json.Marshal(object)
 }
 
-// eventsToJSON converts the body of a watch to a sequence of JSON documents.
+// eventsToJSON converts the whole body of a watch to a sequence of JSON
+// documents. In protobuf, that body is a sequence of frames, each of which
+// holds one event and is preceded by its length.
 func eventsToJSON(body []byte) ([]byte, error) {
 	var all []byte
 	for len(body) > 0 {
@@ -86,6 +93,8 @@ func cutFrame(body []byte) (frame, rest []byte, ok bool) {
 	return body[:length], body[length:], true
 }
 
+// eventToJSON converts the watch event in one frame. Unlike the object inside
+// it, the event has no envelope.
 func eventToJSON(frame []byte) ([]byte, error) {
 	var event metav1.WatchEvent
 	if err := event.Unmarshal(frame); err != nil {

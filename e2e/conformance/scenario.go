@@ -24,12 +24,12 @@ type scenario struct {
 
 // step is one request or command of a scenario.
 type step struct {
-	verb    string      // GET, WATCH, READ, "$", …
-	target  string      // a path, a command, or the name of a watch and its count
-	headers [][2]string // pairs of name and value
-	body    string
-	lets    []variableBinding
-	line    int // in its file, counted from 1
+	verb    string            // GET, WATCH, READ, "$", …
+	target  string            // the rest of the first line, such as a path or a command
+	headers [][2]string       // pairs of name and value
+	body    string            // of a request, or the standard input of a command
+	lets    []variableBinding // one for each "let" line
+	line    int               // in its file, counted from 1
 }
 
 // variableBinding stores a field of a step's answer in a variable.
@@ -38,22 +38,24 @@ type variableBinding struct {
 	path []string // keys and indices from the answer's root
 }
 
-var (
-	verbs = []string{
-		"GET", "POST", "PUT", "PATCH", "DELETE", "HEAD", "OPTIONS",
-		"WATCH", "READ", "CLOSE", "COMPACT", "$",
-	}
-	letLine = regexp.MustCompile(`^let ([a-z][a-z0-9]*) = (\S+)$`)
-)
+// verbs are the words with which a step may begin. player.runStep runs them.
+var verbs = []string{
+	"GET", "POST", "PUT", "PATCH", "DELETE", "HEAD", "OPTIONS",
+	"WATCH", "READ", "CLOSE", "COMPACT", "$",
+}
 
-// parseScenarios reads a scenario file.
+// letLine matches "let name = path". It accepts the same names as the pattern
+// variable, which finds their uses.
+var letLine = regexp.MustCompile(`^let ([a-z][a-z0-9]*) = (\S+)$`)
+
+// parseScenarios parses the text of a scenario file. An error names the line.
 func parseScenarios(text string) ([]scenario, error) {
 	var all []scenario
 	inStep := false // whether the next line continues a step
 	for i, line := range strings.Split(text, "\n") {
-		name, begins := strings.CutPrefix(line, "=== ")
+		name, beginsScenario := strings.CutPrefix(line, "=== ")
 		switch {
-		case begins:
+		case beginsScenario:
 			if slices.ContainsFunc(all, func(s scenario) bool { return s.name == name }) {
 				return nil, fmt.Errorf("line %d: the file already has a scenario of that name", i+1)
 			}
@@ -88,6 +90,8 @@ func parseStep(line string) (step, error) {
 	if !slices.Contains(verbs, verb) {
 		return step{}, fmt.Errorf("unknown verb %q; want one of %s", verb, strings.Join(verbs, ", "))
 	}
+	// Report malformed arguments now, before any server is asked. readEvents
+	// parses them again.
 	if verb == "READ" {
 		if _, _, err := parseReadArguments(target); err != nil {
 			return step{}, err
@@ -105,7 +109,8 @@ func parseReadArguments(target string) (name string, count int, err error) {
 }
 
 // addLine adds a further line to a step: a header, a "let", or a part of the
-// body. Headers must precede the body.
+// body. Once the body has begun, a line that looks like a header belongs to the
+// body.
 func (s *step) addLine(line string) {
 	if header, found := strings.CutPrefix(line, "+ "); found && s.body == "" {
 		name, value, _ := strings.Cut(header, ": ")

@@ -64,9 +64,8 @@ func (a *answer) setBody(body []byte) {
 	a.text = string(body)
 }
 
-// lines formats the transcript. For each step it returns the step's first line,
-// then the lines of the answer. Each leaf of a document is a line with its full
-// path, so that a line can be compared on its own.
+// lines formats the transcript. Each line begins with the line number of its
+// step, so that a difference can be traced to the scenario file.
 func (t *transcript) lines() []string {
 	var all []string
 	for _, a := range t.answers {
@@ -77,6 +76,10 @@ func (t *transcript) lines() []string {
 	return all
 }
 
+// lines formats the step and its answer. Each leaf of a JSON document becomes a
+// line with its full path, so that a line can be compared, or ignored, on its
+// own. If there are several documents, the paths begin with the document's
+// index.
 func (a *answer) lines() []string {
 	all := []string{a.step, a.status}
 	all = append(all, a.headers...)
@@ -120,9 +123,10 @@ func appendLeaves(lines []string, path string, value any) []string {
 	return append(lines, path+" = "+string(leaf))
 }
 
-// itemName returns the name of a list item in a path: its index, or in discovery
-// its own name. With an index there, one missing item would change the paths of
-// all later ones.
+// itemName returns the name that stands for the i-th item of the list at path.
+// That is usually the index. But the resources in a discovery document go by
+// their own names, because with indexes, one resource that a server lacks would
+// change the paths of all later ones.
 func itemName(path string, i int, item any) string {
 	if !strings.HasSuffix(path, "resources") {
 		return fmt.Sprint(i)
@@ -137,31 +141,33 @@ func itemName(path string, i int, item any) string {
 	return fmt.Sprint(i)
 }
 
-// field returns the text of a field of the answer's first document.
+// field returns the text of a field in the answer's first document. path holds
+// the keys and list indexes that lead to the field. It fails if the field is
+// missing or null.
 func (a *answer) field(path []string) (string, error) {
 	if len(a.docs) == 0 {
 		return "", fmt.Errorf("the response is not JSON: %s", a.text)
 	}
 
-	at := a.docs[0]
+	value := a.docs[0]
 	for _, key := range path {
-		switch x := at.(type) {
+		switch x := value.(type) {
 		case map[string]any:
-			at = x[key]
+			value = x[key]
 		case []any:
 			var i int
 			if _, err := fmt.Sscan(key, &i); err != nil || i >= len(x) {
 				return "", fmt.Errorf("no item %s in a list of %d", key, len(x))
 			}
-			at = x[i]
+			value = x[i]
 		default:
-			at = nil
+			value = nil
 		}
 	}
 
-	if at == nil {
+	if value == nil {
 		document := strings.Join(appendLeaves(nil, "", a.docs[0]), "\n")
 		return "", fmt.Errorf("the response has no %s: %s", strings.Join(path, "/"), document)
 	}
-	return fmt.Sprint(at), nil
+	return fmt.Sprint(value), nil
 }

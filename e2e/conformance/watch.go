@@ -9,20 +9,24 @@ import (
 	"strings"
 )
 
-// watch is a response that stays open across the steps of a scenario, so that
-// other steps can cause events between those that read them.
+// watch is a watch request that stays open across the steps of a scenario. A
+// WATCH step opens it, other steps then cause events, and a READ step reads
+// those events. The player closes it at a CLOSE step, when a later WATCH reuses
+// its name, or when the scenario ends.
 type watch struct {
-	cancel context.CancelFunc
-	body   io.ReadCloser
-	events *json.Decoder
+	cancel context.CancelFunc // ends the request
+	body   io.ReadCloser      // of the response
+	events *json.Decoder      // reads from body
 }
 
+// close ends the request and releases its connection.
 func (w *watch) close() {
 	w.cancel()
-	_ = w.body.Close() // it was cancelled
+	_ = w.body.Close() // an error says nothing about the server under test
 }
 
-// openWatch opens a watch: "WATCH name path". It stays open after the step.
+// openWatch runs the step "WATCH name path". The answer has the status and the
+// headers of the response, whether or not the server has accepted the watch.
 func (p *player) openWatch(ctx context.Context, s *step) (*answer, error) {
 	name, path, _ := strings.Cut(s.target, " ")
 
@@ -47,10 +51,13 @@ func (p *player) openWatch(ctx context.Context, s *step) (*answer, error) {
 		body:   response.Body,
 		events: json.NewDecoder(response.Body),
 	}
+
+	// The answer gets no body, because the events are left for READ steps.
 	return newAnswer(response, nil)
 }
 
-// readEvents reads events of a watch: "READ name count".
+// readEvents runs the step "READ name count". It blocks until that many events
+// have arrived, and fails if the watch or ctx ends first.
 func (p *player) readEvents(ctx context.Context, s *step) (*answer, error) {
 	name, count, err := parseReadArguments(s.target)
 	if err != nil {
@@ -78,7 +85,7 @@ func (p *player) readEvents(ctx context.Context, s *step) (*answer, error) {
 	return a, ctx.Err()
 }
 
-// closeWatch closes a watch: "CLOSE name".
+// closeWatch runs the step "CLOSE name".
 func (p *player) closeWatch(s *step) (*answer, error) {
 	w := p.watches[s.target]
 	if w == nil {

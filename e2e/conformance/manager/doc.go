@@ -1,3 +1,3 @@
-// Package manager tests that an unmodified controller-runtime manager works with
-// harktest. It contains only tests.
+// Package manager tests that an unmodified controller-runtime manager works
+// with harktest, Hark's API server for Go tests. It contains only tests.
 package manager

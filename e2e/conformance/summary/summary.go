@@ -1,5 +1,6 @@
-// Package summary is the controller of Hark's examples/internal/summary,
-// written with controller-runtime. Both pass the same test.
+// Package summary is the example controller of examples/internal/summary,
+// written with controller-runtime instead of Hark. Both versions must pass the
+// test in internal/testing/summarytest, which runs on harktest.
 package summary
 
 import (
@@ -18,27 +19,28 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 )
 
-// name is the name of the controller and of its ConfigMaps.
-const name = "summary"
+// summaryName is the name of the controller and of its ConfigMaps.
+const summaryName = "summary"
 
-// Reconciler maintains a ConfigMap for each namespace, which maps the names of
-// its Services to their numbers of ready Pods.
+// Reconciler maintains a summary for each namespace. The summary is a ConfigMap
+// with an entry for each Service that has a selector, whose value is the number
+// of ready Pods that the Service selects.
 type Reconciler struct{ client.Client }
 
 // SetupWithManager adds the controller to a manager.
 func (r *Reconciler) SetupWithManager(manager ctrl.Manager) error {
 	isSummary := predicate.NewPredicateFuncs(func(o client.Object) bool {
-		return o.GetName() == name
+		return o.GetName() == summaryName
 	})
 	return ctrl.NewControllerManagedBy(manager).
-		Named(name).
+		Named(summaryName).
 		For(&corev1.ConfigMap{}, builder.WithPredicates(isSummary)).
 		Watches(&corev1.Service{}, handler.EnqueueRequestsFromMapFunc(toSummary)).
 		Watches(&corev1.Pod{}, handler.EnqueueRequestsFromMapFunc(toSummary)).
 		Complete(r)
 }
 
-// Reconcile updates one summary.
+// Reconcile creates or updates the summary of the request's namespace.
 func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
 	data, err := r.readyPods(ctx, request.Namespace)
 	if err != nil {
@@ -46,7 +48,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 	}
 
 	summary := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: request.Namespace, Name: name},
+		ObjectMeta: metav1.ObjectMeta{Namespace: request.Namespace, Name: summaryName},
 	}
 	_, err = controllerutil.CreateOrUpdate(ctx, r.Client, summary, func() error {
 		summary.Data = data
@@ -57,11 +59,12 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 
 // toSummary returns a request for the summary of the object's namespace.
 func toSummary(_ context.Context, object client.Object) []ctrl.Request {
-	key := types.NamespacedName{Namespace: object.GetNamespace(), Name: name}
+	key := types.NamespacedName{Namespace: object.GetNamespace(), Name: summaryName}
 	return []ctrl.Request{{NamespacedName: key}}
 }
 
-// readyPods returns the number of ready Pods of each Service that selects Pods.
+// readyPods returns the data of a namespace's summary: the number of ready
+// Pods, by the name of the Service.
 func (r *Reconciler) readyPods(ctx context.Context, namespace string) (map[string]string, error) {
 	var services corev1.ServiceList
 	if err := r.List(ctx, &services, client.InNamespace(namespace)); err != nil {
@@ -70,6 +73,8 @@ func (r *Reconciler) readyPods(ctx context.Context, namespace string) (map[strin
 
 	data := map[string]string{}
 	for _, service := range services.Items {
+		// A Service without a selector selects no Pods, but a list with an
+		// empty selector would return all of them.
 		if len(service.Spec.Selector) == 0 {
 			continue
 		}
