@@ -51,8 +51,9 @@ func (o BuildOptions) BinDir() (string, error) {
 }
 
 // Build builds etcd and kube-apiserver if they are missing, and returns their
-// directory. One process builds at a time. Build fails if the go command fails
-// or ctx ends; finished binaries stay.
+// directory. Several processes may call it at once: a file lock lets only one
+// of them build at a time. Build fails if the go command fails or ctx ends. The
+// binaries that were finished by then are kept for the next call.
 func Build(ctx context.Context, o BuildOptions) (dir string, err error) {
 	return build(ctx, o, serverBinaries)
 }
@@ -60,8 +61,13 @@ func Build(ctx context.Context, o BuildOptions) (dir string, err error) {
 // build is like Build, for any set of binaries.
 func build(ctx context.Context, o BuildOptions, wanted []binary) (string, error) {
 	dir, err := o.BinDir()
-	if err != nil || len(missingBinaries(dir, wanted)) == 0 {
-		return dir, err
+	if err != nil {
+		return "", err
+	}
+
+	// This needs no lock, because a binary appears in dir only when it is complete.
+	if len(missingBinaries(dir, wanted)) == 0 {
+		return dir, nil
 	}
 
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -70,8 +76,10 @@ func build(ctx context.Context, o BuildOptions, wanted []binary) (string, error)
 	o.Progress = cmp.Or(o.Progress, io.Writer(os.Stderr))
 	fmt.Fprintln(o.Progress, "cluster: the first build takes about 10 minutes on 2 cores:", dir)
 
+	// TryLockContext keeps trying until it has the lock or ctx ends.
+	const retryDelay = 100 * time.Millisecond
 	lock := flock.New(filepath.Join(dir, "lock"))
-	if _, err := lock.TryLockContext(ctx, 100*time.Millisecond); err != nil {
+	if _, err := lock.TryLockContext(ctx, retryDelay); err != nil {
 		return "", fmt.Errorf("cluster: waiting for the build lock: %w", err)
 	}
 	defer lock.Close()
@@ -79,6 +87,8 @@ func build(ctx context.Context, o BuildOptions, wanted []binary) (string, error)
 	// Look again, because another process may have built some while we waited.
 	for _, target := range missingBinaries(dir, wanted) {
 		if err := o.buildBinary(ctx, dir, target); err != nil {
+			// If ctx has ended, err only says that the go command was
+			// interrupted.
 			cause := cmp.Or(context.Cause(ctx), err)
 			return "", fmt.Errorf("cluster: building %s: %w", target.name, cause)
 		}
@@ -95,7 +105,7 @@ func missingBinaries(dir string, wanted []binary) []binary {
 }
 
 // buildBinary builds a binary in a temporary directory and moves it into dir.
-// The caller holds the build lock.
+// For kwok it also writes stagesFile. The caller holds the build lock.
 func (o BuildOptions) buildBinary(ctx context.Context, dir string, target binary) error {
 	work := filepath.Join(dir, "work")
 	defer os.RemoveAll(work)
@@ -111,7 +121,9 @@ func (o BuildOptions) buildBinary(ctx context.Context, dir string, target binary
 		return err
 	}
 
-	// The rename comes last, because a binary in dir counts as complete.
+	// kwok cannot run without its stages, and a binary in dir counts as a
+	// complete build. So the stages are written before the binary is moved
+	// there.
 	if target.name == kwokBinary.name {
 		if err := o.writeKwokStages(ctx, work, dir); err != nil {
 			return err
@@ -146,7 +158,9 @@ func (o BuildOptions) goCommand(ctx context.Context, dir string, args ...string)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = 5 * time.Second
 
-	// Override those settings of the user that would change the binaries.
+	// The user's GOFLAGS, workspace or cross-compilation target would change
+	// the binaries without changing their cacheKey, so they are overridden.
+	// Other settings, such as GOPROXY, still apply.
 	cmd.Env = append(cmd.Environ(), "GOFLAGS=-mod=readonly", "GOWORK=off", "GO111MODULE=on",
 		"GOOS="+runtime.GOOS, "GOARCH="+runtime.GOARCH)
 	return cmd

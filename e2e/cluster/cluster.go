@@ -32,11 +32,11 @@ const (
 type Options struct {
 	// Build configures the build of missing binaries.
 	Build BuildOptions
-	// Servers is a directory with another kube-apiserver and etcd. Nothing is
-	// built for them.
+	// Servers is a directory with a kube-apiserver and an etcd to run instead
+	// of the built ones. If it is set and Nodes is 0, nothing is built.
 	Servers string
-	// Nodes is the number of kwok nodes. With nodes, the scheduler and the
-	// controllers run too.
+	// Nodes is the number of nodes, which kwok simulates. If it is positive,
+	// kube-scheduler and kube-controller-manager run too.
 	Nodes int
 	// APIServerArgs override the flags of kube-apiserver. Each has the form
 	// --name=value.
@@ -58,7 +58,7 @@ func (o Options) binaries() []binary {
 type Cluster struct {
 	// The processes.
 	plane       envtest.ControlPlane // etcd and kube-apiserver
-	controllers []*exec.Cmd          // all others; empty without nodes
+	controllers []*exec.Cmd          // controller manager, scheduler and kwok, if there are nodes
 
 	// Their files.
 	dir string   // holds the certificates, the kubeconfig and the log
@@ -105,6 +105,8 @@ func New(ctx context.Context, o Options) (*Cluster, error) {
 	}
 
 	if err := c.start(ctx, bin, o); err != nil {
+		// Read the log first, because Close removes it. If the log cannot be
+		// read, the error just quotes nothing.
 		log, _ := os.ReadFile(c.LogPath())
 		tail := log[max(0, len(log)-logTailBytes):]
 		return nil, errors.Join(fmt.Errorf("cluster: %w\n%s", err, tail), c.Close())
@@ -126,7 +128,8 @@ func (c *Cluster) start(ctx context.Context, bin string, o Options) error {
 	return nil
 }
 
-// startServers starts etcd and kube-apiserver from the directory bin.
+// startServers starts etcd and kube-apiserver from the directory bin. args are
+// the Options.APIServerArgs.
 func (c *Cluster) startServers(bin string, args []string) error {
 	c.plane.Etcd = &envtest.Etcd{
 		Path:         filepath.Join(bin, etcdBinary.name),
@@ -142,7 +145,11 @@ func (c *Cluster) startServers(bin string, args []string) error {
 		CertDir:      c.dir, // so that a restart keeps the certificates
 	}
 
-	// The first two flags let the server run on a machine without a route.
+	// By default the server advertises the address of the machine's default
+	// route, and fails if there is none. A loopback address is not valid as an
+	// endpoint of the Service "kubernetes", so the second flag turns those
+	// endpoints off. The third makes a stopping server end its open watches,
+	// which would otherwise delay the shutdown.
 	flags := c.plane.APIServer.Configure().
 		Set("advertise-address", "127.0.0.1").
 		Set("endpoint-reconciler-type", "none").
@@ -174,8 +181,10 @@ func (c *Cluster) connectAsAdmin(ctx context.Context) error {
 		return err
 	}
 
-	writeErr := os.WriteFile(c.KubeconfigPath(), kubeconfig, 0o600)
-	return errors.Join(writeErr, poll(ctx, c.checkReady))
+	if err := os.WriteFile(c.KubeconfigPath(), kubeconfig, 0o600); err != nil {
+		return err
+	}
+	return poll(ctx, c.checkReady)
 }
 
 // checkReady returns an error unless the API server is ready and has created
@@ -189,12 +198,17 @@ func (c *Cluster) checkReady(ctx context.Context) error {
 // poll calls check until it returns nil. If the timeout passes or ctx ends
 // first, the error includes the last result of check.
 func poll(ctx context.Context, check func(context.Context) error) error {
+	const (
+		interval  = 50 * time.Millisecond
+		immediate = true // do not wait before the first check
+	)
+
 	var last error
 	passes := func(ctx context.Context) (bool, error) {
 		last = check(ctx)
 		return last == nil, nil
 	}
-	err := wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, timeout, true, passes)
+	err := wait.PollUntilContextTimeout(ctx, interval, timeout, immediate, passes)
 	return errors.Join(err, last)
 }
 
@@ -208,8 +222,10 @@ func (c *Cluster) KubeconfigPath() string { return filepath.Join(c.dir, "kubecon
 // LogPath returns the log file of the servers, which exists until Close.
 func (c *Cluster) LogPath() string { return filepath.Join(c.dir, "log") }
 
-// Kubeconfig returns a kubeconfig for a user, to whom RBAC applies. It fails if
-// no certificate can be issued.
+// Kubeconfig issues a client certificate for a user in the given groups, and
+// returns a kubeconfig with it. The user has only the permissions that RBAC
+// grants to that name and those groups. It fails if no certificate can be
+// issued.
 func (c *Cluster) Kubeconfig(name string, groups ...string) ([]byte, error) {
 	user, err := c.plane.AddUser(envtest.User{Name: name, Groups: groups}, &rest.Config{})
 	if err != nil {
@@ -231,11 +247,12 @@ func (c *Cluster) RestartAPIServer(ctx context.Context) error {
 	return poll(ctx, c.checkReady)
 }
 
-// Close ends the servers and removes their files. It returns the errors of both.
+// Close stops all processes of the control plane and removes their files. It
+// attempts every step even if one fails, and returns the errors joined.
 func (c *Cluster) Close() error {
 	for _, cmd := range c.controllers {
-		_ = cmd.Process.Kill() // fails only if it has ended
-		_ = cmd.Wait()
+		_ = cmd.Process.Kill() // fails only if the process has already ended
+		_ = cmd.Wait()         // reports the kill as an error
 	}
 	return errors.Join(c.plane.Stop(), c.log.Close(), os.RemoveAll(c.dir))
 }

@@ -8,8 +8,13 @@
 // directory. The first build takes longer than go test waits by default, so run
 // "hark-cluster build" first.
 //
-// The ServiceAccount admission plugin is off, and the service "kubernetes" has
-// no endpoints. kwok takes the place of kubelets, so pods have no processes,
-// logs or exec. All users of the machine can reach etcd on loopback. The
-// servers outlive a process that ends without Close.
+// The control plane differs from a production cluster in these ways:
+//
+//   - The ServiceAccount admission plugin is off by default.
+//   - The Service "kubernetes" has no endpoints.
+//   - There are no kubelets. kwok (https://kwok.sigs.k8s.io) simulates them, so
+//     pods have no processes, logs or exec.
+//   - All users of the machine can reach etcd on the loopback interface.
+//
+// If a process ends without calling [Cluster.Close], its servers keep running.
 package cluster

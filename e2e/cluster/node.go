@@ -11,9 +11,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// startControllersAndNodes starts the controllers, creates the nodes and waits
-// until they accept pods. kwok makes them ready, and the controllers remove the
-// taint of a new node.
+// startControllersAndNodes starts the controllers, creates count nodes and
+// waits until they accept pods. That takes two steps: kwok, which simulates the
+// kubelets, marks a node as ready, and the controller manager then removes the
+// not-ready taint that a new node gets.
 func (c *Cluster) startControllersAndNodes(ctx context.Context, bin string, count int) error {
 	if err := c.startControllers(bin); err != nil {
 		return err
@@ -31,6 +32,9 @@ func (c *Cluster) startControllersAndNodes(ctx context.Context, bin string, coun
 // startControllers starts the controller manager, the scheduler and kwok from
 // the directory bin. They run until Close.
 func (c *Cluster) startControllers(bin string) error {
+	// Each program runs only once, so it needs no leader election.
+	// --secure-port=0 turns off its HTTPS server, whose fixed port would keep
+	// two clusters from running on one machine.
 	argsByProgram := map[string][]string{
 		managerBinary.name: {
 			"--leader-elect=false", "--secure-port=0",
@@ -46,6 +50,9 @@ func (c *Cluster) startControllers(bin string) error {
 	for name, args := range argsByProgram {
 		args = append(args, "--kubeconfig="+c.KubeconfigPath())
 		cmd := exec.Command(filepath.Join(bin, name), args...)
+		// The programs get an environment of their own, so that neither the
+		// user's variables nor the files in the user's home directory configure
+		// them.
 		cmd.Env = []string{"HOME=" + c.dir}
 		cmd.Stderr = c.log
 		if err := cmd.Start(); err != nil {
@@ -92,7 +99,8 @@ func newNode(i int) *corev1.Node {
 	}
 }
 
-// checkNodeSchedulable returns the reason why a node does not accept pods, or nil.
+// checkNodeSchedulable returns an error unless the node is ready and has no
+// taints.
 func checkNodeSchedulable(node *corev1.Node) error {
 	if len(node.Spec.Taints) > 0 {
 		return fmt.Errorf("node %s has the taint %s", node.Name, node.Spec.Taints[0].Key)

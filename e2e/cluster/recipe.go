@@ -14,14 +14,16 @@ import (
 	"strings"
 )
 
-// recipes holds a module with go.mod and go.sum for each group of binaries. The
-// files end in .txt, because the go command excludes a directory with a go.mod
-// from the surrounding module.
+// recipes holds the recipes from which the control plane is built. A recipe is
+// a small Go module whose go.mod and go.sum pin the sources of one project:
+// Kubernetes, etcd or kwok. Its files end in .txt, because the go command
+// excludes a directory with a go.mod from the surrounding module, which then
+// could not embed it.
 //
 //go:embed recipe
 var recipes embed.FS
 
-// Versions lists the releases that Build builds.
+// Versions lists the releases from which the control plane is built.
 type Versions struct {
 	Kubernetes string // k8s.io/kubernetes, such as "v1.37.2"
 	Etcd       string // go.etcd.io/etcd/server/v3
@@ -37,7 +39,8 @@ func BuiltVersions() Versions {
 	}
 }
 
-// requiredVersion returns the version of a module in a recipe's go.mod.
+// requiredVersion returns the version of a module in a recipe's go.mod. It
+// panics if the recipe does not require the module.
 func requiredVersion(recipe, module string) string {
 	data := mustRead(recipes, path.Join("recipe", recipe, "go.mod.txt"))
 	for line := range strings.Lines(string(data)) {
@@ -51,14 +54,15 @@ func requiredVersion(recipe, module string) string {
 
 // binary describes one program of the control plane and its build.
 type binary struct {
-	name    string
-	recipe  string   // directory in recipes
-	pkg     string   // argument of go build
-	ldflags []string // beyond -s -w
+	name    string   // of the executable file
+	recipe  string   // the name of its directory in recipes
+	pkg     string   // the main package, as an argument of go build
+	ldflags []string // further linker flags; see buildArgs
 }
 
-// The programs in the order of building. The longest build comes first, because
-// the next two reuse its packages.
+// The programs of the control plane. The two slices are in the order of
+// building. kube-apiserver, the longest build, comes first, because the other
+// two programs of Kubernetes reuse its compiled packages.
 var (
 	apiserverBinary = kubernetesBinary("kube-apiserver")
 	managerBinary   = kubernetesBinary("kube-controller-manager")
@@ -72,8 +76,9 @@ var (
 
 const kwokModule = "sigs.k8s.io/kwok"
 
-// kubernetesBinary sets the version of a Kubernetes program, as its release build
-// does. Without it the program reports v0.0.0-master.
+// kubernetesBinary describes a program of Kubernetes. Its linker flags set the
+// version, as the release build does. Without them the program would report
+// v0.0.0-master.
 func kubernetesBinary(name string) binary {
 	const pkg = "k8s.io/component-base/version"
 	v := requiredVersion("kubernetes", "k8s.io/kubernetes")
@@ -89,15 +94,19 @@ func kubernetesBinary(name string) binary {
 	}
 }
 
-// buildArgs are the arguments of the go command that builds b into the file out. No flag changes
-// the compiled packages, so the build shares those of the workspace, if the recipe has its versions.
+// buildArgs returns the arguments of the go command that builds b into the file
+// out. They include no flag that affects the compiler. So where a recipe
+// requires the same version of a module as Hark does, the packages come from
+// the same build cache.
 func (b binary) buildArgs(out string) []string {
 	ldflags := strings.Join(append([]string{"-s", "-w"}, b.ldflags...), " ")
 	return []string{"build", "-v", "-buildvcs=false", "-ldflags=" + ldflags, "-o", out, b.pkg}
 }
 
-// cacheKey names the directory of the binaries. It depends on everything that
-// affects them: versions, recipe, flags and platform.
+// cacheKey returns the name of the directory for the binaries. The name changes
+// with the recipes in files, the build flags and the platform, so that binaries
+// are rebuilt after any of these has changed. It does not depend on the version
+// of Go.
 func cacheKey(files fs.FS, goos, goarch string) string {
 	hash := sha256.New()
 	for _, name := range recipeFiles(files) {
@@ -134,7 +143,8 @@ func recipeFiles(files fs.FS) []string {
 	return names
 }
 
-// writeRecipe writes one recipe to dir, under the file names of the go command.
+// writeRecipe copies the files of one recipe into dir, and drops their suffix
+// .txt, so that the go command finds a module there.
 func writeRecipe(recipe, dir string) error {
 	for _, name := range recipeFiles(recipes) {
 		if path.Base(path.Dir(name)) != recipe {
@@ -148,7 +158,7 @@ func writeRecipe(recipe, dir string) error {
 	return nil
 }
 
-// mustRead reads an embedded file.
+// mustRead reads an embedded file. It panics if the file is missing.
 func mustRead(files fs.FS, name string) []byte {
 	data, err := fs.ReadFile(files, name)
 	if err != nil {

@@ -1,5 +1,11 @@
-// Command hark-cluster builds and runs a real control plane on this machine.
-// See package cluster.
+// Command hark-cluster builds and runs a real Kubernetes control plane on this
+// machine:
+//
+//	hark-cluster build
+//	hark-cluster up --nodes 3
+//
+// Run it without arguments to see all subcommands. Package cluster describes
+// the control plane.
 package main
 
 import (
@@ -22,6 +28,9 @@ var errUsage = errors.New(`usage:
                        run a control plane until Ctrl+C; the flags are kube-apiserver's`)
 
 func main() {
+	// The servers would outlive this process, so each signal that usually ends
+	// it, including that of a closed terminal, leads to an orderly shutdown
+	// instead. The signals stay caught until the process exits.
 	ctx, _ := signal.NotifyContext(context.Background(),
 		os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	if err := run(ctx, os.Args[1:], os.Stdout); err != nil {
@@ -57,8 +66,9 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	return err
 }
 
-// runCluster runs a control plane until ctx ends. It writes only a shell
-// command to out, which points kubectl at the cluster.
+// runCluster runs a control plane until ctx ends. It writes a shell command
+// that points kubectl at the cluster to out, and its message for the user to
+// standard error.
 func runCluster(ctx context.Context, args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("up", flag.ExitOnError)
 	nodes := flags.Int("nodes", 1, "kwok nodes; with 0, only etcd and kube-apiserver run")
