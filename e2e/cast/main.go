@@ -47,7 +47,8 @@ type line struct {
 	text string        // with its escape sequences
 }
 
-// recordCommand runs a command and returns its output on stdout.
+// recordCommand runs a command and returns the lines of its standard output.
+// Its standard error is passed through, and is not recorded.
 func recordCommand(cmd *exec.Cmd) ([]line, error) {
 	cmd.Stderr = os.Stderr
 	stdout, err := cmd.StdoutPipe()
@@ -109,6 +110,8 @@ func renderSVG(lines []line) []byte {
 			class = ` class="p"`
 		}
 		y := margin + i*lineHeight + baseline
+		// The animation begins with the first line, however long the program
+		// took to start.
 		delay := l.at - lines[0].at
 		fmt.Fprintf(&b, `<text%s x="%d" y="%d" style="animation-delay:%.1fs">%s</text>`+"\n",
 			class, margin, y, delay.Seconds(), colorSpans(l.text))
@@ -122,7 +125,8 @@ func renderSVG(lines []line) []byte {
 var escape = regexp.MustCompile("\x1b\\[([0-9;]*)m")
 
 // colorSpans converts a line to SVG, with a tspan for each coloured part. A
-// colour lasts until the next escape sequence.
+// colour lasts until the next escape sequence or the end of the line. Other
+// styles, such as bold, are dropped.
 func colorSpans(text string) string {
 	pieces := escape.Split(text, -1) // one more than there are sequences
 
@@ -138,10 +142,13 @@ func colorSpans(text string) string {
 	return b.String()
 }
 
-// colorCode matches the codes that set the colour of text. Their last digit is
-// an index into colors.
+// colorCode matches the codes that set the colour of text: 30 to 37, and 90 to
+// 97 for the bright variants, which are drawn alike. Their last digit is an
+// index into colors.
 var colorCode = regexp.MustCompile(`^[39][0-7]$`)
 
+// colors holds the eight colours of a terminal, in the order of their codes.
+// Black is drawn as grey, so that it shows on the dark background.
 var colors = [...]string{
 	"#8b949e", "#ff7b72", "#7ee787", "#e3b341", // grey, red, green, yellow
 	"#79c0ff", "#d2a8ff", "#56d4dd", "#e6edf3", // blue, magenta, cyan, white
