@@ -1,8 +1,16 @@
-// Package forms tests that informers and controllers behave alike, however their namespaces are chosen, and in whichever
-// form they keep objects. It uses only the public API, on harktest in virtual time.
+// Package forms tests that informers and controllers behave alike, however
+// their namespaces are chosen and however they store objects. It contains only
+// tests, which use Hark's public API against harktest, in virtual time.
 //
-// Each test is one behaviour. It runs for each user, scope and form of table_test.go to which it applies, so a new
-// scope or form needs only a row there. To run one combination:
+// Each test checks one behaviour, and runs for every combination of the
+// following to which that behaviour applies:
+//
+//   - a user: the code that gets the objects, such as an event handler;
+//   - a scope: how the namespaces are chosen, such as by a label selector;
+//   - a form: how the cache keeps the objects, such as on demand.
+//
+// table_test.go lists them, so a new scope or form needs only a row there. To
+// run one combination:
 //
 //	go test ./e2e/forms -run TestChanges/reader/selector/on_demand
 package forms
