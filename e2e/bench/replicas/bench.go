@@ -25,8 +25,8 @@ type bench struct {
 
 	// The results so far.
 	table    string
-	runs     int // reconciles of probes
-	overlaps int // those that overlapped with one in another process
+	runs     int // reconciles of the probe pods; see probeRun
+	overlaps int // those that overlapped with one of the same pod in another process
 }
 
 // printf appends text to the table, and prints it.
@@ -36,6 +36,8 @@ func (b *bench) printf(format string, values ...any) {
 	fmt.Fprint(b.out, text)
 }
 
+// addRow appends a row to the table, and prints it. what is the first column,
+// and the other arguments are formatted into the second.
 func (b *bench) addRow(what, format string, values ...any) {
 	b.printf("| %s | %s |\n", what, fmt.Sprintf(format, values...))
 }
@@ -44,21 +46,24 @@ func formatBytes(n float64) string { return report.Format(n, report.Bytes) }
 
 func formatTime(d time.Duration) string { return report.Format(d.Seconds(), report.Seconds) }
 
-// cluster is a server with pods. The server runs in this process, which does
-// little else.
+// cluster is a harktest server with generated pods. The server runs in this
+// process, which does little else, so the CPU time of the process is about that
+// of the server.
 type cluster struct {
 	*harktest.Server
-	pods    int
+	pods    int                 // how many the server holds
 	sample  []metav1.ObjectMeta // the names of the first pods, at most maxEvents
 	changes int                 // counts the changes, so that each has its own seed
 }
 
-// maxEvents is the number of pods that are changed to measure an event. It is
-// small, because a changed pod takes more memory in the later measurements.
+// maxEvents is the number of pods that are changed to measure the size of a
+// watch event. It is small, because a changed pod takes more memory in the
+// later measurements.
 const maxEvents = 200
 
 // newCluster starts a server, and spreads the pods evenly over its namespaces.
 func newCluster(pods int) (*cluster, error) {
+	// The server must remember all requests, because countLists searches them.
 	server, err := harktest.New(harktest.Options{TLS: true, RequestLimit: 1_000_000})
 	if err != nil {
 		return nil, err
@@ -68,7 +73,9 @@ func newCluster(pods int) (*cluster, error) {
 	for pod := range input.Must(input.Set{Kind: input.Pods, Count: pods}.Objects()) {
 		pod.SetNamespace(fmt.Sprintf("team-%04d", c.pods*namespaces/pods))
 
-		// Choose the probes at even distances among the pods.
+		// Mark a few pods as probes, which the replicas reconcile continuously.
+		// The remainder wraps around once in every pods/probes pods, so the
+		// probes are evenly spaced.
 		if isProbe := c.pods*probes%pods < probes; isProbe {
 			pod.SetAnnotations(map[string]string{probeAnnotation: "true"})
 		}
@@ -97,15 +104,17 @@ func (c *cluster) changeSample(ctx context.Context) error {
 	return nil
 }
 
-// withGroup starts n replicas, calls use when they have settled, and kills them
-// afterwards.
+// withGroup starts n replicas on c, and calls use when they have settled (see
+// group.settle). Afterwards it kills them, and adds their reconciles to b.runs
+// and b.overlaps. Of j, the caller sets only Shards and Divide.
 func (b *bench) withGroup(
 	ctx context.Context, c *cluster, n int, j job, use func(*group) error,
 ) error {
 	return b.withGroupAt(ctx, c.Kubeconfig(), c.pods, n, j, use)
 }
 
-// withGroupAt is like withGroup for any server.
+// withGroupAt is like withGroup for the server of any kubeconfig. pods is the
+// number of pods on that server.
 func (b *bench) withGroupAt(
 	ctx context.Context, kubeconfig []byte, pods, n int, j job, use func(*group) error,
 ) error {

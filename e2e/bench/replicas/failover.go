@@ -18,15 +18,16 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/input"
 )
 
-// failover is the cost of replacing a leader, up to the first reconcile of the
-// standby.
+// failover is the cost of replacing a leader. Both figures end at the first
+// reconcile of the standby, the replica that takes over.
 type failover struct {
 	bytes int64         // all that the standby received since the leader was stopped
 	time  time.Duration // since the standby took the Lease
 }
 
 // failovers is the number of failovers in one measurement. One is not enough,
-// because a real server sends its bookmarks at a random moment.
+// because the new leader waits for a watch bookmark to confirm that its cache
+// is current, and a real server sends that bookmark at a random moment.
 const failovers = 3
 
 // measureFailover measures failovers on harktest.
@@ -52,7 +53,9 @@ func (b *bench) measureRealFailover(ctx context.Context, path string, pods int) 
 	return b.reportFailover(ctx, kubeconfig, pods)
 }
 
-// reportFailover adds a row with the worst results of several failovers.
+// reportFailover runs several failovers with plain leader election, that is,
+// with one shard. It adds a row with the most bytes and the longest time among
+// them.
 func (b *bench) reportFailover(ctx context.Context, kubeconfig []byte, pods int) error {
 	var worst failover
 	err := b.withGroupAt(ctx, kubeconfig, pods, 1, job{Shards: 1}, func(g *group) error {
@@ -75,7 +78,8 @@ func (b *bench) reportFailover(ctx context.Context, kubeconfig []byte, pods int)
 	return nil
 }
 
-// failOver adds a standby to a group of one replica, and stops the leader.
+// failOver adds a standby to a group of one replica, stops the leader cleanly,
+// and waits until the standby reconciles. The group then has one replica again.
 func (g *group) failOver(ctx context.Context) (f failover, err error) {
 	if err := g.join(ctx, 1); err != nil {
 		return f, err
@@ -116,6 +120,7 @@ func createPods(ctx context.Context, kubeconfig []byte, n int) error {
 		return err
 	}
 
+	// Count the pods without fetching them: a page of one says how many remain.
 	list, err := api.CoreV1().Pods("").List(ctx, metav1.ListOptions{Limit: 1})
 	if err != nil {
 		return err
@@ -126,7 +131,8 @@ func createPods(ctx context.Context, kubeconfig []byte, n int) error {
 	return createPodsInParallel(ctx, api, n)
 }
 
-// createPodsInParallel creates n pods, and returns the first error.
+// createPodsInParallel creates n pods, and returns the first error. After an
+// error, ctx is canceled, so the remaining requests fail at once.
 func createPodsInParallel(ctx context.Context, api kubernetes.Interface, n int) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)

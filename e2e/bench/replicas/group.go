@@ -20,22 +20,22 @@ type group struct {
 	job  job
 	pods int // on the server
 
-	processes []*process // those that run, the oldest first
-	started   int        // counts all replicas, including those that have ended
+	processes []*replicaProcess // those that run, the oldest first
+	started   int               // counts all replicas, including those that have ended
 
 	mu   sync.Mutex // guards runs
-	runs []run      // the reconciles of probes that the replicas have reported
+	runs []probeRun // the reconciles of probes that the replicas have reported
 }
 
-// process is a replica as the benchmark sees it.
-type process struct {
+// replicaProcess is a replica as the benchmark sees it.
+type replicaProcess struct {
 	number int // in the order of starting, from 1
 	cmd    *exec.Cmd
-	in     *json.Encoder
-	states chan state // closed when the output ends
+	in     *json.Encoder // writes to its standard input
+	states chan state    // its answers; closed when its output ends
 }
 
-// start adds n replicas.
+// start adds n replicas. Unlike join, it does not wait for them to settle.
 func (g *group) start(ctx context.Context, n int) error {
 	program, err := os.Executable()
 	if err != nil {
@@ -66,15 +66,20 @@ func (g *group) startProcess(ctx context.Context, program string) error {
 	}
 
 	g.started++
-	p := &process{number: g.started, cmd: cmd, in: json.NewEncoder(in), states: make(chan state, 1)}
+	p := &replicaProcess{
+		number: g.started,
+		cmd:    cmd,
+		in:     json.NewEncoder(in),
+		states: make(chan state, 1),
+	}
 	g.processes = append(g.processes, p)
-	go g.read(p, out)
+	go g.readOutput(p, out)
 	return p.in.Encode(g.job)
 }
 
-// read passes the messages of a replica to p.states and g.runs, until its
+// readOutput passes the messages of a replica to p.states and g.runs, until its
 // output ends.
-func (g *group) read(p *process, out io.Reader) {
+func (g *group) readOutput(p *replicaProcess, out io.Reader) {
 	defer close(p.states)
 
 	messages := json.NewDecoder(out)
@@ -100,9 +105,11 @@ func (g *group) stopOldest(signal syscall.Signal) error {
 	p := g.processes[0]
 	g.processes = g.processes[1:]
 
-	_ = p.cmd.Process.Signal(signal) // Wait reports an earlier end
+	_ = p.cmd.Process.Signal(signal) // if the process has already ended, Wait says how
 
-	// Wait closes the pipe, so the output must be read to its end first.
+	// Wait closes the pipe, so the output must be read to its end first, or the
+	// last runs would be lost. No question is open, so this receive returns
+	// only when readOutput closes the channel.
 	<-p.states
 	err := p.cmd.Wait()
 	if signal == syscall.SIGKILL {
@@ -111,13 +118,14 @@ func (g *group) stopOldest(signal syscall.Signal) error {
 	return err
 }
 
+// killAll kills the remaining replicas, and waits for their end.
 func (g *group) killAll() {
 	for len(g.processes) > 0 {
 		_ = g.stopOldest(syscall.SIGKILL)
 	}
 }
 
-// ask returns the state of each replica.
+// ask returns the state of each replica, the oldest first.
 func (g *group) ask(q question) ([]state, error) {
 	var states []state
 	for _, p := range g.processes {
@@ -140,8 +148,11 @@ func (g *group) await(ctx context.Context, what string, done func([]state) bool)
 	defer cancel()
 	for {
 		states, err := g.ask(question{})
-		if err != nil || done(states) {
+		if err != nil {
 			return err
+		}
+		if done(states) {
+			return nil
 		}
 
 		select {
@@ -152,10 +163,11 @@ func (g *group) await(ctx context.Context, what string, done func([]state) bool)
 	}
 }
 
-// settle waits until the shards are spread evenly, and all pods are reconciled.
+// settle waits until the group is in a steady state, as isSettled defines it.
 func (g *group) settle(ctx context.Context) error {
-	// One check is not enough, because the keys of a shard are queued just after
-	// the work on it begins.
+	// One check is not enough: a replica counts a shard as its own just before
+	// it queues the keys of that shard, so for a moment its queue looks
+	// drained.
 	const timesInARow = 3
 	times := 0
 	return g.await(ctx, "the shards to settle", func(states []state) bool {
@@ -167,6 +179,9 @@ func (g *group) settle(ctx context.Context) error {
 	})
 }
 
+// isSettled reports whether every shard is being worked on, the replicas hold
+// about the same number of shards, all pods are cached, and the queues are
+// drained.
 func (g *group) isSettled(states []state) bool {
 	var shares []int
 	shards, pods := 0, 0
@@ -180,8 +195,10 @@ func (g *group) isSettled(states []state) bool {
 		pods += s.Pods
 	}
 
+	// Without DivideCache each replica caches all pods, so the sum may be larger.
+	hasAllPods := pods >= g.pods
 	isEven := slices.Max(shares)-slices.Min(shares) <= 1
-	return isEven && shards == g.job.Shards && pods >= g.pods
+	return isEven && shards == g.job.Shards && hasAllPods
 }
 
 // join starts n replicas, and waits until the group has settled.
@@ -206,16 +223,17 @@ func (g *group) leave(ctx context.Context, signal syscall.Signal) (pause time.Du
 }
 
 // sortedRuns returns the runs so far, sorted by their start.
-func (g *group) sortedRuns() []run {
+func (g *group) sortedRuns() []probeRun {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	byStart := func(a, b run) int { return a.Start.Compare(b.Start) }
+	byStart := func(a, b probeRun) int { return a.Start.Compare(b.Start) }
 	return slices.SortedFunc(slices.Values(g.runs), byStart)
 }
 
-// longestPause returns the longest time between two runs of a key, if the
-// second starts after since. runs are sorted.
-func longestPause(runs []run, since time.Time) (longest time.Duration) {
+// longestPause returns the longest gap between two consecutive runs of the same
+// probe, among the gaps that end after since. runs must be sorted by their
+// start.
+func longestPause(runs []probeRun, since time.Time) (longest time.Duration) {
 	ends := map[string]time.Time{}
 	for _, r := range runs {
 		if end, ok := ends[r.Key]; ok && r.Start.After(since) {
@@ -227,9 +245,9 @@ func longestPause(runs []run, since time.Time) (longest time.Duration) {
 }
 
 // countOverlaps counts the runs that began before another process had ended its
-// run of the key. runs are sorted.
-func countOverlaps(runs []run) (overlaps int) {
-	last := map[string]run{} // for each key, the run with the latest end so far
+// run of the same probe. runs must be sorted by their start.
+func countOverlaps(runs []probeRun) (overlaps int) {
+	last := map[string]probeRun{} // for each key, the run with the latest end so far
 	for _, r := range runs {
 		before := last[r.Key]
 		if before.process != r.process && r.Start.Before(before.End) {

@@ -1,9 +1,13 @@
-// Command replicas measures how several processes share the cache and the work
-// of one controller: see README.md. The processes are real, and the API server
-// is harktest. It fails if two processes reconcile the same key at once.
+// Command replicas measures how several processes, the replicas of one
+// controller, divide its cache and its work; README.md has the results. The
+// objects are divided into shards, each with its own Lease, and a replica
+// reconciles the objects of the shards whose Leases it holds.
 //
-// It runs from the directory of its module. With 100,000 pods it needs 10 GiB
-// of memory.
+// The replicas are real processes. The API server is harktest, unless
+// -kubeconfig names another. The command fails if it sees two processes
+// reconcile the same object at once.
+//
+// With the default of 100,000 pods it needs 10 GiB of memory.
 package main
 
 import (
@@ -21,13 +25,16 @@ import (
 )
 
 const (
-	namespaces       = 1000
-	shardsPerReplica = 8 // as docs/guide/replicas.md advises
+	namespaces       = 1000 // over which the pods are spread
+	shardsPerReplica = 8    // as docs/guide/replicas.md advises
 )
 
 // options holds the flags that choose the measurements and their output.
 type options struct {
-	doc, kubeconfig                 string
+	doc        string // the document that gets the table, or ""
+	kubeconfig string // the file for a real server, or "" for harktest
+
+	// The number of pods for each measurement. On harktest, 0 leaves it out.
 	pods, failoverPods, rolloutPods int
 }
 
@@ -58,6 +65,7 @@ func main() {
 	exit(b.run(ctx, o))
 }
 
+// exit ends the process, with a message and status 1 if err is not nil.
 func exit(err error) {
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "replicas:", err)
@@ -66,7 +74,8 @@ func exit(err error) {
 	os.Exit(0)
 }
 
-// run measures, and prints the table. Reconciles that overlap are an error.
+// run takes the measurements, prints their table, and writes it into o.doc. If
+// reconciles have overlapped, it returns an error after all that.
 func (b *bench) run(ctx context.Context, o options) error {
 	// Reject an unsuitable document before the long measurements.
 	if o.doc != "" {

@@ -56,7 +56,7 @@ func TestRelativeShare_isOneForAnEvenShare(t *testing.T) {
 
 func TestRuns_showOverlapsAndPauses(t *testing.T) {
 	at := func(second int64) time.Time { return time.Unix(second, 0) }
-	runs := []run{{"a", at(0), at(2), 1}, {"b", at(1), at(2), 2}, {"a", at(1), at(3), 2}, {"a", at(8), at(9), 1}}
+	runs := []probeRun{{"a", at(0), at(2), 1}, {"b", at(1), at(2), 2}, {"a", at(1), at(3), 2}, {"a", at(8), at(9), 1}}
 	if overlaps, pause := countOverlaps(runs), longestPause(runs, at(4)); overlaps != 1 || pause != 5*time.Second {
 		t.Errorf("%d overlaps and a pause of %v; want 1 and 5s", overlaps, pause)
 	}

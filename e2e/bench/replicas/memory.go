@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"syscall"
+
+	"github.com/gocampus/hark/e2e/bench/internal/process"
 )
 
 // This file measures how evenly replicas divide their cache. It first measures
@@ -15,19 +17,25 @@ import (
 // what the same process needs on a server without pods.
 type cacheSize struct{ heap, pods float64 }
 
-// largestCache returns the most heap and the most pods among the replicas.
+// largestCache returns the largest heap and the largest number of pods among
+// the replicas, which need not be those of the same replica. It subtracts
+// emptyHeap, the result of measureEmptyHeap, from the heap.
 func largestCache(g *group, emptyHeap float64) (cacheSize, error) {
 	states, err := g.ask(question{WithHeap: true})
+	if err != nil {
+		return cacheSize{}, err
+	}
+
 	var largest cacheSize
 	for _, s := range states {
-		largest.heap = max(largest.heap, float64(s.Heap)-emptyHeap)
+		largest.heap = max(largest.heap, s.Heap-emptyHeap)
 		largest.pods = max(largest.pods, float64(s.Pods))
 	}
-	return largest, err
+	return largest, nil
 }
 
-// measureEmptyHeap returns the least heap among n replicas on a server without
-// pods.
+// measureEmptyHeap returns the heap that a replica needs apart from its cache.
+// That is the smallest heap among n replicas on a server without pods.
 func (b *bench) measureEmptyHeap(ctx context.Context, n int, j job) (heap float64, err error) {
 	c, err := newCluster(0)
 	if err != nil {
@@ -38,8 +46,8 @@ func (b *bench) measureEmptyHeap(ctx context.Context, n int, j job) (heap float6
 	err = b.withGroup(ctx, c, n, j, func(g *group) error {
 		states, err := g.ask(question{WithHeap: true})
 		for i, s := range states {
-			if i == 0 || float64(s.Heap) < heap {
-				heap = float64(s.Heap)
+			if i == 0 || s.Heap < heap {
+				heap = s.Heap
 			}
 		}
 		return err
@@ -68,8 +76,9 @@ func (b *bench) measureMemory(ctx context.Context, pods int, sizes ...int) error
 	return nil
 }
 
-// measureOneProcess returns the size of the whole cache. It also adds rows with
-// the costs of a list and of an event.
+// measureOneProcess runs a single replica, and returns the size of its cache,
+// which holds all pods. It adds rows with that size, and with the costs of a
+// list and of a watch event.
 func (b *bench) measureOneProcess(ctx context.Context, c *cluster) (whole cacheSize, err error) {
 	j := job{Shards: 1, Divide: true}
 	emptyHeap, err := b.measureEmptyHeap(ctx, 1, j)
@@ -78,9 +87,9 @@ func (b *bench) measureOneProcess(ctx context.Context, c *cluster) (whole cacheS
 	}
 
 	c.ForgetRequests()
-	cpuBefore := usedCPU() // the server runs in this process
+	cpuBefore := process.CPUTime() // the server runs in this process
 	err = b.withGroup(ctx, c, 1, j, func(g *group) error {
-		serverCPU := usedCPU() - cpuBefore
+		serverCPU := process.CPUTime() - cpuBefore
 		listed, err := g.ask(question{})
 		if err != nil {
 			return err
@@ -109,8 +118,8 @@ func (b *bench) measureOneProcess(ctx context.Context, c *cluster) (whole cacheS
 	return whole, err
 }
 
-// measureEvent changes pods, and returns the bytes that the only replica
-// receives for each.
+// measureEvent changes the pods of c.sample, and returns the mean number of
+// bytes that a replica receives for one change. g must have a single replica.
 func measureEvent(ctx context.Context, c *cluster, g *group) (bytes float64, err error) {
 	before, err := g.ask(question{})
 	if err != nil {
@@ -127,8 +136,10 @@ func measureEvent(ctx context.Context, c *cluster, g *group) (bytes float64, err
 	return bytes, err
 }
 
-// measureShares measures n replicas, then those that are left after a kill, and
-// then n again.
+// measureShares adds a row that compares the largest cache among n replicas
+// with an even share of whole. It measures three times: after the start, after
+// one replica was killed, and after a new one has joined. For two replicas, it
+// also adds a row with how long reconciles pause when a replica leaves.
 func (b *bench) measureShares(ctx context.Context, c *cluster, n int, whole cacheSize) error {
 	j := job{Shards: n * shardsPerReplica, Divide: true}
 	emptyHeap, err := b.measureEmptyHeap(ctx, n, j)
@@ -138,7 +149,7 @@ func (b *bench) measureShares(ctx context.Context, c *cluster, n int, whole cach
 
 	return b.withGroup(ctx, c, n, j, func(g *group) error {
 		var heaps, pods []string
-		measure := func() error {
+		recordShare := func() error {
 			largest, err := largestCache(g, emptyHeap)
 			share := relativeShare(len(g.processes), largest, whole)
 			heaps = append(heaps, fmt.Sprintf("%.2f", share.heap))
@@ -146,22 +157,22 @@ func (b *bench) measureShares(ctx context.Context, c *cluster, n int, whole cach
 			return err
 		}
 
-		if err := measure(); err != nil {
+		if err := recordShare(); err != nil {
 			return err
 		}
 
-		afterKill, err := g.leave(ctx, syscall.SIGKILL)
+		pauseAfterKill, err := g.leave(ctx, syscall.SIGKILL)
 		if err != nil {
 			return err
 		}
-		if err := measure(); err != nil {
+		if err := recordShare(); err != nil {
 			return err
 		}
 
 		if err := g.join(ctx, 1); err != nil {
 			return err
 		}
-		if err := measure(); err != nil {
+		if err := recordShare(); err != nil {
 			return err
 		}
 		b.addRow(fmt.Sprintf("the largest of %d replicas with %d shards", n, j.Shards),
@@ -172,10 +183,10 @@ func (b *bench) measureShares(ctx context.Context, c *cluster, n int, whole cach
 		if n > 2 {
 			return nil
 		}
-		afterStop, err := g.leave(ctx, syscall.SIGTERM)
+		pauseAfterStop, err := g.leave(ctx, syscall.SIGTERM)
 		b.addRow("longest pause of a key, with 2 replicas",
 			"%s after a clean stop; %s after a kill, with Leases of %v",
-			formatTime(afterStop), formatTime(afterKill), b.leaseDuration)
+			formatTime(pauseAfterStop), formatTime(pauseAfterKill), b.leaseDuration)
 		return err
 	})
 }

@@ -9,8 +9,15 @@ import (
 	"github.com/gocampus/hark/harktest"
 )
 
-// measureRollouts counts the lists of a rollout for each number of shards, with
-// and without DivideCache.
+// This file counts how often the replicas list all pods during a rolling update
+// of their own Deployment. Each step of the update moves shards, the subsets of
+// the pods that have a Lease each, from one replica to another. With the option
+// DivideCache a replica caches only its own shards, so it has to list when it
+// gains one.
+
+// measureRollouts adds two rows, one with DivideCache and one without. For each
+// number of shards they show "shards: full lists (small lists)"; see
+// listCounts.
 func (b *bench) measureRollouts(ctx context.Context, pods int, shards ...int) error {
 	c, err := newCluster(pods)
 	if err != nil {
@@ -41,8 +48,10 @@ func (b *bench) measureRollouts(ctx context.Context, pods int, shards ...int) er
 	return nil
 }
 
-// rollOut replaces three replicas as a Deployment does: it starts one, and then
-// stops one. The group settles after each step, so no two steps share a list.
+// rollOut starts three replicas, and replaces them as a Deployment does: it
+// starts a new one, and then stops an old one. It returns the lists that were
+// sent during the replacement. The group settles after each step, so no list
+// serves two steps.
 func (b *bench) rollOut(ctx context.Context, c *cluster, j job) (lists listCounts, err error) {
 	const size = 3
 	err = b.withGroup(ctx, c, size, j, func(g *group) error {
@@ -62,9 +71,12 @@ func (b *bench) rollOut(ctx context.Context, c *cluster, j job) (lists listCount
 }
 
 // listCounts holds the number of lists, streaming or not, by resource. A small
-// list asks for one object at most.
+// list asks for one object at most. Hark sends those to learn the server's
+// resourceVersion or to check a permission. All other lists are full.
 type listCounts struct{ full, small map[string]int }
 
+// countLists counts the lists among requests. A list with several pages counts
+// once. Lists of Leases belong to the election, and are left out.
 func countLists(requests []harktest.Request) listCounts {
 	counts := listCounts{full: map[string]int{}, small: map[string]int{}}
 	for _, r := range requests {

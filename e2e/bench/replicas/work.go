@@ -6,16 +6,15 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"runtime"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/e2e/bench/internal/process"
 	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
@@ -29,37 +28,38 @@ import (
 type job struct {
 	Kubeconfig []byte
 
-	// These are options of the elector. Its other durations are scaled in
-	// proportion to LeaseDuration.
-	Lease         string
-	Shards        int
-	Divide        bool
-	LeaseDuration time.Duration
+	// The remaining fields become replicas.Options.
+	Lease         string        // the Name, from which the Leases get theirs
+	Shards        int           // into how many parts the pods are divided, each with a Lease
+	Divide        bool          // DivideCache: cache only the pods of the replica's own shards
+	LeaseDuration time.Duration // the other durations are scaled in proportion
 }
 
-// question asks a replica for its state.
+// question asks a replica for its state. WithHeap also asks for state.Heap,
+// which costs the replica a garbage collection.
 type question struct{ WithHeap bool }
 
-// message is a value on the output of a replica. One field is set.
+// message is a value on the output of a replica. Exactly one field is set.
 type message struct {
-	State *state `json:",omitempty"`
-	Run   *run   `json:",omitempty"`
+	State *state    `json:",omitempty"`
+	Run   *probeRun `json:",omitempty"`
 }
 
 // state is the answer to a question.
 type state struct {
-	Synced   bool
-	Shards   int    // those that it works on
-	Pods     int    // in its cache
-	Queued   int    // keys in its queue
-	Events   uint64 // of pods
-	Received int64  // bytes from the server
-	CPU      time.Duration
-	Heap     uint64 // live bytes; 0 unless the question asked for them
+	Synced   bool          // whether the controller has synced its caches
+	Shards   int           // how many shards the replica is reconciling
+	Pods     int           // in its cache
+	Queued   int           // keys in its queue
+	Events   uint64        // watch events of pods so far
+	Received int64         // bytes from the server so far
+	CPU      time.Duration // used by the process so far
+	Heap     float64       // live bytes; 0 unless the question asked for them
 
-	// LeaseTaken is when the holder of the first Lease took it.
+	// LeaseTaken is when the current holder of the first shard's Lease took it.
 	LeaseTaken time.Time
-	First      *moment // of the first reconcile, or nil
+	// First is when the replica's first reconcile began. It is nil until then.
+	First *moment
 }
 
 // moment is a time, and the bytes that a replica had received by then.
@@ -68,20 +68,21 @@ type moment struct {
 	Received int64
 }
 
-// run is one reconcile of a probe.
-type run struct {
+// probeRun is one reconcile of a probe, a pod that is reconciled continuously.
+type probeRun struct {
 	Key        string
 	Start, End time.Time
 	process    int // the replica's number, which the benchmark fills in
 }
 
-// Probes are a few pods that are reconciled continuously. Their runs reveal
-// pauses, and keys that are reconciled in two processes at once.
+// Probes are a few pods, marked by an annotation, that are requeued after every
+// reconcile. A gap between two runs of a probe shows that no replica worked on
+// its shard. An overlap shows that two replicas did.
 const (
 	probeAnnotation = "bench.example.com/probe"
 	probeTime       = 50 * time.Millisecond // the duration of one run
 	probes          = 32
-	workers         = probes + 8 // each probe keeps one busy
+	workers         = probes + 8 // each probe keeps a worker busy, so other pods need more
 )
 
 // replica is one process of a controller of pods.
@@ -93,7 +94,9 @@ type replica struct {
 	out *json.Encoder
 }
 
-// runReplica works until ctx or the input ends.
+// runReplica reads a job from standard input, and runs its controller. It
+// answers questions until ctx ends or the input is closed, as it is when the
+// benchmark dies.
 func runReplica(ctx context.Context) error {
 	in := json.NewDecoder(os.Stdin)
 	var j job
@@ -112,12 +115,15 @@ func runReplica(ctx context.Context) error {
 		defer cancel()
 		var q question
 		for in.Decode(&q) == nil {
-			_ = r.send(message{State: r.state(c, q)}) // the benchmark reports a missing answer
+			// If the answer cannot be sent, the benchmark reports it as missing.
+			_ = r.send(message{State: r.currentState(c, q)})
 		}
 	}()
 	return c.Run(ctx)
 }
 
+// newController returns a controller of pods that takes part in the election of
+// the job's shards.
 func (r *replica) newController(j job) (*hark.Controller[corev1.Pod], error) {
 	config, err := clientcmd.RESTConfigFromKubeConfig(j.Kubeconfig)
 	if err != nil {
@@ -148,15 +154,19 @@ func (r *replica) newController(j job) (*hark.Controller[corev1.Pod], error) {
 
 	manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector, Logger: log})
 	return hark.New(manager, hark.Options[corev1.Pod]{
-		Watches:   []hark.Watch{hark.Owns[corev1.ConfigMap]()}, // a second kind, whose lists are quick
-		Workers:   workers,
-		Queue:     hark.QueueOptions{Pace: &hark.Pace{}}, // the probes are hot loops
+		// A second kind, which has few objects, so its lists are quick.
+		Watches: []hark.Watch{hark.Owns[corev1.ConfigMap]()},
+		Workers: workers,
+		// The empty Pace turns off the slowing of hot loops, since any delay of
+		// a probe would be measured as a pause.
+		Queue:     hark.QueueOptions{Pace: &hark.Pace{}},
 		Reconcile: r.reconcile,
 	}), nil
 }
 
-// reconcile reports a run for a probe, and requeues it at once. Other pods need
-// no work.
+// reconcile notes the replica's first reconcile. For a probe, it then takes
+// probeTime, reports the run to the benchmark, and requeues the probe at once.
+// Other pods need no work.
 func (r *replica) reconcile(
 	ctx context.Context, _ *hark.Cache, k hark.Key, pod *corev1.Pod,
 ) (hark.Result, error) {
@@ -172,17 +182,19 @@ func (r *replica) reconcile(
 	case <-time.After(probeTime):
 	case <-ctx.Done():
 	}
-	err := r.send(message{Run: &run{Key: k.String(), Start: start, End: time.Now()}})
-	return hark.Result{RequeueAfter: time.Nanosecond}, err
+	err := r.send(message{Run: &probeRun{Key: k.String(), Start: start, End: time.Now()}})
+	return hark.Result{RequeueAfter: time.Nanosecond}, err // 0 would mean no requeue
 }
 
+// send writes a message to the benchmark. It is safe for concurrent use.
 func (r *replica) send(m message) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.out.Encode(m)
 }
 
-func (r *replica) state(c *hark.Controller[corev1.Pod], q question) *state {
+// currentState returns the answer to a question.
+func (r *replica) currentState(c *hark.Controller[corev1.Pod], q question) *state {
 	// Load this before the status, so that the status includes the Lease under
 	// which the first reconcile ran.
 	first := r.first.Load()
@@ -192,7 +204,7 @@ func (r *replica) state(c *hark.Controller[corev1.Pod], q question) *state {
 		Synced:     status.Synced,
 		Queued:     status.Queue.Queued,
 		Received:   r.received.Load(),
-		CPU:        usedCPU(),
+		CPU:        process.CPUTime(),
 		LeaseTaken: status.Replicas.Leases[0].Since,
 		First:      first,
 	}
@@ -202,31 +214,19 @@ func (r *replica) state(c *hark.Controller[corev1.Pod], q question) *state {
 		}
 	}
 
+	// The informer of the controller's own kind, pods, comes first.
 	if len(status.Informers) > 0 {
 		s.Pods = status.Informers[0].Objects
 		s.Events = status.Informers[0].Reflector.Counts.Events
 	}
 	if q.WithHeap {
-		s.Heap = liveHeap()
+		s.Heap = process.LiveHeap()
 	}
 	return s
 }
 
-func liveHeap() uint64 {
-	runtime.GC()
-	runtime.GC() // the second one empties the pools
-	var stats runtime.MemStats
-	runtime.ReadMemStats(&stats)
-	return stats.HeapAlloc
-}
-
-// usedCPU returns the CPU time of this process so far.
-func usedCPU() time.Duration {
-	var usage syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // it fails only for invalid arguments
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
-}
-
+// dial opens a connection to the server, whose incoming bytes are added to
+// r.received.
 func (r *replica) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, network, address)
 	if err != nil {
