@@ -1,7 +1,9 @@
-// Command bench compares Hark with client-go. See e2e/bench/README.md.
+// Command bench compares the CPU time and memory of Hark with those of
+// client-go and controller-runtime. e2e/bench/README.md has the results, and
+// says how they are measured.
 //
-// Run it in the directory of its module. Each line on standard output is one row.
-// The progress goes to standard error.
+// Run it within Hark's repository. It prints each result, which is called a
+// row, as one line on standard output, and its progress on standard error.
 package main
 
 import (
@@ -32,14 +34,21 @@ func main() {
 	}
 }
 
-// run does the job named by the first argument: the API server, one side of a
-// comparison, the figures of the READMEs, or the whole benchmark.
+// run runs the benchmark, unless args name one of these subcommands:
+//
+//	serve SET    be the API server for an input.Set, given as JSON
+//	side JOB     be one of the compared programs, for a client.Job in JSON
+//	readme ROOT  copy the published results into the READMEs of a repository
+//
+// The benchmark starts the first two itself, so that each measured program has
+// a process of its own. They ignore Ctrl+C, which reaches every process of the
+// terminal, because the benchmark handles it and then ends them.
 func run(args []string) error {
-	log.SetLogger(logr.Discard())
+	log.SetLogger(logr.Discard()) // controller-runtime complains if it has no logger
 
 	switch {
 	case len(args) == 2 && args[0] == "serve":
-		signal.Ignore(os.Interrupt) // the measuring process ends it
+		signal.Ignore(os.Interrupt)
 		var set input.Set
 		if err := json.Unmarshal([]byte(args[1]), &set); err != nil {
 			return err
@@ -58,7 +67,7 @@ func run(args []string) error {
 func benchmark(args []string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	context.AfterFunc(ctx, stop) // a second signal ends it at once
+	context.AfterFunc(ctx, stop) // so that a second signal ends the process at once
 
 	o, err := parse(args)
 	if err != nil {
@@ -78,7 +87,7 @@ func benchmark(args []string) error {
 	}
 	lines, err := runner.All(ctx, o.groups, os.Stdout)
 	if ctx.Err() != nil {
-		return context.Cause(ctx) // err follows from it
+		return context.Cause(ctx) // the interruption explains any other error
 	}
 	if o.doc == "" || len(lines) == 0 {
 		return err
@@ -88,14 +97,15 @@ func benchmark(args []string) error {
 	return errors.Join(err, updateDoc(o, lines))
 }
 
-// updateDoc writes lines into the table of o.doc. If that fails, it prints the
-// table, because measuring again would take long.
+// updateDoc writes lines into the tables of the document o.doc. If that fails,
+// it prints the tables to standard error, because measuring again would take
+// long.
 func updateDoc(o *options, lines []report.Line) error {
 	text := fmt.Sprintf("%s, %s/%s, %d CPUs.\n\n%s",
 		runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), report.Table(lines))
 
 	var err error
-	if o.someRows {
+	if o.keepOtherRows {
 		err = report.MergeFile(o.doc, lines)
 	} else {
 		err = report.ReplaceFile(o.doc, text)

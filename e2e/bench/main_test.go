@@ -51,7 +51,7 @@ func measure(t *testing.T, groups []rows.Group, want int) []report.Line {
 		t.Fatalf("%d rows, %v; want %d", len(lines), err, want)
 	}
 	for _, l := range lines {
-		if math.IsNaN(l.Base) || math.IsNaN(l.Hark) {
+		if math.IsNaN(l.Peer) || math.IsNaN(l.Hark) {
 			t.Errorf("%s was not measured: %s", l.Name, l)
 		}
 	}

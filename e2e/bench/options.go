@@ -12,18 +12,20 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/rows"
 )
 
-// options are the parsed arguments. All mistakes in them are reported before the
-// measurement starts.
+// options holds the parsed command line. parse checks it thoroughly, so that a
+// mistake is reported at once, and not after a long measurement.
 type options struct {
 	groups []rows.Group // what to measure; never empty
-	rounds int          // how many times each side is measured
+	rounds int          // how many times each compared program is measured
 
-	profiles string // the directory for CPU profiles, or ""
-	doc      string // the document whose table is updated, or ""
-	someRows bool   // -rows was given, so doc keeps its other rows
+	profiles      string // the directory for CPU profiles, or ""
+	doc           string // the document whose table is updated, or ""
+	keepOtherRows bool   // -rows was given, so rows of doc that are not measured stay
 }
 
-// parse reads the arguments. It exits on an unknown flag, as flag does.
+// parse parses the command line. It also reads the file of -objects, and
+// creates the directory of -profiles. It exits if a flag is unknown or
+// malformed, as package flag does.
 func parse(args []string) (*options, error) {
 	flags := flag.NewFlagSet("bench", flag.ExitOnError)
 	quick := flags.Bool("quick", false,
@@ -61,11 +63,11 @@ func parse(args []string) (*options, error) {
 	}
 
 	o := &options{
-		groups:   groups,
-		rounds:   scale.Rounds,
-		profiles: *profiles,
-		doc:      *doc,
-		someRows: *match != "",
+		groups:        groups,
+		rounds:        scale.Rounds,
+		profiles:      *profiles,
+		doc:           *doc,
+		keepOtherRows: *match != "",
 	}
 	return o, o.prepareOutput()
 }
@@ -77,11 +79,11 @@ func loadGroups(scale rows.Scale, file string) ([]rows.Group, error) {
 		return rows.Groups(scale), nil
 	}
 
-	sets, managedFields, err := input.ReadSets(file)
+	sets, hasManagedFields, err := input.ReadSets(file)
 	if err != nil {
 		return nil, err
 	}
-	if !managedFields {
+	if !hasManagedFields {
 		fmt.Fprintln(os.Stderr,
 			"# no object has managedFields; kubectl prints them only with --show-managed-fields")
 	}

@@ -1,8 +1,9 @@
 // Package apiserver is a minimal API server for the benchmark. It serves a
-// fixed set of objects the way kube-apiserver 1.37 serves a streaming list:
-// over TLS and HTTP/2, with built-in kinds in protobuf, and with a gzip member
-// for each flush. Unlike a real server it accepts any object as it is, so it
-// can serve a user's file without the CRDs.
+// fixed set of objects the way kube-apiserver 1.37 serves a streaming list,
+// that is, a watch with sendInitialEvents: over TLS and HTTP/2, with built-in
+// kinds in protobuf, and compressed with gzip. Unlike a real server it accepts
+// any object as it is, so it can serve the objects in a user's file without
+// their CRDs.
 package apiserver
 
 import (
@@ -29,7 +30,8 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// Main prints a kubeconfig as a JSON value, and serves objects until in ends.
+// Main serves the objects of set until in is closed. When the server is ready,
+// Main writes its kubeconfig to out, as a []byte in JSON.
 func Main(in io.Reader, out io.Writer, set input.Set) error {
 	s, err := newServer(set)
 	if err != nil {
@@ -40,22 +42,24 @@ func Main(in io.Reader, out io.Writer, set input.Set) error {
 	routes.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { discover(w, r, set.Kind) })
 	routes.HandleFunc(pathOf(set.Kind), s.serve)
 
-	listener := httptest.NewUnstartedServer(routes)
-	listener.EnableHTTP2 = true
-	listener.StartTLS()
-	defer listener.Close()
-	defer listener.CloseClientConnections() // or Close would wait for the watches
+	httpServer := httptest.NewUnstartedServer(routes)
+	httpServer.EnableHTTP2 = true
+	httpServer.StartTLS()
+	defer httpServer.Close()
+	defer httpServer.CloseClientConnections() // or Close would wait for the watches
 
-	if err := json.NewEncoder(out).Encode(kubeconfigFor(listener)); err != nil {
+	if err := json.NewEncoder(out).Encode(kubeconfigFor(httpServer)); err != nil {
 		return err
 	}
 	_, err = io.Copy(io.Discard, in)
 	return err
 }
 
-func kubeconfigFor(listener *httptest.Server) []byte {
-	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: listener.Certificate().Raw})
-	cluster := &clientcmdapi.Cluster{Server: listener.URL, CertificateAuthorityData: ca}
+// kubeconfigFor returns a kubeconfig for a running server. It has no user,
+// because the server checks no credentials.
+func kubeconfigFor(httpServer *httptest.Server) []byte {
+	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: httpServer.Certificate().Raw})
+	cluster := &clientcmdapi.Cluster{Server: httpServer.URL, CertificateAuthorityData: ca}
 	return input.Must(clientcmd.Write(clientcmdapi.Config{
 		Clusters:       map[string]*clientcmdapi.Cluster{"bench": cluster},
 		Contexts:       map[string]*clientcmdapi.Context{"bench": {Cluster: "bench"}},
@@ -66,12 +70,12 @@ func kubeconfigFor(listener *httptest.Server) []byte {
 // server serves the objects of one kind, which it encodes in advance.
 type server struct {
 	kind   kube.Kind
-	events [][]byte // of the streaming list, with the bookmark that ends it
+	events [][]byte // an ADDED event for each object, and then a bookmark
 }
 
 const (
 	firstVersion   = 10_000_000 // the resourceVersion of the first object
-	eventsPerFlush = 100
+	eventsPerFlush = 100        // how many events are compressed and sent together
 )
 
 func newServer(set input.Set) (*server, error) {
@@ -95,9 +99,9 @@ func pathOf(kind kube.Kind) string {
 	return path.Join(root, kind.GVR.Group, kind.GVR.Version, kind.GVR.Resource)
 }
 
-// discover answers all discovery requests. Its document combines the fields of
-// APIVersions, APIGroupList and APIResourceList, so it can be read as any of
-// them.
+// discover answers all discovery requests, for a server that has only the given
+// kind. Its document combines the fields of APIVersions, APIGroupList and
+// APIResourceList, so a client can read it as any of them.
 func discover(w http.ResponseWriter, r *http.Request, kind kube.Kind) {
 	document := map[string]any{"versions": []string{"v1"}}
 	version := metav1.GroupVersionForDiscovery{
@@ -146,6 +150,8 @@ func (s *server) serve(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", contentType)
 	w.Header().Set("Content-Encoding", "gzip")
 
+	// Like kube-apiserver, compress each flush as a complete gzip stream of its
+	// own (a "member"). A client reads the concatenated members as one stream.
 	zip := input.Must(gzip.NewWriterLevel(w, gzip.BestSpeed))
 	for events := range slices.Chunk(s.events, eventsPerFlush) {
 		zip.Reset(w)
@@ -160,16 +166,19 @@ func (s *server) serve(w http.ResponseWriter, r *http.Request) {
 }
 
 // encodeWatchEvent returns an event as it appears in the response: a line of
-// JSON, or a protobuf frame after its length.
-func (s *server) encodeWatchEvent(event string, object []byte) []byte {
+// JSON, or a protobuf frame that is preceded by its length. object is already
+// encoded in the matching format.
+func (s *server) encodeWatchEvent(eventType string, object []byte) []byte {
 	if !s.kind.Protobuf {
-		return fmt.Appendf(nil, `{"type":%q,"object":%s}`+"\n", event, object)
+		return fmt.Appendf(nil, `{"type":%q,"object":%s}`+"\n", eventType, object)
 	}
 
+	// In protobuf, an object travels in an envelope: a magic prefix, and a
+	// runtime.Unknown that names its kind.
 	version, kind := s.kind.GVK.ToAPIVersionAndKind()
 	u := runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: version, Kind: kind}, Raw: object}
 	envelope := append([]byte("k8s\x00"), input.Must(u.Marshal())...)
-	e := metav1.WatchEvent{Type: event, Object: runtime.RawExtension{Raw: envelope}}
+	e := metav1.WatchEvent{Type: eventType, Object: runtime.RawExtension{Raw: envelope}}
 	frame := input.Must(e.Marshal())
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...)
 }
@@ -181,7 +190,8 @@ func (s *server) bookmark(version int) []byte {
 		Annotations:     map[string]string{metav1.InitialEventsAnnotationKey: "true"},
 	}}
 	if s.kind.Protobuf {
-		// This decodes as any kind, because all keep their metadata in one field.
+		// A client can decode this message as any built-in kind, because all
+		// kinds give their metadata the same field number.
 		return s.encodeWatchEvent("BOOKMARK", input.Must(object.Marshal()))
 	}
 	object.APIVersion, object.Kind = s.kind.GVK.ToAPIVersionAndKind()

@@ -21,8 +21,13 @@ import (
 	"github.com/gocampus/hark/observe/dash"
 )
 
-// measureChurn replaces the oldest pod by one with a new name, for a virtual day.
-// Each pod is updated twice. The heap includes the server.
+// measureChurn shows whether a controller, or its dashboard, retains memory for
+// objects that no longer exist. Over a virtual day it creates j.Churn pods with
+// different names, and updates each twice. Once j.Set.Count pods exist, each
+// new pod replaces the oldest.
+//
+// It returns the heap at the end of the day as UpdatedHeap. That includes the
+// test server, which runs in this process.
 func (j *Job) measureChurn(t *testing.T) Result {
 	result := Result{}
 	synctest.Test(t, func(t *testing.T) {
@@ -33,9 +38,11 @@ func (j *Job) measureChurn(t *testing.T) Result {
 
 		pods := slices.Collect(input.Must(j.Set.Objects()))
 		for n := range j.Churn {
+			// The generated pods are reused in turn, so from the second pass
+			// on, pod still has the name of the oldest pod on the server.
 			pod := pods[n%len(pods)].(*corev1.Pod)
 			if n >= len(pods) {
-				input.Must(pod, server.Delete(t.Context(), pod))
+				must(server.Delete(t.Context(), pod))
 			}
 
 			pod.Namespace = "default"
@@ -46,7 +53,7 @@ func (j *Job) measureChurn(t *testing.T) Result {
 			const versions = 3
 			for version := range versions {
 				pod.Status.Message = fmt.Sprint("version ", version)
-				input.Must(pod, server.Put(pod.DeepCopy()))
+				must(server.Put(pod.DeepCopy()))
 				time.Sleep(24 * time.Hour / time.Duration(versions*j.Churn))
 			}
 		}
@@ -56,8 +63,9 @@ func (j *Job) measureChurn(t *testing.T) Result {
 	return result
 }
 
-// startWrapped runs a controller-runtime controller of pods, with harkctrl's
-// wrapper around its reconciler, until the test ends.
+// startWrapped runs a controller-runtime controller of pods until the test
+// ends. Its reconciler does nothing, and is wrapped with harkctrl.Wrap. If the
+// side has the variant +dash, the manager gets a dashboard.
 func (j *Job) startWrapped(t *testing.T, server *harktest.Server) {
 	ctrl.SetLogger(logr.Discard())
 	var observers []observe.Observer
@@ -79,5 +87,5 @@ func (j *Job) startWrapped(t *testing.T, server *harktest.Server) {
 
 	ended := make(chan error)
 	go func() { ended <- manager.Start(t.Context()) }()
-	t.Cleanup(func() { input.Must(manager, <-ended) })
+	t.Cleanup(func() { must(<-ended) })
 }

@@ -1,5 +1,7 @@
-// Package client runs one side of the comparison in its own process: an informer
-// with a handler that enqueues keys, and a worker that reads each object.
+// Package client holds the programs that the benchmark compares, which are
+// called sides. A side is an informer with a handler that enqueues keys, and a
+// worker that reads each object. It runs in a process of its own, which
+// measures itself.
 //
 // The name of a side, such as "client-go+hark+index", begins with its library:
 //
@@ -45,34 +47,42 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Job describes the work of a side. It syncs with the objects of a server,
-// then handles updates, and then reads.
+// Job describes the work of a side. The side first fills its cache with the
+// objects of a server. Depending on the fields, it then handles updates, waits
+// for resyncs, and repeats reads from its cache, in this order.
 type Job struct {
 	Side       string // see the package comment
 	Kubeconfig []byte
 	Set        input.Set // the objects on the server
 
-	// Updates is the number of objects that change when all sides have sent a POST
-	// to UpdateURL. Last changes after all others.
-	Updates   int
+	// Updates is the number of objects that the benchmark updates; 0 means none.
+	Updates int
+	// UpdateURL is where the side sends a POST when it is ready for the
+	// updates. They begin when all sides have done so.
 	UpdateURL string
-	Last      watch.Key `json:",omitzero"`
+	// Last is the object that is updated after all others, so a side that has
+	// handled its update has seen them all.
+	Last watch.Key `json:",omitzero"`
 
-	// ReadFor is the CPU time for measuring each kind of read; 0 measures none.
+	// ReadFor is how much CPU time the side spends on repeating each kind of
+	// read. If it is 0, no reads are measured.
 	ReadFor time.Duration
 	// FewPods holds the labels by which LabelCPU selects pods.
 	FewPods map[string]string
-	// IdleFor is the time between the reads and IdleHeap; 0 does not measure that.
+	// IdleFor is how long the side waits after its reads before it measures
+	// IdleHeap. If it is 0, IdleHeap is not measured.
 	IdleFor time.Duration
 	// Resync is the resync period of a client-go informer; 0 means none.
 	Resync time.Duration
 
-	// Rollouts is the work of e2e/bench/controllers, which gets a Job too.
+	// Rollouts is not used in this package. It is for e2e/bench/controllers,
+	// which the benchmark also starts with a Job; see rollouts.Job.
 	Rollouts rollouts.Plan
-	// Order plays the cases of the package order. The job then does nothing else.
+	// Order makes the side run the cases of package order, and nothing else.
 	Order bool
-	// Churn is the number of pods that come and go in a virtual day, Set.Count at
-	// a time. The job then does nothing else.
+	// Churn, if positive, makes the side run measureChurn, and nothing else. It
+	// is the number of pods that come and go in a virtual day, Set.Count at a
+	// time.
 	Churn int
 
 	// Profile is the prefix of the file names for CPU profiles; "" writes none.
@@ -87,41 +97,51 @@ type Result map[string]float64
 
 // Names of the values in a Result.
 const (
-	SyncCPU    = "sync cpu"    // of an object
-	UpdateCPU  = "update cpu"  // of an update
-	PeakRSS    = "peak rss"    // of the process, when synced
-	Heap       = "heap"        // of an object, when synced, without the heap of the empty process
-	SyncedHeap = "synced heap" // of the process, when synced
-	ReadHeap   = "read heap"   // of the process, after the reads
-	IdleHeap   = "idle heap"   // of the process, after Job.IdleFor
-	ListCPU    = "list cpu"    // of listing all pods
-	LimitCPU   = "limit cpu"   // the same with a limit of one
-	LabelCPU   = "label cpu"   // of listing the pods of one application, in all namespaces
-	IndexCPU   = "index cpu"   // of listing by an index
-	NoCopyCPU  = "no copy cpu" // the same without a copy
+	// These are measured when the side has handled the objects of its first list.
+	SyncCPU    = "sync cpu"    // per object
+	Heap       = "heap"        // per object, without the heap of the empty process
+	SyncedHeap = "synced heap" // of the whole process
+	PeakRSS    = "peak rss"    // of the process so far
 
-	UpdatedHeap = "updated heap" // of the process, right after the last update
-	UpdatedRSS  = "updated rss"  // the peak of the process until then
-	HeldHeap    = "held heap"    // of the process, while it holds all objects several times
-	GetCPU      = "get cpu"      // of getting one object again
+	// These are measured when it has handled the last update.
+	UpdateCPU   = "update cpu"   // per update
+	UpdatedHeap = "updated heap" // of the whole process
+	UpdatedRSS  = "updated rss"  // the peak of the process so far
 
+	// These are measured with Job.Resync.
 	ResyncHeap   = "resync heap"   // of the process, right after a resync
-	ResyncCPU    = "resync cpu"    // of one resync period
-	ResyncPeriod = "resync period" // Job.Resync
+	ResyncCPU    = "resync cpu"    // per resync period
+	ResyncPeriod = "resync period" // Job.Resync itself
 
-	RareListCPU      = "rare list cpu"      // of a collector's first list of all pods
+	// These are measured for a side with +collect.
+	RareListCPU      = "rare list cpu"      // of the first list of all pods
 	RareListHeap     = "rare list heap"     // of the process, after that list
-	FrequentListCPU  = "frequent list cpu"  // of one of its periodic lists
-	FrequentListHeap = "frequent list heap" // of the process, after those
+	FrequentListCPU  = "frequent list cpu"  // per periodic list
+	FrequentListHeap = "frequent list heap" // of the process, after those lists
 
-	ReconcileCPU = "reconcile cpu" // of a wrapped reconcile that lists all Secrets
-	EventsCPU    = "events cpu"    // of giving a new handler an event for each object
+	// Each of these is the mean CPU time of one kind of read.
+	GetCPU       = "get cpu"       // getting the same object again
+	ListCPU      = "list cpu"      // listing all pods
+	LimitCPU     = "limit cpu"     // listing pods with a limit of one
+	LabelCPU     = "label cpu"     // listing Job.FewPods in all namespaces
+	IndexCPU     = "index cpu"     // listing by an index
+	NoCopyCPU    = "no copy cpu"   // listing by an index, without a deep copy
+	ReconcileCPU = "reconcile cpu" // a wrapped reconcile that lists all Secrets
+	EventsCPU    = "events cpu"    // giving a new handler an event for each object
+
+	// These are the heap of the whole process around the reads.
+	HeldHeap = "held heap" // while it holds all objects several times
+	ReadHeap = "read heap" // right after the reads
+	IdleHeap = "idle heap" // Job.IdleFor after the reads
 )
 
-// Main runs a job, given as JSON, and prints the result. If in ends first, it
-// exits, because the parent process has ended.
+// Main runs the Job that argument holds as JSON, and writes the Result to out.
+// in is a pipe from the benchmark. If it is closed first, the benchmark has
+// ended, and Main exits the process.
 func Main(argument string, in io.Reader, out io.Writer) error {
 	go process.ExitWithParent(in)
+
+	// client-go's log would mix with the progress of the benchmark.
 	klog.SetOutput(io.Discard)
 	klog.LogToStderr(false)
 
@@ -130,6 +150,7 @@ func Main(argument string, in io.Reader, out io.Writer) error {
 		return fmt.Errorf("client: job: %w", err)
 	}
 
+	// The jobs in virtual time do not return.
 	if j.Order {
 		j.measureAndExit(out, func(t *testing.T) Result { return order.Measure(t, j.Side) })
 	}
@@ -144,8 +165,9 @@ func Main(argument string, in io.Reader, out io.Writer) error {
 	return json.NewEncoder(out).Encode(result)
 }
 
-// measureAndExit prints the result of play, and ends the process. Virtual time
-// exists only in a test, so the result is followed by a test's verdict.
+// measureAndExit prints the result of play, and ends the process. play needs
+// virtual time, which synctest offers only within a test. So it runs as the
+// only test of testing.Main, which prints PASS or FAIL after the result.
 func (j *Job) measureAndExit(out io.Writer, play func(*testing.T) Result) {
 	measure := func(t *testing.T) {
 		if err := json.NewEncoder(out).Encode(play(t)); err != nil {
@@ -153,5 +175,14 @@ func (j *Job) measureAndExit(out io.Writer, play func(*testing.T) Result) {
 		}
 	}
 	matchAll := func(_, _ string) (bool, error) { return true, nil }
-	testing.Main(matchAll, []testing.InternalTest{{Name: j.Side, F: measure}}, nil, nil)
+	tests := []testing.InternalTest{{Name: j.Side, F: measure}}
+	testing.Main(matchAll, tests, nil, nil) // no benchmarks or examples
+}
+
+// must panics if err is not nil. A side that has met an error must end, because
+// its figures would not be those of the intended work.
+func must(err error) {
+	if err != nil {
+		panic(err)
+	}
 }

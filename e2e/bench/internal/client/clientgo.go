@@ -4,6 +4,7 @@ import (
 	"context"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -21,14 +22,17 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/input"
 )
 
-// startClientGoPipeline starts an informer, a queue and a worker as client-go's
-// documentation shows.
+// startClientGoPipeline starts a side whose library is client-go: an informer,
+// a queue and a worker, as client-go's documentation shows them. The package
+// comment explains the variants, such as "+keep". With "+hark" the informer is
+// Hark's, behind the same interfaces. The goroutines run until the process
+// ends.
 func startClientGoPipeline(s *session, config *rest.Config) error {
-	objects, err := s.job.clientGoInformer(config)
+	informer, err := s.job.clientGoInformer(config)
 	if err != nil {
 		return err
 	}
-	if err := s.job.configureInformer(objects); err != nil {
+	if err := s.job.configureInformer(informer); err != nil {
 		return err
 	}
 
@@ -39,7 +43,7 @@ func startClientGoPipeline(s *session, config *rest.Config) error {
 			q.Add(k)
 		}
 	}
-	if _, err := objects.AddEventHandler(cache.ResourceEventHandlerFuncs{
+	if _, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
 		AddFunc:    enqueue,
 		UpdateFunc: func(_, obj any) { enqueue(obj) },
 		DeleteFunc: enqueue,
@@ -48,39 +52,40 @@ func startClientGoPipeline(s *session, config *rest.Config) error {
 	}
 
 	if s.job.has("+keep") {
-		if _, err := objects.AddEventHandler(newKeeper()); err != nil {
+		if _, err := informer.AddEventHandler(newKeeper()); err != nil {
 			return err
 		}
 	}
 
-	pods := corelisters.NewPodLister(objects.GetIndexer())
+	pods := corelisters.NewPodLister(informer.GetIndexer())
 	listAll := func() error { return expectSome(pods.List(labels.Everything())) }
 	s.reads = []read{{name: ListCPU, do: listAll}}
 	if s.job.has("+collect") {
 		s.collect = listAll
 	}
 	if s.job.has("+index") {
-		s.heldHeap = func() float64 { return heapWithHeldPods(objects) }
+		s.heldHeap = func() float64 { return heapWithHeldPods(informer) }
 	}
 
-	reconcile := s.job.clientGoReconcile(objects, pods)
+	reconcile := s.job.clientGoReconcile(informer, pods)
 	go func() {
-		cache.WaitForCacheSync(context.Background().Done(), objects.HasSynced)
-		work(s, q, s.job.Last.String(), reconcile)
+		cache.WaitForCacheSync(context.Background().Done(), informer.HasSynced)
+		runWorker(s, q, s.job.Last.String(), reconcile)
 	}()
-	go objects.RunWithContext(context.Background())
+	go informer.RunWithContext(context.Background())
 	return nil
 }
 
-// configureInformer sets the transform and the index that the side asks for.
-func (j *Job) configureInformer(objects cache.SharedIndexInformer) error {
+// configureInformer sets the transform and the index that the side's variants
+// ask for.
+func (j *Job) configureInformer(informer cache.SharedIndexInformer) error {
 	if j.has("+strip") {
-		if err := objects.SetTransform(runtimecache.TransformStripManagedFields()); err != nil {
+		if err := informer.SetTransform(runtimecache.TransformStripManagedFields()); err != nil {
 			return err
 		}
 	}
 	if j.has("+slim") {
-		if err := objects.SetTransform(slimPod); err != nil {
+		if err := informer.SetTransform(slimPod); err != nil {
 			return err
 		}
 	}
@@ -91,31 +96,36 @@ func (j *Job) configureInformer(objects cache.SharedIndexInformer) error {
 	byNode := func(object any) ([]string, error) {
 		return []string{object.(*corev1.Pod).Spec.NodeName}, nil
 	}
-	return objects.AddIndexers(cache.Indexers{nodeIndex: byNode})
+	return informer.AddIndexers(cache.Indexers{nodeIndex: byNode})
 }
 
 // clientGoReconcile returns the worker's function. It reads typed pods through
 // their lister, and all other objects from the indexer.
 func (j *Job) clientGoReconcile(
-	objects cache.SharedIndexInformer, pods corelisters.PodLister,
+	informer cache.SharedIndexInformer, pods corelisters.PodLister,
 ) func(key string) error {
 	return func(key string) error {
 		if j.Set.Kind != input.Pods || j.has("+dynamic") {
-			_, _, err := objects.GetIndexer().GetByKey(key)
+			_, _, err := informer.GetIndexer().GetByKey(key)
 			return err
 		}
 
 		name := input.Must(cache.ParseObjectName(key))
 		pod, err := pods.Pods(name.Namespace).Get(name.Name)
-		if err != nil || !j.has("+siblings") {
+		if err != nil {
 			return err
 		}
-		return expectSome(objects.GetIndexer().ByIndex(nodeIndex, pod.Spec.NodeName))
+		if !j.has("+siblings") {
+			return nil
+		}
+		return expectSome(informer.GetIndexer().ByIndex(nodeIndex, pod.Spec.NodeName))
 	}
 }
 
-// clientGoInformer returns the informer that client-go's factory has for the
-// job's kind.
+// clientGoInformer returns an informer for the job's kind. It is a typed
+// informer that uses protobuf, unless the kind is a custom resource or the side
+// has the variant "+dynamic". With "+hark", only pods are supported as a typed
+// kind.
 func (j *Job) clientGoInformer(config *rest.Config) (cache.SharedIndexInformer, error) {
 	kind := j.Set.Kind
 	if j.has("+hark") {
@@ -133,13 +143,15 @@ func (j *Job) clientGoInformer(config *rest.Config) (cache.SharedIndexInformer, 
 		return nil, err
 	}
 
+	// A side with "+collect" uses Job.Resync to time its lists, and has no
+	// resyncs.
 	resync := j.Resync
 	if j.has("+collect") {
 		resync = 0
 	}
 	shared := informers.NewSharedInformerFactory(client, resync)
 	if j.has("+hark") {
-		if err := clientgo.Use(shared, client.CoreV1().Pods(""), nil); err != nil {
+		if err := clientgo.Use(shared, client.CoreV1().Pods(metav1.NamespaceAll), nil); err != nil {
 			return nil, err
 		}
 	}

@@ -9,7 +9,8 @@ import (
 )
 
 // App is the Go type of input.Apps, the benchmark's custom resource. The
-// manager sides decode into it, as an operator does into its generated types.
+// programs on controller-runtime decode into it, as an operator does into its
+// generated types. Its fields must cover those that package input generates.
 type App struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
@@ -34,7 +35,7 @@ func (a *App) DeepCopyObject() runtime.Object {
 	c := *a
 	a.ObjectMeta.DeepCopyInto(&c.ObjectMeta)
 	a.Spec.Template.DeepCopyInto(&c.Spec.Template)
-	c.Status.Conditions = slices.Clone(a.Status.Conditions)
+	c.Status.Conditions = slices.Clone(a.Status.Conditions) // a Condition needs no deep copy
 	return &c
 }
 

@@ -20,7 +20,9 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// startHarkPipeline starts a side that uses Hark's own API.
+// startHarkPipeline starts a side whose library is Hark's own API. The package
+// comment explains sides and their variants, such as "+view". The goroutines of
+// the side run until the process ends.
 func startHarkPipeline(s *session, config *rest.Config) error {
 	client, err := kube.New(config, kube.Options{})
 	if err != nil {
@@ -42,34 +44,40 @@ func startHarkPipeline(s *session, config *rest.Config) error {
 	return nil
 }
 
-// startWholePipeline starts an informer of any kind, a queue, and a worker that
-// decodes each object.
+// startWholePipeline starts an informer that caches whole objects of any kind,
+// a queue, and a worker that decodes each object.
 func startWholePipeline(s *session, client *kube.Client) {
 	ctx := context.Background()
 	shared := informer.NewFactory(client, informer.Options{Logger: slog.New(slog.DiscardHandler)})
 
-	// The kind is known only at run time, so the informer is an untyped one.
+	// The public API needs a Go type for the kind, but a user's file may have
+	// any kind. So this takes an untyped informer from the internal factory
+	// behind shared. The empty options and rule select all objects in all
+	// namespaces.
 	kind := input.Must(client.KindFor(ctx, s.job.Set.Kind.GVK))
 	objects := opaque.Unwrap(shared).Acquire(kind, listwatch.Options{}, factory.Rule{})
 	q := workqueue.New(workqueue.Options[watch.Key]{})
 	enqueue := func(e untyped.Event) { q.Add(e.Key) }
 	input.Must(objects.Informer.Handle(enqueue, untyped.HandlerOptions{}))
 
+	// Only jobs with pods measure reads. The typed informer shares the cache of
+	// the untyped one.
 	if s.job.ReadFor > 0 {
 		pods := input.Must(informer.For[corev1.Pod](ctx, shared))
 		listAll := func() error { return expectSome(pods.List(ctx, "", nil)) }
 		s.reads = []read{{name: ListCPU, do: listAll}}
 	}
 
-	go work(s, q, s.job.Last, func(k watch.Key) error {
-		object, _ := objects.Informer.Store().Get(k)
+	go runWorker(s, q, s.job.Last, func(k watch.Key) error {
+		object, _ := objects.Informer.Store().Get(k) // the benchmark deletes no objects
 		return codec.Decode(kind.GVK, object, input.New(kind))
 	})
 	objects.Start()
 	go func() { panic(shared.Run(ctx)) }() // it ends with the process
 }
 
-// startViewPipeline starts an informer of views, a queue and a worker.
+// startViewPipeline starts an informer that caches each pod as a podView, a
+// queue, and a worker that reads each view.
 func startViewPipeline(s *session, client *kube.Client) {
 	ctx := context.Background()
 	shared := informer.NewFactory(client, informer.Options{Logger: slog.New(slog.DiscardHandler)})
@@ -82,8 +90,8 @@ func startViewPipeline(s *session, client *kube.Client) {
 
 	go func() { panic(shared.Run(ctx)) }() // it ends with the process
 	go func() {
-		input.Must(ctx, shared.WaitSync(ctx))
-		work(s, q, s.job.Last, func(k hark.Key) error {
+		must(shared.WaitSync(ctx))
+		runWorker(s, q, s.job.Last, func(k hark.Key) error {
 			_, err := pods.GetReadOnly(ctx, k)
 			return err
 		})
@@ -93,24 +101,25 @@ func startViewPipeline(s *session, client *kube.Client) {
 // listFunc is hark.List, or hark.ListReadOnly for a view.
 type listFunc[T any] func(context.Context, *hark.Cache, ...hark.ListOption) ([]*T, error)
 
-// startController starts a controller of pods. With "+siblings", each reconcile
-// lists the pods of the same node.
+// startController starts a controller of pods, which it caches as T: whole, or
+// as a podView. With "+siblings", each reconcile calls list for the pods of the
+// same node.
 func startController[T any](
 	s *session, client *kube.Client, list listFunc[T], nodeOf func(*T) string,
 ) {
 	manager := hark.NewManager(client, hark.ManagerOptions{Logger: slog.New(slog.DiscardHandler)})
 	byNode := func(pod *T) []string { return []string{nodeOf(pod)} }
-	c := hark.New(manager, hark.Options[T]{
+	controller := hark.New(manager, hark.Options[T]{
 		Workers: 1,
 		Indexes: []hark.Index{hark.IndexField(nodeIndex, byNode)},
 		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, pod *T) (hark.Result, error) {
 			if s.job.has("+siblings") {
-				input.Must(k, expectSome(list(ctx, c, hark.MatchingField(nodeIndex, nodeOf(pod)))))
+				must(expectSome(list(ctx, c, hark.MatchingField(nodeIndex, nodeOf(pod)))))
 			}
 			s.recordWorkerCall(k == s.job.Last)
 			return hark.Result{}, nil
 		},
 	})
 
-	go func() { panic(c.Run(context.Background())) }() // it returns only if it cannot start
+	go func() { panic(controller.Run(context.Background())) }() // it returns only if it cannot start
 }

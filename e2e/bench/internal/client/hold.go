@@ -14,6 +14,10 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/process"
 )
 
+// Hark's cache is small because it stores objects in a compact form. A program
+// that holds on to decoded objects gives that advantage up. This file has the
+// code with which the benchmark's programs do so, to measure what it costs.
+
 // newKeeper returns a handler that keeps the latest version of each pod in a map.
 func newKeeper() cache.ResourceEventHandler {
 	kept := map[cache.ObjectName]any{}
@@ -24,9 +28,10 @@ func newKeeper() cache.ResourceEventHandler {
 	}
 }
 
-// heapWithHeldPods measures HeldHeap for a client-go side: the heap while three
-// new handlers keep all pods, and a lister's list of them is in use. It shows
-// whether the holders share the objects or each pay for a copy.
+// heapWithHeldPods measures HeldHeap for a program on client-go: the heap while
+// three new handlers keep all pods, and a lister's list of them is in use. It
+// shows whether the holders share the objects or each pay for a copy. The
+// handlers stay registered afterwards.
 func heapWithHeldPods(pods cache.SharedIndexInformer) float64 {
 	for range 3 {
 		handler := input.Must(pods.AddEventHandler(newKeeper()))
@@ -34,18 +39,17 @@ func heapWithHeldPods(pods cache.SharedIndexInformer) float64 {
 	}
 
 	list := input.Must(corelisters.NewPodLister(pods.GetIndexer()).List(labels.Everything()))
-	defer runtime.KeepAlive(list)
+	defer runtime.KeepAlive(list) // or LiveHeap would collect it
 	return process.LiveHeap()
 }
 
-// heapWithHeldConfigMaps returns the heap while eight lists of all ConfigMaps
-// are in use, as they would be with eight workers.
+// heapWithHeldConfigMaps measures HeldHeap for a program on controller-runtime:
+// the heap while eight lists of all ConfigMaps are in use, as they would be
+// with eight workers.
 func heapWithHeldConfigMaps(api client.Reader) float64 {
 	lists := make([]corev1.ConfigMapList, 8)
 	for i := range lists {
-		if err := listSome(api, &lists[i]); err != nil {
-			panic(err)
-		}
+		must(listSome(api, &lists[i]))
 	}
 
 	defer runtime.KeepAlive(lists)

@@ -24,21 +24,28 @@ import (
 	"github.com/gocampus/hark/observe/dash"
 )
 
+// This file has the sides whose library is "manager": an operator on
+// controller-runtime, with its own cache or with Hark's (harkctrl). The package
+// comment explains sides and their variants, such as "+wrap".
+
 // nodeIndex names the index of pods by their node.
 const nodeIndex = "spec.nodeName"
 
-// newManager returns a manager with the options of the job's side.
+// newManager returns a manager with the options of the job's side. It also
+// registers App in client-go's global scheme, which the manager uses.
 func (j *Job) newManager(config *rest.Config) (ctrl.Manager, error) {
 	scheme.Scheme.AddKnownTypes(input.Apps.GVK.GroupVersion(), &App{}, &AppList{})
 	metav1.AddToGroupVersion(scheme.Scheme, input.Apps.GVK.GroupVersion())
 
 	var o ctrl.Options
 	o.Metrics.BindAddress = "0"            // no metrics server
-	o.Controller.RecoverPanic = new(false) // a failed input.Must ends the process
+	o.Controller.RecoverPanic = new(false) // so that must can end the process
 
 	if j.has("+strip") {
 		o.Cache.DefaultTransform = cache.TransformStripManagedFields()
 	}
+	// Two groups of rows use Secrets. The one without the wrapper measures
+	// whether the cache releases what a transform removes.
 	if j.Set.Kind == input.Secrets && !j.has("+wrap") {
 		o.Cache.DefaultTransform = stripSecret
 	}
@@ -68,7 +75,8 @@ func stripSecret(object any) (any, error) {
 }
 
 // startManager starts an operator with a predicate, whose Reconcile gets its
-// object. Pods have a field index.
+// object. Pods have a field index. It also chooses the reads that the session
+// measures: those of managerReads, unless a variant replaces them with its own.
 func startManager(s *session, config *rest.Config) error {
 	ctx := context.Background()
 	manager := input.Must(s.job.newManager(config))
@@ -116,17 +124,18 @@ func (j *Job) newObject() client.Object {
 }
 
 // newReconciler returns a reconciler that gets its object and records the call.
+// With "+siblings" it also lists the pods of the same node.
 func (s *session) newReconciler(api client.Reader) reconcile.Reconciler {
 	return reconcile.Func(func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
-		if r.Name == listsSecrets {
+		if r.Name == secretsRequestName {
 			return ctrl.Result{}, s.job.listSecrets(ctx, api)
 		}
 
 		object := s.job.newObject()
-		input.Must(r, api.Get(ctx, r.NamespacedName, object))
+		must(api.Get(ctx, r.NamespacedName, object))
 		if s.job.has("+siblings") {
 			sameNode := client.MatchingFields{nodeIndex: object.(*corev1.Pod).Spec.NodeName}
-			input.Must(r, listSome(api, &corev1.PodList{}, sameNode))
+			must(listSome(api, &corev1.PodList{}, sameNode))
 		}
 
 		s.recordWorkerCall(r.NamespacedName == client.ObjectKey(s.job.Last))
@@ -134,18 +143,20 @@ func (s *session) newReconciler(api client.Reader) reconcile.Reconciler {
 	})
 }
 
-// reconcileRead returns the read for ReconcileCPU.
+// reconcileRead returns the read for ReconcileCPU, which calls the reconciler
+// directly, without the queue.
 func reconcileRead(ctx context.Context, reconciler reconcile.Reconciler) read {
 	return read{name: ReconcileCPU, do: func() error {
-		request := ctrl.Request{NamespacedName: client.ObjectKey{Name: listsSecrets}}
+		request := ctrl.Request{NamespacedName: client.ObjectKey{Name: secretsRequestName}}
 		_, _ = reconciler.Reconcile(ctx, request) // it fails only on purpose
 		return nil
 	}}
 }
 
-// prepareEventsRead adds a handler that keeps all objects, and returns the read
-// for EventsCPU. Without that handler, the row would measure which side happens
-// to collect its garbage, and so has to decode the objects again.
+// prepareEventsRead returns the read for EventsCPU. It first adds a handler
+// that keeps all objects, so that they stay decoded. Otherwise Hark would have
+// to decode them again after each garbage collection, and the result would
+// depend on when one happens to run.
 func (j *Job) prepareEventsRead(informer cache.Informer) read {
 	var kept sync.Map
 	input.Must(informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{
@@ -168,19 +179,23 @@ func (j *Job) handleAll(informer cache.Informer) error {
 	return informer.RemoveEventHandler(registration)
 }
 
-// listsSecrets names the request that listSecrets handles.
-const listsSecrets = "lists-secrets"
+// secretsRequestName is the name in the request of reconcileRead. No object has
+// this name. For this request, the reconciler calls listSecrets.
+const secretsRequestName = "lists-secrets"
 
+// listSecrets is the reconcile whose cost ReconcileCPU measures. It lists all
+// Secrets, and then returns an error if the side has the variant "+fail".
 func (j *Job) listSecrets(ctx context.Context, api client.Reader) error {
-	input.Must(j, api.List(ctx, &corev1.SecretList{}))
+	must(api.List(ctx, &corev1.SecretList{}))
 	if j.has("+fail") {
 		return errors.New("the database refuses the connection")
 	}
 	return nil
 }
 
-// managerReads returns the reads for the job's set. Those without a copy come
-// last, because Hark keeps their objects decoded.
+// managerReads returns the reads for the job's set of objects. The reads
+// without a deep copy come last, because Hark keeps the objects of such a read
+// decoded, which would make the other reads cheaper.
 func (j *Job) managerReads(api client.Reader) []read {
 	pods := func(o ...client.ListOption) func() error {
 		return func() error { return listSome(api, &corev1.PodList{}, o...) }

@@ -17,8 +17,9 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/process"
 )
 
-// session connects a running side to the code that measures it. The side's
-// worker reports each call, from which the measuring goroutine learns that the
+// session connects a running side, the program under measurement, to the code
+// that measures it. The side's worker calls recordWorkerCall for each object
+// that it handles. From those calls, the measuring goroutine learns when the
 // first list, the updates or a resync have been handled.
 type session struct {
 	job *Job
@@ -28,14 +29,16 @@ type session struct {
 	heldHeap func() float64 // measures HeldHeap; it may be nil
 	collect  func() error   // lists all pods; it is nil without +collect
 
-	// handledAll receives a signal after every Set.Count calls: for the first
-	// list, and then for each resync. A signal is dropped if the previous one
-	// is still there.
+	// handledAll receives a signal each time the worker has handled another
+	// Set.Count objects: after the first list, and then after each resync. A
+	// signal is dropped if the previous one has not been received.
 	handledAll chan struct{}
 	// handledLast receives a signal for each update of Job.Last.
 	handledLast chan struct{}
 
-	calls int // needs no lock, because a side has only one worker
+	// calls counts the objects that the worker has handled. It needs no lock,
+	// because a side has only one worker.
+	calls int
 }
 
 // read is a read of the cache whose CPU time is measured.
@@ -61,16 +64,17 @@ type queue[K comparable] interface {
 	Done(K)
 }
 
-// work is the worker of a side. It calls read for each key of q, and records
-// the call. last is the key of Job.Last.
-func work[K comparable](s *session, q queue[K], last K, read func(K) error) {
+// runWorker is the worker of a side that has a queue of its own. It calls
+// handle for each key of q, and records the call. It panics if handle fails.
+// last is Job.Last in the queue's type of key.
+func runWorker[K comparable](s *session, q queue[K], last K, handle func(K) error) {
 	for {
 		k, shutdown := q.Get()
 		if shutdown {
 			return
 		}
 
-		if err := read(k); err != nil {
+		if err := handle(k); err != nil {
 			panic("client: " + err.Error())
 		}
 		s.recordWorkerCall(k == last)
@@ -78,9 +82,10 @@ func work[K comparable](s *session, q queue[K], last K, read func(K) error) {
 	}
 }
 
-// recordWorkerCall counts an object that the worker has handled. last says
-// whether it was Job.Last.
-func (s *session) recordWorkerCall(last bool) {
+// recordWorkerCall counts an object that the worker has handled, and signals
+// the end of a phase to the measuring goroutine. isLast says whether the object
+// was Job.Last.
+func (s *session) recordWorkerCall(isLast bool) {
 	s.calls++
 	if s.calls%s.job.Set.Count == 0 {
 		select {
@@ -89,8 +94,10 @@ func (s *session) recordWorkerCall(last bool) {
 		}
 	}
 
+	// The first Set.Count calls are for the first list, which includes Job.Last
+	// too.
 	isUpdate := s.job.Updates > 0 && s.calls > s.job.Set.Count
-	if last && isUpdate {
+	if isLast && isUpdate {
 		s.handledLast <- struct{}{}
 	}
 }
@@ -120,6 +127,7 @@ func (j *Job) measure() (Result, error) {
 	}
 
 	if j.Updates > 0 {
+		// The updates must arrive over a plain watch; see firstWatches.
 		watches.end()
 		err := j.profiled("update", func() error { return s.measureUpdates(result) })
 		if err != nil {
@@ -133,6 +141,7 @@ func (j *Job) measure() (Result, error) {
 		s.measureResyncs(result)
 	}
 
+	// No row uses the reads of these variants.
 	onlyUpdates := j.has("+siblings") || j.has("+dynamic") || j.has("+keep")
 	if j.ReadFor == 0 || onlyUpdates {
 		return result, nil
@@ -222,8 +231,8 @@ func (s *session) measureCollector(result Result) (err error) {
 	}
 	result[RareListHeap] = process.LiveHeap()
 
-	// The second list is the last that decodes. A program pays for that only once,
-	// so it is not a part of the steady cost.
+	// The second list still has to decode the pods, and makes Hark keep them
+	// decoded. A program pays for that only once, so it is not counted.
 	if err := s.collect(); err != nil {
 		return err
 	}
@@ -269,8 +278,9 @@ func (s *session) measureReads(result Result) error {
 	return nil
 }
 
-// measureRead returns the mean CPU time of a repeated read, in seconds.
-func measureRead(read func() error, duration time.Duration) (float64, error) {
+// measureRead calls do at least twice, and until the process has used duration
+// of CPU time. It returns the mean CPU time of a call, in seconds.
+func measureRead(do func() error, duration time.Duration) (float64, error) {
 	runtime.GC() // so that the read does not pay for earlier garbage
 
 	began := process.CPUTime()
@@ -278,7 +288,7 @@ func measureRead(read func() error, duration time.Duration) (float64, error) {
 	for reads < 2 || process.CPUTime()-began < duration {
 		// Asking for the CPU time is slow, so the reads run in batches.
 		for start := time.Now(); time.Since(start) < time.Millisecond; reads++ {
-			if err := read(); err != nil {
+			if err := do(); err != nil {
 				return 0, err
 			}
 		}
@@ -286,7 +296,8 @@ func measureRead(read func() error, duration time.Duration) (float64, error) {
 	return (process.CPUTime() - began).Seconds() / reads, nil
 }
 
-// profiled runs do, and writes a CPU profile of it if requested.
+// profiled calls do. If j.Profile is set, it writes a CPU profile of the call
+// to a file whose name includes the side and name.
 func (j *Job) profiled(name string, do func() error) error {
 	if j.Profile == "" {
 		return do()

@@ -12,17 +12,27 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/process"
 )
 
-// firstWatches ends the watches that have begun with a streaming list. A server
-// compresses these, and ends them after 5 to 10 minutes. The plain watches that
-// follow are the steady state of a program.
+// firstWatches brings a side, the program under measurement, into its steady
+// state before the updates are measured.
+//
+// An informer starts with a streaming list: a watch that first sends all
+// objects, and then stays open for changes. The server compresses such a first
+// watch, and ends it after 5 to 10 minutes. From then on the informer uses
+// plain, uncompressed watches, whose events have a different cost. Rather than
+// wait that long, firstWatches wraps the side's transport and ends the first
+// watches itself.
 type firstWatches struct {
-	mu      sync.Mutex
-	running []context.CancelCauseFunc // one for each open first watch
-	plain   int                       // watches that have been opened since endRunning
+	mu sync.Mutex
+	// running has a function for each first watch that was opened since the
+	// last call of endRunning. Calling it with io.EOF ends that watch.
+	running []context.CancelCauseFunc
+	// plain counts the plain watches that were opened in the same period.
+	plain int
 }
 
-// minWatchAge is how long a watch must stay open after its list, so that no
-// side mistakes its end for a failure.
+// minWatchAge is how long a watch must stay open after its list. Both client-go
+// and Hark take a watch that ends within a second, without events, for a
+// failure.
 const minWatchAge = 1100 * time.Millisecond
 
 // addTo wraps the transport of config, so that w sees its watches.
@@ -32,9 +42,9 @@ func (w *firstWatches) addTo(config *rest.Config) {
 	})
 }
 
-// end ends the first watches as a server would, and waits for the next ones. A
-// side may respond with another streaming list, so end repeats until only plain
-// watches remain.
+// end ends the first watches as a server would, and waits until the side has
+// replaced them. A side may do so with another streaming list, so end repeats
+// until only plain watches remain.
 func (w *firstWatches) end() {
 	for {
 		if first, _ := w.count(); first == 0 {
@@ -58,7 +68,8 @@ func (w *firstWatches) waitForWatches(n int) {
 	}
 }
 
-// endRunning ends the open first watches, and resets the counts.
+// endRunning ends the open first watches, resets both counts, and returns how
+// many watches it has ended.
 func (w *firstWatches) endRunning() (ended int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -72,6 +83,8 @@ func (w *firstWatches) endRunning() (ended int) {
 	return ended
 }
 
+// count returns how many first and plain watches have been opened since
+// endRunning.
 func (w *firstWatches) count() (first, plain int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -84,6 +97,7 @@ type watchTransport struct {
 	watches *firstWatches
 }
 
+// WrappedRoundTripper lets client-go's helpers reach the underlying transport.
 func (t watchTransport) WrappedRoundTripper() http.RoundTripper { return t.next }
 
 func (t watchTransport) RoundTrip(request *http.Request) (*http.Response, error) {

@@ -7,9 +7,12 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// podView declares the fields of a pod that a controller of endpoints needs.
-// The sides with "+view" cache it instead of the whole pod. Every update of the
-// benchmark changes one of its fields.
+// podView is a view of a pod: a struct with only some of its fields, which Hark
+// caches instead of the whole object. These are the fields that a controller of
+// endpoints needs. The programs with the variant "+view" use it.
+//
+// Every pod update of the benchmark changes one of these fields (see
+// input.Change), so none of them leaves the view unchanged.
 type podView struct {
 	kube.View[corev1.Pod]
 	Metadata struct {
@@ -30,7 +33,9 @@ type podView struct {
 	} `json:"status"`
 }
 
-// slimPod is a transform for client-go that keeps what Hark keeps for a podView.
+// slimPod is the counterpart of podView for client-go, in the variant "+slim".
+// It is a transform that keeps the fields of podView, and the metadata that
+// Hark keeps for every view, so that both caches hold the same information.
 func slimPod(object any) (any, error) {
 	pod, ok := object.(*corev1.Pod)
 	if !ok {

@@ -41,6 +41,8 @@ func (s Set) generate(yield func(client.Object) bool) {
 func (s Set) teamObjects(team int) []client.Object {
 	var objects []client.Object
 	r := newRandom("team", team)
+	// A team's first applications are a random choice of the public ones. The
+	// rest of the permutation is not used.
 	for i, app := range r.Perm(publicApps)[:appsPerTeam] {
 		if i >= publicAppsPerTeam {
 			app = privateApp(team, i)
@@ -60,11 +62,12 @@ func (s Set) teamObjects(team int) []client.Object {
 	return objects
 }
 
-// privateApp returns the number of a team's i-th application, if that is not a
-// public one.
+// privateApp returns the number of a team's i-th application, which no other
+// team runs. i is at least publicAppsPerTeam.
 func privateApp(team, i int) int { return publicApps + appsPerTeam*team + i }
 
-// place applies Nodes and Namespaces to the object with the number n.
+// place moves the n-th object of the set to its node and its namespace, if
+// s.Nodes and s.Namespaces ask for that.
 func (s Set) place(o client.Object, n int) {
 	if s.Nodes > 0 {
 		o.(*corev1.Pod).Spec.NodeName = fmt.Sprint("node-", n%s.Nodes)
@@ -74,17 +77,21 @@ func (s Set) place(o client.Object, n int) {
 	}
 }
 
-// Namespace returns the name of one of Set.Namespaces, which count from 0.
+// Namespace returns the name of the n-th namespace of a Set whose field
+// Namespaces is positive. n counts from 0.
 func Namespace(n int) string { return fmt.Sprintf("team-%04d-prod", n) }
 
-// Each set has objects in FirstNamespace: 40, if they are Apps. A set with
-// Nodes has pods on FirstNode.
+// These are for lists that must find something in a generated Set.
 const (
+	// FirstNamespace is the namespace in which the first team runs all of its
+	// applications, so it has appsPerTeam Apps. It equals Namespace(0).
 	FirstNamespace = "team-0000-prod"
-	FirstNode      = "node-0"
+	// FirstNode has pods if Set.Nodes is positive.
+	FirstNode = "node-0"
 )
 
-// FewPods selects the pods of one application of the first team.
+// FewPods returns the labels that select the pods of one private application of
+// the first team.
 func FewPods() labels.Set {
 	app := privateApp(0, publicAppsPerTeam)
 	return labels.Set{"app": newRandom("template", app).podTemplate().Labels["app"]}
@@ -92,12 +99,14 @@ func FewPods() labels.Set {
 
 // workload is one application in one namespace.
 type workload struct {
-	random
+	random          // seeded by the namespace and the application
 	namespace, name string
 	replicas        int
 	template        corev1.PodTemplateSpec
 }
 
+// newWorkload returns the workload of the application with the number app. All
+// workloads of an application start from the same pod template.
 func newWorkload(namespace string, app int) workload {
 	w := workload{
 		random:    newRandom(namespace, app),
@@ -121,7 +130,8 @@ func newWorkload(namespace string, app int) workload {
 	return w
 }
 
-// metadata returns the metadata of a new object, whose owner has the same name.
+// metadata returns the metadata of a new object. The object gets an owner of
+// the kind ownerKind, which has the same name as the object.
 func (w workload) metadata(name, ownerKind string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{
 		Namespace:         w.namespace,
@@ -157,6 +167,7 @@ func (w workload) objects(s Set) []client.Object {
 		o = w.customResource()
 	}
 
+	// Record one field manager as the owner of all fields.
 	fields := toMap(o.DeepCopyObject())
 	entry := managedFields("manager", s.Kind.GVK.GroupVersion().String(), fields, w.time())
 	o.SetManagedFields([]metav1.ManagedFieldsEntry{entry})
@@ -164,6 +175,8 @@ func (w workload) objects(s Set) []client.Object {
 	return []client.Object{o}
 }
 
+// secret returns a Secret with one to three random values, and another of
+// extraBytes if that is positive. It has no labels and no owner.
 func (w workload) secret(extraBytes int) *corev1.Secret {
 	secret := &corev1.Secret{
 		ObjectMeta: w.metadata(w.name, ""),

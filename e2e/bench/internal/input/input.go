@@ -29,6 +29,8 @@ var (
 	Apps       = kindOf(schema.FromAPIVersionAndKind("bench.example.com/v1", "App"))
 )
 
+// kindOf describes a kind without asking a server. It guesses the name of the
+// resource, and treats every kind as namespaced.
 func kindOf(gvk schema.GroupVersionKind) kube.Kind {
 	plural, singular := meta.UnsafeGuessKindToResource(gvk)
 	return kube.Kind{
@@ -41,42 +43,53 @@ func kindOf(gvk schema.GroupVersionKind) kube.Kind {
 	}
 }
 
-// Set describes a collection of objects of one kind.
+// Set describes a collection of objects of one kind. It holds no objects, so it
+// can be passed to another process, which gets the same objects from it.
 type Set struct {
 	Kind  kube.Kind
-	Count int
-	File  string // "" means generated objects
+	Count int    // the number of objects
+	File  string // the JSON list that holds them; "" means that they are generated
 
 	// The remaining fields apply only to generated objects.
 
-	// Nodes is the number of nodes that the pods are dealt to in turn; 0 means
-	// 500 at random.
+	// Nodes is the number of nodes to which the pods are assigned in turn. If
+	// it is 0, each pod runs on a random one of 500 nodes. It must be 0 for
+	// other kinds.
 	Nodes int
-	// Namespaces is the number of namespaces that the objects are dealt to in
-	// turn; 0 leaves them in those of their teams.
+	// Namespaces is the number of namespaces to which the objects are assigned
+	// in turn. If it is 0, the objects are in the namespaces of the teams that
+	// cluster.go generates.
 	Namespaces int
-	// ExtraBytes is the size of one more value in each Secret, and of the text
-	// in each ConfigMap.
+	// ExtraBytes is the size of an additional value in each Secret, or of the
+	// only value in each ConfigMap. Other kinds ignore it.
 	ExtraBytes int
 }
 
-// Objects returns the objects. Each iteration yields the same ones.
+// Objects returns the objects of the set. Each iteration yields equal objects
+// in the same order. It fails only if s.File cannot be read or parsed.
 func (s Set) Objects() (iter.Seq[client.Object], error) {
 	if s.File == "" {
 		return s.generate, nil
 	}
 
 	objects, err := readFile(s.File)
+	if err != nil {
+		return nil, err
+	}
 	isOtherKind := func(o client.Object) bool {
 		return o.GetObjectKind().GroupVersionKind() != s.Kind.GVK
 	}
-	return slices.Values(slices.DeleteFunc(objects, isOtherKind)), err
+	return slices.Values(slices.DeleteFunc(objects, isOtherKind)), nil
 }
 
 // ReadSets returns a Set for each kind in the output of "kubectl get -o json",
 // and whether any object has managedFields.
-func ReadSets(file string) (sets []Set, managedFields bool, err error) {
+func ReadSets(file string) (sets []Set, hasManagedFields bool, err error) {
 	objects, err := readFile(file)
+	if err != nil {
+		return nil, false, err
+	}
+
 	for _, o := range objects {
 		kind := kindOf(o.GetObjectKind().GroupVersionKind())
 		at := slices.IndexFunc(sets, func(s Set) bool { return s.Kind == kind })
@@ -85,9 +98,9 @@ func ReadSets(file string) (sets []Set, managedFields bool, err error) {
 			sets = append(sets, Set{Kind: kind, File: file})
 		}
 		sets[at].Count++
-		managedFields = managedFields || len(o.GetManagedFields()) > 0
+		hasManagedFields = hasManagedFields || len(o.GetManagedFields()) > 0
 	}
-	return sets, managedFields, err
+	return sets, hasManagedFields, nil
 }
 
 // readFile returns the items of a JSON list, each in the type that New chooses.
@@ -141,7 +154,8 @@ func Encode(o client.Object) []byte {
 	return Must(json.Marshal(o))
 }
 
-// Change changes the status of a generated pod or App as a cluster would.
+// Change changes the status of a generated pod or App in place, as a kubelet or
+// an operator would. seed determines the new values.
 func Change(o client.Object, seed int) {
 	r := newRandom("change", seed)
 	if app, ok := o.(*unstructured.Unstructured); ok {
@@ -151,7 +165,8 @@ func Change(o client.Object, seed int) {
 	r.changePod(o.(*corev1.Pod))
 }
 
-// changePod lets the first container of a pod fail or restart.
+// changePod makes the first container of a pod fail if it is ready, and restart
+// if it is not. It updates the pod's conditions and managedFields to match.
 func (r random) changePod(pod *corev1.Pod) {
 	now := r.time()
 
@@ -191,8 +206,8 @@ func (r random) recordRestart(c *corev1.ContainerStatus, now metav1.Time) {
 	c.State = corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: now}}
 }
 
-// Must returns value, or panics. In a process of the benchmark, every error
-// ends the measurement.
+// Must returns value, or panics if err is not nil. It is meant for the
+// benchmark's own code, where an error invalidates the measurement anyway.
 func Must[T any](value T, err error) T {
 	if err != nil {
 		panic(err)

@@ -10,11 +10,17 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// managedFields returns the entry that an API server would record for a manager
-// that wrote all the given fields of a generated object. It removes from fields
-// the metadata that no manager owns.
+// In a real cluster, managedFields are a large part of each object, so
+// generated objects need them too. This file derives them from an object's
+// fields without a server. The result has a realistic shape and size, but is
+// not exact.
+
+// managedFields returns the entry that an API server would record for a field
+// manager that wrote all the given fields of an object, at the given time and
+// apiVersion. It modifies fields, by removing the metadata that no manager
+// owns.
 func managedFields(
-	manager, version string, fields map[string]any, at metav1.Time,
+	manager, apiVersion string, fields map[string]any, at metav1.Time,
 ) metav1.ManagedFieldsEntry {
 	for _, unowned := range []string{"name", "namespace", "uid", "generation", "creationTimestamp"} {
 		unstructured.RemoveNestedField(fields, "metadata", unowned)
@@ -22,7 +28,7 @@ func managedFields(
 	return metav1.ManagedFieldsEntry{
 		Manager:    manager,
 		Operation:  "Update",
-		APIVersion: version,
+		APIVersion: apiVersion,
 		Time:       &at,
 		FieldsType: "FieldsV1",
 		FieldsV1:   metav1.NewFieldsV1(string(Must(json.Marshal(fieldSet(fields))))),
@@ -68,7 +74,8 @@ func fieldSet(value any) map[string]any {
 	return set
 }
 
-// itemKey returns what identifies an item of a list, such as {"name":"a"}.
+// itemKey returns what identifies an item of a list, such as {"name":"a"}. ok
+// is false if the item has none of the listKeys, as in a list of strings.
 func itemKey(item any) (key string, ok bool) {
 	fields, _ := item.(map[string]any)
 	for _, name := range listKeys {

@@ -24,7 +24,8 @@ import (
 // process that is being measured.
 var samplePod = sync.OnceValue(func() *corev1.Pod { return podgen.Pod(0, podgen.Options{}) })
 
-// pods returns a running pod for each replica.
+// pods returns a running pod for each replica of a workload, which is one
+// application in one namespace.
 func (w workload) pods() (pods []client.Object) {
 	ownerKind := pick(w.random,
 		"ReplicaSet", "ReplicaSet", "ReplicaSet", "ReplicaSet", "Job", "StatefulSet")
@@ -35,7 +36,7 @@ func (w workload) pods() (pods []client.Object) {
 		p.Name = fmt.Sprint(p.GenerateName, w.hex(4), i)
 		p.UID = w.uid()
 		p.CreationTimestamp = w.time()
-		p.ManagedFields[0].Time = &p.CreationTimestamp
+		p.ManagedFields[0].Time = &p.CreationTimestamp // the controller's entry
 		if ownerKind == "StatefulSet" {
 			p.Labels[appsv1.StatefulSetPodNameLabel] = p.Name
 			p.Labels[appsv1.PodIndexLabel] = fmt.Sprint(i)
@@ -81,7 +82,7 @@ func (r random) admit(p *corev1.Pod) {
 	sample := &samplePod().Spec
 	p.Spec.Tolerations = sample.Tolerations
 
-	token := sample.Volumes[len(sample.Volumes)-1]
+	token := sample.Volumes[len(sample.Volumes)-1] // podgen puts the token last
 	token.Name = "kube-api-access-" + r.hex(5)
 	p.Spec.Volumes = append(p.Spec.Volumes, token)
 	for i := range p.Spec.Containers {
@@ -115,7 +116,9 @@ func (r random) setStatus(p *corev1.Pod, hostIP string) {
 		p.Status.ContainerStatuses = append(p.Status.ContainerStatuses, status)
 	}
 
-	// The entry contains the pod's address, which is the key in the list podIPs.
+	// All pods reuse the kubelet's entry for samplePod. That entry contains the
+	// sample's IP address, as the key of an item in the list podIPs, so the
+	// address is replaced by that of this pod.
 	entry := kubeletFields()
 	entry.Subresource = "status"
 	entry.Time = new(r.soonAfter(created))
@@ -126,7 +129,8 @@ func (r random) setStatus(p *corev1.Pod, hostIP string) {
 
 // containerStatus returns the status of a container that is ready.
 func (r random) containerStatus(c *corev1.Container, created metav1.Time) corev1.ContainerStatus {
-	// The digest has its own seed, so that all pods agree on it.
+	// The digest is seeded by the image, so that all pods that run the same
+	// image report the same digest.
 	repository, _, _ := strings.Cut(c.Image, ":")
 	digest := newRandom(c.Image, 0).hex(64)
 

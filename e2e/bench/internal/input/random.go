@@ -12,10 +12,12 @@ import (
 
 // random draws the values of generated objects. Its seeds are fixed, so that
 // every run of the benchmark measures the same objects. Adding or reordering
-// draws changes those objects.
+// draws changes those objects, and so the results.
 type random struct{ *rand.Rand }
 
 // newRandom returns a generator whose sequence depends only on the arguments.
+// purpose and n name what is generated, such as "team" and its number, so that
+// its values do not depend on what was generated before it.
 func newRandom(purpose string, n int) random {
 	return random{rand.New(rand.NewPCG(uint64(crc32.ChecksumIEEE([]byte(purpose))), uint64(n)))}
 }
@@ -23,21 +25,30 @@ func newRandom(purpose string, n int) random {
 // pick returns one of the choices. Repeat a choice to make it more likely.
 func pick[T any](r random, choices ...T) T { return choices[r.IntN(len(choices))] }
 
-// someOf returns a prefix of the choices, which may be empty or complete.
-func someOf[T any](r random, choices ...T) []T { return choices[:r.IntN(len(choices)+1)] }
+// prefixOf returns the first n choices, for a random n from 0 to all of them.
+// So a choice is never returned without those before it.
+func prefixOf[T any](r random, choices ...T) []T { return choices[:r.IntN(len(choices)+1)] }
 
 // count returns a number that is mostly small, and sometimes several times the
-// mean.
+// mean. It is exponentially distributed, and rounded down.
 func (r random) count(mean float64) int { return int(r.ExpFloat64() * mean) }
 
-// time returns a moment within two months of late 2026.
-func (r random) time() metav1.Time { return metav1.Unix(1_790_000_000+r.Int64N(5_000_000), 0) }
+// time returns a moment in a fixed period, so that the objects do not depend on
+// when the benchmark runs.
+func (r random) time() metav1.Time {
+	const (
+		earliest = 1_790_000_000 // 21 September 2026, in Unix time
+		period   = 5_000_000     // seconds, or about two months
+	)
+	return metav1.Unix(earliest+r.Int64N(period), 0)
+}
 
 // soonAfter returns a moment about ten seconds after t, on average.
 func (r random) soonAfter(t metav1.Time) metav1.Time {
 	return metav1.Unix(t.Unix()+int64(r.count(10)), 0)
 }
 
+// text returns n characters from an ASCII alphabet.
 func (r random) text(alphabet string, n int) string {
 	text := make([]byte, n)
 	for i := range text {
@@ -46,6 +57,7 @@ func (r random) text(alphabet string, n int) string {
 	return string(text)
 }
 
+// bytes returns n bytes that cannot be compressed, like the keys in a Secret.
 func (r random) bytes(n int) []byte {
 	data := make([]byte, n)
 	for i := range data {
@@ -69,7 +81,10 @@ func (r random) uid() types.UID {
 	return types.UID(strings.Join([]string{r.hex(8), r.hex(4), r.hex(4), r.hex(4), r.hex(12)}, "-"))
 }
 
-// words joins n words of random letters, which compress worse than real names.
+// words joins n words of three to eight random letters. They compress worse
+// than real names, which repeat. That makes the benchmark understate Hark's
+// savings rather than exaggerate them: e2e/bench/README.md compares the
+// generated pods with real ones.
 func (r random) words(n int, separator string) string {
 	words := make([]string, n)
 	for i := range words {

@@ -18,7 +18,7 @@ func (r random) podTemplate() (t corev1.PodTemplateSpec) {
 	t.Labels = labels.Set{"app": name, "pod-template-hash": r.hex(10)}
 	t.Annotations = labels.Set{}
 	recommended := []string{"name", "component", "part-of", "instance", "version"}
-	for _, label := range someOf(r, recommended...) {
+	for _, label := range prefixOf(r, recommended...) {
 		t.Labels["app.kubernetes.io/"+label] = pick(r, name, r.words(1, ""))
 	}
 	for range r.count(1.2) {
@@ -61,6 +61,8 @@ func (r random) addVolume(spec *corev1.PodSpec, i int) {
 	spec.Containers[0].VolumeMounts = append(spec.Containers[0].VolumeMounts, mount)
 }
 
+// container returns a container with random variables, arguments, ports,
+// resources and probes. addVolume adds its mounts later.
 func (r random) container() corev1.Container {
 	c := corev1.Container{
 		Name:                     r.words(2, "-"),
@@ -78,13 +80,13 @@ func (r random) container() corev1.Container {
 	}
 
 	port := 1024 + r.Int32N(9000)
-	for i, name := range someOf(r, "http", "metrics") {
+	for i, name := range prefixOf(r, "http", "metrics") {
 		c.Ports = append(c.Ports, corev1.ContainerPort{
 			Name: name, ContainerPort: port + int32(i), Protocol: "TCP",
 		})
 	}
 	c.Resources = r.resources()
-	for _, probe := range someOf(r, &c.ReadinessProbe, &c.LivenessProbe) {
+	for _, probe := range prefixOf(r, &c.ReadinessProbe, &c.LivenessProbe) {
 		*probe = r.probe(port)
 	}
 	return c
@@ -94,7 +96,8 @@ func (r random) image() string {
 	return fmt.Sprintf("registry.example.com/%s:v1.%d.%d", r.words(2, "/"), r.IntN(30), r.IntN(10))
 }
 
-// envVar returns a variable. One in four takes its value from the named Secret.
+// envVar returns an environment variable. One in four takes its value from the
+// named Secret.
 func (r random) envVar(secretName string) corev1.EnvVar {
 	name := strings.ToUpper(r.words(2+r.IntN(2), "_"))
 	value := r.words(1+r.count(1.5), ".")
@@ -111,9 +114,10 @@ func (r random) envVar(secretName string) corev1.EnvVar {
 func (r random) resources() (resources corev1.ResourceRequirements) {
 	const mebibyte = 1 << 20
 
-	// Requests double the base 0 to 2 times, and limits 3 to 5 times, so a limit
-	// always exceeds its request.
-	for i, list := range someOf(r, &resources.Requests, &resources.Limits) {
+	// i is 0 for the requests and 1 for the limits. A request is the base
+	// amount doubled 0 to 2 times, and a limit is that amount doubled 3 to 5
+	// times, so a limit always exceeds its request.
+	for i, list := range prefixOf(r, &resources.Requests, &resources.Limits) {
 		milliCPU := int64(50) << (3*i + r.IntN(3))
 		memory := int64(32*mebibyte) << (3*i + r.IntN(3))
 		*list = corev1.ResourceList{
@@ -124,6 +128,7 @@ func (r random) resources() (resources corev1.ResourceRequirements) {
 	return resources
 }
 
+// probe returns an HTTP probe of the given port.
 func (r random) probe(port int32) *corev1.Probe {
 	probe := &corev1.Probe{
 		PeriodSeconds:    5 + r.Int32N(25),

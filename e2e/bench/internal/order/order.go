@@ -1,6 +1,7 @@
-// Package order measures how the order of a work queue affects waiting times
-// and retries. It plays the same cases, in virtual time, to each side of the
-// comparison: Hark, client-go and controller-runtime.
+// Package order measures how the order in which a work queue hands out its keys
+// affects waiting times and retries. Each function in this file is a case, such
+// as a restart with many objects. The cases run in virtual time, once for each
+// side of the comparison: Hark, client-go and controller-runtime.
 package order
 
 import (
@@ -17,10 +18,11 @@ const (
 	// MissedChange is the time from a restart until an object that changed
 	// during the downtime is reconciled.
 	MissedChange = "missed change"
-	// MissedEarlier is the same time if 1,000 other objects changed after it.
+	// MissedEarlier is like MissedChange, but 1,000 other objects changed after
+	// the measured one.
 	MissedEarlier = "missed earlier"
-	// FirstList is the time until the first list is reconciled, while more
-	// changes arrive than the workers can handle.
+	// FirstList is the time until all objects that existed at the start are
+	// reconciled, while more changes arrive than the workers can handle.
 	FirstList = "first list"
 	// QuickKeys is the time until a namespace with quick reconciles is done,
 	// beside one with slow reconciles.
@@ -33,8 +35,9 @@ const (
 	LoopCalls = "loop calls"
 )
 
-// Measure plays all cases to a side. It needs a test, because only that can
-// have virtual time.
+// Measure runs all cases for the named side, which is a key of sides, and
+// returns the measured values by name. It takes a test, because synctest offers
+// virtual time only within one.
 func Measure(t *testing.T, side string) map[string]float64 {
 	start := sides[side]
 	if start == nil {
@@ -43,7 +46,7 @@ func Measure(t *testing.T, side string) map[string]float64 {
 
 	result := map[string]float64{}
 	for _, measure := range []func(*trial, map[string]float64){
-		restart, restartAfterManyWrites, overload, namespaces, herd, hotLoop,
+		restart, restartAfterManyWrites, overload, slowNamespace, herd, hotLoop,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			// With a fixed seed, reconciles take equally long on every side.
@@ -53,8 +56,9 @@ func Measure(t *testing.T, side string) map[string]float64 {
 	return result
 }
 
-// restart plays a first list of 10,000 keys, and a change each second. One of
-// the listed objects changed before the start.
+// restart measures MissedChange. The controller starts with 10,000 objects, of
+// which one has changed while it was down. Then a new object arrives each
+// second.
 func restart(tr *trial, result map[string]float64) {
 	missed := tr.prepareRestart()
 	tr.missed = []*object{missed}
@@ -63,8 +67,8 @@ func restart(tr *trial, result map[string]float64) {
 	result[MissedChange] = missed.firstEnd().Seconds()
 }
 
-// restartAfterManyWrites is like restart, but every tenth key has changed after
-// the one that is measured.
+// restartAfterManyWrites measures MissedEarlier. It is like restart, but every
+// tenth object has changed after the one that is measured.
 func restartAfterManyWrites(tr *trial, result map[string]float64) {
 	missed := tr.prepareRestart()
 	tr.missed = []*object{missed}
@@ -76,47 +80,50 @@ func restartAfterManyWrites(tr *trial, result map[string]float64) {
 	result[MissedEarlier] = missed.firstEnd().Seconds()
 }
 
-// prepareRestart adds the first list and the later changes. It returns the
-// object in the middle, by name and by age.
+// prepareRestart sets up the workers, the existing objects and the later
+// changes of a restart. It returns the existing object that is in the middle
+// both by name and by age, so that neither order favors it.
 func (tr *trial) prepareRestart() *object {
 	tr.workers = 2
-	listed := tr.list("default", 10_000, 100*time.Millisecond)
-	tr.change("default", 300, 100*time.Millisecond, schedule{
+	listed := tr.addListed("default", 10_000, 100*time.Millisecond)
+	tr.addChanges("default", 300, 100*time.Millisecond, schedule{
 		first:    time.Second / 2,
 		interval: time.Second,
 	})
 	return listed[len(listed)/2]
 }
 
-// overload plays changes that need 110 % of the workers' time for an hour.
+// overload measures FirstList. For an hour, new objects need 110 % of the
+// workers' time.
 func overload(tr *trial, result map[string]float64) {
 	const changes = 7920 // of 1 s each; two workers have 7,200 s in an hour
 	tr.workers = 2
-	listed := tr.list("default", 1000, 100*time.Millisecond)
-	tr.change("default", changes, time.Second, schedule{interval: time.Hour / changes})
+	listed := tr.addListed("default", 1000, 100*time.Millisecond)
+	tr.addChanges("default", changes, time.Second, schedule{interval: time.Hour / changes})
 
 	tr.run(70 * time.Minute)
 	result[FirstList] = lastEnd(listed).Seconds()
 }
 
-// namespaces plays 1,000 slow changes in one namespace, and 5 s later 1,000
-// quick ones in another.
-func namespaces(tr *trial, result map[string]float64) {
+// slowNamespace measures QuickKeys. One namespace gets 1,000 objects whose
+// reconciles are slow, and 5 s later another gets 1,000 whose reconciles are
+// quick.
+func slowNamespace(tr *trial, result map[string]float64) {
 	const later = 5 * time.Second
 	tr.workers = 10
 	tr.tunedWorkers = 100
-	tr.change("slow", 1000, 10*time.Second, schedule{})
-	quick := tr.change("quick", 1000, 10*time.Millisecond, schedule{first: later})
+	tr.addChanges("slow", 1000, 10*time.Second, schedule{})
+	quick := tr.addChanges("quick", 1000, 10*time.Millisecond, schedule{first: later})
 
 	tr.run(20 * time.Minute)
 	result[QuickKeys] = (lastEnd(quick) - later).Seconds()
 }
 
-// herd plays 10,000 keys that always fail.
+// herd measures HerdCalls, with 10,000 objects whose reconciles always fail.
 func herd(tr *trial, result map[string]float64) {
 	tr.workers = 10
 	tr.fails = true
-	listed := tr.list("default", 10_000, time.Millisecond)
+	listed := tr.addListed("default", 10_000, time.Millisecond)
 
 	tr.run(2 * time.Minute)
 
@@ -131,13 +138,14 @@ func herd(tr *trial, result map[string]float64) {
 	result[HerdCalls] = slices.Max(calls[:])
 }
 
-// hotLoop plays a reconcile that writes a new error into the status, and
-// returns it.
+// hotLoop measures LoopCalls. Each reconcile of its only object writes a new
+// error into the status and fails, so the event of that write can trigger the
+// next reconcile before the backoff is over.
 func hotLoop(tr *trial, result map[string]float64) {
 	tr.workers = 2
 	tr.fails = true
 	tr.writesStatus = true
-	o := tr.list("default", 1, 10*time.Millisecond)[0]
+	o := tr.addListed("default", 1, 10*time.Millisecond)[0]
 	o.duration = 10 * time.Millisecond // instead of a random duration
 
 	tr.run(time.Minute)

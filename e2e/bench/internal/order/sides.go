@@ -24,12 +24,15 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// startFunc starts a side, and returns when it has its first list. write
-// creates or changes an object. stop returns when all reconciles have ended.
+// startFunc starts one side of the comparison for a trial, and returns once the
+// side knows the objects of trial.listed. The trial then calls write to create
+// or change an object, and finally stop, which returns when all reconciles have
+// ended.
 type startFunc func(*trial) (write func(watch.Key), stop func())
 
-// sides holds the contestants by name. "manager" stands for controller-runtime.
-// Hark runs as a whole controller, and the others as a queue with workers.
+// sides holds the compared implementations by name. "manager" stands for
+// controller-runtime. Hark runs as a whole controller, and the others as a
+// queue with workers. Package rows refers to the sides by these names.
 var sides = map[string]startFunc{
 	"client-go":     startClientGo,
 	"manager":       startPriorityQueue,
@@ -44,6 +47,8 @@ func startHark(tr *trial) (write func(watch.Key), stop func()) {
 	for _, o := range tr.listed {
 		write(o.key)
 	}
+	// Writing these objects again gives them the newest resourceVersions, as if
+	// they had changed while the controller was down.
 	for _, o := range tr.missed {
 		write(o.key)
 	}
@@ -88,6 +93,8 @@ func newHarkController(tr *trial, server *harktest.Server) *hark.Controller[core
 	}
 	tr.t.Cleanup(client.CloseIdle)
 
+	// The reconciles write through the HTTP client of Hark's own client; see
+	// patchStatus.
 	config := client.Config()
 	config.QPS = -1 // the other sides have no rate limit either
 	api, err := corev1client.NewForConfigAndClient(config, client.HTTP())
@@ -108,7 +115,8 @@ func newHarkController(tr *trial, server *harktest.Server) *hark.Controller[core
 }
 
 // patchStatus writes a new error message into the status of a pod. Unlike
-// putPod it uses the controller's client, so Hark knows the write as its own.
+// putPod it sends a request through the controller's HTTP client, so Hark
+// recognizes the resulting event as caused by the reconcile itself.
 func patchStatus(ctx context.Context, tr *trial, api corev1client.PodsGetter, key watch.Key) {
 	patch := fmt.Appendf(nil, `{"status":{"message":"failed at %s"}}`, time.Now())
 	pods := api.Pods(key.Namespace)
@@ -159,7 +167,9 @@ func newPriorityQueue() priorityQueue {
 	})
 }
 
-// startPriorityQueue uses the queue as a controller of controller-runtime does.
+// startPriorityQueue uses controller-runtime's queue as its controllers do by
+// default: the objects of the first list get a low priority, and changes go
+// first.
 func startPriorityQueue(tr *trial) (write func(watch.Key), stop func()) {
 	q := newPriorityQueue()
 	for _, o := range tr.listed {
@@ -196,8 +206,9 @@ func addWithPriority(q priorityQueue, key watch.Key, priority int) {
 	q.AddWithOpts(priorityqueue.AddOpts{Priority: &priority}, request)
 }
 
-// startPriorityWorkers starts the workers of controller-runtime. onStatusWrite
-// gets the events that reconciles cause.
+// startPriorityWorkers starts workers that use q as those of controller-runtime
+// do. onStatusWrite stands for the event handler: it is called when a reconcile
+// has written the status of its object.
 func startPriorityWorkers(
 	tr *trial, workers int, q priorityQueue, onStatusWrite func(watch.Key),
 ) (stop func()) {
@@ -217,7 +228,9 @@ func startPriorityWorkers(
 	})
 }
 
-// startWorkers starts workers that call processNext until it returns false.
+// startWorkers starts count workers that call processNext until it returns
+// false. stop calls shutDown, which must make processNext return false, and
+// waits for the workers.
 func startWorkers(count int, shutDown func(), processNext func() bool) (stop func()) {
 	var workers sync.WaitGroup
 	for range count {

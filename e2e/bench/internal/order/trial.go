@@ -12,19 +12,20 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// trial is one case of the benchmark, played to one side. The case adds objects
-// with list and change, calls run, and then reads from the objects when they
-// were reconciled.
+// trial is one run of a case, such as a restart, for one side of the
+// comparison, such as client-go's queue. The case adds objects with addListed
+// and addChanges, calls run, and then reads from the objects when they were
+// reconciled. A trial runs in virtual time.
 type trial struct {
 	t      *testing.T
-	start  startFunc
-	random *rand.Rand
+	start  startFunc  // starts the side
+	random *rand.Rand // draws the durations of reconciles
 
 	// The case sets these before run.
 	workers      int
 	tunedWorkers int       // replaces workers for "manager+tuned", unless it is 0
 	listed       []*object // exist before the start, in the order of their keys
-	missed       []*object // listed objects that changed before the start, in order
+	missed       []*object // those of listed that changed while the controller was down, in order
 	changes      []*object // are created after the start, in this order
 	fails        bool      // each reconcile returns an error
 	writesStatus bool      // each reconcile changes its object
@@ -34,17 +35,17 @@ type trial struct {
 	began  time.Time
 	length time.Duration
 
-	mu sync.Mutex // guards the starts of all objects
+	mu sync.Mutex // guards object.starts of all objects
 }
 
-// object is an object of a trial. Its times count from the start of the
-// controller.
+// object is an object that the controller of a trial reconciles. created and
+// starts are measured from trial.began.
 type object struct {
 	key      watch.Key
 	duration time.Duration // of each reconcile
 	created  time.Duration // 0 for an object of the first list
-	// starts holds the start time of each reconcile. trial.mu guards it during
-	// trial.run, after which it is not empty.
+	// starts holds the start time of each reconcile. While trial.run runs,
+	// trial.mu guards it. Once run has returned, it has at least one element.
 	starts []time.Duration
 }
 
@@ -70,8 +71,9 @@ func (tr *trial) newObject(namespace string, mean time.Duration) *object {
 	}
 }
 
-// list adds objects to the first list, and returns them.
-func (tr *trial) list(namespace string, count int, mean time.Duration) []*object {
+// addListed adds count objects that exist before the controller starts, and
+// returns them. mean is the mean duration of their reconciles.
+func (tr *trial) addListed(namespace string, count int, mean time.Duration) []*object {
 	for range count {
 		tr.listed = append(tr.listed, tr.newObject(namespace, mean))
 	}
@@ -85,8 +87,12 @@ type schedule struct {
 	interval time.Duration // between two objects
 }
 
-// change adds objects that are created after the start, and returns them.
-func (tr *trial) change(namespace string, count int, mean time.Duration, when schedule) []*object {
+// addChanges is like addListed for objects that are created after the start.
+// Calls must be in the order of their schedules, because run creates the
+// objects in the order in which they were added.
+func (tr *trial) addChanges(
+	namespace string, count int, mean time.Duration, when schedule,
+) []*object {
 	for i := range count {
 		o := tr.newObject(namespace, mean)
 		o.created = when.first + time.Duration(i)*when.interval
@@ -95,7 +101,9 @@ func (tr *trial) change(namespace string, count int, mean time.Duration, when sc
 	return tr.changes[len(tr.changes)-count:]
 }
 
-// run runs the side for a time. It fails the test if an object was not reconciled.
+// run starts the side, creates the objects of tr.changes when they are due, and
+// stops the side after length. It fails the test if an object was not
+// reconciled.
 func (tr *trial) run(length time.Duration) {
 	all := slices.Concat(tr.listed, tr.changes)
 	tr.byKey = map[watch.Key]*object{}
@@ -122,7 +130,9 @@ func (tr *trial) run(length time.Duration) {
 
 var errFailed = errors.New("the reconcile has failed")
 
-// reconcile is the work of every side. write changes an object.
+// reconcile is the reconcile function of every side. It records the call, and
+// takes as long as the object says. If tr.writesStatus is set, it then calls
+// write, with which the side changes the object.
 func (tr *trial) reconcile(key watch.Key, write func(watch.Key)) error {
 	o := tr.byKey[key]
 	now := time.Since(tr.began)

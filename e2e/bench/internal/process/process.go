@@ -1,5 +1,6 @@
-// Package process lets a process of the benchmark measure its own CPU time and
-// memory.
+// Package process has what the benchmark's processes need to know about
+// themselves: their CPU time and memory, whether they are idle, and whether
+// their parent has ended.
 package process
 
 import (
@@ -12,16 +13,18 @@ import (
 	"time"
 )
 
-// CPUTime returns the sum of user and system time.
+// CPUTime returns the CPU time that this process has used so far, in user and
+// in system mode.
 func CPUTime() time.Duration {
 	var usage syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
-		panic("process: getrusage: " + err.Error()) // it has no way to fail
+		panic("process: getrusage: " + err.Error()) // only invalid arguments cause this
 	}
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-// LiveHeap collects the garbage, and returns the size of the heap in bytes.
+// LiveHeap runs the garbage collector, and returns the bytes of heap that are
+// still in use.
 func LiveHeap() float64 {
 	runtime.GC()
 	runtime.GC() // frees memory that finalizers and pools held during the first collection
@@ -31,7 +34,8 @@ func LiveHeap() float64 {
 	return float64(stats.HeapAlloc)
 }
 
-// PeakRSS returns the most resident memory so far in bytes, or 0 on systems
+// PeakRSS returns the largest resident set size that this process has had so
+// far, in bytes. It returns 0 if /proc/self/status does not tell, as on systems
 // other than Linux.
 func PeakRSS() float64 {
 	// The line looks like "VmHWM:    1234 kB".
@@ -44,8 +48,9 @@ func PeakRSS() float64 {
 	return 0
 }
 
-// WaitUntilIdle lets queued work end, so that it counts for the step that
-// caused it.
+// WaitUntilIdle blocks until this process uses hardly any CPU. Call it before
+// reading CPUTime at the end of a step, so that background work, such as a
+// garbage collection, is counted for the step that has caused it.
 func WaitUntilIdle() {
 	// The process counts as idle when it uses at most 5 % of a core.
 	const (
@@ -61,8 +66,11 @@ func WaitUntilIdle() {
 	}
 }
 
-// ExitWithParent blocks until a pipe from the parent process ends, and exits.
+// ExitWithParent keeps a child process from outliving a parent that was killed.
+// pipe is the reading end of a pipe that the parent holds open, usually
+// standard input. ExitWithParent blocks until the pipe is closed, and then
+// exits with status 1.
 func ExitWithParent(pipe io.Reader) {
-	_, _ = io.Copy(io.Discard, pipe)
+	_, _ = io.Copy(io.Discard, pipe) // a broken pipe counts as a closed one
 	os.Exit(1)
 }

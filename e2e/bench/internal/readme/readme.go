@@ -14,9 +14,13 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/report"
 )
 
-// templates holds the tables of each document. In them, ${ROW} stands for both
-// figures of a row of the benchmark, and ${ROW.peer} and ${ROW.hark} for one.
-// Their labels describe the scale rows.Full.
+// templates holds the tables of each document. A row of the benchmark has two
+// figures: that of the peer, such as client-go, and that of Hark. In a
+// template, ${ROW.peer} and ${ROW.hark} stand for one figure of the row named
+// ROW, and ${ROW} stands for both.
+//
+// The text of the templates states amounts, such as the number of pods. These
+// must be kept equal to what the benchmark uses at the scale rows.Full.
 //
 //go:embed *.tmpl
 var templates embed.FS
@@ -77,6 +81,10 @@ func Files(root string) (map[string][]byte, error) {
 // Write updates the tables in the documents of the repository at root.
 func Write(root string) error {
 	files, err := Files(root)
+	if err != nil {
+		return err
+	}
+
 	for name, content := range files {
 		err = errors.Join(err, os.WriteFile(filepath.Join(root, name), content, 0o644))
 	}

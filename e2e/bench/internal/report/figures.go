@@ -5,11 +5,17 @@ import (
 	"strings"
 )
 
-// Figures has the rows of a published table by their names. A figure is a text
-// such as "15.3 KiB".
+// Figures holds the results in a published table, by the name of their row.
+// Each row has the figure of the peer and that of Hark, as a text such as "15.3
+// KiB".
 type Figures map[string]struct{ Peer, Hark string }
 
-// publishedRow matches the name of a row, and the number and unit of its two figures.
+// publishedRow matches the beginning of a row that Line.tableRow has written:
+//
+//	| name | description | 49.5MiB | 8.76MiB |
+//
+// Its groups are the name, the peer's number and unit, and Hark's number and
+// unit.
 var publishedRow = regexp.MustCompile(`(?m)^\| (\S+) \| [^|]+ \| ([\d.]+)(\S*) \| ([\d.]+)(\S*) \|`)
 
 // ParseFigures reads the rows that Table wrote into a document. It ignores

@@ -22,7 +22,7 @@ func Median(samples []float64) float64 {
 	return (sorted[middle-1] + sorted[middle]) / 2
 }
 
-// Unit of a value.
+// Unit is the unit of a measured value.
 type Unit string
 
 // Units of values.
@@ -30,21 +30,23 @@ const (
 	Seconds Unit = "s"
 	Bytes   Unit = "B"
 	Count   Unit = "count"
-	Times   Unit = "×"
+	Times   Unit = "×" // a ratio
 )
 
-// scales lists the multiples of each unit, the largest first. A value is shown
-// in the first one whose minimum it reaches.
-var scales = map[Unit][]struct {
-	minimum float64
-	name    string
+// multiples lists the multiples of each unit that has any, the largest first. A
+// value is shown in the first one whose size it reaches, or else in the
+// smallest.
+var multiples = map[Unit][]struct {
+	size float64
+	name string
 }{
-	Seconds: {{1, "s"}, {1e-3, "ms"}, {1e-6, "µs"}, {0, "ns"}},
-	Bytes:   {{1 << 30, "GiB"}, {1 << 20, "MiB"}, {1 << 10, "KiB"}, {0, "B"}},
+	Seconds: {{1, "s"}, {1e-3, "ms"}, {1e-6, "µs"}, {1e-9, "ns"}},
+	Bytes:   {{1 << 30, "GiB"}, {1 << 20, "MiB"}, {1 << 10, "KiB"}, {1, "B"}},
 }
 
-// Format returns a value in a readable size of its unit, with three digits and
-// without a blank: "12.3µs".
+// Format returns a value with about three digits, in a readable multiple of its
+// unit, such as "12.3µs". Counts and ratios get no suffix, and a whole count is
+// shown exactly. NaN, which stands for a missing measurement, becomes "none".
 func Format(value float64, unit Unit) string {
 	if math.IsNaN(value) {
 		return "none"
@@ -56,19 +58,10 @@ func Format(value float64, unit Unit) string {
 		return fmt.Sprintf("%#.3g", value)
 	}
 
-	for _, scale := range scales[unit] {
-		// The minimum of a multiple is also its size. The exception is the smallest
-		// one, whose minimum is 0 so that it takes all remaining values.
-		divisor := scale.minimum
-		if divisor == 0 {
-			divisor = 1
-			if unit == Seconds {
-				divisor = 1e-9
-			}
-		}
-
-		if math.Abs(value) >= scale.minimum {
-			return formatNumber(value/divisor) + scale.name
+	for i, multiple := range multiples[unit] {
+		isSmallest := i == len(multiples[unit])-1
+		if math.Abs(value) >= multiple.size || isSmallest {
+			return formatNumber(value/multiple.size) + multiple.name
 		}
 	}
 	return formatNumber(value)
@@ -90,50 +83,56 @@ func formatNumber(value float64) string {
 // Line is the result of one row of the benchmark. It compares Hark with a peer,
 // such as client-go.
 type Line struct {
+	// Name identifies the row, such as "harkctrl-heap". It has no spaces.
 	Name string
 	// Section is the heading under which the table shows the line.
 	Section string
 	// Work describes the measured work for the table.
 	Work string
-	// Base and Hark are the medians of the peer and of Hark, in Unit. They are NaN
-	// if the measurement is missing. BaseSpread and Spread are the results of the
-	// function Spread for the same samples.
-	Base, Hark         float64
-	Unit               Unit
-	BaseSpread, Spread float64
-	// Ratio is Hark ÷ Base.
+
+	// Peer and Hark are the medians of the two sides' samples, in Unit. A
+	// median is NaN if the measurement is missing.
+	Peer, Hark float64
+	Unit       Unit
+	// Ratio is Hark ÷ Peer.
 	Ratio float64
-	// NoPeer says that Base is not from another library, but for example from Hark
-	// in another setup. Such a line is neither a win nor a loss.
+	// PeerSpread and HarkSpread say how much the samples of each side vary; see
+	// the function Spread.
+	PeerSpread, HarkSpread float64
+
+	// NoPeer says that the figure in Peer is not from another library, but for
+	// example from Hark in another setup. Such a line is neither a win nor a
+	// loss.
 	NoPeer bool
 }
 
 // String formats the line for printing.
 func (l Line) String() string {
 	return fmt.Sprintf("RATIO %s %s %s %s",
-		l.Name, Format(l.Base, l.Unit), Format(l.Hark, l.Unit), Format(l.Ratio, Times))
+		l.Name, Format(l.Peer, l.Unit), Format(l.Hark, l.Unit), Format(l.Ratio, Times))
 }
 
-// tolerance is the factor up to which two figures count as about the same. The
-// benchmark's page states it.
+// tolerance is the factor up to which two figures count as about the same.
+// e2e/bench/README.md states it as 10 %, so change both together.
 const tolerance = 1.1
 
-// inWords says which side has the larger figure, and by what factor.
+// inWords returns the text of the table's column "result". It says which side
+// has the larger, and so the worse, figure, and by what factor.
 func (l Line) inWords() string {
-	if math.IsNaN(l.Base) || math.IsNaN(l.Hark) {
+	if math.IsNaN(l.Peer) || math.IsNaN(l.Hark) {
 		return "not measured"
 	}
 	if l.NoPeer {
 		return fmt.Sprintf("no peer: the second figure is %s of the first", percent(l.Ratio))
 	}
 
-	larger, smaller := max(l.Base, l.Hark), min(l.Base, l.Hark)
+	larger, smaller := max(l.Peer, l.Hark), min(l.Peer, l.Hark)
 	if larger <= tolerance*smaller {
 		return "about the same"
 	}
 
 	subject := "the peer"
-	if l.Hark > l.Base {
+	if l.Hark > l.Peer {
 		subject = "**Hark**"
 	}
 	if smaller <= 0 {
@@ -143,7 +142,7 @@ func (l Line) inWords() string {
 	factor := larger / smaller
 	decimals := 1
 	if factor >= 9.95 {
-		decimals = 0
+		decimals = 0 // "10", not "10.0"
 	}
 	if l.Unit == Count {
 		return fmt.Sprintf("%s has %.*f times as many", subject, decimals, factor)

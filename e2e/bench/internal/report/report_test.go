@@ -30,7 +30,7 @@ func TestMedian_doesNotChangeItsSamples(t *testing.T) {
 }
 
 func TestLine_printsItsNameFiguresAndRatio(t *testing.T) {
-	line := Line{Name: "heap", Base: 20480, Hark: 5 << 10, Unit: Bytes, Ratio: 0.25}
+	line := Line{Name: "heap", Peer: 20480, Hark: 5 << 10, Unit: Bytes, Ratio: 0.25}
 	if got, want := line.String(), "RATIO heap 20.0KiB 5.00KiB 0.250"; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
@@ -41,15 +41,15 @@ func TestLine_saysItsResultInWords(t *testing.T) {
 		line Line
 		want string
 	}{
-		{Line{Base: 10, Hark: 14}, "**Hark** needs 1.4 times as much"},
-		{Line{Base: 152, Hark: 10}, "the peer needs 15 times as much"},
-		{Line{Base: 100, Hark: 109}, "about the same"},
-		{Line{Base: 109, Hark: 100}, "about the same"},
+		{Line{Peer: 10, Hark: 14}, "**Hark** needs 1.4 times as much"},
+		{Line{Peer: 152, Hark: 10}, "the peer needs 15 times as much"},
+		{Line{Peer: 100, Hark: 109}, "about the same"},
+		{Line{Peer: 109, Hark: 100}, "about the same"},
 		{Line{Unit: Count}, "about the same"},
-		{Line{Base: 4, Hark: 2, Unit: Count}, "the peer has 2.0 times as many"},
-		{Line{Base: 4, Unit: Count}, "only the peer has any"},
+		{Line{Peer: 4, Hark: 2, Unit: Count}, "the peer has 2.0 times as many"},
+		{Line{Peer: 4, Unit: Count}, "only the peer has any"},
 		{Line{Ratio: 1.5, NoPeer: true}, "no peer: the second figure is 150 % of the first"},
-		{Line{Base: math.NaN(), Hark: 1}, "not measured"},
+		{Line{Peer: math.NaN(), Hark: 1}, "not measured"},
 	} {
 		if got := c.line.inWords(); got != c.want {
 			t.Errorf("%s: got %q; want %q", c.line, got, c.want)
@@ -170,7 +170,7 @@ func TestMergeFile_keepsTheOtherRows(t *testing.T) {
 func TestTable_groupsTheRowsBySection(t *testing.T) {
 	a := Line{
 		Name: "a", Section: "One", Work: "w",
-		Base: 2, Hark: 1, Unit: Seconds, Ratio: 0.5, BaseSpread: 0.2, Spread: 0.07,
+		Peer: 2, Hark: 1, Unit: Seconds, Ratio: 0.5, PeerSpread: 0.2, HarkSpread: 0.07,
 	}
 	b := Line{Name: "b", Section: "Two"}
 	c := Line{Name: "c", Section: "One"}

@@ -31,17 +31,22 @@ func Table(lines []Line) string {
 	return strings.Join(tables, "\n")
 }
 
+// tableRow formats a line with the columns of tableHead. ParseFigures reads the
+// first four of them back, and MergeRows finds a row by the first.
 func (l Line) tableRow() string {
 	return fmt.Sprintf("| %s | %s | %s | %s | %s | %s | %s | %s |",
 		l.Name, l.Work,
-		Format(l.Base, l.Unit), Format(l.Hark, l.Unit), Format(l.Ratio, Times),
-		l.inWords(), percent(l.BaseSpread), percent(l.Spread))
+		Format(l.Peer, l.Unit), Format(l.Hark, l.Unit), Format(l.Ratio, Times),
+		l.inWords(), percent(l.PeerSpread), percent(l.HarkSpread))
 }
 
-// MergeRows puts lines into the tables with which text ends, and keeps their
-// other rows. A line replaces the row of the same name. If there is no such row,
-// it is inserted after the previous element of lines, or at the very end if it
-// is the first. So a new row may be under the wrong heading until a full run.
+// MergeRows updates some rows of earlier results, and keeps the others. text is
+// empty, or ends with the output of Table.
+//
+// A line replaces the row of the same name. A line without such a row is
+// inserted after the row of the previous line, or at the end of the text if it
+// is the first line. So a new row may stand under the wrong heading until the
+// whole text is generated again.
 func MergeRows(text string, lines []Line) string {
 	if strings.TrimSpace(text) == "" {
 		return Table(lines)
@@ -63,15 +68,15 @@ func MergeRows(text string, lines []Line) string {
 	return strings.Join(rows, "\n") + "\n"
 }
 
-// percent formats a part as a percentage, and NaN as "-".
-func percent(part float64) string {
-	if math.IsNaN(part) {
+// percent formats a fraction as a percentage, and NaN as "-".
+func percent(fraction float64) string {
+	if math.IsNaN(fraction) {
 		return "-"
 	}
-	return fmt.Sprintf("%.0f %%", 100*part)
+	return fmt.Sprintf("%.0f %%", 100*fraction)
 }
 
-// The markers around the replaced part of a document.
+// Begin and End are the markers around the generated part of a document.
 const (
 	Begin = "<!-- bench: begin -->"
 	End   = "<!-- bench: end -->"

@@ -17,19 +17,24 @@ import (
 // Replicas is the number of pods of an App.
 const Replicas = 5
 
-// App is a Deployment with a Service. Rolling it out makes work for the
-// controllers of a Side.
+// App is a Deployment with a Service. Rolling it out makes work for one set of
+// Kubernetes' controllers, which is called a [Side].
 type App struct {
-	// Client stands for a user. It must not be the client of the Side, whose
-	// writes Hark would see without waiting for the watch.
+	// Client stands for the user who deploys the app. It must not be the client
+	// of the Side: Hark's informers see the writes of that client without
+	// waiting for the watch, an advantage that they do not have with a real
+	// user's writes.
 	Client    kubernetes.Interface
 	Namespace string
-	// Name is the name of the Side that manages the app.
+	// Name is the name of the Deployment and the Service, and the value of
+	// their label "app". It must be the Name of the Side that is to manage the
+	// app, because a Side watches only the objects with that label.
 	Name string
 
 	revision int // counts the calls of RollOut
 }
 
+// image returns the container image of the current revision.
 func (a *App) image() string { return fmt.Sprint("app:", a.revision) }
 
 // ListOptions selects the app's objects in its namespace.
@@ -44,8 +49,8 @@ func (a *App) Create(ctx context.Context, strategy appsv1.DeploymentStrategyType
 
 	service := &corev1.Service{ObjectMeta: metadata}
 	service.Spec.Selector = labels
-	service.Spec.ClusterIP = corev1.ClusterIPNone
-	service.Spec.PublishNotReadyAddresses = true // otherwise a pod needs a node to be an endpoint
+	service.Spec.ClusterIP = corev1.ClusterIPNone // headless, so it needs no IP address
+	service.Spec.PublishNotReadyAddresses = true  // otherwise a pod needs a node to be an endpoint
 	_, err := a.Client.CoreV1().Services(a.Namespace).Create(ctx, service, metav1.CreateOptions{})
 	if err != nil {
 		return err
@@ -87,15 +92,21 @@ func (a *App) CheckStatus(ctx context.Context) error {
 	return nil
 }
 
-// WaitUntil calls check until that returns nil. After three minutes it returns
-// the last error.
+// WaitUntil calls check until that returns nil. It gives up after three minutes
+// or when ctx ends, with an error that includes the last result of check.
 func (a *App) WaitUntil(ctx context.Context, check func(context.Context) error) error {
+	const (
+		interval  = 250 * time.Millisecond
+		timeout   = 3 * time.Minute
+		immediate = true // do not wait before the first check
+	)
+
 	var last error
 	passes := func(context.Context) (bool, error) {
 		last = check(ctx)
 		return last == nil, nil
 	}
-	err := wait.PollUntilContextTimeout(ctx, 250*time.Millisecond, 3*time.Minute, true, passes)
+	err := wait.PollUntilContextTimeout(ctx, interval, timeout, immediate, passes)
 	if err != nil {
 		return fmt.Errorf("waiting for %s/%s: %w", a.Namespace, a.Name, errors.Join(err, last))
 	}

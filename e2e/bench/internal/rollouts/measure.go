@@ -11,15 +11,18 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/process"
 )
 
-// Job tells a process of the benchmark which rollouts to measure. It contains
-// those fields of the benchmark's client.Job that the controllers need.
+// Job tells a process of e2e/bench/controllers which rollouts to measure. The
+// benchmark sends that process a client.Job as JSON, so the fields here must
+// have the same names as those of client.Job.
 type Job struct {
-	Side       string // ClientGo, Hark or HarkList
+	Side       string // how to run the controllers: ClientGo, Hark or HarkList
 	Kubeconfig []byte
 	Rollouts   Plan
 }
 
-// Plan describes the rollouts of a side.
+// Plan describes the rollouts that are measured. They come in two phases, first
+// rare and then frequent ones, because Hark keeps the objects decoded that are
+// read often, so the cost of a rollout may depend on the rate.
 type Plan struct {
 	// Namespaces get one App each. The apps are rolled out in turn.
 	Namespaces []string
@@ -28,7 +31,8 @@ type Plan struct {
 	Rare, Frequent int
 }
 
-// The pauses after each rollout of the two phases.
+// The pauses after each rollout of the two phases. The titles in
+// kubernetesGroup of package rows state them too.
 const (
 	rarePause     = 6 * time.Second
 	frequentPause = time.Second
@@ -36,14 +40,16 @@ const (
 
 // Names of the measured values: times in seconds, sizes in bytes.
 const (
-	RareCPU     = "rare rollout cpu"
-	FrequentCPU = "frequent rollout cpu"
-	Conflicts   = "rollout conflicts" // in all rollouts
-	Heap        = "rollout heap"      // right after the last one
-	PeakRSS     = "rollout peak rss"  // from the start until then
+	RareCPU     = "rare rollout cpu"     // per rollout of the first phase
+	FrequentCPU = "frequent rollout cpu" // per rollout of the second phase
+	Conflicts   = "rollout conflicts"    // responses with status 409, in both phases
+	Heap        = "rollout heap"         // right after the last rollout
+	PeakRSS     = "rollout peak rss"     // from the start to the last rollout
 )
 
-// Measure does the job in this process, and returns the values by name.
+// Measure runs the controllers in this process by calling start, creates the
+// apps, and rolls them out as planned. It returns the measured values by name.
+// The controllers keep running until ctx ends.
 func (j *Job) Measure(ctx context.Context, start StartFunc) (map[string]float64, error) {
 	config, err := clientcmd.RESTConfigFromKubeConfig(j.Kubeconfig)
 	if err != nil {
@@ -65,11 +71,11 @@ func (j *Job) Measure(ctx context.Context, start StartFunc) (map[string]float64,
 	}
 	side.Conflicts.Store(0) // count only those of the rollouts
 
-	rare, err := rollOut(ctx, apps, j.Rollouts.Rare, rarePause)
+	rare, err := measurePhase(ctx, apps, j.Rollouts.Rare, rarePause)
 	if err != nil {
 		return nil, err
 	}
-	frequent, err := rollOut(ctx, apps, j.Rollouts.Frequent, frequentPause)
+	frequent, err := measurePhase(ctx, apps, j.Rollouts.Frequent, frequentPause)
 	if err != nil {
 		return nil, err
 	}
@@ -98,8 +104,12 @@ func (j *Job) createApps(
 	return apps, waitForAll(ctx, apps)
 }
 
-// rollOut does count rollouts, and returns their mean CPU time in seconds.
-func rollOut(ctx context.Context, apps []*App, count int, pause time.Duration) (float64, error) {
+// measurePhase does count rollouts, with a pause after each, and waits until
+// they are complete. It returns the CPU time of this process per rollout, in
+// seconds.
+func measurePhase(
+	ctx context.Context, apps []*App, count int, pause time.Duration,
+) (float64, error) {
 	began := process.CPUTime()
 	for n := range count {
 		if err := apps[n%len(apps)].RollOut(ctx); err != nil {

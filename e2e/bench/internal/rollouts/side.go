@@ -1,9 +1,10 @@
-// Package rollouts rolls out Deployments with Kubernetes' own controllers, on
-// client-go or on Hark.
+// Package rollouts measures Kubernetes' own controllers while they roll out
+// Deployments, with client-go's informers or with Hark's.
 //
-// The controllers come from e2e/bench/controllers, which is a separate module
-// because it requires k8s.io/kubernetes. This package avoids controller-runtime,
-// which would count for the memory of that program.
+// The caller supplies the controllers. They are in e2e/bench/controllers, which
+// is a separate module because it requires k8s.io/kubernetes. This package must
+// not import controller-runtime, which would add to the measured memory of that
+// program.
 package rollouts
 
 import (
@@ -41,21 +42,30 @@ const (
 const resync = 12 * time.Hour
 
 // Side is one side of the comparison: a set of the controllers with their
-// client and informers. It caches all pods, but only its own objects of the
-// other kinds, so that several sides can share a server.
+// client and informers. It caches all pods, because their cost is what the
+// benchmark measures. Its Factory caches only the objects that are labelled
+// with its Name, so that several sides can share a server without managing each
+// other's Deployments.
 type Side struct {
-	// Name is the name of its own objects, and the value of their label "app".
+	// Name is the name of the side's own Deployments and Services, and the
+	// value of their label "app". It has a random suffix, so it differs in each
+	// run.
 	Name string
 
+	// The controllers must use this client and these informers.
 	Client  kubernetes.Interface
 	Pods    coreinformers.PodInformer
-	Factory informers.SharedInformerFactory // for the other kinds
+	Factory informers.SharedInformerFactory // for all kinds but pods
 
-	// These count the responses that Client has received.
-	Conflicts, CreatedPods atomic.Int64
+	// Conflicts counts the requests of Client that have failed with status 409.
+	Conflicts atomic.Int64
+	// CreatedPods counts the pods that Client has created.
+	CreatedPods atomic.Int64
 }
 
-// StartFunc starts the controllers of a side, which run until ctx ends.
+// StartFunc creates the controllers of a side, and runs them in the background
+// until ctx ends. It must not wait for the informers, which are started after
+// it has returned.
 type StartFunc func(ctx context.Context, s *Side) error
 
 // Start starts a side, and waits until its caches have synced. way is ClientGo,
@@ -82,7 +92,9 @@ func Start(ctx context.Context, config *rest.Config, way string, start StartFunc
 	return s, ctx.Err()
 }
 
-// connect sets s.Client.
+// connect sets s.Client. On Hark, the client is made from a config of
+// clientgo.WrapConfig, so that the informers see its writes without waiting for
+// the watch.
 func (s *Side) connect(config *rest.Config, way string) error {
 	config = rest.CopyConfig(config)
 	config.ContentType = runtime.ContentTypeProtobuf
@@ -103,19 +115,19 @@ func (s *Side) connect(config *rest.Config, way string) error {
 // which is separate because it has no label selector.
 func (s *Side) setUpInformers(way string) (informers.SharedInformerFactory, error) {
 	client := s.Client
-	own := func(o *metav1.ListOptions) { o.LabelSelector = "app=" + s.Name }
+	selectOwn := func(o *metav1.ListOptions) { o.LabelSelector = "app=" + s.Name }
 	strip := informers.WithTransform(stripManagedFields)
 	podFactory := informers.NewSharedInformerFactoryWithOptions(client, resync, strip)
 	s.Factory = informers.NewSharedInformerFactoryWithOptions(client, resync, strip,
-		informers.WithTweakListOptions(own))
+		informers.WithTweakListOptions(selectOwn))
 
 	if way != ClientGo {
 		err := errors.Join(
 			clientgo.Use(podFactory, client.CoreV1().Pods(""), nil),
-			clientgo.Use(s.Factory, client.AppsV1().Deployments(""), own),
-			clientgo.Use(s.Factory, client.AppsV1().ReplicaSets(""), own),
-			clientgo.Use(s.Factory, client.CoreV1().Services(""), own),
-			clientgo.Use(s.Factory, client.DiscoveryV1().EndpointSlices(""), own),
+			clientgo.Use(s.Factory, client.AppsV1().Deployments(""), selectOwn),
+			clientgo.Use(s.Factory, client.AppsV1().ReplicaSets(""), selectOwn),
+			clientgo.Use(s.Factory, client.CoreV1().Services(""), selectOwn),
+			clientgo.Use(s.Factory, client.DiscoveryV1().EndpointSlices(""), selectOwn),
 		)
 		if err != nil {
 			return nil, err
@@ -129,11 +141,14 @@ func (s *Side) setUpInformers(way string) (informers.SharedInformerFactory, erro
 	return podFactory, nil
 }
 
+// stripManagedFields is the transform of all informers, on every side.
 func stripManagedFields(object any) (any, error) {
 	object.(metav1.Object).SetManagedFields(nil)
 	return object, nil
 }
 
+// countResponse sends a request, and updates s.Conflicts and s.CreatedPods from
+// the response.
 func (s *Side) countResponse(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 	response, err := next.RoundTrip(r)
 	switch {
@@ -147,8 +162,10 @@ func (s *Side) countResponse(next http.RoundTripper, r *http.Request) (*http.Res
 	return response, nil
 }
 
-// podInformer turns each Lister().Pods(namespace).List(selector) into a call of
-// clientgo.List. The authors of a controller would edit those calls instead.
+// podInformer is the pod informer for HarkList. Together with podLister and
+// podNamespaceLister, it turns each Lister().Pods(namespace).List(selector)
+// into a call of clientgo.List. The authors of a controller would edit those
+// calls instead, but the benchmark imports the controllers unchanged.
 type podInformer struct{ coreinformers.PodInformer }
 
 func (i podInformer) Lister() corelisters.PodLister {

@@ -9,7 +9,15 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/order"
 )
 
-// The sides. Package client explains their names.
+// This file is the catalog of the benchmark. Each function whose name ends in
+// Group returns one Group: a job, the server that it runs against, and the rows
+// that are computed from its results. The names and titles of the rows appear
+// in e2e/bench/README.md, and the templates of package readme refer to the
+// names.
+
+// The sides, that is, the programs that the rows compare. The name of a side
+// selects its library and its variants, as the comment of package client
+// explains. "The wrapper" in a title is that of harkctrl.Wrap.
 var (
 	stock        = side{"client-go", "client-go"}
 	stripped     = side{"client-go+strip", "client-go without managedFields"}
@@ -39,7 +47,7 @@ func (s side) withKeeper() side { return side{s.name + "+keep", s.title} }
 // withCollector returns a variant of the side that lists all pods periodically.
 func (s side) withCollector() side { return side{s.name + "+collect", s.title} }
 
-// Groups returns the rows for generated objects.
+// Groups returns the standard groups, which measure generated objects.
 func Groups(s Scale) []Group {
 	secrets := input.Set{Kind: input.Secrets, Count: s.Pods / 2}
 	return []Group{
@@ -49,7 +57,7 @@ func Groups(s Scale) []Group {
 	}
 }
 
-// GroupsOf returns the rows for a user's objects.
+// GroupsOf returns a group for each set of objects from a user's file.
 func GroupsOf(sets []input.Set) (groups []Group) {
 	for _, set := range sets {
 		g := kindGroup(set)
@@ -75,13 +83,15 @@ func (s Scale) readFor() time.Duration { return time.Duration(s.Pods) * 50 * tim
 // index of nodes returns.
 const podsPerNode = 40
 
+// podsOnNodes returns a set of pods with podsPerNode on each node.
 func (s Scale) podsOnNodes() input.Set {
 	return input.Set{Kind: input.Pods, Count: s.Pods / 5, Nodes: s.Pods / 5 / podsPerNode}
 }
 
-// dropinGroup has the rows for pods on a real server. Besides the drop-in
-// packages, it measures Hark's own API. Updating all pods takes long, and the
-// sides of one group share those updates.
+// dropinGroup has the rows for pods on a real server. Most are about the
+// drop-in packages harkctrl and clientgo, which put Hark's cache into an
+// existing program. The rows for Hark's own controller are here too, because
+// updating all pods takes long, and the sides of one group share those updates.
 func dropinGroup(s Scale) Group {
 	pods := s.podsOnNodes()
 	heap := value{client.SyncedHeap, fmt.Sprintf("Heap after the start, with %d pods", pods.Count)}
@@ -189,7 +199,8 @@ func dropinGroup(s Scale) Group {
 	}
 }
 
-// idleGroup is apart from dropinGroup, because it waits for minutes.
+// idleGroup shows whether the heap shrinks again after reads have stopped. It
+// is separate from dropinGroup, because it waits for minutes.
 func idleGroup(s Scale) Group {
 	const title = "Heap %.0f idle minutes after all pods were read without a copy"
 	heap := value{client.IdleHeap, fmt.Sprintf(title, s.Idle.Minutes())}
@@ -206,8 +217,9 @@ func idleGroup(s Scale) Group {
 	}
 }
 
-// resyncGroup has the rows for a resync after which the worker gets each pod. It
-// also has those for a collector, whose sides have to wait just as long.
+// resyncGroup has the rows for periodic resyncs, after which the worker reads
+// each pod. It also has the rows for a collector, a program that lists all pods
+// periodically, because those sides have to wait just as long.
 func resyncGroup(s Scale) Group {
 	pods := s.podsOnNodes()
 	resync := fmt.Sprintf("a resync of %d pods every %.0f s, with a Get of each",
@@ -225,8 +237,9 @@ func resyncGroup(s Scale) Group {
 	collector := listers.withCollector()
 	harkCollector := harkListers.withCollector()
 
-	// This peer is no other program. Our side also reports the resync period, and
-	// its CPU time divided by that period is the share of a core that it uses.
+	// This peer is not another program, but stands for the time that one core
+	// has in a resync period. Hark's side reports that period as a value of its
+	// own, so the ratio of the row is the share of a core that Hark uses.
 	core := side{harkListers.name, "one whole core"}
 
 	return Group{
@@ -248,7 +261,8 @@ func resyncGroup(s Scale) Group {
 	}
 }
 
-// configMapsGroup has the rows for long strings, which the peer's copies share.
+// configMapsGroup has the rows for objects with long strings. These favor the
+// peer, because a deep copy shares its strings with the cached object.
 func configMapsGroup(s Scale) Group {
 	set := input.Set{Kind: input.ConfigMaps, Count: s.Pods * 3 / 200, ExtraBytes: 64 << 10}
 	objects := fmt.Sprintf("%d ConfigMaps of 64 KiB", set.Count)
@@ -266,6 +280,7 @@ func configMapsGroup(s Scale) Group {
 	}
 }
 
+// apps returns the set of custom resources.
 func (s Scale) apps() input.Set { return input.Set{Kind: input.Apps, Count: s.Pods * 3 / 40} }
 
 // customGroup has the rows for typed custom resources.
@@ -290,8 +305,9 @@ func customGroup(s Scale) Group {
 	}
 }
 
-// customUpdatesGroup is apart from customGroup, whose rows are about objects
-// that have never changed.
+// customUpdatesGroup has the rows for updates of custom resources. It is
+// separate from customGroup, whose rows are about objects that have never
+// changed.
 func customUpdatesGroup(s Scale) Group {
 	apps := s.apps()
 	each := fmt.Sprintf("each of %d custom resources", apps.Count)
@@ -311,8 +327,9 @@ func customUpdatesGroup(s Scale) Group {
 	}
 }
 
-// namespacesGroup shows whether a list in one namespace pays for the matches in
-// the others. Each pod has its own namespace, and all are on the same node.
+// namespacesGroup shows whether a list by namespace and field gets slower if
+// objects in other namespaces have the same value in that field. Each pod has
+// its own namespace, and all pods are on the same node.
 func namespacesGroup(s Scale) Group {
 	pods := input.Set{Kind: input.Pods, Count: s.Pods / 10, Nodes: 1, Namespaces: s.Pods / 10}
 	list := value{
@@ -331,8 +348,9 @@ func namespacesGroup(s Scale) Group {
 	}
 }
 
-// watchesGroup shows whether an event costs more in a cache with more watches.
-// Both sides have the same pods, so the further namespaces are empty.
+// watchesGroup shows whether an event costs more in a cache that watches more
+// namespaces. Both sides have the same pods, so the additional namespaces are
+// empty.
 func watchesGroup(s Scale) Group {
 	pods := input.Set{Kind: input.Pods, Count: s.Pods / 4, Namespaces: 5}
 	title := fmt.Sprintf("CPU to give a new handler the events of %d pods", pods.Count)

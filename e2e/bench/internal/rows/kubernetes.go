@@ -13,10 +13,14 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/rollouts"
 )
 
-// kubernetesGroup has the rows for Kubernetes' own controllers. Each namespace
-// has rollouts, so the controllers' lists by selector concern every pod.
+// kubernetesGroup has the rows for Kubernetes' own controllers, which roll out
+// Deployments on a server with many other pods; see package rollouts. The
+// controllers list pods by namespace and label selector. Every namespace gets
+// rollouts, so that those lists have to consider every pod.
 func kubernetesGroup(s Scale) Group {
 	pods := input.Set{Kind: input.Pods, Count: s.Pods / 5, Namespaces: 6}
+	// A rare rollout is followed by a pause that is six times as long, so with
+	// a sixth of the rollouts, both phases take the same time.
 	plan := rollouts.Plan{Rare: s.Rollouts / 6, Frequent: s.Rollouts}
 	for n := range pods.Namespaces {
 		plan.Namespaces = append(plan.Namespaces, input.Namespace(n))
@@ -52,7 +56,8 @@ func kubernetesGroup(s Scale) Group {
 	}
 }
 
-// measureKubernetes is measureCluster with e2e/bench/controllers as the program.
+// measureKubernetes is like measureCluster, but its sides are processes of
+// e2e/bench/controllers, which it builds first.
 func (r *Runner) measureKubernetes(
 	ctx context.Context, sides []string, job client.Job,
 ) (samples, error) {

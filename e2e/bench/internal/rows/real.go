@@ -28,10 +28,16 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file measures groups on a real kube-apiserver. The benchmark's process
+// creates the objects and later updates them, while the sides, which are the
+// compared programs, watch them from processes of their own.
+
 // writers is the number of concurrent requests to the real API server.
 const writers = 16
 
-// StartRealCluster starts kube-apiserver and etcd, which it builds the first time.
+// StartRealCluster starts kube-apiserver and etcd, which it builds the first
+// time. It returns a kubeconfig with all permissions, and a function that stops
+// the servers.
 func StartRealCluster(
 	ctx context.Context, log io.Writer,
 ) (kubeconfig []byte, stop func(), err error) {
@@ -54,7 +60,8 @@ func StartRealCluster(
 	return kubeconfig, func() { c.Close() }, nil
 }
 
-// measureCluster creates the objects of a job in a new cluster, and runs the rounds.
+// measureCluster starts a new cluster, creates the objects of the job in it,
+// and then runs all sides together, once for each round.
 func (r *Runner) measureCluster(
 	ctx context.Context, sides []string, job client.Job,
 ) (samples, error) {
@@ -113,8 +120,8 @@ func (r *Runner) measureCluster(
 
 		fmt.Fprintf(r.Log, "# round %d of %d, all sides: %.1fs\n",
 			round+1, r.Rounds, time.Since(began).Seconds())
-		for i, side := range sides {
-			all.add(side, results[i])
+		for i, name := range sides {
+			all.add(name, results[i])
 		}
 
 		// Only the first round measures the idle heap. That takes minutes, and the
@@ -136,8 +143,10 @@ func (r *Runner) runTogether(
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 
-	// Each side sends one request to this server when it is ready to measure. Only
-	// the last request starts the updates, so that no side misses any.
+	// Each side sends one request to this server when it is ready to measure.
+	// Only the last request starts the updates, so that no side misses any.
+	// That request is answered when the updates are done, and the earlier ones
+	// at once.
 	var readySides atomic.Int64
 	updater := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if readySides.Add(1) < int64(len(sides)) {
@@ -152,13 +161,13 @@ func (r *Runner) runTogether(
 
 	results := make([]client.Result, len(sides))
 	var running sync.WaitGroup
-	for i, side := range sides {
+	for i, name := range sides {
 		running.Go(func() {
-			own := job
-			own.Side = side
-			result, err := r.runInSubprocess(ctx, own)
+			sideJob := job
+			sideJob.Side = name
+			result, err := r.runInSubprocess(ctx, sideJob)
 			if err != nil {
-				cancel(fmt.Errorf("%s: %w", side, err))
+				cancel(fmt.Errorf("%s: %w", name, err))
 			}
 			results[i] = result
 		})
@@ -181,18 +190,21 @@ func updateObjects(
 		return api.Update(ctx, objects[n]) // the CRD has no status subresource
 	}
 
-	// The stride scatters the updates over the other objects. It is a prime, so
-	// none repeats unless their number is a multiple of it.
+	// The stride scatters the updates over all objects but the last. It is a
+	// prime, so no object is updated twice unless last is a multiple of it.
+	const stride = 7919
 	last := len(objects) - 1
-	err := forEachParallel(ctx, count-1, func(i int) error { return update(i * 7919 % last) })
+	err := forEachParallel(ctx, count-1, func(i int) error { return update(i * stride % last) })
 	return errors.Join(err, update(last))
 }
 
 // kubelet is the field manager of a pod's status, as in a real cluster.
 const kubelet = runtimeclient.FieldOwner("kubelet")
 
-// create creates an object, and its namespace if that is missing. It overwrites
-// o with the server's response. The server writes the managedFields.
+// create creates an object, and its namespace if that is missing. It drops the
+// generated managedFields, because the server records its own. It overwrites o
+// with the server's response, so that o has the resourceVersion for a later
+// update.
 func create(ctx context.Context, api runtimeclient.Client, o runtimeclient.Object) error {
 	generated := o.DeepCopyObject()
 	o.SetManagedFields(nil)
@@ -204,8 +216,9 @@ func create(ctx context.Context, api runtimeclient.Client, o runtimeclient.Objec
 			api.Create(ctx, o))
 	}
 
-	// The server discards the status of a new pod, so that takes a second write,
-	// from the copy that was made before the response overwrote it.
+	// The server discards the status of a new pod, so setting it takes a second
+	// write. The status comes from the copy, because the response has
+	// overwritten o.
 	if pod, ok := o.(*corev1.Pod); ok && err == nil {
 		pod.Status = generated.(*corev1.Pod).Status
 		return api.Status().Update(ctx, pod, kubelet)
@@ -238,8 +251,9 @@ func definitionOf(k kube.Kind) *extensionsv1.CustomResourceDefinition {
 	}
 }
 
-// forEachParallel calls do for the numbers below n, several at a time. It stops
-// when a call fails or ctx ends, and returns the first error.
+// forEachParallel calls do for the numbers below n, from as many goroutines as
+// writers says. It stops when a call fails or ctx ends, and returns the first
+// error.
 func forEachParallel(ctx context.Context, n int, do func(int) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

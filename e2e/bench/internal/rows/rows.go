@@ -21,13 +21,13 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/rollouts"
 )
 
-// Scale sets the size and the duration of the benchmark. The groups derive
-// their numbers of objects from Pods.
+// Scale sets the size and the duration of the benchmark.
 type Scale struct {
-	Rounds, Pods int
-	Idle         time.Duration // before the heap of an idle process is measured
-	Resync       time.Duration // the period in the rows about resyncs
-	Rollouts     int           // how many are made at the higher rate; see kubernetesGroup
+	Rounds   int           // how many times each side is measured
+	Pods     int           // the base from which each group derives its number of objects
+	Idle     time.Duration // the wait before the heap of an idle process is measured
+	Resync   time.Duration // the period in the rows about resyncs
+	Rollouts int           // the number of frequent rollouts; see kubernetesGroup
 }
 
 // Full is the scale for published results, and Quick the one for daily use.
@@ -48,21 +48,23 @@ type side struct{ name, title string }
 // describes it for the reader.
 type value struct{ name, title string }
 
-// row compares one value of two sides. peer is the baseline: client-go or
-// controller-runtime, unless noPeer is set.
+// row compares one value of two sides. ours runs on Hark. peer is the baseline,
+// which runs on client-go or controller-runtime unless noPeer is set.
 type row struct {
 	name       string
 	value      value
 	peer, ours side
 	noPeer     bool // see report.Line.NoPeer
-	// peerValue names the peer's value, if that is not the same as ours.
+	// peerValue is the name of the value that is taken from the peer. It is
+	// usually empty, which means value.name.
 	peerValue string
 }
 
-// Group is a set of rows whose sides all do the same job.
+// Group is a set of rows whose sides all do the same job. A side runs once in
+// each round for the whole group, and that run yields its values for all rows.
 type Group struct {
-	Name string
-	job  client.Job
+	Name string     // what the flag -rows matches
+	job  client.Job // measure fills in the side and the server
 	// measure starts the server that the job needs, and runs the sides.
 	measure func(r *Runner, ctx context.Context, sides []string, job client.Job) (samples, error)
 	rows    []row
@@ -78,8 +80,9 @@ func (g Group) sides() (names []string) {
 }
 
 // All measures the groups in turn, and prints the lines of each to out as soon
-// as it is done. If a group fails, All goes on with the others, and returns all
-// errors at the end. It stops early only if ctx ends.
+// as the group is done. It returns all lines. If a group fails, All goes on
+// with the others, and returns the joined errors at the end. It stops early
+// only if ctx ends.
 func (r *Runner) All(ctx context.Context, groups []Group, out io.Writer) ([]report.Line, error) {
 	var all []report.Line
 	var errs []error
@@ -93,20 +96,24 @@ func (r *Runner) All(ctx context.Context, groups []Group, out io.Writer) ([]repo
 			return all, context.Cause(ctx)
 		}
 		if err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", g.Name, err))
-			fmt.Fprintln(r.Log, "#", errs[len(errs)-1])
+			err = fmt.Errorf("%s: %w", g.Name, err)
+			errs = append(errs, err)
+			fmt.Fprintln(r.Log, "#", err)
 		}
 
 		// A group that failed has no samples. Its rows still appear, without
 		// figures.
 		for _, row := range g.rows {
-			all = append(all, row.line(measured))
-			fmt.Fprintln(out, all[len(all)-1])
+			line := row.line(measured)
+			all = append(all, line)
+			fmt.Fprintln(out, line)
 		}
 	}
 	return all, errors.Join(errs...)
 }
 
+// unit returns the unit of a value. Any value that is not listed here is taken
+// to be a time, so a new size or count must be added.
 func (v value) unit() report.Unit {
 	switch v.name {
 	case client.Heap, client.SyncedHeap, client.ReadHeap, client.IdleHeap, client.PeakRSS,
@@ -130,12 +137,12 @@ func (r row) line(s samples) report.Line {
 		Unit:       r.value.unit(),
 		Section:    r.section(),
 		NoPeer:     r.noPeer,
-		Base:       report.Median(peer),
+		Peer:       report.Median(peer),
 		Hark:       report.Median(ours),
-		BaseSpread: report.Spread(peer),
-		Spread:     report.Spread(ours),
+		PeerSpread: report.Spread(peer),
+		HarkSpread: report.Spread(ours),
 	}
-	l.Ratio = l.Hark / l.Base
+	l.Ratio = l.Hark / l.Peer
 	return l
 }
 

@@ -17,22 +17,29 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/input"
 )
 
-// Runner runs jobs, each in a process of its own.
+// Runner measures groups of rows. It runs each side, that is, each of the
+// compared programs, in a process of its own, so that the CPU time and memory
+// of that process belong to one side.
 type Runner struct {
-	// Program is the file that runs the jobs, which is usually this program's.
+	// Program is the executable that is started with the argument "side" for a
+	// side, and "serve" for the static API server. It is usually the
+	// benchmark's own.
 	Program string
 	// Rounds is how many times each side is measured.
 	Rounds int
 	// StartCluster starts an empty API server for a group that needs a real one;
 	// see StartRealCluster.
 	StartCluster func(ctx context.Context, log io.Writer) (kubeconfig []byte, stop func(), err error)
-	// Profiles is the directory for CPU profiles of the last round; "" makes none.
+	// Profiles is the directory for CPU profiles, or "" for none. Each round
+	// overwrites the profiles of the previous one.
 	Profiles string
 	// Log receives the progress.
 	Log io.Writer
 }
 
-// samples holds the measured values by side and name, one for each round.
+// samples holds the measured values by the name of the side, and then by the
+// name of the value. Each slice has an element for each round that measured the
+// value.
 type samples map[string]map[string][]float64
 
 func (s samples) add(side string, result client.Result) {
@@ -45,7 +52,7 @@ func (s samples) add(side string, result client.Result) {
 }
 
 // measureStaticServer runs a job for each side against the server of package
-// apiserver, which gets a process of its own.
+// apiserver, whose objects never change. The server gets a process of its own.
 func (r *Runner) measureStaticServer(
 	ctx context.Context, sides []string, job client.Job,
 ) (samples, error) {
@@ -86,9 +93,11 @@ func (r *Runner) measureStaticServer(
 func (r *Runner) runAlternatingRounds(
 	ctx context.Context, sides []string, job client.Job,
 ) (samples, error) {
-	all, order := samples{}, slices.Clone(sides)
+	all := samples{}
+	order := slices.Clone(sides)
 	for round := range r.Rounds {
-		for _, job.Side = range order {
+		for _, name := range order {
+			job.Side = name
 			began := time.Now()
 			result, err := r.runInSubprocess(ctx, job)
 			if err != nil {
@@ -118,7 +127,8 @@ func (r *Runner) runInSubprocess(ctx context.Context, job client.Job) (client.Re
 	command := exec.CommandContext(ctx, r.Program, "side", string(argument))
 	command.Stderr = os.Stderr
 
-	// Like the server above, a side exits when its input ends.
+	// Nothing is written to this pipe. A side exits when its input ends, so it
+	// is not left behind even if this process is killed.
 	in, err := command.StdinPipe()
 	if err != nil {
 		return nil, err
@@ -127,11 +137,14 @@ func (r *Runner) runInSubprocess(ctx context.Context, job client.Job) (client.Re
 
 	text, err := command.Output()
 	if err != nil {
-		// A job in virtual time prints its failures to its standard output.
+		// A job in virtual time runs as a Go test, which prints its failures to
+		// standard output.
 		_, _ = r.Log.Write(text)
 		return nil, cmp.Or(context.Cause(ctx), err)
 	}
 
+	// Decode only the first value, because such a test prints its verdict after
+	// the result.
 	var result client.Result
 	if err := json.NewDecoder(bytes.NewReader(text)).Decode(&result); err != nil {
 		return nil, errors.Join(errors.New("the process ended without a result"), err)
