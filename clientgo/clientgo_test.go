@@ -79,7 +79,7 @@ func TestUse_refusesMistakes(t *testing.T) {
 		contract.RunInBubble(t, b.Title, func(t *testing.T) {
 			// The world is on client-go, so its factory has a stock informer for
 			// ConfigMaps.
-			w := contract.NewWorld(t, b, false)
+			w := contract.NewWorld(t, b, contract.ClientGo)
 			tweak := selecting("a=b", "")
 			w.Build("default", tweak)
 			api := w.Client.CoreV1()
@@ -116,7 +116,7 @@ func TestUse_refusesMistakes(t *testing.T) {
 func TestUse_neverLeavesTheNamespaceOfTheFactory(t *testing.T) {
 	for _, b := range contract.Backends {
 		contract.RunInBubble(t, b.Title, func(t *testing.T) {
-			w := contract.NewWorld(t, b, true)
+			w := contract.NewWorld(t, b, contract.Hark)
 			api := w.Client.CoreV1()
 			w.Factory = informers.NewSharedInformerFactoryWithOptions(
 				w.Client, 0, informers.WithNamespace("default"))
@@ -168,7 +168,7 @@ func TestUse_refusesAShardSelector(t *testing.T) {
 	for _, b := range contract.Backends {
 		contract.RunInBubble(t, b.Title, func(t *testing.T) {
 			const text = "shard selectors are not supported"
-			w := contract.NewWorld(t, b, true)
+			w := contract.NewWorld(t, b, contract.Hark)
 			api := w.Client.CoreV1()
 			w.Factory = informers.NewSharedInformerFactory(w.Client, 0)
 
@@ -205,7 +205,7 @@ func TestUse_logsOnceIfItCannotShowOwnWrites(t *testing.T) {
 	// A wrapper around the client might change objects, so it has no
 	// read-your-writes even with WrapConfig.
 	synctest.Test(t, func(t *testing.T) {
-		w := contract.NewWorld(t, contract.Wrapped[0], true)
+		w := contract.NewWorld(t, contract.Wrapped[0], contract.Hark)
 		type wrapper struct{ typedcorev1.PodInterface }
 		rig.Must(t, clientgo.Use(w.Factory, wrapper{w.Client.CoreV1().Pods("")}, nil))
 		w.Start()

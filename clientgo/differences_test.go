@@ -80,7 +80,7 @@ func TestOrder_aLivingChildLooksLikeAnOrphan(t *testing.T) {
 func TestOrder_isKeptForAKindWithAnUnwrappedClient(t *testing.T) {
 	for _, b := range contract.Wrapped {
 		contract.RunInBubble(t, b.Title, func(t *testing.T) {
-			w := contract.NewWorld(t, b, true)
+			w := contract.NewWorld(t, b, contract.Hark)
 			unwrapped := kubernetes.NewForConfigOrDie(w.Server.Config())
 			w.Factory = informers.NewSharedInformerFactory(w.Client, 0)
 			rig.Must(t, clientgo.Use(w.Factory, unwrapped.CoreV1().ConfigMaps(""), nil))

@@ -162,7 +162,7 @@ func TestListWatch_holdsWhatClientGoWillHold(t *testing.T) {
 		for _, s := range subjects {
 			for _, reader := range contract.ClientTypes {
 				contract.RunInBubble(t, b.Title+"/"+s.kind.Kind+"/"+reader, func(t *testing.T) {
-					compareWithClientGo(contract.NewWorld(t, b, true), s, reader)
+					compareWithClientGo(contract.NewWorld(t, b, contract.Hark), s, reader)
 				})
 			}
 		}
@@ -209,7 +209,7 @@ func compareWithClientGo(w *contract.World, s subject, reader string) {
 
 func TestListWatch_appliesAFieldSelectorToOwnWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := contract.NewWorld(t, contract.Wrapped[0], true)
+		w := contract.NewWorld(t, contract.Wrapped[0], contract.Hark)
 		client := w.Dynamic.Resource(subjects[0].resource()).Namespace("default")
 		lw := clientgo.ListWatch(client, selecting("", "type=in"))
 		informer := runInformer(w, clientgo.NewSharedIndexInformer(lw, nil, 0, nil))
@@ -270,7 +270,7 @@ func TestListWatch_refusesAnExampleThatDoesNotFit(t *testing.T) {
 	} {
 		for _, b := range contract.Wrapped {
 			contract.RunInBubble(t, b.Title, func(t *testing.T) {
-				w := contract.NewWorld(t, b, true)
+				w := contract.NewWorld(t, b, contract.Hark)
 				w.Put("a=1")
 				lw := clientgo.ListWatch(w.Dynamic.Resource(contract.ConfigMaps), nil)
 				informer := runInformer(w, clientgo.NewSharedIndexInformer(lw, example, 0, nil))
@@ -284,7 +284,7 @@ func TestListWatch_refusesAnExampleThatDoesNotFit(t *testing.T) {
 
 func TestListWatch_logsThatAWrapperHasNoReadYourWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := contract.NewWorld(t, contract.Wrapped[0], true)
+		w := contract.NewWorld(t, contract.Wrapped[0], contract.Hark)
 		type wrapper struct{ dynamic.ResourceInterface }
 		lw := clientgo.ListWatch(wrapper{w.Dynamic.Resource(contract.ConfigMaps)}, nil)
 		informer := runInformer(w, clientgo.NewSharedIndexInformer(lw, &unstructured.Unstructured{}, 0, nil))

@@ -24,8 +24,7 @@ func TestInformer_logsThatItIsHarksAndWhetherItShowsWrites(t *testing.T) {
 		`"no: it needs`:   contract.Fakes[0],
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			const isHark = true
-			w := contract.NewWorld(t, b, isHark)
+			w := contract.NewWorld(t, b, contract.Hark)
 			var lines contract.Record
 			log := funcr.New(func(_, line string) { lines.Add("%s", line) }, funcr.Options{Verbosity: 2})
 			go w.Informer.RunWithContext(klog.NewContext(w.Context(), log))
@@ -41,8 +40,7 @@ func TestInformer_logsThatItIsHarksAndWhetherItShowsWrites(t *testing.T) {
 
 func TestInformer_logsOnceIfAListerKeepsMostObjectsDecoded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const isHark = true
-		w := contract.NewWorld(t, contract.Fakes[0], isHark)
+		w := contract.NewWorld(t, contract.Fakes[0], contract.Hark)
 
 		// The informer logs nothing for fewer than 256 decoded objects.
 		for n := range 300 {

@@ -20,8 +20,7 @@ import (
 // transform that calls onTransform.
 func withLateWatch(t *testing.T, onTransform func(w *contract.World, obj any), test func(*contract.World)) {
 	synctest.Test(t, func(t *testing.T) {
-		const isHark = true
-		w := contract.NewWorld(t, contract.Wrapped[0], isHark)
+		w := contract.NewWorld(t, contract.Wrapped[0], contract.Hark)
 		rig.Must(w, w.Informer.SetTransform(func(obj any) (any, error) {
 			onTransform(w, obj)
 			return obj, nil

@@ -1,6 +1,8 @@
 package contract
 
-// This file lets the contract run on the informers of ListWatch.
+// clientgo.ListWatch builds an informer on a typed, a dynamic or a metadata
+// client. This file has the code of a World that depends on that choice (see
+// Backend.ClientType), so that one test can run with all three.
 
 import (
 	"testing"
@@ -28,7 +30,7 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// These are the types of client that ListWatch accepts.
+// These are the types of client that clientgo.ListWatch accepts.
 const (
 	TypedClient    = "typed"
 	DynamicClient  = "dynamic"
@@ -38,11 +40,13 @@ const (
 var (
 	// ClientTypes lists all types of client.
 	ClientTypes = []string{TypedClient, DynamicClient, MetadataClient}
-	ConfigMaps  = corev1.SchemeGroupVersion.WithResource("configmaps")
+	// ConfigMaps is the resource that the informer of a World watches.
+	ConfigMaps = corev1.SchemeGroupVersion.WithResource("configmaps")
 )
 
-// OnEachClient is like OnBoth, but also runs a test with ListWatch and each type
-// of client. With -short, these get only the usual server and the usual fake.
+// OnEachClient runs a test as OnBoth does, and then again with each of
+// ClientTypes. With -short, the additional runs are limited to the backends
+// Wrapped[0] and Fakes[0].
 func OnEachClient(t *testing.T, backends []Backend, test func(*World)) {
 	OnBoth(t, backends, test)
 	for _, b := range backends {
@@ -57,7 +61,7 @@ func OnEachClient(t *testing.T, backends []Backend, test func(*World)) {
 	}
 }
 
-// connect replaces the clients with those of config.
+// connect sets the clients to ones that are made from config.
 func (w *World) connect(config *rest.Config) {
 	w.Config = config
 	w.Client = kubernetes.NewForConfigOrDie(config)
@@ -65,8 +69,9 @@ func (w *World) connect(config *rest.Config) {
 	w.Metadata = metadata.NewForConfigOrDie(config)
 }
 
-// connectFakes replaces the clients with fakes. Each fake has its own objects,
-// so w.Fake must be that of the client which the informer uses.
+// connectFakes sets the clients to fakes. Fake clients do not share their
+// objects, so w.Fake must belong to the client that the informer uses. The
+// typed client is set in any case, because the informer factory needs one.
 func (w *World) connectFakes() {
 	typed := newFake()
 	w.Client = typed
@@ -85,65 +90,83 @@ func (w *World) connectFakes() {
 	}
 }
 
-// write creates an object if verb is "create", and updates it otherwise. It
-// uses the informer's type of client, so that the informer can show the write
-// at once. The metadata client has neither verb, so on a server the typed
-// client stands in for it.
-func (w *World) write(verb string, o *corev1.ConfigMap) (err error) {
+// create creates an object. It uses the informer's type of client, so that
+// Hark's informer can show the write at once. The metadata client can neither
+// create nor update, so on a server the typed client stands in for it.
+func (w *World) create(o *corev1.ConfigMap) error {
 	ctx := w.Context()
-	converted := w.Convert(o)
-	tree, isDynamic := converted.(*unstructured.Unstructured)
-	isCreate := verb == "create"
+	var options metav1.CreateOptions
 
 	switch {
-	case w.Fake != nil && isCreate:
-		_, err = w.Fake.Invokes(clienttesting.NewCreateAction(ConfigMaps, o.Namespace, converted), nil)
-	case w.Fake != nil:
-		_, err = w.Fake.Invokes(clienttesting.NewUpdateAction(ConfigMaps, o.Namespace, converted), nil)
-	case isDynamic && isCreate:
-		_, err = w.Dynamic.Resource(ConfigMaps).Namespace(o.Namespace).
-			Create(ctx, tree, metav1.CreateOptions{})
-	case isDynamic:
-		_, err = w.Dynamic.Resource(ConfigMaps).Namespace(o.Namespace).
-			Update(ctx, tree, metav1.UpdateOptions{})
-	case isCreate:
-		_, err = w.Client.CoreV1().ConfigMaps(o.Namespace).Create(ctx, o, metav1.CreateOptions{})
+	case w.isFake():
+		action := clienttesting.NewCreateAction(ConfigMaps, o.Namespace, w.Convert(o))
+		return rig.ErrorOf(w.Fake.Invokes(action, nil))
+	case w.ClientType == DynamicClient:
+		api := w.Dynamic.Resource(ConfigMaps).Namespace(o.Namespace)
+		return rig.ErrorOf(api.Create(ctx, w.toUnstructured(o), options))
 	default:
-		_, err = w.Client.CoreV1().ConfigMaps(o.Namespace).Update(ctx, o, metav1.UpdateOptions{})
+		return rig.ErrorOf(w.Client.CoreV1().ConfigMaps(o.Namespace).Create(ctx, o, options))
 	}
-	return err
 }
 
-// Delete deletes a ConfigMap in the namespace default, by the program's own
-// client.
+// update updates an object, with the same client as create.
+func (w *World) update(o *corev1.ConfigMap) error {
+	ctx := w.Context()
+	var options metav1.UpdateOptions
+
+	switch {
+	case w.isFake():
+		action := clienttesting.NewUpdateAction(ConfigMaps, o.Namespace, w.Convert(o))
+		return rig.ErrorOf(w.Fake.Invokes(action, nil))
+	case w.ClientType == DynamicClient:
+		api := w.Dynamic.Resource(ConfigMaps).Namespace(o.Namespace)
+		return rig.ErrorOf(api.Update(ctx, w.toUnstructured(o), options))
+	default:
+		return rig.ErrorOf(w.Client.CoreV1().ConfigMaps(o.Namespace).Update(ctx, o, options))
+	}
+}
+
+// Delete deletes a ConfigMap in the namespace default, with the informer's type
+// of client. An error fails the test.
 func (w *World) Delete(name string) {
-	var o metav1.DeleteOptions
+	ctx := w.Context()
+	var options metav1.DeleteOptions
+
 	switch w.ClientType {
 	case DynamicClient:
-		rig.Must(w, w.Dynamic.Resource(ConfigMaps).Namespace("default").Delete(w.Context(), name, o))
+		rig.Must(w, w.Dynamic.Resource(ConfigMaps).Namespace("default").Delete(ctx, name, options))
 	case MetadataClient:
-		rig.Must(w, w.Metadata.Resource(ConfigMaps).Namespace("default").Delete(w.Context(), name, o))
+		rig.Must(w, w.Metadata.Resource(ConfigMaps).Namespace("default").Delete(ctx, name, options))
 	default:
-		rig.Must(w, w.Client.CoreV1().ConfigMaps("default").Delete(w.Context(), name, o))
+		rig.Must(w, w.Client.CoreV1().ConfigMaps("default").Delete(ctx, name, options))
 	}
 }
 
-// Convert returns an object in the Go type of the world's client.
+// Convert returns an object in the Go type that the informer's client uses. For
+// the typed client, that is o itself.
 func (w *World) Convert(o *corev1.ConfigMap) runtime.Object {
 	switch w.ClientType {
 	case DynamicClient:
-		content, err := runtime.DefaultUnstructuredConverter.ToUnstructured(o)
-		rig.Must(w, err)
-		tree := &unstructured.Unstructured{Object: content}
-		tree.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
-		return tree
+		return w.toUnstructured(o)
 	case MetadataClient:
 		return meta.AsPartialObjectMetadata(o)
 	}
 	return o
 }
 
-// newInformer returns an informer for ConfigMaps that needs no factory.
+func (w *World) toUnstructured(o *corev1.ConfigMap) *unstructured.Unstructured {
+	content, err := runtime.DefaultUnstructuredConverter.ToUnstructured(o)
+	rig.Must(w, err)
+
+	// A typed object leaves its kind empty, but an unstructured one needs it.
+	converted := &unstructured.Unstructured{Object: content}
+	converted.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
+	return converted
+}
+
+// newInformer returns an informer for ConfigMaps on the client that
+// w.ClientType names. It is Hark's informer if w.IsHark is set, and otherwise
+// the one that client-go provides for that client.
 func (w *World) newInformer(
 	namespace string, resync time.Duration, tweak func(*metav1.ListOptions),
 ) cache.SharedIndexInformer {
@@ -168,7 +191,8 @@ func (w *World) newInformer(
 	return coreinformers.NewFilteredConfigMapInformer(w.Client, namespace, resync, indexers, tweak)
 }
 
-// GenericLister reads the namespace "default", whatever the type of the objects.
+// GenericLister returns a lister for the namespace default. Unlike w.Lister, it
+// works with the objects of every type of client.
 func (w *World) GenericLister() cache.GenericNamespaceLister {
 	return cache.NewGenericLister(w.Store, ConfigMaps.GroupResource()).ByNamespace("default")
 }

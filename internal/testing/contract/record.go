@@ -16,7 +16,11 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// Logged has the output of klog since the last NewWorld. See CaptureLog.
+// This file turns objects, events and log lines into short texts, so that a test
+// can state what it expects in one string. See Expect.
+
+// Logged collects the output of klog, once CaptureLog has been called. NewWorld
+// empties it.
 var Logged Record
 
 // CaptureLog sends the output of klog to Logged. Call it from TestMain.
@@ -29,16 +33,18 @@ func CaptureLog() {
 	utilruntime.ErrorHandlers = utilruntime.ErrorHandlers[:1]
 }
 
-// Show returns "name=value", where the value is the label v. For a
-// DeletedFinalStateUnknown it returns "tombstone(key,name=value)".
+// Show returns an object as "name=value", where the value is its label v, as in
+// Object. For a DeletedFinalStateUnknown it returns "tombstone(key,name=value)".
 func Show(obj any) string {
 	if tombstone, ok := obj.(cache.DeletedFinalStateUnknown); ok {
 		return fmt.Sprintf("tombstone(%s,%s)", tombstone.Key, Show(tombstone.Obj))
 	}
-	return obj.(metav1.Object).GetName() + "=" + obj.(metav1.Object).GetLabels()["v"]
+	object := obj.(metav1.Object)
+	return object.GetName() + "=" + object.GetLabels()["v"]
 }
 
-// ShowAll returns the sorted result of a read, or its error.
+// ShowAll takes the results of a call such as a lister's List. It returns err if
+// that is not nil, and otherwise a sorted []string with Show of each object.
 func ShowAll[T any](objects []T, err error) any {
 	if err != nil {
 		return err
@@ -53,12 +59,16 @@ func ShowAll[T any](objects []T, err error) any {
 // Sorted returns a sorted copy of texts.
 func Sorted(texts []string) []string { return slices.Sorted(slices.Values(texts)) }
 
-// Record is a list for concurrent use, and an event handler.
+// Record is a list of texts that is safe for concurrent use. It is also a
+// cache.ResourceEventHandler that adds an entry for each event. The zero value
+// is an empty list.
 type Record struct {
-	Pause time.Duration // before each entry
+	// Pause is how long Add sleeps before it appends an entry, in order to
+	// simulate a slow handler. Set it before the first Add.
+	Pause time.Duration
 
 	mu      sync.Mutex
-	entries []string
+	entries []string // added since the last Take
 }
 
 // Add appends a formatted entry.
@@ -69,7 +79,9 @@ func (r *Record) Add(format string, args ...any) {
 	r.entries = append(r.entries, fmt.Sprintf(format, args...))
 }
 
-// Take returns the new entries, once all goroutines are blocked.
+// Take removes and returns all entries. It first waits until the other
+// goroutines of the testing/synctest bubble are blocked, so that it misses no
+// event that is being delivered.
 func (r *Record) Take() []string {
 	synctest.Wait()
 	r.mu.Lock()
@@ -79,7 +91,7 @@ func (r *Record) Take() []string {
 	return entries
 }
 
-// TakeCount returns how often the new entries have a text.
+// TakeCount calls Take, and returns how often text occurs in the entries.
 func (r *Record) TakeCount(text string) int { return strings.Count(fmt.Sprint(r.Take()), text) }
 
 // OnUpdate records "name=old>name=new".
@@ -88,7 +100,8 @@ func (r *Record) OnUpdate(old, obj any) { r.Add("%s>%s", Show(old), Show(obj)) }
 // OnDelete records "delete:name=value".
 func (r *Record) OnDelete(obj any) { r.Add("delete:%s", Show(obj)) }
 
-// OnAdd records "add:name=value" or "initial:name=value".
+// OnAdd records "initial:name=value" for an object of the initial list, and
+// "add:name=value" for any other.
 func (r *Record) OnAdd(obj any, isInInitialList bool) {
 	if isInInitialList {
 		r.Add("initial:%s", Show(obj))
@@ -97,8 +110,8 @@ func (r *Record) OnAdd(obj any, isInInitialList bool) {
 	}
 }
 
-// Expect checks that the values in got, printed with blanks between them, equal
-// want.
+// Expect checks that the values in got, printed with spaces between them, equal
+// want. If they do not, the test fails but continues.
 func Expect(t testing.TB, want string, got ...any) {
 	t.Helper()
 	if text := strings.TrimSpace(fmt.Sprintln(got...)); text != want {

@@ -1,6 +1,9 @@
-// Package contract runs one test on the informer of client-go and on that of
-// Hark, in virtual time, so that both must meet the same expectations. The tests
-// of clientgo and internal/dropin share it.
+// Package contract checks that Hark's informer can replace that of client-go.
+// It runs the same test on both informers, in virtual time, so that both must
+// meet the same expectations. The tests of clientgo and internal/dropin use it.
+//
+// A test is a function of a [World], which holds the informer and its clients.
+// [OnBoth] calls the function for each informer and each [Backend].
 package contract
 
 import (
@@ -31,25 +34,46 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
+// Implementation says whose informer a World has.
+type Implementation int
+
+// The two informers that must meet the contract.
+const (
+	ClientGo Implementation = iota
+	Hark
+)
+
 // Backend describes what the clients of a test talk to: a harktest server, or
-// one of client-go's fakes.
+// one of client-go's fakes. The zero value is a server with default settings.
 type Backend struct {
-	Title       string
-	IsUnwrapped bool          // Hark runs without clientgo.WrapConfig
-	IsOld       bool          // the server has no streaming lists
-	Timeout     time.Duration // of each request
-	// ClientType is one of ClientTypes, whose client is passed to
-	// clientgo.ListWatch. If it is "", the informer comes from clientgo.Use.
+	// Title names the backend in the name of a subtest.
+	Title string
+
+	// IsUnwrapped makes Hark run without clientgo.WrapConfig, so its informer
+	// learns of the program's writes only from the watch. A fake ignores it.
+	IsUnwrapped bool
+	// IsOld gives the server no streaming lists. A fake ignores it.
+	IsOld bool
+	// Timeout is the rest.Config.Timeout of the clients. A fake ignores it.
+	Timeout time.Duration
+
+	// ClientType is one of ClientTypes, or "". It selects the client that Hark's
+	// informer gets through clientgo.ListWatch. With "", Hark's informer comes
+	// from clientgo.Use, and has the typed client.
 	ClientType string
-	// Versions are the resourceVersions that Put gives to objects in turn, because
-	// a fake assigns none. If it is nil, the backend is a server.
+
+	// Versions makes the backend a fake, unless it is nil. A fake assigns no
+	// resourceVersions, so Put gives these to the objects in turn.
 	Versions []string
 }
 
+func (b Backend) isFake() bool { return b.Versions != nil }
+
 var (
-	// Wrapped are the servers on which Hark shows own writes.
+	// Wrapped are the servers for which Hark uses clientgo.WrapConfig, so that its
+	// informer shows the program's writes before their watch events arrive.
 	Wrapped = []Backend{{Title: "server"}, {Title: "old server", IsOld: true}}
-	// Servers also has those without WrapConfig.
+	// Servers are all servers, with and without WrapConfig.
 	Servers = append([]Backend{
 		{Title: "unwrapped", IsUnwrapped: true},
 		{Title: "old unwrapped", IsUnwrapped: true, IsOld: true},
@@ -64,20 +88,31 @@ var (
 	Backends = slices.Concat(Servers, Fakes)
 )
 
-// World is a program with an informer for ConfigMaps.
+// World stands for a program under test: an informer for ConfigMaps, its
+// clients, and the backend that they talk to. Its methods fail the embedded
+// test instead of returning errors.
 type World struct {
 	*testing.T
 	Backend
-	IsHark   bool
-	Server   *harktest.Server // nil with a fake
+	IsHark bool // the informer is Hark's, and not client-go's
+
+	// Server and the Config of its clients are nil if the backend is a fake.
+	Server *harktest.Server
+	Config *rest.Config
+	// Fake belongs to the client that the informer uses. It is nil if the backend
+	// is a server.
+	Fake *clienttesting.Fake
+
+	// With a server, all three clients are set. With a fake, Dynamic and Metadata
+	// are nil unless ClientType names them.
 	Client   kubernetes.Interface
 	Dynamic  dynamic.Interface
 	Metadata metadata.Interface
-	Config   *rest.Config        // nil with a fake
-	Fake     *clienttesting.Fake // of the informer's client; nil with a server
-	writes   int                 // counts the objects of Put, to pick the next of Versions
 
-	// These are set by Build.
+	// versionsUsed counts the resourceVersions that Put has taken from Versions.
+	versionsUsed int
+
+	// These are set by NewWorld, and replaced by each call of Build.
 	Factory  informers.SharedInformerFactory
 	Informer cache.SharedIndexInformer
 	Store    cache.Indexer
@@ -87,7 +122,8 @@ type World struct {
 // ResyncPeriod is the default resync period of a World's factory.
 const ResyncPeriod = time.Hour
 
-// RunInBubble runs a subtest in virtual time.
+// RunInBubble runs a subtest in a testing/synctest bubble, and so in virtual
+// time.
 func RunInBubble(t *testing.T, name string, test func(*testing.T)) {
 	t.Run(name, func(t *testing.T) { synctest.Test(t, test) })
 }
@@ -98,31 +134,31 @@ func OnBoth(t *testing.T, backends []Backend, test func(*World)) {
 		// client-go never uses WrapConfig, so for it an unwrapped backend would be
 		// the same as the wrapped one.
 		if !b.IsUnwrapped {
-			RunInBubble(t, "client-go/"+b.Title, func(t *testing.T) { test(NewWorld(t, b, false)) })
+			RunInBubble(t, "client-go/"+b.Title, func(t *testing.T) { test(NewWorld(t, b, ClientGo)) })
 		}
-		RunInBubble(t, "Hark/"+b.Title, func(t *testing.T) { test(NewWorld(t, b, true)) })
+		RunInBubble(t, "Hark/"+b.Title, func(t *testing.T) { test(NewWorld(t, b, Hark)) })
 	}
 }
 
-// NewWorld returns a World on Hark or on client-go, whose informer is not started
-// yet.
-func NewWorld(t *testing.T, b Backend, isHark bool) *World {
+// NewWorld returns a World whose informer is not started yet. It also empties
+// Logged. It must be called in a testing/synctest bubble.
+func NewWorld(t *testing.T, b Backend, implementation Implementation) *World {
 	Logged.Take() // discard the log of earlier tests
 
-	w := &World{T: t, Backend: b, IsHark: isHark}
-	if b.Versions == nil { // a server, not a fake
+	w := &World{T: t, Backend: b, IsHark: implementation == Hark}
+	if b.isFake() {
+		w.connectFakes()
+	} else {
 		w.Server = harktest.StartWith(t, harktest.Options{InMemory: true, NoStreamingLists: b.IsOld})
 		config := w.Server.Config()
 		config.Timeout = b.Timeout
-		if isHark && !b.IsUnwrapped {
+		if w.IsHark && !b.IsUnwrapped {
 			config = clientgo.WrapConfig(config)
 		}
 		w.connect(config)
-	} else {
-		w.connectFakes()
 	}
 
-	w.Build("", nil)
+	w.Build(metav1.NamespaceAll, nil)
 	return w
 }
 
@@ -167,7 +203,8 @@ func (w *World) Start() (stop func()) {
 	return stop
 }
 
-// Differs selects the expectation where Hark is meant to differ.
+// Differs returns the expectation for the World's informer, in a case where Hark
+// is meant to differ from client-go.
 func (w *World) Differs(clientGo, hark string) string {
 	if w.IsHark {
 		return hark
@@ -175,7 +212,9 @@ func (w *World) Differs(clientGo, hark string) string {
 	return clientGo
 }
 
-// Object parses "[namespace/]name=value". The value is the label v.
+// Object returns the ConfigMap for the notation "[namespace/]name=value". The
+// namespace defaults to "default". The value becomes the label v, so that the
+// metadata client sees it too.
 func Object(text string) *corev1.ConfigMap {
 	key, value, _ := strings.Cut(text, "=")
 	o := rig.ConfigMap(key)
@@ -189,24 +228,26 @@ func Object(text string) *corev1.ConfigMap {
 // Cached returns the content of the store, as ShowAll does.
 func (w *World) Cached() any { return ShowAll(w.Store.List(), nil) }
 
-// Put creates or updates objects, by the program's own client.
+// Put creates or updates objects, which are given in the notation of Object. It
+// writes with one of the World's clients, as the program itself would.
 func (w *World) Put(texts ...string) {
 	for _, text := range texts {
 		o := Object(text)
-		if w.Versions != nil {
-			o.ResourceVersion = w.Versions[w.writes%len(w.Versions)]
-			w.writes++
+		if w.isFake() {
+			o.ResourceVersion = w.Versions[w.versionsUsed%len(w.Versions)]
+			w.versionsUsed++
 		}
 		w.PutObject(o)
 	}
 }
 
-// PutObject is like Put for a whole object.
+// PutObject creates or updates an object. Unlike Put, it does not assign one of
+// Versions.
 func (w *World) PutObject(o *corev1.ConfigMap) {
 	// Any failure is taken to mean that the object exists. The test fails only if
 	// the update fails too.
-	if err := w.write("create", o); err != nil {
-		rig.Must(w, w.write("update", o))
+	if err := w.create(o); err != nil {
+		rig.Must(w, w.update(o))
 	}
 }
 
@@ -224,14 +265,17 @@ func (w *World) Add(h cache.ResourceEventHandler) cache.ResourceEventHandlerRegi
 	return registration
 }
 
-// FakeClientset is the fake clientset with only the core group, because the others
-// take a minute to compile.
+// FakeClientset is like client-go's fake clientset, but has only the core group,
+// because the fakes of the other groups take a minute to compile.
 type FakeClientset struct {
-	kubernetes.Interface
+	kubernetes.Interface // nil, so the methods of the other groups panic
 	clienttesting.Fake
 }
 
-func (c *FakeClientset) CoreV1() typedcorev1.CoreV1Interface { return &fake.FakeCoreV1{Fake: &c.Fake} }
+// CoreV1 implements kubernetes.Interface.
+func (c *FakeClientset) CoreV1() typedcorev1.CoreV1Interface {
+	return &fake.FakeCoreV1{Fake: &c.Fake}
+}
 
 // IsWatchListSemanticsUnSupported tells informers not to ask for a streaming
 // list, which the fake cannot serve.
