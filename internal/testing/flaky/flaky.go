@@ -21,15 +21,17 @@ import (
 
 // Options configures a Network. The zero value causes no faults.
 type Options struct {
-	// Seed of the random numbers.
+	// Seed seeds the random delays and losses.
 	Seed uint64
-	// Delay bounds the random delay of each request and each response. For a
-	// Stream, it applies to every read of the body.
+	// Delay is the upper bound of a random delay. It applies to each request, to
+	// the response to a write, and to every Read of the body of a Stream.
 	Delay time.Duration
-	// Loss is the share of lost writes. For half of them only the response is lost.
+	// Loss is roughly the share of writes, from 0 to 1, for which the client gets
+	// no response. About half of those never reach the server. The others take
+	// effect, and only their response is lost.
 	Loss float64
-	// CancelWrites treats writes like reads: they end when the client gives up,
-	// and Loss spares them. Otherwise a write can arrive after that.
+	// CancelWrites makes the network treat a write as it does a read. The write is
+	// then canceled together with its context, and Loss does not apply to it.
 	CancelWrites bool
 	// WatchLag, if set, is called for each piece of data that a watch receives,
 	// and returns how long to hold it back.
@@ -38,28 +40,32 @@ type Options struct {
 
 // Network connects one client to its server. It is safe for concurrent use.
 //
-// It treats reads and writes differently. A read is a [Stream], which ends when
-// the client gives up. A write travels on by itself, so it may take effect
-// after the client has seen an error.
+// It treats reads and writes differently, unless Options.CancelWrites is set. A
+// read (a GET request) is a [Stream], which ends when the client gives up. A
+// write (any other request) travels on by itself, as it would on a real
+// network, so it may take effect after the client has seen an error.
 type Network struct {
 	options Options
-	writes  sync.WaitGroup // writes that have not arrived
+	writes  sync.WaitGroup // counts the calls of deliver that are running
 
 	mu      sync.Mutex // guards the fields below
 	rng     *rand.Rand
-	working chan struct{} // closed while the network works
-	streams []*Stream     // in the order of their start
+	working chan struct{} // Cut replaces it with an open channel, and heal closes that
+	streams []*Stream     // the open streams, oldest first
 }
 
-// New returns a network.
+// New returns a network that is not cut. Use Wrap to send requests through it.
 func New(o Options) *Network {
 	n := &Network{options: o, rng: rand.New(rand.NewPCG(o.Seed, 0)), working: make(chan struct{})}
 	close(n.working)
 	return n
 }
 
-// Cut blocks all requests and responses until heal is called. Cuts do not nest:
-// a message waits only for the cut that was the newest when it set out.
+// Cut holds back requests and the data of responses until heal is called. A
+// message that is already waiting out its Delay still arrives.
+//
+// Cuts do not nest: a message waits only for the cut that was the newest when
+// the message set out. heal may be called more than once.
 func (n *Network) Cut() (heal func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -68,8 +74,9 @@ func (n *Network) Cut() (heal func()) {
 	return sync.OnceFunc(func() { close(cut) })
 }
 
-// Wait waits until all writes have arrived, including those that the client
-// gave up on. Call it when the network works and the client sends nothing.
+// Wait waits until the writes that are under way have been answered, including
+// those that the client has given up on. Call it when the network is not cut
+// and the client sends nothing. With Options.CancelWrites it returns at once.
 func (n *Network) Wait() { n.writes.Wait() }
 
 // Streams returns the open streams.
@@ -111,8 +118,11 @@ func (n *Network) randomChance(share float64) bool {
 	return n.rng.Float64() < share
 }
 
+// errReset is one of the two ways in which a lost write fails; see awaitFailure.
 var errReset = errors.New("flaky: connection reset")
 
+// roundTrip is the Interceptor of the network. It hands a write to n.write, and
+// sends any other request as a Stream.
 func (n *Network) roundTrip(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 	if r.Method != http.MethodGet && !n.options.CancelWrites {
 		return n.write(next, r)
@@ -135,7 +145,8 @@ func (n *Network) roundTrip(next http.RoundTripper, r *http.Request) (*http.Resp
 	return response, nil
 }
 
-// open returns a stream for a request. Streams lists it until it ends.
+// open returns a stream for a request, and keeps the stream in n.streams until
+// its context ends.
 func (n *Network) open(r *http.Request) *Stream {
 	ctx, cancel := context.WithCancel(r.Context())
 	stream := &Stream{Request: r.WithContext(ctx), network: n, cancel: cancel}
@@ -143,6 +154,9 @@ func (n *Network) open(r *http.Request) *Stream {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.streams = append(n.streams, stream)
+
+	// AfterFunc calls the function on another goroutine, so it cannot deadlock on
+	// the lock that is held here, even if ctx has already ended.
 	context.AfterFunc(ctx, func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
@@ -151,10 +165,11 @@ func (n *Network) open(r *http.Request) *Stream {
 	return stream
 }
 
-// write sends a request that arrives even if the client gives up.
+// write sends a write, or loses it as Options.Loss says. Once sent, the write
+// reaches the server even if the client gives up.
 func (n *Network) write(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 	// The write may outlive this call, so it needs its own copy of the body.
-	sent, err := takeBody(r)
+	body, err := takeBody(r)
 	if err != nil {
 		return nil, err
 	}
@@ -164,13 +179,14 @@ func (n *Network) write(next http.RoundTripper, r *http.Request) (*http.Response
 		return nil, n.awaitFailure(r)
 	}
 
+	// Deliver the write on its own goroutine, so that this call can return first.
 	type result struct {
 		response *http.Response
 		err      error
 	}
 	answered := make(chan result, 1) // buffered, because nobody may receive
 	n.writes.Go(func() {
-		response, err := n.deliver(next, r, sent)
+		response, err := n.deliver(next, r, body)
 		answered <- result{response: response, err: err}
 	})
 
@@ -201,7 +217,7 @@ func (n *Network) deliver(
 	next http.RoundTripper, r *http.Request, body []byte,
 ) (*http.Response, error) {
 	ctx := context.WithoutCancel(r.Context())
-	_ = n.waitForTransit(ctx) // ctx never ends
+	_ = n.waitForTransit(ctx) // the way to the server; no error, as ctx never ends
 
 	write := r.Clone(ctx)
 	if write.Body != nil {
@@ -209,14 +225,14 @@ func (n *Network) deliver(
 	}
 	response, err := next.RoundTrip(write)
 	if err == nil {
-		// Close the body here, because the client may never receive it.
+		// Buffer and close the body here, because the client may never receive it.
 		var answer []byte
 		answer, err = io.ReadAll(response.Body)
 		_ = response.Body.Close()
 		response.Body = io.NopCloser(bytes.NewReader(answer))
 	}
 
-	_ = n.waitForTransit(ctx)
+	_ = n.waitForTransit(ctx) // the way back
 	return response, err
 }
 

@@ -16,21 +16,23 @@ import (
 // Throttle.
 type Interceptor func(next http.RoundTripper, r *http.Request) (*http.Response, error)
 
-// Intercept returns a wrapper for Install or rest.Config.Wrap. The wrapper that
-// is added last gets a request first.
+// Intercept returns a transport wrapper that passes each request to intercept.
+// Give the wrapper to Install or rest.Config.Wrap.
 func Intercept(intercept Interceptor) func(http.RoundTripper) http.RoundTripper {
 	return func(next http.RoundTripper) http.RoundTripper {
 		return transport{intercept: intercept, next: next}
 	}
 }
 
-// Install wraps the lowest transport of a configuration, so that Hark takes the
-// wrapper for a part of the network. rest.Config.Wrap does not achieve that:
-// Hark observes writes between those wrappers and the server, so it would still
-// see a response that one of them drops.
+// Install changes config so that wrap lies directly above the connection, below
+// all other layers of the transport.
 //
-// The wrapper that is installed last gets a request first. Install panics if
-// the TLS settings are invalid.
+// Use it for faults that Hark must notice. Hark learns of the process's writes
+// from a layer that lies below the wrappers of rest.Config.Wrap. If one of those
+// wrappers dropped a response, Hark would already have seen that response.
+//
+// After several calls, the wrapper that was installed last gets a request first.
+// Install panics if the TLS settings are invalid.
 func Install(config *rest.Config, wrap func(http.RoundTripper) http.RoundTripper) {
 	network, err := rest.TransportFor(&rest.Config{
 		Transport:          config.Transport,
@@ -43,11 +45,13 @@ func Install(config *rest.Config, wrap func(http.RoundTripper) http.RoundTripper
 		panic(err)
 	}
 
-	// client-go refuses TLS settings beside a transport.
+	// The TLS settings are now part of network. Remove them from config, because
+	// client-go rejects a configuration that has both them and a Transport.
 	config.TLSClientConfig = rest.TLSClientConfig{}
 	config.Transport = wrap(network)
 }
 
+// transport is an http.RoundTripper that leaves each request to an Interceptor.
 type transport struct {
 	intercept Interceptor
 	next      http.RoundTripper
@@ -75,20 +79,23 @@ func Respond(r *http.Request, code int, body string) *http.Response {
 	}
 }
 
-// Refuse answers a request with a Status.
+// Refuse answers a request with a failed metav1.Status, as the API server
+// reports an error.
 func Refuse(r *http.Request, code int, reason metav1.StatusReason) *http.Response {
 	const status = `{"kind":"Status","apiVersion":"v1","status":"Failure",` +
 		`"code":%d,"reason":%q,"message":"refused"}`
 	return Respond(r, code, fmt.Sprintf(status, code, reason))
 }
 
-// The text of Throttle's response, and the pause that it asks for.
 const (
+	// ThrottleMessage is the body of Throttle's response.
 	ThrottleMessage = "the server is overloaded"
-	RetryAfter      = time.Second
+	// RetryAfter is the pause that Throttle's response asks for.
+	RetryAfter = time.Second
 )
 
-// Throttle answers a request with 429, as API Priority and Fairness does.
+// Throttle answers a request with 429 Too Many Requests, as API Priority and
+// Fairness does: with a header Retry-After, and plain text instead of a Status.
 func Throttle(r *http.Request) *http.Response {
 	response := Respond(r, http.StatusTooManyRequests, ThrottleMessage)
 	response.Header.Set("Content-Type", "text/plain; charset=utf-8")
@@ -96,12 +103,14 @@ func Throttle(r *http.Request) *http.Response {
 	return response
 }
 
-// OnRead calls f with the size of each read of a response. The client gets the
-// data when f returns.
+// OnRead replaces the body of a response, so that each Read calls f with the
+// number of bytes read. The client gets the data only when f returns, so f can
+// block in order to delay the data.
 func OnRead(response *http.Response, f func(size int)) {
 	response.Body = observedBody{ReadCloser: response.Body, onRead: f}
 }
 
+// observedBody is the body that OnRead installs.
 type observedBody struct {
 	io.ReadCloser
 	onRead func(size int)
