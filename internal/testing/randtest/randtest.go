@@ -1,5 +1,5 @@
-// Package randtest gives random tests their seeds. A test that fails prints the
-// command that repeats its seed:
+// Package randtest gives random tests their seeds. It logs the command that
+// repeats a seed, so go test shows that command if the test fails:
 //
 //	HARK_SEED=42 go test -C internal/encoding/wire -count=1 -run '^TestName$'
 //
@@ -35,13 +35,15 @@ func Requested(t testing.TB) (seed uint64, ok bool) {
 }
 
 // Seed returns the seed in HARK_SEED, or else a random one. It logs the command
-// that repeats it.
+// that repeats the test with that seed.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
 	seed, ok := Requested(t)
 	if !ok {
 		seed = rand.Uint64()
 	}
+
+	// suites/mutants finds the seed by this text; see drawnSeed there.
 	t.Logf("to repeat: %s", Command(t, seed))
 	return seed
 }
@@ -53,8 +55,8 @@ func New(t testing.TB) *rand.Rand {
 	return rand.New(rand.NewPCG(Seed(t), 0))
 }
 
-// Scaled shortens a long run, such as its number of seeds. With -short it
-// returns a tenth of full, but at least 1. Otherwise it returns full.
+// Scaled reduces the size of a long test, such as its number of seeds. With
+// -short it returns a tenth of full, but at least 1. Otherwise it returns full.
 func Scaled[N int | uint64](full N) N {
 	if testing.Short() {
 		return max(full/10, 1)
@@ -74,8 +76,9 @@ func Run(t *testing.T, count int, test func(t *testing.T, seed uint64)) {
 	}
 }
 
-// Command returns the shell command that runs the test with a seed, from the
-// root of the repository.
+// Command returns the shell command that runs t's top-level test with a seed,
+// from the root of the repository. The command names no subtest, because Run
+// numbers its subtests anew when HARK_SEED is set.
 func Command(t testing.TB, seed uint64) string {
 	name, _, _ := strings.Cut(t.Name(), "/")
 	return fmt.Sprintf("HARK_SEED=%d go test -C %s -count=1 -run '^%s$'", seed, packageDir, name)
