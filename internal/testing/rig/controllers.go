@@ -20,17 +20,20 @@ import (
 	"github.com/gocampus/hark/replicas"
 )
 
+// This file has ready-made Managers, Options and Reconcile functions. The
+// controllers of these tests reconcile ConfigMaps.
+
 // LoggingManager is like Rig.Manager, with a logger.
-func LoggingManager(w Rig, logger *slog.Logger, namespaces ...string) *hark.Manager {
-	return w.ManagerWith(hark.ManagerOptions{
+func LoggingManager(r Rig, logger *slog.Logger, namespaces ...string) *hark.Manager {
+	return r.ManagerWith(hark.ManagerOptions{
 		Namespaces: informer.NamedNamespaces(namespaces...),
 		Logger:     logger,
 	})
 }
 
 // ManagerIn is like Rig.Manager, for any selection of namespaces.
-func ManagerIn(w Rig, namespaces informer.Namespaces) *hark.Manager {
-	return w.ManagerWith(hark.ManagerOptions{Namespaces: namespaces})
+func ManagerIn(r Rig, namespaces informer.Namespaces) *hark.Manager {
+	return r.ManagerWith(hark.ManagerOptions{Namespaces: namespaces})
 }
 
 // ErrBroken is an error for a reconcile to fail with.
@@ -44,8 +47,8 @@ func DoNothing(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.
 // KeyFunc is a Reconcile that needs neither its object nor a Result.
 type KeyFunc func(context.Context, *hark.Cache, hark.Key) error
 
-// Calling returns the options of a controller that adds the names of its
-// successful reconciles to done.
+// Calling returns the options of a controller whose Reconcile calls f. Each time
+// that f succeeds, the name of the ConfigMap is added to done.
 func Calling(done *Lines, f KeyFunc, watches ...hark.Watch) hark.Options[corev1.ConfigMap] {
 	return hark.Options[corev1.ConfigMap]{
 		Watches: watches,
@@ -61,11 +64,12 @@ func Calling(done *Lines, f KeyFunc, watches ...hark.Watch) hark.Options[corev1.
 	}
 }
 
-// StartCalling starts a controller with the options of Calling, and lets a minute
-// pass.
-func StartCalling(t *testing.T, w Rig, f KeyFunc, watches ...hark.Watch) (done *Lines) {
+// StartCalling starts a controller with the options of Calling, and returns the
+// list that it adds names to. It lets a minute of virtual time pass first, for
+// the initial reconciles. The controller runs until the test ends.
+func StartCalling(t *testing.T, r Rig, f KeyFunc, watches ...hark.Watch) (done *Lines) {
 	done = new(Lines)
-	Start(t, hark.New(w.Manager(), Calling(done, f, watches...)))
+	Start(t, hark.New(r.Manager(), Calling(done, f, watches...)))
 	Settle(time.Minute)
 	return done
 }
@@ -73,7 +77,7 @@ func StartCalling(t *testing.T, w Rig, f KeyFunc, watches ...hark.Watch) (done *
 // ReadingSecret returns options whose Reconcile reads the Secret with the same
 // key as its ConfigMap. It adds a line such as "default/a found true" to seen.
 // If the read fails other than with NotFound, it adds nothing and returns the
-// error.
+// error. That failure is not retried, because MaxTries is 1.
 func ReadingSecret(seen *Lines) hark.Options[corev1.ConfigMap] {
 	return hark.Options[corev1.ConfigMap]{
 		Queue:   hark.QueueOptions{MaxTries: 1},
@@ -96,13 +100,15 @@ func ListPods(ctx context.Context, c *hark.Cache) error {
 	return ErrorOf(hark.List[corev1.Pod](ctx, c))
 }
 
-// Hooks is an observer that has the same hooks for every controller.
+// Hooks lets a test use a telemetry.Hooks as one of ManagerOptions.Observers. All
+// controllers of the Manager then call the same hooks.
 type Hooks telemetry.Hooks
 
-// Attach returns the hooks.
+// Attach returns the hooks, whatever the controller.
 func (h Hooks) Attach(telemetry.Controller) telemetry.Hooks { return telemetry.Hooks(h) }
 
-// List is hark.List where no error is expected.
+// List calls hark.List. An error fails the test but does not end it, so List
+// may be called from a Reconcile.
 func List[T any](t *testing.T, c *hark.Cache, options ...hark.ListOption) []*T {
 	t.Helper()
 	objects, err := hark.List[T](t.Context(), c, options...)
@@ -121,16 +127,17 @@ func Watches[T any](
 	}, filters...)
 }
 
-// ElectedManager returns the Manager of one of several replicas, which have one Lease.
-func ElectedManager(t *testing.T, w Rig, namespaces informer.Namespaces) *hark.Manager {
-	elector, err := replicas.New(w.Client, replicas.Options{Name: "test", Logger: Quiet})
+// ElectedManager returns a Manager with leader election. All Managers that it
+// returns for one server compete for the same Lease.
+func ElectedManager(t *testing.T, r Rig, namespaces informer.Namespaces) *hark.Manager {
+	elector, err := replicas.New(r.Client, replicas.Options{Name: "test", Logger: Quiet})
 	Must(t, err)
-	return w.ManagerWith(hark.ManagerOptions{Namespaces: namespaces, Replicas: elector})
+	return r.ManagerWith(hark.ManagerOptions{Namespaces: namespaces, Replicas: elector})
 }
 
 // ManagerSharing returns a Manager that takes its informers from f.
-func ManagerSharing(w Rig, f *informer.Factory) *hark.Manager {
-	return w.ManagerWith(hark.ManagerOptions{Cache: hark.CacheOptions{Factory: f}})
+func ManagerSharing(r Rig, f *informer.Factory) *hark.Manager {
+	return r.ManagerWith(hark.ManagerOptions{Cache: hark.CacheOptions{Factory: f}})
 }
 
 // Readyz returns the HTTP status of a Manager's readiness probe.
@@ -148,5 +155,5 @@ func Counting(calls *atomic.Int32) hark.Reconcile[corev1.ConfigMap] {
 	}
 }
 
-// Idle are the options of a controller of ConfigMaps that does nothing.
+// Idle holds the options of a controller that does nothing.
 var Idle = hark.Options[corev1.ConfigMap]{Reconcile: DoNothing}

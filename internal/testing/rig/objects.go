@@ -11,14 +11,17 @@ import (
 	"github.com/gocampus/hark"
 )
 
+// This file has sample objects. Its functions only build them, and send nothing
+// to a server.
+
 // KeyA is the key of ConfigMap("a").
 var KeyA = hark.Key{Namespace: "default", Name: "a"}
 
 // Finalizer is the finalizer of the controller under test.
 const Finalizer = "example.com/ours"
 
-// Secret returns a Secret that has its team as the label "team" and as the value
-// "for".
+// Secret returns a Secret that holds team twice: in the label "team", where a
+// selector can match it, and in its data, under the key "for".
 func Secret(namespace, name, team string) *corev1.Secret {
 	return &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{
@@ -28,11 +31,12 @@ func Secret(namespace, name, team string) *corev1.Secret {
 	}
 }
 
-// ChildOf returns a Secret that m controls.
-func ChildOf(m *corev1.ConfigMap, name string) *corev1.Secret {
-	owner := metav1.NewControllerRef(m, schema.GroupVersionKind{Version: "v1", Kind: "ConfigMap"})
+// ChildOf returns a Secret whose controlling owner is parent. parent must come
+// from the server, because the owner reference needs its UID.
+func ChildOf(parent *corev1.ConfigMap, name string) *corev1.Secret {
+	owner := metav1.NewControllerRef(parent, corev1.SchemeGroupVersion.WithKind("ConfigMap"))
 	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
-		Namespace:       m.Namespace,
+		Namespace:       parent.Namespace,
 		Name:            name,
 		OwnerReferences: []metav1.OwnerReference{*owner},
 	}}
@@ -49,8 +53,9 @@ type Widget struct {
 // WidgetGVK is the kind of a Widget.
 var WidgetGVK = schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"}
 
-// NewWidget returns a Widget in the namespace default. A size that is not an
-// integer makes it undecodable.
+// NewWidget returns a Widget in the namespace default. The result is
+// unstructured, so that a test can pass a size such as a string, and get an
+// object that cannot be decoded into the type Widget.
 func NewWidget(name string, size any) *unstructured.Unstructured {
 	u := &unstructured.Unstructured{Object: map[string]any{"spec": map[string]any{"size": size}}}
 	u.SetGroupVersionKind(WidgetGVK)

@@ -15,6 +15,9 @@ import (
 	"github.com/gocampus/hark"
 )
 
+// This file has the types in which a test collects what a controller does on
+// its own goroutines, in order to check it afterwards.
+
 // Lines is a list of texts that is safe for concurrent use. The zero value is
 // empty.
 type Lines struct {
@@ -79,9 +82,9 @@ func (l *Lines) WantLast(t *testing.T, want string) {
 // the controller's log; see Logger. The zero value is ready for concurrent use.
 type Starts struct {
 	mu    sync.Mutex
-	names []string
-	times []time.Time
-	log   strings.Builder
+	names []string        // of the reconciled objects, since the last Take
+	times []time.Time     // times[i] is when the reconcile of names[i] started
+	log   strings.Builder // the output of Logger; Take does not clear it
 }
 
 // Add records that a reconcile of k starts now.
@@ -92,7 +95,8 @@ func (s *Starts) Add(k hark.Key) {
 	s.times = append(s.times, time.Now())
 }
 
-// Taking returns a Reconcile that takes some time, and then returns err.
+// Taking returns a Reconcile that records its start, sleeps for d even if its
+// context ends, and then returns err.
 func (s *Starts) Taking(d time.Duration, err error) hark.Reconcile[corev1.ConfigMap] {
 	return func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 		s.Add(k)
@@ -101,9 +105,9 @@ func (s *Starts) Taking(d time.Duration, err error) hark.Reconcile[corev1.Config
 	}
 }
 
-// HangUntil returns a Reconcile that blocks for the object "stuck" until
-// release is closed, even if its context ends. For other objects it returns at
-// once.
+// HangUntil returns a Reconcile that records its start. For the object "stuck",
+// it then blocks until release is closed, even if its context ends. For other
+// objects it returns at once.
 func (s *Starts) HangUntil(release <-chan struct{}) hark.Reconcile[corev1.ConfigMap] {
 	return func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
 		s.Add(k)
@@ -114,7 +118,8 @@ func (s *Starts) HangUntil(release <-chan struct{}) hark.Reconcile[corev1.Config
 	}
 }
 
-// Take returns the names and times since its last call.
+// Take removes and returns the recorded starts, oldest first: the names of the
+// objects, and the corresponding times.
 func (s *Starts) Take() ([]string, []time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -123,7 +128,7 @@ func (s *Starts) Take() ([]string, []time.Time) {
 	return names, times
 }
 
-// Write appends to the log.
+// Write appends to the log. It makes s the io.Writer of Logger.
 func (s *Starts) Write(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -142,12 +147,13 @@ func (s *Starts) Logged(text string) []string {
 	})
 }
 
-// LogTo returns a logger that writes text to log.
+// LogTo returns a logger that writes text to log. Read log only while nothing
+// is logging, because a strings.Builder has no lock.
 func LogTo(log *strings.Builder) *slog.Logger { return slog.New(slog.NewTextHandler(log, nil)) }
 
 // LogWarningsTo returns a logger that adds a line for each warning or error.
 // The line has the message up to its first comma, and the attributes of the
-// call. Those from Logger.With are left out.
+// call. The attributes from Logger.With are left out.
 func LogWarningsTo(l *Lines) *slog.Logger { return slog.New(warnings{slog.DiscardHandler, l}) }
 
 // warnings adds the warnings of a log to lines.

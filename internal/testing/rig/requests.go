@@ -17,20 +17,24 @@ import (
 	"github.com/gocampus/hark/harktest"
 )
 
-// CreateMany creates the objects PREFIX0, PREFIX1 and so on, with the label
-// tenant=PREFIX.
-func CreateMany(t *testing.T, w Rig, namespace, prefix string, n int) {
+// This file has helpers that write to the server of a Rig, and that count the
+// requests which the server has received.
+
+// CreateMany creates n ConfigMaps, named PREFIX0, PREFIX1 and so on, with the
+// label tenant=PREFIX. It bypasses r.Client, as another process would.
+func CreateMany(t *testing.T, r Rig, namespace, prefix string, n int) {
 	for i := range n {
 		m := ConfigMap(fmt.Sprint(prefix, i))
 		m.Namespace = namespace
 		m.Labels = map[string]string{"tenant": prefix}
-		Must(t, w.Create(t.Context(), m))
+		Must(t, r.Create(t.Context(), m))
 	}
 }
 
-// CreatePod creates a Pod on a node, so that it is terminating after an eviction.
-// It has its name as the label app.
-func CreatePod(t *testing.T, w Rig, namespace, name string) {
+// CreatePod creates a Pod with the label app=NAME, bypassing r.Client. The Pod is
+// bound to a node, so an eviction leaves it terminating instead of removing it
+// at once.
+func CreatePod(t *testing.T, r Rig, namespace, name string) {
 	pod := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: namespace, Name: name, Labels: map[string]string{"app": name},
@@ -38,12 +42,12 @@ func CreatePod(t *testing.T, w Rig, namespace, name string) {
 		Spec: PodSpec,
 	}
 	pod.Spec.NodeName = "node"
-	Must(t, w.Create(t.Context(), pod))
+	Must(t, r.Create(t.Context(), pod))
 }
 
-// Evict evicts a Pod with the process's own client.
-func Evict(ctx context.Context, w Rig, namespace, name string) error {
-	return w.Clientset().CoreV1().Pods(namespace).EvictV1(ctx, &policyv1.Eviction{
+// Evict evicts a Pod with r.Clientset, so that Hark sees the response.
+func Evict(ctx context.Context, r Rig, namespace, name string) error {
+	return r.Clientset().CoreV1().Pods(namespace).EvictV1(ctx, &policyv1.Eviction{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
 	})
 }
@@ -73,23 +77,23 @@ func UpdateScale(
 	return ErrorOf(api.UpdateScale(ctx, d.Name, scale, metav1.UpdateOptions{}))
 }
 
-// SetData sets data[name] in the ConfigMap default/a, by a patch in the name of
-// a field manager.
+// SetData sets data[key] in the ConfigMap default/a, by a merge patch in the
+// name of fieldManager. value is formatted with %v, and is not escaped for JSON.
 func SetData(
-	ctx context.Context, api corev1client.CoreV1Interface, manager, name string, value any,
+	ctx context.Context, api corev1client.CoreV1Interface, fieldManager, key string, value any,
 ) error {
-	patch := fmt.Appendf(nil, `{"data":{%q:"%v"}}`, name, value)
+	patch := fmt.Appendf(nil, `{"data":{%q:"%v"}}`, key, value)
 	return ErrorOf(api.ConfigMaps("default").Patch(
-		ctx, "a", types.MergePatchType, patch, metav1.PatchOptions{FieldManager: manager}))
+		ctx, "a", types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldManager}))
 }
 
 // ErrorOf returns only the error of a call with two results.
 func ErrorOf[T any](_ T, err error) error { return err }
 
 // CountRequests returns how many of the server's requests so far match.
-func CountRequests(w Rig, matches func(harktest.Request) bool) (n int) {
-	for _, r := range w.Requests() {
-		if matches(r) {
+func CountRequests(r Rig, matches func(harktest.Request) bool) (n int) {
+	for _, request := range r.Requests() {
+		if matches(request) {
 			n++
 		}
 	}
@@ -97,19 +101,16 @@ func CountRequests(w Rig, matches func(harktest.Request) bool) (n int) {
 }
 
 // CountMapRequests counts the requests for ConfigMaps that match.
-func CountMapRequests(w Rig, matches func(harktest.Request) bool) (n int) {
-	for _, r := range w.Requests() {
-		if r.Resource == "configmaps" && matches(r) {
-			n++
-		}
-	}
-	return n
+func CountMapRequests(r Rig, matches func(harktest.Request) bool) int {
+	return CountRequests(r, func(request harktest.Request) bool {
+		return request.Resource == "configmaps" && matches(request)
+	})
 }
 
 // IsSmallList reports whether a request is a list in one namespace, such as an
-// informer sends to confirm the result of a write. The initial lists of
-// informers do not count, because they are streamed, and so have the verb
-// watch.
+// informer sends to confirm the result of a write. An informer's initial list
+// does not match as long as the server supports streaming lists, because a
+// streaming list has the verb watch.
 func IsSmallList(r harktest.Request) bool { return r.Verb == "list" && r.Namespace != "" }
 
 // IsWatch reports whether a request is a watch.

@@ -28,14 +28,16 @@ import (
 // Quiet logs nothing.
 var Quiet = slog.New(slog.DiscardHandler)
 
-// Rig is a server, together with the client of the process under test. Writes
-// through Client are the process's own, which its caches show at once. The
-// methods of the server bypass Client, so their writes count as those of
-// another process.
+// Rig is an API server, together with the client of the process under test.
+//
+// It matters which of the two a test writes with. Hark sees the responses to
+// writes through Client, so its caches show those writes without waiting for
+// the watch. The methods of the server, such as Create, bypass Client, so their
+// writes look like those of another process.
 type Rig struct {
 	*harktest.Server
 	Client *kube.Client
-	t      *testing.T
+	t      *testing.T // for the errors and cleanups of further clients
 }
 
 // New starts a server in memory, which lasts until the test ends.
@@ -48,10 +50,12 @@ func New(t *testing.T) Rig {
 func NewWith(t *testing.T, o harktest.Options) Rig {
 	t.Helper()
 	server := harktest.StartWith(t, o)
-	return Rig{server, Connect(t, server.Config()), t}
+	return Rig{Server: server, Client: Connect(t, server.Config()), t: t}
 }
 
-// Through returns the rig of another process, whose requests pass an interceptor.
+// Through returns a copy of the rig with a new Client, whose requests pass
+// through intercept. The copy has the same server, and stands for another
+// process.
 func (r Rig) Through(intercept flaky.Interceptor) Rig {
 	config := r.Config()
 	flaky.Install(config, flaky.Intercept(intercept))
@@ -59,18 +63,21 @@ func (r Rig) Through(intercept flaky.Interceptor) Rig {
 	return r
 }
 
-// Manager returns a Manager that logs nothing. Without namespaces it watches all.
+// Manager returns a Manager that uses r.Client and logs nothing. It watches the
+// given namespaces, or all namespaces if none is given.
 func (r Rig) Manager(namespaces ...string) *hark.Manager {
 	return r.ManagerWith(hark.ManagerOptions{Namespaces: informer.NamedNamespaces(namespaces...)})
 }
 
-// ManagerWith returns a Manager that logs nothing, unless the options have a Logger.
+// ManagerWith returns a Manager that uses r.Client. It logs nothing unless
+// o.Logger is set.
 func (r Rig) ManagerWith(o hark.ManagerOptions) *hark.Manager {
 	o.Logger = cmp.Or(o.Logger, Quiet)
 	return hark.NewManager(r.Client, o)
 }
 
-// Clientset returns a client without a rate limit, whose writes are the process's own.
+// Clientset returns a typed client without a rate limit. It shares the transport
+// of r.Client, so Hark sees the responses to its writes too.
 func (r Rig) Clientset() *kubernetes.Clientset {
 	config := r.Client.Config()
 	config.QPS = -1
@@ -104,7 +111,8 @@ func Start(t *testing.T, runner interface{ Run(context.Context) error }) (stop f
 	return stop
 }
 
-// Settle lets time pass, and then waits until all goroutines are blocked.
+// Settle lets virtual time pass, and then waits until all other goroutines of
+// the testing/synctest bubble are blocked.
 func Settle(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
@@ -118,7 +126,8 @@ func Must(t testing.TB, err error) {
 	}
 }
 
-// ConfigMap returns a ConfigMap in the namespace default. data has keys and values in turn.
+// ConfigMap returns a ConfigMap in the namespace default, without creating it on
+// a server. data has keys and values in turn.
 func ConfigMap(name string, data ...string) *corev1.ConfigMap {
 	m := &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
