@@ -20,21 +20,21 @@ import (
 	"github.com/gocampus/hark/harktest"
 )
 
-// Test runs a controller against a server in the process, in virtual time. The
-// server simulates Deployments and their Pods.
+// Test checks that a controller keeps the summary correct while the cluster
+// changes. It runs the controller in virtual time, on a harktest server.
 //
 // run must run the controller until ctx ends, and then return nil.
 func Test(t *testing.T, run func(ctx context.Context, cfg *rest.Config) error) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{
 			InMemory: true,
-			Story:    &harktest.StoryOptions{},
+			Story:    &harktest.StoryOptions{}, // gives Deployments their ready Pods
 		})
 
 		ctx, stop := context.WithCancel(context.Background())
 		var running sync.WaitGroup
 		defer running.Wait()
-		defer stop()
+		defer stop() // runs before Wait
 		running.Go(func() {
 			if err := run(ctx, server.Config()); err != nil {
 				t.Errorf("the controller ended with %v", err)
@@ -45,7 +45,8 @@ func Test(t *testing.T, run func(ctx context.Context, cfg *rest.Config) error) {
 	})
 }
 
-// Check tests a controller under crashes, failed writes and stale caches.
+// Check tests a controller under crashes, failed writes and stale caches, with
+// harktest.Check. run has the same contract as for Test.
 func Check(t *testing.T, run func(ctx context.Context, cfg *rest.Config) error) {
 	web := newDeployment("web", 2)
 	service := newService("web", map[string]string{"app": "web"})
@@ -88,9 +89,10 @@ func runScenario(t *testing.T, server *harktest.Server) {
 	must(server.Create(t.Context(), newDeployment("other", 1)))
 	must(server.Create(t.Context(), newService("web", map[string]string{"app": "web"})))
 	must(server.Create(t.Context(), newService("empty", map[string]string{"app": "nothing"})))
-	must(server.Create(t.Context(), newService("external", nil)))
+	must(server.Create(t.Context(), newService("external", nil))) // no selector, so no entry
 	wantSummary("created", map[string]string{"web": "2", "empty": "0"})
 
+	// The controller must undo what others do to the summary.
 	must(server.Delete(t.Context(), summary))
 	wantSummary("deleted by somebody", map[string]string{"web": "2", "empty": "0"})
 
@@ -99,6 +101,7 @@ func runScenario(t *testing.T, server *harktest.Server) {
 	}))
 	wantSummary("changed by somebody", map[string]string{"web": "2", "empty": "0"})
 
+	// It must follow the changes of Pods and Services.
 	must(server.Change(t.Context(), web, func() { web.Spec.Replicas = new(int32(5)) }))
 	wantSummary("scaled up", map[string]string{"web": "5", "empty": "0"})
 
@@ -114,6 +117,7 @@ func newService(name string, selector map[string]string) *corev1.Service {
 	}
 }
 
+// newDeployment returns a Deployment whose Pods have the label app=name.
 func newDeployment(name string, replicas int32) *appsv1.Deployment {
 	labels := map[string]string{"app": name}
 	return &appsv1.Deployment{
