@@ -15,8 +15,11 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Server is a protocol.Source with objects that change at random, a history
-// that is compacted, and random faults. It is safe for concurrent use.
+// Server is a protocol.Source that simulates an unreliable API server, for
+// random tests. A test changes the objects with Mutate while a reflector lists
+// and watches them, and then compares the reflector's result with Content. The
+// server compacts its history from time to time, and injects faults once
+// SetFaults has been called. It is safe for concurrent use.
 type Server struct {
 	// mu guards the fields below, and the state of all watches.
 	mu  sync.Mutex
@@ -32,13 +35,14 @@ type Server struct {
 	changed chan struct{}           // closed and replaced at each change
 }
 
-// historyEntry is one event of the history.
+// historyEntry is one change, with the resourceVersion that it has produced.
 type historyEntry struct {
 	version int
 	event   protocol.Event
 }
 
-// NewServer returns an empty server.
+// NewServer returns an empty server without faults. The server uses rng under
+// its own lock, so no other goroutine may use rng at the same time.
 func NewServer(rng *rand.Rand) *Server {
 	return &Server{
 		rng:     rng,
@@ -50,8 +54,8 @@ func NewServer(rng *rand.Rand) *Server {
 }
 
 // SetFaults gives each kind of fault a chance of one in n, at every request or
-// event where it can occur. Only half-open connections are rarer. 0 ends the
-// faults.
+// event where it can occur. The exception is a half-open connection, which is
+// ten times rarer. If n is 0, there are no further faults.
 func (s *Server) SetFaults(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -65,7 +69,9 @@ func (s *Server) Faults() map[string]int {
 	return maps.Clone(s.faults)
 }
 
-// Mutate makes one random change among n names, and sometimes compacts.
+// Mutate picks one of the n names k0, k1 and so on at random. It creates that
+// object if it does not exist, and otherwise modifies or deletes it. About one
+// call in 50 also compacts the history.
 func (s *Server) Mutate(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -87,6 +93,7 @@ func (s *Server) Mutate(n int) {
 		s.oldest = s.version - s.rng.IntN(10)
 	}
 
+	// Wake the watches that wait for a change.
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
@@ -148,7 +155,9 @@ func (s *Server) drawError() error {
 	return nil
 }
 
-// List implements protocol.Source. A continue token expires with the next change.
+// List implements protocol.Source. It ignores o.ResourceVersion, and lists the
+// current objects. The server keeps no older states, so a continue token expires
+// with the next change.
 func (s *Server) List(ctx context.Context, o protocol.ListOptions) (protocol.ListStream, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -193,6 +202,8 @@ func (s *Server) listPage(o protocol.ListOptions) (Answer, error) {
 	return answer, nil
 }
 
+// sortedObjects returns the objects in the order of their keys, so that an
+// offset means the same for each page of a list. s.mu must be held.
 func (s *Server) sortedObjects() []*wire.Object {
 	var out []*wire.Object
 	for _, o := range s.objects {
@@ -231,8 +242,10 @@ func (s *Server) startStreamingList(ctx context.Context) *serverWatch {
 		w.pending = append(w.pending, protocol.Event{Type: watch.EventAdded, Object: item})
 	}
 
+	// A bookmark normally marks the end of the initial events.
 	switch {
 	case s.drawFault("end bookmark withheld"):
+		// The client is never told that the initial events are complete.
 	case s.drawFault("end bookmark late"):
 		w.changesUntilBookmark = 1 + s.rng.IntN(10)
 	default:
@@ -242,7 +255,7 @@ func (s *Server) startStreamingList(ctx context.Context) *serverWatch {
 }
 
 // serverWatch is an open watch of a Server. It sends its pending events first,
-// and then follows the history.
+// and then follows the history. server.mu guards the fields that change.
 type serverWatch struct {
 	server *Server
 	ctx    context.Context
@@ -253,8 +266,8 @@ type serverWatch struct {
 	// changesUntilBookmark is the number of changes to send before a delayed end
 	// bookmark. It is 0 if no bookmark is being delayed.
 	changesUntilBookmark int
-	// sentLiveChange is set by the first MODIFIED or DELETED event, which a
-	// client cannot mistake for an initial event.
+	// sentLiveChange is set once the watch has advanced past a MODIFIED or DELETED
+	// event, which a client cannot mistake for an initial event. See mayReplay.
 	sentLiveChange bool
 }
 
@@ -305,6 +318,7 @@ func (w *serverWatch) tryNext() (protocol.Event, <-chan struct{}, error) {
 		return Error(watch.ErrorExpired).Event, nil, nil
 	}
 
+	// Send the first change after w.version, or wait until there is one.
 	byVersion := func(entry historyEntry, version int) int { return entry.version - version }
 	next, _ := slices.BinarySearchFunc(s.history, w.version+1, byVersion)
 	if next == len(s.history) {
@@ -313,8 +327,10 @@ func (w *serverWatch) tryNext() (protocol.Event, <-chan struct{}, error) {
 	return w.takeChange(next), nil, nil
 }
 
-// takeChange returns the event at index next of the history, and advances past
-// it. A fault leaves the watch where it is, and may return another event.
+// takeChange normally returns the event at index next of the history, and
+// advances the watch past it. If it draws a fault, the watch does not advance, so
+// a later call sends that event. It then returns an extra event: a duplicate, an
+// older event or a bookmark. w.server.mu must be held.
 func (w *serverWatch) takeChange(next int) protocol.Event {
 	s := w.server
 	change := s.history[next]

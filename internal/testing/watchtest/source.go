@@ -12,37 +12,43 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Source is a protocol.Source that answers requests from a script. Further
-// requests stay open and silent until their context ends. It is safe for
-// concurrent use.
+// Source is a protocol.Source that answers requests from a script. Each request
+// takes the next Answer, whether it is a list or a watch. Once the script is used
+// up, a request stays open and silent until its context ends. A Source is safe
+// for concurrent use.
+//
+// For example, this source lists two objects, and then reports a deletion:
+//
+//	New(List("2", "a@1", "b@2"), Watch(Deleted("a@3")))
 type Source struct {
 	mu       sync.Mutex
 	script   []Answer // the answers that are not used yet
-	requests []string
+	requests []string // all requests so far, as ListText or WatchText shows them
 }
 
 // Answer is the answer to one request.
 type Answer struct {
-	// Err refuses the request.
+	// Err, if set, refuses the request. The other fields are then ignored.
 	Err error
-	// Items and Meta answer a list.
-	Items []*wire.Object
-	Meta  wire.ListMeta
-	// Steps of the answer, in order.
+	// Steps are sent in order. A list sends the objects of their events as items.
 	Steps []Step
+	// Items are the objects that a list sends after Steps. A watch ignores them.
+	Items []*wire.Object
+	// Meta has the resourceVersion and the continue token of a list.
+	Meta wire.ListMeta
 	// End is the error that follows the steps. If it is nil, a list with a
 	// resourceVersion ends with io.EOF, and any other stream stays open until its
 	// context ends.
 	End error
 }
 
-// Step is an event or an error of a stream.
+// Step is the result of one call of a stream's Next: an event or an error.
 type Step struct {
 	Event protocol.Event
 	Err   error
-	// Wait is the time before the step.
+	// Wait is how long Next blocks before it returns the step.
 	Wait time.Duration
-	// When delays the step until the channel is closed.
+	// When, if set, then delays the step further, until the channel is closed.
 	When <-chan struct{}
 }
 
@@ -63,7 +69,8 @@ func (s *Source) Requests() []string {
 	return append([]string(nil), s.requests...)
 }
 
-// takeAnswer records a request, and removes its answer from the script.
+// takeAnswer records a request, and removes and returns the next answer of the
+// script. If the script is used up, it returns the zero Answer.
 func (s *Source) takeAnswer(request string) Answer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,7 +112,8 @@ func (s *Source) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.S
 	return &stream{ctx: ctx, answer: answer}, nil
 }
 
-// ListText returns list options as in Requests.
+// ListText returns the line by which Requests shows a list, such as
+// `list rv="0" limit=500`.
 func ListText(o protocol.ListOptions) string {
 	text := fmt.Sprintf("list rv=%q", o.ResourceVersion)
 	if o.Limit != 0 {
@@ -117,7 +125,8 @@ func ListText(o protocol.ListOptions) string {
 	return text
 }
 
-// WatchText returns watch options as in Requests, without the timeout.
+// WatchText returns the line by which Requests shows a watch, such as
+// `watch rv="7"`. A streaming list ends in " initial". The timeout is left out.
 func WatchText(o protocol.WatchOptions) string {
 	text := fmt.Sprintf("watch rv=%q", o.ResourceVersion)
 	if o.SendInitialEvents {
@@ -129,8 +138,8 @@ func WatchText(o protocol.WatchOptions) string {
 // stream plays the steps of an answer. It sets Event.More if another event
 // follows at once.
 type stream struct {
-	ctx    context.Context
-	answer Answer
+	ctx    context.Context // of the request
+	answer Answer          // Next removes each step that it plays
 }
 
 // hasReadyEvent reports whether the next step is an event without a wait.
@@ -232,7 +241,8 @@ func Error(kind watch.ErrorType) Step {
 	return Step{Event: protocol.Event{Type: protocol.EventError, Err: &watch.Error{Type: kind}}}
 }
 
-// List makes the answer to a list: its version, then its items.
+// List makes the answer to a list with a resourceVersion. items are in the
+// notation of [Object].
 func List(version string, items ...string) Answer {
 	answer := Answer{Meta: wire.ListMeta{ResourceVersion: version}}
 	for _, item := range items {
@@ -258,8 +268,8 @@ func Stream(version string, items []string, steps ...Step) Answer {
 // Refuse makes an answer that refuses the request.
 func Refuse(kind watch.ErrorType) Answer { return Answer{Err: &watch.Error{Type: kind}} }
 
-// ThenEnd returns an answer whose stream ends with err. io.EOF is a regular
-// end.
+// ThenEnd returns a copy of the answer whose stream ends with err after its
+// steps. Pass io.EOF for a regular end.
 func (a Answer) ThenEnd(err error) Answer {
 	a.End = err
 	return a
