@@ -19,6 +19,9 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
+// This file has the writes that Run makes: each verb and subresource whose
+// response an informer has to understand.
+
 // step is one write, or a few, after which Run compares all informers with the
 // server. Each step builds on the objects that the earlier ones left behind.
 type step struct {
@@ -27,13 +30,19 @@ type step struct {
 	write func() error
 }
 
-// need is the most that an informer may use in order to show a write.
+// need is the most that an informer may use in order to show a write. Not every
+// response has the new state of the object, so some steps must allow more than
+// others. Each value also allows what the ones before it do.
 type need uint8
 
 const (
-	response need = iota // only the response to the write
-	event                // also the events of its watch
-	request              // also a list request
+	// needsResponse allows only the response to the write. The watches stay frozen.
+	needsResponse need = iota
+	// needsWatch lets a read wait for watch events. If the read blocks, the test
+	// thaws the watches.
+	needsWatch
+	// needsList lets an informer ask the server with a list request.
+	needsList
 )
 
 // The resources that the steps write. Gadgets are custom resources.
@@ -47,9 +56,9 @@ var (
 	}
 )
 
-// definition is the CRD of gadgets. It serves two versions, so that a step can
+// gadgetCRD is the CRD of gadgets. It serves two versions, so that a step can
 // write in one that the informers do not watch.
-const definition = `
+const gadgetCRD = `
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata: {name: gadgets.writes.example.com}
@@ -66,36 +75,39 @@ spec:
   - {name: v2, served: true, storage: false, schema: *any}
 `
 
+// parse returns the object in a YAML document.
 func (p *process) parse(document string) *unstructured.Unstructured {
 	var object unstructured.Unstructured
 	p.must(yaml.Unmarshal([]byte(document), &object))
 	return &object
 }
 
-// createDefinition creates the CRD unless it exists, and waits for up to a
+// createGadgetCRD creates the CRD unless it exists, and waits for up to a
 // minute until the server serves gadgets.
-func (p *process) createDefinition() {
-	definitions := p.foreign.Resource(schema.GroupVersionResource{
+func (p *process) createGadgetCRD() {
+	crds := p.foreign.Resource(schema.GroupVersionResource{
 		Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions",
 	})
-	_, err := definitions.Create(p.ctx, p.parse(definition), metav1.CreateOptions{})
+	_, err := crds.Create(p.ctx, p.parse(gadgetCRD), metav1.CreateOptions{})
 	if !apierrors.IsAlreadyExists(err) {
 		p.must(err)
 	}
 
-	for range 600 {
+	const pollInterval = 100 * time.Millisecond
+	for range time.Minute / pollInterval {
 		if _, err := p.foreign.Resource(gadgets).List(p.ctx, metav1.ListOptions{}); err == nil {
 			return
 		}
-		time.Sleep(100 * time.Millisecond)
+		time.Sleep(pollInterval)
 	}
 	p.t.Fatal("the server does not serve gadgets")
 }
 
 func errorOf[T any](_ T, err error) error { return err }
 
-// red returns metadata with the label that some of the informers select.
-func red(name string, finalizers ...string) metav1.ObjectMeta {
+// redMeta returns metadata with the label color=red, which some of the informers
+// select; see addInformers.
+func redMeta(name string, finalizers ...string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{
 		Name:       name,
 		Labels:     map[string]string{"color": "red"},
@@ -103,22 +115,27 @@ func red(name string, finalizers ...string) metav1.ObjectMeta {
 	}
 }
 
+// dryRunAll is the value of the option DryRun that makes a write a dry run.
+var dryRunAll = []string{metav1.DryRunAll}
+
+// The patches that the steps send. paintBlue takes an object out of the
+// informers that select color=red, and paintRed brings it back.
 var (
-	dryRun           = []string{metav1.DryRunAll}
 	paintBlue        = []byte(`{"metadata":{"labels":{"color":"blue"}}}`)
 	paintRed         = []byte(`{"metadata":{"labels":{"color":"red"}}}`)
 	replaceValue     = []byte(`[{"op":"replace","path":"/data/v","value":"2"}]`)
 	removeFinalizers = []byte(`{"metadata":{"finalizers":null}}`)
 )
 
-// steps returns all steps in their order.
+// steps returns all steps in their order. The first creates the namespace that
+// the others write in, and the last deletes it.
 func (p *process) steps(o Options) []step {
 	api := p.typed.CoreV1().Namespaces()
-	first := step{"create a namespace", request, func() error {
-		namespace := &corev1.Namespace{ObjectMeta: red(p.namespace)}
+	first := step{"create a namespace", needsList, func() error {
+		namespace := &corev1.Namespace{ObjectMeta: redMeta(p.namespace)}
 		return errorOf(api.Create(p.ctx, namespace, metav1.CreateOptions{}))
 	}}
-	last := step{"delete a namespace", request, func() error {
+	last := step{"delete a namespace", needsList, func() error {
 		return api.Delete(p.ctx, p.namespace, metav1.DeleteOptions{})
 	}}
 
@@ -154,67 +171,70 @@ func (p *process) configMapSteps() []step {
 	remove := func(name string, dryRun ...string) func() error {
 		return func() error { return api.Delete(ctx, name, metav1.DeleteOptions{DryRun: dryRun}) }
 	}
+
+	// The informers do not learn of this creation while their watches are frozen.
 	createUnseen := func(name string) error {
 		metadata := "{labels: {color: red}, name: " + name + "}"
 		object := p.parse("{apiVersion: v1, kind: ConfigMap, metadata: " + metadata + "}")
 		return errorOf(foreignAPI.Create(ctx, object, metav1.CreateOptions{}))
 	}
-	generated := red("")
+
+	generated := redMeta("")
 	generated.GenerateName = "g-"
 
 	return []step{
-		{"create as a dry run", response, create(red("a"), dryRun...)},
-		{"create", response, create(red("a"))},
-		{"create with a generated name", response, create(generated)},
-		{"update", response, func() error {
-			object := &corev1.ConfigMap{ObjectMeta: red("a"), Data: map[string]string{"v": "1"}}
+		{"create as a dry run", needsResponse, create(redMeta("a"), dryRunAll...)},
+		{"create", needsResponse, create(redMeta("a"))},
+		{"create with a generated name", needsResponse, create(generated)},
+		{"update", needsResponse, func() error {
+			object := &corev1.ConfigMap{ObjectMeta: redMeta("a"), Data: map[string]string{"v": "1"}}
 			return errorOf(api.Update(ctx, object, metav1.UpdateOptions{}))
 		}},
 
-		{"patch as a dry run", response, patch("a", types.MergePatchType, paintBlue, dryRun...)},
-		{"patch out of the selection", response, patch("a", types.MergePatchType, paintBlue)},
-		{"patch that changes nothing", response, patch("a", types.MergePatchType, paintBlue)},
-		{"patch into the selection", response, patch("a", types.StrategicMergePatchType, paintRed)},
-		{"JSON patch", response, patch("a", types.JSONPatchType, replaceValue)},
-		{"apply", response, func() error {
-			object := applycorev1.ConfigMap("b", p.namespace).WithLabels(red("").Labels)
+		{"patch as a dry run", needsResponse, patch("a", types.MergePatchType, paintBlue, dryRunAll...)},
+		{"patch out of the selection", needsResponse, patch("a", types.MergePatchType, paintBlue)},
+		{"patch that changes nothing", needsResponse, patch("a", types.MergePatchType, paintBlue)},
+		{"patch into the selection", needsResponse, patch("a", types.StrategicMergePatchType, paintRed)},
+		{"JSON patch", needsResponse, patch("a", types.JSONPatchType, replaceValue)},
+		{"apply", needsResponse, func() error {
+			object := applycorev1.ConfigMap("b", p.namespace).WithLabels(redMeta("").Labels)
 			return errorOf(api.Apply(ctx, object, metav1.ApplyOptions{FieldManager: "test"}))
 		}},
-		{"patch by the metadata client", event, func() error {
+		{"patch by the metadata client", needsWatch, func() error {
 			body := []byte(`{"metadata":{"labels":{"size":"1"}}}`)
 			_, err := metadataAPI.Patch(ctx, "b", types.MergePatchType, body, metav1.PatchOptions{})
 			return err
 		}},
 
-		{"delete as a dry run", response, remove("a", dryRun...)},
-		{"delete as a dry run by the dynamic client", response, func() error {
-			return dynamicAPI.Delete(ctx, "a", metav1.DeleteOptions{DryRun: dryRun})
+		{"delete as a dry run", needsResponse, remove("a", dryRunAll...)},
+		{"delete as a dry run by the dynamic client", needsResponse, func() error {
+			return dynamicAPI.Delete(ctx, "a", metav1.DeleteOptions{DryRun: dryRunAll})
 		}},
-		{"delete", response, remove("a")},
+		{"delete", needsResponse, remove("a")},
 
-		{"create again, with a finalizer", response, create(red("a", "example.com/x"))},
-		{"begin a deletion", response, remove("a")},
-		{"delete a terminating object", response, remove("a")},
-		{"remove the last finalizer", response, patch("a", types.MergePatchType, removeFinalizers)},
+		{"create again, with a finalizer", needsResponse, create(redMeta("a", "example.com/x"))},
+		{"begin a deletion", needsResponse, remove("a")},
+		{"delete a terminating object", needsResponse, remove("a")},
+		{"remove the last finalizer", needsResponse, patch("a", types.MergePatchType, removeFinalizers)},
 
-		{"delete an object that the informers have not seen", request, func() error {
+		{"delete an object that the informers have not seen", needsList, func() error {
 			return cmp.Or(createUnseen("c"), remove("c")())
 		}},
-		{"delete the successor of an object that they have", request, func() error {
+		{"delete the successor of an object that they have", needsList, func() error {
 			err := foreignAPI.Delete(ctx, "b", metav1.DeleteOptions{})
 			return cmp.Or(err, createUnseen("b"), remove("b")())
 		}},
 
-		{"create for a collection", response, create(red("held", "example.com/x"))},
-		{"delete a collection as a dry run", response, func() error {
-			return api.DeleteCollection(ctx, metav1.DeleteOptions{DryRun: dryRun}, metav1.ListOptions{})
+		{"create for a collection", needsResponse, create(redMeta("held", "example.com/x"))},
+		{"delete a collection as a dry run", needsResponse, func() error {
+			return api.DeleteCollection(ctx, metav1.DeleteOptions{DryRun: dryRunAll}, metav1.ListOptions{})
 		}},
-		{"delete a collection", event, func() error {
+		{"delete a collection", needsWatch, func() error {
 			err := createUnseen("d")
 			allRed := metav1.ListOptions{LabelSelector: "color=red"}
 			return cmp.Or(err, api.DeleteCollection(ctx, metav1.DeleteOptions{}, allRed))
 		}},
-		{"remove the last finalizer by an update", response, func() error {
+		{"remove the last finalizer by an update", needsResponse, func() error {
 			held, err := api.Get(ctx, "held", metav1.GetOptions{})
 			if err != nil {
 				return err
@@ -238,35 +258,39 @@ func (p *process) podSteps(o Options) []step {
 		spec := podSpec
 		spec.NodeName = node
 		return func() error {
-			pod := &corev1.Pod{ObjectMeta: red(name), Spec: spec}
+			pod := &corev1.Pod{ObjectMeta: redMeta(name), Spec: spec}
 			return errorOf(api.Create(ctx, pod, metav1.CreateOptions{}))
 		}
 	}
 
+	const noNode = ""
+	const noGracePeriod = 0
+
 	steps := []step{
-		{"create a service account for pods", request, func() error {
-			account := &corev1.ServiceAccount{ObjectMeta: red("default")}
+		{"create a service account for pods", needsList, func() error {
+			account := &corev1.ServiceAccount{ObjectMeta: redMeta("default")}
 			accounts := p.typed.CoreV1().ServiceAccounts(p.namespace)
-			_, _ = accounts.Create(ctx, account, metav1.CreateOptions{}) // it may exist
+			// The error is ignored, because the server may have created the account.
+			_, _ = accounts.Create(ctx, account, metav1.CreateOptions{})
 			return nil
 		}},
-		{"create a pod without a node", request, create("a", "")},
-		{"delete a pod without a node", request, remove("a", metav1.DeleteOptions{})},
-		{"create a pod again", request, create("a", "")},
-		{"bind a pod", request, func() error {
+		{"create a pod without a node", needsList, create("a", noNode)},
+		{"delete a pod without a node", needsList, remove("a", metav1.DeleteOptions{})},
+		{"create a pod again", needsList, create("a", noNode)},
+		{"bind a pod", needsList, func() error {
 			binding := &corev1.Binding{
 				ObjectMeta: metav1.ObjectMeta{Name: "a"},
 				Target:     corev1.ObjectReference{Kind: "Node", Name: "node"},
 			}
 			return api.Bind(ctx, binding, metav1.CreateOptions{})
 		}},
-		{"patch a status", request, func() error {
+		{"patch a status", needsList, func() error {
 			body := []byte(`{"status":{"message":"m"}}`)
 			_, err := api.Patch(ctx, "a", types.MergePatchType, body, metav1.PatchOptions{}, "status")
 			return err
 		}},
-		{"delete a pod with a grace period", request, remove("a", metav1.DeleteOptions{})},
-		{"delete a pod at once", request, remove("a", *metav1.NewDeleteOptions(0))},
+		{"delete a pod with a grace period", needsList, remove("a", metav1.DeleteOptions{})},
+		{"delete a pod at once", needsList, remove("a", *metav1.NewDeleteOptions(noGracePeriod))},
 	}
 	if !o.Eviction {
 		return steps
@@ -281,12 +305,12 @@ func (p *process) podSteps(o Options) []step {
 		}
 	}
 	return append(steps,
-		step{"create pods to evict", request, func() error {
-			return cmp.Or(create("b", "")(), create("c", "node")())
+		step{"create pods to evict", needsList, func() error {
+			return cmp.Or(create("b", noNode)(), create("c", "node")())
 		}},
-		step{"evict as a dry run", response, evict("b", dryRun...)},
-		step{"evict a pod without a node", request, evict("b")},
-		step{"evict a pod with a grace period", request, evict("c")},
+		step{"evict as a dry run", needsResponse, evict("b", dryRunAll...)},
+		step{"evict a pod without a node", needsList, evict("b")},
+		step{"evict a pod with a grace period", needsList, evict("c")},
 	)
 }
 
@@ -294,23 +318,23 @@ func (p *process) podSteps(o Options) []step {
 func (p *process) deploymentSteps() []step {
 	ctx := p.ctx
 	api := p.typed.AppsV1().Deployments(p.namespace)
-	deployment := &appsv1.Deployment{ObjectMeta: red("a"), Spec: appsv1.DeploymentSpec{
-		Selector: &metav1.LabelSelector{MatchLabels: red("").Labels},
-		Template: corev1.PodTemplateSpec{ObjectMeta: red(""), Spec: podSpec},
+	deployment := &appsv1.Deployment{ObjectMeta: redMeta("a"), Spec: appsv1.DeploymentSpec{
+		Selector: &metav1.LabelSelector{MatchLabels: redMeta("").Labels},
+		Template: corev1.PodTemplateSpec{ObjectMeta: redMeta(""), Spec: podSpec},
 	}}
 
 	return []step{
-		{"create a deployment", request, func() error {
+		{"create a deployment", needsList, func() error {
 			return errorOf(api.Create(ctx, deployment, metav1.CreateOptions{}))
 		}},
-		{"scale", event, func() error {
+		{"scale", needsWatch, func() error {
 			scale := &autoscalingv1.Scale{
 				ObjectMeta: metav1.ObjectMeta{Name: "a"},
 				Spec:       autoscalingv1.ScaleSpec{Replicas: 7},
 			}
 			return errorOf(api.UpdateScale(ctx, "a", scale, metav1.UpdateOptions{}))
 		}},
-		{"delete in the foreground", request, func() error {
+		{"delete in the foreground", needsList, func() error {
 			policy := metav1.DeletePropagationForeground
 			return api.Delete(ctx, "a", metav1.DeleteOptions{PropagationPolicy: &policy})
 		}},
@@ -340,12 +364,12 @@ func (p *process) gadgetSteps() []step {
 	const withFinalizer = "{name: a, labels: {color: red}, finalizers: [example.com/x]}"
 
 	return []step{
-		{"create a custom resource", response, create("{name: a, labels: {color: red}}")},
-		{"patch its status", response, patch(v1, []byte(`{"status":{"ready":true}}`), "status")},
-		{"patch it in another version", event, patch(v2, []byte(`{"spec":{"size":2}}`))},
-		{"delete it in another version", response, remove(v2)},
-		{"create it with a finalizer", response, create(withFinalizer)},
-		{"begin its deletion", response, remove(v1)},
-		{"remove its last finalizer", response, patch(v1, removeFinalizers)},
+		{"create a custom resource", needsResponse, create("{name: a, labels: {color: red}}")},
+		{"patch its status", needsResponse, patch(v1, []byte(`{"status":{"ready":true}}`), "status")},
+		{"patch it in another version", needsWatch, patch(v2, []byte(`{"spec":{"size":2}}`))},
+		{"delete it in another version", needsResponse, remove(v2)},
+		{"create it with a finalizer", needsResponse, create(withFinalizer)},
+		{"begin its deletion", needsResponse, remove(v1)},
+		{"remove its last finalizer", needsResponse, patch(v1, removeFinalizers)},
 	}
 }

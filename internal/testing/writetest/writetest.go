@@ -35,23 +35,25 @@ import (
 
 // Options configures Run.
 type Options struct {
-	// ContentType of the typed client.
+	// ContentType is the rest.Config.ContentType of the typed client.
 	ContentType string
-	// Namespace is created, and must not exist.
+	// Namespace is where Run writes. Run creates and deletes it, so it must not
+	// exist yet.
 	Namespace string
-	// Eviction says that the server has this subresource.
+	// Eviction adds the steps that evict pods. Set it if the server has the
+	// subresource pods/eviction.
 	Eviction bool
 }
 
 // process stands for the program under test. It has informers, and clients
-// whose writes those must show.
+// whose writes the informers must show.
 type process struct {
 	t         *testing.T
 	ctx       context.Context
 	namespace string
 	network   *network
 	factory   *informer.Factory
-	caches    []cache
+	caches    []cache // one for each informer; added before the factory runs
 
 	// The informers see the responses that these clients receive.
 	typed    kubernetes.Interface
@@ -62,26 +64,33 @@ type process struct {
 	foreign dynamic.Interface
 }
 
-// cache is an informer of any type.
+// cache wraps an informer and hides its Go type, so that compare can treat all
+// informers alike. Objects are compared as lines of text.
 type cache struct {
-	name     string
+	name string // for the messages of failures
+
+	// resource and options say which of the server's objects the informer must have.
 	resource schema.GroupVersionResource
 	options  informer.SelectOptions
-	// list returns a line for each object.
+
+	// list returns a line for each object in the informer.
 	list func() ([]string, error)
-	// describe returns the line for an object of the server.
+	// describe returns the line that list must have for an object from the server.
+	// It may modify the object.
 	describe func(*unstructured.Unstructured) string
 }
 
-// Run makes writes, and compares all informers with the server after each.
+// Run starts informers on the server of config, makes the writes in steps.go,
+// and compares all informers with the server after each write. It installs the
+// CRD gadgets.writes.example.com, and leaves that behind.
 func Run(t *testing.T, config *rest.Config, o Options) {
 	p := newProcess(t, config, o)
-	p.createDefinition()
-	watchInAllWays[corev1.ConfigMap](p, configMaps, "ConfigMap", "metadata.name!=other")
-	watchInAllWays[corev1.Pod](p, pods, "Pod", "spec.nodeName=node")
-	watchInAllWays[appsv1.Deployment](p, deployments, "Deployment", "metadata.name=a")
-	watchInAllWays[corev1.Namespace](p, namespaces, "Namespace", "status.phase=Active")
-	watchInAllWays[unstructured.Unstructured](p, gadgets, "Gadget", "metadata.name=a")
+	p.createGadgetCRD()
+	addInformers[corev1.ConfigMap](p, configMaps, "ConfigMap", "")
+	addInformers[corev1.Pod](p, pods, "Pod", "spec.nodeName=node")
+	addInformers[appsv1.Deployment](p, deployments, "Deployment", "metadata.name=a")
+	addInformers[corev1.Namespace](p, namespaces, "Namespace", "status.phase=Active")
+	addInformers[unstructured.Unstructured](p, gadgets, "Gadget", "metadata.name=a")
 
 	ctx, stop := context.WithCancel(p.ctx)
 	var running sync.WaitGroup
@@ -93,7 +102,8 @@ func Run(t *testing.T, config *rest.Config, o Options) {
 	p.runSteps(p.steps(o))
 }
 
-// runSteps runs the steps with frozen watches, and then lets those catch up.
+// runSteps runs the steps while the watches are frozen. It then thaws the
+// watches, and checks that their late events do no harm.
 func (p *process) runSteps(steps []step) {
 	t := p.t
 	p.network.frozen.Lock()
@@ -108,7 +118,7 @@ func (p *process) runSteps(steps []step) {
 		if difference := p.compare(p.read(s.needs)); difference != "" {
 			t.Fatalf("after %s: %s", s.name, difference)
 		}
-		if lists := p.network.lists.Load(); s.needs != request && lists > 0 {
+		if lists := p.network.lists.Load(); s.needs != needsList && lists > 0 {
 			t.Errorf("%s has caused %d lists", s.name, lists)
 		}
 	}
@@ -117,13 +127,15 @@ func (p *process) runSteps(steps []step) {
 	// only until the next event, so look repeatedly while they arrive.
 	thaw()
 	for range 20 {
-		if difference := p.compare(p.read(response)); difference != "" {
+		if difference := p.compare(p.read(needsResponse)); difference != "" {
 			t.Fatalf("while the watches catch up: %s", difference)
 		}
 		time.Sleep(time.Millisecond)
 	}
 }
 
+// newProcess returns a process with its clients, and a factory that has no
+// informers yet.
 func newProcess(t *testing.T, config *rest.Config, o Options) *process {
 	config = rest.CopyConfig(config)
 	config.QPS = -1 // no rate limit
@@ -134,14 +146,17 @@ func newProcess(t *testing.T, config *rest.Config, o Options) *process {
 		network:   &network{},
 		foreign:   dynamic.NewForConfigOrDie(config), // bypasses the network below
 	}
-
 	flaky.Install(config, flaky.Intercept(p.network.intercept))
+
+	// The CRD of gadgets is new, so the client may have to repeat discovery to find
+	// it. The short interval keeps the test from waiting for that.
 	client, err := kube.New(config, kube.Options{RediscoverInterval: time.Millisecond})
 	p.must(err)
 	t.Cleanup(client.CloseIdle)
 	logger := slog.New(slog.NewTextHandler(t.Output(), nil))
 	p.factory = informer.NewFactory(client, informer.Options{Logger: logger})
 
+	// The informers see the writes of clients that are made from client.Config.
 	typedConfig := client.Config()
 	typedConfig.ContentType = o.ContentType
 	p.typed = kubernetes.NewForConfigOrDie(typedConfig)
@@ -158,41 +173,47 @@ func (p *process) must(err error) {
 	}
 }
 
-// watchInAllWays adds informers for a resource, with various types and
-// selectors. T is the resource's Go type. Some of the informers use
-// fieldSelector, except for ConfigMaps.
-func watchInAllWays[T any](
+// addInformers adds several informers for a resource, which differ in their Go
+// types and selectors. T is the resource's own Go type. Two of the informers use
+// fieldSelector. For ConfigMaps those two are left out, and it is ignored.
+func addInformers[T any](
 	p *process, resource schema.GroupVersionResource, kind, fieldSelector string,
 ) {
 	gvk := resource.GroupVersion().WithKind(kind)
-	own := informer.SelectOptions{Namespace: p.namespace}
+
+	// Select only the objects of this test, because a real server has others too.
+	// A Namespace is in no namespace, so it is selected by its name.
+	all := informer.SelectOptions{Namespace: p.namespace}
 	if resource == namespaces {
-		own = informer.SelectOptions{FieldSelector: "metadata.name=" + p.namespace}
-		fieldSelector += "," + own.FieldSelector
+		all = informer.SelectOptions{FieldSelector: "metadata.name=" + p.namespace}
+		fieldSelector += "," + all.FieldSelector
 	}
+	addInformer[T](p, resource, gvk, all)
 
-	selected := own
-	selected.LabelSelector = "color=red"
-	selected.DropManagedFields = true
-	watchAs[T](p, resource, gvk, own)
-	watchAs[T](p, resource, gvk, selected)
-	watchAs[metav1.PartialObjectMetadata](p, resource, gvk, selected)
+	byLabel := all
+	byLabel.LabelSelector = "color=red"
+	byLabel.DropManagedFields = true
+	addInformer[T](p, resource, gvk, byLabel)
+	addInformer[metav1.PartialObjectMetadata](p, resource, gvk, byLabel)
 
-	// ConfigMaps show that the usual writes cause no list, so they do without
-	// the informers below. They get one for another namespace instead.
+	// The steps for ConfigMaps check that the usual writes cause no list, but the
+	// informers below may need one. So ConfigMaps get an informer for another
+	// namespace instead, in which the writes must not appear.
 	if resource == configMaps {
-		watchAs[T](p, resource, gvk, informer.SelectOptions{Namespace: "kube-node-lease"})
+		addInformer[T](p, resource, gvk, informer.SelectOptions{Namespace: "kube-node-lease"})
 		return
 	}
 
-	watchAs[unstructured.Unstructured](p, resource, gvk, own)
-	own.FieldSelector = fieldSelector
-	watchAs[T](p, resource, gvk, own)
-	watchAs[metav1.PartialObjectMetadata](p, resource, gvk, own)
+	addInformer[unstructured.Unstructured](p, resource, gvk, all)
+
+	byField := all
+	byField.FieldSelector = fieldSelector
+	addInformer[T](p, resource, gvk, byField)
+	addInformer[metav1.PartialObjectMetadata](p, resource, gvk, byField)
 }
 
-// watchAs adds one informer of the type T to p.caches.
-func watchAs[T any](
+// addInformer adds one informer of the type T to p.caches.
+func addInformer[T any](
 	p *process,
 	resource schema.GroupVersionResource,
 	gvk schema.GroupVersionKind,
@@ -201,8 +222,10 @@ func watchAs[T any](
 	inf, err := informer.Select[T](p.ctx, p.factory, gvk, o)
 	p.must(err)
 
-	// The server's objects are always unstructured. Their version and spec are
-	// compared only if the informer's are too.
+	// describe is used for the objects of both the informer and the server. It can
+	// read the apiVersion and spec only from an unstructured object. The server's
+	// objects are always unstructured, so it must skip these fields unless the
+	// informer's objects are too.
 	_, isUnstructured := any(new(T)).(*unstructured.Unstructured)
 	describe := func(object metav1.Object) string {
 		line := fmt.Sprintf("%s@%s %v managed=%t", object.GetName(), object.GetResourceVersion(),
@@ -234,8 +257,9 @@ func watchAs[T any](
 	p.caches = append(p.caches, c)
 }
 
-// read lists all informers at once, and returns the lines of each. If they need
-// more than the response to the last write, it may thaw the watches meanwhile.
+// read lists all informers concurrently, and returns their lines in the order of
+// p.caches. Unless needs is needsResponse, the watches must be frozen, and read
+// thaws them for a while if an informer blocks.
 func (p *process) read(needs need) [][]string {
 	lines := make([][]string, len(p.caches))
 	errs := make([]error, len(p.caches))
@@ -244,7 +268,7 @@ func (p *process) read(needs need) [][]string {
 		reading.Go(func() { lines[i], errs[i] = c.list() })
 	}
 
-	if needs != response {
+	if needs != needsResponse {
 		p.network.thawIfBlocked(reading.Wait)
 	}
 	reading.Wait()
@@ -278,24 +302,32 @@ func (p *process) compare(lines [][]string) string {
 	return ""
 }
 
-// network holds the events of watches back while frozen is locked, and counts
-// lists.
+// network lies between the process and the server. It can freeze the watches,
+// which holds their events back, and it counts list requests.
 type network struct {
+	// frozen is write-locked for as long as the watches are frozen. Each read of a
+	// watch passes through waitForThaw.
 	frozen sync.RWMutex
-	lists  atomic.Int32
+	// lists counts the list requests since runSteps began the current step.
+	lists atomic.Int32
 }
 
+// intercept is the flaky.Interceptor of the network.
 func (n *network) intercept(next http.RoundTripper, r *http.Request) (*http.Response, error) {
-	answer, err := next.RoundTrip(r)
+	response, err := next.RoundTrip(r)
 	switch {
-	case err != nil, r.Method != http.MethodGet:
+	case err != nil:
+		// There is no response to hold back or to count.
+	case r.Method != http.MethodGet:
+		// Writes pass unchanged.
 	case r.URL.Query().Has("watch"):
-		flaky.OnRead(answer, n.waitForThaw)
+		flaky.OnRead(response, n.waitForThaw)
 	case strings.HasSuffix(r.URL.Path, "s"):
-		// This is a list, because the steps get no object whose name ends in "s".
+		// The path of a list ends in a plural, such as "pods". The path of a single
+		// object does not, because the steps get none whose name ends in "s".
 		n.lists.Add(1)
 	}
-	return answer, err
+	return response, err
 }
 
 // thawIfBlocked calls wait, and lets the watches run if it does not return
