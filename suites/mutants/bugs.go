@@ -8,21 +8,24 @@ type bug struct {
 	file string // from the repository's root
 	// right is a text that the file has exactly once.
 	right string
-	// wrong replaces right. In it, BUG is a condition that is true while this bug is on, and RIGHT stands for
-	// right. While BUG is false, the code must behave as before.
+	// wrong is the text that replaces right. In wrong, the word BUG stands for a
+	// condition that is true while this bug is switched on, and the word RIGHT
+	// stands for the text of right. While BUG is false, the code must behave as
+	// before, because all bugs are compiled in at once.
 	wrong string
 }
 
 // area returns the name of the bug's package.
 func (b bug) area() string { return path.Base(path.Dir(b.file)) }
 
-// The usual edits.
+// These are the usual values of bug.wrong.
 const (
 	omit   = "if !BUG { RIGHT }" // of statements
 	always = "(BUG || RIGHT)"    // of a condition
 	never  = "(!BUG && RIGHT)"   // of a condition
 )
 
+// These are directories that many bugs are in.
 const (
 	core      = "internal/controller/"
 	finalizer = "internal/controller/finalizer/"
@@ -172,8 +175,9 @@ var bugs = []bug{
 	{"old-snapshot-serves", engine + "snapshot.go", "snap.after >= b.previous", "(BUG || RIGHT)"},
 }
 
-// oracleRules has a bug for each rule of the oracle in harkctrl's random test.
-// That rule must catch it without the help of the others.
+// oracleRules maps the name of a bug to the rule that must catch it. The rules
+// are those of the oracle, the checker in harkctrl's random test. Each rule has
+// a bug, and is run without the other rules, to show that it works by itself.
 var oracleRules = map[string]string{
 	"replaced-object-deleted-twice":  "each deletion comes once",
 	"relist-repeats-unchanged":       "an update is a change or a requested resync",
@@ -187,8 +191,9 @@ var oracleRules = map[string]string{
 	"relist-deletes-nothing":         "reads and handlers catch up",
 }
 
-// beyondSimulation has the bugs that the simulation cannot notice, each with the package whose tests do. They
-// count as missed by the simulation, without the time that it takes to show that.
+// beyondSimulation maps the name of a bug that suites/simulation cannot notice to
+// the package whose tests do notice it. The simulation is skipped for these bugs
+// to save time, and they count as missed by it.
 var beyondSimulation = map[string]string{
 	"batch-ignored":              "internal/controller",
 	"dropped-write-forgotten":    informer,

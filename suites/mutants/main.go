@@ -5,20 +5,23 @@
 //	make mutants BUGS="timer-not-moved patch-without-version"
 //
 // It prints a line for each bug, and then "MUTANTS caught N of M, simulation
-// K". K counts the bugs that a simulation catches alone. The exit status is 1
-// unless all bugs are caught. For the whole table it is also 1 if K is less
-// than minSimulated.
+// K". A simulation is a random test that checks general guarantees, such as
+// suites/simulation, and K counts the bugs that one of those has caught. The
+// exit status is 1 unless all bugs are caught. If no bugs are named, it is also
+// 1 if K is less than minSimulated percent of M.
 //
 // The bugs are a table of edits in bugs.go. Mutation libraries such as gremlins
 // and go-mutesting make small mechanical changes, mostly to operators. They
-// cannot plant a bug such as "a term begins with an old cache". Most of their
-// mutants fail any test, and each needs a build of its own.
+// cannot plant a bug such as "a new leader begins with an old cache". Most of
+// their mutants fail any test, and each needs a build of its own.
 //
 // The source files stay unchanged: go's flag -overlay replaces them. Each test
 // program is compiled once with all bugs, and an environment variable switches
-// one on. A run stops at its first failure. A failure counts only if the same
-// test or seed passes without the bug. A test other than a simulation must also
-// fail twice.
+// one bug on (see overlay.go). A test program stops at its first failure.
+//
+// A broken or flaky test must not be credited with a bug. So a failure counts
+// only if the same test or seed passes without the bug, and a test other than a
+// simulation must also fail twice (see tester.go).
 package main
 
 import (
@@ -29,8 +32,8 @@ import (
 	"slices"
 )
 
-// minSimulated is the percentage of the table that the simulations must catch
-// alone. CONTRIBUTING.md states it too.
+// minSimulated is the percentage of all bugs that the simulations must catch
+// without the help of other tests. CONTRIBUTING.md states it as three quarters.
 const minSimulated = 75
 
 func main() {
@@ -47,10 +50,11 @@ func main() {
 	os.Exit(1)
 }
 
+// errNotCaught is returned by run if no test has noticed one of the bugs.
 var errNotCaught = errors.New("a bug was not caught")
 
-// run tries the bugs with these names, or all. The working directory must be
-// the repository's root.
+// run tries the bugs with these names, or all bugs if names is empty. The
+// working directory must be the repository's root.
 func run(names []string) error {
 	chosen, err := choose(names)
 	if err != nil {
@@ -62,6 +66,9 @@ func run(names []string) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
+
+	// All bugs are planted, whichever are chosen. The compiled code is thus the same
+	// for any choice, and only the switch differs.
 	overlay, err := writeOverlay(dir, bugs)
 	if err != nil {
 		return err
@@ -110,7 +117,8 @@ func tryBugs(t *tester, chosen []bug) (caught, simulated int, err error) {
 	return caught, simulated, nil
 }
 
-// choose returns the bugs with these names. No name means all.
+// choose returns the bugs with these names, or all bugs if names is empty. An
+// unknown name is an error.
 func choose(names []string) ([]bug, error) {
 	if len(names) == 0 {
 		return bugs, nil

@@ -12,16 +12,18 @@ import (
 	"strings"
 )
 
-// All bugs are planted at once, in copies of the source files, and each is
-// guarded by a switch. For example, a bug "leak" that omits a call of close
-// turns that call into
+// This file plants the bugs. A build for each bug would take too long, so all
+// bugs are planted at once, in copies of the source files, and each is guarded
+// by a switch. For example, a bug "leak" that omits a call of close turns that
+// call into
 //
 //	if !(plantedBug == "leak") { close() }
 
 // switchVariable is the environment variable with the name of the bug that is on.
 const switchVariable = "HARK_PLANTED_BUG"
 
-// switchFile is added to each package with a bug.
+// switchFile is the source of a file that is added to each package with a bug.
+// Its arguments are the name of the package and switchVariable.
 const switchFile = `package %s
 
 import "os"
@@ -34,8 +36,9 @@ var plantedBug = os.Getenv(%q)
 func plant(bugs []bug) (map[string]string, error) {
 	files := map[string]string{}
 	for _, b := range bugs {
-		text, isRead := files[b.file]
-		if !isRead {
+		// Several bugs may share a file, so build on the edits of the earlier ones.
+		text, isEdited := files[b.file]
+		if !isEdited {
 			content, err := os.ReadFile(b.file)
 			if err != nil {
 				return nil, fmt.Errorf("bug %s: %w", b.name, err)
@@ -61,7 +64,8 @@ func plant(bugs []bug) (map[string]string, error) {
 	return files, nil
 }
 
-// applyTo returns the text of a file with the bug in it.
+// applyTo returns the text of a file with the bug in it. It fails unless the text
+// contains b.right exactly once. See bug.wrong for the words BUG and RIGHT.
 func (b bug) applyTo(text string) (string, error) {
 	if n := strings.Count(text, b.right); n != 1 {
 		return "", fmt.Errorf("bug %s: %s has %q %d times, want once: update suites/mutants/bugs.go",
@@ -73,14 +77,17 @@ func (b bug) applyTo(text string) (string, error) {
 	return strings.Replace(text, b.right, wrong, 1), nil
 }
 
-// writeOverlay writes the files with the bugs into dir. It returns the path for
-// go's flag -overlay.
+// writeOverlay writes the files with the bugs into dir, along with a JSON file
+// that tells go which source files they replace. It returns the path of the JSON
+// file, for go's flag -overlay.
 func writeOverlay(dir string, bugs []bug) (string, error) {
 	files, err := plant(bugs)
 	if err != nil {
 		return "", err
 	}
 
+	// The copies are numbered, because files of different packages may have the
+	// same name.
 	replace := map[string]string{}
 	for name, text := range files {
 		replacement := filepath.Join(dir, strconv.Itoa(len(replace))+".go")

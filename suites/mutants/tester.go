@@ -14,6 +14,9 @@ import (
 	"strconv"
 )
 
+// This file decides which tests to try for a bug, runs them, and makes sure that
+// a failure is really due to the bug.
+
 // suite is a selection of one package's tests that may catch a planted bug.
 type suite struct {
 	dir   string // of the package, from the repository's root
@@ -22,21 +25,22 @@ type suite struct {
 
 	// simulation is set for the random tests that count towards minSimulated.
 	simulation bool
-	// seeds is the number of seeds to try, or 0 for tests without the flag -seeds.
+	// seeds is the number of seeds to try. If it is 0, the flag -seeds is not
+	// passed, because most test programs do not have it.
 	seeds int
 	// rule, if set, is the rule that the bug must break; see oracleRules.
 	rule string
 }
 
-// Most bugs fail one of the first seeds. For the others, the ordinary tests run
-// before more seeds are tried.
+// The simulation catches most bugs within firstSeeds. If it does not, the
+// ordinary tests run next, and only then is it repeated with allSeeds.
 const (
 	firstSeeds = 300
 	allSeeds   = 2000
 )
 
-// controllerSuites are the ordinary tests that run whole controllers. Each is
-// beside its subject, but can catch a bug in any package that a controller uses.
+// controllerSuites are the ordinary tests that run whole controllers. So they
+// can catch a bug in any package that a controller uses, not only in their own.
 var controllerSuites = []suite{
 	{dir: "internal/controller"},
 	{dir: "internal/controller/authorship"},
@@ -51,10 +55,15 @@ var controllerSuites = []suite{
 // tried.
 func (b bug) suites() []suite {
 	own := suite{dir: path.Dir(b.file)}
+
+	// The engine of the command "hark run" has a simulation of its own, which
+	// compares it with a model.
 	if b.area() == "engine" {
 		model := suite{dir: own.dir, tests: "^TestEngine_agreesWithAModel", simulation: true}
 		return []suite{model, own}
 	}
+
+	// A bug that was written for one rule of the oracle must be caught by that rule.
 	if rule, isForOracle := oracleRules[b.name]; isForOracle {
 		return []suite{{
 			dir:        "controllerruntime/harkctrl",
@@ -64,8 +73,12 @@ func (b bug) suites() []suite {
 			rule:       rule,
 		}}
 	}
+
+	// If the simulation cannot notice the bug, begin with the tests that can.
 	if dir, isBeyond := beyondSimulation[b.name]; isBeyond {
-		return appendMissing(slices.Compact([]suite{{dir: path.Clean(dir)}, own}), controllerSuites)
+		suites := []suite{{dir: path.Clean(dir)}}
+		suites = appendMissing(suites, []suite{own})
+		return appendMissing(suites, controllerSuites)
 	}
 
 	suites := []suite{
@@ -77,7 +90,8 @@ func (b bug) suites() []suite {
 	return append(suites, suite{dir: "suites/simulation", simulation: true, seeds: allSeeds})
 }
 
-// appendMissing appends those of more that suites does not have yet.
+// appendMissing appends each element of more to suites, unless it is there
+// already.
 func appendMissing(suites, more []suite) []suite {
 	for _, s := range more {
 		if !slices.Contains(suites, s) {
@@ -89,9 +103,12 @@ func appendMissing(suites, more []suite) []suite {
 
 // These match the lines of a test's output that say what has failed.
 var (
+	// failedTest finds the name of a top-level test.
 	failedTest = regexp.MustCompile(`(?m)^--- FAIL: (\S+)`)
+	// failedSeed finds a subtest of suites/simulation, which is named by its seed.
 	failedSeed = regexp.MustCompile(`--- FAIL: \w+(/seed=\d+) `)
-	drawnSeed  = regexp.MustCompile(`to repeat: HARK_SEED=(\d+)`)
+	// drawnSeed finds the random seed that randtest.Seed has logged.
+	drawnSeed = regexp.MustCompile(`to repeat: HARK_SEED=(\d+)`)
 )
 
 // narrowTo returns the part of the suite that has failed, or all of it if the
@@ -103,8 +120,11 @@ func (s suite) narrowTo(output []byte) suite {
 	if match := failedSeed.FindSubmatch(output); match != nil && s.seeds > 0 {
 		s.tests += string(match[1]) + "$"
 	}
-	repeatsDrawnSeed := !s.simulation || s.rule != ""
-	if match := drawnSeed.FindSubmatch(output); match != nil && repeatsDrawnSeed {
+
+	// The oracle and the ordinary tests draw their seeds at random, so they need
+	// HARK_SEED to repeat one. The other simulations count through fixed seeds.
+	drawsSeeds := !s.simulation || s.rule != ""
+	if match := drawnSeed.FindSubmatch(output); match != nil && drawsSeeds {
 		s.seed = string(match[1])
 	}
 	return s
@@ -129,16 +149,19 @@ type tester struct {
 	dir     string // for the programs
 	overlay string // the path for go's flag -overlay
 
-	programs map[string]string // by the directory of the package
-	sound    map[suite]bool    // the suites that have passed without a bug
+	// programs has the path of each test program that has been built, by the
+	// directory of its package.
+	programs map[string]string
+	// passedWithoutBug has the suites that verifyPassesWithoutBug need not run again.
+	passedWithoutBug map[suite]bool
 }
 
 func newTester(dir, overlay string) *tester {
 	return &tester{
-		dir:      dir,
-		overlay:  overlay,
-		programs: map[string]string{},
-		sound:    map[suite]bool{},
+		dir:              dir,
+		overlay:          overlay,
+		programs:         map[string]string{},
+		passedWithoutBug: map[suite]bool{},
 	}
 }
 
@@ -153,13 +176,20 @@ func (t *tester) trySuites(b bug) (suite, string, error) {
 	return suite{}, "", nil
 }
 
-// try runs a suite with a bug, and returns a short text about its failure, or
-// "". It returns an error if the failed test also fails without the bug.
+// try runs a suite with a bug. If the suite catches the bug, try returns a short
+// text about the failure, and otherwise "". It returns an error if the tests
+// cannot be run, if they fail without breaking s.rule where that is set, or if
+// the failed test also fails without the bug.
 func (t *tester) try(s suite, b bug) (failure string, err error) {
 	output, failed, err := t.run(s, b.name)
-	if err != nil || !failed {
+	if err != nil {
 		return "", err
 	}
+	if !failed {
+		return "", nil
+	}
+
+	// harkctrl's random_test.go prints this text.
 	if s.rule != "" && !bytes.Contains(output, []byte("broken rule: "+s.rule)) {
 		return "", fmt.Errorf("%s fails the oracle, but not by the rule %q:\n%s",
 			b.name, s.rule, output)
@@ -179,16 +209,16 @@ func (t *tester) try(s suite, b bug) (failure string, err error) {
 		}
 	}
 
-	if err := t.verifySound(s); err != nil {
+	if err := t.verifyPassesWithoutBug(s); err != nil {
 		return "", err
 	}
 	return summarize(output), nil
 }
 
-// verifySound runs a suite without a bug, unless it has passed before, and
-// returns an error if it fails.
-func (t *tester) verifySound(s suite) error {
-	if t.sound[s] {
+// verifyPassesWithoutBug runs a suite with all bugs switched off, unless it has
+// passed that way before. It returns an error if the suite fails.
+func (t *tester) verifyPassesWithoutBug(s suite) error {
+	if t.passedWithoutBug[s] {
 		return nil
 	}
 
@@ -199,21 +229,26 @@ func (t *tester) verifySound(s suite) error {
 	if failed {
 		return fmt.Errorf("the tests in %s fail without a bug:\n%s", s.dir, output)
 	}
-	t.sound[s] = true
+	t.passedWithoutBug[s] = true
 	return nil
 }
 
-// run runs a suite until its first failure, with the named bug switched on. A
-// package without tests does not fail.
+// run runs a suite until its first failure, with the named bug switched on, or
+// with none if bugName is "". failed reports a failure of the tests, and err
+// that they could not be built or started.
 func (t *tester) run(s suite, bugName string) (output []byte, failed bool, err error) {
 	program, err := t.build(s.dir)
 	if err != nil {
 		return nil, false, err
 	}
+
+	// For a package without tests, go test -c succeeds but writes no program.
 	if _, err := os.Stat(program); errors.Is(err, os.ErrNotExist) {
 		return nil, false, nil
 	}
 
+	// As under go test, the tests run in their package's directory. GOGC makes them
+	// collect garbage less often, which saves CPU.
 	cmd := exec.CommandContext(context.Background(), program, s.args()...)
 	cmd.Dir = s.dir
 	cmd.Env = append(os.Environ(), "GOGC=400", "HARK_SEED="+s.seed, switchVariable+"="+bugName)
@@ -241,7 +276,8 @@ func (t *tester) build(dir string) (string, error) {
 	return program, nil
 }
 
-// summaries match the lines that say most about a failure, the best first.
+// summaries match the lines that say most about a failure, the best first. The
+// first two are printed by suites/simulation and by harkctrl's oracle.
 var summaries = []*regexp.Regexp{
 	regexp.MustCompile(`(?m)^ *\d+ seeds: (.*)`),
 	regexp.MustCompile(`(broken rule: .*)`),
@@ -249,6 +285,8 @@ var summaries = []*regexp.Regexp{
 	failedTest,
 }
 
+// summarize returns one line about the output of a failed test program. The
+// line is never empty, because an empty failure means "not caught".
 func summarize(output []byte) string {
 	for _, summary := range summaries {
 		if match := summary.FindSubmatch(output); match != nil {
