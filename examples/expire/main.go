@@ -3,8 +3,10 @@
 //
 //	hark run configmaps -A --on add,update -- expire
 //
-// hark run starts it when a ConfigMap changes. If that has not expired yet, the
-// command asks for another run by writing to the file $HARK_RESULT.
+// "hark run" turns a program into a controller: it starts the program whenever a
+// ConfigMap is added or updated, and passes the object as JSON on standard input.
+// If the ConfigMap has not expired yet, the program asks to be started again
+// later, by writing to the file $HARK_RESULT. See docs/cli/scripts.md.
 package main
 
 import (
@@ -24,11 +26,12 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-// annotation has a prefix, because other programs may give a plain "expires"
-// another meaning.
+// annotation is the key of the annotation with the time. It has a prefix, because
+// other programs may give a plain "expires" another meaning.
 const annotation = "example.com/expires"
 
-// exitPermanent is the exit code that tells hark run not to retry.
+// exitPermanent is the exit code that tells "hark run" not to retry until the
+// object changes. The number is part of that command's protocol.
 const exitPermanent = 100
 
 func main() {
@@ -46,7 +49,8 @@ func main() {
 }
 
 // run handles the request that it reads from in: it deletes the ConfigMap if it
-// has expired, and otherwise schedules the next run.
+// has expired, and otherwise asks for the next run in resultFile. It calls
+// loadConfig only for a deletion, because the other cases need no client.
 func run(
 	ctx context.Context, in io.Reader, resultFile string, loadConfig func() (*rest.Config, error),
 ) error {
@@ -55,12 +59,17 @@ func run(
 		return err
 	}
 
-	isConfigMap := request.Object != nil && request.Object.Kind == "ConfigMap"
-	if !isConfigMap || request.Object.Annotations[annotation] == "" {
+	// An object of another kind decodes into a ConfigMap too. Ignore it, because
+	// remove can delete only ConfigMaps.
+	if request.Object == nil || request.Object.Kind != "ConfigMap" {
 		return nil
 	}
+	expiresText := request.Object.Annotations[annotation]
+	if expiresText == "" {
+		return nil // it never expires
+	}
 
-	expires, err := time.Parse(time.RFC3339, request.Object.Annotations[annotation])
+	expires, err := time.Parse(time.RFC3339, expiresText)
 	if err != nil {
 		return err
 	}
@@ -90,7 +99,7 @@ func remove(ctx context.Context, config *rest.Config, object *corev1.ConfigMap) 
 	configMaps := clients.CoreV1().ConfigMaps(object.Namespace)
 	err = configMaps.Delete(ctx, object.Name, metav1.DeleteOptions{Preconditions: sameVersion})
 	if apierrors.IsNotFound(err) {
-		return nil
+		return nil // somebody else has deleted it
 	}
 	if err != nil {
 		return err

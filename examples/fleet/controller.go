@@ -21,6 +21,7 @@ import (
 
 // run runs the controller of Fleets until ctx ends.
 func run(ctx context.Context, client *kube.Client, registry prometheus.Registerer) error {
+	// The cache reflects the writes of clients that are made from client.Config.
 	r := reconciler{api: kubernetes.NewForConfigOrDie(client.Config()).CoreV1()}
 	collector, err := metrics.New(registry, metrics.Options{})
 	if err != nil {
@@ -29,6 +30,10 @@ func run(ctx context.Context, client *kube.Client, registry prometheus.Registere
 
 	observers := []observe.Observer{collector}
 	manager := hark.NewManager(client, hark.ManagerOptions{Observers: observers})
+
+	// Owns requeues a Fleet when one of its pods changes. Reads requeues it when an
+	// object changes that its reconcile has read. Optional lets the controller start
+	// without the CRD of Limits.
 	limits := hark.Reads[Limit]().OfKind(limitKind).Optional()
 	hark.New(manager, hark.Options[Fleet]{
 		GVK:       fleetKind,
@@ -45,8 +50,8 @@ type reconciler struct{ api corev1client.PodsGetter }
 func (r reconciler) reconcile(
 	ctx context.Context, c *hark.Cache, k hark.Key, fleet *Fleet,
 ) (hark.Result, error) {
-	// Kubernetes deletes the pods of a deleted Fleet. Replacing them would keep
-	// a foreground deletion from ending.
+	// fleet is nil once the Fleet is gone. Kubernetes deletes the pods of a deleted
+	// Fleet, and replacing them would keep a foreground deletion from ending.
 	if fleet == nil || fleet.DeletionTimestamp != nil {
 		return hark.Result{}, nil
 	}
@@ -67,7 +72,8 @@ func (r reconciler) reconcile(
 	return hark.Result{}, r.scale(ctx, fleet, pods, want)
 }
 
-// desiredReplicas returns the replicas of a Fleet, capped by its Limit, if any.
+// desiredReplicas returns the replicas of a Fleet, capped by the Limit with the
+// same key. There is no cap if that Limit, or the CRD of Limits, does not exist.
 func desiredReplicas(ctx context.Context, c *hark.Cache, k hark.Key, fleet *Fleet) (int, error) {
 	limit, err := hark.Get[Limit](ctx, c, k)
 	if apierrors.IsNotFound(err) || errors.Is(err, hark.ErrKindMissing) {
@@ -84,6 +90,8 @@ func desiredReplicas(ctx context.Context, c *hark.Cache, k hark.Key, fleet *Flee
 func logPlacement(ctx context.Context, c *hark.Cache, pods []*corev1.Pod) {
 	logger := klog.FromContext(ctx)
 	for _, pod := range pods {
+		// A pod whose node cannot be read, such as one that is not scheduled yet, only
+		// lacks its log line. That is no reason to fail the reconcile.
 		node, _ := hark.Get[corev1.Node](ctx, c, hark.Key{Name: pod.Spec.NodeName})
 		if node != nil {
 			logger.Info("placed", "pod", pod.Name, "cordoned", node.Spec.Unschedulable)
@@ -94,6 +102,8 @@ func logPlacement(ctx context.Context, c *hark.Cache, pods []*corev1.Pod) {
 // scale creates the missing pods, or deletes the surplus ones.
 func (r reconciler) scale(ctx context.Context, fleet *Fleet, pods []*corev1.Pod, want int) error {
 	api := r.api.Pods(fleet.Namespace)
+
+	// At most one of these loops runs: a range over a negative number is empty.
 	for range want - len(pods) {
 		if _, err := api.Create(ctx, newPod(fleet), metav1.CreateOptions{}); err != nil {
 			return err

@@ -1,7 +1,11 @@
 // Command fleet is a typical client-go controller, rewritten with hark.Manager.
-// It keeps a number of pods for each Fleet, reacts to their nodes, obeys an
-// optional CRD, and logs with klog. Because the cache reflects its own writes,
-// it needs no "expectations" like those of the ReplicaSet controller.
+// It keeps a number of pods for each Fleet, which is a custom resource, and logs
+// with klog whether their nodes are cordoned. If the CRD Limit is installed, a
+// Limit can cap the number of pods.
+//
+// Hark's cache shows the controller's writes before their watch events arrive.
+// So the controller can count its pods without tracking "expectations", as the
+// ReplicaSet controller has to.
 //
 //	kubectl apply -f examples/fleet/crd.yaml
 //	go run ./examples/fleet

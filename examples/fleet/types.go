@@ -6,13 +6,14 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
+// The custom resources are in no scheme, so run tells Hark their kinds.
 var (
 	fleetKind = schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Fleet"}
 	limitKind = fleetKind.GroupVersion().WithKind("Limit")
 )
 
 // Fleet is a custom resource that asks for a number of pods. Hark decodes it
-// into this plain struct, without generated code.
+// into this plain struct, without generated code. crd.yaml defines it.
 type Fleet struct {
 	metav1.ObjectMeta `json:"metadata"`
 	Spec              struct {
@@ -20,7 +21,9 @@ type Fleet struct {
 	} `json:"spec"`
 }
 
-// Limit caps the Fleet of the same name. Its CRD need not be installed.
+// Limit is a custom resource whose Spec.Replicas caps the pods of the Fleet with
+// the same namespace and name. Its CRD need not be installed, and is not in
+// crd.yaml.
 type Limit Fleet
 
 // newPod returns a pod that is controlled by f.

@@ -10,6 +10,9 @@ import (
 	"k8s.io/client-go/rest"
 )
 
+// Hark reads Sites from its cache, but leaves writing to client-go, which has no
+// client for a custom resource. This file builds one without generated code.
+
 // scheme contains the built-in kinds and Site. It is shared by Hark, the client
 // for Sites and the event recorder.
 var scheme = runtime.NewScheme()
@@ -17,12 +20,14 @@ var scheme = runtime.NewScheme()
 func init() {
 	utilruntime.Must(builtin.AddToScheme(scheme))
 	scheme.AddKnownTypes(groupVersion, &Site{})
-	metav1.AddToGroupVersion(scheme, groupVersion)
+	metav1.AddToGroupVersion(scheme, groupVersion) // for options such as UpdateOptions
 }
 
 // siteClient is a typed client for Sites, like one from client-gen.
 type siteClient struct{ rest rest.Interface }
 
+// newSiteClient returns a client for the API group of Sites. It does not modify
+// config.
 func newSiteClient(config *rest.Config) (siteClient, error) {
 	config = rest.CopyConfig(config)
 	config.APIPath = "/apis"

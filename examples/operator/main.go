@@ -1,12 +1,15 @@
 // Command operator keeps a Deployment, a Service and a DNS record for each
-// Site. Files stand for the records. In this directory:
+// Site, which is a custom resource. The record stands for any resource outside
+// the cluster, and is only a file in the directory -zone. To try the operator,
+// run this in the directory of its source:
 //
 //	kubectl apply -f crd.yaml -f rbac.yaml
 //	go run . -zone "$(mktemp -d)" &
 //	kubectl apply -n shop -f site.yaml
 //	curl -X POST localhost:8088/refresh/shop/web  # an outside event: the record has changed
 //
-// The dashboard is at http://localhost:8088. To uninstall, delete the Sites first.
+// The dashboard is at http://localhost:8088. To uninstall, delete the Sites while
+// the operator still runs, because only it removes their finalizers.
 package main
 
 import (
@@ -63,7 +66,8 @@ func main() {
 	}
 }
 
-// serve starts an HTTP server, and returns its mux, which is still empty.
+// serve starts an HTTP server, and returns its mux. The mux answers 404 until run
+// adds the handlers. If the server fails, the process exits.
 func serve(address string) *http.ServeMux {
 	mux := http.NewServeMux()
 	server := &http.Server{Addr: address, Handler: mux, ReadTimeout: 10 * time.Second}
@@ -72,11 +76,13 @@ func serve(address string) *http.ServeMux {
 }
 
 // run sets up the operator, adds its endpoints to public and admin, and runs it
-// until ctx ends.
+// until ctx ends. zone is the directory of the DNS records.
 func run(
 	ctx context.Context, config *rest.Config, namespaces []string, zone string,
 	public, admin *http.ServeMux,
 ) error {
+	// Set up the dashboard and the metrics. The requests are counted by a wrapper in
+	// config, so that must be added before the clients are made.
 	board := dash.New(dash.Options{})
 	registry := newRegistry()
 	collector, err := metrics.New(registry, metrics.Options{})
@@ -88,6 +94,8 @@ func run(
 		return err
 	}
 
+	// Set up the clients. With leader election, one replica reconciles, and the
+	// others stand by.
 	client, err := kube.New(config, kube.Options{Scheme: scheme})
 	if err != nil {
 		return err
@@ -110,6 +118,9 @@ func run(
 	controller := hark.New(manager, hark.Options[Site]{
 		Reconcile: r.reconcile,
 		Finalizer: hark.Finalizer[Site]{Name: "example.com/dns", Cleanup: r.cleanup},
+
+		// A Site is reconciled again when its Deployment or Service changes, or the
+		// Secret that its reconcile has read.
 		Watches: []hark.Watch{
 			hark.Owns[appsv1.Deployment](),
 			hark.Owns[corev1.Service](),
@@ -156,8 +167,10 @@ func newReconciler(ctx context.Context, config *rest.Config, zone string) (recon
 func refreshHandler(controller *hark.Controller[Site]) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		key := hark.Key{Namespace: r.PathValue("namespace"), Name: r.PathValue("name")}
-		if err := controller.Enqueue(key, 0); err != nil {
-			http.Error(w, err.Error(), http.StatusServiceUnavailable) // for example on a standby
+		const noDelay = 0
+		if err := controller.Enqueue(key, noDelay); err != nil {
+			// Enqueue fails, for example, on a replica that is not the leader.
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		}
 	}
 }

@@ -29,7 +29,8 @@ type reconciler struct {
 }
 
 // reconcile writes the Deployment, the Service and the DNS record of a Site,
-// and reports the progress in its Ready condition.
+// and reports the progress in its Ready condition. site is never nil, because the
+// controller has a finalizer: a Site that is being deleted goes to cleanup.
 func (r reconciler) reconcile(
 	ctx context.Context, c *hark.Cache, k hark.Key, site *Site,
 ) (hark.Result, error) {
@@ -53,6 +54,8 @@ func (r reconciler) reconcile(
 		return hark.Result{}, err
 	}
 
+	// There is no need to poll for the rollout. The Site owns the Deployment, so
+	// each change of its status triggers another reconcile.
 	want := site.Spec.Replicas
 	message := fmt.Sprintf("%d of %d pods are ready", deployment.Status.ReadyReplicas, want)
 	if !isRolledOut(deployment, want) {
@@ -70,7 +73,9 @@ func isRolledOut(d *appsv1.Deployment, want int32) bool {
 	return status.Replicas == want && status.UpdatedReplicas == want && status.ReadyReplicas == want
 }
 
-// cleanup removes the record, if it exists. Kubernetes deletes the owned objects.
+// cleanup removes the DNS record of a Site that is being deleted. Hark then
+// removes the finalizer, and Kubernetes deletes the Deployment and the Service.
+// cleanup may be called twice, so it uses RemoveAll, which accepts a missing file.
 func (r reconciler) cleanup(
 	_ context.Context, c *hark.Cache, k hark.Key, _ *Site,
 ) (hark.Result, error) {
@@ -78,14 +83,18 @@ func (r reconciler) cleanup(
 	return hark.Result{}, os.RemoveAll(r.recordPath(k))
 }
 
+// recordPath returns the file that stands for the DNS record of a Site.
 func (r reconciler) recordPath(k hark.Key) string {
 	return filepath.Join(r.zone, k.Name+"."+k.Namespace)
 }
 
-// apply writes the owned objects by server-side apply.
+// apply writes the Deployment and the Service by server-side apply, and returns
+// them as the server has stored them.
 func (r reconciler) apply(
 	ctx context.Context, site *Site, secret *corev1.Secret,
 ) (*appsv1.Deployment, *corev1.Service, error) {
+	// Force takes back the fields that somebody else has changed. Without it, such
+	// a change would make each reconcile fail with a conflict.
 	options := metav1.ApplyOptions{FieldManager: operatorName, Force: true}
 
 	deployments := r.api.AppsV1().Deployments(site.Namespace)
@@ -146,7 +155,8 @@ func controllerRef(site *Site) *applymeta.OwnerReferenceApplyConfiguration {
 		WithUID(site.UID)
 }
 
-// setReady writes the condition and an Event, if the condition has changed.
+// setReady sets the Ready condition in site, which is this reconcile's own copy.
+// Only if that changes the condition does it write the status and send an Event.
 func (r reconciler) setReady(
 	ctx context.Context, site *Site, status metav1.ConditionStatus, reason, message string,
 ) error {

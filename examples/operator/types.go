@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
+// groupVersion must match the group and the version in crd.yaml.
 var groupVersion = schema.GroupVersion{Group: "example.com", Version: "v1"}
 
 // Site is a web server with a DNS record. crd.yaml defines it.
@@ -20,8 +21,10 @@ type Site struct {
 
 // SiteSpec is the desired state of a Site.
 type SiteSpec struct {
-	Image    string `json:"image"`
-	Replicas int32  `json:"replicas,omitempty"`
+	// Image is the container image of the web server.
+	Image string `json:"image"`
+	// Replicas is the number of pods.
+	Replicas int32 `json:"replicas,omitempty"`
 	// Secret names the Secret that holds the environment variables of the pods.
 	// When it changes, the pods are replaced.
 	Secret string `json:"secret"`
@@ -32,7 +35,8 @@ type SiteStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// DeepCopyObject implements runtime.Object.
+// DeepCopyObject implements runtime.Object. It is written by hand, so it must be
+// extended if Spec or Status gets another pointer, slice or map.
 func (s *Site) DeepCopyObject() runtime.Object {
 	return &Site{
 		TypeMeta:   s.TypeMeta,

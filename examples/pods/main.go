@@ -1,5 +1,6 @@
-// Command pods joins an informer to a work queue. It prints the phase of each
-// pod of the namespace default.
+// Command pods shows how to use Hark's informer and work queue by themselves,
+// without a hark.Manager. It prints the phase of each pod in the namespace
+// default, and prints it again when the pod changes.
 package main
 
 import (
@@ -40,11 +41,13 @@ func run(ctx context.Context, client *kube.Client) error {
 		return err
 	}
 
-	// The queue holds only keys, so a worker always reads the newest version.
+	// The queue holds only keys, so a worker reads the newest version in the cache.
+	// AddHandler's error is not checked, because it fails only once f has stopped.
 	queue := workqueue.New(workqueue.Options[watch.Key]{})
 	pods.AddHandler(informer.Handler[corev1.Pod]{OnKey: queue.Add})
 
-	// The workers start only when the cache is complete.
+	// The workers start only when the cache is complete. Run retries failed requests
+	// itself, and returns an error only if it is called twice.
 	go f.Run(ctx)
 	if err := f.WaitSync(ctx); err != nil {
 		return err

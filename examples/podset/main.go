@@ -4,12 +4,14 @@
 //	kubectl create configmap web --from-literal image=nginx --from-literal replicas=3
 //	kubectl label configmap web podset=
 //
-// It counts the pods in the cache, and creates or deletes the difference. That
-// is safe without the ReplicaSet controller's "expectations", however late the
-// watch is, because the cache reflects each write of a client that is made from
-// client.Config(). If a creation times out, Hark asks the server whether the
-// pod exists. A pod is created twice only if the server stores it after that
-// check.
+// It counts the pods in the cache, and creates or deletes the difference. With an
+// ordinary informer that would create too many pods, because a new pod is missing
+// from the cache until its watch event arrives. The ReplicaSet controller tracks
+// "expectations" for this reason. Hark's cache needs none, because it reflects
+// the writes of a client that is made from client.Config().
+//
+// If a creation times out, Hark asks the server whether the pod exists. So a pod
+// is created twice only if the server stores it after that check.
 package main
 
 import (
@@ -61,10 +63,13 @@ type reconciler struct{ api corev1client.PodsGetter }
 func (r reconciler) reconcile(
 	ctx context.Context, c *hark.Cache, k hark.Key, owner *corev1.ConfigMap,
 ) (hark.Result, error) {
-	if owner == nil || owner.DeletionTimestamp != nil { // Kubernetes deletes the pods
+	// owner is nil if the ConfigMap is gone or has lost its label. Kubernetes itself
+	// deletes the pods of a deleted ConfigMap, so they must not be replaced.
+	if owner == nil || owner.DeletionTimestamp != nil {
 		return hark.Result{}, nil
 	}
 
+	// Parsing 16 unsigned bits rejects a negative or an absurdly large number.
 	replicas, err := strconv.ParseUint(owner.Data["replicas"], 10, 16)
 	if err != nil {
 		// A retry cannot help until somebody edits the ConfigMap.
@@ -72,12 +77,15 @@ func (r reconciler) reconcile(
 	}
 	want := int(replicas)
 
+	// A terminating pod does not count, so it is replaced at once, and is not
+	// deleted a second time.
 	pods, err := hark.List[corev1.Pod](ctx, c, hark.ControlledBy(owner))
 	if err != nil {
 		return hark.Result{}, err
 	}
 	pods = slices.DeleteFunc(pods, isTerminating)
 
+	// At most one of these loops runs: a range over a negative number is empty.
 	api := r.api.Pods(k.Namespace)
 	for range want - len(pods) {
 		if _, err := api.Create(ctx, newPod(owner), metav1.CreateOptions{}); err != nil {

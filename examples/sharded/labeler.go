@@ -14,11 +14,13 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// podLabel is the label that the controller writes.
+// podLabel is the key of the label that the controller writes. The JSON tag in
+// podView must be the same, but a tag cannot refer to a constant.
 const podLabel = "example.com/instance-type"
 
-// podView has the fields of a pod that the controller reacts to. They include
-// podLabel, so that the label is restored if somebody changes it.
+// podView is a kube.View: the cache keeps this struct instead of the whole pod,
+// and only a change of these fields triggers a reconcile. They include podLabel,
+// so that the label is restored if somebody changes it.
 type podView struct {
 	kube.View[corev1.Pod]
 	Metadata struct {
@@ -43,15 +45,17 @@ type nodeView struct {
 	} `json:"metadata"`
 }
 
-// labeler reads views from Hark's cache, and writes with client-go. It does not
-// need to know about shards.
+// labeler reads views from Hark's cache, and writes with client-go. It need not
+// know how the pods are divided among the replicas (see main.go), because Hark
+// calls it only for the pods of this replica.
 type labeler struct{ api corev1client.PodsGetter }
 
 func newLabeler(client *kube.Client) labeler {
 	return labeler{api: corev1client.NewForConfigOrDie(client.Config())}
 }
 
-// reconcile copies the instance type of the pod's node to the pod.
+// reconcile copies the instance type of the pod's node to the pod. If the node
+// has none, a label that the pod already has is set to "".
 func (l labeler) reconcile(
 	ctx context.Context, c *hark.Cache, k hark.Key, pod *podView,
 ) (hark.Result, error) {
@@ -88,7 +92,7 @@ func (l labeler) setLabel(ctx context.Context, k hark.Key, uid types.UID, value 
 	pods := l.api.Pods(k.Namespace)
 	_, err = pods.Patch(ctx, k.Name, types.MergePatchType, patch, metav1.PatchOptions{})
 	if apierrors.IsNotFound(err) {
-		return nil
+		return nil // the pod has been deleted meanwhile
 	}
 	return err
 }

@@ -6,10 +6,15 @@
 //	kubectl get leases -n pod-labeler
 //	kubectl get pods -A -L example.com/instance-type
 //
-// It is written for a cluster that has too many pods for one process. Views
-// save CPU, because the frequent status updates of pods and nodes trigger no
-// reconciles. Shards divide the remaining work and the cached pods among the
-// replicas. When a replica stops, the others take over its shards.
+// It is written for a cluster that has too many pods for one process, and uses
+// two features of Hark for that:
+//
+//   - A view is a struct with only some fields of a kind (see labeler.go).
+//     Changes of other fields, such as the frequent status updates of pods and
+//     nodes, trigger no reconcile.
+//   - A shard is a subset of the pods, with its own Lease. Each replica of the
+//     program reconciles and caches only the shards whose Leases it holds. When a
+//     replica stops, the others take over its shards.
 package main
 
 import (
@@ -42,7 +47,10 @@ func run(ctx context.Context, client *kube.Client, reconcile hark.Reconcile[podV
 	elector, err := replicas.New(client, replicas.Options{
 		Namespace: "pod-labeler",
 		Name:      "pod-labeler",
-		Shards:    16, // eight for each replica
+
+		// docs/guide/replicas.md recommends eight shards for each replica with
+		// DivideCache, so this suits two replicas.
+		Shards: 16,
 
 		// Each replica caches only the pods in the namespaces of its shards.
 		// Nodes have no namespace, so every replica caches all of them.

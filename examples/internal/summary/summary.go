@@ -23,6 +23,9 @@ func New(manager *hark.Manager, api kubernetes.Interface) *hark.Controller[corev
 	return hark.New(manager, hark.Options[corev1.ConfigMap]{
 		Name:          name,
 		FieldSelector: "metadata.name=" + name,
+
+		// A change of any Service or Pod requeues the summary of its namespace, even
+		// if that ConfigMap does not exist yet.
 		Watches: []hark.Watch{
 			hark.Watches[corev1.Service](toSummary),
 			hark.Watches[corev1.Pod](toSummary),
@@ -31,6 +34,7 @@ func New(manager *hark.Manager, api kubernetes.Interface) *hark.Controller[corev
 	})
 }
 
+// reconciler reads from Hark's cache, and writes with client-go.
 type reconciler struct{ api kubernetes.Interface }
 
 // reconcile brings the summary of a namespace up to date. summary is nil if the
@@ -48,24 +52,29 @@ func (r reconciler) reconcile(
 		summary = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data}
 		_, err = configMaps.Create(ctx, summary, metav1.CreateOptions{})
 	} else if !maps.Equal(summary.Data, data) {
-		summary.Data = data
+		summary.Data = data // summary is our own copy, and not the cache's
 		_, err = configMaps.Update(ctx, summary, metav1.UpdateOptions{})
 	}
 	return hark.Result{}, err
 }
 
-// toSummary returns the key of the ConfigMap for an object.
+// toSummary returns the key of the summary in the object's namespace.
 func toSummary[O metav1.Object](_ context.Context, _ *hark.Cache, object O) ([]hark.Key, error) {
 	return []hark.Key{{Namespace: object.GetNamespace(), Name: name}}, nil
 }
 
-// readyPods returns the number of ready Pods of each Service that selects Pods.
-// Like hark.List, it may return a partial result together with an error.
+// readyPods returns the data of a summary: the number of ready Pods of each
+// Service in the namespace, by the name of the Service.
 func readyPods(ctx context.Context, c *hark.Cache, namespace string) (map[string]string, error) {
-	services, servicesErr := hark.List[corev1.Service](ctx, c, hark.InNamespace(namespace))
+	services, err := hark.List[corev1.Service](ctx, c, hark.InNamespace(namespace))
+	if err != nil {
+		return nil, err
+	}
 
 	data := map[string]string{}
 	for _, service := range services {
+		// A Service without a selector has no Pods, whereas an empty MatchingLabels
+		// would match all of them.
 		if len(service.Spec.Selector) == 0 {
 			continue
 		}
@@ -77,7 +86,7 @@ func readyPods(ctx context.Context, c *hark.Cache, namespace string) (map[string
 		}
 		data[service.Name] = strconv.Itoa(countReady(pods))
 	}
-	return data, servicesErr
+	return data, nil
 }
 
 func countReady(pods []*corev1.Pod) int {
