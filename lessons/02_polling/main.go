@@ -18,6 +18,9 @@ import (
 
 func main() {
 	log.SetFlags(0)
+
+	// -period is the time between two polls, and -for is how long to measure.
+	// -period 是轮询间隔，-for 是测量时长。
 	period := flag.Duration("period", 5*time.Second, "轮询间隔")
 	duration := flag.Duration("for", 30*time.Second, "测量时长")
 	flag.Parse()
@@ -27,6 +30,9 @@ func main() {
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
+
+	// The API server runs inside this process.
+	// API server 就在本进程里运行。
 	server, err := harktest.New(harktest.Options{})
 	if err != nil {
 		log.Fatal(err)
@@ -41,8 +47,12 @@ func main() {
 	printTable(changes, polled, watched)
 }
 
-// printTable prints the figures of polling and of the watch side by side.
-// printTable 并排打印轮询和 Watch 的测量结果。
+// printTable prints the figures of polling and of the watch side by side. The
+// rows are the mean delay, the data received, and how many of all changes were
+// missed. The labels are padded by hand, because a Chinese character takes two
+// columns, and fmt counts it as one.
+//
+// printTable 并排打印轮询和 Watch 的测量结果。一个汉字占两列，fmt 却只算一列，所以行首手工对齐。
 func printTable(changes int, polled, watched figures) {
 	fmt.Printf("               %12s %12s\n", "poll", "watch")
 	fmt.Printf("平均延迟       %12v %12v\n", round(polled.Delay), round(watched.Delay))

@@ -20,9 +20,10 @@ const (
 	idlePods  = 300 // pods that never change / 始终不变的 Pod
 
 	// changeInterval is the time between two changes. It does not divide the
-	// period, so polling sees the pods at different moments of their lives.
+	// default polling period, so polling sees the pods at different moments of
+	// their lives.
 	//
-	// 两次变化的间隔。它不能整除轮询周期，所以每次轮询看到的 Pod 处于不同阶段。
+	// 两次变化的间隔。它不能整除默认的轮询周期，所以每次轮询看到的 Pod 处于不同阶段。
 	changeInterval = 700 * time.Millisecond
 )
 
@@ -34,11 +35,17 @@ type figures struct {
 	Missed int           // changes that were not observed / 漏掉的变化
 }
 
-// measure changes pods for a while and observes them in both ways.
-// measure 持续修改 Pod，同时用两种方式观察。
+// measure changes pods for about duration, while one observer polls them once per
+// period and another watches them. It returns the number of changes, and the
+// figures of each observer.
+//
+// measure 在大约 duration 的时间里持续修改 Pod。一个 observer 每隔 period 轮询一次，
+// 另一个用 Watch。它返回变化的次数和两者的测量结果。
 func measure(
 	ctx context.Context, server *harktest.Server, period, duration time.Duration,
 ) (changes int, polled, watched figures, err error) {
+	// Each poll transfers the idle pods again, whereas the watch gets them once.
+	// 每次轮询都要重新传输这些不变的 Pod，Watch 只需要传一次。
 	if err := server.Preload(newIdlePods()...); err != nil {
 		return 0, figures{}, figures{}, err
 	}
@@ -58,25 +65,31 @@ func measure(
 
 	changedAt, err := runJobs(ctx, server, duration)
 	if err == nil {
-		err = sleep.For(ctx, period) // the poller lists once more / 等轮询再 List 一次
+		// Let the poller list once more, or it could not see the last changes.
+		// 等轮询再 List 一次，否则它看不到最后的变化。
+		err = sleep.For(ctx, period)
 	}
 	stop()
 	running.Wait()
 
 	err = errors.Join(err, pollErr, watchErr)
-	return len(changedAt), poller.figures(changedAt), watcher.figures(changedAt), err
+	return len(changedAt), poller.figuresFor(changedAt), watcher.figuresFor(changedAt), err
 }
 
-// runJobs runs short-lived pods one after the other. It returns the time of
-// each change, keyed by its versionID or deletionID.
+// runJobs runs short-lived pods one after the other, and starts no new one after
+// duration. It returns the time of each change, keyed by its versionID or
+// deletionID.
 //
-// runJobs 依次运行任务，返回每个变化发生的时间。
+// runJobs 依次运行短命的 Pod，超过 duration 后不再启动新的。
+// 它返回每个变化发生的时间，以 versionID 或 deletionID 为 key。
 func runJobs(
 	ctx context.Context, server *harktest.Server, duration time.Duration,
 ) (map[string]time.Time, error) {
 	changedAt := map[string]time.Time{}
 	for end := time.Now().Add(duration); time.Now().Before(end); {
-		job := pod(fmt.Sprintf("job-%d", len(changedAt)))
+		// The number only has to be unique.
+		// 编号只要不重复就行。
+		job := newPod(fmt.Sprintf("job-%d", len(changedAt)))
 		if err := runJob(ctx, server, job, changedAt); err != nil {
 			return changedAt, err
 		}
@@ -87,7 +100,7 @@ func runJobs(
 // runJob creates a pod, which runs, fails for a moment, runs again and is
 // deleted. It adds the time of each change to changedAt.
 //
-// runJob 创建一个 Pod：运行、短暂失败、恢复，最后删除。
+// runJob 创建一个 Pod：运行、短暂失败、恢复，最后删除。每个变化的时间记入 changedAt。
 func runJob(
 	ctx context.Context, server *harktest.Server, job *corev1.Pod, changedAt map[string]time.Time,
 ) error {
@@ -113,18 +126,22 @@ func runJob(
 			return err
 		}
 
-		name := versionID(k, job.ResourceVersion)
-		if n == len(steps)-1 {
-			name = deletionID(k)
+		// The server has written the new resourceVersion into job.
+		// server 已经把新的 resourceVersion 写回 job。
+		change := versionID(k, job.ResourceVersion)
+		if isDeletion := n == len(steps)-1; isDeletion {
+			change = deletionID(k)
 		}
-		changedAt[name] = at
+		changedAt[change] = at
 	}
 	return nil
 }
 
-// figures compares the observed changes with the real ones.
-// figures 比较观察到的变化和实际的变化。
-func (o *observer) figures(changedAt map[string]time.Time) figures {
+// figuresFor compares the observed changes with the real ones in changedAt.
+// Missed changes do not count towards the mean delay.
+//
+// figuresFor 比较观察到的变化和 changedAt 里实际的变化。漏掉的变化不计入平均延迟。
+func (o *observer) figuresFor(changedAt map[string]time.Time) figures {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
@@ -147,12 +164,12 @@ func (o *observer) figures(changedAt map[string]time.Time) figures {
 func newIdlePods() []harktest.Object {
 	pods := make([]harktest.Object, idlePods)
 	for n := range pods {
-		pods[n] = pod(fmt.Sprintf("idle-%d", n))
+		pods[n] = newPod(fmt.Sprintf("idle-%d", n))
 	}
 	return pods
 }
 
-func pod(name string) *corev1.Pod {
+func newPod(name string) *corev1.Pod {
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
 		Spec: corev1.PodSpec{

@@ -37,11 +37,11 @@ func TestFigures_countMissedChanges(t *testing.T) {
 	begin := time.Now()
 	o := &observer{observedAt: map[string]time.Time{"a": begin.Add(2 * time.Second), "b": begin.Add(5 * time.Second), "other": begin}}
 	o.bytes.Store(7)
-	got := o.figures(map[string]time.Time{"a": begin, "b": begin.Add(time.Second), "never": begin})
+	got := o.figuresFor(map[string]time.Time{"a": begin, "b": begin.Add(time.Second), "never": begin})
 	if want := (figures{Delay: 3 * time.Second, Bytes: 7, Missed: 1}); got != want {
 		t.Errorf("figures = %+v; want %+v", got, want)
 	}
-	if got := o.figures(map[string]time.Time{"never": begin}); got.Delay != 0 || got.Missed != 1 {
+	if got := o.figuresFor(map[string]time.Time{"never": begin}); got.Delay != 0 || got.Missed != 1 {
 		t.Errorf("figures of nothing noticed = %+v", got)
 	}
 }

@@ -17,16 +17,22 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// observer observes the pods over its own connection, whose bytes are counted.
-// observer 用独立的连接观察 Pod，并统计流量。
+// observer notes when it learns of each change of a pod, either by poll or by
+// watchPods. It has its own connection, so that its traffic can be counted.
+//
+// observer 通过 poll 或 watchPods 观察 Pod，记下发现每个变化的时间。
+// 它使用独立的连接，以便统计流量。
 type observer struct {
-	pods   corev1client.PodInterface
-	client *kube.Client
-	bytes  atomic.Int64 // received from the server
+	pods   corev1client.PodInterface // for poll / 供 poll 使用
+	client *kube.Client              // for watchPods / 供 watchPods 使用
+	bytes  atomic.Int64              // received by both / 两者收到的字节数
 
-	// mu guards observedAt.
+	// observedAt has the time at which each change was observed, keyed by its
+	// versionID or deletionID. mu guards it.
+	//
+	// observedAt 是发现每个变化的时间，以 versionID 或 deletionID 为 key，由 mu 保护。
 	mu         sync.Mutex
-	observedAt map[string]time.Time // keyed by versionID or deletionID
+	observedAt map[string]time.Time
 }
 
 func newObserver(cfg *rest.Config) (*observer, error) {
@@ -51,8 +57,10 @@ func versionID(k watch.Key, resourceVersion string) string {
 	return k.String() + "@" + resourceVersion
 }
 
-// deletionID identifies the deletion of a pod.
-// deletionID 为一次删除命名。
+// deletionID identifies the deletion of a pod. It has no version, because polling
+// sees only that the pod is missing.
+//
+// deletionID 为一次删除命名。它不含版本，因为轮询只能看到 Pod 不见了。
 func deletionID(k watch.Key) string { return k.String() + " gone" }
 
 func keyOf(pod *corev1.Pod) watch.Key {
@@ -67,20 +75,22 @@ func (o *observer) record(change string) {
 	o.observedAt[change] = time.Now()
 }
 
-// poll lists all pods once per period and compares them with the last list.
-// poll 每个周期 List 全部 Pod，与上一次的结果比较。
+// poll lists all pods once per period and compares them with the last list, until
+// ctx ends or a list fails.
+//
+// poll 每个周期 List 全部 Pod，与上一次的结果比较，直到 ctx 结束或 List 失败。
 func (o *observer) poll(ctx context.Context, period time.Duration) error {
 	tick := time.NewTicker(period)
 	defer tick.Stop()
 
 	before := map[watch.Key]string{}
 	for {
-		now, err := o.list(ctx)
+		current, err := o.list(ctx)
 		if err != nil {
 			return ignoreCanceled(ctx, err)
 		}
-		o.recordDifferences(before, now)
-		before = now
+		o.recordDifferences(before, current)
+		before = current
 
 		select {
 		case <-ctx.Done():
@@ -90,17 +100,19 @@ func (o *observer) poll(ctx context.Context, period time.Duration) error {
 	}
 }
 
-// recordDifferences records the changes that two successive lists reveal.
-// recordDifferences 记录前后两次 List 之间的差异。
-func (o *observer) recordDifferences(before, now map[watch.Key]string) {
-	for k, version := range now {
+// recordDifferences records the changes that two successive lists reveal. A
+// version that came and went between the lists is in neither, and so is missed.
+//
+// recordDifferences 记录前后两次 List 之间的差异。在两次之间出现又消失的版本会被漏掉。
+func (o *observer) recordDifferences(before, current map[watch.Key]string) {
+	for k, version := range current {
 		if before[k] != version {
 			o.record(versionID(k, version))
 		}
 	}
 
 	for k := range before {
-		if _, exists := now[k]; !exists {
+		if _, exists := current[k]; !exists {
 			o.record(deletionID(k))
 		}
 	}
@@ -121,8 +133,8 @@ func (o *observer) list(ctx context.Context) (map[watch.Key]string, error) {
 	return versions, nil
 }
 
-// watchPods gets changes from an informer.
-// watchPods 从 informer 接收变化。
+// watchPods records the changes that an informer reports, until ctx ends.
+// watchPods 记录 informer 报告的变化，直到 ctx 结束。
 func (o *observer) watchPods(ctx context.Context) error {
 	namespaces := informer.NamedNamespaces(namespace)
 	f := informer.NewFactory(o.client, informer.Options{Namespaces: namespaces})
@@ -171,6 +183,8 @@ func countBytes(cfg *rest.Config, n *atomic.Int64) *rest.Config {
 	return cfg
 }
 
+// countedConn adds the bytes that it reads to received.
+// countedConn 把读到的字节数累加到 received。
 type countedConn struct {
 	net.Conn
 	received *atomic.Int64

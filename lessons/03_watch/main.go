@@ -21,17 +21,20 @@ import (
 
 // resyncPeriod is the interval at which the handler gets all objects of the
 // cache again.
+//
 // 每隔 resyncPeriod，回调会再次收到缓存里的全部对象。
 const resyncPeriod = 30 * time.Second
 
-// An engine watches the pods of a namespace until ctx ends, and prints a line for
-// each event.
+// An engine is one of the two versions of the lesson. It watches the pods of a
+// namespace until ctx ends, and calls printLine for each event.
 //
-// engine 监听 Pod，每个事件打印一行，直到 ctx 结束。
+// engine 是本课的两个版本之一。它监听 Pod，每个事件调用一次 printLine，直到 ctx 结束。
 type engine func(
-	ctx context.Context, cfg *rest.Config, namespace string, print func(line string),
+	ctx context.Context, cfg *rest.Config, namespace string, printLine func(line string),
 ) error
 
+// engines has the values of the flag -engine.
+// engines 是 -engine 参数的可选值。
 var engines = map[string]engine{
 	"hark":      watchWithHark,
 	"client-go": watchWithClientGo,
@@ -60,11 +63,15 @@ func main() {
 	}
 }
 
+// formatEvent returns a line such as "[15:46:41] Added    default/tmp".
+// formatEvent 生成 "[15:46:41] Added    default/tmp" 这样的一行。
 func formatEvent(event string, pod *corev1.Pod) string {
 	now := time.Now().Format(time.TimeOnly)
 	return fmt.Sprintf("[%s] %-8s %s/%s", now, event, pod.Namespace, pod.Name)
 }
 
+// formatUpdate returns the line for an update, with the pod's new phase.
+// formatUpdate 生成更新事件的那一行，带上 Pod 新的 phase。
 func formatUpdate(old, pod *corev1.Pod) string {
 	line := formatEvent("Modified", pod) + " phase=" + string(pod.Status.Phase)
 

@@ -10,6 +10,12 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// This file is the answer to exercise 1, in ../exercises/03_watch/solution.go.
+// The program uses only BuildInformer. The other functions are for practice.
+//
+// 本文件是练习 1（../exercises/03_watch/solution.go）的答案。
+// 程序只用到 BuildInformer，其他函数仅供练习。
+
 // EventType is the type of a watch event.
 // EventType 是事件的类型。
 type EventType = watch.EventType
@@ -35,8 +41,8 @@ func ClassifyEvent(raw string) EventType {
 	}
 }
 
-// DescribeEvent describes an event type in one sentence.
-// DescribeEvent 用一句话说明事件。
+// DescribeEvent describes an event type in a few words of Chinese.
+// DescribeEvent 用一句中文说明事件。
 func DescribeEvent(t EventType) string {
 	switch t {
 	case EventAdded:
@@ -55,7 +61,7 @@ func DescribeEvent(t EventType) string {
 type PodEvent struct {
 	Type   EventType
 	Pod    string // "" where the raw event named none / 没有 Pod 名时为空
-	Reason string
+	Reason string // from DescribeEvent / 来自 DescribeEvent
 }
 
 // Summarize converts raw events such as "ADDED pod-1", in order.
@@ -71,9 +77,11 @@ func Summarize(events []string) []PodEvent {
 }
 
 // BuildInformer returns client-go's informer for the pods of a namespace, with a
-// resync every 30 seconds. Run starts it.
+// resync every resyncPeriod. The caller must run it. The error is always nil
+// here. The exercise needs that result once it calls clientgo.Use.
 //
-// BuildInformer 返回 client-go 的 Pod informer，每 30 秒 resync 一次。调用 Run 才会启动。
+// BuildInformer 返回 client-go 的 Pod informer，每隔 resyncPeriod 做一次 resync，由调用者启动。
+// 这里的 error 总是 nil；练习里调用 clientgo.Use 之后才用得上。
 func BuildInformer(
 	client kubernetes.Interface, namespace string,
 ) (cache.SharedIndexInformer, error) {

@@ -6,6 +6,9 @@ import (
 	"sync"
 )
 
+// This file is the answer to exercise 2, in ../exercises/04_workqueue/solution.go.
+// 本文件是练习 2（../exercises/04_workqueue/solution.go）的答案。
+
 // Queue is the part of a work queue that workers need.
 // Queue 是 worker 需要的队列。
 type Queue interface {
@@ -32,15 +35,17 @@ type Queue interface {
 	ShutDown()
 }
 
-// ProcessFunc handles one key. After an error it is called again.
-// ProcessFunc 处理一个 key；返回 error 就会重试。
+// ProcessFunc handles one key. If it returns an error, the worker adds the key to
+// the queue again, without a pause.
+//
+// ProcessFunc 处理一个 key。如果返回 error，worker 会立即让这个 key 重新入队。
 type ProcessFunc func(key string) error
 
-// StartWorkers starts n workers and adds them to wg. They end when the queue is
-// shut down, or after the current key when ctx has ended. A worker that waits in
-// Get ends only with the queue.
+// StartWorkers starts n workers and adds them to wg. A worker ends when the queue
+// is shut down and empty, or after its current key if ctx has ended. The end of
+// ctx does not wake a worker that waits in Get: only ShutDown does.
 //
-// StartWorkers 启动 n 个 worker。队列关闭时它们退出；ctx 结束时，处理完当前的 key 再退出。
+// StartWorkers 启动 n 个 worker。队列已关闭且取空时它们退出；ctx 结束时，处理完当前的 key 再退出。
 // 阻塞在 Get 的 worker 只能靠关闭队列唤醒。
 func StartWorkers(ctx context.Context, q Queue, n int, fn ProcessFunc, wg *sync.WaitGroup) {
 	for id := range n {
@@ -51,8 +56,10 @@ func StartWorkers(ctx context.Context, q Queue, n int, fn ProcessFunc, wg *sync.
 	}
 }
 
-// processNext handles one key. It returns false when the queue is shut down.
-// processNext 处理一个 key。队列关闭后返回 false。
+// processNext waits for a key and handles it as worker number id. It returns false
+// when the queue is shut down and empty.
+//
+// processNext 等待并处理一个 key，id 是 worker 的编号。队列已关闭且取空时返回 false。
 func processNext(q Queue, id int, fn ProcessFunc) bool {
 	key, shutdown := q.Get()
 	if shutdown {
@@ -75,8 +82,8 @@ func processNext(q Queue, id int, fn ProcessFunc) bool {
 //
 // RunWorker 运行 n 个 worker，等它们全部退出。ctx 结束时关闭队列。
 func RunWorker(ctx context.Context, q Queue, n int, fn ProcessFunc) {
-	// A blocked Get cannot see ctx.
-	// 阻塞的 Get 感知不到 ctx。
+	// A blocked Get cannot see ctx, so shut the queue down to wake the workers.
+	// 阻塞的 Get 感知不到 ctx，所以靠关闭队列唤醒 worker。
 	stop := context.AfterFunc(ctx, q.ShutDown)
 	defer stop()
 

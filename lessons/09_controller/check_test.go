@@ -20,7 +20,7 @@ func TestController_survivesFaults(t *testing.T) {
 				},
 				Steps: []harktest.Step{
 					harktest.CreateStep(web),
-					harktest.ChangeStep("ask for 4", web, func(d *appsv1.Deployment) { d.Labels[minReplicas] = "4" }),
+					harktest.ChangeStep("ask for 4", web, func(d *appsv1.Deployment) { d.Labels[minReplicasLabel] = "4" }),
 					harktest.ChangeStep("scale to 5", web, func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(5)) }),
 					harktest.DeleteStep(web),
 				},

@@ -16,21 +16,21 @@ import (
 	"github.com/gocampus/hark/lessons/internal/answer"
 )
 
-// clientGoController does the same as controller with client-go's parts. client-go
-// has no worker pool, so its loop is written out below.
+// clientGoController is the controller of hark.go, built from client-go's informer
+// and queue. client-go has no worker pool, so the workers are written out below.
 //
 // clientGoController 用 client-go 实现同样的控制器。client-go 没有 worker 池，循环要自己写。
 type clientGoController struct {
 	api         appsclient.DeploymentsGetter
 	deployments cache.SharedIndexInformer
 	queue       answer.Queue
-	print       func(line string)
+	printLine   func(line string)
 }
 
 func newClientGoController(
-	client kubernetes.Interface, namespace string, print func(line string),
+	client kubernetes.Interface, namespace string, printLine func(line string),
 ) *clientGoController {
-	onlyLabeled := func(o *metav1.ListOptions) { o.LabelSelector = minReplicas }
+	onlyLabeled := func(o *metav1.ListOptions) { o.LabelSelector = minReplicasLabel }
 	factory := informers.NewSharedInformerFactoryWithOptions(client, resyncPeriod,
 		informers.WithNamespace(namespace), informers.WithTweakListOptions(onlyLabeled))
 
@@ -38,7 +38,7 @@ func newClientGoController(
 		api:         client.AppsV1(),
 		deployments: factory.Apps().V1().Deployments().Informer(),
 		queue:       answer.ClientGo(),
-		print:       print,
+		printLine:   printLine,
 	}
 }
 
@@ -47,6 +47,10 @@ func newClientGoController(
 //
 // Run 运行控制器，直到 ctx 结束；它启动的 goroutine 全部退出后才返回。
 func (c *clientGoController) Run(ctx context.Context) error {
+	// Deferred calls run in reverse order, so Wait comes last, when the informer and
+	// the workers have been told to stop.
+	//
+	// defer 按相反的顺序执行：先通知 informer 和 worker 停止，最后才 Wait。
 	ctx, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -65,8 +69,10 @@ func (c *clientGoController) Run(ctx context.Context) error {
 		return err
 	}
 
-	// Workers start when the cache is complete.
-	// 缓存同步完成后才启动 worker。
+	// Workers start when the cache is complete. The empty name turns off WaitFor's
+	// log of its progress.
+	//
+	// 缓存同步完成后才启动 worker。名字留空，WaitFor 就不打印进度。
 	running.Go(func() { c.deployments.RunWithContext(ctx) })
 	if !cache.WaitFor(ctx, "", registered.HasSyncedChecker()) {
 		return context.Cause(ctx) // client-go has logged the reason / 原因已写入日志
@@ -82,19 +88,25 @@ func (c *clientGoController) Run(ctx context.Context) error {
 	return nil
 }
 
+// enqueue queues the key of the Deployment in an event.
+// enqueue 把事件中 Deployment 的 key 加入队列。
 func (c *clientGoController) enqueue(obj any) {
-	// This key function also accepts the tombstone of a missed deletion.
-	// obj 可能是墓碑。
+	// This key function also accepts the tombstone of a missed deletion. It fails
+	// only for a value without metadata, which the informer does not send.
+	//
+	// 这个函数也接受墓碑（漏掉的删除）。只有对象没有 metadata 时才会出错，informer 不会发来这种对象。
 	key, err := cache.DeletionHandlingMetaNamespaceKeyFunc(obj)
 	if err == nil {
 		c.queue.Add(key)
 	}
 }
 
-// processNext does the work of Hark's workqueue.Pool. It lacks timeouts, a
-// limit of tries, a list of failed keys, and the handling of panics.
+// processNext waits for a key and reconciles it. It returns false when the queue
+// is shut down and empty. It does the work of Hark's workqueue.Pool, but lacks
+// timeouts, a limit of tries, a list of failed keys, and the handling of panics.
 //
-// processNext 相当于 Hark 的 workqueue.Pool，但没有超时、次数上限、失败列表和 panic 处理。
+// processNext 等待并调谐一个 key；队列已关闭且取空时返回 false。
+// 它相当于 Hark 的 workqueue.Pool，但没有超时、次数上限、失败列表和 panic 处理。
 func (c *clientGoController) processNext(ctx context.Context) bool {
 	key, shutdown := c.queue.Get()
 	if shutdown {
@@ -105,45 +117,50 @@ func (c *clientGoController) processNext(ctx context.Context) bool {
 	switch err := c.reconcile(ctx, key); {
 	case err == nil:
 		c.queue.Forget(key)
-	case errors.Is(err, errLabel):
+	case errors.Is(err, errInvalidLabel):
+		// A retry cannot help, so the key is not queued again.
+		// 重试也没有用，所以不再入队。
 		c.queue.Forget(key)
-		c.print(formatParked(key, err))
+		c.printLine(formatParked(key, err))
 	default:
 		c.queue.AddRateLimited(key)
-		c.print(formatRetry(key, err))
+		c.printLine(formatRetry(key, err))
 	}
 	return true
 }
 
-// reconcile scales the Deployment of a key, if it is still in the cache.
-// 如果 Deployment 还在缓存里，reconcile 就调整它的副本数。
+// reconcile scales up the Deployment of a key, if it has too few replicas.
+// 如果 key 对应的 Deployment 副本不够，reconcile 就为它扩容。
 func (c *clientGoController) reconcile(ctx context.Context, key string) error {
-	obj, ok, err := c.deployments.GetStore().GetByKey(key)
-	if err != nil || !ok {
+	obj, exists, err := c.deployments.GetStore().GetByKey(key)
+	if err != nil {
 		return err
 	}
+	if !exists {
+		return nil // deleted, or without the label now / 已删除，或标签已去掉
+	}
 
-	// The object belongs to the cache: copy it before you change it. scale only
+	// The object belongs to the cache: copy it before you change it. scaleUp only
 	// reads it.
 	//
-	// 对象属于缓存，修改前必须复制。scale 只读不写。
-	return scale(ctx, c.api, obj.(*appsv1.Deployment), c.print)
+	// 对象属于缓存，修改前必须复制。scaleUp 只读不写。
+	return scaleUp(ctx, c.api, obj.(*appsv1.Deployment), c.printLine)
 }
 
 // controlWithClientGo runs the controller until ctx ends.
 // controlWithClientGo 运行控制器，直到 ctx 结束。
 func controlWithClientGo(
-	ctx context.Context, cfg *rest.Config, namespace string, print func(line string),
+	ctx context.Context, cfg *rest.Config, namespace string, printLine func(line string),
 ) error {
-	transport, err := rest.HTTPClientFor(cfg)
+	httpClient, err := rest.HTTPClientFor(cfg)
 	if err != nil {
 		return err
 	}
-	defer transport.CloseIdleConnections()
-	client, err := kubernetes.NewForConfigAndClient(cfg, transport)
+	defer httpClient.CloseIdleConnections()
+	client, err := kubernetes.NewForConfigAndClient(cfg, httpClient)
 	if err != nil {
 		return err
 	}
 
-	return newClientGoController(client, namespace, print).Run(ctx)
+	return newClientGoController(client, namespace, printLine).Run(ctx)
 }

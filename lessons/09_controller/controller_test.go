@@ -116,7 +116,7 @@ func TestController_parksAnInvalidLabelUntilItChanges(t *testing.T) {
 		must(t, f.Create(t.Context(), web))
 		time.Sleep(resyncPeriod / 2)
 		f.wantLines("default/web 搁置，等待变化或 resync")
-		must(t, f.Change(t.Context(), web, func() { web.Labels[minReplicas] = "3" }))
+		must(t, f.Change(t.Context(), web, func() { web.Labels[minReplicasLabel] = "3" }))
 		time.Sleep(time.Second)
 		f.wantReplicas(web, 3)
 	})
@@ -254,7 +254,7 @@ func (f *fixture) wantLines(want ...string) {
 func deployment(name, label string) *appsv1.Deployment {
 	app := map[string]string{"app": name}
 	return &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{minReplicas: label}},
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{minReplicasLabel: label}},
 		Spec: appsv1.DeploymentSpec{
 			Replicas: new(int32(1)),
 			Selector: &metav1.LabelSelector{MatchLabels: app},

@@ -19,13 +19,17 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
+// clientgo.go uses the same settings.
+// clientgo.go 也使用这些设置。
 const (
 	workers = 2
 
-	// resyncPeriod is the interval at which every key is queued again. It repairs
-	// mistakes in handling, not missed events.
+	// resyncPeriod is the interval at which the keys of all cached objects are
+	// queued again, even those whose retries have stopped. A resync does not ask the
+	// server, so it repairs a faulty reconcile, but not a missed event.
 	//
-	// 每隔 resyncPeriod，所有 key 重新入队，包括搁置的。它能纠正处理时的失误，但找不回漏掉的事件。
+	// 每隔 resyncPeriod，缓存里所有对象的 key 重新入队，包括不再重试的。
+	// resync 不访问服务器，所以能纠正处理时的失误，但找不回漏掉的事件。
 	resyncPeriod = 30 * time.Second
 )
 
@@ -34,12 +38,12 @@ const (
 //	server ──watch──► informer ──key──► queue ──key──► workers ──► API
 //	                     └──── newest object ────────────┘
 //
-// The queue holds keys and no objects, so a worker always reads the newest
-// version.
+// The queue holds keys and no objects, so a worker reads the newest version that
+// the cache has.
 //
-// controlWithHark 运行控制器，直到 ctx 结束。队列里只有 key，所以 worker 总是读到最新的对象。
+// controlWithHark 运行控制器，直到 ctx 结束。队列里只有 key，所以 worker 读到的是缓存里最新的对象。
 func controlWithHark(
-	ctx context.Context, cfg *rest.Config, namespace string, print func(line string),
+	ctx context.Context, cfg *rest.Config, namespace string, printLine func(line string),
 ) error {
 	client, err := kube.New(cfg, kube.Options{})
 	if err != nil {
@@ -52,8 +56,8 @@ func controlWithHark(
 	}
 
 	f := informer.NewFactory(client, informer.Options{Resync: resyncPeriod})
-	selection := informer.SelectOptions{Namespace: namespace, LabelSelector: minReplicas}
-	var kindFromType schema.GroupVersionKind
+	selection := informer.SelectOptions{Namespace: namespace, LabelSelector: minReplicasLabel}
+	var kindFromType schema.GroupVersionKind // empty: found by the Go type / 留空则由 Go 类型推断
 	deployments, err := informer.Select[appsv1.Deployment](ctx, f, kindFromType, selection)
 	if err != nil {
 		return err
@@ -65,6 +69,8 @@ func controlWithHark(
 		return err
 	}
 
+	// On return, stop the informer, and then wait for it.
+	// 返回时先停止 informer，再等它退出。
 	ctx, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -77,7 +83,7 @@ func controlWithHark(
 		return err // it has the reason, such as a missing permission / 错误里有原因，比如缺少权限
 	}
 
-	c := &controller{api: api, deployments: deployments, print: print}
+	c := &controller{api: api, deployments: deployments, printLine: printLine}
 	options := workqueue.PoolOptions[watch.Key]{
 		Workers: workers,
 
@@ -94,7 +100,7 @@ func controlWithHark(
 type controller struct {
 	api         appsclient.DeploymentsGetter
 	deployments *informer.Informer[appsv1.Deployment]
-	print       func(line string)
+	printLine   func(line string)
 }
 
 // reconcile brings one Deployment to the wanted state. It does not depend on the
@@ -105,27 +111,32 @@ func (c *controller) reconcile(ctx context.Context, k watch.Key) (workqueue.Resu
 	d, err := c.deployments.Get(ctx, k)
 	if apierrors.IsNotFound(err) {
 		return workqueue.Result{}, nil // deleted, or without the label now / 已删除，或标签已去掉
-	} else if err != nil {
+	}
+	if err != nil {
 		return workqueue.Result{}, err
 	}
 
-	err = scale(ctx, c.api, d, c.print)
-	if errors.Is(err, errLabel) {
+	err = scaleUp(ctx, c.api, d, c.printLine)
+	if errors.Is(err, errInvalidLabel) {
 		err = workqueue.Permanent(err) // a retry cannot help / 重试也没有用
 	}
 	return workqueue.Result{}, err
 }
 
-// printFailure prints a failed reconcile. The pool retries or parks its key.
-// printFailure 打印失败的调谐。Pool 会重试或搁置这个 key。
+// printFailure is called after each reconcile, and prints those that have failed.
+// The pool retries such a key, or parks it (stops retrying) after a Permanent
+// error.
+//
+// 每次调谐之后都会调用 printFailure，它只打印失败的。Pool 会重试这个 key；
+// 如果错误是 Permanent，则搁置它（不再重试）。
 func (c *controller) printFailure(attempt workqueue.Attempt[watch.Key]) {
 	if attempt.Err == nil {
 		return
 	}
 
 	if attempt.Parked {
-		c.print(formatParked(attempt.Item.String(), attempt.Err))
+		c.printLine(formatParked(attempt.Item.String(), attempt.Err))
 	} else {
-		c.print(formatRetry(attempt.Item.String(), attempt.Err))
+		c.printLine(formatRetry(attempt.Item.String(), attempt.Err))
 	}
 }

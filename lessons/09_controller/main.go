@@ -18,14 +18,18 @@ import (
 	"github.com/gocampus/hark/lessons/internal/cluster"
 )
 
-// An engine runs the controller for a namespace until ctx ends, and prints its
-// changes.
+// An engine is one of the two versions of the controller. It runs for a namespace
+// until ctx ends, and calls printLine for each change that it makes and for each
+// failure. Several workers may call printLine at the same time.
 //
-// engine 运行控制器并打印它做的修改，直到 ctx 结束。
+// engine 是控制器的两个版本之一。它一直运行到 ctx 结束，每次修改或失败都调用 printLine。
+// 多个 worker 可能同时调用 printLine。
 type engine func(
-	ctx context.Context, cfg *rest.Config, namespace string, print func(line string),
+	ctx context.Context, cfg *rest.Config, namespace string, printLine func(line string),
 ) error
 
+// engines has the values of the flag -engine.
+// engines 是 -engine 参数的可选值。
 var engines = map[string]engine{
 	"hark":      controlWithHark,
 	"client-go": controlWithClientGo,
@@ -48,9 +52,10 @@ func main() {
 		log.Fatal(err)
 	}
 
-	fmt.Printf("控制 namespace=%s 中带 %s 标签的 Deployment，Ctrl+C 退出\n", *namespace, minReplicas)
-	print := func(line string) { fmt.Println(time.Now().Format("[15:04:05]"), line) }
-	if err := control(ctx, cfg, *namespace, print); err != nil {
+	fmt.Printf("控制 namespace=%s 中带 %s 标签的 Deployment，Ctrl+C 退出\n",
+		*namespace, minReplicasLabel)
+	printLine := func(line string) { fmt.Println(time.Now().Format("[15:04:05]"), line) }
+	if err := control(ctx, cfg, *namespace, printLine); err != nil {
 		log.Fatal(err)
 	}
 }

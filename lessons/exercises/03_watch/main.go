@@ -1,4 +1,8 @@
-// Command 03_watch 打印 Pod 的事件。练习 1 完成之后才能运行。
+// Command 03_watch prints the events of pods. It works once you have solved
+// exercise 1, in solution.go. Exercise 4 is in this file. See ../../README.md.
+//
+// 本程序打印 Pod 的事件。练习 1（solution.go）完成之后才能运行，练习 4 在本文件里。
+// 见 ../../README.zh.md。
 package main
 
 import (
@@ -19,6 +23,9 @@ import (
 	"github.com/gocampus/hark/lessons/internal/exercise"
 )
 
+// handler returns the informer's event handler. Exercise 4: make AddFunc add the
+// pod's key (namespace/name) to the queue q.
+//
 // handler 返回 informer 的回调。练习 4：让 AddFunc 把 key（命名空间/名称）加入队列 q。
 func handler(q exercise.Queue) cache.ResourceEventHandlerFuncs {
 	return cache.ResourceEventHandlerFuncs{
@@ -32,7 +39,11 @@ func handler(q exercise.Queue) cache.ResourceEventHandlerFuncs {
 				clock(), pod.Namespace, pod.Name, pod.Status.Phase)
 		},
 		DeleteFunc: func(obj any) {
-			key, err := cache.DeletionHandlingMetaNamespaceKeyFunc(obj) // obj 可能是"墓碑"
+			// If the watch missed the deletion, obj is a tombstone instead of a pod.
+			// This key function accepts both.
+			//
+			// 如果 Watch 漏掉了删除，obj 就不是 Pod，而是"墓碑"。这个函数两者都接受。
+			key, err := cache.DeletionHandlingMetaNamespaceKeyFunc(obj)
 			if err == nil {
 				fmt.Printf("[%s] Deleted  %s\n", clock(), key)
 			}
@@ -43,7 +54,7 @@ func handler(q exercise.Queue) cache.ResourceEventHandlerFuncs {
 func clock() string { return time.Now().Format("15:04:05") }
 
 func main() {
-	flag.Parse()
+	flag.Parse() // for -hark; see exercise.NewQueue / 解析 -hark，见 exercise.NewQueue
 	log.SetFlags(0)
 
 	config, err := cluster.Config(context.Background(), "default")
@@ -51,11 +62,15 @@ func main() {
 		log.Fatal(err)
 	}
 
+	// WrapConfig is for Hark's informer, and has no effect on that of client-go.
 	// WrapConfig 供 Hark 的 informer 使用，不影响 client-go 的。
 	client, err := kubernetes.NewForConfig(clientgo.WrapConfig(config))
 	if err != nil {
 		log.Fatal(err)
 	}
+
+	// Until exercise 1 is solved, BuildInformer returns no informer and no error.
+	// 练习 1 完成之前，BuildInformer 既不返回 informer，也不返回 error。
 	informer, err := BuildInformer(client, "default")
 	if err != nil || informer == nil {
 		log.Fatalf("BuildInformer 还没有完成：%v", err)
@@ -64,7 +79,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	q := exercise.NewQueue()
-	context.AfterFunc(ctx, q.ShutDown)
+	context.AfterFunc(ctx, q.ShutDown) // a blocked Get cannot see ctx / 阻塞的 Get 看不见 ctx
 	if _, err := informer.AddEventHandler(handler(q)); err != nil {
 		log.Fatal(err)
 	}
@@ -74,6 +89,7 @@ func main() {
 	informer.RunWithContext(ctx)
 }
 
+// work prints the keys in the queue one by one, until the queue is shut down.
 // work 逐个打印队列里的 key，直到队列关闭。
 func work(q exercise.Queue) {
 	for {

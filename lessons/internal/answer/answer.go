@@ -1,9 +1,9 @@
-// Package answer provides production queues for the lesson.
+// Package answer gives lessons 04 and 09 the work queues of Hark and client-go,
+// behind one interface. Unlike miniqueue, these queues can retry a failed key after
+// a growing pause. WithBackoff lets the workers of lesson 04 use that.
 //
-// Both satisfy the lesson's Queue. WithBackoff adds their retries, after a growing
-// pause.
-//
-// 本包提供两个生产队列，都满足本课的 Queue 接口。WithBackoff 为它们加上指数退避。
+// 本包用同一个接口为第 04、09 课提供 Hark 和 client-go 的队列。与 miniqueue 不同，
+// 它们支持指数退避。WithBackoff 让第 04 课的 worker 用上退避。
 package answer
 
 import (
@@ -15,8 +15,10 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// Queue is the lesson's Queue with the methods for retries.
-// Queue 在本课的接口上增加了重试方法。
+// Queue is the Queue of lesson 04, which documents the first five methods, with
+// two more methods for retries.
+//
+// Queue 在第 04 课的 Queue 上增加了两个重试方法。前五个方法的说明见该课。
 type Queue interface {
 	Add(key string)
 	Get() (key string, shutdown bool)
@@ -25,29 +27,30 @@ type Queue interface {
 	ShutDown()
 
 	// AddRateLimited counts a failure of the key and queues it after a pause, which
-	// doubles with each failure.
+	// doubles with each failure, up to a maximum.
 	//
-	// 记一次失败，等待一段时间后入队；每失败一次，等待时间翻倍。
+	// 记一次失败，等待一段时间后入队；每失败一次，等待时间翻倍，直到上限。
 	AddRateLimited(key string)
-	// Forget resets the count.
-	// 清零失败次数。
+
+	// Forget resets the key's count of failures.
+	// 清零这个 key 的失败次数。
 	Forget(key string)
 }
 
-// Hark returns a queue of package workqueue. Retries follow after 10 ms, 20 ms, 40
-// ms and so on, up to 1000 s.
+// Hark returns Hark's queue with its default backoff. Retries follow after 10 ms,
+// 20 ms, 40 ms and so on, up to 1000 s.
 //
 // Hark 返回 Hark 的队列。重试依次等待 10 ms、20 ms、40 ms，最长 1000 s。
 func Hark() Queue {
 	return workqueue.New(workqueue.Options[string]{})
 }
 
-// ClientGo returns client-go's queue, set to the chapter's pauses. Its default
-// limiter starts at 5 ms, and also limits all keys together to ten retries a
-// second.
+// ClientGo returns client-go's queue, set to the same pauses as Hark's. It does not
+// use client-go's default limiter, which starts at 5 ms, and which also limits all
+// keys together to ten retries a second after a burst of 100.
 //
-// ClientGo 返回 client-go 的队列，这里特意设成原文的 10 ms。
-// 它的默认限速器从 5 ms 开始，并且所有 key 合计每秒最多重试十次。
+// ClientGo 返回 client-go 的队列，等待时间设得与 Hark 的相同。这里没有用默认的限速器：
+// 它从 5 ms 开始，并且在 100 次突发之后，所有 key 合计每秒最多重试十次。
 func ClientGo() Queue {
 	const (
 		firstPause = 10 * time.Millisecond
@@ -57,10 +60,12 @@ func ClientGo() Queue {
 	return clientgo.NewTypedRateLimitingQueue(limiter)
 }
 
-// WithBackoff returns a function that queues failed keys with a pause. It returns
-// no error, because the lesson's worker would add the key at once.
+// WithBackoff wraps process, so that a key that fails is printed, and queued again
+// after a pause. The wrapper always returns nil, because after an error the worker
+// of lesson 04 would add the key again at once.
 //
-// WithBackoff 让失败的 key 退避后再入队。它不返回 error，否则本课的 worker 会立即重新入队。
+// WithBackoff 包装 process：打印失败的 key，退避后再入队。包装后的函数总是返回 nil，
+// 否则第 04 课的 worker 会立即重新入队。
 func WithBackoff(q Queue, process func(key string) error) func(key string) error {
 	return func(key string) error {
 		if err := process(key); err != nil {
