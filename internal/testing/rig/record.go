@@ -153,24 +153,26 @@ func LogTo(log *strings.Builder) *slog.Logger { return slog.New(slog.NewTextHand
 
 // LogWarningsTo returns a logger that adds a line for each warning or error.
 // The line has the message up to its first comma, and the attributes of the
-// call. The attributes from Logger.With are left out.
-func LogWarningsTo(l *Lines) *slog.Logger { return slog.New(warnings{slog.DiscardHandler, l}) }
+// call. Groups and the attributes from Logger.With are left out.
+func LogWarningsTo(l *Lines) *slog.Logger { return slog.New(warningsHandler{lines: l}) }
 
-// warnings adds the warnings of a log to lines.
-type warnings struct {
-	slog.Handler
-	to *Lines
+// warningsHandler is the slog.Handler of LogWarningsTo.
+type warningsHandler struct{ lines *Lines }
+
+func (h warningsHandler) WithAttrs([]slog.Attr) slog.Handler { return h }
+func (h warningsHandler) WithGroup(string) slog.Handler      { return h }
+
+func (h warningsHandler) Enabled(_ context.Context, level slog.Level) bool {
+	return level >= slog.LevelWarn
 }
 
-func (w warnings) Enabled(_ context.Context, level slog.Level) bool { return level >= slog.LevelWarn }
-func (w warnings) WithAttrs([]slog.Attr) slog.Handler               { return w }
-func (w warnings) Handle(_ context.Context, r slog.Record) error {
+func (h warningsHandler) Handle(_ context.Context, r slog.Record) error {
 	line, _, _ := strings.Cut(r.Message, ",")
 	r.Attrs(func(a slog.Attr) bool {
 		line += " " + a.String()
 		return true
 	})
-	w.to.Add(line)
+	h.lines.Add(line)
 	return nil
 }
 
