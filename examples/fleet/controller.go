@@ -82,6 +82,11 @@ func desiredReplicas(ctx context.Context, c *hark.Cache, k hark.Key, fleet *Flee
 	if err != nil {
 		return 0, err
 	}
+
+	// Hark runs the Fleet again when its Limit changes, so there is no need to retry.
+	if limit.Spec.Replicas < 0 {
+		return 0, hark.Permanent(errors.New("the replicas of the Limit are negative"))
+	}
 	return min(fleet.Spec.Replicas, limit.Spec.Replicas), nil
 }
 

@@ -137,6 +137,23 @@ func TestFleet_obeysALimitWhoseDefinitionComesLate(t *testing.T) {
 	})
 }
 
+func TestFleet_keepsItsPodsWhileItsLimitIsNegative(t *testing.T) {
+	withCluster(t, func(c *cluster) {
+		c.must(c.Register(harktest.Kind{GroupVersionKind: limitKind}))
+		c.set(fleetKind, 3, "")
+		time.Sleep(time.Minute)
+
+		c.set(limitKind, -1, "")
+		time.Sleep(time.Minute)
+		c.wantWrites(3, 0)
+		c.wantLine("the replicas of the Limit are negative")
+
+		c.set(limitKind, 2, "")
+		time.Sleep(time.Second)
+		c.wantWrites(3, 1)
+	})
+}
+
 func TestFleet_runsAgainWhenTheNodeOfAPodChanges(t *testing.T) {
 	withCluster(t, func(c *cluster) {
 		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-1"}}
