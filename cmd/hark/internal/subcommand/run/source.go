@@ -73,7 +73,10 @@ func (c *clusterSource) run(ctx context.Context) error {
 	if err := c.cluster.CheckSelectorIsUsed(watched); err != nil {
 		return err
 	}
-	if err := cmp.Or(c.checkFinalizerPermissions(ctx), c.createElector()); err != nil {
+	if err := c.checkFinalizerPermissions(ctx); err != nil {
+		return err
+	}
+	if err := c.createElector(); err != nil {
 		return err
 	}
 
