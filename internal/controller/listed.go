@@ -20,10 +20,11 @@ import (
 // process begins to lead, when a namespace enters the caches, and for
 // RequeueAll.
 //
-// It takes two passes. enqueueObjects queues the keys that have an object in a
-// primary source. enqueueMappedKeys queues the keys that have none, but to
-// which the object of a secondary source is mapped, such as a deleted owner of
-// a pod.
+// A new leader and RequeueAll take two passes. enqueueObjects queues the keys
+// that have an object in a primary source. enqueueMappedKeys queues the keys
+// that have none, but to which the object of a secondary source is mapped, such
+// as a deleted owner of a pod. For a namespace that enters, scope.go and
+// remap.go do the same with the helpers below.
 
 // listedObject is an object of a primary source.
 type listedObject struct {
@@ -63,6 +64,8 @@ func (c *Controller) enqueueListed(all []listedObject, reason telemetry.Reason) 
 		cause := telemetry.CauseOf(kinds[s], e)
 		cause.Reason = reason
 
+		// The reconcile may read the object through another informer of its kind,
+		// which must not show an older state than this one.
 		k := s.keyOf(e.Key)
 		c.expectInOtherForms(s, e, k)
 		c.enqueueOrDrop(k, cause, ListedOptions(listed.object))
@@ -145,8 +148,9 @@ func (c *Controller) handleListedMappingError(
 ) {
 	switch {
 	case reason == telemetry.ReasonRequeueAll:
-		// A mapping that fails for an event is reported then, and leads to this
-		// call of RequeueAll. Its error is not reported a second time.
+		// A mapping that fails for an event is reported then, and leads to a call of
+		// RequeueAll, in which it most likely fails again. So no error is reported
+		// here, whatever has caused this call.
 	case !isIncompleteNamespace(e.Key.Namespace, err):
 		c.options.OnProblem("mapping failed", err)
 	case reason == telemetry.ReasonScope:

@@ -28,6 +28,8 @@ func (c *Controller) Status() telemetry.Status {
 	}
 	keystatus.AddPool(&s, c.pool.Stats())
 
+	// Count the keys whose own writes keep triggering them, and name the objects
+	// that another writer keeps changing back.
 	s.Looping = len(c.loops.slowed.pruneAndList())
 	s.Fights = c.fights.status()
 
@@ -150,12 +152,12 @@ func (c *Controller) Parked() []workqueue.Attempt[watch.Key] {
 // parked, or that another process works on. See telemetry.Controller.Keys.
 func (c *Controller) Keys(resource string) []telemetry.KeyStatus {
 	var keys []telemetry.KeyStatus
-	listed := map[Key]bool{}
+	seen := map[Key]bool{} // the first state that is added for a key wins
 	add := func(k Key, s telemetry.KeyStatus) {
-		if k.Resource != resource || listed[k] {
+		if k.Resource != resource || seen[k] {
 			return
 		}
-		listed[k] = true
+		seen[k] = true
 		s.Key = k.Key
 		c.observers.describe(k, &s)
 		keys = append(keys, s)

@@ -30,7 +30,7 @@ const contentSecurityPolicy = "default-src 'none'; " +
 	"script-src 'self'; style-src 'self'; img-src 'self'; " +
 	"connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// writeTimeout is how long a client may take to read one document.
+// writeTimeout limits the time in which one document is built and sent.
 const writeTimeout = 30 * time.Second
 
 // extendWriteDeadline gives the client writeTimeout to read the next document.

@@ -36,10 +36,12 @@ type ownWrites struct {
 	missingHubLog sync.Once      // limits logIfHubIsMissing
 	fullLog       rate.Sometimes // limits logFull
 
-	// stalledFor is a time.Duration: how long a callback had been blocked when
-	// the last reader stopped waiting because its context ended. The next reader
-	// counts on from there. Otherwise readers with short deadlines would each
-	// fail before any of them reached maxStall.
+	// stalledFor is a time.Duration: how long readers have waited for blocked
+	// callbacks until their contexts ended. The next reader counts on from there,
+	// because readers with short deadlines would otherwise each fail before any of
+	// them reached maxStall. The sum spans calls on purpose: a reader that holds
+	// the callback's lock releases it after each failed read. It returns to 0 when
+	// a reader gets the write that it has waited for.
 	stalledFor atomic.Int64
 
 	// mu guards the fields below.
@@ -299,8 +301,8 @@ func (o *ownWrites) assume(received receivedObject) {
 // A reader waits for a write, and the write waits for a callback: the transform
 // or an index function. But the callback may need a lock that the reader holds,
 // or may itself be the reader. Such a program works with client-go, so it must
-// not deadlock here. A reader therefore gives up when it has seen the same call
-// running for maxStall.
+// not deadlock here. Readers therefore give up when they have waited for
+// maxStall without seeing a callback return: see ownWrites.stalledFor.
 //
 // A process that is throttled or paused must not be mistaken for a blocked
 // callback. So the reader checks every checkInterval, and counts at most that
@@ -338,8 +340,7 @@ func (o *ownWrites) awaitWrite(ctx context.Context, w *queuedWrite) error {
 		began := time.Now()
 
 		// Note how far the callbacks are, to see after the wait whether one is
-		// stuck. The end of ctx counts as a short interval, and is reported by the
-		// next round.
+		// stuck.
 		transformStep := i.transforming.steps.Load()
 		indexStep := i.indexing.steps.Load()
 
@@ -350,6 +351,7 @@ func (o *ownWrites) awaitWrite(ctx context.Context, w *queuedWrite) error {
 		case <-o.stopped:
 			return nil
 		case <-ctx.Done():
+			// This counts as a short interval, and the next round returns the error.
 		case <-time.After(checkInterval):
 		}
 
@@ -383,8 +385,8 @@ func (o *ownWrites) markAwaited(k watch.Key) (awaited []*queuedWrite) {
 	defer o.mu.Unlock()
 
 	for _, w := range o.queue {
-		isListed := k.Name == "" && (k.Namespace == "" || k.Namespace == w.Key.Namespace)
-		if isListed || k == w.Key {
+		isInList := k.Name == "" && (k.Namespace == "" || k.Namespace == w.Key.Namespace)
+		if isInList || k == w.Key {
 			w.isAwaited = true
 			awaited = append(awaited, w)
 		}

@@ -33,13 +33,15 @@ func (s *Shared) BeginRead(ctx context.Context, r informer.Read) (end func(), er
 	}
 
 	end, err = s.Informer.BeginRead(ctx, r)
-	switch {
-	case err == nil:
+	if err == nil {
 		return end, nil
-	case errors.Is(err, informer.ErrKindMissing):
+	}
+
+	if errors.Is(err, informer.ErrKindMissing) {
 		// Name the kind, because the name of its resource is only a guess.
 		return nil, fmt.Errorf("%s: %w", s.id.kind.GVK.GroupKind(), err)
-	case ctx.Err() != nil:
+	}
+	if ctx.Err() != nil {
 		err = fmt.Errorf("%w: %w", err, context.Cause(ctx))
 	}
 	return nil, fmt.Errorf("%s: %w", s.Source.Kind(), err)
@@ -64,9 +66,9 @@ func (s *Shared) Get(ctx context.Context, r informer.Read) (*wire.Object, error)
 	}
 
 	// The store can never have a key that lacks its namespace or is not watched, so
-	// such a read need not wait for a stale watch or a pending write. It still
-	// waits for the first list, because an optional kind may turn out to be
-	// cluster-scoped, and the key is then valid.
+	// such a read need not wait for a stale watch or a pending write. Before the
+	// first list it still fails with a NotYetError, so that the caller tries again:
+	// an optional kind may turn out to be cluster-scoped, and the key is then valid.
 	lacksNamespace := kind.Namespaced && r.Key.Namespace == ""
 	if lacksNamespace || !s.Source.Covers(r.Key) {
 		r = informer.Read{Key: r.Key, AsIs: true, Partial: true}

@@ -19,17 +19,17 @@ import (
 type Status struct {
 	// Name of the controller, and of its event handlers.
 	Name string
-	// Kind of the objects that it reconciles. It is a guess until the server
-	// has confirmed it.
+	// Kind of the objects that it reconciles. It may be zero until the controller
+	// runs, and is then a guess until the server has confirmed it.
 	Kind kube.Kind
 	// FieldManager is the name under which the controller writes.
 	FieldManager string
 	// Synced is set once the controller has seen all existing objects.
 	Synced bool
 	// Waiting says what keeps the controller from working, or is "". Until Synced
-	// is set, that is a first list or the like. Later it is a kind whose watches
-	// have all stopped following the server, unless the controller is allowed to
-	// work with a stale cache.
+	// is set, that is a first list or the like. Later it is the first list of a kind
+	// that did not hold up the start, or a kind whose watches have all stopped
+	// following the server, unless the controller may work with a stale cache.
 	Waiting string
 
 	// Informers are the informers that the controller uses. Those of the kind
@@ -172,7 +172,8 @@ type KeyStatus struct {
 
 	// Failing is set from a failure until the next success, whatever the State.
 	Failing bool
-	// Tries is the number of reconciles since the last success.
+	// Tries counts the reconciles of the current series of failures, as
+	// workqueue.Attempt.Tries does.
 	Tries int
 	// Error is the text of the last reconcile's error, or "".
 	Error string

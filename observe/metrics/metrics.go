@@ -33,8 +33,9 @@ type Options struct {
 type Collector struct {
 	observer
 
+	// mu guards the fields below.
 	mu          sync.Mutex
-	controllers []*controller
+	controllers []*controller // their names are unique
 
 	// allStopped is set if no controller runs any more. controllers then holds
 	// only the final values of the one that stopped last: see remove.
@@ -125,6 +126,9 @@ func (c *Collector) attach(to telemetry.Controller) telemetry.Hooks {
 			added.failures.observeEnd(r)
 		},
 		Changed: func(change telemetry.Cause) {
+			// This is for controller-runtime, whose predicates can drop a deletion. Under
+			// hark.Manager status has no kind yet, so nothing matches, but there each
+			// deletion is reconciled.
 			if change.Type == watch.EventDeleted && change.Kind.GVK == status.Kind.GVK {
 				added.failures.forgetDeleted(change.Key)
 			}
