@@ -157,7 +157,7 @@ func (r *recorder) keyDocument(k keyEntry) dashapi.Key {
 		// In these states, it is not known whether a run is due, so neither cause
 		// would be reliable.
 	case k.cause != nil && (isDue || !k.cause.WasTried):
-		// A cause is Tried if a failed run had it too, and is then shown as
+		// A cause is WasTried if a failed run had it too, and is then shown as
 		// "retry". Until that retry is due, the next case shows why the failed run
 		// took place.
 		k.Cause = new(r.causeDocument(history.newRunCause(*k.cause, k.Since)))

@@ -149,8 +149,8 @@ func (r *recorder) recordCauses(history *keyHistory, run *finishedRun, ended *te
 			r.lastHandled = run.Ended
 		}
 
-		// A cause is Tried if an earlier, failed run had it too. That run already
-		// shows it, so it is skipped here. But if all causes are Tried, the last
+		// A cause is WasTried if an earlier, failed run had it too. That run already
+		// shows it, so it is skipped here. But if all causes are WasTried, the last
 		// one is kept, and is shown as "retry".
 		isOnlyCause := i == len(ended.Causes)-1 && len(run.causes) == 0
 		if cause.WasTried && !isOnlyCause {

@@ -23,7 +23,7 @@ var (
 
 // Errors and hints for a kubeconfig that is missing or unusable. {looked} lists
 // the places that were searched: see ConfigPlaces. The size in LargeKubeconfig
-// must be that of maxKubeconfig in package connect.
+// must be that of maxFileSize in package connect.
 var (
 	NoKubeconfig = message("no kubeconfig was found: {looked}", "找不到 kubeconfig：{looked}")
 
