@@ -178,7 +178,7 @@ var troubles = map[string]onCall{
 	},
 	"a hundred failing keys": {
 		plant: hundred("fail"), after: time.Minute, firing: []string{"ControllerFailingKeys"},
-		leader: told{alerts: 1, page: []string{"100 keys fail", "dns provider: 503"}, inspect: []string{"100 keys"}},
+		leader: told{alerts: 1, page: []string{"100 keys are failing", "dns provider: 503"}, inspect: []string{"100 keys"}},
 	},
 	"a hundred panics": {
 		plant: hundred("panic"), after: time.Minute, firing: []string{"ControllerFailingKeys"},
