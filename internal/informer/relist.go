@@ -233,8 +233,9 @@ func (w *watcher) storeList(version wire.Version, keepUnlisted bool) {
 
 	skipped, hasForgotten := w.writer.EndList(version, deleted, plans)
 
-	// changes begins with the deletions, because a handler may keep pods by their
-	// IP address, and a new pod may have the address of a deleted one.
+	// Handlers get the deletions first, because one may keep pods by their IP
+	// address, and a new pod may have the address of a deleted one. changes begins
+	// with them, and orderChanges keeps them in front.
 	for _, p := range plans {
 		changes = append(changes, delta.Change{
 			Key:   p.New.Key(),
