@@ -16,7 +16,7 @@ jobs:
         with:
           fetch-depth: 0
       - uses: ./.github/actions/setup
-      - run: .ci/run test api vuln
+      - run: .ci/run test oldest api vuln
         env:
           VULN: required
       - run: '"$(.ci/tool goreleaser)" release --clean --timeout 90m'
