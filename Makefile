@@ -38,8 +38,9 @@ lint: ## gofmt, go mod tidy, and the linters of code, workflows and release
 	"$$(.ci/tool actionlint)"
 	"$$(.ci/tool goreleaser)" check
 
+# The race detector needs cgo, which many Go developers turn off by default.
 race: ## the tests of the library, the tool and controllerruntime, with the race detector
-	$(LESS_GC) $(GO) test -vet=off -race -short -timeout 30m $(PACKAGES) ./controllerruntime/...
+	CGO_ENABLED=1 $(LESS_GC) $(GO) test -vet=off -race -short -timeout 30m $(PACKAGES) ./controllerruntime/...
 
 build: ## bin/hark and bin/kubectl-hark
 	$(GO) build $(BUILD) -o bin/ ./cmd/hark
