@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -105,33 +106,50 @@ func CompareNewestFirst(a, b *wire.Object) int {
 func (c *Controller) enqueueMappedKeys(
 	ctx context.Context, wanted func(Key) bool, reason telemetry.Reason,
 ) {
+	lacksObject := func(k Key) bool { return wanted(k) && c.Object(k) == nil }
 	for _, s := range c.allSources() {
 		if s.Primary || s.Map == nil {
 			continue
 		}
+
+		var firstErr error
+		failures := 0
 		for object := range s.Informer.Store().All() {
 			if ctx.Err() != nil || chans.IsClosed(c.stopping) {
 				return
 			}
-			c.enqueueKeysOf(s, object, reason, func(k Key) bool {
-				return wanted(k) && c.Object(k) == nil
-			})
+
+			// A mapping is not at fault if the namespace of its object is incomplete.
+			// If that namespace is entering the caches, remap repeats the mapping
+			// when it has arrived.
+			err := c.enqueueKeysOf(s, object, reason, lacksObject)
+			if err != nil && !isIncompleteNamespace(object.Key().Namespace, err) {
+				firstErr = cmp.Or(firstErr, err)
+				failures++
+			}
+		}
+
+		// A broken mapping fails for all objects, and does so again in each round of
+		// RequeueAll, so only its first error is reported. No further round is
+		// requested, because every key that has an object is queued already.
+		if failures > 1 {
+			firstErr = fmt.Errorf("%w (and %d more)", firstErr, failures-1)
+		}
+		if firstErr != nil {
+			c.options.OnProblem(mappingFailed, firstErr)
 		}
 	}
 }
 
 // enqueueKeysOf maps an existing object of s, and queues the resulting keys for
-// which wanted returns true as routine work. reason is shown to observers, and
-// also decides what an error of the mapping leads to.
+// which wanted returns true as routine work. reason is shown to observers. It
+// returns the error of the mapping, which may still have returned some keys.
 func (c *Controller) enqueueKeysOf(
 	s *Source, object *wire.Object, reason telemetry.Reason, wanted func(Key) bool,
-) {
+) error {
 	kind := new(s.Selection.Kind())
 	e := InitialEvent(object)
 	keys, err := c.mapEvent(s, kind, e)
-	if err != nil {
-		c.handleListedMappingError(s, e, reason, err)
-	}
 
 	cause := telemetry.CauseOf(kind, e)
 	cause.Reason = reason
@@ -140,28 +158,7 @@ func (c *Controller) enqueueKeysOf(
 			c.enqueueOrDrop(k, cause, routine)
 		}
 	}
-}
-
-// handleListedMappingError handles the error of a mapping in enqueueKeysOf.
-func (c *Controller) handleListedMappingError(
-	s *Source, e informer.Event, reason telemetry.Reason, err error,
-) {
-	switch {
-	case reason == telemetry.ReasonRequeueAll:
-		// A mapping that fails for an event is reported then, and leads to a call of
-		// RequeueAll, in which it most likely fails again. So no error is reported
-		// here, whatever has caused this call.
-	case !isIncompleteNamespace(e.Key.Namespace, err):
-		c.options.OnProblem("mapping failed", err)
-	case reason == telemetry.ReasonScope:
-		// The mapping could not read the namespace of its object. That is not its
-		// fault, but keys may have been missed.
-		c.handleMappingError(s, e, err)
-	default:
-		// This process begins to lead, and the mapping could not read the namespace
-		// of its object. If that namespace is still entering the caches, remap
-		// repeats the mapping when it has arrived.
-	}
+	return err
 }
 
 // InitialEvent returns the event that a new handler gets for an object.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -184,6 +186,66 @@ func TestOptional_isCompleteForTheFirstReconcileAndShowsOwnWrites(t *testing.T) 
 			Delete(t.Context(), "a", metav1.DeleteOptions{}))
 		if _, err := hark.Get[rig.Widget](t.Context(), c.Cache(), rig.KeyA); !apierrors.IsNotFound(err) {
 			t.Errorf("Get after the deletion: %v", err)
+		}
+	})
+}
+
+// The objects of a source that syncs late are first mapped by a round of
+// RequeueAll, so no event reports their errors.
+func TestOptional_logsAMappingThatFailsForALateFirstList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := rig.New(t)
+		for _, name := range []string{"s", "t", "u"} {
+			rig.Must(t, w.Create(t.Context(), rig.Secret("default", name, "a")))
+		}
+		lift := w.Inject(harktest.Fault{Resource: "secrets", Code: http.StatusForbidden})
+
+		var log rig.Starts
+		failing := hark.Watches(func(context.Context, *hark.Cache, *corev1.Secret) ([]hark.Key, error) {
+			return nil, errors.New("no team")
+		})
+		manager := w.ManagerWith(hark.ManagerOptions{Logger: log.Logger()})
+		rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
+			Reconcile: rig.DoNothing,
+			Watches:   []hark.Watch{failing.Optional()},
+		}))
+		rig.Settle(time.Minute)
+
+		lift()
+		rig.Settle(time.Hour)
+
+		// One round follows the sync, and another one the change of availability.
+		lines := log.Logged("no team")
+		if len(lines) == 0 || len(lines) > 2 || !strings.Contains(lines[0], "(and 2 more)") {
+			t.Errorf("logged %q; want one line for each round, which counts all three Secrets", lines)
+		}
+	})
+}
+
+func TestOptional_logsTheMappingOfAClusterScopedObjectThatCannotReadIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := rig.New(t)
+		nodeFor(t, w, "first", "a")
+		w.Inject(harktest.Fault{Resource: "pods", Code: http.StatusForbidden})
+
+		var log rig.Starts
+		reading := hark.Watches(func(ctx context.Context, c *hark.Cache, _ *corev1.Node) ([]hark.Key, error) {
+			return nil, rig.ListPods(ctx, c)
+		})
+		manager := w.ManagerWith(hark.ManagerOptions{Logger: log.Logger()})
+		rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
+			Reconcile: rig.DoNothing,
+			Watches:   []hark.Watch{hark.Reads[corev1.Pod]().Optional(), reading},
+		}))
+		rig.Settle(time.Minute)
+		if len(log.Logged("Node first")) == 0 {
+			t.Error("the mapping has failed at the start, but nothing was logged")
+		}
+
+		nodeFor(t, w, "second", "a")
+		rig.Settle(time.Minute)
+		if len(log.Logged("Node second")) == 0 {
+			t.Error("the mapping has failed for an event, but nothing was logged")
 		}
 	})
 }

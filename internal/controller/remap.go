@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/watch"
@@ -20,6 +21,10 @@ import (
 // to its keys: those in "a" itself, which their store can list, and those
 // elsewhere, such as a Node, which noteReferences has recorded.
 
+// mappingFailed is the first argument of Options.OnProblem if a mapping fails
+// for an object of a store, rather than for an event.
+const mappingFailed = "mapping failed"
+
 // isRemapped reports whether remap runs the mapping of s again when a part
 // opens. That is not needed for a primary source, whose objects are their own
 // keys, nor for one that maps to readers, which read again when they run.
@@ -33,7 +38,7 @@ func (c *Controller) remap(ctx context.Context, s *Source, p Part) {
 	lacksObject := func(k Key) bool { return p.Has(k) && c.Object(k) == nil }
 	for _, objectKey := range s.references.to(p) {
 		if object, exists := s.Informer.Store().Get(objectKey); exists && ctx.Err() == nil {
-			c.enqueueKeysOf(s, object, telemetry.ReasonScope, lacksObject)
+			c.remapObject(s, object, lacksObject)
 		}
 	}
 
@@ -47,8 +52,20 @@ func (c *Controller) remap(ctx context.Context, s *Source, p Part) {
 	isUnqueued := func(k Key) bool { return !p.Has(k) || c.Object(k) == nil }
 	for _, object := range s.Informer.Store().InPart(p.name) {
 		if ctx.Err() == nil {
-			c.enqueueKeysOf(s, object, telemetry.ReasonScope, isUnqueued)
+			c.remapObject(s, object, isUnqueued)
 		}
+	}
+}
+
+// remapObject maps one object for remap, and queues its wanted keys.
+func (c *Controller) remapObject(s *Source, object *wire.Object, wanted func(Key) bool) {
+	switch err := c.enqueueKeysOf(s, object, telemetry.ReasonScope, wanted); {
+	case err == nil:
+	case isIncompleteNamespace(object.Key().Namespace, err):
+		// That is not the mapping's fault, but keys may have been missed.
+		c.handleMappingError(s, InitialEvent(object), err)
+	default:
+		c.options.OnProblem(mappingFailed, err)
 	}
 }
 
@@ -137,6 +154,12 @@ func (c *Controller) canDoWithoutMapping(s *Source, objectKey watch.Key) bool {
 // answer reads of a namespace: it is outside their scope, or they cannot answer
 // yet.
 func isIncompleteNamespace(namespace string, err error) bool {
+	// A cluster-scoped object has no namespace that could be incomplete. In an
+	// error, the empty namespace stands for a whole kind.
+	if namespace == "" {
+		return false
+	}
+
 	if outside, ok := errors.AsType[*informer.OutsideScopeError](err); ok {
 		return outside.Namespace == namespace
 	}
