@@ -10,6 +10,8 @@ import (
 	"github.com/go-logr/logr/funcr"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/watch"
+	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/klog/v2"
 
 	"github.com/gocampus/hark/clientgo"
@@ -36,6 +38,23 @@ func TestInformer_logsThatItIsHarksAndWhetherItShowsWrites(t *testing.T) {
 				strings.Count(text, `"readYourWrites"=`+want))
 		})
 	}
+}
+
+func TestInformer_logsEachEventOfTheWrongType(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := contract.NewWorld(t, contract.Fakes[0], contract.Hark)
+		watcher := watch.NewFake()
+		w.Fake.PrependWatchReactor("*", clienttesting.DefaultWatchReactor(watcher, nil))
+		w.Start()
+
+		for _, event := range []watch.EventType{watch.Added, watch.Modified, watch.Deleted, watch.Bookmark} {
+			watcher.Action(event, &corev1.Secret{})
+			synctest.Wait()
+			if n := contract.Logged.TakeCount("a *v1.Secret instead of"); n != 1 {
+				t.Errorf("%s was logged %d times; want once", event, n)
+			}
+		}
+	})
 }
 
 func TestInformer_logsOnceIfAListerKeepsMostObjectsDecoded(t *testing.T) {

@@ -318,8 +318,7 @@ func (e *decodedEvents) next() (protocol.Event, receivedObject, error) {
 }
 
 // errWrongType marks an event whose object does not have the type or kind of
-// the informer's example. If the event is a change of an object, source.convert
-// logs and skips it. If it is a bookmark, it is passed on without its version.
+// the informer's example. Such an event is logged and skipped.
 var errWrongType = errors.New("the watch has sent another type")
 
 // translate converts an event of client-go. If the object has an unexpected

@@ -126,6 +126,10 @@ func (w *watchStream) Next() (protocol.Event, error) {
 	case event.Type == protocol.EventError:
 		return event, nil
 	case event.Type == protocol.EventBookmark:
+		if received.err != nil {
+			w.source.informer.logger().Error(received.err, "A bookmark cannot be read, so it is skipped",
+				"hint", "check that the ListerWatcher watches the type of the informer")
+		}
 		if event.InitialEventsEnd {
 			w.isListing = false
 		}
