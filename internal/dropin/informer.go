@@ -53,9 +53,11 @@ type SharedIndexInformer struct {
 	mutations    cache.MutationDetector // client-go's check that shared values stay unchanged
 
 	// These flags remember what was logged, so that it is not repeated.
-	isStale       atomic.Bool // the state that logStale has seen last
 	hasLoggedSync atomic.Bool // set by logStatus
 	hasLoggedHot  atomic.Bool // set by logIfMostAreHot
+
+	staleMu  sync.Mutex
+	wasStale bool // the state that logStale has seen last
 
 	// selection is what the informer watches, and is never nil. A ListerWatcher
 	// does not reveal its namespace and selectors, so they are missing until a

@@ -64,11 +64,17 @@ func (i *SharedIndexInformer) logIfMostAreHot() {
 
 // logStale logs when the cache becomes stale, and when it recovers.
 func (i *SharedIndexInformer) logStale() {
+	// Two goroutines may call logStale at once. The status is read under the
+	// lock, or an older one could overwrite a newer one and look like a recovery.
+	i.staleMu.Lock()
 	status := i.Status().Reflector
-	if wasStale := i.isStale.Swap(status.Stale); wasStale == status.Stale {
+	hasChanged := status.Stale != i.wasStale
+	i.wasStale = status.Stale
+	i.staleMu.Unlock()
+
+	if !hasChanged {
 		return
 	}
-
 	if !status.Stale {
 		i.logger().Info("The watch works again, so the cache is no longer stale")
 		return
