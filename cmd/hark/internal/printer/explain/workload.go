@@ -122,8 +122,10 @@ func (e *explanation) describeReplicaCounts(wantPath, countPath string, m text.M
 // describeRollout says that a change of the pod template has started a rollout.
 // It gives the most specific cause: a restart, new images, or any other change.
 func (e *explanation) describeRollout() {
-	// With OnDelete, a new template does not start a rollout.
-	if valueText(e.now, "spec.updateStrategy.type") == "OnDelete" {
+	// A new template starts no rollout while a Deployment is paused, or if the
+	// update strategy is OnDelete.
+	isPaused, _, _ := unstructured.NestedBool(e.now, "spec", "paused")
+	if isPaused || valueText(e.now, "spec.updateStrategy.type") == "OnDelete" {
 		return
 	}
 
