@@ -129,8 +129,9 @@ func (e *explanation) describeRollout() {
 		return
 	}
 
-	// "kubectl rollout restart" only sets an annotation of the template.
-	if restartedAt(e.old) != restartedAt(e.now) {
+	// "kubectl rollout restart" only sets an annotation of the template. It
+	// never removes it, but "kubectl rollout undo" may.
+	if at := restartedAt(e.now); at != "" && at != restartedAt(e.old) {
 		e.consumeChanges("spec.template.metadata")
 		e.addSentence(text.RolloutRestart)
 		return
