@@ -70,8 +70,9 @@ var (
 )
 
 // The counts in a workload's status. {count} is the current number, and
-// {wanted} the desired one. SurplusReady replaces ReplicasReady while a
-// workload scales down, to avoid "3 of 1 replicas".
+// {wanted} the desired one. SurplusUpdated and SurplusReady replace
+// ReplicasUpdated and ReplicasReady while a workload scales down, to avoid
+// "3 of 1 replicas".
 var (
 	ReplicasUpdated = message(
 		"{count} of {wanted} replicas {count:is|are} up to date",
@@ -79,6 +80,9 @@ var (
 	ReplicasReady = message(
 		"{count} of {wanted} replicas {count:is|are} ready",
 		"{wanted} 个副本中有 {count} 个就绪")
+	SurplusUpdated = message(
+		"{count} {count:replica is|replicas are} up to date, {wanted} {wanted:is|are} wanted",
+		"{count} 个副本已更新，需要 {wanted} 个")
 	SurplusReady = message(
 		"{count} {count:replica is|replicas are} ready, {wanted} {wanted:is|are} wanted",
 		"{count} 个副本就绪，需要 {wanted} 个")

@@ -111,10 +111,14 @@ func (e *explanation) describeReplicaCounts(wantPath, countPath string, m text.M
 	}
 
 	// While a workload scales down, "3 of 1 replicas are ready" would make no
-	// sense, so that message is replaced.
-	isScalingDown := count > want || want == 0
-	if m == text.ReplicasReady && isScalingDown {
-		m = text.SurplusReady
+	// sense, so such messages are replaced.
+	if isScalingDown := count > want || want == 0; isScalingDown {
+		switch m {
+		case text.ReplicasUpdated:
+			m = text.SurplusUpdated
+		case text.ReplicasReady:
+			m = text.SurplusReady
+		}
 	}
 	e.addSentence(m, "count", strconv.Itoa(count), "wanted", strconv.Itoa(want))
 }
