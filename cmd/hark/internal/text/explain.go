@@ -102,6 +102,9 @@ var (
 	JobPodsSucceeded = message(
 		"{count} of {wanted} pods succeeded",
 		"需要成功 {wanted} 个 Pod，已成功 {count} 个")
+	JobPodsSucceededNoTotal = message(
+		"{count} {count:pod has|pods have} succeeded",
+		"已有 {count} 个 Pod 成功")
 	JobPodsFailed = message("{count} {count:pod has|pods have} failed", "已有 {count} 个 Pod 失败")
 	JobComplete   = message("the job is complete", "Job 已完成")
 	JobFailed     = message("the job failed: {reason}", "Job 失败：{reason}")

@@ -67,7 +67,13 @@ func (e *explanation) describeDaemonSet() {
 }
 
 func (e *explanation) describeJob() {
-	e.describeReplicaCounts("spec.completions", "status.succeeded", text.JobPodsSucceeded)
+	// A Job without spec.completions runs its pods until their work is done, so
+	// there is no number of successes to reach.
+	succeeded := text.JobPodsSucceeded
+	if valueText(e.now, "spec.completions") == "" {
+		succeeded = text.JobPodsSucceededNoTotal
+	}
+	e.describeReplicaCounts("spec.completions", "status.succeeded", succeeded)
 	e.describeReplicaCounts("spec.completions", "status.failed", text.JobPodsFailed)
 
 	for _, c := range e.changedConditions() {
@@ -103,7 +109,7 @@ func (e *explanation) describeReplicaCounts(wantPath, countPath string, m text.M
 	}
 
 	// The API omits a count of 0, which is also what Atoi returns if it fails. A
-	// missing spec.replicas or spec.completions stands for 1.
+	// missing spec.replicas stands for 1.
 	count, _ := strconv.Atoi(valueText(e.now, countPath))
 	want, err := strconv.Atoi(valueText(e.now, wantPath))
 	if err != nil {
