@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -207,15 +208,14 @@ func (e *explanation) describeOtherFields() {
 }
 
 // fieldsWorthNaming returns the remaining changes that a reader is likely to
-// care about. It leaves out the observed generation, and the fields whose names
-// end in "Time", which are taken for timestamps. Changes of the status mostly
-// follow from others, so they come last, and are left out too if there is a
-// sentence already.
+// care about. It leaves out the observed generation and timestamps. Changes of
+// the status mostly follow from others, so they come last, and are left out too
+// if there is a sentence already.
 func (e *explanation) fieldsWorthNaming() []diff.Change {
 	var fields, statusFields []diff.Change
 	for _, c := range e.changes {
 		switch {
-		case strings.HasSuffix(c.Path, "Time"), isObservedGeneration(c):
+		case isTimestamp(c), isObservedGeneration(c):
 			continue
 		case c.Path == "status" || strings.HasPrefix(c.Path, "status."):
 			statusFields = append(statusFields, c)
@@ -231,6 +231,18 @@ func (e *explanation) fieldsWorthNaming() []diff.Change {
 }
 
 func isObservedGeneration(c diff.Change) bool { return c.Path == "status.observedGeneration" }
+
+// isTimestamp reports whether c changes a timestamp, such as the renewTime of a
+// Lease. The name alone does not tell, because a field such as waitTime may hold
+// a duration.
+func isTimestamp(c diff.Change) bool {
+	isTimeOrUnset := func(value any) bool {
+		s, _ := value.(string)
+		_, err := time.Parse(time.RFC3339, s)
+		return err == nil || value == nil
+	}
+	return strings.HasSuffix(c.Path, "Time") && isTimeOrUnset(c.Old) && isTimeOrUnset(c.New)
+}
 
 // describeField names a changed field, with its values if they are short.
 func (e *explanation) describeField(c diff.Change) {
