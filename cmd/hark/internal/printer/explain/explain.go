@@ -23,12 +23,12 @@ import (
 // diff.Compare for them. The sentences that are specific to the kind come
 // first.
 //
-// There is at least one sentence, except for the kind Event, whose objects have
-// a message of their own.
+// There is at least one sentence, except for the built-in Events, which have a
+// message of their own.
 func Modified(
 	lang text.Lang, group, kind string, old, now map[string]any, changes []diff.Change,
 ) []string {
-	if kind == "Event" {
+	if kind == "Event" && (group == "" || group == "events.k8s.io") {
 		return nil
 	}
 

@@ -225,6 +225,12 @@ func TestModified_describesTheChange(t *testing.T) {
 			"键 a.yaml 的值有变化；键 b 已移除；新增键 c"},
 		{"", "ConfigMap", `{}`, `{"data":{"a":"1"}}`, "key a added", "新增键 a"},
 		{"", "Event", `{"count":1}`, `{"count":2}`, "", ""},
+		{"events.k8s.io", "Event", `{"note":"a"}`, `{"note":"b"}`, "", ""},
+		{"example.com", "Event",
+			`{"spec":{"seats":1}}`,
+			`{"spec":{"seats":2}}`,
+			"spec.seats changed from 1 to 2",
+			"spec.seats 从 1 变为 2"},
 
 		{"", "ConfigMap",
 			`{"metadata":{"labels":{"tier":"x"}}}`,
