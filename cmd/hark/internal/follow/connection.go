@@ -46,7 +46,7 @@ func (r *connectionReporter) update(status reflector.Status) []string {
 	case status.Reason.Type == watch.ErrorBadObject:
 		// Bad objects have their own notice; see stream.reportBadObject.
 		return nil
-	case status.Reason.Type == watch.ErrorExpired && r.kind.GVK.Kind == "Event":
+	case status.Reason.Type == watch.ErrorExpired && isBuiltInEvent(r.kind):
 		// Watches of Events get no bookmarks, so it is normal that a quiet one
 		// expires.
 		return nil
@@ -63,6 +63,13 @@ func (r *connectionReporter) update(status reflector.Status) []string {
 
 	line := r.lang.Say(failureMessages[status.Reason.Type], "kind", r.name(), "reason", why.message)
 	return []string{line, r.lang.Say(text.HintLine, "command", r.hint(status.Reason, why))}
+}
+
+// isBuiltInEvent reports whether kind is the Event of Kubernetes, and not a
+// custom kind of that name.
+func isBuiltInEvent(kind kube.Kind) bool {
+	group := kind.GVK.Group
+	return kind.GVK.Kind == "Event" && (group == "" || group == "events.k8s.io")
 }
 
 // hint returns advice about a failure.

@@ -110,6 +110,17 @@ func TestConnectionReporter_omitsErrorsWithAWorkaround(t *testing.T) {
 	}
 }
 
+func TestConnectionReporter_omitsAnExpiredWatchOnlyForBuiltInEvents(t *testing.T) {
+	expired := failing(reflector.PhaseWaiting, watch.ErrorExpired, "too old")
+	for group, want := range map[string]bool{"": false, "events.k8s.io": false, "example.com": true} {
+		events := kube.Kind{GVK: schema.GroupVersionKind{Group: group, Version: "v1", Kind: "Event"}}
+		got := messages(&connectionReporter{kind: events}, text.English, well, expired)
+		if (len(got) > 0) != want {
+			t.Errorf("group %q: said %q; want a notice: %t", group, got, want)
+		}
+	}
+}
+
 func TestConnectionReporter_namesTheMissingVerbAndTheScope(t *testing.T) {
 	nodes := kube.Kind{GVR: schema.GroupVersionResource{Version: "v1", Resource: "nodes"}}
 	for _, tc := range []struct {
