@@ -141,14 +141,22 @@ func (o *outputReader) cutPartialMark(data []byte) (output, partialMark []byte) 
 }
 
 // flush returns when all output that the program has written so far has been
-// passed on. It returns the cause of ctx if that ends first.
+// passed on. It returns the cause of ctx if that ends first, and must not be
+// called again after that, because its mark may still arrive.
 func (o *outputReader) flush(ctx context.Context) error {
-	if _, err := o.writeEnd.Write(o.mark); err != nil {
-		// The program has ended, which the caller will notice.
-		return nil
-	}
+	// The write blocks while the pipe is full. A deadline cannot interrupt it,
+	// because starting the program has put this end into blocking mode. So it has
+	// its own goroutine, which ends at the latest when the pipe is closed.
+	failed := make(chan struct{})
+	go func() {
+		if _, err := o.writeEnd.Write(o.mark); err != nil {
+			close(failed)
+		}
+	}()
 
 	select {
+	case <-failed:
+		// The program has ended, which the caller will notice.
 	case <-o.marks:
 	case <-o.ended:
 	case <-ctx.Done():

@@ -2,12 +2,14 @@ package hook
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 )
 
 func init() {
@@ -21,6 +23,7 @@ func init() {
 			return "{}"
 		})
 	}
+	roles["flooding"] = func() { fmt.Print(strings.Repeat("a line\n", 1<<18)) }
 }
 
 // labelled is an Output that keeps each line with its object.
@@ -63,6 +66,55 @@ func TestStream_labelsOutputWithItsOwnObject(t *testing.T) {
 	}
 	if len(out.lines) != 400 {
 		t.Errorf("%d lines; want 400", len(out.lines))
+	}
+}
+
+// stalled is an Output that blocks, like a stdout that nobody reads.
+type stalled struct {
+	reached chan struct{} // gets a value when Pass is called; room for one
+	resume  chan struct{} // Pass returns once this is closed
+}
+
+func (s stalled) Pass(*Request, Channel, []byte) {
+	select {
+	case s.reached <- struct{}{}:
+	default:
+	}
+	<-s.resume
+}
+
+func (stalled) Warn(Warning) {}
+
+// The test needs a real program, because a pipe no longer has deadlines once a
+// process has inherited it.
+func TestRoundTrip_timesOutOnAFullOutputPipe(t *testing.T) {
+	out := stalled{reached: make(chan struct{}, 1), resume: make(chan struct{})}
+	flooding := command("flooding")
+	program, err := startResident(flooding, flooding.Env, out)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer program.terminate(time.Second)
+	defer close(out.resume)
+
+	// Give the program time to fill the pipe again after the last read.
+	<-out.reached
+	time.Sleep(100 * time.Millisecond)
+
+	result := make(chan error, 1)
+	ctx := soon(t)
+	go func() {
+		_, err := program.roundTrip(ctx, question("a"), time.Second)
+		result <- err
+	}()
+
+	select {
+	case err := <-result:
+		if !errors.Is(err, errTime) {
+			t.Errorf("error %v; want the cause of the context", err)
+		}
+	case <-time.After(10 * time.Second):
+		t.Error("roundTrip has outlasted its context")
 	}
 }
 
