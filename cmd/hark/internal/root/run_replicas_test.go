@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/runner"
 	"github.com/gocampus/hark/harktest"
 )
 
@@ -309,5 +310,39 @@ func TestRun_saysThatAHandOverHasLeftDeletions(t *testing.T) {
 	if code := r.interrupt(); code != cmdutil.ExitError ||
 		!strings.Contains(r.err.String(), "may not see the change: configmaps/default/fails") {
 		t.Errorf("exit %d; want 1, and the object in:\n%s", code, r.err)
+	}
+}
+
+// The deletions are lost long before the process gives up its Lease.
+func TestRun_doesNotBlameAFullBacklogOnTheFailover(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds to fill the backlog")
+	}
+	if !runner.IsExecutable("sh") {
+		t.Skip("there is no shell")
+	}
+	t.Chdir(t.TempDir())
+	c := newCluster(t, harktest.Options{})
+	c.createConfigMap("first", "1")
+	hark := c.run("configmaps", "--leader-elect", "--grace", "1m", "--",
+		"sh", "-c", "echo begun; until [ -e resume ]; do sleep 0.1; done")
+	hark.prints("| begun\n")
+
+	// While the program hangs, more than the backlog's 64 MiB come and go.
+	for range 80 {
+		object := &corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "default", GenerateName: "large-"},
+			Data:       map[string]string{"a": strings.Repeat("x", 1_000_000)},
+		}
+		c.do(c.Create(t.Context(), object))
+		c.do(c.Delete(t.Context(), object))
+	}
+	hark.says("Not run, and the next process may not see the change")
+	c.do(os.WriteFile("resume", nil, 0o600))
+
+	want := "error: some changes were not handled, and the next leader may not see them\n"
+	code := hark.interrupt()
+	if code != cmdutil.ExitError || !strings.Contains(hark.err.String(), want) {
+		t.Errorf("exit %d; want 1, and %q in:\n%s", code, want, hark.err)
 	}
 }

@@ -108,10 +108,10 @@ var (
 	TryEarlierLeaseLines = message(
 		"see the lines about the Lease above; hark needs get, create and update on leases",
 		"查看上面关于 Lease 的输出；hark 需要 leases 的 get、create 和 update 权限")
-	HandOverFailed = message(
-		"some changes were not handled before this process gave up its Lease",
-		"交接之前有些变化没有处理")
-	TryLongerGrace = message(
-		"fix failing runs, or give a longer --grace; only a finalizer guarantees cleanup",
-		"修好失败的运行，或加大 --grace；只有 finalizer 能保证完成清理")
+	ChangesLost = message(
+		"some changes were not handled, and the next leader may not see them",
+		"有些变化没有处理，下一任 leader 可能看不到它们")
+	TryKeepingUp = message(
+		"fix failing runs, or raise --workers or --grace; only a finalizer guarantees cleanup",
+		"修好失败的运行，或加大 --workers 或 --grace；只有 finalizer 能保证完成清理")
 )

@@ -108,7 +108,9 @@ func (c *clusterSource) CheckSummary(s *engine.Summary) error {
 	case !s.Complete:
 		return c.runner.UndoneError(c.env.Say(text.EndedBeforeListed))
 	case c.elector != nil && (c.runner.LeftChanges() || s.Abandoned > 0):
-		return cmdutil.NewFailure(c.env.Say(text.HandOverFailed), c.env.Say(text.TryLongerGrace), nil)
+		// The message names no cause, because a failover is only one of several.
+		// For example, deletions are also dropped when too many of them wait.
+		return cmdutil.NewFailure(c.env.Say(text.ChangesLost), c.env.Say(text.TryKeepingUp), nil)
 	case c.elector != nil:
 		return c.checkLeasesWereHeld(s.Runs)
 	}
