@@ -49,7 +49,7 @@ func (s *Story) reconcileDeployment(ref Ref) time.Duration {
 	})
 	if i < 0 {
 		if !deployment.Spec.Paused {
-			s.startRollout(ref, deployment, hash, nextRevision(sets))
+			s.startRollout(deployment, hash, nextRevision(sets))
 		}
 		return 0
 	}
@@ -65,21 +65,35 @@ func (s *Story) reconcileDeployment(ref Ref) time.Duration {
 	}
 
 	s.scaleForRollout(newest, old, *deployment.Spec.Replicas)
-	update(s, ref, "status", func(latest *appsv1.Deployment) {
-		setDeploymentStatus(latest, newest, sets)
+	s.updateDeploymentStatus(deployment, func(d *appsv1.Deployment) {
+		setDeploymentStatus(d, newest, sets)
 	})
 	return 0
 }
 
+// updateDeploymentStatus is like update for the status of read, the deployment
+// on which a reconcile has acted. It writes nothing if the spec has changed
+// since, because the status would then claim a generation that no reconcile has
+// seen. That change queues the deployment again.
+func (s *Story) updateDeploymentStatus(
+	read *appsv1.Deployment, change func(*appsv1.Deployment),
+) bool {
+	return update(s, refTo(deploymentResource, read), "status", func(latest *appsv1.Deployment) {
+		if latest.UID == read.UID && latest.Generation == read.Generation {
+			change(latest)
+		}
+	})
+}
+
 // startRollout creates the replica set for a new template. If that fails, it
 // reports the reason in the deployment's status.
-func (s *Story) startRollout(ref Ref, d *appsv1.Deployment, hash string, revision int) {
+func (s *Story) startRollout(d *appsv1.Deployment, hash string, revision int) {
 	name := replicaSetName(d.Name, hash)
 	err := s.createReplicaSet(d, name, hash, revision)
 	s.recordWrite(err)
 	if err != nil {
 		message := fmt.Sprintf("Failed to create new replica set %q: %v", name, err)
-		s.reportDeploymentFailure(ref, message)
+		s.reportDeploymentFailure(d, message)
 	}
 }
 
@@ -252,16 +266,15 @@ const reasonCreateError = "ReplicaSetCreateError"
 // reportDeploymentFailure writes the reason of a failure to the deployment's
 // status and to an Event. A retry that fails in the same way is not reported
 // again.
-func (s *Story) reportDeploymentFailure(ref Ref, message string) {
-	d := getObject[appsv1.Deployment](s, ref)
+func (s *Story) reportDeploymentFailure(d *appsv1.Deployment, message string) {
 	isReported := func(c appsv1.DeploymentCondition) bool {
 		return c.Reason == reasonCreateError && c.Message == message
 	}
-	if d == nil || slices.ContainsFunc(d.Status.Conditions, isReported) {
+	if slices.ContainsFunc(d.Status.Conditions, isReported) {
 		return
 	}
 
-	updated := update(s, ref, "status", func(failed *appsv1.Deployment) {
+	updated := s.updateDeploymentStatus(d, func(failed *appsv1.Deployment) {
 		setDeploymentCondition(&failed.Status, appsv1.DeploymentCondition{
 			Type:    appsv1.DeploymentProgressing,
 			Status:  corev1.ConditionFalse,
