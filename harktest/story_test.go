@@ -220,6 +220,51 @@ func TestStory_scalesAndRollsOutADeployment(t *testing.T) {
 	})
 }
 
+func TestStory_scalesAPausedDeploymentWithoutARollout(t *testing.T) {
+	withStory(t, harktest.StoryOptions{}, func(t *testing.T, s *harktest.Server) {
+		d := deployment("web", 1)
+		d.Spec.Paused = true
+		create(t, s, d)
+
+		step := func(what string, paused bool, replicas int32, image, wantPods, wantStatus string) {
+			t.Helper()
+			mustChange(t, s, d, func() {
+				d.Spec.Paused = paused
+				d.Spec.Replicas = &replicas
+				d.Spec.Template.Spec.Containers[0].Image = image
+			})
+			settle()
+
+			pods := describeAll(t, s, func(p *corev1.Pod) string { return p.Spec.Containers[0].Image })
+			diff(t, what+": pods", pods, wantPods)
+			diff(t, what+": status", describeAll(t, s, rolloutStatus), wantStatus)
+		}
+
+		const paused = " observed=true Unknown DeploymentPaused"
+		const complete = " observed=true True NewReplicaSetAvailable"
+		step("created", true, 1, "v1", "", "ready=0 updated=0"+paused)
+		step("resumed", false, 1, "v1", "v1", "ready=1 updated=1"+complete)
+		step("scaled", true, 2, "v1", "v1 v1", "ready=2 updated=2"+paused)
+		step("changed and scaled", true, 3, "v2", "v1 v1 v1", "ready=3 updated=0"+paused)
+		step("resumed again", false, 2, "v2", "v2 v2", "ready=2 updated=2"+complete)
+		step("rolled back", true, 2, "v1", "v2 v2", "ready=2 updated=0"+paused)
+		step("scaled to zero", true, 0, "v1", "", "ready=0 updated=0"+paused)
+		step("scaled from zero", true, 1, "v1", "v1", "ready=1 updated=1"+paused)
+	})
+}
+
+// rolloutStatus describes the status of a deployment, with its condition Progressing.
+func rolloutStatus(d *appsv1.Deployment) string {
+	line := fmt.Sprintf("ready=%d updated=%d observed=%t",
+		d.Status.ReadyReplicas, d.Status.UpdatedReplicas, d.Status.ObservedGeneration == d.Generation)
+	for _, c := range d.Status.Conditions {
+		if c.Type == appsv1.DeploymentProgressing {
+			line += fmt.Sprintf(" %s %s", c.Status, c.Reason)
+		}
+	}
+	return line
+}
+
 func TestStory_deletesOwnedObjectsWithTheirOwners(t *testing.T) {
 	for policy, want := range map[metav1.DeletionPropagation]int{
 		metav1.DeletePropagationBackground: 0,

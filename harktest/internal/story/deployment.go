@@ -44,19 +44,21 @@ func (s *Story) reconcileDeployment(ref Ref) time.Duration {
 	// Find the set of the current template, which is called the newest below. If
 	// there is none, the template needs a rollout, unless rollouts are paused.
 	hash := templateHash(&deployment.Spec.Template)
-	i := slices.IndexFunc(sets, func(set *appsv1.ReplicaSet) bool {
-		return set.Labels[appsv1.DefaultDeploymentUniqueLabelKey] == hash
-	})
-	if i < 0 {
-		if !deployment.Spec.Paused {
-			s.startRollout(deployment, hash, nextRevision(sets))
+	var newest *appsv1.ReplicaSet
+	var old []*appsv1.ReplicaSet
+	for _, set := range sets {
+		if newest == nil && set.Labels[appsv1.DefaultDeploymentUniqueLabelKey] == hash {
+			newest = set
+		} else {
+			old = append(old, set)
 		}
+	}
+	if newest == nil && !deployment.Spec.Paused {
+		s.startRollout(deployment, hash, nextRevision(sets))
 		return 0
 	}
 
-	newest := sets[i]
-	old := slices.Delete(slices.Clone(sets), i, i+1)
-	if next := nextRevision(old); revisionOf(newest) < next {
+	if next := nextRevision(old); newest != nil && revisionOf(newest) < next {
 		// A rollback reuses an old set, which now gets the highest revision.
 		update(s, refTo(replicaSetResource, newest), "", func(set *appsv1.ReplicaSet) {
 			metav1.SetMetaDataAnnotation(&set.ObjectMeta, revisionAnnotation, strconv.Itoa(next))
@@ -64,7 +66,11 @@ func (s *Story) reconcileDeployment(ref Ref) time.Duration {
 		return 0
 	}
 
-	s.scaleForRollout(newest, old, *deployment.Spec.Replicas)
+	if deployment.Spec.Paused {
+		s.scalePaused(sets, *deployment.Spec.Replicas)
+	} else {
+		s.scaleForRollout(newest, old, *deployment.Spec.Replicas)
+	}
 	s.updateDeploymentStatus(deployment, func(d *appsv1.Deployment) {
 		setDeploymentStatus(d, newest, sets)
 	})
@@ -110,6 +116,28 @@ func (s *Story) scaleForRollout(newest *appsv1.ReplicaSet, old []*appsv1.Replica
 		missing -= keep
 		s.scaleReplicaSet(set, keep)
 	}
+}
+
+// scalePaused scales a paused deployment, whose sets are ordered by revision.
+// The replicas go to the largest set, and not to that of the current template,
+// because that would start a rollout. Among equals, the highest revision wins.
+//
+// A rollout that began before the pause still ends, because its set has all
+// replicas from the start. The real controller, too, empties the old sets of a
+// paused deployment once the new one is complete.
+func (s *Story) scalePaused(sets []*appsv1.ReplicaSet, want int32) {
+	if len(sets) == 0 {
+		return
+	}
+
+	largest := 0
+	for i, set := range sets {
+		if *set.Spec.Replicas >= *sets[largest].Spec.Replicas {
+			largest = i
+		}
+	}
+	others := slices.Delete(slices.Clone(sets), largest, largest+1)
+	s.scaleForRollout(sets[largest], others, want)
 }
 
 func (s *Story) scaleReplicaSet(set *appsv1.ReplicaSet, replicas int32) {
@@ -210,14 +238,19 @@ func (s *Story) createReplicaSet(d *appsv1.Deployment, name, hash string, revisi
 }
 
 // setDeploymentStatus sets the revision and the status of a deployment from its
-// replica sets, which include newest. A ready pod counts as available at once.
+// replica sets, which include newest. newest is nil if the deployment is paused
+// and its template has no set. A ready pod counts as available at once.
 func setDeploymentStatus(
 	d *appsv1.Deployment, newest *appsv1.ReplicaSet, sets []*appsv1.ReplicaSet,
 ) {
-	revision := strconv.Itoa(revisionOf(newest))
-	metav1.SetMetaDataAnnotation(&d.ObjectMeta, revisionAnnotation, revision)
-
 	status := &d.Status
+	status.UpdatedReplicas = 0
+	if newest != nil {
+		revision := strconv.Itoa(revisionOf(newest))
+		metav1.SetMetaDataAnnotation(&d.ObjectMeta, revisionAnnotation, revision)
+		status.UpdatedReplicas = newest.Status.Replicas
+	}
+
 	status.Replicas = 0
 	status.ReadyReplicas = 0
 	for _, set := range sets {
@@ -225,7 +258,6 @@ func setDeploymentStatus(
 		status.ReadyReplicas += set.Status.ReadyReplicas
 	}
 	status.AvailableReplicas = status.ReadyReplicas
-	status.UpdatedReplicas = newest.Status.Replicas
 	status.UnavailableReplicas = max(0, *d.Spec.Replicas-status.AvailableReplicas)
 	status.ObservedGeneration = d.Generation
 
@@ -250,9 +282,13 @@ func setRolloutConditions(d *appsv1.Deployment, newest *appsv1.ReplicaSet) {
 	if want := *d.Spec.Replicas; d.Status.AvailableReplicas >= want {
 		available.Status = corev1.ConditionTrue
 		available.Reason = "MinimumReplicasAvailable"
-		if newest.Status.ReadyReplicas == want {
+		if newest != nil && newest.Status.ReadyReplicas == want {
 			progressing.Reason = "NewReplicaSetAvailable"
 		}
+	}
+	if d.Spec.Paused {
+		progressing.Status = corev1.ConditionUnknown
+		progressing.Reason = "DeploymentPaused"
 	}
 
 	setDeploymentCondition(&d.Status, available)
