@@ -136,6 +136,7 @@ func (s *Service) removeServedKinds(name string) error {
 		return nil
 	}
 	delete(s.definitions, name)
+	s.dropFieldManagers(old.kinds)
 	return s.kinds.Replace(old.kinds, nil)
 }
 

@@ -116,8 +116,8 @@ func (s *Service) fieldManagerFor(t Target) (*fieldManager, error) {
 	return get()
 }
 
-// dropFieldManagers removes the field managers of old, the kinds that a change
-// of their CRD is about to replace.
+// dropFieldManagers removes the field managers of old, the kinds of a CRD that
+// are about to be replaced or removed.
 func (s *Service) dropFieldManagers(old []*kind.Kind) {
 	s.managersMu.Lock()
 	defer s.managersMu.Unlock()
