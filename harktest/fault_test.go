@@ -492,3 +492,18 @@ func TestRestart_breaksConnectionsAndMayForget(t *testing.T) {
 		}
 	})
 }
+
+func TestFault_namesTheObjectInAConflictOfACreate(t *testing.T) {
+	s := harktest.Start(t)
+	create(t, s, configMap("default", "a", nil))
+
+	for name, contentType := range encodings {
+		maps := clientset(t, s, contentType).CoreV1().ConfigMaps("default")
+		_, genuine := maps.Create(ctx, configMap("default", "a", nil), metav1.CreateOptions{})
+
+		s.Inject(harktest.Fault{Verb: "create", Code: http.StatusConflict, Times: 1})
+		_, injected := maps.Create(ctx, configMap("default", "a", nil), metav1.CreateOptions{})
+		diff(t, "the error in "+name, injected, genuine)
+	}
+	diff(t, "faults met", s.FaultsMet(), len(encodings))
+}

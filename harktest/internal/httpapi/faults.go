@@ -44,6 +44,10 @@ func (h *Handler) serveWithFaults(w http.ResponseWriter, r *http.Request, info R
 			}
 		}
 
+		if f.needsNameFromBody() {
+			f.info.Name = h.nameInBody(w, r, info)
+		}
+
 		// A watch may deliver some events before it falls silent or sends an ERROR
 		// event, so watchWriter.applyInterruptFault handles those two faults.
 		status := f.status()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
@@ -44,6 +45,34 @@ func (f *appliedFault) status() *metav1.Status {
 	return status
 }
 
+// needsNameFromBody reports whether the fault answers with AlreadyExists. That
+// error names the new object, which the URL of a create does not. Other errors
+// stay without the name, because a real server reports most of them before it
+// reads the body.
+func (f *appliedFault) needsNameFromBody() bool {
+	answersConflict := f.Code == http.StatusConflict && f.Status == nil && !f.EventError
+	return answersConflict && f.info.Verb == "create" && f.info.Name == ""
+}
+
+// nameInBody consumes the body of a create, and returns the name of the object
+// in it. It returns "" if the body cannot be decoded, because the injected error
+// takes precedence over that one.
+func (h *Handler) nameInBody(w http.ResponseWriter, r *http.Request, info RequestInfo) string {
+	k := h.service.ServedKind(info.GVR())
+	if k == nil {
+		return ""
+	}
+	obj, err := h.readObject(w, r, k)
+	if err != nil {
+		return ""
+	}
+	m, err := meta.Accessor(obj)
+	if err != nil {
+		return ""
+	}
+	return m.GetName()
+}
+
 // defaultFaultCode is the code of an injected error for which the test has not
 // chosen one.
 const defaultFaultCode = http.StatusInternalServerError
@@ -71,11 +100,10 @@ func setRetryAfter(status *metav1.Status, delay time.Duration) {
 // typicalError returns an error with the given code, and with the reason that a
 // real server usually gives for that code.
 //
-// The message is only an approximation, because it is built from the method and
-// the URL alone. For example, the URL of a create does not contain the name of
-// the new object, so the error for 409 has an empty name. The error for 410
-// always has the wording for a list, even on a watch. A test that depends on
-// the text can set the fault's Message.
+// The message is only an approximation, because the request is not carried out.
+// For example, the error for 409 has an empty name if the new object has only a
+// generateName. The error for 410 always has the wording for a list, even on a
+// watch. A test that depends on the text can set the fault's Message.
 func (i RequestInfo) typicalError(code int) *apierrors.StatusError {
 	const noRetryAfter = 0 // appliedFault.status sets the delay, for any code
 	resource := schema.GroupResource{Group: i.Group, Resource: i.Resource}
