@@ -3,7 +3,9 @@ package harktest_test
 import (
 	"fmt"
 	"net/http"
+	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -40,6 +42,30 @@ func TestNew_rejectsInvalidOptions(t *testing.T) {
 	}); err == nil || !strings.Contains(err.Error(), "Nodes is -1") {
 		t.Errorf("RunStory with -1 nodes = %v; want an error that names Nodes", err)
 	}
+}
+
+// fatalRecorder records the message of a fatal error, instead of failing the test.
+type fatalRecorder struct {
+	testing.TB
+	message string
+}
+
+func (r *fatalRecorder) Fatalf(format string, args ...any) { r.Fatal(fmt.Sprintf(format, args...)) }
+
+func (r *fatalRecorder) Fatal(args ...any) {
+	r.message = fmt.Sprint(args...)
+	runtime.Goexit()
+}
+
+func TestStartWith_failsWithTheErrorOfNew(t *testing.T) {
+	invalid := harktest.Options{History: -1}
+	_, err := harktest.New(invalid)
+
+	recorder := &fatalRecorder{TB: t}
+	var wg sync.WaitGroup
+	wg.Go(func() { harktest.StartWith(recorder, invalid) })
+	wg.Wait()
+	diff(t, "the message", recorder.message, err.Error())
 }
 
 func TestStartVersion_mayBeHigh(t *testing.T) {

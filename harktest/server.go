@@ -162,7 +162,7 @@ func StartWith(t testing.TB, o Options) *Server {
 	t.Helper()
 	s, err := New(o)
 	if err != nil {
-		t.Fatalf("harktest: %v", err)
+		t.Fatal(err)
 	}
 
 	// Cleanups run in reverse order, so the server is still up during the wait.
