@@ -100,11 +100,15 @@ func isNotReadyTaint(taint corev1.Taint) bool {
 }
 
 // hostIP returns the address of the node with the given index. The first node
-// has 172.18.0.2. With Options.IsUnroutable it has 203.0.113.2, in a network
-// that is reserved for documentation (RFC 5737).
+// has 172.18.0.2, in a /16 network. With Options.IsUnroutable it has
+// 203.0.113.2, in a /24 network that is reserved for documentation (RFC 5737).
+// After the last address of the network, hostIP starts over.
 func (s *Story) hostIP(index int) string {
+	// No node gets the address of the network, of its gateway, or for broadcasts.
+	const reserved = 3
 	if s.options.IsUnroutable {
-		return fmt.Sprintf("203.0.113.%d", index+2)
+		return fmt.Sprintf("203.0.113.%d", index%(1<<8-reserved)+2)
 	}
-	return fmt.Sprintf("172.18.0.%d", index+2)
+	host := index%(1<<16-reserved) + 2
+	return fmt.Sprintf("172.18.%d.%d", host>>8, host&0xff)
 }
