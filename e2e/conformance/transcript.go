@@ -156,7 +156,7 @@ func (a *answer) field(path []string) (string, error) {
 			value = x[key]
 		case []any:
 			var i int
-			if _, err := fmt.Sscan(key, &i); err != nil || i >= len(x) {
+			if _, err := fmt.Sscan(key, &i); err != nil || i < 0 || i >= len(x) {
 				return "", fmt.Errorf("no item %s in a list of %d", key, len(x))
 			}
 			value = x[i]
