@@ -49,7 +49,7 @@ func (s *Story) reconcileBudget(ref Ref) time.Duration {
 	}
 
 	update(s, ref, "status", func(latest *policyv1.PodDisruptionBudget) {
-		setBudgetStatus(latest, pods, desired)
+		setBudgetStatus(&latest.Status, budget.Generation, pods, desired)
 	})
 	return 0
 }
@@ -136,9 +136,11 @@ func desiredHealthy(budget *policyv1.PodDisruptionBudget, expected int) (int32, 
 }
 
 // setBudgetStatus sets the status of a budget that needs desired healthy pods.
-func setBudgetStatus(budget *policyv1.PodDisruptionBudget, pods budgetPods, desired int32) {
-	status := &budget.Status
-	status.ObservedGeneration = budget.Generation
+// generation is that of the spec from which desired was computed.
+func setBudgetStatus(
+	status *policyv1.PodDisruptionBudgetStatus, generation int64, pods budgetPods, desired int32,
+) {
+	status.ObservedGeneration = generation
 	status.DisruptedPods = pods.disrupted
 	status.ExpectedPods = pods.expected
 	status.CurrentHealthy = pods.healthy
@@ -149,7 +151,7 @@ func setBudgetStatus(budget *policyv1.PodDisruptionBudget, pods budgetPods, desi
 		Type:               policyv1.DisruptionAllowedCondition,
 		Status:             metav1.ConditionTrue,
 		Reason:             policyv1.SufficientPodsReason,
-		ObservedGeneration: budget.Generation,
+		ObservedGeneration: generation,
 	}
 	if pods.healthy <= desired {
 		allowed.Status = metav1.ConditionFalse

@@ -14,6 +14,26 @@ import (
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
+// newHookedStory returns a Story that is not running. Its server calls
+// beforeStore in each write.
+func newHookedStory(t *testing.T, beforeStore func(next, old runtime.Object)) *Story {
+	t.Helper()
+	store := mvcc.New[*object.Version](mvcc.Options{Start: 1, History: 100})
+	api := service.New(kind.NewRegistry(), store, service.Options{BeforeStore: beforeStore})
+	if err := api.CreateNamespaces("default"); err != nil {
+		t.Fatal(err)
+	}
+	return New(api, Options{})
+}
+
+// webPods returns the selector and the pod template of a workload.
+func webPods() (*metav1.LabelSelector, corev1.PodTemplateSpec) {
+	var template corev1.PodTemplateSpec
+	template.Labels = map[string]string{"app": "web"}
+	template.Spec.Containers = []corev1.Container{{Name: "main", Image: "v1"}}
+	return &metav1.LabelSelector{MatchLabels: template.Labels}, template
+}
+
 func TestReconcileDeployment_doesNotObserveAConcurrentChange(t *testing.T) {
 	for name, duringWrite := range map[string]func(next *appsv1.ReplicaSet) (interrupt bool){
 		"while it scales": func(next *appsv1.ReplicaSet) bool { return *next.Spec.Replicas == 2 },
@@ -23,11 +43,8 @@ func TestReconcileDeployment_doesNotObserveAConcurrentChange(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			labels := map[string]string{"app": "web"}
 			d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"}}
-			d.Spec.Selector = &metav1.LabelSelector{MatchLabels: labels}
-			d.Spec.Template.Labels = labels
-			d.Spec.Template.Spec.Containers = []corev1.Container{{Name: "main", Image: "v1"}}
+			d.Spec.Selector, d.Spec.Template = webPods()
 			ref := refTo(deploymentResource, d)
 
 			// The hook changes the image in the middle of a reconcile, which has read
@@ -41,12 +58,7 @@ func TestReconcileDeployment_doesNotObserveAConcurrentChange(t *testing.T) {
 					})
 				}
 			}
-			store := mvcc.New[*object.Version](mvcc.Options{Start: 1, History: 100})
-			api := service.New(kind.NewRegistry(), store, service.Options{BeforeStore: hook})
-			if err := api.CreateNamespaces("default"); err != nil {
-				t.Fatal(err)
-			}
-			s = New(api, Options{})
+			s = newHookedStory(t, hook)
 			if err := s.cluster.Create(ref, d); err != nil {
 				t.Fatal(err)
 			}

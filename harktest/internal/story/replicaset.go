@@ -32,7 +32,7 @@ func (s *Story) reconcileReplicaSet(ref Ref) time.Duration {
 
 	// These are the counts from before the scaling. Each created or deleted pod
 	// queues the set again, which corrects them.
-	s.updateReplicaSetStatus(ref, int32(len(pods)), countReady(pods))
+	s.updateReplicaSetStatus(ref, set.Generation, int32(len(pods)), countReady(pods))
 	return 0
 }
 
@@ -88,13 +88,14 @@ func (s *Story) scalePods(set *appsv1.ReplicaSet, pods []*corev1.Pod) {
 }
 
 // updateReplicaSetStatus writes the counts of a set. A ready pod counts as
-// available at once.
-func (s *Story) updateReplicaSetStatus(ref Ref, replicas, ready int32) {
+// available at once. generation is the one that the reconcile has read, because
+// the spec may have changed since.
+func (s *Story) updateReplicaSetStatus(ref Ref, generation int64, replicas, ready int32) {
 	update(s, ref, "status", func(set *appsv1.ReplicaSet) {
 		set.Status.Replicas = replicas
 		set.Status.FullyLabeledReplicas = replicas
 		set.Status.ReadyReplicas = ready
 		set.Status.AvailableReplicas = ready
-		set.Status.ObservedGeneration = set.Generation
+		set.Status.ObservedGeneration = generation
 	})
 }
