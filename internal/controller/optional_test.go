@@ -247,6 +247,9 @@ func TestOptional_logsTheMappingOfAClusterScopedObjectThatCannotReadIt(t *testin
 		if len(log.Logged("Node second")) == 0 {
 			t.Error("the mapping has failed for an event, but nothing was logged")
 		}
+		if blaming := log.Logged("fix the function"); len(blaming) > 0 {
+			t.Errorf("logged %q, although a permission is missing", blaming)
+		}
 	})
 }
 

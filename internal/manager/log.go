@@ -108,13 +108,17 @@ func (c *Controller) logBypass(key controller.Key) {
 func setLogHooks(o *controller.Options, log func() *slog.Logger) {
 	o.OnProblem = func(what string, err error) {
 		var hint string
-		switch what {
-		case controller.RequestsFail:
+		switch {
+		case what == controller.RequestsFail:
 			hint = "check the API server; the request is retried"
-		case controller.WriteMissed:
+		case what == controller.WriteMissed:
 			hint = "check the load of the API server, and the permission to list"
+
+		// The core's other problems are all failures of a mapping function.
+		case errors.Is(err, watch.ErrNotSynced):
+			hint = "the function of hark.Watches has read a cache that is not ready; " +
+				"check the API server, and the permissions for that kind"
 		default:
-			// The core's other problems are all failures of a mapping function.
 			hint = "fix the function of hark.Watches; if a change affects nothing, return no keys instead of an error"
 		}
 		log().Warn(what, "error", err, "hint", hint)
