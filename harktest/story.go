@@ -71,8 +71,8 @@ func (o StoryOptions) validate() error {
 // with their owners, and deleted namespaces are emptied.
 //
 // A paused Deployment still scales, but starts no rollout. A rollout that began
-// before the pause runs to its end, because the new ReplicaSet gets all its
-// replicas at once.
+// before the pause normally runs to its end, because the new ReplicaSet gets all
+// its replicas at once.
 //
 // A StatefulSet gets its pods and their PersistentVolumeClaims, and adopts
 // orphaned pods. It follows its podManagementPolicy, its updateStrategy and its

@@ -80,15 +80,19 @@ func (s *Story) reconcileDeployment(ref Ref) time.Duration {
 // updateDeploymentStatus is like update for the status of read, the deployment
 // on which a reconcile has acted. It writes nothing if the spec has changed
 // since, because the status would then claim a generation that no reconcile has
-// seen. That change queues the deployment again.
+// seen. That change queues the deployment again. The result is true if the
+// status now has the change.
 func (s *Story) updateDeploymentStatus(
 	read *appsv1.Deployment, change func(*appsv1.Deployment),
 ) bool {
-	return update(s, refTo(deploymentResource, read), "status", func(latest *appsv1.Deployment) {
-		if latest.UID == read.UID && latest.Generation == read.Generation {
+	isCurrent := false
+	ok := update(s, refTo(deploymentResource, read), "status", func(latest *appsv1.Deployment) {
+		isCurrent = latest.UID == read.UID && latest.Generation == read.Generation
+		if isCurrent {
 			change(latest)
 		}
 	})
+	return ok && isCurrent
 }
 
 // startRollout creates the replica set for a new template. If that fails, it
@@ -124,7 +128,9 @@ func (s *Story) scaleForRollout(newest *appsv1.ReplicaSet, old []*appsv1.Replica
 //
 // A rollout that began before the pause still ends, because its set has all
 // replicas from the start. The real controller, too, empties the old sets of a
-// paused deployment once the new one is complete.
+// paused deployment once the new one is complete. But if an old set has yet to
+// be scaled down to that size, it is the largest, and keeps the replicas until
+// the deployment is resumed.
 func (s *Story) scalePaused(sets []*appsv1.ReplicaSet, want int32) {
 	if len(sets) == 0 {
 		return
