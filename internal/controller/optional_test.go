@@ -152,10 +152,11 @@ func TestOptional_tellsAForbiddenKindFromAMissingOne(t *testing.T) {
 		rig.Settle(longestBackoff)
 		seen.Want(t, "unknown")
 
+		// The list queues all keys a moment before the cache stops being stale. A
+		// reconcile that reads in between gets "not yet" once more, and is repeated.
 		grant()
 		rig.Settle(time.Minute)
-		seen.DropRepeats() // the key has waited for the kind, and all keys run when it comes
-		seen.Want(t, "size 1")
+		seen.WantLast(t, "size 1")
 
 		w.Inject(harktest.Fault{Resource: "widgetry", Code: 403})
 		w.CloseWatches()
