@@ -15,7 +15,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/dynamic"
@@ -27,8 +26,8 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/kube"
@@ -201,40 +200,48 @@ func (c *client) awaitSync(ctx context.Context, synced <-chan struct{}) {
 	}
 }
 
-func runClientGo(ctx context.Context, c *client) error {
-	return runInformer(ctx, c, func(source *cache.ListWatch) cache.SharedInformer {
-		return cache.NewSharedInformer(source, c.world.kind.example, 0)
-	})
-}
+func runClientGo(ctx context.Context, c *client) error { return runInformer(ctx, c, false) }
 
-// runDropIn runs the same program with the informer that clientgo.Use and harkctrl make.
+// runDropIn runs the same program, ported to clientgo.
 func runDropIn(ctx context.Context, c *client) error {
-	c.config, _ = dropin.WrapConfig(c.config)
-	return runInformer(ctx, c, func(source *cache.ListWatch) cache.SharedInformer {
-		return dropin.New(dropin.Direct{ListerWatcherWithContext: source}, c.world.kind.example, 0, nil)
-	})
+	c.config = clientgo.WrapConfig(c.config)
+	return runInformer(ctx, c, true)
 }
 
-func runInformer(ctx context.Context, c *client, newInformer func(*cache.ListWatch) cache.SharedInformer) error {
+// newInformer returns Hark's or client-go's informer for the objects of a client.
+func newInformer[L runtime.Object](
+	objects clientgo.Client[L], example runtime.Object, usesHark bool,
+) cache.SharedInformer {
+	if usesHark {
+		return clientgo.NewSharedIndexInformer(clientgo.ListWatch(objects, nil), example, 0, nil)
+	}
+	return cache.NewSharedInformer(&cache.ListWatch{
+		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
+			return objects.List(ctx, o)
+		},
+		WatchFuncWithContext: objects.Watch,
+	}, example, 0)
+}
+
+func runInformer(ctx context.Context, c *client, usesHark bool) error {
 	w := c.world
 	clients := kubernetes.NewForConfigOrDie(c.config)
 	resource := resourceOf(w.kind.gvk)
-	source := cache.NewListWatchFromClient(clients.CoreV1().RESTClient(), resource.Resource, w.namespace, fields.Everything())
-	if resource.Group != "" {
-		custom := dynamic.NewForConfigOrDie(c.config).Resource(resource).Namespace(w.namespace)
-		source = &cache.ListWatch{
-			ListWithContextFunc:  func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return custom.List(ctx, o) },
-			WatchFuncWithContext: custom.Watch,
-		}
+
+	var informer cache.SharedInformer
+	switch example := w.kind.example.(type) {
+	case *corev1.ConfigMap:
+		informer = newInformer(clients.CoreV1().ConfigMaps(w.namespace), example, usesHark)
+	case *corev1.Event:
+		informer = newInformer(clients.CoreV1().Events(w.namespace), example, usesHark)
+	case *metav1.PartialObjectMetadata:
+		objects := metadata.NewForConfigOrDie(c.config).Resource(resource).Namespace(w.namespace)
+		informer = newInformer(objects, example, usesHark)
+	default:
+		objects := dynamic.NewForConfigOrDie(c.config).Resource(resource).Namespace(w.namespace)
+		informer = newInformer(objects, example, usesHark)
 	}
-	if _, ok := w.kind.example.(*metav1.PartialObjectMetadata); ok {
-		only := metadata.NewForConfigOrDie(c.config).Resource(resource).Namespace(w.namespace)
-		source = &cache.ListWatch{
-			ListWithContextFunc:  func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return only.List(ctx, o) },
-			WatchFuncWithContext: only.Watch,
-		}
-	}
-	informer := newInformer(source)
+
 	handler, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
 		AddFunc:    c.put,
 		UpdateFunc: func(_, object any) { c.put(object) },

@@ -62,6 +62,18 @@ type situation struct {
 	play   func(*world)     // runs when they are synced; nil makes a few changes
 }
 
+// withDropIn returns copies of situations in which the drop-in informer takes
+// the place of the Controller.
+func withDropIn(rows ...situation) []situation {
+	var copies []situation
+	for _, s := range rows {
+		s.name = "drop-in: " + s.name
+		s.dropIn = true
+		copies = append(copies, s)
+	}
+	return copies
+}
+
 // world is a running situation.
 type world struct {
 	situation

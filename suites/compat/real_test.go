@@ -18,22 +18,13 @@ import (
 
 // TestReal has three stages. The situations of a stage run at once, because they mostly wait.
 func TestReal(t *testing.T) {
-	var servers []*server
-	for _, folder := range filepath.SplitList(os.Getenv("HARK_COMPAT_SERVERS")) {
-		servers = append(servers, startCluster(t, folder))
-	}
-	if len(servers) == 0 {
-		t.Skip("needs real servers: run make compat")
-	}
+	servers := startServers(t)
 	oldest, newest := servers[0], servers[len(servers)-1]
 	t.Run("steady", func(t *testing.T) {
 		for _, s := range servers {
 			s.run(t, serverRows()...)
 		}
 		newest.run(t, credentialRows(newest)...)
-		if testing.Short() {
-			return
-		}
 		for _, s := range servers {
 			s.run(t, idleRows(s)...)
 		}
@@ -50,6 +41,36 @@ func TestReal(t *testing.T) {
 			oldest.run(t, replacement("upgrade to "+servers[1].version+" under a running watch", oldest, servers[1].folder))
 		}
 	})
+}
+
+// TestDropIn runs client-go's program with the informer of clientgo, on real servers.
+func TestDropIn(t *testing.T) {
+	servers := startServers(t)
+	t.Run("steady", func(t *testing.T) {
+		for _, s := range servers {
+			s.run(t, withDropIn(serverRows()...)...)
+		}
+	})
+	t.Run("restart", func(t *testing.T) {
+		for _, s := range servers {
+			s.run(t, withDropIn(replacement("restart", s, s.folder))...)
+		}
+	})
+}
+
+// startServers starts the servers of HARK_COMPAT_SERVERS. Without any, or with
+// -short, it skips the test.
+func startServers(t *testing.T) []*server {
+	folders := filepath.SplitList(os.Getenv("HARK_COMPAT_SERVERS"))
+	if len(folders) == 0 || testing.Short() {
+		t.Skip("needs kube-apiserver and etcd: run make compat")
+	}
+
+	var servers []*server
+	for _, folder := range folders {
+		servers = append(servers, startCluster(t, folder))
+	}
+	return servers
 }
 
 func (s *server) run(t *testing.T, rows ...situation) {

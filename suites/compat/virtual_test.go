@@ -23,11 +23,7 @@ import (
 func TestVirtual(t *testing.T) {
 	rows := slices.Concat(reflectorRows, pagerRows, aggregatedRows, transportRows, discoveryRows)
 	if !testing.Short() {
-		for _, s := range slices.Clone(rows) {
-			s.name = "drop-in: " + s.name
-			s.dropIn = true
-			rows = append(rows, s)
-		}
+		rows = append(rows, withDropIn(rows...)...)
 	}
 	for _, s := range slices.Concat(rows, electorRows) {
 		t.Run(s.name, func(t *testing.T) {
