@@ -15,8 +15,8 @@ BUILD    := -trimpath -tags grpcnotrace -ldflags "-s -w"
 LESS_GC  := GOGC=400 GOMEMLIMIT=1GiB
 TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 
-.PHONY: help test test-all lint race build parity simulate oracle oracle-real soak fuzz mutants conformance cache-suite example-envtest checkers \
-	controllers compat browser oldest recipes cross vuln bench bench-replicas images snapshot
+.PHONY: help test test-all lint race race-rest build parity simulate oracle oracle-real soak fuzz mutants conformance cache-suite example-envtest checkers \
+	clientgo-real controllers compat browser oldest recipes cross vuln bench bench-replicas images snapshot
 
 help:
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 17
@@ -38,9 +38,18 @@ lint: ## gofmt, go mod tidy, and the linters of code, workflows and release
 	"$$(.ci/tool actionlint)"
 	"$$(.ci/tool goreleaser)" check
 
+# The concurrent parts of the library and the tool. That leaves out the test server, the suites, lessons and examples,
+# and the tool's whole commands.
+CONCURRENT := . ./clientgo ./informer ./kube/... ./observe/... ./replicas ./workqueue ./internal/... ./controllerruntime/harkctrl/... \
+	$(addprefix ./cmd/hark/internal/,engine follow hook process)
 # The race detector needs cgo, which many Go developers turn off by default.
-race: ## the tests of the library, the tool and controllerruntime, with the race detector
-	CGO_ENABLED=1 $(LESS_GC) $(GO) test -vet=off -race -short -timeout 30m $(PACKAGES) ./controllerruntime/...
+TEST_RACE  := CGO_ENABLED=1 $(LESS_GC) $(GO) test -vet=off -race -short -timeout 30m
+
+race: ## the tests of the concurrent packages, with the race detector
+	$(TEST_RACE) $(CONCURRENT)
+
+race-rest: ## the same for the other packages of make test
+	$(TEST_RACE) $(filter-out $(shell $(GO) list $(CONCURRENT)),$(shell $(GO) list $(PACKAGES) ./controllerruntime/...))
 
 build: ## bin/hark and bin/kubectl-hark
 	$(GO) build $(BUILD) -o bin/ ./cmd/hark
@@ -81,6 +90,10 @@ mutants: ## plant bugs, and show which tests catch them; BUGS="NAME ..." for som
 conformance: ## harktest beside a real API server, which is built when it is first needed
 	cd e2e/conformance && $(GO) test -vet=off -count=1 -timeout 60m ./...
 
+clientgo-real: ## clientgo beside client-go, on a real API server
+	assets="$$(cd e2e/cluster && $(GO) run ./cmd/hark-cluster build)" && HARK_COMPAT_SERVERS="$$assets" \
+		$(GO) test -vet=off -count=1 -v -parallel 100 ./suites/compat -run TestDropIn
+
 cache-suite: ## controller-runtime's cache tests with harkctrl.NewCache, on a real API server
 	GO="$(GO)" KUBEBUILDER_ASSETS="$$(cd e2e/cluster && $(GO) run ./cmd/hark-cluster build)" controllerruntime/upstream.sh
 
@@ -111,7 +124,7 @@ recipes: ## follow docs/start/install.md and the tutorial outside the clone
 cross: ## compile for all supported systems
 	@for target in $(TARGETS); do \
 		echo "build $$target"; \
-		GOOS=$${target%/*} GOARCH=$${target#*/} CGO_ENABLED=0 $(LESS_GC) $(GO) build -gcflags='all=-N -l -dwarf=false' $(PACKAGES) || exit 1; \
+		GOOS=$${target%/*} GOARCH=$${target#*/} CGO_ENABLED=0 $(LESS_GC) $(GO) build $(PACKAGES) || exit 1; \
 	done
 
 vuln: ## known vulnerabilities in the dependencies

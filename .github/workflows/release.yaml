@@ -3,12 +3,18 @@ on:
   push:
     tags: ["v*"]
 permissions:
-  contents: write
-  packages: write
-  id-token: write # for the provenance
-  attestations: write
+  contents: read
 jobs:
+  checks:
+    uses: ./.github/workflows/stages.yaml
+    with: {group: release, minutes: 90}
   release:
+    needs: checks
+    permissions:
+      contents: write
+      packages: write
+      id-token: write # for the provenance
+      attestations: write
     runs-on: ubuntu-latest
     timeout-minutes: 120
     steps:
@@ -16,9 +22,6 @@ jobs:
         with:
           fetch-depth: 0
       - uses: ./.github/actions/setup
-      - run: .ci/run test oldest api vuln
-        env:
-          VULN: required
       - run: '"$(.ci/tool goreleaser)" release --clean --timeout 90m'
         env:
           GITHUB_TOKEN: ${{ secrets.GITHUB_TOKEN }}
