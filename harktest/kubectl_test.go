@@ -11,27 +11,14 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/testenv"
 )
 
 const kubectlTimeout = time.Minute
 
-// program returns the path of a program. Without it the test is skipped, but fails in CI.
-func program(t *testing.T, name string) string {
-	t.Helper()
-	path, err := exec.LookPath(name)
-	switch {
-	case err == nil:
-	case os.Getenv("CI") == "true":
-		t.Fatalf("no %s in PATH, which this test needs: %v", name, err)
-	default:
-		t.Skipf("no %s in PATH, which this test needs", name)
-	}
-	return path
-}
-
 // One kubectl watches, and others create and delete a pod.
 func TestStory_showsTheLifeOfAPodToKubectl(t *testing.T) {
-	kubectl := program(t, "kubectl")
+	testenv.NeedsPrograms(t, "kubectl")
 	s := harktest.StartWith(t, harktest.Options{Story: &harktest.StoryOptions{}})
 	other := pod("default", "other")
 	other.Spec.NodeName = "elsewhere" // the story ignores pods with a node
@@ -46,7 +33,7 @@ func TestStory_showsTheLifeOfAPodToKubectl(t *testing.T) {
 	c, cancel := context.WithTimeout(t.Context(), kubectlTimeout)
 	defer cancel()
 	command := func(arguments ...string) *exec.Cmd {
-		cmd := exec.CommandContext(c, kubectl, append([]string{"--kubeconfig", config}, arguments...)...)
+		cmd := exec.CommandContext(c, "kubectl", append([]string{"--kubeconfig", config}, arguments...)...)
 		cmd.Env = append(os.Environ(), "HOME="+dir)
 		return cmd
 	}

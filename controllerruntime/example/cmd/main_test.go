@@ -93,11 +93,12 @@ func TestOperator(t *testing.T) {
 // startOperator starts an API server with the manifests of config, and runs the operator with the permissions of config/rbac.
 // It returns an administrator's client.
 func startOperator(t *testing.T) (client.Client, options) {
-	if os.Getenv("KUBEBUILDER_ASSETS") == "" {
+	if os.Getenv("KUBEBUILDER_ASSETS") == "" || testing.Short() {
 		t.Skip("needs kube-apiserver and etcd: run make example-envtest, or set KUBEBUILDER_ASSETS to their directory")
 	}
 	ctrl.SetLogger(klog.Background())
 	env := &envtest.Environment{
+		UseExistingCluster:    new(false), // whatever USE_EXISTING_CLUSTER says
 		CRDDirectoryPaths:     []string{"../config/crd"},
 		ErrorIfCRDPathMissing: true,
 		WebhookInstallOptions: envtest.WebhookInstallOptions{Paths: []string{"../config/webhook"}},

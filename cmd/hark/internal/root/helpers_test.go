@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"net/http"
 	"os"
-	"os/exec"
 	"testing"
 )
 
@@ -36,20 +35,4 @@ func get(t *testing.T, url string) int {
 	}
 	_ = answer.Body.Close()
 	return answer.StatusCode
-}
-
-// needs skips the test if one of the programs is not installed. In CI, a
-// missing kubectl fails the test instead.
-func needs(t *testing.T, programs ...string) {
-	t.Helper()
-	for _, program := range programs {
-		_, err := exec.LookPath(program)
-		switch {
-		case err == nil:
-		case program == "kubectl" && os.Getenv("CI") == "true":
-			t.Fatalf("no kubectl in PATH: %v", err)
-		default:
-			t.Skipf("no %s in PATH", program)
-		}
-	}
 }

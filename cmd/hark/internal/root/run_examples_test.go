@@ -14,6 +14,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/testenv"
 )
 
 // example returns the path of a file in examples/.
@@ -53,7 +54,7 @@ func (c *cluster) keepsVersions(objects ...*corev1.Namespace) (check func()) {
 }
 
 func TestBashExample_labelsOnlyTenantsWithoutATeam(t *testing.T) {
-	needs(t, "bash", "jq", "kubectl")
+	testenv.NeedsPrograms(t, "bash", "jq", "kubectl")
 	c := newCluster(t, harktest.Options{TrackManagedFields: true})
 	shop, blog := tenant("shop"), tenant("blog")
 	shop.Annotations = map[string]string{"team": "no label"}
@@ -97,7 +98,7 @@ func TestBashExample_labelsOnlyTenantsWithoutATeam(t *testing.T) {
 }
 
 func TestBashExample_ignoresAnotherObjectOfTheSameName(t *testing.T) {
-	needs(t, "bash", "jq", "kubectl")
+	testenv.NeedsPrograms(t, "bash", "jq", "kubectl")
 	c := newCluster(t, harktest.Options{})
 	shop := tenant("shop")
 	c.do(c.Create(t.Context(), shop))
@@ -138,7 +139,7 @@ func TestBashExample_hasAtMostSixLines(t *testing.T) {
 }
 
 func TestPythonExample_answersAStream(t *testing.T) {
-	needs(t, "python3")
+	testenv.NeedsPrograms(t, "python3")
 	c := newCluster(t, harktest.Options{})
 	good, bad := web(), web()
 	bad.Name, bad.Spec.Template.Spec.Containers[0].Image = "bad", "registry.example.com:5000/nginx"
@@ -162,7 +163,7 @@ func TestPythonExample_answersAStream(t *testing.T) {
 }
 
 func TestPythonExample_explainsOtherFlags(t *testing.T) {
-	needs(t, "python3")
+	testenv.NeedsPrograms(t, "python3")
 	c := newCluster(t, harktest.Options{})
 	c.do(c.Create(t.Context(), web()))
 	c.createPod("web")

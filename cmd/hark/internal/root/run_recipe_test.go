@@ -9,13 +9,14 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/testenv"
 )
 
 // labelRecipe returns the arguments of "hark run" in the command with which the
 // reference labels Deployments, as a shell would pass them.
 func labelRecipe(t *testing.T) []string {
 	t.Helper()
-	needs(t, "sh", "kubectl")
+	testenv.NeedsPrograms(t, "sh", "kubectl")
 
 	command := regexp.MustCompile(`(?m)^    hark run (.*'\s*kubectl label [^']*')$`)
 	match := command.FindStringSubmatch(read(t, "../../../../docs/cli/run.md"))

@@ -15,8 +15,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
-	"github.com/gocampus/hark/cmd/hark/internal/runner"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/testenv"
 )
 
 func TestRun_handsOverToTheProcessThatStandsBy(t *testing.T) {
@@ -318,9 +318,7 @@ func TestRun_doesNotBlameAFullBacklogOnTheFailover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes seconds to fill the backlog")
 	}
-	if !runner.IsExecutable("sh") {
-		t.Skip("there is no shell")
-	}
+	testenv.NeedsPrograms(t, "sh")
 	t.Chdir(t.TempDir())
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("first", "1")

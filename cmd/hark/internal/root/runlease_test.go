@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gocampus/hark/cmd/hark/internal/runner"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/testenv"
 )
 
 func TestLease_survivesOtherArgumentsWithAWarning(t *testing.T) {
@@ -26,9 +26,7 @@ func TestLease_survivesOtherArgumentsWithAWarning(t *testing.T) {
 }
 
 func TestLease_differsBetweenScripts(t *testing.T) {
-	if !runner.IsExecutable("sh") {
-		t.Skip("there is no shell")
-	}
+	testenv.NeedsPrograms(t, "sh")
 	c := newCluster(t, harktest.Options{})
 	for _, args := range [][]string{{"a.sh"}, {"b.sh"}, {"-c", "echo a"}, {"-c", "echo b"}} {
 		hark := c.run(append([]string{"configmaps", "--leader-elect", "--", "sh"}, args...)...)
