@@ -14,6 +14,8 @@ BUILD    := -trimpath -tags grpcnotrace -ldflags "-s -w"
 # Compiler, linker and tests collect their garbage less often, which saves CPU. The limit keeps each of them small.
 LESS_GC  := GOGC=400 GOMEMLIMIT=1GiB
 TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
+# The directory with kube-apiserver and etcd for the tests of the drop-ins. By default, the newest ones are built.
+CONTROL_PLANE ?= $$(cd e2e/cluster && $(GO) run ./cmd/hark-cluster build)
 
 .PHONY: help test test-all lint race race-rest build parity simulate oracle oracle-real soak fuzz mutants conformance cache-suite example-envtest checkers \
 	clientgo-real controllers compat browser oldest recipes cross vuln bench bench-replicas images snapshot
@@ -68,7 +70,7 @@ oracle: ## harkctrl's reads and events against the server's history; SEEDS=1000,
 	HARK_SEED=$(SEED) $(LESS_GC) $(GO) test -vet=off -count=1 -timeout 60m ./controllerruntime/harkctrl -run 'TheOracle$$' -args -seeds $(SEEDS)
 
 oracle-real: ## the same for 20 seeds on a real API server
-	assets="$$(cd e2e/cluster && $(GO) run ./cmd/hark-cluster build)" && KUBEBUILDER_ASSETS="$$assets" HARK_SEED=$(SEED) \
+	assets="$(CONTROL_PLANE)" && KUBEBUILDER_ASSETS="$$assets" HARK_SEED=$(SEED) \
 		$(GO) test -vet=off -count=1 -timeout 20m -parallel 20 ./controllerruntime/harkctrl -run TheOracleOnARealServer
 
 soak: ## informers under random faults; SOAK=10m
@@ -91,14 +93,14 @@ conformance: ## harktest beside a real API server, which is built when it is fir
 	cd e2e/conformance && $(GO) test -vet=off -count=1 -timeout 60m ./...
 
 clientgo-real: ## clientgo beside client-go, on a real API server
-	assets="$$(cd e2e/cluster && $(GO) run ./cmd/hark-cluster build)" && HARK_COMPAT_SERVERS="$$assets" \
+	assets="$(CONTROL_PLANE)" && HARK_COMPAT_SERVERS="$$assets" \
 		$(GO) test -vet=off -count=1 -v -parallel 100 ./suites/compat -run TestDropIn
 
 cache-suite: ## controller-runtime's cache tests with harkctrl.NewCache, on a real API server
-	GO="$(GO)" KUBEBUILDER_ASSETS="$$(cd e2e/cluster && $(GO) run ./cmd/hark-cluster build)" controllerruntime/upstream.sh
+	GO="$(GO)" KUBEBUILDER_ASSETS="$(CONTROL_PLANE)" controllerruntime/upstream.sh
 
 example-envtest: ## controllerruntime/example on a real API server
-	assets="$$(cd e2e/cluster && $(GO) run ./cmd/hark-cluster build)" && KUBEBUILDER_ASSETS="$$assets" $(GO) test -vet=off -count=1 ./controllerruntime/example/cmd
+	assets="$(CONTROL_PLANE)" && KUBEBUILDER_ASSETS="$$assets" $(GO) test -vet=off -count=1 ./controllerruntime/example/cmd
 
 checkers: ## random faults on a real API server; DURATION=5m, RUN=History|Soak|Shards, SEED=42
 	cd e2e/checkers && HARK_SEED=$(SEED) $(GO) test -vet=off -count=1 -v -timeout 0 -run '$(RUN)' . -args -duration $(DURATION)
