@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 
 	"k8s.io/client-go/rest"
@@ -12,10 +13,16 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// Config returns a client configuration without client-side rate limits. Each call
-// returns a new one, which the caller may change.
+// Config returns a client configuration without client-side rate limits. It
+// ignores HTTP_PROXY and HTTPS_PROXY. Each call returns a new one, which the
+// caller may change.
 func (s *Server) Config() *rest.Config {
-	c := &rest.Config{Host: s.URL(), BearerToken: s.options.Token, QPS: noRateLimit}
+	c := &rest.Config{
+		Host:        s.URL(),
+		BearerToken: s.options.Token,
+		QPS:         noRateLimit,
+		Proxy:       http.ProxyURL(nil),
+	}
 	if s.tls != nil {
 		c.CAData = s.tls.authority
 	}

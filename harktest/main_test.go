@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 
@@ -19,7 +20,14 @@ import (
 	"github.com/gocampus/hark/harktest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+// All tests run with a proxy that does not work, because a client of the server
+// must not use it. A single test cannot set one: net/http reads the environment
+// only once.
+func TestMain(m *testing.M) {
+	os.Setenv("HTTP_PROXY", "socks5://127.0.0.1:9")
+	os.Setenv("HTTPS_PROXY", "socks5://127.0.0.1:9")
+	goleak.VerifyTestMain(m)
+}
 
 const mergePatch = "application/merge-patch+json"
 
