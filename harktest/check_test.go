@@ -466,6 +466,7 @@ func TestCheck_allowsACounterToMissAVersion(t *testing.T) {
 }
 
 func TestCheck_allowsAFinalizerToMakeItsHelperAgain(t *testing.T) {
+	randtest.SkipIfShort(t)
 	for name, c := range map[string]struct {
 		helper metav1.ObjectMeta
 		alarms []string
@@ -545,6 +546,7 @@ func wantNote(t *testing.T, r harktest.Report, text string) {
 }
 
 func TestCheck_injectsFaultsIntoEachWriteOfANewField(t *testing.T) {
+	randtest.SkipIfShort(t)
 	s := living(func(j job) error {
 		if _, err := j.api.Secrets("default").Get(j.ctx, "done", metav1.GetOptions{}); !apierrors.IsNotFound(err) {
 			return err
@@ -696,6 +698,7 @@ func TestCheck_stopsALoopOfCreations(t *testing.T) {
 }
 
 func TestCheck_findsAHandlerThatTakesNoTombstone(t *testing.T) {
+	randtest.SkipIfShort(t)
 	source := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "source"}}
 	s := harktest.Scenario{
 		Setup: func(s *harktest.Server) error {
@@ -767,6 +770,7 @@ func TestCheck_allowsAnyOfSeveralSiblingsToBeDeleted(t *testing.T) {
 }
 
 func TestCheck_tellsOthersFromTheUser(t *testing.T) {
+	randtest.SkipIfShort(t)
 	s := living(bothOrNothing)
 	s.Accept = []string{"*"}
 	s.Others = func(ctx context.Context, s *harktest.Server) {
@@ -831,6 +835,7 @@ func TestCheck_reportsALateWatchFromTheStepThatItHarms(t *testing.T) {
 }
 
 func TestCheck_takesNothingRandomForADifference(t *testing.T) {
+	randtest.SkipIfShort(t)
 	report := harktest.Check(t, living(func(j job) error {
 		all, err := j.api.Secrets("default").List(j.ctx, metav1.ListOptions{})
 		if err != nil {
@@ -885,6 +890,7 @@ func TestCheck_losesTheResponseForARandomNameWithALateWatch(t *testing.T) {
 }
 
 func TestCheck_countsRandomKeysOutside(t *testing.T) {
+	randtest.SkipIfShort(t)
 	type role struct {
 		Name string `json:"name"`
 	}
@@ -992,6 +998,7 @@ func TestCheck_allowsAChildThatTheUserDeletesEarlyToBeMadeAgain(t *testing.T) {
 }
 
 func TestCheck_letsTheControllerSeeEachJobRunning(t *testing.T) {
+	randtest.SkipIfShort(t)
 	s := living(nil)
 	s.Steps = s.Steps[:1]
 	s.Controller = func(ctx context.Context, config *rest.Config) error {
@@ -1077,6 +1084,7 @@ func withConditions(set func(conditions *[]metav1.Condition, hasFailed bool)) ha
 }
 
 func TestCheck_takesAConditionThatHasEndedForNone(t *testing.T) {
+	randtest.SkipIfShort(t)
 	for name, c := range map[string]struct {
 		onFailure, afterwards metav1.ConditionStatus
 		alarms                int

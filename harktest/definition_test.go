@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 const (
@@ -264,7 +265,7 @@ func TestDefinition_servesObjectsWhileItChanges(t *testing.T) {
 		}
 	})
 
-	for i := range 300 {
+	for i := range randtest.Scaled(300) {
 		mustCode(t, s, 200, http.MethodPatch, crdPath+"/things.x.example",
 			fmt.Sprintf(`{"spec":{"names":{"shortNames":["s%d"]}}}`, i), "Content-Type", mergePatch)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 // wait is a case in which a client waits for a server.
@@ -151,6 +152,7 @@ func everyWait(t *testing.T, test func(t *testing.T, w wait, http2 bool, body, e
 }
 
 func TestServer_endsEveryWaitWithItsConnection(t *testing.T) {
+	randtest.SkipIfShort(t)
 	for name, options := range map[string]harktest.Options{"plain": {}, "TLS": {TLS: true}} {
 		t.Run(name, func(t *testing.T) {
 			everyWait(t, func(t *testing.T, w wait, http2 bool, body, end string) {

@@ -16,12 +16,13 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 // The server does not validate built-in kinds. So its defaults, subresources, tables and story
 // must work with any object. A panic fails the request or ends the test.
 func FuzzServer_handlesInvalidObjects(f *testing.F) {
-	for seed := range uint64(4) {
+	for seed := range randtest.Scaled(uint64(4)) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, seed uint64) {

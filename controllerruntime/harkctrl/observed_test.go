@@ -22,6 +22,7 @@ import (
 
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/observe/dash"
 )
 
@@ -196,6 +197,7 @@ func TestWrapper_showsWhatHasChanged(t *testing.T) {
 // Each reconcile writes a timestamp. Without a filter, that write triggers the
 // next reconcile, which is a loop. With one, only RequeueAfter does.
 func TestWrapper_showsALoopOfManyObjectsButNoPolling(t *testing.T) {
+	randtest.SkipIfShort(t)
 	for filter, want := range map[predicate.Predicate][]string{
 		&predicate.Funcs{}:                 {"code:changing", "more:99,field:data.seen", "attention:[]"},
 		&predicate.LabelChangedPredicate{}: {"!code:changing"},

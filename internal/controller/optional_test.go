@@ -19,6 +19,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
@@ -255,6 +256,7 @@ func TestOptional_logsTheMappingOfAClusterScopedObjectThatCannotReadIt(t *testin
 }
 
 func TestOptional_keepsNoReplicaFromItsTerm(t *testing.T) {
+	randtest.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))

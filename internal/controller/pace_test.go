@@ -14,6 +14,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
@@ -106,6 +107,7 @@ func TestHotLoop_isSlowedAndNamedOnce(t *testing.T) {
 }
 
 func TestPace_slowsNoHonestWork(t *testing.T) {
+	randtest.SkipIfShort(t)
 	const steps, stepTime = 500, 10 * time.Millisecond
 	number := func(m *corev1.ConfigMap, name string) int {
 		n, _ := strconv.Atoi(m.Data[name])

@@ -385,7 +385,7 @@ func TestReplicas_runTheOwnerOfAnOwnedObject(t *testing.T) {
 // Nobody waits for Run. If the server closed first, Run would try to release
 // its Lease after the bubble's clock has stopped.
 func TestReplicas_endBeforeTheServerOfATest(t *testing.T) {
-	for range 20 {
+	for range randtest.Scaled(20) {
 		synctest.Test(t, func(t *testing.T) {
 			client, err := kube.New(
 				harktest.StartWith(t, harktest.Options{InMemory: true}).Config(), kube.Options{})

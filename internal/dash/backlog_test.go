@@ -17,6 +17,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/internal/dash"
 	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
@@ -224,6 +225,7 @@ func TestDashboard_blamesNoLoopThatHasStoppedRunning(t *testing.T) {
 }
 
 func TestDashboard_namesALoopOfManyObjectsAsOneNotice(t *testing.T) {
+	randtest.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{})
 		for i := range 100 {

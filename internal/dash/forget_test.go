@@ -14,6 +14,7 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
@@ -45,6 +46,7 @@ func (c *churning) Object(k watch.Key) (*wire.Object, bool) {
 }
 
 func TestDashboard_needsMemoryOnlyForLivingObjects(t *testing.T) {
+	randtest.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		before := heapBytes()
 		d, c := New(Options{}), &churning{}

@@ -103,11 +103,11 @@ func findPackageDir() string {
 	return dir
 }
 
-// SkipIfShort skips a test under -short. Use it for tests that take seconds of
-// CPU and cannot be Scaled. "make test-all" runs them.
+// SkipIfShort skips a test under -short. Use it for tests that take seconds
+// and cannot be Scaled. "make test-all" runs them.
 func SkipIfShort(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("takes seconds of CPU")
+		t.Skip("takes seconds; make test-all runs it")
 	}
 }

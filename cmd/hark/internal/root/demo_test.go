@@ -192,6 +192,7 @@ func kubeconfigOf(t *testing.T, hark *live) string {
 }
 
 func TestDemo_mergesABurstOfChanges(t *testing.T) {
+	randtest.SkipIfShort(t)
 	hark := start(t, nil, "hark", "demo")
 	hark.prints("Its last run read change")
 

@@ -13,6 +13,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 func init() { roles["optional"] = printOptional }
@@ -58,7 +59,7 @@ func gadgetDefinition(scope, version string) *unstructured.Unstructured {
 }
 
 func TestRelatedOptional_followsATypeThatComesAndGoes(t *testing.T) {
-	for _, tc := range []struct{ relation, scope, flags string }{
+	cases := []struct{ relation, scope, flags string }{
 		{"namespace", "Namespaced", "-n shop"},
 		{"namespace", "Namespaced", selectWeb},
 		{"all", "Namespaced", selectWeb},
@@ -66,7 +67,8 @@ func TestRelatedOptional_followsATypeThatComesAndGoes(t *testing.T) {
 		{"namespace", "Namespaced", "-A --shards 2 --divide-cache"},
 		{"all", "Cluster", "-n default,shop"},
 		{"all", "Cluster", selectWeb},
-	} {
+	}
+	for _, tc := range cases[:randtest.Scaled(len(cases))] {
 		t.Run(fmt.Sprint(tc), func(t *testing.T) {
 			c := newCluster(t, harktest.Options{})
 			c.createTenant("shop", "web")

@@ -18,6 +18,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 // programVariable selects the role of the programs that a separate hark process runs.
@@ -190,6 +191,7 @@ func TestRun_killsProgramsAndTheirChildrenAtASecondInterrupt(t *testing.T) {
 }
 
 func TestRun_waitsForTheKillOfItsProgramsAndReleasesTheLease(t *testing.T) {
+	randtest.SkipIfShort(t)
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("a", "1")
 	hark := c.separate("ignoresTerm", "--leader-elect", "--grace", "1ms")

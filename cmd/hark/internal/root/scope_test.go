@@ -15,6 +15,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 const selectWeb = "--namespace-selector=team=web"
@@ -312,6 +313,7 @@ func TestNamespaceSelector_rejectsWhatCannotWork(t *testing.T) {
 }
 
 func TestDivideCache_keepsOnlyTheNamespacesOfItsShards(t *testing.T) {
+	randtest.SkipIfShort(t)
 	for _, selection := range []string{"-A", selectWeb} {
 		t.Run(selection, func(t *testing.T) {
 			c := newCluster(t, harktest.Options{})

@@ -22,6 +22,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/connect"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -327,6 +328,7 @@ func TestWatch_reportsAndSkipsAnInvalidObject(t *testing.T) {
 }
 
 func TestFor_endsWithExitCode0(t *testing.T) {
+	randtest.SkipIfShort(t)
 	c := newCluster(t, harktest.Options{})
 	hark := c.watch("pods", "--for", "3s")
 	if code := hark.exit(); code != cmdutil.ExitDone {

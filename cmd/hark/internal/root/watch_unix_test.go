@@ -15,6 +15,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/connect"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -40,6 +41,7 @@ func TestWatch_escapesControlCharactersInYAML(t *testing.T) {
 }
 
 func TestWithTimeout_waitsForACredentialPlugin(t *testing.T) {
+	randtest.SkipIfShort(t)
 	config := harktest.StartWith(t, harktest.Options{Token: "secret"}).Config()
 	config.BearerToken = ""
 

@@ -22,6 +22,10 @@ import (
 )
 
 func TestReconcile_survivesFaults(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs the operator once for each fault")
+	}
+
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "account"}}
 	pool := &examplev1.Pool{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "mail"},

@@ -35,6 +35,7 @@ import (
 
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 // compareWithStock plays a history on both caches, and fails unless their users
@@ -272,7 +273,7 @@ func TestCache_equalsStockInHardHistories(t *testing.T) {
 	}
 
 	for name, h := range histories {
-		for _, m := range modes {
+		for _, m := range modesToTest() {
 			t.Run(fmt.Sprint(name, m), func(t *testing.T) { compareWithStock(t, m, h.options, h.play) })
 		}
 	}
@@ -283,7 +284,7 @@ var seeds = flag.Int("seeds", 432, "random histories to compare with the stock c
 
 func TestCache_equalsStockInRandomHistories(t *testing.T) {
 	options := []cache.Options{{}, {}, {}, stripping, noAnnotations, emptyFinalizers}
-	for seed := range *seeds {
+	for seed := range randtest.Scaled(*seeds) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			compareWithStock(t, modes[seed%len(modes)], options[seed/len(modes)%len(options)], func(w *world) {
 				random := rand.New(rand.NewPCG(uint64(seed), 0))

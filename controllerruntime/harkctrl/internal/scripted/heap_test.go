@@ -30,6 +30,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 // listServer answers each list with the same body, and sends no events. It has no streaming lists.
@@ -218,6 +219,7 @@ func TestHeap_readsWithoutACopyCostOnlyWhatTheyReturn(t *testing.T) {
 }
 
 func TestHeap_isNearStockWhileAllIsReadWithoutACopy(t *testing.T) {
+	randtest.SkipIfShort(t)
 	for idle, share := range map[time.Duration]float64{0: 1.2, untilIdle: 0.2} {
 		servePods(17).expectHeap(t, share, cache.Options{DefaultUnsafeDisableDeepCopy: new(true)},
 			func(ctx context.Context, c cache.Cache) {

@@ -80,6 +80,17 @@ var modes = []mode{
 	{"custom", false, true}, {"custom", false, false},
 }
 
+// modesToTest returns all modes, or with -short one for each form.
+func modesToTest() []mode {
+	if !testing.Short() {
+		return modes
+	}
+	return []mode{
+		{"typed", true, true}, {"metadata", true, false},
+		{"unstructured", false, true}, {"custom", false, false},
+	}
+}
+
 var podKind = corev1.SchemeGroupVersion.WithKind("Pod")
 
 func (m mode) empty() (obj client.Object, list client.ObjectList) {
