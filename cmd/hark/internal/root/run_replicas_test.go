@@ -58,7 +58,8 @@ func TestRun_handsOverToTheProcessThatStandsBy(t *testing.T) {
 func TestRun_showsItsShardsInOneLine(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	command := []string{
-		"configmaps", "--shards", "8", "--leader-elect-resource-name", "x", "--", program(t, "quiet"),
+		"configmaps", "--shards", "8", "--leader-elect-resource-name", "x",
+		"--leader-elect-retry-period", "200ms", "--", program(t, "quiet"),
 	}
 	first := c.run(command...)
 	first.says("Lease default/x and 7 more: this process works on 8 of 8 shards, as ")

@@ -2,6 +2,8 @@ package root
 
 import (
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -120,7 +122,14 @@ func TestRun_namesASlowReleaseOfItsLease(t *testing.T) {
 func TestRun_namesASlowCollectorOfTraces(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("a", "1")
-	env := environment{"OTEL_EXPORTER_OTLP_ENDPOINT": "http://" + silentAddress(t)}
+
+	// The collector answers when the test ends, so that hark need not time out.
+	collector := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		<-t.Context().Done()
+	}))
+	t.Cleanup(collector.Close)
+
+	env := environment{"OTEL_EXPORTER_OTLP_ENDPOINT": collector.URL}
 	hark := startImpatient(t, env, "run", "configmaps", "--once", "--kubeconfig", c.kubeconfig,
 		"--", program(t, "quiet"))
 	hark.says("waiting for the collector to take the last traces\n")
