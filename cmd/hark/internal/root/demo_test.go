@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/console"
 	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
@@ -35,7 +36,7 @@ func inOrder(text string, patterns []string) (missing string) {
 
 // demoInEnglish has patterns that the output of the demo must match, in order.
 var demoInEnglish = []string{
-	`(?m)^kubeconfig: \S+\.kubeconfig$`,
+	`(?m)^kubeconfig: .+\.kubeconfig$`,
 	`1/7 A pod is created`,
 	`(?m)^Watching Pod events in namespace=default, Ctrl\+C to quit$`,
 	`(?m)^\$ kubectl run tmp --image=nginx:1.27$`,
@@ -75,7 +76,7 @@ var demoInEnglish = []string{
 }
 
 var demoInChinese = []string{
-	`(?m)^kubeconfig: \S+\.kubeconfig$`,
+	`(?m)^kubeconfig: .+\.kubeconfig$`,
 	`1/7 一个 Pod 创建、运行、删除`,
 	`(?m)^监听 namespace=default 的 Pod 事件，Ctrl\+C 退出$`,
 	`Added    default/tmp\n`,
@@ -182,9 +183,26 @@ func TestDemo_namesAFolderThatCannotBeWritten(t *testing.T) {
 	}
 }
 
+func TestDemo_quotesThePathInItsCommands(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "my files")
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"TMPDIR", "TMP", "TEMP"} {
+		t.Setenv(name, dir)
+	}
+
+	hark := start(t, nil, "hark", "demo")
+	hark.prints(" get pods -w")
+	want := "kubectl --kubeconfig " + console.Quote(kubeconfigOf(t, hark)) + " get pods"
+	if !strings.Contains(hark.out.String(), want) {
+		t.Errorf("the output lacks %q:\n%s", want, hark.out)
+	}
+}
+
 func kubeconfigOf(t *testing.T, hark *live) string {
 	t.Helper()
-	found := regexp.MustCompile(`(?m)^kubeconfig: (\S+)$`).FindStringSubmatch(hark.out.String())
+	found := regexp.MustCompile(`(?m)^kubeconfig: (.+)$`).FindStringSubmatch(hark.out.String())
 	if found == nil {
 		t.Fatalf("no kubeconfig in\n%s", hark.out)
 	}

@@ -12,6 +12,7 @@ import (
 	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/console"
 	"github.com/gocampus/hark/cmd/hark/internal/follow"
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
@@ -163,7 +164,7 @@ func (p *player) run(ctx context.Context) error {
 		p.screen.printExplanation(text.DashboardURL, "url", p.options.DashURL)
 		tasks.start(ctx, p.runFailingController)
 	}
-	p.screen.printExplanation(text.DemoIntro, "path", p.options.Kubeconfig)
+	p.screen.printExplanation(text.DemoIntro, "path", console.Quote(p.options.Kubeconfig))
 
 	err := p.playParts(ctx, tasks)
 	switch {
@@ -225,10 +226,11 @@ func (p *player) playParts(ctx context.Context, tasks *taskGroup) error {
 func (p *player) printEpilogue() {
 	p.screen.printLine("")
 	p.screen.printExplanation(text.DemoYourTurn)
+	kubectl := "kubectl --kubeconfig " + console.Quote(p.options.Kubeconfig)
 	for _, command := range []string{
 		"run hello --image=nginx:1.27", "delete pod hello", "scale deployment web --replicas=1",
 	} {
-		p.screen.printCommand("kubectl --kubeconfig " + p.options.Kubeconfig + " " + command)
+		p.screen.printCommand(kubectl + " " + command)
 	}
 
 	p.screen.printExplanation(text.DemoStillWatching, "namespace", namespace)
