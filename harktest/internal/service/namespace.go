@@ -8,10 +8,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/harktest/internal/object"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -19,7 +17,7 @@ import (
 // namespace of a new object to exist, and not to be in deletion. The service
 // does not delete the contents of a deleted namespace. As in a real cluster,
 // that is left to a controller, which then removes the namespace's finalizer
-// through FinalizeNamespace.
+// through the subresource namespaces/finalize.
 
 // namespacesResource names the resource in errors about a namespace.
 var namespacesResource = schema.GroupResource{Resource: "namespaces"}
@@ -85,15 +83,4 @@ func checkDeletable(t Target) error {
 		return apierrors.NewForbidden(namespacesResource, t.Name, reason)
 	}
 	return nil
-}
-
-// FinalizeNamespace implements the subresource namespaces/finalize. It replaces
-// a namespace with obj, except for the status. Unlike an ordinary update, it
-// can change spec.finalizers. A namespace that is being deleted is removed once
-// both spec.finalizers and metadata.finalizers are empty.
-func (s *Service) FinalizeNamespace(
-	t Target, obj runtime.Object, o WriteOptions,
-) (*object.Version, error) {
-	t.Subresource = "finalize"
-	return s.Replace(t, obj, o)
 }
