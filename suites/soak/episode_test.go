@@ -38,7 +38,7 @@ func episode(t *testing.T, seed uint64) report {
 		}
 		switch {
 		case w.rng.IntN(400) == 0: // longer than the timeouts
-			time.Sleep(5 * time.Minute)
+			time.Sleep(11 * time.Minute)
 		case w.rng.IntN(3) == 0:
 			time.Sleep(time.Duration(w.rng.IntN(1500)) * time.Millisecond)
 		}
@@ -72,7 +72,7 @@ func newFollowers(t *testing.T, w *world, seed uint64) []*follower {
 	all := &follower{name: "all", selects: func(watch.Key, truth) bool { return true }}
 	all.informer = informer.New(
 		listwatch.New(client, kind, listwatch.Options{}),
-		informer.Options{Reflector: shortTimes(false)},
+		informer.Options{Reflector: reflectorOptions(false)},
 	)
 	all.handle(t, "quick", 0, strict, informer.HandlerOptions{MaxPending: 1 << 16})
 	all.handle(t, "slow", 3*time.Second, strict,
@@ -84,14 +84,14 @@ func newFollowers(t *testing.T, w *world, seed uint64) []*follower {
 	}
 	one.informer = informer.New(
 		listwatch.New(client, kind, listwatch.Options{Namespace: "default", JSON: true}),
-		informer.Options{Reflector: shortTimes(true)},
+		informer.Options{Reflector: reflectorOptions(true)},
 	)
 	one.handle(t, "quick", 0, strict, informer.HandlerOptions{MaxPending: 1 << 16})
 
 	red := &follower{name: "red", selects: func(_ watch.Key, o truth) bool { return o.team == "red" }}
 	red.informer = informer.New(
 		listwatch.New(client, kind, listwatch.Options{LabelSelector: "team=red"}),
-		informer.Options{Reflector: shortTimes(false)},
+		informer.Options{Reflector: reflectorOptions(false)},
 	)
 	red.handle(t, "busy", 50*time.Millisecond, strict,
 		informer.HandlerOptions{MaxPending: 3, Resync: time.Minute})
@@ -99,12 +99,9 @@ func newFollowers(t *testing.T, w *world, seed uint64) []*follower {
 	return []*follower{all, one, red}
 }
 
-// shortTimes returns options with short timeouts and backoffs.
-func shortTimes(noStreaming bool) reflector.Options {
-	return reflector.Options{
-		NoStreaming: noStreaming, PageSize: 7, MaxBackoff: 5 * time.Second,
-		IdleTimeout: 75 * time.Second, WatchTimeout: time.Minute,
-	}
+// reflectorOptions returns options with small pages and short backoffs.
+func reflectorOptions(noStreaming bool) reflector.Options {
+	return reflector.Options{NoStreaming: noStreaming, PageSize: 7, MaxBackoff: 5 * time.Second}
 }
 
 // check compares stores and handlers with the model.

@@ -22,22 +22,15 @@ type Options struct {
 	// resourceVersion=0, which the server may answer from an outdated cache.
 	Consistent bool
 
-	// WatchTimeout is how long the server is asked to keep a watch open. Each
-	// watch uses a random time between one and two WatchTimeouts, and twice that
-	// if its end will probably cost a list. 0 means 5 minutes.
-	WatchTimeout time.Duration
-	// IdleTimeout ends a LIST or watch that has delivered nothing for this time.
-	// A working watch is not that quiet, because servers send bookmarks about
-	// once a minute. Once a kind has turned out to have no bookmarks, its watches
-	// may stay silent. 0 means 150 seconds.
-	IdleTimeout time.Duration
 	// MinBackoff and MaxBackoff limit the pause after a failure, which doubles
 	// with each failure. After network errors and with Retry-After it grows more
 	// slowly. A jitter of 20 % and the server's Retry-After may take a pause
-	// beyond these limits. 0 means 800 ms and 30 seconds.
+	// beyond these limits. 0 means 800 ms and 30 seconds. Only tests that must run
+	// in real time set MinBackoff.
 	MinBackoff, MaxBackoff time.Duration
 	// StaleAfter is how long requests may fail before the sink counts as stale. It
-	// should exceed MaxBackoff. 0 means 40 seconds.
+	// should exceed MaxBackoff. 0 means 40 seconds. Only tests that must run in
+	// real time set it.
 	StaleAfter time.Duration
 
 	// OnUnavailable makes the kind optional, which means that its users go on
@@ -118,6 +111,17 @@ type settings struct {
 	customSource bool
 }
 
+// minWatchTimeout is the shortest time for which the server is asked to keep an
+// ordinary watch open. Each watch adds a random time of up to the same length,
+// and doubles the sum if its end will probably cost a list.
+const minWatchTimeout = 5 * time.Minute
+
+// idleTimeout ends a LIST or watch that has delivered nothing for this time. A
+// working watch is not that quiet, because servers send bookmarks about once a
+// minute. Once a kind has turned out to have no bookmarks, its watches may stay
+// silent.
+const idleTimeout = 150 * time.Second
+
 // never stands for no timeout. It is a year, so that deadlines need no special
 // case.
 const never = 365 * 24 * time.Hour
@@ -127,7 +131,6 @@ const never = 365 * 24 * time.Hour
 func settingsOf(o Options) settings {
 	least := positiveOr(o.MinBackoff, 800*time.Millisecond)
 	most := max(positiveOr(o.MaxBackoff, 30*time.Second), least)
-	timeout := positiveOr(o.WatchTimeout, 5*time.Minute)
 
 	pageSize, pageGrowth := o.PageSize, int64(1)
 	if pageSize == 0 {
@@ -141,9 +144,9 @@ func settingsOf(o Options) settings {
 		pageGrowth: pageGrowth,
 		smallList:  maxSmallList,
 
-		watchTimeout:  func() time.Duration { return timeout + rand.N(timeout) },
+		watchTimeout:  func() time.Duration { return minWatchTimeout + rand.N(minWatchTimeout) },
 		watchOvertime: 30 * time.Second,
-		idle:          positiveOr(o.IdleTimeout, 150*time.Second),
+		idle:          idleTimeout,
 		streamIdle:    15 * time.Second,
 		listLimit:     10 * time.Minute,
 
