@@ -23,6 +23,7 @@ import (
 	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
@@ -44,14 +45,11 @@ type usage struct{ goroutines, watches, heap int }
 
 func measureUsage(watches *atomic.Int32) usage {
 	rig.Settle(time.Minute)
-	runtime.GC()
-	runtime.GC() // the first one only ages the pools
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
+	heap := heaptest.Live()
 
 	stacks := make([]byte, 4<<20)
 	stacks = stacks[:runtime.Stack(stacks, true)]
-	return usage{strings.Count(string(stacks), "synctest bubble"), int(watches.Load()), int(m.HeapAlloc)}
+	return usage{strings.Count(string(stacks), "synctest bubble"), int(watches.Load()), heap}
 }
 
 // In the first half a controller stays. In the second half each round starts and stops the Elector too.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/internal/workqueue"
@@ -48,7 +49,7 @@ func (c *churning) Object(k watch.Key) (*wire.Object, bool) {
 func TestDashboard_needsMemoryOnlyForLivingObjects(t *testing.T) {
 	randtest.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
-		before := heapBytes()
+		before := heaptest.Live()
 		d, c := New(Options{}), &churning{}
 		hooks := d.Attach(c)
 		go hooks.Run(t.Context())
@@ -66,7 +67,7 @@ func TestDashboard_needsMemoryOnlyForLivingObjects(t *testing.T) {
 			time.Sleep(24 * time.Hour / objects)
 		}
 
-		used := heapBytes() - before
+		used := heaptest.Live() - before
 		t.Logf("the dashboard takes %d KiB after a day", used>>10)
 		if used > 4<<20 {
 			t.Error("want 4 MiB at most")

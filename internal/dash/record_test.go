@@ -9,19 +9,13 @@ import (
 
 	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
-
-func heapBytes() int {
-	runtime.GC()
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return int(m.HeapAlloc)
-}
 
 func reconcileOf(name any, outcome workqueue.Outcome, err error) *telemetry.Reconcile {
 	return &telemetry.Reconcile{Attempt: workqueue.Attempt[watch.Key]{
@@ -36,7 +30,7 @@ func reconcileOf(name any, outcome workqueue.Outcome, err error) *telemetry.Reco
 func TestDashboard_limitsItsMemoryAndKeepsRecording(t *testing.T) {
 	randtest.SkipIfShort(t)
 	d := New(Options{})
-	hooks, before := d.Attach(&many{}), heapBytes()
+	hooks, before := d.Attach(&many{}), heaptest.Live()
 
 	const keys = 3 * maxFailed
 	for i := range keys {
@@ -56,7 +50,7 @@ func TestDashboard_limitsItsMemoryAndKeepsRecording(t *testing.T) {
 		hooks.Ended(t.Context(), reconcileOf(i, workqueue.Succeeded, nil))
 	}
 
-	if used := heapBytes() - before; used > 30<<20 {
+	if used := heaptest.Live() - before; used > 30<<20 {
 		t.Errorf("%d MiB; want 30 at most", used>>20)
 	}
 
@@ -72,13 +66,13 @@ func TestDashboard_limitsItsMemoryAndKeepsRecording(t *testing.T) {
 // the text only once.
 func TestDashboard_keepsLittleOfErrors(t *testing.T) {
 	const keys = 1000
-	hooks, before := New(Options{}).Attach(&many{}), heapBytes()
+	hooks, before := New(Options{}).Attach(&many{}), heaptest.Live()
 	for i := range keys * maxRuns {
 		err := &workqueue.PanicError{Value: strings.Repeat("x", maxError), Stack: make([]byte, 10_000)}
 		hooks.Ended(t.Context(), reconcileOf(i%keys, workqueue.Retried, err))
 	}
 
-	if each := (heapBytes() - before) / keys; each > 3*maxError {
+	if each := (heaptest.Live() - before) / keys; each > 3*maxError {
 		t.Errorf("a failing key takes %d bytes; want %d at most", each, 3*maxError)
 	}
 	runtime.KeepAlive(hooks)

@@ -1,22 +1,15 @@
 package workqueue_test
 
 import (
-	"runtime"
 	"testing"
 
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
-func liveHeap() int {
-	runtime.GC()
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return int(m.HeapAlloc)
-}
-
 func TestQueue_freesTheMemoryOfABacklog(t *testing.T) {
 	const backlog = 200_000
-	empty := liveHeap()
+	empty := heaptest.Live()
 	q := workqueue.New(workqueue.Options[int]{})
 
 	// One item stays queued, so the queue must shrink without becoming empty.
@@ -27,7 +20,7 @@ func TestQueue_freesTheMemoryOfABacklog(t *testing.T) {
 		item, _ := q.Get()
 		q.Done(item)
 	}
-	if kept := liveHeap() - empty; kept > 4*backlog {
+	if kept := heaptest.Live() - empty; kept > 4*backlog {
 		t.Errorf("the queue keeps %d bytes for each item that is done", kept/backlog)
 	}
 

@@ -3,7 +3,6 @@ package cases
 import (
 	"context"
 	"fmt"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
@@ -42,9 +42,9 @@ func TestCase21_OneObjectKeepsNoListAlive(t *testing.T) {
 	for what, remove := range removals {
 		for _, way := range everyWay[:randtest.Scaled(len(everyWay))] {
 			t.Run(what+", "+way.String(), func(t *testing.T) {
-				before := heap()
+				before := heaptest.Live()
 				i, held := listAndRemove(t, way, manyObjects, remove)
-				kept := heap() - before
+				kept := heaptest.Live() - before
 
 				if held < manyObjects*bigObject || kept > held/20 {
 					t.Errorf("%d KB of %d KB are still in use", kept>>10, held>>10)
@@ -118,16 +118,6 @@ func listAndRemove(
 	cancel()
 	<-done
 	return i, held
-}
-
-// heap returns the number of bytes in use, without those in pools.
-func heap() int {
-	for range 3 {
-		runtime.GC()
-	}
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return int(m.HeapAlloc)
 }
 
 func byNumber(dst []string, object *wire.Object) ([]string, error) {

@@ -3,10 +3,8 @@ package codec
 import (
 	"bytes"
 	"fmt"
-	"runtime"
 	"strings"
 	"testing"
-	"time"
 	"weak"
 
 	"github.com/google/go-cmp/cmp"
@@ -17,6 +15,7 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/view"
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 )
 
 // podReader reads a list of pods.
@@ -120,7 +119,7 @@ func TestAs_keepsNoBytesOfTheObjectAlive(t *testing.T) {
 	// bytes.
 	k := o.Key()
 	p, err := As[corev1.Pod](o)
-	collected(t, "the bytes", func() bool { return watched.Value() == nil })
+	heaptest.CollectUntil(t, "the bytes", func() bool { return watched.Value() == nil })
 	if err != nil || p.Name != k.Name {
 		t.Errorf("As = %v, %v; want %s", p, err, k)
 	}
@@ -180,17 +179,5 @@ func TestDecode_acceptsProtobufForAllBuiltInKinds(t *testing.T) {
 			strings.HasPrefix(goType.PkgPath(), "k8s.io/api/") && !view.HasOwnUnmarshal(goType) {
 			t.Errorf("%s is read in JSON", gvk)
 		}
-	}
-}
-
-// collected runs the garbage collector until done returns true.
-func collected(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); {
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: not after a minute of collecting garbage", what)
-		}
-		runtime.GC()
-		runtime.Gosched()
 	}
 }

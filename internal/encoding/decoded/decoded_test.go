@@ -20,6 +20,7 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -42,18 +43,6 @@ func mustView[T any](t testing.TB, view func(*wire.Object) (*T, error), object *
 
 // viewOfPod reads a pod through the shared cache of the tests.
 func viewOfPod[T any](object *wire.Object) (*T, error) { return get[T](&views, podKind, object) }
-
-// collected runs the garbage collector until done returns true.
-func collected(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); {
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: not after a minute of collecting garbage", what)
-		}
-		runtime.GC()
-		runtime.Gosched()
-	}
-}
 
 func TestRead_returnsOneSharedResultEqualToAs(t *testing.T) {
 	inBoth(t, func(t *testing.T, kept *wire.Object) {
@@ -147,7 +136,7 @@ func TestRead_doesNotKeepTheObjectAlive(t *testing.T) {
 	watched := weak.Make(kept)
 	held := mustView(t, viewOfPod[corev1.Pod], kept)
 
-	collected(t, "the object", func() bool { return watched.Value() == nil })
+	heaptest.CollectUntil(t, "the object", func() bool { return watched.Value() == nil })
 	if diff := cmp.Diff(held, wantPod()); diff != "" {
 		t.Errorf("the result outlives the object (-got +want):\n%s", diff)
 	}

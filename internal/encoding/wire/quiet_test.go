@@ -9,6 +9,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/internal/testing/heaptest"
 )
 
 // After a large event a reader that waits for the next event must release its large buffer.
@@ -22,14 +24,14 @@ func TestWatchReader_releasesALargeBufferWhileItWaits(t *testing.T) {
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
 		for _, last := range []sent{{"ADDED", large}, {"ADDED", managed}, {"BOOKMARK", managed}} {
 			body := watchStream(t, encoding, last)
-			before := heapInUse()
+			before := heaptest.Live()
 			var open []*WatchReader
 			for range readers {
 				open = append(open, blocked(t, body, encoding))
 			}
 
 			// If each reader kept its buffer, they would hold at least 8 MiB.
-			if held := heapInUse() - before; held > 3*huge {
+			if held := heaptest.Live() - before; held > 3*huge {
 				t.Errorf("%d quiet watches hold %d bytes after %s %s",
 					readers, held, last.eventType, last.object.(*corev1.ConfigMap).Name)
 			}
@@ -103,15 +105,4 @@ type announced struct {
 func (a *announced) Read(p []byte) (int, error) {
 	close(a.asked)
 	return a.Reader.Read(p)
-}
-
-// heapInUse returns the size of the live heap. It collects several times,
-// because the buffers in a sync.Pool survive one collection.
-func heapInUse() int64 {
-	runtime.GC()
-	runtime.GC()
-	runtime.GC()
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return int64(m.HeapAlloc)
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -13,6 +12,7 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 )
 
 func TestList_letsTheStoreCompressConfigMaps(t *testing.T) {
@@ -39,17 +39,9 @@ func TestList_letsTheStoreCompressConfigMaps(t *testing.T) {
 	got, _ := items(t, New(client, kind, Options{}), protocol.ListOptions{})
 	whole := got[0]
 
-	liveHeap := func() int {
-		runtime.GC()
-		runtime.GC() // pools keep their items during the first collection
-		var stats runtime.MemStats
-		runtime.ReadMemStats(&stats)
-		return int(stats.HeapAlloc)
-	}
-
-	before := liveHeap()
+	before := heaptest.Live()
 	stored := new(wire.Compactor).Compact(whole, nil)
-	if taken := liveHeap() - before; taken > whole.Size()*2/3 {
+	if taken := heaptest.Live() - before; taken > whole.Size()*2/3 {
 		t.Errorf("%d bytes of text take %d", whole.Size(), taken)
 	}
 	if !stored.Equal(whole) {

@@ -20,7 +20,7 @@ func podObject(i, generation int) *wire.Object {
 // of that if a ReplicaSet has 50 pods, and a tenth if it has one.
 func TestStore_keepsPodsSmall(t *testing.T) {
 	const n = 2000
-	for siblings, most := range map[int]int64{50: 19_900 / 20, 1: 19_900 / 10} {
+	for siblings, most := range map[int]int{50: 19_900 / 20, 1: 19_900 / 10} {
 		if got := heapOf(n, podgen.Options{Siblings: siblings}, wire.Protobuf) / n; got > most {
 			t.Errorf("a pod of %d takes %d bytes; want at most %d", siblings, got, most)
 		}

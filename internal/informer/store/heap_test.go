@@ -8,6 +8,7 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/podgen"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 )
 
 // BenchmarkHeap reports the heap for each object with all overhead: bytes, record, key, map and index.
@@ -26,13 +27,13 @@ func BenchmarkHeap(b *testing.B) {
 }
 
 // heapOf returns the heap that a store of n pods uses.
-func heapOf(n int, o podgen.Options, encoding wire.Encoding) int64 {
-	before := heap()
+func heapOf(n int, o podgen.Options, encoding wire.Encoding) int {
+	before := heaptest.Live()
 	s, w := New(Options{Indexes: map[string]IndexFunc{NamespaceIndex: Namespace()}})
 	for i := range n {
 		w.Put(readPod(i, o, encoding))
 	}
-	held := heap() - before
+	held := heaptest.Live() - before
 	runtime.KeepAlive(s)
 	runtime.KeepAlive(w)
 	return held

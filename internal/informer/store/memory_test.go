@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/watch"
 )
@@ -20,17 +21,17 @@ func TestDelete_freesTheMemoryOfRemovedObjects(t *testing.T) {
 	var o Options
 	o.Indexes = map[string]IndexFunc{"name": Label("name")}
 	s, w := New(o)
-	before := heap()
+	before := heaptest.Live()
 
 	for i := range n {
 		w.Put(watchtest.Object(fmt.Sprintf("k%d@1", i), "filler", strings.Repeat("x", 1000)))
 	}
-	full := heap() - before
+	full := heaptest.Live() - before
 
 	for i := range n - 1 {
 		w.Delete(watchtest.Key(fmt.Sprintf("k%d", i)))
 	}
-	left := heap() - before
+	left := heaptest.Live() - before
 	if s.Len() != 1 || left > full/50 {
 		t.Errorf("%d object left holds %d bytes; all %d held %d", s.Len(), left, n, full)
 	}
@@ -47,24 +48,14 @@ func TestShrink_freesTheMapsAfterHalfOfTheObjectsHaveGone(t *testing.T) {
 		w.Delete(watchtest.Key(fmt.Sprintf("k%d", i)))
 	}
 
-	before := heap()
+	before := heaptest.Live()
 	w.Shrink()
 	const keySize = 32
-	if freed := before - heap(); s.Len() != n/2 || freed < n/2*keySize {
+	if freed := before - heaptest.Live(); s.Len() != n/2 || freed < n/2*keySize {
 		t.Errorf("%d objects are left, and %d bytes are freed; want %d, and the room of the other keys",
 			s.Len(), freed, n/2)
 	}
 	runtime.KeepAlive(w)
-}
-
-// heap returns the size of the live heap. It collects twice, because pools keep
-// their items during the first collection.
-func heap() int64 {
-	runtime.GC()
-	runtime.GC()
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return int64(m.HeapAlloc)
 }
 
 func randomBytes(seed, n int) []byte {
@@ -91,7 +82,7 @@ func secret(t *testing.T, name string, version int, data ...[]byte) *wire.Object
 func TestStore_survivorsKeepLittleOfDeletedObjects(t *testing.T) {
 	const rounds, large = 40, 100_000
 	for _, part := range []int{0, 200, large / 10, large / 3, large * 2 / 3, large * 3 / 4} {
-		before := heap()
+		before := heaptest.Live()
 		s, w := New(Options{})
 		for round := range rounds {
 			data := randomBytes(round, large)
@@ -106,7 +97,7 @@ func TestStore_survivorsKeepLittleOfDeletedObjects(t *testing.T) {
 			}
 		}
 
-		if held, stats := heap()-before, s.Stats(); held > int64(stats.Bytes*3/2+2000*stats.Objects) {
+		if held, stats := heaptest.Live()-before, s.Stats(); held > stats.Bytes*3/2+2000*stats.Objects {
 			t.Errorf("part %d: %d objects of %d bytes keep %d", part, stats.Objects, stats.Bytes, held)
 		}
 		runtime.KeepAlive(w)
@@ -116,14 +107,14 @@ func TestStore_survivorsKeepLittleOfDeletedObjects(t *testing.T) {
 // Sizes just above a power of two are the worst for the allocator.
 func TestStore_addsLittleToDataThatDoesNotCompress(t *testing.T) {
 	for _, size := range []int{16 << 10, 32 << 10, 50_000, 64 << 10, 1 << 20} {
-		before := heap()
+		before := heaptest.Live()
 		s, w := New(Options{})
 		for version, changed := range []int{0, 10, size / 20, size / 3, size} {
 			for i := range 4 << 20 / size {
 				w.Put(secret(t, fmt.Sprint(i), version+1,
 					randomBytes(i, size-changed), randomBytes(1000*version+i, changed)))
 			}
-			if held, want := heap()-before, int64(s.Stats().Bytes); held > want+want/20 {
+			if held, want := heaptest.Live()-before, s.Stats().Bytes; held > want+want/20 {
 				t.Errorf("%d bytes each, %d of them changed: %d bytes take %d", size, changed, want, held)
 			}
 		}
@@ -135,7 +126,7 @@ func TestStore_addsLittleToDataThatDoesNotCompress(t *testing.T) {
 // unrelated one. That is no reason to keep the base alive.
 func TestStore_keepsNoBaseThatIsNotUsed(t *testing.T) {
 	const rounds, size = 40, 100_000
-	before := heap()
+	before := heaptest.Live()
 	_, w := New(Options{})
 	for round := range rounds {
 		w.Put(secret(t, "deleted", 1, randomBytes(round, size)))
@@ -143,7 +134,7 @@ func TestStore_keepsNoBaseThatIsNotUsed(t *testing.T) {
 		w.Delete(watch.Key{Name: "deleted"})
 	}
 
-	if held := heap() - before; held > rounds*size/20 {
+	if held := heaptest.Live() - before; held > rounds*size/20 {
 		t.Errorf("%d bytes are kept", held)
 	}
 	runtime.KeepAlive(w)
@@ -153,14 +144,14 @@ func TestStore_keepsNoBaseThatIsNotUsed(t *testing.T) {
 // not each keep another of its versions alive.
 func TestStore_sharesOneVersionOfABusyBase(t *testing.T) {
 	const rounds, size = 200, 8000
-	before, common := heap(), randomBytes(0, size)
+	before, common := heaptest.Live(), randomBytes(0, size)
 	_, w := New(Options{})
 	for round := range rounds {
 		w.Put(secret(t, "busy", round+1, common, randomBytes(1000+round, size/20)))
 		w.Put(secret(t, fmt.Sprint(round), 1, common))
 	}
 
-	if held := heap() - before; held > rounds*size/5 {
+	if held := heaptest.Live() - before; held > rounds*size/5 {
 		t.Errorf("%d bytes are kept", held)
 	}
 	runtime.KeepAlive(w)

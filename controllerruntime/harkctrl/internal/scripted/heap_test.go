@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	goruntime "runtime"
-	"runtime/metrics"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -30,6 +29,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
@@ -83,33 +83,6 @@ func (s *listServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
-// awaitCleanups waits for the due functions of runtime.AddCleanup. They free
-// the decoded objects of an earlier cache.
-func awaitCleanups() {
-	counts := []metrics.Sample{{Name: "/gc/cleanups/queued:cleanups"}, {Name: "/gc/cleanups/executed:cleanups"}}
-	for {
-		metrics.Read(counts)
-		if counts[1].Value.Uint64() >= counts[0].Value.Uint64() {
-			return
-		}
-		goruntime.Gosched()
-	}
-}
-
-// liveHeap returns the number of bytes that survive garbage collection.
-func liveHeap() float64 {
-	// It takes three collections, because pools keep their items during one, and
-	// cleanups during another.
-	for range 3 {
-		goruntime.GC()
-		awaitCleanups()
-	}
-
-	var stats goruntime.MemStats
-	goruntime.ReadMemStats(&stats)
-	return float64(stats.HeapAlloc)
-}
-
 // run starts a cache and calls read, which starts the informers.
 func (s *listServer) run(
 	t *testing.T, newCache cache.NewCacheFunc, o cache.Options,
@@ -134,11 +107,11 @@ func (s *listServer) heapAfter(
 	t *testing.T, newCache cache.NewCacheFunc, o cache.Options,
 	read func(context.Context, cache.Cache),
 ) (heap float64) {
-	before := liveHeap()
+	before := heaptest.Live()
 	s.run(t, newCache, o, func(ctx context.Context, c cache.Cache) {
 		read(ctx, c)
 		synctest.Wait()
-		heap = liveHeap() - before
+		heap = float64(heaptest.Live() - before)
 	})
 	return heap
 }
@@ -241,8 +214,8 @@ func TestHeap_staysSmallDuringAListWithATransform(t *testing.T) {
 	server := servePods(1)
 	var atListEnd []float64
 	for _, newCache := range []cache.NewCacheFunc{cache.New, harkctrl.NewCache} {
-		before := liveHeap()
-		server.onListEnd = func() { atListEnd = append(atListEnd, liveHeap()-before) }
+		before := heaptest.Live()
+		server.onListEnd = func() { atListEnd = append(atListEnd, float64(heaptest.Live()-before)) }
 		server.run(t, newCache, transforming(func(o client.Object) { o.SetManagedFields(nil) }),
 			listPods(client.Limit(1)))
 	}

@@ -1,0 +1,54 @@
+// Package heaptest helps tests to check how much memory is kept, and that memory
+// is released. The heap belongs to the whole process, so a test that measures it
+// must not run in parallel with others.
+package heaptest
+
+import (
+	"runtime"
+	"runtime/metrics"
+	"testing"
+	"time"
+)
+
+// Live returns the number of bytes that survive garbage collection.
+func Live() int {
+	// It takes three collections, because pools keep their items during one, and
+	// cleanups during another.
+	for range 3 {
+		runtime.GC()
+		awaitCleanups()
+	}
+
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return int(stats.HeapAlloc)
+}
+
+// awaitCleanups waits for the due functions of runtime.AddCleanup. They free,
+// for example, the decoded objects of an earlier cache.
+func awaitCleanups() {
+	counts := []metrics.Sample{
+		{Name: "/gc/cleanups/queued:cleanups"},
+		{Name: "/gc/cleanups/executed:cleanups"},
+	}
+	for {
+		metrics.Read(counts)
+		if counts[1].Value.Uint64() >= counts[0].Value.Uint64() {
+			return
+		}
+		runtime.Gosched()
+	}
+}
+
+// CollectUntil runs the garbage collector until done returns true. After a
+// minute it ends the test, with what in the message.
+func CollectUntil(t *testing.T, what string, done func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); !done(); {
+		if time.Now().After(deadline) {
+			t.Fatalf("%s: not after a minute of collecting garbage", what)
+		}
+		runtime.GC()
+		runtime.Gosched()
+	}
+}
