@@ -1,7 +1,6 @@
 package codec
 
 import (
-	"encoding/json"
 	"strings"
 	"testing"
 
@@ -14,51 +13,16 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/flat"
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/testing/wiretest"
 )
 
-// object returns an encoded object.
-func object(t testing.TB, encoding wire.Encoding, o interface{ Marshal() ([]byte, error) }) *wire.Object {
-	t.Helper()
-	raw, err := o.Marshal()
-	if encoding == wire.JSON {
-		raw, err = json.Marshal(o)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return keep(t, encoding, raw)
-}
-
-func keep(t testing.TB, encoding wire.Encoding, raw []byte) *wire.Object {
-	t.Helper()
-	kept, err := wire.NewObject(encoding, raw)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return kept
-}
-
-// inBoth runs a test on a pod in each encoding.
-func inBoth(t *testing.T, f func(t *testing.T, pod *wire.Object)) {
-	for _, encoding := range []wire.Encoding{wire.Protobuf, wire.JSON} {
-		t.Run(encoding.String(), func(t *testing.T) { f(t, object(t, encoding, pod("a", "7"))) })
-	}
-}
-
-// wantPod is the pod of inBoth after decoding.
-func wantPod() *corev1.Pod {
-	want := pod("a", "7")
-	want.TypeMeta = metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"}
-	return want
-}
-
 func TestAs_decodesAGeneratedTypeWithItsKind(t *testing.T) {
-	inBoth(t, func(t *testing.T, kept *wire.Object) {
+	wiretest.EachEncoding(t, func(t *testing.T, kept *wire.Object) {
 		got, err := As[corev1.Pod](kept)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(got, wantPod()); diff != "" {
+		if diff := cmp.Diff(got, wiretest.DecodedPod()); diff != "" {
 			t.Errorf("As (-got +want):\n%s", diff)
 		}
 
@@ -67,19 +31,19 @@ func TestAs_decodesAGeneratedTypeWithItsKind(t *testing.T) {
 		if err := Decode(podKind, kept, into); err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(into, wantPod()); diff != "" {
+		if diff := cmp.Diff(into, wiretest.DecodedPod()); diff != "" {
 			t.Errorf("Decode into a used one (-got +want):\n%s", diff)
 		}
 	})
 }
 
 func TestAs_returnsUnstructuredObjectsLikeTheDynamicClient(t *testing.T) {
-	want, err := runtime.DefaultUnstructuredConverter.ToUnstructured(wantPod())
+	want, err := runtime.DefaultUnstructuredConverter.ToUnstructured(wiretest.DecodedPod())
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	inBoth(t, func(t *testing.T, kept *wire.Object) {
+	wiretest.EachEncoding(t, func(t *testing.T, kept *wire.Object) {
 		got := &unstructured.Unstructured{Object: map[string]any{"left": "over"}}
 		if err := Decode(podKind, kept, got); err != nil {
 			t.Fatal(err)
@@ -92,7 +56,7 @@ func TestAs_returnsUnstructuredObjectsLikeTheDynamicClient(t *testing.T) {
 
 func TestAs_returnsUnstructuredNumbersLikeAPIMachinery(t *testing.T) {
 	raw := `{"apiVersion":"example.com/v1","kind":"Widget","metadata":{"name":"w"},"spec":{"big":9007199254740993,"real":1.5,"whole":2.0}}`
-	got, err := As[unstructured.Unstructured](keep(t, wire.JSON, []byte(raw)))
+	got, err := As[unstructured.Unstructured](wiretest.NewObject(t, wire.JSON, []byte(raw)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -112,12 +76,13 @@ func TestAs_returnsUnstructuredNumbersLikeAPIMachinery(t *testing.T) {
 }
 
 func TestAs_decodesOnlyTheMetadata(t *testing.T) {
-	inBoth(t, func(t *testing.T, kept *wire.Object) {
+	wiretest.EachEncoding(t, func(t *testing.T, kept *wire.Object) {
 		got := &metav1.PartialObjectMetadata{}
 		if err := Decode(podKind, kept, got); err != nil {
 			t.Fatal(err)
 		}
-		want := &metav1.PartialObjectMetadata{TypeMeta: wantPod().TypeMeta, ObjectMeta: wantPod().ObjectMeta}
+		pod := wiretest.DecodedPod()
+		want := &metav1.PartialObjectMetadata{TypeMeta: pod.TypeMeta, ObjectMeta: pod.ObjectMeta}
 		if diff := cmp.Diff(got, want); diff != "" {
 			t.Errorf("Decode (-got +want):\n%s", diff)
 		}
@@ -135,7 +100,7 @@ type gear struct {
 
 func TestAs_decodesACustomTypeFromJSON(t *testing.T) {
 	raw := `{"apiVersion":"example.com/v1","kind":"Gear","metadata":{"name":"g"},"spec":{"teeth":12,"Teeth":99}}`
-	got, err := As[gear](keep(t, wire.JSON, []byte(raw)))
+	got, err := As[gear](wiretest.NewObject(t, wire.JSON, []byte(raw)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,7 +110,7 @@ func TestAs_decodesACustomTypeFromJSON(t *testing.T) {
 }
 
 func TestAs_returnsACopyForEachCall(t *testing.T) {
-	inBoth(t, func(t *testing.T, kept *wire.Object) {
+	wiretest.EachEncoding(t, func(t *testing.T, kept *wire.Object) {
 		first, err := As[corev1.Pod](kept)
 		if err != nil {
 			t.Fatal(err)
@@ -161,7 +126,7 @@ func TestAs_returnsACopyForEachCall(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(second, wantPod()); diff != "" {
+			if diff := cmp.Diff(second, wiretest.DecodedPod()); diff != "" {
 				t.Fatalf("a later result (-got +want):\n%s", diff)
 			}
 		}
@@ -173,13 +138,13 @@ func TestAs_returnsACopyForEachCall(t *testing.T) {
 }
 
 func TestDecode_namesTheObjectAndItsVersionInErrors(t *testing.T) {
-	wrong := keep(t, wire.JSON,
+	wrong := wiretest.NewObject(t, wire.JSON,
 		[]byte(`{"apiVersion":"v1","kind":"Pod","metadata":{"namespace":"default","name":"bad","resourceVersion":"9"},"spec":{"priority":"high"}}`))
-	broken := object(t, wire.Protobuf, pod("bad", "9")).AppendBytes(nil)
+	broken := wiretest.Encode(t, wire.Protobuf, wiretest.Pod("bad", "9")).AppendBytes(nil)
 	broken = append(broken, 0x12, 0x02, 0xff, 0xff) // a spec that is no message
-	unnamed := keep(t, wire.JSON,
+	unnamed := wiretest.NewObject(t, wire.JSON,
 		[]byte(`{"metadata":{"namespace":"default","name":"bad","resourceVersion":"9"}}`))
-	good := object(t, wire.Protobuf, pod("bad", "9"))
+	good := wiretest.Encode(t, wire.Protobuf, wiretest.Pod("bad", "9"))
 
 	for _, tc := range []struct {
 		name   string
@@ -193,7 +158,7 @@ func TestDecode_namesTheObjectAndItsVersionInErrors(t *testing.T) {
 		},
 		{
 			"broken protobuf",
-			func() error { _, err := As[corev1.Pod](keep(t, wire.Protobuf, broken)); return err },
+			func() error { _, err := As[corev1.Pod](wiretest.NewObject(t, wire.Protobuf, broken)); return err },
 			"into *v1.Pod: ",
 		},
 		{
@@ -242,7 +207,7 @@ func TestDecode_namesTheObjectAndItsVersionInErrors(t *testing.T) {
 }
 
 func FuzzDecodingNeverPanics(f *testing.F) {
-	whole, err := pod("a", "1").Marshal()
+	whole, err := wiretest.Pod("a", "1").Marshal()
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -270,24 +235,6 @@ func FuzzDecodingNeverPanics(f *testing.F) {
 		Decode(podKind, kept, new(unstructured.Unstructured))
 		Decode(podKind, kept, new(metav1.PartialObjectMetadata))
 	})
-}
-
-func pod(name, version string) *corev1.Pod {
-	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "default", Name: name, UID: "uid-1", ResourceVersion: version,
-			Labels: map[string]string{"app": name},
-			ManagedFields: []metav1.ManagedFieldsEntry{{
-				Manager: "kubectl", Operation: "Update", FieldsType: "FieldsV1",
-				FieldsV1: metav1.NewFieldsV1(`{"f:metadata":{}}`),
-			}},
-		},
-		Spec: corev1.PodSpec{
-			NodeName:   "node-1",
-			Containers: []corev1.Container{{Name: "c", Image: "nginx:1.27"}},
-		},
-		Status: corev1.PodStatus{Phase: corev1.PodRunning},
-	}
 }
 
 var (

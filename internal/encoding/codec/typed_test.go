@@ -16,6 +16,7 @@ import (
 	"github.com/gocampus/hark/internal/encoding/view"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/testing/heaptest"
+	"github.com/gocampus/hark/internal/testing/wiretest"
 )
 
 // podReader reads a list of pods.
@@ -46,7 +47,7 @@ func podReader(t testing.TB, pods ...*corev1.Pod) *wire.ListReader {
 func keptPods(t testing.TB, pods ...*corev1.Pod) (whole, cloned, compact []*wire.Object) {
 	t.Helper()
 	for _, p := range pods {
-		whole = append(whole, object(t, wire.Protobuf, p))
+		whole = append(whole, wiretest.Encode(t, wire.Protobuf, p))
 	}
 
 	r := podReader(t, pods...)
@@ -71,7 +72,7 @@ func keptPods(t testing.TB, pods ...*corev1.Pod) (whole, cloned, compact []*wire
 func manyPods() []*corev1.Pod {
 	var pods []*corev1.Pod
 	for i := range 60 {
-		p := pod(fmt.Sprint("web-", i), fmt.Sprint(i))
+		p := wiretest.Pod(fmt.Sprint("web-", i), fmt.Sprint(i))
 		p.OwnerReferences = []metav1.OwnerReference{
 			{Kind: "ReplicaSet", Name: "web", UID: "u", Controller: new(true)},
 		}
@@ -92,7 +93,7 @@ func TestAs_decodesEachFormOfAStoredObject(t *testing.T) {
 				t.Fatal(err)
 			}
 			want := pods[i].DeepCopy()
-			want.TypeMeta = wantPod().TypeMeta
+			want.TypeMeta = wiretest.DecodedPod().TypeMeta
 
 			// Decoding another pod reuses the buffers, which must not change got.
 			for range 3 {
@@ -108,7 +109,7 @@ func TestAs_decodesEachFormOfAStoredObject(t *testing.T) {
 }
 
 func TestAs_keepsNoBytesOfTheObjectAlive(t *testing.T) {
-	raw := object(t, wire.Protobuf, pod("a", "7")).AppendBytes(nil)
+	raw := wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", "7")).AppendBytes(nil)
 	watched := weak.Make(&raw[0])
 	o, err := wire.NewObject(wire.Protobuf, raw)
 	if err != nil {
@@ -146,7 +147,7 @@ func TestAs_ofABorrowedObjectStaysValid(t *testing.T) {
 	}
 
 	for i, want := range pods {
-		want.TypeMeta = wantPod().TypeMeta
+		want.TypeMeta = wiretest.DecodedPod().TypeMeta
 		if diff := cmp.Diff(decoded[i], want); diff != "" {
 			t.Fatalf("As (-got +want):\n%s", diff)
 		}
@@ -166,7 +167,7 @@ func TestDecode_refusesProtobufForTypesWithoutGeneratedCode(t *testing.T) {
 		new(corev1.PodSpec),
 		new(map[string]any),
 	} {
-		err := Decode(podKind, object(t, wire.Protobuf, pod("a", "7")), into)
+		err := Decode(podKind, wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", "7")), into)
 		if err == nil || !strings.Contains(err.Error(), "only from JSON") {
 			t.Errorf("%T: %v; want an error that names the option", into, err)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/testing/wiretest"
 )
 
 // decoded makes the compiler allocate the pods on the heap.
@@ -91,7 +92,7 @@ func BenchmarkGet(b *testing.B) {
 
 // richPod returns a pod of a realistic size, 5 KB.
 func richPod() *corev1.Pod {
-	p := pod("web-7d4b9c6f5d-x2v8q", "1234567")
+	p := wiretest.Pod("web-7d4b9c6f5d-x2v8q", "1234567")
 	for i := range 12 {
 		p.Labels[fmt.Sprintf("example.com/label-%d", i)] = strings.Repeat("v", i)
 	}

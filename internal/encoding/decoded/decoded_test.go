@@ -21,6 +21,7 @@ import (
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/testing/heaptest"
+	"github.com/gocampus/hark/internal/testing/wiretest"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -45,9 +46,9 @@ func mustView[T any](t testing.TB, view func(*wire.Object) (*T, error), object *
 func viewOfPod[T any](object *wire.Object) (*T, error) { return get[T](&views, podKind, object) }
 
 func TestRead_returnsOneSharedResultEqualToAs(t *testing.T) {
-	inBoth(t, func(t *testing.T, kept *wire.Object) {
+	wiretest.EachEncoding(t, func(t *testing.T, kept *wire.Object) {
 		first := mustView(t, viewOfPod[corev1.Pod], kept)
-		if diff := cmp.Diff(first, wantPod()); diff != "" {
+		if diff := cmp.Diff(first, wiretest.DecodedPod()); diff != "" {
 			t.Errorf("Get (-got +want):\n%s", diff)
 		}
 
@@ -64,13 +65,13 @@ func TestRead_returnsOneSharedResultEqualToAs(t *testing.T) {
 }
 
 func TestRead_keepsAResultForEachType(t *testing.T) {
-	inBoth(t, func(t *testing.T, kept *wire.Object) {
+	wiretest.EachEncoding(t, func(t *testing.T, kept *wire.Object) {
 		for range 2 { // the second time the shared results exist
 			pod := mustView(t, viewOfPod[corev1.Pod], kept)
 			tree := mustView(t, viewOfPod[unstructured.Unstructured], kept)
 			meta := mustView(t, viewOfPod[metav1.PartialObjectMetadata], kept)
 
-			if diff := cmp.Diff(pod, wantPod()); diff != "" {
+			if diff := cmp.Diff(pod, wiretest.DecodedPod()); diff != "" {
 				t.Errorf("Pod (-got +want):\n%s", diff)
 			}
 			node, _, _ := unstructured.NestedString(tree.Object, "spec", "nodeName")
@@ -78,8 +79,8 @@ func TestRead_keepsAResultForEachType(t *testing.T) {
 				t.Errorf("Unstructured = %v", tree.Object)
 			}
 			want := &metav1.PartialObjectMetadata{
-				TypeMeta:   wantPod().TypeMeta,
-				ObjectMeta: wantPod().ObjectMeta,
+				TypeMeta:   wiretest.DecodedPod().TypeMeta,
+				ObjectMeta: wiretest.DecodedPod().ObjectMeta,
 			}
 			if diff := cmp.Diff(meta, want); diff != "" {
 				t.Errorf("PartialObjectMetadata (-got +want):\n%s", diff)
@@ -95,7 +96,8 @@ func TestRead_keepsAResultForEachType(t *testing.T) {
 }
 
 func TestRead_keepsAResultForEachVersionAndKind(t *testing.T) {
-	seven, eight := object(t, wire.Protobuf, pod("a", "7")), object(t, wire.Protobuf, pod("a", "8"))
+	seven := wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", "7"))
+	eight := wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", "8"))
 	first, second := mustView(t, viewOfPod[corev1.Pod], seven), mustView(t, viewOfPod[corev1.Pod], eight)
 	if first.ResourceVersion != "7" || second.ResourceVersion != "8" {
 		t.Errorf("versions %s and %s; want 7 and 8", first.ResourceVersion, second.ResourceVersion)
@@ -103,7 +105,7 @@ func TestRead_keepsAResultForEachVersionAndKind(t *testing.T) {
 
 	// This object does not name its kind, so it gets the kind that it is read
 	// as.
-	unnamed := keep(t, wire.JSON, []byte(`{"metadata":{"name":"w"}}`))
+	unnamed := wiretest.NewObject(t, wire.JSON, []byte(`{"metadata":{"name":"w"}}`))
 	widget, err := get[unstructured.Unstructured](&views, widgetKind, unnamed)
 	if err != nil || widget.GetKind() != "Widget" {
 		t.Fatalf("Get = %v, %v; want a Widget", widget, err)
@@ -115,7 +117,7 @@ func TestRead_keepsAResultForEachVersionAndKind(t *testing.T) {
 }
 
 func TestRead_remembersNoError(t *testing.T) {
-	kept := object(t, wire.Protobuf, pod("a", "7"))
+	kept := wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", "7"))
 	for range 2 {
 		if got, err := get[corev1.Pod](&views, deploymentKind, kept); err == nil || got != nil {
 			t.Errorf("Get = %v, %v; want an error", got, err)
@@ -132,12 +134,12 @@ func TestRead_remembersNoError(t *testing.T) {
 }
 
 func TestRead_doesNotKeepTheObjectAlive(t *testing.T) {
-	kept := object(t, wire.Protobuf, pod("a", "7"))
+	kept := wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", "7"))
 	watched := weak.Make(kept)
 	held := mustView(t, viewOfPod[corev1.Pod], kept)
 
 	heaptest.CollectUntil(t, "the object", func() bool { return watched.Value() == nil })
-	if diff := cmp.Diff(held, wantPod()); diff != "" {
+	if diff := cmp.Diff(held, wiretest.DecodedPod()); diff != "" {
 		t.Errorf("the result outlives the object (-got +want):\n%s", diff)
 	}
 }
@@ -147,7 +149,7 @@ func TestRead_isNotReusedForAnObjectAtTheSameAddress(t *testing.T) {
 	var held []*corev1.Pod
 	addresses, again := map[uintptr]bool{}, 0
 	for i := 0; again < 20 && i < 20_000; i++ {
-		kept := object(t, wire.Protobuf, pod("a", fmt.Sprint(i)))
+		kept := wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", fmt.Sprint(i)))
 		address := uintptr(unsafe.Pointer(kept))
 		if addresses[address] {
 			again++
@@ -172,7 +174,7 @@ func TestRead_isNotReusedForAnObjectAtTheSameAddress(t *testing.T) {
 
 func TestRead_isSharedByConcurrentCallers(t *testing.T) {
 	for round := range 50 {
-		kept := object(t, wire.Protobuf, pod("a", fmt.Sprint(round)))
+		kept := wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", fmt.Sprint(round)))
 		var asking sync.WaitGroup
 		pods := make([]*corev1.Pod, 8)
 		metas := make([]*metav1.PartialObjectMetadata, len(pods))
@@ -199,7 +201,7 @@ func TestRead_isSharedByConcurrentCallers(t *testing.T) {
 }
 
 func TestRead_allocatesNothingForACachedResult(t *testing.T) {
-	kept := object(t, wire.Protobuf, pod("a", "7"))
+	kept := wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", "7"))
 	held, tree := mustView(t, viewOfPod[corev1.Pod], kept),
 		mustView(t, viewOfPod[unstructured.Unstructured], kept)
 
@@ -214,7 +216,7 @@ func TestRead_allocatesNothingForACachedResult(t *testing.T) {
 }
 
 func TestRead_sharesNothingBetweenCaches(t *testing.T) {
-	kept := object(t, wire.Protobuf, pod("a", "7"))
+	kept := wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", "7"))
 	held := mustView(t, viewOfPod[corev1.Pod], kept)
 	if other, err := get[corev1.Pod](new(Cache), podKind, kept); err != nil || other == held {
 		t.Errorf("Get = %p, %v; want another result than %p", other, err, held)
@@ -241,7 +243,7 @@ func TestRead_ofABorrowedObjectStaysValid(t *testing.T) {
 
 func TestTake_getsOnlyAResultWithoutReaders(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection frees the recent values
-	kept := object(t, wire.Protobuf, pod("a", "7"))
+	kept := wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", "7"))
 	take := func() *corev1.Pod {
 		return mustView(t, func(o *wire.Object) (*corev1.Pod, error) {
 			return take[corev1.Pod](&views, podKind, o)
@@ -289,7 +291,7 @@ func TestValues_keepOnlyWhatIsHot(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			values := NewValues(reflect.TypeFor[*corev1.Pod]())
-			stored := object(t, wire.Protobuf, pod("a", "7"))
+			stored := wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", "7"))
 			var got []byte
 			decode := func(*wire.Object) (any, error) {
 				got[len(got)-1] = 'D'
@@ -304,7 +306,7 @@ func TestValues_keepOnlyWhatIsHot(t *testing.T) {
 				case err == nil:
 					time.Sleep(pause)
 				case step == "update":
-					next := object(t, wire.Protobuf, pod("a", "8"))
+					next := wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", "8"))
 					arrived, _ := values.Share(next, func(*wire.Object) (any, error) {
 						return new(corev1.Pod), nil
 					})
@@ -328,7 +330,7 @@ func TestValues_keepOnlyWhatIsHot(t *testing.T) {
 }
 
 func TestValues_reuseTheSlotsOfPastControllers(t *testing.T) {
-	stored := object(t, wire.Protobuf, pod("a", "7"))
+	stored := wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", "7"))
 	for range 10 {
 		_, _ = get[corev1.Pod](new(Cache), podKind, stored)
 		runtime.GC()
@@ -347,7 +349,7 @@ func TestValues_reuseTheSlotsOfPastControllers(t *testing.T) {
 func TestRead_freesTheValueOfADeletedObject(t *testing.T) {
 	// The bubble's clock stands still, so no sweep can be what frees the value.
 	synctest.Test(t, func(t *testing.T) {
-		stored := object(t, wire.Protobuf, pod("a", "7"))
+		stored := wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", "7"))
 		var cache Cache
 		// Two long lists make the object hot, so it keeps its value.
 		_, _ = Read[corev1.Pod](&cache, podKind, stored, ReadOnly, longList)
@@ -366,13 +368,13 @@ func TestRead_freesTheValueOfADeletedObject(t *testing.T) {
 func TestPassOn_freesTheValueOfAnOldObjectThatLivesOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		values := NewValues(reflect.TypeFor[*corev1.Pod]())
-		old := object(t, wire.Protobuf, pod("a", "7"))
+		old := wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", "7"))
 		// Two long lists make the object hot, so it keeps its value.
 		for range 2 {
 			_, _ = values.Read(old, longList, func(*wire.Object) (any, error) { return new(corev1.Pod), nil })
 		}
 
-		values.PassOn(old, object(t, wire.Protobuf, pod("a", "8")))
+		values.PassOn(old, wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", "8")))
 		runtime.GC()
 		if values.Peek(old) != nil {
 			t.Error("the old value is still kept")
@@ -389,7 +391,8 @@ func TestTakeHotCount_leavesOutReplacedVersions(t *testing.T) {
 		}
 
 		// Two long lists make the object hot.
-		old, next := object(t, wire.Protobuf, pod("a", "7")), object(t, wire.Protobuf, pod("a", "8"))
+		old := wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", "7"))
+		next := wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", "8"))
 		read(old)
 		read(old)
 		value := read(next)

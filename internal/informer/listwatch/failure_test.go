@@ -19,6 +19,7 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
+	"github.com/gocampus/hark/internal/testing/wiretest"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -123,7 +124,7 @@ func TestWatch_quotesAnErrorEventWithoutAStatus(t *testing.T) {
 	both(t, func(t *testing.T, mediaType string) {
 		client := serve(t, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", mediaType)
-			writeEvent(t, w, mediaType, "ERROR", pod("strange", "1"))
+			writeEvent(t, w, mediaType, "ERROR", wiretest.Pod("strange", "1"))
 		})
 		event, err := open(t, client).Next()
 		if err != nil || event.Type != protocol.EventError || event.Err == nil {

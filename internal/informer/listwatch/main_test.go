@@ -138,24 +138,6 @@ func watchError(t testing.TB, err error) *watch.Error {
 	return e
 }
 
-func pod(name, version string) *corev1.Pod {
-	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "default", Name: name, UID: "uid-1", ResourceVersion: version,
-			Labels: map[string]string{"app": name},
-			ManagedFields: []metav1.ManagedFieldsEntry{{
-				Manager: "kubectl", Operation: "Update", FieldsType: "FieldsV1",
-				FieldsV1: metav1.NewFieldsV1(`{"f:metadata":{}}`),
-			}},
-		},
-		Spec: corev1.PodSpec{
-			NodeName:   "node-1",
-			Containers: []corev1.Container{{Name: "c", Image: "nginx:1.27"}},
-		},
-		Status: corev1.PodStatus{Phase: corev1.PodRunning},
-	}
-}
-
 // serializer returns the API server's own serializer for a media type.
 func serializer(t testing.TB, mediaType string) runtime.SerializerInfo {
 	t.Helper()

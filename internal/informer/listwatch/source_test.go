@@ -19,6 +19,7 @@ import (
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
+	"github.com/gocampus/hark/internal/testing/wiretest"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -27,7 +28,7 @@ func TestList_readsItemsAndMetadataInBothEncodings(t *testing.T) {
 	both(t, func(t *testing.T, mediaType string) {
 		list := &corev1.PodList{
 			ListMeta: metav1.ListMeta{ResourceVersion: "77", Continue: "next"},
-			Items:    []corev1.Pod{*pod("a", "1"), *pod("b", "2")},
+			Items:    []corev1.Pod{*wiretest.Pod("a", "1"), *wiretest.Pod("b", "2")},
 		}
 		client := serve(t, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", mediaType)
@@ -47,7 +48,8 @@ func TestList_readsItemsAndMetadataInBothEncodings(t *testing.T) {
 func TestList_keepsManagedFieldsByDefault(t *testing.T) {
 	client := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", wire.ContentTypeProtobuf)
-		w.Write(encode(t, wire.ContentTypeProtobuf, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
+		list := &corev1.PodList{Items: []corev1.Pod{*wiretest.Pod("a", "1")}}
+		w.Write(encode(t, wire.ContentTypeProtobuf, list))
 	})
 
 	for _, keep := range []bool{false, true} {
@@ -191,7 +193,8 @@ func TestList_usesOnlyJSONAfterProtobufWasRejected(t *testing.T) {
 				return
 			}
 			w.Header().Set("Content-Type", "application/json")
-			w.Write(encode(t, wire.ContentTypeJSON, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
+			list := &corev1.PodList{Items: []corev1.Pod{*wiretest.Pod("a", "1")}}
+			w.Write(encode(t, wire.ContentTypeJSON, list))
 		})
 
 		source := New(client, podKind, Options{})
@@ -215,7 +218,7 @@ func TestList_readsACompressedBody(t *testing.T) {
 			w.Header().Set("Content-Type", mediaType)
 			w.Header().Set("Content-Encoding", "gzip")
 			z := gzip.NewWriter(w)
-			z.Write(encode(t, mediaType, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
+			z.Write(encode(t, mediaType, &corev1.PodList{Items: []corev1.Pod{*wiretest.Pod("a", "1")}}))
 			z.Close()
 		})
 
@@ -228,7 +231,7 @@ func TestList_readsACompressedBody(t *testing.T) {
 func TestList_reportsACutCompressedBodyAsUnavailable(t *testing.T) {
 	var whole bytes.Buffer
 	z := gzip.NewWriter(&whole)
-	z.Write(encode(t, wire.ContentTypeJSON, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
+	z.Write(encode(t, wire.ContentTypeJSON, &corev1.PodList{Items: []corev1.Pod{*wiretest.Pod("a", "1")}}))
 	z.Close()
 
 	client := serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -251,7 +254,7 @@ func TestList_reusesTheConnectionForTheNextPage(t *testing.T) {
 			peers[r.RemoteAddr] = true
 			w.Header().Set("Content-Type", mediaType)
 			w.(http.Flusher).Flush() // chunked, so that the end of the body is a read of its own
-			w.Write(encode(t, mediaType, &corev1.PodList{Items: []corev1.Pod{*pod("a", "1")}}))
+			w.Write(encode(t, mediaType, &corev1.PodList{Items: []corev1.Pod{*wiretest.Pod("a", "1")}}))
 		})
 
 		source := New(client, podKind, Options{})

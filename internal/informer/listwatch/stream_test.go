@@ -19,6 +19,7 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
+	"github.com/gocampus/hark/internal/testing/wiretest"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -46,11 +47,11 @@ func TestWatch_deliversEventsInBothEncodings(t *testing.T) {
 	both(t, func(t *testing.T, mediaType string) {
 		client := serve(t, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", mediaType+";stream=watch")
-			writeEvent(t, w, mediaType, "ADDED", pod("a", "1"))
+			writeEvent(t, w, mediaType, "ADDED", wiretest.Pod("a", "1"))
 			writeEvent(t, w, mediaType, "BOOKMARK", bookmark("5", true))
-			writeEvent(t, w, mediaType, "MODIFIED", pod("a", "6"))
+			writeEvent(t, w, mediaType, "MODIFIED", wiretest.Pod("a", "6"))
 			writeEvent(t, w, mediaType, "BOOKMARK", bookmark("7", false))
-			writeEvent(t, w, mediaType, "DELETED", pod("a", "8"))
+			writeEvent(t, w, mediaType, "DELETED", wiretest.Pod("a", "8"))
 		})
 
 		stream := open(t, client)
@@ -103,7 +104,7 @@ func frames(t testing.TB, mediaType string, objects ...*corev1.Pod) []byte {
 
 func TestWatch_reportsATruncatedStream(t *testing.T) {
 	both(t, func(t *testing.T, mediaType string) {
-		whole := frames(t, mediaType, pod("a", "1"))
+		whole := frames(t, mediaType, wiretest.Pod("a", "1"))
 		for _, tc := range []struct {
 			name  string
 			abort bool // the connection breaks; otherwise the body ends regularly
@@ -152,11 +153,11 @@ func TestWatch_reportsATruncatedStream(t *testing.T) {
 }
 
 func TestWatch_goesOnAfterABadFrame(t *testing.T) {
-	nameless := pod("", "2")
+	nameless := wiretest.Pod("", "2")
 	both(t, func(t *testing.T, mediaType string) {
 		client := serve(t, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", mediaType)
-			w.Write(frames(t, mediaType, pod("a", "1"), nameless, pod("c", "3")))
+			w.Write(frames(t, mediaType, wiretest.Pod("a", "1"), nameless, wiretest.Pod("c", "3")))
 		})
 
 		stream := open(t, client)
@@ -174,11 +175,11 @@ func TestWatch_goesOnAfterABadFrame(t *testing.T) {
 
 func TestWatch_reportsAFrameOverTheLimitAsABadObject(t *testing.T) {
 	both(t, func(t *testing.T, mediaType string) {
-		huge := pod("huge", "2")
+		huge := wiretest.Pod("huge", "2")
 		huge.Annotations = map[string]string{"x": strings.Repeat("x", 10<<10)}
 		client := serve(t, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", mediaType)
-			w.Write(frames(t, mediaType, huge, pod("a", "3")))
+			w.Write(frames(t, mediaType, huge, wiretest.Pod("a", "3")))
 		})
 		stream, err := New(client, podKind, Options{MaxObject: 4 << 10}).
 			Watch(t.Context(), protocol.WatchOptions{})
@@ -226,7 +227,7 @@ func TestWatch_reportsBytesThatAreNotFrames(t *testing.T) {
 
 func TestClose_makesABlockedNextReturn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		event := bytes.NewReader(frames(t, wire.ContentTypeJSON, pod("a", "1")))
+		event := bytes.NewReader(frames(t, wire.ContentTypeJSON, wiretest.Pod("a", "1")))
 		client := connect(t, &rest.Config{
 			Host: "server.test",
 			Transport: transport(func(r *http.Request) (*http.Response, error) {
@@ -334,7 +335,7 @@ func (c *closingBody) Read(p []byte) (int, error) {
 
 func TestClose_freesTheConnectionDuringAReadThatSucceeds(t *testing.T) {
 	body := &closingBody{closeCounter: closeCounter{
-		Reader: bytes.NewReader(frames(t, wire.ContentTypeJSON, pod("a", "1"))),
+		Reader: bytes.NewReader(frames(t, wire.ContentTypeJSON, wiretest.Pod("a", "1"))),
 	}}
 	client := connect(t, &rest.Config{
 		Host: "server.test",
@@ -379,7 +380,7 @@ func (g *guardedBody) Read(p []byte) (int, error) {
 	}
 
 	if len(g.frame) == 0 {
-		g.frame = frames(g.t, wire.ContentTypeJSON, pod("a", "1"))
+		g.frame = frames(g.t, wire.ContentTypeJSON, wiretest.Pod("a", "1"))
 	}
 	n := copy(p, g.frame[:min(len(g.frame), 100)])
 	g.frame = g.frame[n:]
@@ -412,7 +413,7 @@ func (e *endless) Close() error { return nil }
 
 func TestWatch_allocatesNoMoreThanItsReader(t *testing.T) {
 	both(t, func(t *testing.T, mediaType string) {
-		raw := frames(t, mediaType, pod("a", "1"))
+		raw := frames(t, mediaType, wiretest.Pod("a", "1"))
 		encoding, _ := wire.EncodingOf(mediaType)
 		reader := wire.NewWatchReader(&endless{frame: raw}, encoding, wire.Options{})
 		bare := testing.AllocsPerRun(1000, func() {
