@@ -1,7 +1,6 @@
 package browser
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +26,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/logtest"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
@@ -56,29 +56,12 @@ type pod struct {
 	name     string
 	board    *dash.Dashboard
 	registry *prometheus.Registry
-	log      lockedBuffer
+	log      logtest.Buffer
 	stop     func()
 	cache    cache.Cache  // of controller-runtime, or nil
 	exit     atomic.Value // the text of the error with which it has ended by itself
 	// forbidden is a resource for which this pod gets 403, or "*" if it has crashed.
 	forbidden atomic.Value
-}
-
-type lockedBuffer struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (b *lockedBuffer) Write(line []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.text.Write(line)
-}
-
-func (b *lockedBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.text.String()
 }
 
 func newOperator(t *testing.T) *operator {

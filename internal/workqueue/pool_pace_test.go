@@ -3,36 +3,15 @@ package workqueue_test
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/gocampus/hark/internal/testing/logtest"
 	"github.com/gocampus/hark/internal/workqueue"
 )
-
-// logBuffer is a log that is safe for concurrent use.
-type logBuffer struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *logBuffer) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-func (l *logBuffer) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
-}
-
-func (l *logBuffer) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
 
 func TestPool_slowsOnlyALoopOfOwnChanges(t *testing.T) {
 	// These are the numbers of 10 ms runs in a minute. A slowed loop has its
@@ -270,7 +249,7 @@ func TestPool_reportsAStuckRun(t *testing.T) {
 		0:           5 * time.Minute,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var log logBuffer
+			var log logtest.Buffer
 			release := make(chan struct{})
 			b := newBench(t, func(context.Context, string) (workqueue.Result, error) {
 				// This goroutine inherits the worker's profile label, but its stack
@@ -278,7 +257,7 @@ func TestPool_reportsAStuckRun(t *testing.T) {
 				go func() { <-release }()
 				hangInACall(release)
 				return workqueue.Result{}, nil
-			}, workqueue.PoolOptions[string]{Timeout: timeout, Logger: log.logger()})
+			}, workqueue.PoolOptions[string]{Timeout: timeout, Logger: log.Logger()})
 
 			b.queue.Add("a")
 			time.Sleep(stuckAfter - time.Millisecond)
@@ -310,7 +289,7 @@ func TestPool_reportsAStuckRun(t *testing.T) {
 
 func TestPoolRun_returnsDespiteAStuckRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var log logBuffer
+		var log logtest.Buffer
 		release := make(chan struct{})
 		defer close(release)
 		b := newBench(t, func(ctx context.Context, item string) (workqueue.Result, error) {
@@ -319,7 +298,7 @@ func TestPoolRun_returnsDespiteAStuckRun(t *testing.T) {
 			}
 			<-ctx.Done()
 			return workqueue.Result{}, ctx.Err()
-		}, workqueue.PoolOptions[string]{DrainTimeout: 3 * time.Second, Logger: log.logger()})
+		}, workqueue.PoolOptions[string]{DrainTimeout: 3 * time.Second, Logger: log.Logger()})
 
 		b.queue.Add("stuck")
 		b.queue.Add("polite")

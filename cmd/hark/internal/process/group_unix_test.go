@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/gocampus/hark/internal/testing/logtest"
 )
 
 func init() {
@@ -87,7 +89,7 @@ func ended() context.Context {
 
 func TestWait_killsGrandchildrenThatIgnoreTerm(t *testing.T) {
 	line := newLifeline(t)
-	var out safeBuffer
+	var out logtest.Buffer
 	s := program("parent", line.env())
 	s.Stdout = &out
 	p := start(t, s)
@@ -99,7 +101,7 @@ func TestWait_killsGrandchildrenThatIgnoreTerm(t *testing.T) {
 
 func TestWait_sendsTermBeforeItKills(t *testing.T) {
 	line := newLifeline(t)
-	var out safeBuffer
+	var out logtest.Buffer
 	s := program("polite", line.env())
 	s.Stdout = &out
 	p := start(t, s)
@@ -119,7 +121,7 @@ func TestWait_endsChildrenThatOutliveTheirProgram(t *testing.T) {
 	}
 	defer turn.Close()
 
-	var out safeBuffer
+	var out logtest.Buffer
 	s := program("leaver", line.env())
 	s.Stdin, s.Stdout = turn, &out
 	p := start(t, s)
