@@ -28,6 +28,7 @@ import (
 
 	"github.com/gocampus/hark/e2e/cluster"
 	"github.com/gocampus/hark/internal/testing/randtest"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // fleetTime is the duration of a test. For a long one:
@@ -85,29 +86,22 @@ type note struct {
 func newFleet(t *testing.T, flags ...string) *fleet {
 	c := cluster.Start(t, cluster.Options{})
 	client, err := kubernetes.NewForConfig(c.Config())
-	must(t, err)
+	rig.Must(t, err)
 	f := &fleet{
 		t: t, rng: randtest.New(t), client: client, kubeconfig: c.KubeconfigPath(), hark: buildHark(t), dir: t.TempDir(),
 		flags: append(slices.Clone(leaseFlags), flags...),
 	}
-	must(t, os.WriteFile(filepath.Join(f.dir, "note"), []byte(noteScript), 0o700))
+	rig.Must(t, os.WriteFile(filepath.Join(f.dir, "note"), []byte(noteScript), 0o700))
 	for i := range fleetObjects {
 		m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: objectName(i), Labels: map[string]string{"fleet": "yes"}}}
 		_, err := client.CoreV1().ConfigMaps("default").Create(t.Context(), m, metav1.CreateOptions{})
-		must(t, err)
+		rig.Must(t, err)
 	}
 	t.Cleanup(f.end)
 	return f
 }
 
 func objectName(i int) string { return "object-" + strconv.Itoa(i) }
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // buildHark builds the tool unless -hark is set, and returns its path.
 func buildHark(t *testing.T) string {
@@ -143,24 +137,24 @@ func (f *fleet) start(m *member, cmd *exec.Cmd) {
 	if m.logs == nil {
 		var err error
 		m.logs, err = os.Create(filepath.Join(f.dir, m.name+".stderr"))
-		must(f.t, err)
+		rig.Must(f.t, err)
 		f.members = append(f.members, m)
 	}
 	info, err := m.logs.Stat()
-	must(f.t, err)
+	rig.Must(f.t, err)
 	m.cmd, m.said = cmd, info.Size()
 	cmd.Env = append(os.Environ(), "MEMBER="+m.name, "POD_NAME="+m.name, "NOTES="+f.dir, "KUBECONFIG="+f.kubeconfig)
 	if cmd.Path == os.Args[0] {
 		cmd.Env = append(cmd.Env, electorVariable+"=1")
 	}
 	cmd.Stderr = m.logs
-	must(f.t, cmd.Start())
+	rig.Must(f.t, cmd.Start())
 }
 
 // signal sends a signal and logs it.
 func (f *fleet) signal(m *member, s syscall.Signal, what string) {
 	f.t.Helper()
-	must(f.t, m.cmd.Process.Signal(s))
+	rig.Must(f.t, m.cmd.Process.Signal(s))
 	f.signals = append(f.signals, note{what: what, member: m.name, at: time.Now()})
 }
 
@@ -270,7 +264,7 @@ func (f *fleet) terminate(m *member) (released bool) {
 func (f *fleet) notes() []note {
 	f.t.Helper()
 	file, err := os.Open(filepath.Join(f.dir, "log"))
-	must(f.t, err)
+	rig.Must(f.t, err)
 	defer file.Close()
 	var notes []note
 	for lines := bufio.NewScanner(file); lines.Scan(); {
@@ -279,7 +273,7 @@ func (f *fleet) notes() []note {
 			f.t.Fatalf("the log has the line %q; want five fields", lines.Text())
 		}
 		nanos, err := strconv.ParseInt(fields[4], 10, 64)
-		must(f.t, err)
+		rig.Must(f.t, err)
 		notes = append(notes, note{fields[0], fields[1], fields[2], fields[3], time.Unix(0, nanos)})
 	}
 	return notes
@@ -291,7 +285,7 @@ func (f *fleet) check() {
 	f.t.Helper()
 	want := map[string]string{}
 	list, err := f.client.CoreV1().ConfigMaps("default").List(f.t.Context(), metav1.ListOptions{LabelSelector: "fleet=yes"})
-	must(f.t, err)
+	rig.Must(f.t, err)
 	for _, m := range list.Items {
 		want[m.Name] = m.ResourceVersion
 	}

@@ -26,6 +26,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/gocampus/hark/e2e/cluster"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // jobs runs the example scripts from their manifests. A process stands in for each pod.
@@ -38,7 +39,7 @@ type jobs struct {
 // startJobs starts a cluster, and makes it that of kubectl.
 func startJobs(t *testing.T) jobs {
 	bin, c := t.TempDir(), cluster.Start(t, cluster.Options{})
-	must(t, linkKubectl(bin))
+	rig.Must(t, linkKubectl(bin))
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	t.Setenv("KUBECONFIG", c.KubeconfigPath())
 	return jobs{T: t, cluster: c}
@@ -55,7 +56,7 @@ func startExample(t *testing.T) jobs {
 
 func (j jobs) readExample(name string) string {
 	content, err := os.ReadFile(filepath.Join("../../examples", name))
-	must(j.T, err)
+	rig.Must(j.T, err)
 	return string(content)
 }
 
@@ -86,7 +87,7 @@ func (j jobs) podsOf(name string) (start func() *jobPod) {
 	volume := spec.Volumes[len(spec.Volumes)-1].ConfigMap
 	j.get("-n ops configmap "+volume.Name, &scripts)
 	for file, content := range scripts.Data {
-		must(j.T, os.WriteFile(filepath.Join(dir, file), []byte(content), os.FileMode(*volume.DefaultMode)))
+		rig.Must(j.T, os.WriteFile(filepath.Join(dir, file), []byte(content), os.FileMode(*volume.DefaultMode)))
 	}
 	env := append(j.variablesOf(&spec.Containers[0]), "KUBECONFIG="+j.kubeconfigOf(spec.ServiceAccountName), "PATH="+j.imagePath(), "HOME="+j.TempDir())
 	started := 0
@@ -97,11 +98,11 @@ func (j jobs) podsOf(name string) (start func() *jobPod) {
 		args[slices.Index(args, "--health=:8080")] = "--health=" + p.health
 		args[slices.Index(args, "--dash=127.0.0.1:8088")] = "--dash=" + p.dash
 		log, err := os.Create(p.log)
-		must(j.T, err)
+		rig.Must(j.T, err)
 		defer log.Close()
 		run := exec.Command(j.hark, args...)
 		run.Dir, run.Env, run.Stdout, run.Stderr = dir, append(slices.Clone(env), "POD_NAME="+p.name), log, log
-		must(j.T, run.Start())
+		rig.Must(j.T, run.Start())
 		var once sync.Once
 		p.end = func(signal syscall.Signal) { once.Do(func() { _, _ = run.Process.Signal(signal), run.Wait() }) }
 		j.Cleanup(func() {
@@ -134,12 +135,12 @@ func (j jobs) variablesOf(container *corev1.Container) (env []string) {
 // kubeconfigOf returns a file with the token of a ServiceAccount in ops.
 func (j jobs) kubeconfigOf(account string) string {
 	config, err := clientcmd.LoadFromFile(j.cluster.KubeconfigPath())
-	must(j.T, err)
+	rig.Must(j.T, err)
 	current := config.Contexts[config.CurrentContext]
 	current.Namespace = "ops"
 	config.AuthInfos[current.AuthInfo] = &clientcmdapi.AuthInfo{Token: strings.TrimSpace(j.kubectl("-n ops create token " + account))}
 	file := filepath.Join(j.TempDir(), "account")
-	must(j.T, clientcmd.WriteToFile(*config, file))
+	rig.Must(j.T, clientcmd.WriteToFile(*config, file))
 	return file
 }
 
@@ -149,15 +150,15 @@ func (j jobs) imagePath() string {
 	dir := j.TempDir()
 	for program := range strings.FieldsSeq(packages + " cat mktemp rm sha256sum") {
 		path, err := exec.LookPath(program)
-		must(j.T, err)
-		must(j.T, os.Symlink(path, filepath.Join(dir, program)))
+		rig.Must(j.T, err)
+		rig.Must(j.T, os.Symlink(path, filepath.Join(dir, program)))
 	}
 	return dir
 }
 
 func (j jobs) freeAddress() string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	must(j.T, err)
+	rig.Must(j.T, err)
 	defer listener.Close()
 	return listener.Addr().String()
 }
@@ -165,7 +166,7 @@ func (j jobs) freeAddress() string {
 func (j jobs) logs(pods ...*jobPod) (all string) {
 	for _, p := range pods {
 		content, err := os.ReadFile(p.log)
-		must(j.T, err)
+		rig.Must(j.T, err)
 		all += string(content)
 	}
 	return all
@@ -205,12 +206,12 @@ func (j jobs) wantConflict(flags, script string, change func()) {
 	j.Helper()
 	dir := j.TempDir()
 	paused := fmt.Sprintf("#!/bin/sh\ntouch %[1]s/paused\nuntil [ -e %[1]s/changed ]; do sleep 0.05; done\nexec ./%s\n", dir, script)
-	must(j.T, os.WriteFile(dir+"/script", []byte(paused), 0o700))
+	rig.Must(j.T, os.WriteFile(dir+"/script", []byte(paused), 0o700))
 	output := make(chan string, 1)
 	go func() { output <- j.runOnce(flags + " -- " + dir + "/script") }()
 	j.await("the run", func() bool { _, err := os.Stat(dir + "/paused"); return err == nil })
 	change()
-	must(j.T, os.WriteFile(dir+"/changed", nil, 0o600))
+	rig.Must(j.T, os.WriteFile(dir+"/changed", nil, 0o600))
 	if out := <-output; !strings.Contains(out, "(Conflict)") && !strings.Contains(out, "(AlreadyExists)") {
 		j.Errorf("hark run %s: no conflict in\n%s", flags, out)
 	}
@@ -246,7 +247,7 @@ func (j jobs) wantChanged(before map[string]string, want ...string) {
 
 func (j jobs) get(args string, into any) {
 	j.Helper()
-	must(j.T, json.Unmarshal([]byte(j.kubectl("get -o json "+args)), into))
+	rig.Must(j.T, json.Unmarshal([]byte(j.kubectl("get -o json "+args)), into))
 }
 
 func (j jobs) kubectl(args string) string {

@@ -12,6 +12,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write what happens now to testdata/story.txtar instead of comparing")
@@ -24,8 +25,8 @@ func TestStory_worksWithKubectl(t *testing.T) {
 	}})
 	dir := t.TempDir()
 	kubeconfig := filepath.Join(dir, "kubeconfig")
-	must(t, server.WriteKubeconfig(kubeconfig))
-	must(t, linkKubectl(dir))
+	rig.Must(t, server.WriteKubeconfig(kubeconfig))
+	rig.Must(t, linkKubectl(dir))
 	testscript.Run(t, testscript.Params{
 		Files:         []string{"testdata/story.txtar"},
 		UpdateScripts: *rewrite,

@@ -27,6 +27,7 @@ import (
 
 	"github.com/gocampus/hark/e2e/cluster"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // auditPolicy logs the requests of the manifest's account.
@@ -40,9 +41,9 @@ type right struct{ verb, resource, name string }
 // them, and no request is rejected.
 func TestManifest_hasTheLeastRights(t *testing.T) {
 	dir, hark := t.TempDir(), buildHark(t)
-	must(t, linkKubectl(dir))
+	rig.Must(t, linkKubectl(dir))
 	policy, audit := filepath.Join(dir, "policy"), filepath.Join(dir, "audit")
-	must(t, os.WriteFile(policy, []byte(auditPolicy), 0o600))
+	rig.Must(t, os.WriteFile(policy, []byte(auditPolicy), 0o600))
 	o := cluster.Options{}
 	o.APIServerArgs = []string{"--audit-policy-file=" + policy, "--audit-log-path=" + audit}
 	o.APIServerArgs = append(o.APIServerArgs, "--feature-gates=WatchList=false") // otherwise the command would need no right to list
@@ -61,7 +62,7 @@ func TestManifest_hasTheLeastRights(t *testing.T) {
 	}
 	kubectl := filepath.Join(dir, "kubectl")
 	inMemory := filepath.Join(dir, "harktest")
-	must(t, harktest.Start(t).WriteKubeconfig(inMemory))
+	rig.Must(t, harktest.Start(t).WriteKubeconfig(inMemory))
 	var manifest []byte
 	for _, kubeconfig := range []string{inMemory, c.KubeconfigPath()} {
 		manifest = call(kubeconfig, hark, nil, "manifest", "configmaps,nodes", "--image", "example.com/sync:1",
@@ -75,10 +76,10 @@ func TestManifest_hasTheLeastRights(t *testing.T) {
 	granted := map[right]bool{}
 	for document := range bytes.SplitSeq(manifest, []byte("---\n")) {
 		var role rbacv1.Role
-		must(t, yaml.Unmarshal(document, &role))
+		rig.Must(t, yaml.Unmarshal(document, &role))
 		switch role.Kind {
 		case "Deployment":
-			must(t, yaml.Unmarshal(document, &deployment))
+			rig.Must(t, yaml.Unmarshal(document, &deployment))
 		case "Role", "ClusterRole":
 			for _, rule := range role.Rules {
 				for _, verb := range rule.Verbs {
@@ -98,22 +99,22 @@ func TestManifest_hasTheLeastRights(t *testing.T) {
 		t.Errorf("the program is %q", program)
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
+	rig.Must(t, err)
 	health := listener.Addr().String()
-	must(t, listener.Close())
+	rig.Must(t, listener.Close())
 	args = append(args[:len(args)-2], "sh", "-c", `echo "$HARK_KEY"`)
 	args[slices.Index(args, "--health=:8080")] = "--health=" + health
 	args[slices.Index(args, "--dash=127.0.0.1:8088")] = "--dash=127.0.0.1:0"
 	account := filepath.Join(dir, "account")
 	groups := []string{"system:serviceaccounts", "system:serviceaccounts:default"}
 	credentials, err := c.Kubeconfig("system:serviceaccount:default:sync", groups...)
-	must(t, err)
-	must(t, os.WriteFile(account, credentials, 0o600))
+	rig.Must(t, err)
+	rig.Must(t, os.WriteFile(account, credentials, 0o600))
 	run := exec.CommandContext(t.Context(), hark, args...)
 	run.Env = append(os.Environ(), "KUBECONFIG="+account, "POD_NAME=sync-0")
 	var out, said bytes.Buffer
 	run.Stdout, run.Stderr = &out, &said
-	must(t, run.Start())
+	rig.Must(t, run.Start())
 	eventually := func(what string, met func() bool) {
 		t.Helper()
 		for limit := time.Now().Add(time.Minute); !met(); time.Sleep(50 * time.Millisecond) {
@@ -133,11 +134,11 @@ func TestManifest_hasTheLeastRights(t *testing.T) {
 		return response.StatusCode == http.StatusOK
 	})
 	client, err := kubernetes.NewForConfig(c.Config())
-	must(t, err)
+	rig.Must(t, err)
 	holdsSince := func(begin time.Time) func() bool {
 		return func() bool {
 			leases, err := client.CoordinationV1().Leases("default").List(t.Context(), metav1.ListOptions{})
-			must(t, err)
+			rig.Must(t, err)
 			return len(leases.Items) == 2 && !slices.ContainsFunc(leases.Items, func(l coordinationv1.Lease) bool {
 				return l.Spec.HolderIdentity == nil || !strings.HasPrefix(*l.Spec.HolderIdentity, "sync-0_") || l.Spec.RenewTime.Time.Before(begin)
 			})
@@ -146,11 +147,11 @@ func TestManifest_hasTheLeastRights(t *testing.T) {
 	eventually("the holder of both leases", holdsSince(time.Time{}))
 	t.Logf("%s", call(c.KubeconfigPath(), kubectl, nil, "get", "lease"))
 	_, err = client.CoreV1().ConfigMaps("default").Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "new"}}, metav1.CreateOptions{})
-	must(t, err)
+	rig.Must(t, err)
 	eventually("renewing both leases", holdsSince(time.Now()))
-	must(t, client.CoordinationV1().Leases("default").Delete(t.Context(), "sync", metav1.DeleteOptions{}))
+	rig.Must(t, client.CoordinationV1().Leases("default").Delete(t.Context(), "sync", metav1.DeleteOptions{}))
 	eventually("the holder of a deleted lease again", holdsSince(time.Now()))
-	must(t, run.Process.Signal(syscall.SIGTERM))
+	rig.Must(t, run.Process.Signal(syscall.SIGTERM))
 	if err := run.Wait(); err != nil {
 		t.Errorf("after TERM: %v", err)
 	}
@@ -176,7 +177,7 @@ func TestManifest_hasTheLeastRights(t *testing.T) {
 func usedRights(t *testing.T, path string) map[right]bool {
 	t.Helper()
 	file, err := os.Open(path)
-	must(t, err)
+	rig.Must(t, err)
 	defer file.Close()
 	used := map[right]bool{}
 	lines := bufio.NewScanner(file)
@@ -187,7 +188,7 @@ func usedRights(t *testing.T, path string) map[right]bool {
 			ObjectRef        *struct{ Resource, Name string }
 			Annotations      map[string]string
 		}
-		must(t, json.Unmarshal(lines.Bytes(), &event))
+		rig.Must(t, json.Unmarshal(lines.Bytes(), &event))
 		if decision := event.Annotations["authorization.k8s.io/decision"]; decision != "allow" {
 			t.Errorf("%s %s: %q", event.Verb, event.RequestURI, decision)
 		}

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 func TestOperator_worksWithOnlyItsRoles(t *testing.T) {
@@ -18,13 +20,13 @@ func TestOperator_worksWithOnlyItsRoles(t *testing.T) {
 	j.kubectl("apply -f operator/crd.yaml -f operator/rbac.yaml")
 	j.kubectl("wait --for condition=Established -f operator/crd.yaml")
 	credentials, err := j.cluster.Kubeconfig("system:serviceaccount:site-operator:site-operator")
-	must(t, err)
-	must(t, os.WriteFile(account, credentials, 0o600))
+	rig.Must(t, err)
+	rig.Must(t, os.WriteFile(account, credentials, 0o600))
 	runUntil := func(what string, met func() bool) {
 		var log strings.Builder
 		run := exec.CommandContext(t.Context(), program, "-zone", zone, "-listen", "127.0.0.1:0", "-admin", "127.0.0.1:0")
 		run.Env, run.Stderr = append(os.Environ(), "KUBECONFIG="+account), &log
-		must(t, run.Start())
+		rig.Must(t, run.Start())
 		defer func() {
 			_ = run.Process.Signal(os.Interrupt)
 			if err := run.Wait(); err != nil || t.Failed() || strings.Contains(log.String(), "forbidden: User") {
@@ -45,7 +47,7 @@ func TestOperator_worksWithOnlyItsRoles(t *testing.T) {
 	}
 
 	docs, err := os.ReadFile("../../docs/guide/finalizers.md")
-	must(t, err)
+	rig.Must(t, err)
 	j.output("", "sh", "-c", string(regexp.MustCompile("(?s)```sh\n(.*?)```").FindSubmatch(docs)[1]))
 	if left := j.kubectl("get -n blog site/web -o jsonpath={.metadata.finalizers}"); left != "" {
 		t.Errorf("the command for uninstalling has left %s", left)

@@ -24,6 +24,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/gocampus/hark/internal/testing/randtest"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 const copyFlags = "--related all=secret/pull:n=ops --related namespace=secret/pull"
@@ -330,7 +331,7 @@ func TestRecord_leavesNothingAndHarmsNothingIfThingsGoWrong(t *testing.T) {
 func TestQuickStart_worksAsWritten(t *testing.T) {
 	j := startJobs(t)
 	page, err := os.ReadFile("../../docs/cli/scripts.md")
-	must(t, err)
+	rig.Must(t, err)
 	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(page), -1)
 	if len(blocks) != 6 {
 		t.Fatalf("%d blocks; want 6", len(blocks))
@@ -349,7 +350,7 @@ func TestQuickStart_worksAsWritten(t *testing.T) {
 		}
 	}
 	clone, err := filepath.Abs("../..")
-	must(t, err)
+	rig.Must(t, err)
 	dir := t.TempDir()
 	shell := func(commands string) string {
 		t.Helper()
@@ -368,7 +369,7 @@ func TestQuickStart_worksAsWritten(t *testing.T) {
 
 	j.hark = filepath.Join(dir, "bin/image/hark")
 	binary, err := elf.Open(j.hark)
-	must(t, err)
+	rig.Must(t, err)
 	defer binary.Close()
 	if slices.ContainsFunc(binary.Progs, func(p *elf.Prog) bool { return p.Type == elf.PT_INTERP }) {
 		t.Error("the image's hark is not static")

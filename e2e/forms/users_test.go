@@ -12,6 +12,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/chans"
 	untyped "github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/telemetry"
@@ -120,7 +121,7 @@ func (k typed[T]) startInformer(w *world) cache {
 			objects, err := i.List(w.t.Context(), q.namespace, q.labels.AsSelector())
 			return describeAll(objects), err
 		},
-		isSynced: func() bool { return isClosed(synced) },
+		isSynced: func() bool { return chans.IsClosed(synced) },
 		status:   opaque.Unwrap(i).Informer.Status,
 	}
 }
@@ -234,7 +235,7 @@ func startController[T, P any](w *world, c *hark.Controller[P]) cache {
 			objects, err := hark.List[T](w.t.Context(), c.Cache(), listOptions(q)...)
 			return describeAll(objects), err
 		},
-		isSynced: func() bool { return isClosed(c.Synced()) },
+		isSynced: func() bool { return chans.IsClosed(c.Synced()) },
 		status:   func() untyped.Status { return w.informerStatus(opaque.Unwrap(c).Status()) },
 	}
 }
@@ -259,13 +260,4 @@ func listOptions(q query) []hark.ListOption {
 		options = append(options, hark.ControlledBy(q.owner))
 	}
 	return options
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }

@@ -21,6 +21,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -329,13 +330,6 @@ func eventually(patience time.Duration, done func() bool) bool {
 	return true
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func (w *world) objects() dynamic.ResourceInterface {
 	return w.admin.Resource(resourceOf(w.kind.gvk)).Namespace(w.namespace)
 }
@@ -343,12 +337,12 @@ func (w *world) objects() dynamic.ResourceInterface {
 // create creates an object. fields are further members in JSON, each after a comma.
 func (w *world) create(apiVersion, kind, namespace, name, fields string) {
 	var o unstructured.Unstructured
-	must(w.t, o.UnmarshalJSON(fmt.Appendf(nil, `{"apiVersion":%q,"kind":%q,"metadata":{"name":%q}%s}`, apiVersion, kind, name, fields)))
+	rig.Must(w.t, o.UnmarshalJSON(fmt.Appendf(nil, `{"apiVersion":%q,"kind":%q,"metadata":{"name":%q}%s}`, apiVersion, kind, name, fields)))
 	if kind == "Event" {
 		o.Object["involvedObject"] = map[string]any{"namespace": namespace}
 	}
 	_, err := w.admin.Resource(resourceOf(o.GroupVersionKind())).Namespace(namespace).Create(w.t.Context(), &o, metav1.CreateOptions{})
-	must(w.t, err)
+	rig.Must(w.t, err)
 }
 
 func (w *world) add(name string) {
@@ -382,23 +376,23 @@ func (w *world) retry(step func() error) {
 		err = step()
 		return err == nil
 	})
-	must(w.t, err)
+	rig.Must(w.t, err)
 }
 
 // change creates an object, deletes one, and writes its number into the object "counter".
 func (w *world) change() {
 	n := len(w.changes)
 	w.add("object-" + strconv.Itoa(n))
-	must(w.t, w.objects().Delete(w.t.Context(), "object-"+strconv.Itoa(n-1), metav1.DeleteOptions{}))
+	rig.Must(w.t, w.objects().Delete(w.t.Context(), "object-"+strconv.Itoa(n-1), metav1.DeleteOptions{}))
 	w.changes = append(w.changes, time.Now())
 	patch := fmt.Appendf(nil, `{"metadata":{"labels":{"change":"%d"}}}`, n)
 	_, err := w.objects().Patch(w.t.Context(), "counter", types.MergePatchType, patch, metav1.PatchOptions{})
-	must(w.t, err)
+	rig.Must(w.t, err)
 }
 
 func (w *world) list() map[string]string {
 	list, err := w.objects().List(w.t.Context(), metav1.ListOptions{})
-	must(w.t, err)
+	rig.Must(w.t, err)
 	objects := map[string]string{}
 	for _, o := range list.Items {
 		objects[o.GetName()] = w.content(&o)

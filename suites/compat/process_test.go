@@ -18,6 +18,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/cert"
+
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // process is a running program.
@@ -29,11 +31,11 @@ type process struct {
 // launch starts a program until the test ends, and waits until it listens.
 func launch(t *testing.T, address, program string, args ...string) process {
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
-	must(t, err)
+	rig.Must(t, err)
 	defer log.Close()
 	cmd := exec.Command(program, args...)
 	cmd.Stdout, cmd.Stderr = log, log
-	must(t, cmd.Start())
+	rig.Must(t, cmd.Start())
 	p := process{cmd.Process, sync.OnceFunc(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })}
 	t.Cleanup(p.kill)
 	if !eventually(time.Minute, func() bool { return listens(address) }) {
@@ -73,9 +75,9 @@ type server struct {
 // startCluster starts etcd and the kube-apiserver of a folder.
 func startCluster(t *testing.T, folder string) *server {
 	certificate, key, err := cert.GenerateSelfSignedCertKey("127.0.0.1", nil, nil)
-	must(t, err)
+	rig.Must(t, err)
 	version, err := exec.Command(filepath.Join(folder, "kube-apiserver"), "--version").Output()
-	must(t, err)
+	rig.Must(t, err)
 	s := &server{
 		t: t, version: strings.TrimSpace(strings.TrimPrefix(string(version), "Kubernetes v")),
 		address: freeAddress(), etcd: freeAddress(), token: rand.Text(),
@@ -110,7 +112,7 @@ func (s *server) start(folder string) {
 		err = api.Get().AbsPath("/readyz").Do(s.t.Context()).Error()
 		return err == nil
 	})
-	must(s.t, err)
+	rig.Must(s.t, err)
 }
 
 // second starts another server with the same etcd.

@@ -14,6 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // TestReal has three stages. The situations of a stage run at once, because they mostly wait.
@@ -130,7 +132,7 @@ func frozenBackend(s, victim *server) situation {
 			changes(2, 5*time.Second)(w)
 			w.awaitChanges()
 			time.Sleep(5 * time.Second)
-			must(w.t, victim.Signal(syscall.SIGSTOP))
+			rig.Must(w.t, victim.Signal(syscall.SIGSTOP))
 			w.change()
 		},
 	}
@@ -191,7 +193,7 @@ func (w *world) account(s *server, name string) string {
 	config := s.config()
 	token, err := kubernetes.NewForConfigOrDie(config).CoreV1().ServiceAccounts(w.namespace).
 		CreateToken(w.t.Context(), name, &authenticationv1.TokenRequest{}, metav1.CreateOptions{})
-	must(w.t, err)
+	rig.Must(w.t, err)
 	config.BearerToken = token.Status.Token
 	allowed := kubernetes.NewForConfigOrDie(config).CoreV1().ConfigMaps(w.namespace)
 	w.retry(func() error {
@@ -223,7 +225,7 @@ func credentialRows(s *server) []situation {
 			},
 			play: func(w *world) {
 				w.login(w.account(s, "second"), time.Hour)
-				must(w.t, kubernetes.NewForConfigOrDie(s.config()).CoreV1().ServiceAccounts(w.namespace).Delete(w.t.Context(), "first", metav1.DeleteOptions{}))
+				rig.Must(w.t, kubernetes.NewForConfigOrDie(s.config()).CoreV1().ServiceAccounts(w.namespace).Delete(w.t.Context(), "first", metav1.DeleteOptions{}))
 				halfAMinute(w)
 			}},
 		{name: "plugin: never answers", hopeless: true, lease: true, setup: func(w *world) {

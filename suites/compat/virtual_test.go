@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 func TestVirtual(t *testing.T) {
@@ -209,8 +210,8 @@ var transportRows = []situation{
 
 // write replaces a file at once and returns its path.
 func write(t *testing.T, path, content string) string {
-	must(t, os.WriteFile(path+".new", []byte(content), 0o600))
-	must(t, os.Rename(path+".new", path))
+	rig.Must(t, os.WriteFile(path+".new", []byte(content), 0o600))
+	rig.Must(t, os.Rename(path+".new", path))
 	return path
 }
 
@@ -228,7 +229,7 @@ var leaseResource = coordinationv1.SchemeGroupVersion.WithResource("leases")
 func eachLease(do func(w *world, name string) error) func(*world) {
 	return func(w *world) {
 		time.Sleep(5 * time.Second)
-		must(w.t, errors.Join(do(w, "hark-0"), do(w, "client-go-0")))
+		rig.Must(w.t, errors.Join(do(w, "hark-0"), do(w, "client-go-0")))
 		aMinute(w)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // ownedMap is a typical reconciler for controller-runtime. For each Deployment it creates an owned
@@ -77,20 +78,20 @@ func TestHarktest_runsAControllerRuntimeManager(t *testing.T) {
 			},
 		},
 	}
-	must(t, server.Create(ctx, web))
+	rig.Must(t, server.Create(ctx, web))
 	await(ctx, t, server, "web", func(m *corev1.ConfigMap) bool { return m != nil && len(m.OwnerReferences) == 1 })
 
 	// The controller creates a deleted map again.
-	must(t, server.Delete(ctx, configMap("web")))
+	rig.Must(t, server.Delete(ctx, rig.ConfigMap("web")))
 	await(ctx, t, server, "web", func(m *corev1.ConfigMap) bool { return m != nil })
 
 	// The server restarts without its history.
 	server.Restart(harktest.RestartOptions{Forget: true})
-	must(t, server.Delete(ctx, configMap("web")))
+	rig.Must(t, server.Delete(ctx, rig.ConfigMap("web")))
 	await(ctx, t, server, "web", func(m *corev1.ConfigMap) bool { return m != nil })
 
 	// The controller removes the finalizer, and the Deployment is deleted.
-	must(t, server.Delete(ctx, web.DeepCopy()))
+	rig.Must(t, server.Delete(ctx, web.DeepCopy()))
 	for server.Get(ctx, web.DeepCopy()) == nil {
 		if ctx.Err() != nil {
 			t.Fatal("the Deployment still exists: its finalizer was not removed")
@@ -103,15 +104,11 @@ func TestHarktest_runsAControllerRuntimeManager(t *testing.T) {
 	}
 }
 
-func configMap(name string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}}
-}
-
 // await waits until ok returns true for a ConfigMap, which is nil if it does not exist.
 func await(ctx context.Context, t *testing.T, server *harktest.Server, name string, ok func(*corev1.ConfigMap) bool) {
 	t.Helper()
 	for {
-		m := configMap(name)
+		m := rig.ConfigMap(name)
 		if err := server.Get(ctx, m); err != nil {
 			m = nil
 		}
@@ -123,12 +120,5 @@ func await(ctx context.Context, t *testing.T, server *harktest.Server, name stri
 		case <-ctx.Done():
 			t.Fatalf("config map %s did not reach the expected state: %v", name, m)
 		}
-	}
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }

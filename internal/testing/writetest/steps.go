@@ -17,6 +17,8 @@ import (
 	applycorev1 "k8s.io/client-go/applyconfigurations/core/v1"
 	"k8s.io/client-go/dynamic"
 	"sigs.k8s.io/yaml"
+
+	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // This file has the writes that Run makes: each verb and subresource whose
@@ -78,7 +80,7 @@ spec:
 // parse returns the object in a YAML document.
 func (p *process) parse(document string) *unstructured.Unstructured {
 	var object unstructured.Unstructured
-	p.must(yaml.Unmarshal([]byte(document), &object))
+	rig.Must(p.t, yaml.Unmarshal([]byte(document), &object))
 	return &object
 }
 
@@ -90,7 +92,7 @@ func (p *process) createGadgetCRD() {
 	})
 	_, err := crds.Create(p.ctx, p.parse(gadgetCRD), metav1.CreateOptions{})
 	if !apierrors.IsAlreadyExists(err) {
-		p.must(err)
+		rig.Must(p.t, err)
 	}
 
 	const pollInterval = 100 * time.Millisecond
@@ -102,8 +104,6 @@ func (p *process) createGadgetCRD() {
 	}
 	p.t.Fatal("the server does not serve gadgets")
 }
-
-func errorOf[T any](_ T, err error) error { return err }
 
 // redMeta returns metadata with the label color=red, which some of the informers
 // select; see addInformers.
@@ -133,7 +133,7 @@ func (p *process) steps(o Options) []step {
 	api := p.typed.CoreV1().Namespaces()
 	first := step{"create a namespace", needsList, func() error {
 		namespace := &corev1.Namespace{ObjectMeta: redMeta(p.namespace)}
-		return errorOf(api.Create(p.ctx, namespace, metav1.CreateOptions{}))
+		return rig.ErrorOf(api.Create(p.ctx, namespace, metav1.CreateOptions{}))
 	}}
 	last := step{"delete a namespace", needsList, func() error {
 		return api.Delete(p.ctx, p.namespace, metav1.DeleteOptions{})
@@ -160,12 +160,12 @@ func (p *process) configMapSteps() []step {
 	create := func(meta metav1.ObjectMeta, dryRun ...string) func() error {
 		return func() error {
 			object := &corev1.ConfigMap{ObjectMeta: meta}
-			return errorOf(api.Create(ctx, object, metav1.CreateOptions{DryRun: dryRun}))
+			return rig.ErrorOf(api.Create(ctx, object, metav1.CreateOptions{DryRun: dryRun}))
 		}
 	}
 	patch := func(name string, patchType types.PatchType, body []byte, dryRun ...string) func() error {
 		return func() error {
-			return errorOf(api.Patch(ctx, name, patchType, body, metav1.PatchOptions{DryRun: dryRun}))
+			return rig.ErrorOf(api.Patch(ctx, name, patchType, body, metav1.PatchOptions{DryRun: dryRun}))
 		}
 	}
 	remove := func(name string, dryRun ...string) func() error {
@@ -176,7 +176,7 @@ func (p *process) configMapSteps() []step {
 	createUnseen := func(name string) error {
 		metadata := "{labels: {color: red}, name: " + name + "}"
 		object := p.parse("{apiVersion: v1, kind: ConfigMap, metadata: " + metadata + "}")
-		return errorOf(foreignAPI.Create(ctx, object, metav1.CreateOptions{}))
+		return rig.ErrorOf(foreignAPI.Create(ctx, object, metav1.CreateOptions{}))
 	}
 
 	generated := redMeta("")
@@ -188,7 +188,7 @@ func (p *process) configMapSteps() []step {
 		{"create with a generated name", needsResponse, create(generated)},
 		{"update", needsResponse, func() error {
 			object := &corev1.ConfigMap{ObjectMeta: redMeta("a"), Data: map[string]string{"v": "1"}}
-			return errorOf(api.Update(ctx, object, metav1.UpdateOptions{}))
+			return rig.ErrorOf(api.Update(ctx, object, metav1.UpdateOptions{}))
 		}},
 
 		{"patch as a dry run", needsResponse, patch("a", types.MergePatchType, paintBlue, dryRunAll...)},
@@ -198,7 +198,7 @@ func (p *process) configMapSteps() []step {
 		{"JSON patch", needsResponse, patch("a", types.JSONPatchType, replaceValue)},
 		{"apply", needsResponse, func() error {
 			object := applycorev1.ConfigMap("b", p.namespace).WithLabels(redMeta("").Labels)
-			return errorOf(api.Apply(ctx, object, metav1.ApplyOptions{FieldManager: "test"}))
+			return rig.ErrorOf(api.Apply(ctx, object, metav1.ApplyOptions{FieldManager: "test"}))
 		}},
 		{"patch by the metadata client", needsWatch, func() error {
 			body := []byte(`{"metadata":{"labels":{"size":"1"}}}`)
@@ -240,7 +240,7 @@ func (p *process) configMapSteps() []step {
 				return err
 			}
 			held.Finalizers = nil
-			return errorOf(api.Update(ctx, held, metav1.UpdateOptions{}))
+			return rig.ErrorOf(api.Update(ctx, held, metav1.UpdateOptions{}))
 		}},
 	}
 }
@@ -259,7 +259,7 @@ func (p *process) podSteps(o Options) []step {
 		spec.NodeName = node
 		return func() error {
 			pod := &corev1.Pod{ObjectMeta: redMeta(name), Spec: spec}
-			return errorOf(api.Create(ctx, pod, metav1.CreateOptions{}))
+			return rig.ErrorOf(api.Create(ctx, pod, metav1.CreateOptions{}))
 		}
 	}
 
@@ -325,14 +325,14 @@ func (p *process) deploymentSteps() []step {
 
 	return []step{
 		{"create a deployment", needsList, func() error {
-			return errorOf(api.Create(ctx, deployment, metav1.CreateOptions{}))
+			return rig.ErrorOf(api.Create(ctx, deployment, metav1.CreateOptions{}))
 		}},
 		{"scale", needsWatch, func() error {
 			scale := &autoscalingv1.Scale{
 				ObjectMeta: metav1.ObjectMeta{Name: "a"},
 				Spec:       autoscalingv1.ScaleSpec{Replicas: 7},
 			}
-			return errorOf(api.UpdateScale(ctx, "a", scale, metav1.UpdateOptions{}))
+			return rig.ErrorOf(api.UpdateScale(ctx, "a", scale, metav1.UpdateOptions{}))
 		}},
 		{"delete in the foreground", needsList, func() error {
 			policy := metav1.DeletePropagationForeground
@@ -350,12 +350,12 @@ func (p *process) gadgetSteps() []step {
 	create := func(metadata string) func() error {
 		const fields = "apiVersion: writes.example.com/v1, kind: Gadget, spec: {size: 1}"
 		gadget := p.parse("{" + fields + ", metadata: " + metadata + "}")
-		return func() error { return errorOf(v1.Create(ctx, gadget, metav1.CreateOptions{})) }
+		return func() error { return rig.ErrorOf(v1.Create(ctx, gadget, metav1.CreateOptions{})) }
 	}
 	patch := func(api dynamic.ResourceInterface, body []byte, subresource ...string) func() error {
 		return func() error {
 			var options metav1.PatchOptions
-			return errorOf(api.Patch(ctx, "a", types.MergePatchType, body, options, subresource...))
+			return rig.ErrorOf(api.Patch(ctx, "a", types.MergePatchType, body, options, subresource...))
 		}
 	}
 	remove := func(api dynamic.ResourceInterface) func() error {

@@ -30,6 +30,7 @@ import (
 
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -97,7 +98,7 @@ func Run(t *testing.T, config *rest.Config, o Options) {
 	running.Go(func() { _ = p.factory.Run(ctx) }) // it returns nil
 	defer running.Wait()
 	defer stop()
-	p.must(p.factory.WaitSync(ctx))
+	rig.Must(p.t, p.factory.WaitSync(ctx))
 
 	p.runSteps(p.steps(o))
 }
@@ -151,7 +152,7 @@ func newProcess(t *testing.T, config *rest.Config, o Options) *process {
 	// The CRD of gadgets is new, so the client may have to repeat discovery to find
 	// it. The short interval keeps the test from waiting for that.
 	client, err := kube.New(config, kube.Options{RediscoverInterval: time.Millisecond})
-	p.must(err)
+	rig.Must(p.t, err)
 	t.Cleanup(client.CloseIdle)
 	logger := slog.New(slog.NewTextHandler(t.Output(), nil))
 	p.factory = informer.NewFactory(client, informer.Options{Logger: logger})
@@ -162,15 +163,8 @@ func newProcess(t *testing.T, config *rest.Config, o Options) *process {
 	p.typed = kubernetes.NewForConfigOrDie(typedConfig)
 	p.dynamic = dynamic.NewForConfigOrDie(client.Config())
 	p.metadata, err = metadata.NewForConfigAndClient(client.Config(), client.HTTP())
-	p.must(err)
+	rig.Must(p.t, err)
 	return p
-}
-
-func (p *process) must(err error) {
-	p.t.Helper()
-	if err != nil {
-		p.t.Fatal(err)
-	}
 }
 
 // addInformers adds several informers for a resource, which differ in their Go
@@ -220,7 +214,7 @@ func addInformer[T any](
 	o informer.SelectOptions,
 ) {
 	inf, err := informer.Select[T](p.ctx, p.factory, gvk, o)
-	p.must(err)
+	rig.Must(p.t, err)
 
 	// describe is used for the objects of both the informer and the server. It can
 	// read the apiVersion and spec only from an unstructured object. The server's
@@ -272,7 +266,7 @@ func (p *process) read(needs need) [][]string {
 		p.network.thawIfBlocked(reading.Wait)
 	}
 	reading.Wait()
-	p.must(errors.Join(errs...))
+	rig.Must(p.t, errors.Join(errs...))
 	return lines
 }
 
@@ -286,7 +280,7 @@ func (p *process) compare(lines [][]string) string {
 			LabelSelector: c.options.LabelSelector,
 			FieldSelector: c.options.FieldSelector,
 		})
-		p.must(err)
+		rig.Must(p.t, err)
 
 		var want []string
 		for _, object := range list.Items {

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/watch"
 )
@@ -21,23 +22,14 @@ func TestEventWaiter_meetsAnExpectationOnce(t *testing.T) {
 	added := a.expect(func(e informer.Event) bool { return e.Type == watch.EventAdded })
 
 	a.markPrinted(informer.Event{Type: watch.EventModified})
-	if closed(added) {
+	if chans.IsClosed(added) {
 		t.Fatal("met by something else")
 	}
 
 	a.markPrinted(informer.Event{Type: watch.EventAdded})
 	a.markPrinted(informer.Event{Type: watch.EventAdded})
-	if !closed(added) {
+	if !chans.IsClosed(added) {
 		t.Error("not met by what matches")
-	}
-}
-
-func closed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
 	}
 }
 
@@ -76,14 +68,14 @@ func TestPrintedVersions_waitsUntilAVersionIsPrinted(t *testing.T) {
 		for _, version := range []uint64{6, 3} {
 			s.advance(pods, version)
 			synctest.Wait()
-			if closed(acted) {
+			if chans.IsClosed(acted) {
 				t.Fatalf("acted upon version 7 when %d was shown", version)
 			}
 		}
 
 		s.advance(pods, 8)
 		synctest.Wait()
-		if !closed(acted) {
+		if !chans.IsClosed(acted) {
 			t.Error("did not act although version 8 was shown")
 		}
 
