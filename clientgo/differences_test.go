@@ -5,10 +5,7 @@ package clientgo_test
 // result on client-go first, and then the result on Hark.
 
 import (
-	"os"
-	"os/exec"
 	"runtime"
-	"strings"
 	"testing"
 	"time"
 
@@ -191,7 +188,7 @@ func TestMutation_isFoundByTheDetector(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			backends := []contract.Backend{contract.Wrapped[0], contract.Fakes[0]}
 			contract.OnBoth(t, backends, func(w *contract.World) {
-				contract.Expect(w, w.Differs(c.clientGo, c.hark), detectorPanics(w.T, func() {
+				contract.Expect(w, w.Differs(c.clientGo, c.hark), contract.DetectorPanics(w.T, func() {
 					w.Put("a=")
 					c.program(w)
 					rig.Settle(time.Second)
@@ -282,26 +279,4 @@ func defaultInTransform(w *contract.World) {
 		return object, nil
 	}))
 	w.Start()
-}
-
-// detectorPanics runs a scenario with client-go's mutation detector, and reports
-// whether that has panicked. It repeats the test in a child process, because
-// client-go reads the variable at the start, and nobody can recover its panic.
-func detectorPanics(t *testing.T, scenario func()) bool {
-	if os.Getenv("HARK_TEST_DETECTOR_CHILD") != "" {
-		scenario()
-		t.SkipNow() // the parent judges the result
-	}
-
-	thisTest := "^" + strings.ReplaceAll(t.Name(), "/", "$/^") + "$"
-	child := exec.Command(os.Args[0], "-test.run="+thisTest)
-	child.Env = append(os.Environ(),
-		"HARK_TEST_DETECTOR_CHILD=true", "KUBE_CACHE_MUTATION_DETECTOR=true")
-	output, err := child.CombinedOutput()
-
-	hasPanicked := strings.Contains(string(output), "panic: cache *v1.ConfigMap modified")
-	if err != nil && !hasPanicked {
-		t.Fatalf("%v:\n%s", err, output)
-	}
-	return hasPanicked
 }

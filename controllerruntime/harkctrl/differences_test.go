@@ -8,8 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
 	"reflect"
 	"runtime"
 	"strings"
@@ -32,6 +30,7 @@ import (
 
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/contract"
 )
 
 // outcomes has the result of a scenario for each way to create a manager.
@@ -348,7 +347,7 @@ func TestMutation_isFoundByTheDetector(t *testing.T) {
 	for _, c := range defaultings {
 		t.Run(c.place, func(t *testing.T) {
 			onBoth(t, func(w *world) {
-				got := detectorPanics(w.T, func() { w.startDefaulting(c.place) })
+				got := contract.DetectorPanics(w.T, func() { w.startDefaulting(c.place) })
 				if got != c.isMistake {
 					w.Errorf("the detector has panicked: %t; want %t", got, c.isMistake)
 				}
@@ -552,26 +551,4 @@ func (o operator) listNames(ctx context.Context) (string, error) {
 		names = append(names, item.Name)
 	}
 	return joinSorted(names), err
-}
-
-// detectorPanics runs a scenario with client-go's mutation detector, and reports
-// whether that has panicked. It repeats the test in a child process, because
-// client-go reads the variable at the start, and nobody can recover its panic.
-func detectorPanics(t *testing.T, scenario func()) bool {
-	if os.Getenv("HARK_TEST_DETECTOR_CHILD") != "" {
-		scenario()
-		t.SkipNow() // the parent judges the result
-	}
-
-	thisTest := "^" + strings.ReplaceAll(t.Name(), "/", "$/^") + "$"
-	child := exec.Command(os.Args[0], "-test.run="+thisTest)
-	child.Env = append(os.Environ(),
-		"HARK_TEST_DETECTOR_CHILD=true", "KUBE_CACHE_MUTATION_DETECTOR=true")
-	output, err := child.CombinedOutput()
-
-	hasPanicked := strings.Contains(string(output), "panic: cache *v1.ConfigMap modified")
-	if err != nil && !hasPanicked {
-		t.Fatalf("%v:\n%s", err, output)
-	}
-	return hasPanicked
 }
