@@ -23,16 +23,10 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
 
 func configMap(namespace, name, color string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
@@ -46,9 +40,9 @@ func configMap(namespace, name, color string) *corev1.ConfigMap {
 func withFactory(t *testing.T, test func(*testing.T, *harktest.Server, *kube.Client, *informer.Factory)) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
-		must(0, server.Put(configMap("default", "a", "red"), configMap("kube-system", "a", "red")))
+		must.Get(0, server.Put(configMap("default", "a", "red"), configMap("kube-system", "a", "red")))
 
-		client := must(kube.New(server.Config(), kube.Options{}))
+		client := must.Get(kube.New(server.Config(), kube.Options{}))
 		o := informer.Options{
 			Namespaces: informer.NamedNamespaces("default"),
 			Resync:     time.Hour,
@@ -61,7 +55,7 @@ func withFactory(t *testing.T, test func(*testing.T, *harktest.Server, *kube.Cli
 // start calls run until the end of the test.
 func start(t *testing.T, run func(context.Context) error) {
 	var running sync.WaitGroup
-	running.Go(func() { must(0, run(t.Context())) })
+	running.Go(func() { must.Get(0, run(t.Context())) })
 	t.Cleanup(running.Wait)
 	synctest.Wait()
 }
@@ -70,7 +64,8 @@ func TestHandler_getsTypedEvents(t *testing.T) {
 	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *informer.Factory) {
 		var got []string
 		keys := 0
-		must(must(informer.For[corev1.ConfigMap](t.Context(), f)).AddHandler(informer.Handler[corev1.ConfigMap]{
+		maps := must.Get(informer.For[corev1.ConfigMap](t.Context(), f))
+		must.Get(maps.AddHandler(informer.Handler[corev1.ConfigMap]{
 			OnAdd: func(m *corev1.ConfigMap) {
 				got = append(got, "add "+m.Labels["color"])
 				m.Labels["color"] = "changed by a handler"
@@ -84,14 +79,14 @@ func TestHandler_getsTypedEvents(t *testing.T) {
 		start(t, f.Run)
 
 		// An hour after the start, the resync repeats the updated object.
-		must(0, server.Update(t.Context(), configMap("default", "a", "blue")))
+		must.Get(0, server.Update(t.Context(), configMap("default", "a", "blue")))
 		time.Sleep(time.Hour + time.Second)
 
 		// Watches are refused now, so only a list can show the deletion.
 		lift := server.Inject(harktest.Fault{Verb: "watch", Code: 410})
 		server.CloseWatches()
 		synctest.Wait()
-		must(0, server.Drop(configMap("default", "a", "")))
+		must.Get(0, server.Drop(configMap("default", "a", "")))
 		time.Sleep(time.Minute)
 		lift()
 		synctest.Wait()
@@ -106,7 +101,7 @@ func TestFactory_sharesOneWatchWithAController(t *testing.T) {
 	withFactory(t, func(t *testing.T, server *harktest.Server, client *kube.Client, f *informer.Factory) {
 		var calls atomic.Int32
 		count := informer.Handler[corev1.ConfigMap]{OnKey: func(hark.Key) { calls.Add(1) }}
-		must(must(informer.For[corev1.ConfigMap](t.Context(), f)).AddHandler(count))
+		must.Get(must.Get(informer.For[corev1.ConfigMap](t.Context(), f)).AddHandler(count))
 		start(t, f.Run)
 
 		manager := hark.NewManager(client, hark.ManagerOptions{
@@ -120,7 +115,7 @@ func TestFactory_sharesOneWatchWithAController(t *testing.T) {
 			},
 		}).Run)
 
-		must(must(informer.For[corev1.ConfigMap](t.Context(), f)).AddHandler(count))
+		must.Get(must.Get(informer.For[corev1.ConfigMap](t.Context(), f)).AddHandler(count))
 		synctest.Wait()
 
 		requests := slices.DeleteFunc(server.Requests(), func(r harktest.Request) bool {
@@ -134,7 +129,7 @@ func TestFactory_sharesOneWatchWithAController(t *testing.T) {
 
 func TestInformer_reads(t *testing.T) {
 	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *informer.Factory) {
-		maps := must(informer.For[corev1.ConfigMap](t.Context(), f))
+		maps := must.Get(informer.For[corev1.ConfigMap](t.Context(), f))
 		_, early := maps.Get(t.Context(), hark.Key{Namespace: "default", Name: "a"})
 
 		start(t, f.Run)
@@ -148,13 +143,14 @@ func TestInformer_reads(t *testing.T) {
 		}
 
 		initial := func(m *corev1.ConfigMap) []string { return []string{m.Labels["color"][:1]} }
-		must(0, server.Put(configMap("default", "b", "rose"), configMap("default", "c", "blue")))
-		byInitial := must(maps.AddIndex("initial", initial)) // while the changes arrive
+		must.Get(0, server.Put(configMap("default", "b", "rose"), configMap("default", "c", "blue")))
+		byInitial := must.Get(maps.AddIndex("initial", initial)) // while the changes arrive
 		synctest.Wait()
 
-		red := must(maps.List(t.Context(), "default", labels.SelectorFromSet(labels.Set{"color": "red"})))
-		if all, r := must(maps.List(t.Context(), "", nil)), must(byInitial.List(t.Context(), "r")); len(all) != 3 ||
-			len(r) != 2 || len(red) != 1 {
+		red := must.Get(maps.List(t.Context(), "default", labels.SelectorFromSet(labels.Set{"color": "red"})))
+		all := must.Get(maps.List(t.Context(), "", nil))
+		r := must.Get(byInitial.List(t.Context(), "r"))
+		if len(all) != 3 || len(r) != 2 || len(red) != 1 {
 			t.Errorf("%d objects, %d with r, %d red; want 3, 2, 1", len(all), len(r), len(red))
 		}
 
@@ -163,7 +159,7 @@ func TestInformer_reads(t *testing.T) {
 		}
 
 		// The index function panics on an empty color.
-		must(0, server.Put(configMap("default", "a", "")))
+		must.Get(0, server.Put(configMap("default", "a", "")))
 		synctest.Wait()
 		if r, err := byInitial.List(t.Context(), "r"); len(r) != 1 ||
 			!strings.Contains(fmt.Sprint(err), "lacks default/a") {
@@ -179,7 +175,7 @@ func TestFactory_saysWhatIsMissing(t *testing.T) {
 		defer cancel()
 		go func() { _ = f.Run(ctx) }()
 
-		must(informer.For[corev1.Pod](ctx, f))
+		must.Get(informer.For[corev1.Pod](ctx, f))
 		_, unknownType := informer.For[struct{}](ctx, f)
 		_, selector := informer.Select[corev1.Pod](ctx, f, schema.GroupVersionKind{},
 			informer.SelectOptions{LabelSelector: "a in ("})
@@ -209,11 +205,11 @@ func TestFactory_saysWhatIsMissing(t *testing.T) {
 
 func TestGet_isNotFoundForADeletionUnderASelector(t *testing.T) {
 	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *informer.Factory) {
-		red := must(informer.Select[corev1.ConfigMap](t.Context(), f, schema.GroupVersionKind{},
+		red := must.Get(informer.Select[corev1.ConfigMap](t.Context(), f, schema.GroupVersionKind{},
 			informer.SelectOptions{LabelSelector: "color=red"}))
 		start(t, f.Run)
 
-		must(0, server.Drop(configMap("default", "a", "")))
+		must.Get(0, server.Drop(configMap("default", "a", "")))
 		synctest.Wait()
 		if _, err := red.Get(
 			t.Context(), hark.Key{Namespace: "default", Name: "a"},
@@ -245,17 +241,18 @@ func TestIndex_outlivesTheIndexesOfAController(t *testing.T) {
 		}).Run(ctx)
 		synctest.Wait()
 
-		byColor := must(must(informer.For[corev1.ConfigMap](t.Context(), f)).AddIndex("color", color))
+		maps := must.Get(informer.For[corev1.ConfigMap](t.Context(), f))
+		byColor := must.Get(maps.AddIndex("color", color))
 		start(t, f.Run)
 
 		stop()
 		synctest.Wait()
-		before := len(must(byColor.List(t.Context(), "red")))
+		before := len(must.Get(byColor.List(t.Context(), "red")))
 
-		must(0, server.Update(t.Context(), configMap("default", "a", "blue")))
+		must.Get(0, server.Update(t.Context(), configMap("default", "a", "blue")))
 		synctest.Wait()
-		if red, blue := len(must(byColor.List(t.Context(), "red"))),
-			len(must(byColor.List(t.Context(), "blue"))); before != 1 || red != 0 || blue != 1 {
+		if red, blue := len(must.Get(byColor.List(t.Context(), "red"))),
+			len(must.Get(byColor.List(t.Context(), "blue"))); before != 1 || red != 0 || blue != 1 {
 			t.Errorf("%d red, then %d red and %d blue; want 1, 0 and 1", before, red, blue)
 		}
 	})
@@ -264,11 +261,11 @@ func TestIndex_outlivesTheIndexesOfAController(t *testing.T) {
 func TestSelect_doesNotWaitForAnOptionalKind(t *testing.T) {
 	withFactory(t, func(t *testing.T, server *harktest.Server, _ *kube.Client, f *informer.Factory) {
 		gvk := schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Gizmo"}
-		gizmos := must(informer.Select[unstructured.Unstructured](t.Context(), f, gvk,
+		gizmos := must.Get(informer.Select[unstructured.Unstructured](t.Context(), f, gvk,
 			informer.SelectOptions{Optional: true}))
 
 		var added, missed atomic.Int32
-		must(gizmos.AddHandler(informer.Handler[unstructured.Unstructured]{
+		must.Get(gizmos.AddHandler(informer.Handler[unstructured.Unstructured]{
 			OnAdd: func(*unstructured.Unstructured) { added.Add(1) },
 			OnDelete: func(*unstructured.Unstructured) {
 				t.Error("a kind that goes has caused a deletion")
@@ -276,7 +273,7 @@ func TestSelect_doesNotWaitForAnOptionalKind(t *testing.T) {
 			OnMissedChanges: func() { missed.Add(1) },
 		}))
 		start(t, f.Run)
-		must(0, f.WaitSync(t.Context()))
+		must.Get(0, f.WaitSync(t.Context()))
 
 		wantMissing := func() {
 			t.Helper()
@@ -288,14 +285,14 @@ func TestSelect_doesNotWaitForAnOptionalKind(t *testing.T) {
 		}
 		wantMissing()
 
-		must(0, server.Register(harktest.Kind{GroupVersionKind: gvk}))
+		must.Get(0, server.Register(harktest.Kind{GroupVersionKind: gvk}))
 		gizmo := &unstructured.Unstructured{Object: map[string]any{
 			"metadata": map[string]any{"namespace": "default", "name": "a"},
 		}}
 		gizmo.SetGroupVersionKind(gvk)
-		must(0, server.Create(t.Context(), gizmo))
+		must.Get(0, server.Create(t.Context(), gizmo))
 		time.Sleep(time.Minute)
-		if found := must(gizmos.List(t.Context(), "", nil)); len(found) != 1 ||
+		if found := must.Get(gizmos.List(t.Context(), "", nil)); len(found) != 1 ||
 			added.Load() != 1 || missed.Load() != 1 {
 			t.Errorf("%d objects, %d additions, %d calls of OnMissedChanges; want one of each",
 				len(found), added.Load(), missed.Load())
@@ -314,8 +311,8 @@ func TestSelect_doesNotWaitForAnOptionalKind(t *testing.T) {
 func TestFactory_waitsForTheLastCallOfAClosedHandler(t *testing.T) {
 	withFactory(t, func(t *testing.T, _ *harktest.Server, c *kube.Client, f *informer.Factory) {
 		var hasReturned atomic.Bool
-		configMaps := must(informer.For[corev1.ConfigMap](t.Context(), f))
-		registration := must(configMaps.AddHandler(informer.Handler[corev1.ConfigMap]{
+		configMaps := must.Get(informer.For[corev1.ConfigMap](t.Context(), f))
+		registration := must.Get(configMaps.AddHandler(informer.Handler[corev1.ConfigMap]{
 			OnKey: func(hark.Key) {
 				time.Sleep(time.Hour)
 				hasReturned.Store(true)
@@ -335,7 +332,7 @@ func TestFactory_waitsForTheLastCallOfAClosedHandler(t *testing.T) {
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		must(0, f.Run(ctx))
+		must.Get(0, f.Run(ctx))
 		if !hasReturned.Load() {
 			t.Error("Run has returned before the handler")
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/opaque"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -27,23 +28,23 @@ func TestNamespaceSet_addsAndDropsObjectsWithoutADeletion(t *testing.T) {
 			Namespaces: set.Namespaces(),
 			Logger:     slog.New(slog.DiscardHandler),
 		})
-		maps := must(informer.For[corev1.ConfigMap](t.Context(), f))
-		byColor := must(maps.AddIndex("color", func(m *corev1.ConfigMap) []string {
+		maps := must.Get(informer.For[corev1.ConfigMap](t.Context(), f))
+		byColor := must.Get(maps.AddIndex("color", func(m *corev1.ConfigMap) []string {
 			return []string{m.Labels["color"]}
 		}))
 
 		var got []string
-		must(maps.AddHandler(informer.Handler[corev1.ConfigMap]{
+		must.Get(maps.AddHandler(informer.Handler[corev1.ConfigMap]{
 			OnEvent: func(e informer.Event) { got = append(got, string(e.Type)+" "+e.Key.Namespace) },
 			OnLeave: func(m *corev1.ConfigMap) { got = append(got, "left "+m.Namespace) },
 		}))
 		start(t, f.Run)
-		must(0, f.WaitSync(t.Context()))
+		must.Get(0, f.WaitSync(t.Context()))
 
 		setNamespaces := func(want string, namespaces ...string) {
 			t.Helper()
 			got = nil
-			must(0, set.Set(namespaces...))
+			must.Get(0, set.Set(namespaces...))
 			time.Sleep(time.Second)
 			synctest.Wait()
 			slices.Sort(got)
@@ -54,7 +55,7 @@ func TestNamespaceSet_addsAndDropsObjectsWithoutADeletion(t *testing.T) {
 
 		setNamespaces("ADDED default", "default")
 		setNamespaces("ADDED kube-system, left default", "kube-system")
-		if red := must(byColor.List(t.Context(), "red")); len(red) != 1 || red[0].Namespace != "kube-system" {
+		if red := must.Get(byColor.List(t.Context(), "red")); len(red) != 1 || red[0].Namespace != "kube-system" {
 			t.Errorf("the index has %v; want the object in kube-system", red)
 		}
 
@@ -81,7 +82,7 @@ func TestNamespaceSet_addsAndDropsObjectsWithoutADeletion(t *testing.T) {
 
 func TestNamespaceSet_refusesInvalidNames(t *testing.T) {
 	set := informer.NewNamespaceSet()
-	must(0, set.Set("a"))
+	must.Get(0, set.Set("a"))
 	for _, name := range []string{"", "Not valid"} {
 		if err := set.Set("b", name); err == nil || !slices.Equal(set.Names(), []string{"a"}) {
 			t.Errorf("Set(%q) = %v, and the set has %q; want an error and no change", name, err, set.Names())

@@ -29,6 +29,7 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
 func TestCache_failsAsTheStockCacheDoes(t *testing.T) {
@@ -36,7 +37,7 @@ func TestCache_failsAsTheStockCacheDoes(t *testing.T) {
 		mgr := w.newManager(ctrl.Options{Cache: cache.Options{ReaderFailOnMissingInformer: true}})
 		c := mgr.GetCache()
 		get := func(object client.Object) { w.seen.add("%T", c.Get(w.Context(), keyOf("a"), object)) }
-		must(c.GetInformerForKind(w.Context(), schema.GroupVersionKind{Version: "v1", Kind: "Secret"}))
+		must.Get(c.GetInformerForKind(w.Context(), schema.GroupVersionKind{Version: "v1", Kind: "Secret"}))
 
 		// The reads come before the start, for a kind without an informer, and for
 		// a missing object.
@@ -56,7 +57,7 @@ func TestCache_failsAsTheStockCacheDoes(t *testing.T) {
 // startWithSecrets starts a manager that has an informer for Secrets.
 func (w *world) startWithSecrets(o cache.Options) (ctrl.Manager, cache.Informer) {
 	mgr := w.newManager(ctrl.Options{Cache: o})
-	informer := must(mgr.GetCache().GetInformer(w.Context(), &corev1.Secret{}))
+	informer := must.Get(mgr.GetCache().GetInformer(w.Context(), &corev1.Secret{}))
 	w.start(mgr)
 	return mgr, informer
 }
@@ -78,7 +79,7 @@ func (w *world) expectSecrets(mgr ctrl.Manager, want string, options ...client.L
 }
 
 func countStaleInformers() (n float64) {
-	for _, family := range must(ctrlmetrics.Registry.Gather()) {
+	for _, family := range must.Get(ctrlmetrics.Registry.Gather()) {
 		for _, series := range family.GetMetric() {
 			if family.GetName() == "hark_informer_stale" {
 				n += series.GetGauge().GetValue()
@@ -157,7 +158,7 @@ func TestCache_isSyncedOnlyWithAllNamespaces(t *testing.T) {
 				DefaultNamespaces: namespaces{"default": {}, "kube-system": {}},
 			})
 			release := make(chan struct{})
-			added := must(informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{
+			added := must.Get(informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{
 				AddFunc: func(any) { <-release },
 			}))
 			expectSynced := func(want string) {
@@ -329,8 +330,8 @@ func TestCache_keepsNoWriteThatWentToAnotherCluster(t *testing.T) {
 		t.Run(router, func(t *testing.T) {
 			onBoth(t, func(w *world) {
 				other := harktest.StartWith(w.T, harktest.Options{InMemory: true, StartVersion: 1e6})
-				here := must(rest.TransportFor(w.config))
-				there := must(rest.TransportFor(other.Config()))
+				here := must.Get(rest.TransportFor(w.config))
+				there := must.Get(rest.TransportFor(other.Config()))
 
 				// The transport plays the proxy, which sends all writes to the other
 				// cluster.

@@ -31,6 +31,7 @@ import (
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/contract"
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
 // outcomes has the result of a scenario for each way to create a manager.
@@ -134,7 +135,7 @@ func TestOrder_aClientFromAnotherConfigIsOvertaken(t *testing.T) {
 		harkOption:  "marker other same",
 		cacheOnly:   "marker other same",
 	}.check(t, cache.Options{}, func(o operator) string {
-		o.create(must(client.New(o.config, client.Options{})), "other")
+		o.create(must.Get(client.New(o.config, client.Options{})), "other")
 		o.create(o.furtherClient(), "same")
 		return o.listAfterMarker(o.client)
 	})
@@ -187,7 +188,7 @@ func TestNewCache_inAStockManagerDoesNotSupportWrap(t *testing.T) {
 	inWorld(t, func(w *world) {
 		mgr := w.newCacheOnlyManager(ctrl.Options{})
 		options := harkctrl.WrapOptions{For: &corev1.ConfigMap{}}
-		wrapper := must(harkctrl.Wrap(mgr, reconcile.Func(w.note), options))
+		wrapper := must.Get(harkctrl.Wrap(mgr, reconcile.Func(w.note), options))
 		w.check(ctrl.NewControllerManagedBy(mgr).For(&corev1.ConfigMap{}).
 			WatchesRawSource(wrapper.Source()).Complete(wrapper.Reconciler()))
 
@@ -228,7 +229,7 @@ func TestOption_missesTheWritesOfFurtherClients(t *testing.T) {
 // The option waits for an event that never comes. Only a later event of the same
 // kind ends the wait.
 func TestOption_blocksAfterAWriteOutsideTheSelector(t *testing.T) {
-	selected := cache.Options{DefaultLabelSelector: must(labels.Parse("app"))}
+	selected := cache.Options{DefaultLabelSelector: must.Get(labels.Parse("app"))}
 	outcomes{
 		stock:       "[] after 0s, [] after 0s",
 		stockOption: "timeout after 4m0s, [inside] after 3s",
@@ -411,9 +412,9 @@ func TestFirstList_isPartlyVisibleOnlyOnTheInformer(t *testing.T) {
 			err := mgr.GetClient().List(w.Context(), &list)
 			w.seen.add("list %d %v", len(list.Items), err)
 		}()
-		informer := must(mgr.GetCache().
+		informer := must.Get(mgr.GetCache().
 			GetInformer(w.Context(), &corev1.ConfigMap{}, cache.BlockUntilSynced(false)))
-		direct := must(informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{
+		direct := must.Get(informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{
 			AddFunc: func(object any) { w.seen.add("direct %s", object.(client.Object).GetName()) },
 		}))
 		if w.isStock {
@@ -486,7 +487,7 @@ func (w *world) startOperator(name string, options ctrl.Options) operator {
 
 	// The remedies must keep Hark's informer, which is what saves the memory. With
 	// several namespaces, controller-runtime hides it in a wrapper.
-	informer := must(mgr.GetCache().GetInformer(w.Context(), &corev1.ConfigMap{}))
+	informer := must.Get(mgr.GetCache().GetInformer(w.Context(), &corev1.ConfigMap{}))
 	_, isHarks := informer.(hasStatus)
 	if options.Cache.DefaultNamespaces == nil && isHarks == w.isStock {
 		w.Fatalf("the informer is a %T", informer)
@@ -502,12 +503,12 @@ func (w *world) newCacheOnlyManager(options ctrl.Options) ctrl.Manager {
 	options.NewCache = harkctrl.NewCache
 	options.Metrics.BindAddress = "0"
 	options.Controller.SkipNameValidation = new(true)
-	return must(ctrl.NewManager(w.config, options))
+	return must.Get(ctrl.NewManager(w.config, options))
 }
 
 // furtherClient returns a new client that is made from the manager's config.
 func (o operator) furtherClient() client.Client {
-	return must(client.New(o.mgr.GetConfig(), client.Options{}))
+	return must.Get(client.New(o.mgr.GetConfig(), client.Options{}))
 }
 
 func (o operator) create(writer client.Writer, name string) {
@@ -523,7 +524,7 @@ func (o operator) listAfterMarker(writer client.Writer) string {
 		}
 		o.pass(time.Second)
 	}
-	return must(o.listNames(o.Context()))
+	return must.Get(o.listNames(o.Context()))
 }
 
 // timedList says what a list returns, and how long it takes.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/observe/dash"
 )
 
@@ -25,7 +26,7 @@ import (
 func (w *world) observe(o controller.Options, r reconcile.Func) *dash.Dashboard {
 	board := dash.New(dash.Options{})
 	mgr := w.newManager(ctrl.Options{}, board)
-	wrapper := must(harkctrl.Wrap(mgr, r, readsSecrets))
+	wrapper := must.Get(harkctrl.Wrap(mgr, r, readsSecrets))
 	w.check(ctrl.NewControllerManagedBy(mgr).
 		For(&corev1.ConfigMap{}).
 		WithOptions(o).
@@ -41,7 +42,7 @@ func takesASecond(context.Context, ctrl.Request) (ctrl.Result, error) {
 }
 
 func gaugeValues(name string) (values []float64) {
-	for _, family := range must(ctrlmetrics.Registry.Gather()) {
+	for _, family := range must.Get(ctrlmetrics.Registry.Gather()) {
 		for _, series := range family.GetMetric() {
 			if family.GetName() == name {
 				values = append(values, series.GetGauge().GetValue())
@@ -191,9 +192,9 @@ func TestWrapper_refusesOptionsThatDoNotMatchItsController(t *testing.T) {
 			w.createConfigMap("a")
 			var o ctrl.Options
 			o.Metrics.BindAddress = "0"
-			mgr := must(harkctrl.NewManager(w.config, o))
+			mgr := must.Get(harkctrl.NewManager(w.config, o))
 			for _, name := range []string{"configmap", "second"}[:c.wrappers] {
-				wrapper := must(harkctrl.Wrap(mgr, reconcile.Func(w.note), c.options))
+				wrapper := must.Get(harkctrl.Wrap(mgr, reconcile.Func(w.note), c.options))
 				w.check(ctrl.NewControllerManagedBy(mgr).
 					Named(name).
 					For(&corev1.ConfigMap{}).

@@ -22,6 +22,7 @@ import (
 
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
 func configMapMetadata() client.Object {
@@ -42,11 +43,11 @@ func (w *world) delayWholeObjects(lag time.Duration) {
 // noteLifeOfConfigMap creates, changes and deletes a ConfigMap. It adds the
 // events of one form to world.seen, each with its time.
 func (w *world) noteLifeOfConfigMap(c cache.Cache, form client.Object) {
-	informer := must(c.GetInformer(w.Context(), form))
+	informer := must.Get(c.GetInformer(w.Context(), form))
 	w.check(c.List(w.Context(), &corev1.ConfigMapList{}))
 
 	began := time.Now()
-	must(informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{
+	must.Get(informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{
 		AddFunc:    func(any) { w.seen.add("add after %v", time.Since(began)) },
 		UpdateFunc: func(_, _ any) { w.seen.add("update after %v", time.Since(began)) },
 		DeleteFunc: func(o any) { w.seen.add("delete %T after %v", o, time.Since(began)) },
@@ -66,7 +67,7 @@ func TestNewCache_deliversEachEventOnceWithSeveralNamespaces(t *testing.T) {
 		o.Cache.DefaultNamespaces = namespaces{"default": {}, "a": {}, "b": {}, "c": {}}
 		o.Metrics.BindAddress = "0"
 		o.NewCache = w.newCache
-		mgr := must(ctrl.NewManager(w.config, o)) // Hark does not wrap this config.
+		mgr := must.Get(ctrl.NewManager(w.config, o)) // Hark does not wrap this config.
 		w.start(mgr)
 
 		w.noteLifeOfConfigMap(mgr.GetCache(), &corev1.ConfigMap{})
@@ -95,7 +96,7 @@ func TestWrap_reconcilesAgainWhenALateFormCatchesUp(t *testing.T) {
 			w.seen.add("%v %v", err == nil, whole.Labels)
 			return ctrl.Result{}, client.IgnoreNotFound(err)
 		})
-		wrapper := must(harkctrl.Wrap(mgr, read, harkctrl.WrapOptions{
+		wrapper := must.Get(harkctrl.Wrap(mgr, read, harkctrl.WrapOptions{
 			For:   configMapMetadata(),
 			Reads: []client.Object{&corev1.ConfigMap{}},
 		}))

@@ -35,6 +35,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/metrics"
@@ -89,7 +90,7 @@ func TestMetrics_equalThoseOfControllerRuntime(t *testing.T) {
 	if program := os.Getenv(programVariable); program != "" {
 		inWorld(t, func(w *world) {
 			w.check(os.WriteFile(os.Getenv(outputVariable),
-				must(json.Marshal(scrapeWorkload(w, program))), 0o600))
+				must.Get(json.Marshal(scrapeWorkload(w, program))), 0o600))
 		})
 		return
 	}
@@ -132,7 +133,7 @@ func scrapeInChild(t *testing.T, program string) (s scrapes) {
 		t.Fatalf("%s: %v\n%s", program, err, log)
 	}
 
-	if err := json.Unmarshal(must(os.ReadFile(output)), &s); err != nil {
+	if err := json.Unmarshal(must.Get(os.ReadFile(output)), &s); err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -194,7 +195,7 @@ func areEqual(key, a, b string) bool {
 	if !strings.Contains(key, "_seconds{") && !strings.Contains(key, "_seconds_sum{") {
 		return a == b
 	}
-	return math.Abs(must(strconv.ParseFloat(a, 64))-must(strconv.ParseFloat(b, 64))) <= 1
+	return math.Abs(must.Get(strconv.ParseFloat(a, 64))-must.Get(strconv.ParseFloat(b, 64))) <= 1
 }
 
 // scrapes has the type of each family under "MOMENT NAME", and the value of
@@ -205,7 +206,7 @@ type scrapes map[string]string
 var hostLabel = regexp.MustCompile(`host="[^"]+"`)
 
 func (s scrapes) add(moment string, registry prometheus.Gatherer) {
-	for _, family := range must(registry.Gather()) {
+	for _, family := range must.Get(registry.Gather()) {
 		name := family.GetName()
 		s[moment+" "+name] = family.GetType().String()
 		if strings.HasPrefix(name, "go_") || strings.HasPrefix(name, "process_") {
@@ -216,7 +217,7 @@ func (s scrapes) add(moment string, registry prometheus.Gatherer) {
 		}
 
 		var text strings.Builder
-		must(expfmt.MetricFamilyToText(&text, family))
+		must.Get(expfmt.MetricFamilyToText(&text, family))
 		for line := range strings.Lines(hostLabel.ReplaceAllString(text.String(), `host="server"`)) {
 			if end := strings.LastIndex(line, " "); line[0] != '#' {
 				s[moment+" "+line[:end]] += strings.TrimSpace(line[end:])
@@ -327,7 +328,7 @@ func scrapeWorkload(w *world, program string) scrapes {
 	var counted int64
 	for key, value := range s {
 		if strings.HasPrefix(key, "done rest_client_requests_total{") {
-			counted += must(strconv.ParseInt(value, 10, 64))
+			counted += must.Get(strconv.ParseInt(value, 10, 64))
 		}
 	}
 	if sent := l.requests.Load(); counted != sent {
@@ -341,9 +342,9 @@ func (l *workload) startManager(w *world, config *rest.Config, isStock bool) pro
 	o.Metrics.BindAddress = "0"
 	var mgr ctrl.Manager
 	if isStock {
-		mgr = must(ctrl.NewManager(config, o))
+		mgr = must.Get(ctrl.NewManager(config, o))
 	} else {
-		mgr = must(harkctrl.NewManager(config, o))
+		mgr = must.Get(harkctrl.NewManager(config, o))
 	}
 
 	w.isStock = isStock
@@ -359,8 +360,8 @@ func (l *workload) startManager(w *world, config *rest.Config, isStock bool) pro
 
 func (l *workload) startHark(w *world, config *rest.Config) prometheus.Gatherer {
 	registry := prometheus.NewPedanticRegistry()
-	observers := []observe.Observer{must(metrics.New(registry, metrics.Options{}))}
-	client := must(kube.New(must(metrics.CountRequests(config, registry)), kube.Options{}))
+	observers := []observe.Observer{must.Get(metrics.New(registry, metrics.Options{}))}
+	client := must.Get(kube.New(must.Get(metrics.CountRequests(config, registry)), kube.Options{}))
 	logger := slog.New(slog.DiscardHandler)
 
 	work := func(ctx context.Context, k hark.Key) (hark.Result, error) {
@@ -370,7 +371,7 @@ func (l *workload) startHark(w *world, config *rest.Config) prometheus.Gatherer 
 
 	var running sync.WaitGroup
 	w.Cleanup(running.Wait)
-	elector := must(replicas.New(client, replicas.Options{Namespace: "default", Name: "operator"}))
+	elector := must.Get(replicas.New(client, replicas.Options{Namespace: "default", Name: "operator"}))
 	manager := hark.NewManager(client,
 		hark.ManagerOptions{Replicas: elector, Observers: observers, Logger: logger})
 	hark.New(manager, hark.Options[corev1.ConfigMap]{

@@ -30,6 +30,7 @@ import (
 	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -51,8 +52,8 @@ var informersOfSecrets = map[string]func(*world) hasStatus{
 	},
 	"own": func(w *world) hasStatus {
 		log := slog.New(logr.ToSlogHandler(ctrl.Log))
-		factory := informer.NewFactory(must(kube.New(w.config, kube.Options{})), informer.Options{Logger: log})
-		i := must(informer.For[corev1.Secret](w.Context(), factory))
+		factory := informer.NewFactory(must.Get(kube.New(w.config, kube.Options{})), informer.Options{Logger: log})
+		i := must.Get(informer.For[corev1.Secret](w.Context(), factory))
 		go factory.Run(w.Context())
 		return opaque.Unwrap(i).Informer
 	},
@@ -210,7 +211,7 @@ func TestCache_failsWhileAnObjectCannotBeDecoded(t *testing.T) {
 				failures.add("%v", err)
 			},
 		}})
-		i := must(mgr.GetCache().GetInformer(w.Context(), &Crate{}))
+		i := must.Get(mgr.GetCache().GetInformer(w.Context(), &Crate{}))
 		w.start(mgr)
 
 		bad := create("bad", "no map")

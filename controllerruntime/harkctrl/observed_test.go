@@ -22,6 +22,7 @@ import (
 
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/observe/dash"
 )
@@ -50,7 +51,7 @@ func TestManager_showsEachInformerAndWhatItLacks(t *testing.T) {
 	inWorld(t, func(w *world) {
 		board := dash.New(dash.Options{})
 		mgr := w.newManager(ctrl.Options{}, board)
-		must(mgr.GetCache().GetInformer(w.Context(), &corev1.Secret{}))
+		must.Get(mgr.GetCache().GetInformer(w.Context(), &corev1.Secret{}))
 		grant := w.server.Inject(harktest.Fault{Resource: "secrets", Code: http.StatusForbidden})
 		shop := &unstructured.Unstructured{
 			Object: map[string]any{"apiVersion": "example.com/v1", "kind": "Shop"},
@@ -64,7 +65,7 @@ func TestManager_showsEachInformerAndWhatItLacks(t *testing.T) {
 		w.pass(90 * time.Second)
 		w.shows(board, "state", "!forbidden", "code:missing,informer:shops.example.com")
 
-		must(mgr.GetCache().GetInformer(w.Context(), &corev1.Pod{}))
+		must.Get(mgr.GetCache().GetInformer(w.Context(), &corev1.Pod{}))
 		w.check(mgr.GetCache().RemoveInformer(w.Context(), &corev1.Secret{}))
 		w.shows(board, "informers", "id:pods", "!secrets")
 	})
@@ -289,7 +290,7 @@ func TestWrapper_hidesTheOldValueOfAChangedSecret(t *testing.T) {
 		board := dash.New(dash.Options{})
 		mgr := w.newManager(ctrl.Options{}, board)
 		w.buildWrapped(mgr, readsSecrets, func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
-			must(w.getsItsSecret(mgr)(ctx, r))
+			must.Get(w.getsItsSecret(mgr)(ctx, r))
 			return ctrl.Result{}, reconcile.TerminalError(errors.New("swordfish is refused"))
 		})
 		w.createConfigMap("a")

@@ -27,6 +27,7 @@ import (
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
 type namespaces = map[string]cache.Config
@@ -102,7 +103,7 @@ func bookmarked(w *world, c cache.Cache) string {
 // b/x, which are updates with the same pointer twice, and any further lists.
 func resyncsIn(d time.Duration) func(*world, cache.Cache) string {
 	return func(w *world, c cache.Cache) string {
-		must(must(c.GetInformer(w.Context(), &corev1.ConfigMap{}, cache.BlockUntilSynced(false))).
+		must.Get(must.Get(c.GetInformer(w.Context(), &corev1.ConfigMap{}, cache.BlockUntilSynced(false))).
 			AddEventHandler(toolscache.ResourceEventHandlerFuncs{
 				UpdateFunc: func(old, o any) {
 					w.seen.add("%s %t", client.ObjectKeyFromObject(o.(client.Object)), old == o)
@@ -298,7 +299,7 @@ func (w *world) notingHTTPClient() *http.Client {
 		w.seen.add("used")
 		return next.RoundTrip(r)
 	}))
-	return must(rest.HTTPClientFor(config))
+	return must.Get(rest.HTTPClientFor(config))
 }
 
 // Each part must be used, and Hark must still show own writes.
@@ -311,7 +312,7 @@ func TestNewManager_takesTheUsersParts(t *testing.T) {
 		},
 		"NewCache": func(w *world, o *ctrl.Options) {
 			o.NewCache = func(config *rest.Config, o cache.Options) (cache.Cache, error) {
-				return &notingCache{must(w.newCache(config, o)), &w.seen}, nil
+				return &notingCache{must.Get(w.newCache(config, o)), &w.seen}, nil
 			}
 		},
 		"Cache.NewInformer": func(w *world, o *ctrl.Options) {
@@ -341,7 +342,7 @@ func TestNewManager_takesTheUsersParts(t *testing.T) {
 				set(w, &o)
 				mgr := w.newManager(o)
 				if o.Client.Cache != nil { // its reader is a second cache
-					second := must(w.newCache(mgr.GetConfig(), cache.Options{}))
+					second := must.Get(w.newCache(mgr.GetConfig(), cache.Options{}))
 					o.Client.Cache.Reader.(*notingCache).Cache = second
 					w.check(mgr.Add(second))
 				}

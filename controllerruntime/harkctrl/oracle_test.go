@@ -14,6 +14,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
 var oracleRules = []struct {
@@ -43,7 +45,7 @@ type state struct {
 
 func stateOf(o client.Object) state {
 	return state{
-		version:       must(strconv.ParseUint(o.GetResourceVersion(), 10, 64)),
+		version:       must.Get(strconv.ParseUint(o.GetResourceVersion(), 10, 64)),
 		uid:           o.GetUID(),
 		color:         o.GetLabels()["color"],
 		size:          o.GetLabels()["size"],

@@ -23,6 +23,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
 // putConfigMaps creates or changes ConfigMaps.
@@ -242,7 +243,7 @@ func TestNewTypedQueue_handsOutTheBacklogDuringADrain(t *testing.T) {
 
 // seriesOf returns the values of a queue's series in controller-runtime's registry.
 func seriesOf(queueName string) map[string]float64 {
-	families := must(metrics.Registry.Gather())
+	families := must.Get(metrics.Registry.Gather())
 	series := map[string]float64{}
 	for _, family := range families {
 		for _, m := range family.GetMetric() {

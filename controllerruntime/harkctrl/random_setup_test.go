@@ -31,6 +31,7 @@ import (
 
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
 var (
@@ -85,7 +86,7 @@ var randomScheme = func() *runtime.Scheme {
 	s := runtime.NewScheme()
 	s.AddKnownTypes(crateKind.GroupVersion(), &Crate{}, &CrateList{})
 	metav1.AddToGroupVersion(s, crateKind.GroupVersion())
-	return must(s, corev1.AddToScheme(s))
+	return must.Get(s, corev1.AddToScheme(s))
 }()
 
 // form is one of the ways to represent a kind in Go. Each has its own watches.
@@ -99,7 +100,7 @@ const (
 
 func (f form) object(kind schema.GroupVersionKind) client.Object {
 	if f == asTyped && randomScheme.Recognizes(kind) {
-		return must(randomScheme.New(kind)).(client.Object)
+		return must.Get(randomScheme.New(kind)).(client.Object)
 	}
 
 	var o client.Object = &unstructured.Unstructured{}
@@ -113,7 +114,7 @@ func (f form) object(kind schema.GroupVersionKind) client.Object {
 func (f form) list(kind schema.GroupVersionKind) client.ObjectList {
 	kind.Kind += "List"
 	if f == asTyped && randomScheme.Recognizes(kind) {
-		return must(randomScheme.New(kind)).(client.ObjectList)
+		return must.Get(randomScheme.New(kind)).(client.ObjectList)
 	}
 
 	var l client.ObjectList = &unstructured.UnstructuredList{}
@@ -144,7 +145,7 @@ func newRandomRun(w *world, seed uint64) *randomRun {
 	r.Logf("%s as %v; plain config: %t", r.kind.Kind, r.forms, r.isPlain)
 
 	w.config.Wrap(flaky.Intercept(r.hideOtherRuns))
-	r.other = must(client.NewWithWatch(w.config, client.Options{Scheme: randomScheme}))
+	r.other = must.Get(client.NewWithWatch(w.config, client.Options{Scheme: randomScheme}))
 	r.createFixtures()
 	r.chooseSelection()
 	r.chooseTransform()
@@ -268,7 +269,7 @@ func (r *randomRun) recordHistory() {
 		ResourceVersion: strconv.FormatUint(r.serverVersion(), 10),
 		TimeoutSeconds:  new(int64(24 * 60 * 60)),
 	}}
-	changes := must(r.other.Watch(r.Context(), asTyped.list(r.kind), options))
+	changes := must.Get(r.other.Watch(r.Context(), asTyped.list(r.kind), options))
 	r.Cleanup(changes.Stop)
 	go func() {
 		for e := range changes.ResultChan() {
@@ -296,7 +297,7 @@ func (r *randomRun) recordChange(change watch.EventType, o client.Object) {
 func (r *randomRun) serverVersion() uint64 {
 	list := asTyped.list(r.kind)
 	r.check(r.other.List(r.Context(), list))
-	return must(strconv.ParseUint(list.GetResourceVersion(), 10, 64))
+	return must.Get(strconv.ParseUint(list.GetResourceVersion(), 10, 64))
 }
 
 // fateKey is the key of a context's value that says what happens to the
@@ -309,7 +310,7 @@ func (r *randomRun) injectFaults(next http.RoundTripper, q *http.Request) (*http
 		return flaky.Refuse(q, http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable), nil
 	}
 	if query := q.URL.Query(); query.Has("watch") && !query.Has("sendInitialEvents") {
-		from := must(strconv.ParseUint(cmp.Or(query.Get("resourceVersion"), "0"), 10, 64))
+		from := must.Get(strconv.ParseUint(cmp.Or(query.Get("resourceVersion"), "0"), 10, 64))
 		if from < r.oldestVersion.Load() && r.isOfKind(q) {
 			return flaky.Refuse(q, http.StatusGone, metav1.StatusReasonExpired), nil
 		}
@@ -338,7 +339,7 @@ func (r *randomRun) startManager() {
 	if r.isPlain {
 		o.Metrics.BindAddress = "0"
 		o.NewCache = harkctrl.NewCache
-		r.hark = must(ctrl.NewManager(r.config, o))
+		r.hark = must.Get(ctrl.NewManager(r.config, o))
 	} else {
 		r.hark = r.newManager(o)
 	}
@@ -396,8 +397,8 @@ func (r *randomRun) addHandler(t *transcript, resync, pause time.Duration) {
 	}
 	kindOf := func(o any) string { return o.(client.Object).GetObjectKind().GroupVersionKind().Kind }
 
-	informer := must(r.hark.GetCache().GetInformer(r.Context(), t.form.object(r.kind)))
-	must(informer.AddEventHandlerWithResyncPeriod(toolscache.ResourceEventHandlerFuncs{
+	informer := must.Get(r.hark.GetCache().GetInformer(r.Context(), t.form.object(r.kind)))
+	must.Get(informer.AddEventHandlerWithResyncPeriod(toolscache.ResourceEventHandlerFuncs{
 		AddFunc: func(o any) { record(o, delivery{now: of(o)}) },
 		UpdateFunc: func(old, o any) {
 			record(o, delivery{old: of(old), now: of(o), changesTypeMeta: kindOf(old) != kindOf(o)})

@@ -36,6 +36,7 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
@@ -70,7 +71,7 @@ func TestCache_satisfiesTheOracleOnARealServer(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	config := must(env.Start())
+	config := must.Get(env.Start())
 
 	randtest.Run(t, 20, func(t *testing.T, seed uint64) {
 		t.Parallel()
@@ -485,7 +486,7 @@ func (r *randomRun) holdFromStore(t *transcript) {
 		goruntime.GC()
 	}
 
-	informer := must(r.hark.GetCache().GetInformer(r.Context(), t.form.object(r.kind)))
+	informer := must.Get(r.hark.GetCache().GetInformer(r.Context(), t.form.object(r.kind)))
 	if single, hasStore := informer.(toolscache.SharedIndexInformer); hasStore {
 		r.hold(t, single.GetStore().List()...)
 	}
@@ -511,7 +512,7 @@ func (r *randomRun) recordList(t *transcript, reader string, l listing) {
 		return
 	}
 
-	for _, item := range must(meta.ExtractList(list)) {
+	for _, item := range must.Get(meta.ExtractList(list)) {
 		o := item.(client.Object)
 		read.states[client.ObjectKeyFromObject(o)] = stateOf(o)
 	}
@@ -634,11 +635,11 @@ func describeRead(result runtime.Object, err error) string {
 
 	objects := []runtime.Object{result}
 	if meta.IsListType(result) {
-		objects = must(meta.ExtractList(result))
+		objects = must.Get(meta.ExtractList(result))
 	}
 	var texts []string
 	for _, object := range objects {
-		texts = append(texts, string(must(json.Marshal(object))))
+		texts = append(texts, string(must.Get(json.Marshal(object))))
 	}
 	slices.Sort(texts)
 	return strings.Join(texts, " ")

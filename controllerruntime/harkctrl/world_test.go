@@ -30,6 +30,7 @@ import (
 
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/observe"
 )
 
@@ -43,11 +44,6 @@ func TestMain(m *testing.M) {
 	klog.SetLogger(logr.Discard())
 	ctrl.SetLogger(funcr.New(func(_, line string) { cacheLog.add("%s", line) }, funcr.Options{}))
 	m.Run()
-}
-
-func must[T any](v T, err error) T {
-	utilruntime.Must(err)
-	return v
 }
 
 // journal is a list of lines that several goroutines add to.
@@ -150,9 +146,9 @@ func (w *world) newManager(o ctrl.Options, observers ...observe.Observer) ctrl.M
 		if o.Cache.NewInformer == nil {
 			o.Cache.NewInformer = newDrainingInformer
 		}
-		return must(ctrl.NewManager(w.config, o))
+		return must.Get(ctrl.NewManager(w.config, o))
 	}
-	return must(harkctrl.NewManager(w.config, o, observers...))
+	return must.Get(harkctrl.NewManager(w.config, o, observers...))
 }
 
 // newDrainingInformer returns client-go's informer, with watches that are read
@@ -320,5 +316,5 @@ func (w *world) build(mgr ctrl.Manager, s setup, r reconcile.Func) controller.Co
 	if s.filter != nil {
 		b.WithEventFilter(s.filter)
 	}
-	return must(b.WithOptions(s.options).Build(r))
+	return must.Get(b.WithOptions(s.options).Build(r))
 }

@@ -22,6 +22,7 @@ import (
 
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
 var (
@@ -42,7 +43,7 @@ var (
 func (w *world) buildWrapped(
 	mgr ctrl.Manager, o harkctrl.WrapOptions, r reconcile.Func, options ...builder.ForOption,
 ) {
-	wrapper := must(harkctrl.Wrap(mgr, r, o))
+	wrapper := must.Get(harkctrl.Wrap(mgr, r, o))
 	w.check(ctrl.NewControllerManagedBy(mgr).
 		For(o.For, options...).
 		WatchesRawSource(wrapper.Source()).
@@ -112,7 +113,7 @@ func TestWrapper_reconcilesTheReadersOfAList(t *testing.T) {
 						return []string{s.GetLabels()["app"]}
 					}))
 
-				wrapper := must(harkctrl.Wrap(mgr, reconcile.Func(
+				wrapper := must.Get(harkctrl.Wrap(mgr, reconcile.Func(
 					func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
 						var secrets corev1.SecretList
 						err := mgr.GetClient().List(ctx, &secrets, selecting(r.Name))
@@ -120,7 +121,7 @@ func TestWrapper_reconcilesTheReadersOfAList(t *testing.T) {
 						return ctrl.Result{}, err
 					},
 				), o))
-				plain := must(controller.New("configmap", mgr,
+				plain := must.Get(controller.New("configmap", mgr,
 					controller.Options{Reconciler: wrapper.Reconciler()}))
 				w.check(plain.Watch(source.Kind(mgr.GetCache(), o.For,
 					handler.EventHandler(&handler.EnqueueRequestForObject{}))))
@@ -201,7 +202,7 @@ func TestWrapper_namesWhatASetupLacks(t *testing.T) {
 			w.isStock = c.isStock
 			mgr := w.newManager(c.options)
 			r := reconcile.Reconciler(reconcile.Func(w.note))
-			wrapper := must(harkctrl.Wrap(mgr, r, readsSecrets))
+			wrapper := must.Get(harkctrl.Wrap(mgr, r, readsSecrets))
 
 			b := ctrl.NewControllerManagedBy(mgr).For(&corev1.ConfigMap{})
 			if !c.noSource {

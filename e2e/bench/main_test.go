@@ -15,10 +15,10 @@ import (
 	"github.com/go-logr/logr"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
-	"github.com/gocampus/hark/e2e/bench/internal/input"
 	"github.com/gocampus/hark/e2e/bench/internal/report"
 	"github.com/gocampus/hark/e2e/bench/internal/rows"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
 // TestMain also runs the test binary as the processes of the benchmark.
@@ -45,7 +45,7 @@ func startTestServer(context.Context, io.Writer) (kubeconfig []byte, stop func()
 
 func measure(t *testing.T, groups []rows.Group, want int) []report.Line {
 	t.Helper()
-	r := rows.Runner{Program: input.Must(os.Executable()), Rounds: 1, StartCluster: startTestServer, Log: t.Output()}
+	r := rows.Runner{Program: must.Get(os.Executable()), Rounds: 1, StartCluster: startTestServer, Log: t.Output()}
 	lines, err := r.All(t.Context(), groups, t.Output())
 	if err != nil || len(lines) != want {
 		t.Fatalf("%d rows, %v; want %d", len(lines), err, want)

@@ -17,15 +17,9 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/store/selectors"
 	"github.com/gocampus/hark/internal/scope"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/kube"
 )
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
 
 var testNamespaces = []string{"default", "kube-system", "kube-public"}
 
@@ -60,17 +54,17 @@ func withMaps(t *testing.T, test func(*testing.T, *harktest.Server, *Shared, *ra
 			server := harktest.StartWith(t, harktest.Options{InMemory: true})
 			random := rand.New(rand.NewPCG(1, 2))
 			for n := range 1200 {
-				must(0, server.Put(drawMap(random, n)))
+				must.Get(0, server.Put(drawMap(random, n)))
 			}
 
-			client := must(kube.New(server.Config(), kube.Options{}))
+			client := must.Get(kube.New(server.Config(), kube.Options{}))
 			defer client.CloseIdle()
-			kind := must(client.KindFor(t.Context(), corev1.SchemeGroupVersion.WithKind("ConfigMap")))
+			kind := must.Get(client.KindFor(t.Context(), corev1.SchemeGroupVersion.WithKind("ConfigMap")))
 			i := New(client, slog.New(slog.DiscardHandler)).Acquire(kind, listwatch.Options{}, rule)
 			defer i.Release()
 			i.Start()
 
-			must(0, i.Informer.WaitSync(t.Context()))
+			must.Get(0, i.Informer.WaitSync(t.Context()))
 			synctest.Wait() // a read adds no index while the list is being committed
 			test(t, server, i, random)
 		})
@@ -80,7 +74,7 @@ func withMaps(t *testing.T, test func(*testing.T, *harktest.Server, *Shared, *ra
 func TestCandidates_haveEachMatchOnce(t *testing.T) {
 	withMaps(t, func(t *testing.T, server *harktest.Server, i *Shared, random *rand.Rand) {
 		for range 300 {
-			must(0, server.Put(drawMap(random, random.IntN(1300))))
+			must.Get(0, server.Put(drawMap(random, random.IntN(1300))))
 			synctest.Wait()
 
 			term := func() string {
@@ -89,7 +83,7 @@ func TestCandidates_haveEachMatchOnce(t *testing.T) {
 				}
 				return fmt.Sprintf(forms[random.IntN(len(forms))], random.IntN(selectors.MaxLabels+4))
 			}
-			selector := must(labels.Parse(term() + "," + term()))
+			selector := must.Get(labels.Parse(term() + "," + term()))
 			namespace := []string{"", "default"}[random.IntN(2)]
 			owner := []string{"", "", "owner1"}[random.IntN(3)]
 
@@ -130,7 +124,7 @@ func TestCandidates_comeFromTheSmallestIndex(t *testing.T) {
 			{"default", "", "l11=none", 0, 3},
 		} {
 			found := len(slices.Collect(
-				i.Candidates(c.namespace, c.owner, nil, must(labels.Parse(c.selector)))))
+				i.Candidates(c.namespace, c.owner, nil, must.Get(labels.Parse(c.selector)))))
 			if indexes := i.selectorIndexes.Len(); found > c.most || indexes != c.indexes {
 				t.Errorf("%+v: %d candidates and %d indexes", c, found, indexes)
 			}

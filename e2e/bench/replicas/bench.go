@@ -13,6 +13,7 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/input"
 	"github.com/gocampus/hark/e2e/bench/internal/report"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
 // bench runs the measurements, each on a new group of replicas, and collects
@@ -70,7 +71,7 @@ func newCluster(pods int) (*cluster, error) {
 	}
 
 	c := &cluster{Server: server}
-	for pod := range input.Must(input.Set{Kind: input.Pods, Count: pods}.Objects()) {
+	for pod := range must.Get(input.Set{Kind: input.Pods, Count: pods}.Objects()) {
 		pod.SetNamespace(fmt.Sprintf("team-%04d", c.pods*namespaces/pods))
 
 		// Mark a few pods as probes, which the replicas reconcile continuously.

@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/gocampus/hark/e2e/bench/internal/input"
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
 // failover is the cost of replacing a leader. Both figures end at the first
@@ -150,7 +151,7 @@ func createPodsInParallel(ctx context.Context, api kubernetes.Interface, n int) 
 		})
 	}
 
-	for object := range input.Must(input.Set{Kind: input.Pods, Count: n}.Objects()) {
+	for object := range must.Get(input.Set{Kind: input.Pods, Count: n}.Objects()) {
 		pods <- object.(*corev1.Pod)
 	}
 	close(pods)

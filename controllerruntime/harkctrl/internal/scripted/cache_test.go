@@ -35,6 +35,7 @@ import (
 
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
@@ -137,7 +138,7 @@ var steps = []struct {
 		w.list(client.MatchingFields{"color": "1", "size": "1"})
 	}},
 	{"late handler", func(w *world, _ string) {
-		must(w.informer.AddEventHandlerWithResyncPeriod(w.handler(fmt.Sprint(len(w.seen))), 0))
+		must.Get(w.informer.AddEventHandlerWithResyncPeriod(w.handler(fmt.Sprint(len(w.seen))), 0))
 	}},
 	{"late transform", func(w *world, _ string) { w.see(w.informer.SetTransform(nil)) }},
 	{"change of a copy", func(w *world, pod string) {
@@ -149,7 +150,7 @@ var steps = []struct {
 	{"List without a copy", func(w *world, _ string) { w.list(client.UnsafeDisableDeepCopy) }},
 	{"List by labels", func(w *world, _ string) {
 		for _, text := range []string{"color=1", "color=0,size in (1,2)", "size!=1", "color,size=0", "other="} {
-			selector := client.MatchingLabelsSelector{Selector: must(labels.Parse(text))}
+			selector := client.MatchingLabelsSelector{Selector: must.Get(labels.Parse(text))}
 			w.list(selector)
 			w.list(selector, client.InNamespace("n"))
 			w.list(selector, client.InNamespace("m"))
@@ -215,7 +216,7 @@ func TestCache_equalsStockInHardHistories(t *testing.T) {
 			DefaultNamespaces:           map[string]cache.Config{"n": {}},
 			DefaultEnableWatchBookmarks: new(false),
 			ReaderFailOnMissingInformer: true,
-			DefaultLabelSelector:        must(labels.Parse("color")),
+			DefaultLabelSelector:        must.Get(labels.Parse("color")),
 			DefaultFieldSelector:        fields.OneTermEqualSelector("spec.nodeName", ""),
 		}, changeAndRelist},
 		"indexes of labels": {play: func(w *world) {
@@ -304,7 +305,7 @@ func TestCache_equalsStockWithABlockedHandler(t *testing.T) {
 	compareWithStock(t, modes[0], cache.Options{}, func(w *world) {
 		release := make(chan struct{})
 		defer close(release)
-		must(w.informer.AddEventHandler(toolscache.FilteringResourceEventHandler{
+		must.Get(w.informer.AddEventHandler(toolscache.FilteringResourceEventHandler{
 			FilterFunc: func(any) bool { <-release; return true },
 			Handler:    w.handler("blocked"),
 		}))
@@ -464,7 +465,7 @@ func TestList_looksOnlyAtTheObjectsWithALabel(t *testing.T) {
 		for _, namespace := range []string{"", "n"} {
 			var asked int
 			selector := client.MatchingLabelsSelector{
-				Selector: countingSelector{must(labels.Parse("app=web,group=7")), &asked},
+				Selector: countingSelector{must.Get(labels.Parse("app=web,group=7")), &asked},
 			}
 
 			// The first list does not count, because the cache has yet to find out

@@ -25,6 +25,7 @@ import (
 
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
 // customPod is a user's Go type whose name differs from its kind. It decodes
@@ -183,7 +184,7 @@ const definition = `{"metadata": {"name": "sites.example.com"}, "spec": {"versio
 func TestNewInformer_freesCustomResourceDefinitions(t *testing.T) {
 	decode := func() *apiextensionsv1.CustomResourceDefinition {
 		crd := &apiextensionsv1.CustomResourceDefinition{}
-		return must(crd, utiljson.Unmarshal([]byte(definition), crd))
+		return must.Get(crd, utiljson.Unmarshal([]byte(definition), crd))
 	}
 
 	synctest.Test(t, func(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
 var widgetKind = schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"}
@@ -103,7 +104,7 @@ func TestCache_readsObjectsOfTheGreatestDepth(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			c := must(harkctrl.NewCache(&rest.Config{Host: "http://server", Transport: deepServer{streams}}, o))
+			c := must.Get(harkctrl.NewCache(&rest.Config{Host: "http://server", Transport: deepServer{streams}}, o))
 			go func() { utilruntime.Must(c.Start(ctx)) }()
 
 			for _, list := range []client.ObjectList{&widgetList{}, &unstructured.UnstructuredList{}} {

@@ -30,6 +30,7 @@ import (
 
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/internal/testing/heaptest"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
@@ -46,7 +47,7 @@ func serveProtobuf(kind string, list client.ObjectList) *listServer {
 	list.SetResourceVersion("1")
 	return &listServer{
 		contentType: runtime.ContentTypeProtobuf,
-		body:        must(runtime.Encode(protobuf.NewSerializer(nil, nil), list)),
+		body:        must.Get(runtime.Encode(protobuf.NewSerializer(nil, nil), list)),
 		kinds:       []schema.GroupVersionKind{corev1.SchemeGroupVersion.WithKind(kind)},
 	}
 }
@@ -95,7 +96,7 @@ func (s *listServer) run(
 	o.Mapper = mapper
 
 	synctest.Test(t, func(t *testing.T) {
-		c := must(newCache(&rest.Config{Host: "http://server", Transport: s, QPS: -1}, o))
+		c := must.Get(newCache(&rest.Config{Host: "http://server", Transport: s, QPS: -1}, o))
 		go func() { utilruntime.Must(c.Start(t.Context())) }()
 		c.WaitForCacheSync(t.Context())
 		read(t.Context(), c)
@@ -237,11 +238,11 @@ func TestHeap_isNearStockForManySmallKinds(t *testing.T) {
 		item := &corev1.ConfigMap{ObjectMeta: uniqueMeta(n, 3), Data: map[string]string{"size": "3"}}
 		item.APIVersion, item.Kind = "example.com/v1", "Small"
 		list.Items = append(list.Items, unstructured.Unstructured{
-			Object: must(runtime.DefaultUnstructuredConverter.ToUnstructured(item)),
+			Object: must.Get(runtime.DefaultUnstructuredConverter.ToUnstructured(item)),
 		})
 	}
 
-	server := &listServer{contentType: runtime.ContentTypeJSON, body: must(json.Marshal(list))}
+	server := &listServer{contentType: runtime.ContentTypeJSON, body: must.Get(json.Marshal(list))}
 	for n := range 200 {
 		server.kinds = append(server.kinds,
 			schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: fmt.Sprint("Small", n)})
@@ -261,7 +262,7 @@ func TestHeap_isNoMoreThanStockForRandomSecrets(t *testing.T) {
 	list := &corev1.SecretList{}
 	for n := range 1000 {
 		data := make([]byte, 1+random.Uint64()%8000)
-		must(random.Read(data))
+		must.Get(random.Read(data))
 		list.Items = append(list.Items, corev1.Secret{
 			ObjectMeta: uniqueMeta(n, 1),
 			Data:       map[string][]byte{"key": data},
@@ -307,7 +308,7 @@ func TestHeap_isNearStockWhileListsOfLongStringsAreHeld(t *testing.T) {
 		var held [8]corev1.PodList
 		defer goruntime.KeepAlive(&held)
 		return server.heapAfter(t, newCache, cache.Options{}, func(ctx context.Context, c cache.Cache) {
-			must(c.GetInformer(ctx, &corev1.Pod{}))
+			must.Get(c.GetInformer(ctx, &corev1.Pod{}))
 			for n := range held {
 				goruntime.GC()
 				utilruntime.Must(c.List(ctx, &held[n]))
@@ -335,7 +336,7 @@ func serveSecrets(count int, fill func(n int, secret *corev1.Secret)) *listServe
 
 func randomBytes(seed, size int) []byte {
 	data := make([]byte, size)
-	must(rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8)}).Read(data))
+	must.Get(rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8)}).Read(data))
 	return data
 }
 
@@ -388,7 +389,7 @@ func TestHeap_isNearStockForACustomTypeInManyNamespaces(t *testing.T) {
 	}
 
 	// customPod cannot decode the status that it encodes, so hide that field.
-	body := strings.ReplaceAll(string(must(json.Marshal(list))), `"status":`, `"unknown":`)
+	body := strings.ReplaceAll(string(must.Get(json.Marshal(list))), `"status":`, `"unknown":`)
 	server := &listServer{
 		contentType: runtime.ContentTypeJSON,
 		body:        []byte(body),

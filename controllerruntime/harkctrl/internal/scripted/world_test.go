@@ -39,6 +39,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
 // logged has the lines that say why a kind saves no memory.
@@ -58,11 +60,6 @@ func TestMain(m *testing.M) {
 		}
 	}, funcr.Options{}))
 	m.Run()
-}
-
-func must[T any](v T, err error) T {
-	utilruntime.Must(err)
-	return v
 }
 
 // mode is how pods are sent and read.
@@ -146,9 +143,9 @@ func (m mode) encode(obj runtime.Object) []byte {
 
 	var raw []byte
 	if m.protobuf {
-		raw = must(runtime.Encode(protobuf.NewSerializer(nil, nil), obj))
+		raw = must.Get(runtime.Encode(protobuf.NewSerializer(nil, nil), obj))
 	} else {
-		raw = must(json.Marshal(obj))
+		raw = must.Get(json.Marshal(obj))
 	}
 	return bytes.ReplaceAll(raw, []byte(undecodable), []byte("broken"))
 }
@@ -157,9 +154,9 @@ func (m mode) encode(obj runtime.Object) []byte {
 func (m mode) frame(eventType string, obj runtime.Object) []byte {
 	event := metav1.WatchEvent{Type: eventType, Object: runtime.RawExtension{Raw: m.encode(obj)}}
 	if !m.protobuf {
-		return append(must(json.Marshal(event)), '\n')
+		return append(must.Get(json.Marshal(event)), '\n')
 	}
-	raw := must(event.Marshal())
+	raw := must.Get(event.Marshal())
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(raw))), raw...)
 }
 
@@ -215,11 +212,11 @@ func run(t *testing.T, newCache cache.NewCacheFunc, m mode, o cache.Options, his
 			o.HTTPClient = &http.Client{Transport: w, Timeout: o.HTTPClient.Timeout}
 		}
 
-		w.cache = must(newCache(&rest.Config{Host: "http://server", Transport: w, QPS: -1}, o))
+		w.cache = must.Get(newCache(&rest.Config{Host: "http://server", Transport: w, QPS: -1}, o))
 		example, _ := m.empty()
-		informer := must(w.cache.GetInformer(t.Context(), example))
+		informer := must.Get(w.cache.GetInformer(t.Context(), example))
 		w.informer, _ = informer.(toolscache.SharedIndexInformer)
-		must(informer.AddEventHandler(w.handler("first")))
+		must.Get(informer.AddEventHandler(w.handler("first")))
 		w.index("color")
 
 		go func() { utilruntime.Must(w.cache.Start(t.Context())) }()
@@ -393,7 +390,7 @@ func (w *world) expire() {
 // gives nothing for an unchanged object.
 func (w *world) handler(name string) toolscache.ResourceEventHandler {
 	record := func(obj any, more any) {
-		key := name + " " + must(toolscache.DeletionHandlingMetaNamespaceKeyFunc(obj))
+		key := name + " " + must.Get(toolscache.DeletionHandlingMetaNamespaceKeyFunc(obj))
 		w.locked(func() {
 			w.calls[key] = append(w.calls[key], snapshot(obj), snapshot(more))
 		})
@@ -452,7 +449,7 @@ func (w *world) see(values ...any) {
 func (w *world) seeAll(items []any, err error) {
 	byKey := map[string]any{}
 	for _, item := range items {
-		byKey[must(toolscache.MetaNamespaceKeyFunc(item))] = snapshot(item)
+		byKey[must.Get(toolscache.MetaNamespaceKeyFunc(item))] = snapshot(item)
 	}
 	w.see(len(items), byKey, err)
 }
@@ -475,7 +472,7 @@ func (w *world) list(opts ...client.ListOption) {
 	err := w.cache.List(w.t.Context(), list, opts...)
 
 	var items []any
-	for _, item := range must(meta.ExtractList(list)) {
+	for _, item := range must.Get(meta.ExtractList(list)) {
 		items = append(items, item)
 	}
 	w.seeAll(items, err)

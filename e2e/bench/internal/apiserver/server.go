@@ -27,6 +27,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/gocampus/hark/e2e/bench/internal/input"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -60,7 +61,7 @@ func Main(in io.Reader, out io.Writer, set input.Set) error {
 func kubeconfigFor(httpServer *httptest.Server) []byte {
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: httpServer.Certificate().Raw})
 	cluster := &clientcmdapi.Cluster{Server: httpServer.URL, CertificateAuthorityData: ca}
-	return input.Must(clientcmd.Write(clientcmdapi.Config{
+	return must.Get(clientcmd.Write(clientcmdapi.Config{
 		Clusters:       map[string]*clientcmdapi.Cluster{"bench": cluster},
 		Contexts:       map[string]*clientcmdapi.Context{"bench": {Cluster: "bench"}},
 		CurrentContext: "bench",
@@ -152,7 +153,7 @@ func (s *server) serve(w http.ResponseWriter, r *http.Request) {
 
 	// Like kube-apiserver, compress each flush as a complete gzip stream of its
 	// own (a "member"). A client reads the concatenated members as one stream.
-	zip := input.Must(gzip.NewWriterLevel(w, gzip.BestSpeed))
+	zip := must.Get(gzip.NewWriterLevel(w, gzip.BestSpeed))
 	for events := range slices.Chunk(s.events, eventsPerFlush) {
 		zip.Reset(w)
 		for _, event := range events {
@@ -177,9 +178,9 @@ func (s *server) encodeWatchEvent(eventType string, object []byte) []byte {
 	// runtime.Unknown that names its kind.
 	version, kind := s.kind.GVK.ToAPIVersionAndKind()
 	u := runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: version, Kind: kind}, Raw: object}
-	envelope := append([]byte("k8s\x00"), input.Must(u.Marshal())...)
+	envelope := append([]byte("k8s\x00"), must.Get(u.Marshal())...)
 	e := metav1.WatchEvent{Type: eventType, Object: runtime.RawExtension{Raw: envelope}}
-	frame := input.Must(e.Marshal())
+	frame := must.Get(e.Marshal())
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...)
 }
 
@@ -192,8 +193,8 @@ func (s *server) bookmark(version int) []byte {
 	if s.kind.Protobuf {
 		// A client can decode this message as any built-in kind, because all
 		// kinds give their metadata the same field number.
-		return s.encodeWatchEvent("BOOKMARK", input.Must(object.Marshal()))
+		return s.encodeWatchEvent("BOOKMARK", must.Get(object.Marshal()))
 	}
 	object.APIVersion, object.Kind = s.kind.GVK.ToAPIVersionAndKind()
-	return s.encodeWatchEvent("BOOKMARK", input.Must(json.Marshal(object)))
+	return s.encodeWatchEvent("BOOKMARK", must.Get(json.Marshal(object)))
 }

@@ -10,13 +10,14 @@ import (
 
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
-	"github.com/gocampus/hark/e2e/bench/internal/input"
 	"github.com/gocampus/hark/e2e/bench/internal/process"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/dash"
 )
@@ -36,13 +37,13 @@ func (j *Job) measureChurn(t *testing.T) Result {
 		server := harktest.StartWith(t, options)
 		j.startWrapped(t, server)
 
-		pods := slices.Collect(input.Must(j.Set.Objects()))
+		pods := slices.Collect(must.Get(j.Set.Objects()))
 		for n := range j.Churn {
 			// The generated pods are reused in turn, so from the second pass
 			// on, pod still has the name of the oldest pod on the server.
 			pod := pods[n%len(pods)].(*corev1.Pod)
 			if n >= len(pods) {
-				must(server.Delete(t.Context(), pod))
+				utilruntime.Must(server.Delete(t.Context(), pod))
 			}
 
 			pod.Namespace = "default"
@@ -53,7 +54,7 @@ func (j *Job) measureChurn(t *testing.T) Result {
 			const versions = 3
 			for version := range versions {
 				pod.Status.Message = fmt.Sprint("version ", version)
-				must(server.Put(pod.DeepCopy()))
+				utilruntime.Must(server.Put(pod.DeepCopy()))
 				time.Sleep(24 * time.Hour / time.Duration(versions*j.Churn))
 			}
 		}
@@ -74,18 +75,18 @@ func (j *Job) startWrapped(t *testing.T, server *harktest.Server) {
 	}
 	var options ctrl.Options
 	options.Metrics.BindAddress = "0" // no metrics server
-	manager := input.Must(harkctrl.NewManager(server.Config(), options, observers...))
+	manager := must.Get(harkctrl.NewManager(server.Config(), options, observers...))
 
 	succeed := reconcile.Func(func(context.Context, ctrl.Request) (ctrl.Result, error) {
 		return ctrl.Result{}, nil
 	})
-	wrapper := input.Must(harkctrl.Wrap(manager, succeed, harkctrl.WrapOptions{For: &corev1.Pod{}}))
-	input.Must(ctrl.NewControllerManagedBy(manager).
+	wrapper := must.Get(harkctrl.Wrap(manager, succeed, harkctrl.WrapOptions{For: &corev1.Pod{}}))
+	must.Get(ctrl.NewControllerManagedBy(manager).
 		For(&corev1.Pod{}).
 		WatchesRawSource(wrapper.Source()).
 		Build(wrapper.Reconciler()))
 
 	ended := make(chan error)
 	go func() { ended <- manager.Start(t.Context()) }()
-	t.Cleanup(func() { must(<-ended) })
+	t.Cleanup(func() { utilruntime.Must(<-ended) })
 }

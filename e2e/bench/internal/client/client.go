@@ -178,11 +178,3 @@ func (j *Job) measureAndExit(out io.Writer, play func(*testing.T) Result) {
 	tests := []testing.InternalTest{{Name: j.Side, F: measure}}
 	testing.Main(matchAll, tests, nil, nil) // no benchmarks or examples
 }
-
-// must panics if err is not nil. A side that has met an error must end, because
-// its figures would not be those of the intended work.
-func must(err error) {
-	if err != nil {
-		panic(err)
-	}
-}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
 // startClientGoPipeline starts a side whose library is client-go: an informer,
@@ -110,7 +111,7 @@ func (j *Job) clientGoReconcile(
 			return err
 		}
 
-		name := input.Must(cache.ParseObjectName(key))
+		name := must.Get(cache.ParseObjectName(key))
 		pod, err := pods.Pods(name.Namespace).Get(name.Name)
 		if err != nil {
 			return err

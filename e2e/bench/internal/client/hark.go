@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	corev1 "k8s.io/api/core/v1"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark"
@@ -15,6 +16,7 @@ import (
 	untyped "github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/opaque"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 	"github.com/gocampus/hark/workqueue"
@@ -54,16 +56,16 @@ func startWholePipeline(s *session, client *kube.Client) {
 	// any kind. So this takes an untyped informer from the internal factory
 	// behind shared. The empty options and rule select all objects in all
 	// namespaces.
-	kind := input.Must(client.KindFor(ctx, s.job.Set.Kind.GVK))
+	kind := must.Get(client.KindFor(ctx, s.job.Set.Kind.GVK))
 	objects := opaque.Unwrap(shared).Acquire(kind, listwatch.Options{}, factory.Rule{})
 	q := workqueue.New(workqueue.Options[watch.Key]{})
 	enqueue := func(e untyped.Event) { q.Add(e.Key) }
-	input.Must(objects.Informer.Handle(enqueue, untyped.HandlerOptions{}))
+	must.Get(objects.Informer.Handle(enqueue, untyped.HandlerOptions{}))
 
 	// Only jobs with pods measure reads. The typed informer shares the cache of
 	// the untyped one.
 	if s.job.ReadFor > 0 {
-		pods := input.Must(informer.For[corev1.Pod](ctx, shared))
+		pods := must.Get(informer.For[corev1.Pod](ctx, shared))
 		listAll := func() error { return expectSome(pods.List(ctx, "", nil)) }
 		s.reads = []read{{name: ListCPU, do: listAll}}
 	}
@@ -81,16 +83,16 @@ func startWholePipeline(s *session, client *kube.Client) {
 func startViewPipeline(s *session, client *kube.Client) {
 	ctx := context.Background()
 	shared := informer.NewFactory(client, informer.Options{Logger: slog.New(slog.DiscardHandler)})
-	pods := input.Must(informer.For[podView](ctx, shared))
+	pods := must.Get(informer.For[podView](ctx, shared))
 	q := workqueue.New(workqueue.Options[hark.Key]{})
-	input.Must(pods.AddHandler(informer.Handler[podView]{OnKey: q.Add}))
+	must.Get(pods.AddHandler(informer.Handler[podView]{OnKey: q.Add}))
 
 	listAll := func() error { return expectSome(pods.ListReadOnly(ctx, "", nil)) }
 	s.reads = []read{{name: ListCPU, do: listAll}}
 
 	go func() { panic(shared.Run(ctx)) }() // it ends with the process
 	go func() {
-		must(shared.WaitSync(ctx))
+		utilruntime.Must(shared.WaitSync(ctx))
 		runWorker(s, q, s.job.Last, func(k hark.Key) error {
 			_, err := pods.GetReadOnly(ctx, k)
 			return err
@@ -114,7 +116,7 @@ func startController[T any](
 		Indexes: []hark.Index{hark.IndexField(nodeIndex, byNode)},
 		Reconcile: func(ctx context.Context, c *hark.Cache, k hark.Key, pod *T) (hark.Result, error) {
 			if s.job.has("+siblings") {
-				must(expectSome(list(ctx, c, hark.MatchingField(nodeIndex, nodeOf(pod)))))
+				utilruntime.Must(expectSome(list(ctx, c, hark.MatchingField(nodeIndex, nodeOf(pod)))))
 			}
 			s.recordWorkerCall(k == s.job.Last)
 			return hark.Result{}, nil

@@ -6,12 +6,13 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/gocampus/hark/e2e/bench/internal/input"
 	"github.com/gocampus/hark/e2e/bench/internal/process"
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
 // Hark's cache is small because it stores objects in a compact form. A program
@@ -21,7 +22,7 @@ import (
 // newKeeper returns a handler that keeps the latest version of each pod in a map.
 func newKeeper() cache.ResourceEventHandler {
 	kept := map[cache.ObjectName]any{}
-	keep := func(pod any) { kept[input.Must(cache.ObjectToName(pod))] = pod }
+	keep := func(pod any) { kept[must.Get(cache.ObjectToName(pod))] = pod }
 	return cache.ResourceEventHandlerFuncs{
 		AddFunc:    keep,
 		UpdateFunc: func(_, pod any) { keep(pod) },
@@ -34,11 +35,11 @@ func newKeeper() cache.ResourceEventHandler {
 // handlers stay registered afterwards.
 func heapWithHeldPods(pods cache.SharedIndexInformer) float64 {
 	for range 3 {
-		handler := input.Must(pods.AddEventHandler(newKeeper()))
+		handler := must.Get(pods.AddEventHandler(newKeeper()))
 		cache.WaitForCacheSync(context.Background().Done(), handler.HasSynced)
 	}
 
-	list := input.Must(corelisters.NewPodLister(pods.GetIndexer()).List(labels.Everything()))
+	list := must.Get(corelisters.NewPodLister(pods.GetIndexer()).List(labels.Everything()))
 	defer runtime.KeepAlive(list) // or LiveHeap would collect it
 	return process.LiveHeap()
 }
@@ -49,7 +50,7 @@ func heapWithHeldPods(pods cache.SharedIndexInformer) float64 {
 func heapWithHeldConfigMaps(api client.Reader) float64 {
 	lists := make([]corev1.ConfigMapList, 8)
 	for i := range lists {
-		must(listSome(api, &lists[i]))
+		utilruntime.Must(listSome(api, &lists[i]))
 	}
 
 	defer runtime.KeepAlive(lists)

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 	toolscache "k8s.io/client-go/tools/cache"
@@ -21,6 +22,7 @@ import (
 
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/observe/dash"
 )
 
@@ -51,7 +53,7 @@ func (j *Job) newManager(config *rest.Config) (ctrl.Manager, error) {
 	}
 	if _, count, ok := strings.Cut(j.Side, "+namespaces="); ok {
 		o.Cache.DefaultNamespaces = map[string]cache.Config{}
-		for n := range input.Must(strconv.Atoi(count)) {
+		for n := range must.Get(strconv.Atoi(count)) {
 			o.Cache.DefaultNamespaces[input.Namespace(n)] = cache.Config{}
 		}
 	}
@@ -79,7 +81,7 @@ func stripSecret(object any) (any, error) {
 // measures: those of managerReads, unless a variant replaces them with its own.
 func startManager(s *session, config *rest.Config) error {
 	ctx := context.Background()
-	manager := input.Must(s.job.newManager(config))
+	manager := must.Get(s.job.newManager(config))
 	api := manager.GetClient()
 
 	if s.job.Set.Kind == input.Pods {
@@ -95,7 +97,7 @@ func startManager(s *session, config *rest.Config) error {
 		s.heldHeap = func() float64 { return heapWithHeldConfigMaps(api) }
 	}
 	if s.job.has("+namespaces") {
-		informer := input.Must(manager.GetCache().GetInformer(ctx, s.job.newObject()))
+		informer := must.Get(manager.GetCache().GetInformer(ctx, s.job.newObject()))
 		s.reads = []read{s.job.prepareEventsRead(informer)}
 	}
 
@@ -104,7 +106,7 @@ func startManager(s *session, config *rest.Config) error {
 		For(s.job.newObject()).
 		WithEventFilter(predicate.ResourceVersionChangedPredicate{})
 	if s.job.has("+wrap") {
-		wrapper := input.Must(harkctrl.Wrap(manager, reconciler, harkctrl.WrapOptions{
+		wrapper := must.Get(harkctrl.Wrap(manager, reconciler, harkctrl.WrapOptions{
 			For:   s.job.newObject(),
 			Reads: []client.Object{&corev1.Secret{}},
 		}))
@@ -120,7 +122,7 @@ func startManager(s *session, config *rest.Config) error {
 
 // newObject returns an empty object of the job's kind.
 func (j *Job) newObject() client.Object {
-	return input.Must(scheme.Scheme.New(j.Set.Kind.GVK)).(client.Object)
+	return must.Get(scheme.Scheme.New(j.Set.Kind.GVK)).(client.Object)
 }
 
 // newReconciler returns a reconciler that gets its object and records the call.
@@ -132,10 +134,10 @@ func (s *session) newReconciler(api client.Reader) reconcile.Reconciler {
 		}
 
 		object := s.job.newObject()
-		must(api.Get(ctx, r.NamespacedName, object))
+		utilruntime.Must(api.Get(ctx, r.NamespacedName, object))
 		if s.job.has("+siblings") {
 			sameNode := client.MatchingFields{nodeIndex: object.(*corev1.Pod).Spec.NodeName}
-			must(listSome(api, &corev1.PodList{}, sameNode))
+			utilruntime.Must(listSome(api, &corev1.PodList{}, sameNode))
 		}
 
 		s.recordWorkerCall(r.NamespacedName == client.ObjectKey(s.job.Last))
@@ -159,7 +161,7 @@ func reconcileRead(ctx context.Context, reconciler reconcile.Reconciler) read {
 // depend on when one happens to run.
 func (j *Job) prepareEventsRead(informer cache.Informer) read {
 	var kept sync.Map
-	input.Must(informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{
+	must.Get(informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{
 		AddFunc: func(object any) { kept.Store(object, nil) },
 	}))
 	return read{name: EventsCPU, do: func() error { return j.handleAll(informer) }}
@@ -186,7 +188,7 @@ const secretsRequestName = "lists-secrets"
 // listSecrets is the reconcile whose cost ReconcileCPU measures. It lists all
 // Secrets, and then returns an error if the side has the variant "+fail".
 func (j *Job) listSecrets(ctx context.Context, api client.Reader) error {
-	must(api.List(ctx, &corev1.SecretList{}))
+	utilruntime.Must(api.List(ctx, &corev1.SecretList{}))
 	if j.has("+fail") {
 		return errors.New("the database refuses the connection")
 	}

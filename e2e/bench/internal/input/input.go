@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -140,7 +141,7 @@ func readFile(file string) (objects []client.Object, err error) {
 func New(kind kube.Kind) client.Object {
 	var o client.Object = &unstructured.Unstructured{}
 	if kind.Protobuf {
-		o = Must(scheme.Scheme.New(kind.GVK)).(client.Object)
+		o = must.Get(scheme.Scheme.New(kind.GVK)).(client.Object)
 	}
 	o.GetObjectKind().SetGroupVersionKind(kind.GVK)
 	return o
@@ -149,9 +150,9 @@ func New(kind kube.Kind) client.Object {
 // Encode returns an object in protobuf, or in JSON if it is unstructured.
 func Encode(o client.Object) []byte {
 	if message, ok := o.(interface{ Marshal() ([]byte, error) }); ok {
-		return Must(message.Marshal())
+		return must.Get(message.Marshal())
 	}
-	return Must(json.Marshal(o))
+	return must.Get(json.Marshal(o))
 }
 
 // Change changes the status of a generated pod or App in place, as a kubelet or
@@ -204,13 +205,4 @@ func (r random) recordRestart(c *corev1.ContainerStatus, now metav1.Time) {
 	}
 	c.ContainerID = "containerd://" + r.hex(64)
 	c.State = corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: now}}
-}
-
-// Must returns value, or panics if err is not nil. It is meant for the
-// benchmark's own code, where an error invalidates the measurement anyway.
-func Must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
 }

@@ -8,6 +8,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
 // In a real cluster, managedFields are a large part of each object, so
@@ -31,7 +33,7 @@ func managedFields(
 		APIVersion: apiVersion,
 		Time:       &at,
 		FieldsType: "FieldsV1",
-		FieldsV1:   metav1.NewFieldsV1(string(Must(json.Marshal(fieldSet(fields))))),
+		FieldsV1:   metav1.NewFieldsV1(string(must.Get(json.Marshal(fieldSet(fields))))),
 	}
 }
 
@@ -88,5 +90,5 @@ func itemKey(item any) (key string, ok bool) {
 
 // toMap returns the fields of the struct that o points to.
 func toMap(o any) map[string]any {
-	return Must(runtime.DefaultUnstructuredConverter.ToUnstructured(o))
+	return must.Get(runtime.DefaultUnstructuredConverter.ToUnstructured(o))
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/client"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
 	"github.com/gocampus/hark/e2e/cluster"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -95,7 +96,7 @@ func (r *Runner) measureCluster(
 		}
 	}
 
-	objects := slices.Collect(input.Must(job.Set.Objects()))
+	objects := slices.Collect(must.Get(job.Set.Objects()))
 	if err := forEachParallel(ctx, len(objects), func(n int) error {
 		return create(ctx, api, objects[n])
 	}); err != nil {

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/e2e/bench/internal/client"
-	"github.com/gocampus/hark/e2e/bench/internal/input"
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
 // Runner measures groups of rows. It runs each side, that is, each of the
@@ -60,7 +60,7 @@ func (r *Runner) measureStaticServer(
 	defer stop()
 
 	command := exec.CommandContext(
-		ctx, r.Program, "serve", string(input.Must(json.Marshal(job.Set))))
+		ctx, r.Program, "serve", string(must.Get(json.Marshal(job.Set))))
 	command.Stderr = os.Stderr
 
 	// Nothing is written to this pipe. The server exits when its input ends, so it
