@@ -113,7 +113,8 @@ func (f *follower) apply(t watch.EventType, m *corev1.ConfigMap) {
 }
 
 // The server gets random changes and faults. In the end each follower must have the state of the
-// server.
+// server. The followers are not Hark's informers, because those list again after
+// an event that contradicts their state, and so would hide a bug of the server.
 func TestServer_letsFollowersConvergeUnderRandomFaults(t *testing.T) {
 	randtest.Run(t, 4, func(t *testing.T, seed uint64) {
 		synctest.Test(t, func(t *testing.T) { converge(t, rand.New(rand.NewPCG(seed, 0))) })

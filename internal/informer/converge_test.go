@@ -20,6 +20,10 @@ import (
 // server that changes, compacts and fails at random. In the end each store must
 // equal the server, and the events of each handler must lead to the store's
 // content. No handler may get an older version of an object.
+//
+// suites/soak checks the same over HTTP, but harktest can repeat only the recent
+// events of one watch. This server repeats any event of its history, such as the
+// creation of an object that was deleted long ago.
 func TestInformer_makesStoreAndHandlersConvergeUnderFaults(t *testing.T) {
 	for _, streaming := range []bool{true, false} {
 		t.Run(fmt.Sprint("streaming ", streaming), func(t *testing.T) {
