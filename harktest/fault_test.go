@@ -1,13 +1,11 @@
 package harktest_test
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/client/neterr"
 )
 
 func TestFault_appliesTheGivenNumberOfTimes(t *testing.T) {
@@ -193,7 +192,7 @@ func TestGoDown_refusesConnectionsUntilTheServerIsBack(t *testing.T) {
 
 	up := s.GoDown()
 	_, err := client.Get(s.URL() + "/readyz") // there is no response
-	if !errors.Is(err, syscall.ECONNREFUSED) {
+	if !neterr.IsRefused(err) {
 		t.Errorf("request to a server that is down = %v; want connection refused", err)
 	}
 

@@ -8,6 +8,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/gocampus/hark/internal/client/neterr"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
@@ -101,7 +102,7 @@ func IsOutage(err error) bool {
 	}
 	if unanswered, ok := errors.AsType[*url.Error](err); ok {
 		// A timeout may come from a slow webhook that concerns only this object.
-		return !unanswered.Timeout()
+		return !neterr.IsTimeout(unanswered)
 	}
 	return apierrors.IsTooManyRequests(err) || apierrors.IsServiceUnavailable(err)
 }

@@ -3,10 +3,8 @@ package dash
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -14,6 +12,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/gocampus/hark/internal/client/neterr"
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
@@ -289,10 +288,8 @@ func failureState(reason *watch.Error) string {
 		}
 		// There is no error status from the server. Tell a server that does not
 		// answer in time from one that cannot be reached at all.
-		timeout, ok := errors.AsType[net.Error](error(reason))
-		timedOut := ok && timeout.Timeout()
 		hasNoDetails := reason.Code == 0 && reason.Err == nil
-		if timedOut || hasNoDetails {
+		if neterr.IsTimeout(reason) || hasNoDetails {
 			return "silent"
 		}
 		return "unreachable"

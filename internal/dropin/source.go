@@ -14,7 +14,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	utilnet "k8s.io/apimachinery/pkg/util/net"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	apiwatch "k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/features"
@@ -22,6 +21,7 @@ import (
 	"k8s.io/client-go/util/watchlist"
 
 	"github.com/gocampus/hark/internal/client/connection"
+	"github.com/gocampus/hark/internal/client/neterr"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
@@ -250,7 +250,7 @@ func (s *source) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.S
 	if err != nil {
 		// client-go retries these errors, and falls back from a streaming list,
 		// without calling the error handler.
-		isRetried := utilnet.IsConnectionRefused(err) || apierrors.IsTooManyRequests(err) ||
+		isRetried := neterr.IsRefused(err) || apierrors.IsTooManyRequests(err) ||
 			errors.Is(err, errNoAnswer)
 		if !o.SendInitialEvents && !isRetried {
 			s.reportError(ctx, err)

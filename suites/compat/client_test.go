@@ -3,12 +3,10 @@ package compat
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"log/slog"
 	"net/http"
 	"strconv"
 	"sync"
-	"syscall"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -28,6 +26,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/client/neterr"
 	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/kube"
@@ -97,7 +96,7 @@ func (w *world) start(name string, run func(context.Context, *client) error) *cl
 		} else {
 			response, err = next.RoundTrip(r)
 		}
-		if errors.Is(err, syscall.ECONNREFUSED) {
+		if neterr.IsRefused(err) {
 			c.with(func(s *state) { s.requests-- })
 		}
 		return response, err

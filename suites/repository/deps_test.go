@@ -18,7 +18,7 @@ var layers = [][]string{
 	{"internal/chans", "internal/logs", "internal/opaque", "internal/probes", "internal/sleep"},
 	{"internal/election/lease", "internal/election/membership", "internal/scope", "internal/scope/placement"},
 	{"internal/controller/expiring", "internal/informer/reflector/restore", "kube/internal/bounded"},
-	{"internal/display/...", "watch"},
+	{"internal/client/neterr", "internal/display/...", "watch"},
 
 	// The workqueue.
 	{"internal/stuck", "internal/resourcekey"},
@@ -73,7 +73,7 @@ var optional = []string{
 // plain are the packages that must not import Kubernetes' libraries, or the
 // standard packages for the network, files and logs.
 var plain = []string{
-	"internal/encoding/dedup", "internal/encoding/wire", "watch",
+	"internal/encoding/dedup", "internal/encoding/wire", "watch", "internal/client/neterr",
 	"internal/informer/reflector/protocol", "internal/informer/delta", "internal/informer/store",
 	"internal/informer/reflector", "internal/informer",
 	"internal/scope", "internal/scope/placement", "internal/election/lease",

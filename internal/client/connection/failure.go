@@ -11,9 +11,9 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
+	"github.com/gocampus/hark/internal/client/neterr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/watch"
 )
@@ -54,7 +54,7 @@ func (r Request) TransportError(err error) *watch.Error {
 	text := err.Error()
 	if proxy, ok := errors.AsType[*net.OpError](err); ok && proxy.Op == "proxyconnect" {
 		text = "no connection to the proxy: " + proxy.Err.Error()
-	} else if errors.Is(err, syscall.ECONNREFUSED) && host != "" {
+	} else if neterr.IsRefused(err) && host != "" {
 		text = "the connection to the server " + host + " was refused"
 	}
 	return &watch.Error{Type: watch.ErrorUnavailable, Message: r.String() + ": " + text, Err: err}

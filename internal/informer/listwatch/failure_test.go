@@ -1,14 +1,12 @@
 package listwatch
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/url"
 	"strings"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"github.com/gocampus/hark/internal/client/neterr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/testing/wiretest"
@@ -286,7 +285,7 @@ func TestSource_reportsNetworkErrorsAsUnavailableWithTheirCause(t *testing.T) {
 		cause func(error) bool
 		want  string
 	}{
-		{"refused", "http://" + address, func(err error) bool { return errors.Is(err, syscall.ECONNREFUSED) },
+		{"refused", "http://" + address, neterr.IsRefused,
 			"the connection to the server " + address + " was refused"},
 		{"TLS", strings.Replace(secure, "http:", "https:", 1), func(err error) bool { return err != nil },
 			"server gave HTTP response to HTTPS client"},

@@ -3,15 +3,14 @@ package listwatch
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"net/http"
 	"net/url"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/gocampus/hark/internal/client/connection"
+	"github.com/gocampus/hark/internal/client/neterr"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -186,7 +185,7 @@ func (h *requestHistory) recordFailure(err error, last *fallback) (tryPlain bool
 	// The parameters are not to blame if the context has ended, if the server asks
 	// for a pause, or if it never got the request.
 	e, ok := err.(*watch.Error)
-	if !ok || e.RetryAfter > 0 || errors.Is(e, syscall.ECONNREFUSED) {
+	if !ok || e.RetryAfter > 0 || neterr.IsRefused(e) {
 		return false
 	}
 

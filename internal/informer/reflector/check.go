@@ -1,10 +1,9 @@
 package reflector
 
 import (
-	"errors"
-	"syscall"
 	"time"
 
+	"github.com/gocampus/hark/internal/client/neterr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/watch"
@@ -119,7 +118,7 @@ func (m *machine) handleCheckFailure(err *watch.Error, now time.Time, out *effec
 	// Without a watchFailure, the check was made to rule out a restore, and not to
 	// see whether lists can replace watches.
 	followsOutage := m.watchFailure == nil && m.wasUnreachable
-	if followsOutage && errors.Is(err, syscall.ECONNREFUSED) {
+	if followsOutage && neterr.IsRefused(err) {
 		m.retryAfterFailure(err, out) // A watch would be refused too.
 		return
 	}

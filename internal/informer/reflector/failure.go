@@ -2,9 +2,9 @@ package reflector
 
 import (
 	"errors"
-	"syscall"
 	"time"
 
+	"github.com/gocampus/hark/internal/client/neterr"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/watch"
 )
@@ -97,7 +97,7 @@ func (m *machine) retryList(err *watch.Error, out *effects) {
 // LIST, rather than a streaming list.
 func (m *machine) retriesWithoutStreaming(err *watch.Error) bool {
 	switch {
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case neterr.IsRefused(err):
 		// The server never got the request, so its form was not the cause.
 		return false
 	case m.phase != PhaseStreaming:
@@ -197,7 +197,7 @@ func (m *machine) isHealthyWatchCut(err *watch.Error, now time.Time) bool {
 // LIST's failure is reported.
 func (m *machine) needsListFallback(err *watch.Error) bool {
 	switch {
-	case m.phase != PhaseStreaming, errors.Is(err, syscall.ECONNREFUSED):
+	case m.phase != PhaseStreaming, neterr.IsRefused(err):
 		return false
 	case err.Type == watch.ErrorExpired, err.Type == watch.ErrorTooLargeVersion:
 		// If the request has named a version, that is the cause, and a LIST would
@@ -220,7 +220,7 @@ func versionRefused(t watch.ErrorType) bool {
 // works.
 func (m *machine) handleWatchFailure(err *watch.Error, now time.Time, out *effects) {
 	// Any outage may be a restore from a backup.
-	if errors.Is(err, syscall.ECONNREFUSED) {
+	if neterr.IsRefused(err) {
 		m.wasUnreachable = true
 	}
 	if err.Type == watch.ErrorUnavailable && m.answeredAt.IsZero() {
@@ -309,7 +309,7 @@ func (m *machine) isWatchLost(err *watch.Error, now time.Time) bool {
 	case err == errEnded, err == errSilent:
 		return !m.hasDelivered && !m.watchEndIsNormal(now)
 	}
-	return err.Type != watch.ErrorTooManyRequests && !errors.Is(err, syscall.ECONNREFUSED)
+	return err.Type != watch.ErrorTooManyRequests && !neterr.IsRefused(err)
 }
 
 // checkInterval is how long watches may fail before the machine checks whether
@@ -333,7 +333,7 @@ func (m *machine) retryWatchOrCheck(err *watch.Error, now time.Time, out *effect
 	}
 
 	// A server that refuses connections would refuse that of a check too.
-	if !isCheckDue || errors.Is(err, syscall.ECONNREFUSED) {
+	if !isCheckDue || neterr.IsRefused(err) {
 		m.retryAfterFailure(err, out)
 		return
 	}
@@ -359,7 +359,7 @@ func (m *machine) isTransient(err *watch.Error) bool {
 	switch {
 	case err.Type == watch.ErrorTooManyRequests, err.Type == watch.ErrorUnauthorized:
 		return true
-	case err.RetryAfter > 0, errors.Is(err, syscall.ECONNREFUSED):
+	case err.RetryAfter > 0, neterr.IsRefused(err):
 		return true
 	}
 	return allowsEarlyRetry(err) && m.earlyRetries < quickRetries

@@ -10,7 +10,6 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
-	"syscall"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -18,6 +17,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/follow"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/client/neterr"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -120,7 +120,7 @@ func explainConnectionError(env *cmdutil.Env, f *cmdutil.Failure, e *ServerError
 	case opErr != nil && opErr.Op == "proxyconnect":
 		f.Message = "Unable to connect to the proxy: " + opErr.Err.Error()
 		f.Try = env.Say(text.TryProxy)
-	case errors.Is(cause, syscall.ECONNREFUSED):
+	case neterr.IsRefused(cause):
 		f.Message = fmt.Sprintf(
 			"The connection to the server %s was refused - did you specify the right host or port?",
 			hostOf(e.Host))

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"io"
 	"net"
-	"syscall"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/client/connection"
+	"github.com/gocampus/hark/internal/client/neterr"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -44,7 +44,7 @@ func reasonOf(e *watch.Error, lang text.Lang) failureReason {
 			message:  lang.Say(text.ReasonProxy, "reason", opErr.Err.Error()),
 			category: category + ", proxy",
 		}
-	case errors.Is(e.Err, syscall.ECONNREFUSED):
+	case neterr.IsRefused(e.Err):
 		return failureReason{
 			message:     lang.Say(text.ReasonRefused, "server", serverOf(e.Err)),
 			category:    category + ", refused",
@@ -56,7 +56,7 @@ func reasonOf(e *watch.Error, lang text.Lang) failureReason {
 			category:    category + ", no host",
 			unreachable: true,
 		}
-	case isTimeout(e):
+	case neterr.IsTimeout(e.Err):
 		return failureReason{
 			message:     lang.Say(text.ReasonSilent),
 			category:    category + ", silent",
@@ -68,17 +68,11 @@ func reasonOf(e *watch.Error, lang text.Lang) failureReason {
 	return failureReason{message: e.Error(), category: category}
 }
 
-// isTimeout reports whether the network or Hark's own client gave up waiting.
-func isTimeout(e *watch.Error) bool {
-	netErr, ok := errors.AsType[net.Error](e.Err)
-	return ok && netErr.Timeout()
-}
-
 // isConnectionCut reports whether an established connection was closed or reset.
 func isConnectionCut(e *watch.Error) bool {
 	return errors.Is(e.Err, io.EOF) ||
 		errors.Is(e.Err, io.ErrUnexpectedEOF) ||
-		errors.Is(e.Err, syscall.ECONNRESET) ||
+		neterr.IsReset(e.Err) ||
 		errors.Is(e.Err, connection.ErrConnectionLost)
 }
 

@@ -13,7 +13,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -24,6 +23,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/connect"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/client/neterr"
 	"github.com/gocampus/hark/internal/display/dashapi"
 )
 
@@ -154,7 +154,7 @@ func (r *dashReader) unreachableError(ctx context.Context, err error) error {
 	if wrapped, ok := errors.AsType[*url.Error](err); ok {
 		reason = wrapped.Err.Error()
 	}
-	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
+	if neterr.IsTimeout(err) {
 		reason = connect.ErrNoAnswer.Error()
 	}
 	problem := r.env.Say(text.DashUnreachable, "addr", r.base.Host, "reason", reason)
