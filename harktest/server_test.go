@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/testenv"
 )
 
 func TestServer_answersOverEveryProtocol(t *testing.T) {
@@ -94,7 +95,7 @@ func TestWriteKubeconfig_leadsToTheServer(t *testing.T) {
 		}
 
 		info, err := os.Stat(path)
-		if err != nil || info.Mode().Perm() != 0o600 {
+		if err != nil || testenv.HasPermissionBits(t) && info.Mode().Perm() != 0o600 {
 			t.Errorf("kubeconfig's mode = %v, %v; want 0600", info.Mode(), err)
 		}
 

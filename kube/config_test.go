@@ -113,8 +113,8 @@ func TestLoadConfig_listsWhereItLooked(t *testing.T) {
 	if !ok {
 		t.Fatalf("the error is %v; want a *NoConfigError", err)
 	}
-	want := "no configuration for a Kubernetes cluster: $KUBECONFIG (not set); default file " + home +
-		"/.kube/config (does not exist); in-cluster service account (not in a pod)"
+	want := "no configuration for a Kubernetes cluster: $KUBECONFIG (not set); default file " +
+		filepath.Join(home, ".kube", "config") + " (does not exist); in-cluster service account (not in a pod)"
 	if missing.Error() != want {
 		t.Errorf("the error is %q; want %q", missing, want)
 	}
@@ -122,15 +122,16 @@ func TestLoadConfig_listsWhereItLooked(t *testing.T) {
 	t.Setenv("KUBECONFIG", filepath.Join(home, "gone")+string(filepath.ListSeparator)+
 		write(t, filepath.Join(home, "empty"), ""))
 	_, _, err = LoadConfig(ConfigOptions{})
-	want = "no configuration for a Kubernetes cluster: $KUBECONFIG " + home +
-		"/gone (does not exist); $KUBECONFIG " + home +
-		"/empty (names no cluster); in-cluster service account (not in a pod)"
+	want = "no configuration for a Kubernetes cluster: $KUBECONFIG " + filepath.Join(home, "gone") +
+		" (does not exist); $KUBECONFIG " + filepath.Join(home, "empty") +
+		" (names no cluster); in-cluster service account (not in a pod)"
 	if err == nil || err.Error() != want {
 		t.Errorf("the error is %v; want %q", err, want)
 	}
 
 	_, _, err = LoadConfig(ConfigOptions{Kubeconfig: filepath.Join(home, "empty")})
-	if err == nil || !strings.Contains(err.Error(), "kubeconfig "+home+"/empty (names no cluster)") {
+	want = "kubeconfig " + filepath.Join(home, "empty") + " (names no cluster)"
+	if err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("the error is %v; want the file named", err)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/gocampus/hark/internal/testing/testenv"
 )
 
 // TestModules_moveNoOtherRequirementOfAProgram adds Hark to a program with client-go 0.36, and to one with
@@ -101,6 +103,7 @@ func goList(t *testing.T, args ...string) []string {
 	if _, err := os.Stat("cmd/hark/go.mod"); err != nil || os.Getenv("GOWORK") == "off" {
 		t.Skip("needs the workspace")
 	}
+	testenv.NeedsPrograms(t, "go")
 
 	cmd := exec.Command("go", append([]string{"list"}, args...)...)
 	cmd.Stderr = t.Output()

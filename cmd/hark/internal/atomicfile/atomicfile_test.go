@@ -6,10 +6,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/gocampus/hark/internal/testing/testenv"
 )
 
 func TestWrite_createsAndReplacesFiles(t *testing.T) {
@@ -25,7 +26,7 @@ func TestWrite_createsAndReplacesFiles(t *testing.T) {
 		}
 		holds(t, path, c.content)
 		info, err := os.Stat(path)
-		if runtime.GOOS != "windows" && (err != nil || info.Mode() != c.mode) {
+		if testenv.HasPermissionBits(t) && (err != nil || info.Mode() != c.mode) {
 			t.Errorf("mode %v, %v; want %v", info.Mode(), err, c.mode)
 		}
 	}
@@ -34,13 +35,14 @@ func TestWrite_createsAndReplacesFiles(t *testing.T) {
 }
 
 func TestWrite_keepsLinks(t *testing.T) {
+	testenv.NeedsSymlinks(t)
 	dir, others := t.TempDir(), t.TempDir()
 	link, second := filepath.Join(others, "link"), filepath.Join(others, "second")
 	if err := errors.Join(
 		os.Symlink("link", second),
 		os.Symlink(filepath.Join(dir, "file"), link),
 	); err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 
 	for _, content := range []string{"made", "replaced"} { // the first write creates the file
@@ -60,6 +62,7 @@ func TestWrite_keepsLinks(t *testing.T) {
 // Every path leads to real/g, because a/dir links to real/sub, whose parent is
 // real. Cleaning the path before following the link would lead to a/g instead.
 func TestWrite_resolvesParentFoldersBehindLinks(t *testing.T) {
+	testenv.NeedsSymlinks(t)
 	for path, links := range map[string]map[string]string{
 		"a/dir/f":             {"real/sub/f": "../g"},
 		"a/l":                 {"a/l": "dir/../g"},
@@ -82,7 +85,10 @@ func TestWrite_resolvesParentFoldersBehindLinks(t *testing.T) {
 				err = errors.Join(err, os.Symlink(strings.Replace(to, "DIR", dir, 1), at(link)))
 			}
 			if err != nil {
-				t.Skip(err)
+				t.Fatal(err)
+			}
+			if _, err := os.Stat(dir + "/a/dir/../sub"); err != nil {
+				t.Skipf(`needs a system that follows links before it resolves "..": %v`, err)
 			}
 
 			if err := Write(dir+"/"+path, []byte("new"), 0o600); err != nil {
@@ -104,13 +110,14 @@ func TestWrite_resolvesParentFoldersBehindLinks(t *testing.T) {
 }
 
 func TestWrite_rejectsALinkThroughAMissingFolder(t *testing.T) {
+	testenv.NeedsSymlinks(t)
 	dir := t.TempDir()
 	link, file := filepath.Join(dir, "link"), filepath.Join(dir, "file")
 	if err := errors.Join(
 		os.Symlink("none/../file", link),
 		os.WriteFile(file, []byte("another"), 0o600),
 	); err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 
 	if err := Write(link, []byte("new"), 0o600); !errors.Is(err, fs.ErrNotExist) ||
@@ -141,11 +148,12 @@ func TestWrite_acceptsLongNames(t *testing.T) {
 }
 
 func TestWrite_followsAsManyLinksAsTheSystem(t *testing.T) {
+	testenv.NeedsSymlinks(t)
 	dir := t.TempDir()
 	at := func(i int) string { return filepath.Join(dir, fmt.Sprint(i)) }
 	for i := range maxLinks {
 		if err := os.Symlink(at(i), at(i+1)); err != nil {
-			t.Skip(err)
+			t.Fatal(err)
 		}
 	}
 
@@ -158,8 +166,9 @@ func TestWrite_followsAsManyLinksAsTheSystem(t *testing.T) {
 // Links in /proc lead to open files, but the path that such a link shows may
 // belong to another file.
 func TestWrite_rejectsLinksToOpenFiles(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("there is no /proc")
+	testenv.NeedsSymlinks(t)
+	if _, err := os.Readlink("/proc/self/cwd"); err != nil {
+		t.Skipf("needs /proc: %v", err)
 	}
 
 	dir := t.TempDir()
@@ -208,27 +217,43 @@ func TestWrite_replacesOnlyRegularFiles(t *testing.T) {
 
 func TestWrite_returnsErrorsWithThePath(t *testing.T) {
 	dir := t.TempDir()
-	loop, occupied := filepath.Join(dir, "loop"), filepath.Join(dir, "dir")
-	if err := errors.Join(os.Symlink("loop", loop), os.Mkdir(occupied, 0o700)); err != nil {
-		t.Skip(err)
+	occupied := filepath.Join(dir, "dir")
+	if err := os.Mkdir(occupied, 0o700); err != nil {
+		t.Fatal(err)
 	}
 
 	for _, path := range []string{
-		loop, filepath.Join(dir, "none", "file"), occupied, occupied + "/", dir + "/.", dir + "/none/",
+		filepath.Join(dir, "none", "file"), occupied, occupied + "/", dir + "/.", dir + "/none/",
 	} {
 		var failed *fs.PathError
 		if err := Write(path, []byte("new"), 0o600); !errors.As(err, &failed) || failed.Path != path {
 			t.Errorf("Write(%s): %v; want an error that names it", path, err)
 		}
 	}
-	holdsOnly(t, dir, "dir loop")
+	holdsOnly(t, dir, "dir")
+}
+
+func TestWrite_rejectsALoopOfLinks(t *testing.T) {
+	testenv.NeedsSymlinks(t)
+	dir := t.TempDir()
+	loop := filepath.Join(dir, "loop")
+	if err := os.Symlink("loop", loop); err != nil {
+		t.Fatal(err)
+	}
+
+	var failed *fs.PathError
+	if err := Write(loop, []byte("new"), 0o600); !errors.As(err, &failed) || failed.Path != loop {
+		t.Errorf("%v; want an error that names %s", err, loop)
+	}
+	holdsOnly(t, dir, "loop")
 }
 
 func TestWrite_returnsErrorsWithTheTargetOfALink(t *testing.T) {
+	testenv.NeedsSymlinks(t)
 	dir := t.TempDir()
 	link, target := filepath.Join(dir, "link"), filepath.Join(dir, "gone", "file")
 	if err := os.Symlink(target, link); err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 
 	err := Write(link, []byte("new"), 0o600)

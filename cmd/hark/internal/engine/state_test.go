@@ -17,6 +17,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/testing/testenv"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
 )
@@ -230,10 +231,11 @@ func TestReadState_readsWhatWriteStateWrote(t *testing.T) {
 }
 
 func TestWriteState_keepsALinkToTheFile(t *testing.T) {
+	testenv.NeedsSymlinks(t)
 	dir := t.TempDir()
 	link := filepath.Join(dir, "link")
 	if err := os.Symlink("state", link); err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 
 	for range 2 { // the file does not exist at first

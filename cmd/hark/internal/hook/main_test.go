@@ -126,9 +126,16 @@ func withID(answers, id string) string {
 	return strings.NewReplacer("{}", field+"}", `{"`, field+`,"`).Replace(answers)
 }
 
-// writeResult does what a shell does for > "$HARK_RESULT".
+// writeResult opens $HARK_RESULT, writes to it, and closes it. It avoids
+// os.WriteFile, whose attempt to truncate a named pipe fails under Wine.
 func writeResult(text string) {
-	if err := os.WriteFile(os.Getenv(resultVariable), []byte(text), 0o600); err != nil {
+	file, err := os.OpenFile(os.Getenv(resultVariable), os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		panic(err)
+	}
+	defer file.Close()
+
+	if _, err := file.WriteString(text); err != nil {
 		panic(err)
 	}
 }

@@ -2,11 +2,13 @@ package hook
 
 import (
 	"context"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -25,9 +27,13 @@ func init() {
 		code, _ := strconv.Atoi(os.Args[1])
 		os.Exit(code)
 	}
+	roles["answerInHex"] = func() { // on Windows, an argument must be valid Unicode
+		answer, _ := hex.DecodeString(os.Args[1])
+		writeResult(string(answer))
+	}
 	roles["show"] = func() {
 		_, _ = io.Copy(os.Stdout, os.Stdin)
-		for _, variable := range os.Environ() {
+		for _, variable := range slices.Sorted(slices.Values(os.Environ())) {
 			name, _, _ := strings.Cut(variable, "=")
 			varies := name == roleVariable || name == resultVariable
 			if strings.HasPrefix(name, "HARK_") && !varies {
@@ -156,19 +162,19 @@ func TestOnce_givesTheProgramTheWholeRequest(t *testing.T) {
 			`{"type":"MODIFIED","cause":"watch","resourceVersion":"7","time":"0001-01-01T00:00:00Z","own":true,"diff":[{"path":"spec.x","old":1,"new":2}]},` +
 			`{"type":"MODIFIED","cause":"resync","resourceVersion":"7","time":"0001-01-01T00:00:00Z","diff":[]}],` +
 			`"merged":1,"attempt":2,"deadline":"2026-01-02T03:04:05.000000006Z"}`,
-		"HARK_SCHEMA=hark.run/v1",
-		"HARK_KEY=pods/default/we$b {name}",
-		"HARK_TYPE=MODIFIED",
 		"HARK_API_VERSION=v1",
-		"HARK_KIND=Pod",
-		"HARK_RESOURCE=pods",
-		"HARK_NAMESPACE=default",
-		"HARK_NAME=we$b {name}",
-		"HARK_RESOURCE_VERSION=7",
-		"HARK_CAUSE=watch,resync",
-		"HARK_MERGED=1",
 		"HARK_ATTEMPT=2",
+		"HARK_CAUSE=watch,resync",
 		"HARK_DEADLINE=2026-01-02T03:04:05.000000006Z",
+		"HARK_KEY=pods/default/we$b {name}",
+		"HARK_KIND=Pod",
+		"HARK_MERGED=1",
+		"HARK_NAME=we$b {name}",
+		"HARK_NAMESPACE=default",
+		"HARK_RESOURCE=pods",
+		"HARK_RESOURCE_VERSION=7",
+		"HARK_SCHEMA=hark.run/v1",
+		"HARK_TYPE=MODIFIED",
 		"[default/Pod {} $HOME;* {other} -- we$b {name}]",
 	}
 	if d := cmp.Diff(want, lines); d != "" {

@@ -2,6 +2,7 @@ package hook
 
 import (
 	"context"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -165,7 +166,7 @@ func TestOnce_saysWhatIsWrongWithAnAnswer(t *testing.T) {
 		`{"retryAfter":"0s"}`:        `retryAfter is "0s"; want a positive time`,
 		`{"retry":true,"error":"x"}`: "retry and error exclude each other",
 	} {
-		once := &Once{Command: command("exit", "0", answer, ""), Output: &collected{}}
+		once := &Once{Command: command("answerInHex", hex.EncodeToString([]byte(answer))), Output: &collected{}}
 		if _, err := once.Run(t.Context(), question("web")); err == nil ||
 			!strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v; want %s", answer, err, want)

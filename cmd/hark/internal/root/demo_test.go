@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -20,6 +19,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/console"
 	"github.com/gocampus/hark/internal/testing/randtest"
+	"github.com/gocampus/hark/internal/testing/testenv"
 )
 
 // inOrder returns the first pattern that does not follow the previous ones, or "".
@@ -100,7 +100,8 @@ func TestDemo_showsAllParts(t *testing.T) {
 			hark.until(hark.out, "end of the play", func(text string) bool { return inOrder(text, want) == "" })
 
 			path := kubeconfigOf(t, hark)
-			if info, err := os.Stat(path); err != nil || info.Mode().Perm()&0o077 != 0 {
+			info, err := os.Stat(path)
+			if err != nil || testenv.HasPermissionBits(t) && info.Mode().Perm()&0o077 != 0 {
 				t.Errorf("kubeconfig: %v, %v", info, err)
 			}
 
@@ -292,7 +293,7 @@ func TestDemo_endsWithoutAnErrorWhenItsOutputIsClosed(t *testing.T) {
 	hark.prints("kubeconfig: ")
 	path := kubeconfigOf(t, hark)
 
-	hark.out.fail(syscall.EPIPE)
+	hark.out.fail(brokenPipeError(t))
 	if code := hark.exit(); code != cmdutil.ExitDone || hark.err.String() != "" {
 		t.Errorf("exit %d; stderr:\n%s", code, hark.err)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -97,6 +98,24 @@ func TestParseTargets_readsKindsAndNames(t *testing.T) {
 	}
 }
 
+// brokenPipeError returns this system's error for a write to a pipe whose reader
+// has gone.
+func brokenPipeError(t *testing.T) error {
+	t.Helper()
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	r.Close()
+
+	// A process that another test is just starting may hold the reader briefly.
+	for err == nil {
+		_, err = w.WriteString("x")
+	}
+	return err
+}
+
 // failingWriter returns err from the second write on.
 type failingWriter struct {
 	err    error
@@ -117,7 +136,7 @@ func TestReportResult_failsForAFullDiskButNotForAClosedPipe(t *testing.T) {
 		code int
 		said string
 	}{
-		{syscall.EPIPE, cmdutil.ExitDone, ""},
+		{brokenPipeError(t), cmdutil.ExitDone, ""},
 		{io.ErrClosedPipe, cmdutil.ExitDone, ""},
 		{errors.New("no space left on device"), cmdutil.ExitError, "error: no space left on device\n"},
 	} {

@@ -2,6 +2,7 @@ package root
 
 import (
 	"os"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
@@ -12,12 +13,31 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/testenv"
 )
+
+// stubPrograms replaces PATH by a folder with programs that hark can find, but
+// not run.
+func stubPrograms(t *testing.T, names ...string) {
+	t.Helper()
+	dir := t.TempDir()
+	for _, name := range names {
+		if runtime.GOOS == "windows" {
+			name += ".exe"
+		}
+
+		// With a zero byte, hark takes the file for a binary.
+		if err := os.WriteFile(filepath.Join(dir, name), []byte{0}, 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Setenv("PATH", dir)
+}
 
 // The command fails before it contacts a server.
 func TestRun_refusesProgramsThatCannotStart(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("scripts of Unix")
+	if !testenv.HasPermissionBits(t) {
+		t.Skip("needs permission bits to make scripts executable")
 	}
 
 	t.Chdir(t.TempDir())
@@ -81,9 +101,7 @@ func TestRun_refusesProgramsThatCannotStart(t *testing.T) {
 }
 
 func TestProgram_withoutDashesIsAnErrorWithTheRightCommand(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("programs of Unix")
-	}
+	stubPrograms(t, "sh", "ls")
 	for typed, want := range map[string]string{
 		"run namespaces ./bad.sh":                 "hark run namespaces -- ./bad.sh",
 		"run namespaces ./bad.sh {name} a&b":      "hark run namespaces -- ./bad.sh '{name}' 'a&b'",

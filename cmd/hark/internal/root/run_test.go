@@ -88,9 +88,16 @@ func streaming() {
 	}
 }
 
-// writeResult writes the answer of a program.
+// writeResult writes the answer of a program. It avoids os.WriteFile, whose
+// attempt to truncate a named pipe fails under Wine.
 func writeResult(answer string) {
-	if err := os.WriteFile(os.Getenv("HARK_RESULT"), []byte(answer), 0o600); err != nil {
+	file, err := os.OpenFile(os.Getenv("HARK_RESULT"), os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		panic(err)
+	}
+	defer file.Close()
+
+	if _, err := file.WriteString(answer); err != nil {
 		panic(err)
 	}
 }

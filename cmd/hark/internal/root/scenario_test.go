@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -72,6 +73,14 @@ func (i invocation) String() string {
 	return b.String()
 }
 
+// unixWording replaces the parts of an error that differ on Windows.
+var unixWording = strings.NewReplacer(
+	`$DIR\.kube\`, "$DIR/.kube/",
+	"%PATH%", "$PATH",
+	"GetFileAttributesEx ", "stat ",
+	syscall.ENOENT.Error(), "no such file or directory",
+)
+
 // closedPort returns an unused local port.
 func closedPort(t *testing.T) string {
 	t.Helper()
@@ -107,6 +116,7 @@ current-context: c
 // The test runs each "$ hark …" line of the file, and compares the output with the lines below it.
 func TestUsageAndConfigurationErrors_matchTheRecordedOutput(t *testing.T) {
 	dir := home(t)
+	stubPrograms(t, "sh", "true")
 	port := closedPort(t)
 	write(t, filepath.Join(dir, "broken"), "{]")
 	write(t, filepath.Join(dir, "empty"), "")
@@ -126,7 +136,8 @@ func TestUsageAndConfigurationErrors_matchTheRecordedOutput(t *testing.T) {
 		}
 		command = strings.NewReplacer("$DIR", dir, "$CLOSED", port, `"`, "").Replace(strings.TrimSpace(command))
 		result := run(t.Context(), nil, strings.Fields(command)...).String()
-		got.WriteString(line + strings.NewReplacer(dir, "$DIR", ":"+port, ":$CLOSED").Replace(result) + "\n")
+		result = strings.NewReplacer(dir, "$DIR", ":"+port, ":$CLOSED").Replace(result)
+		got.WriteString(line + unixWording.Replace(result) + "\n")
 	}
 
 	if *rewrite {

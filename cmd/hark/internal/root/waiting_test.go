@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -342,7 +341,7 @@ func TestWatch_endsWithoutAnErrorWhenItsOutputIsClosed(t *testing.T) {
 	c.createPod("a")
 	hark.prints("default/a")
 
-	hark.out.fail(syscall.EPIPE)
+	hark.out.fail(brokenPipeError(t))
 	before := hark.err.String()
 	c.createPod("b")
 	if code := hark.exit(); code != cmdutil.ExitDone || hark.err.String() != before {
@@ -465,7 +464,7 @@ func TestWait_includesTheServer(t *testing.T) {
 		start func(*cluster) *live
 	}{
 		{"watch", func(c *cluster) *live { return c.watch("configmaps", "--wait") }},
-		{"run", func(c *cluster) *live { return c.run("configmaps", "--", "echo", "run for", "{name}") }},
+		{"run", func(c *cluster) *live { return c.run("configmaps", "--", program(c.t, "env")) }},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := newCluster(t, harktest.Options{})
@@ -485,7 +484,7 @@ func TestWait_includesTheServer(t *testing.T) {
 func TestRun_doesNotWaitForTheServerWithOnce(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.GoDown()
-	if code := c.run("configmaps", "--once", "--", "true").exit(); code != cmdutil.ExitError {
+	if code := c.run("configmaps", "--once", "--", program(t, "quiet")).exit(); code != cmdutil.ExitError {
 		t.Errorf("exit %d; want %d", code, cmdutil.ExitError)
 	}
 }
