@@ -66,7 +66,7 @@ func TestRun_refusesProgramsThatCannotStart(t *testing.T) {
 			"error: ./none.sh has no interpreter: the first line must be #!/bin/bash, or another one\n" +
 				"try: bash ./none.sh\n",
 		},
-		{[]string{"./crlf.sh"}, "error: ./crlf.sh has Windows line ends\ntry: sed -i 's/\\r$//' ./crlf.sh\n"},
+		{[]string{"./crlf.sh"}, "error: ./crlf.sh has Windows line ends\ntry: perl -pi -e 's/\\r$//' ./crlf.sh\n"},
 		{
 			[]string{"./other.sh"},
 			"error: ./other.sh needs /opt/none/lua, which does not exist\n" +
@@ -80,7 +80,7 @@ func TestRun_refusesProgramsThatCannotStart(t *testing.T) {
 		{
 			[]string{"./mark.sh"},
 			"error: ./mark.sh begins with a byte order mark, as some editors of Windows write it\n" +
-				"try: sed -i '1s/^\\xef\\xbb\\xbf//' ./mark.sh\n",
+				"try: perl -pi -e 's/^\\xef\\xbb\\xbf//' ./mark.sh\n",
 		},
 		{[]string{"./plain.sh"}, "./plain.sh\": permission denied\ntry: chmod +x ./plain.sh\n"},
 		{[]string{"./missing.sh"}, "./missing.sh: no such file or directory\ntry: ls -l ./missing.sh\n"},

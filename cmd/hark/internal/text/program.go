@@ -60,16 +60,17 @@ var (
 		"在第一行换用其他程序，或安装 {program}")
 )
 
-// A script was saved in a Windows format, which breaks its first line.
+// A script was saved in a Windows format, which breaks its first line. The hints
+// use perl, because the sed of macOS has another syntax for -i.
 var (
 	ByteOrderMark = message(
 		"{file} begins with a byte order mark, as some editors of Windows write it",
 		"{file} 以字节顺序标记（BOM）开头，Windows 的某些编辑器会写入它")
 	TryNoByteOrderMark = message(
-		`sed -i '1s/^\xef\xbb\xbf//' {file}`,
-		`sed -i '1s/^\xef\xbb\xbf//' {file}`)
+		`perl -pi -e 's/^\xef\xbb\xbf//' {file}`,
+		`perl -pi -e 's/^\xef\xbb\xbf//' {file}`)
 	WindowsLineEnds = message("{file} has Windows line ends", "{file} 使用的是 Windows 换行符")
-	TryUnixLineEnds = message(`sed -i 's/\r$//' {file}`, `sed -i 's/\r$//' {file}`)
+	TryUnixLineEnds = message(`perl -pi -e 's/\r$//' {file}`, `perl -pi -e 's/\r$//' {file}`)
 )
 
 // The kubeconfig that hark writes for the program cannot be passed on or
