@@ -9,6 +9,7 @@
 set -euo pipefail
 input=$(cat)
 query() { jq -cSr "$@" <<<"$input"; }
+command -v sha256sum >/dev/null || sha256sum() { shasum -a 256; } # for macOS
 
 if [[ $HARK_RESOURCE != deployments.apps || $(query '.related.referenced == null') == true ]]; then
   echo "use the flags in the header of $0" >&2
