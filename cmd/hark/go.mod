@@ -5,7 +5,6 @@ go 1.26.0
 replace github.com/gocampus/hark => ../..
 
 require (
-	github.com/Microsoft/go-winio v0.6.2
 	github.com/gocampus/hark v0.0.0
 	github.com/gofrs/flock v0.12.1
 	github.com/google/cel-go v0.29.2
