@@ -157,11 +157,6 @@ func programAdvice(env *cmdutil.Env, command hook.Command) string {
 // checkScript rejects a text file that the system cannot start because of its
 // first line.
 func checkScript(env *cmdutil.Env, path string) error {
-	if runtime.GOOS == "windows" {
-		// Windows does not use "#!" lines.
-		return nil
-	}
-
 	// A binary needs no "#!" line. A file that cannot be read may still be
 	// executable, so it passes too.
 	start, isText := readTextStart(path)
@@ -174,8 +169,17 @@ func checkScript(env *cmdutil.Env, path string) error {
 	first, _, _ := strings.Cut(string(start), "\n")
 	interpreter, isScript := strings.CutPrefix(first, "#!")
 	words := strings.Fields(interpreter)
+	hasInterpreter := isScript && len(words) > 0
 	switch {
-	case !isScript || len(words) == 0:
+	case runtime.GOOS == "windows" && hasInterpreter:
+		words[0] = filepath.Base(words[0])
+		program := strings.TrimPrefix(strings.Join(words, " "), "env ")
+		return cmdutil.NewFailure(env.Say(text.ShebangOnWindows, "file", name),
+			env.Say(text.TryNamedInterpreter, "program", program, "file", name), nil)
+	case runtime.GOOS == "windows":
+		// A batch file needs no such line.
+		return nil
+	case !hasInterpreter:
 		return cmdutil.NewFailure(env.Say(text.NoShebang, "file", name),
 			env.Say(text.TryInterpreter, "file", name), nil)
 	case strings.HasSuffix(first, "\r"):

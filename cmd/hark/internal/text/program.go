@@ -49,6 +49,11 @@ var (
 		"{file} 没有指定解释器：第一行须为 #!/bin/bash，或其他解释器")
 	TryInterpreter = message("bash {file}", "bash {file}")
 
+	ShebangOnWindows = message(
+		"Windows cannot start {file} by its #! line, so name its interpreter",
+		"Windows 无法根据 #! 行启动 {file}，请在命令中写明解释器")
+	TryNamedInterpreter = message("{program} {file}", "{program} {file}")
+
 	MissingInterpreter = message(
 		"{file} needs {program}, which does not exist",
 		"{file} 需要 {program}，但这个程序不存在")
