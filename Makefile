@@ -21,7 +21,7 @@ CONTROL_PLANE ?= $$(cd e2e/cluster && $(GO) run ./cmd/hark-cluster build)
 	clientgo-real controllers compat browser oldest recipes cross vuln bench bench-replicas images snapshot
 
 help:
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 17
+	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "%-17s%s\n", $$1, $$2 }'
 
 # The tests skip go vet, because make lint runs it.
 test: ## the tests of the library, the tool and controllerruntime, with a few seeds of each long run
