@@ -227,12 +227,19 @@ func runInformer(ctx context.Context, c *client, usesHark bool) error {
 	clients := kubernetes.NewForConfigOrDie(c.config)
 	resource := resourceOf(w.kind.gvk)
 
+	// Some bends break protobuf, and client-go would not fall back to JSON.
+	coreConfig := rest.CopyConfig(c.config)
+	if w.bend != nil {
+		coreConfig.ContentType = runtime.ContentTypeJSON
+	}
+	core := kubernetes.NewForConfigOrDie(coreConfig).CoreV1()
+
 	var informer cache.SharedInformer
 	switch example := w.kind.example.(type) {
 	case *corev1.ConfigMap:
-		informer = newInformer(clients.CoreV1().ConfigMaps(w.namespace), example, usesHark)
+		informer = newInformer(core.ConfigMaps(w.namespace), example, usesHark)
 	case *corev1.Event:
-		informer = newInformer(clients.CoreV1().Events(w.namespace), example, usesHark)
+		informer = newInformer(core.Events(w.namespace), example, usesHark)
 	case *metav1.PartialObjectMetadata:
 		objects := metadata.NewForConfigOrDie(c.config).Resource(resource).Namespace(w.namespace)
 		informer = newInformer(objects, example, usesHark)
