@@ -9,7 +9,6 @@ import (
 	"io"
 	"math/big"
 	"net"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,27 +21,23 @@ import (
 )
 
 // TestWatch_endsThoughThePeerReadsNothing has a server that answers a watch
-// over HTTP/2, then sends PINGs and reads nothing. So the client cannot write.
+// over HTTP/2, then sends a PING and stops reading. The connection has no
+// buffer, so the client is stuck in writing its answer to the PING.
 func TestWatch_endsThoughThePeerReadsNothing(t *testing.T) {
-	listener, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{
+	clientEnd, serverEnd := net.Pipe()
+	defer serverEnd.Close()
+	server := tls.Server(serverEnd, &tls.Config{
 		Certificates: []tls.Certificate{selfSigned(t)},
 		NextProtos:   []string{"h2"},
+		// Both ends would write at once, which a pipe does not allow.
+		SessionTicketsDisabled: true,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-
-	var written atomic.Int64
-	go func() {
-		if c, err := listener.Accept(); err == nil {
-			defer c.Close()
-			floodPings(c, &written)
-		}
-	}()
+	go answerFirstRequest(server)
 
 	client := connect(t, &rest.Config{
-		Host: "https://" + listener.Addr().String(), TLSClientConfig: rest.TLSClientConfig{Insecure: true},
+		Host:            "https://localhost",
+		TLSClientConfig: rest.TLSClientConfig{Insecure: true},
+		Dial:            func(context.Context, string, string) (net.Conn, error) { return clientEnd, nil },
 	}, kube.Options{})
 	ctx, cancel := context.WithCancel(t.Context())
 	stream, err := New(client, definitionKind, Options{}).Watch(ctx, protocol.WatchOptions{})
@@ -56,10 +51,12 @@ func TestWatch_endsThoughThePeerReadsNothing(t *testing.T) {
 		ended <- err
 	}()
 
-	// The client is stuck once the server could not write a PING for a second.
-	for before := int64(-1); written.Load() != before; {
-		before = written.Load()
-		time.Sleep(time.Second)
+	// The first byte of the answer shows that the client has begun to write.
+	if err := http2.NewFramer(server, nil).WritePing(false, [8]byte{}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := serverEnd.Read(make([]byte, 1)); err != nil {
+		t.Fatal(err)
 	}
 
 	cancel()
@@ -70,13 +67,14 @@ func TestWatch_endsThoughThePeerReadsNothing(t *testing.T) {
 		}
 	case <-time.After(20 * time.Second): // the transport itself gives up after 30 s
 		t.Error("Next did not return after its context had ended")
+		serverEnd.Close()
 		<-ended
 	}
 }
 
-// floodPings answers the first request and then sends PINGs without reading. It returns when the client
-// does not read either.
-func floodPings(c net.Conn, written *atomic.Int64) {
+// answerFirstRequest reads all that a new client sends with its first request,
+// and writes the headers of a response.
+func answerFirstRequest(c net.Conn) {
 	if _, err := io.ReadFull(c, make([]byte, len(http2.ClientPreface))); err != nil {
 		return
 	}
@@ -85,28 +83,30 @@ func floodPings(c net.Conn, written *atomic.Int64) {
 		return
 	}
 
-	for {
+	var streamID uint32
+	settingsAcknowledged := false
+	for streamID == 0 || !settingsAcknowledged {
 		frame, err := f.ReadFrame()
 		if err != nil {
 			return
 		}
-		if headers, ok := frame.(*http2.HeadersFrame); ok {
-			var block bytes.Buffer
-			e := hpack.NewEncoder(&block)
-			_ = e.WriteField(hpack.HeaderField{Name: ":status", Value: "200"})
-			_ = e.WriteField(hpack.HeaderField{Name: "content-type", Value: "application/json"})
-			_ = f.WriteHeaders(http2.HeadersFrameParam{
-				StreamID:      headers.StreamID,
-				BlockFragment: block.Bytes(),
-				EndHeaders:    true,
-			})
-			break
+		switch frame := frame.(type) {
+		case *http2.HeadersFrame:
+			streamID = frame.StreamID
+		case *http2.SettingsFrame:
+			settingsAcknowledged = frame.IsAck()
 		}
 	}
 
-	for f.WritePing(false, [8]byte{1}) == nil {
-		written.Add(1)
-	}
+	var block bytes.Buffer
+	e := hpack.NewEncoder(&block)
+	_ = e.WriteField(hpack.HeaderField{Name: ":status", Value: "200"})
+	_ = e.WriteField(hpack.HeaderField{Name: "content-type", Value: "application/json"})
+	_ = f.WriteHeaders(http2.HeadersFrameParam{
+		StreamID:      streamID,
+		BlockFragment: block.Bytes(),
+		EndHeaders:    true,
+	})
 }
 
 func selfSigned(t *testing.T) tls.Certificate {
