@@ -64,7 +64,7 @@ func startReplicaWith(
 	o.Watches = append(o.Watches, hark.Reads(func(_, _ *corev1.Secret) bool { return false }))
 	var err error
 	shared.Replicas, err = replicas.New(w.Client, replicas.Options{
-		Name: "x", Shards: shards, Logger: shared.Logger,
+		Namespace: "default", Name: "x", Shards: shards, Logger: shared.Logger,
 	})
 	rig.Must(t, err)
 

@@ -219,7 +219,7 @@ func TestReplicas_serveSeveralControllers(t *testing.T) {
 		var seen rig.Lines
 		launch := func(name string) (stop context.CancelFunc) {
 			elector, err := replicas.New(w.Client, replicas.Options{
-				Name: "x", Identity: name, Logger: rig.Quiet,
+				Namespace: "default", Name: "x", Identity: name, Logger: rig.Quiet,
 			})
 			rig.Must(t, err)
 			manager := w.ManagerWith(hark.ManagerOptions{Replicas: elector})
@@ -345,7 +345,7 @@ func TestReplicas_runTheOwnerOfAnOwnedObject(t *testing.T) {
 		runs := map[hark.Key]string{} // the processes that ran it
 		for _, name := range []string{"a", "b"} {
 			elector, err := replicas.New(w.Client, replicas.Options{
-				Name: "x", Identity: name, Shards: 6, Logger: rig.Quiet,
+				Namespace: "default", Name: "x", Identity: name, Shards: 6, Logger: rig.Quiet,
 			})
 			rig.Must(t, err)
 			manager := w.ManagerWith(hark.ManagerOptions{

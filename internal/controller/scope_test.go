@@ -32,6 +32,7 @@ var webTeam = informer.LabeledNamespaces(teamWeb)
 // dividingElector returns an Elector that divides the cache.
 func dividingElector(t *testing.T, w rig.Rig, shards int) *replicas.Elector {
 	elector, err := replicas.New(w.Client, replicas.Options{
+		Namespace:   "default",
 		Name:        "test",
 		Shards:      shards,
 		ByNamespace: true,
@@ -688,7 +689,9 @@ func TestTerm_keepsItsLeaseWhileHandlersFinishALongList(t *testing.T) {
 		}
 
 		startReplica := func(handlerTime time.Duration) (*hark.Controller[corev1.ConfigMap], func() error) {
-			elector, err := replicas.New(w.Client, replicas.Options{Name: "test", Logger: rig.Quiet})
+			elector, err := replicas.New(w.Client, replicas.Options{
+				Namespace: "default", Name: "test", Logger: rig.Quiet,
+			})
 			rig.Must(t, err)
 			manager := w.ManagerWith(hark.ManagerOptions{Replicas: elector})
 			c := hark.New(manager, hark.Options[corev1.ConfigMap]{

@@ -27,7 +27,9 @@ func TestController_runsOnlyKeysOfItsNamespace(t *testing.T) {
 				var elector *replicas.Elector
 				if elects {
 					var err error
-					elector, err = replicas.New(w.Client, replicas.Options{Name: "x", Logger: rig.Quiet})
+					elector, err = replicas.New(w.Client, replicas.Options{
+						Namespace: "default", Name: "x", Logger: rig.Quiet,
+					})
 					rig.Must(t, err)
 				}
 

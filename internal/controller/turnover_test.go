@@ -34,7 +34,9 @@ import (
 
 // sharedOptions returns options with a Factory and an Elector.
 func sharedOptions(t *testing.T, client *kube.Client) hark.ManagerOptions {
-	elector, err := replicas.New(client, replicas.Options{Name: "x", Logger: rig.Quiet})
+	elector, err := replicas.New(client, replicas.Options{
+		Namespace: "default", Name: "x", Logger: rig.Quiet,
+	})
 	rig.Must(t, err)
 	f := informer.NewFactory(client, informer.Options{Logger: rig.Quiet})
 	return hark.ManagerOptions{Replicas: elector, Logger: rig.Quiet, Cache: hark.CacheOptions{Factory: f}}

@@ -669,9 +669,10 @@ func testReasonOf(t *testing.T, fault harktest.Fault, shards int, reason string)
 		var logged bytes.Buffer
 		client := rig.Connect(t, f.server.Config())
 		r, err := election.New(client, election.Options{
-			Name:   "x",
-			Shards: shards,
-			Logger: slog.New(slog.NewTextHandler(&logged, nil)),
+			Namespace: "default",
+			Name:      "x",
+			Shards:    shards,
+			Logger:    slog.New(slog.NewTextHandler(&logged, nil)),
 		})
 		rig.Must(t, err)
 		r.Join(func(context.Context, *membership.Term) {}).SetReady(nil)

@@ -339,7 +339,9 @@ func TestReplicas_useTheClientsTransportWithoutItsRateLimit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := election.New(client, election.Options{Name: "x", Logger: slog.New(slog.DiscardHandler)})
+	r, err := election.New(client, election.Options{
+		Namespace: "default", Name: "x", Logger: slog.New(slog.DiscardHandler),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -130,7 +130,9 @@ func Watches[T any](
 // ElectedManager returns a Manager with leader election. All Managers that it
 // returns for one server compete for the same Lease.
 func ElectedManager(t *testing.T, r Rig, namespaces informer.Namespaces) *hark.Manager {
-	elector, err := replicas.New(r.Client, replicas.Options{Name: "test", Logger: Quiet})
+	elector, err := replicas.New(r.Client, replicas.Options{
+		Namespace: "default", Name: "test", Logger: Quiet,
+	})
 	Must(t, err)
 	return r.ManagerWith(hark.ManagerOptions{Namespaces: namespaces, Replicas: elector})
 }
