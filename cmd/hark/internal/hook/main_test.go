@@ -14,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/gocampus/hark/internal/display/diff"
+	"github.com/gocampus/hark/internal/testing/testenv"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -28,6 +29,8 @@ func TestMain(m *testing.M) {
 		play()
 		return
 	}
+
+	testenv.UnsetSettings()
 	goleak.VerifyTestMain(m)
 }
 

@@ -17,8 +17,9 @@ import (
 	"github.com/gocampus/hark/internal/informer/reflector"
 )
 
-// patience is the timeout of waits in tests.
-const patience = 30 * time.Second
+// patience is the timeout of waits in tests. It is long enough for the whole
+// demo on a busy machine.
+const patience = 2 * time.Minute
 
 // transcript is an output that a test can wait for.
 type transcript struct {

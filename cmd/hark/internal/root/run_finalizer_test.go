@@ -3,7 +3,6 @@ package root
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -79,7 +78,8 @@ func TestFinalizer_staysUntilARealCleanupHasFinished(t *testing.T) {
 
 func TestFinalizer_wakesObjectsOfTheState(t *testing.T) {
 	c := newFinalizerCluster(t)
-	state, park := "--state="+filepath.Join(t.TempDir(), "state"), `{"park":"no"}`
+	t.Chdir(t.TempDir())
+	state, park := "--state=state", `{"park":"no"}`
 	c.once(state, park, cmdutil.ExitError, 0)
 	c.once(state+finalizerFlag, park, cmdutil.ExitError, 1)
 

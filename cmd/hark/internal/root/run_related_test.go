@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -178,7 +177,8 @@ func TestRelated_hidesSecretsAndKeepsObjectsParked(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createPod("a")
 	c.createSecret("default", "leak")
-	state := filepath.Join(t.TempDir(), "state")
+	t.Chdir(t.TempDir())
+	const state = "state"
 
 	// The second command finds the object parked in the state file.
 	for _, runs := range []string{"(1 run)", "(0 runs)"} {

@@ -19,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/console"
 	"github.com/gocampus/hark/cmd/hark/internal/runner"
 	"github.com/gocampus/hark/harktest"
 )
@@ -264,7 +265,8 @@ func TestDryRun_showsCausesAndHidesSecrets(t *testing.T) {
 	c.do(c.Create(t.Context(), secret))
 
 	hark := c.run("secrets", "--dry-run", "--", program(t, "by-name"), "a b", "{name}").listens(1)
-	hark.prints("secrets/default/s: would run " + os.Args[0] + " 'a b' s because of ADDED (initial)\n")
+	hark.prints("secrets/default/s: would run " + console.Quote(os.Args[0]) +
+		" 'a b' s because of ADDED (initial)\n")
 
 	c.do(c.Change(t.Context(), secret, func() { secret.Data["password"] = []byte("swordfish99") }))
 	hark.prints(`    ~ data.password: "REDACTED" → "REDACTED/CHANGED"` + "\n")

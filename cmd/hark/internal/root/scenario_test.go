@@ -24,9 +24,7 @@ var rewrite = flag.Bool("rewrite", false, "write what happens now to testdata in
 func home(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	for _, name := range []string{"KUBECONFIG", "KUBERNETES_MASTER", "KUBERNETES_SERVICE_HOST"} {
-		t.Setenv(name, "")
-	}
+	t.Setenv("KUBECONFIG", "")
 	t.Setenv("HOME", dir)
 	t.Setenv("USERPROFILE", dir)
 	t.Setenv("KUBECACHEDIR", filepath.Join(dir, "cache"))
@@ -134,8 +132,14 @@ func TestUsageAndConfigurationErrors_matchTheRecordedOutput(t *testing.T) {
 		if !isCommand {
 			continue
 		}
-		command = strings.NewReplacer("$DIR", dir, "$CLOSED", port, `"`, "").Replace(strings.TrimSpace(command))
-		result := run(t.Context(), nil, strings.Fields(command)...).String()
+
+		// The line is split first, because dir may contain spaces.
+		args := strings.Fields(command)
+		for i := range args {
+			args[i] = strings.NewReplacer("$DIR", dir, "$CLOSED", port, `"`, "").Replace(args[i])
+		}
+
+		result := run(t.Context(), nil, args...).String()
 		result = strings.NewReplacer(dir, "$DIR", ":"+port, ":$CLOSED").Replace(result)
 		got.WriteString(line + unixWording.Replace(result) + "\n")
 	}

@@ -5,6 +5,10 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/gocampus/hark/internal/testing/testenv"
 )
 
 // childVariable makes the test binary run as a program instead of the tests.
@@ -20,5 +24,19 @@ func TestMain(m *testing.M) {
 		play()
 		return
 	}
+
+	testenv.UnsetSettings()
+	forgetDefaultCluster()
 	goleak.VerifyTestMain(m)
+}
+
+// forgetDefaultCluster keeps commands away from the user's cluster. client-go
+// has looked at the home folder and at KUBERNETES_MASTER before TestMain begins.
+func forgetDefaultCluster() {
+	clientcmd.RecommendedHomeFile = os.DevNull
+	clientcmd.ClusterDefaults = api.Cluster{Server: "http://localhost:8080"}
+
+	overrides := &clientcmd.ConfigOverrides{ClusterDefaults: clientcmd.ClusterDefaults}
+	defaults := clientcmd.NewDefaultClientConfig(*api.NewConfig(), overrides)
+	clientcmd.DefaultClientConfig = *defaults.(*clientcmd.DirectClientConfig)
 }
