@@ -25,16 +25,12 @@ var withoutAPI = []string{"cmd", "controllerruntime/example", "examples", "lesso
 func publicPackages(t *testing.T) []string {
 	t.Helper()
 	var dirs []string
-	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
+	err := walkSources(".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !d.IsDir() {
 			return err
 		}
 
-		switch d.Name() {
-		case "internal", "testdata", "node_modules", ".git":
-			return fs.SkipDir
-		}
-		if slices.Contains(withoutAPI, filepath.ToSlash(path)) {
+		if d.Name() == "internal" || slices.Contains(withoutAPI, path) {
 			return fs.SkipDir
 		}
 

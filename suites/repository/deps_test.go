@@ -133,19 +133,16 @@ func TestImports_followTheLayers(t *testing.T) {
 // importsByPackage returns the imports of the packages in a folder, without tests.
 func importsByPackage(t *testing.T, root string) map[string][]string {
 	all := map[string][]string{}
-	must(t, filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+	must(t, walkSources(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !d.IsDir() {
 			return err
-		}
-		if slices.Contains([]string{"testdata", "node_modules", ".git"}, d.Name()) {
-			return fs.SkipDir
 		}
 
 		p, err := build.ImportDir(path, 0)
 		if _, none := err.(*build.NoGoError); none {
 			return nil
 		}
-		all[filepath.ToSlash(path)] = p.Imports
+		all[path] = p.Imports
 		return err
 	}))
 	return all

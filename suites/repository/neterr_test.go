@@ -17,7 +17,7 @@ var unixOnlyComparison = regexp.MustCompile(
 func TestSocketErrors_areRecognizedInOnePlace(t *testing.T) {
 	enterRoot(t)
 	const home = "internal/client/neterr"
-	must(t, fs.WalkDir(os.DirFS("."), ".", func(path string, _ fs.DirEntry, err error) error {
+	must(t, walkSources(".", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasPrefix(path, home) {
 			return err
 		}

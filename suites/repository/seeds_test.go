@@ -21,7 +21,7 @@ var (
 
 func TestRandomTests_canRepeatTheirSeeds(t *testing.T) {
 	enterRoot(t)
-	must(t, fs.WalkDir(os.DirFS("."), ".", func(path string, _ fs.DirEntry, err error) error {
+	must(t, walkSources(".", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, "_test.go") {
 			return err
 		}
