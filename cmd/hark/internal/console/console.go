@@ -5,6 +5,7 @@ package console
 
 import (
 	"path/filepath"
+	"runtime"
 	"strings"
 )
 
@@ -12,6 +13,16 @@ import (
 // Windows, they include the backslash.
 const plainCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+:,@%" +
 	string(filepath.Separator)
+
+// QuotePath quotes a path for the usual shells of this operating system.
+func QuotePath(path string) string {
+	quoted := Quote(path)
+	if quoted != path && runtime.GOOS == "windows" {
+		// cmd.exe has no single quotes, and a path cannot contain double ones.
+		return `"` + path + `"`
+	}
+	return quoted
+}
 
 // Quote quotes a text so that a POSIX shell reads it as one word. It adds
 // quotes only if the text is empty, or has a character outside plainCharacters.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -17,7 +18,6 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
-	"github.com/gocampus/hark/cmd/hark/internal/console"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/testenv"
 )
@@ -195,7 +195,12 @@ func TestDemo_quotesThePathInItsCommands(t *testing.T) {
 
 	hark := start(t, nil, "hark", "demo")
 	hark.prints(" get pods -w")
-	want := "kubectl --kubeconfig " + console.Quote(kubeconfigOf(t, hark)) + " get pods"
+
+	quote := "'"
+	if runtime.GOOS == "windows" {
+		quote = `"`
+	}
+	want := "kubectl --kubeconfig " + quote + kubeconfigOf(t, hark) + quote + " get pods"
 	if !strings.Contains(hark.out.String(), want) {
 		t.Errorf("the output lacks %q:\n%s", want, hark.out)
 	}

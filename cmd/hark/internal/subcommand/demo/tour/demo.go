@@ -164,7 +164,7 @@ func (p *player) run(ctx context.Context) error {
 		p.screen.printExplanation(text.DashboardURL, "url", p.options.DashURL)
 		tasks.start(ctx, p.runFailingController)
 	}
-	p.screen.printExplanation(text.DemoIntro, "path", console.Quote(p.options.Kubeconfig))
+	p.screen.printExplanation(text.DemoIntro, "path", console.QuotePath(p.options.Kubeconfig))
 
 	err := p.playParts(ctx, tasks)
 	switch {
@@ -226,7 +226,7 @@ func (p *player) playParts(ctx context.Context, tasks *taskGroup) error {
 func (p *player) printEpilogue() {
 	p.screen.printLine("")
 	p.screen.printExplanation(text.DemoYourTurn)
-	kubectl := "kubectl --kubeconfig " + console.Quote(p.options.Kubeconfig)
+	kubectl := "kubectl --kubeconfig " + console.QuotePath(p.options.Kubeconfig)
 	for _, command := range []string{
 		"run hello --image=nginx:1.27", "delete pod hello", "scale deployment web --replicas=1",
 	} {

@@ -2,7 +2,6 @@ package tour
 
 import (
 	"context"
-	"net/http"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -57,7 +56,6 @@ func newPrivateServer() (*harktest.Server, error) {
 func (s side) connect(server *harktest.Server) (*coreclient.CoreV1Client, error) {
 	config := server.Config()
 	config.ContentType = runtime.ContentTypeProtobuf
-	config.Proxy = http.ProxyURL(nil) // HTTP_PROXY does not apply within the process
 	return coreclient.NewForConfig(s.wrapConfig(config))
 }
 
