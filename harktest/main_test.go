@@ -18,12 +18,14 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/testenv"
 )
 
 // All tests run with a proxy that does not work, because a client of the server
 // must not use it. A single test cannot set one: net/http reads the environment
 // only once.
 func TestMain(m *testing.M) {
+	testenv.UnsetSettings()
 	os.Setenv("HTTP_PROXY", "socks5://127.0.0.1:9")
 	os.Setenv("HTTPS_PROXY", "socks5://127.0.0.1:9")
 	goleak.VerifyTestMain(m)

@@ -82,8 +82,8 @@ var differences = []difference{
 
 // The test runs itself once for each program, because controller-runtime's registry is global.
 const (
-	programVariable = "HARK_METRICS_PROGRAM"
-	outputVariable  = "HARK_METRICS_OUTPUT"
+	programVariable = "HARK_TEST_METRICS_PROGRAM"
+	outputVariable  = "HARK_TEST_METRICS_OUTPUT"
 )
 
 func TestMetrics_equalThoseOfControllerRuntime(t *testing.T) {

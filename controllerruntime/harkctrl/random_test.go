@@ -61,7 +61,7 @@ func TestCache_satisfiesTheOracle(t *testing.T) {
 
 func TestCache_satisfiesTheOracleOnARealServer(t *testing.T) {
 	if os.Getenv("KUBEBUILDER_ASSETS") == "" || testing.Short() {
-		t.Skip("needs kube-apiserver and etcd: run make oracle-real, or set KUBEBUILDER_ASSETS")
+		t.Skip("needs kube-apiserver and etcd: run make oracle-real, or set KUBEBUILDER_ASSETS and omit -short")
 	}
 
 	env := &envtest.Environment{UseExistingCluster: new(false), ControlPlaneStartTimeout: patience}

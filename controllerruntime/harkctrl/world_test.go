@@ -31,6 +31,7 @@ import (
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/must"
+	"github.com/gocampus/hark/internal/testing/testenv"
 	"github.com/gocampus/hark/observe"
 )
 
@@ -38,6 +39,8 @@ import (
 var cacheLog journal
 
 func TestMain(m *testing.M) {
+	testenv.UnsetSettings()
+
 	// Keep only the handler that logs. The other mixes real and virtual time.
 	utilruntime.ErrorHandlers = utilruntime.ErrorHandlers[:1]
 

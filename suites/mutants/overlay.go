@@ -20,7 +20,7 @@ import (
 //	if !(plantedBug == "leak") { close() }
 
 // switchVariable is the environment variable with the name of the bug that is on.
-const switchVariable = "HARK_PLANTED_BUG"
+const switchVariable = "HARK_TEST_PLANTED_BUG"
 
 // switchFile is the source of a file that is added to each package with a bug.
 // Its arguments are the name of the package and switchVariable.

@@ -94,7 +94,7 @@ func TestOperator(t *testing.T) {
 // It returns an administrator's client.
 func startOperator(t *testing.T) (client.Client, options) {
 	if os.Getenv("KUBEBUILDER_ASSETS") == "" || testing.Short() {
-		t.Skip("needs kube-apiserver and etcd: run make example-envtest, or set KUBEBUILDER_ASSETS to their directory")
+		t.Skip("needs kube-apiserver and etcd: run make example-envtest, or set KUBEBUILDER_ASSETS and omit -short")
 	}
 	ctrl.SetLogger(klog.Background())
 	env := &envtest.Environment{

@@ -308,11 +308,11 @@ func TestInspect_explainsAWrongAddressOrKey(t *testing.T) {
 
 func TestDash_rejectsInvalidAddresses(t *testing.T) {
 	for args, want := range map[string]string{
-		"demo --dash 8088":               "--dash must be HOST:PORT or off, not 8088",
-		"demo --dash off --dash-actions": "--dash-actions needs --dash HOST:PORT",
-		"demo --dash off --dash-host a":  "--dash-host needs --dash HOST:PORT",
-		"demo --dash-host a:8088":        `--dash-host must be a host name without a port, not "a:8088"`,
-		"demo --dash 192.0.2.1:1":        "the dashboard cannot be served",
+		"demo --dash 8088":                "--dash must be HOST:PORT or off, not 8088",
+		"demo --dash off --dash-actions":  "--dash-actions needs --dash HOST:PORT",
+		"demo --dash off --dash-host a":   "--dash-host needs --dash HOST:PORT",
+		"demo --dash-host a:8088":         `--dash-host must be a host name without a port, not "a:8088"`,
+		"demo --dash " + silentAddress(t): "the dashboard cannot be served",
 	} {
 		got := run(t.Context(), nil, append([]string{"hark"}, strings.Fields(args)...)...)
 		if got.code == cmdutil.ExitDone || !strings.Contains(got.err, want) {

@@ -62,7 +62,7 @@ func TestBashExample_labelsOnlyTenantsWithoutATeam(t *testing.T) {
 	c.do(c.Create(t.Context(), blog))
 	defer c.keepsVersions(blog, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system"}})()
 
-	hark := c.run("namespaces", "--", example(t, "label-namespaces.sh")).listens(1)
+	hark := c.run("namespaces", "--", "bash", example(t, "label-namespaces.sh")).listens(1)
 
 	// Each label that the script sets causes one more run, which prints nothing.
 	// A change made during a run could be in that run's input and still be queued
@@ -114,12 +114,12 @@ func TestBashExample_ignoresAnotherObjectOfTheSameName(t *testing.T) {
 	namesake := &corev1.ConfigMap{ObjectMeta: tenant("shop").ObjectMeta}
 	namesake.Namespace = "default"
 	c.do(c.Create(t.Context(), namesake))
-	hark := c.run("configmaps", "--once", "--", example(t, "label-namespaces.sh"))
+	hark := c.run("configmaps", "--once", "--", "bash", example(t, "label-namespaces.sh"))
 	if code := hark.exit(); code != cmdutil.ExitDone {
 		t.Errorf("for a ConfigMap: exit %d; want 0\n%s", code, hark.err)
 	}
 
-	late := exec.CommandContext(t.Context(), example(t, "label-namespaces.sh"))
+	late := exec.CommandContext(t.Context(), "bash", example(t, "label-namespaces.sh"))
 	late.Stdin = strings.NewReader(input)
 	late.Env = append(os.Environ(), "KUBECONFIG="+c.kubeconfig, "HARK_NAME=shop", "HARK_FIELD_MANAGER=test")
 	if out, _ := late.CombinedOutput(); !strings.Contains(string(out), "Conflict") {

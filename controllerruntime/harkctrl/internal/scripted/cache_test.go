@@ -503,7 +503,8 @@ func TestCache_equalsStockForEachPlaceOfUnsafeDisableDeepCopy(t *testing.T) {
 }
 
 func TestCache_letsTheMutationDetectorWork(t *testing.T) {
-	const variable = "KUBE_CACHE_MUTATION_DETECTOR" // client-go reads it when the process starts
+	// client-go looks for its variable only when the process starts.
+	const variable = "HARK_TEST_DETECTOR_CHILD"
 	if os.Getenv(variable) != "" {
 		run(t, harkctrl.NewCache, modes[0], cache.Options{}, func(w *world) {
 			fmt.Println("mutating")
@@ -513,7 +514,7 @@ func TestCache_letsTheMutationDetectorWork(t *testing.T) {
 	}
 
 	child := exec.Command(os.Args[0], "-test.run="+t.Name())
-	child.Env = append(os.Environ(), variable+"=true")
+	child.Env = append(os.Environ(), variable+"=true", "KUBE_CACHE_MUTATION_DETECTOR=true")
 	out, _ := child.CombinedOutput()
 	if _, after, _ := strings.Cut(string(out), "mutating"); !strings.Contains(after, "cache *v1.Pod modified") {
 		t.Errorf("the detector has not reported the write:\n%s", out)

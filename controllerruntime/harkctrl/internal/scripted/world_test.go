@@ -41,6 +41,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/gocampus/hark/internal/testing/must"
+	"github.com/gocampus/hark/internal/testing/testenv"
 )
 
 // logged has the lines that say why a kind saves no memory.
@@ -50,6 +51,7 @@ var logged struct {
 }
 
 func TestMain(m *testing.M) {
+	testenv.UnsetSettings()
 	utilruntime.ErrorHandlers = nil // one of them mixes real and virtual time
 	klog.SetLogger(logr.Discard())
 	log.SetLogger(funcr.New(func(name, line string) {
