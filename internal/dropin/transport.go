@@ -76,6 +76,9 @@ func abortIfHidden(ctx context.Context, err error) {
 	if !isWatch {
 		return
 	}
+
+	// These are client-go's own conditions, and so not those of package neterr. An
+	// error that they miss, such as a reset on Windows, is not hidden.
 	if utilnet.IsProbableEOF(err) || utilnet.IsTimeout(err) {
 		abort(fmt.Errorf("%w: %w", errNoAnswer, err))
 	}
