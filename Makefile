@@ -43,15 +43,19 @@ lint: ## gofmt, go mod tidy, and the linters of code, workflows and release
 # The concurrent parts of the library and the tool. That leaves out the test server, the suites, lessons and examples,
 # and the tool's whole commands.
 CONCURRENT := . ./clientgo ./informer ./kube/... ./observe/... ./replicas ./workqueue ./internal/... ./controllerruntime/harkctrl/... \
-	$(addprefix ./cmd/hark/internal/,engine follow hook process)
+	$(addprefix ./cmd/hark/internal/,cmdutil console engine follow hook process runner subcommand/run)
 # The race detector needs cgo, which many Go developers turn off by default.
-TEST_RACE  := CGO_ENABLED=1 $(LESS_GC) $(GO) test -vet=off -race -short -timeout 30m
+TEST_RACE  := CGO_ENABLED=1 $(LESS_GC) $(GO) test -vet=off -race -timeout 60m
+# These packages have concurrent tests that -short leaves out.
+RACE_LONG  := ./cmd/hark/internal/root ./harktest ./internal/controller ./internal/dash ./controllerruntime/harkctrl/... \
+	./controllerruntime/example/...
 
 race: ## the tests of the concurrent packages, with the race detector
-	$(TEST_RACE) $(CONCURRENT)
+	$(TEST_RACE) -short $(CONCURRENT)
 
-race-rest: ## the same for the other packages of make test
-	$(TEST_RACE) $(filter-out $(shell $(GO) list $(CONCURRENT)),$(shell $(GO) list $(PACKAGES) ./controllerruntime/...))
+race-rest: ## the same for the other packages, and for long tests
+	$(TEST_RACE) $(RACE_LONG)
+	$(TEST_RACE) -short $(filter-out $(shell $(GO) list $(CONCURRENT) $(RACE_LONG)),$(shell $(GO) list $(PACKAGES) ./controllerruntime/...))
 
 build: ## bin/hark and bin/kubectl-hark
 	$(GO) build $(BUILD) -o bin/ ./cmd/hark
