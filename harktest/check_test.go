@@ -1258,7 +1258,7 @@ var failingChecks = map[string]struct {
 		return s
 	}, []string{"cannot run in virtual time", "socket", "Accept("}},
 	"loop": {func() harktest.Scenario {
-		return living(func(j job) error { return j.annotate("time", time.Now().String()) })
+		return living(func(j job) error { return j.annotate("time", time.Now().UTC().String()) })
 	}, []string{
 		"restless configmaps/default/app",
 		"ordinary run",
@@ -1356,6 +1356,12 @@ func TestCheck_saysWhyItFails(t *testing.T) {
 
 	for name, c := range failingChecks {
 		t.Run(name, func(t *testing.T) {
+			switch name {
+			case "lock", "socket", "stall":
+				// Only real time can show that the virtual clock has stopped.
+				randtest.SkipIfShort(t)
+			}
+
 			t.Parallel()
 			output := run(t, name, "^TestFailingCheck$", c.output...)
 			if name != "defect" {
