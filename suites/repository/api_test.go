@@ -34,7 +34,7 @@ func publicPackages(t *testing.T) []string {
 			return fs.SkipDir
 		}
 
-		if sources, _ := filepath.Glob(filepath.Join(path, "*.go")); len(sources) > 0 {
+		if sources, _ := filepath.Glob(filepath.Join(path, "[^._]*.go")); len(sources) > 0 {
 			dirs = append(dirs, path)
 		}
 		return nil
@@ -47,7 +47,7 @@ func publicPackages(t *testing.T) []string {
 
 func parsePackage(t *testing.T, dir string) *doc.Package {
 	t.Helper()
-	sources, err := filepath.Glob(filepath.Join(dir, "*.go"))
+	sources, err := filepath.Glob(filepath.Join(dir, "[^._]*.go"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -155,7 +155,7 @@ func declarations(p *doc.Package) (lines []string) {
 func TestExportedNames_hideInternalTypes(t *testing.T) {
 	enterRoot(t)
 	for _, dir := range publicPackages(t) {
-		sources, err := filepath.Glob(filepath.Join(dir, "*.go"))
+		sources, err := filepath.Glob(filepath.Join(dir, "[^._]*.go"))
 		must(t, err)
 		for _, source := range sources {
 			if strings.HasSuffix(source, "_test.go") {
