@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"runtime"
 	"syscall"
 	"testing"
 	"time"
@@ -46,7 +47,12 @@ func init() {
 
 func init() {
 	roles["frozen"] = func() { // is stopped, but its program continues
+		// With one CPU, the process could stop itself before this goroutine has run.
 		go Watchdog(context.Background(), time.Second)
+		for !hasWatchdog() {
+			runtime.Gosched()
+		}
+
 		if _, err := Start(program("stubborn")); err != nil {
 			os.Exit(8)
 		}
@@ -54,6 +60,12 @@ func init() {
 		_ = syscall.Kill(os.Getpid(), syscall.SIGSTOP)
 		select {}
 	}
+}
+
+func hasWatchdog() bool {
+	sessions.mu.Lock()
+	defer sessions.mu.Unlock()
+	return sessions.heartbeatLimit > 0
 }
 
 // waitForTurn waits until the test closes stdin.
