@@ -5,11 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/go-logr/logr"
 	clientqueue "k8s.io/client-go/util/workqueue"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
-	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -24,15 +22,17 @@ import (
 // changes: RequeueAfter is exact, and the controller's RateLimiter decides the
 // pause after each failure.
 //
-// The result is a priorityqueue.PriorityQueue that distinguishes only two
-// priorities. A request with a negative priority is treated as part of the
-// initial list, and any other as a change. The queue logs a message the first
-// time it sees a priority other than 0 or handler.LowPriority. UsePriorityQueue
-// has no effect.
+// The result is a priorityqueue.PriorityQueue, and a request keeps its priority
+// however it is delayed or retried. The order is that of controller-runtime's
+// queue, with two exceptions. Negative priorities, as those of the initial list,
+// get a quarter of the workers' time once other requests have used 10 s of it.
+// And between namespaces only the sign of a priority counts. UsePriorityQueue has
+// no effect.
 //
-// The metrics workqueue_… are those of controller-runtime's own queue. A
-// goroutine updates the depth, the adds and the unfinished work twice a second,
-// until the queue is shut down.
+// The metrics workqueue_… are those of controller-runtime's own queue, but the
+// depth counts each priority as either 0 or handler.LowPriority. A goroutine
+// updates the depth, the adds and the unfinished work twice a second, until the
+// queue is shut down.
 func NewQueue(
 	name string, limiter clientqueue.TypedRateLimiter[reconcile.Request],
 ) clientqueue.TypedRateLimitingInterface[reconcile.Request] {
@@ -55,7 +55,6 @@ func NewTypedQueue[T comparable](
 	q := &queue[T]{
 		inner:   workqueue.New(workqueue.Options[T]{Fair: true, Lane: lane, Backoff: endless}),
 		limiter: limiter,
-		logger:  logger,
 		metrics: newQueueMetrics[T](name, logger),
 		stopped: make(chan struct{}),
 	}
@@ -68,16 +67,12 @@ func NewTypedQueue[T comparable](
 type queue[T comparable] struct {
 	inner   *workqueue.Queue[T]
 	limiter clientqueue.TypedRateLimiter[T]
-	logger  logr.Logger
 	metrics *queueMetrics[T]
 
 	// stopped is closed by the first ShutDown. A Get that is called after that
 	// hands out nothing, and the goroutine that updates the metrics ends.
 	stopped  chan struct{}
 	stopOnce sync.Once
-
-	// logPriorities limits the message about merged priorities to one.
-	logPriorities sync.Once
 }
 
 var _ priorityqueue.PriorityQueue[reconcile.Request] = (*queue[reconcile.Request])(nil)
@@ -95,7 +90,11 @@ func (q *queue[T]) AddRateLimited(item T) {
 // AddWithOpts implements priorityqueue.PriorityQueue. With both After and
 // RateLimited, the shorter delay applies.
 func (q *queue[T]) AddWithOpts(o priorityqueue.AddOpts, items ...T) {
-	class := q.classOf(ptr.Deref(o.Priority, 0))
+	if q.ShuttingDown() {
+		return
+	}
+
+	priority := ptr.Deref(o.Priority, 0)
 	for _, item := range items {
 		delay := q.nextDelay(item, o)
 
@@ -104,9 +103,12 @@ func (q *queue[T]) AddWithOpts(o priorityqueue.AddOpts, items ...T) {
 			q.metrics.retries.Inc()
 		}
 		q.inner.AddWith(item, workqueue.AddOptions{
-			Class:       class,
-			After:       delay,
-			RateLimited: o.RateLimited,
+			Class:    classOf(priority),
+			Priority: &priority,
+			After:    delay,
+
+			// Without a delay, this would select the inner queue's endless backoff.
+			RateLimited: o.RateLimited && delay > 0,
 		})
 	}
 }
@@ -118,9 +120,8 @@ func (q *queue[T]) nextDelay(item T, o priorityqueue.AddOpts) time.Duration {
 		return o.After
 	}
 
-	// A delay of 0 would select the inner queue's endless backoff.
-	pause := max(q.limiter.When(item), time.Nanosecond)
-	if o.After > 0 {
+	pause := q.limiter.When(item)
+	if o.After != 0 {
 		return min(pause, o.After)
 	}
 	return pause
@@ -129,17 +130,8 @@ func (q *queue[T]) nextDelay(item T, o priorityqueue.AddOpts) time.Duration {
 // classOf returns the inner queue's priority class for a priority of
 // controller-runtime: Routine, the class of the initial list and resyncs, for a
 // negative one, and otherwise Change. It never returns the third class, Urgent,
-// which could starve other work. It logs the first priority that is neither 0
-// nor handler.LowPriority.
-func (q *queue[T]) classOf(priority int) workqueue.Class {
-	if priority != 0 && priority != handler.LowPriority {
-		q.logPriorities.Do(func() {
-			q.logger.Info(
-				"priorities are merged: those below 0 are routine work, and all others are changes",
-				"priority", priority)
-		})
-	}
-
+// which could starve other work.
+func classOf(priority int) workqueue.Class {
 	if priority < 0 {
 		return workqueue.Routine
 	}
@@ -155,7 +147,7 @@ func (q *queue[T]) Get() (item T, shutdown bool) {
 // queue does. Otherwise a manager that stops would reconcile its whole backlog
 // with a context that has ended.
 func (q *queue[T]) GetWithPriority() (item T, priority int, shutdown bool) {
-	if chans.IsClosed(q.stopped) {
+	if q.ShuttingDown() {
 		return item, 0, true
 	}
 
@@ -166,13 +158,7 @@ func (q *queue[T]) GetWithPriority() (item T, priority int, shutdown bool) {
 
 	attempt, _ := q.inner.Attempt(item) // the item is being processed
 	q.metrics.begin(attempt)
-
-	// The controller passes the priority back when it retries or requeues the
-	// item, so routine work stays routine.
-	if attempt.Class == workqueue.Routine {
-		priority = handler.LowPriority
-	}
-	return item, priority, false
+	return item, attempt.Priority, false
 }
 
 func (q *queue[T]) Done(item T) {
@@ -188,17 +174,15 @@ func (q *queue[T]) Forget(item T) {
 
 func (q *queue[T]) NumRequeues(item T) int { return q.limiter.NumRequeues(item) }
 
-func (q *queue[T]) Len() int { return q.inner.Len() }
+func (q *queue[T]) Len() int { return q.inner.Due() }
 
-func (q *queue[T]) ShuttingDown() bool { return q.inner.ShuttingDown() }
+func (q *queue[T]) ShuttingDown() bool { return chans.IsClosed(q.stopped) }
 
 func (q *queue[T]) ShutDown() {
 	q.stopOnce.Do(func() { close(q.stopped) })
 	q.inner.ShutDown()
 }
 
-func (q *queue[T]) ShutDownWithDrain() {
-	// Drain first, because Get hands out nothing once stopped is closed.
-	q.inner.ShutDownWithDrain()
-	q.ShutDown()
-}
+// ShutDownWithDrain waits for nothing, as in controller-runtime's queue. Its
+// callers need not keep any workers running, so a wait might never end.
+func (q *queue[T]) ShutDownWithDrain() { q.ShutDown() }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -117,7 +116,6 @@ func TestNewQueue_pausesAsTheControllersLimiterSays(t *testing.T) {
 }
 
 func TestNewQueue_delaysNoChange(t *testing.T) {
-	cacheLog.take()
 	inWorld(t, func(w *world) {
 		w.putConfigMaps("default", "x", 1)
 
@@ -132,9 +130,6 @@ func TestNewQueue_delaysNoChange(t *testing.T) {
 		time.Sleep(time.Minute)
 		if n := len(w.seen.take()); n < 6000 {
 			t.Errorf("%d calls of 10 ms in a minute; want 6000", n)
-		}
-		if cacheLog.count("priorities") > 0 {
-			t.Errorf("log: %q", cacheLog.take())
 		}
 	})
 }
@@ -157,33 +152,29 @@ func TestNewQueue_leavesTheBacklogWhenTheManagerStops(t *testing.T) {
 // newQueue returns Hark's queue with a rate limiter that always gives the same
 // pause.
 func newQueue(t *testing.T, pause time.Duration) priorityqueue.PriorityQueue[string] {
-	cacheLog.take()
 	q := harkctrl.NewTypedQueue(t.Name(),
 		clientqueue.NewTypedItemExponentialFailureRateLimiter[string](pause, pause), nil)
 	t.Cleanup(q.ShutDown)
 	return q.(priorityqueue.PriorityQueue[string])
 }
 
-func TestNewTypedQueue_mergesPrioritiesAndSaysSo(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := newQueue(t, 0)
-		for _, priority := range []int{handler.LowPriority, -1, 0, 7} {
-			q.AddWithOpts(priorityqueue.AddOpts{Priority: &priority}, fmt.Sprint(priority))
-		}
+func TestNewTypedQueue_putsNoDelayedRequestBehindTheFirstList(t *testing.T) {
+	for name, o := range map[string]priorityqueue.AddOpts{
+		"AddAfter":                  {After: time.Minute},
+		"a retry":                   {RateLimited: true},
+		"a requeue with a priority": {After: time.Minute, Priority: new(10)},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			q := newQueue(t, time.Minute)
+			q.AddWithOpts(priorityqueue.AddOpts{Priority: new(handler.LowPriority)}, "listed")
+			q.AddWithOpts(o, "delayed")
 
-		var got []string
-		for range 4 {
-			item, priority, _ := q.GetWithPriority()
-			got = append(got, fmt.Sprint(item, " as ", priority))
-		}
-		if want := []string{"0 as 0", "7 as 0", "-100 as -100", "-1 as -100"}; !slices.Equal(got, want) {
-			t.Errorf("got %q; want %q", got, want)
-		}
-
-		if lines := cacheLog.take(); len(lines) != 1 || !strings.Contains(lines[0], `"priority"=-1`) {
-			t.Errorf("log: %q; want one line with the priority", lines)
-		}
-	})
+			time.Sleep(time.Minute)
+			if item, _ := q.Get(); item != "delayed" {
+				t.Errorf("%s: Get = %q", name, item)
+			}
+		})
+	}
 }
 
 func TestNewTypedQueue_delaysAsTheOptionsSay(t *testing.T) {
@@ -222,23 +213,6 @@ func TestNewTypedQueue_delaysAsTheOptionsSay(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestNewTypedQueue_handsOutTheBacklogDuringADrain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := newQueue(t, 0)
-		q.Add("a")
-
-		var draining sync.WaitGroup
-		draining.Go(q.ShutDownWithDrain)
-		synctest.Wait()
-		if item, shutdown := q.Get(); item != "a" || shutdown || !q.ShuttingDown() {
-			t.Errorf("Get = %q, %v; want the item", item, shutdown)
-		}
-
-		q.Done("a")
-		draining.Wait()
-	})
 }
 
 // seriesOf returns the values of a queue's series in controller-runtime's registry.

@@ -20,9 +20,10 @@ type Result struct {
 type Attempt[T comparable] struct {
 	Item T
 
-	Class  Class         // the priority with which the item was queued
-	Lane   string        // the item's group: see Options.Lane
-	Waited time.Duration // how long the item was queued before the run
+	Class    Class         // the class with which the item was queued
+	Priority int           // see AddOptions.Priority; only Queue.Attempt sets it
+	Lane     string        // the item's group: see Options.Lane
+	Waited   time.Duration // how long the item was queued before the run
 
 	Started  time.Time
 	Duration time.Duration
@@ -89,9 +90,9 @@ func (q *Queue[T]) newAttempt(item T) Attempt[T] {
 }
 
 // Attempt returns the current run of an item, for workers that use no Pool. Only
-// Item, Started, Class, Lane, Waited and Loop are set. It returns false if the
-// item is not being processed, or if the queue keeps no times: see "Resources"
-// in the package's documentation.
+// Item, Started, Class, Priority, Lane, Waited and Loop are set. It returns false
+// if the item is not being processed, or if the queue keeps no times: see
+// "Resources" in the package's documentation.
 func (q *Queue[T]) Attempt(item T) (Attempt[T], bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -104,11 +105,12 @@ func (q *Queue[T]) Attempt(item T) (Attempt[T], bool) {
 
 	h := e.history
 	return Attempt[T]{
-		Item:    item,
-		Started: q.toTime(h.started),
-		Class:   h.class,
-		Lane:    h.laneName,
-		Waited:  h.waited,
-		Loop:    q.loopOf(e),
+		Item:     item,
+		Started:  q.toTime(h.started),
+		Class:    h.class,
+		Priority: h.lastPriority,
+		Lane:     h.laneName,
+		Waited:   h.waited,
+		Loop:     q.loopOf(e),
 	}, true
 }

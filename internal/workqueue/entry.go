@@ -43,8 +43,8 @@ type entry[T comparable] struct {
 	// delivery is handed out or dropped. Only Queue.setWaiting changes it.
 	isWaiting bool
 
-	// index is the position in Queue.delayed. It is valid while next.state is
-	// delayed.
+	// index is the position in Queue.delayed or in lane.entries, while the entry
+	// waits in one of them.
 	index int32
 
 	// link is the entry's place in a readyQueue's byAge, or in Queue.processing,
@@ -76,6 +76,9 @@ type delivery struct {
 	// isRetry is set if one of the requests followed a failure.
 	isRetry bool
 
+	// hasPriority is set if one of the requests had an AddOptions.Priority.
+	hasPriority bool
+
 	// cause is the highest cause among the merged requests.
 	cause cause
 
@@ -88,8 +91,8 @@ type delivery struct {
 	// It is valid while state is delayed.
 	latest instant
 
-	// sequence is the value of Queue.delayCount when the item was delayed. It
-	// orders items that are due at the same time.
+	// sequence orders the items of a lane, and those whose delays end at the same
+	// time: see Queue.moveToBack.
 	sequence uint64
 }
 
@@ -128,12 +131,12 @@ type history[T comparable] struct {
 	// batch is the AddOptions.Batch of the pending delivery, or "".
 	batch string
 
+	// priority is the highest AddOptions.Priority of the pending delivery, or 0.
+	priority int
+
 	// lane is set while the entry is in a lane of a fair readyQueue. It stays set
 	// from Get to Done, so that Done can charge that lane for the run.
 	lane *lane[T]
-
-	// inLane is the entry's place in lane.entries, while it waits there.
-	inLane link[entry[T]]
 
 	// charged is the worker time that Get has charged to lane in advance.
 	charged time.Duration
@@ -142,9 +145,10 @@ type history[T comparable] struct {
 	leadResets uint64
 
 	// These fields describe the delivery that Get has last handed out.
-	started instant       // when it was handed out
-	waited  time.Duration // how long it had been queued by then
-	class   Class
+	started      instant       // when it was handed out
+	waited       time.Duration // how long it had been queued by then
+	class        Class
+	lastPriority int
 
 	// ended is when Done was last called, or 0 before the first call.
 	ended instant
@@ -185,6 +189,7 @@ func (e *entry[T]) recordStart(now instant) {
 	h.started = now
 	h.waited = now - e.next.at
 	h.class = e.next.class
+	h.lastPriority = h.priority
 	h.runsChange = e.next.wantedNow && e.next.class != Routine
 	h.cause = e.next.cause
 	e.countRun(now)

@@ -2,6 +2,7 @@ package workqueue
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"time"
 )
@@ -15,17 +16,19 @@ import (
 // and 5 s. If B has used 1 s and takes 3 s, its items start at 1 s and 4 s.
 // Sorting by usage gives A, B, B, A.
 type forecast[T comparable] struct {
-	routine, changes, urgent []expectedRun
-	changeLead               time.Duration // see readyQueue.changeLead
+	routine, changes, urgent [][]expectedRun // for each lane, in no order
+	changeLead               time.Duration   // see readyQueue.changeLead
 }
 
 // expectedRun is the run of one queued item.
 type expectedRun struct {
 	// position is the index of the item in the unsorted Snapshot.Queued.
 	position int
+	rank     rank
 
 	// used is the lane.used that the item's lane is expected to have when the
-	// item is next. turn is the lane's present lane.turn, which breaks ties.
+	// item is next, once mergeLanes has added the runs before it. turn is the
+	// lane's present lane.turn, which breaks ties.
 	used time.Duration
 	turn uint64
 
@@ -39,36 +42,36 @@ func (r *readyQueue[T]) forecast(visit func(*entry[T])) *forecast[T] {
 	f := &forecast[T]{changeLead: r.changeLead}
 	position := 0
 
-	// runsOf predicts the runs of one lane. first is the prediction for the
-	// lane's first entry, and each further one starts where the one before it
-	// ends.
-	runsOf := func(entries *list[entry[T]], first expectedRun) (runs []expectedRun) {
-		run := first
-		for e := range entries.all {
+	// runsOf gives each entry a copy of the prediction for its lane's next run.
+	runsOf := func(entries iter.Seq[*entry[T]], run expectedRun) (runs []expectedRun) {
+		for e := range entries {
 			visit(e)
 			run.position = position
+			run.rank = rank{sequence: uint64(position)}
+			if r.fair {
+				run.rank = e.rank()
+			}
 			runs = append(runs, run)
-			run.used += max(run.duration, minCharge)
 			position++
 		}
 		return runs
 	}
 
-	runsOfClass := func(c *classQueue[T]) (runs []expectedRun) {
+	runsOfClass := func(c *classQueue[T]) (lanes [][]expectedRun) {
 		for _, l := range c.byUsage {
-			first := expectedRun{
+			next := expectedRun{
 				used:     l.used,
 				turn:     l.turn,
 				duration: cmp.Or(l.meanDuration, r.meanDuration),
 			}
-			runs = append(runs, runsOf(&l.entries, first)...)
+			lanes = append(lanes, runsOf(slices.Values(l.entries.entryHeap), next))
 		}
-		return runs
+		return lanes
 	}
 
 	// A queue that is not fair behaves like a single lane.
 	if !r.fair {
-		f.changes = runsOf(&r.byAge, expectedRun{duration: r.meanDuration})
+		f.changes = append(f.changes, runsOf(r.byAge.all, expectedRun{duration: r.meanDuration}))
 		return f
 	}
 	f.routine = runsOfClass(&r.routine)
@@ -81,19 +84,15 @@ func (r *readyQueue[T]) forecast(visit func(*entry[T])) *forecast[T] {
 // argument must list them in the order in which readyQueue.forecast has visited
 // them. sort consumes the forecast, so it can be called only once.
 func (f *forecast[T]) sort(entries []Entry[T]) []Entry[T] {
-	byClass := map[Class]*[]expectedRun{Routine: &f.routine, Change: &f.changes, Urgent: &f.urgent}
-	for _, runs := range byClass {
-		slices.SortFunc(*runs, func(a, b expectedRun) int {
-			return cmp.Or(cmp.Compare(a.used, b.used), cmp.Compare(a.turn, b.turn))
-		})
-	}
+	routine, changes, urgent := mergeLanes(f.routine), mergeLanes(f.changes), mergeLanes(f.urgent)
+	byClass := map[Class]*[]expectedRun{Routine: &routine, Change: &changes, Urgent: &urgent}
 
 	sorted := slices.Grow([]Entry[T](nil), len(entries)) // nil if there are none
 	ahead := time.Duration(0)
 
 	// Merge the classes by the rule that readyQueue.pop follows.
 	for range entries {
-		class := nextClass(len(f.urgent), len(f.changes), len(f.routine), f.changeLead)
+		class := nextClass(len(urgent), len(changes), len(routine), f.changeLead)
 		runs := byClass[class]
 		run := (*runs)[0]
 		*runs = (*runs)[1:]
@@ -105,4 +104,21 @@ func (f *forecast[T]) sort(entries []Entry[T]) []Entry[T] {
 		f.changeLead += leadOf(class, max(run.duration, minCharge))
 	}
 	return sorted
+}
+
+// mergeLanes returns the runs of one class in their expected order.
+func mergeLanes(lanes [][]expectedRun) []expectedRun {
+	// Each run of a lane starts where the one before it ends.
+	for _, runs := range lanes {
+		slices.SortFunc(runs, func(a, b expectedRun) int { return a.rank.compare(b.rank) })
+		for at := range runs {
+			runs[at].used += time.Duration(at) * max(runs[at].duration, minCharge)
+		}
+	}
+
+	merged := slices.Concat(lanes...)
+	slices.SortFunc(merged, func(a, b expectedRun) int {
+		return cmp.Or(cmp.Compare(a.used, b.used), cmp.Compare(a.turn, b.turn))
+	})
+	return merged
 }

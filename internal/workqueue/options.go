@@ -142,6 +142,12 @@ type AddOptions struct {
 	// class Routine.
 	Class Class
 
+	// Priority, unless it is nil, leaves the order to the caller. The request keeps
+	// its Class however long it is delayed. Within a lane the highest priority is
+	// first, and equal ones go by when they were given, or when their delay has run
+	// out. Priority is ignored without Options.Fair.
+	Priority *int
+
 	// Lane overrides Options.Lane for this item, unless it is "". It applies
 	// from the next time that the item is queued, and is ignored without
 	// Options.Fair.

@@ -113,16 +113,15 @@ func (e *entry[T]) laneID() laneID {
 
 	// changed is 0 for an item that has never changed, such as one from the first
 	// list. A delivery that is not wantedNow is a retry or a requeue.
-	isFollowUp := e.history.changed > 0 && !e.next.wantedNow
+	isFollowUp := e.history.changed > 0 && !e.next.wantedNow && !e.next.hasPriority
 	return laneID{name: e.history.laneName, followUps: isFollowUp && e.next.class == Routine}
 }
 
-// lane is a first-in, first-out list of the entries that have one class and one
-// laneID.
+// lane holds the entries that have one class and one laneID: see priority.go.
 type lane[T comparable] struct {
 	id      laneID
 	class   Class
-	entries list[entry[T]]
+	entries rankHeap[T]
 
 	// index is the position in classQueue.byUsage, or -1 if the lane is not in
 	// that heap.
@@ -161,7 +160,7 @@ func (r *readyQueue[T]) classQueue(class Class) *classQueue[T] {
 	return &r.changes
 }
 
-// push adds an entry behind all others of its lane.
+// push adds an entry to its lane.
 func (r *readyQueue[T]) push(e *entry[T]) {
 	r.byAge.push(&e.link, e)
 	if r.fair {
@@ -178,8 +177,8 @@ func (r *readyQueue[T]) remove(e *entry[T]) {
 	}
 }
 
-// reposition sets the class of an entry, and moves it to the end of the lane in
-// which it now belongs. It keeps its place in byAge.
+// reposition sets the class of an entry, and moves it to the lane in which it
+// now belongs. It keeps its place in byAge.
 func (r *readyQueue[T]) reposition(e *entry[T], class Class) {
 	if !r.fair {
 		e.next.class = class
@@ -191,7 +190,7 @@ func (r *readyQueue[T]) reposition(e *entry[T], class Class) {
 	r.joinLane(e)
 }
 
-// joinLane appends an entry to its lane, which it creates if necessary.
+// joinLane adds an entry to its lane, which it creates if necessary.
 func (r *readyQueue[T]) joinLane(e *entry[T]) {
 	class := e.next.class
 	c := r.classQueue(class)
@@ -208,7 +207,7 @@ func (r *readyQueue[T]) joinLane(e *entry[T]) {
 	}
 
 	switch {
-	case l.entries.len == 0 && l.used <= c.virtualTime:
+	case l.entries.Len() == 0 && l.used <= c.virtualTime:
 		// An idle lane without a debt starts 1 ns ahead of the busy lanes,
 		// however long it has been idle. So its item goes before theirs, but
 		// the lane has saved up no time.
@@ -218,10 +217,10 @@ func (r *readyQueue[T]) joinLane(e *entry[T]) {
 		c.setUsage(l, l.used)
 	}
 
-	if l.entries.len == 0 {
+	if l.entries.Len() == 0 {
 		c.waitingLanes++
 	}
-	l.entries.push(&e.history.inLane, e)
+	heap.Push(&l.entries, e)
 	e.history.lane = l
 	c.len++
 }
@@ -240,11 +239,11 @@ func (r *readyQueue[T]) hasCredit(class Class) bool {
 // leaveLane takes an entry out of its lane. It leaves history.lane set, because
 // settle needs that after a pop.
 func (r *readyQueue[T]) leaveLane(e *entry[T]) {
-	e.history.inLane.remove()
+	heap.Remove(&e.history.lane.entries, int(e.index))
 
 	c := r.classQueue(e.next.class)
 	c.len--
-	if e.history.lane.entries.len == 0 {
+	if e.history.lane.entries.Len() == 0 {
 		c.waitingLanes--
 	}
 
@@ -269,7 +268,7 @@ func (r *readyQueue[T]) pop(now instant) *entry[T] {
 	l := c.byUsage[0]
 	c.virtualTime = max(c.virtualTime, l.used)
 
-	e := l.entries.first.value
+	e := l.entries.first()
 	e.history.charged = r.chargeInAdvance(l, now)
 	e.history.leadResets = r.leadResets
 
@@ -409,7 +408,7 @@ func (c *classQueue[T]) correctUsage(l *lane[T], correction time.Duration) {
 // lane has an entry. A lane with running items stays in lanes, because settle
 // still has to correct its usage.
 func (c *classQueue[T]) dropEmptyLanes() {
-	for len(c.byUsage) > 0 && c.byUsage[0].entries.len == 0 {
+	for len(c.byUsage) > 0 && c.byUsage[0].entries.Len() == 0 {
 		l := heap.Pop(&c.byUsage).(*lane[T])
 		if l.running == 0 {
 			delete(c.lanes, l.id)

@@ -47,9 +47,8 @@ type Queue[T comparable] struct {
 	// being processed. It is empty once closed is set.
 	delayed delayHeap[T]
 
-	// delayCount counts the insertions into delayed. It is the source of
-	// delivery.sequence.
-	delayCount uint64
+	// sequence is the highest delivery.sequence so far.
+	sequence uint64
 
 	// limited holds the retries that are due, and wait for Options.RetryLimit. It
 	// is empty once closed is set.
@@ -329,4 +328,20 @@ func (q *Queue[T]) Len() int {
 	defer q.mu.Unlock()
 	q.advance()
 	return q.queued.len()
+}
+
+// Due is like Len, but also counts the items that only wait for the Done of their
+// current run.
+func (q *Queue[T]) Due() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.advance()
+
+	due := q.queued.len()
+	for e := range q.processing.all {
+		if e.next.state == afterDone {
+			due++
+		}
+	}
+	return due
 }

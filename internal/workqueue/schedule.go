@@ -40,7 +40,8 @@ const (
 // request is one demand to hand an item out. It comes from a call of AddWith,
 // or from the result of a Pool's run.
 type request struct {
-	class Class
+	class    Class
+	priority *int // AddOptions.Priority
 
 	// due is when the item is to be queued; 0 means now.
 	due instant
@@ -80,10 +81,11 @@ func (r *request) isImmediateChange() bool { return r.due == 0 && r.class != Rou
 // counts the failure, which determines the delay.
 func (q *Queue[T]) prepareRequest(e *entry[T], o *AddOptions) request {
 	r := request{
-		class:   max(Routine, min(o.Class, Urgent)),
-		isRetry: o.RateLimited,
-		replace: o.Replace,
-		batch:   o.Batch,
+		class:    max(Routine, min(o.Class, Urgent)),
+		priority: o.Priority,
+		isRetry:  o.RateLimited,
+		replace:  o.Replace,
+		batch:    o.Batch,
 	}
 
 	// A plain Add does not pay for reading the clock.
@@ -136,12 +138,12 @@ func (q *Queue[T]) mergeRequest(e *entry[T], r request, now instant) {
 	}
 
 	// A change starts the followUpWindow. A retry or requeue that is due after
-	// that window is routine work.
+	// that window is routine work, unless the caller has chosen its priority.
 	if h := e.history; h != nil {
 		if r.isImmediateChange() {
 			h.changed = now
 		}
-		if h.isPolling(r, now) {
+		if r.priority == nil && h.isPolling(r, now) {
 			r.class = Routine
 		}
 	}
@@ -155,7 +157,10 @@ func (q *Queue[T]) mergeRequest(e *entry[T], r request, now instant) {
 		}
 	}
 
-	// Merge the request. The higher class and the higher cause win.
+	// Merge the request. The higher priority, class and cause win.
+	if r.priority != nil && q.options.Fair {
+		q.raisePriority(e, *r.priority)
+	}
 	if r.cause() == otherChange && q.options.Fair {
 		q.chooseBatch(e, r.batch)
 	}
@@ -215,8 +220,10 @@ func (q *Queue[T]) chooseBatch(e *entry[T], batch string) {
 func (q *Queue[T]) reposition(e *entry[T], class Class) {
 	switch e.next.state {
 	case queued:
+		q.noteArrival(e)
 		q.queued.reposition(e, class)
 	case limited:
+		q.noteArrival(e)
 		q.limited.reposition(e, class)
 	default:
 		e.next.class = class
@@ -291,10 +298,9 @@ func (q *Queue[T]) delayUntil(e *entry[T], due, latest instant) {
 	}
 
 	q.withdraw(e)
-	q.delayCount++
+	q.noteArrival(e)
 	e.next.state = delayed
 	e.next.at = due
-	e.next.sequence = q.delayCount
 	heap.Push(&q.delayed, e)
 	q.setTimer()
 }
@@ -316,6 +322,7 @@ func (q *Queue[T]) makeDue(e *entry[T], since instant) {
 	limitApplies := q.options.RetryLimit != nil && !q.closed
 	if isOnlyRetry && limitApplies {
 		e.next.state = limited
+		q.noteArrival(e)
 		q.limited.push(e)
 		q.setTimer()
 		return
@@ -326,6 +333,7 @@ func (q *Queue[T]) makeDue(e *entry[T], since instant) {
 // enqueue makes an entry available to Get, and wakes one waiting call.
 func (q *Queue[T]) enqueue(e *entry[T]) {
 	e.next.state = queued
+	q.noteArrival(e)
 	q.queued.push(e)
 	q.ready.Signal()
 }
@@ -358,6 +366,7 @@ func (q *Queue[T]) clearDelivery(e *entry[T]) {
 	if h := e.history; h != nil {
 		h.wokeDuringRest = false
 		h.batch = ""
+		h.priority = 0
 	}
 }
 

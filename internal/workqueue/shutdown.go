@@ -72,8 +72,8 @@ func (q *Queue[T]) close() {
 
 	// An item that only Debounce or Pace holds back was added without a delay,
 	// so it is still handed out. The other delayed items are dropped.
-	for len(q.delayed) > 0 {
-		e := q.delayed[0]
+	for q.delayed.Len() > 0 {
+		e := q.delayed.first()
 		if e.next.wantedNow {
 			q.withdraw(e)
 			q.makeDue(e, now)

@@ -149,7 +149,7 @@ func (q *Queue[T]) statsLocked() Stats {
 	s := q.stats
 	s.Queued = q.queued.len()
 	s.QueuedRoutine = q.queued.routine.len
-	s.Delayed = len(q.delayed) + q.limited.len()
+	s.Delayed = q.delayed.Len() + q.limited.len()
 	s.Processing = q.processing.len
 	if oldest := q.queued.byAge.first; oldest != nil && q.timed {
 		s.OldestQueued = q.toTime(oldest.value.next.at)
@@ -184,7 +184,7 @@ func (q *Queue[T]) unsortedSnapshot() (Snapshot[T], *forecast[T]) {
 	order := q.queued.forecast(func(e *entry[T]) {
 		s.Queued = append(s.Queued, q.snapshotEntry(e))
 	})
-	for _, e := range q.delayed {
+	for _, e := range q.delayed.entryHeap {
 		// An item that is also being processed is listed only under Processing.
 		if !e.processing {
 			s.Delayed = append(s.Delayed, q.snapshotEntry(e))

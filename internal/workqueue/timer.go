@@ -16,14 +16,15 @@ import (
 // the queue keeps no times and has no delayed item, there is nothing to do, and
 // advance returns 0 without reading the clock.
 func (q *Queue[T]) advance() instant {
-	if !q.timed && len(q.delayed) == 0 {
+	if !q.timed && q.delayed.Len() == 0 {
 		return 0
 	}
 
 	now := q.now()
-	for len(q.delayed) > 0 && q.delayed[0].next.at <= now {
-		e := q.delayed[0]
+	for q.delayed.Len() > 0 && q.delayed.first().next.at <= now {
+		e := q.delayed.first()
 		q.withdraw(e)
+		q.moveToBack(e)
 		q.makeDue(e, e.next.at)
 	}
 
@@ -104,8 +105,8 @@ func (q *Queue[T]) nextTimerDue() instant {
 	const never = 4 * forever // later than any due time
 
 	due := instant(never)
-	if len(q.delayed) > 0 {
-		due = q.delayed[0].next.at
+	if q.delayed.Len() > 0 {
+		due = q.delayed.first().next.at
 	}
 	if q.limited.len() > 0 {
 		// The token's time may be 0, but returning 0 would mean no timer.
@@ -158,30 +159,9 @@ func (q *Queue[T]) onTimer() {
 // delayHeap is a heap of the delayed entries, for container/heap. The entry
 // that is due first is at the top. Entries that are due at the same time keep
 // the order in which they were delayed.
-type delayHeap[T comparable] []*entry[T]
+type delayHeap[T comparable] struct{ entryHeap[T] }
 
-func (d delayHeap[T]) Len() int { return len(d) }
-
-func (d delayHeap[T]) Less(i, j int) bool {
-	a, b := &d[i].next, &d[j].next
+func (d *delayHeap[T]) Less(i, j int) bool {
+	a, b := &d.entryHeap[i].next, &d.entryHeap[j].next
 	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.sequence, b.sequence)) < 0
-}
-
-func (d delayHeap[T]) Swap(i, j int) {
-	d[i], d[j] = d[j], d[i]
-	d[i].index = int32(i)
-	d[j].index = int32(j)
-}
-
-func (d *delayHeap[T]) Push(e any) {
-	e.(*entry[T]).index = int32(len(*d))
-	*d = append(*d, e.(*entry[T]))
-}
-
-func (d *delayHeap[T]) Pop() any {
-	last := len(*d) - 1
-	e := (*d)[last]
-	(*d)[last] = nil
-	*d = (*d)[:last]
-	return e
 }
