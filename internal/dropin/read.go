@@ -60,6 +60,10 @@ func (i *SharedIndexInformer) Select(
 		return i.core.Store().Select(terms, limit), nil
 	}
 
+	if labels.MatchesNothing(selector) {
+		return nil, nil
+	}
+
 	// Narrow appends terms for the label indexes. Clip keeps it from writing to
 	// the caller's slice.
 	const anyNamespace, anyOwner = "", ""

@@ -3,6 +3,7 @@ package wire
 import (
 	"bytes"
 	"math"
+	"reflect"
 	"strings"
 	"sync/atomic"
 
@@ -230,7 +231,7 @@ func (o *Object) Encoding() Encoding { return o.encoding }
 // String returns the key and the version, and no content, which may be secret.
 func (o *Object) String() string { return o.Key().String() + "@" + o.version.String() }
 
-// Equal reports whether two objects have the same bytes.
+// Equal reports whether two objects have the same content.
 func (o *Object) Equal(other *Object) (equal bool) {
 	if o == other {
 		return true
@@ -239,6 +240,11 @@ func (o *Object) Equal(other *Object) (equal bool) {
 	// Compare the cheap fields first, because the bytes may have to be expanded.
 	mayBeEqual := o.encoding == other.encoding && o.size == other.size && o.version == other.version
 	if !mayBeEqual {
+		return false
+	}
+
+	// A Flat object that stays decoded has only its metadata in the bytes.
+	if o.encoding == Flat && !reflect.DeepEqual(o.view, other.view) {
 		return false
 	}
 

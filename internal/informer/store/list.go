@@ -25,13 +25,11 @@ func (w *Writer) BeginList(consistent bool) {
 	w.round++
 	w.consistent = consistent
 
-	// The new count separates the writes so far, which this list must include, from
-	// later ones: see dropContradicted.
-	if consistent {
-		w.store.mu.Lock()
-		defer w.store.mu.Unlock()
-		w.store.overlay.lists++
-	}
+	// The new count separates the writes so far from those that the list cannot
+	// know of: see IsRemoved and dropContradicted.
+	w.store.mu.Lock()
+	defer w.store.mu.Unlock()
+	w.store.overlay.lists++
 }
 
 // NoteListed compares a listed object with the store, for a list that is
@@ -102,21 +100,15 @@ func (w *Writer) EndList(
 
 // IsRemoved reports whether the running list contains an object that this
 // process has deleted. In that case either the list is old, or the server was
-// restored from a backup. A deletion after the start of a consistent list does
-// not count, because the server may have taken the list just before it.
+// restored from a backup. A deletion after the start of the list does not count,
+// because the server may have taken the list just before it.
 func (w *Writer) IsRemoved(object *wire.Object) bool {
 	s := w.store
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 
 	t := s.overlay.tombstones[object.Key()]
-	switch {
-	case t == nil, !t.hides(object):
-		return false
-	case w.consistent:
-		return t.lists < s.overlay.lists
-	}
-	return true
+	return t != nil && t.hides(object) && t.lists < s.overlay.lists
 }
 
 // dropContradicted drops the assumptions and tombstones that a consistent list

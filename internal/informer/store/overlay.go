@@ -2,7 +2,6 @@ package store
 
 import (
 	"math"
-	"reflect"
 	"slices"
 	"sort"
 
@@ -32,10 +31,9 @@ type overlay struct {
 	// first list. If reached is still 0 then, the server's versions are not
 	// integers.
 	hasAdvanced bool
-	// lists counts the consistent lists that have begun. Each assumption and
-	// tombstone notes this count. If its count is lower than the current one, its
-	// write came before the newest consistent list, which must therefore include
-	// it.
+	// lists counts the lists that have begun. Each assumption and tombstone notes
+	// this count. If its count is lower than the current one, its write came before
+	// the newest list. If that list is consistent, it must include the write.
 	lists uint64
 
 	// forgotten is the highest version that limitHistory has dropped, or 0.
@@ -143,7 +141,7 @@ func (o *overlay) reuse(object *wire.Object) *wire.Object {
 		if !canBeStored {
 			continue
 		}
-		if a.object.Equal(object) && reflect.DeepEqual(a.object.View(), object.View()) {
+		if a.object.Equal(object) {
 			return a.object
 		}
 	}
@@ -273,6 +271,7 @@ func (s *Store) addAssumption(a *assumption, indexFailures []error) (isAdded boo
 	a.period = s.period
 	a.lists = s.overlay.lists
 	s.overlay.add(a)
+	s.markOverlaid(a.key)
 	s.overlay.limitHistory(a)
 	s.countIndexFailures(indexFailures)
 	return true

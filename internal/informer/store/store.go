@@ -52,7 +52,12 @@ type record struct {
 
 	// round is the value of Writer.round when the object was last stored or
 	// listed. It lets a list find the objects that it lacks: see list.go.
-	round uint64
+	round uint32
+
+	// mayBeOverlaid is set whenever the overlay hides or replaces object, and may
+	// stay set until the key is stored again. Tombstones are kept for long, so
+	// without it each list would have to look up all its keys in the overlay.
+	mayBeOverlaid bool
 
 	// buckets lists the index buckets that contain the record. They are added in
 	// the order of the indexes, and within an index in the order of their values.

@@ -68,6 +68,7 @@ func (w *Writer) AssumeRemoval(k watch.Key, uid string, version uint64) {
 	t.period = s.period
 	o.tombstones[t.key] = t
 	o.byAge = append(o.byAge, t)
+	s.markOverlaid(t.key)
 	s.pruneTombstones()
 }
 

@@ -43,15 +43,20 @@ func (s *Store) visibleObject(k watch.Key) *wire.Object {
 }
 
 // isOverlaid reports whether readers see something other than the record.
-func (s *Store) isOverlaid(r *record) bool {
-	// With an empty overlay, a list of all objects need not look at any of them.
-	if len(s.overlay.entries)+len(s.overlay.tombstones) == 0 {
-		return false
-	}
+func (s *Store) isOverlaid(r *record) bool { return r.mayBeOverlaid && s.isHidden(r.object) }
 
-	k := r.object.Key()
+// isHidden reports whether the overlay hides or replaces a recorded object.
+func (s *Store) isHidden(object *wire.Object) bool {
+	k := object.Key()
 	mayDiffer := s.overlay.entries[k] != nil || s.overlay.tombstones[k] != nil
-	return mayDiffer && s.visibleObject(k) != r.object
+	return mayDiffer && s.visibleObject(k) != object
+}
+
+// markOverlaid must be called when a key gets an assumption or a tombstone.
+func (s *Store) markOverlaid(k watch.Key) {
+	if r := s.records[k]; r != nil {
+		r.mayBeOverlaid = s.isHidden(r.object)
+	}
 }
 
 // showsInsteadOfRecord reports whether readers see the object of an assumption,

@@ -21,9 +21,9 @@ type Writer struct {
 	store     *Store
 	compactor wire.Compactor
 
-	// round counts the calls of BeginList. A record with a lower round has not
+	// round counts the calls of BeginList. A record with another round has not
 	// been seen since the last list began.
-	round uint64
+	round uint32
 	// consistent says whether that list is a consistent read.
 	consistent bool
 
@@ -79,6 +79,7 @@ func (w *Writer) storeLocked(p Plan) {
 	}
 
 	r.object = p.New
+	r.mayBeOverlaid = s.isHidden(p.New)
 	r.round = w.round
 	s.bytes += p.New.Size() - sizeOf(p.Old)
 
