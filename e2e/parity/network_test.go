@@ -28,7 +28,7 @@ const (
 
 // refusal selects the one request that gets a 429. The zero value selects none.
 type refusal struct {
-	class  string // see classOf
+	class  string // see flaky.ClassOf
 	number int    // within the class, from 1
 }
 
@@ -96,7 +96,7 @@ func (n *network) intercept(next http.RoundTripper, r *http.Request) (*http.Resp
 // isForElection reports whether a request belongs to leader election. Those are
 // not counted, because their number would hide all others.
 func isForElection(r *http.Request) bool {
-	class := classOf(r)
+	class := flaky.ClassOf(r)
 	return strings.HasSuffix(class, " leases") || class == "POST events"
 }
 
@@ -124,7 +124,7 @@ func (n *network) skew() time.Duration {
 func (n *network) isFirstDiscovery(r *http.Request) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.discovered || classOf(r) != discovery {
+	if n.discovered || flaky.ClassOf(r) != flaky.Discovery {
 		return false
 	}
 	n.discovered = true
@@ -160,7 +160,7 @@ func (n *network) send(next http.RoundTripper, r *http.Request) (*http.Response,
 }
 
 func (n *network) countRequest(r *http.Request) (refused bool) {
-	class := classOf(r)
+	class := flaky.ClassOf(r)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.traffic.classes[class]++
@@ -185,33 +185,6 @@ func (n *network) countBytes(size int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.traffic.bytes += size
-}
-
-const discovery = "GET discovery"
-
-// classOf returns the method and the resource of a request, such as "PATCH tasks/status" or "WATCH pods".
-func classOf(r *http.Request) string {
-	parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
-	prefix := 3 // apis/GROUP/VERSION
-	if parts[0] == "api" {
-		prefix = 2
-	}
-	if len(parts) <= prefix {
-		return discovery
-	}
-
-	parts = parts[prefix:]
-	if parts[0] == "namespaces" && len(parts) > 2 {
-		parts = parts[2:]
-	}
-
-	switch {
-	case r.URL.Query().Has("watch"):
-		return "WATCH " + parts[0]
-	case len(parts) > 2:
-		return r.Method + " " + parts[0] + "/" + parts[2]
-	}
-	return r.Method + " " + parts[0]
 }
 
 // withFixedWatchTimeout replaces the random timeout of a watch, so that the

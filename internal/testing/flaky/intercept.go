@@ -121,3 +121,32 @@ func (b observedBody) Read(p []byte) (int, error) {
 	b.onRead(size)
 	return size, err
 }
+
+// Discovery is the class of all requests for the discovery API.
+const Discovery = "GET discovery"
+
+// ClassOf returns the method and the resource of a request, such as
+// "PATCH tasks/status" or "WATCH pods".
+func ClassOf(r *http.Request) string {
+	parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
+	prefix := 3 // apis/GROUP/VERSION
+	if parts[0] == "api" {
+		prefix = 2
+	}
+	if len(parts) <= prefix {
+		return Discovery
+	}
+
+	parts = parts[prefix:]
+	if parts[0] == "namespaces" && len(parts) > 2 {
+		parts = parts[2:]
+	}
+
+	switch {
+	case r.URL.Query().Has("watch"):
+		return "WATCH " + parts[0]
+	case len(parts) > 2:
+		return r.Method + " " + parts[0] + "/" + parts[2]
+	}
+	return r.Method + " " + parts[0]
+}
