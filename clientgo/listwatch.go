@@ -39,7 +39,9 @@ func ListWatch[L runtime.Object](
 		lw.isDirect = isDirect(client)
 	}
 
-	if !lw.isDirect {
+	if lw.isDirect {
+		lw.resource = resourceOf(client)
+	} else {
 		logIndirect(client)
 	}
 	return lw
@@ -80,6 +82,26 @@ type clientListWatch struct {
 	// isDirect is set if item is known and the client returns the server's
 	// responses unchanged, so that the informer may read them itself.
 	isDirect bool
+
+	resource schema.GroupVersionResource // see resourceOf
+}
+
+// resourceOf returns the resource of a dynamic or metadata client, so that errors
+// can name it. These clients have no getter for it. For any other client, or if
+// client-go renames the field, the result is zero.
+func resourceOf(client any) (resource schema.GroupVersionResource) {
+	fields := reflect.Indirect(reflect.ValueOf(client))
+	if fields.Kind() != reflect.Struct {
+		return resource
+	}
+
+	field := fields.FieldByName("resource")
+	if field.IsValid() && field.Type() == reflect.TypeOf(resource) {
+		resource.Group = field.FieldByName("Group").String()
+		resource.Version = field.FieldByName("Version").String()
+		resource.Resource = field.FieldByName("Resource").String()
+	}
+	return resource
 }
 
 // IsWatchListSemanticsUnSupported turns streaming lists off for a client that may
@@ -100,7 +122,7 @@ func (lw clientListWatch) sourceForExample(example runtime.Object) cache.ListerW
 	}
 
 	if lw.isDirect {
-		return dropin.Direct{ListerWatcherWithContext: lw}
+		return dropin.Direct{ListerWatcherWithContext: lw, Resource: lw.resource}
 	}
 	return lw
 }
@@ -129,6 +151,12 @@ func tweakedRequests[L runtime.Object](
 	return &cache.ListWatch{
 		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
 			tweak(&o)
+
+			// client-go's first list has a version, but Hark's asks for the newest state.
+			// The server would refuse a match that the tweak has set for that version.
+			if o.ResourceVersion == "" {
+				o.ResourceVersionMatch = ""
+			}
 			return client.List(ctx, o)
 		},
 		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (apiwatch.Interface, error) {

@@ -13,7 +13,6 @@ import (
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/util/flowcontrol"
 
 	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/informer/reflector/restore"
@@ -76,9 +75,14 @@ func Connect(o Options) (*Client, error) {
 // The Client uses the configuration's transport, authentication, proxies, user
 // agent and rate limit. The default user agent is client-go's, which begins
 // with the program's name. The configuration's Timeout limits only the time
-// until a response begins: see Options.ResponseTimeout. As in client-go,
-// watches do not wait for the rate limit. New returns an error if cfg is nil,
-// or if its host, TLS settings or credentials are invalid.
+// until a response begins: see Options.ResponseTimeout.
+//
+// As in client-go, watches and streaming lists do not wait for the rate limit.
+// As in controller-runtime, QPS and Burst apply to the lists of each informer and
+// namespace separately. To limit all lists together, set RateLimiter.
+//
+// New returns an error if cfg is nil, or if its host, TLS settings or credentials
+// are invalid.
 func New(cfg *rest.Config, o Options) (*Client, error) {
 	if cfg == nil {
 		return nil, errors.New("kube: no configuration")
@@ -115,7 +119,7 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 		Config:          config,
 		HTTP:            client,
 		Base:            &url.URL{Scheme: base.Scheme, Host: base.Host, Path: prefix},
-		Limiter:         limiterOf(config),
+		Limiter:         connection.NewLimiter(config),
 		ResponseTimeout: timeout,
 		Discovery:       kinds,
 		Writes:          hub,
@@ -160,21 +164,6 @@ func newHTTPClient(config *rest.Config) (*http.Client, error) {
 		client.Transport = cancelableTransport{next: client.Transport}
 	}
 	return client, nil
-}
-
-// limiterOf returns the rate limiter that client-go would use.
-func limiterOf(config *rest.Config) flowcontrol.RateLimiter {
-	if config.RateLimiter != nil {
-		return config.RateLimiter
-	}
-
-	qps := cmp.Or(config.QPS, rest.DefaultQPS)
-	burst := cmp.Or(config.Burst, rest.DefaultBurst)
-	if qps < 0 {
-		// A negative QPS turns the limit off.
-		return flowcontrol.NewFakeAlwaysRateLimiter()
-	}
-	return flowcontrol.NewTokenBucketRateLimiter(qps, burst)
 }
 
 // withoutCrossHostRedirects returns a copy of client that does not follow a

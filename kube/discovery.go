@@ -46,6 +46,10 @@ type discoveryCache struct {
 func newDiscoveryCache(
 	config *rest.Config, client *http.Client, timeout, interval time.Duration,
 ) *discoveryCache {
+	// Discoveries have time limits, so they must not queue behind other requests.
+	config = rest.CopyConfig(config)
+	config.RateLimiter = nil
+
 	return &discoveryCache{
 		config:      config,
 		http:        client,

@@ -52,9 +52,6 @@ type readiness struct {
 	member     membership.Member
 
 	listFailure listFailure
-	// wasBlocked says that in the previous round, this controller's failing
-	// caches were what kept it from a Lease.
-	wasBlocked bool
 	// refreshed is non-nil while sources fail and a Lease is vacant. It is closed
 	// once these sources have been refreshed as far as possible.
 	refreshed <-chan struct{}
@@ -80,26 +77,11 @@ func (r *readiness) report() []*Source {
 	return failing
 }
 
-// tryToRecover tries to make the failing sources work again, if they keep this
-// controller from a Lease, or if a Lease is vacant.
+// tryToRecover refreshes the failing sources if a Lease is vacant. While another
+// process does the work they are left to their backoff, because a refresh after
+// an outage takes a list.
 func (r *readiness) tryToRecover(ctx context.Context, failing []*Source) {
-	var blocked, vacant bool
-	if len(failing) > 0 {
-		blocked, vacant = r.controller.leasesNeedingReadiness()
-	}
-
-	// The server answers requests for the Lease, so the watches may work again
-	// too. Cut their backoff short, but only once, or they would retry every
-	// second. If a Lease is vacant, the refresh below sends the requests instead.
-	isNewlyBlocked := blocked && !r.wasBlocked
-	if isNewlyBlocked && !vacant {
-		for _, s := range failing {
-			s.Informer.RetryNow()
-		}
-	}
-	r.wasBlocked = blocked
-
-	if !vacant {
+	if len(failing) == 0 || !r.controller.hasVacantLease() {
 		r.refreshed = nil
 	} else if r.refreshed == nil {
 		r.refreshed = r.controller.startRefresh(ctx, failing)
@@ -149,28 +131,20 @@ func (f *listFailure) stillApplies() bool {
 	return isRecent && len(f.source.Informer.Watches()) == 0
 }
 
-// leasesNeedingReadiness reports what follows from this controller being
-// unready. blocked means that there is a Lease from which only its failing
-// caches keep it. vacant means that there is a Lease for which no process does
-// this controller's work.
-func (c *Controller) leasesNeedingReadiness() (blocked, vacant bool) {
+// hasVacantLease reports whether there is a Lease for which no process does this
+// controller's work.
+func (c *Controller) hasVacantLease() bool {
 	leases := c.options.Replicas.Status().Leases
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	for shard, l := range leases {
-		// The process holds the Lease, but only its other controllers work.
-		if l.Working && c.terms[shard] == nil {
-			return true, true
-		}
-		if l.Reason == membership.ReasonNotSynced && !l.Working {
-			blocked = true
-		}
-		if l.Vacant {
-			vacant = true
+		onlyOtherControllersWork := l.Working && c.terms[shard] == nil
+		if l.Vacant || onlyOtherControllersWork {
+			return true
 		}
 	}
-	return blocked, vacant
+	return false
 }
 
 // failingSources returns the sources that keep this process from working, and
@@ -247,11 +221,17 @@ func failsFor(w informer.WatchStatus, tolerance time.Duration) bool {
 	return w.Reason.Type != watch.ErrorBadObject && time.Since(w.Failing) >= tolerance
 }
 
-// isMakingProgress reports whether a list is running, and has delivered objects
-// lately.
+// isMakingProgress reports whether a running list has delivered objects lately,
+// or a list has just ended. Lists that queue in the client's rate limiter show
+// their progress only by ending one after the other.
 func isMakingProgress(w informer.WatchStatus) bool {
-	lists := w.Phase == reflector.PhaseStreaming || w.Phase == reflector.PhaseListing
-	return lists && time.Since(w.LastEvent) < failingLimit
+	switch w.Phase {
+	case reflector.PhaseStreaming, reflector.PhaseListing:
+		return time.Since(w.LastEvent) < failingLimit
+	case reflector.PhaseWatching:
+		return w.Reason == nil && time.Since(w.Since) < failingLimit
+	}
+	return false
 }
 
 // holdsLease reports whether the controller has a Term whose Lease has not been

@@ -4,9 +4,15 @@ package dropin_test
 // that request fail.
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/util/flowcontrol"
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/contract"
@@ -42,6 +48,11 @@ func TestInformer_watchesWhileListsFail(t *testing.T) {
 		rig.Must(w, up())
 		time.Sleep(3 * time.Second)
 
+		// A long silence leads to a check.
+		lift := w.Server.Inject(harktest.Fault{EventDelay: time.Hour})
+		time.Sleep(3 * time.Minute)
+		lift()
+
 		for n := range 20 {
 			rig.Must(w, w.Server.Update(w.Context(), contract.Object(fmt.Sprint("a=", n+1))))
 			rig.Settle(time.Millisecond)
@@ -71,12 +82,8 @@ func TestInformer_noticesARestoreAlthoughListsFailAtFirst(t *testing.T) {
 		lift := w.Server.Inject(fault)
 		rig.Must(w, up())
 
-		// Other writes raise the server's version above the informer's.
-		for n := range 60 {
-			w.Put(fmt.Sprint("kube-system/busy=", n))
-			time.Sleep(time.Second)
-		}
-
+		// Only the silence of the watch leads to a check.
+		time.Sleep(3 * time.Minute)
 		lift()
 		rig.Settle(time.Minute)
 		contract.Expect(w, "[]", w.Cached())
@@ -100,6 +107,43 @@ func TestInformer_followsBySlowListsIfItMayNotWatch(t *testing.T) {
 			versions := len(events.Take())
 			w.Logf("lists of %s have shown %d versions", delay, versions)
 			contract.Expect(w, "true", versions >= want)
+		})
+	}
+}
+
+func TestInformer_sendsOnlyWatchesAfterAnOutage(t *testing.T) {
+	contract.OnBoth(t, contract.Servers, func(w *contract.World) {
+		w.Start()
+		time.Sleep(time.Minute)
+		w.Server.ForgetRequests()
+
+		up := w.Server.GoDown()
+		time.Sleep(30 * time.Second)
+		rig.Must(w, up())
+		time.Sleep(10 * time.Minute)
+
+		for _, r := range w.Server.Requests() {
+			contract.Expect(w, "watch false", r.Verb, r.Query.Has("sendInitialEvents"))
+		}
+	})
+}
+
+// Checks use only spare tokens, and this program leaves none.
+func TestInformer_followsByListsAlthoughTheRateLimiterIsCrowded(t *testing.T) {
+	for _, code := range []int{403, 405, 503} {
+		contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+			config := rest.CopyConfig(w.Config)
+			config.RateLimiter = flowcontrol.NewTokenBucketRateLimiter(1, 1)
+			go wait.UntilWithContext(w.Context(), func(ctx context.Context) { _ = config.RateLimiter.Wait(ctx) }, 0)
+			w.Client = kubernetes.NewForConfigOrDie(config)
+			w.Build("", nil)
+			w.Server.Inject(harktest.Fault{Verb: "watch", Code: code})
+			w.Start()
+			time.Sleep(10 * time.Second)
+
+			rig.Must(w, w.Server.Create(w.Context(), contract.Object("a=1")))
+			rig.Settle(4 * time.Minute)
+			contract.Expect(w, "[a=1]", w.Cached())
 		})
 	}
 }

@@ -57,7 +57,10 @@ type SharedIndexInformer struct {
 	hasLoggedHot  atomic.Bool // set by logIfMostAreHot
 
 	staleMu  sync.Mutex
-	wasStale bool // the state that logStale has seen last
+	wasStale bool // the state that logStale has logged last
+
+	// logLimits is never nil. The transport of LendBodies replaces it by its own.
+	logLimits atomic.Pointer[logLimits]
 
 	// selection is what the informer watches, and is never nil. A ListerWatcher
 	// does not reveal its namespace and selectors, so they are missing until a
@@ -108,6 +111,7 @@ func New(
 		nextResyncs:       map[*registration]time.Time{},
 	}
 
+	i.logLimits.Store(newLogLimits())
 	i.source = newSource(i, lw)
 	i.setSelection(writes.Collection{})
 	i.encoder = newEncoder(example)
@@ -233,7 +237,7 @@ func (i *SharedIndexInformer) HasSynced() bool { return chans.IsClosed(i.core.Sy
 
 // HasSyncedChecker implements cache.SharedInformer.
 func (i *SharedIndexInformer) HasSyncedChecker() cache.DoneChecker {
-	return doneChecker{name: fmt.Sprintf("SharedIndexInformer %T", i.example), done: i.core.Synced()}
+	return doneChecker{name: "SharedIndexInformer " + i.source.description(), done: i.core.Synced()}
 }
 
 // doneChecker implements cache.DoneChecker.
@@ -284,10 +288,10 @@ func (i *SharedIndexInformer) setSelection(c writes.Collection) {
 // Kind returns the kind of the Selection.
 func (i *SharedIndexInformer) Kind() kube.Kind { return i.Selection().Kind() }
 
-// Name returns the name of the Selection, or else that of the Go type.
+// Name returns the name of the Selection, or else client-go's description.
 func (i *SharedIndexInformer) Name() string {
 	if i.Kind().GVR.Empty() {
-		return fmt.Sprintf("%T", i.example)
+		return i.source.description()
 	}
 	return i.Selection().Name()
 }

@@ -41,7 +41,11 @@ func (s *script) run(w *contract.World, example runtime.Object) {
 		s.onCall = func(context.Context, string) {}
 	}
 	lw := &cache.ListWatch{ListWithContextFunc: s.list, WatchFuncWithContext: s.watch}
+	runInformer(w, lw, example)
+}
 
+// runInformer replaces the world's informer by one for lw, and starts it.
+func runInformer(w *contract.World, lw *cache.ListWatch, example runtime.Object) {
 	newInformer := cache.NewSharedIndexInformer
 	if w.IsHark {
 		newInformer = clientgo.NewSharedIndexInformer
@@ -279,5 +283,39 @@ func TestTransform_mayDelayTheFirstListWithoutAnotherRequest(t *testing.T) {
 				w.Errorf("another streaming list: %v", r.Query)
 			}
 		}
+	})
+}
+
+// At the version 0 a server ignores the limit, so with client-go the missing token
+// goes unnoticed.
+func TestListerWatcher_mayForgetTheContinueToken(t *testing.T) {
+	for _, ownLimit := range []int64{0, 1} {
+		contract.OnBoth(t, []contract.Backend{{IsOld: true}}, func(w *contract.World) {
+			w.Put("a=1", "b=1", "c=1")
+			client := w.Client.CoreV1().ConfigMaps("")
+			list := func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
+				// Pages of two objects stand for those of a large kind.
+				o.Limit = max(min(o.Limit, 2), ownLimit)
+				page, err := client.List(ctx, o)
+				page.Continue = ""
+				return page, err
+			}
+
+			runInformer(w, &cache.ListWatch{ListWithContextFunc: list, WatchFuncWithContext: client.Watch}, nil)
+			contract.Expect(w, "[a=1 b=1 c=1]", w.Cached())
+		})
+	}
+}
+
+func TestTweak_mayRelyOnAVersionInTheFirstList(t *testing.T) {
+	contract.OnBoth(t, []contract.Backend{{IsOld: true}}, func(w *contract.World) {
+		w.Put("a=1")
+		w.Build("", func(o *metav1.ListOptions) {
+			if !o.AllowWatchBookmarks {
+				o.ResourceVersionMatch = metav1.ResourceVersionMatchNotOlderThan
+			}
+		})
+		w.Start()
+		contract.Expect(w, "[a=1]", w.Cached())
 	})
 }

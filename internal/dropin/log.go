@@ -5,11 +5,21 @@ import (
 
 	"k8s.io/klog/v2"
 
+	"github.com/gocampus/hark/internal/informer/loglimit"
 	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/watch"
 )
 
 // client-go's interfaces cannot report that a cache is stale, or that it saves
 // little memory. The informer logs such conditions instead, when they begin.
+
+// logLimits limits the messages that all informers of a client would log at once.
+// They get it from their transport, which is the only thing that they share.
+type logLimits struct{ stale, stalled, retries *loglimit.Limit }
+
+func newLogLimits() *logLimits {
+	return &logLimits{stale: loglimit.New(), stalled: loglimit.New(), retries: loglimit.New()}
+}
 
 // logger returns the logger of Run's context, or the global one before Run.
 func (i *SharedIndexInformer) logger() klog.Logger {
@@ -28,9 +38,10 @@ func (i *SharedIndexInformer) logStatus(status reflector.Status) {
 			"objects", i.core.Store().Len(), "readYourWrites", i.ownWrites.describe())
 	}
 
-	if status.Reason == reflector.ErrListStalled {
+	if status.Reason == reflector.ErrListStalled && i.logLimits.Load().stalled.Admit() {
 		i.logger().Error(status.Reason, "The cache is waiting for a list",
-			"hint", "check the API server, and whether a transform or index function is blocked")
+			"hint", "check the API server, the client's rate limit, "+
+				"and whether a transform or index function is blocked")
 	}
 	i.logStale()
 }
@@ -69,9 +80,21 @@ func (i *SharedIndexInformer) logStale() {
 	i.staleMu.Lock()
 	status := i.Status().Reflector
 	hasChanged := status.Stale != i.wasStale
-	i.wasStale = status.Stale
+
+	// A missing kind is reported only once, so it could not ask the limit again.
+	isMissing := status.Reason != nil && status.Reason.Type == watch.ErrorNotFound
+	isLimited := hasChanged && status.Stale && !isMissing
+	limit := i.logLimits.Load().stale
+	isLeftOut := isLimited && !limit.Admit()
+	if !isLeftOut {
+		i.wasStale = status.Stale
+	}
 	i.staleMu.Unlock()
 
+	if isLeftOut {
+		limit.Explain(i.logger().Info)
+		return
+	}
 	if !hasChanged {
 		return
 	}

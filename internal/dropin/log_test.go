@@ -9,12 +9,18 @@ import (
 
 	"github.com/go-logr/logr/funcr"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/features"
+	featuretesting "k8s.io/client-go/features/testing"
 	clienttesting "k8s.io/client-go/testing"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 
 	"github.com/gocampus/hark/clientgo"
+	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
@@ -26,17 +32,65 @@ func TestInformer_logsThatItIsHarksAndWhetherItShowsWrites(t *testing.T) {
 		`"no: it needs`:   contract.Fakes[0],
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := contract.NewWorld(t, b, contract.Hark)
-			var lines contract.Record
-			log := funcr.New(func(_, line string) { lines.Add("%s", line) }, funcr.Options{Verbosity: 2})
-			go w.Informer.RunWithContext(klog.NewContext(w.Context(), log))
-			rig.Settle(time.Hour)
-
-			text := fmt.Sprint(lines.Take())
-			contract.Expect(w, "1 1",
-				strings.Count(text, "populated by Hark's informer"),
-				strings.Count(text, `"readYourWrites"=`+want))
+			startAndExpectLog(contract.NewWorld(t, b, contract.Hark), want)
 		})
+	}
+}
+
+// startAndExpectLog checks how the value of readYourWrites begins.
+func startAndExpectLog(w *contract.World, want string) {
+	var lines contract.Record
+	log := funcr.New(func(_, line string) { lines.Add("%s", line) }, funcr.Options{Verbosity: 2})
+	go w.Informer.RunWithContext(klog.NewContext(w.Context(), log))
+	rig.Settle(time.Hour)
+
+	text := fmt.Sprint(lines.Take())
+	contract.Expect(w, "1 1",
+		strings.Count(text, "populated by Hark's informer"),
+		strings.Count(text, `"readYourWrites"=`+want))
+}
+
+func TestInformer_leavesWritesToTheWatchIfItCannotEvaluateItsRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := contract.NewWorld(t, contract.Wrapped[0], contract.Hark)
+		w.Build("", func(o *metav1.ListOptions) {
+			o.ShardSelector = "shardRange(object.metadata.uid, '0x0000000000000000', '0x8000000000000000')"
+		})
+		startAndExpectLog(w, `"no: only the server can evaluate the parameter shardSelector`)
+
+		w.Server.Inject(harktest.Fault{EventDelay: time.Minute})
+		w.Put("a=1")
+		contract.Expect(w, "[]", w.Cached())
+	})
+}
+
+func TestInformer_logsThatResponsesInCBORWaitForTheWatch(t *testing.T) {
+	if features.FeatureGates().Enabled(features.ClientsAllowCBOR) {
+		t.Fatal("client-go now allows CBOR by default, so package writes must learn to read it")
+	}
+
+	featuretesting.SetFeatureDuringTest(t, features.ClientsAllowCBOR, true)
+	synctest.Test(t, func(t *testing.T) {
+		startAndExpectLog(contract.NewWorld(t, contract.Wrapped[0], contract.Hark), `"not for responses in CBOR`)
+	})
+}
+
+func TestInformer_namesTheResourceInEachError(t *testing.T) {
+	for _, clientType := range contract.ClientTypes {
+		for _, verb := range []string{"", "watch"} {
+			synctest.Test(t, func(t *testing.T) {
+				w := contract.NewWorld(t, contract.Backend{ClientType: clientType, IsUnwrapped: true}, contract.Hark)
+				var errs contract.Record
+				rig.Must(w, w.Informer.SetWatchErrorHandler(func(_ *cache.Reflector, err error) {
+					isNamed := strings.Contains(strings.ToLower(err.Error()), "configmap")
+					errs.Add("%t %t", isNamed, apierrors.IsNotFound(err))
+				}))
+
+				w.Server.Inject(harktest.Fault{Verb: verb, Code: 404, Message: "not here"})
+				w.Start()
+				contract.Expect(w, "[true true]", errs.Take())
+			})
+		}
 	}
 }
 

@@ -85,7 +85,7 @@ func (s *source) openList(ctx context.Context, o metav1.ListOptions) (items, err
 		// has failed.
 		s.hasFailedToReadList = false
 	default:
-		requestCtx, lent = borrowBody(s.informer.ownWrites.withHubSearch(ctx))
+		requestCtx, lent = s.informer.borrowBody(s.informer.ownWrites.withHubSearch(ctx))
 	}
 
 	// If the body is lent, the ListerWatcher returns only when the request has
@@ -117,8 +117,8 @@ func (s *source) openWatch(ctx context.Context, o metav1.ListOptions) (events, e
 	requestCtx := s.runCtx
 	var lent <-chan *lentBody // stays nil unless the informer asks for the body
 	if s.isDirect {
-		requestCtx = s.informer.ownWrites.withHubSearch(abortOnHiddenError(ctx))
-		requestCtx, lent = borrowBody(requestCtx)
+		requestCtx = s.informer.ownWrites.withHubSearch(abortOnHiddenError(ctx, s.retriesEnd()))
+		requestCtx, lent = s.informer.borrowBody(requestCtx)
 	}
 	w, err := callListerWatcher(requestCtx, s.lw.WatchWithContext, o)
 

@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
@@ -43,6 +44,10 @@ type Direct struct {
 	// informer of PartialObjectMetadata sets this kind on the objects of events
 	// and writes, as controller-runtime does.
 	Kind kube.Kind
+
+	// Resource names the informer in errors and logs if Kind is zero. It may be
+	// zero too.
+	Resource schema.GroupVersionResource
 }
 
 // List implements cache.Lister.
@@ -75,6 +80,10 @@ type source struct {
 	// read. So openList leaves the next list to client-go, and clears the flag.
 	hasFailedToReadList bool
 
+	// hasReportedWatchError and wasCutOff describe the watches that have failed since
+	// one was last answered. wasCutOff says that one did not reach the server.
+	hasReportedWatchError, wasCutOff bool
+
 	// dummyReflector never runs. It exists because a watch error handler takes a
 	// Reflector as an argument, and may ask it for its name and type.
 	dummyReflector *cache.Reflector
@@ -95,7 +104,15 @@ func newSource(i *SharedIndexInformer, lw cache.ListerWatcher) *source {
 	}
 	s.canStream = features.FeatureGates().Enabled(features.WatchListClient) &&
 		!watchlist.DoesClientNotSupportWatchListSemantics(lw)
+
+	// These Go types serve all resources, so their names would say nothing.
 	options := cache.ReflectorOptions{Name: "hark"}
+	switch i.example.(type) {
+	case *unstructured.Unstructured, *metav1.PartialObjectMetadata:
+		if resource := cmp.Or(direct.Kind.GVR, direct.Resource); !resource.Empty() {
+			options.TypeDescription = resource.String()
+		}
+	}
 	s.dummyReflector = cache.NewReflectorWithOptions(lw, i.example, nil, options)
 
 	if s.kind.GVK.Empty() {
@@ -151,14 +168,19 @@ const minWatchTimeout = 5 * time.Minute
 // reflectorOptions returns the options that make Hark's reflector use the
 // ListerWatcher as client-go's would.
 func (s *source) reflectorOptions() reflector.Options {
+	// The pages are large because each one delays the start, and because client-go
+	// gets most kinds in a single response. A handwritten ListerWatcher gets the
+	// options for which it was written.
+	pageSize := int64(20_000)
+	if !s.isDirect {
+		pageSize = 500
+	}
+
 	return reflector.Options{
 		LikeClientGo: true,
 		CustomSource: !s.isDirect,
 		NoStreaming:  !s.canStream,
-
-		// The pages are large because each one delays the start, and because
-		// client-go gets most kinds in a single response.
-		PageSize: 20_000,
+		PageSize:     pageSize,
 	}
 }
 
@@ -197,15 +219,17 @@ func (s *source) failList(ctx context.Context, o protocol.ListOptions, err error
 	isRefused := failure.Type == watch.ErrorExpired || failure.Type == watch.ErrorTooLargeVersion
 	isRetried := (hasVersion && isRefused) || s.hasFailedToReadList
 	if !isRetried {
-		s.reportError(ctx, fmt.Errorf("failed to list %s: %w", s.dummyReflector.TypeDescription(), err))
+		s.reportError(ctx, fmt.Errorf("failed to list %s: %w", s.description(), err))
 	}
 	return failure
 }
 
 // listVersion returns a list that has a resourceVersion but no objects.
 // client-go makes no such request, so its objects are not passed to the
-// transform, and its errors are not passed to the watch error handler.
+// transform, and its errors are not passed to the watch error handler. It fails
+// unless the program's rate limiter has a token to spare.
 func (s *source) listVersion(ctx context.Context, o metav1.ListOptions) (protocol.ListStream, error) {
+	ctx = sendBy{Context: ctx, deadline: time.Now().Add(maxTokenWait)}
 	list, err := callListerWatcher(ctx, s.lw.ListWithContext, o)
 	if err != nil {
 		return nil, s.failure("list", err)
@@ -219,6 +243,23 @@ func (s *source) listVersion(ctx context.Context, o metav1.ListOptions) (protoco
 	// A stream without items never uses its source or its fail function.
 	return &listStream{items: &decodedItems{version: metadata.GetResourceVersion()}}, nil
 }
+
+// maxTokenWait is how long listVersion may wait for the rate limiter.
+const maxTokenWait = 100 * time.Millisecond
+
+// sendBy is a context with a deadline for sending a request, but not for its
+// response. client-go's rate limiter refuses a request that would miss its
+// deadline at once, and keeps the token. So hundreds of such requests never form
+// a queue ahead of the program's own.
+//
+// Unlike context.WithDeadline, it does not end at the deadline. That would cancel
+// a request that has taken its token, and no slow server could ever answer.
+type sendBy struct {
+	context.Context
+	deadline time.Time
+}
+
+func (c sendBy) Deadline() (time.Time, bool) { return c.deadline, true }
 
 var errListerWatcherPanicked = errors.New("the ListerWatcher has panicked")
 
@@ -248,20 +289,70 @@ func (s *source) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.S
 
 	events, err := s.openWatch(ctx, options)
 	if err != nil {
-		// client-go retries these errors, and falls back from a streaming list,
-		// without calling the error handler.
-		isRetried := neterr.IsRefused(err) || apierrors.IsTooManyRequests(err) ||
-			errors.Is(err, errNoAnswer)
-		if !o.SendInitialEvents && !isRetried {
-			s.reportError(ctx, err)
-		}
-		return nil, s.failure("watch", err)
+		return nil, s.failWatch(ctx, o, err)
 	}
+	s.hasReportedWatchError = false
+	s.wasCutOff = false
 
 	// With streaming lists, List may never be called, so check here as well.
 	s.informer.ownWrites.logIfHubIsMissing()
 	return &watchStream{source: s, events: events, isListing: o.SendInitialEvents}, nil
 }
+
+// failWatch is like failList for a watch that could not be opened.
+func (s *source) failWatch(ctx context.Context, o protocol.WatchOptions, err error) error {
+	failure := s.failure("watch", err)
+	s.wasCutOff = s.wasCutOff || failure.Code == 0
+
+	// client-go retries these errors, and falls back from a streaming list, without
+	// calling the error handler.
+	isRetried := neterr.IsRefused(err) || apierrors.IsTooManyRequests(err) ||
+		errors.Is(err, errNoAnswer)
+	if o.SendInitialEvents || isRetried {
+		return failure
+	}
+
+	// client-go's further tries are lists, so its rate limit also limits its log.
+	onlyRepeatsLog := s.hasReportedWatchError && s.informer.onWatchError == nil
+	if !onlyRepeatsLog || s.informer.logLimits.Load().retries.Admit() {
+		s.reportError(ctx, s.nameWatchError(err))
+	}
+	s.hasReportedWatchError = true
+	return failure
+}
+
+// retriesEnd returns the time until which client-go's REST client may repeat a
+// watch that the server answers with Retry-After. Each repetition takes a token of
+// the rate limiter, whereas a retry by the reflector takes none.
+func (s *source) retriesEnd() time.Time {
+	// All informers return from an outage together, and a server that is starting
+	// turns them all away.
+	if s.wasCutOff {
+		return time.Now()
+	}
+
+	// The reflector must not time out a request that has a token reserved.
+	return time.Now().Add(time.Minute)
+}
+
+// nameWatchError adds the resource to the server's refusal of a watch. client-go
+// does not, but its next error is that of a list, which has the name. The type of
+// the error stays, because handlers may assert it. Errors of the network need no
+// change, because they contain the URL.
+func (s *source) nameWatchError(err error) error {
+	refusal, ok := err.(*apierrors.StatusError)
+	if !ok || !s.isDirect {
+		return err
+	}
+
+	named := *refusal
+	named.ErrStatus.Message = fmt.Sprintf("failed to watch %s: %v", s.description(), err)
+	return &named
+}
+
+// description returns the Go type of the objects, or their resource or kind if
+// the type does not tell.
+func (s *source) description() string { return s.dummyReflector.TypeDescription() }
 
 // reportError passes an error to the user's watch error handler, or else to
 // client-go's default one. Some handlers end the process, so callers must pass

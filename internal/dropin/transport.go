@@ -6,7 +6,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strconv"
+	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/rest"
 
@@ -25,7 +29,9 @@ import (
 func WrapConfig(config *rest.Config) (*rest.Config, *writes.Hub) {
 	wrapped := rest.CopyConfig(config)
 	hub := writes.Install(wrapped)
-	wrapped.Wrap(LendBodies)
+
+	limits := newLogLimits()
+	wrapped.Wrap(func(next http.RoundTripper) http.RoundTripper { return lender{next, limits} })
 	return wrapped, hub
 }
 
@@ -37,13 +43,22 @@ func WrapConfig(config *rest.Config) (*rest.Config, *writes.Hub) {
 // The informer puts a channel into the context of a request (borrowBody), and
 // calls the ListerWatcher as usual. The transport sends the body of the
 // response on that channel, and gives client-go an emptyBody instead.
-func LendBodies(next http.RoundTripper) http.RoundTripper { return lender{next} }
+func LendBodies(next http.RoundTripper) http.RoundTripper { return lender{next, newLogLimits()} }
 
 // lender is the transport of LendBodies.
-type lender struct{ next http.RoundTripper }
+type lender struct {
+	next   http.RoundTripper
+	limits *logLimits
+}
 
 // borrowerKey is the context key of borrowBody.
 type borrowerKey struct{}
+
+// borrower is the value for borrowerKey.
+type borrower struct {
+	informer *SharedIndexInformer
+	body     chan *lentBody
+}
 
 // borrowBody returns the context for a request, and a channel on which a lender
 // sends the body of the response. Nothing is sent if the client's transport has
@@ -51,28 +66,34 @@ type borrowerKey struct{}
 //
 // The caller must end ctx when it is done with the request, because client-go
 // blocks in emptyBody.Read until then.
-func borrowBody(ctx context.Context) (context.Context, <-chan *lentBody) {
-	borrower := make(chan *lentBody, 1)
-	return context.WithValue(ctx, borrowerKey{}, borrower), borrower
+func (i *SharedIndexInformer) borrowBody(ctx context.Context) (context.Context, <-chan *lentBody) {
+	b := borrower{informer: i, body: make(chan *lentBody, 1)}
+	return context.WithValue(ctx, borrowerKey{}, b), b.body
 }
 
 // abortKey is the context key of abortOnHiddenError.
 type abortKey struct{}
 
+// abortableWatch is the value for abortKey.
+type abortableWatch struct {
+	abort      context.CancelCauseFunc
+	retriesEnd time.Time
+}
+
 // abortOnHiddenError returns the context for a watch. A lender cancels it as
 // soon as the request times out or its connection is reset, with a cause that
 // wraps errNoAnswer. client-go would retry such a request silently for minutes,
 // and would then drop the error. Hark's reflector retries too, but shows the
-// error in its status.
-func abortOnHiddenError(ctx context.Context) context.Context {
+// error in its status. From retriesEnd on, a Retry-After has the same effect.
+func abortOnHiddenError(ctx context.Context, retriesEnd time.Time) context.Context {
 	ctx, abort := context.WithCancelCause(ctx)
-	return context.WithValue(ctx, abortKey{}, abort)
+	return context.WithValue(ctx, abortKey{}, abortableWatch{abort, retriesEnd})
 }
 
 // abortIfHidden cancels a context of abortOnHiddenError if err is one that
 // client-go would hide. It leaves any other context alone.
 func abortIfHidden(ctx context.Context, err error) {
-	abort, isWatch := ctx.Value(abortKey{}).(context.CancelCauseFunc)
+	w, isWatch := ctx.Value(abortKey{}).(abortableWatch)
 	if !isWatch {
 		return
 	}
@@ -80,7 +101,23 @@ func abortIfHidden(ctx context.Context, err error) {
 	// These are client-go's own conditions, and so not those of package neterr. An
 	// error that they miss, such as a reset on Windows, is not hidden.
 	if utilnet.IsProbableEOF(err) || utilnet.IsTimeout(err) {
-		abort(fmt.Errorf("%w: %w", errNoAnswer, err))
+		w.abort(fmt.Errorf("%w: %w", errNoAnswer, err))
+	}
+}
+
+// abortIfPostponed is like abortIfHidden for a response with a Retry-After.
+func abortIfPostponed(ctx context.Context, response *http.Response) {
+	w, isWatch := ctx.Value(abortKey{}).(abortableWatch)
+	if !isWatch || time.Now().Before(w.retriesEnd) {
+		return
+	}
+
+	code := response.StatusCode
+	isRetriable := code == http.StatusTooManyRequests || code >= http.StatusInternalServerError
+	if seconds, err := strconv.Atoi(response.Header.Get("Retry-After")); err == nil && isRetriable {
+		refusal := apierrors.NewGenericServerResponse(
+			code, http.MethodGet, schema.GroupResource{}, "", response.Status, seconds, false)
+		w.abort(fmt.Errorf("%w: %w", errNoAnswer, refusal))
 	}
 }
 
@@ -93,10 +130,11 @@ func (l lender) WrappedRoundTripper() http.RoundTripper { return l.next }
 // RoundTrip implements http.RoundTripper.
 func (l lender) RoundTrip(request *http.Request) (*http.Response, error) {
 	ctx := request.Context()
-	borrower, isWanted := ctx.Value(borrowerKey{}).(chan *lentBody)
+	b, isWanted := ctx.Value(borrowerKey{}).(borrower)
 	if !isWanted {
 		return l.next.RoundTrip(request)
 	}
+	b.informer.logLimits.Store(l.limits)
 
 	// A second lender further down must leave the body alone.
 	withoutBorrower := context.WithValue(ctx, borrowerKey{}, nil)
@@ -108,6 +146,7 @@ func (l lender) RoundTrip(request *http.Request) (*http.Response, error) {
 
 	// client-go turns any other status into an error, for which it needs the body.
 	if response.StatusCode != http.StatusOK {
+		abortIfPostponed(ctx, response)
 		return response, nil
 	}
 
@@ -118,7 +157,7 @@ func (l lender) RoundTrip(request *http.Request) (*http.Response, error) {
 	}
 
 	select {
-	case borrower <- &lentBody{ReadCloser: response.Body, encoding: encoding}:
+	case b.body <- &lentBody{ReadCloser: response.Body, encoding: encoding}:
 		response.Body = emptyBody{ended: ctx.Done()}
 	default:
 		// The channel still holds an earlier body, so client-go keeps this one.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+	"k8s.io/client-go/features"
 
 	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/encoding/wire"
@@ -48,6 +49,7 @@ type ownWrites struct {
 	mu          sync.Mutex
 	hub         *writes.Hub    // the first that a request of the informer has passed, or nil
 	unsubscribe func()         // set with hub
+	stopReason  string         // for the log; set when stopped is closed
 	queue       []*queuedWrite // the oldest first; a write stays until it is done
 }
 
@@ -87,6 +89,16 @@ func (o *ownWrites) withHubSearch(ctx context.Context) context.Context {
 func (o *ownWrites) onHubFound(hub *writes.Hub, c writes.Collection) {
 	o.informer.setSelection(c)
 
+	// A write that the watch never delivers would end as the deletion of an object
+	// that exists.
+	if c.Opaque != "" {
+		reason := "only the server can evaluate the parameter " + c.Opaque
+		if wasRunning := o.stop(reason); wasRunning {
+			o.informer.logger().Info(
+				"Reads show the writes of this process only when the watch brings them", "reason", reason)
+		}
+	}
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.hub == nil && !chans.IsClosed(o.stopped) {
@@ -122,10 +134,14 @@ func (o *ownWrites) describe() string {
 	switch {
 	case !o.informer.source.isDirect:
 		return "no: it needs clientgo.Use or clientgo.ListWatch with a real client"
+	case chans.IsClosed(o.stopped):
+		return "no: " + o.stopReason
 	case o.hub == nil:
 		return "no: its client is not made from clientgo.WrapConfig"
-	case chans.IsClosed(o.stopped):
-		return "no: it has ended"
+	case features.FeatureGates().Enabled(features.ClientsAllowCBOR):
+		return "not for responses in CBOR, which the feature gate ClientsAllowCBOR allows"
+	case o.informer.Selection().SelectsByFields():
+		return "only for responses that contain the fields of the field selector"
 	}
 	return "yes, for clients from the same wrapped config"
 }
@@ -184,7 +200,7 @@ func (o *ownWrites) logFull(hint string) {
 
 // run shows the queued writes until ctx ends.
 func (o *ownWrites) run(ctx context.Context) {
-	defer o.stop()
+	defer o.stop("the informer has stopped")
 	for ctx.Err() == nil {
 		if w := o.next(); w != nil {
 			o.show(w.Write)
@@ -200,7 +216,7 @@ func (o *ownWrites) run(ctx context.Context) {
 }
 
 // stop leaves all further writes to the watch, and releases the waiting readers.
-func (o *ownWrites) stop() (wasRunning bool) {
+func (o *ownWrites) stop(reason string) (wasRunning bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
@@ -209,6 +225,7 @@ func (o *ownWrites) stop() (wasRunning bool) {
 	}
 
 	close(o.stopped)
+	o.stopReason = reason
 	o.queue = nil
 	if o.hub != nil {
 		o.unsubscribe()
@@ -371,7 +388,7 @@ func (o *ownWrites) awaitWrite(ctx context.Context, w *queuedWrite) error {
 
 // giveUp turns read-your-writes off because of a blocked callback, and logs it.
 func (o *ownWrites) giveUp() {
-	if wasRunning := o.stop(); wasRunning {
+	if wasRunning := o.stop("a transform or index function was blocked"); wasRunning {
 		o.informer.logger().Error(nil,
 			"A transform or index function is blocked, so read-your-writes has ended for this informer: "+
 				"from now on, reads show a write only when the watch delivers it",

@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/loglimit"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
@@ -28,6 +29,9 @@ import (
 type Factory struct {
 	client *kube.Client
 	log    *slog.Logger
+
+	// These limit the warnings about watches.
+	failures, staleCaches *loglimit.Limit
 
 	// mu guards both maps, and the fields users and stop of their values.
 	mu        sync.Mutex
@@ -45,10 +49,12 @@ type identity struct {
 // New returns a factory. It logs the failures of watches and handlers.
 func New(client *kube.Client, log *slog.Logger) *Factory {
 	return &Factory{
-		client:    client,
-		log:       log,
-		informers: map[identity]*Shared{},
-		scopes:    map[Rule]*sharedScope{},
+		client:      client,
+		log:         log,
+		failures:    loglimit.New(),
+		staleCaches: loglimit.New(),
+		informers:   map[identity]*Shared{},
+		scopes:      map[Rule]*sharedScope{},
 	}
 }
 
@@ -120,7 +126,7 @@ var kindBackoff = workqueue.Backoff{Base: 800 * time.Millisecond, Max: 30 * time
 func (f *Factory) WaitKind(
 	ctx context.Context, gvk schema.GroupVersionKind, onFailure func(error),
 ) (kube.Kind, error) {
-	log := failureLog{log: f.log, watch: gvk.GroupKind().String()}
+	log := failureLog{factory: f, watch: gvk.GroupKind().String()}
 	find := f.client.KindFor
 
 	var reason error

@@ -3,10 +3,10 @@ package factory
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"time"
 
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/loglimit"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -46,7 +46,7 @@ func (s *Shared) logProblems(ctx context.Context) {
 // recovers and fails again starts with a new one.
 func (s *Shared) logWatches(before map[string]*failureLog) map[string]*failureLog {
 	logs := map[string]*failureLog{}
-	for _, w := range s.Informer.Watches() {
+	for at, w := range s.Informer.Watches() {
 		log := before[w.Namespace]
 		if w.Reason == nil {
 			if log != nil {
@@ -56,12 +56,15 @@ func (s *Shared) logWatches(before map[string]*failureLog) map[string]*failureLo
 		}
 
 		if log == nil {
-			log = &failureLog{log: s.factory.log, watch: s.Source.NameIn(w.Namespace)}
+			log = &failureLog{factory: s.factory, watch: s.Source.NameIn(w.Namespace), hasSynced: w.Synced}
 		}
 		logs[w.Namespace] = log
 
 		if s.id.options.Optional && w.Reason.Type == watch.ErrorNotFound {
-			log.reportMissing()
+			// A kind is missing in all namespaces alike, so the first speaks for them.
+			if at == 0 {
+				log.reportMissing()
+			}
 		} else if !isExpectedFailure(w.Status) {
 			log.reportFailure(w.Reason)
 		}
@@ -93,18 +96,29 @@ func isExpectedFailure(s reflector.Status) bool {
 
 // failureLog logs each new reason why a watch fails, and its recovery.
 type failureLog struct {
-	log    *slog.Logger
-	watch  string // the name of the watch
-	reason string // the reason that was logged last; "" if none, or after a recovery
+	factory *Factory
+	watch   string // the name of the watch
+	reason  string // the reason that was logged last; "" if none, or after a recovery
 
+	// hasSynced says that the watch was synced when it began to fail.
+	hasSynced bool
 	// hasLoggedStale is set once the log has said that the cache is stale.
 	hasLoggedStale bool
+}
+
+// admit counts a warning against a limit, and returns true if it may be logged.
+func (l *failureLog) admit(limit *loglimit.Limit) bool {
+	isAdmitted := limit.Admit()
+	if !isAdmitted {
+		limit.Explain(l.factory.log.Warn)
+	}
+	return isAdmitted
 }
 
 // reportStale logs once that a watch has failed for so long that its cache is
 // out of date. allowsStale is the informer's option AllowStale.
 func (l *failureLog) reportStale(reason error, allowsStale bool) {
-	if l.hasLoggedStale {
+	if l.hasLoggedStale || !l.admit(l.factory.staleCaches) {
 		return
 	}
 	l.hasLoggedStale = true
@@ -114,7 +128,7 @@ func (l *failureLog) reportStale(reason error, allowsStale bool) {
 	if allowsStale {
 		message = "cache is stale; its readers get old objects, because AllowStale is set"
 	}
-	l.log.Warn(message, "watch", l.watch, "reason", l.reason,
+	l.factory.log.Warn(message, "watch", l.watch, "reason", l.reason,
 		"hint", "fix the reason; no restart is needed")
 }
 
@@ -123,13 +137,21 @@ func (l *failureLog) reportFailure(err error) {
 	if err.Error() == l.reason {
 		return
 	}
+
+	// Whoever deploys a program wants to see all missing permissions and CRDs at
+	// once.
+	hint := hintFor(err)
+	isSetupMistake := hint != "" && !l.hasSynced
+	if !isSetupMistake && !l.admit(l.factory.failures) {
+		return
+	}
 	l.reason = err.Error()
 
 	attributes := []any{"watch", l.watch, "reason", l.reason}
-	if hint := hintFor(err); hint != "" {
+	if hint != "" {
 		attributes = append(attributes, "hint", hint)
 	}
-	l.log.Warn("watch failed, retrying", attributes...)
+	l.factory.log.Warn("watch failed, retrying", attributes...)
 }
 
 // hintFor says what to do about the failure of a watch. It returns "" if
@@ -155,7 +177,7 @@ func hintFor(err error) string {
 func (l *failureLog) reportMissing() {
 	if l.reason != informer.ErrKindMissing.Error() {
 		l.reason = informer.ErrKindMissing.Error()
-		l.log.Info("optional kind is missing, going on without it", "watch", l.watch)
+		l.factory.log.Info("optional kind is missing, going on without it", "watch", l.watch)
 	}
 }
 
@@ -163,7 +185,7 @@ func (l *failureLog) reportMissing() {
 func (l *failureLog) reportRecovery() {
 	if l.reason != "" {
 		l.reason = ""
-		l.log.Info("watch recovered", "watch", l.watch)
+		l.factory.log.Info("watch recovered", "watch", l.watch)
 	}
 }
 

@@ -46,7 +46,7 @@ type Shared struct {
 
 // newShared returns an informer without users. The caller holds Factory.mu.
 func newShared(f *Factory, id identity) *Shared {
-	source := listwatch.New(f.client, id.kind, id.options).Within(id.rule.Names.List())
+	source := listwatch.New(f.client, id.kind, id.options).WithOwnLimiter().Within(id.rule.Names.List())
 	s := &Shared{
 		Source:         source,
 		factory:        f,

@@ -34,18 +34,6 @@ func (i *Informer) CatchUp(ctx context.Context) error {
 	return i.catchUpSince(ctx, i.parts.nextLists())
 }
 
-// RetryNow cuts short the backoff of each failing watch. It does not wait for
-// the retries.
-func (i *Informer) RetryNow() {
-	for _, w := range i.parts.allWatchers() {
-		if w.reflector.Status().Reason != nil {
-			// Reflector.CatchUp is called only because it ends the pause before the
-			// next request. It fails only when the watch stops.
-			i.spawn(func(ctx context.Context) { _ = w.reflector.CatchUp(ctx) })
-		}
-	}
-}
-
 // HasCaughtUp reports whether the watch of all namespaces has finished each
 // catch-up that CatchUp has left running, and each relist that its readers wait
 // for. It ignores the watches of single namespaces, and is true if there are

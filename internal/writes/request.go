@@ -2,10 +2,14 @@ package writes
 
 import (
 	"context"
+	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/klog/v2"
 
@@ -150,6 +154,34 @@ func hasNamespace(group string, segments []string) bool {
 type Collection struct {
 	Resource                                schema.GroupVersionResource
 	Namespace, LabelSelector, FieldSelector string
+
+	// Opaque names a parameter of the request that only the server can evaluate,
+	// such as shardSelector. It is "" if the other fields say exactly which objects
+	// belong to the collection.
+	Opaque string
+}
+
+// opaqueParameter returns Collection.Opaque for a query. Any unknown parameter
+// counts, because newer and aggregated servers have further ways to select.
+func opaqueParameter(query url.Values) string {
+	for _, name := range slices.Sorted(maps.Keys(query)) {
+		var err error
+		switch name {
+		case "labelSelector":
+			_, err = labels.Parse(query.Get(name))
+		case "fieldSelector":
+			_, err = fields.ParseSelector(query.Get(name))
+		case "watch", "allowWatchBookmarks", "sendInitialEvents", "limit", "continue",
+			"resourceVersion", "resourceVersionMatch", "timeout", "timeoutSeconds", "pretty":
+		default:
+			return name
+		}
+
+		if err != nil {
+			return name
+		}
+	}
+	return ""
 }
 
 // findHubKey is the context key of the function of FindHub.
@@ -179,6 +211,7 @@ func (h *Hub) reportToFindHub(sent *http.Request) {
 			Namespace:     r.Key.Namespace,
 			LabelSelector: query.Get("labelSelector"),
 			FieldSelector: query.Get("fieldSelector"),
+			Opaque:        opaqueParameter(query),
 		})
 	}
 }

@@ -18,6 +18,7 @@ var layers = [][]string{
 	{"internal/chans", "internal/logs", "internal/opaque", "internal/probes", "internal/sleep"},
 	{"internal/election/lease", "internal/election/membership", "internal/scope", "internal/scope/placement"},
 	{"internal/controller/expiring", "internal/informer/reflector/restore", "kube/internal/bounded"},
+	{"internal/informer/loglimit"},
 	{"internal/client/neterr", "internal/display/...", "watch"},
 
 	// The workqueue.

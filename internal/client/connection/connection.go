@@ -4,6 +4,7 @@
 package connection
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -49,6 +50,21 @@ type Connection struct {
 	// Restores lets one informer tell the others that the server may have been
 	// restored from a backup.
 	Restores *restore.Notifier
+}
+
+// NewLimiter returns the rate limiter that a new client of client-go would get.
+func NewLimiter(config *rest.Config) flowcontrol.RateLimiter {
+	if config.RateLimiter != nil {
+		return config.RateLimiter
+	}
+
+	qps := cmp.Or(config.QPS, rest.DefaultQPS)
+	burst := cmp.Or(config.Burst, rest.DefaultBurst)
+	if qps < 0 {
+		// A negative QPS turns the limit off.
+		return flowcontrol.NewFakeAlwaysRateLimiter()
+	}
+	return flowcontrol.NewTokenBucketRateLimiter(qps, burst)
 }
 
 // Do sends a request with c.HTTP, and reports it to client-go's global counter,

@@ -32,6 +32,8 @@ type Request struct {
 
 	// SkipRateLimit lets a list go without waiting for Connection.Limiter.
 	SkipRateLimit bool
+	// IsRetry says that the request repeats one that has failed.
+	IsRetry bool
 }
 
 // String returns the request as messages name it: "list pods in all

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/gocampus/hark/internal/client/connection"
@@ -24,6 +25,8 @@ import (
 func (s *Source) openWithVersionFallback(
 	ctx context.Context, r connection.Request, parameters url.Values,
 ) (*responseBody, error) {
+	defer func() { s.outdatedDiscoveries.Store(s.discoveries.begun.Load()) }()
+
 	r.What = s.String()
 	if s.options.Optional {
 		return s.openOptional(ctx, r, parameters)
@@ -38,15 +41,19 @@ func (s *Source) openWithVersionFallback(
 
 	// The status code does not tell a removed version from a removed kind or a
 	// passing fault, so ask discovery.
-	limited, finish := s.limitDiscovery(ctx)
-	other, found := s.findOtherVersion(limited, kind)
-	if !found {
-		failure = s.explainIfGone(limited, r, failure)
-	}
-	finish()
+	other, err := s.discover(ctx, r, func(ctx context.Context) (kube.Kind, error) {
+		if other, found := s.findOtherVersion(ctx, kind); found {
+			return other, nil
+		}
+		return s.client.DiscoverKind(ctx, kind.GVK)
+	})
 
-	switch {
-	case !found:
+	switch missing, isGone := errors.AsType[*kube.NoKindError](err); {
+	case isGone:
+		gone := kindGoneError(r, missing)
+		gone.Code = failure.Code
+		return nil, gone
+	case err != nil, other.GVR.Version == kind.GVR.Version:
 		return nil, failure
 	case s.options.AnyVersion:
 		s.kind.Store(&other)
@@ -121,21 +128,55 @@ func (s *Source) limitDiscovery(ctx context.Context) (limited context.Context, f
 	}
 }
 
-// explainIfGone asks discovery for the kind. If the kind is gone, it returns an
-// error that wraps protocol.ErrKindGone. If the kind exists, or discovery
-// fails, it returns failure unchanged.
-func (s *Source) explainIfGone(
-	ctx context.Context, r connection.Request, failure *watch.Error,
-) *watch.Error {
-	_, err := s.client.DiscoverKind(ctx, s.Kind().GVK)
-	missing, isGone := errors.AsType[*kube.NoKindError](err)
-	if !isGone {
-		return failure
+// sharedDiscovery holds the newest answer of discovery about one kind. A kind is
+// missing in all namespaces or in none, so their Sources need not each ask.
+type sharedDiscovery struct {
+	begun atomic.Int64 // counts the discoveries
+
+	// lock guards the fields below, and is held during a discovery. It is a channel
+	// with a buffer of one, so that the wait for it can end with a context.
+	lock   chan struct{}
+	number int64 // of the discovery that has returned kind and err, or 0
+	kind   kube.Kind
+	err    error
+}
+
+// discover calls ask on behalf of the request r, unless the Source of another
+// namespace has an answer that is recent enough. For a retry, that is an answer
+// from after the previous try. Any other request needs one from after this call,
+// because a new leader must not miss a kind that its predecessor has used.
+func (s *Source) discover(
+	ctx context.Context, r connection.Request, ask func(context.Context) (kube.Kind, error),
+) (kube.Kind, error) {
+	shared := s.discoveries
+	outdated := shared.begun.Load()
+	if r.IsRetry {
+		outdated = s.outdatedDiscoveries.Load()
 	}
 
-	gone := kindGoneError(r, missing)
-	gone.Code = failure.Code
-	return gone
+	ctx, finish := s.limitDiscovery(ctx)
+	defer finish()
+	select {
+	case shared.lock <- struct{}{}:
+		defer func() { <-shared.lock }()
+	case <-ctx.Done():
+		return kube.Kind{}, context.Cause(ctx)
+	}
+
+	if shared.number > outdated {
+		return shared.kind, shared.err
+	}
+
+	number := shared.begun.Add(1)
+	kind, err := ask(ctx)
+
+	// The end of this caller's context is no answer for the others.
+	if ctx.Err() == nil {
+		shared.number = number
+		shared.kind = kind
+		shared.err = err
+	}
+	return kind, err
 }
 
 // findOtherVersion returns the kind in another version than wanted. It returns

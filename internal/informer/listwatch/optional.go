@@ -148,10 +148,7 @@ func (s *Source) confirmKind(ctx context.Context, r connection.Request) error {
 		return nil
 	}
 
-	ctx, finish := s.limitDiscovery(ctx)
-	defer finish()
-
-	kind, err := s.discoverKind(ctx)
+	kind, err := s.discover(ctx, r, s.discoverKind)
 	if missing, ok := errors.AsType[*kube.NoKindError](err); ok {
 		return kindGoneError(r, missing)
 	}

@@ -144,8 +144,12 @@ func (s *Selection) CoversNamespace(namespace string) bool {
 // SelectsByContent reports whether the selectors may leave out an object whose
 // key the Selection covers.
 func (s *Selection) SelectsByContent() bool {
-	return s.selectors.labels != nil || len(s.selectors.byContent) > 0
+	return s.selectors.labels != nil || s.SelectsByFields()
 }
+
+// SelectsByFields reports whether the field selector has terms on other fields
+// than the name and the namespace.
+func (s *Selection) SelectsByFields() bool { return len(s.selectors.byContent) > 0 }
 
 // SelectsByMetadata is like Selects, but looks only at the key and the labels,
 // so the object may be in another version of the API. If these match and the

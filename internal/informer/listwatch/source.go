@@ -34,8 +34,8 @@ import (
 type Source struct {
 	*Selection
 	client *kube.Client
-	// connection is a copy of the client's, so that NewUnlimited can replace its
-	// rate limiter.
+	// connection is a copy of the client's, so that its rate limiter can be
+	// replaced.
 	connection connection.Connection
 
 	// How objects are read. New sets these fields.
@@ -64,6 +64,12 @@ type Source struct {
 	// slowDiscoveries counts the discoveries that exceeded their time limit,
 	// which grows with this number: see limitDiscovery.
 	slowDiscoveries atomic.Int32
+
+	// discoveries is shared with the Sources of the kind's other namespaces.
+	discoveries *sharedDiscovery
+	// outdatedDiscoveries is how many of those had begun when the last request of
+	// this Source returned.
+	outdatedDiscoveries atomic.Int64
 }
 
 var _ protocol.Source = (*Source)(nil)
@@ -73,6 +79,7 @@ func New(c *kube.Client, kind kube.Kind, o Options) *Source {
 	s := &Source{
 		Selection:       NewSelection(kind, o),
 		client:          c,
+		discoveries:     &sharedDiscovery{lock: make(chan struct{}, 1)},
 		connection:      *opaque.Unwrap(c),
 		readsSecrets:    kind.GVK.Group == "" && kind.GVK.Kind == "Secret",
 		readsConfigMaps: kind.GVK.Group == "" && kind.GVK.Kind == "ConfigMap",
@@ -100,6 +107,15 @@ func NewUnlimited(c *kube.Client, kind kube.Kind, o Options) *Source {
 	return s
 }
 
+// WithOwnLimiter gives the Source of an informer's watch a rate limit of its own,
+// unless the client has an explicit RateLimiter, and returns s. Otherwise hundreds
+// of watches would wait for each other's lists after a brief fault. It must be
+// called before the Source is shared.
+func (s *Source) WithOwnLimiter() *Source {
+	s.connection.Limiter = connection.NewLimiter(s.connection.Config)
+	return s
+}
+
 // Within tells a Source that its informer caches only the named namespaces, and
 // returns s. That changes the answers of Covers and Name, but not the requests:
 // the informer narrows those by InNamespace. An empty slice means no limit.
@@ -111,7 +127,9 @@ func (s *Source) Within(namespaces []string) *Source {
 
 // InNamespace returns the same selection in one namespace. It implements
 // informer.DivisibleSource.
-func (s *Source) InNamespace(namespace string) protocol.Source { return s.inNamespace(namespace) }
+func (s *Source) InNamespace(namespace string) protocol.Source {
+	return s.inNamespace(namespace).WithOwnLimiter()
+}
 
 // Empty returns a source that needs the same RBAC permissions, but selects only
 // a name that no object is likely to have. An informer that needs no objects at
@@ -128,7 +146,10 @@ func (s *Source) Empty() protocol.Source {
 func (s *Source) inNamespace(namespace string) *Source {
 	o := s.options
 	o.Namespace = namespace
-	return s.withOptions(o)
+
+	narrowed := s.withOptions(o)
+	narrowed.discoveries = s.discoveries
+	return narrowed
 }
 
 // withOptions returns a Source with other options and the same rate limiter.
@@ -164,7 +185,7 @@ const (
 // List opens a list, or one page of it. It returns a *watch.Error if the
 // request fails, or the cause of ctx.
 func (s *Source) List(ctx context.Context, o protocol.ListOptions) (protocol.ListStream, error) {
-	request := connection.Request{Verb: verbList, SkipRateLimit: o.SkipRateLimit}
+	request := connection.Request{Verb: verbList, SkipRateLimit: o.VersionOnly, IsRetry: o.IsRetry}
 	b, err := s.openWithVersionFallback(ctx, request, s.listParameters(o))
 	if err != nil {
 		return nil, err

@@ -14,16 +14,25 @@ import (
 // computes the pause after a failed request. Most failures double the pause, to
 // spare a server that is in trouble. Where retries do no harm it grows slowly
 // instead, so that the reflector is back soon after an outage.
+//
+// With Options.LikeClientGo, a LIST waits for the program's rate limiter, and a
+// watch does not. An outage hits all informers at once, so requests that wait
+// for that limiter are spread out. They would otherwise fill it, and hold up the
+// program's writes and its Lease.
 
 // retryAfterFailure counts a failure and pauses before the next request. The
 // pause grows slowly if the error allows early retries, and exponentially
 // otherwise.
 func (m *machine) retryAfterFailure(err *watch.Error, out *effects) {
 	// After a failure, silence may mean a dead connection, so the next watch gets
-	// an idle timeout even if the kind has no bookmarks.
-	m.noBookmarks = false
-	if !allowsEarlyRetry(err) {
-		m.backOff(0, out)
+	// an idle timeout even if the kind has no bookmarks. That timeout leads to a
+	// check.
+	if m.checksAfterOutage() {
+		m.noBookmarks = false
+	}
+
+	if m.isRetryCostly(err) || !allowsEarlyRetry(err) {
+		m.backOffAfter(err, out)
 		return
 	}
 
@@ -52,10 +61,55 @@ func (m *machine) backOff(atLeast time.Duration, out *effects) {
 
 	// Failures with an early retry have their own backoff, and do not lengthen
 	// this one.
-	out.add(effect{
-		kind:  pause,
-		delay: max(m.settings.backoff(m.failures-m.earlyRetries), capRetryAfter(atLeast)),
-	})
+	delay := m.settings.backoff(m.failures - m.earlyRetries)
+	out.add(effect{kind: pause, delay: max(delay, capRetryAfter(atLeast))})
+}
+
+// backOffAfter is backOff for a request that has failed with err. If its retry
+// is costly, the pause is up to twice as long, at random, as in client-go.
+func (m *machine) backOffAfter(err *watch.Error, out *effects) {
+	atLeast := err.RetryAfter
+	if m.isRetryCostly(err) {
+		delay := min(m.settings.backoff(m.failures-m.earlyRetries+1), maxSpread)
+		atLeast = max(atLeast, delay+rand.N(delay))
+	}
+	m.backOff(atLeast, out)
+}
+
+// isRetryCostly reports whether the retry of a request that has failed with err
+// will probably wait for the program's rate limiter. After a Retry-After that
+// includes a watch: client-go's REST client repeats it up to ten times, and each
+// repetition takes a token.
+func (m *machine) isRetryCostly(err *watch.Error) bool {
+	return m.settings.likeClientGo && (m.phase == PhaseListing || err.RetryAfter > 0)
+}
+
+const (
+	// maxSpread limits the random part of a pause.
+	maxSpread = 20 * time.Second
+	// minRelistSpread is client-go's longest pause after a single failure.
+	minRelistSpread = 1600 * time.Millisecond
+	// spreadPerRetry is about how much later client-go may list for each early
+	// retry that an outage has lasted.
+	spreadPerRetry = 2500 * time.Millisecond
+)
+
+// spreadRelist returns the pause before a list that all informers may need at once.
+// It is 0 unless that list waits for the program's rate limiter. After a restart
+// of the server, early retries bring all informers back within a second, whereas
+// those of client-go have drifted apart. This pause makes up for that.
+func (m *machine) spreadRelist() time.Duration {
+	if !m.settings.likeClientGo || m.canStream() {
+		return 0
+	}
+	spread := minRelistSpread + time.Duration(m.earlyRetries)*spreadPerRetry
+	return rand.N(min(spread, maxSpread))
+}
+
+// hasFailedForLong reports whether so many requests have failed in a row that
+// their pauses add up to more than a minute, by either of the two backoffs.
+func (m *machine) hasFailedForLong() bool {
+	return m.failures-m.earlyRetries >= 7 || m.earlyRetries >= 30
 }
 
 // openAfter opens the next request after a delay, or at once if the delay is

@@ -43,6 +43,12 @@ func (m *machine) versionCheckDue() bool {
 	return !m.settings.customSource && (m.wasUnreachable || m.hasBeenSilent())
 }
 
+// checksAfterOutage reports whether an outage is a reason to look for a restore.
+// With Options.LikeClientGo it is not. All informers of the program would check
+// at the same moment, and would use up a rate limit that they share with its
+// writes and its Lease.
+func (m *machine) checksAfterOutage() bool { return !m.settings.likeClientGo }
+
 // hasBeenSilent reports whether watches have delivered nothing for suspiciously
 // long. That takes much longer for a kind without bookmarks, where silence is
 // normal.
@@ -62,7 +68,9 @@ func (m *machine) openVersionCheck(limit time.Duration, now time.Time, out *effe
 	// If watches were silent for so long and no bookmark ever came, this kind
 	// probably has none.
 	m.isCheckAfterSilence = m.watchFailure == nil && m.hasBeenSilent()
-	m.noBookmarks = !m.sawBookmark && m.isCheckAfterSilence
+	if m.isCheckAfterSilence {
+		m.noBookmarks = !m.sawBookmark
+	}
 	m.silence = 0
 
 	m.beginRequest(PhaseChecking, now, limit, limit)
@@ -101,16 +109,20 @@ func (m *machine) handleVersionCheck(version wire.Version, now time.Time, out *e
 	m.openNextRequest(now, out)
 }
 
-// isWatchRefused reports whether the running check follows a watch whose
-// failure is likely to last. That is any failure except a 429 and a brief fault
-// of the network.
+// isWatchRefused reports whether the running check follows a refused watch.
 func (m *machine) isWatchRefused() bool {
-	if m.watchFailure == nil || m.watchFailure.Type == watch.ErrorTooManyRequests {
+	return m.watchFailure != nil && m.isRefusal(m.watchFailure)
+}
+
+// isRefusal reports whether the failure of a watch is likely to last. That is
+// any failure except a 429 and a brief fault of the network.
+func (m *machine) isRefusal(err *watch.Error) bool {
+	if err.Type == watch.ErrorTooManyRequests {
 		return false
 	}
 
 	// A Code means that the server or a proxy has answered, so the network works.
-	return m.watchFailure.Code != 0 || !m.isTransient(m.watchFailure)
+	return err.Code != 0 || !m.isTransient(err)
 }
 
 // handleCheckFailure handles a check that failed or timed out.
@@ -126,17 +138,14 @@ func (m *machine) handleCheckFailure(err *watch.Error, now time.Time, out *effec
 	// Have the check repeated if a restore is possible. That includes watches that
 	// found the server unavailable: behind a load balancer, a server that is down
 	// for a restore causes that error instead of a refused connection.
-	if m.watchFailure == nil || m.watchFailure.Type == watch.ErrorUnavailable {
+	wasUnavailable := m.watchFailure != nil && m.watchFailure.Type == watch.ErrorUnavailable
+	if m.watchFailure == nil || (wasUnavailable && m.checksAfterOutage()) {
 		m.checkFailure = err
 	}
 
-	// If the check has failed in the same way as the watch, both suffer from one
-	// fault, and the watch can resume when that ends. If it has failed in another
-	// way, or was only slow, lists may well work. m.polling then makes a list
-	// follow the next failed watch.
 	if m.isWatchRefused() {
-		isOnlySlow := err == errSilent && m.watchFailure != errSilent
-		m.polling = isOnlySlow || err.Type != m.watchFailure.Type
+		// m.polling makes a list follow the next failed watch.
+		m.polling = m.listsMayWork(err)
 
 		// If the check has timed out, the wait for it has served as the pause
 		// after the watch. Without a watchFailure, continueAfterCheck adds none.
@@ -145,6 +154,31 @@ func (m *machine) handleCheckFailure(err *watch.Error, now time.Time, out *effec
 		}
 	}
 	m.continueAfterCheck(now, out)
+}
+
+// listsMayWork reports whether lists are worth trying in place of refused
+// watches, although the check has failed with err. If it has failed in the same
+// way as the watch, both suffer from one fault, and the watch can resume when
+// that ends.
+func (m *machine) listsMayWork(err *watch.Error) bool {
+	// A server that is starting forbids even the watches that have worked before.
+	cause := m.watchFailure.Type
+	mayBeOutage := cause == watch.ErrorUnavailable || cause == watch.ErrorUnauthorized ||
+		(cause == watch.ErrorForbidden && m.sawBookmark)
+
+	// Neither the server nor the network has failed such a check.
+	mayBeUnsent := m.settings.likeClientGo && err.Code == 0 && !allowsEarlyRetry(err)
+
+	switch {
+	case err == errSilent:
+		// Lists may just be slow.
+		return m.watchFailure != errSilent
+	case mayBeUnsent && mayBeOutage:
+		// The rate limiter may have turned the check down, which says nothing about
+		// the server. But a busy program must not keep its cache stale forever.
+		return m.hasFailedForLong()
+	}
+	return err.Type != cause
 }
 
 // continueAfterCheck goes on after a check that has failed or has shown nothing

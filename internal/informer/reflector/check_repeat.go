@@ -97,8 +97,11 @@ func (r *Reflector) checkUntilAnswered(ctx context.Context, known wire.Version, 
 		}
 	}
 
-	// An answer that comes late proves nothing: see checkValidity.
-	if version.Older(known) || time.Since(began) > validity {
+	// An answer that comes late proves nothing: see checkValidity. But with
+	// LikeClientGo the rate limiter may be the cause, and only a restore that is
+	// certain is worth a list.
+	isTooLate := time.Since(began) > validity && !r.options.LikeClientGo
+	if version.Older(known) || isTooLate {
 		// The error can be ignored. Refresh is even expected to fail, because the
 		// loop cancels ctx as soon as the list begins: see loop.beginList.
 		_ = r.Refresh(ctx)

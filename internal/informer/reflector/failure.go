@@ -36,9 +36,7 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 	case m.phase == PhaseChecking && !isKindGone(err):
 		m.handleCheckFailure(err, now, out)
 	case m.needsListFallback(err):
-		// Only a refusal of the parameters rules streaming lists out for good.
-		m.noStream = err.Type == watch.ErrorInvalid
-		m.openList(now, out)
+		m.handleStreamRefusal(err, now, out)
 	case m.needsUnpagedList(err):
 		m.listUnpaged(now, out)
 	case versionRefused(err.Type) && m.list.minVersion != "":
@@ -59,6 +57,19 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 	}
 }
 
+// handleStreamRefusal replaces a streaming list that has failed by a LIST.
+func (m *machine) handleStreamRefusal(err *watch.Error, now time.Time, out *effects) {
+	// Only a refusal of the parameters rules streaming lists out for good.
+	m.noStream = err.Type == watch.ErrorInvalid
+	m.list.skipStreaming = true
+
+	var delay time.Duration
+	if followsOutage := m.earlyRetries > 0; followsOutage {
+		delay = m.spreadRelist()
+	}
+	m.openAfter(delay, now, out)
+}
+
 // handleMissingKind handles a list that the server answered with "not found".
 // It plans a consistent list after the backoff, and tells the users of an
 // optional kind. The sink keeps its objects, because a server that is starting
@@ -70,9 +81,9 @@ func (m *machine) handleMissingKind(err *watch.Error, now time.Time, out *effect
 
 	// Skip the streaming list, so that each try costs only one request.
 	m.list.skipStreaming = true
-	m.consistent = true
+	m.consistent = m.synced || !m.settings.customSource // see versionToList
 	m.nextListAt = now
-	m.backOff(0, out)
+	m.backOffAfter(err, out)
 }
 
 // retryList chooses the form of the next try of a failed list, and pauses.
@@ -99,6 +110,10 @@ func (m *machine) retriesWithoutStreaming(err *watch.Error) bool {
 	switch {
 	case neterr.IsRefused(err):
 		// The server never got the request, so its form was not the cause.
+		return false
+	case m.settings.likeClientGo:
+		// As in client-go, each try begins with the form that needs no token of the
+		// rate limiter.
 		return false
 	case m.phase != PhaseStreaming:
 		// A LIST has failed. If the retries come early, keep to LIST, so that
@@ -201,8 +216,13 @@ func (m *machine) needsListFallback(err *watch.Error) bool {
 		return false
 	case err.Type == watch.ErrorExpired, err.Type == watch.ErrorTooLargeVersion:
 		// If the request has named a version, that is the cause, and a LIST would
-		// fail in the same way.
-		return m.list.minVersion == ""
+		// fail in the same way. Otherwise the server's cache lags, and client-go
+		// waits for it.
+		waitsForCache := m.settings.likeClientGo && m.synced && !m.hasFailedForLong()
+		return m.list.minVersion == "" && !waitsForCache
+	case m.settings.likeClientGo:
+		// client-go's REST client has already made the pauses that were asked for.
+		return err.Type != watch.ErrorTooManyRequests
 	}
 
 	return !asksForPause(err)
@@ -220,7 +240,7 @@ func versionRefused(t watch.ErrorType) bool {
 // works.
 func (m *machine) handleWatchFailure(err *watch.Error, now time.Time, out *effects) {
 	// Any outage may be a restore from a backup.
-	if neterr.IsRefused(err) {
+	if neterr.IsRefused(err) && m.checksAfterOutage() {
 		m.wasUnreachable = true
 	}
 	if err.Type == watch.ErrorUnavailable && m.answeredAt.IsZero() {
@@ -236,7 +256,8 @@ func (m *machine) handleWatchFailure(err *watch.Error, now time.Time, out *effec
 			m.consistent = true
 		}
 		m.scheduleRelist(now, m.settings.backoff)
-		m.openAfter(max(m.nextListAt.Sub(now), capRetryAfter(err.RetryAfter)), now, out)
+		delay := max(m.nextListAt.Sub(now), capRetryAfter(err.RetryAfter), m.spreadRelist())
+		m.openAfter(delay, now, out)
 	case m.isOptionalFor(err) && isMissingOrForbidden:
 		// Readers must soon learn that the optional kind is unavailable, which takes
 		// a list.
@@ -332,24 +353,17 @@ func (m *machine) retryWatchOrCheck(err *watch.Error, now time.Time, out *effect
 		isCheckDue = m.refusals > 1
 	}
 
-	// A server that refuses connections would refuse that of a check too.
-	if !isCheckDue || neterr.IsRefused(err) {
+	// A server that refuses connections would refuse that of a check too. And after
+	// a 429 or a brief fault, client-go only retries the watch.
+	onlyRetries := neterr.IsRefused(err) || (m.settings.likeClientGo && !m.isRefusal(err))
+	if !isCheckDue || onlyRetries {
 		m.retryAfterFailure(err, out)
 		return
 	}
 
 	m.uncheckedSince = now
 	m.watchFailure = err
-
-	// After a brief fault, client-go only retries the watch. So with
-	// Options.LikeClientGo a slow check must not hold that retry up. In all other
-	// cases the check gets its full time, because lists may be the only way to
-	// keep the sink from becoming stale.
-	limit := checkTimeout
-	if m.settings.likeClientGo && !m.isWatchRefused() {
-		limit = checkHeadStart
-	}
-	m.openVersionCheck(limit, now, out)
+	m.openVersionCheck(checkTimeout, now, out)
 }
 
 // isTransient reports whether err is likely to pass by itself, so that it is no

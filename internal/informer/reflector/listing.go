@@ -57,6 +57,11 @@ type listState struct {
 	skipStreaming bool
 }
 
+// canStream reports whether the next list may be a streaming list.
+func (m *machine) canStream() bool {
+	return m.settings.streaming && !m.noStream && !m.list.skipStreaming
+}
+
 // openStreamingList begins a list that arrives as the initial events of a watch.
 func (m *machine) openStreamingList(now time.Time, out *effects) {
 	m.beginRequest(PhaseStreaming, now, m.settings.listIdle, m.settings.listLimit)
@@ -95,10 +100,14 @@ func (m *machine) beginList(out *effects) {
 // versionToList returns the resourceVersion parameter for a list that must not
 // be older than floor.
 func (m *machine) versionToList(floor uint64) string {
+	// A custom source was written for client-go, which starts at the version 0.
+	// The server ignores a limit there, so the source may not expect pages.
+	isCustomList := m.settings.customSource && m.phase == PhaseListing
+
 	switch {
 	case m.consistent:
 		return "" // the newest state
-	case m.list.allowCached && floor == 0:
+	case m.list.allowCached && floor == 0, isCustomList && !m.hasVersion():
 		return "0" // any state
 	case m.resume.Number() > 0 && m.resume.Number() < floor:
 		// An unfinished list has shown objects that are newer than resume.
@@ -116,9 +125,15 @@ func (m *machine) openPage(now time.Time, out *effects) {
 		// The version is part of the token, and the server refuses a second one.
 		options.ResourceVersion = ""
 	}
-	if options.ResourceVersion == "" && !m.list.unpaged {
-		// Only a consistent read has pages. A list at a version comes from the
-		// server's cache, all at once.
+
+	// Only a consistent read has pages. A list at a version comes from the server's
+	// cache, all at once. A custom source may lose the continue token, so it gets a
+	// limit only where client-go sends one, and the server usually ignores it.
+	hasPages := options.ResourceVersion == ""
+	if m.settings.customSource {
+		hasPages = m.list.minVersion == "0"
+	}
+	if hasPages && !m.list.unpaged {
 		options.Limit = m.list.limit
 	}
 

@@ -109,7 +109,8 @@ type machine struct {
 	// wasUnreachable is set when the connection of a watch is refused. The server
 	// may be down for a restore from a backup, and its versions may soon pass the
 	// old ones, so a check must precede the next watch. The flag is cleared when
-	// the server names a version, or takeFailedCheck passes the check on.
+	// the server names a version, or takeFailedCheck passes the check on. See also
+	// checksAfterOutage.
 	wasUnreachable bool
 	// checkFailure is the error of a check that could not rule out a restore. It
 	// is set until a check or list succeeds, or until takeFailedCheck hands it to
@@ -138,7 +139,7 @@ type machine struct {
 	sawBookmark bool
 	// noBookmarks is set when watches have been silent for settings.idle, and no
 	// bookmark has ever come. Some kinds have none, such as Events. Silence then
-	// does not end a watch. A bookmark or a retry after a failure clears it.
+	// does not end a watch. A bookmark clears it, and so may retryAfterFailure.
 	noBookmarks bool
 
 	// timeout is how long the server was asked to keep the running watch open.
@@ -294,9 +295,8 @@ func (m *machine) listNow(now time.Time, out *effects) {
 // openNextRequest opens a list if one is due, else a check if one is due, and
 // else a watch.
 func (m *machine) openNextRequest(now time.Time, out *effects) {
-	canStream := m.settings.streaming && !m.noStream && !m.list.skipStreaming
 	switch {
-	case m.listDue(now) && canStream:
+	case m.listDue(now) && m.canStream():
 		m.openStreamingList(now, out)
 	case m.listDue(now):
 		m.openList(now, out)
@@ -330,6 +330,12 @@ func (m *machine) recordResponse(now time.Time) {
 	if m.phase == PhaseStreaming {
 		m.extendDeadline(now, m.settings.streamIdle)
 	}
+}
+
+// postponeDeadlines leaves some time out of the limits of the running request.
+func (m *machine) postponeDeadlines(by time.Duration) {
+	m.deadline = m.deadline.Add(by)
+	m.hardDeadline = m.hardDeadline.Add(by)
 }
 
 // extendDeadline sets the deadline to now plus by, but no later than

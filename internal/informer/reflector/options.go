@@ -56,12 +56,14 @@ type Options struct {
 
 	// LikeClientGo is for informers that stand in for those of client-go. Lists
 	// have no timeouts, because their time includes the user's callbacks. After a
-	// list with the version "" or "0", watches resume from their events.
+	// list with the version "" or "0", watches resume from their events. The
+	// program's rate limit is spared: see backoff.go and checksAfterOutage.
 	LikeClientGo bool
 	// CustomSource, with LikeClientGo, says that the source need not be an API
 	// server. Its versions may mean nothing and its watch may have no history. So
 	// its version is never checked, its watches have no timeouts, and a list
-	// follows a failed watch.
+	// follows a failed watch. Its first LIST asks for the version 0, and no other
+	// has pages.
 	CustomSource bool
 
 	// OnStatus is called when the Phase, Reason or Synced of the Status has
@@ -91,7 +93,7 @@ type settings struct {
 	watchTimeout  func() time.Duration
 	watchOvertime time.Duration // how long a watch may outlast its timeout
 	idle          time.Duration // of a watch
-	listIdle      time.Duration // of a LIST; also the wait for any list's response
+	listIdle      time.Duration // of a LIST; also the wait for a streaming list's response
 	streamIdle    time.Duration // of a streaming list
 	listLimit     time.Duration // the longest time of a list
 

@@ -84,7 +84,7 @@ func (m *machine) shouldTryProof(now time.Time) bool {
 // so it needs no further permission.
 func (m *machine) askForVersion(now time.Time, out *effects) {
 	m.beginRequest(PhaseChecking, now, checkTimeout, checkTimeout)
-	options := protocol.ListOptions{Limit: 1, VersionOnly: true, SkipRateLimit: true}
+	options := protocol.ListOptions{Limit: 1, VersionOnly: true}
 	out.add(effect{kind: openList, list: options})
 }
 

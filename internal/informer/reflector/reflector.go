@@ -271,6 +271,8 @@ func (l *loop) performEffect(ctx context.Context, e *effect, in input) {
 	case advance:
 		l.reflector.sink.Advance(e.version)
 	case openList:
+		// Before the sync, a call of CatchUp may have come during the pause.
+		e.list.IsRetry = in.kind == pauseEnded && l.machine.synced
 		l.openList(ctx, e.list)
 	case openWatch:
 		l.openWatch(ctx, e.watch)

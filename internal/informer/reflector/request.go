@@ -150,9 +150,22 @@ func (l *loop) openList(ctx context.Context, o protocol.ListOptions) {
 	ctx = l.replaceRequestContext(ctx)
 	l.counts.Lists++
 
+	// A LIST may queue in the client's rate limiter, which says nothing about the
+	// server. So its deadlines stand still until the response begins. The source
+	// has a timeout of its own for that, which starts when it sends the request.
+	mayQueue := l.machine.phase == PhaseListing && !l.machine.settings.likeClientGo
+	began := time.Now()
+	if mayQueue {
+		l.watchdog.cancelAt(began.Add(never))
+	}
+
 	l.list, l.openErr = l.reflector.source.List(ctx, o)
 	if l.list == nil && l.openErr == nil {
 		l.openErr = errNoStream
+	}
+
+	if mayQueue {
+		l.machine.postponeDeadlines(time.Since(began))
 	}
 }
 

@@ -36,12 +36,12 @@ type ListOptions struct {
 	// Continue is the continue token of the previous page.
 	Continue string
 	// VersionOnly says that the caller wants only the list's resourceVersion, so
-	// the Source may leave the objects out.
+	// the Source may leave the objects out. The caller times the answer, so the
+	// request must not queue in a rate limiter. It may fail instead.
 	VersionOnly bool
-	// SkipRateLimit sends the list without waiting for the client's rate limit.
-	// Reflector.CatchUp sets it for the request with which it avoids a streaming
-	// list, because that list would not have waited either.
-	SkipRateLimit bool
+	// IsRetry says that the list repeats one that has failed. If the Source has
+	// learned since then that the kind is missing, it need not ask again.
+	IsRetry bool
 }
 
 // WatchOptions are the parameters of a watch.
