@@ -40,9 +40,26 @@ func (s *stream) handleStatus(reflector.Status) {
 			}
 		}
 		reporters[w.Namespace] = reporter
+
+		// A server is unreachable for all namespaces alike, so one notice is enough.
+		if isCutOff(w) && s.hasReportedOutage {
+			continue
+		}
 		s.reportWatch(reporter, w.Status)
+		if isCutOff(w) && reporter.isPerNamespace && reporter.reported != nil {
+			s.hasReportedOutage = true
+		}
 	}
 	s.reporters = reporters
+	s.hasReportedOutage = s.hasReportedOutage && slices.ContainsFunc(watches, isCutOff)
+}
+
+// isCutOff reports whether a synced watch gets no answer from the server.
+func isCutOff(w informer.WatchStatus) bool {
+	if !w.Synced || w.Reason == nil {
+		return false
+	}
+	return w.Reason.Type == watch.ErrorUnavailable && w.Reason.Code == 0
 }
 
 // handleStale is called when a watch may have become stale, so that its cache

@@ -48,6 +48,9 @@ type stream struct {
 	// isStale is true while the cache of any watch may be far behind the server.
 	// handleStale uses it to report that only once.
 	isStale bool
+	// hasReportedOutage is set from the notice that one namespace is cut off until
+	// none is: see isCutOff.
+	hasReportedOutage bool
 }
 
 // newStream returns a stream with a new informer for source. The informer is

@@ -155,3 +155,20 @@ func TestWatch_followsARenewedKubeconfig(t *testing.T) {
 	}
 	hark.prints("late")
 }
+
+func TestWatch_reportsAnOutageOnceForAllNamespaces(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	hark := c.watch("pods", "-n", "default,kube-system,kube-public")
+	c.createPod("a")
+	hark.prints("ADDED")
+
+	up := c.GoDown()
+	hark.says("connection lost")
+	c.do(up())
+	hark.says("reconnected")
+	hark.interrupt()
+
+	if notices := hark.err.String(); strings.Count(notices, "connection lost") != 1 {
+		t.Errorf("want one notice of the outage:\n%s", notices)
+	}
+}
