@@ -17,7 +17,7 @@ TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 wind
 # The directory with kube-apiserver and etcd for the tests of the drop-ins. By default, the newest ones are built.
 CONTROL_PLANE ?= $$(cd e2e/cluster && $(GO) run ./cmd/hark-cluster build)
 
-.PHONY: help test test-all lint race race-rest build parity simulate oracle oracle-real soak fuzz mutants conformance cache-suite example-envtest checkers \
+.PHONY: help test test-all lint race race-rest build parity outages outages-real simulate oracle oracle-real soak fuzz mutants conformance cache-suite example-envtest checkers \
 	clientgo-real controllers compat browser oldest recipes cross vuln bench bench-replicas images snapshot
 
 help:
@@ -64,6 +64,13 @@ build: ## bin/hark and bin/kubectl-hark
 parity: ## reconcilers on Hark and on controller-runtime; RUN=drain for some, V=1 for all rows
 	$(LESS_GC) $(GO) test -vet=off -c -o bin/parity.test ./e2e/parity
 	@GOGC=400 bin/parity.test -test.timeout 10m -test.run '/$(RUN)' $(if $(V),-v)
+
+outages: ## programs with many informers through outages, beside their peers; RUN=standby for some
+	$(LESS_GC) $(GO) test -vet=off -count=1 -timeout 90m ./controllerruntime/internal/outage -run 'Outages$$/$(RUN)' -args -all
+
+outages-real: ## the same for a leader on clientgo, on a real API server
+	assets="$(CONTROL_PLANE)" && KUBEBUILDER_ASSETS="$$assets" \
+		$(GO) test -vet=off -count=1 -v ./controllerruntime/internal/outage -run OutagesOnARealServer
 
 simulate: ## whole controllers under random faults; SEEDS=10000, or SEED=42 for one
 	$(GO) test -c -o bin/simulation.test ./suites/simulation

@@ -52,6 +52,15 @@ var bugs = []bug{
 	{"stuck-releases-lease", core + "term.go", "r.allowRelease = g.lease.LetExpire()", omit},
 	{"lost-lease-cancels-nothing", core + "reconcile.go", "cancel(g.whyEnded())", omit},
 
+	// Many informers on one client.
+	{"check-after-each-outage", informer + "reflector/check.go", "!m.settings.likeClientGo", always},
+	{"checks-fill-the-limiter", "internal/dropin/source.go", "ctx = sendBy{Context: ctx, deadline: time.Now().Add(maxTokenWait)}", omit},
+	{"relists-come-together", informer + "reflector/backoff.go", "m.canStream()", always},
+	{"starting-server-takes-tokens", "internal/dropin/source.go", "if s.wasCutOff {", "if !BUG && s.wasCutOff {"},
+	{"standby-lists-again", core + "readiness.go", "!r.controller.hasVacantLease()", never},
+	{"each-namespace-discovers", informer + "listwatch/source.go", "narrowed.discoveries = s.discoveries", omit},
+	{"priority-overruled", "internal/workqueue/schedule.go", "r.priority == nil", always},
+
 	// Requeues of all keys.
 	{"missed-changes-ignored", core + "requeueall.go", "\t\tc.RequeueAll()\n", omit + "\n"},
 	{"assumed-write-replaced", informer + "relist.go", "w.notifyInOrder(changes, skipped)", "if BUG { skipped = nil }\nRIGHT"},
@@ -191,10 +200,22 @@ var oracleRules = map[string]string{
 	"relist-deletes-nothing":         "reads and handlers catch up",
 }
 
+// outageCells maps the name of a bug to the cell of TestOutages that must catch it.
+var outageCells = map[string]string{
+	"checks-fill-the-limiter":      "60-kinds,qps-5/late-watches/clientgo",
+	"relists-come-together":        "60-kinds,qps-5/restart-5s,old/clientgo",
+	"starting-server-takes-tokens": "60-kinds,qps-5/restart-5s,429/clientgo",
+	"standby-lists-again":          "standby/refused-1s/hark.Manager",
+	"each-namespace-discovers":     "missing/cut/hark.Manager",
+}
+
 // beyondSimulation maps the name of a bug that suites/simulation cannot notice to
 // the package whose tests do notice it. The simulation is skipped for these bugs
 // to save time, and they count as missed by it.
 var beyondSimulation = map[string]string{
+	"check-after-each-outage": "internal/dropin",
+	"priority-overruled":      "controllerruntime/harkctrl",
+
 	"batch-ignored":              "internal/controller",
 	"dropped-write-forgotten":    informer,
 	"floor-ignored":              informer,

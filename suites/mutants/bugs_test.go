@@ -20,14 +20,11 @@ func TestBugs_applyToExactlyOnePlace(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	for name := range beyondSimulation {
-		if !names[name] {
-			t.Errorf("beyondSimulation has %s, which is no bug", name)
-		}
-	}
-	for name := range oracleRules {
-		if !names[name] {
-			t.Errorf("oracleRules has %s, which is no bug", name)
+	for _, table := range []map[string]string{beyondSimulation, oracleRules, outageCells} {
+		for name := range table {
+			if !names[name] {
+				t.Errorf("a table in bugs.go has %s, which is no bug", name)
+			}
 		}
 	}
 	if _, err := plant(bugs); err != nil && !t.Failed() {

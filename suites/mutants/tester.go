@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // This file decides which tests to try for a bug, runs them, and makes sure that
@@ -74,6 +75,10 @@ func (b bug) suites() []suite {
 		}}
 	}
 
+	if cell, isForOutages := outageCells[b.name]; isForOutages {
+		return []suite{{dir: "controllerruntime/internal/outage", tests: "^TestOutages$/" + cell}}
+	}
+
 	// If the simulation cannot notice the bug, begin with the tests that can.
 	if dir, isBeyond := beyondSimulation[b.name]; isBeyond {
 		suites := []suite{{dir: path.Clean(dir)}}
@@ -114,7 +119,8 @@ var (
 // narrowTo returns the part of the suite that has failed, or all of it if the
 // output does not say.
 func (s suite) narrowTo(output []byte) suite {
-	if match := failedTest.FindSubmatch(output); match != nil {
+	namesSubtest := strings.Contains(s.tests, "/")
+	if match := failedTest.FindSubmatch(output); match != nil && !namesSubtest {
 		s.tests = "^" + string(match[1]) + "$"
 	}
 	if match := failedSeed.FindSubmatch(output); match != nil && s.seeds > 0 {
