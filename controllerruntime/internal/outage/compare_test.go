@@ -36,6 +36,10 @@ var tolerated = []struct{ shape, event, side, figure string }{
 	// token. Writes wait only if the program has set one RateLimiter for both.
 	{".*,one-limiter", ".*,old|403-3s|rolling", "hark.Manager", "write|reaction"},
 
+	// It is back while the peer still sleeps in its backoff, and must check for a
+	// restore before each watch. The server turns these small requests away.
+	{".*", "restart-5s,429", "hark.Manager", "reads"},
+
 	// It obeys Retry-After, but takes no tokens for its watches. The peer sends
 	// fewer only because its retries fill the limiter, which costs it the Lease.
 	{".*,one-limiter", "429-.*", "hark.Manager", "reads"},
@@ -64,7 +68,7 @@ type figure struct {
 func (c cell) figures(r result) []figure {
 	// Hark replaces silent watches and checks for restores, which takes small
 	// requests that the peer does not send.
-	reads := figure{"reads", float64(r.reads), 2, 100}
+	reads := figure{"reads", float64(r.reads), 2, 100 + float64(c.shape.informers())}
 	if c.event.shedsLoad {
 		reads.factor = 1
 		reads.slack = float64(c.shape.informers())
@@ -87,7 +91,7 @@ func (c cell) figures(r result) []figure {
 		reads,
 		{"lists", float64(r.lists), 1.25, 10},
 		{"KiB", float64(r.bytes >> 10), 2, 100},
-		{"logs", float64(r.logs), 2, 50},
+		{"logs", float64(r.logs), 2, 80},
 		// A hark.Manager tries for 10 s to release its Lease.
 		{"stop", r.stop.Seconds(), 1, 11},
 		// After a failure, a watch has one more goroutine until its next event.

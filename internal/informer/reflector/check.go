@@ -96,6 +96,10 @@ func (m *machine) handleVersionCheck(version wire.Version, now time.Time, out *e
 		m.consistent = true
 		m.scheduleRelist(now, m.settings.backoff)
 		out.add(effect{kind: reportError, err: errContradiction})
+	case distrustsVersion && allowsEarlyRetry(m.watchFailure):
+		// client-go's REST client repeats a request after such a failure, so the
+		// check may just have outlasted the fault. Try one more watch before a list.
+		m.polling = true
 	case m.watchFailure != nil && mayHaveChanged:
 		// Lists work while watches fail, so follow the changes by lists.
 		m.polling = true
