@@ -140,11 +140,8 @@ func TestInformer_callsTheLastHandlerOfWatchErrorsAndRetries(t *testing.T) {
 			stop := w.Start()
 
 			description := fmt.Sprintf("%T", w.Convert(contract.Object("a")))
-			switch w.ClientType {
-			case contract.DynamicClient:
+			if w.ClientType == contract.DynamicClient {
 				description = contract.ConfigMaps.String()
-			case contract.MetadataClient:
-				description = w.Differs(description, contract.ConfigMaps.String())
 			}
 			contract.Expect(w, fmt.Sprintf("[%s Forbidden] %t", description, verb == "watch"),
 				calls.Take(), w.Informer.HasSynced())

@@ -237,7 +237,7 @@ func (i *SharedIndexInformer) HasSynced() bool { return chans.IsClosed(i.core.Sy
 
 // HasSyncedChecker implements cache.SharedInformer.
 func (i *SharedIndexInformer) HasSyncedChecker() cache.DoneChecker {
-	return doneChecker{name: "SharedIndexInformer " + i.source.description(), done: i.core.Synced()}
+	return doneChecker{name: "SharedIndexInformer " + i.source.description, done: i.core.Synced()}
 }
 
 // doneChecker implements cache.DoneChecker.
@@ -291,7 +291,7 @@ func (i *SharedIndexInformer) Kind() kube.Kind { return i.Selection().Kind() }
 // Name returns the name of the Selection, or else client-go's description.
 func (i *SharedIndexInformer) Name() string {
 	if i.Kind().GVR.Empty() {
-		return i.source.description()
+		return i.source.description
 	}
 	return i.Selection().Name()
 }

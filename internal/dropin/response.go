@@ -117,8 +117,9 @@ func (s *source) openWatch(ctx context.Context, o metav1.ListOptions) (events, e
 	requestCtx := s.runCtx
 	var lent <-chan *lentBody // stays nil unless the informer asks for the body
 	if s.isDirect {
-		requestCtx = s.informer.ownWrites.withHubSearch(abortOnHiddenError(ctx, s.retriesEnd()))
-		requestCtx, lent = s.informer.borrowBody(requestCtx)
+		supervised, finish := s.superviseWatch(ctx, o)
+		defer finish()
+		requestCtx, lent = s.informer.borrowBody(s.informer.ownWrites.withHubSearch(supervised))
 	}
 	w, err := callListerWatcher(requestCtx, s.lw.WatchWithContext, o)
 

@@ -88,6 +88,9 @@ type source struct {
 	// Reflector as an argument, and may ask it for its name and type.
 	dummyReflector *cache.Reflector
 
+	// description names the objects in errors.
+	description string
+
 	// runCtx is the context of RunWithContext. It is set before the first request.
 	// client-go gives it to the user's functions, which may keep it.
 	runCtx context.Context
@@ -104,21 +107,30 @@ func newSource(i *SharedIndexInformer, lw cache.ListerWatcher) *source {
 	}
 	s.canStream = features.FeatureGates().Enabled(features.WatchListClient) &&
 		!watchlist.DoesClientNotSupportWatchListSemantics(lw)
-
-	// These Go types serve all resources, so their names would say nothing.
-	options := cache.ReflectorOptions{Name: "hark"}
-	switch i.example.(type) {
-	case *unstructured.Unstructured, *metav1.PartialObjectMetadata:
-		if resource := cmp.Or(direct.Kind.GVR, direct.Resource); !resource.Empty() {
-			options.TypeDescription = resource.String()
-		}
-	}
-	s.dummyReflector = cache.NewReflectorWithOptions(lw, i.example, nil, options)
+	s.describe(lw, cmp.Or(direct.Kind.GVR, direct.Resource))
 
 	if s.kind.GVK.Empty() {
 		s.kind.GVK = guessKind(i.example)
 	}
 	return s
+}
+
+// describe sets dummyReflector and description. resource is zero if it is unknown.
+func (s *source) describe(lw cache.ListerWatcher, resource schema.GroupVersionResource) {
+	example := s.informer.example
+	options := cache.ReflectorOptions{Name: "hark"}
+
+	// client-go's dynamic informers describe themselves by their resource.
+	if u, ok := example.(*unstructured.Unstructured); ok && !resource.Empty() && u.GetKind() == "" {
+		options.TypeDescription = resource.String()
+	}
+	s.dummyReflector = cache.NewReflectorWithOptions(lw, example, nil, options)
+	s.description = s.dummyReflector.TypeDescription()
+
+	// Its metadata informers don't, although their Go type says just as little.
+	if _, ok := example.(*metav1.PartialObjectMetadata); ok && !resource.Empty() {
+		s.description += " of " + resource.String()
+	}
 }
 
 // guessKind returns the kind that an example names, or else the name of its type.
@@ -219,7 +231,7 @@ func (s *source) failList(ctx context.Context, o protocol.ListOptions, err error
 	isRefused := failure.Type == watch.ErrorExpired || failure.Type == watch.ErrorTooLargeVersion
 	isRetried := (hasVersion && isRefused) || s.hasFailedToReadList
 	if !isRetried {
-		s.reportError(ctx, fmt.Errorf("failed to list %s: %w", s.description(), err))
+		s.reportError(ctx, fmt.Errorf("failed to list %s: %w", s.description, err))
 	}
 	return failure
 }
@@ -321,20 +333,6 @@ func (s *source) failWatch(ctx context.Context, o protocol.WatchOptions, err err
 	return failure
 }
 
-// retriesEnd returns the time until which client-go's REST client may repeat a
-// watch that the server answers with Retry-After. Each repetition takes a token of
-// the rate limiter, whereas a retry by the reflector takes none.
-func (s *source) retriesEnd() time.Time {
-	// All informers return from an outage together, and a server that is starting
-	// turns them all away.
-	if s.wasCutOff {
-		return time.Now()
-	}
-
-	// The reflector must not time out a request that has a token reserved.
-	return time.Now().Add(time.Minute)
-}
-
 // nameWatchError adds the resource to the server's refusal of a watch. client-go
 // does not, but its next error is that of a list, which has the name. The type of
 // the error stays, because handlers may assert it. Errors of the network need no
@@ -346,13 +344,9 @@ func (s *source) nameWatchError(err error) error {
 	}
 
 	named := *refusal
-	named.ErrStatus.Message = fmt.Sprintf("failed to watch %s: %v", s.description(), err)
+	named.ErrStatus.Message = fmt.Sprintf("failed to watch %s: %v", s.description, err)
 	return &named
 }
-
-// description returns the Go type of the objects, or their resource or kind if
-// the type does not tell.
-func (s *source) description() string { return s.dummyReflector.TypeDescription() }
 
 // reportError passes an error to the user's watch error handler, or else to
 // client-go's default one. Some handlers end the process, so callers must pass

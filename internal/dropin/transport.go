@@ -2,16 +2,9 @@ package dropin
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"io"
 	"net/http"
-	"strconv"
-	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/runtime/schema"
-	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
@@ -71,59 +64,6 @@ func (i *SharedIndexInformer) borrowBody(ctx context.Context) (context.Context, 
 	return context.WithValue(ctx, borrowerKey{}, b), b.body
 }
 
-// abortKey is the context key of abortOnHiddenError.
-type abortKey struct{}
-
-// abortableWatch is the value for abortKey.
-type abortableWatch struct {
-	abort      context.CancelCauseFunc
-	retriesEnd time.Time
-}
-
-// abortOnHiddenError returns the context for a watch. A lender cancels it as
-// soon as the request times out or its connection is reset, with a cause that
-// wraps errNoAnswer. client-go would retry such a request silently for minutes,
-// and would then drop the error. Hark's reflector retries too, but shows the
-// error in its status. From retriesEnd on, a Retry-After has the same effect.
-func abortOnHiddenError(ctx context.Context, retriesEnd time.Time) context.Context {
-	ctx, abort := context.WithCancelCause(ctx)
-	return context.WithValue(ctx, abortKey{}, abortableWatch{abort, retriesEnd})
-}
-
-// abortIfHidden cancels a context of abortOnHiddenError if err is one that
-// client-go would hide. It leaves any other context alone.
-func abortIfHidden(ctx context.Context, err error) {
-	w, isWatch := ctx.Value(abortKey{}).(abortableWatch)
-	if !isWatch {
-		return
-	}
-
-	// These are client-go's own conditions, and so not those of package neterr. An
-	// error that they miss, such as a reset on Windows, is not hidden.
-	if utilnet.IsProbableEOF(err) || utilnet.IsTimeout(err) {
-		w.abort(fmt.Errorf("%w: %w", errNoAnswer, err))
-	}
-}
-
-// abortIfPostponed is like abortIfHidden for a response with a Retry-After.
-func abortIfPostponed(ctx context.Context, response *http.Response) {
-	w, isWatch := ctx.Value(abortKey{}).(abortableWatch)
-	if !isWatch || time.Now().Before(w.retriesEnd) {
-		return
-	}
-
-	code := response.StatusCode
-	isRetriable := code == http.StatusTooManyRequests || code >= http.StatusInternalServerError
-	if seconds, err := strconv.Atoi(response.Header.Get("Retry-After")); err == nil && isRetriable {
-		refusal := apierrors.NewGenericServerResponse(
-			code, http.MethodGet, schema.GroupResource{}, "", response.Status, seconds, false)
-		w.abort(fmt.Errorf("%w: %w", errNoAnswer, refusal))
-	}
-}
-
-// errNoAnswer marks the errors that client-go hides from its reflector.
-var errNoAnswer = errors.New("no answer from the server")
-
 // WrappedRoundTripper lets client-go find the connections.
 func (l lender) WrappedRoundTripper() http.RoundTripper { return l.next }
 
@@ -138,15 +78,13 @@ func (l lender) RoundTrip(request *http.Request) (*http.Response, error) {
 
 	// A second lender further down must leave the body alone.
 	withoutBorrower := context.WithValue(ctx, borrowerKey{}, nil)
-	response, err := l.next.RoundTrip(request.WithContext(withoutBorrower))
+	response, err := l.send(request.WithContext(withoutBorrower))
 	if err != nil {
-		abortIfHidden(ctx, err)
 		return response, err
 	}
 
 	// client-go turns any other status into an error, for which it needs the body.
 	if response.StatusCode != http.StatusOK {
-		abortIfPostponed(ctx, response)
 		return response, nil
 	}
 
@@ -163,6 +101,14 @@ func (l lender) RoundTrip(request *http.Request) (*http.Response, error) {
 		// The channel still holds an earlier body, so client-go keeps this one.
 	}
 	return response, nil
+}
+
+// send passes a request on, through its openingWatch if it has one.
+func (l lender) send(request *http.Request) (*http.Response, error) {
+	if w, isWatch := request.Context().Value(openingKey{}).(*openingWatch); isWatch {
+		return w.attempt(l.next, request)
+	}
+	return l.next.RoundTrip(request)
 }
 
 // lentBody is the body of a response that the informer reads and closes itself.

@@ -56,7 +56,7 @@ var bugs = []bug{
 	{"check-after-each-outage", informer + "reflector/check.go", "!m.settings.likeClientGo", always},
 	{"checks-fill-the-limiter", "internal/dropin/source.go", "ctx = sendBy{Context: ctx, deadline: time.Now().Add(maxTokenWait)}", omit},
 	{"relists-come-together", informer + "reflector/backoff.go", "m.canStream()", always},
-	{"starting-server-takes-tokens", "internal/dropin/source.go", "if s.wasCutOff {", "if !BUG && s.wasCutOff {"},
+	{"starting-server-takes-tokens", "internal/dropin/opening.go", "w.followsOutage", never},
 	{"standby-lists-again", core + "readiness.go", "!r.controller.hasVacantLease()", never},
 	{"each-namespace-discovers", informer + "listwatch/source.go", "narrowed.discoveries = s.discoveries", omit},
 	{"priority-overruled", "internal/workqueue/schedule.go", "r.priority == nil", always},

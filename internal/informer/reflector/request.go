@@ -150,23 +150,23 @@ func (l *loop) openList(ctx context.Context, o protocol.ListOptions) {
 	ctx = l.replaceRequestContext(ctx)
 	l.counts.Lists++
 
-	// A LIST may queue in the client's rate limiter, which says nothing about the
-	// server. So its deadlines stand still until the response begins. The source
-	// has a timeout of its own for that, which starts when it sends the request.
-	mayQueue := l.machine.phase == PhaseListing && !l.machine.settings.likeClientGo
-	began := time.Now()
-	if mayQueue {
-		l.watchdog.cancelAt(began.Add(never))
+	if l.machine.phase == PhaseListing && !l.machine.settings.likeClientGo {
+		defer l.suspendDeadlines()()
 	}
 
 	l.list, l.openErr = l.reflector.source.List(ctx, o)
 	if l.list == nil && l.openErr == nil {
 		l.openErr = errNoStream
 	}
+}
 
-	if mayQueue {
-		l.machine.postponeDeadlines(time.Since(began))
-	}
+// suspendDeadlines stops the clock of a request that may queue in the client's rate
+// limiter, because that time says nothing about the server. The source has a
+// timeout of its own for the response, which starts when it sends the request.
+func (l *loop) suspendDeadlines() (resume func()) {
+	began := time.Now()
+	l.watchdog.cancelAt(began.Add(never))
+	return func() { l.machine.postponeDeadlines(time.Since(began)) }
 }
 
 // openWatch is like openList for a watch or a streaming list.
@@ -179,6 +179,11 @@ func (l *loop) openWatch(ctx context.Context, o protocol.WatchOptions) {
 	if l.machine.synced && !l.hasPublishedSync() {
 		l.clearFailure()
 		l.publishState()
+	}
+
+	// Only client-go's REST client takes tokens for a watch: see isRetryCostly.
+	if l.machine.phase == PhaseWatching && l.machine.settings.likeClientGo {
+		defer l.suspendDeadlines()()
 	}
 
 	l.stream, l.openErr = l.reflector.source.Watch(ctx, o)
