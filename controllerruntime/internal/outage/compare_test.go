@@ -24,8 +24,9 @@ var tolerated = []struct{ shape, event, side, figure string }{
 	// its Lease, and then lists everything too.
 	{".*", "start.*|refused-(30s|10m)|reset-30s|black-hole|lease-500", "hark.Manager", "lists|reads|KiB"},
 
-	// The peer never notices the restore, and keeps its wrong caches.
-	{".*", "restore", ".*", "lists|reads|KiB"},
+	// The peer never notices the restore, and keeps its wrong caches. Hark has a
+	// goroutine for each check that still waits for a spare token.
+	{".*", "restore", ".*", "lists|reads|KiB|goroutines"},
 
 	// After a long restart, Hark's lists come sooner than the peer's, and so closer
 	// together. Both have lost their Lease by then, and Hark's caches are current

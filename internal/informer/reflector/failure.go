@@ -221,7 +221,7 @@ func (m *machine) needsListFallback(err *watch.Error) bool {
 		waitsForCache := m.settings.likeClientGo && m.synced && !m.hasFailedForLong()
 		return m.list.minVersion == "" && !waitsForCache
 	case m.settings.likeClientGo:
-		// client-go's REST client has already made the pauses that were asked for.
+		// client-go falls back after any other error, even one with a Retry-After.
 		return err.Type != watch.ErrorTooManyRequests
 	}
 
