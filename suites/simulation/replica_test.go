@@ -191,6 +191,8 @@ func (r *replica) outcomeAfter(readErr error, call *reconcile, drawn string) str
 	case isFetchError(readErr):
 		return failed
 	case r.Optional && isKindMissing(readErr): // the key must run when the kind is back
+	case isOutsideSelection(readErr) && r.mayStartWithoutKind() && !r.inScope(call.parent.namespace):
+		// The namespace has left before this kind was listed, so no answer can come.
 	default:
 		r.violations.add("read failed", "%v: %v", call, readErr)
 	}
@@ -343,6 +345,11 @@ func (l logHandler) Handle(_ context.Context, record slog.Record) error {
 			l.violations.add("wait counted as a failure", "%s at %v: %v", l.name, l.now(), attrs)
 		}
 		if (l.Finalizer || l.Writes) && !strings.Contains(fmt.Sprint(attrs), errDrawn.Error()) {
+			l.failedRequests[l.name]++
+		}
+	case "reconcile interrupted by a planned failover; the next leader repeats it":
+		// The finalizer's own request may be interrupted after the cleanup has succeeded.
+		if l.Finalizer {
 			l.failedRequests[l.name]++
 		}
 	case "object is gone, and its clean-up is given up":
