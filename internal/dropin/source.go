@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"sync/atomic"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -83,6 +84,9 @@ type source struct {
 	// hasReportedWatchError and wasCutOff describe the watches that have failed since
 	// one was last answered. wasCutOff says that one did not reach the server.
 	hasReportedWatchError, wasCutOff bool
+
+	// hasLender is set by the transport of LendBodies when it is asked for a body.
+	hasLender atomic.Bool
 
 	// dummyReflector never runs. It exists because a watch error handler takes a
 	// Reflector as an argument, and may ask it for its name and type.
@@ -311,10 +315,20 @@ func (s *source) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.S
 	return &watchStream{source: s, events: events, isListing: o.SendInitialEvents}, nil
 }
 
+// minBackoff is client-go's shortest pause after a failure.
+const minBackoff = 800 * time.Millisecond
+
 // failWatch is like failList for a watch that could not be opened.
 func (s *source) failWatch(ctx context.Context, o protocol.WatchOptions, err error) error {
 	failure := s.failure("watch", err)
 	s.wasCutOff = s.wasCutOff || failure.Code == 0
+
+	// Quick retries bring all informers back while the server is still starting.
+	// That costs no tokens only if the transport can abort them: see openingWatch.
+	// With a RetryAfter, the reflector backs off as client-go does.
+	if neterr.IsRefused(err) && !s.hasLender.Load() {
+		failure.RetryAfter = minBackoff
+	}
 
 	// client-go retries these errors, and falls back from a streaming list, without
 	// calling the error handler.

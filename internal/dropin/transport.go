@@ -74,6 +74,7 @@ func (l lender) RoundTrip(request *http.Request) (*http.Response, error) {
 	if !isWanted {
 		return l.next.RoundTrip(request)
 	}
+	b.informer.source.hasLender.Store(true)
 	b.informer.logLimits.Store(l.limits)
 
 	// A second lender further down must leave the body alone.

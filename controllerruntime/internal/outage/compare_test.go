@@ -78,7 +78,7 @@ func (c cell) figures(r result) []figure {
 	// When a long event ends, either side may be anywhere in its longest backoff.
 	backoff := 5 + min(r.length.Seconds(), 36)
 	current := figure{"current", r.current.Seconds(), 1.25, backoff}
-	if c.event.hasQuickRecovery {
+	if c.event.hasQuickRecovery && !c.shape.isHandwritten && !c.shape.isUnwrapped {
 		current.factor = 0.5
 		current.slack = 0
 	}

@@ -147,7 +147,10 @@ func (w *world) startClientGo(ctx context.Context, s side, running *sync.WaitGro
 	w.sharesLimiter = w.qps != noLimit
 	config, newInformer := w.config(), toolscache.NewSharedIndexInformer
 	if s == harkClientGo {
-		config, newInformer = clientgo.WrapConfig(config), clientgo.NewSharedIndexInformer
+		newInformer = clientgo.NewSharedIndexInformer
+	}
+	if s == harkClientGo && !w.isUnwrapped {
+		config = clientgo.WrapConfig(config)
 	}
 	api, custom := kubernetes.NewForConfigOrDie(config), dynamic.NewForConfigOrDie(config)
 	running.Go(func() { w.keepWriting(ctx, api) })
@@ -164,6 +167,13 @@ func (w *world) startClientGo(ctx context.Context, s side, running *sync.WaitGro
 	var required []toolscache.InformerSynced
 	for n, namespace := range w.watched() {
 		add := func(example runtime.Object, lw toolscache.ListerWatcher) toolscache.SharedIndexInformer {
+			if w.isHandwritten {
+				known := toolscache.ToListerWatcherWithContext(lw)
+				lw = &toolscache.ListWatch{
+					ListWithContextFunc: known.ListWithContext, WatchFuncWithContext: known.WatchWithContext,
+				}
+			}
+
 			i := newInformer(lw, example, 0, nil)
 			stores[[2]string{kindOf(example), w.namespaces[n]}] = i.GetStore()
 			running.Go(func() { i.RunWithContext(ctx) })

@@ -39,6 +39,10 @@ type shape struct {
 	// sharesLimiter sets rest.Config.RateLimiter, so that all clients of
 	// controller-runtime wait for one limiter. Those of client-go always do.
 	sharesLimiter bool
+	// isHandwritten gives the informers of clientgo a plain cache.ListWatch.
+	isHandwritten bool
+	// isUnwrapped leaves out clientgo.WrapConfig.
+	isUnwrapped bool
 
 	// short and usual are patterns for the events to play with and without -short.
 	short, usual string

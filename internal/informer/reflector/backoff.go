@@ -89,8 +89,8 @@ const (
 	maxSpread = 20 * time.Second
 	// minRelistSpread is client-go's longest pause after a single failure.
 	minRelistSpread = 1600 * time.Millisecond
-	// spreadPerRetry is about how much later client-go may list for each early
-	// retry that an outage has lasted.
+	// spreadPerRetry is about how much later client-go may list for each retry
+	// that an outage has lasted.
 	spreadPerRetry = 2500 * time.Millisecond
 )
 
@@ -102,7 +102,7 @@ func (m *machine) spreadRelist() time.Duration {
 	if !m.settings.likeClientGo || m.canStream() {
 		return 0
 	}
-	spread := minRelistSpread + time.Duration(m.earlyRetries)*spreadPerRetry
+	spread := minRelistSpread + time.Duration(m.failures)*spreadPerRetry
 	return rand.N(min(spread, maxSpread))
 }
 
