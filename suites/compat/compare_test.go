@@ -100,6 +100,8 @@ type world struct {
 const (
 	// recoveryLimit is client-go's longest pause, without its jitter.
 	recoveryLimit = 30 * time.Second
+	// relistSpread is how long the drop-in may put off a list that waits for the rate limiter.
+	relistSpread = 20 * time.Second
 	// retriesPerSecond is above the rate of Hark's shortest pause, 0.64 s.
 	retriesPerSecond = 2
 
@@ -197,6 +199,9 @@ func (w *world) judgeBeside(hark, oracle summary) {
 		}
 		if w.outage > 0 && i == w.changeAfterOutage {
 			limit = recoveryLimit
+			if w.dropIn {
+				limit += relistSpread
+			}
 		}
 		if !w.checkDelay(i, hark.delays[i], limit) {
 			break

@@ -31,7 +31,7 @@ var tolerated = []struct{ shape, event, side, figure string }{
 	// After a long restart, Hark's lists come sooner than the peer's, and so closer
 	// together. Both have lost their Lease by then, and Hark's caches are current
 	// first.
-	{".*", "restart-30s,old", ".*", "write|lease"},
+	{"(200|50)-namespaces,.*", "restart-30s,old", ".*", "write|lease"},
 
 	// A hark.Manager lists as soon as the server allows, because its Lease needs no
 	// token. Writes wait only if the program has set one RateLimiter for both.
@@ -75,6 +75,12 @@ func (c cell) figures(r result) []figure {
 		reads.slack = float64(c.shape.informers())
 	}
 
+	// Waits of half a minute vary by more than the slack on the peer alone.
+	write := figure{"write", r.writeWait.Seconds(), 1, 3}
+	if r.writeWait > 2*renewDeadline {
+		write.factor = 1.2
+	}
+
 	// When a long event ends, either side may be anywhere in its longest backoff.
 	backoff := 5 + min(r.length.Seconds(), 36)
 	current := figure{"current", r.current.Seconds(), 1.25, backoff}
@@ -86,7 +92,7 @@ func (c cell) figures(r result) []figure {
 	return []figure{
 		{"lost", float64(min(r.leasesLost, 1)), 1, 0},
 		{"lease", r.leaseGap.Seconds(), 1.25, 3},
-		{"write", r.writeWait.Seconds(), 1.2, 3},
+		write,
 		current,
 		{"reaction", r.reaction.Seconds(), 1.25, backoff},
 		reads,
