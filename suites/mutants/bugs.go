@@ -201,9 +201,10 @@ var oracleRules = map[string]string{
 }
 
 // outageCells maps the name of a bug to the cell of TestOutages that must catch it.
+// The cell must be one of those that are played without -all.
 var outageCells = map[string]string{
 	"checks-fill-the-limiter":      "60-kinds,qps-5/late-watches/clientgo",
-	"relists-come-together":        "60-kinds,qps-5/restart-30s,old/clientgo",
+	"relists-come-together":        "100-namespaces/restart-12s,old/clientgo",
 	"starting-server-takes-tokens": "60-kinds,qps-5/restart-5s,429/clientgo",
 	"standby-lists-again":          "standby/refused-1s/hark.Manager",
 	"each-namespace-discovers":     "missing/cut/hark.Manager",

@@ -131,9 +131,10 @@ func compare(c cell, ofHark, ofPeer []result) (failures []string) {
 		hark, peer := sorted(ofHark), sorted(ofPeer)
 		value := hark[len(hark)/2]
 
-		// A single lost Lease counts too, unless all informers need a token on either
-		// side. Chance then decides whether a renewal gets through.
-		isUpToChance := c.event.isOldServer || c.event.shedsLoad || c.shape.informersOf(unmarked) > 1
+		// A single lost Lease counts too, unless all informers need a token at once on
+		// either side. Chance then decides whether a renewal gets through.
+		listsAtOnce := c.event.isOldServer && ofHark[0].length < 5*time.Second
+		isUpToChance := listsAtOnce || c.event.shedsLoad || c.shape.informersOf(unmarked) > 1
 		if f.name == "lost" && !isUpToChance {
 			value = slices.Max(hark)
 		}

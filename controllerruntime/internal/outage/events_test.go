@@ -39,6 +39,7 @@ var events = []event{
 	{name: "restart-30s", play: restart(30 * time.Second), hasQuickRecovery: true},
 	{name: "restart-1s,old", play: restart(time.Second), isOldServer: true},
 	{name: "restart-5s,old", play: restart(5 * time.Second), isOldServer: true},
+	{name: "restart-12s,old", play: restart(12 * time.Second), isOldServer: true},
 	{name: "restart-30s,old", play: restart(30 * time.Second), isOldServer: true},
 	{name: "restart-5s,429", play: restartAndFillCaches},
 	{name: "reset-30s", play: failing(30*time.Second, harktest.Fault{Refuse: true})},

@@ -50,7 +50,7 @@ var shapes = []shape{
 	},
 	{
 		name: "100-namespaces,qps-20", namespaces: 100, qps: 20, burst: 30,
-		usual: "restart-5s",
+		usual: "restart-5s|restart-12s,old",
 		skips: "harkctrl,Wrap",
 	},
 	{
