@@ -753,11 +753,12 @@ func TestScope_followsAnOptionalKindInEachNamespaceAtOnce(t *testing.T) {
 		rig.Settle(time.Second)
 		seen.Want(t, "missing")
 
-		// With jitter, the retry that finds the CRD may come 1.9 s from now, and
-		// the slow namespace needs another 0.2 s.
+		// With jitter, the next retry may come 1.9 s from now. If it takes over an
+		// earlier answer of another namespace, the one that finds the CRD follows within
+		// 3.9 s. The slow namespace needs another 0.2 s.
 		definition := widgetDefinition("Namespaced")
 		rig.Must(t, w.Create(t.Context(), definition))
-		rig.Settle(2500 * time.Millisecond)
+		rig.Settle(6500 * time.Millisecond)
 		seen.WantLast(t, "not found")
 
 		rig.Settle(time.Hour)

@@ -159,8 +159,16 @@ func TestWatch_followsARenewedKubeconfig(t *testing.T) {
 func TestWatch_reportsAnOutageOnceForAllNamespaces(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	hark := c.watch("pods", "-n", "default,kube-system,kube-public")
-	c.createPod("a")
-	hark.prints("ADDED")
+
+	// The first pod may be part of a list, but the second shows that it has ended.
+	for _, name := range []string{"first", "second"} {
+		for _, namespace := range []string{"default", "kube-system", "kube-public"} {
+			p := pod(name)
+			p.Namespace = namespace
+			c.do(c.Create(t.Context(), p))
+			hark.prints(namespace + "/" + name)
+		}
+	}
 
 	up := c.GoDown()
 	hark.says("connection lost")
