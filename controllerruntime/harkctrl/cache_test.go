@@ -89,6 +89,27 @@ func countStaleInformers() (n float64) {
 	return n
 }
 
+// A relist of 150,000 pods can take a minute, although nothing is broken.
+func TestCache_doesNotCallASlowRelistAFailure(t *testing.T) {
+	onBoth(t, func(w *world) {
+		secret := w.createSecret("a")
+		mgr, _ := w.startWithSecrets(cache.Options{})
+		w.pass(time.Minute)
+
+		w.server.Inject(harktest.Fault{Resource: "secrets", Delay: 50 * time.Second})
+		w.server.CloseWatches()
+		w.label(secret, "v", "missed")
+		w.label(secret, "v", "new")
+		w.server.Compact()
+		w.pass(3 * time.Minute)
+
+		w.expectSecrets(mgr, "a=new")
+		if !w.isStock && cacheLog.count("wait for the relist") != 1 {
+			w.Errorf("the log has %q", cacheLog.take())
+		}
+	})
+}
+
 // The 404 stands for a CRD that was removed, or no longer serves the version.
 // The cache must recover without permission to watch CRDs.
 func TestCache_givesTheLastStateWhileItsWatchFailsAndRecoversInAMinute(t *testing.T) {

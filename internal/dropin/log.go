@@ -102,7 +102,6 @@ func (i *SharedIndexInformer) logStale() {
 		i.logger().Info("The watch works again, so the cache is no longer stale")
 		return
 	}
-	i.logger().Error(nil,
-		"The cache is stale, because its watch keeps failing; reads return the last known state",
-		"reason", fmt.Sprint(status.Reason), "hint", "fix the reason; no restart is needed")
+	i.logger().Error(nil, "The cache is stale; reads return the last known state",
+		"reason", fmt.Sprint(status.Reason), "hint", status.StaleHint())
 }

@@ -74,7 +74,7 @@ func (s *Shared) logWatches(before map[string]*failureLog) map[string]*failureLo
 		// warning.
 		isDispensable := w.Unavailable && s.id.options.Optional
 		if w.Stale && !isDispensable {
-			log.reportStale(w.Reason, s.id.options.AllowStale)
+			log.reportStale(w.Status, s.id.options.AllowStale)
 		}
 	}
 	return logs
@@ -117,19 +117,18 @@ func (l *failureLog) admit(limit *loglimit.Limit) bool {
 
 // reportStale logs once that a watch has failed for so long that its cache is
 // out of date. allowsStale is the informer's option AllowStale.
-func (l *failureLog) reportStale(reason error, allowsStale bool) {
+func (l *failureLog) reportStale(status reflector.Status, allowsStale bool) {
 	if l.hasLoggedStale || !l.admit(l.factory.staleCaches) {
 		return
 	}
 	l.hasLoggedStale = true
-	l.reason = reason.Error()
+	l.reason = status.Reason.Error()
 
 	message := "cache is stale; its readers wait until the watch works again"
 	if allowsStale {
 		message = "cache is stale; its readers get old objects, because AllowStale is set"
 	}
-	l.factory.log.Warn(message, "watch", l.watch, "reason", l.reason,
-		"hint", "fix the reason; no restart is needed")
+	l.factory.log.Warn(message, "watch", l.watch, "reason", l.reason, "hint", status.StaleHint())
 }
 
 // reportFailure logs a failure, unless its reason is the same as last time.

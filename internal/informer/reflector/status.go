@@ -45,6 +45,16 @@ type Status struct {
 	Counts Counts
 }
 
+// StaleHint says what a user can do about a stale store. An expired
+// resourceVersion is normal, so if the list after it is merely slow, there is no
+// failure to fix.
+func (s Status) StaleHint() string {
+	if s.Reason != nil && s.Reason.Type == watch.ErrorExpired {
+		return "wait for the relist; with many objects, more CPU makes it faster"
+	}
+	return "fix the reason; no restart is needed"
+}
+
 // Counts are totals since Run began.
 type Counts struct {
 	Lists          uint64 // requests for a list, a page, or the server's version
