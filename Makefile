@@ -144,8 +144,9 @@ vuln: ## known vulnerabilities in the dependencies
 	.ci/vuln $(MODULES)
 
 bench: ## Hark beside its peers; writes e2e/bench/README.md; ROWS=REGEXP for some groups
-	$(GO) run ./e2e/bench -rows '$(ROWS)' -doc e2e/bench/README.md
+	$(GO) run ./e2e/bench -rows '$(ROWS)' -doc e2e/bench/README.md -timelines e2e/bench/chart/timelines
 	$(GO) run ./e2e/bench readme .
+	$(GO) run ./e2e/bench/chart
 
 bench-replicas: # several processes for one controller; writes e2e/bench/replicas/README.md
 	cd e2e/bench && $(GO) run ./replicas -doc replicas/README.md

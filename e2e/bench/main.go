@@ -8,7 +8,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -21,7 +20,6 @@ import (
 
 	"github.com/gocampus/hark/e2e/bench/internal/apiserver"
 	"github.com/gocampus/hark/e2e/bench/internal/client"
-	"github.com/gocampus/hark/e2e/bench/internal/input"
 	"github.com/gocampus/hark/e2e/bench/internal/readme"
 	"github.com/gocampus/hark/e2e/bench/internal/report"
 	"github.com/gocampus/hark/e2e/bench/internal/rows"
@@ -36,9 +34,9 @@ func main() {
 
 // run runs the benchmark, unless args name one of these subcommands:
 //
-//	serve SET    be the API server for an input.Set, given as JSON
-//	side JOB     be one of the compared programs, for a client.Job in JSON
-//	readme ROOT  copy the published results into the READMEs of a repository
+//	serve SCRIPT  be the API server for an apiserver.Script, given as JSON
+//	side JOB      be one of the compared programs, for a client.Job in JSON
+//	readme ROOT   copy the published results into the READMEs of a repository
 //
 // The benchmark starts the first two itself, so that each measured program has
 // a process of its own. They ignore Ctrl+C, which reaches every process of the
@@ -49,11 +47,7 @@ func run(args []string) error {
 	switch {
 	case len(args) == 2 && args[0] == "serve":
 		signal.Ignore(os.Interrupt)
-		var set input.Set
-		if err := json.Unmarshal([]byte(args[1]), &set); err != nil {
-			return err
-		}
-		return apiserver.Main(os.Stdin, os.Stdout, set)
+		return apiserver.Main(args[1], os.Stdin, os.Stdout)
 	case len(args) == 2 && args[0] == "readme":
 		return readme.Write(args[1])
 	case len(args) == 2 && args[0] == "side":
@@ -83,6 +77,7 @@ func benchmark(args []string) error {
 		Rounds:       o.rounds,
 		StartCluster: rows.StartRealCluster,
 		Profiles:     o.profiles,
+		Timelines:    o.timelines,
 		Log:          os.Stderr,
 	}
 	lines, err := runner.All(ctx, o.groups, os.Stdout)

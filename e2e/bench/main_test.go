@@ -61,11 +61,11 @@ func measure(t *testing.T, groups []rows.Group, want int) []report.Line {
 func TestAll_measuresEveryRow(t *testing.T) {
 	// The order has its own test. Kubernetes' controllers take too long to build
 	// for each change, so `make controllers` covers them.
-	scale := rows.Scale{Pods: 1000, Idle: time.Millisecond, Resync: time.Second}
+	scale := rows.Scale{Pods: 1000, Idle: time.Millisecond, Resync: time.Second, Steady: time.Second / 2}
 	groups := slices.DeleteFunc(rows.Groups(scale), func(g rows.Group) bool {
 		return g.Name == "order" || g.Name == "dropin-kubernetes"
 	})
-	measure(t, groups, 69)
+	measure(t, groups, 84)
 }
 
 // These rows are in virtual time, so a test can judge them.
@@ -119,7 +119,7 @@ func TestParse_rejectsInvalidArguments(t *testing.T) {
 	}
 	for want, args := range map[string][]string{
 		"-rows: error parsing":     {"-rows", "("},
-		"none of dropin-pods, ":    {"-rows", "nosuch"},
+		"none of dropin-relist, ":  {"-rows", "nosuch"},
 		"kubectl get pods":         {"-objects", plain},
 		"is repeated":              {"-objects", writeFile(t, `{"kind":"List","items":[`+node+","+node+"]}")},
 		`unknown argument "quick"`: {"quick"},

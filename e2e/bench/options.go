@@ -19,25 +19,28 @@ type options struct {
 	rounds int          // how many times each compared program is measured
 
 	profiles      string // the directory for CPU profiles, or ""
+	timelines     string // the directory for the data of the chart, or ""
 	doc           string // the document whose table is updated, or ""
 	keepOtherRows bool   // -rows was given, so rows of doc that are not measured stay
 }
 
 // parse parses the command line. It also reads the file of -objects, and
-// creates the directory of -profiles. It exits if a flag is unknown or
+// creates the directories for the output. It exits if a flag is unknown or
 // malformed, as package flag does.
 func parse(args []string) (*options, error) {
 	flags := flag.NewFlagSet("bench", flag.ExitOnError)
 	quick := flags.Bool("quick", false,
 		"fewer objects and one round")
 	rounds := flags.Int("rounds", 0,
-		"how many times each side is measured; 0 means 2, or 1 with -quick")
+		"how many times each side is measured; 0 means 3, or 1 with -quick")
 	match := flags.String("rows", "",
 		"measure only the groups of rows that match this regular expression")
 	objects := flags.String("objects", "",
 		"measure the objects in this `file`, from: kubectl get pods -A -o json --show-managed-fields")
 	profiles := flags.String("profiles", "",
 		"write CPU profiles into this directory")
+	timelines := flags.String("timelines", "",
+		"write the memory over time of the group \"large\" into this directory")
 	doc := flags.String("doc", "",
 		"replace the table in this document by the measured rows; with -rows the other rows stay")
 	_ = flags.Parse(args) // it exits on errors
@@ -66,6 +69,7 @@ func parse(args []string) (*options, error) {
 		groups:        groups,
 		rounds:        scale.Rounds,
 		profiles:      *profiles,
+		timelines:     *timelines,
 		doc:           *doc,
 		keepOtherRows: *match != "",
 	}
@@ -113,12 +117,17 @@ func selectGroups(groups []rows.Group, match string) ([]rows.Group, error) {
 	return selected, nil
 }
 
-// prepareOutput creates the directory for profiles, and checks that the
+// prepareOutput creates the directories for the output, and checks that the
 // document can be updated.
 func (o *options) prepareOutput() error {
 	if o.profiles != "" {
 		if err := os.MkdirAll(o.profiles, 0o755); err != nil {
 			return fmt.Errorf("-profiles: %w", err)
+		}
+	}
+	if o.timelines != "" {
+		if err := os.MkdirAll(o.timelines, 0o755); err != nil {
+			return fmt.Errorf("-timelines: %w", err)
 		}
 	}
 

@@ -1,24 +1,26 @@
-// Package apiserver is a minimal API server for the benchmark. It serves a
-// fixed set of objects the way kube-apiserver 1.37 serves a streaming list,
-// that is, a watch with sendInitialEvents: over TLS and HTTP/2, with built-in
-// kinds in protobuf, and compressed with gzip. Unlike a real server it accepts
-// any object as it is, so it can serve the objects in a user's file without
-// their CRDs.
+// Package apiserver is a minimal API server for the benchmark. It replays a
+// script the way kube-apiserver 1.37 serves it: over TLS and HTTP/2, with
+// built-in kinds in protobuf, and with streaming lists compressed by gzip. It
+// needs far less CPU than a real server, so it can stand for a large cluster on
+// a small machine. It also accepts any object as it is, so it can serve the
+// objects in a user's file without their CRDs.
 package apiserver
 
 import (
-	"compress/gzip"
+	"context"
 	"encoding/binary"
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
 	"io"
 	"log"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"path"
-	"slices"
+	"runtime/debug"
 	"strconv"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -26,22 +28,27 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/gocampus/hark/e2e/bench/internal/input"
 	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/watch"
 )
 
-// Main serves the objects of set until in is closed. When the server is ready,
-// Main writes its kubeconfig to out, as a []byte in JSON.
-func Main(in io.Reader, out io.Writer, set input.Set) error {
-	s, err := newServer(set)
+// Main serves the Script that argument holds as JSON, until in is closed. When
+// the server is ready, Main writes its Endpoint to out.
+func Main(argument string, in io.Reader, out io.Writer) error {
+	var script Script
+	if err := json.Unmarshal([]byte(argument), &script); err != nil {
+		return fmt.Errorf("apiserver: script: %w", err)
+	}
+	s, err := newServer(script)
 	if err != nil {
 		return err
 	}
+	debug.FreeOSMemory() // the measured programs may need it
 
 	routes := http.NewServeMux()
-	routes.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { discover(w, r, set.Kind) })
-	routes.HandleFunc(pathOf(set.Kind), s.serve)
+	routes.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { discover(w, r, s.kind) })
+	routes.HandleFunc(pathOf(s.kind), s.serve)
 
 	httpServer := httptest.NewUnstartedServer(routes)
 	httpServer.EnableHTTP2 = true
@@ -49,7 +56,8 @@ func Main(in io.Reader, out io.Writer, set input.Set) error {
 	defer httpServer.Close()
 	defer httpServer.CloseClientConnections() // or Close would wait for the watches
 
-	if err := json.NewEncoder(out).Encode(kubeconfigFor(httpServer)); err != nil {
+	endpoint := Endpoint{Kubeconfig: kubeconfigFor(httpServer), Last: s.last}
+	if err := json.NewEncoder(out).Encode(endpoint); err != nil {
 		return err
 	}
 	_, err = io.Copy(io.Discard, in)
@@ -68,30 +76,11 @@ func kubeconfigFor(httpServer *httptest.Server) []byte {
 	}))
 }
 
-// server serves the objects of one kind, which it encodes in advance.
+// server serves the objects of one kind. It does not change after newServer.
 type server struct {
 	kind   kube.Kind
-	events [][]byte // an ADDED event for each object, and then a bookmark
-}
-
-const (
-	firstVersion   = 10_000_000 // the resourceVersion of the first object
-	eventsPerFlush = 100        // how many events are compressed and sent together
-)
-
-func newServer(set input.Set) (*server, error) {
-	objects, err := set.Objects()
-	if err != nil {
-		return nil, err
-	}
-
-	s := &server{kind: set.Kind}
-	for o := range objects {
-		o.SetResourceVersion(strconv.Itoa(firstVersion + len(s.events)))
-		s.events = append(s.events, s.encodeWatchEvent("ADDED", input.Encode(o)))
-	}
-	s.events = append(s.events, s.bookmark(firstVersion+set.Count))
-	return s, nil
+	last   watch.Key // see Endpoint
+	stages []stage   // by Cursor.Steps
 }
 
 // pathOf returns the path of all objects of a kind.
@@ -135,13 +124,20 @@ func discover(w http.ResponseWriter, r *http.Request, kind kube.Kind) {
 	_ = json.NewEncoder(w).Encode(document) // the client reports a missing answer
 }
 
-// serve sends the streaming list, and keeps its watch open. It ignores write
-// errors, because the client reports a broken response.
+// serve answers a streaming list or a watch, and keeps it open until its timeout.
 func (s *server) serve(w http.ResponseWriter, r *http.Request) {
-	if r.FormValue("sendInitialEvents") != "true" {
-		log.Print("apiserver: only streaming lists are served, not ", r.URL)
-		w.WriteHeader(http.StatusNotImplemented)
+	var cursor Cursor
+	if err := json.Unmarshal([]byte(r.Header.Get(cursorHeader)), &cursor); err != nil {
+		refuse(w, r)
 		return
+	}
+	stage := s.stages[cursor.Steps]
+
+	ctx := r.Context()
+	if timeout, err := time.ParseDuration(r.FormValue("timeoutSeconds") + "s"); err == nil {
+		var cancel func()
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
 	}
 
 	contentType := runtime.ContentTypeJSON
@@ -149,21 +145,43 @@ func (s *server) serve(w http.ResponseWriter, r *http.Request) {
 		contentType = runtime.ContentTypeProtobuf + ";stream=watch"
 	}
 	w.Header().Set("Content-Type", contentType)
-	w.Header().Set("Content-Encoding", "gzip")
 
-	// Like kube-apiserver, compress each flush as a complete gzip stream of its
-	// own (a "member"). A client reads the concatenated members as one stream.
-	zip := must.Get(gzip.NewWriterLevel(w, gzip.BestSpeed))
-	for events := range slices.Chunk(s.events, eventsPerFlush) {
-		zip.Reset(w)
-		for _, event := range events {
-			_, _ = zip.Write(event)
+	isList := r.FormValue("sendInitialEvents") == "true"
+	version, _ := strconv.Atoi(r.FormValue("resourceVersion")) // 0 is too old for any watch
+	unseen := stage.version - version
+	switch {
+	case isList && stage.list != nil:
+		w.Header().Set("Content-Encoding", "gzip")
+		send(ctx, w, stage.list, math.Inf(1))
+	case !isList && unseen <= len(stage.events):
+		send(ctx, w, stage.events[len(stage.events)-unseen:], cursor.Rate)
+	default:
+		refuse(w, r)
+	}
+}
+
+// refuse answers a request for which the script has no response.
+func refuse(w http.ResponseWriter, r *http.Request) {
+	log.Print("apiserver: the script does not expect ", r.URL)
+	w.WriteHeader(http.StatusNotImplemented)
+}
+
+// send flushes each part of a response, at rate parts a second, and then waits
+// for the end of ctx.
+func send(ctx context.Context, w http.ResponseWriter, parts [][]byte, rate float64) {
+	w.(http.Flusher).Flush()
+
+	began := time.Now()
+	for i, part := range parts {
+		due := time.Duration(float64(i) / rate * float64(time.Second))
+		time.Sleep(due - time.Since(began))
+		if ctx.Err() != nil {
+			return
 		}
-		_ = zip.Flush()
-		_ = zip.Close()
+		_, _ = w.Write(part) // the client reports a broken response
 		w.(http.Flusher).Flush()
 	}
-	<-r.Context().Done()
+	<-ctx.Done()
 }
 
 // encodeWatchEvent returns an event as it appears in the response: a line of

@@ -12,12 +12,14 @@
 // Any number of variants follow:
 //
 //	+siblings      all: the worker also lists the pods of the same node
+//	+unstreamed    all: the server seems to have no streaming lists
+//	+busy          all: with Job.SteadyFor, the cluster is busy instead of calm
 //	+hark          client-go, manager: use Hark's informer
 //	+strip         client-go, manager: drop managedFields
 //	+index         client-go: index pods by node
 //	+keep          client-go: a handler keeps the latest version of each pod
 //	+collect       client-go: list all pods periodically, instead of resyncs
-//	+slim          client-go: keep only the fields that +view reads
+//	+slim          client-go, manager: keep only the fields that +view reads
 //	+dynamic       client-go: use the dynamic client even for a built-in kind
 //	+wrap          manager: wrap the reconciler with harkctrl.Wrap
 //	+dash          manager: add a dashboard
@@ -26,8 +28,8 @@
 //	+view          hark: read only a few fields of each pod
 //	+controller    hark: run a hark.Controller that indexes pods by node
 //
-// All sides use a streaming list. Updates arrive through the plain watch that
-// follows it.
+// A side starts with a streaming list. Updates arrive through the plain watch
+// that follows it.
 package client
 
 import (
@@ -48,8 +50,8 @@ import (
 )
 
 // Job describes the work of a side. The side first fills its cache with the
-// objects of a server. Depending on the fields, it then handles updates, waits
-// for resyncs, and repeats reads from its cache, in this order.
+// objects of a server. Depending on the fields, it then handles updates, lists
+// again, waits for resyncs, and repeats reads from its cache, in this order.
 type Job struct {
 	Side       string // see the package comment
 	Kubeconfig []byte
@@ -57,9 +59,16 @@ type Job struct {
 
 	// Updates is the number of objects that the benchmark updates; 0 means none.
 	Updates int
-	// UpdateURL is where the side sends a POST when it is ready for the
-	// updates. They begin when all sides have done so.
-	UpdateURL string
+	// Missed is the number of objects that change while the side has no watch.
+	// If it is 0, there is no relist.
+	Missed int
+	// SteadyFor is how long the side handles updates at an everyday rate, instead
+	// of any other work. It must be well below BusyPeriod.
+	SteadyFor time.Duration
+	// BarrierURL is set if several sides run together. Each sends a POST there
+	// when it is ready for changes, and gets the response when all have done so.
+	// On a real server, the benchmark makes the changes before it responds.
+	BarrierURL string
 	// Last is the object that is updated after all others, so a side that has
 	// handled its update has seen them all.
 	Last watch.Key `json:",omitzero"`
@@ -87,6 +96,9 @@ type Job struct {
 
 	// Profile is the prefix of the file names for CPU profiles; "" writes none.
 	Profile string
+	// Timelines is the directory in which the side saves a report.Timeline after
+	// the relist, as SIDE.json; "" saves none.
+	Timelines string
 }
 
 // has reports whether the job's side has a variant, such as "+hark".
@@ -108,6 +120,13 @@ const (
 	UpdatedHeap = "updated heap" // of the whole process
 	UpdatedRSS  = "updated rss"  // the peak of the process so far
 
+	// These are measured with Job.Missed.
+	RelistedRSS = "relisted rss" // the peak of the process so far
+	RelistPause = "relist pause" // the longest Get during the relist
+
+	// SteadyCPU is the CPU time per second of Job.SteadyFor.
+	SteadyCPU = "steady cpu"
+
 	// These are measured with Job.Resync.
 	ResyncHeap   = "resync heap"   // of the process, right after a resync
 	ResyncCPU    = "resync cpu"    // per resync period
@@ -115,6 +134,7 @@ const (
 
 	// These are measured for a side with +collect.
 	RareListCPU      = "rare list cpu"      // of the first list of all pods
+	RareListRSS      = "rare list rss"      // the peak of the process, after that list
 	RareListHeap     = "rare list heap"     // of the process, after that list
 	FrequentListCPU  = "frequent list cpu"  // per periodic list
 	FrequentListHeap = "frequent list heap" // of the process, after those lists

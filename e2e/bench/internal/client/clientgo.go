@@ -69,6 +69,7 @@ func startClientGoPipeline(s *session, config *rest.Config) error {
 	}
 
 	reconcile := s.job.clientGoReconcile(informer, pods)
+	s.getLast = func() error { return reconcile(s.job.Last.String()) }
 	go func() {
 		cache.WaitForCacheSync(context.Background().Done(), informer.HasSynced)
 		runWorker(s, q, s.job.Last.String(), reconcile)

@@ -122,6 +122,10 @@ func startController[T any](
 			return hark.Result{}, nil
 		},
 	})
+	s.getLast = func() error {
+		_, err := hark.Get[T](context.Background(), controller.Cache(), s.job.Last)
+		return err
+	}
 
 	go func() { panic(controller.Run(context.Background())) }() // it returns only if it cannot start
 }

@@ -3,18 +3,19 @@ package client
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"runtime"
 	"runtime/pprof"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/gocampus/hark/e2e/bench/internal/process"
+	"github.com/gocampus/hark/e2e/bench/internal/watches"
 )
 
 // session connects a running side, the program under measurement, to the code
@@ -22,10 +23,13 @@ import (
 // that it handles. From those calls, the measuring goroutine learns when the
 // first list, the updates or a resync have been handled.
 type session struct {
-	job *Job
+	job      *Job
+	watches  watches.Control
+	timeline *timeline // nil without Job.Timelines
 
 	// The function that starts the side sets these.
 	reads    []read
+	getLast  func() error   // gets Job.Last; only a relist needs it
 	heldHeap func() float64 // measures HeldHeap; it may be nil
 	collect  func() error   // lists all pods; it is nil without +collect
 
@@ -36,9 +40,8 @@ type session struct {
 	// handledLast receives a signal for each update of Job.Last.
 	handledLast chan struct{}
 
-	// calls counts the objects that the worker has handled. It needs no lock,
-	// because a side has only one worker.
-	calls int
+	// calls counts the objects that the worker has handled.
+	calls atomic.Int64
 }
 
 // read is a read of the cache whose CPU time is measured.
@@ -86,8 +89,8 @@ func runWorker[K comparable](s *session, q queue[K], last K, handle func(K) erro
 // the end of a phase to the measuring goroutine. isLast says whether the object
 // was Job.Last.
 func (s *session) recordWorkerCall(isLast bool) {
-	s.calls++
-	if s.calls%s.job.Set.Count == 0 {
+	calls := int(s.calls.Add(1))
+	if calls%s.job.Set.Count == 0 {
 		select {
 		case s.handledAll <- struct{}{}:
 		default:
@@ -96,7 +99,7 @@ func (s *session) recordWorkerCall(isLast bool) {
 
 	// The first Set.Count calls are for the first list, which includes Job.Last
 	// too.
-	isUpdate := s.job.Updates > 0 && s.calls > s.job.Set.Count
+	isUpdate := s.job.Updates+s.job.Missed > 0 && calls > s.job.Set.Count
 	if isLast && isUpdate {
 		s.handledLast <- struct{}{}
 	}
@@ -117,21 +120,33 @@ func (j *Job) measure() (Result, error) {
 		return nil, err
 	}
 	config.QPS = -1 // no client-side rate limit
-	var watches firstWatches
-	watches.addTo(config)
 
 	s := &session{job: j, handledAll: make(chan struct{}, 1), handledLast: make(chan struct{}, 1)}
+	s.watches.NoStreaming = j.has("+unstreamed")
+	s.watches.AddTo(config)
+	if j.Timelines != "" {
+		s.timeline = startTimeline()
+	}
+
 	result := Result{}
 	if err := s.measureSync(config, result); err != nil {
 		return nil, err
 	}
 
+	if j.SteadyFor > 0 {
+		return result, j.profiled("steady", func() error { return s.measureSteady(result) })
+	}
 	if j.Updates > 0 {
-		// The updates must arrive over a plain watch; see firstWatches.
-		watches.end()
+		s.watches.EndStreamingLists()
 		err := j.profiled("update", func() error { return s.measureUpdates(result) })
 		if err != nil {
 			return nil, fmt.Errorf("updates: %w", err)
+		}
+	}
+	if j.Missed > 0 {
+		err := j.profiled("relist", func() error { return s.measureRelist(result) })
+		if err != nil {
+			return nil, fmt.Errorf("relist: %w", err)
 		}
 	}
 	if s.collect != nil {
@@ -184,14 +199,13 @@ func (s *session) measureSync(config *rest.Config, result Result) error {
 // to result.
 func (s *session) measureUpdates(result Result) error {
 	began := process.CPUTime()
-	response, err := http.Post(s.job.UpdateURL, "", nil)
-	if err != nil {
-		return err
+	if s.job.BarrierURL == "" {
+		// A side that runs alone has the replay server. It is asked for about the
+		// highest rate that a real one reaches.
+		s.watches.Play(2000)
 	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		text, _ := io.ReadAll(response.Body)
-		return errors.New(response.Status + ": " + string(text))
+	if err := s.meetOtherSides(); err != nil {
+		return err
 	}
 
 	<-s.handledLast
@@ -200,6 +214,19 @@ func (s *session) measureUpdates(result Result) error {
 	result[UpdatedRSS] = process.PeakRSS()
 	result[UpdatedHeap] = process.LiveHeap()
 	return nil
+}
+
+// meetOtherSides waits at Job.BarrierURL, if there is one.
+func (s *session) meetOtherSides() error {
+	if s.job.BarrierURL == "" {
+		return nil
+	}
+
+	response, err := http.Post(s.job.BarrierURL, "", nil)
+	if err != nil {
+		return err
+	}
+	return response.Body.Close()
 }
 
 // measureResyncs waits until the worker has handled two resyncs, and adds their
@@ -229,6 +256,7 @@ func (s *session) measureCollector(result Result) (err error) {
 	if err != nil {
 		return err
 	}
+	result[RareListRSS] = process.PeakRSS()
 	result[RareListHeap] = process.LiveHeap()
 
 	// The second list still has to decode the pods, and makes Hark keep them

@@ -155,6 +155,14 @@ func Encode(o client.Object) []byte {
 	return must.Get(json.Marshal(o))
 }
 
+// Scatter returns the positions of count different objects among total, in a
+// random order that seed determines. It ends with the last object, so that a
+// program that has seen the change of that one has seen them all.
+func Scatter(count, total, seed int) []int {
+	last := total - 1
+	return append(newRandom("scatter", seed).Perm(last)[:count-1], last)
+}
+
 // Change changes the status of a generated pod or App in place, as a kubelet or
 // an operator would. seed determines the new values.
 func Change(o client.Object, seed int) {

@@ -37,10 +37,21 @@ func LiveHeap() float64 {
 // PeakRSS returns the largest resident set size that this process has had so
 // far, in bytes. It returns 0 if /proc/self/status does not tell, as on systems
 // other than Linux.
-func PeakRSS() float64 {
+func PeakRSS() float64 { return sizeInStatus("VmHWM:") }
+
+// RSS is like PeakRSS, but returns the current size.
+func RSS() float64 { return sizeInStatus("VmRSS:") }
+
+// ResetPeakRSS lowers PeakRSS to the current size. It does nothing on systems
+// other than Linux.
+func ResetPeakRSS() {
+	_ = os.WriteFile("/proc/self/clear_refs", []byte("5"), 0) // see proc(5)
+}
+
+func sizeInStatus(label string) float64 {
 	// The line looks like "VmHWM:    1234 kB".
 	status, _ := os.ReadFile("/proc/self/status")
-	_, rest, _ := strings.Cut(string(status), "VmHWM:")
+	_, rest, _ := strings.Cut(string(status), label)
 	if words := strings.Fields(rest); len(words) > 0 {
 		kib, _ := strconv.ParseFloat(words[0], 64)
 		return kib * 1024

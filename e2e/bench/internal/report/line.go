@@ -83,7 +83,7 @@ func formatNumber(value float64) string {
 // Line is the result of one row of the benchmark. It compares Hark with a peer,
 // such as client-go.
 type Line struct {
-	// Name identifies the row, such as "harkctrl-heap". It has no spaces.
+	// Name identifies the row, such as "harkctrl-start". It has no spaces.
 	Name string
 	// Section is the heading under which the table shows the line.
 	Section string

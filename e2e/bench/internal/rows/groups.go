@@ -37,20 +37,14 @@ var (
 	view         = side{"hark+view", "a Hark view of six fields"}
 )
 
-// withSiblings returns a variant of the side whose reconcile also lists the
-// pods of the same node.
-func (s side) withSiblings() side { return side{s.name + "+siblings", s.title} }
-
-// withKeeper returns a variant of the side with a handler that keeps all pods.
-func (s side) withKeeper() side { return side{s.name + "+keep", s.title} }
-
-// withCollector returns a variant of the side that lists all pods periodically.
-func (s side) withCollector() side { return side{s.name + "+collect", s.title} }
+// with returns a variant of the side, such as "+siblings", with the same title.
+func (s side) with(variant string) side { return side{s.name + variant, s.title} }
 
 // Groups returns the standard groups, which measure generated objects.
 func Groups(s Scale) []Group {
 	secrets := input.Set{Kind: input.Secrets, Count: s.Pods / 2}
 	return []Group{
+		relistGroup(s), largeGroup(s), steadyGroup(s),
 		dropinGroup(s), idleGroup(s), resyncGroup(s), kubernetesGroup(s), configMapsGroup(s),
 		customGroup(s), customUpdatesGroup(s), namespacesGroup(s), watchesGroup(s), transformGroup(s),
 		wrapperGroup(s), churnGroup(s), failureGroup(s), podsGroup(s), kindGroup(secrets), orderGroup(),
@@ -84,8 +78,8 @@ func (s Scale) readFor() time.Duration { return time.Duration(s.Pods) * 50 * tim
 const podsPerNode = 40
 
 // podsOnNodes returns a set of pods with podsPerNode on each node.
-func (s Scale) podsOnNodes() input.Set {
-	return input.Set{Kind: input.Pods, Count: s.Pods / 5, Nodes: s.Pods / 5 / podsPerNode}
+func podsOnNodes(count int) input.Set {
+	return input.Set{Kind: input.Pods, Count: count, Nodes: count / podsPerNode}
 }
 
 // dropinGroup has the rows for pods on a real server. Most are about the
@@ -93,12 +87,11 @@ func (s Scale) podsOnNodes() input.Set {
 // existing program. The rows for Hark's own controller are here too, because
 // updating all pods takes long, and the sides of one group share those updates.
 func dropinGroup(s Scale) Group {
-	pods := s.podsOnNodes()
+	pods := podsOnNodes(s.Pods / 5)
 	heap := value{client.SyncedHeap, fmt.Sprintf("Heap after the start, with %d pods", pods.Count)}
 	rss := value{client.PeakRSS, fmt.Sprintf("Peak RSS through the start, with %d pods", pods.Count)}
 	readHeap := value{client.ReadHeap, "Heap while all pods are read without a copy"}
 	updatedHeap := value{client.UpdatedHeap, "Heap right after each pod has been updated"}
-	updatedRSS := value{client.UpdatedRSS, "Peak RSS through the start and an update of each pod"}
 	keptHeap := value{client.UpdatedHeap, "Heap after the updates, if a handler keeps all pods"}
 	keptUpdate := value{client.UpdateCPU, "CPU per pod update, if a handler keeps all pods"}
 	heldHeap := value{
@@ -128,14 +121,7 @@ func dropinGroup(s Scale) Group {
 		job:     client.Job{Set: pods, Updates: pods.Count, ReadFor: s.readFor(), FewPods: input.FewPods()},
 		measure: (*Runner).measureCluster,
 		rows: []row{
-			{name: "harkctrl-heap", value: heap, peer: operator, ours: harkOperator},
 			{name: "harkctrl-heap-default", value: heap, peer: manager, ours: harkManager},
-			{
-				name: "harkctrl-heap-per-pod", value: value{client.Heap, "Heap per pod"},
-				peer: operator, ours: harkOperator,
-			},
-			{name: "harkctrl-rss", value: rss, peer: operator, ours: harkOperator},
-			{name: "harkctrl-rss-updated", value: updatedRSS, peer: operator, ours: harkOperator},
 			{name: "harkctrl-rss-default", value: rss, peer: manager, ours: harkManager},
 			{name: "harkctrl-heap-read", value: readHeap, peer: operator, ours: harkOperator},
 			{name: "harkctrl-heap-updated", value: updatedHeap, peer: operator, ours: harkOperator},
@@ -144,16 +130,13 @@ func dropinGroup(s Scale) Group {
 			{name: "harkctrl-update-default", value: update, peer: manager, ours: harkManager},
 			{
 				name: "harkctrl-siblings", value: siblings,
-				peer: operator.withSiblings(), ours: harkOperator.withSiblings(),
+				peer: operator.with("+siblings"), ours: harkOperator.with("+siblings"),
 			},
 			{name: "harkctrl-no-copy", value: noCopy, peer: operator, ours: harkOperator},
 			{name: "harkctrl-limit", value: limit, peer: operator, ours: harkOperator},
 			{name: "harkctrl-label", value: label, peer: operator, ours: harkOperator},
 			{name: "harkctrl-list", value: list, peer: operator, ours: harkOperator},
 
-			{name: "listers-heap", value: heap, peer: listers, ours: harkListers},
-			{name: "listers-rss", value: rss, peer: listers, ours: harkListers},
-			{name: "listers-rss-updated", value: updatedRSS, peer: listers, ours: harkListers},
 			{
 				name: "listers-heap-updated", value: updatedHeap,
 				peer: listers, ours: harkListers,
@@ -161,39 +144,36 @@ func dropinGroup(s Scale) Group {
 			{name: "listers-heap-held", value: heldHeap, peer: listers, ours: harkListers},
 			{
 				name: "listers-heap-read", value: listedHeap,
-				peer: listers.withSiblings(), ours: harkListers.withSiblings(),
+				peer: listers.with("+siblings"), ours: harkListers.with("+siblings"),
 			},
 			{name: "listers-start", value: start, peer: listers, ours: harkListers},
 			{name: "listers-update", value: update, peer: listers, ours: harkListers},
 			{
 				name: "listers-siblings", value: siblings,
-				peer: listers.withSiblings(), ours: harkListers.withSiblings(),
+				peer: listers.with("+siblings"), ours: harkListers.with("+siblings"),
 			},
 			{
 				name: "listers-keep-heap", value: keptHeap,
-				peer: listers.withKeeper(), ours: harkListers.withKeeper(),
+				peer: listers.with("+keep"), ours: harkListers.with("+keep"),
 			},
 			{
 				name: "listers-keep-update", value: keptUpdate,
-				peer: listers.withKeeper(), ours: harkListers.withKeeper(),
+				peer: listers.with("+keep"), ours: harkListers.with("+keep"),
 			},
 
 			{name: "dynamic-heap-updated", value: updatedHeap, peer: dynamic, ours: harkDynamic},
 			{name: "dynamic-start", value: start, peer: dynamic, ours: harkDynamic},
 			{name: "dynamic-update", value: update, peer: dynamic, ours: harkDynamic},
 
-			{name: "controller-heap", value: heap, peer: operator, ours: controller},
 			{name: "controller-heap-updated", value: updatedHeap, peer: operator, ours: controller},
-			{name: "controller-rss", value: rss, peer: operator, ours: controller},
-			{name: "controller-rss-updated", value: updatedRSS, peer: operator, ours: controller},
 			{name: "controller-update", value: update, peer: operator, ours: controller},
 			{
 				name: "controller-siblings", value: siblings,
-				peer: operator.withSiblings(), ours: hark.withSiblings(),
+				peer: operator.with("+siblings"), ours: hark.with("+siblings"),
 			},
 			{
 				name: "controller-siblings-view", value: siblings,
-				peer: listers.withSiblings(), ours: view.withSiblings(),
+				peer: listers.with("+siblings"), ours: view.with("+siblings"),
 			},
 		},
 	}
@@ -208,7 +188,7 @@ func idleGroup(s Scale) Group {
 	return Group{
 		Name: "dropin-idle",
 		job: client.Job{
-			Set: s.podsOnNodes(), ReadFor: s.readFor(), FewPods: input.FewPods(), IdleFor: s.Idle,
+			Set: podsOnNodes(s.Pods / 5), ReadFor: s.readFor(), FewPods: input.FewPods(), IdleFor: s.Idle,
 		},
 		measure: (*Runner).measureCluster,
 		rows: []row{
@@ -221,7 +201,7 @@ func idleGroup(s Scale) Group {
 // each pod. It also has the rows for a collector, a program that lists all pods
 // periodically, because those sides have to wait just as long.
 func resyncGroup(s Scale) Group {
-	pods := s.podsOnNodes()
+	pods := podsOnNodes(s.Pods / 5)
 	resync := fmt.Sprintf("a resync of %d pods every %.0f s, with a Get of each",
 		pods.Count, s.Resync.Seconds())
 	heap := value{client.ResyncHeap, "Heap under " + resync}
@@ -229,13 +209,14 @@ func resyncGroup(s Scale) Group {
 
 	rare := fmt.Sprintf("a list of all %d pods, if none was made in the last minutes", pods.Count)
 	rareHeap := value{client.RareListHeap, "Heap after " + rare}
+	rareRSS := value{client.RareListRSS, "Peak RSS through the start and " + rare}
 	rareCPU := value{client.RareListCPU, "CPU for " + rare}
 	frequent := fmt.Sprintf("a list of all %d pods, with one every %.0f s",
 		pods.Count, s.Resync.Seconds()/client.ListsPerResync)
 	frequentHeap := value{client.FrequentListHeap, "Heap after " + frequent}
 	frequentCPU := value{client.FrequentListCPU, "CPU for " + frequent}
-	collector := listers.withCollector()
-	harkCollector := harkListers.withCollector()
+	collector := listers.with("+collect")
+	harkCollector := harkListers.with("+collect")
 
 	// This peer is not another program, but stands for the time that one core
 	// has in a resync period. Hark's side reports that period as a value of its
@@ -256,6 +237,7 @@ func resyncGroup(s Scale) Group {
 			{name: "listers-collect-heap", value: frequentHeap, peer: collector, ours: harkCollector},
 			{name: "listers-collect", value: frequentCPU, peer: collector, ours: harkCollector},
 			{name: "listers-collect-rare-heap", value: rareHeap, peer: collector, ours: harkCollector},
+			{name: "listers-collect-rare-rss", value: rareRSS, peer: collector, ours: harkCollector},
 			{name: "listers-collect-rare", value: rareCPU, peer: collector, ours: harkCollector},
 		},
 	}
@@ -286,10 +268,6 @@ func (s Scale) apps() input.Set { return input.Set{Kind: input.Apps, Count: s.Po
 // customGroup has the rows for typed custom resources.
 func customGroup(s Scale) Group {
 	apps := s.apps()
-	heap := value{
-		client.SyncedHeap,
-		fmt.Sprintf("Heap with %d custom resources that have a pod template", apps.Count),
-	}
 	list := value{client.IndexCPU, "CPU to list 40 custom resources"}
 	noCopy := value{client.NoCopyCPU, "CPU to list 40 custom resources again without a copy"}
 
@@ -298,7 +276,6 @@ func customGroup(s Scale) Group {
 		job:     client.Job{Set: apps, ReadFor: s.readFor()},
 		measure: (*Runner).measureCluster,
 		rows: []row{
-			{name: "custom-heap", value: heap, peer: operator, ours: harkOperator},
 			{name: "custom-list", value: list, peer: operator, ours: harkOperator},
 			{name: "custom-no-copy", value: noCopy, peer: operator, ours: harkOperator},
 		},
@@ -452,7 +429,7 @@ func podsGroup(s Scale) Group {
 	return Group{
 		Name:    "pods",
 		job:     client.Job{Set: input.Set{Kind: input.Pods, Count: s.Pods}, ReadFor: s.readFor()},
-		measure: (*Runner).measureStaticServer,
+		measure: (*Runner).measureReplay,
 		rows: []row{
 			{name: "heap", value: heap, peer: stock, ours: hark},
 			{name: "heap-stripped", value: heap, peer: stripped, ours: hark},
@@ -474,7 +451,7 @@ func kindGroup(set input.Set) Group {
 	return Group{
 		Name:    name,
 		job:     client.Job{Set: set},
-		measure: (*Runner).measureStaticServer,
+		measure: (*Runner).measureReplay,
 		rows: []row{
 			{name: name + "-heap", value: heap, peer: stock, ours: hark},
 			{name: name + "-sync-cpu", value: start, peer: stock, ours: hark},

@@ -5,11 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/http/httptest"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -21,6 +18,7 @@ import (
 	runtimeclient "sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 
+	"github.com/gocampus/hark/e2e/bench/internal/apiserver"
 	"github.com/gocampus/hark/e2e/bench/internal/client"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
 	"github.com/gocampus/hark/e2e/cluster"
@@ -109,94 +107,30 @@ func (r *Runner) measureCluster(
 	job.Kubeconfig = kubeconfig
 	job.Last = watch.Key(runtimeclient.ObjectKeyFromObject(objects[len(objects)-1]))
 
-	all := samples{}
-	for round := range r.Rounds {
-		began := time.Now()
-		results, err := r.runTogether(ctx, sides, job, func() error {
-			return updateObjects(ctx, api, objects, job.Updates, round)
-		})
-		if err != nil {
-			return nil, err
-		}
-
-		fmt.Fprintf(r.Log, "# round %d of %d, all sides: %.1fs\n",
-			round+1, r.Rounds, time.Since(began).Seconds())
-		for i, name := range sides {
-			all.add(name, results[i])
-		}
-
-		// Only the first round measures the idle heap. That takes minutes, and the
-		// result hardly varies.
-		job.IdleFor = 0
-	}
-	return all, nil
-}
-
-// runTogether runs a job for all sides at once, so that they get the same
-// events on an equally busy machine. It returns their results in the order of
-// sides. If one side fails, it stops the others.
-//
-// update makes the job's updates. It is called once all sides are ready for
-// them, and never for a job without updates.
-func (r *Runner) runTogether(
-	ctx context.Context, sides []string, job client.Job, update func() error,
-) ([]client.Result, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-
-	// Each side sends one request to this server when it is ready to measure.
-	// Only the last request starts the updates, so that no side misses any.
-	// That request is answered when the updates are done, and the earlier ones
-	// at once.
-	var readySides atomic.Int64
-	updater := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if readySides.Add(1) < int64(len(sides)) {
-			return
-		}
-		if err := update(); err != nil {
-			http.Error(w, err.Error(), http.StatusInternalServerError)
-		}
-	}))
-	defer updater.Close()
-	job.UpdateURL = updater.URL
-
-	results := make([]client.Result, len(sides))
-	var running sync.WaitGroup
-	for i, name := range sides {
-		running.Go(func() {
-			sideJob := job
-			sideJob.Side = name
-			result, err := r.runInSubprocess(ctx, sideJob)
-			if err != nil {
-				cancel(fmt.Errorf("%s: %w", name, err))
-			}
-			results[i] = result
-		})
-	}
-	running.Wait()
-	return results, context.Cause(ctx)
+	steps := 0
+	return r.runRoundsTogether(ctx, sides, job, func(step apiserver.Step) error {
+		steps++
+		return updateObjects(ctx, api, objects, step.Count, steps)
+	})
 }
 
 // updateObjects changes the status of count different objects. The last element
-// of objects is always among them, and changes after all others. round makes the
-// changes differ from those of earlier rounds.
+// of objects is always among them, and changes after all others. seed makes the
+// changes differ from those of earlier calls.
 func updateObjects(
-	ctx context.Context, api runtimeclient.Client, objects []runtimeclient.Object, count, round int,
+	ctx context.Context, api runtimeclient.Client, objects []runtimeclient.Object, count, seed int,
 ) error {
 	update := func(n int) error {
-		input.Change(objects[n], round*len(objects)+n)
+		input.Change(objects[n], seed*len(objects)+n)
 		if pod, ok := objects[n].(*corev1.Pod); ok {
 			return api.Status().Update(ctx, pod, kubelet)
 		}
 		return api.Update(ctx, objects[n]) // the CRD has no status subresource
 	}
 
-	// The stride scatters the updates over all objects but the last. It is a
-	// prime, so no object is updated twice unless last is a multiple of it.
-	const stride = 7919
-	last := len(objects) - 1
-	err := forEachParallel(ctx, count-1, func(i int) error { return update(i * stride % last) })
-	return errors.Join(err, update(last))
+	chosen := input.Scatter(count, len(objects), seed)
+	err := forEachParallel(ctx, count-1, func(i int) error { return update(chosen[i]) })
+	return errors.Join(err, update(chosen[count-1]))
 }
 
 // kubelet is the field manager of a pod's status, as in a real cluster.

@@ -27,16 +27,19 @@ type Scale struct {
 	Pods     int           // the base from which each group derives its number of objects
 	Idle     time.Duration // the wait before the heap of an idle process is measured
 	Resync   time.Duration // the period in the rows about resyncs
+	Steady   time.Duration // how long the CPU of an ordinary day is measured
 	Rollouts int           // the number of frequent rollouts; see kubernetesGroup
 }
 
 // Full is the scale for published results, and Quick the one for daily use.
 var (
 	Full = Scale{
-		Rounds: 2, Pods: 20_000, Idle: 3 * time.Minute, Resync: 30 * time.Second, Rollouts: 36,
+		Rounds: 3, Pods: 20_000, Rollouts: 36,
+		Idle: 3 * time.Minute, Resync: 30 * time.Second, Steady: 6 * time.Minute,
 	}
 	Quick = Scale{
-		Rounds: 1, Pods: 4000, Idle: time.Second, Resync: 6 * time.Second, Rollouts: 12,
+		Rounds: 1, Pods: 4000, Rollouts: 12,
+		Idle: time.Second, Resync: 6 * time.Second, Steady: time.Minute,
 	}
 )
 
@@ -68,6 +71,8 @@ type Group struct {
 	// measure starts the server that the job needs, and runs the sides.
 	measure func(r *Runner, ctx context.Context, sides []string, job client.Job) (samples, error)
 	rows    []row
+	// isCharted says that the sides record their memory over time.
+	isCharted bool
 }
 
 // sides returns the names of the sides that the rows compare.
@@ -89,6 +94,9 @@ func (r *Runner) All(ctx context.Context, groups []Group, out io.Writer) ([]repo
 	for _, g := range groups {
 		if r.Profiles != "" {
 			g.job.Profile = filepath.Join(r.Profiles, g.Name)
+		}
+		if g.isCharted {
+			g.job.Timelines = r.Timelines
 		}
 
 		measured, err := g.measure(r, ctx, g.sides(), g.job)
@@ -117,8 +125,8 @@ func (r *Runner) All(ctx context.Context, groups []Group, out io.Writer) ([]repo
 func (v value) unit() report.Unit {
 	switch v.name {
 	case client.Heap, client.SyncedHeap, client.ReadHeap, client.IdleHeap, client.PeakRSS,
-		client.UpdatedHeap, client.HeldHeap, client.ResyncHeap, client.UpdatedRSS,
-		client.RareListHeap, client.FrequentListHeap, rollouts.Heap, rollouts.PeakRSS:
+		client.UpdatedHeap, client.HeldHeap, client.ResyncHeap, client.UpdatedRSS, client.RelistedRSS,
+		client.RareListHeap, client.RareListRSS, client.FrequentListHeap, rollouts.Heap, rollouts.PeakRSS:
 		return report.Bytes
 	case order.HerdCalls, order.LoopCalls, rollouts.Conflicts:
 		return report.Count

@@ -8,13 +8,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/gocampus/hark/e2e/bench/internal/apiserver"
 	"github.com/gocampus/hark/e2e/bench/internal/client"
-	"github.com/gocampus/hark/internal/testing/must"
 )
 
 // Runner measures groups of rows. It runs each side, that is, each of the
@@ -22,7 +26,7 @@ import (
 // of that process belong to one side.
 type Runner struct {
 	// Program is the executable that is started with the argument "side" for a
-	// side, and "serve" for the static API server. It is usually the
+	// side, and "serve" for the replay server. It is usually the
 	// benchmark's own.
 	Program string
 	// Rounds is how many times each side is measured.
@@ -33,6 +37,9 @@ type Runner struct {
 	// Profiles is the directory for CPU profiles, or "" for none. Each round
 	// overwrites the profiles of the previous one.
 	Profiles string
+	// Timelines is the directory for the data of the chart, or "" for none. It
+	// keeps the last round.
+	Timelines string
 	// Log receives the progress.
 	Log io.Writer
 }
@@ -51,41 +58,116 @@ func (s samples) add(side string, result client.Result) {
 	}
 }
 
-// measureStaticServer runs a job for each side against the server of package
-// apiserver, whose objects never change. The server gets a process of its own.
-func (r *Runner) measureStaticServer(
+// measureReplay runs a job for each side against the server of package
+// apiserver.
+func (r *Runner) measureReplay(
 	ctx context.Context, sides []string, job client.Job,
 ) (samples, error) {
-	ctx, stop := context.WithCancel(ctx) // ends the server
-	defer stop()
-
-	command := exec.CommandContext(
-		ctx, r.Program, "serve", string(must.Get(json.Marshal(job.Set))))
-	command.Stderr = os.Stderr
-
-	// Nothing is written to this pipe. The server exits when its input ends, so it
-	// is not left behind even if this process is killed.
-	if _, err := command.StdinPipe(); err != nil {
-		return nil, err
-	}
-	out, err := command.StdoutPipe()
+	server, stop, err := apiserver.Start(ctx, r.Program, apiserver.Script{Set: job.Set, Steps: stepsOf(job)})
 	if err != nil {
 		return nil, err
 	}
+	defer stop()
+	job.Kubeconfig = server.Kubeconfig
+	job.Last = server.Last
 
-	if err := command.Start(); err != nil {
-		return nil, err
-	}
-	defer func() {
-		stop()
-		_ = command.Wait() // the error only says that stop has killed it
-	}()
-
-	// The server prints its kubeconfig when it is ready.
-	if err := json.NewDecoder(out).Decode(&job.Kubeconfig); err != nil {
-		return nil, fmt.Errorf("the server did not start: %w", err)
+	// These sides are almost idle for minutes, so they can share the machine.
+	if job.SteadyFor > 0 {
+		return r.runRoundsTogether(ctx, sides, job, func(apiserver.Step) error { return nil })
 	}
 	return r.runAlternatingRounds(ctx, sides, job)
+}
+
+// stepsOf returns the changes that the sides of a job expect, in their order.
+func stepsOf(job client.Job) (steps []apiserver.Step) {
+	if job.SteadyFor > 0 {
+		steps = append(steps, apiserver.Step{Count: job.Set.Count})
+	}
+	if job.Updates > 0 {
+		steps = append(steps, apiserver.Step{Count: job.Updates})
+	}
+	if job.Missed > 0 {
+		steps = append(steps, apiserver.Step{Count: job.Missed, IsMissed: true})
+	}
+	return steps
+}
+
+// runRoundsTogether calls runTogether for each round.
+func (r *Runner) runRoundsTogether(
+	ctx context.Context, sides []string, job client.Job, play func(apiserver.Step) error,
+) (samples, error) {
+	all := samples{}
+	for round := range r.Rounds {
+		began := time.Now()
+		results, err := r.runTogether(ctx, sides, job, play)
+		if err != nil {
+			return nil, err
+		}
+
+		fmt.Fprintf(r.Log, "# round %d of %d, all sides: %.1fs\n",
+			round+1, r.Rounds, time.Since(began).Seconds())
+		for i, name := range sides {
+			all.add(name, results[i])
+		}
+
+		// Only the first round measures the idle heap. That takes minutes, and the
+		// result hardly varies.
+		job.IdleFor = 0
+	}
+	return all, nil
+}
+
+// runTogether runs a job for all sides at once, so that they get the same
+// events on an equally busy machine. It calls play for each step of the job,
+// once all sides are ready for it. It returns their results in the order of
+// sides. If one side fails, or play does, it stops them all.
+func (r *Runner) runTogether(
+	ctx context.Context, sides []string, job client.Job, play func(apiserver.Step) error,
+) ([]client.Result, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+
+	steps := stepsOf(job)
+	played := make([]chan struct{}, len(steps))
+	for i := range played {
+		played[i] = make(chan struct{})
+	}
+
+	// The last side to arrive starts the step, so that none misses a change.
+	var arrivals atomic.Int64
+	barrier := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		arrival := int(arrivals.Add(1))
+		step := (arrival - 1) / len(sides)
+		if arrival%len(sides) == 0 {
+			if err := play(steps[step]); err != nil {
+				cancel(err)
+			}
+			close(played[step])
+		}
+
+		select {
+		case <-played[step]:
+		case <-ctx.Done():
+		}
+	}))
+	defer barrier.Close()
+	job.BarrierURL = barrier.URL
+
+	results := make([]client.Result, len(sides))
+	var running sync.WaitGroup
+	for i, name := range sides {
+		running.Go(func() {
+			sideJob := job
+			sideJob.Side = name
+			result, err := r.runInSubprocess(ctx, sideJob)
+			if err != nil {
+				cancel(fmt.Errorf("%s: %w", name, err))
+			}
+			results[i] = result
+		})
+	}
+	running.Wait()
+	return results, context.Cause(ctx)
 }
 
 // runAlternatingRounds runs a job for one side at a time. Every other round has
