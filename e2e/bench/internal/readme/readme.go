@@ -4,6 +4,7 @@
 package readme
 
 import (
+	"bytes"
 	"embed"
 	"errors"
 	"fmt"
@@ -14,10 +15,10 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/report"
 )
 
-// templates holds the tables of each document. A row of the benchmark has two
-// figures: that of the peer, such as client-go, and that of Hark. In a
-// template, ${ROW.peer} and ${ROW.hark} stand for one figure of the row named
-// ROW, and ${ROW} stands for both.
+// templates holds the tables of each document, with an empty line between them.
+// A row of the benchmark has two figures: that of the peer, such as client-go,
+// and that of Hark. In a template, ${ROW.peer} and ${ROW.hark} stand for one
+// figure of the row named ROW, and ${ROW} stands for both.
 //
 // The text of the templates states amounts, such as the number of pods. These
 // must be kept equal to what the benchmark uses at the scale rows.Full.
@@ -70,12 +71,29 @@ func Files(root string) (map[string][]byte, error) {
 			return nil, err
 		}
 
-		files[name], err = report.Replace(document, expand(string(template), figures))
+		files[name], err = replaceTables(document, strings.Split(expand(string(template), figures), "\n\n"))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
 	return files, nil
+}
+
+// replaceTables puts each table between the next pair of the document's markers.
+func replaceTables(document []byte, tables []string) ([]byte, error) {
+	parts := bytes.SplitAfter(document, []byte(report.End))
+	if places := len(parts) - 1; places != len(tables) {
+		return nil, fmt.Errorf("the document has markers for %d tables, but its template has %d", places, len(tables))
+	}
+
+	for i, table := range tables {
+		replaced, err := report.Replace(parts[i], table)
+		if err != nil {
+			return nil, err
+		}
+		parts[i] = replaced
+	}
+	return bytes.Join(parts, nil), nil
 }
 
 // Write updates the tables in the documents of the repository at root.
