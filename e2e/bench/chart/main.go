@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"image/color"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -28,13 +29,13 @@ var languages = map[string]texts{
 	"docs/images/memory.svg": {
 		title:  "An operator with 150,000 pods starts, handles updates, and lists again",
 		time:   "seconds since the start",
-		memory: "resident memory in MiB",
+		memory: "resident memory in GiB",
 		relist: "the relist begins",
 	},
 	"docs/images/memory.zh.svg": {
 		title:  "缓存 15 万个 Pod 的 operator：启动、处理更新、重新 List",
 		time:   "启动后的时间（秒）",
-		memory: "常驻内存（MiB）",
+		memory: "常驻内存（GiB）",
 		relist: "开始重新 List",
 	},
 }
@@ -85,6 +86,7 @@ func drawChart(file string, t texts) error {
 	p.Legend.Add(t.relist, marks)
 
 	p.Y.Min = 0
+	p.Y.Max = math.Ceil(p.Y.Max)
 	return p.Save(8*vg.Inch, 3.4*vg.Inch, file)
 }
 
@@ -124,7 +126,7 @@ func readTimeline(side string) (points plotter.XYs, relist plotter.XY, err error
 	}
 
 	for _, s := range timeline.Samples {
-		points = append(points, plotter.XY{X: s.Seconds, Y: float64(s.MiB)})
+		points = append(points, plotter.XY{X: s.Seconds, Y: float64(s.MiB) / 1024})
 	}
 	at := slices.IndexFunc(points, func(p plotter.XY) bool { return p.X >= timeline.RelistAt })
 	if at < 0 {

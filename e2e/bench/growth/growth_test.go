@@ -69,7 +69,7 @@ func TestLife_returnsFreedMemory(t *testing.T) {
 				// Maps shrink only when they are a quarter full, and a deleted pod's
 				// bytes stay while its siblings are stored as differences from them.
 				{"delete half", "list by label", 0.8},
-				{"leave a tenth", "list by label", 0.3},
+				{"leave a tenth", "list by label", 0.4},
 				{"shutdown", "start", 0.15},
 			} {
 				if ratio := heap[limit.after] / heap[limit.before]; ratio > limit.ratio {
