@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -96,6 +97,24 @@ func (c *cluster) manifestPod(flags string) (pod corev1.PodSpec, out, said strin
 	return deployment.Spec.Template.Spec, got.out, got.err
 }
 
+var scriptsName = regexp.MustCompile(`job-scripts-\w+`)
+
+func TestManifest_givesEachVersionOfTheScriptsItsOwnConfigMap(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	nameFor := func(file string) string {
+		_, out, _ := c.manifestPod("--script " + file)
+		return scriptsName.FindString(out)
+	}
+
+	first := nameFor("doc.go")
+	if again := nameFor("doc.go"); again != first {
+		t.Errorf("the same script is in %q and in %q", first, again)
+	}
+	if nameFor("manifest_test.go") == first {
+		t.Errorf("different scripts are both in %q", first)
+	}
+}
+
 func TestManifest_givesVariablesAndFiles(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.do(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "ops"}}))
@@ -123,7 +142,7 @@ volumes:
 - {name: mount-0, secret: {secretName: token}}
 - {name: mount-1, configMap: {name: ca.crt}}
 - {name: tmp, emptyDir: {}}
-- {name: scripts, configMap: {name: job-scripts, defaultMode: 0555}}`), &want))
+- {name: scripts, configMap: {name: `+scriptsName.FindString(out)+`, defaultMode: 0555}}`), &want))
 
 	container := got.Containers[0]
 	got = corev1.PodSpec{Volumes: got.Volumes, Containers: []corev1.Container{

@@ -76,6 +76,10 @@ func (b *manifestBuilder) yamlDocuments(env *cmdutil.Env, args []string) ([]byte
 		comment += "\n" + env.Say(text.ManifestClusterBinding,
 			"role", b.selectedRoleName(), "account", b.namespace+":"+b.name)
 	}
+	if len(b.scripts) > 0 {
+		comment += "\n" + env.Say(text.ManifestUninstall,
+			"namespace", b.namespace, "selector", scriptsLabel+"="+b.name)
+	}
 	comment += "\n" + b.accessAdvice(env)
 	out := []byte("# " + strings.ReplaceAll(comment, "\n", "\n# ") + "\n")
 
@@ -97,6 +101,10 @@ func (b *manifestBuilder) objects(rules ruleSet, args []string) []runtime.Object
 		TypeMeta:   typeMeta("v1", "ServiceAccount"),
 		ObjectMeta: b.objectMeta(),
 	}}
+	objects = append(objects, b.rbacObjects(rules)...)
+
+	// "kubectl delete -f" follows this order. It must remove the permissions
+	// before the Leases, or the pods would create the Leases again.
 	for _, name := range b.leaseNames() {
 		lease := &coordinationv1.Lease{
 			TypeMeta:   typeMeta("coordination.k8s.io/v1", "Lease"),
@@ -105,7 +113,6 @@ func (b *manifestBuilder) objects(rules ruleSet, args []string) []runtime.Object
 		lease.Name = name
 		objects = append(objects, lease)
 	}
-	objects = append(objects, b.rbacObjects(rules)...)
 
 	deployment := b.deploymentObject(args)
 	if len(b.scripts) > 0 {

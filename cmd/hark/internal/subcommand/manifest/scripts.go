@@ -104,25 +104,32 @@ func checkExecutable(env *cmdutil.Env, scripts map[string]string, executable str
 	return nil
 }
 
+// scriptsLabel marks the ConfigMaps of all revisions of a job, so that they can
+// be deleted together. The job's usual label is not enough, because the user's
+// own ConfigMaps may have that too.
+const scriptsLabel = "hark.gocampus.github.io/scripts-of"
+
 // scriptsConfigMap returns the ConfigMap that holds the scripts.
 func (b *manifestBuilder) scriptsConfigMap() *corev1.ConfigMap {
 	scripts := &corev1.ConfigMap{
 		TypeMeta:   typeMeta("v1", "ConfigMap"),
 		ObjectMeta: b.objectMeta(),
+		Immutable:  new(true),
 		Data:       b.scripts,
 	}
-	scripts.Name += "-scripts"
+	scripts.Labels[scriptsLabel] = b.name
+
+	// Each version of the scripts has its own name. With one name for all, the
+	// kubelet would put new scripts into old pods, and a rollback would keep them.
+	// The checksum is stable, because fmt prints a map in the order of its keys.
+	checksum := sha256.Sum256(fmt.Appendf(nil, "%q", scripts.Data))
+	scripts.Name += fmt.Sprintf("-scripts-%x", checksum[:5])
 	return scripts
 }
 
 // mountScripts mounts the ConfigMap in the only container of pod, as its
-// working directory. It also annotates pod with a checksum of the scripts.
+// working directory.
 func mountScripts(pod *corev1.PodTemplateSpec, scripts *corev1.ConfigMap) {
-	// The checksum is part of the template, so a changed script starts a
-	// rollout. It is stable, because fmt prints a map in the order of its keys.
-	checksum := sha256.Sum256(fmt.Appendf(nil, "%q", scripts.Data))
-	pod.Annotations = map[string]string{"checksum/scripts": fmt.Sprintf("%x", checksum)}
-
 	source := &corev1.ConfigMapVolumeSource{
 		LocalObjectReference: corev1.LocalObjectReference{Name: scripts.Name},
 		DefaultMode:          new(int32(0o555)), // readable and executable
