@@ -23,20 +23,12 @@ archives:
     format_overrides: [{goos: windows, formats: [zip]}]
     files:
       - LICENSE
-      - {src: cmd/hark/kodata/licenses, dst: licenses}
+      - {src: bin/licenses, dst: licenses}
       - {src: bin/manual/man, dst: man}
       - {src: bin/manual/completion, dst: completion}
 
 checksum:
   name_template: checksums.txt # the release workflow attests the files in it
-
-kos:
-  - build: hark
-    main: ./cmd/hark
-    repositories: [ghcr.io/gocampus/hark]
-    bare: true
-    platforms: [linux/amd64, linux/arm64]
-    tags: ["{{ .Version }}"]
 
 krews:
   - skip_upload: true # krew's index takes dist/krew/hark.yaml by a pull request

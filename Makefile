@@ -155,5 +155,5 @@ images: ## the images of the README; needs kubectl, Chromium and a font for Chin
 	cd e2e/browser && $(GO) test -count=1 -run LiveOperator -pictures ../../docs/images
 	@bin=$$(mktemp -d) && $(GO) build -o $$bin ./cmd/hark && PATH=$$bin:$$PATH $(GO) run ./e2e/cast -o docs/images/hark.svg -- docs/images/hark.sh; status=$$?; rm -r $$bin; exit $$status
 
-snapshot: ## a trial release in dist; SKIP=ko leaves out the image, which needs Docker
-	"$$(.ci/tool goreleaser)" release --clean --timeout 90m --snapshot --skip=$(SKIP)
+snapshot: ## a trial release in dist
+	"$$(.ci/tool goreleaser)" release --clean --timeout 90m --snapshot

@@ -12,7 +12,6 @@ jobs:
     needs: checks
     permissions:
       contents: write
-      packages: write
       id-token: write # for the provenance
       attestations: write
     runs-on: ubuntu-latest
@@ -29,13 +28,3 @@ jobs:
         uses: actions/attest-build-provenance@977bb373ede98d70efdf65b84cb5f73e068dcc2a # v3.0.0
         with:
           subject-checksums: dist/checksums.txt
-      - id: image
-        run: |
-          name=$(jq -er 'first(.[] | select(.type == "Docker Manifest")).path' dist/artifacts.json)
-          echo "name=${name%%[:@]*}" >>"$GITHUB_OUTPUT"
-          echo "digest=$(jq -er 'first(.[] | select(.type == "Docker Manifest")).extra.Digest' dist/artifacts.json)" >>"$GITHUB_OUTPUT"
-      - name: Attest the image
-        uses: actions/attest-build-provenance@977bb373ede98d70efdf65b84cb5f73e068dcc2a # v3.0.0
-        with:
-          subject-name: ${{ steps.image.outputs.name }}
-          subject-digest: ${{ steps.image.outputs.digest }}
