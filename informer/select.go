@@ -35,10 +35,6 @@ type SelectOptions struct {
 	// and the first list may come from the API server's cache if etcd does not
 	// answer.
 	AllowStale bool
-
-	// MetadataOnly asks for objects as metav1.PartialObjectMetadata. A server that
-	// cannot do that sends whole objects.
-	MetadataOnly bool
 }
 
 // sourceOptions converts the options for the internal informer.
@@ -51,6 +47,5 @@ func (o SelectOptions) sourceOptions() listwatch.Options {
 		MaxObject:         o.MaxObject,
 		Optional:          o.Optional,
 		AllowStale:        o.AllowStale,
-		MetadataOnly:      o.MetadataOnly,
 	}
 }

@@ -314,13 +314,9 @@ func checkWrongView[K any](t *testing.T) {
 func TestView_failsAtTheStartIfItsInformerCannotFillIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := informer.NewFactory(rig.New(t).Client, informer.Options{})
-		_, otherKind := informer.Select[address](t.Context(), f, configMapGVK, informer.SelectOptions{})
-		_, metadata := informer.Select[address](
-			t.Context(), f, podGVK, informer.SelectOptions{MetadataOnly: true})
-		for want, err := range map[string]error{"Kind=ConfigMap": otherKind, "MetadataOnly": metadata} {
-			if err == nil || !strings.Contains(err.Error(), want) {
-				t.Errorf("Select: %v; want an error about %s", err, want)
-			}
+		_, err := informer.Select[address](t.Context(), f, configMapGVK, informer.SelectOptions{})
+		if err == nil || !strings.Contains(err.Error(), "Kind=ConfigMap") {
+			t.Errorf("Select: %v; want an error that names the kind", err)
 		}
 	})
 }
