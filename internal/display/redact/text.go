@@ -1,6 +1,7 @@
 package redact
 
 import (
+	"encoding/json"
 	"strings"
 	"sync"
 )
@@ -31,6 +32,9 @@ func TextFunc(secrets ...map[string]any) func(text string) string {
 		var values []string
 		for _, secret := range secrets {
 			values = append(values, encodedAndDecodedValues(secret)...)
+			for _, earlier := range copiesInAnnotations(secret) {
+				values = append(values, encodedAndDecodedValues(earlier)...)
+			}
 		}
 		return patternsOf(values)
 	})
@@ -40,6 +44,22 @@ func TextFunc(secrets ...map[string]any) func(text string) string {
 		}
 		return search().maskMatches(text)
 	}
+}
+
+// copiesInAnnotations returns the JSON objects in a Secret's annotations. kubectl
+// and other tools keep the manifest there that they applied last, whose values
+// may differ from the current ones. The server limits annotations to 256 KiB.
+func copiesInAnnotations(secret map[string]any) (copies []map[string]any) {
+	metadata, _ := secret["metadata"].(map[string]any)
+	annotations, _ := metadata["annotations"].(map[string]any)
+	for _, annotation := range annotations {
+		written, _ := annotation.(string)
+		var object map[string]any
+		if json.Unmarshal([]byte(written), &object) == nil {
+			copies = append(copies, object)
+		}
+	}
+	return copies
 }
 
 // maxValueBytes limits the cost of preparing a search. If sizeOfValues exceeds

@@ -113,3 +113,16 @@ func BenchmarkSecret_manyValuesAndALongAnnotation(b *testing.B) {
 		redact.Secret(secret)
 	}
 }
+
+func TestText_findsEarlierValuesInAnnotations(t *testing.T) {
+	secret := secretWith("current")
+	secret["metadata"] = map[string]any{"annotations": map[string]any{
+		"kubectl.kubernetes.io/last-applied-configuration": `{"stringData":{"v":"earlier"}}`,
+		"example.com/original":                             `{"data":{"v":"b2xkZXN0"}}`,
+	}}
+
+	got := redact.Text(fmt.Sprint(secret), secret)
+	if strings.Contains(got, "earlier") || strings.Contains(got, "b2xkZXN0") {
+		t.Errorf("an earlier value is in %s", got)
+	}
+}
