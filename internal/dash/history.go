@@ -10,6 +10,7 @@ import (
 
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/display/redact"
+	"github.com/gocampus/hark/internal/display/shorten"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
@@ -125,13 +126,7 @@ func (r *finishedRun) errorText() string {
 	return r.rawError
 }
 
-// truncate shortens the text of an error to about maxError bytes.
-func truncate(text string) string {
-	if len(text) > maxError {
-		text = strings.ToValidUTF8(text[:maxError], "") + "…"
-	}
-	return text
-}
+func truncate(text string) string { return shorten.Middle(text, maxError) }
 
 // runCause is a reason for a run, such as the change of an object. The embedded
 // Cause lacks By and Diff until recorder.causeDocument computes them from

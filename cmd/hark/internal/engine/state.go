@@ -3,10 +3,10 @@ package engine
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/display/shorten"
 	"github.com/gocampus/hark/internal/sleep"
 	"github.com/gocampus/hark/watch"
 )
@@ -165,7 +165,4 @@ func (e *Engine) saveStatePeriodically(ctx context.Context, saved []Failure) {
 // maxError is the number of bytes that are kept of an error.
 const maxError = 512
 
-// truncate cuts a text to maxError bytes, without leaving half a character.
-func truncate(text string) string {
-	return strings.ToValidUTF8(text[:min(len(text), maxError)], "")
-}
+func truncate(text string) string { return shorten.Middle(text, maxError) }

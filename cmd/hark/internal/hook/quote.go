@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/gocampus/hark/internal/display/redact"
+	"github.com/gocampus/hark/internal/display/shorten"
 )
 
 // redactor returns a text without the values of Secrets. The error of a run
@@ -31,20 +32,14 @@ func (hide redactor) lastOutput(stderr, stdout []string) string {
 
 	last = strings.Split(hide(strings.Join(last, "\n")), "\n")
 
-	// Drop the oldest lines first, because truncate would cut off the newest.
+	// Drop the oldest lines first, because truncate could cut into the newest.
 	for len(last) > 1 && len(strings.Join(last, "; ")) > maxQuoted {
 		last = last[1:]
 	}
 	return truncate(strings.Join(last, "; "))
 }
 
-// truncate cuts a text to maxQuoted bytes, without leaving half a character.
-func truncate(text string) string {
-	if len(text) > maxQuoted {
-		text = strings.ToValidUTF8(strings.Clone(text[:maxQuoted]), "")
-	}
-	return text
-}
+func truncate(text string) string { return shorten.Middle(text, maxQuoted) }
 
 // newRedactor returns a redactor for the values of all Secrets in the request:
 // the old and new states of its own object, and the related objects. A redactor

@@ -19,12 +19,9 @@ import (
 // timeLayout is the format of the time at the beginning of a line.
 const timeLayout = "15:04:05"
 
-// These limits, in terminal cells, keep lines readable. The JSON and YAML formats
-// print values in full.
-const (
-	maxStatusWidth = 240 // a Kubernetes Event's status includes its message
-	maxValueWidth  = 120 // the old or new value of a changed field
-)
+// maxValueWidth limits the old or new value of a changed field, in terminal
+// cells. The JSON and YAML formats print values in full.
+const maxValueWidth = 120
 
 // The ANSI escape sequences for colours.
 const (
@@ -94,7 +91,7 @@ func (p *Printer) appendStatus(dst []byte, event Event) []byte {
 	}
 	if summary != "" {
 		dst = append(dst, ' ')
-		dst = append(dst, text.Truncate(text.Printable(summary), maxStatusWidth)...)
+		dst = append(dst, text.Printable(summary)...)
 	}
 
 	// kubectl's word for a pod or namespace that is being deleted is Terminating.

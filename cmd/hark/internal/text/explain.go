@@ -149,7 +149,7 @@ var (
 	ConditionBecause = message(
 		"condition {type} is {status}: {reason}",
 		"状况 {type} 为 {status}：{reason}")
-	GenerationObserved = message("the controller has seen the newest spec", "控制器已看到最新的 spec")
+	GenerationObserved = message("the newest spec has been observed", "status 已对应最新的 spec")
 )
 
 // Changes that no sentence above describes. {path} is that of a field, such as

@@ -54,7 +54,7 @@ func (e *explanation) describeCondition(c condition) {
 	switch why := cmp.Or(c.message, c.reason); {
 	case why != "":
 		e.addSentence(text.ConditionBecause,
-			"type", c.conditionType, "status", c.status, "reason", shortenMessage(why))
+			"type", c.conditionType, "status", c.status, "reason", why)
 	case c.status == "True" || c.oldStatus != "":
 		e.addSentence(text.ConditionIs, "type", c.conditionType, "status", c.status)
 	}

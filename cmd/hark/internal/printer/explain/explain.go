@@ -176,11 +176,11 @@ func (e *explanation) consumeMapChanges(path string) []diff.Change {
 	return out
 }
 
-// These limits keep an explanation short.
+// These limits keep an explanation short. Messages have no limit, because their
+// cause usually comes last.
 const (
-	maxFields       = 3   // the fields that are named by their path
-	maxValueWidth   = 63  // enough for the value of any label
-	maxMessageWidth = 200 // a message that is quoted from the object
+	maxFields     = 3  // the fields that are named by their path
+	maxValueWidth = 63 // enough for the value of any label
 )
 
 // describeOtherFields names the changed fields that no sentence describes, up
@@ -277,9 +277,6 @@ func shortValueText(value any) (string, bool) {
 	}
 	return fmt.Sprint(value), true
 }
-
-// shortenMessage truncates a message, such as that of a condition.
-func shortenMessage(message string) string { return text.Truncate(message, maxMessageWidth) }
 
 // decode converts object to the API type that into points to, and reports
 // whether that succeeded. A nil object, such as the old state of a new pod,

@@ -109,11 +109,23 @@ func TestModified_describesTheChange(t *testing.T) {
 			"开始滚动更新到 nginx:1.28"},
 		{"apps", "Deployment",
 			`{"spec":{"template":{"metadata":{}}}}`,
-			`{"spec":{"template":{"metadata":{"annotations":{"kubectl.kubernetes.io/restartedAt":"now"}}}}}`,
+			`{"spec":{"template":{"metadata":{"annotations":{"kubectl.kubernetes.io/restartedAt":"2026-03-01T10:00:00Z"}}}}}`,
 			"a restart of all pods began",
 			"开始重启所有 Pod"},
+		{"batch", "Job",
+			`{"status":{}}`,
+			`{"status":{"conditions":[{"type":"Failed","status":"True","message":"` + longMessage + `"}]}}`,
+			"the job failed: " + longMessage,
+			"Job 失败：" + longMessage},
 		{"apps", "Deployment",
-			`{"spec":{"template":{"metadata":{"annotations":{"kubectl.kubernetes.io/restartedAt":"now"}}}}}`,
+			`{"spec":{"template":{"metadata":{"annotations":{"kubectl.kubernetes.io/restartedAt":"2026-03-01T10:00:00Z"}}}}}`,
+			`{"spec":{"template":{"metadata":{"annotations":{"kubectl.kubernetes.io/restartedAt":"2026-03-01T17:00:00+08:00"}}}}}`,
+			`rollout of a changed pod template began; spec.template.metadata.annotations["kubectl.kubernetes.io/restartedAt"] ` +
+				"changed from 2026-03-01T10:00:00Z to 2026-03-01T17:00:00+08:00",
+			`Pod 模板有变化，开始滚动更新；spec.template.metadata.annotations["kubectl.kubernetes.io/restartedAt"] ` +
+				"从 2026-03-01T10:00:00Z 变为 2026-03-01T17:00:00+08:00"},
+		{"apps", "Deployment",
+			`{"spec":{"template":{"metadata":{"annotations":{"kubectl.kubernetes.io/restartedAt":"2026-03-01T10:00:00Z"}}}}}`,
 			`{"spec":{"template":{"metadata":{}}}}`,
 			"rollout of a changed pod template began; spec.template.metadata.annotations removed",
 			"Pod 模板有变化，开始滚动更新；spec.template.metadata.annotations 已移除"},
@@ -150,8 +162,8 @@ func TestModified_describesTheChange(t *testing.T) {
 		{"apps", "Deployment",
 			`{"status":{"observedGeneration":1}}`,
 			`{"status":{"observedGeneration":2}}`,
-			"the controller has seen the newest spec",
-			"控制器已看到最新的 spec"},
+			"the newest spec has been observed",
+			"status 已对应最新的 spec"},
 		{"apps", "ReplicaSet",
 			`{"spec":{"replicas":1},"status":{"readyReplicas":1}}`,
 			`{"spec":{"replicas":1},"status":{}}`,
@@ -321,3 +333,6 @@ func FuzzModified_acceptsAnyObjects(f *testing.F) {
 		}
 	})
 }
+
+// longMessage ends with its cause, as the messages of container runtimes do.
+var longMessage = strings.Repeat("failed to pull: ", 30) + "403 Forbidden"

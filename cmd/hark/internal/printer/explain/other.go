@@ -39,7 +39,7 @@ func (e *explanation) describeNodeReadiness() {
 			e.addSentence(text.NodeReady)
 		default:
 			e.addSentence(text.NodeNotReady,
-				"reason", shortenMessage(cmp.Or(c.message, c.reason, c.status)))
+				"reason", cmp.Or(c.message, c.reason, c.status))
 		}
 	}
 

@@ -49,7 +49,7 @@ func (e *explanation) describePodConditions() {
 		switch conditionType := corev1.PodConditionType(c.conditionType); {
 		case conditionType == corev1.PodScheduled && c.status == "False":
 			e.addSentence(text.PodUnschedulable,
-				"reason", shortenMessage(cmp.Or(c.message, c.reason)))
+				"reason", cmp.Or(c.message, c.reason))
 		case conditionType == corev1.PodReady && c.status == "True":
 			e.addSentence(text.PodReady)
 		case conditionType == corev1.PodReady && c.oldStatus == "True":
@@ -65,7 +65,7 @@ func (e *explanation) describePodEnd(status *corev1.PodStatus) {
 	case status.Phase == corev1.PodSucceeded:
 		e.addSentence(text.PodSucceeded)
 	case status.Phase == corev1.PodFailed && reason != "":
-		e.addSentence(text.PodFailed, "reason", shortenMessage(reason))
+		e.addSentence(text.PodFailed, "reason", reason)
 	}
 }
 
@@ -122,7 +122,7 @@ func (e *explanation) describeWaiting(old, now corev1.ContainerStatus) {
 		e.addSentence(text.ContainerCreating, "name", now.Name)
 	default:
 		e.addSentence(text.ContainerWaiting,
-			"name", now.Name, "reason", shortenMessage(cmp.Or(waiting.Message, waiting.Reason)))
+			"name", now.Name, "reason", cmp.Or(waiting.Message, waiting.Reason))
 	}
 }
 

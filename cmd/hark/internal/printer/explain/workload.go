@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -81,7 +82,7 @@ func (e *explanation) describeJob() {
 		case c.conditionType == "Complete" && c.status == "True":
 			e.addSentence(text.JobComplete)
 		case c.conditionType == "Failed" && c.status == "True":
-			e.addSentence(text.JobFailed, "reason", shortenMessage(cmp.Or(c.message, c.reason)))
+			e.addSentence(text.JobFailed, "reason", cmp.Or(c.message, c.reason))
 		}
 	}
 
@@ -139,9 +140,7 @@ func (e *explanation) describeRollout() {
 		return
 	}
 
-	// "kubectl rollout restart" only sets an annotation of the template. It
-	// never removes it, but "kubectl rollout undo" may.
-	if at := restartedAt(e.now); at != "" && at != restartedAt(e.old) {
+	if e.isRestart() {
 		e.consumeChanges("spec.template.metadata")
 		e.addSentence(text.RolloutRestart)
 		return
@@ -163,12 +162,21 @@ func (e *explanation) describeRollout() {
 	}
 }
 
+// isRestart reports whether the change looks like "kubectl rollout restart",
+// which only sets an annotation of the template to the current time. An undo may
+// change that annotation too, but to an earlier time or along with the pod's spec.
+func (e *explanation) isRestart() bool {
+	inPodSpec := func(c diff.Change) bool { return strings.HasPrefix(c.Path, "spec.template.spec") }
+	return restartedAt(e.now).After(restartedAt(e.old)) && !slices.ContainsFunc(e.changes, inPodSpec)
+}
+
 // restartedAt returns the annotation that "kubectl rollout restart" sets on the
-// pod template, or "".
-func restartedAt(object map[string]any) string {
+// pod template, or zero if it is missing or malformed.
+func restartedAt(object map[string]any) time.Time {
 	const name = "kubectl.kubernetes.io/restartedAt"
 	at, _, _ := unstructured.NestedString(object, "spec", "template", "metadata", "annotations", name)
-	return at
+	parsed, _ := time.Parse(time.RFC3339, at)
+	return parsed
 }
 
 // setsImage reports whether c sets the image of a container in the pod template.

@@ -87,18 +87,18 @@ func rolloutProgressSuffix(o map[string]any, updatedField string, want int64) st
 }
 
 // jobStatus returns the succeeded and the wanted pods, "succeeded=1/3", or the
-// reason why the Job has failed. A Job without spec.completions needs one
-// success.
+// reason why the Job has failed. A Job without spec.completions has no
+// wanted number: any of its parallel pods may succeed.
 func jobStatus(o map[string]any) string {
 	if failed := findCondition(o, "Failed"); failed["status"] == "True" {
 		return formatKeyValue("failed", cmp.Or(textAt(failed, "reason"), "True"))
 	}
 
+	have, _ := intAt(o, "status", "succeeded")
 	want, ok := intAt(o, "spec", "completions")
 	if !ok {
-		want = 1
+		return formatKeyValue("succeeded", strconv.FormatInt(have, 10))
 	}
-	have, _ := intAt(o, "status", "succeeded")
 	return formatRatio("succeeded", have, want)
 }
 
