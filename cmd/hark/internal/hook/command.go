@@ -78,12 +78,50 @@ func (c Command) CodeWithName() string {
 	// Look at every word, because the first may be a wrapper such as env, sudo
 	// or timeout.
 	for i, word := range words {
-		if options, ok := interpreters[unversionedProgramName(word)]; ok {
-			code := inlineScriptArg(words[i+1:], options)
-			if hasKeyPlaceholder(code) {
-				return code
-			}
+		var code string
+		program := unversionedProgramName(word)
+		if options, ok := interpreters[program]; ok {
+			code = inlineScriptArg(words[i+1:], options)
+		} else if options, ok := filters[program]; ok {
+			code = firstOperand(words[i+1:], options)
 		}
+
+		if hasKeyPlaceholder(code) {
+			return code
+		}
+	}
+	return ""
+}
+
+// filters holds the programs whose first operand is code. For each, it says how
+// many values its options and subcommands take. An option that is not listed
+// takes none.
+var filters = map[string]map[string]int{
+	"jq":   jqOptions,
+	"gojq": jqOptions,
+	"jaq":  jqOptions,
+	"yq":   {"e": 0, "eval": 0, "ea": 0, "eval-all": 0, "-o": 1, "-p": 1, "-I": 1, "--arg": 2},
+	"awk":  awkOptions,
+	"gawk": awkOptions,
+	"mawk": awkOptions,
+}
+
+var (
+	jqOptions = map[string]int{
+		"--arg": 2, "--argjson": 2, "--slurpfile": 2, "--rawfile": 2, "--indent": 1, "-L": 1,
+	}
+	awkOptions = map[string]int{"-v": 1, "-F": 1}
+)
+
+// firstOperand returns the first argument that is neither an option nor the value
+// of one, or "".
+func firstOperand(args []string, valueCounts map[string]int) string {
+	for i := 0; i < len(args); i++ {
+		values, isListed := valueCounts[args[i]]
+		if !isListed && !strings.HasPrefix(args[i], "-") {
+			return args[i]
+		}
+		i += values
 	}
 	return ""
 }

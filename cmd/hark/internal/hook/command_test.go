@@ -31,6 +31,13 @@ func TestCommand_findsNamesInCode(t *testing.T) {
 		{"bash|./sync.sh|-c|{name}", false},
 		{"./sync.sh|-c|{name}", false},
 		{"sh|./sync.sh|{name}", false},
+		{"jq|{name}", true},
+		{"timeout|5|jq|-c|--arg|a|b|{namespace}", true},
+		{"yq|eval|{name}", true},
+		{"awk|-F|:|{name}", true},
+		{"jq|{ name }", false},
+		{"jq|--arg|n|{name}|$n|{name}.json", false},
+		{"awk|-v|n={name}|{print n}", false},
 		{"sh|-c|echo {kind}", false},
 		{"sh", false},
 	} {

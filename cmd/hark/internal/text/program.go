@@ -20,8 +20,8 @@ var (
 		"an object's name cannot be put into code, where it could be a command: {code}",
 		"不能把对象的名字写进代码，它可能就是一条命令：{code}")
 	TryNameVariable = message(
-		`"$HARK_NAME" and "$HARK_NAMESPACE" in its place`,
-		`改用 "$HARK_NAME" 和 "$HARK_NAMESPACE"`)
+		`"$HARK_NAME" and "$HARK_NAMESPACE" in its place; in jq, env.HARK_NAME, or { name } with spaces to select a field`,
+		`改用 "$HARK_NAME" 和 "$HARK_NAMESPACE"；在 jq 里请用 env.HARK_NAME，选取字段则写成带空格的 { name }`)
 )
 
 // Hints for a program that is not found, or is not executable. TryUnquoted and
