@@ -128,6 +128,11 @@ func KindOf[T any](ctx context.Context, c *Client) (Kind, error) {
 // which is a pointer to an API type or a View. It does not contact the server.
 // It returns an error if the scheme does not have the type.
 func (c *Client) GVKFor(object any) (schema.GroupVersionKind, error) {
+	if t := reflect.TypeOf(object); isPointerToPointer(t) {
+		err := fmt.Errorf("kube: the type argument %s is a pointer: remove the *", t.Elem())
+		return schema.GroupVersionKind{}, err
+	}
+
 	if view.Is(object) {
 		// A view is not in the scheme, so look up the K of its View[K] instead.
 		viewType := reflect.Indirect(reflect.ValueOf(object)).Type()
@@ -136,17 +141,24 @@ func (c *Client) GVKFor(object any) (schema.GroupVersionKind, error) {
 
 	known, ok := object.(runtime.Object)
 	if !ok {
-		return schema.GroupVersionKind{}, fmt.Errorf("kube: %T is not an API type", object)
+		return schema.GroupVersionKind{}, fmt.Errorf("kube: %T is not an API type; %s", object, adviceOnGVK)
 	}
 
 	kinds, _, err := c.scheme.ObjectKinds(known)
 	if err != nil {
-		err = fmt.Errorf("kube: the kind of %T is not known: %w", object, err)
+		err = fmt.Errorf("kube: the kind of %T is not known; %s: %w", object, adviceOnGVK, err)
 		return schema.GroupVersionKind{}, err
 	}
 
 	// A type may be registered under several kinds. Take the first.
 	return kinds[0], nil
+}
+
+const adviceOnGVK = "name its kind with Options.GVK for a controller, " +
+	"with OfKind for a watch, or in the call of informer.Select"
+
+func isPointerToPointer(t reflect.Type) bool {
+	return t != nil && t.Kind() == reflect.Pointer && t.Elem().Kind() == reflect.Pointer
 }
 
 // KindFor returns the kind with a GroupVersionKind. It returns the errors of

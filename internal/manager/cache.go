@@ -247,6 +247,8 @@ func (c *Cache) findReadableKind(t reflect.Type) (*watchedKind, error) {
 	switch {
 	case c == nil, c.cacheState == nil:
 		return nil, errors.New("hark: the Cache is empty: use the one that Reconcile gets, or make one with hark.NewCache")
+	case t.Kind() == reflect.Pointer:
+		return nil, fmt.Errorf("hark: the type argument %s is a pointer: remove the *", t)
 	case c.static != nil:
 		return c.static.kindOf(c.cacheState, t, c.chosenKind)
 	case chans.IsClosed(c.stopped):
