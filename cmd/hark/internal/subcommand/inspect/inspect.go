@@ -74,6 +74,9 @@ func newDashReader(env *cmdutil.Env, cmd *cobra.Command, args []string) (*dashRe
 	}
 
 	addr := args[0]
+	if strings.HasPrefix(addr, ":") {
+		addr = "127.0.0.1" + addr // as for --dash
+	}
 	if !strings.Contains(addr, "://") {
 		addr = "http://" + addr
 	}
