@@ -39,7 +39,7 @@ type PoolOptions[T comparable] struct {
 	MaxTries int
 
 	// DrainTimeout is how long runs may continue after the context of Pool.Run
-	// has ended. 0 means 30 s, and a negative value cancels them at once.
+	// has ended. 0 means 20 s, and a negative value cancels them at once.
 	DrainTimeout time.Duration
 
 	// Logger gets a line for each failure and stuck run; nil means slog.Default().

@@ -327,10 +327,20 @@ func (c *Controller) work(ctx, background context.Context) error {
 	// that have not ended after DrainTimeout are interrupted.
 	deadline := time.AfterFunc(c.options.DrainTimeout, interrupt)
 	defer deadline.Stop()
+	c.reportDrain()
 	shards.Wait()
 	interrupt()
 
 	return describeDrainError(<-poolEnded)
+}
+
+// reportDrain calls OnDrain if the shutdown has anything to wait for.
+func (c *Controller) reportDrain() {
+	running := c.pool.RunningItems()
+	hasToWait := len(running) > 0 && c.options.DrainTimeout > 0
+	if hasToWait && c.options.OnDrain != nil {
+		c.options.OnDrain(running, c.options.DrainTimeout)
+	}
 }
 
 // describeDrainError turns the error of the pool into that of Run. It returns

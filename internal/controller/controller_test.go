@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"reflect"
 	"strings"
@@ -219,6 +220,53 @@ func TestRun_namesTheControllerThatFailed(t *testing.T) {
 
 		if err := other.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "twice") {
 			t.Errorf("second Run = %v; want an error", err)
+		}
+	})
+}
+
+func TestManager_explainsItsShutdownAndEndsWithinAPodsGracePeriod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := rig.New(t)
+		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("slow")))
+		ctx, terminate := context.WithCancel(t.Context())
+		defer terminate()
+
+		var log strings.Builder
+		manager := hark.NewManager(w.Client, hark.ManagerOptions{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		hark.New(manager, hark.Options[corev1.ConfigMap]{
+			Reconcile: func(
+				ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap,
+			) (hark.Result, error) {
+				terminate()
+				<-ctx.Done()
+				return hark.Result{}, ctx.Err()
+			},
+		})
+
+		began := time.Now()
+		err := manager.Run(ctx)
+		if took := time.Since(began); !errors.Is(err, hark.ErrUnfinished) || took > 25*time.Second {
+			t.Errorf("Run = %v after %v; want ErrUnfinished well within 30 s", err, took)
+		}
+		if !strings.Contains(log.String(), "oldest=default/slow timeout=20s") {
+			t.Errorf("the log does not say what the shutdown waits for:\n%s", &log)
+		}
+	})
+}
+
+func TestGet_saysToDropTheStarOfItsTypeArgument(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		manager := rig.New(t).ManagerWith(hark.ManagerOptions{})
+		c := hark.New(manager, hark.Options[corev1.ConfigMap]{
+			Reconcile: rig.DoNothing,
+			Watches:   []hark.Watch{hark.Reads[*corev1.Secret]()},
+		})
+
+		_, readErr := hark.Get[*corev1.ConfigMap](t.Context(), c.Cache(), hark.Key{Name: "a"})
+		for _, err := range []error{readErr, manager.Run(t.Context())} {
+			if err == nil || !strings.Contains(err.Error(), "remove the *") {
+				t.Errorf("got %v; want the advice to remove the star", err)
+			}
 		}
 	})
 }

@@ -32,6 +32,10 @@ type Options struct {
 	// log cannot delay the release of a Lease.
 	AfterEnd func(*Reconcile)
 
+	// OnDrain is called when a shutdown begins to wait for the reconciles of these
+	// keys, with DrainTimeout. It may be nil.
+	OnDrain func(running []Key, timeout time.Duration)
+
 	// OnProblem is called with failures outside of Reconcile: what failed, and
 	// why.
 	OnProblem func(what string, err error)

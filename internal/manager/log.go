@@ -106,6 +106,11 @@ func (c *Controller) logBypass(key controller.Key) {
 // setLogHooks makes the core's reports of trouble appear in the log. The hooks
 // call log each time, because Run replaces the logger.
 func setLogHooks(o *controller.Options, log func() *slog.Logger) {
+	o.OnDrain = func(running []controller.Key, timeout time.Duration) {
+		log().Info("shutting down; waiting for running reconciles",
+			"count", len(running), "oldest", running[0].Key, "timeout", timeout)
+	}
+
 	o.OnProblem = func(what string, err error) {
 		var hint string
 		switch {

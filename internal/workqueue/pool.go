@@ -16,7 +16,7 @@ import (
 // The defaults of PoolOptions. The public package workqueue documents them too.
 const (
 	defaultWorkers      = 2
-	defaultDrainTimeout = 30 * time.Second
+	defaultDrainTimeout = 20 * time.Second // within a pod's default grace period
 	defaultStuckGrace   = time.Second
 )
 
@@ -37,7 +37,7 @@ type PoolOptions[T comparable] struct {
 	MaxTries int
 
 	// DrainTimeout is how long runs may continue after the context of Pool.Run
-	// has ended. 0 means 30 s; a negative value interrupts them at once. Run
+	// has ended. 0 means 20 s; a negative value interrupts them at once. Run
 	// returns at most StuckGrace later.
 	DrainTimeout time.Duration
 
@@ -172,6 +172,10 @@ func (p *Pool[T]) Run(ctx context.Context) error {
 	select {
 	case <-ended:
 	case <-ctx.Done():
+		if items := p.RunningItems(); len(items) > 0 && p.options.DrainTimeout > 0 {
+			p.options.Logger.Info("shutting down; waiting for running work",
+				"items", items, "timeout", p.options.DrainTimeout)
+		}
 	}
 
 	// Let the current runs finish, then interrupt them, and at last give up on
@@ -316,4 +320,12 @@ func (p *Pool[T]) Stats() PoolStats[T] {
 	// The detector counts the timeouts, because a stuck run may never end.
 	stats.Timeouts = runs.Timeouts
 	return stats
+}
+
+// RunningItems returns the items of the current runs, the oldest first.
+func (p *Pool[T]) RunningItems() (items []T) {
+	for _, run := range p.Stats().Running {
+		items = append(items, run.Item)
+	}
+	return items
 }

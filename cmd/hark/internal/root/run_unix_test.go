@@ -160,7 +160,7 @@ func TestRun_letsRunsFinishAfterOneInterrupt(t *testing.T) {
 	line := hark.line()
 
 	signalTo(t, hark.cmd, os.Interrupt)
-	hark.says("Ending: current runs and waiting deletions may take up to 30s; Ctrl+C again kills them\n")
+	hark.says("Ending: current runs and waiting deletions may take up to 20s; Ctrl+C again kills them\n")
 
 	_ = line.Close()
 	if err := hark.cmd.Wait(); err != nil {
@@ -179,7 +179,7 @@ func TestRun_killsProgramsAndTheirChildrenAtASecondInterrupt(t *testing.T) {
 	first, second := hark.line(), hark.line()
 
 	signalTo(t, hark.cmd, syscall.SIGTERM)
-	hark.says("Ending: current runs and waiting deletions may take up to 30s; Ctrl+C again kills them\n")
+	hark.says("Ending: current runs and waiting deletions may take up to 20s; Ctrl+C again kills them\n")
 
 	signalTo(t, hark.cmd, os.Interrupt)
 	if code := exitCode(t, hark.cmd.Wait()); code != cmdutil.ExitInterrupted {

@@ -120,7 +120,7 @@ func (f *Flags) AddTo(env *cmdutil.Env, cmd *cobra.Command) {
 	flags.BoolVar(&f.stream, "stream", false, env.Pick(
 		"Keep one program per worker running, and send it one request per line",
 		"每个 worker 保持一个常驻程序，每行发送一个请求"))
-	flags.DurationVar(&f.Grace, "grace", 30*time.Second, env.Pick(
+	flags.DurationVar(&f.Grace, "grace", 20*time.Second, env.Pick(
 		"How long current runs may continue after Ctrl+C",
 		"按 Ctrl+C 后，正在进行的运行还可持续多久"))
 	flags.StringVar(&f.fieldManager, "field-manager", "", env.Pick(
