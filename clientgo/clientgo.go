@@ -76,6 +76,9 @@ type Client[L runtime.Object] interface {
 // before anything asks the factory for that kind. The informer gets the
 // factory's resync period and transform.
 //
+// The factory will start this informer even if nothing else asks for it. So if
+// you need the kind only under some condition, call Use under the same one.
+//
 // The informer cannot inherit the factory's namespace and selectors, so you
 // have to repeat them. Pass a client for the namespace that you gave to
 // WithNamespace. As tweak, pass the function that you gave to

@@ -36,14 +36,15 @@
 //
 // The counterpart is https://pkg.go.dev/k8s.io/client-go/util/workqueue.
 //
-//   - An item is in the queue at most once, so AddAfter followed by Add hands it
-//     out once, and not twice.
+//   - An item is in the queue at most once, so Add cancels a pending AddAfter.
+//     If an item has a deadline, set the delay again in each run.
 //   - AddRateLimited counts one failure per pause. In client-go each call
 //     doubles the pause.
 //   - The backoff goes from 10 ms to 1000 s for each item. There is no limit for
 //     all items together, unless you set [Options].RetryLimit.
 //   - ShutDownWithDrain also waits for the items that are still queued, and
-//     several goroutines may call it at the same time.
+//     several goroutines may call it at the same time. It never returns if the
+//     workers leave early, so use [Queue.Drain] if they obey a context.
 //   - Done ignores an item that is not being processed. In client-go such a call
 //     can queue the item twice.
 //   - The queue starts no goroutine, and Get hands out a delayed item as soon as
