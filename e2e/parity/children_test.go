@@ -46,8 +46,8 @@ var missingChildren = scenario{
 	},
 }
 
-// appliedChildren applies its child in each reconcile without reading it, as Flux does. So each needless
-// reconcile costs a request.
+// appliedChildren applies its child in each reconcile without reading it, as
+// Flux does. So each needless reconcile costs a request.
 var appliedChildren = scenario{
 	name:    "applied-children",
 	watches: []watch{owns[corev1.ConfigMap]()},
@@ -58,6 +58,7 @@ var appliedChildren = scenario{
 			WithName(task.Name).WithUID(task.UID).WithController(true)
 		child := corev1apply.ConfigMap(task.Name, task.Namespace).WithOwnerReferences(owner).
 			WithData(map[string]string{"value": task.Spec.Value})
+
 		if err := c.Apply(ctx, child, client.FieldOwner("parity")); err != nil {
 			return 0, err
 		}
@@ -75,7 +76,8 @@ var appliedChildren = scenario{
 	},
 }
 
-// surplusChildren deletes the children of a Task that is scaled to zero, and counts them in its status.
+// surplusChildren deletes the children of a Task that is scaled to zero, and
+// counts them in its status.
 var surplusChildren = scenario{
 	name:    "surplus-children",
 	watches: []watch{owns[corev1.ConfigMap]()},

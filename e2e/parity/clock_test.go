@@ -13,8 +13,8 @@ import (
 
 // The reconcilers of this file work by the clock.
 
-// schedule creates a Job at each full hour, and drops one that would be over 30 s late, as
-// kubebuilder's CronJob tutorial does.
+// schedule creates a Job at each full hour, and drops one that would be over 30
+// s late, as kubebuilder's CronJob tutorial does.
 var schedule = scenario{
 	name:    "schedule",
 	watches: []watch{owns[batchv1.Job]()},
@@ -56,7 +56,8 @@ const (
 	renewBefore         = 15 * time.Second
 )
 
-// renewalTime returns the time at which the certificate in a Secret is due for renewal.
+// renewalTime returns the time at which the certificate in a Secret is due for
+// renewal.
 func renewalTime(secret *corev1.Secret) time.Time {
 	expiry, _ := time.Parse(time.RFC3339, string(secret.Data["expiry"]))
 	return expiry.Add(-renewBefore)

@@ -15,18 +15,21 @@ const (
 	// tolerance is the factor by which Hark may exceed each figure of the peer,
 	// which is stock controller-runtime.
 	tolerance = 1.1
+
 	// smallRequestBytes is enough for a request that returns one pod.
 	smallRequestBytes = 1 << 10
 )
 
-// comparison has the outcomes of one of Hark's sides and of the peer, under the same condition.
+// comparison has the outcomes of one of Hark's sides and of the peer, under the
+// same condition.
 type comparison struct {
 	hark, peer    outcome
 	refusal       refusal
 	guaranteeCost int // see scenario; it allows no time
 }
 
-// figure is one quantity of a comparison. Hark's value must not exceed the limit.
+// figure is one quantity of a comparison. Hark's value must not exceed the
+// limit.
 type figure struct {
 	name              string
 	hark, peer, limit float64
@@ -60,7 +63,8 @@ func newFigure[N int | time.Duration](name string, hark, peer, allowed N) figure
 	}
 }
 
-// time returns the timing in which Hark is nearest to its limit, or furthest above it.
+// time returns the timing in which Hark is nearest to its limit, or furthest
+// above it.
 func (c comparison) time() figure {
 	var worst figure
 	for i, t := range c.hark.timings {
@@ -68,6 +72,7 @@ func (c comparison) time() figure {
 		if t.unrelated {
 			allowed = 0
 		}
+
 		f := newFigure(t.name, t.took, c.peer.timings[i].took, allowed)
 		if i == 0 || f.load() > worst.load() {
 			worst = f
@@ -78,7 +83,8 @@ func (c comparison) time() figure {
 
 func (c comparison) requests() figure {
 	allowed, _ := c.allowance()
-	return newFigure("requests", c.hark.requests(), c.peer.requests(), allowed+c.jitter()+c.guaranteeCost)
+	return newFigure("requests", c.hark.requests(), c.peer.requests(),
+		allowed+c.jitter()+c.guaranteeCost)
 }
 
 func (c comparison) bytes() figure {
@@ -97,6 +103,7 @@ func (c comparison) failures() []string {
 	if c.hark.missing != "" {
 		return []string{"no end state for " + c.hark.missing}
 	}
+
 	var failures []string
 	for _, f := range []figure{c.time(), c.requests(), c.bytes()} {
 		if f.hark > f.limit {
@@ -106,7 +113,8 @@ func (c comparison) failures() []string {
 
 	if len(c.hark.warnings) > 0 {
 		messages := slices.Compact(slices.Sorted(slices.Values(c.hark.warnings)))
-		failures = append(failures, fmt.Sprintf("%d× %s", len(c.hark.warnings), strings.Join(messages, " ")))
+		failures = append(failures,
+			fmt.Sprintf("%d× %s", len(c.hark.warnings), strings.Join(messages, " ")))
 	}
 	return failures
 }

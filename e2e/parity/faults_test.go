@@ -60,9 +60,13 @@ var deployments = []deployment{
 
 const (
 	rounds = 50
-	// roundTime is also the time that a failover may take. The peer's takes a random part of it.
+
+	// roundTime is also the time that a failover may take. The peer's takes a
+	// random part of it.
 	roundTime = 10 * time.Second
-	// standbyDelay lies between the starts of the replicas, and so between the ends of their watches.
+
+	// standbyDelay lies between the starts of the replicas, and so between the
+	// ends of their watches.
 	standbyDelay = 40 * time.Second
 )
 
@@ -119,7 +123,11 @@ func besideFault(name string, fault harktest.Fault, d deployment) *scenario {
 				task := newTask(fmt.Sprint("other-", round), TaskState{Value: "ready"})
 				w.create(task)
 				w.awaitStatus(task)
-				w.add(timing{name: "delay of the other Tasks", took: time.Since(begin), unrelated: true})
+				w.add(timing{
+					name:      "delay of the other Tasks",
+					took:      time.Since(begin),
+					unrelated: true,
+				})
 			}
 		},
 	}
@@ -144,15 +152,21 @@ var scaleWithoutWatch = scenario{
 			if d.Labels[ownerLabel] != task.Name || *d.Spec.Replicas == wanted {
 				continue
 			}
+
 			scale := &autoscalingv1.Scale{Spec: autoscalingv1.ScaleSpec{Replicas: wanted}}
-			if err := c.SubResource("scale").Update(ctx, &d, client.WithSubResourceBody(scale)); err != nil {
+			if err := c.SubResource("scale").
+				Update(ctx, &d, client.WithSubResourceBody(scale)); err != nil {
 				return 0, err
 			}
 		}
 		return 0, setStatus(ctx, c, task, task.Spec)
 	},
 	play: func(w *world) {
-		w.server.Inject(harktest.Fault{Verb: "watch", Resource: "deployments", Code: http.StatusForbidden})
+		w.server.Inject(harktest.Fault{
+			Verb:     "watch",
+			Resource: "deployments",
+			Code:     http.StatusForbidden,
+		})
 		tasks := newTasks(16, TaskState{Count: 1})
 		for _, task := range tasks {
 			w.create(task)
@@ -161,7 +175,8 @@ var scaleWithoutWatch = scenario{
 		w.start()
 
 		for _, replicas := range []int{8, 2, 5} {
-			time.Sleep(2 * time.Minute) // each side lists again in this time
+			// Without a watch, each side lists again during this pause.
+			time.Sleep(2 * time.Minute)
 			changeTasks(w, tasks, TaskState{Count: replicas})
 		}
 	},

@@ -14,7 +14,8 @@ import (
 // and not by a read of Hark's cache.
 const ownFailure = "the reconciler has failed"
 
-// stopSequence is what controller-runtime's manager logs whenever a leader stops, with any cache.
+// stopSequence is what controller-runtime's manager logs whenever a leader
+// stops, with any cache.
 const stopSequence = `after stop sequence was engaged" side=hark err="leader election lost"`
 
 // harkWarning matches a record of slog.TextHandler that is a warning by Hark.
@@ -26,12 +27,14 @@ var harkWarning = regexp.MustCompile(
 
 var logMessage = regexp.MustCompile(`msg=("[^"]*"|\S*)`)
 
-// warningLog collects the false warnings of the current run. There is one for all runs, because
-// controller-runtime's logger is global.
+// warningLog collects the false warnings of the current run. There is one for
+// all runs, because controller-runtime's logger is global.
 type warningLog struct {
 	mu       sync.Mutex
 	messages []string
-	// refusalLogged is set by the first warning that names the 429. That one is true.
+
+	// refusalLogged is set by the first warning that names the 429. That warning
+	// is justified, so it is not collected.
 	refusalLogged bool
 	faultyKind    string // of the scenario
 }
@@ -59,6 +62,7 @@ func (l *warningLog) Write(record []byte) (int, error) {
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// A warning about a fault that the test has injected is justified.
 	if l.faultyKind != "" && strings.Contains(line, l.faultyKind) {
 		return len(record), nil
 	}

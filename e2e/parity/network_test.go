@@ -18,11 +18,14 @@ import (
 )
 
 const (
-	// roundTrip is the time of each request. The server acts in the middle of it, so a watch that is not late
-	// brings a write before its response. That is the peer's best case, because it then reads nothing stale.
+	// roundTrip is the time of each request. The server acts in the middle of it,
+	// so a watch that is not late brings a write before its response. That is the
+	// peer's best case, because it then reads nothing stale.
 	roundTrip = 10 * time.Millisecond
-	// watchSeconds limits the timeout of a watch. Both sides choose theirs at random, from 5 minutes upwards.
-	// It is no whole number of minutes, so the end of a watch does not race with a bookmark.
+
+	// watchSeconds limits the timeout of a watch. Both sides choose theirs at
+	// random, from 5 minutes upwards. It is no whole number of minutes, so the end
+	// of a watch does not race with a bookmark.
 	watchSeconds = 290
 )
 
@@ -38,10 +41,12 @@ func (r refusal) String() string { return fmt.Sprintf("%s #%d", r.class, r.numbe
 type traffic struct {
 	classes map[string]int // the number of requests of each class
 	bytes   int            // of URLs and bodies, in both directions
-	// unversioned counts the successful writes whose response has no version, and does not say that the
-	// object is gone: evictions.
+
+	// unversioned counts the successful writes whose response has no version, and
+	// does not say that the object is gone: evictions.
 	unversioned int
 	refused     bool
+
 	// forbidden counts the responses with 403.
 	forbidden int
 }
@@ -54,8 +59,8 @@ func (t traffic) requests() int {
 	return sum
 }
 
-// network lies between a controller and the server, below Hark's own transport. It delays, counts and
-// refuses requests.
+// network lies between a controller and the server, below Hark's own transport.
+// It delays, counts and refuses requests.
 type network struct {
 	refusal refusal
 	// written gets a signal whenever the server has handled a write.
@@ -68,7 +73,11 @@ type network struct {
 }
 
 func newNetwork(r refusal) *network {
-	return &network{refusal: r, written: make(chan struct{}, 1), traffic: traffic{classes: map[string]int{}}}
+	return &network{
+		refusal: r,
+		written: make(chan struct{}, 1),
+		traffic: traffic{classes: map[string]int{}},
+	}
 }
 
 func (n *network) intercept(next http.RoundTripper, r *http.Request) (*http.Response, error) {
@@ -152,6 +161,7 @@ func (n *network) send(next http.RoundTripper, r *http.Request) (*http.Response,
 		n.mu.Unlock()
 	}
 
+	// One pending signal is enough, because awaitWrite reads the newest state.
 	select {
 	case n.written <- struct{}{}:
 	default:
@@ -202,14 +212,16 @@ func withFixedWatchTimeout(r *http.Request) *http.Request {
 	return r
 }
 
-// client-go does not wait for a list that is under way when its informer stops. If that request
-// slept on, it would outlive its run, and synctest would report a deadlock.
+// client-go does not wait for a list that is under way when its informer stops.
+// If that request slept on, it would outlive its run, and synctest would report
+// a deadlock.
 func TestNetwork_endsARequestWithItsContext(t *testing.T) {
 	server := flaky.Intercept(func(_ http.RoundTripper, r *http.Request) (*http.Response, error) {
 		return flaky.Respond(r, http.StatusOK, "{}"), nil
 	})(nil)
 
-	// One timeout ends the request on its way to the server, and the other on its way back.
+	// One timeout ends the request on its way to the server, and the other on its
+	// way back.
 	for _, timeout := range []time.Duration{roundTrip / 4, roundTrip * 3 / 4} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), timeout)
@@ -223,7 +235,8 @@ func TestNetwork_endsARequestWithItsContext(t *testing.T) {
 			}
 
 			if took := time.Since(began); err == nil || took != timeout {
-				t.Errorf("the request returned %v after %v, want an error after %v", err, took, timeout)
+				t.Errorf("the request returned %v after %v, want an error after %v",
+					err, took, timeout)
 			}
 		})
 	}

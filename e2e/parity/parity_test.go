@@ -33,8 +33,9 @@ var scenarios = []*scenario{
 	&missingChildren, &appliedChildren, &surplusChildren, &finalizer,
 }
 
-// row is the result of one of Hark's sides, for one scenario under one condition. For the 429s it has
-// the worst comparison, so the number of rows does not depend on the requests that Hark sends.
+// row is the result of one of Hark's sides, for one scenario under one
+// condition. For the 429s it has the worst comparison, so the number of rows
+// does not depend on the requests that Hark sends.
 type row struct {
 	scenario, side, condition string
 	comparison
@@ -97,7 +98,8 @@ func reconcileTimes(t *testing.T, s *scenario, on side, c condition) (times []st
 	return times
 }
 
-// compareUnder adds the rows of a scenario for one rate limit: undisturbed, with a late watch, and with 429s.
+// compareUnder adds the rows of a scenario for one rate limit: undisturbed,
+// with a late watch, and with 429s.
 func compareUnder(t *testing.T, s *scenario, name string, base condition) {
 	undisturbed := compareSides(t, s, base)
 	addRows(s, name, undisturbed)
@@ -149,8 +151,9 @@ func compareSides(t *testing.T, s *scenario, c condition) []comparison {
 	return comparisons
 }
 
-// refusals returns the requests to refuse, one in each run: the middle one of each class, whoever sends it.
-// The middle is that of the side with the fewest, so each side that sends the class meets the 429.
+// refusals returns the requests to refuse, one in each run: the middle request
+// of each class. It counts on the side that sends the fewest, so that every
+// side that sends the class gets the 429.
 func refusals(undisturbed []comparison) []refusal {
 	fewest := map[string]int{}
 	for _, c := range undisturbed {
@@ -181,7 +184,8 @@ func addRows(s *scenario, condition string, comparisons []comparison) {
 	}
 }
 
-// printRows prints the table and the total, and returns the number of rows that pass.
+// printRows prints the table and the total, and returns the number of rows that
+// pass.
 func printRows() (passed int) {
 	var lines []string
 	for _, r := range rows {
@@ -224,7 +228,8 @@ func (r row) String() string {
 		result = "FAIL: " + strings.Join(failures, "; ")
 	}
 
-	return fmt.Sprintf("%s\t%s\t%s\t%s\t%d / %d\t%d / %d\t%s\t%s", r.scenario, r.side, condition, times,
+	return fmt.Sprintf("%s\t%s\t%s\t%s\t%d / %d\t%d / %d\t%s\t%s",
+		r.scenario, r.side, condition, times,
 		r.hark.requests(), r.peer.requests(), r.hark.bytes>>10, r.peer.bytes>>10, load, result)
 }
 

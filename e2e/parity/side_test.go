@@ -56,7 +56,9 @@ func buildStock(config *rest.Config, s *scenario) (func(context.Context) error, 
 
 // adapterWith builds the peer's setup on harkctrl, with the wrapper. All
 // warnings of its manager count as Hark's, even controller-runtime's own.
-func adapterWith(o controller.Options) func(*rest.Config, *scenario) (func(context.Context) error, error) {
+func adapterWith(
+	o controller.Options,
+) func(*rest.Config, *scenario) (func(context.Context) error, error) {
 	return func(config *rest.Config, s *scenario) (func(context.Context) error, error) {
 		options := managerOptions(s)
 		options.Logger = logr.FromSlogHandler(harkLogger().Handler())
@@ -68,7 +70,8 @@ func adapterWith(o controller.Options) func(*rest.Config, *scenario) (func(conte
 	}
 }
 
-// buildWithUnseenWrites is like the adapter, but its client is not made from the manager's configuration.
+// buildWithUnseenWrites is like the adapter, but its client is not made from
+// the manager's configuration.
 func buildWithUnseenWrites(config *rest.Config, s *scenario) (func(context.Context) error, error) {
 	manager, err := harkctrl.NewManager(config, managerOptions(s))
 	if err != nil {
@@ -86,7 +89,9 @@ func buildWithUnseenWrites(config *rest.Config, s *scenario) (func(context.Conte
 	return manager.Start, setUpWrapped(manager, controller.Options{}, c, s)
 }
 
-func setUpWrapped(manager ctrl.Manager, options controller.Options, c client.Client, s *scenario) error {
+func setUpWrapped(
+	manager ctrl.Manager, options controller.Options, c client.Client, s *scenario,
+) error {
 	wrapper, err := harkctrl.Wrap(manager, reconcilerOf(c, s), harkctrl.WrapOptions{For: &Task{}})
 	if err != nil {
 		return err
@@ -100,9 +105,11 @@ const leaseName = "parity"
 
 func managerOptions(s *scenario) ctrl.Options {
 	return ctrl.Options{
-		Scheme:         scheme,
-		Metrics:        metricsserver.Options{BindAddress: "0"},
-		MapperProvider: func(*rest.Config, *http.Client) (meta.RESTMapper, error) { return newMapper(), nil },
+		Scheme:  scheme,
+		Metrics: metricsserver.Options{BindAddress: "0"},
+		MapperProvider: func(*rest.Config, *http.Client) (meta.RESTMapper, error) {
+			return newMapper(), nil
+		},
 
 		LeaderElection:                s.hasStandby,
 		LeaderElectionID:              leaseName,
@@ -171,7 +178,9 @@ func buildController(config *rest.Config, s *scenario) (func(context.Context) er
 	}
 
 	options := hark.Options[Task]{
-		Reconcile: func(ctx context.Context, cache *hark.Cache, _ hark.Key, task *Task) (hark.Result, error) {
+		Reconcile: func(
+			ctx context.Context, cache *hark.Cache, _ hark.Key, task *Task,
+		) (hark.Result, error) {
 			if task == nil {
 				return hark.Result{}, nil
 			}
@@ -231,7 +240,9 @@ func (c markingClient) Get(
 	return markCacheRead(c.Client.Get(ctx, key, into, options...))
 }
 
-func (c markingClient) List(ctx context.Context, into client.ObjectList, options ...client.ListOption) error {
+func (c markingClient) List(
+	ctx context.Context, into client.ObjectList, options ...client.ListOption,
+) error {
 	return markCacheRead(c.Client.List(ctx, into, options...))
 }
 
@@ -247,7 +258,9 @@ func (c cachedClient) Get(
 	return c.cache.Get(ctx, hark.Key{Namespace: key.Namespace, Name: key.Name}, into)
 }
 
-func (c cachedClient) List(ctx context.Context, into client.ObjectList, options ...client.ListOption) error {
+func (c cachedClient) List(
+	ctx context.Context, into client.ObjectList, options ...client.ListOption,
+) error {
 	o := new(client.ListOptions).ApplyOptions(options)
 	terms := []hark.ListOption{hark.InNamespace(o.Namespace)}
 	if o.LabelSelector != nil {

@@ -12,8 +12,8 @@ import (
 
 // The reconcilers of this file write only the status.
 
-// reportError writes the error and its time into the status while the spec is invalid, as most operators do
-// with a condition.
+// reportError writes the error and its time into the status while the spec is
+// invalid, as most operators do with a condition.
 func reportError(ctx context.Context, c client.Client, task *Task) (time.Duration, error) {
 	if task.Spec.Value != "invalid" {
 		return 0, setStatus(ctx, c, task, task.Spec)
@@ -24,8 +24,9 @@ func reportError(ctx context.Context, c client.Client, task *Task) (time.Duratio
 	return 0, errors.Join(failure, c.Status().Update(ctx, task))
 }
 
-// playRepair lets Tasks fail for a minute, and then repairs them. That is halfway between two retries on all
-// sides, so jitter does not change their number.
+// playRepair lets Tasks fail for a minute, and then repairs them. That is
+// halfway between two retries on all sides, so jitter does not change their
+// number.
 func playRepair(w *world) {
 	w.start()
 	tasks := newTasks(2, TaskState{Value: "invalid"})
@@ -46,15 +47,17 @@ var errorInStatus = scenario{
 	play:          playRepair,
 }
 
-// errorInStatusUnfiltered lacks that filter. It does not loop, because a time in the API has whole seconds.
+// errorInStatusUnfiltered lacks that filter. It does not loop, because a time
+// in the API has whole seconds.
 var errorInStatusUnfiltered = scenario{
 	name:      "error-in-status-unfiltered",
 	reconcile: reportError,
 	play:      playRepair,
 }
 
-// sharedSecret passes a credential on to all Tasks, as operators with one account at a provider do. A user
-// creates a Task just after the credential was rotated.
+// sharedSecret passes a credential on to all Tasks, as operators with one
+// account at a provider do. A user creates a Task just after the credential was
+// rotated.
 var sharedSecret = scenario{
 	name:          "shared-secret",
 	watches:       []watch{shares[corev1.Secret]()},

@@ -11,10 +11,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// The reconcilers of this file run many times in a row for one key, and make progress each time.
+// The reconcilers of this file run many times in a row for one key, and make
+// progress each time.
 
-// rollout creates the next pod when the last one runs, as the operators of databases do. It takes turns with
-// the kubelet, which starts a pod in 50 ms.
+// rollout creates the next pod when the last one runs, as the operators of
+// databases do. It takes turns with the kubelet, which starts a pod in 50 ms.
 var rollout = scenario{
 	name:    "rollout",
 	watches: []watch{owns[corev1.Pod]()},
@@ -93,8 +94,8 @@ func playSteps(w *world) {
 	w.record("time", begin)
 }
 
-// statusSteps makes one step in each reconcile and writes it into the status, as a workflow engine does. The
-// event of that write causes the next step.
+// statusSteps makes one step in each reconcile and writes it into the status,
+// as a workflow engine does. The event of that write causes the next step.
 var statusSteps = scenario{
 	name: "status-steps",
 	reconcile: func(ctx context.Context, c client.Client, task *Task) (time.Duration, error) {
@@ -107,11 +108,12 @@ var statusSteps = scenario{
 	play: playSteps,
 }
 
-// backlogDone counts the items that requeueSteps has worked off in the current run.
+// backlogDone counts the items that requeueSteps has worked off in the current
+// run.
 var backlogDone atomic.Int64
 
-// requeueSteps works off one item of a backlog in each reconcile, and asks for the next one by the shortest
-// RequeueAfter, as Karpenter's provisioner does.
+// requeueSteps works off one item of a backlog in each reconcile, and asks for
+// the next one by the shortest RequeueAfter, as Karpenter's provisioner does.
 var requeueSteps = scenario{
 	name: "requeue-steps",
 	reconcile: func(ctx context.Context, c client.Client, task *Task) (time.Duration, error) {
@@ -129,7 +131,8 @@ var requeueSteps = scenario{
 	},
 }
 
-// oneKey has one key for all routes, as ingress controllers do. Users add about three routes a second.
+// oneKey has one key for all routes, as ingress controllers do. Users add about
+// three routes a second.
 var oneKey = scenario{
 	name:    "one-key",
 	watches: []watch{mapsTo[corev1.ConfigMap](newTask("gateway", TaskState{}))},

@@ -14,10 +14,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// The reconcilers of this file make writes whose response is not the stored object.
+// The reconcilers of this file make writes whose response is not the stored
+// object.
 
-// evictChildren evicts the pods of a Task that is being drained, as the drainers of nodes do. Any Task is
-// done when it has no pods.
+// evictChildren evicts the pods of a Task that is being drained, as the
+// drainers of nodes do. Any Task is done when it has no pods.
 func evictChildren(ctx context.Context, c client.Client, task *Task) (time.Duration, error) {
 	var pods corev1.PodList
 	if err := listChildren(ctx, c, task, &pods); err != nil {
@@ -69,7 +70,8 @@ var drain = scenario{
 	},
 }
 
-// drainBesideTenant measures the Tasks of another namespace during a drain. They read pods too.
+// drainBesideTenant measures the Tasks of another namespace during a drain.
+// They read pods too.
 var drainBesideTenant = scenario{
 	name:      "drain-beside-tenant",
 	watches:   []watch{owns[corev1.Pod]()},
@@ -92,7 +94,8 @@ var drainBesideTenant = scenario{
 	},
 }
 
-// autoscaler sets the replicas of a Deployment through its scale subresource, as KEDA does.
+// autoscaler sets the replicas of a Deployment through its scale subresource,
+// as KEDA does.
 var autoscaler = scenario{
 	name:    "autoscaler",
 	watches: []watch{owns[appsv1.Deployment]()},
@@ -138,8 +141,9 @@ func changeTasks(w *world, tasks []*Task, spec TaskState) {
 	time.Sleep(5 * time.Second)
 }
 
-// pruning deletes the Secrets of earlier revisions by a selector in each reconcile, as operators that render
-// templates do. Mostly that selects nothing. The namespace has many large Secrets of others.
+// pruning deletes the Secrets of earlier revisions by a selector in each
+// reconcile, as operators that render templates do. Mostly that selects
+// nothing. The namespace has many large Secrets of others.
 var pruning = scenario{
 	name:          "pruning",
 	watches:       []watch{owns[corev1.Secret]()},
@@ -188,7 +192,8 @@ var pruning = scenario{
 	},
 }
 
-// metadataPatches lists the child of each Task by its label, and annotates it as PartialObjectMetadata.
+// metadataPatches lists the child of each Task by its label, and annotates it
+// as PartialObjectMetadata.
 var metadataPatches = scenario{
 	name:          "metadata-patches",
 	watches:       []watch{owns[corev1.Pod]()},

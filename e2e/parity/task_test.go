@@ -17,7 +17,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// Task is the custom resource of all reconcilers. Each gives its fields a meaning of its own.
+// Task is the custom resource of all reconcilers. Each gives its fields a
+// meaning of its own.
 type Task struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
@@ -69,8 +70,8 @@ func newScheme() *runtime.Scheme {
 	return s
 }
 
-// newMapper returns a mapper that needs no discovery. The bytes of controller-runtime's discovery would
-// otherwise hide those that Hark wastes.
+// newMapper returns a mapper that needs no discovery. The bytes of
+// controller-runtime's discovery would otherwise hide those that Hark wastes.
 func newMapper() meta.RESTMapper {
 	mapper := meta.NewDefaultRESTMapper(nil)
 	for _, kind := range []schema.GroupVersionKind{
@@ -105,7 +106,8 @@ func newTasks(n int, spec TaskState) []*Task {
 // ownerLabel has the name of the Task that controls an object.
 const ownerLabel = "example.com/task"
 
-// childOf returns the metadata of an object that a Task controls. Its name ends with the suffix.
+// childOf returns the metadata of an object that a Task controls. Its name ends
+// with the suffix.
 func childOf(task *Task, suffix any) metav1.ObjectMeta {
 	return metav1.ObjectMeta{
 		Namespace:       task.Namespace,
@@ -121,7 +123,8 @@ func newPod(metadata metav1.ObjectMeta) *corev1.Pod {
 }
 
 func listChildren(ctx context.Context, c client.Client, task *Task, list client.ObjectList) error {
-	return c.List(ctx, list, client.InNamespace(task.Namespace), client.MatchingLabels{ownerLabel: task.Name})
+	return c.List(ctx, list,
+		client.InNamespace(task.Namespace), client.MatchingLabels{ownerLabel: task.Name})
 }
 
 // setStatus patches the status of a Task, unless it is the same already.
@@ -129,6 +132,7 @@ func setStatus(ctx context.Context, c client.Client, task *Task, status TaskStat
 	if task.Status == status {
 		return nil
 	}
+
 	patch := client.MergeFrom(task.DeepCopy())
 	task.Status = status
 	return c.Status().Patch(ctx, task, patch)

@@ -14,7 +14,8 @@ import (
 	"github.com/gocampus/hark"
 )
 
-// watch is a further kind that a controller watches, in the way of each framework.
+// watch is a further kind that a controller watches, in the way of each
+// framework.
 type watch struct {
 	hark hark.Watch
 	// object and newHandler are for the builders. newHandler is nil for Owns.
@@ -37,6 +38,7 @@ func mapsTo[T any](task *Task) watch {
 	requests := func(context.Context, client.Object) []reconcile.Request {
 		return []reconcile.Request{{NamespacedName: client.ObjectKeyFromObject(task)}}
 	}
+
 	return watch{
 		hark:   hark.Watches(harkKeys),
 		object: newObject[T](),
@@ -46,8 +48,9 @@ func mapsTo[T any](task *Task) watch {
 	}
 }
 
-// shares reconciles all Tasks of a namespace when an object is updated that they all read. An expert gives
-// these requests a low priority in controller-runtime, so that they delay no direct change.
+// shares reconciles all Tasks of a namespace after an update of an object that
+// they all read. In controller-runtime these requests get a low priority, as an
+// expert would arrange, so that they delay no change to a Task itself.
 func shares[T any]() watch {
 	newHandler := func(c client.Reader) handler.EventHandler {
 		update := func(

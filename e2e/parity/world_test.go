@@ -20,20 +20,30 @@ import (
 // scenario is a reconciler, and what happens around it.
 type scenario struct {
 	name string
+
 	// reconcile gets each Task that exists. Its client reads from the cache.
-	reconcile func(ctx context.Context, c client.Client, task *Task) (requeueAfter time.Duration, err error)
-	watches   []watch
-	// ignoresStatus drops the updates of a Task that keep its generation, on all sides.
+	reconcile func(
+		ctx context.Context, c client.Client, task *Task,
+	) (requeueAfter time.Duration, err error)
+	watches []watch
+
+	// ignoresStatus drops the updates of a Task that keep its generation, on all
+	// sides.
 	ignoresStatus bool
+
 	// hasStandby turns on leader election, so that play can start a second replica.
 	hasStandby bool
-	// faultyKind is the resource that play breaks, or "". Warnings that name it are true.
+
+	// faultyKind is the resource that play breaks, or "". Warnings that name it
+	// are justified, and do not count against Hark.
 	faultyKind string
+
 	// guaranteeCost is the number of small requests that hark.Controller may add
 	// for a guarantee that the peer lacks.
 	guaranteeCost int
-	// play acts as the users and the other controllers. It starts the controller, waits for the end
-	// state, and records the times that matter.
+
+	// play acts as the users and the other controllers. It starts the controller,
+	// waits for the end state, and records the times that matter.
 	play func(w *world)
 }
 
@@ -45,11 +55,13 @@ type condition struct {
 }
 
 const (
-	// watchDelay is the delay of each event of a late watch. It is no multiple of roundTrip, so no event
-	// races with the end of a reconcile.
+	// watchDelay is the delay of each event of a late watch. It is no multiple of
+	// roundTrip, so no event races with the end of a reconcile.
 	watchDelay = time.Second + 1237*time.Microsecond
+
 	// patience is the time after which an awaited state counts as never reached.
 	patience = 15 * time.Minute
+
 	// quietTime follows the end state, so that late requests and warnings count too.
 	quietTime = 30 * time.Second
 )
@@ -71,7 +83,8 @@ type outcome struct {
 	missing  string // the first awaited state that was not reached, or ""
 }
 
-// world is the cluster of one run. Its methods act on the server directly, so they cause no traffic.
+// world is the cluster of one run. Its methods act on the server directly, so
+// they cause no traffic.
 type world struct {
 	t       *testing.T
 	server  *harktest.Server
@@ -105,6 +118,7 @@ func run(t *testing.T, s *scenario, on side, c condition) (result outcome) {
 		var running sync.WaitGroup
 		defer running.Wait()
 		defer stop()
+
 		w.launch = func() {
 			w.network.allowDiscovery()
 			ctx, stopReplica := context.WithCancel(ctx)
@@ -120,6 +134,7 @@ func run(t *testing.T, s *scenario, on side, c condition) (result outcome) {
 		warnings.reset(s.faultyKind)
 		s.play(w)
 		time.Sleep(quietTime)
+
 		result = outcome{
 			traffic:  w.network.snapshot(),
 			timings:  w.timings,
@@ -130,7 +145,8 @@ func run(t *testing.T, s *scenario, on side, c condition) (result outcome) {
 	return result
 }
 
-// notingLeader returns the scenario for one replica, whose reconciles set world.leader.
+// notingLeader returns the scenario for one replica, whose reconciles set
+// world.leader.
 func (w *world) notingLeader(s *scenario, stop context.CancelFunc) *scenario {
 	noting := *s
 	noting.reconcile = func(ctx context.Context, c client.Client, task *Task) (time.Duration, error) {
@@ -149,8 +165,8 @@ func (w *world) check(err error) {
 	}
 }
 
-// start starts the controller and gives it time to fill its cache. controller-runtime polls for that, and
-// its delay must not hide one of Hark's.
+// start starts the controller and gives it time to fill its cache.
+// controller-runtime polls for that, and its delay must not hide one of Hark's.
 func (w *world) start() {
 	w.launch()
 	time.Sleep(5 * time.Second)
@@ -193,7 +209,8 @@ func (w *world) delete(object client.Object) {
 // changes in a certain order, and its workers do not act at the same instant.
 const betweenChanges = 7 * time.Microsecond
 
-// await returns when an object exists and reached is true. It reads the object into its argument.
+// await returns when an object exists and reached is true. It reads the object
+// into its argument.
 func (w *world) await(object client.Object, reached func() bool) {
 	w.awaitWrite(object, func(exists bool) bool { return exists && reached() })
 }
