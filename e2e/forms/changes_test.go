@@ -18,6 +18,7 @@ func TestChanges_reachTheUserOnceAfterTheSync(t *testing.T) {
 		w.wantSynced(true)
 		w.wantSeen(w.inScope("/web=1")...)
 		w.wantObjects(len(w.scope.namespaces))
+
 		for _, step := range []struct {
 			write func(namespace string)
 			want  string
@@ -37,7 +38,13 @@ func TestChanges_reachTheUserOnceAfterTheSync(t *testing.T) {
 func TestRelist_findsAMissedDeletion(t *testing.T) {
 	forEach(t, func(w *world) {
 		w.startSynced()
-		lift := w.server.Inject(harktest.Fault{Resource: "secrets", Code: http.StatusServiceUnavailable})
+
+		// The deletion happens while no watch is open. The compaction then keeps the
+		// watch from resuming, so only a relist can find it.
+		lift := w.server.Inject(harktest.Fault{
+			Resource: "secrets",
+			Code:     http.StatusServiceUnavailable,
+		})
 		w.server.CloseWatches()
 		w.delete(shop)
 		w.update(admin, "2")
@@ -56,26 +63,33 @@ func TestRelist_findsAMissedDeletion(t *testing.T) {
 		if w.status().Reflector.Counts.Relists == 0 {
 			w.t.Error("the status counts no relist")
 		}
+
 		w.create(shop, "2")
 		w.wantSeen("shop/web=2")
 	})
 }
 
-// The reader's Get is tracked in all other tests.
+// This test covers only List, because the other tests cover a tracked Get.
 func TestTrackedList_wakesOnlyItsReader(t *testing.T) {
 	forEach(t, func(w *world) {
 		red := map[string]string{"color": "red"}
-		w.readerLists = func(m *corev1.ConfigMap) query { return query{namespace: m.Namespace, labels: red} }
+		w.readerLists = func(m *corev1.ConfigMap) query {
+			return query{namespace: m.Namespace, labels: red}
+		}
 		w.start()
 		w.wantSeen(w.inScope("/web lists []")...)
 
 		s := secret(shop, web, "")
 		rig.Must(w.t, w.server.Change(w.t.Context(), s, func() { s.Labels = red }))
 		w.wantSeen("shop/web lists [shop/web=1]")
+
 		w.update(shop, "2")
 		w.wantSeen("shop/web lists [shop/web=2]")
+
 		rig.Must(w.t, w.server.Change(w.t.Context(), s, func() { s.Labels = nil }))
 		w.wantSeen("shop/web lists []")
+
+		// The Secret no longer matches the list, so its changes wake nobody.
 		w.update(shop, "3")
 		w.wantSeen()
 	}, isReader)
@@ -88,14 +102,17 @@ func TestClusterScopedKind_isWholeInEachScope(t *testing.T) {
 		rig.Must(w.t, w.server.Create(w.t.Context(), node))
 		w.start()
 		w.wantSeenWithRepeats("web=1") // each ConfigMap reads it
+
 		rig.Must(w.t, w.server.Change(w.t.Context(), node, func() { node.Annotations["value"] = "2" }))
 		w.wantSeenWithRepeats("web=2")
 
-		rig.Must(w.t, w.server.Create(w.t.Context(), &corev1.Node{ObjectMeta: meta("", "b", "1")})) // in the shard of admin
+		// This name belongs to the shard of admin, which the user does not hold.
+		rig.Must(w.t, w.server.Create(w.t.Context(), &corev1.Node{ObjectMeta: meta("", "b", "1")}))
 		w.takeSeen()
 		w.wantValue(hark.Key{Name: web}, "2")
 		w.wantValue(hark.Key{Name: "missing"}, "")
 		w.wantList(query{}, "b=1", "web=2")
+
 		rig.Must(w.t, w.server.Delete(w.t.Context(), node))
 		w.wantSeenWithRepeats("web gone")
 	})

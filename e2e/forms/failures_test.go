@@ -17,12 +17,15 @@ func TestForbiddenNamespace_stopsNoOtherAndEntersWhenPermitted(t *testing.T) {
 		w.wantSynced(true)
 		w.wantSeen("shop/web=1")
 		w.wantUnknown(blog, hark.ErrNotSynced)
+
 		w.update(shop, "2")
 		w.update(blog, "2")
 		w.wantSeen("shop/web=2")
 		w.wantList(query{namespace: shop}, "shop/web=2")
 
-		w.setForbidden(admin) // so Roles must still be enough
+		// Forbidding admin keeps a watch of all namespaces forbidden, so the user
+		// must recover with Roles alone.
+		w.setForbidden(admin)
 		rig.Settle(untilRetry)
 		w.wantSeenWithRepeats("blog/web=2")
 		w.wantList(query{}, "blog/web=2", "shop/web=2")
@@ -34,7 +37,8 @@ func TestForbiddenOnlyWatch_isNotSyncedAndKeepsTrying(t *testing.T) {
 		w.setForbidden(shop)
 		w.start()
 		rig.Settle(untilStale)
-		w.wantSynced(w.user == reader) // only the reads of the kind wait
+		// The reader syncs anyway, because only its reads of Secrets wait.
+		w.wantSynced(w.user == reader)
 		w.wantSeen()
 		w.wantUnknown(shop, hark.ErrNotSynced)
 
@@ -48,12 +52,14 @@ func TestForbiddenOnlyWatch_isNotSyncedAndKeepsTrying(t *testing.T) {
 
 func TestRevokedNamespace_keepsItsObjectsButIsStale(t *testing.T) {
 	forEach(t, func(w *world) {
-		w.setForbidden(admin) // so each namespace has its own watch
+		// This forbids a shared watch, so each namespace gets its own.
+		w.setForbidden(admin)
 		w.start()
 		rig.Settle(untilForbidden)
 		w.wantSeen(w.inScope("/web=1")...)
 
 		w.setForbidden(admin, blog)
+		// An open watch would outlive the permission.
 		w.server.CloseWatches()
 		w.delete(blog)
 		rig.Settle(untilStale)
@@ -61,6 +67,7 @@ func TestRevokedNamespace_keepsItsObjectsButIsStale(t *testing.T) {
 		w.wantObjects(2)
 		w.wantStale(true)
 		w.wantUnknown(blog, hark.ErrNotSynced)
+
 		w.update(shop, "2")
 		w.wantSeen("shop/web=2")
 		w.wantValue(webIn(shop), "2")
@@ -80,7 +87,8 @@ func (w *world) wantStale(want bool) {
 	}
 }
 
-// failWatches lets all requests for Secrets fail, until the cache is stale and lift is called.
+// failWatches lets all requests for Secrets fail, until the cache is stale and
+// lift is called.
 func (w *world) failWatches() (lift func()) {
 	lift = w.server.Inject(harktest.Fault{Resource: "secrets", Code: http.StatusInternalServerError})
 	w.server.CloseWatches()
@@ -92,6 +100,7 @@ func (w *world) failWatches() (lift func()) {
 func TestStaleCache_givesNoAnswerUntilTheWatchIsBack(t *testing.T) {
 	forEach(t, func(w *world) {
 		w.startSynced()
+
 		lift := w.failWatches()
 		w.update(shop, "2")
 		w.wantUnknown(shop, hark.ErrNotSynced)
@@ -109,6 +118,7 @@ func TestAllowStale_answersFromTheOldCache(t *testing.T) {
 	forEach(t, func(w *world) {
 		w.allowStale = true
 		w.startSynced()
+
 		w.failWatches()
 		w.delete(shop)
 		w.wantSeen()

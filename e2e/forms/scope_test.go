@@ -14,10 +14,12 @@ import (
 
 const finalizer = "example.com/test"
 
-// That they send no request for the whole cluster is checked in all tests: see authorizer.
+// world.authorize checks in every test that named namespaces cause no request
+// for the whole cluster.
 func TestNamedNamespaces_haveOneWatchEach(t *testing.T) {
 	forEach(t, func(w *world) {
 		w.startSynced()
+
 		var watched []string
 		for _, r := range w.requests() {
 			if r.Verb == "watch" {
@@ -30,7 +32,8 @@ func TestNamedNamespaces_haveOneWatchEach(t *testing.T) {
 	}, func(c combination) bool { return c.scope.choice == byName })
 }
 
-// replaceNamespaces changes the namespaces with objects in a scope, and keeps the empty ones.
+// replaceNamespaces changes the namespaces with objects in a scope, and keeps
+// the empty ones.
 func (w *world) replaceNamespaces(namespaces ...string) {
 	changed := w.scope
 	changed.namespaces = namespaces
@@ -40,12 +43,14 @@ func (w *world) replaceNamespaces(namespaces ...string) {
 func TestNamespace_entersAndLeavesWithoutADeletion(t *testing.T) {
 	forEach(t, func(w *world) {
 		w.startSynced()
+
 		w.replaceNamespaces(shop, admin)
 		if w.user == handler {
 			w.wantSeen("admin/web=1", "blog/web left")
 		} else {
 			w.wantSeen("admin/web=1")
 		}
+
 		w.update(admin, "2")
 		w.update(blog, "2")
 		w.wantSeen("admin/web=2")
@@ -66,6 +71,7 @@ func TestFinalizer_cleansUpOnlyWithinTheScope(t *testing.T) {
 	forEach(t, func(w *world) {
 		w.finalizer = finalizer
 		w.startSynced()
+
 		for _, namespace := range []string{shop, blog, admin} {
 			w.delete(namespace)
 		}
@@ -78,11 +84,13 @@ func TestFinalizer_staysWhileItsNamespaceIsAway(t *testing.T) {
 	forEach(t, func(w *world) {
 		w.finalizer = finalizer
 		w.startSynced()
+
 		w.replaceNamespaces(shop)
 		w.wantSeen()
 		w.delete(blog)
 		rig.Settle(time.Minute)
 		w.wantSeen()
+		// The Secret must still exist, because nobody may remove its finalizer.
 		rig.Must(w.t, w.server.Get(w.t.Context(), secret(blog, web, "")))
 
 		w.replaceNamespaces(shop, blog)
@@ -95,20 +103,29 @@ func TestFinalizer_isSharedByControllersOfOtherNamespaces(t *testing.T) {
 	forEach(t, func(w *world) {
 		w.finalizer = finalizer
 		w.startSynced()
+
 		namespaces := informer.NamedNamespaces(admin)
 		if w.scope.choice == bySet {
 			set := informer.NewNamespaceSet()
 			rig.Must(w.t, set.Set(admin))
 			namespaces = set.Namespaces()
 		}
-		manager := hark.NewManager(w.client, hark.ManagerOptions{Namespaces: namespaces, Logger: rig.Quiet})
+
+		manager := hark.NewManager(w.client, hark.ManagerOptions{
+			Namespaces: namespaces,
+			Logger:     rig.Quiet,
+		})
 		hark.New(manager, hark.Options[corev1.Secret]{
-			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Secret) (hark.Result, error) {
+			Reconcile: func(
+				context.Context, *hark.Cache, hark.Key, *corev1.Secret,
+			) (hark.Result, error) {
 				return hark.Result{}, nil
 			},
 			Finalizer: hark.Finalizer[corev1.Secret]{
 				Name: finalizer,
-				Cleanup: func(_ context.Context, _ *hark.Cache, key hark.Key, _ *corev1.Secret) (hark.Result, error) {
+				Cleanup: func(
+					_ context.Context, _ *hark.Cache, key hark.Key, _ *corev1.Secret,
+				) (hark.Result, error) {
 					w.record(key.String() + " cleaned up by the second")
 					return hark.Result{}, nil
 				},
@@ -116,8 +133,11 @@ func TestFinalizer_isSharedByControllersOfOtherNamespaces(t *testing.T) {
 		})
 		w.run(manager.Run)
 		rig.Settle(time.Second)
+
 		w.delete(shop)
 		w.delete(admin)
 		w.wantSeen("shop/web cleaned up", "admin/web cleaned up by the second")
-	}, isReconciler, func(c combination) bool { return c.scope.choice == byName || c.scope.choice == bySet })
+	}, isReconciler, func(c combination) bool {
+		return c.scope.choice == byName || c.scope.choice == bySet
+	})
 }

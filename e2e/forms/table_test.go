@@ -21,7 +21,8 @@ const (
 	handler user = "informer"
 	// reconciler is a controller of the objects.
 	reconciler user = "controller"
-	// reader is a controller of ConfigMaps. Each reconcile gets the object with its key, by hark.Reads.
+	// reader is a controller of ConfigMaps. Each reconcile gets the object with
+	// its key, by hark.Reads.
 	reader user = "reader"
 )
 
@@ -38,7 +39,8 @@ const (
 	byShard
 )
 
-// The namespaces with objects. Each scope has shop, and only that of all namespaces has admin. Each is in another shard.
+// These namespaces contain objects, and each is in a different shard. Every
+// scope includes shop, but only the scope of all namespaces starts with admin.
 const (
 	shop  = "shop"
 	blog  = "blog"
@@ -54,7 +56,8 @@ type scope struct {
 	empty int
 }
 
-// enoughToShare is more than the 16 namespaces that a selector or a set watches one by one.
+// enoughToShare is more than the 16 namespaces that a selector or a set watches
+// one by one.
 const enoughToShare = 17
 
 var scopes = []scope{
@@ -76,7 +79,8 @@ func (s scope) allNamespaces() []string {
 	return all
 }
 
-// form is how objects are kept. It has a Go type for a namespaced kind, and one for a cluster-scoped kind.
+// form is how objects are kept. It has a Go type for a namespaced kind, and one
+// for a cluster-scoped kind.
 type form struct {
 	name           string
 	secrets, nodes goType
@@ -113,7 +117,7 @@ type combination struct {
 // condition selects combinations.
 type condition func(combination) bool
 
-// exists leaves out what the API does not offer.
+// exists reports whether Hark's API offers a combination.
 func exists(c combination) bool {
 	if c.form.onDemand {
 		return c.user == reader
@@ -127,7 +131,8 @@ func canChange(c combination) bool {
 	return slices.Contains([]choice{bySelector, bySet, byShard}, c.scope.choice)
 }
 
-// hasSeveralRoles selects the scopes that can work with a Role in each of several namespaces.
+// hasSeveralRoles selects the scopes that can work with a Role in each of
+// several namespaces.
 func hasSeveralRoles(c combination) bool {
 	needsClusterRole := c.scope.choice == byDefault || c.scope.choice == byShard
 	return !needsClusterRole && len(c.scope.namespaces) > 1
@@ -139,7 +144,8 @@ func isReconciler(c combination) bool { return c.user == reconciler }
 
 func isReader(c combination) bool { return c.user == reader }
 
-// forEach runs a test in a new world for each combination that meets all conditions.
+// forEach runs a test in a new world for each combination that meets all
+// conditions.
 func forEach(t *testing.T, test func(*world), conditions ...condition) {
 	conditions = append(conditions, exists)
 	for _, user := range users {
@@ -149,6 +155,7 @@ func forEach(t *testing.T, test func(*world), conditions ...condition) {
 				if slices.ContainsFunc(conditions, func(holds condition) bool { return !holds(c) }) {
 					continue
 				}
+
 				t.Run(fmt.Sprintf("%s/%s/%s", user, scope.name, form.name), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) { test(newWorld(t, c)) })
 				})

@@ -19,7 +19,8 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// cache is the informer or controller of a user. It returns objects as the text of describe.
+// cache is the informer or controller of a user. It returns objects as the text
+// of describe.
 type cache struct {
 	get      func(hark.Key) (string, error)
 	list     func(query) ([]string, error)
@@ -62,7 +63,9 @@ func keyOf(o any) hark.Key {
 	return hark.Key{Namespace: o.(object).GetNamespace(), Name: o.(object).GetName()}
 }
 
-// valueOf returns an annotation, because each form has those, but the watch of a kind on demand does not keep them.
+// valueOf returns the value of an object. It is an annotation because every
+// form has annotations, while the watch of a kind that is read on demand drops
+// them.
 func valueOf(o any) string { return o.(object).GetAnnotations()["value"] }
 
 // describe returns "namespace/name=value", or "" for nil.
@@ -94,13 +97,18 @@ func (k typed[T]) start(w *world) cache {
 }
 
 func (k typed[T]) startInformer(w *world) cache {
-	factory := informer.NewFactory(w.client, informer.Options{Logger: rig.Quiet, Namespaces: w.namespaces})
-	i, err := informer.Select[T](w.t.Context(), factory, k.gvk, informer.SelectOptions{AllowStale: w.allowStale})
+	factory := informer.NewFactory(w.client, informer.Options{
+		Logger:     rig.Quiet,
+		Namespaces: w.namespaces,
+	})
+	i, err := informer.Select[T](w.t.Context(), factory, k.gvk,
+		informer.SelectOptions{AllowStale: w.allowStale})
 	rig.Must(w.t, err)
 	index, err := i.AddIndex("value", indexByValue[T])
 	rig.Must(w.t, err)
 	_, err = i.AddHandler(newHandler[T](w))
 	rig.Must(w.t, err)
+
 	w.run(factory.Run)
 	synced := make(chan struct{})
 	go func() {
@@ -108,6 +116,7 @@ func (k typed[T]) startInformer(w *world) cache {
 			close(synced)
 		}
 	}()
+
 	return cache{
 		get: func(key hark.Key) (string, error) {
 			o, err := i.Get(w.t.Context(), key)
@@ -126,15 +135,18 @@ func (k typed[T]) startInformer(w *world) cache {
 	}
 }
 
-// newHandler returns a handler that records its calls, and checks that each continues the one before.
+// newHandler returns a handler that records its calls. It checks that the old
+// object of each event is the new object of the previous one.
 func newHandler[T any](w *world) informer.Handler[T] {
 	known := map[hark.Key]string{}
 	change := func(key hark.Key, old, new *T) {
 		if known[key] != describe(old) {
-			w.t.Errorf("the handler has %q, and gets a change from %q to %q", known[key], describe(old), describe(new))
+			w.t.Errorf("the handler has %q, and gets a change from %q to %q",
+				known[key], describe(old), describe(new))
 		}
 		known[key] = describe(new)
 	}
+
 	return informer.Handler[T]{
 		OnAdd: func(o *T) {
 			change(keyOf(o), nil, o)
@@ -157,11 +169,15 @@ func newHandler[T any](w *world) informer.Handler[T] {
 
 func (w *world) newManager() *hark.Manager {
 	return hark.NewManager(w.client, hark.ManagerOptions{
-		Namespaces: w.namespaces, Replicas: w.elector, Logger: rig.Quiet, Cache: hark.CacheOptions{AllowStale: w.allowStale},
+		Namespaces: w.namespaces,
+		Replicas:   w.elector,
+		Logger:     rig.Quiet,
+		Cache:      hark.CacheOptions{AllowStale: w.allowStale},
 	})
 }
 
-// controllerOptions returns what both controllers have in common. With one try, any failure parks its key.
+// controllerOptions returns what both controllers have in common. With one try,
+// any failure parks its key.
 func controllerOptions[P, T any](w *world) hark.Options[P] {
 	o := hark.Options[P]{Queue: hark.QueueOptions{MaxTries: 1}}
 	if !w.form.onDemand {
@@ -177,9 +193,12 @@ func (k typed[T]) startReconciler(w *world) cache {
 		w.recordState(key, describe(object))
 		return hark.Result{}, nil
 	}
+
 	if w.finalizer != "" {
 		o.Finalizer.Name = w.finalizer
-		o.Finalizer.Cleanup = func(_ context.Context, _ *hark.Cache, key hark.Key, _ *T) (hark.Result, error) {
+		o.Finalizer.Cleanup = func(
+			_ context.Context, _ *hark.Cache, key hark.Key, _ *T,
+		) (hark.Result, error) {
 			w.record(key.String() + " cleaned up")
 			return hark.Result{}, nil
 		}
@@ -192,12 +211,16 @@ func (k typed[T]) startReader(w *world) cache {
 	if w.form.onDemand {
 		reads = reads.OnDemand()
 	}
+
 	o := controllerOptions[corev1.ConfigMap, T](w)
 	o.Watches = []hark.Watch{reads}
-	o.Reconcile = func(ctx context.Context, c *hark.Cache, key hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+	o.Reconcile = func(
+		ctx context.Context, c *hark.Cache, key hark.Key, m *corev1.ConfigMap,
+	) (hark.Result, error) {
 		if m == nil {
 			return hark.Result{}, errors.New("no test deletes a ConfigMap")
 		}
+
 		if w.readerLists != nil {
 			objects, err := hark.List[T](ctx, c, listOptions(w.readerLists(m))...)
 			if err == nil {
@@ -205,6 +228,7 @@ func (k typed[T]) startReader(w *world) cache {
 			}
 			return hark.Result{}, err
 		}
+
 		if w.resource == "nodes" {
 			key.Namespace = ""
 		}
@@ -218,7 +242,8 @@ func (k typed[T]) startReader(w *world) cache {
 	return startController[T](w, hark.New(w.newManager(), o))
 }
 
-// startController runs a controller of P, and returns its cache of T. No reconcile may fail.
+// startController runs a controller of P, and returns its cache of T. No
+// reconcile may fail.
 func startController[T, P any](w *world, c *hark.Controller[P]) cache {
 	w.run(c.Run)
 	w.t.Cleanup(func() {
@@ -226,6 +251,7 @@ func startController[T, P any](w *world, c *hark.Controller[P]) cache {
 			w.t.Errorf("%d reconciles have failed: %+v", n, c.Parked())
 		}
 	})
+
 	return cache{
 		get: func(key hark.Key) (string, error) {
 			o, err := hark.Get[T](w.t.Context(), c.Cache(), key)
@@ -240,7 +266,8 @@ func startController[T, P any](w *world, c *hark.Controller[P]) cache {
 	}
 }
 
-// informerStatus returns the status of the objects' informer, from that of a controller.
+// informerStatus returns the status of the objects' informer, from that of a
+// controller.
 func (w *world) informerStatus(s telemetry.Status) untyped.Status {
 	for _, i := range s.Informers {
 		if i.Kind.GVR.Resource == w.resource {

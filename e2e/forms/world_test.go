@@ -28,14 +28,21 @@ import (
 )
 
 const (
-	// web is the name of the Secret and the ConfigMap that each namespace has at the start. The Secret has the value 1.
+	// web is the name of the Secret and the ConfigMap that each namespace has at
+	// the start. The Secret has the value 1.
 	web = "web"
-	// leasePeriod is the time between two requests for a Lease. It is long, because each costs CPU.
+
+	// leasePeriod is the time between two requests for a Lease. It is long,
+	// because each costs CPU.
 	leasePeriod = 20 * time.Second
-	// untilStale is enough for a cache to become stale, and untilRetry for the longest pause of a watch.
+
+	// untilStale is enough for a cache to become stale, and untilRetry for the
+	// longest pause of a watch.
 	untilStale = 50 * time.Second
 	untilRetry = 40 * time.Second
-	// untilForbidden is enough to tell a missing permission from a server that starts.
+
+	// untilForbidden is enough to tell a missing permission from a server that
+	// starts.
 	untilForbidden = 15 * time.Second
 )
 
@@ -63,17 +70,28 @@ type world struct {
 
 	mu   sync.Mutex // guards what follows
 	seen []string   // what the user has got since the last check
-	// forbidden are the namespaces whose Secrets the client may not read. With any, it may not read those of all namespaces.
+
+	// forbidden has the namespaces whose Secrets the client may not read. Unless
+	// it is empty, requests for the Secrets of all namespaces are forbidden too.
 	forbidden []string
 }
 
 func newWorld(t *testing.T, c combination) *world {
-	w := &world{combination: c, t: t, resource: "secrets", server: harktest.StartWith(t, harktest.Options{InMemory: true})}
+	w := &world{
+		combination: c,
+		t:           t,
+		resource:    "secrets",
+		server:      harktest.StartWith(t, harktest.Options{InMemory: true}),
+	}
 	config := w.server.Config()
 	config.Wrap(flaky.Intercept(w.authorize))
 	w.client = rig.Connect(t, config)
+
 	for _, namespace := range []string{shop, blog, admin} {
-		rig.Must(w.t, w.server.Put(secret(namespace, web, "1"), &corev1.ConfigMap{ObjectMeta: meta(namespace, web, "")}))
+		rig.Must(w.t, w.server.Put(
+			secret(namespace, web, "1"),
+			&corev1.ConfigMap{ObjectMeta: meta(namespace, web, "")},
+		))
 	}
 
 	switch c.scope.choice {
@@ -96,13 +114,15 @@ func newWorld(t *testing.T, c combination) *world {
 	return w
 }
 
-// authorize does the work of RBAC, which harktest lacks. Named namespaces must need no more than Roles.
+// authorize does the work of RBAC, which harktest lacks. Named namespaces must
+// need no more than Roles.
 func (w *world) authorize(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 	path := strings.TrimPrefix(r.URL.Path, "/api/v1/")
 	needsClusterRole := slices.Contains([]string{"secrets", "configmaps", "namespaces"}, path)
 	if needsClusterRole && w.scope.choice == byName {
 		w.t.Errorf("%s %s needs a ClusterRole", r.Method, r.URL)
 	}
+
 	w.mu.Lock()
 	isForbidden := slices.ContainsFunc(w.forbidden, func(namespace string) bool {
 		return path == "secrets" || strings.HasPrefix(path, "namespaces/"+namespace+"/secrets")
@@ -114,7 +134,8 @@ func (w *world) authorize(next http.RoundTripper, r *http.Request) (*http.Respon
 	return next.RoundTrip(r)
 }
 
-// setForbidden replaces the forbidden namespaces. As on a real server, open watches go on.
+// setForbidden replaces the forbidden namespaces. As on a real server, open
+// watches go on.
 func (w *world) setForbidden(namespaces ...string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -123,17 +144,28 @@ func (w *world) setForbidden(namespaces ...string) {
 
 func (w *world) newElector() *replicas.Elector {
 	elector, err := replicas.New(w.client, replicas.Options{
-		Name: "test", Namespace: "default", Shards: 3, ByNamespace: true, DivideCache: true, Logger: rig.Quiet,
-		RetryPeriod: leasePeriod, RenewDeadline: 3 * leasePeriod, LeaseDuration: 4 * leasePeriod,
+		Name:          "test",
+		Namespace:     "default",
+		Shards:        3,
+		ByNamespace:   true,
+		DivideCache:   true,
+		Logger:        rig.Quiet,
+		RetryPeriod:   leasePeriod,
+		RenewDeadline: 3 * leasePeriod,
+		LeaseDuration: 4 * leasePeriod,
 	})
 	rig.Must(w.t, err)
 	return elector
 }
 
-// createLeases lets an earlier process hold all shards for a moment.
+// createLeases runs an elector for a moment, so that the Leases exist when
+// assignShard changes them.
 func (w *world) createLeases() {
 	elector := w.newElector()
-	opaque.Unwrap(elector).Join(func(_ context.Context, term *membership.Term) { <-term.Ending() }).SetReady(nil)
+	opaque.Unwrap(elector).
+		Join(func(_ context.Context, term *membership.Term) { <-term.Ending() }).
+		SetReady(nil)
+
 	ctx, cancel := context.WithTimeout(w.t.Context(), 2*leasePeriod)
 	defer cancel()
 	rig.Must(w.t, elector.Run(ctx))
@@ -146,29 +178,46 @@ func (w *world) setNamespaces(namespaces ...string) {
 		rig.Settle(time.Second)
 		return
 	}
+
 	for _, name := range []string{shop, blog, admin} {
 		isWatched := slices.Contains(namespaces, name)
 		if w.elector != nil {
 			w.assignShard(w.elector.ShardOf(webIn(name)), isWatched)
 			continue
 		}
+
 		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
-		rig.Must(w.t, w.server.Change(w.t.Context(), namespace, func() { namespace.Labels = map[string]string{"watched": fmt.Sprint(isWatched)} }))
+		rig.Must(w.t, w.server.Change(w.t.Context(), namespace, func() {
+			namespace.Labels = map[string]string{"watched": fmt.Sprint(isWatched)}
+		}))
 	}
 	w.settleScope()
 }
 
-// assignShard plays another process, which releases the Lease of a shard or takes it for a day.
+// assignShard plays another process, which releases the Lease of a shard or
+// takes it for a day.
 func (w *world) assignShard(shard int, toUser bool) {
 	const other = "other"
-	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: []string{"test", "test-1", "test-2"}[shard]}}
+	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{
+		Namespace: "default",
+		Name:      []string{"test", "test-1", "test-2"}[shard],
+	}}
 	rig.Must(w.t, w.server.Change(w.t.Context(), lease, func() {
 		now := new(metav1.NowMicro())
 		switch {
 		case !toUser:
-			lease.Spec = coordinationv1.LeaseSpec{HolderIdentity: new(other), LeaseDurationSeconds: new(int32(86400)), AcquireTime: now, RenewTime: now}
+			lease.Spec = coordinationv1.LeaseSpec{
+				HolderIdentity:       new(other),
+				LeaseDurationSeconds: new(int32(86400)),
+				AcquireTime:          now,
+				RenewTime:            now,
+			}
 		case lease.Spec.HolderIdentity != nil && *lease.Spec.HolderIdentity == other:
-			lease.Spec = coordinationv1.LeaseSpec{LeaseDurationSeconds: new(int32(1)), AcquireTime: now, RenewTime: now}
+			lease.Spec = coordinationv1.LeaseSpec{
+				LeaseDurationSeconds: new(int32(1)),
+				AcquireTime:          now,
+				RenewTime:            now,
+			}
 		}
 	}))
 }
@@ -201,7 +250,8 @@ func (w *world) start() {
 	w.settleScope()
 }
 
-// startSynced is start for a test that is about what follows.
+// startSynced starts the user, checks that it has synced, and discards what it
+// has seen so far.
 func (w *world) startSynced() {
 	w.t.Helper()
 	w.start()
@@ -212,14 +262,19 @@ func (w *world) startSynced() {
 func webIn(namespace string) hark.Key { return hark.Key{Namespace: namespace, Name: web} }
 
 func meta(namespace, name, value string) metav1.ObjectMeta {
-	return metav1.ObjectMeta{Namespace: namespace, Name: name, Annotations: map[string]string{"value": value}}
+	return metav1.ObjectMeta{
+		Namespace:   namespace,
+		Name:        name,
+		Annotations: map[string]string{"value": value},
+	}
 }
 
 func secret(namespace, name, value string) *corev1.Secret {
 	return &corev1.Secret{ObjectMeta: meta(namespace, name, value)}
 }
 
-// create, update and delete write the Secret web of a namespace, as another process does.
+// create, update and delete write the Secret web of a namespace, as another
+// process does.
 func (w *world) create(namespace, value string) {
 	rig.Must(w.t, w.server.Create(w.t.Context(), secret(namespace, web, value)))
 }
@@ -233,7 +288,8 @@ func (w *world) delete(namespace string) {
 	rig.Must(w.t, w.server.Delete(w.t.Context(), secret(namespace, web, "")))
 }
 
-// inScope returns a line for each namespace with objects that the scope has at the start.
+// inScope returns a line for each namespace with objects that the scope has at
+// the start.
 func (w *world) inScope(suffix string) (lines []string) {
 	for _, namespace := range w.scope.namespaces {
 		lines = append(lines, namespace+suffix)
@@ -255,9 +311,11 @@ func (w *world) recordState(key hark.Key, state string) {
 	w.record(state)
 }
 
-// takeSeen returns what the user has got within the next second and since the last call, sorted.
+// takeSeen waits for a second, and returns the sorted lines that the user has
+// recorded since the last call.
 func (w *world) takeSeen() []string {
 	rig.Settle(time.Second)
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	seen := w.seen
@@ -276,7 +334,8 @@ func (w *world) wantSeen(want ...string) {
 	}
 }
 
-// wantSeenWithRepeats is wantSeen where a controller may reconcile a key more than once.
+// wantSeenWithRepeats is wantSeen where a controller may reconcile a key more
+// than once.
 func (w *world) wantSeenWithRepeats(want ...string) {
 	w.t.Helper()
 	if got := slices.Compact(w.takeSeen()); join(got) != join(want) {
@@ -310,13 +369,19 @@ func (w *world) wantList(q query, want ...string) {
 	}
 }
 
-// wantUnknown checks that each read of a namespace returns an error that does not mean "not found".
+// wantUnknown checks that each read of a namespace returns an error that does
+// not mean "not found".
 func (w *world) wantUnknown(namespace string, want error) {
 	w.t.Helper()
 	_, existing := w.get(webIn(namespace))
 	_, missing := w.get(hark.Key{Namespace: namespace, Name: "missing"})
 	_, list := w.list(query{namespace: namespace})
-	for read, err := range map[string]error{"Get": existing, "Get of a missing object": missing, "List": list} {
+
+	for read, err := range map[string]error{
+		"Get":                     existing,
+		"Get of a missing object": missing,
+		"List":                    list,
+	} {
 		if !errors.Is(err, want) || apierrors.IsNotFound(err) {
 			w.t.Errorf("%s in %s: %v; want only %q", read, namespace, err, want)
 		}
@@ -330,7 +395,9 @@ func (w *world) wantObjects(want int) {
 	}
 }
 
-// requests returns those for the objects.
+// requests returns the requests that the server has received for w.resource.
 func (w *world) requests() []harktest.Request {
-	return slices.DeleteFunc(w.server.Requests(), func(r harktest.Request) bool { return r.Resource != w.resource })
+	return slices.DeleteFunc(w.server.Requests(), func(r harktest.Request) bool {
+		return r.Resource != w.resource
+	})
 }
