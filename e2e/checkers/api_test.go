@@ -25,7 +25,7 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// tree is an object of JSON.
+// tree is a JSON object.
 type tree = map[string]any
 
 // resource is a resource of the API in one version.
@@ -39,10 +39,14 @@ var (
 	configMaps      = resource{corev1.SchemeGroupVersion.WithResource("configmaps"), "ConfigMap"}
 	pods            = resource{corev1.SchemeGroupVersion.WithResource("pods"), "Pod"}
 	secrets         = resource{corev1.SchemeGroupVersion.WithResource("secrets"), "Secret"}
-	serviceAccounts = resource{corev1.SchemeGroupVersion.WithResource("serviceaccounts"), "ServiceAccount"}
-	widgets         = newResource("example.com", "v1", "widgets", "Widget")
-	widgetsV2       = newResource("example.com", "v2", "widgets", "Widget")
-	definitions     = newResource("apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition")
+	serviceAccounts = resource{
+		corev1.SchemeGroupVersion.WithResource("serviceaccounts"), "ServiceAccount",
+	}
+	widgets     = newResource("example.com", "v1", "widgets", "Widget")
+	widgetsV2   = newResource("example.com", "v2", "widgets", "Widget")
+	definitions = newResource(
+		"apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition",
+	)
 )
 
 func newResource(group, version, plural, kind string) resource {
@@ -79,13 +83,17 @@ func (a *api) objects(r resource, namespace string) dynamic.ResourceInterface {
 }
 
 func (a *api) create(ctx context.Context, r resource, key hark.Key, fields tree) error {
-	_, err := a.objects(r, key.Namespace).Create(ctx, r.newObject(key.Name, fields), metav1.CreateOptions{})
+	_, err := a.objects(r, key.Namespace).
+		Create(ctx, r.newObject(key.Name, fields), metav1.CreateOptions{})
 	return err
 }
 
 // patch sends a merge patch.
-func (a *api) patch(ctx context.Context, r resource, key hark.Key, patch tree, subresource ...string) error {
-	_, err := a.objects(r, key.Namespace).Patch(ctx, key.Name, types.MergePatchType, toJSON(patch), metav1.PatchOptions{}, subresource...)
+func (a *api) patch(
+	ctx context.Context, r resource, key hark.Key, patch tree, subresource ...string,
+) error {
+	_, err := a.objects(r, key.Namespace).
+		Patch(ctx, key.Name, types.MergePatchType, toJSON(patch), metav1.PatchOptions{}, subresource...)
 	return err
 }
 
@@ -130,7 +138,8 @@ func (c *checker) list(r resource, namespace string) []unstructured.Unstructured
 	return items
 }
 
-// defineWidgets installs a custom resource with two versions, and with the subresources status and scale.
+// defineWidgets installs a custom resource with two versions, and with the
+// subresources status and scale.
 func (c *checker) defineWidgets() {
 	var versions []any
 	for _, r := range []resource{widgets, widgetsV2} {
@@ -138,66 +147,89 @@ func (c *checker) defineWidgets() {
 			"name":    r.Version,
 			"served":  true,
 			"storage": r == widgets,
-			"schema":  tree{"openAPIV3Schema": tree{"type": "object", "x-kubernetes-preserve-unknown-fields": true}},
+			"schema": tree{"openAPIV3Schema": tree{
+				"type": "object", "x-kubernetes-preserve-unknown-fields": true,
+			}},
 			"subresources": tree{
 				"status": tree{},
-				"scale":  tree{"specReplicasPath": ".spec.replicas", "statusReplicasPath": ".status.replicas"},
+				"scale": tree{
+					"specReplicasPath":   ".spec.replicas",
+					"statusReplicasPath": ".status.replicas",
+				},
 			},
 		})
 	}
-	c.must(c.admin.create(c.t.Context(), definitions, hark.Key{Name: widgets.GroupResource().String()}, tree{"spec": tree{
-		"group":    widgets.Group,
-		"scope":    "Namespaced",
-		"names":    tree{"kind": widgets.kind, "plural": widgets.Resource},
-		"versions": versions,
-	}}))
-	c.list(widgets, "") // waits until they are served
+
+	c.must(c.admin.create(c.t.Context(), definitions,
+		hark.Key{Name: widgets.GroupResource().String()}, tree{"spec": tree{
+			"group":    widgets.Group,
+			"scope":    "Namespaced",
+			"names":    tree{"kind": widgets.kind, "plural": widgets.Resource},
+			"versions": versions,
+		}}))
+
+	// list retries, so these calls wait until both versions are served.
+	c.list(widgets, "")
 	c.list(widgetsV2, "")
 }
 
 // inScope is the selector of the namespaces in which the controllers work.
 const inScope = "checked=yes"
 
-// createNamespaces creates namespaces that match inScope, and returns their names.
+// createNamespaces creates namespaces that match inScope, and returns their
+// names.
 func (c *checker) createNamespaces(count int) []string {
 	var names []string
 	for i := range count {
 		name := fmt.Sprint("tenant-", i)
-		c.must(c.admin.create(c.t.Context(), namespaces, hark.Key{Name: name}, withLabels(tree{"checked": "yes"})))
+		c.must(c.admin.create(c.t.Context(), namespaces, hark.Key{Name: name},
+			withLabels(tree{"checked": "yes"})))
 		names = append(names, name)
 	}
 	return names
 }
 
-// whileOutOfScope calls meanwhile at a time when a namespace does not match inScope.
+// whileOutOfScope calls meanwhile at a time when a namespace does not match
+// inScope.
 func (c *checker) whileOutOfScope(namespace string, meanwhile func()) {
 	setLabel := func(value string) {
 		c.retry(func(ctx context.Context) error {
-			return c.admin.patch(ctx, namespaces, hark.Key{Name: namespace}, withLabels(tree{"checked": value}))
+			return c.admin.patch(ctx, namespaces, hark.Key{Name: namespace},
+				withLabels(tree{"checked": value}))
 		})
 	}
+
 	c.amounts.increment(faultPrefix + "namespaces that left and returned")
 	setLabel("no")
 	meanwhile()
 	setLabel("yes")
 }
 
-// deletions records which objects a checker has deleted, and when. It is safe for concurrent use.
+// deletions records which objects a checker has deleted, and when. It is safe
+// for concurrent use.
 type deletions struct {
 	mu    sync.Mutex
 	began map[types.UID]time.Time // has each object whose deletion the server may have accepted
 }
 
-// deleteObject deletes an object, unless it has changed since it was read. Without that precondition the server
-// can overlook a finalizer that was just added (kubernetes#77988), and then Hark may lose the clean-up.
+// deleteObject deletes an object, unless it has changed since it was read.
+// Without that precondition the server can overlook a finalizer that was just
+// added (kubernetes#77988), and then Hark may lose the clean-up.
 func (d *deletions) deleteObject(ctx context.Context, by *api, r resource, object metav1.Object) {
 	if object.GetDeletionTimestamp() != nil {
 		return
 	}
+
+	// The deletion is recorded first, because the cleanup may run before the
+	// response arrives.
 	uid := object.GetUID()
 	isFirst := d.record(uid)
 	preconditions := &metav1.Preconditions{UID: &uid, ResourceVersion: new(object.GetResourceVersion())}
-	err := by.objects(r, object.GetNamespace()).Delete(ctx, object.GetName(), metav1.DeleteOptions{Preconditions: preconditions})
+	err := by.objects(r, object.GetNamespace()).
+		Delete(ctx, object.GetName(), metav1.DeleteOptions{Preconditions: preconditions})
+
+	// After a conflict the object is certainly not deleted, so a cleanup would be
+	// wrong.
 	if isFirst && apierrors.IsConflict(err) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -211,6 +243,7 @@ func (d *deletions) record(uid types.UID) (isFirst bool) {
 	if _, ok := d.began[uid]; ok {
 		return false
 	}
+
 	if d.began == nil {
 		d.began = map[types.UID]time.Time{}
 	}
@@ -218,7 +251,8 @@ func (d *deletions) record(uid types.UID) (isFirst bool) {
 	return true
 }
 
-// beganBefore reports whether the deletion of an object was requested before a time.
+// beganBefore reports whether the deletion of an object was requested before a
+// time.
 func (d *deletions) beganBefore(uid types.UID, limit time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -25,15 +25,20 @@ import (
 )
 
 var (
-	durationFlag = flag.Duration("duration", time.Minute, "how long each checker makes changes and injects faults")
-	serversFlag  = flag.String("servers", "", "a directory with kube-apiserver and etcd; the default is those of e2e/cluster")
+	durationFlag = flag.Duration("duration", time.Minute,
+		"how long each checker makes changes and injects faults")
+	serversFlag = flag.String("servers", "",
+		"a directory with kube-apiserver and etcd; the default is those of e2e/cluster")
 )
 
 const (
-	// patience limits each wait for a state that must come. It is above Hark's longest pause after a failure.
+	// patience limits each wait for a state that must come. It is above Hark's
+	// longest pause after a failure.
 	patience = 2 * time.Minute
+
 	// maxExamples is the number of violations of one rule that are printed.
 	maxExamples = 3
+
 	// faultPrefix begins the name of each counter of faults.
 	faultPrefix = "fault: "
 )
@@ -46,7 +51,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// checker has what all checkers need: a server of their own, a seed, and the results.
+// checker has what all checkers need: a server of their own, a seed, and the
+// results.
 type checker struct {
 	t       *testing.T
 	seed    uint64
@@ -59,15 +65,18 @@ type checker struct {
 	violations counters // by rule
 }
 
-// newChecker starts a server with the custom resource Widget. It ends with the test.
+// newChecker starts a server with the custom resource Widget. It ends with the
+// test.
 func newChecker(t *testing.T) *checker {
 	c := &checker{t: t, seed: randtest.Seed(t)}
 	c.openLog()
 	c.cluster = cluster.Start(t, cluster.Options{Servers: *serversFlag})
 	c.admin = newAPI(c.config())
+
 	version, err := c.admin.typed.Discovery().ServerVersion()
 	c.must(err)
 	t.Logf("kube-apiserver %s", version)
+
 	c.defineWidgets()
 	return c
 }
@@ -79,6 +88,7 @@ func (c *checker) openLog() {
 	c.must(err)
 	c.dir = dir
 	c.logger = slog.New(slog.NewTextHandler(file, nil))
+
 	c.t.Cleanup(func() {
 		file.Close()
 		if c.t.Failed() {
@@ -107,7 +117,8 @@ func (c *checker) must(err error) {
 	}
 }
 
-// retry repeats a request until it succeeds, because the server may be restarting.
+// retry repeats a request until it succeeds, because the server may be
+// restarting.
 func (c *checker) retry(request func(context.Context) error) {
 	c.t.Helper()
 	var err error
@@ -147,7 +158,8 @@ func (c *checker) restartServer() {
 	}
 }
 
-// violate records that a rule is broken, and prints the first examples. The test fails in requireNoViolation.
+// violate records that a rule is broken, and prints the first examples. The
+// test fails in requireNoViolation.
 func (c *checker) violate(rule, format string, args ...any) {
 	c.t.Helper()
 	if c.violations.add(rule, 1) <= maxExamples {
@@ -155,7 +167,8 @@ func (c *checker) violate(rule, format string, args ...any) {
 	}
 }
 
-// awaitNoDifference waits until compare finds nothing. What it still finds when the patience ends violates a rule.
+// awaitNoDifference waits until compare finds nothing. Each difference that
+// remains at the timeout (see patience) is a violation of the rule.
 func (c *checker) awaitNoDifference(rule string, compare func() []string) {
 	c.t.Helper()
 	var differences []string
@@ -163,12 +176,14 @@ func (c *checker) awaitNoDifference(rule string, compare func() []string) {
 		differences = compare()
 		return len(differences) == 0
 	})
+
 	for _, difference := range differences {
 		c.violate(rule, "%s", difference)
 	}
 }
 
-// requireAmounts prints all amounts. It fails the test if there was no fault, or if one of the named amounts is 0.
+// requireAmounts prints all amounts. It fails the test if there was no fault,
+// or if one of the named amounts is 0.
 func (c *checker) requireAmounts(names ...string) {
 	c.t.Helper()
 	c.t.Logf("amounts:\n%s", &c.amounts)
@@ -196,7 +211,8 @@ func eventually(done func() bool) {
 	}
 }
 
-// repeat calls step until ctx ends. Before each call it pauses for a random time up to maxPause.
+// repeat calls step until ctx ends. Before each call it pauses for a random
+// time up to maxPause.
 func repeat(ctx context.Context, r *random, maxPause time.Duration, step func(*random)) {
 	for sleep.For(ctx, r.duration(maxPause)) == nil {
 		step(r)

@@ -36,13 +36,17 @@ type reader struct {
 	resource resource
 	options  informer.SelectOptions
 
-	// read returns the objects that it has found, by name. A list takes only the namespace of the key.
+	// read returns the objects that it has found, by name. A list takes only the
+	// namespace of the key.
 	read func(readMethod, hark.Key) (map[string]*state, error)
-	// keptResponses returns the number of own writes that the cache keeps until its watch has reached them.
+
+	// keptResponses returns the number of own writes that the cache keeps until
+	// its watch has reached them.
 	keptResponses func() int
 }
 
-// selects reports whether the selectors of the cache match a state of the server.
+// selects reports whether the selectors of the cache match a state of the
+// server.
 func (r *reader) selects(s *state) bool {
 	labelsMatch := r.options.LabelSelector == "" || s.isSelected
 	fieldsMatch := r.options.FieldSelector == "" || s.isBound
@@ -69,11 +73,19 @@ type (
 	}
 )
 
-// startReaders starts caches with different Go types, selectors and scopes, and waits until they are synced.
+// startReaders starts caches with different Go types, selectors and scopes, and
+// waits until they are synced.
 func (h *historyChecker) startReaders(client *kube.Client) {
 	cluster := informer.NewFactory(client, informer.Options{Logger: h.logger})
-	smallSet := informer.NewFactory(client, informer.Options{Logger: h.logger, Namespaces: h.smallSet.Namespaces()})
-	largeSet := informer.NewFactory(client, informer.Options{Logger: h.logger, Namespaces: h.largeSet.Namespaces()})
+	smallSet := informer.NewFactory(client, informer.Options{
+		Logger:     h.logger,
+		Namespaces: h.smallSet.Namespaces(),
+	})
+	largeSet := informer.NewFactory(client, informer.Options{
+		Logger:     h.logger,
+		Namespaces: h.largeSet.Namespaces(),
+	})
+
 	all := informer.SelectOptions{}
 	byLabel := informer.SelectOptions{LabelSelector: selectedOnly}
 	byField := informer.SelectOptions{FieldSelector: "spec.nodeName=" + nodeName}
@@ -81,13 +93,15 @@ func (h *historyChecker) startReaders(client *kube.Client) {
 	addInformer[corev1.ConfigMap](h, "typed", cluster, configMaps, all)
 	addInformer[configMapView](h, "view, by label", cluster, configMaps, byLabel)
 	addInformer[metav1.PartialObjectMetadata](h, "metadata", cluster, configMaps, all)
-	addInformer[corev1.ConfigMap](h, "a watch for each namespace", smallSet, configMaps, informer.SelectOptions{DropManagedFields: true})
+	addInformer[corev1.ConfigMap](h, "a watch for each namespace", smallSet, configMaps,
+		informer.SelectOptions{DropManagedFields: true})
 	addInformer[corev1.ConfigMap](h, "shared watch, by label", largeSet, configMaps, byLabel)
 	addInformer[corev1.Pod](h, "typed, by field", cluster, pods, byField)
 	addInformer[podView](h, "view, shared watch", largeSet, pods, all)
 	addInformer[unstructured.Unstructured](h, "unstructured", cluster, pods, all)
 	addInformer[unstructured.Unstructured](h, "v1", cluster, widgets, all)
-	addInformer[unstructured.Unstructured](h, "v2, shared watch, by label", largeSet, widgetsV2, byLabel)
+	addInformer[unstructured.Unstructured](h, "v2, shared watch, by label",
+		largeSet, widgetsV2, byLabel)
 
 	ctx, cancel := context.WithTimeout(h.t.Context(), patience)
 	defer cancel()
@@ -98,7 +112,13 @@ func (h *historyChecker) startReaders(client *kube.Client) {
 	h.startReaderOnDemand(client)
 }
 
-func addInformer[T any](h *historyChecker, name string, factory *informer.Factory, r resource, options informer.SelectOptions) {
+func addInformer[T any](
+	h *historyChecker,
+	name string,
+	factory *informer.Factory,
+	r resource,
+	options informer.SelectOptions,
+) {
 	cache, err := informer.Select[T](h.t.Context(), factory, r.gvk(), options)
 	h.must(err)
 	h.readers = append(h.readers, &reader{
@@ -110,22 +130,33 @@ func addInformer[T any](h *historyChecker, name string, factory *informer.Factor
 	})
 }
 
-// startReaderOnDemand needs a controller. There is no LimitRange, so it never reconciles.
+// startReaderOnDemand adds a cache that reads on demand, which only a
+// controller offers. There is no LimitRange, so this controller never
+// reconciles.
 func (h *historyChecker) startReaderOnDemand(client *kube.Client) {
-	manager := hark.NewManager(client, hark.ManagerOptions{Namespaces: informer.LabeledNamespaces(inScope), Logger: h.logger})
+	manager := hark.NewManager(client, hark.ManagerOptions{
+		Namespaces: informer.LabeledNamespaces(inScope),
+		Logger:     h.logger,
+	})
 	controller := hark.New(manager, hark.Options[corev1.LimitRange]{
 		Watches: []hark.Watch{hark.Reads[corev1.ConfigMap]().OnDemand()},
-		Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.LimitRange) (hark.Result, error) {
+		Reconcile: func(
+			context.Context, *hark.Cache, hark.Key, *corev1.LimitRange,
+		) (hark.Result, error) {
 			return hark.Result{}, nil
 		},
 	})
 	h.runUntilCleanup(controller.Run)
 	h.awaitSync(controller.Synced())
+
 	get := func(ctx context.Context, key hark.Key) (*corev1.ConfigMap, error) {
 		return hark.Get[corev1.ConfigMap](ctx, controller.Cache(), key)
 	}
-	list := func(ctx context.Context, namespace string, selector labels.Selector) ([]*corev1.ConfigMap, error) {
-		return hark.List[corev1.ConfigMap](ctx, controller.Cache(), hark.InNamespace(namespace), hark.MatchingLabelsSelector(selector))
+	list := func(
+		ctx context.Context, namespace string, selector labels.Selector,
+	) ([]*corev1.ConfigMap, error) {
+		return hark.List[corev1.ConfigMap](ctx, controller.Cache(),
+			hark.InNamespace(namespace), hark.MatchingLabelsSelector(selector))
 	}
 	keptResponses := func() int {
 		sum := 0
@@ -134,12 +165,20 @@ func (h *historyChecker) startReaderOnDemand(client *kube.Client) {
 		}
 		return sum
 	}
-	h.readers = append(h.readers, &reader{name: "configmaps (on demand)", resource: configMaps, read: readFunc(h.t.Context(), get, list), keptResponses: keptResponses})
+
+	h.readers = append(h.readers, &reader{
+		name:          "configmaps (on demand)",
+		resource:      configMaps,
+		read:          readFunc(h.t.Context(), get, list),
+		keptResponses: keptResponses,
+	})
 }
 
 // readFunc returns reader.read for the functions of a cache.
 func readFunc[T any](
-	ctx context.Context, get func(context.Context, hark.Key) (*T, error), list func(context.Context, string, labels.Selector) ([]*T, error),
+	ctx context.Context,
+	get func(context.Context, hark.Key) (*T, error),
+	list func(context.Context, string, labels.Selector) ([]*T, error),
 ) func(readMethod, hark.Key) (map[string]*state, error) {
 	return func(method readMethod, key hark.Key) (map[string]*state, error) {
 		var objects []*T
@@ -150,8 +189,10 @@ func readFunc[T any](
 		case listAll:
 			objects, err = list(ctx, key.Namespace, labels.Everything())
 		case listSelected:
-			objects, err = list(ctx, key.Namespace, labels.SelectorFromSet(labels.Set{"selected": "true"}))
+			objects, err = list(ctx, key.Namespace,
+				labels.SelectorFromSet(labels.Set{"selected": "true"}))
 		}
+
 		found := map[string]*state{}
 		for _, object := range objects {
 			s := stateOf(object)
@@ -164,7 +205,8 @@ func readFunc[T any](
 	}
 }
 
-// getAsList turns the result of a Get into that of a List: an absent object is no error.
+// getAsList turns the result of a Get into that of a List: an absent object is
+// no error.
 func getAsList[T any](object *T, err error) ([]*T, error) {
 	switch {
 	case apierrors.IsNotFound(err):

@@ -18,7 +18,8 @@ import (
 	"github.com/gocampus/hark"
 )
 
-// objectID is a name that objects of one resource have, one after another. It is the same in all versions of the API.
+// objectID identifies a name within a resource, which several objects may have
+// one after another. It is the same in all versions of the API.
 type objectID struct {
 	resource string
 	key      hark.Key
@@ -53,7 +54,8 @@ type state struct {
 // selectedOnly is the label selector of some caches and lists.
 const selectedOnly = "selected=true"
 
-// document has the fields that the checker needs of an object, a list or a Status.
+// document has the fields that the checker needs of an object, a list or a
+// Status.
 type document struct {
 	Metadata metav1.ObjectMeta
 	Data     struct{ Token string }
@@ -85,6 +87,7 @@ func (d document) state() *state {
 		isSelected: m.Labels["selected"] == "true",
 		isBound:    d.Spec.NodeName != "",
 	}
+
 	hasGracePeriod := m.DeletionGracePeriodSeconds != nil && *m.DeletionGracePeriodSeconds > 0
 	switch {
 	case m.DeletionTimestamp == nil:
@@ -97,7 +100,8 @@ func (d document) state() *state {
 	return s
 }
 
-// shows reports whether s, which is from a cache and may lack fields, agrees with a state of the server.
+// shows reports whether s, which is from a cache and may lack fields, agrees
+// with a state of the server.
 func (s *state) shows(stored *state) bool {
 	isSameWrite := s.uid == stored.uid && s.token == stored.token
 	versionAgrees := s.version == 0 || s.version == stored.version
@@ -109,23 +113,28 @@ func (s *state) String() string {
 	if s == nil {
 		return "nothing"
 	}
-	return fmt.Sprintf("{uid %.8s, version %d, token %s, selected %t, bound %t, %s}", s.uid, s.version, s.token, s.isSelected, s.isBound, s.phase)
+	return fmt.Sprintf("{uid %.8s, version %d, token %s, selected %t, bound %t, %s}",
+		s.uid, s.version, s.token, s.isSelected, s.isBound, s.phase)
 }
 
-// history has all states that the server has stored. It is safe for concurrent use.
+// history has all states that the server has stored. It is safe for concurrent
+// use.
 type history struct {
 	mu     sync.Mutex
 	states map[objectID][]*state // the oldest first
 }
 
-// recordHistory watches resources with client-go until the test ends. A gap in a watch fails the test.
+// recordHistory watches resources with client-go until the test ends. A gap in
+// a watch fails the test.
 func (c *checker) recordHistory(resources []resource) *history {
 	h := &history{states: map[objectID][]*state{}}
 	for _, r := range resources {
 		objects := c.admin.objects(r, "")
 		list, err := objects.List(c.t.Context(), metav1.ListOptions{})
 		c.must(err)
-		watcher, err := watchtools.NewRetryWatcherWithContext(c.t.Context(), list.GetResourceVersion(), &cache.ListWatch{WatchFuncWithContext: objects.Watch})
+
+		watcher, err := watchtools.NewRetryWatcherWithContext(c.t.Context(),
+			list.GetResourceVersion(), &cache.ListWatch{WatchFuncWithContext: objects.Watch})
 		c.must(err)
 		c.runUntilCleanup(func(context.Context) error { return h.record(r, watcher) })
 	}
@@ -138,10 +147,12 @@ func (h *history) record(r resource, watcher watch.Interface) error {
 		if event.Type == watch.Error {
 			return fmt.Errorf("the history of %s has a gap: %v", r.Resource, event.Object)
 		}
+
 		s := stateOf(event.Object)
 		if event.Type == watch.Deleted {
 			s.phase = gone
 		}
+
 		id := objectID{r.Resource, keyOf(event.Object.(metav1.Object))}
 		h.mu.Lock()
 		h.states[id] = append(h.states[id], s)

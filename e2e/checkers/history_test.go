@@ -19,16 +19,21 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// TestHistory lets many writers change a few objects, and reads them from many caches. A watch without faults
-// records the server's history. Each read must show a state of that history which is not older than an own write
-// that has returned before, even without a response, or than an earlier read of the same cache.
+// TestHistory lets many writers change a few objects, and reads them from many
+// caches. A watch without faults records the server's history, and each read
+// must show a state from it. That state must not be older than an earlier read
+// of the same cache, or than a write by this process that has already returned,
+// even if its response was lost.
 func TestHistory_readsShowOwnWritesAndNeverGoBack(t *testing.T) {
 	h := newHistoryChecker(t)
-	h.run(*durationFlag, func(ctx context.Context) { h.network.disturbUntil(ctx, h.random("conditions")) })
+	h.run(*durationFlag, func(ctx context.Context) {
+		h.network.disturbUntil(ctx, h.random("conditions"))
+	})
 	h.requireNoViolation()
 }
 
-// This control shows that the checker can fail. Hark cannot show writes that it does not see before a late watch does.
+// This control shows that the checker can fail. The writes bypass Hark's
+// client, so the caches show them only when the delayed watch delivers them.
 func TestHistory_failsForAClientThatHarkCannotSee(t *testing.T) {
 	h := newHistoryChecker(t)
 	h.ownWriter = h.otherWriter
@@ -37,6 +42,7 @@ func TestHistory_failsForAClientThatHarkCannotSee(t *testing.T) {
 		<-ctx.Done()
 		h.network.setConditions(conditions{})
 	})
+
 	t.Logf("violations, as intended:\n%s", &h.violations)
 	if h.violations.sum(ruleOwnWrites) == 0 {
 		t.Errorf("the checker has found no violation of %q", ruleOwnWrites)
@@ -64,7 +70,8 @@ type historyChecker struct {
 	history     *history
 	lastToken   atomic.Int64
 
-	// Both sets have the namespaces. The large one has so many more that they share a watch.
+	// Both sets contain the namespaces above. The large set also has enough empty
+	// ones to make them share a watch.
 	smallSet, largeSet *informer.NamespaceSet
 
 	mu     sync.Mutex
@@ -73,7 +80,11 @@ type historyChecker struct {
 }
 
 func newHistoryChecker(t *testing.T) *historyChecker {
-	h := &historyChecker{checker: newChecker(t), smallSet: informer.NewNamespaceSet(), largeSet: informer.NewNamespaceSet()}
+	h := &historyChecker{
+		checker:  newChecker(t),
+		smallSet: informer.NewNamespaceSet(),
+		largeSet: informer.NewNamespaceSet(),
+	}
 	h.namespaces = h.createNamespaces(3)
 	h.setNamespaces(h.namespaces)
 	h.history = h.recordHistory(historyResources)
@@ -84,20 +95,27 @@ func newHistoryChecker(t *testing.T) *historyChecker {
 	client, network := h.connect(config)
 	h.network = network
 	h.ownWriter = newAPI(client.Config())
+
 	h.startReaders(client)
 	return h
 }
 
-// run writes and reads for a time, while injectFaults runs. Then it checks the caches and all reads.
+// run writes and reads for a time, while injectFaults runs. Then it checks the
+// caches and all reads.
 func (h *historyChecker) run(duration time.Duration, injectFaults func(context.Context)) {
 	ctx, cancel := context.WithTimeout(h.t.Context(), duration)
 	defer cancel()
+
 	var activities sync.WaitGroup
 	for i := range ownWriters {
-		activities.Go(func() { repeat(ctx, h.random(fmt.Sprint("own writer ", i)), 60*time.Millisecond, h.writeAndRead) })
+		activities.Go(func() {
+			repeat(ctx, h.random(fmt.Sprint("own writer ", i)), 60*time.Millisecond, h.writeAndRead)
+		})
 	}
 	for i := range otherWriters {
-		activities.Go(func() { repeat(ctx, h.random(fmt.Sprint("other writer ", i)), 60*time.Millisecond, h.writeAsOther) })
+		activities.Go(func() {
+			repeat(ctx, h.random(fmt.Sprint("other writer ", i)), 60*time.Millisecond, h.writeAsOther)
+		})
 	}
 	activities.Go(func() { repeat(ctx, h.random("reader"), 20*time.Millisecond, h.readAnything) })
 	activities.Go(func() { repeat(ctx, h.random("scope"), 6*time.Second, h.leaveAndReturn) })
@@ -113,7 +131,8 @@ func (h *historyChecker) run(duration time.Duration, injectFaults func(context.C
 	for _, r := range h.readers {
 		required = append(required, checkedReadsOf(r))
 	}
-	h.t.Logf("%d own writes, %d reads checked", h.amounts.sum("own writes"), h.amounts.sum("reads checked"))
+	h.t.Logf("%d own writes, %d reads checked",
+		h.amounts.sum("own writes"), h.amounts.sum("reads checked"))
 	h.requireAmounts(required...)
 }
 
@@ -131,7 +150,9 @@ func (h *historyChecker) writeAndRead(r *random) {
 	if len(done.effects) > 0 {
 		h.amounts.increment("own writes: " + operation.name)
 	}
-	var reading sync.WaitGroup // a read may wait, and must not delay the others
+
+	// The reads run concurrently, because one that waits must not delay the others.
+	var reading sync.WaitGroup
 	for _, reader := range h.readers {
 		if reader.resource.Resource == request.resource.Resource {
 			method := randomReadMethod(r)
@@ -160,7 +181,8 @@ func (h *historyChecker) readAnything(r *random) {
 	h.read(pick(r, h.readers...), randomReadMethod(r), h.randomKey(r))
 }
 
-// read records what a cache says about a key. A list says something about each name of the key's namespace.
+// read records what a cache says about a key. A list says something about each
+// name of the key's namespace.
 func (h *historyChecker) read(r *reader, method readMethod, key hark.Key) {
 	start := time.Now()
 	found, err := r.read(method, key)
@@ -169,19 +191,29 @@ func (h *historyChecker) read(r *reader, method readMethod, key hark.Key) {
 		h.recordReadError(r, key, err)
 		return
 	}
+
 	names := historyNames
 	if method == getByName {
 		names = []string{key.Name}
 	}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, name := range names {
 		id := objectID{r.resource.Resource, hark.Key{Namespace: key.Namespace, Name: name}}
-		h.reads = append(h.reads, read{reader: r, method: method, id: id, start: start, end: end, result: found[name]})
+		h.reads = append(h.reads, read{
+			reader: r,
+			method: method,
+			id:     id,
+			start:  start,
+			end:    end,
+			result: found[name],
+		})
 	}
 }
 
-// recordReadError accepts the errors by which a cache says that it does not know the answer.
+// recordReadError accepts the errors by which a cache says that it does not
+// know the answer.
 func (h *historyChecker) recordReadError(r *reader, key hark.Key, err error) {
 	failure, isFromRequest := errors.AsType[*watch.Error](err)
 	switch {
@@ -227,25 +259,34 @@ func (h *historyChecker) compareCaches() []string {
 					want[object.GetName()] = s
 				}
 			}
+
 			got, err := r.read(listAll, hark.Key{Namespace: namespace})
 			if err != nil || !maps.EqualFunc(got, want, (*state).shows) {
-				differences = append(differences, fmt.Sprintf("%s in %s has %v, error %v; want %v", r.name, namespace, got, err, want))
+				differences = append(differences, fmt.Sprintf("%s in %s has %v, error %v; want %v",
+					r.name, namespace, got, err, want))
 			}
 		}
 	}
 	return differences
 }
 
-// advanceWatches creates objects that every watch selects, and waits until the history has them. The history
-// is then complete, and each watch gets a version that is newer than all own writes.
+// advanceWatches creates objects that every watch selects, and waits until the
+// history has them. The history is then complete, and each watch gets a version
+// that is newer than all own writes.
 func (h *historyChecker) advanceWatches() {
 	for _, r := range historyResources {
 		for _, namespace := range h.namespaces {
-			last := &request{resource: r, key: hark.Key{Namespace: namespace, Name: "last"}, token: "last", isSelected: true}
+			last := &request{
+				resource:   r,
+				key:        hark.Key{Namespace: namespace, Name: "last"},
+				token:      "last",
+				isSelected: true,
+			}
 			object := last.newObject()
 			if r == pods {
 				object.Object["spec"].(tree)["nodeName"] = nodeName
 			}
+
 			h.must(h.admin.create(h.t.Context(), r, last.key, object.Object))
 			eventually(func() bool { return len(h.history.of(last.id())) > 0 })
 		}

@@ -48,7 +48,8 @@ type write struct {
 // effect is what a successful write has done to one object.
 type effect struct {
 	id objectID
-	// isIn is false for the states before the effect, and true for the first state that has it.
+	// isIn is false for the states before the effect, and true for the first state
+	// that has it.
 	isIn func(*state) bool
 }
 
@@ -96,10 +97,12 @@ func randomOperation(r *random, target resource) operation {
 
 // request has the arguments of an operation.
 type request struct {
-	by         *api
-	resource   resource
-	key        hark.Key
-	accept     string // the content type of the response, unless the operation uses a client that has its own
+	by       *api
+	resource resource
+	key      hark.Key
+	// accept is the content type of the response, unless the operation uses a
+	// client that has its own.
+	accept     string
 	token      string // no other request has it
 	isSelected bool
 	replicas   int
@@ -123,12 +126,14 @@ func (h *historyChecker) randomRequest(r *random, by *api) *request {
 	return q
 }
 
-// send runs an operation. It takes the effects from the server's response, also if the network loses that.
+// send runs an operation. It takes the effects from the server's response, even
+// if the network then loses that response.
 func (q *request) send(ctx context.Context, o operation) write {
 	w := write{operation: o.name, id: q.id(), token: q.token, start: time.Now()}
 	var response []byte
 	err := o.send(q, context.WithValue(ctx, responseKey{}, &response))
 	w.end = time.Now()
+
 	w.isLost = errors.Is(err, errResponseLost)
 	if response != nil && (err == nil || w.isLost) {
 		w.effects = o.effects(q, decodeResponse(response))
@@ -161,7 +166,9 @@ func (q *request) collection(method string) *rest.Request {
 	if q.resource.Group == "" {
 		prefix = "/api/v1"
 	}
-	return q.by.typed.CoreV1().RESTClient().Verb(method).AbsPath(prefix).Namespace(q.key.Namespace).Resource(q.resource.Resource).
+
+	return q.by.typed.CoreV1().RESTClient().Verb(method).AbsPath(prefix).
+		Namespace(q.key.Namespace).Resource(q.resource.Resource).
 		SetHeader("Accept", q.accept).SetHeader("Content-Type", runtime.ContentTypeJSON)
 }
 
@@ -181,7 +188,8 @@ func (q *request) lookUpUID(ctx context.Context) error {
 }
 
 func (q *request) mergePatch(ctx context.Context, patch tree, subresource ...string) error {
-	return q.object(http.MethodPatch).SubResource(subresource...).SetHeader("Content-Type", string(types.MergePatchType)).
+	return q.object(http.MethodPatch).SubResource(subresource...).
+		SetHeader("Content-Type", string(types.MergePatchType)).
 		Body(toJSON(patch)).Do(ctx).Error()
 }
 
@@ -196,12 +204,14 @@ func (q *request) createWithFinalizer(ctx context.Context) error {
 }
 
 func (q *request) createDryRun(ctx context.Context) error {
-	return q.collection(http.MethodPost).Param("dryRun", metav1.DryRunAll).Body(toJSON(q.newObject())).Do(ctx).Error()
+	return q.collection(http.MethodPost).Param("dryRun", metav1.DryRunAll).
+		Body(toJSON(q.newObject())).Do(ctx).Error()
 }
 
 func (q *request) apply(ctx context.Context) error {
 	return q.object(http.MethodPatch).SetHeader("Content-Type", string(types.ApplyPatchType)).
-		Param("fieldManager", "checker").Param("force", "true").Body(toJSON(q.newObject())).Do(ctx).Error()
+		Param("fieldManager", "checker").Param("force", "true").
+		Body(toJSON(q.newObject())).Do(ctx).Error()
 }
 
 func (q *request) update(ctx context.Context) error {
@@ -209,6 +219,7 @@ func (q *request) update(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	object.SetLabels(q.newObject().GetLabels())
 	return q.object(http.MethodPut).Body(toJSON(object)).Do(ctx).Error()
 }
@@ -219,6 +230,7 @@ func (q *request) updateTyped(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	object.Labels = q.newObject().GetLabels()
 	object.Data = map[string]string{"token": q.token}
 	_, err = client.Update(ctx, object, metav1.UpdateOptions{})
@@ -231,7 +243,8 @@ func (q *request) patchLabels(ctx context.Context) error {
 
 func (q *request) patchMetadata(ctx context.Context) error {
 	client := q.by.metadata.Resource(q.resource.GroupVersionResource).Namespace(q.key.Namespace)
-	_, err := client.Patch(ctx, q.key.Name, types.MergePatchType, toJSON(withLabels(q.labels())), metav1.PatchOptions{})
+	_, err := client.Patch(ctx, q.key.Name, types.MergePatchType,
+		toJSON(withLabels(q.labels())), metav1.PatchOptions{})
 	return err
 }
 
@@ -255,6 +268,7 @@ func (q *request) bind(ctx context.Context) error {
 	if err := q.lookUpUID(ctx); err != nil {
 		return err
 	}
+
 	binding := &corev1.Binding{
 		ObjectMeta: metav1.ObjectMeta{Name: q.key.Name, UID: q.uid},
 		Target:     corev1.ObjectReference{Name: nodeName},
@@ -266,6 +280,7 @@ func (q *request) evict(ctx context.Context) error {
 	if err := q.lookUpUID(ctx); err != nil {
 		return err
 	}
+
 	return q.by.typed.CoreV1().Pods(q.key.Namespace).EvictV1(ctx, &policyv1.Eviction{
 		ObjectMeta:    metav1.ObjectMeta{Namespace: q.key.Namespace, Name: q.key.Name},
 		DeleteOptions: metav1.NewPreconditionDeleteOptions(string(q.uid)),
@@ -281,15 +296,20 @@ func (q *request) deleteNow(ctx context.Context) error {
 }
 
 func (q *request) deleteDryRun(ctx context.Context) error {
-	return q.object(http.MethodDelete).Body(toJSON(metav1.DeleteOptions{DryRun: []string{metav1.DryRunAll}})).Do(ctx).Error()
+	return q.object(http.MethodDelete).
+		Body(toJSON(metav1.DeleteOptions{DryRun: []string{metav1.DryRunAll}})).
+		Do(ctx).Error()
 }
 
 func (q *request) deleteTyped(ctx context.Context) error {
-	return q.by.typed.CoreV1().ConfigMaps(q.key.Namespace).Delete(ctx, q.key.Name, metav1.DeleteOptions{})
+	return q.by.typed.CoreV1().ConfigMaps(q.key.Namespace).
+		Delete(ctx, q.key.Name, metav1.DeleteOptions{})
 }
 
 func (q *request) deleteCollection(ctx context.Context) error {
-	return q.collection(http.MethodDelete).Param("labelSelector", "selected="+strconv.FormatBool(q.isSelected)).Do(ctx).Error()
+	return q.collection(http.MethodDelete).
+		Param("labelSelector", "selected="+strconv.FormatBool(q.isSelected)).
+		Do(ctx).Error()
 }
 
 func storedObject(q *request, response document) []effect {
@@ -300,7 +320,8 @@ func storedObject(q *request, response document) []effect {
 	return []effect{{q.id(), func(s *state) bool { return s.version == stored.version }}}
 }
 
-// deletedObject takes an object or a Status.
+// deletedObject returns the effect of a deletion, whose response is either the
+// object or a Status.
 func deletedObject(q *request, response document) []effect {
 	uid := cmp.Or(response.Metadata.UID, response.Details.UID)
 	if response.state().phase == terminating {
@@ -309,7 +330,8 @@ func deletedObject(q *request, response document) []effect {
 	return []effect{reachedPhase(q.id(), uid, gone)}
 }
 
-// deletedItems takes a list of the objects as they were before their deletion.
+// deletedItems returns the effects of deleting a collection. The response lists
+// the objects as they were before, so it does not tell whether they are gone.
 func deletedItems(q *request, response document) []effect {
 	var effects []effect
 	for _, item := range response.Items {
@@ -329,25 +351,31 @@ func boundPod(q *request, _ document) []effect {
 
 func noEffect(*request, document) []effect { return nil }
 
-// reachedPhase is the effect that the deletion of an object has come at least to a phase.
+// reachedPhase is the effect that the deletion of an object has come at least
+// to a phase.
 func reachedPhase(id objectID, uid types.UID, p phase) effect {
 	return effect{id, func(s *state) bool { return s.uid == uid && s.phase >= p }}
 }
 
-// responseKey is the key of a *[]byte in the context of a write, which gets the body of a successful response.
+// responseKey is the key of a *[]byte in the context of a write, which gets the
+// body of a successful response.
 type responseKey struct{}
 
-// recordResponses must be nearer to the server than the network.
+// recordResponses copies the response to a successful write: see responseKey.
+// It must be nearer to the server than the network is, so that it also gets the
+// responses that the network loses.
 func recordResponses(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 	response, err := next.RoundTrip(r)
 	if err != nil {
 		return nil, err
 	}
+
 	record, isWanted := r.Context().Value(responseKey{}).(*[]byte)
 	isSuccessfulWrite := r.Method != http.MethodGet && response.StatusCode < http.StatusMultipleChoices
 	if !isWanted || !isSuccessfulWrite {
 		return response, nil
 	}
+
 	body, err := io.ReadAll(response.Body)
 	response.Body.Close()
 	if err != nil {
@@ -372,6 +400,7 @@ func decodeResponse(body []byte) document {
 	if strings.HasPrefix(string(body), "{") {
 		return documentOf(json.RawMessage(body))
 	}
+
 	object, err := runtime.Decode(protobufDecoder, body)
 	if err != nil {
 		panic(err)

@@ -28,7 +28,8 @@ type conditions struct {
 	refusedReads   int // get 429 Too Many Requests
 }
 
-// network chooses the faults between Hark and the server, and counts them. It spares Leases.
+// network chooses the faults between Hark and the server, and counts them.
+// Requests for Leases get no faults.
 type network struct {
 	random  *random           // for single requests
 	count   func(name string) // is called for each fault
@@ -76,7 +77,8 @@ func (n *network) disturb(r *random) {
 	n.cutWatches(pick(r, 0, 20))
 }
 
-// disturbUntil changes the conditions every few seconds. When ctx ends, it ends the faults and returns.
+// disturbUntil changes the conditions every few seconds. When ctx ends, it ends
+// the faults and returns.
 func (n *network) disturbUntil(ctx context.Context, r *random) {
 	repeat(ctx, r, 5*time.Second, n.disturb)
 	n.setConditions(conditions{})
@@ -118,6 +120,7 @@ func (n *network) write(next http.RoundTripper, r *http.Request) (*http.Response
 	if err != nil {
 		return nil, err
 	}
+
 	current := n.currentConditions()
 	if n.inject("lost responses", current.lostResponses) {
 		response.Body.Close()

@@ -10,8 +10,9 @@ import (
 	"time"
 )
 
-// random is a sequence of random numbers that is safe for concurrent use. Each activity has its own,
-// so that its choices depend on the seed, and not on the speed of the others.
+// random is a sequence of random numbers that is safe for concurrent use. Each
+// activity has its own, so that its choices depend on the seed, and not on the
+// speed of the others.
 type random struct {
 	mu     sync.Mutex
 	source *rand.Rand

@@ -45,12 +45,15 @@ const (
 	counted entryType = "counted"
 )
 
-// readJournal returns the complete lines. Those of one key and process are in the order of time.
+// readJournal returns the complete lines. Those of one key and process are in
+// the order of time.
 func (s *shardsChecker) readJournal() []entry {
 	content, err := os.ReadFile(s.journalPath())
 	s.must(err)
+
 	var entries []entry
 	for line := range bytes.Lines(content) {
+		// A replica may still be writing the last line.
 		if bytes.HasSuffix(line, []byte("\n")) {
 			var e entry
 			s.must(json.Unmarshal(line, &e))
@@ -70,22 +73,28 @@ type reconcile struct {
 
 func (r *reconcile) String() string {
 	const layout = "15:04:05.000"
-	return fmt.Sprintf("process %d from %s to %s", r.process, r.start.Format(layout), r.end.Format(layout))
+	return fmt.Sprintf("process %d from %s to %s",
+		r.process, r.start.Format(layout), r.end.Format(layout))
 }
 
-// reconcilesByKey returns the reconciles of each key, in the order in which they have begun.
+// reconcilesByKey returns the reconciles of each key, in the order in which
+// they have begun.
 func (s *shardsChecker) reconcilesByKey(entries []entry) map[hark.Key][]*reconcile {
 	type keyInProcess struct {
 		key     hark.Key
 		process int
 	}
+
 	all := map[hark.Key][]*reconcile{}
 	newest := map[keyInProcess]*reconcile{}
 	for _, e := range entries {
 		id := keyInProcess{e.Key, e.Process}
 		switch e.Type {
 		case began:
-			newest[id] = &reconcile{interval: interval{e.Time, s.processes[e.Process].ended}, process: e.Process}
+			newest[id] = &reconcile{
+				interval: interval{e.Time, s.processes[e.Process].ended},
+				process:  e.Process,
+			}
 			all[e.Key] = append(all[e.Key], newest[id])
 		case saw:
 			newest[id].saw = e.Text
@@ -95,13 +104,16 @@ func (s *shardsChecker) reconcilesByKey(entries []entry) map[hark.Key][]*reconci
 			newest[id].end = e.Time
 		}
 	}
+
+	// The journal is in the order of time only within one process.
 	for _, reconciles := range all {
 		slices.SortStableFunc(reconciles, func(a, b *reconcile) int { return a.start.Compare(b.start) })
 	}
 	return all
 }
 
-// findOutdatedKeys compares what the last reconcile of each key has seen with the server.
+// findOutdatedKeys compares what the last reconcile of each key has seen with
+// the server.
 func (s *shardsChecker) findOutdatedKeys() []string {
 	reconciles := s.reconcilesByKey(s.readJournal())
 	var found []string
@@ -109,6 +121,7 @@ func (s *shardsChecker) findOutdatedKeys() []string {
 		if secret.GetName() != permanent {
 			continue
 		}
+
 		for _, object := range s.list(configMaps, secret.GetNamespace()) {
 			key := keyOf(&object)
 			want := describeInputs(&object, &secret)
@@ -119,7 +132,8 @@ func (s *shardsChecker) findOutdatedKeys() []string {
 				found = append(found, fmt.Sprintf("%s has had no reconcile", key))
 			case ofKey[len(ofKey)-1].saw != want:
 				last := ofKey[len(ofKey)-1]
-				found = append(found, fmt.Sprintf("%s: %v has seen %q; want %q", key, last, last.saw, want))
+				found = append(found,
+					fmt.Sprintf("%s: %v has seen %q; want %q", key, last, last.saw, want))
 			}
 		}
 	}
@@ -138,9 +152,11 @@ func (s *shardsChecker) judgeJournal() {
 		case counted:
 			s.amounts.increment(e.Text)
 		case falselyAbsent:
-			s.violate("unknown is not absent", "%s in process %d at %s: %s", e.Key, e.Process, e.Time, e.Text)
+			s.violate("unknown is not absent",
+				"%s in process %d at %s: %s", e.Key, e.Process, e.Time, e.Text)
 		}
 	}
+
 	for key, reconciles := range s.reconcilesByKey(entries) {
 		s.amounts.add("reconciles", len(reconciles))
 		s.judgeReconciles(key, slices.DeleteFunc(reconciles, s.mayHaveOutlivedLease))
@@ -148,7 +164,8 @@ func (s *shardsChecker) judgeJournal() {
 	s.judgeCleanups(entries)
 }
 
-// mayHaveOutlivedLease reports whether the process was paused in a reconcile for so long that G15 promises nothing.
+// mayHaveOutlivedLease reports whether the process was paused in a reconcile
+// for so long that G15 promises nothing.
 func (s *shardsChecker) mayHaveOutlivedLease(r *reconcile) bool {
 	const grace = 5 * time.Second // LeaseDuration minus RenewDeadline
 	return slices.ContainsFunc(s.processes[r.process].pauses, func(pause interval) bool {
@@ -156,22 +173,27 @@ func (s *shardsChecker) mayHaveOutlivedLease(r *reconcile) bool {
 	})
 }
 
-// judgeReconciles takes the reconciles of one key. It does not count a child whose creation has returned an error.
+// judgeReconciles checks that the reconciles of one key have not overlapped or
+// created a child twice. A child does not count if its creation returned an
+// error.
 func (s *shardsChecker) judgeReconciles(key hark.Key, reconciles []*reconcile) {
 	creators := map[string]*reconcile{}
 	for i, r := range reconciles {
 		if i > 0 && reconciles[i-1].overlaps(r.interval) {
-			s.violate("the reconciles of a key do not overlap", "%s: %v, and %v", key, reconciles[i-1], r)
+			s.violate("the reconciles of a key do not overlap",
+				"%s: %v, and %v", key, reconciles[i-1], r)
 		}
 		if i > 0 && reconciles[i-1].process != r.process {
 			s.amounts.increment("keys that moved to another process")
 		}
+
 		if r.child == "" {
 			continue
 		}
 		s.amounts.increment("children")
 		if first := creators[r.child]; first != nil {
-			s.violate("a reconcile sees the children of earlier ones", "%s, value %s: %v, and %v", key, r.child, first, r)
+			s.violate("a reconcile sees the children of earlier ones",
+				"%s, value %s: %v, and %v", key, r.child, first, r)
 		}
 		creators[r.child] = r
 	}
@@ -184,6 +206,7 @@ func (s *shardsChecker) judgeCleanups(entries []entry) {
 			needsCleanup[e.UID] = e.Key
 		}
 	}
+
 	for _, e := range entries {
 		if e.Type != cleanedUp {
 			continue
@@ -194,6 +217,8 @@ func (s *shardsChecker) judgeCleanups(entries []entry) {
 			s.violate(ruleCleanupOnlyAfterDeletion, "%s in process %d at %s", e.Key, e.Process, e.Time)
 		}
 	}
+
+	// An object that still exists needs no cleanup yet.
 	for _, object := range s.list(configMaps, "") {
 		delete(needsCleanup, object.GetUID())
 	}

@@ -27,7 +27,8 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// replicaVariable names an environment variable with replicaSettings in JSON. It makes the test program a replica.
+// replicaVariable names an environment variable with replicaSettings in JSON.
+// It makes the test program a replica.
 const replicaVariable = "HARK_CHECKER_REPLICA"
 
 type replicaSettings struct {
@@ -38,7 +39,8 @@ type replicaSettings struct {
 	FaultsEnd  time.Time
 }
 
-// replica is a process of TestShards. It has two controllers of ConfigMaps, with one Elector.
+// replica is a process of TestShards. It has two controllers of ConfigMaps,
+// with one Elector.
 type replica struct {
 	replicaSettings
 	journal *os.File
@@ -49,9 +51,11 @@ type replica struct {
 // replicaMain returns the exit code of a replica.
 func replicaMain(settings string) int {
 	go func() {
-		_, _ = io.Copy(io.Discard, os.Stdin) // returns when the test has ended
+		// Stdin closes when the test ends, so no replica outlives it.
+		_, _ = io.Copy(io.Discard, os.Stdin)
 		os.Exit(1)
 	}()
+
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	err := new(replica).run(ctx, settings)
@@ -66,6 +70,7 @@ func (r *replica) run(ctx context.Context, settings string) error {
 	if err := json.Unmarshal([]byte(settings), &r.replicaSettings); err != nil {
 		return err
 	}
+
 	journal, err := os.OpenFile(r.Journal, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
@@ -73,10 +78,13 @@ func (r *replica) run(ctx context.Context, settings string) error {
 	r.journal = journal
 	r.delays = r.random("reconciles")
 
-	network := newNetwork(r.random("requests"), func(name string) { r.record(entry{Type: counted, Text: name}) })
+	network := newNetwork(r.random("requests"), func(name string) {
+		r.record(entry{Type: counted, Text: name})
+	})
 	faulty, cancel := context.WithDeadline(ctx, r.FaultsEnd)
 	defer cancel()
 	go network.disturbUntil(faulty, r.random("conditions"))
+
 	client, err := r.connect(network)
 	if err != nil {
 		return err
@@ -84,14 +92,21 @@ func (r *replica) run(ctx context.Context, settings string) error {
 	r.api = newAPI(client.Config())
 
 	elector, err := replicas.New(client, replicas.Options{
-		Namespace: leaseNamespace, Name: "checker", Shards: 2 * replicaCount, ByNamespace: true, DivideCache: true,
+		Namespace:   leaseNamespace,
+		Name:        "checker",
+		Shards:      2 * replicaCount,
+		ByNamespace: true,
+		DivideCache: true,
 	})
 	if err != nil {
 		return err
 	}
+
 	shared := hark.Options[corev1.ConfigMap]{
 		Workers: 4,
-		Queue:   hark.QueueOptions{Backoff: workqueue.Backoff{Base: 50 * time.Millisecond, Max: 2 * time.Second}},
+		Queue: hark.QueueOptions{
+			Backoff: workqueue.Backoff{Base: 50 * time.Millisecond, Max: 2 * time.Second},
+		},
 	}
 	reading := shared
 	reading.Name = "reading"
@@ -101,10 +116,16 @@ func (r *replica) run(ctx context.Context, settings string) error {
 	finalizing := shared
 	finalizing.Name = "finalizing"
 	finalizing.LabelSelector = selectedOnly
-	finalizing.Finalizer = hark.Finalizer[corev1.ConfigMap]{Name: finalizer, Cleanup: r.recordCall(cleanedUp)}
+	finalizing.Finalizer = hark.Finalizer[corev1.ConfigMap]{
+		Name:    finalizer,
+		Cleanup: r.recordCall(cleanedUp),
+	}
 	finalizing.Reconcile = r.recordCall(finalizerSeen)
 
-	manager := hark.NewManager(client, hark.ManagerOptions{Namespaces: informer.LabeledNamespaces(inScope), Replicas: elector})
+	manager := hark.NewManager(client, hark.ManagerOptions{
+		Namespaces: informer.LabeledNamespaces(inScope),
+		Replicas:   elector,
+	})
 	hark.New(manager, reading)
 	hark.New(manager, finalizing)
 	return manager.Run(ctx)
@@ -125,7 +146,8 @@ func (r *replica) connect(n *network) (*kube.Client, error) {
 	return kube.New(config, kube.Options{})
 }
 
-// record appends a line with one system call, so that the lines of several processes do not mix.
+// record appends a line with one system call, so that the lines of several
+// processes do not mix.
 func (r *replica) record(e entry) {
 	e.Process = r.Process
 	e.Time = time.Now()
@@ -135,22 +157,29 @@ func (r *replica) record(e entry) {
 }
 
 func (r *replica) recordCall(t entryType) hark.Reconcile[corev1.ConfigMap] {
-	return func(_ context.Context, _ *hark.Cache, key hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
+	return func(
+		_ context.Context, _ *hark.Cache, key hark.Key, object *corev1.ConfigMap,
+	) (hark.Result, error) {
 		r.record(entry{Type: t, Key: key, UID: object.UID})
 		return hark.Result{}, nil
 	}
 }
 
-// reconcile reads the permanent Secret. For the permanent ConfigMap it also makes sure that a child exists.
-func (r *replica) reconcile(ctx context.Context, cache *hark.Cache, key hark.Key, object *corev1.ConfigMap) (hark.Result, error) {
+// reconcile reads the permanent Secret. For the permanent ConfigMap it also
+// makes sure that a child exists.
+func (r *replica) reconcile(
+	ctx context.Context, cache *hark.Cache, key hark.Key, object *corev1.ConfigMap,
+) (hark.Result, error) {
 	r.record(entry{Type: began, Key: key})
 	defer r.record(entry{Type: ended, Key: key})
+
 	if object == nil {
 		if key.Name == permanent {
 			r.record(entry{Type: falselyAbsent, Key: key, Text: "Reconcile has got nil"})
 		}
 		return hark.Result{}, nil
 	}
+
 	r.work(ctx)
 
 	secret, err := r.readPermanentSecret(ctx, cache, key)
@@ -162,12 +191,14 @@ func (r *replica) reconcile(ctx context.Context, cache *hark.Cache, key hark.Key
 			return hark.Result{}, err
 		}
 	}
+
 	r.record(entry{Type: saw, Key: key, Text: describeInputs(object, secret)})
 	return hark.Result{}, nil
 }
 
-// work takes some time, so that shards move meanwhile. If it is interrupted, it goes on for longer than a
-// hand-over takes, but for less than the 5 s that G15 allows.
+// work takes some time, so that shards move meanwhile. If it is interrupted, it
+// goes on for longer than a hand-over takes, but for less than the 5 s that G15
+// allows.
 func (r *replica) work(ctx context.Context) {
 	duration := pick(r.delays, 0, 0, 0, 10*time.Millisecond, 300*time.Millisecond, 3*time.Second)
 	if sleep.For(ctx, duration) != nil {
@@ -181,7 +212,9 @@ func describeInputs(configMap, secret metav1.Object) string {
 		configMap.GetUID(), configMap.GetAnnotations()[valueField], secret.GetAnnotations()[valueField])
 }
 
-func (r *replica) readPermanentSecret(ctx context.Context, cache *hark.Cache, key hark.Key) (*corev1.Secret, error) {
+func (r *replica) readPermanentSecret(
+	ctx context.Context, cache *hark.Cache, key hark.Key,
+) (*corev1.Secret, error) {
 	all, err := hark.List[corev1.Secret](ctx, cache, hark.InNamespace(key.Namespace))
 	if err != nil {
 		return nil, err
@@ -189,23 +222,31 @@ func (r *replica) readPermanentSecret(ctx context.Context, cache *hark.Cache, ke
 	if len(all) == 0 {
 		r.record(entry{Type: falselyAbsent, Key: key, Text: "the list of Secrets is empty"})
 	}
-	secret, err := hark.Get[corev1.Secret](ctx, cache, hark.Key{Namespace: key.Namespace, Name: permanent})
+
+	secret, err := hark.Get[corev1.Secret](ctx, cache,
+		hark.Key{Namespace: key.Namespace, Name: permanent})
 	if apierrors.IsNotFound(err) {
 		r.record(entry{Type: falselyAbsent, Key: key, Text: "the Secret is not found"})
 	}
 	return secret, err
 }
 
-// ensureChild creates one Secret for each value of a ConfigMap. Its name is generated, so only the cache prevents a second one.
-func (r *replica) ensureChild(ctx context.Context, cache *hark.Cache, parent *corev1.ConfigMap) error {
+// ensureChild creates one Secret for each value of a ConfigMap. Its name is
+// generated, so only the cache prevents a second one.
+func (r *replica) ensureChild(
+	ctx context.Context, cache *hark.Cache, parent *corev1.ConfigMap,
+) error {
 	value := parent.Annotations[valueField]
 	labels := map[string]string{valueField: value}
-	children, err := hark.List[corev1.Secret](ctx, cache, hark.InNamespace(parent.Namespace), hark.MatchingLabels(labels))
+	children, err := hark.List[corev1.Secret](ctx, cache,
+		hark.InNamespace(parent.Namespace), hark.MatchingLabels(labels))
 	if err != nil || len(children) > 0 {
 		return err
 	}
+
 	child := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{GenerateName: "child-", Labels: labels}}
-	if _, err := r.api.typed.CoreV1().Secrets(parent.Namespace).Create(ctx, child, metav1.CreateOptions{}); err != nil {
+	if _, err := r.api.typed.CoreV1().Secrets(parent.Namespace).
+		Create(ctx, child, metav1.CreateOptions{}); err != nil {
 		return err
 	}
 	r.record(entry{Type: createdChild, Key: keyOf(parent), Text: value})

@@ -20,11 +20,13 @@ import (
 	"github.com/gocampus/hark/internal/sleep"
 )
 
-// TestShards runs three processes that share their keys and divide their caches. They are killed, stopped and
-// paused, while namespaces and Roles come and go and the server restarts. Each process writes what it does into a
+// TestShards runs three processes that share their keys and divide their
+// caches. They are killed, stopped and paused, while namespaces and Roles come
+// and go and the server restarts. Each process writes what it does into a
 // journal, which is then checked: see judgeJournal.
 func TestShards_loseAndRepeatNoWork(t *testing.T) {
-	// With a ClusterRole this many namespaces can share a watch. With Roles each has its own.
+	// With a ClusterRole this many namespaces can share a watch. With Roles each
+	// has its own.
 	t.Run("ClusterRole", func(t *testing.T) { newShardsChecker(t, 24, false).run() })
 	t.Run("Roles", func(t *testing.T) { newShardsChecker(t, 12, true).run() })
 }
@@ -70,6 +72,7 @@ func newShardsChecker(t *testing.T, namespaceCount int, usesRoles bool) *shardsC
 		s.must(s.admin.create(t.Context(), configMaps, key, withAnnotation(valueField, "first")))
 		s.must(s.admin.create(t.Context(), secrets, key, withAnnotation(valueField, "first")))
 	}
+
 	if usesRoles {
 		s.grantCluster("namespaces")
 		for _, namespace := range append([]string{leaseNamespace}, s.namespaces...) {
@@ -78,6 +81,7 @@ func newShardsChecker(t *testing.T, namespaceCount int, usesRoles bool) *shardsC
 	} else {
 		s.grantCluster("*")
 	}
+
 	t.Cleanup(s.killReplicas)
 	return s
 }
@@ -86,9 +90,11 @@ func (s *shardsChecker) run() {
 	s.faultsEnd = time.Now().Add(*durationFlag)
 	ctx, cancel := context.WithDeadline(s.t.Context(), s.faultsEnd)
 	defer cancel()
+
 	for i := range s.running {
 		s.startReplica(i)
 	}
+
 	var activities sync.WaitGroup
 	activities.Go(func() { repeat(ctx, s.random("changes"), 150*time.Millisecond, s.change) })
 	activities.Go(func() { repeat(ctx, s.random("scope"), 8*time.Second, s.disturbNamespace) })
@@ -101,19 +107,25 @@ func (s *shardsChecker) run() {
 	activities.Wait()
 
 	s.awaitNoDifference("at rest each key has seen all that it reads", s.findOutdatedKeys)
+	// The replicas end first, because an unfinished reconcile counts until the end
+	// of its process.
 	s.killReplicas()
 	s.judgeJournal()
-	s.requireAmounts("changes", "reconciles", "keys that moved", "clean-ups", "children", faultPrefix+"processes")
+
+	s.requireAmounts("changes", "reconciles", "keys that moved", "clean-ups", "children",
+		faultPrefix+"processes")
 	s.requireNoViolation()
 }
 
-// change ignores errors, because the checks ask the server what it has.
+// change makes one random write. It ignores errors, because the checks ask the
+// server what it has.
 func (s *shardsChecker) change(r *random) {
 	s.amounts.increment("changes")
 	ctx := s.t.Context()
 	namespace := pick(r, s.namespaces...)
 	permanentKey := hark.Key{Namespace: namespace, Name: permanent}
 	temporaryKey := hark.Key{Namespace: namespace, Name: pick(r, "a", "b")}
+
 	switch r.intN(8) {
 	case 0:
 		_ = s.admin.patch(ctx, configMaps, permanentKey, withAnnotation(valueField, r.word()))
@@ -122,15 +134,18 @@ func (s *shardsChecker) change(r *random) {
 	case 3, 4:
 		_ = s.admin.create(ctx, configMaps, temporaryKey, withLabels(tree{"selected": "true"}))
 	case 5:
-		_ = s.admin.patch(ctx, configMaps, temporaryKey, withLabels(tree{"selected": pick(r, "true", "false")}))
+		_ = s.admin.patch(ctx, configMaps, temporaryKey,
+			withLabels(tree{"selected": pick(r, "true", "false")}))
 	default:
-		if object, err := s.admin.objects(configMaps, namespace).Get(ctx, temporaryKey.Name, metav1.GetOptions{}); err == nil {
+		if object, err := s.admin.objects(configMaps, namespace).
+			Get(ctx, temporaryKey.Name, metav1.GetOptions{}); err == nil {
 			s.deletions.deleteObject(ctx, s.admin, configMaps, object)
 		}
 	}
 }
 
-// disturbNamespace takes a namespace out of the scope, or its permissions away, for some seconds.
+// disturbNamespace takes a namespace out of the scope, or its permissions away,
+// for some seconds.
 func (s *shardsChecker) disturbNamespace(r *random) {
 	namespace := pick(r, s.namespaces...)
 	if s.usesRoles && r.chance(50) {
@@ -148,7 +163,8 @@ func (s *shardsChecker) disturbReplica(r *random) {
 	switch r.intN(4) {
 	case 0:
 		s.amounts.increment(faultPrefix + "processes paused")
-		// The Lease survives the first pause, misses its deadline in the second, and expires in the third.
+		// The Lease survives the first pause, misses its deadline in the second, and
+		// expires in the third.
 		s.pause(s.running[i], pick(r, 3*time.Second, 12*time.Second, 22*time.Second))
 	case 1:
 		s.amounts.increment(faultPrefix + "processes killed")
@@ -163,7 +179,8 @@ func (s *shardsChecker) disturbReplica(r *random) {
 
 func (s *shardsChecker) journalPath() string { return filepath.Join(s.dir, "journal") }
 
-// startReplica starts this test program as a replica. It panics if it cannot, because it may run on any goroutine.
+// startReplica starts this test program as a replica. It panics if it cannot,
+// because it may run on any goroutine.
 func (s *shardsChecker) startReplica(i int) {
 	settings := replicaSettings{
 		Process:    len(s.processes),
@@ -177,12 +194,15 @@ func (s *shardsChecker) startReplica(i int) {
 		panic(err)
 	}
 	defer log.Close()
+
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), replicaVariable+"="+string(toJSON(settings)))
 	cmd.Stderr = log
-	if _, err := cmd.StdinPipe(); err != nil { // the replica ends when this pipe closes
+	// The replica ends when this pipe closes.
+	if _, err := cmd.StdinPipe(); err != nil {
 		panic(err)
 	}
+
 	if err := cmd.Start(); err != nil {
 		panic(err)
 	}
@@ -206,6 +226,7 @@ func (s *shardsChecker) end(p *process, signal syscall.Signal) {
 		s.signal(p, syscall.SIGKILL)
 	})
 	defer deadline.Stop()
+
 	_ = p.cmd.Wait() // the exit code is -1 after a signal
 	p.ended = time.Now()
 	if code := p.cmd.ProcessState.ExitCode(); code > 0 {
@@ -233,26 +254,32 @@ func replicaSubject() *applyrbacv1.SubjectApplyConfiguration {
 	return applyrbacv1.Subject().WithKind("User").WithName(replicaUser)
 }
 
-// grantCluster lets the replicas do everything with a resource in all namespaces.
+// grantCluster lets the replicas do everything with a resource in all
+// namespaces.
 func (s *shardsChecker) grantCluster(resource string) {
 	rbac := s.admin.typed.RbacV1()
 	role := applyrbacv1.ClusterRole(replicaUser).
 		WithRules(applyrbacv1.PolicyRule().WithAPIGroups("*").WithResources(resource).WithVerbs("*"))
 	binding := applyrbacv1.ClusterRoleBinding(replicaUser).
-		WithRoleRef(applyrbacv1.RoleRef().WithKind("ClusterRole").WithName(replicaUser)).WithSubjects(replicaSubject())
+		WithRoleRef(applyrbacv1.RoleRef().WithKind("ClusterRole").WithName(replicaUser)).
+		WithSubjects(replicaSubject())
+
 	_, err := rbac.ClusterRoles().Apply(s.t.Context(), role, applyOptions)
 	s.must(err)
 	_, err = rbac.ClusterRoleBindings().Apply(s.t.Context(), binding, applyOptions)
 	s.must(err)
 }
 
-// grantNamespace sets the verb that the replicas may use with all resources of a namespace.
+// grantNamespace sets the verb that the replicas may use with all resources of
+// a namespace.
 func (s *shardsChecker) grantNamespace(namespace, verb string) {
 	rbac := s.admin.typed.RbacV1()
 	role := applyrbacv1.Role(replicaUser, namespace).
 		WithRules(applyrbacv1.PolicyRule().WithAPIGroups("*").WithResources("*").WithVerbs(verb))
 	binding := applyrbacv1.RoleBinding(replicaUser, namespace).
-		WithRoleRef(applyrbacv1.RoleRef().WithKind("Role").WithName(replicaUser)).WithSubjects(replicaSubject())
+		WithRoleRef(applyrbacv1.RoleRef().WithKind("Role").WithName(replicaUser)).
+		WithSubjects(replicaSubject())
+
 	s.retry(func(ctx context.Context) error {
 		if _, err := rbac.Roles(namespace).Apply(ctx, role, applyOptions); err != nil {
 			return err

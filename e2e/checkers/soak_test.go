@@ -30,17 +30,20 @@ import (
 	"github.com/gocampus/hark/workqueue"
 )
 
-// TestSoak runs a controller whose keys depend on other objects in all ways that Hark tracks. Its reconciles
-// write, fail and park their keys. Each round makes changes under faults, and then ends the faults. At rest, the
-// last reconcile of each key must have seen what the server has.
+// TestSoak runs a controller whose keys depend on other objects in all ways
+// that Hark tracks. Its reconciles write, fail and park their keys. Each round
+// makes changes under faults, and then ends the faults. At rest, the last
+// reconcile of each key must have seen what the server has.
 func TestSoak_eachKeySeesAllThatItReads(t *testing.T) {
 	s := newSoakChecker(t)
 	r := s.random("changes")
 	start := time.Now()
+
 	s.round(r, nil)
 	s.logResources("after the first round")
 	for s.violations.sum("") == 0 && time.Since(start) < *durationFlag {
-		needsRestart := time.Since(start) > *durationFlag/2 && s.amounts.sum(faultPrefix+"server restarts") == 0
+		needsRestart := time.Since(start) > *durationFlag/2 &&
+			s.amounts.sum(faultPrefix+"server restarts") == 0
 		switch {
 		case needsRestart:
 			s.round(r, s.restartServer)
@@ -50,8 +53,10 @@ func TestSoak_eachKeySeesAllThatItReads(t *testing.T) {
 			s.round(r, nil)
 		}
 	}
+
 	s.logResources("at the end")
-	s.requireAmounts("changes", "keys checked", "reconciles that parked their key", "dashboard pages searched")
+	s.requireAmounts("changes", "keys checked",
+		"reconciles that parked their key", "dashboard pages searched")
 	s.requireNoViolation()
 }
 
@@ -75,7 +80,8 @@ type soakChecker struct {
 	deletions  deletions
 
 	mu sync.Mutex
-	// seen has what the last reconcile of a key has read. It lacks a key that runs, or waits for a retry.
+	// seen has what the last reconcile of a key has read. It lacks a key that
+	// runs, or waits for a retry.
 	seen map[hark.Key]string
 	// needsCleanup has the Widgets that have had a reconcile and no clean-up.
 	needsCleanup map[types.UID]hark.Key
@@ -89,15 +95,21 @@ func newSoakChecker(t *testing.T) *soakChecker {
 		needsCleanup: map[types.UID]hark.Key{},
 	}
 	s.outcomes = s.random("reconciles")
-	// Up to 16 namespaces have a watch each, and more share one. Only three of them get objects.
+
+	// Up to 16 namespaces have a watch each, and more share one. Only three of
+	// them get objects.
 	count := pick(s.random("namespaces"), 3, 20)
 	t.Logf("%d namespaces", count)
 	s.namespaces = s.createNamespaces(count)[:3]
+
 	client, network := s.connect(s.config())
 	s.network = network
 	s.own = newAPI(client.Config())
+
 	manager := hark.NewManager(client, hark.ManagerOptions{
-		Namespaces: informer.LabeledNamespaces(inScope), Observers: []observe.Observer{s.dashboard}, Logger: s.logger,
+		Namespaces: informer.LabeledNamespaces(inScope),
+		Observers:  []observe.Observer{s.dashboard},
+		Logger:     s.logger,
 	})
 	controller := hark.New(manager, hark.Options[unstructured.Unstructured]{
 		Name:      soakController,
@@ -110,17 +122,24 @@ func newSoakChecker(t *testing.T) *soakChecker {
 			hark.Reads[accountView](),
 		},
 		Indexes: []hark.Index{
-			hark.IndexField(groupField, func(m *corev1.ConfigMap) []string { return []string{m.Annotations[groupField]} }),
+			hark.IndexField(groupField, func(m *corev1.ConfigMap) []string {
+				return []string{m.Annotations[groupField]}
+			}),
 		},
 		Workers: 8,
-		Queue:   hark.QueueOptions{Backoff: workqueue.Backoff{Base: 10 * time.Millisecond, Max: time.Second}},
+		Queue: hark.QueueOptions{
+			Backoff: workqueue.Backoff{Base: 10 * time.Millisecond, Max: time.Second},
+		},
 	})
+
 	s.runUntilCleanup(controller.Run)
 	s.awaitSync(controller.Synced())
 	return s
 }
 
-func (s *soakChecker) reconcile(ctx context.Context, cache *hark.Cache, key hark.Key, object *unstructured.Unstructured) (hark.Result, error) {
+func (s *soakChecker) reconcile(
+	ctx context.Context, cache *hark.Cache, key hark.Key, object *unstructured.Unstructured,
+) (hark.Result, error) {
 	s.amounts.increment("reconciles")
 	s.mu.Lock()
 	delete(s.seen, key)
@@ -137,7 +156,9 @@ func (s *soakChecker) reconcile(ctx context.Context, cache *hark.Cache, key hark
 	if err != nil {
 		return hark.Result{}, err
 	}
-	time.Sleep(pick(s.outcomes, 0, 0, 5*time.Millisecond, 100*time.Millisecond)) // so that the inputs change meanwhile
+
+	// The pause gives the inputs time to change during the reconcile.
+	time.Sleep(pick(s.outcomes, 0, 0, 5*time.Millisecond, 100*time.Millisecond))
 	if s.outcomes.chance(10) {
 		s.amounts.increment("reconciles that failed")
 		return hark.Result{}, errorWithSecrets(inputs)
@@ -146,10 +167,13 @@ func (s *soakChecker) reconcile(ctx context.Context, cache *hark.Cache, key hark
 	s.mu.Lock()
 	s.seen[key] = w.describe(inputs)
 	s.mu.Unlock()
+
 	if s.outcomes.chance(33) {
 		s.amounts.increment("reconciles that parked their key")
-		status := tree{"status": tree{"error": pick(s.outcomes, "one", "one", "another")}} // often no change
-		_ = s.own.patch(ctx, widgets, key, status, "status")                               // the key is parked anyway
+		// The patch often changes nothing. Its error is ignored, because the key is
+		// parked anyway.
+		status := tree{"status": tree{"error": pick(s.outcomes, "one", "one", "another")}}
+		_ = s.own.patch(ctx, widgets, key, status, "status")
 		return hark.Result{}, hark.Permanent(errorWithSecrets(inputs))
 	}
 	return hark.Result{}, nil
@@ -160,7 +184,8 @@ func (s *soakChecker) writeOutput(ctx context.Context, w *widget) error {
 	output := applycorev1.ConfigMap("output-"+slotOf(w.Name), w.Namespace).
 		WithLabels(map[string]string{groupField: w.Spec.Group}).
 		WithAnnotations(map[string]string{valueField: fmt.Sprint(w.Generation)})
-	_, err := s.own.typed.CoreV1().ConfigMaps(w.Namespace).Apply(ctx, output, metav1.ApplyOptions{FieldManager: soakController, Force: true})
+	_, err := s.own.typed.CoreV1().ConfigMaps(w.Namespace).
+		Apply(ctx, output, metav1.ApplyOptions{FieldManager: soakController, Force: true})
 	return err
 }
 
@@ -173,11 +198,14 @@ func errorWithSecrets(inputs []input) error {
 	return errors.New(text)
 }
 
-func (s *soakChecker) cleanUp(_ context.Context, _ *hark.Cache, key hark.Key, object *unstructured.Unstructured) (hark.Result, error) {
+func (s *soakChecker) cleanUp(
+	_ context.Context, _ *hark.Cache, key hark.Key, object *unstructured.Unstructured,
+) (hark.Result, error) {
 	s.amounts.increment("clean-ups")
 	if !s.deletions.beganBefore(object.GetUID(), time.Now()) {
 		s.violate(ruleCleanupOnlyAfterDeletion, "%s", key)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.seen, key)
@@ -185,24 +213,31 @@ func (s *soakChecker) cleanUp(_ context.Context, _ *hark.Cache, key hark.Key, ob
 	return hark.Result{}, nil
 }
 
-// round makes changes under faults, and checks the state at rest. In the middle it calls incident, unless that is nil.
+// round makes changes under faults, and checks the state at rest. In the middle
+// it calls incident, unless that is nil.
 func (s *soakChecker) round(r *random, incident func()) {
 	s.amounts.increment("rounds")
 	s.network.disturb(r)
 	for range changesPerRound / 2 {
 		s.change(r)
 	}
+
 	if incident != nil {
 		incident()
 	}
+
 	s.network.disturb(r)
 	for range changesPerRound / 2 {
 		s.change(r)
 	}
-	time.Sleep(500 * time.Millisecond) // the reconciles of the last changes meet faults too
+
+	// The faults last a little longer, so that the reconciles of the last changes
+	// meet them too.
+	time.Sleep(500 * time.Millisecond)
 	s.network.setConditions(conditions{})
 
 	s.awaitNoDifference("at rest each key has seen all that it reads", s.findOutdatedKeys)
+
 	pages := []string{"/api/state", "/api/keys"}
 	for _, object := range s.list(widgets, "") {
 		s.amounts.increment("keys checked")
@@ -211,7 +246,8 @@ func (s *soakChecker) round(r *random, incident func()) {
 	s.searchDashboard(pages)
 }
 
-// change writes as this process or as another one. It ignores errors, because the checks ask the server what it has.
+// change writes as this process or as another one. It ignores errors, because
+// the checks ask the server what it has.
 func (s *soakChecker) change(r *random) {
 	s.amounts.increment("changes")
 	namespace := pick(r, s.namespaces...)
@@ -223,7 +259,8 @@ func (s *soakChecker) change(r *random) {
 	}
 }
 
-// slotOf returns the first part of the name of a Widget. The rest is always new, so that Hark must forget old keys.
+// slotOf returns the first part of the name of a Widget. The rest is always
+// new, so that Hark must forget old keys.
 func slotOf(name string) string {
 	slot, _, _ := strings.Cut(name, ".")
 	return slot
@@ -247,6 +284,7 @@ func (s *soakChecker) changeWidget(r *random, writer *api, namespace string) {
 	newName := slot + "." + r.word()
 	fields := tree{"spec": randomWidgetSpec(r)}
 	deletes := r.chance(33)
+
 	switch existing := s.findWidget(namespace, slot); {
 	case existing == nil:
 		_ = writer.create(ctx, widgets, hark.Key{Namespace: namespace, Name: newName}, fields)
@@ -265,6 +303,7 @@ func (s *soakChecker) changeInput(r *random, writer *api, namespace string) {
 		_ = writer.objects(target, namespace).Delete(ctx, key.Name, metav1.DeleteOptions{})
 		return
 	}
+
 	fields := pick(r,
 		withLabels(tree{groupField: randomGroup(r)}),
 		withAnnotation(groupField, randomGroup(r)),
@@ -272,25 +311,31 @@ func (s *soakChecker) changeInput(r *random, writer *api, namespace string) {
 		withLabels(tree{"irrelevant": r.word()}))
 	if r.chance(25) {
 		if owner := s.findWidget(namespace, randomSlot(r)); owner != nil {
-			fields["metadata"].(tree)["ownerReferences"] = []any{metav1.NewControllerRef(owner, widgets.gvk())}
+			fields["metadata"].(tree)["ownerReferences"] = []any{
+				metav1.NewControllerRef(owner, widgets.gvk()),
+			}
 		}
 	}
 	if target == secrets {
 		fields["stringData"] = tree{valueField: secretValue + r.word()}
 	}
+
 	if err := writer.patch(ctx, target, key, fields); apierrors.IsNotFound(err) {
 		_ = writer.create(ctx, target, key, fields)
 	}
 }
 
-// findOutdatedKeys compares what the reconciles have seen with the server. It also finds missing clean-ups.
+// findOutdatedKeys compares what the reconciles have seen with the server. It
+// also finds missing clean-ups.
 func (s *soakChecker) findOutdatedKeys() []string {
 	stored := map[resource][]unstructured.Unstructured{}
 	for _, r := range []resource{widgets, configMaps, secrets, serviceAccounts} {
 		stored[r] = s.list(r, "")
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	var found []string
 	exists := map[types.UID]bool{}
 	for _, object := range stored[widgets] {
@@ -301,9 +346,11 @@ func (s *soakChecker) findOutdatedKeys() []string {
 		case w.DeletionTimestamp != nil:
 			found = append(found, fmt.Sprintf("%s is still terminating", keyOf(w)))
 		case got != want:
-			found = append(found, fmt.Sprintf("%s with %+v\n\thas seen %q\n\twant     %q", keyOf(w), w.Spec, got, want))
+			found = append(found, fmt.Sprintf("%s with %+v\n\thas seen %q\n\twant     %q",
+				keyOf(w), w.Spec, got, want))
 		}
 	}
+
 	for uid, key := range s.needsCleanup {
 		if !exists[uid] {
 			found = append(found, fmt.Sprintf("%s is gone without a clean-up", key))
@@ -312,15 +359,18 @@ func (s *soakChecker) findOutdatedKeys() []string {
 	return found
 }
 
-// searchDashboard looks for the values of Secrets, which the errors of reconciles contain.
+// searchDashboard looks for the values of Secrets, which the errors of
+// reconciles contain.
 func (s *soakChecker) searchDashboard(paths []string) {
 	forms := []string{secretValue, base64.StdEncoding.EncodeToString([]byte(secretValue))}
 	for _, path := range paths {
 		response := httptest.NewRecorder()
-		s.dashboard.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "http://localhost"+path, nil))
+		s.dashboard.ServeHTTP(response,
+			httptest.NewRequest(http.MethodGet, "http://localhost"+path, nil))
 		if response.Code == http.StatusOK {
 			s.amounts.increment("dashboard pages searched")
 		}
+
 		page := response.Body.String()
 		if slices.ContainsFunc(forms, func(form string) bool { return strings.Contains(page, form) }) {
 			s.violate("the dashboard shows no value of a Secret", "%s: %s", path, page)
@@ -328,10 +378,12 @@ func (s *soakChecker) searchDashboard(paths []string) {
 	}
 }
 
-// logResources prints figures that show a leak in a long run. The history of the dashboard grows up to its bound.
+// logResources prints figures that show a leak in a long run. The history of
+// the dashboard grows up to its bound.
 func (s *soakChecker) logResources(when string) {
 	runtime.GC()
 	var memory runtime.MemStats
 	runtime.ReadMemStats(&memory)
-	s.t.Logf("%s: %.1f MiB of heap, %d goroutines", when, float64(memory.HeapAlloc)/(1<<20), runtime.NumGoroutine())
+	s.t.Logf("%s: %.1f MiB of heap, %d goroutines",
+		when, float64(memory.HeapAlloc)/(1<<20), runtime.NumGoroutine())
 }

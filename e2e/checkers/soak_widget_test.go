@@ -18,13 +18,16 @@ import (
 )
 
 const (
-	// groupField names the label by which lists select, the annotation that the index has, and that index.
+	// groupField is the name of three things: the label by which lists select, the
+	// indexed annotation, and its index.
 	groupField = "group"
-	// valueField names the annotation that a reconcile reads, and the entry of a Secret.
+	// valueField names the annotation that a reconcile reads, and the entry of a
+	// Secret.
 	valueField = "value"
 )
 
-// widget is the custom resource of the soak's controller. Its spec says what its reconcile reads.
+// widget is the custom resource of the soak's controller. Its spec says what
+// its reconcile reads.
 type widget struct {
 	metav1.ObjectMeta `json:"metadata"`
 	Spec              widgetSpec `json:"spec"`
@@ -71,7 +74,7 @@ type input struct {
 	secret      string // the content, if the object is a Secret
 }
 
-// inputOf takes any Go type of an object.
+// inputOf extracts the input from an object of any Go type.
 func inputOf(object any) input {
 	var fields struct {
 		Metadata metav1.ObjectMeta
@@ -80,10 +83,16 @@ func inputOf(object any) input {
 	if err := json.Unmarshal(toJSON(object), &fields); err != nil {
 		panic(err)
 	}
-	return input{name: fields.Metadata.Name, value: fields.Metadata.Annotations[valueField], secret: string(fields.Data[valueField])}
+
+	return input{
+		name:   fields.Metadata.Name,
+		value:  fields.Metadata.Annotations[valueField],
+		secret: string(fields.Data[valueField]),
+	}
 }
 
-// describe returns a text that is equal for equal versions of the spec and equal inputs.
+// describe returns a text that is equal for equal versions of the spec and
+// equal inputs.
 func (w *widget) describe(inputs []input) string {
 	var parts []string
 	for _, in := range inputs {
@@ -98,7 +107,8 @@ type dependency struct {
 	resource resource
 	// read asks Hark.
 	read func(context.Context, *hark.Cache, *widget) ([]input, error)
-	// selects is the model: it reports whether read must return an object of the Widget's namespace.
+	// selects is the model: it reports whether read must return an object of the
+	// Widget's namespace.
 	selects func(*widget, metav1.Object) bool
 }
 
@@ -113,7 +123,8 @@ var dependencies = map[string]dependency{
 	"list by owner":  {configMaps, listByOwner, isControlled},
 }
 
-// selectInputs returns what the reconcile must see if the server has these objects.
+// selectInputs returns what the reconcile must see if the server has these
+// objects.
 func (w *widget) selectInputs(stored map[resource][]unstructured.Unstructured) []input {
 	d := dependencies[w.Spec.Dependency]
 	var inputs []input
@@ -134,19 +145,24 @@ func hasGroupAnnotation(w *widget, o metav1.Object) bool {
 }
 
 func getTarget[T any](ctx context.Context, c *hark.Cache, w *widget) ([]input, error) {
-	return inputsOf(getAsList(hark.Get[T](ctx, c, hark.Key{Namespace: w.Namespace, Name: w.Spec.Target})))
+	return inputsOf(getAsList(
+		hark.Get[T](ctx, c, hark.Key{Namespace: w.Namespace, Name: w.Spec.Target}),
+	))
 }
 
 func listByLabel[T any](ctx context.Context, c *hark.Cache, w *widget) ([]input, error) {
-	return inputsOf(hark.List[T](ctx, c, hark.InNamespace(w.Namespace), hark.MatchingLabels(map[string]string{groupField: w.Spec.Group})))
+	return inputsOf(hark.List[T](ctx, c, hark.InNamespace(w.Namespace),
+		hark.MatchingLabels(map[string]string{groupField: w.Spec.Group})))
 }
 
 func listByIndex(ctx context.Context, c *hark.Cache, w *widget) ([]input, error) {
-	return inputsOf(hark.List[corev1.ConfigMap](ctx, c, hark.InNamespace(w.Namespace), hark.MatchingField(groupField, w.Spec.Group)))
+	return inputsOf(hark.List[corev1.ConfigMap](ctx, c,
+		hark.InNamespace(w.Namespace), hark.MatchingField(groupField, w.Spec.Group)))
 }
 
 func listByOwner(ctx context.Context, c *hark.Cache, w *widget) ([]input, error) {
-	return inputsOf(hark.List[corev1.ConfigMap](ctx, c, hark.InNamespace(w.Namespace), hark.ControlledBy(w)))
+	return inputsOf(hark.List[corev1.ConfigMap](ctx, c,
+		hark.InNamespace(w.Namespace), hark.ControlledBy(w)))
 }
 
 func inputsOf[T any](objects []*T, err error) ([]input, error) {
