@@ -12,8 +12,8 @@ import (
 
 const axeVersion = "4.14.1"
 
-// loadAxe returns the script of axe-core, which checks accessibility. npm downloads it once. It is
-// not part of this repository.
+// loadAxe returns the script of axe-core, which checks accessibility. npm
+// downloads it once. It is not part of this repository.
 func loadAxe(t *testing.T) string {
 	t.Helper()
 	cache, err := os.UserCacheDir()
@@ -21,6 +21,7 @@ func loadAxe(t *testing.T) string {
 		cache = t.TempDir()
 	}
 	cache = filepath.Join(cache, "hark-browser")
+
 	archive := filepath.Join(cache, "axe-core-"+axeVersion+".tgz")
 	if _, err := os.Stat(archive); err != nil {
 		if err := os.MkdirAll(cache, 0o755); err != nil {
@@ -32,6 +33,7 @@ func loadAxe(t *testing.T) string {
 			need(t, "npm pack axe-core: %v\n%s", err, out)
 		}
 	}
+
 	file, err := os.Open(archive)
 	if err != nil {
 		t.Fatal(err)
@@ -41,6 +43,7 @@ func loadAxe(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for files := tar.NewReader(unzipped); ; {
 		header, err := files.Next()
 		if err != nil {

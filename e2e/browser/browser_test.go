@@ -25,8 +25,8 @@ import (
 
 var pictures = flag.String("pictures", "", "write pictures of the views to this `directory`")
 
-// fonts selects the installed font Inter, so that screenshots look the same on all machines that
-// have it.
+// fonts selects the installed font Inter, so that screenshots look the same on
+// all machines that have it.
 const fonts = `<?xml version="1.0"?>
 <!DOCTYPE fontconfig SYSTEM "fonts.dtd">
 <fontconfig>
@@ -52,6 +52,7 @@ var chromium = sync.OnceValues(func() (context.Context, error) {
 	if program == "" {
 		return nil, errors.New("no Chromium found; install it, or set CHROMIUM to its path")
 	}
+
 	dir, err := os.MkdirTemp("", "hark-browser-")
 	if err != nil {
 		return nil, err
@@ -59,6 +60,7 @@ var chromium = sync.OnceValues(func() (context.Context, error) {
 	if err := os.WriteFile(filepath.Join(dir, "fonts.conf"), []byte(fonts), 0o600); err != nil {
 		return nil, err
 	}
+
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.ExecPath(program), chromedp.UserDataDir(filepath.Join(dir, "profile")),
 		chromedp.Env("FONTCONFIG_FILE="+filepath.Join(dir, "fonts.conf")),
@@ -67,6 +69,7 @@ var chromium = sync.OnceValues(func() (context.Context, error) {
 	)
 	ctx, stop := chromedp.NewExecAllocator(context.Background(), options...)
 	ctx, _ = chromedp.NewContext(ctx)
+
 	quit = func() {
 		chromedp.Cancel(ctx)
 		stop()
@@ -75,13 +78,15 @@ var chromium = sync.OnceValues(func() (context.Context, error) {
 	return ctx, chromedp.Do(ctx)
 })
 
+// quit stops the browser, if a test has started it.
 var quit = func() {}
 
 // toolDir is a temporary folder for buildTool.
 var toolDir string
 
 var buildTool = sync.OnceValues(func() ([]byte, error) {
-	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", filepath.Join(toolDir, "hark"), "./cmd/hark")
+	build := exec.Command("go", "build", "-ldflags=-s -w",
+		"-o", filepath.Join(toolDir, "hark"), "./cmd/hark")
 	build.Dir = "../.."
 	return build.CombinedOutput()
 })
@@ -100,14 +105,15 @@ func TestMain(m *testing.M) {
 	if toolDir, err = os.MkdirTemp("", "hark-tool-"); err != nil {
 		panic(err)
 	}
+
 	code := m.Run()
 	quit()
 	os.RemoveAll(toolDir)
 	os.Exit(code)
 }
 
-// page is a tab with its own storage. The test fails if the tab logs or throws an error, or
-// contacts another server.
+// page is a tab with its own storage. The test fails if the tab logs or throws
+// an error, or contacts another server.
 type page struct {
 	*testing.T
 	ctx context.Context
@@ -134,20 +140,24 @@ func need(t *testing.T, format string, args ...any) {
 	t.Skipf(format, args...)
 }
 
+// open loads url in a new tab. The zero view keeps the browser's defaults.
 func open(t *testing.T, url string, v view) *page {
 	t.Helper()
 	browser, err := chromium()
 	if err != nil {
 		need(t, "%v", err)
 	}
+
 	ctx, closeTab := chromedp.NewContext(browser, chromedp.WithNewBrowserContext())
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Minute)
 	p := &page{T: t, ctx: ctx}
+
 	origin := regexp.MustCompile(`^http://[^/#]+`).FindString(url)
 	err = chromedp.Listen(ctx, func(event any) {
 		switch e := event.(type) {
 		case *runtime.EventExceptionThrown:
-			p.fault(fmt.Sprintf("exception: %s %+v", e.ExceptionDetails.Text, e.ExceptionDetails.Exception))
+			p.fault(fmt.Sprintf("exception: %s %+v",
+				e.ExceptionDetails.Text, e.ExceptionDetails.Exception))
 		case *runtime.EventConsoleAPICalled:
 			p.fault(fmt.Sprintf("console: %s", e.Args[0].Value))
 		case *log.EventEntryAdded:
@@ -161,6 +171,7 @@ func open(t *testing.T, url string, v view) *page {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() {
 		cancel()
 		closeTab()
@@ -168,6 +179,7 @@ func open(t *testing.T, url string, v view) *page {
 			t.Error(fault)
 		}
 	})
+
 	p.do(chromedp.Navigate(url))
 	if v != (view{}) {
 		p.look(v)
@@ -178,11 +190,14 @@ func open(t *testing.T, url string, v view) *page {
 // look changes the view of the page.
 func (p *page) look(v view) {
 	p.Helper()
-	media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: v.theme}}}
+	media := emulation.SetEmulatedMediaParams{
+		Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: v.theme}},
+	}
 	if _, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, media); err != nil {
 		p.Fatal(err)
 	}
 	p.do(chromedp.EmulateViewport(v.width, v.height))
+
 	p.until("document.querySelector('[data-do=language]')")
 	if !strings.HasPrefix(eval[string](p, "document.documentElement.lang"), v.language) {
 		p.click("[data-do=language]")
@@ -195,13 +210,17 @@ func (p *page) fault(text string) {
 	p.faults = append(p.faults, text)
 }
 
-// forget removes the expected errors that contain a text. There must be at least one.
+// forget removes the expected errors that contain a text. There must be at
+// least one.
 func (p *page) forget(expected string) {
 	p.Helper()
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	before := len(p.faults)
-	p.faults = slices.DeleteFunc(p.faults, func(fault string) bool { return strings.Contains(fault, expected) })
+	p.faults = slices.DeleteFunc(p.faults, func(fault string) bool {
+		return strings.Contains(fault, expected)
+	})
 	if len(p.faults) == before {
 		p.Errorf("the browser logged no %s", expected)
 	}
@@ -237,7 +256,9 @@ func await[T any](p *page, expression string) T {
 // until waits until a JavaScript expression is true.
 func (p *page) until(expression string) {
 	p.Helper()
-	err := chromedp.Do(p.ctx, chromedp.Poll[chromedp.Void](expression, chromedp.WithPollingTimeout(time.Minute), chromedp.WithPollingInterval(50*time.Millisecond)))
+	err := chromedp.Do(p.ctx,
+		chromedp.Poll[chromedp.Void](expression, chromedp.WithPollingTimeout(time.Minute),
+			chromedp.WithPollingInterval(50*time.Millisecond)))
 	if err != nil {
 		p.Fatalf("%s: %v; the page says:\n%.2000s", expression, err, p.text("main > :not(.filters)"))
 	}
@@ -246,7 +267,8 @@ func (p *page) until(expression string) {
 // says waits until an element contains a text.
 func (p *page) says(selector, text string) {
 	p.Helper()
-	p.until(fmt.Sprintf("document.querySelector(%q)?.innerText.replace(/\\s+/g, ' ').includes(%q)", selector, text))
+	p.until(fmt.Sprintf("document.querySelector(%q)?.innerText.replace(/\\s+/g, ' ').includes(%q)",
+		selector, text))
 }
 
 func (p *page) text(selector string) string {
@@ -280,8 +302,11 @@ func (p *page) picture(name string) {
 	if *pictures == "" {
 		return
 	}
-	p.do(chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, 0, 0)) // the pointer must not highlight anything
+
+	// Move the pointer away, so that it highlights nothing in the picture.
+	p.do(chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, 0, 0))
 	p.until("document.querySelector('.toast').innerText === ''")
+
 	png, err := chromedp.Run(p.ctx, chromedp.CaptureScreenshot())
 	if err != nil {
 		p.Fatal(err)

@@ -9,11 +9,14 @@ import (
 	"testing"
 )
 
-// demo starts "hark demo" and returns its process and the address of its dashboard.
+// demo starts "hark demo" and returns its process and the address of its
+// dashboard.
 func demo(t *testing.T) (*os.Process, string) {
 	t.Helper()
 	cmd := exec.Command(tool(t), "demo", "--dash-actions", "--for", "20m")
-	cmd.Env = append(os.Environ(), "TMPDIR="+t.TempDir()) // it is killed, and leaves its kubeconfig
+
+	// The demo is killed, so it cannot remove its own kubeconfig.
+	cmd.Env = append(os.Environ(), "TMPDIR="+t.TempDir())
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -25,6 +28,7 @@ func demo(t *testing.T) (*os.Process, string) {
 		cmd.Process.Kill()
 		cmd.Wait()
 	})
+
 	address := regexp.MustCompile(`http://\S+#token=\S+`)
 	lines := bufio.NewScanner(out)
 	for lines.Scan() {
@@ -36,12 +40,13 @@ func demo(t *testing.T) (*os.Process, string) {
 			return cmd.Process, url
 		}
 	}
+
 	t.Fatal("the demo prints no address of its dashboard")
 	return nil, ""
 }
 
-// The dashboard of the demo shows which key failed and why, who changed an object, and whether all
-// informers work.
+// The dashboard of the demo shows which key failed and why, who changed an
+// object, and whether all informers work.
 func TestDemo_answersQuestions(t *testing.T) {
 	t.Parallel()
 	process, url := demo(t)

@@ -34,12 +34,14 @@ import (
 	"github.com/gocampus/hark/replicas"
 )
 
-// operator is a program with several replicas and two controllers, which share a Lease. The controller "sites" reconciles ConfigMaps,
-// whose data say how to misbehave.
+// operator is a program with several replicas and two controllers, which share
+// a Lease. The controller "sites" reconciles ConfigMaps, whose data say how to
+// misbehave.
 type operator struct {
 	*testing.T
 	server *harktest.Server
-	// isWrapped selects controller-runtime with harkctrl, in place of hark.Manager.
+	// isWrapped selects controller-runtime with harkctrl, in place of
+	// hark.Manager.
 	isWrapped     bool
 	unwrapped     string // a controller that then lacks the wrapper, or "*" for all
 	hasHarksQueue bool   // selects harkctrl.NewQueue
@@ -60,14 +62,21 @@ type pod struct {
 	stop     func()
 	cache    cache.Cache  // of controller-runtime, or nil
 	exit     atomic.Value // the text of the error with which it has ended by itself
-	// forbidden is a resource for which this pod gets 403, or "*" if it has crashed.
+	// forbidden is a resource for which this pod gets 403, or "*" if it has
+	// crashed.
 	forbidden atomic.Value
 }
 
 func newOperator(t *testing.T) *operator {
-	o := &operator{T: t, server: harktest.StartWith(t, harktest.Options{InMemory: true, TrackManagedFields: true}), released: make(chan struct{})}
+	o := &operator{
+		T:        t,
+		server:   harktest.StartWith(t, harktest.Options{InMemory: true, TrackManagedFields: true}),
+		released: make(chan struct{}),
+	}
 	o.held.Lock()
-	o.check(o.server.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "db"}}))
+	o.check(o.server.Create(t.Context(), &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "db"},
+	}))
 	o.site("default/web", "")
 	return o
 }
@@ -82,8 +91,13 @@ func (o *operator) check(err error) {
 // site creates a site, and its namespace if that is new.
 func (o *operator) site(key, trouble string) *corev1.ConfigMap {
 	namespace, name, _ := strings.Cut(key, "/")
-	_ = o.server.Create(o.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}})
-	site := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Data: map[string]string{"trouble": trouble}}
+	_ = o.server.Create(o.Context(), &corev1.Namespace{
+		ObjectMeta: metav1.ObjectMeta{Name: namespace},
+	})
+	site := &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
+		Data:       map[string]string{"trouble": trouble},
+	}
 	o.check(o.server.Create(o.Context(), site))
 	return site
 }
@@ -121,26 +135,40 @@ func (t podTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if !isForbidden {
 		return t.next.RoundTrip(r)
 	}
+
 	status := fmt.Sprintf(`{"kind":"Status","apiVersion":"v1","code":403,"reason":"Forbidden","message":"%s is forbidden"}`, resource)
 	header := http.Header{"Content-Type": {"application/json"}}
-	return &http.Response{StatusCode: http.StatusForbidden, Header: header, Body: io.NopCloser(strings.NewReader(status)), Request: r}, nil
+	return &http.Response{
+		StatusCode: http.StatusForbidden,
+		Header:     header,
+		Body:       io.NopCloser(strings.NewReader(status)),
+		Request:    r,
+	}, nil
 }
 
 func (t podTransport) WrappedRoundTripper() http.RoundTripper { return t.next }
 
-// start starts a replica, and gives it a second.
+// start starts a replica that gets 403 for the resource forbidden. It then
+// waits a second, so that replicas try for the Lease in the order of their
+// starts.
 func (o *operator) start(name, forbidden string) *pod {
-	p := &pod{name: name, board: dash.New(dash.Options{Program: "site-operator"}), registry: prometheus.NewRegistry()}
+	p := &pod{
+		name:     name,
+		board:    dash.New(dash.Options{Program: "site-operator"}),
+		registry: prometheus.NewRegistry(),
+	}
 	p.forbidden.Store(forbidden)
 	config := o.server.Config()
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return podTransport{p, next} })
 	collector, err := metrics.New(p.registry, metrics.Options{})
 	o.check(err)
+
 	newManager := o.newHarkManager
 	if o.isWrapped {
 		newManager = o.newWrappedManager
 	}
 	run := newManager(p, config, p.board, collector)
+
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -148,6 +176,7 @@ func (o *operator) start(name, forbidden string) *pod {
 			p.exit.Store(fmt.Sprint(err))
 		}
 	})
+
 	p.stop = func() {
 		cancel()
 		running.Wait()
@@ -155,26 +184,36 @@ func (o *operator) start(name, forbidden string) *pod {
 		defer o.mu.Unlock()
 		o.pods = slices.DeleteFunc(o.pods, func(other *pod) bool { return other == p })
 	}
+
 	o.mu.Lock()
 	o.pods = append(o.pods, p)
 	o.mu.Unlock()
+
 	time.Sleep(time.Second)
 	return p
 }
 
-func (o *operator) newHarkManager(p *pod, config *rest.Config, observers ...observe.Observer) (run func(context.Context) error) {
+func (o *operator) newHarkManager(
+	p *pod, config *rest.Config, observers ...observe.Observer,
+) (run func(context.Context) error) {
 	client, err := kube.New(config, kube.Options{})
 	o.check(err)
-	elector, err := replicas.New(client, replicas.Options{Namespace: "default", Name: "operator", Identity: p.name})
+	elector, err := replicas.New(client, replicas.Options{
+		Namespace: "default", Name: "operator", Identity: p.name,
+	})
 	o.check(err)
+
 	manager := hark.NewManager(client, hark.ManagerOptions{
 		Replicas: elector, Observers: observers, DrainTimeout: 2 * time.Second,
 		Logger: slog.New(slog.NewTextHandler(&p.log, nil)),
 	})
+
 	api := kubernetes.NewForConfigOrDie(client.Config()).CoreV1()
 	hark.New(manager, hark.Options[corev1.ConfigMap]{
 		Name: "sites", Watches: []hark.Watch{hark.Reads[corev1.Secret]()},
-		Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, site *corev1.ConfigMap) (hark.Result, error) {
+		Reconcile: func(
+			ctx context.Context, c *hark.Cache, _ hark.Key, site *corev1.ConfigMap,
+		) (hark.Result, error) {
 			return hark.Result{}, o.reconcileSite(ctx, api, site, func(k hark.Key) (err error) {
 				if k.Name == "" {
 					_, err = hark.List[corev1.Secret](ctx, c, hark.InNamespace(k.Namespace))
@@ -185,9 +224,12 @@ func (o *operator) newHarkManager(p *pod, config *rest.Config, observers ...obse
 			})
 		},
 	})
+
 	hark.New(manager, hark.Options[corev1.Service]{
 		Name: "services",
-		Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Service) (hark.Result, error) {
+		Reconcile: func(
+			context.Context, *hark.Cache, hark.Key, *corev1.Service,
+		) (hark.Result, error) {
 			return hark.Result{}, nil
 		},
 	})
@@ -209,11 +251,16 @@ func (o *operator) runningPods() []*pod {
 	return slices.Clone(o.pods)
 }
 
-// reconcileSite calls readSecret without a name for a list.
-func (o *operator) reconcileSite(ctx context.Context, api typed.CoreV1Interface, site *corev1.ConfigMap, readSecret func(hark.Key) error) error {
+// reconcileSite misbehaves as the site's data["trouble"] says. It passes
+// readSecret a key without a name to ask for a list.
+func (o *operator) reconcileSite(
+	ctx context.Context, api typed.CoreV1Interface, site *corev1.ConfigMap,
+	readSecret func(hark.Key) error,
+) error {
 	if site == nil {
 		return nil
 	}
+
 	trouble := site.Data["trouble"]
 	secret := hark.Key{Namespace: "default", Name: "db"}
 	if strings.HasSuffix(trouble, "secret") {
@@ -228,6 +275,7 @@ func (o *operator) reconcileSite(ctx context.Context, api typed.CoreV1Interface,
 	} else if err != nil {
 		return err
 	}
+
 	switch trouble {
 	case "fail":
 		return fmt.Errorf("dns provider: 503 for %q, request %s", site.Name, site.UID)
@@ -241,7 +289,9 @@ func (o *operator) reconcileSite(ctx context.Context, api typed.CoreV1Interface,
 	case "loop":
 		site.Data["checked"] = site.ResourceVersion
 	case "slow loop":
-		if time.Since(site.CreationTimestamp.Time) > 9*time.Minute { // ControllerHotLoop would have fired by then
+
+		// The loop ends once ControllerHotLoop has had enough time to fire.
+		if time.Since(site.CreationTimestamp.Time) > 9*time.Minute {
 			return nil
 		}
 		time.Sleep(300 * time.Millisecond)
@@ -268,6 +318,7 @@ func (o *operator) reconcileSite(ctx context.Context, api typed.CoreV1Interface,
 		}
 		return context.Cause(ctx)
 	}
+
 	_, err = api.ConfigMaps(site.Namespace).Update(ctx, site, metav1.UpdateOptions{})
 	return err
 }

@@ -19,26 +19,37 @@ var views = []struct{ name, hash string }{
 	{"informers", "#/informers"},
 }
 
-// With all data, widths and languages, nothing overflows to the right, and no text from the server
-// becomes markup.
+// With all data, widths and languages, nothing overflows to the right, and no
+// text from the server becomes markup.
 func TestViews_fitTheWindow(t *testing.T) {
 	t.Parallel()
 	scenes := []struct {
 		name  string
 		scene scene
-	}{{"trouble", trouble()}, {"calm", calm()}, {"beginning", beginning()}, {"hostile", hostile()}, {"crowd", crowd()}}
+	}{
+		{"trouble", trouble()}, {"calm", calm()}, {"beginning", beginning()},
+		{"hostile", hostile()}, {"crowd", crowd()},
+	}
+
 	for _, s := range scenes {
 		t.Run(s.name, func(t *testing.T) {
 			srv := serve(t, s.scene)
 			p := open(t, srv.URL, view{})
-			for _, look := range []view{{360, 800, "en", "light"}, {1024, 768, "zh", "dark"}, {1440, 900, "en", "dark"}, {360, 800, "zh", "dark"}, {1600, 1000, "zh", "light"}} {
+
+			for _, look := range []view{
+				{360, 800, "en", "light"}, {1024, 768, "zh", "dark"}, {1440, 900, "en", "dark"},
+				{360, 800, "zh", "dark"}, {1600, 1000, "zh", "light"},
+			} {
 				p.look(look)
 				for _, view := range views {
 					if view.name == "key" && len(s.scene.keys) < 400 {
 						continue // this scene does not have the view
 					}
 					p.visit(view.hash)
-					p.picture(strings.Join([]string{s.name, view.name, fmt.Sprint(look.width), look.language, look.theme}, "-"))
+					p.picture(strings.Join([]string{
+						s.name, view.name, fmt.Sprint(look.width), look.language, look.theme,
+					}, "-"))
+
 					if wide := eval[string](p, `[...document.querySelectorAll('header, header *, main *')]
 						.filter(e => e.getBoundingClientRect().right > innerWidth + 1 && !e.parentElement.closest('.cut, .chips, pre, .brand') && !e.closest('.hidden'))
 						.map(e => e.outerHTML.slice(0, 100)).slice(0, 3).join('\n')`); wide != "" {
@@ -46,7 +57,9 @@ func TestViews_fitTheWindow(t *testing.T) {
 					}
 				}
 			}
-			if eval[bool](p, "'broken' in window || document.querySelector('main img, main script') !== null") {
+
+			if eval[bool](p,
+				"'broken' in window || document.querySelector('main img, main script') !== null") {
 				t.Error("a text of the server became markup")
 			}
 		})
@@ -67,7 +80,8 @@ func TestOverview_showsEachRunOnOneLine(t *testing.T) {
 	for _, width := range []int64{1300, 1600} {
 		p.look(view{width, 900, "en", "light"})
 		p.visit("#/")
-		if high := eval[string](p, `[...document.querySelectorAll('.runs tbody tr')].filter(row => row.offsetHeight > 40).map(row => row.innerText).join('\n')`); high != "" {
+		if high := eval[string](p,
+			`[...document.querySelectorAll('.runs tbody tr')].filter(row => row.offsetHeight > 40).map(row => row.innerText).join('\n')`); high != "" {
 			t.Errorf("at %d px:\n%s", width, high)
 		}
 	}
@@ -76,7 +90,8 @@ func TestOverview_showsEachRunOnOneLine(t *testing.T) {
 
 func TestOverview_saysWhoCausesTheLoad(t *testing.T) {
 	p := open(t, serve(t, trouble()).URL, desktop)
-	p.says(".load", "shop 21 3m1s 2.0 MiB media – 200ms 29.0 MiB No namespace 2 3s 9 KiB All others 4 12s 1.0 MiB")
+	p.says(".load",
+		"shop 21 3m1s 2.0 MiB media – 200ms 29.0 MiB No namespace 2 3s 9 KiB All others 4 12s 1.0 MiB")
 	p.says(".load", "kubelet ≈ 2,400 Unknown, or a deletion ≈ 31 All others ≈ 7")
 	p.says("h2:has(+ .load)", "changes are sampled")
 	p.click(".load a")
@@ -89,6 +104,7 @@ func TestViews_areAccessible(t *testing.T) {
 	axe := loadAxe(t)
 	p := open(t, srv.URL, view{})
 	eval[bool](p, axe+"; true")
+
 	check := func(name string) {
 		found := await[string](p, `axe.run(document).then(({ violations }) => violations
 			.flatMap(v => v.nodes.map(n => v.id + ': ' + v.help + '\n  ' + n.html.slice(0, 200) + '\n  ' + n.failureSummary)).join('\n'))`)
@@ -96,12 +112,17 @@ func TestViews_areAccessible(t *testing.T) {
 			t.Errorf("%s:\n%s", name, found)
 		}
 	}
-	for _, look := range []view{{1440, 900, "en", "light"}, {1440, 900, "zh", "dark"}, {360, 800, "en", "dark"}, {360, 800, "zh", "light"}} {
+
+	for _, look := range []view{
+		{1440, 900, "en", "light"}, {1440, 900, "zh", "dark"}, {360, 800, "en", "dark"},
+		{360, 800, "zh", "light"},
+	} {
 		p.look(look)
 		for _, view := range views {
 			p.visit(view.hash)
 			check(fmt.Sprint(view.name, look))
 		}
+
 		p.visit("#/keys?state=parked")
 		p.click("[data-do=requeueAll]")
 		p.until("document.querySelector('dialog').open")
@@ -112,22 +133,51 @@ func TestViews_areAccessible(t *testing.T) {
 
 func TestKeyView_explainsWhyAKeyIsNotReconciled(t *testing.T) {
 	s := trouble()
-	s.keys = append(s.keys, object{"id": "rollout/shop/checkout-deleted", "kind": "Deployment", "state": "done", "since": at(9), "object": nil,
-		"runs": []object{{"started": at(9), "absence": "deleted"}}})
+	s.keys = append(s.keys, object{
+		"id": "rollout/shop/checkout-deleted", "kind": "Deployment", "state": "done",
+		"since": at(9), "object": nil,
+		"runs": []object{{"started": at(9), "absence": "deleted"}},
+	})
 	s.keys = append(s.keys,
-		object{"id": "rollout/shop/stuck", "kind": "Deployment", "state": "running", "since": at(400), "stuck": true, "stack": "main.reconcile\n\tmain.go:12\n"},
-		object{"id": "rollout/shop/limited", "kind": "Deployment", "state": "retrying", "since": at(9), "tries": 2, "limited": true, "next": at(3)},
-		object{"id": "rollout/shop/behind", "kind": "Deployment", "state": "queued", "since": at(9), "tries": 13, "failing": true, "error": refused},
-		object{"id": "rollout/shop/filtered", "kind": "Deployment", "state": "done", "since": at(9), "dropped": object{"count": 1, "last": at(3), "unreconciled": []object{
-			{"type": "watch", "event": "modified", "kind": "Deployment", "name": "filtered", "by": "alice", "diff": []object{{"path": "metadata.labels.tier", "new": "gold"}}},
-		}}},
-		object{"id": "rollout/shop/held", "kind": "Deployment", "state": "done", "since": at(9), "terminating": true,
-			"object": object{"yaml": "kind: Deployment", "finalizers": []string{"example.com/backup"}}},
+		object{
+			"id": "rollout/shop/stuck", "kind": "Deployment", "state": "running", "since": at(400),
+			"stuck": true, "stack": "main.reconcile\n\tmain.go:12\n",
+		},
+		object{
+			"id": "rollout/shop/limited", "kind": "Deployment", "state": "retrying", "since": at(9),
+			"tries": 2, "limited": true, "next": at(3),
+		},
+		object{
+			"id": "rollout/shop/behind", "kind": "Deployment", "state": "queued", "since": at(9),
+			"tries": 13, "failing": true, "error": refused,
+		},
+		object{
+			"id": "rollout/shop/filtered", "kind": "Deployment", "state": "done", "since": at(9),
+			"dropped": object{"count": 1, "last": at(3), "unreconciled": []object{
+				{
+					"type": "watch", "event": "modified", "kind": "Deployment", "name": "filtered",
+					"by":   "alice",
+					"diff": []object{{"path": "metadata.labels.tier", "new": "gold"}},
+				},
+			}},
+		},
+		object{
+			"id": "rollout/shop/held", "kind": "Deployment", "state": "done", "since": at(9),
+			"terminating": true,
+			"object": object{
+				"yaml": "kind: Deployment", "finalizers": []string{"example.com/backup"},
+			},
+		},
 		object{"id": "rollout/shop/owner", "kind": "Deployment", "state": "done", "since": at(9),
-			"unwatchedChildren": []object{{"kind": "Secret", "namespace": "shop", "name": "db", "written": at(9), "selectors": []string{"app=web", "app=db"}}}},
+			"unwatchedChildren": []object{{
+				"kind": "Secret", "namespace": "shop", "name": "db", "written": at(9),
+				"selectors": []string{"app=web", "app=db"},
+			}}},
 		object{"id": "jobs/-/42", "kind": "", "state": "done", "since": at(9), "object": nil})
+
 	srv := serve(t, s)
 	p := open(t, srv.URL, desktop)
+
 	p.click("main a[href='#/keys?state=failing']")
 	p.says("h1", "Keys")
 	p.click(".keys .name a")
@@ -135,7 +185,8 @@ func TestKeyView_explainsWhyAKeyIsNotReconciled(t *testing.T) {
 	p.says(".answer", refused)
 	p.says(".answer", "Changes of configmaps have not been seen for")
 	p.says(".steps", "Started after 118ms Failed 16 times Next run in")
-	p.says(".run[open]", "ConfigMap checkout-config changed by kubectl-edit data.FEATURE_FLAGS express → express,wallet")
+	p.says(".run[open]",
+		"ConfigMap checkout-config changed by kubectl-edit data.FEATURE_FLAGS express → express,wallet")
 	p.says(".yaml", "app.kubernetes.io/name: checkout")
 
 	for hash, answer := range map[string]string{
@@ -157,16 +208,21 @@ func TestKeyView_explainsWhyAKeyIsNotReconciled(t *testing.T) {
 		p.visit(hash)
 		p.says(".answer", answer)
 	}
+
 	p.visit("#/keys?q=held")
 	p.says(".keys tbody .c-state", "Terminating")
+
 	p.visit("#/keys/rollout/shop/filtered")
 	p.says(".answer", "The changes below came later, and led to no run.")
 	p.says(".unreconciled", "Deployment filtered changed by alice metadata.labels.tier – → gold")
+
 	p.visit("#/keys/rollout/shop/stuck")
 	p.says(".answer", "Stuck: its reconcile began")
 	p.says(".stuck", "main.reconcile main.go:12")
+
 	p.visit("#/keys/rollout/shop/behind")
 	p.says("[data-do=requeueOne]", "Run now")
+
 	p.visit("#/keys/rollout/shop/nobody")
 	p.says(".answer", "This page cannot tell whether shop/nobody exists.")
 	p.forget("404")
@@ -176,7 +232,8 @@ func TestInformersView_suggestsAFix(t *testing.T) {
 	srv := serve(t, trouble())
 	p := open(t, srv.URL+"#/informers", desktop)
 	p.says("main", "9 tries have failed. rollout goes on with 631 objects as of")
-	p.says("main", `- apiGroups: ["networking.k8s.io"] resources: ["ingresses"] verbs: ["get", "list", "watch"]`)
+	p.says("main",
+		`- apiGroups: ["networking.k8s.io"] resources: ["ingresses"] verbs: ["get", "list", "watch"]`)
 }
 
 func TestKeysView_findsOneOf100000(t *testing.T) {
@@ -186,6 +243,7 @@ func TestKeysView_findsOneOf100000(t *testing.T) {
 	if n := eval[int](p, "document.querySelectorAll('.keys tbody tr').length"); n != 50 {
 		t.Errorf("%d rows on a page, want 50", n)
 	}
+
 	p.click(".pages a")
 	p.says(".pages", "51–100 of 100,000")
 	p.until("document.querySelectorAll('.keys tbody tr').length === 50")
@@ -201,7 +259,8 @@ func TestKeysView_findsOneOf100000(t *testing.T) {
 	p.says(".chips [aria-current]", "Retrying 13")
 	p.until("document.querySelector('[aria-sort=descending]')")
 	p.do(chromedp.SetValue("select[data-filter=namespace]", "media"))
-	eval[bool](p, "document.querySelector('select[data-filter=namespace]').dispatchEvent(new Event('input', { bubbles: true }))")
+	eval[bool](p,
+		"document.querySelector('select[data-filter=namespace]').dispatchEvent(new Event('input', { bubbles: true }))")
 	p.says(".chips [aria-current]", "Retrying 4")
 }
 
@@ -212,15 +271,19 @@ func TestKeysView_keepsRowsInPlaceWhileUsed(t *testing.T) {
 	p.click(".keys .c-state") // the pointer is on the heading, not on a row
 	p.until(names + " !== ''")
 	before := eval[string](p, names)
+
 	eval[bool](p, "document.querySelectorAll('.keys .name a')[5].focus(), true")
 	srv.change(func() {
 		slices.Reverse(srv.scene.keys)
-		srv.scene.keys = slices.DeleteFunc(srv.scene.keys, func(k object) bool { return strings.HasSuffix(k["id"].(string), "/checkout-retrying") })
+		srv.scene.keys = slices.DeleteFunc(srv.scene.keys, func(k object) bool {
+			return strings.HasSuffix(k["id"].(string), "/checkout-retrying")
+		})
 	})
 	p.says(".keys tbody", "Left this list")
 	if after := eval[string](p, names); after != before {
 		t.Errorf("rows moved while one had the focus:\n%s\n%s", before, after)
 	}
+
 	eval[bool](p, "document.activeElement.blur(), true")
 	p.until(names + fmt.Sprintf(" !== %q", before))
 	if text := p.text(".keys"); strings.Contains(text, "Left this list") {
@@ -255,8 +318,12 @@ func TestRequeue_takesTwoStepsAndTheToken(t *testing.T) {
 	p.says("dialog", "Requeue 3 keys?")
 	p.click("dialog button[value=yes]")
 	p.says(".toast", "3 keys requeued")
+
 	srv.change(func() {
-		want := []string{"rollout/shop/checkout-retrying", "rollout/shop/checkout-parked", "rollout/payments/ledger-parked", "rollout/media/orders-parked"}
+		want := []string{
+			"rollout/shop/checkout-retrying", "rollout/shop/checkout-parked",
+			"rollout/payments/ledger-parked", "rollout/media/orders-parked",
+		}
 		if !slices.Equal(srv.requeued, want) {
 			t.Errorf("requeued %v, want %v", srv.requeued, want)
 		}
@@ -269,42 +336,53 @@ func TestConnection_isLostAndComesBack(t *testing.T) {
 	p := open(t, srv.URL, desktop)
 	p.says("header", "Live")
 	p.until("document.querySelector('main button')")
+
 	srv.change(func() { srv.silent = true })
 	p.says("header", "Connection lost")
 	p.says(".banner", "No connection to web-operator. What you see is")
 	p.picture("lost")
+
 	const ages = "[...document.querySelectorAll('.alerts')].map(e => e.innerText).join()"
 	before, banner := eval[string](p, ages), p.text(".banner")
 	if n := eval[int](p, "document.querySelectorAll('main button').length"); n != 0 {
 		t.Error("keys can be requeued without a connection")
 	}
-	p.until(fmt.Sprintf("document.querySelector('.banner').innerText !== %q", banner)) // the clock continues
+
+	// Wait until the banner's clock has advanced. Otherwise the ages might be
+	// equal only because no time has passed.
+	p.until(fmt.Sprintf("document.querySelector('.banner').innerText !== %q", banner))
 	if after := eval[string](p, ages); after != before {
 		t.Errorf("ages of old data still change:\n%s\n%s", before, after)
 	}
+
 	srv.change(func() { srv.silent = false })
 	p.says("header", "Live")
 	p.until("document.querySelector('.banner').hidden")
 }
 
-// Browsers open at most six connections to a server. A seventh page must still work.
+// Browsers open at most six connections to a server. A seventh page must still
+// work.
 func TestConnection_isGivenBackByHiddenPages(t *testing.T) {
 	srv := serve(t, trouble())
 	p := open(t, srv.URL, desktop)
 	p.says("header", "Live")
+
 	hide := func(hidden bool) {
-		eval[bool](p, fmt.Sprintf("Object.defineProperty(document, 'hidden', { value: %v, configurable: true }).dispatchEvent(new Event('visibilitychange'))", hidden))
+		eval[bool](p,
+			fmt.Sprintf("Object.defineProperty(document, 'hidden', { value: %v, configurable: true }).dispatchEvent(new Event('visibilitychange'))", hidden))
 	}
 	streams := func() (n int) {
 		srv.change(func() { n = srv.streams })
 		return n
 	}
+
 	hide(true)
 	for deadline := time.Now().Add(time.Minute); streams() != 0; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("a hidden page keeps its connection")
 		}
 	}
+
 	hide(false)
 	p.says("header", "Live")
 	if streams() != 1 {
@@ -319,6 +397,7 @@ func TestSettings_stay(t *testing.T) {
 	p.says("main", "13 个 key 失败，正在重试")
 	p.click("[data-do=theme]")
 	p.click("[data-do=theme]")
+
 	p.do(chromedp.Reload())
 	p.says("main", "13 个 key 失败，正在重试")
 	p.until("document.documentElement.lang === 'zh-CN' && getComputedStyle(document.body).backgroundColor === 'rgb(18, 21, 23)'")
@@ -328,8 +407,10 @@ func TestKeyboard(t *testing.T) {
 	srv := serve(t, trouble())
 	p := open(t, srv.URL, desktop)
 	p.says("header", "Live")
+
 	p.press("3")
 	p.says("h1", "Informers")
+
 	p.press("/")
 	p.until("document.activeElement.type === 'search'")
 	p.press("3") // a digit in the search field, not a shortcut
@@ -338,20 +419,25 @@ func TestKeyboard(t *testing.T) {
 	p.press(kb.Backspace)
 	p.press(kb.Escape)
 	p.says(".chips", "All 467")
+
 	p.press("j")
 	p.press("j")
 	p.press("k")
 	p.press(kb.Enter)
 	p.says("h1", "shop/checkout-parked")
+
 	p.press("r")
 	p.says("dialog", "Requeue 1 key?")
 	p.press(kb.Escape)
 	p.until("!document.querySelector('dialog').open")
 	p.press(kb.Escape)
 	p.says("h1", "Keys")
+
 	p.press("?")
 	p.says("dialog", "search keys")
 	p.picture("help")
+
+	// With shortcuts turned off, a digit must not change the view.
 	p.click("[data-shortcuts]")
 	p.click("dialog button")
 	p.press("1")
@@ -362,21 +448,35 @@ func TestViews_sayWhyKeysWait(t *testing.T) {
 	s := calm()
 	s.state["controllers"].([]object)[0]["keys"] = object{"waiting": 1}
 	s.state["attention"] = []object{
-		{"code": "forbidden", "informer": "secrets", "controllers": []string{"rollout"}, "keys": 1, "stale": true, "since": at(60)},
-		{"code": "waiting", "controllers": []string{"other"}, "keys": 2, "error": "too many requests", "since": at(9)},
+		{
+			"code": "forbidden", "informer": "secrets", "controllers": []string{"rollout"},
+			"keys": 1, "stale": true, "since": at(60),
+		},
+		{
+			"code": "waiting", "controllers": []string{"other"}, "keys": 2,
+			"error": "too many requests", "since": at(9),
+		},
 	}
 	s.informers = []object{{
-		"id": "secrets", "resource": "secrets", "scope": "all namespaces", "state": "stale", "stale": true, "synced": true, "since": at(60),
+		"id": "secrets", "resource": "secrets", "scope": "all namespaces", "state": "stale",
+		"stale": true, "synced": true, "since": at(60),
 		"handlers": []object{{"controller": "rollout"}},
 	}}
-	s.keys = []object{{"id": "rollout/shop/x", "kind": "Deployment", "state": "waiting", "since": at(9), "error": "it is stale"}}
+	s.keys = []object{{
+		"id": "rollout/shop/x", "kind": "Deployment", "state": "waiting", "since": at(9),
+		"error": "it is stale",
+	}}
+
 	p := open(t, serve(t, s).URL, desktop)
 	p.says(".alerts", "The cache is stale; 1 key waits in rollout")
 	p.says(".alerts", "other: 2 keys wait for a cache or the API server")
+
 	p.visit("#/keys")
 	p.says("tbody", "Waiting")
+
 	p.visit("#/keys/rollout/shop/x")
 	p.says(".answer", "This counts as no failure. it is stale")
+
 	p.visit("#/informers")
 	p.says("main", "The cache is stale, so the keys of rollout that need it wait.")
 }
@@ -390,22 +490,31 @@ func TestOverview_saysWhoWorks(t *testing.T) {
 		t.Run(state, func(t *testing.T) {
 			s := calm()
 			c := s.state["controllers"].([]object)[0]
-			c["state"], c["leases"], c["others"], c["keys"] = state, []object{{"lease": "shop/l"}}, []string{"pod-b"}, object{"elsewhere": 1}
+			c["state"], c["leases"], c["others"], c["keys"] =
+				state, []object{{"lease": "shop/l"}}, []string{"pod-b"}, object{"elsewhere": 1}
 			s.state["controllers"] = []object{c}
-			s.keys = []object{{"id": "rollout/shop/x", "kind": "Deployment", "state": "elsewhere", "holder": "pod-b"}}
+			s.keys = []object{{
+				"id": "rollout/shop/x", "kind": "Deployment", "state": "elsewhere", "holder": "pod-b",
+			}}
 			if state == "no-worker" {
 				delete(c, "others")
-				s.state["attention"] = []object{{"code": state, "controllers": []any{c["name"]}, "leases": []string{"shop/l"}, "error": "leases is forbidden"}}
+				s.state["attention"] = []object{{
+					"code": state, "controllers": []any{c["name"]}, "leases": []string{"shop/l"},
+					"error": "leases is forbidden",
+				}}
 			}
+
 			p := open(t, serve(t, s).URL, view{})
 			for i, language := range []string{"en", "zh"} {
 				p.look(view{1300, 600, language, "light"})
 				p.visit("#/")
 				p.says("main", want[i])
 				p.picture(state + "-" + language)
-				if text := p.text("main"); strings.Contains(text, "Nothing needs attention") || strings.Contains(text, "没有需要关注") {
+				if text := p.text("main"); strings.Contains(text, "Nothing needs attention") ||
+					strings.Contains(text, "没有需要关注") {
 					t.Errorf("the page says that all is well:\n%s", text)
 				}
+
 				p.visit("#/keys")
 				p.says("tbody", "pod-b")
 			}

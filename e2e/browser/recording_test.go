@@ -31,21 +31,26 @@ type recorded struct {
 
 const (
 	shownKey = "sites/default/x-0"
-	// scrapes at scrapeInterval cover the longest rule.
+
+	// The scrapes together last longer than any alert rule needs to fire.
 	scrapeInterval = 30 * time.Second
 	scrapes        = 50
 )
 
-// record plays a trouble.
+// record starts two replicas, causes the trouble of c, and returns what the
+// replicas then serve.
 func record(t *testing.T, c onCall) *recording {
 	o := newOperator(t)
 	o.isWrapped = c.isWrapped
 	o.unwrapped = c.unwrapped
 	o.hasHarksQueue = c.hasHarksQueue
 	defer o.stop()
+
 	a := o.start("a", c.forbidden)
 	if c.forbidden != "" {
-		time.Sleep(10 * time.Second) // a replica that is only partly ready leaves the Lease to others for some seconds
+		// A replica that is only partly ready leaves the Lease to others for
+		// some seconds. Wait that long, so that a becomes the leader.
+		time.Sleep(10 * time.Second)
 	}
 	b := o.start("b", c.forbidden)
 
@@ -59,6 +64,7 @@ func record(t *testing.T, c onCall) *recording {
 			}
 		})
 	}
+
 	defer func() {
 		exit, _ := a.exit.Load().(string)
 		if (exit == "") != (c.exit == "") || !strings.Contains(exit, c.exit) {
@@ -66,6 +72,7 @@ func record(t *testing.T, c onCall) *recording {
 		}
 	}()
 	defer scraping.Wait()
+
 	c.plant(o, a, b)
 	time.Sleep(c.after + time.Millisecond)
 	if c.needsRealTime { // the trouble lasts, so the metrics would stay as they are
@@ -85,8 +92,12 @@ func record(t *testing.T, c onCall) *recording {
 
 func recordPod(p *pod) *recorded {
 	r := &recorded{documents: map[string][]byte{}, log: p.log.String()}
-	for _, path := range []string{"/api/state", "/api/keys?state=parked,failing,waiting", "/api/keys/" + shownKey, "/api/keys/sites/default/x-1"} {
-		request, response := httptest.NewRequest(http.MethodGet, "http://localhost"+path, nil), httptest.NewRecorder()
+	for _, path := range []string{
+		"/api/state", "/api/keys?state=parked,failing,waiting", "/api/keys/" + shownKey,
+		"/api/keys/sites/default/x-1",
+	} {
+		request, response :=
+			httptest.NewRequest(http.MethodGet, "http://localhost"+path, nil), httptest.NewRecorder()
 		p.board.ServeHTTP(response, request)
 		r.documents[request.URL.Path] = response.Body.Bytes()
 	}
@@ -105,7 +116,8 @@ func (r *recorded) serve(t *testing.T) string {
 		case request.URL.Path == "/api/events":
 			w.Header().Set("Content-Type", "text/event-stream")
 			for request.Context().Err() == nil {
-				fmt.Fprintf(w, "event: state\ndata: %s\n\n", strings.TrimSpace(string(r.documents["/api/state"])))
+				fmt.Fprintf(w, "event: state\ndata: %s\n\n",
+					strings.TrimSpace(string(r.documents["/api/state"])))
 				http.NewResponseController(w).Flush()
 				time.Sleep(time.Second)
 			}
@@ -115,6 +127,7 @@ func (r *recorded) serve(t *testing.T) string {
 			files.ServeHTTP(w, request)
 		}
 	}))
+
 	t.Cleanup(func() {
 		web.CloseClientConnections()
 		web.Close()
@@ -138,12 +151,14 @@ type series map[string][]string
 
 const rules = "../../observe/metrics/alerts.yaml"
 
-// scrape sets the values with an index. The series of a pod that has stopped are stale.
+// scrape stores the metrics of all running pods as the sample at index. The
+// series of a pod that has stopped stay stale.
 func (s series) scrape(t *testing.T, o *operator, index int) {
 	for _, p := range o.runningPods() {
 		if p.exit.Load() != nil {
 			continue
 		}
+
 		families, err := p.registry.Gather()
 		if err != nil {
 			t.Error(err)
@@ -153,6 +168,7 @@ func (s series) scrape(t *testing.T, o *operator, index int) {
 				if m.Histogram != nil {
 					continue
 				}
+
 				name := fmt.Sprintf(`%s{job="operator",instance=%q`, family.GetName(), p.name)
 				for _, label := range m.Label {
 					name += fmt.Sprintf(",%s=%q", label.GetName(), label.GetValue())
@@ -160,13 +176,15 @@ func (s series) scrape(t *testing.T, o *operator, index int) {
 				if s[name+"}"] == nil {
 					s[name+"}"] = slices.Repeat([]string{"stale"}, scrapes)
 				}
-				s[name+"}"][index] = fmt.Sprintf("%f", m.GetGauge().GetValue()+m.GetCounter().GetValue())
+				s[name+"}"][index] = fmt.Sprintf("%f",
+					m.GetGauge().GetValue()+m.GetCounter().GetValue())
 			}
 		}
 	}
 }
 
-// check lets Prometheus evaluate the shipped rules, and compares the alerts that have fired at any time. Each must fire once.
+// check lets Prometheus evaluate the shipped rules, and compares the alerts
+// that have fired at any time. Each must fire once.
 func (s series) check(t *testing.T, firing []string) {
 	s.query(t, `max_over_time(ALERTS{alertstate="firing"}[1h])`, scrapes*scrapeInterval, firing)
 }
@@ -178,6 +196,7 @@ func (s series) query(t *testing.T, alerts string, after time.Duration, firing [
 	if err != nil {
 		need(t, "promtool is missing; it comes with Prometheus")
 	}
+
 	input, want := []object{}, []object{}
 	for name, values := range s {
 		input = append(input, object{"series": name, "values": strings.Join(values, " ")})
@@ -185,6 +204,7 @@ func (s series) query(t *testing.T, alerts string, after time.Duration, firing [
 	for _, alert := range firing {
 		want = append(want, object{"labels": fmt.Sprintf("{alertname=%q}", alert), "value": 1})
 	}
+
 	rulesPath, _ := filepath.Abs(rules)
 	query := object{
 		"expr":      "count by (alertname) (" + alerts + ")",
@@ -192,8 +212,12 @@ func (s series) query(t *testing.T, alerts string, after time.Duration, firing [
 	}
 	document, _ := json.Marshal(object{
 		"rule_files": []string{rulesPath}, "evaluation_interval": scrapeInterval.String(),
-		"tests": []object{{"interval": scrapeInterval.String(), "input_series": input, "promql_expr_test": []object{query}}},
+		"tests": []object{{
+			"interval": scrapeInterval.String(), "input_series": input,
+			"promql_expr_test": []object{query},
+		}},
 	})
+
 	path := filepath.Join(t.TempDir(), "test.yaml")
 	if err := os.WriteFile(path, document, 0o600); err != nil {
 		t.Fatal(err)

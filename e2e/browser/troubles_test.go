@@ -14,14 +14,17 @@ import (
 	"github.com/gocampus/hark/harktest"
 )
 
-// onCall is something that goes wrong with an operator, or seems to, and what a person on call must then be told.
+// onCall is something that goes wrong with an operator, or seems to, and what a
+// person on call must then be told.
 type onCall struct {
-	// forbidden is the resource that the first two pods, a and b, may not read. a is the first leader.
+	// forbidden is the resource that the first two pods, a and b, may not read.
+	// a is the first leader.
 	forbidden string
 	plant     func(o *operator, a, b *pod)
 	// after is the time from plant until the person looks.
 	after time.Duration
-	// needsRealTime is set if goroutines wait for a mutex, which stops virtual time.
+	// needsRealTime is set if goroutines wait for a mutex, which stops virtual
+	// time.
 	needsRealTime bool
 
 	leader, standby told
@@ -31,10 +34,11 @@ type onCall struct {
 	firing []string
 	// firingAfter has the rules that are firing at some times after plant began.
 	firingAfter map[time.Duration][]string
-	// exit is in the error with which a ends in that time, or "" if it keeps running.
+	// exit is in the error with which a ends in that time, or "" if it keeps
+	// running.
 	exit string
 
-	// The other fields are those of operator.
+	// These fields are copied to the operator.
 	isWrapped     bool
 	unwrapped     string
 	hasHarksQueue bool
@@ -55,9 +59,13 @@ const (
 	noError   = "!level=ERROR"
 )
 
-// standsBy is a standby that does not know the trouble, and must not speak for the leader.
+// standsBy is a standby that does not know the trouble, and must not speak for
+// the leader.
 var standsBy = told{
-	page:    []string{"This process is standing by", "does not show the runs and failures of", "!Nothing needs attention", "!Keeping up"},
+	page: []string{
+		"This process is standing by", "does not show the runs and failures of",
+		"!Nothing needs attention", "!Keeping up",
+	},
 	inspect: []string{"This process is standing by", "!Nothing needs attention"},
 	log:     []string{noWarning, noError},
 }
@@ -74,7 +82,8 @@ func hundred(trouble string) func(*operator, *pod, *pod) {
 	return func(o *operator, _, _ *pod) { o.sites("default/x", 100, trouble) }
 }
 
-// failWatches makes all requests for a resource fail, also those that are under way. "" stands for all resources.
+// failWatches makes all requests for a resource fail, also those that are under
+// way. "" stands for all resources.
 func failWatches(f harktest.Fault) func(*operator, *pod, *pod) {
 	return func(o *operator, _, _ *pod) {
 		o.server.Inject(f)
@@ -84,7 +93,9 @@ func failWatches(f harktest.Fault) func(*operator, *pod, *pod) {
 	}
 }
 
-// failLeaseWritesLater lets a lead for some time, so that a duration since its start would be noticed.
+// failLeaseWritesLater makes updates of the Lease fail after pod a has led for
+// a while. The delay exposes a duration that is wrongly counted from the pod's
+// start.
 func failLeaseWritesLater(o *operator, _, _ *pod) {
 	time.Sleep(30 * time.Second)
 	o.server.Inject(harktest.Fault{Verb: "update", Resource: "leases", Code: 500})
@@ -93,12 +104,24 @@ func failLeaseWritesLater(o *operator, _, _ *pod) {
 var troubles = map[string]onCall{
 	"nothing": {
 		plant: one(""), after: time.Minute, standby: standsBy,
-		leader:  told{page: []string{allClear, checked}, inspect: []string{allClear, checked}, log: []string{noWarning, noError}},
+		leader: told{
+			page:    []string{allClear, checked},
+			inspect: []string{allClear, checked},
+			log:     []string{noWarning, noError},
+		},
 		keyPage: []string{"Secret default/db", "!is not in the cache"},
 	},
 	"failing key": {
-		plant: one("fail"), after: time.Minute, standby: standsBy, firing: []string{"ControllerFailingKeys"},
-		leader: told{1, []string{"default/x-0 is failing and will be retried", "dns provider: 503"}, []string{"is failing and will be retried"}, []string{"dns provider: 503"}},
+		plant:   one("fail"),
+		after:   time.Minute,
+		standby: standsBy,
+		firing:  []string{"ControllerFailingKeys"},
+		leader: told{
+			1,
+			[]string{"default/x-0 is failing and will be retried", "dns provider: 503"},
+			[]string{"is failing and will be retried"},
+			[]string{"dns provider: 503"},
+		},
 	},
 	"keys that fail in turn, each for a moment": {
 		plant: func(o *operator, _, _ *pod) {
@@ -106,19 +129,25 @@ var troubles = map[string]onCall{
 			o.every(20*time.Second, func() {
 				slices.Reverse(sites)
 				for i, site := range sites {
-					_ = o.server.Change(o.Context(), site, func() { site.Data["trouble"] = []string{"fail", ""}[i] })
+					_ = o.server.Change(o.Context(), site, func() {
+						site.Data["trouble"] = []string{"fail", ""}[i]
+					})
 				}
 			})
 		},
-		after: 50 * time.Second, standby: standsBy, leader: told{alerts: 1, page: []string{"is failing and will be retried"}},
+		after:   50 * time.Second,
+		standby: standsBy,
+		leader:  told{alerts: 1, page: []string{"is failing and will be retried"}},
 	},
 	"a parked key beside a missing Secret": {
 		plant: func(o *operator, _, _ *pod) {
 			o.site("default/x-0", "invalid")
 			o.site("default/x-1", "quiet secret")
 		},
-		after: time.Minute, standby: standsBy, firing: []string{"ControllerParkedKeys", "ControllerMissingObjects"},
-		leader: told{alerts: 1, page: []string{"is parked", "which is not in the cache"}},
+		after:   time.Minute,
+		standby: standsBy,
+		firing:  []string{"ControllerParkedKeys", "ControllerMissingObjects"},
+		leader:  told{alerts: 1, page: []string{"is parked", "which is not in the cache"}},
 	},
 	"backlog that shrinks, and then grows": {
 		plant: func(o *operator, _, _ *pod) {
@@ -143,13 +172,25 @@ var troubles = map[string]onCall{
 		leader: told{page: []string{"all workers are busy", "!catching up"}},
 	},
 	"lost Lease beside a forbidden kind": {
-		forbidden: "services", plant: func(o *operator, _, _ *pod) { o.server.Inject(harktest.Fault{Resource: "leases", Code: 403}) },
-		after: time.Minute, firing: []string{"NobodyWorks", "ControllerNotSynced"},
-		leader: told{alerts: 2, page: []string{"no leader", "services: forbidden"}}, standby: told{alerts: 2, page: []string{"no leader"}},
+		forbidden: "services",
+		plant: func(o *operator, _, _ *pod) {
+			o.server.Inject(harktest.Fault{Resource: "leases", Code: 403})
+		},
+		after:   time.Minute,
+		firing:  []string{"NobodyWorks", "ControllerNotSynced"},
+		leader:  told{alerts: 2, page: []string{"no leader", "services: forbidden"}},
+		standby: told{alerts: 2, page: []string{"no leader"}},
 	},
 	"first failed writes of the Lease, beside a forbidden kind": {
-		forbidden: "services", plant: failLeaseWritesLater, after: 3 * time.Second, firing: []string{"NobodyWorks", "ControllerNotSynced"},
-		leader:  told{alerts: 1, page: []string{"services: forbidden", "!no leader"}, inspect: []string{"!no leader"}},
+		forbidden: "services",
+		plant:     failLeaseWritesLater,
+		after:     3 * time.Second,
+		firing:    []string{"NobodyWorks", "ControllerNotSynced"},
+		leader: told{
+			alerts:  1,
+			page:    []string{"services: forbidden", "!no leader"},
+			inspect: []string{"!no leader"},
+		},
 		standby: told{alerts: 1, page: []string{"services: forbidden", "!no leader"}},
 	},
 	"Lease that comes back": {
@@ -161,24 +202,51 @@ var troubles = map[string]onCall{
 			time.Sleep(5 * time.Second)
 			o.start("c", "")
 		},
-		after: time.Minute, standby: standsBy, leader: told{page: []string{allClear, "it had lost the Lease, and has renewed it"}},
+		after:   time.Minute,
+		standby: standsBy,
+		leader:  told{page: []string{allClear, "it had lost the Lease, and has renewed it"}},
 	},
 	"panic": {
-		plant: one("panic"), after: time.Minute, standby: standsBy, firing: []string{"ControllerFailingKeys"},
-		leader:  told{1, []string{"default/x-0 panics"}, []string{"panics"}, []string{"index out of range"}},
+		plant:   one("panic"),
+		after:   time.Minute,
+		standby: standsBy,
+		firing:  []string{"ControllerFailingKeys"},
+		leader: told{
+			1, []string{"default/x-0 panics"}, []string{"panics"}, []string{"index out of range"},
+		},
 		keyPage: []string{"reconcileSite", "operator_test.go"},
 	},
 	"parked key": {
-		plant: one("invalid"), after: time.Minute, standby: standsBy, firing: []string{"ControllerParkedKeys"},
-		leader: told{1, []string{"default/x-0 is parked", "data.host is missing"}, []string{"is parked"}, []string{"data.host is missing"}},
+		plant:   one("invalid"),
+		after:   time.Minute,
+		standby: standsBy,
+		firing:  []string{"ControllerParkedKeys"},
+		leader: told{
+			1,
+			[]string{"default/x-0 is parked", "data.host is missing"},
+			[]string{"is parked"},
+			[]string{"data.host is missing"},
+		},
 	},
 	"hot loop": {
-		plant: one("loop"), after: time.Minute, standby: standsBy, firing: []string{"ControllerHotLoop"},
-		leader: told{1, []string{"runs in a loop of its own writes", "data.checked", "!by harktest"}, []string{"data.checked"}, []string{"hot loop"}},
+		plant:   one("loop"),
+		after:   time.Minute,
+		standby: standsBy,
+		firing:  []string{"ControllerHotLoop"},
+		leader: told{
+			1,
+			[]string{"runs in a loop of its own writes", "data.checked", "!by harktest"},
+			[]string{"data.checked"},
+			[]string{"hot loop"},
+		},
 	},
 	"a hundred failing keys": {
 		plant: hundred("fail"), after: time.Minute, firing: []string{"ControllerFailingKeys"},
-		leader: told{alerts: 1, page: []string{"100 keys are failing", "dns provider: 503"}, inspect: []string{"100 keys"}},
+		leader: told{
+			alerts:  1,
+			page:    []string{"100 keys are failing", "dns provider: 503"},
+			inspect: []string{"100 keys"},
+		},
 	},
 	"a hundred panics": {
 		plant: hundred("panic"), after: time.Minute, firing: []string{"ControllerFailingKeys"},
@@ -189,66 +257,147 @@ var troubles = map[string]onCall{
 		leader: told{alerts: 1, page: []string{"100 keys are parked", "data.host is missing"}},
 	},
 	"a hundred missing Secrets": {
-		plant: hundred("quiet secret"), after: time.Minute, firing: []string{"ControllerMissingObjects"},
+		plant:  hundred("quiet secret"),
+		after:  time.Minute,
+		firing: []string{"ControllerMissingObjects"},
 		leader: told{page: []string{"100 keys tried to read an object that is not in the cache"}},
 	},
 	"a hundred calls that hang": {
 		plant: hundred("hang"), after: 6 * time.Minute, firing: []string{"ControllerStuck"},
-		leader: told{alerts: 1, page: []string{"all workers are stuck"}, inspect: []string{"callWithoutTimeout"}},
+		leader: told{
+			alerts:  1,
+			page:    []string{"all workers are stuck"},
+			inspect: []string{"callWithoutTimeout"},
+		},
 	},
 	"a hundred hot loops": {
 		plant: hundred("slow loop"), after: 3 * time.Minute,
-		leader: told{page: []string{"keeps triggering itself", "and 99 more keys", "data.checked"}, inspect: []string{"data.checked"}},
+		leader: told{
+			page:    []string{"keeps triggering itself", "and 99 more keys", "data.checked"},
+			inspect: []string{"data.checked"},
+		},
 	},
 	"fight": {
 		plant: func(o *operator, _, _ *pod) {
 			site := o.site("default/x-0", "fight")
-			o.every(2*time.Second, func() { _ = o.server.Change(o.Context(), site, func() { site.Data["color"] = "red" }) })
+			o.every(2*time.Second, func() {
+				_ = o.server.Change(o.Context(), site, func() { site.Data["color"] = "red" })
+			})
 		},
 		after: 3 * time.Minute, standby: standsBy, firing: []string{"ControllerFight"},
-		leader: told{1, []string{"keep undoing each other", "data.color", "!loop"}, []string{"keep undoing each other"}, []string{"fight"}},
+		leader: told{
+			1,
+			[]string{"keep undoing each other", "data.color", "!loop"},
+			[]string{"keep undoing each other"},
+			[]string{"fight"},
+		},
 	},
 	"missing Secret, returned as an error": {
-		plant: one("secret"), after: time.Minute, standby: standsBy, firing: []string{"ControllerFailingKeys"},
-		leader:  told{1, []string{`"comments-db" not found`, "!Worth knowing"}, []string{"comments-db"}, []string{"comments-db"}},
+		plant:   one("secret"),
+		after:   time.Minute,
+		standby: standsBy,
+		firing:  []string{"ControllerFailingKeys"},
+		leader: told{
+			1,
+			[]string{`"comments-db" not found`, "!Worth knowing"},
+			[]string{"comments-db"},
+			[]string{"comments-db"},
+		},
 		keyPage: []string{"Secret default/comments-db is not in the cache"},
 	},
 	"missing Secret, handled": {
-		plant: three("quiet secret"), after: time.Minute, standby: standsBy, firing: []string{"ControllerMissingObjects"},
-		leader:  told{page: []string{"3 keys tried to read an object that is not in the cache", "Secret default/comments-db"}, inspect: []string{"Secret default/comments-db"}},
-		keyPage: []string{"Secret default/comments-db is not in the cache", "List of Secret in kube-public is empty"},
+		plant:   three("quiet secret"),
+		after:   time.Minute,
+		standby: standsBy,
+		firing:  []string{"ControllerMissingObjects"},
+		leader: told{
+			page: []string{
+				"3 keys tried to read an object that is not in the cache",
+				"Secret default/comments-db",
+			},
+			inspect: []string{"Secret default/comments-db"},
+		},
+		keyPage: []string{
+			"Secret default/comments-db is not in the cache",
+			"List of Secret in kube-public is empty",
+		},
 	},
 	"deadlock": {
-		plant: three("deadlock"), after: 33 * time.Second, needsRealTime: true, standby: standsBy, firing: []string{"ControllerStuck"},
+		plant:         three("deadlock"),
+		after:         33 * time.Second,
+		needsRealTime: true,
+		standby:       standsBy,
+		firing:        []string{"ControllerStuck"},
 		leader: told{
-			1, []string{"all workers are stuck; none has finished for 3", "default/x-0", "default/x-1", "!falling behind"},
-			[]string{"all workers are stuck", "waitForTheLock"}, []string{"level=ERROR", "deadlock", "default/x-0", "waitForTheLock"},
+			1,
+			[]string{
+				"all workers are stuck; none has finished for 3", "default/x-0", "default/x-1",
+				"!falling behind",
+			},
+			[]string{"all workers are stuck", "waitForTheLock"},
+			[]string{"level=ERROR", "deadlock", "default/x-0", "waitForTheLock"},
 		},
 		keyPage: []string{"Stuck", "waitForTheLock"},
 	},
 	"calls that hang, after 40 s": {
-		plant: three("hang"), after: 40 * time.Second, standby: standsBy, firing: []string{"ControllerStuck"},
+		plant:   three("hang"),
+		after:   40 * time.Second,
+		standby: standsBy,
+		firing:  []string{"ControllerStuck"},
 		leader: told{
-			0, []string{"all workers are busy; none has finished for 40s", "default/x-0", "!Keeping up", "!falling behind"},
-			[]string{"all workers are busy", "callWithoutTimeout"}, []string{"all workers are busy", "callWithoutTimeout"},
+			0,
+			[]string{
+				"all workers are busy; none has finished for 40s", "default/x-0", "!Keeping up",
+				"!falling behind",
+			},
+			[]string{"all workers are busy", "callWithoutTimeout"},
+			[]string{"all workers are busy", "callWithoutTimeout"},
 		},
 		keyPage: []string{"callWithoutTimeout"},
 	},
 	"calls that hang, after 6 minutes": {
-		plant: three("hang"), after: 6 * time.Minute, standby: standsBy, firing: []string{"ControllerStuck"},
-		leader: told{1, []string{"all workers are stuck; none has finished for 6m0s"}, []string{"callWithoutTimeout"}, []string{"reconcile is stuck"}},
+		plant:   three("hang"),
+		after:   6 * time.Minute,
+		standby: standsBy,
+		firing:  []string{"ControllerStuck"},
+		leader: told{
+			1,
+			[]string{"all workers are stuck; none has finished for 6m0s"},
+			[]string{"callWithoutTimeout"},
+			[]string{"reconcile is stuck"},
+		},
 	},
 	"one call that hangs": {
-		plant: one("hang"), after: time.Minute, standby: standsBy, firing: []string{"ControllerStuck"},
-		leader: told{page: []string{"The reconcile of default/x-0 has been running for 60s"}, inspect: []string{"is still running"}},
+		plant:   one("hang"),
+		after:   time.Minute,
+		standby: standsBy,
+		firing:  []string{"ControllerStuck"},
+		leader: told{
+			page:    []string{"The reconcile of default/x-0 has been running for 60s"},
+			inspect: []string{"is still running"},
+		},
 	},
 	"work that takes minutes": {
-		plant: func(o *operator, _, _ *pod) { o.sites("default/x", 5, "3m") }, after: 4 * time.Minute, standby: standsBy,
-		leader: told{page: []string{"all workers are busy; none has finished for 60s", "!stuck", "!falling behind"}, log: []string{noWarning, noError}},
+		plant:   func(o *operator, _, _ *pod) { o.sites("default/x", 5, "3m") },
+		after:   4 * time.Minute,
+		standby: standsBy,
+		leader: told{
+			page: []string{
+				"all workers are busy; none has finished for 60s", "!stuck", "!falling behind",
+			},
+			log: []string{noWarning, noError},
+		},
 	},
 	"slow tenant whose backlog shrinks": {
-		plant: func(o *operator, _, _ *pod) { o.sites("slow/x", 90, "20s") }, after: 3*time.Minute + time.Second, standby: standsBy, firing: []string{"ControllerBacklog"},
-		leader: told{page: []string{"sites is catching up; about 1", "slow", "!falling behind"}, inspect: []string{"is catching up"}, log: []string{noWarning, noError}},
+		plant:   func(o *operator, _, _ *pod) { o.sites("slow/x", 90, "20s") },
+		after:   3*time.Minute + time.Second,
+		standby: standsBy,
+		firing:  []string{"ControllerBacklog"},
+		leader: told{
+			page:    []string{"sites is catching up; about 1", "slow", "!falling behind"},
+			inspect: []string{"is catching up"},
+			log:     []string{noWarning, noError},
+		},
 	},
 	"slow tenant whose backlog grows": {
 		plant: func(o *operator, _, _ *pod) {
@@ -259,34 +408,90 @@ var troubles = map[string]onCall{
 			})
 		},
 		after: 3 * time.Minute, standby: standsBy, firing: []string{"ControllerBacklog"},
-		leader: told{alerts: 1, page: []string{"sites is falling behind", "0.2 keys/s are added and 0.", "!catching up"}, inspect: []string{"is falling behind"}},
+		leader: told{
+			alerts: 1,
+			page: []string{
+				"sites is falling behind", "0.2 keys/s are added and 0.", "!catching up",
+			},
+			inspect: []string{"is falling behind"},
+		},
 	},
 	"forbidden kind": {
-		forbidden: "services", plant: one(""), after: 4 * time.Minute, firing: []string{"ControllerNotSynced"},
-		leader:  told{1, []string{"services: forbidden", "services has not started", "!no leader", "!still starting"}, []string{"services: forbidden"}, []string{"RBAC"}},
-		standby: told{1, []string{"services: forbidden", "Standing by: a works", "!no leader", "!still starting"}, []string{"services: forbidden", "!no leader"}, []string{"RBAC"}},
+		forbidden: "services",
+		plant:     one(""),
+		after:     4 * time.Minute,
+		firing:    []string{"ControllerNotSynced"},
+		leader: told{
+			1,
+			[]string{
+				"services: forbidden", "services has not started", "!no leader", "!still starting",
+			},
+			[]string{"services: forbidden"},
+			[]string{"RBAC"},
+		},
+		standby: told{
+			1,
+			[]string{"services: forbidden", "Standing by: a works", "!no leader", "!still starting"},
+			[]string{"services: forbidden", "!no leader"},
+			[]string{"RBAC"},
+		},
 		keyPage: []string{"!took over"},
 	},
 	"revoked permission": {
-		plant: failWatches(harktest.Fault{Resource: "secrets", Code: 403}), after: time.Minute, firing: []string{"InformerStale"},
-		leader:  told{1, []string{"secrets: forbidden", "The cache is stale; 1 key waits in sites", "!is failing and will be retried"}, []string{"1 key waits"}, []string{"cache is stale"}},
-		standby: told{alerts: 1, page: []string{"secrets: forbidden", "!no leader", "!0 keys wait"}, inspect: []string{"cache is stale", "!0 keys wait"}},
+		plant:  failWatches(harktest.Fault{Resource: "secrets", Code: 403}),
+		after:  time.Minute,
+		firing: []string{"InformerStale"},
+		leader: told{
+			1,
+			[]string{
+				"secrets: forbidden", "The cache is stale; 1 key waits in sites",
+				"!is failing and will be retried",
+			},
+			[]string{"1 key waits"},
+			[]string{"cache is stale"},
+		},
+		standby: told{
+			alerts:  1,
+			page:    []string{"secrets: forbidden", "!no leader", "!0 keys wait"},
+			inspect: []string{"cache is stale", "!0 keys wait"},
+		},
 		keyPage: []string{"waits for a cache", "!is not in the cache"},
 	},
 	"throttled watch": {
-		plant: failWatches(harktest.Fault{Resource: "secrets", Code: 429}), after: time.Minute, firing: []string{"InformerStale"},
-		leader:  told{alerts: 1, page: []string{"secrets: throttled", "!is failing and will be retried"}},
+		plant:  failWatches(harktest.Fault{Resource: "secrets", Code: 429}),
+		after:  time.Minute,
+		firing: []string{"InformerStale"},
+		leader: told{
+			alerts: 1, page: []string{"secrets: throttled", "!is failing and will be retried"},
+		},
 		standby: told{alerts: 1, page: []string{"secrets: throttled", "!no leader"}},
 	},
 	"failing server": {
-		plant: failWatches(harktest.Fault{Code: 503}), after: time.Minute, firing: []string{"InformerStale"},
-		leader:  told{alerts: 1, page: []string{"and 2 more informers: server error", "no leader is known for the Lease default/operator"}, inspect: []string{"and 2 more", "no leader is known for the Lease default/operator"}},
+		plant:  failWatches(harktest.Fault{Code: 503}),
+		after:  time.Minute,
+		firing: []string{"InformerStale"},
+		leader: told{
+			alerts: 1,
+			page: []string{
+				"and 2 more informers: server error",
+				"no leader is known for the Lease default/operator",
+			},
+			inspect: []string{"and 2 more", "no leader is known for the Lease default/operator"},
+		},
 		standby: told{alerts: 1, page: []string{"and 2 more informers: server error"}},
 	},
 	"lost Lease": {
-		plant: func(o *operator, _, _ *pod) { o.server.Inject(harktest.Fault{Resource: "leases", Code: 500}) }, after: 40 * time.Second,
-		firing:  []string{"NobodyWorks"},
-		leader:  told{1, []string{"sites, services: no leader", "Lease default/operator", "injected fault 3"}, []string{"no leader"}, []string{"lease lost"}},
+		plant: func(o *operator, _, _ *pod) {
+			o.server.Inject(harktest.Fault{Resource: "leases", Code: 500})
+		},
+		after:  40 * time.Second,
+		firing: []string{"NobodyWorks"},
+		leader: told{
+			1,
+			[]string{"sites, services: no leader", "Lease default/operator", "injected fault 3"},
+			[]string{"no leader"},
+			[]string{"lease lost"},
+		},
 		standby: told{alerts: 1, page: []string{"no leader", "!a works"}},
 	},
 	"planned failover during a long reconcile": {
@@ -297,9 +502,16 @@ var troubles = map[string]onCall{
 			time.Sleep(time.Minute)
 			a.forbidden.Store("")
 		},
-		after:   4 * time.Minute,
-		leader:  told{page: []string{allClear, "went from a to b: the caches of its holder were not synced"}, inspect: []string{"were not synced"}, log: []string{"lease has moved"}},
-		standby: told{page: []string{"went from a to b: the caches of its holder were not synced"}, log: []string{"handed over", "!not renewed", "!lease lost", noError}},
+		after: 4 * time.Minute,
+		leader: told{
+			page:    []string{allClear, "went from a to b: the caches of its holder were not synced"},
+			inspect: []string{"were not synced"},
+			log:     []string{"lease has moved"},
+		},
+		standby: told{
+			page: []string{"went from a to b: the caches of its holder were not synced"},
+			log:  []string{"handed over", "!not renewed", "!lease lost", noError},
+		},
 	},
 	"rollout": {
 		plant: func(o *operator, a, b *pod) {
@@ -309,13 +521,25 @@ var troubles = map[string]onCall{
 			o.start("d", "")
 			a.stop()
 		},
-		after:   time.Minute,
-		leader:  told{page: []string{allClear, "its holder stopped and released it"}, log: []string{noWarning, noError}},
-		standby: told{page: []string{"This process is standing by", "its holder stopped and released it"}, log: []string{noWarning, noError}},
+		after: time.Minute,
+		leader: told{
+			page: []string{allClear, "its holder stopped and released it"},
+			log:  []string{noWarning, noError},
+		},
+		standby: told{
+			page: []string{"This process is standing by", "its holder stopped and released it"},
+			log:  []string{noWarning, noError},
+		},
 	},
 	"many new objects, whose reconciles write a status": {
-		plant: func(o *operator, _, _ *pod) { o.sites("default/x", 400, "status") }, after: 45 * time.Second, standby: standsBy,
-		leader: told{page: []string{"!falling behind"}, inspect: []string{"!falling behind"}, log: []string{noWarning, noError}},
+		plant:   func(o *operator, _, _ *pod) { o.sites("default/x", 400, "status") },
+		after:   45 * time.Second,
+		standby: standsBy,
+		leader: told{
+			page:    []string{"!falling behind"},
+			inspect: []string{"!falling behind"},
+			log:     []string{noWarning, noError},
+		},
 	},
 	"restart while the server fails": {
 		plant: func(o *operator, a, b *pod) {
@@ -323,8 +547,10 @@ var troubles = map[string]onCall{
 			b.stop()
 			o.start("c", "")
 		},
-		after: time.Minute, firing: []string{"InformerStale"},
-		leader: told{alerts: 1, page: []string{"server error"}}, standby: told{alerts: 1, page: []string{"server error"}},
+		after:   time.Minute,
+		firing:  []string{"InformerStale"},
+		leader:  told{alerts: 1, page: []string{"server error"}},
+		standby: told{alerts: 1, page: []string{"server error"}},
 	},
 	"start while the server fails": {
 		plant: func(o *operator, a, b *pod) {
@@ -334,16 +560,20 @@ var troubles = map[string]onCall{
 			o.start("c", "")
 			o.start("d", "")
 		},
-		after: time.Minute, firing: []string{"ControllerNotSynced"},
-		leader: told{alerts: 1, page: []string{"server error"}}, standby: told{alerts: 1, page: []string{"server error"}},
+		after:   time.Minute,
+		firing:  []string{"ControllerNotSynced"},
+		leader:  told{alerts: 1, page: []string{"server error"}},
+		standby: told{alerts: 1, page: []string{"server error"}},
 	},
 	"Lease that cannot be written, beside a revoked permission": {
 		plant: func(o *operator, a, b *pod) {
 			o.server.Inject(harktest.Fault{Verb: "update", Resource: "leases", Code: 500})
 			failWatches(harktest.Fault{Resource: "secrets", Code: 403})(o, a, b)
 		},
-		after: time.Minute, firing: []string{"NobodyWorks", "InformerStale"},
-		leader: told{alerts: 2, page: []string{"no leader", "secrets: forbidden"}}, standby: told{alerts: 2, page: []string{"no leader", "secrets: forbidden"}},
+		after:   time.Minute,
+		firing:  []string{"NobodyWorks", "InformerStale"},
+		leader:  told{alerts: 2, page: []string{"no leader", "secrets: forbidden"}},
+		standby: told{alerts: 2, page: []string{"no leader", "secrets: forbidden"}},
 	},
 	"standby that may not use the Lease": {
 		plant: func(o *operator, _, b *pod) {
@@ -351,8 +581,12 @@ var troubles = map[string]onCall{
 			o.server.CloseWatches()
 		},
 		after: time.Minute, firing: []string{"StandbyCannotTakeOver"},
-		leader:  told{page: []string{allClear}},
-		standby: told{alerts: 1, page: []string{"no leader is known", "get leases"}, inspect: []string{"no leader is known"}},
+		leader: told{page: []string{allClear}},
+		standby: told{
+			alerts:  1,
+			page:    []string{"no leader is known", "get leases"},
+			inspect: []string{"no leader is known"},
+		},
 	},
 	"crash and restart of the leader": {
 		plant: func(o *operator, a, _ *pod) {
@@ -362,15 +596,19 @@ var troubles = map[string]onCall{
 			o.start("a2", "")
 		},
 		after: time.Minute, standby: standsBy,
-		leader: told{page: []string{allClear, "went from a to b: its holder did not renew it in time"}, log: []string{noWarning, noError}},
+		leader: told{
+			page: []string{allClear, "went from a to b: its holder did not renew it in time"},
+			log:  []string{noWarning, noError},
+		},
 	},
 }
 
-// Each trouble happens to an operator with two replicas. What they serve is recorded, and is then shown to a browser, to
-// hark inspect and to Prometheus.
+// Each trouble happens to an operator with two replicas. What they serve is
+// recorded, and is then shown to a browser, to hark inspect and to Prometheus.
 func TestOnCall_isToldTheTruth(t *testing.T) {
 	all := wrappedTroubles()
 	maps.Copy(all, troubles)
+
 	for name, c := range all {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -383,6 +621,7 @@ func TestOnCall_isToldTheTruth(t *testing.T) {
 			if r == nil {
 				return
 			}
+
 			t.Run("leader", func(t *testing.T) { r.leader.check(t, c.leader, c.keyPage) })
 			if c.standby.page != nil {
 				t.Run("standby", func(t *testing.T) { r.standby.check(t, c.standby, nil) })
@@ -397,17 +636,22 @@ func TestOnCall_isToldTheTruth(t *testing.T) {
 	}
 }
 
-// While the writes of a Lease fail and the caches are stale, a replica gives the two reasons in turn.
+// While the writes of a Lease fail and the caches are stale, a replica gives
+// the two reasons in turn.
 func TestAlerts_fireWhileTheReasonForNoLeaderAlternates(t *testing.T) {
 	const labels = `job="operator",instance="a",name="operator"`
 	series{
-		`leader_election_master_status{` + labels + `}`:                   slices.Repeat([]string{"0"}, scrapes),
-		`hark_lease_status_reason{reason="NotSynced",` + labels + `}`:     slices.Repeat([]string{"1", "stale"}, scrapes/2),
-		`hark_lease_status_reason{reason="RequestFailed",` + labels + `}`: slices.Repeat([]string{"stale", "1"}, scrapes/2),
+		`leader_election_master_status{` + labels +
+			`}`: slices.Repeat([]string{"0"}, scrapes),
+		`hark_lease_status_reason{reason="NotSynced",` + labels +
+			`}`: slices.Repeat([]string{"1", "stale"}, scrapes/2),
+		`hark_lease_status_reason{reason="RequestFailed",` + labels +
+			`}`: slices.Repeat([]string{"stale", "1"}, scrapes/2),
 	}.check(t, []string{"NobodyWorks"})
 }
 
-// These series are those of controller-runtime's own queue, with or without a wrapper.
+// These series are those of controller-runtime's own queue, with or without a
+// wrapper.
 func TestAlerts_findABacklogByTheDepthOfTheQueue(t *testing.T) {
 	const (
 		process    = `job="operator",instance="a"`
@@ -437,6 +681,8 @@ func TestAlerts_findABacklogByTheDepthOfTheQueue(t *testing.T) {
 	}
 }
 
+// check compares the replica's log, the output of hark inspect and the
+// dashboard with want.
 func (r *recorded) check(t *testing.T, want told, keyPage []string) {
 	expect(t, "the log", r.log, want.log)
 	address := r.serve(t)
@@ -446,15 +692,18 @@ func (r *recorded) check(t *testing.T, want told, keyPage []string) {
 	p.until("document.querySelector('.controller, .informer')")
 	overview := p.text("main")
 	expect(t, "the overview", overview, want.page)
-	if alerts := eval[int](p, "document.querySelectorAll('.alerts li').length"); alerts != want.alerts {
+	if alerts := eval[int](p,
+		"document.querySelectorAll('.alerts li').length"); alerts != want.alerts {
 		t.Errorf("the overview has %d alerts; want %d:\n%s", alerts, want.alerts, overview)
 	}
 	if !slices.Contains(want.page, allClear) && strings.Contains(overview, allClear) {
 		t.Errorf("the overview gives an all-clear:\n%s", overview)
 	}
 	p.picture(strings.NewReplacer("/", "-", ",", "").Replace(t.Name()))
+
 	p.look(view{390, 800, "zh", "dark"})
 	expect(t, "the overview in Chinese", p.text("main"), []string{"!undefined", "!{", "!NaN"})
+
 	if keyPage != nil {
 		p.look(desktop)
 		p.visit("#/keys/" + shownKey)
@@ -463,12 +712,14 @@ func (r *recorded) check(t *testing.T, want told, keyPage []string) {
 	}
 }
 
-// expect checks that a text has some others, and lacks those that begin with "!". It ignores the kind of white space.
+// expect checks that text contains each of parts, and lacks those that begin
+// with "!". Any run of white space in text counts as one space.
 func expect(t *testing.T, what, text string, parts []string) {
 	t.Helper()
 	joined := strings.Join(strings.Fields(text), " ")
 	for _, part := range parts {
-		if wanted, isForbidden := strings.CutPrefix(part, "!"); strings.Contains(joined, wanted) == isForbidden {
+		if wanted, isForbidden := strings.CutPrefix(part, "!"); strings.Contains(joined,
+			wanted) == isForbidden {
 			t.Errorf("%s does not meet %q:\n%.3000s", what, part, text)
 		}
 	}

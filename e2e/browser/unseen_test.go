@@ -24,7 +24,8 @@ func unseenTroubles() map[string]onCall {
 	cases := map[string]onCall{
 		"starved first list": {
 			plant: starveFirstList, after: 5 * time.Minute, firing: []string{"ControllerBacklog"},
-			leader: both(0, "has a backlog", "not run yet", "NewQueue would show", "!the oldest", "!eeping up"),
+			leader: both(0, "has a backlog", "not run yet",
+				"NewQueue would show", "!the oldest", "!eeping up"),
 		},
 		"first list beside steady changes, with Hark's queue": {
 			hasHarksQueue: true, plant: starveFirstList, after: 5 * time.Minute,
@@ -89,7 +90,9 @@ func starveFirstList(o *operator, a, b *pod) {
 	}
 	o.every(2500*time.Millisecond, func() {
 		for _, site := range busy {
-			_ = o.server.Change(o.Context(), site, func() { site.Data["seen"] = site.ResourceVersion })
+			_ = o.server.Change(o.Context(), site, func() {
+				site.Data["seen"] = site.ResourceVersion
+			})
 		}
 	})
 
@@ -98,7 +101,8 @@ func starveFirstList(o *operator, a, b *pod) {
 	o.start("d", "")
 }
 
-// writeBadTimer lets the leader watch Timers, and creates one that Go cannot decode.
+// writeBadTimer lets the leader watch Timers, and creates one that Go cannot
+// decode.
 func writeBadTimer(o *operator, leader, _ *pod) {
 	o.sites("default/x", 1, "")
 	o.check(o.server.Register(harktest.Kind{GroupVersionKind: timerKind}))
