@@ -24,6 +24,7 @@ func TestScenarios_getTheResponsesOfTheRealServer(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no scenarios: %v", err)
 	}
+
 	comparison := newComparison(t, realServer(t), startHarktest(t))
 	for _, file := range files {
 		topic := strings.TrimSuffix(filepath.Base(file), ".scenario")
@@ -53,7 +54,12 @@ type comparison struct {
 }
 
 func newComparison(t *testing.T, actual, tested *server) *comparison {
-	c := &comparison{actual: actual, tested: tested, bin: t.TempDir(), known: readDifferences(t, "testdata/differences.txt")}
+	c := &comparison{
+		actual: actual,
+		tested: tested,
+		bin:    t.TempDir(),
+		known:  readDifferences(t, "testdata/differences.txt"),
+	}
 	if err := linkKubectl(c.bin); err != nil {
 		t.Fatal(err)
 	}
@@ -75,10 +81,12 @@ func (c *comparison) run(t *testing.T, topic string, s scenario) {
 	if err != nil {
 		t.Fatalf("harktest: %v\nthe real server:\n%s", err, strings.Join(want.lines(), "\n"))
 	}
+
 	wantLines, gotLines := want.lines(), got.lines()
 	if os.Getenv("HARK_CONFORMANCE_PRINT") != "" {
 		t.Log("the real server:\n" + strings.Join(wantLines, "\n"))
 	}
+
 	for _, d := range differencesOf(c.known, topic+"/"+s.name) {
 		wantLines, gotLines = d.removeIgnoredLines(wantLines), d.removeIgnoredLines(gotLines)
 	}
@@ -89,12 +97,22 @@ func (c *comparison) run(t *testing.T, topic string, s scenario) {
 
 // play runs a scenario in its own namespace.
 func play(t *testing.T, s scenario, bin string, to *server, id string) (*transcript, error) {
-	p := &player{server: to, bin: bin, home: t.TempDir(), watches: map[string]*watch{}, vars: map[string]string{
-		"id": id, "ns": id, "core": "/api/v1/namespaces/" + id, "apps": "/apis/apps/v1/namespaces/" + id,
-		"big": strings.Repeat("x", 4<<20),
-	}}
+	p := &player{
+		server:  to,
+		bin:     bin,
+		home:    t.TempDir(),
+		watches: map[string]*watch{},
+		vars: map[string]string{
+			"id": id, "ns": id, "core": "/api/v1/namespaces/" + id,
+			"apps": "/apis/apps/v1/namespaces/" + id,
+			"big":  strings.Repeat("x", 4<<20),
+		},
+	}
+
 	ctx := t.Context()
-	made, err := p.play(ctx, []step{{verb: "POST", target: "/api/v1/namespaces", body: `{"metadata":{"name":"{ns}"}}`}})
+	made, err := p.play(ctx, []step{
+		{verb: "POST", target: "/api/v1/namespaces", body: `{"metadata":{"name":"{ns}"}}`},
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -102,8 +120,13 @@ func play(t *testing.T, s scenario, bin string, to *server, id string) (*transcr
 		return nil, fmt.Errorf("namespace: %s", strings.Join(made.lines(), "\n"))
 	}
 	defer func() {
-		_, _ = p.play(context.WithoutCancel(ctx), []step{{verb: "DELETE", target: "/api/v1/namespaces/{ns}"}}) // the next scenario uses another namespace
+		// A failed deletion does no harm, because the next scenario uses
+		// another namespace.
+		_, _ = p.play(context.WithoutCancel(ctx), []step{
+			{verb: "DELETE", target: "/api/v1/namespaces/{ns}"},
+		})
 	}()
+
 	answers, err := p.play(ctx, s.steps)
 	if err != nil {
 		return nil, err

@@ -24,6 +24,7 @@ func (d *lineDiff) Report(r cmp.Result) {
 	if r.Equal() {
 		return
 	}
+
 	real, ours := d.path.Last().Values()
 	if real.IsValid() {
 		fmt.Fprintf(&d.text, "  - %v\n", real)

@@ -35,12 +35,13 @@ import (
 //
 //	go test . -run Fleet -v -timeout 1h -fleet 10m
 var (
-	fleetTime = flag.Duration("fleet", 20*time.Second, "duration of each test of several hark run processes")
-	harkPath  = flag.String("hark", "", "path of the hark to test; by default it is built")
+	fleetTime = flag.Duration("fleet", 20*time.Second,
+		"duration of each test of several hark run processes")
+	harkPath = flag.String("hark", "", "path of the hark to test; by default it is built")
 )
 
-// noteScript is the program that the processes run. It logs its start and its end. A file lock
-// shows whether another run for the same object overlaps.
+// noteScript is the program that the processes run. It logs its start and its
+// end. A file lock shows whether another run for the same object overlaps.
 const noteScript = `#!/bin/sh
 note() { echo "$1 $MEMBER $HARK_NAME $HARK_RESOURCE_VERSION $(date +%s%N)" >>"$NOTES/log"; }
 exec 9>"$NOTES/$HARK_NAME.lock"
@@ -52,9 +53,12 @@ note end
 
 const fleetObjects = 20
 
-// leaseFlags make a crashed process be replaced sooner than by default. Its programs still have
-// five seconds to end.
-var leaseFlags = []string{"--leader-elect-lease-duration=10s", "--leader-elect-renew-deadline=5s", "--leader-elect-retry-period=1600ms"}
+// leaseFlags make a crashed process be replaced sooner than by default. Its
+// programs still have five seconds to end.
+var leaseFlags = []string{
+	"--leader-elect-lease-duration=10s", "--leader-elect-renew-deadline=5s",
+	"--leader-elect-retry-period=1600ms",
+}
 
 // fleet has several processes with the same command, on a real control plane.
 type fleet struct {
@@ -88,15 +92,26 @@ func newFleet(t *testing.T, flags ...string) *fleet {
 	client, err := kubernetes.NewForConfig(c.Config())
 	rig.Must(t, err)
 	f := &fleet{
-		t: t, rng: randtest.New(t), client: client, kubeconfig: c.KubeconfigPath(), hark: buildHark(t), dir: t.TempDir(),
-		flags: append(slices.Clone(leaseFlags), flags...),
+		t:          t,
+		rng:        randtest.New(t),
+		client:     client,
+		kubeconfig: c.KubeconfigPath(),
+		hark:       buildHark(t),
+		dir:        t.TempDir(),
+		flags:      append(slices.Clone(leaseFlags), flags...),
 	}
 	rig.Must(t, os.WriteFile(filepath.Join(f.dir, "note"), []byte(noteScript), 0o700))
+
 	for i := range fleetObjects {
-		m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: objectName(i), Labels: map[string]string{"fleet": "yes"}}}
+		m := &corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{
+				Name: objectName(i), Labels: map[string]string{"fleet": "yes"},
+			},
+		}
 		_, err := client.CoreV1().ConfigMaps("default").Create(t.Context(), m, metav1.CreateOptions{})
 		rig.Must(t, err)
 	}
+
 	t.Cleanup(f.end)
 	return f
 }
@@ -121,8 +136,11 @@ func buildHark(t *testing.T) string {
 // launch starts a process with the fleet's command.
 func (f *fleet) launch(m *member) {
 	f.t.Helper()
-	args := slices.Concat([]string{"run", "configmaps", "-l", "fleet=yes", "--kubeconfig", f.kubeconfig, "--workers", "4", "--backoff", "100ms..1s",
-		"--leader-elect", "--leader-elect-resource-name", "fleet"}, f.flags, []string{"--", filepath.Join(f.dir, "note")})
+	args := slices.Concat([]string{
+		"run", "configmaps", "-l", "fleet=yes", "--kubeconfig", f.kubeconfig, "--workers", "4",
+		"--backoff", "100ms..1s",
+		"--leader-elect", "--leader-elect-resource-name", "fleet",
+	}, f.flags, []string{"--", filepath.Join(f.dir, "note")})
 	f.start(m, exec.Command(f.hark, args...))
 }
 
@@ -140,10 +158,12 @@ func (f *fleet) start(m *member, cmd *exec.Cmd) {
 		rig.Must(f.t, err)
 		f.members = append(f.members, m)
 	}
+
 	info, err := m.logs.Stat()
 	rig.Must(f.t, err)
 	m.cmd, m.said = cmd, info.Size()
-	cmd.Env = append(os.Environ(), "MEMBER="+m.name, "POD_NAME="+m.name, "NOTES="+f.dir, "KUBECONFIG="+f.kubeconfig)
+	cmd.Env = append(os.Environ(), "MEMBER="+m.name, "POD_NAME="+m.name,
+		"NOTES="+f.dir, "KUBECONFIG="+f.kubeconfig)
 	if cmd.Path == os.Args[0] {
 		cmd.Env = append(cmd.Env, electorVariable+"=1")
 	}
@@ -178,7 +198,8 @@ func (f *fleet) change(ctx context.Context, rng *rand.Rand) {
 	for n := 0; ctx.Err() == nil; n++ {
 		patch := fmt.Appendf(nil, `{"data":{"n":"%d"}}`, n)
 		name := objectName(rng.IntN(fleetObjects))
-		_, _ = f.client.CoreV1().ConfigMaps("default").Patch(ctx, name, "application/merge-patch+json", patch, metav1.PatchOptions{})
+		_, _ = f.client.CoreV1().ConfigMaps("default").
+			Patch(ctx, name, "application/merge-patch+json", patch, metav1.PatchOptions{})
 		wait(ctx, 50*time.Millisecond)
 	}
 }
@@ -194,16 +215,23 @@ func wait(ctx context.Context, d time.Duration) {
 func (f *fleet) play(do func(m *member)) {
 	ctx, cancel := context.WithTimeout(f.t.Context(), *fleetTime)
 	defer cancel()
+
 	changing := make(chan struct{})
+
+	// The goroutine gets its own generator, because f.rng is not safe for
+	// concurrent use.
 	rng := rand.New(rand.NewPCG(f.rng.Uint64(), 1))
 	go func() {
 		defer close(changing)
 		f.change(ctx, rng)
 	}()
+
 	for ctx.Err() == nil {
 		wait(ctx, time.Duration(1000+f.rng.IntN(3000))*time.Millisecond)
 		m := f.members[f.rng.IntN(len(f.members))]
-		if holder := f.holder(); f.rng.IntN(2) == 0 { // half of the calls are for the process that works
+
+		// At least half of the calls go to the leader, if there is one.
+		if holder := f.holder(); f.rng.IntN(2) == 0 {
 			for _, working := range f.members {
 				if strings.HasPrefix(holder, working.name+"_") {
 					m = working
@@ -212,11 +240,13 @@ func (f *fleet) play(do func(m *member)) {
 		}
 		do(m)
 	}
+
 	<-changing
 }
 
 func (f *fleet) holder() string {
-	l, err := f.client.CoordinationV1().Leases("default").Get(f.t.Context(), "fleet", metav1.GetOptions{})
+	l, err := f.client.CoordinationV1().Leases("default").
+		Get(f.t.Context(), "fleet", metav1.GetOptions{})
 	if err != nil || l.Spec.HolderIdentity == nil {
 		return ""
 	}
@@ -235,23 +265,28 @@ func (f *fleet) kill(m *member) {
 	_ = m.cmd.Wait()
 }
 
-// terminate ends a process like a rollout, and reports whether it has released the Lease. It may
-// not, if the server does not respond for some seconds.
+// terminate ends a process like a rollout, and reports whether it has released
+// the Lease. It may not, if the server does not respond for some seconds.
 func (f *fleet) terminate(m *member) (released bool) {
 	f.t.Helper()
 	for info, err := m.logs.Stat(); err == nil && info.Size() == m.said; info, err = m.logs.Stat() {
 		wait(f.t.Context(), 10*time.Millisecond) // it handles signals only after its first output
 	}
+
 	f.signal(m, syscall.SIGTERM, "TERM")
 	err := m.cmd.Wait()
 	if err == nil {
 		return true
 	}
+
 	said, _ := os.ReadFile(m.logs.Name())
 	output := string(said[m.said:])
-	if strings.Contains(output, "ended before it had listed") { // it had just been launched, and held no Lease
+
+	// A process that had only just started held no Lease.
+	if strings.Contains(output, "ended before it had listed") {
 		return true
 	}
+
 	_, why, found := strings.Cut(output, "could not be released")
 	if !found {
 		f.t.Errorf("%s after TERM: %v", m.name, err)
@@ -266,6 +301,7 @@ func (f *fleet) notes() []note {
 	file, err := os.Open(filepath.Join(f.dir, "log"))
 	rig.Must(f.t, err)
 	defer file.Close()
+
 	var notes []note
 	for lines := bufio.NewScanner(file); lines.Scan(); {
 		fields := strings.Fields(lines.Text())
@@ -279,16 +315,18 @@ func (f *fleet) notes() []note {
 	return notes
 }
 
-// check waits until the newest version of each object was run. The test fails if two runs for one
-// object overlapped.
+// check waits until the newest version of each object was run. The test fails
+// if two runs for one object overlapped.
 func (f *fleet) check() {
 	f.t.Helper()
 	want := map[string]string{}
-	list, err := f.client.CoreV1().ConfigMaps("default").List(f.t.Context(), metav1.ListOptions{LabelSelector: "fleet=yes"})
+	list, err := f.client.CoreV1().ConfigMaps("default").
+		List(f.t.Context(), metav1.ListOptions{LabelSelector: "fleet=yes"})
 	rig.Must(f.t, err)
 	for _, m := range list.Items {
 		want[m.Name] = m.ResourceVersion
 	}
+
 	limit := time.Now().Add(time.Minute)
 	for len(want) > 0 && time.Now().Before(limit) {
 		time.Sleep(100 * time.Millisecond)
@@ -301,6 +339,7 @@ func (f *fleet) check() {
 	if len(want) > 0 {
 		f.t.Errorf("these versions were not run: %v", want)
 	}
+
 	runs := map[string]int{}
 	for _, n := range f.notes() {
 		runs[n.member+" "+n.what]++
@@ -315,28 +354,33 @@ func (f *fleet) check() {
 func (f *fleet) report() {
 	notes := f.notes()
 	slices.SortFunc(notes, func(a, b note) int { return a.at.Compare(b.at) })
+
 	gaps := map[string][]time.Duration{}
 	for i := 1; i < len(notes); i++ {
 		before, after := notes[i-1], notes[i]
 		if before.member == after.member {
 			continue
 		}
+
 		cause, nearest := "other", 5*time.Second
 		for _, s := range f.signals {
-			if distance := s.at.Sub(before.at).Abs(); s.member == before.member && s.what != "CONT" && distance < nearest {
+			if distance := s.at.Sub(before.at).Abs(); s.member == before.member &&
+				s.what != "CONT" && distance < nearest {
 				cause, nearest = s.what, distance
 			}
 		}
 		gaps[cause] = append(gaps[cause], after.at.Sub(before.at).Round(time.Millisecond))
 	}
+
 	for cause, of := range gaps {
 		slices.Sort(of)
-		f.t.Logf("hand-over after %s: %d times, median %v, longest %v", cause, len(of), of[len(of)/2], of[len(of)-1])
+		f.t.Logf("hand-over after %s: %d times, median %v, longest %v",
+			cause, len(of), of[len(of)/2], of[len(of)-1])
 	}
 }
 
-// Processes are stopped, killed and ended at random. Runs for one object must not overlap, and no
-// change may be lost.
+// Processes are stopped, killed and ended at random. Runs for one object must
+// not overlap, and no change may be lost.
 func TestFleet_runsEachObjectOnce(t *testing.T) {
 	for name, flags := range map[string][]string{"one works": nil, "shards": {"--shards", "4"}} {
 		t.Run(name, func(t *testing.T) {
@@ -344,6 +388,7 @@ func TestFleet_runsEachObjectOnce(t *testing.T) {
 			for i := range 3 {
 				f.launch(&member{name: fmt.Sprintf("member-%d", i)})
 			}
+
 			f.play(func(m *member) {
 				switch f.rng.IntN(3) {
 				case 0:
@@ -356,10 +401,12 @@ func TestFleet_runsEachObjectOnce(t *testing.T) {
 					f.launch(m)
 				}
 			})
+
 			f.check()
 			if flags == nil {
 				f.report()
 			}
+
 			released := true
 			for _, m := range f.members {
 				released = f.terminate(m) && released
@@ -385,6 +432,7 @@ func TestFleet_sharesALeaseWithClientGo(t *testing.T) {
 			f.launch(m)
 		}
 	}
+
 	f.play(func(m *member) {
 		switch n := f.rng.IntN(3); {
 		case n == 0 && m != elector: // a stopped elector would continue its work when it wakes
@@ -397,12 +445,14 @@ func TestFleet_sharesALeaseWithClientGo(t *testing.T) {
 			launch(m)
 		}
 	})
+
 	f.terminate(elector) // the elector does not record which versions were run
 	f.check()
 	f.report()
 }
 
-// electorVariable makes the test binary run as a program with client-go's leader election.
+// electorVariable makes the test binary run as a program with client-go's
+// leader election.
 const electorVariable = "HARK_TEST_ELECTOR"
 
 func init() {
@@ -426,17 +476,22 @@ func elector() error {
 	if err != nil {
 		return err
 	}
+
 	asked, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	fmt.Fprintln(os.Stderr, "up")
+
+	// idle holds a token while no script runs. client-go releases the Lease as
+	// soon as its context ends, so the shutdown must take the token first.
 	leading, release := context.WithCancel(context.Background())
 	idle := make(chan struct{}, 1)
 	idle <- struct{}{}
 	go func() {
 		<-asked.Done()
-		<-idle // client-go releases the Lease at once
+		<-idle
 		release()
 	}()
+
 	work := func(ctx context.Context) {
 		for n := 0; ctx.Err() == nil; n++ {
 			select {
@@ -445,18 +500,28 @@ func elector() error {
 				return
 			}
 			cmd := exec.CommandContext(ctx, filepath.Join(os.Getenv("NOTES"), "note"))
-			cmd.Env = append(os.Environ(), "HARK_NAME="+objectName(n%fleetObjects), "HARK_RESOURCE_VERSION=0")
+			cmd.Env = append(os.Environ(),
+				"HARK_NAME="+objectName(n%fleetObjects), "HARK_RESOURCE_VERSION=0")
 			_ = cmd.Run() // the script logs its errors
 			idle <- struct{}{}
 		}
 	}
+
 	leaderelection.RunOrDie(leading, leaderelection.LeaderElectionConfig{
 		Lock: &resourcelock.LeaseLock{
-			LeaseMeta: metav1.ObjectMeta{Namespace: "default", Name: "fleet"}, Client: client.CoordinationV1(),
-			LockConfig: resourcelock.ResourceLockConfig{Identity: fmt.Sprintf("client-go_%d", os.Getpid())},
+			LeaseMeta: metav1.ObjectMeta{Namespace: "default", Name: "fleet"},
+			Client:    client.CoordinationV1(),
+			LockConfig: resourcelock.ResourceLockConfig{
+				Identity: fmt.Sprintf("client-go_%d", os.Getpid()),
+			},
 		},
-		LeaseDuration: 10 * time.Second, RenewDeadline: 5 * time.Second, RetryPeriod: time.Second, ReleaseOnCancel: true,
-		Callbacks: leaderelection.LeaderCallbacks{OnStartedLeading: work, OnStoppedLeading: func() {}},
+		LeaseDuration:   10 * time.Second,
+		RenewDeadline:   5 * time.Second,
+		RetryPeriod:     time.Second,
+		ReleaseOnCancel: true,
+		Callbacks: leaderelection.LeaderCallbacks{
+			OnStartedLeading: work, OnStoppedLeading: func() {},
+		},
 	})
 	return nil
 }

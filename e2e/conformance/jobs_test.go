@@ -29,14 +29,15 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// jobs runs the example scripts from their manifests. A process stands in for each pod.
+// jobs runs the example scripts from their manifests. A process stands in for
+// each pod.
 type jobs struct {
 	*testing.T
 	cluster *cluster.Cluster
 	hark    string
 }
 
-// startJobs starts a cluster, and makes it that of kubectl.
+// startJobs starts a cluster, and points kubectl at it.
 func startJobs(t *testing.T) jobs {
 	bin, c := t.TempDir(), cluster.Start(t, cluster.Options{})
 	rig.Must(t, linkKubectl(bin))
@@ -45,7 +46,8 @@ func startJobs(t *testing.T) jobs {
 	return jobs{T: t, cluster: c}
 }
 
-// startExample is like startJobs, with hark and the namespace ops.
+// startExample is like startJobs, but also builds hark and creates the
+// namespace ops.
 func startExample(t *testing.T) jobs {
 	hark, j := buildHark(t), startJobs(t)
 	j.hark = hark
@@ -60,12 +62,18 @@ func (j jobs) readExample(name string) string {
 	return string(content)
 }
 
-// install applies the manifest that the comment of a script describes, with short Leases. It returns the function of podsOf.
+// install applies the manifest that the comment of a script describes, with
+// short Leases. It returns a function that starts one of the manifest's pods.
 func (j jobs) install(script string, replacements ...string) (start func() *jobPod) {
-	command := regexp.MustCompile(`# hark (manifest .*)`).FindStringSubmatch(strings.ReplaceAll(j.readExample(script), "\\\n#", ""))[1]
+	command := regexp.MustCompile(`# hark (manifest .*)`).
+		FindStringSubmatch(strings.ReplaceAll(j.readExample(script), "\\\n#", ""))[1]
 	args := slices.Insert(strings.Fields(strings.NewReplacer(replacements...).Replace(command)), 1,
-		"--leader-elect-lease-duration=3s", "--leader-elect-renew-deadline=2s", "--leader-elect-retry-period=200ms")
-	j.output(j.output("", j.hark, args...), "kubectl", "apply", "--warnings-as-errors", "-f", "-") // Pod Security warns of a Deployment
+		"--leader-elect-lease-duration=3s", "--leader-elect-renew-deadline=2s",
+		"--leader-elect-retry-period=200ms")
+
+	// Pod Security only warns about a Deployment, so warnings must count as
+	// errors.
+	j.output(j.output("", j.hark, args...), "kubectl", "apply", "--warnings-as-errors", "-f", "-")
 	return j.podsOf(j.kubectl("-n ops get deployments -o jsonpath={.items[0].metadata.name}"))
 }
 
@@ -77,34 +85,50 @@ type jobPod struct {
 	end func(syscall.Signal)
 }
 
-// podsOf returns a function that starts a pod of a Deployment in ops, as a kubelet would. The pod has only its
-// ServiceAccount's token, its variables and scripts, and the programs of the image.
+// podsOf returns a function that starts a pod of a Deployment in ops, as a
+// kubelet would. The pod has only its ServiceAccount's token, its variables and
+// scripts, and the programs of the image.
 func (j jobs) podsOf(name string) (start func() *jobPod) {
 	var deployment appsv1.Deployment
 	j.get("-n ops deployment "+name, &deployment)
 	spec, dir := deployment.Spec.Template.Spec, j.TempDir()
+
 	var scripts corev1.ConfigMap
 	volume := spec.Volumes[len(spec.Volumes)-1].ConfigMap
 	j.get("-n ops configmap "+volume.Name, &scripts)
 	for file, content := range scripts.Data {
-		rig.Must(j.T, os.WriteFile(filepath.Join(dir, file), []byte(content), os.FileMode(*volume.DefaultMode)))
+		rig.Must(j.T, os.WriteFile(filepath.Join(dir, file),
+			[]byte(content), os.FileMode(*volume.DefaultMode)))
 	}
-	env := append(j.variablesOf(&spec.Containers[0]), "KUBECONFIG="+j.kubeconfigOf(spec.ServiceAccountName), "PATH="+j.imagePath(), "HOME="+j.TempDir())
+
+	env := append(j.variablesOf(&spec.Containers[0]),
+		"KUBECONFIG="+j.kubeconfigOf(spec.ServiceAccountName), "PATH="+j.imagePath(),
+		"HOME="+j.TempDir())
 	started := 0
 	return func() *jobPod {
 		started++
-		p := &jobPod{name: fmt.Sprint(name, "-", started), health: j.freeAddress(), dash: j.freeAddress(), log: filepath.Join(j.TempDir(), "log")}
+		p := &jobPod{
+			name:   fmt.Sprint(name, "-", started),
+			health: j.freeAddress(),
+			dash:   j.freeAddress(),
+			log:    filepath.Join(j.TempDir(), "log"),
+		}
 		args := slices.Clone(spec.Containers[0].Args)
 		args[slices.Index(args, "--health=:8080")] = "--health=" + p.health
 		args[slices.Index(args, "--dash=127.0.0.1:8088")] = "--dash=" + p.dash
+
 		log, err := os.Create(p.log)
 		rig.Must(j.T, err)
 		defer log.Close()
 		run := exec.Command(j.hark, args...)
-		run.Dir, run.Env, run.Stdout, run.Stderr = dir, append(slices.Clone(env), "POD_NAME="+p.name), log, log
+		run.Dir, run.Env, run.Stdout, run.Stderr =
+			dir, append(slices.Clone(env), "POD_NAME="+p.name), log, log
 		rig.Must(j.T, run.Start())
+
 		var once sync.Once
-		p.end = func(signal syscall.Signal) { once.Do(func() { _, _ = run.Process.Signal(signal), run.Wait() }) }
+		p.end = func(signal syscall.Signal) {
+			once.Do(func() { _, _ = run.Process.Signal(signal), run.Wait() })
+		}
 		j.Cleanup(func() {
 			p.end(syscall.SIGKILL)
 			said := j.logs(p)
@@ -117,7 +141,8 @@ func (j jobs) podsOf(name string) (start func() *jobPod) {
 	}
 }
 
-// variablesOf returns the variables of a container, from plain values and Secrets.
+// variablesOf returns the variables of a container, from plain values and
+// Secrets.
 func (j jobs) variablesOf(container *corev1.Container) (env []string) {
 	for _, source := range container.EnvFrom {
 		var secret corev1.Secret
@@ -126,6 +151,7 @@ func (j jobs) variablesOf(container *corev1.Container) (env []string) {
 			env = append(env, name+"="+string(value))
 		}
 	}
+
 	for _, v := range container.Env {
 		env = append(env, v.Name+"="+v.Value)
 	}
@@ -138,15 +164,20 @@ func (j jobs) kubeconfigOf(account string) string {
 	rig.Must(j.T, err)
 	current := config.Contexts[config.CurrentContext]
 	current.Namespace = "ops"
-	config.AuthInfos[current.AuthInfo] = &clientcmdapi.AuthInfo{Token: strings.TrimSpace(j.kubectl("-n ops create token " + account))}
+	config.AuthInfos[current.AuthInfo] = &clientcmdapi.AuthInfo{
+		Token: strings.TrimSpace(j.kubectl("-n ops create token " + account)),
+	}
+
 	file := filepath.Join(j.TempDir(), "account")
 	rig.Must(j.T, clientcmd.WriteToFile(*config, file))
 	return file
 }
 
-// imagePath returns a directory with the packages of examples/Dockerfile, and those programs of BusyBox that the scripts call.
+// imagePath returns a directory with the packages of examples/Dockerfile, and
+// those programs of BusyBox that the scripts call.
 func (j jobs) imagePath() string {
-	packages := regexp.MustCompile(`apk add --no-cache (.*)`).FindStringSubmatch(j.readExample("Dockerfile"))[1]
+	packages := regexp.MustCompile(`apk add --no-cache (.*)`).
+		FindStringSubmatch(j.readExample("Dockerfile"))[1]
 	dir := j.TempDir()
 	for program := range strings.FieldsSeq(packages + " cat mktemp rm sha256sum") {
 		path, err := exec.LookPath(program)
@@ -178,16 +209,18 @@ func (j jobs) awaitLog(pods []*jobPod, text string) {
 	j.await(text, func() bool { return strings.Contains(j.logs(pods...), text) })
 }
 
-// stopPods lets current runs finish.
+// stopPods stops the pods gracefully, so that their current runs finish.
 func stopPods(pods []*jobPod) {
 	for _, p := range pods {
 		p.end(syscall.SIGTERM)
 	}
 }
 
-// runOnce runs "hark run ARGS" with --once as the administrator, and returns all output, whatever the result is.
+// runOnce runs "hark run ARGS" with --once as the administrator, and returns
+// all output, whatever the result is.
 func (j jobs) runOnce(args string) string {
-	cmd := exec.CommandContext(j.Context(), j.hark, append([]string{"run", "--once", "--max-tries=1"}, strings.Fields(args)...)...)
+	cmd := exec.CommandContext(j.Context(), j.hark,
+		append([]string{"run", "--once", "--max-tries=1"}, strings.Fields(args)...)...)
 	cmd.Dir = "../../examples"
 	out, _ := cmd.CombinedOutput()
 	return string(out)
@@ -201,23 +234,28 @@ func (j jobs) wantOutput(args, want string) {
 	}
 }
 
-// wantConflict runs a script for one object, and calls change after hark has made the input. The script's write must fail.
+// wantConflict runs a script for one object, and calls change after hark has
+// made the input. The script's write must fail.
 func (j jobs) wantConflict(flags, script string, change func()) {
 	j.Helper()
 	dir := j.TempDir()
 	paused := fmt.Sprintf("#!/bin/sh\ntouch %[1]s/paused\nuntil [ -e %[1]s/changed ]; do sleep 0.05; done\nexec ./%s\n", dir, script)
 	rig.Must(j.T, os.WriteFile(dir+"/script", []byte(paused), 0o700))
+
 	output := make(chan string, 1)
 	go func() { output <- j.runOnce(flags + " -- " + dir + "/script") }()
 	j.await("the run", func() bool { _, err := os.Stat(dir + "/paused"); return err == nil })
+
 	change()
 	rig.Must(j.T, os.WriteFile(dir+"/changed", nil, 0o600))
-	if out := <-output; !strings.Contains(out, "(Conflict)") && !strings.Contains(out, "(AlreadyExists)") {
+	if out := <-output; !strings.Contains(out, "(Conflict)") &&
+		!strings.Contains(out, "(AlreadyExists)") {
 		j.Errorf("hark run %s: no conflict in\n%s", flags, out)
 	}
 }
 
-// versions returns the resourceVersions of all objects that a script could harm, by KIND/NAMESPACE/NAME.
+// versions returns the resourceVersions of all objects that a script could
+// harm, by KIND/NAMESPACE/NAME.
 func (j jobs) versions() map[string]string {
 	var list metav1.PartialObjectMetadataList
 	j.get("-A namespaces,secrets,configmaps,deployments", &list)
@@ -228,7 +266,8 @@ func (j jobs) versions() map[string]string {
 	return versions
 }
 
-// wantChanged checks that exactly these objects were created, changed or deleted since a call of versions.
+// wantChanged checks that exactly these objects were created, changed or
+// deleted since a call of versions.
 func (j jobs) wantChanged(before map[string]string, want ...string) {
 	j.Helper()
 	var changed []string
@@ -240,6 +279,7 @@ func (j jobs) wantChanged(before map[string]string, want ...string) {
 			changed = append(changed, name)
 		}
 	}
+
 	if !slices.Equal(changed, want) {
 		j.Errorf("changed: %v; want %v", changed, want)
 	}

@@ -15,10 +15,12 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write what happens now to testdata/story.txtar instead of comparing")
+var rewrite = flag.Bool("rewrite", false,
+	"write what happens now to testdata/story.txtar instead of comparing")
 
-// The script has two further commands, which print both streams to stdout, normalized: "kubectl ARGS" and "sh LINE".
-// This test is not in package harktest, so that the library does not require testscript.
+// The script has two further commands, which print both streams to stdout,
+// normalized: "kubectl ARGS" and "sh LINE". This test is not in package
+// harktest, so that the library does not require testscript.
 func TestStory_worksWithKubectl(t *testing.T) {
 	server := harktest.StartWith(t, harktest.Options{Story: &harktest.StoryOptions{
 		ScheduleDelay: time.Millisecond, StartDelay: time.Millisecond, StopDelay: time.Millisecond,
@@ -27,6 +29,7 @@ func TestStory_worksWithKubectl(t *testing.T) {
 	kubeconfig := filepath.Join(dir, "kubeconfig")
 	rig.Must(t, server.WriteKubeconfig(kubeconfig))
 	rig.Must(t, linkKubectl(dir))
+
 	testscript.Run(t, testscript.Params{
 		Files:         []string{"testdata/story.txtar"},
 		UpdateScripts: *rewrite,
@@ -52,7 +55,8 @@ func execNormalized(program string, first ...string) func(*testscript.TestScript
 	}
 }
 
-// These patterns replace text that differs between runs or between versions of kubectl.
+// These patterns replace text that differs between runs or between versions of
+// kubectl.
 var varyingText = []struct {
 	pattern *regexp.Regexp
 	instead string

@@ -19,25 +19,32 @@ func TestOperator_worksWithOnlyItsRoles(t *testing.T) {
 	j.output("", "go", "build", "-o", program, "./operator")
 	j.kubectl("apply -f operator/crd.yaml -f operator/rbac.yaml")
 	j.kubectl("wait --for condition=Established -f operator/crd.yaml")
+
 	credentials, err := j.cluster.Kubeconfig("system:serviceaccount:site-operator:site-operator")
 	rig.Must(t, err)
 	rig.Must(t, os.WriteFile(account, credentials, 0o600))
+
 	runUntil := func(what string, met func() bool) {
 		var log strings.Builder
-		run := exec.CommandContext(t.Context(), program, "-zone", zone, "-listen", "127.0.0.1:0", "-admin", "127.0.0.1:0")
+		run := exec.CommandContext(t.Context(), program, "-zone",
+			zone, "-listen", "127.0.0.1:0", "-admin", "127.0.0.1:0")
 		run.Env, run.Stderr = append(os.Environ(), "KUBECONFIG="+account), &log
 		rig.Must(t, run.Start())
 		defer func() {
 			_ = run.Process.Signal(os.Interrupt)
-			if err := run.Wait(); err != nil || t.Failed() || strings.Contains(log.String(), "forbidden: User") {
+			if err := run.Wait(); err != nil || t.Failed() ||
+				strings.Contains(log.String(), "forbidden: User") {
 				t.Errorf("the operator ended with %v:\n%s", err, &log)
 			}
 		}()
 		j.await(what, met)
 	}
+
 	j.kubectl("apply -n shop -f operator/site.yaml")
 	j.kubectl("apply -n blog -f operator/site.yaml")
-	runUntil("conditions and Events", func() bool { return strings.Count(j.kubectl("get sites,events -A"), "Progressing") >= 4 })
+	runUntil("conditions and Events", func() bool {
+		return strings.Count(j.kubectl("get sites,events -A"), "Progressing") >= 4
+	})
 	j.kubectl("get -n shop deployment/web service/web")
 
 	j.kubectl("delete -n shop site/web --wait=false")

@@ -14,8 +14,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// The test creates the pods of package podstatus on a real server, and compares the status in the
-// server's table.
+// The test creates the pods of package podstatus on a real server, and compares
+// the status in the server's table.
 func TestPodStatus_isWhatTheRealServerPrints(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../internal/display/podstatus/testdata/pods.yaml")
@@ -31,6 +31,7 @@ func TestPodStatus_isWhatTheRealServerPrints(t *testing.T) {
 	if err := yaml.UnmarshalStrict(text, &cases); err != nil {
 		t.Fatal(err)
 	}
+
 	config, err := clientcmd.BuildConfigFromFlags("", realServer(t).kubeconfig)
 	if err != nil {
 		t.Fatal(err)
@@ -40,23 +41,31 @@ func TestPodStatus_isWhatTheRealServerPrints(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ctx := t.Context()
-	namespace, err := api.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "podstatus-"}}, metav1.CreateOptions{})
+	namespace, err := api.CoreV1().Namespaces().Create(ctx,
+		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "podstatus-"}},
+		metav1.CreateOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	pods := api.CoreV1().Pods(namespace.Name)
+
 	for _, c := range cases {
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: c.Name}, Spec: c.Spec}
 		pod.Spec.AutomountServiceAccountToken = new(bool)
-		for _, containers := range [][]corev1.Container{pod.Spec.Containers, pod.Spec.InitContainers} {
+		for _, containers := range [][]corev1.Container{
+			pod.Spec.Containers, pod.Spec.InitContainers,
+		} {
 			for i := range containers {
 				containers[i].Image = "none"
 			}
 		}
 		if c.Deleted {
+			// The finalizer keeps the deleted pod visible in the table.
 			pod.Finalizers = []string{"example.com/stay"}
 		}
+
 		pod, err := pods.Create(ctx, pod, metav1.CreateOptions{})
 		if err != nil {
 			t.Errorf("%s: %v", c.Name, err)
@@ -72,7 +81,9 @@ func TestPodStatus_isWhatTheRealServerPrints(t *testing.T) {
 				t.Errorf("%s: %v", c.Name, err)
 			}
 		}
-		answer, err := api.CoreV1().RESTClient().Get().Namespace(namespace.Name).Resource("pods").Name(c.Name).
+
+		answer, err := api.CoreV1().RESTClient().Get().
+			Namespace(namespace.Name).Resource("pods").Name(c.Name).
 			SetHeader("Accept", "application/json;as=Table;g=meta.k8s.io;v=v1").DoRaw(ctx)
 		if err != nil {
 			t.Errorf("%s: %v", c.Name, err)
@@ -87,8 +98,10 @@ func TestPodStatus_isWhatTheRealServerPrints(t *testing.T) {
 		if got := fmt.Sprintf("%v %v %v", cells[1], cells[2], cells[3]); got != c.Want {
 			t.Errorf("%s: the server prints %s; pods.yaml has %s", c.Name, got, c.Want)
 		}
+
 		if c.Deleted {
-			if _, err := pods.Patch(ctx, c.Name, types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`), metav1.PatchOptions{}); err != nil {
+			if _, err := pods.Patch(ctx, c.Name, types.MergePatchType,
+				[]byte(`{"metadata":{"finalizers":null}}`), metav1.PatchOptions{}); err != nil {
 				t.Errorf("%s: %v", c.Name, err)
 			}
 		}

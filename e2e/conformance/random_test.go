@@ -15,14 +15,15 @@ var sequences = flag.Uint64("sequences", 8, "the number of random sequences")
 
 const writesPerSequence = 120
 
-// The test sends the same random writes to both servers, and stops at the first difference.
-// The name of a subtest has its seed.
+// The test sends the same random writes to both servers, and stops at the first
+// difference. The name of a subtest has its seed.
 func TestRandomWrites_getTheResponsesOfTheRealServer(t *testing.T) {
 	t.Parallel()
 	firstSeed, isRequested := randtest.Requested(t)
 	if !isRequested {
 		firstSeed = 1
 	}
+
 	servers := [2]*server{realServer(t), startHarktest(t)}
 	for seed := firstSeed; seed < firstSeed+*sequences; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -48,12 +49,16 @@ type side struct {
 	last map[string]revision // by object
 }
 
-// revision is the metadata of an object that shows whether a write has stored something.
+// revision is the metadata of an object that shows whether a write has stored
+// something.
 type revision struct{ resourceVersion, managedFields string }
 
 func newSequence(t *testing.T, servers [2]*server, seed uint64) *sequence {
 	s := &sequence{
-		t: t, random: rand.New(rand.NewPCG(seed, 0)), id: fmt.Sprintf("r%08x", rand.Uint32()), history: map[string][]string{},
+		t:       t,
+		random:  rand.New(rand.NewPCG(seed, 0)),
+		id:      fmt.Sprintf("r%08x", rand.Uint32()),
+		history: map[string][]string{},
 	}
 	for i, server := range servers {
 		s.sides[i] = &side{player: &player{server: server}, last: map[string]revision{}}
@@ -63,12 +68,17 @@ func newSequence(t *testing.T, servers [2]*server, seed uint64) *sequence {
 
 // run creates the namespace, and compares the writes.
 func (s *sequence) run() {
-	create := step{verb: "POST", target: "/api/v1/namespaces", body: encode(object{"metadata": object{"name": s.id}})}
+	create := step{
+		verb:   "POST",
+		target: "/api/v1/namespaces",
+		body:   encode(object{"metadata": object{"name": s.id}}),
+	}
 	for _, side := range s.sides {
 		if a := s.send(side, create); a.status != "201 Created" {
 			s.t.Fatalf("%s:\n%s", &create, strings.Join(a.lines(), "\n"))
 		}
 	}
+
 	for range writesPerSequence {
 		r := pick(s.random, builtinResources...)
 		s.compare(r, r.randomWrite(s.random, s.id))
@@ -83,7 +93,8 @@ func (s *sequence) send(to *side, request step) *answer {
 	return a
 }
 
-// compare sends a write to both servers, and then reads the object. The responses must be equal.
+// compare sends a write to both servers, and then reads the object. The
+// responses must be equal.
 func (s *sequence) compare(r resource, w write) {
 	name := r.plural + "/" + w.name
 	read := step{verb: "GET", target: r.path(s.id) + "/" + w.name}
@@ -96,24 +107,34 @@ func (s *sequence) compare(r resource, w write) {
 		written.step, stored.step = "the response", read.String()
 		lines[i] = append(s.normalized(written), s.normalized(stored)...)
 	}
-	// A write that changes only a time in managedFields makes a version if a new second has begun.
-	if before[0].managedFields == after[0].managedFields && before[1].managedFields == after[1].managedFields {
+
+	// A write that changes only a time in managedFields gets a new
+	// resourceVersion only if a new second has begun. The servers may differ in
+	// that, so versions are compared only if managedFields are unchanged.
+	if before[0].managedFields == after[0].managedFields &&
+		before[1].managedFields == after[1].managedFields {
 		for i := range lines {
-			lines[i] = append(lines[i], fmt.Sprint("new resourceVersion: ", before[i].resourceVersion != after[i].resourceVersion))
+			lines[i] = append(lines[i],
+				fmt.Sprint("new resourceVersion: ",
+					before[i].resourceVersion != after[i].resourceVersion))
 		}
 	}
-	s.history[name] = append(s.history[name], fmt.Sprintf("%s %s => %s", &w.step, w.body, lines[0][1]))
+
+	s.history[name] = append(s.history[name],
+		fmt.Sprintf("%s %s => %s", &w.step, w.body, lines[0][1]))
 	if diff := diffLines(lines[0], lines[1]); diff != "" {
 		s.t.Logf("the writes to %s:\n%s", name, strings.Join(s.history[name], "\n"))
 		s.t.Logf("the real server:\n%s", strings.Join(lines[0], "\n"))
 		s.t.Fatalf("the last write has different results (- real server, + harktest):\n%s", diff)
 	}
+
 	if after[0].resourceVersion == "" {
 		delete(s.history, name)
 	}
 }
 
-// complete returns the request of a write. It reads the object for an update that needs it.
+// complete returns the request of a write. It reads the object for an update
+// that needs it.
 func (s *sequence) complete(side *side, w write) step {
 	if w.changes == nil {
 		return w.step
@@ -131,7 +152,8 @@ func revisionOf(a *answer) revision {
 	return revision{version, fields}
 }
 
-// normalized returns the lines of an answer. Several errors come in a random order, so it sorts them.
+// normalized returns the lines of an answer. Several errors come in a random
+// order, so it sorts them.
 func (s *sequence) normalized(a *answer) []string {
 	for _, doc := range a.docs {
 		status, _ := doc.(object)
@@ -140,10 +162,13 @@ func (s *sequence) normalized(a *answer) []string {
 		}
 		details, _ := status["details"].(object)
 		if causes, _ := details["causes"].([]any); len(causes) > 1 {
-			slices.SortFunc(causes, func(a, b any) int { return strings.Compare(encode(a), encode(b)) })
+			slices.SortFunc(causes, func(a, b any) int {
+				return strings.Compare(encode(a), encode(b))
+			})
 			delete(status, "message") // it repeats the causes
 		}
 	}
+
 	(&transcript{answers: []answer{*a}}).normalize([]string{s.id, "ID"})
 	return a.lines()
 }

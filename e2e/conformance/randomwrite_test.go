@@ -51,15 +51,18 @@ var metadataFields = []randomField{
 	field("metadata/labels/a", 0.3, `"1"`, `"2"`),
 	field("metadata/annotations/a", 0.2, `"1"`, `"2"`),
 	field("metadata/finalizers", 0.25, `[]`, `["x.example/a"]`, `["x.example/a","x.example/b"]`),
-	field("metadata/ownerReferences", 0.1, `[`+firstOwner+`]`, `[`+secondOwner+`]`, `[`+firstOwner+`,`+firstOwner+`]`),
+	field("metadata/ownerReferences", 0.1, `[`+firstOwner+`]`,
+		`[`+secondOwner+`]`, `[`+firstOwner+`,`+firstOwner+`]`),
 	field("metadata/resourceVersion", 0.02, `"1"`),
 	field("metadata/uid", 0.02, `"other"`),
 	field("metadata/generation", 0.02, `7`),
 }
 
-var conditionsField = field("status/conditions", 0.3, `[`+conditionA+`]`, `[`+conditionB+`]`, `[`+conditionA+`,`+conditionB+`]`)
+var conditionsField = field("status/conditions", 0.3, `[`+conditionA+`]`,
+	`[`+conditionB+`]`, `[`+conditionA+`,`+conditionB+`]`)
 
-// builtinResources have only valid values, in any combination: harktest accepts invalid ones.
+// builtinResources have only values that are valid in any combination, because
+// harktest would accept invalid ones that the real server rejects.
 var builtinResources = []resource{
 	{plural: "configmaps", kind: "ConfigMap", fields: []randomField{
 		field("data/a", 0.5, `"1"`, `"2"`),
@@ -71,14 +74,21 @@ var builtinResources = []resource{
 		field("status/message", 0.3, `"1"`, `"2"`),
 		conditionsField,
 	}},
-	{group: "apps", plural: "deployments", kind: "Deployment", subresources: []string{"status", "scale"}, fields: []randomField{
-		field("spec/selector", 1, `{"matchLabels":{"a":"b"}}`),
-		field("spec/template/metadata/labels", 1, `{"a":"b"}`, `{"a":"b","c":"d"}`),
-		field("spec/template/spec/containers", 1, `[{"name":"a","image":"a:1"}]`, `[{"name":"a","image":"a:2"},{"name":"b","image":"b"}]`),
-		field("spec/replicas", 0.4, `0`, `1`, `2`),
-		field("status/replicas", 0.4, `1`, `2`),
-		conditionsField,
-	}},
+	{
+		group:        "apps",
+		plural:       "deployments",
+		kind:         "Deployment",
+		subresources: []string{"status", "scale"},
+		fields: []randomField{
+			field("spec/selector", 1, `{"matchLabels":{"a":"b"}}`),
+			field("spec/template/metadata/labels", 1, `{"a":"b"}`, `{"a":"b","c":"d"}`),
+			field("spec/template/spec/containers", 1, `[{"name":"a","image":"a:1"}]`,
+				`[{"name":"a","image":"a:2"},{"name":"b","image":"b"}]`),
+			field("spec/replicas", 0.4, `0`, `1`, `2`),
+			field("status/replicas", 0.4, `1`, `2`),
+			conditionsField,
+		},
+	},
 }
 
 var scaleFields = []randomField{
@@ -102,16 +112,19 @@ func (r resource) path(namespace string) string {
 type write struct {
 	step
 	name string
-	// changes is set for an update that reads the object first, and merges them into it.
+	// changes is set for an update that reads the object first, and merges them
+	// into it.
 	changes object
 }
 
 // randomWrite returns a write of any verb.
 func (r resource) randomWrite(random *rand.Rand, namespace string) write {
 	w := write{name: pick(random, objectNames...)}
-	verb := pick(random, "create", "update", "update", "replace", "delete", mergePatch, mergePatch, jsonPatch, strategicPatch, applyPatch, applyPatch, applyPatch)
+	verb := pick(random, "create", "update", "update", "replace", "delete", mergePatch,
+		mergePatch, jsonPatch, strategicPatch, applyPatch, applyPatch, applyPatch)
 	body := object{"apiVersion": r.apiVersion(), "kind": r.kind, "metadata": object{"name": w.name}}
 	fields := slices.Concat(metadataFields, r.fields)
+
 	path := r.path(namespace)
 	if verb != "create" {
 		path += "/" + w.name
@@ -124,9 +137,12 @@ func (r resource) randomWrite(random *rand.Rand, namespace string) write {
 		}
 	}
 	path += "?" + randomQuery(random, verb).Encode()
+
 	switch verb {
 	case "create":
-		w.step = step{verb: "POST", target: path, body: encode(setFields(body, random, fields, false))}
+		w.step = step{
+			verb: "POST", target: path, body: encode(setFields(body, random, fields, false)),
+		}
 	case "update":
 		w.changes = setFields(body, random, fields, false)
 		w.step = step{verb: "PUT", target: path, body: encode(w.changes)}
@@ -149,9 +165,11 @@ func randomQuery(random *rand.Rand, verb string) url.Values {
 	if random.IntN(10) == 0 {
 		query.Set("dryRun", "All")
 	}
+
 	switch verb {
 	case "delete":
-		// If a dry run removes the last finalizer, the real server returns an empty object.
+		// If a dry run removes the last finalizer, the real server returns an
+		// empty object.
 		policy := pick(random, "", "", "Background", "Background", "Foreground", "Orphan")
 		if policy != "" && (policy != "Background" || !query.Has("dryRun")) {
 			query.Set("propagationPolicy", policy)
@@ -161,23 +179,27 @@ func randomQuery(random *rand.Rand, verb string) url.Values {
 		query.Set("fieldManager", pick(random, "client", "first", "second"))
 		query.Set("force", pick(random, "true", "false"))
 	default:
-		// An object has at most three such managers, one for each endpoint. A server
-		// merges the oldest ones if there are more than ten, and that depends on the clock.
+		// An object has at most three such managers, one for each endpoint. A
+		// server merges the oldest ones if there are more than ten, and that
+		// depends on the clock.
 		query.Set("fieldManager", "client")
 	}
 	return query
 }
 
-// setFields sets some of the fields in an object. With nulls it may also set optional fields to null.
+// setFields sets some of the fields in an object. With nulls it may also set
+// optional fields to null.
 func setFields(to object, random *rand.Rand, fields []randomField, nulls bool) object {
 	for _, f := range fields {
 		if random.Float64() >= f.chance {
 			continue
 		}
+
 		value := decode(pick(random, f.values...))
 		if nulls && f.chance < 1 && random.IntN(3) == 0 {
 			value = nil
 		}
+
 		for _, name := range slices.Backward(strings.Split(f.path, "/")) {
 			value = object{name: value}
 		}
@@ -191,11 +213,19 @@ func randomOperation(random *rand.Rand, fields []randomField) object {
 	if f.chance < 1 && random.IntN(3) == 0 {
 		return object{"op": "remove", "path": "/" + f.path}
 	}
-	return object{"op": pick(random, "add", "add", "replace", "test"), "path": "/" + f.path, "value": decode(pick(random, f.values...))}
+	return object{
+		"op": pick(random, "add", "add", "replace", "test"), "path": "/" + f.path,
+		"value": decode(pick(random, f.values...)),
+	}
 }
 
 func patchStep(target, mediaType string, patch any) step {
-	return step{verb: "PATCH", target: target, headers: [][2]string{{"Content-Type", mediaType}}, body: encode(patch)}
+	return step{
+		verb:    "PATCH",
+		target:  target,
+		headers: [][2]string{{"Content-Type", mediaType}},
+		body:    encode(patch),
+	}
 }
 
 // merge copies the leaves of from into to, and returns to.

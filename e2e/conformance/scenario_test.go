@@ -10,21 +10,30 @@ import (
 func TestParseScenarios_readsEachStep(t *testing.T) {
 	got, err := parseScenarios(strings.Join([]string{
 		"# a comment", "", "=== one",
-		"PUT {core}/configmaps/a", "+ Accept: application/yaml", `{"a":`, `"b"}`, "let v = items/0/name", "",
+		"PUT {core}/configmaps/a", "+ Accept: application/yaml", `{"a":`, `"b"}`,
+		"let v = items/0/name", "",
 		"$ kubectl get pods | sort", "=== two", "CLOSE w",
 	}, "\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	want := []scenario{
 		{name: "one", steps: []step{
-			{verb: "PUT", target: "{core}/configmaps/a", headers: [][2]string{{"Accept", "application/yaml"}}, body: "{\"a\":\n\"b\"}\n",
-				lets: []variableBinding{{name: "v", path: []string{"items", "0", "name"}}}, line: 4},
+			{
+				verb:    "PUT",
+				target:  "{core}/configmaps/a",
+				headers: [][2]string{{"Accept", "application/yaml"}},
+				body:    "{\"a\":\n\"b\"}\n",
+				lets:    []variableBinding{{name: "v", path: []string{"items", "0", "name"}}},
+				line:    4,
+			},
 			{verb: "$", target: "kubectl get pods | sort", line: 10},
 		}},
 		{name: "two", steps: []step{{verb: "CLOSE", target: "w", line: 12}}},
 	}
-	if diff := cmp.Diff(got, want, cmp.AllowUnexported(scenario{}, step{}, variableBinding{})); diff != "" {
+	if diff := cmp.Diff(got, want,
+		cmp.AllowUnexported(scenario{}, step{}, variableBinding{})); diff != "" {
 		t.Errorf("parseScenarios (-got +want):\n%s", diff)
 	}
 }
@@ -64,6 +73,7 @@ func normalized(bodies ...string) []string {
 		tr.answers = append(tr.answers, a)
 	}
 	tr.normalize([]string{"c1f", "ID"})
+
 	var lines []string
 	for _, line := range tr.lines() {
 		if line != "0: step" && line != "0: 200 OK" {
@@ -79,8 +89,14 @@ func TestNormalizer_replacesVersionsByTheirRank(t *testing.T) {
 	}
 	rank := func(line string) string { return `/metadata/resourceVersion = "` + line + `"` }
 	uid := `/metadata/uid = "x"`
-	got := normalized(object("107"), object("9"), object("107"), `{"metadata":{"resourceVersion":"106"}}`, `{"metadata":{"resourceVersion":"107"}}`, `{"metadata":{"resourceVersion":"5"}}`)
-	want := []string{rank("v2"), uid, rank("v1"), uid, rank("v2"), uid, rank("v1 or later"), rank("v2 or later"), rank("v0 or later")}
+
+	got := normalized(object("107"), object("9"), object("107"),
+		`{"metadata":{"resourceVersion":"106"}}`, `{"metadata":{"resourceVersion":"107"}}`,
+		`{"metadata":{"resourceVersion":"5"}}`)
+	want := []string{
+		rank("v2"), uid, rank("v1"), uid, rank("v2"), uid, rank("v1 or later"), rank("v2 or later"),
+		rank("v0 or later"),
+	}
 	if diff := cmp.Diff(got, want); diff != "" {
 		t.Errorf("ranks (-got +want):\n%s", diff)
 	}
@@ -113,6 +129,7 @@ func TestDifferences_acceptOnlyKnownLines(t *testing.T) {
 	if err != nil || len(all) != 1 || all[0].reason != "A reason, and more. " {
 		t.Fatalf("parseDifferences = %+v, %v; want one", all, err)
 	}
+
 	if n := len(differencesOf(all, "watch/x")); n != 0 {
 		t.Errorf("%d differences of another scenario; want none", n)
 	}
@@ -122,7 +139,11 @@ func TestDifferences_acceptOnlyKnownLines(t *testing.T) {
 			t.Errorf("remove = %q; want %q", got, want)
 		}
 	}
-	for _, text := range []string{"scenarios: a\nlines: b", "# r\nscenarios: a", "# r\nlines: b", "# r\nscenarios: [\nlines: b", "# r\nscenarios: a\nlines: (", "x: y"} {
+
+	for _, text := range []string{
+		"scenarios: a\nlines: b", "# r\nscenarios: a", "# r\nlines: b",
+		"# r\nscenarios: [\nlines: b", "# r\nscenarios: a\nlines: (", "x: y",
+	} {
 		if _, err := parseDifferences(text); err == nil {
 			t.Errorf("parseDifferences(%q) succeeds", text)
 		}

@@ -22,7 +22,7 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// tenants makes namespaces and rights for one test.
+// tenants creates namespaces and RBAC permissions for one test.
 type tenants struct {
 	t   *testing.T
 	api *kubernetes.Clientset
@@ -38,43 +38,63 @@ func (s tenants) check(_ any, err error) {
 // create makes a namespace with a ConfigMap.
 func (s tenants) create(name string) {
 	ctx := s.t.Context()
-	s.check(s.api.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{}))
-	s.check(s.api.CoreV1().ConfigMaps(name).Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "a"}}, metav1.CreateOptions{}))
+	s.check(s.api.CoreV1().Namespaces().Create(ctx,
+		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{}))
+	s.check(s.api.CoreV1().ConfigMaps(name).Create(ctx,
+		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "a"}}, metav1.CreateOptions{}))
 }
 
 func (s tenants) label(name, user string) {
 	patch := fmt.Appendf(nil, `{"metadata":{"labels":{"for":%q}}}`, user)
-	s.check(s.api.CoreV1().Namespaces().Patch(s.t.Context(), name, types.MergePatchType, patch, metav1.PatchOptions{}))
+	s.check(s.api.CoreV1().Namespaces().
+		Patch(s.t.Context(), name, types.MergePatchType, patch, metav1.PatchOptions{}))
 }
 
-// allow lets a user read a resource, in a namespace or with "" in all.
+// allow lets a user read a resource in a namespace, or in all namespaces if
+// namespace is empty.
 func (s tenants) allow(user, resource, namespace string) {
 	ctx, rbac := s.t.Context(), s.api.RbacV1()
 	name := metav1.ObjectMeta{Name: user + "-" + resource + "-in" + namespace}
-	rules := []rbacv1.PolicyRule{{APIGroups: []string{""}, Resources: []string{resource}, Verbs: []string{"list", "watch"}}}
-	s.check(rbac.ClusterRoles().Create(ctx, &rbacv1.ClusterRole{ObjectMeta: name, Rules: rules}, metav1.CreateOptions{}))
+	rules := []rbacv1.PolicyRule{{
+		APIGroups: []string{""}, Resources: []string{resource}, Verbs: []string{"list", "watch"},
+	}}
+	s.check(rbac.ClusterRoles().Create(ctx,
+		&rbacv1.ClusterRole{ObjectMeta: name, Rules: rules}, metav1.CreateOptions{}))
+
 	subjects := []rbacv1.Subject{{Kind: rbacv1.UserKind, Name: user}}
 	role := rbacv1.RoleRef{Kind: "ClusterRole", Name: name.Name}
 	if namespace == "" {
-		s.check(rbac.ClusterRoleBindings().Create(ctx, &rbacv1.ClusterRoleBinding{ObjectMeta: name, Subjects: subjects, RoleRef: role}, metav1.CreateOptions{}))
+		s.check(rbac.ClusterRoleBindings().Create(ctx,
+			&rbacv1.ClusterRoleBinding{ObjectMeta: name, Subjects: subjects, RoleRef: role},
+			metav1.CreateOptions{}))
 		return
 	}
-	s.check(rbac.RoleBindings(namespace).Create(ctx, &rbacv1.RoleBinding{ObjectMeta: name, Subjects: subjects, RoleRef: role}, metav1.CreateOptions{}))
+	s.check(rbac.RoleBindings(namespace).Create(ctx,
+		&rbacv1.RoleBinding{ObjectMeta: name, Subjects: subjects, RoleRef: role},
+		metav1.CreateOptions{}))
 }
 
-// run runs a controller for the namespaces of a user. await waits for the reconcile of one.
-func (s tenants) run(c *cluster.Cluster, user string) (controller *hark.Controller[corev1.ConfigMap], await func(namespace string)) {
+// run starts a controller for the namespaces of a user. await waits for a
+// reconcile in the given namespace.
+func (s tenants) run(
+	c *cluster.Cluster, user string,
+) (controller *hark.Controller[corev1.ConfigMap], await func(namespace string)) {
 	kubeconfig, err := c.Kubeconfig(user)
 	s.check(nil, err)
 	config, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
 	s.check(nil, err)
 	client, err := kube.New(config, kube.Options{})
 	s.check(nil, err)
+
 	var reconciled sync.Map
-	manager := hark.NewManager(client, hark.ManagerOptions{Namespaces: informer.LabeledNamespaces("for=" + user), Logger: slog.New(slog.DiscardHandler)})
+	manager := hark.NewManager(client, hark.ManagerOptions{
+		Namespaces: informer.LabeledNamespaces("for=" + user), Logger: slog.New(slog.DiscardHandler),
+	})
 	controller = hark.New(manager, hark.Options[corev1.ConfigMap]{
 		FieldSelector: "metadata.name=a",
-		Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap) (hark.Result, error) {
+		Reconcile: func(
+			_ context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap,
+		) (hark.Result, error) {
 			if m == nil {
 				s.t.Errorf("%s is given as gone", k)
 			}
@@ -82,9 +102,11 @@ func (s tenants) run(c *cluster.Cluster, user string) (controller *hark.Controll
 			return hark.Result{}, nil
 		},
 	})
+
 	var running sync.WaitGroup
 	running.Go(func() { _ = manager.Run(s.t.Context()) })
 	s.t.Cleanup(running.Wait)
+
 	return controller, func(namespace string) {
 		s.t.Helper()
 		for start := time.Now(); time.Since(start) < time.Minute; time.Sleep(5 * time.Millisecond) {
@@ -93,7 +115,8 @@ func (s tenants) run(c *cluster.Cluster, user string) (controller *hark.Controll
 				return
 			}
 		}
-		s.t.Fatalf("%s is not reconciled: %+v", namespace, opaque.Unwrap(controller).Status().Informers)
+		s.t.Fatalf("%s is not reconciled: %+v",
+			namespace, opaque.Unwrap(controller).Status().Informers)
 	}
 }
 
@@ -102,6 +125,7 @@ func TestScope_followsLabelsOnARealServer(t *testing.T) {
 	c := cluster.Start(t, cluster.Options{})
 	admin := c.Config()
 	admin.QPS = -1
+
 	for user, wantWatches := range map[string]int{"wide": 1, "roles": many + 1} {
 		t.Run(user, func(t *testing.T) {
 			s := tenants{t, kubernetes.NewForConfigOrDie(admin)}
@@ -115,6 +139,7 @@ func TestScope_followsLabelsOnARealServer(t *testing.T) {
 				s.allow(user, "configmaps", name)
 				s.label(name, user)
 			}
+
 			controller, await := s.run(c, user)
 			await(fmt.Sprint(user, "-", many-1))
 
@@ -124,8 +149,10 @@ func TestScope_followsLabelsOnARealServer(t *testing.T) {
 			s.allow(user, "configmaps", late)
 			await(late)
 			status := opaque.Unwrap(controller).Status().Informers[0]
-			if len(status.Watches) != wantWatches || user == "wide" && status.Reflector.Counts.Relists > 0 {
-				t.Errorf("%d watches and %d relists; want %d and none", len(status.Watches), status.Reflector.Counts.Relists, wantWatches)
+			if len(status.Watches) != wantWatches ||
+				user == "wide" && status.Reflector.Counts.Relists > 0 {
+				t.Errorf("%d watches and %d relists; want %d and none",
+					len(status.Watches), status.Reflector.Counts.Relists, wantWatches)
 			}
 
 			s.label(late, "nobody")
@@ -134,6 +161,7 @@ func TestScope_followsLabelsOnARealServer(t *testing.T) {
 					t.Fatal("the object of the namespace stays")
 				}
 			}
+
 			s.label(late, user)
 			await(late)
 		})

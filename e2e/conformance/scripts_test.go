@@ -37,7 +37,8 @@ func (j jobs) createOptedIn(names ...string) {
 	}
 }
 
-// awaitCopy waits for the type and value of the Secret pull, or with "" until it is gone.
+// awaitCopy waits until the Secret "pull" has the type and value in want. If
+// want is empty, it waits until the Secret is gone.
 func (j jobs) awaitCopy(namespace, want string) {
 	j.Helper()
 	j.await(namespace+"/pull to be "+want, func() bool {
@@ -56,6 +57,7 @@ func TestCopySecret_changesOnlyItsCopies(t *testing.T) {
 	j.kubectl("-n tenant create secret generic pull --from-literal v=own")
 	j.kubectl("-n default create secret generic pull --from-literal v=own")
 	j.kubectl("-n default label secret pull example.com/copy-for=shop") // somebody has copied a copy
+
 	start := j.install("copy-secret.sh")
 	before := j.versions()
 	pods := []*jobPod{start(), start()}
@@ -66,13 +68,17 @@ func TestCopySecret_changesOnlyItsCopies(t *testing.T) {
 	j.kubectl("-n ops create secret generic pull --from-literal v=one")
 	j.awaitCopy("shop", "Opaque one")
 	j.awaitLog(pods, "the namespace has its own Secret pull")
+
 	j.kubectl("-n shop delete secret pull --wait=false")
 	j.awaitCopy("shop", "Opaque one")
+
 	j.kubectl(`-n ops patch secret pull -p {"stringData":{"v":"two"}}`)
 	j.awaitCopy("shop", "Opaque two")
+
 	j.kubectl("-n ops delete secret pull")
 	j.awaitLog(pods, "namespaces/shop MODIFIED | the Secret ops/pull is missing")
 	j.awaitCopy("shop", "Opaque two")
+
 	j.kubectl("-n ops create secret generic pull --type example.com/other --from-literal v=three")
 	j.awaitCopy("shop", "example.com/other three")
 	j.awaitCopy("blog", "example.com/other three")
@@ -106,6 +112,7 @@ func TestCopySecret_sparesASecretThatAppearsDuringItsRun(t *testing.T) {
 	j.createOptedIn("create")
 	j.kubectl(`-n ops patch secret pull -p {"stringData":{"v":"two"}}`)
 	j.kubectl("label namespace delete example.com/pull-secret-")
+
 	for _, name := range []string{"create", "update", "delete"} {
 		j.wantConflict("namespace/"+name+" "+copyFlags, "copy-secret.sh", func() {
 			j.kubectl("-n " + name + " delete secret pull --ignore-not-found")
@@ -119,18 +126,23 @@ func TestRestartOnChange_restartsOnlyForChangedData(t *testing.T) {
 	j := startExample(t)
 	const optIn = "example.com/restart-on-change=true"
 	j.kubectl("create namespace tenant")
-	for _, namespace := range []string{"default", "tenant"} { // the same names, of which only those in default opt in
+
+	// Both namespaces use the same names, but only the Deployment in default
+	// opts in.
+	for _, namespace := range []string{"default", "tenant"} {
 		j.kubectl("-n " + namespace + " create configmap settings --from-literal V=one")
 		j.kubectl("-n " + namespace + " create deployment web --image web")
 		j.kubectl("-n " + namespace + " set env deployment/web --from configmap/settings")
 	}
 	j.kubectl("label deployment web " + optIn)
 	j.kubectl("create configmap web --from-literal V=one") // named like the container, and not used
+
 	state := func() (sums, restart string) {
 		var web appsv1.Deployment
 		j.get("deployment web", &web)
 		return web.Annotations["example.com/config-checksums"], web.Spec.Template.Annotations["example.com/restarted-after-version"]
 	}
+
 	// step makes a change, and waits for the new checksums.
 	step := func(wantRestart bool, change func()) {
 		t.Helper()
@@ -138,29 +150,36 @@ func TestRestartOnChange_restartsOnlyForChangedData(t *testing.T) {
 		change()
 		j.await("new checksums", func() bool { now, _ := state(); return now != sums })
 		if _, now := state(); (now != restart) != wantRestart {
-			t.Errorf("the pods' annotation has gone from %q to %q; want a restart: %v", restart, now, wantRestart)
+			t.Errorf("the pods' annotation has gone from %q to %q; want a restart: %v",
+				restart, now, wantRestart)
 		}
 	}
-	setValue := func(name, value string) { j.kubectl(`patch configmap ` + name + ` -p {"data":{"V":"` + value + `"}}`) }
+	setValue := func(name, value string) {
+		j.kubectl(`patch configmap ` + name + ` -p {"data":{"V":"` + value + `"}}`)
+	}
+
 	start := j.install("restart-on-change.sh")
 	j.kubectl(`-n tenant patch configmap settings -p {"data":{"V":"two"}}`)
 	before := j.versions()
 	var pods []*jobPod
 	step(false, func() { pods = []*jobPod{start(), start()} })
 	step(true, func() { setValue("settings", "two") })
+
 	step(false, func() {
 		setValue("web", "two")
 		j.kubectl("label configmap settings a=b")
 		j.kubectl(`patch deployment web -p {"spec":{"template":{"spec":{"volumes":[{"name":"v","configMap":{"name":"extra","optional":true}}]}}}}`)
 	})
 	step(true, func() { j.kubectl("create configmap extra --from-literal V=one") })
+
 	stopPods(pods)
 	step(true, func() {
 		setValue("settings", "three")
 		pods = []*jobPod{start(), start()}
 	})
 	stopPods(pods)
-	j.wantChanged(before, "ConfigMap/default/extra", "ConfigMap/default/settings", "ConfigMap/default/web", "Deployment/default/web")
+	j.wantChanged(before, "ConfigMap/default/extra", "ConfigMap/default/settings",
+		"ConfigMap/default/web", "Deployment/default/web")
 
 	const flags = "deployments -A --related referenced=configmaps"
 	j.kubectl("delete configmap settings")
@@ -191,7 +210,8 @@ const storeToken = "opensesame12"
 type documentStore struct {
 	mu        sync.Mutex
 	documents map[string]string
-	// afterRead has documents that somebody else writes right after the next read of their paths.
+	// afterRead has documents that somebody else writes right after the next
+	// read of their paths.
 	afterRead map[string]string
 }
 
@@ -199,6 +219,7 @@ func (s *documentStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	document, exists := s.documents[r.URL.Path]
 	etag := fmt.Sprintf(`"%x"`, sha256.Sum256([]byte(document)))
 	isUnwanted := exists && r.Header.Get("If-None-Match") == "*"
@@ -220,6 +241,7 @@ func (s *documentStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("ETag", etag)
 		_, _ = io.WriteString(w, document)
 	}
+
 	if foreign, ok := s.afterRead[r.URL.Path]; ok {
 		s.documents[r.URL.Path] = foreign
 		delete(s.afterRead, r.URL.Path)
@@ -252,29 +274,38 @@ func recordJSON(name string, batch int) string {
 	return fmt.Sprintf(`{"apiVersion":"example.com/v1","kind":"Record","metadata":{"name":%q,"labels":{"batch":"%d"}},"spec":{"value":"one"}}`, name, batch)
 }
 
-// The test deletes 40 Records while it kills replicas. For the first ones both are down.
+// The test deletes 40 Records while it kills replicas. Both replicas are down
+// when the first batch is deleted.
 func TestRecord_deletesItsDocumentsDespiteCrashes(t *testing.T) {
 	j := startExample(t)
 	foreign := map[string]string{"/default/r0": `{"owner":"other"}`, "/default/r1": "no JSON"}
 	store, url := j.startStore(foreign)
+
 	var records strings.Builder
 	for i := range 41 {
 		records.WriteString(recordJSON(fmt.Sprint("r", i), i/8))
 	}
 	j.output(records.String(), "kubectl", "create", "-f", "-")
 	j.kubectl("-n ops create secret generic store --from-literal STORE_TOKEN=" + storeToken)
+
 	start := j.install("record.sh", "=URL", "="+url)
 	before := j.versions()
 	pods := []*jobPod{start(), start()}
 	j.await("all documents", func() bool { return len(store.all()) == 41 })
 	j.awaitLog(pods, "default/r0 ADDED | the store has a document of this name")
+
 	j.kubectl(`patch record r40 --type merge -p {"spec":{"value":"two"}}`)
-	j.await("the new value", func() bool { return strings.Contains(store.all()["/default/r40"], `"value":"two"`) })
+	j.await("the new value", func() bool {
+		return strings.Contains(store.all()["/default/r40"], `"value":"two"`)
+	})
+
 	pods[0].end(syscall.SIGKILL)
 	pods[1].end(syscall.SIGKILL)
-	if strings.Contains(j.logs(pods...)+j.kubectl("-n ops get deployments,configmaps -o yaml"), storeToken) {
+	if strings.Contains(j.logs(pods...)+j.kubectl("-n ops get deployments,configmaps -o yaml"),
+		storeToken) {
 		t.Error("the token is in the log or the manifest")
 	}
+
 	rng := randtest.New(t)
 	for batch := range 5 {
 		count := len(store.all())
@@ -288,7 +319,10 @@ func TestRecord_deletesItsDocumentsDespiteCrashes(t *testing.T) {
 		pods[i].end(syscall.SIGKILL)
 		pods[i] = start()
 	}
-	j.await("the end of all deletions", func() bool { return j.kubectl("get records -o name") == "record.example.com/r40\n" })
+
+	j.await("the end of all deletions", func() bool {
+		return j.kubectl("get records -o name") == "record.example.com/r40\n"
+	})
 	left := store.all()
 	foreign["/default/r40"] = left["/default/r40"]
 	if !maps.Equal(left, foreign) {
@@ -303,6 +337,7 @@ func TestRecord_leavesNothingAndHarmsNothingIfThingsGoWrong(t *testing.T) {
 	j.output(recordJSON("a", 0)+recordJSON("b", 0), "kubectl", "create", "-f", "-")
 	j.kubectl("create configmap a")
 	const finalizer = " --finalizer example.com/record -- ./record.sh"
+
 	t.Setenv("STORE_URL", url)
 	j.wantOutput("records -- ./record.sh", "STORE_TOKEN: set it with --from")
 	t.Setenv("STORE_TOKEN", storeToken)
@@ -314,20 +349,25 @@ func TestRecord_leavesNothingAndHarmsNothingIfThingsGoWrong(t *testing.T) {
 
 	store.writeAfterRead("/default/a", "{}")
 	j.wantOutput("records"+finalizer, "error: 412")
+
 	j.kubectl("delete record b --wait=false")
 	t.Setenv("STORE_TOKEN", "expired")
 	j.wantOutput("record/b"+finalizer, "the store answers 401")
+
 	t.Setenv("STORE_TOKEN", storeToken)
 	store.writeAfterRead("/default/b", "{}")
 	j.wantOutput("record/b"+finalizer, "error: 412") // so the finalizer has stayed
+
 	j.kubectl("delete record a --wait=false")
 	j.wantOutput("records"+finalizer, "2 done")
-	if left := store.all(); !maps.Equal(left, map[string]string{"/default/a": "{}", "/default/b": "{}"}) {
+	if left := store.all(); !maps.Equal(left,
+		map[string]string{"/default/a": "{}", "/default/b": "{}"}) {
 		t.Errorf("documents: %v; want the two foreign ones", left)
 	}
 }
 
-// The test runs the blocks "sh" of docs/cli/scripts.md. The page's other commands need Docker or a kubelet.
+// The test runs the blocks "sh" of docs/cli/scripts.md. The page's other
+// commands need Docker or a kubelet.
 func TestQuickStart_worksAsWritten(t *testing.T) {
 	j := startJobs(t)
 	page, err := os.ReadFile("../../docs/cli/scripts.md")
@@ -336,6 +376,7 @@ func TestQuickStart_worksAsWritten(t *testing.T) {
 	if len(blocks) != 6 {
 		t.Fatalf("%d blocks; want 6", len(blocks))
 	}
+
 	reports := make(chan string, 16)
 	service := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -345,17 +386,24 @@ func TestQuickStart_worksAsWritten(t *testing.T) {
 	awaitReport := func(image string) {
 		t.Helper()
 		j.await("a report", func() bool { return len(reports) > 0 })
-		if got := <-reports; !strings.HasPrefix(got, "Bearer "+storeToken+" ") || !strings.HasSuffix(got, `"name":"web"},"images":["`+image+`"]}`) {
+		if got := <-reports; !strings.HasPrefix(got, "Bearer "+storeToken+" ") ||
+			!strings.HasSuffix(got, `"name":"web"},"images":["`+image+`"]}`) {
 			t.Fatalf("report %s; want the token and %s", got, image)
 		}
 	}
+
 	clone, err := filepath.Abs("../..")
 	rig.Must(t, err)
 	dir := t.TempDir()
 	shell := func(commands string) string {
 		t.Helper()
-		commands = strings.ReplaceAll(commands, "go build -o bin/", "go build -C '"+clone+"' -o "+dir+"/bin/") // the clone stays clean
-		cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", "IMAGE=hark:1 URL="+service.URL+" TOKEN="+storeToken+"\n"+commands)
+
+		// The binaries go to the temporary directory, so that the clone stays
+		// clean.
+		commands = strings.ReplaceAll(commands, "go build -o bin/",
+			"go build -C '"+clone+"' -o "+dir+"/bin/")
+		cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c",
+			"IMAGE=hark:1 URL="+service.URL+" TOKEN="+storeToken+"\n"+commands)
 		cmd.Dir, cmd.Stderr = dir, t.Output()
 		out, err := cmd.Output()
 		if err != nil {
@@ -363,6 +411,7 @@ func TestQuickStart_worksAsWritten(t *testing.T) {
 		}
 		return string(out)
 	}
+
 	j.kubectl("create deployment other --image other")
 	shell(blocks[0][1] + blocks[1][1] + blocks[2][1] + blocks[3][1])
 	awaitReport("nginx:1.27")
@@ -374,21 +423,28 @@ func TestQuickStart_worksAsWritten(t *testing.T) {
 	if slices.ContainsFunc(binary.Progs, func(p *elf.Prog) bool { return p.Type == elf.PT_INTERP }) {
 		t.Error("the image's hark is not static")
 	}
+
 	start := j.podsOf("report")
 	pods := []*jobPod{start(), start()}
 	awaitReport("nginx:1.27")
+
 	name := shell(blocks[4][1] + `echo "$leader"`)
 	awaitReport("nginx:1.28")
-	at := slices.IndexFunc(pods, func(p *jobPod) bool { return strings.HasSuffix(name, "\n"+p.name+"\n") })
+	at := slices.IndexFunc(pods, func(p *jobPod) bool {
+		return strings.HasSuffix(name, "\n"+p.name+"\n")
+	})
 	if at < 0 {
 		t.Fatalf("%q names no pod", name)
 	}
 	leader := pods[at]
 	j.awaitLog([]*jobPod{leader}, "MODIFIED | reported")
-	shown := shell(strings.NewReplacer("localhost:8088", leader.dash, "localhost:8080", leader.health).Replace(blocks[5][1]))
+
+	shown := shell(strings.NewReplacer("localhost:8088", leader.dash,
+		"localhost:8080", leader.health).Replace(blocks[5][1]))
 	if !strings.Contains(shown, `result="success"}`) {
 		t.Errorf("no metric in\n%s", shown)
 	}
+
 	leader.end(syscall.SIGTERM)
 	awaitReport("nginx:1.28")
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/gocampus/hark/harktest"
 )
 
-// kubeconfigVariable selects an existing control plane for the comparison, instead of a new one.
-// Its controllers must be off. Scenarios about compaction always start a new server, because they
-// restart it.
+// kubeconfigVariable selects an existing control plane for the comparison,
+// instead of a new one. Its controllers must be off. Scenarios about compaction
+// always start a new server, because they restart it.
 const kubeconfigVariable = "HARK_CONFORMANCE_KUBECONFIG"
 
 // realServer returns the server with the correct responses.
@@ -31,6 +31,7 @@ func realServer(t *testing.T) *server {
 		c := cluster.Start(t, cluster.Options{})
 		return serverOf(t, c.Config(), c.KubeconfigPath())
 	}
+
 	config, err := clientcmd.BuildConfigFromFlags("", path)
 	if err != nil {
 		t.Fatal(err)
@@ -45,6 +46,7 @@ func compactingServer(t *testing.T) *server {
 	o.APIServerArgs = []string{"--etcd-compaction-interval=1s"}
 	c := cluster.Start(t, o)
 	s := serverOf(t, c.Config(), c.KubeconfigPath())
+
 	s.compact = func(ctx context.Context) error {
 		if err := s.awaitCompaction(ctx); err != nil {
 			return err
@@ -61,6 +63,7 @@ func startHarktest(t *testing.T) *server {
 	if err := s.WriteKubeconfig(config); err != nil {
 		t.Fatal(err)
 	}
+
 	started := serverOf(t, s.Config(), config)
 	started.compact = func(context.Context) error {
 		s.Compact()
@@ -75,21 +78,25 @@ func serverOf(t *testing.T, config *rest.Config, kubeconfig string) *server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	client.CheckRedirect = func(*http.Request, []*http.Request) error {
+		return http.ErrUseLastResponse
+	}
 	t.Cleanup(client.CloseIdleConnections)
 	return &server{url: config.Host, client: client, kubeconfig: kubeconfig}
 }
 
-// compactionPoll is the interval at which awaitCompaction checks for a compaction.
+// compactionPoll is the interval at which awaitCompaction checks for a
+// compaction.
 const compactionPoll = 200 * time.Millisecond
 
-// awaitCompaction waits until the server's current version is compacted. The server does this by
-// itself, and offers no request for it.
+// awaitCompaction waits until the server's current version is compacted. The
+// server does this by itself, and offers no request for it.
 func (s *server) awaitCompaction(ctx context.Context) error {
 	version, _, err := s.listVersion(ctx, url.Values{"limit": {"1"}})
 	if err != nil {
 		return err
 	}
+
 	old := url.Values{"resourceVersion": {version}, "resourceVersionMatch": {"Exact"}}
 	for {
 		switch _, code, err := s.listVersion(ctx, old); {
@@ -98,6 +105,7 @@ func (s *server) awaitCompaction(ctx context.Context) error {
 		case code == http.StatusGone:
 			return nil
 		}
+
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("version %s is not compacted: %w", version, context.Cause(ctx))
@@ -107,8 +115,11 @@ func (s *server) awaitCompaction(ctx context.Context) error {
 }
 
 // listVersion returns the version of a list of secrets.
-func (s *server) listVersion(ctx context.Context, query url.Values) (version string, code int, err error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, s.url+"/api/v1/secrets?"+query.Encode(), nil)
+func (s *server) listVersion(
+	ctx context.Context, query url.Values,
+) (version string, code int, err error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet,
+		s.url+"/api/v1/secrets?"+query.Encode(), nil)
 	if err != nil {
 		return "", 0, err
 	}
@@ -117,6 +128,7 @@ func (s *server) listVersion(ctx context.Context, query url.Values) (version str
 		return "", 0, err
 	}
 	defer response.Body.Close()
+
 	var list struct {
 		Metadata struct{ ResourceVersion string }
 	}

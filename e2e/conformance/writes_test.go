@@ -11,9 +11,13 @@ import (
 
 func TestOwnWrites_areReadAtOnceOnARealServer(t *testing.T) {
 	c := cluster.Start(t, cluster.Options{})
-	for name, contentType := range map[string]string{"json": runtime.ContentTypeJSON, "protobuf": runtime.ContentTypeProtobuf} {
+	for name, contentType := range map[string]string{
+		"json": runtime.ContentTypeJSON, "protobuf": runtime.ContentTypeProtobuf,
+	} {
 		t.Run(name, func(t *testing.T) {
-			writetest.Run(t, c.Config(), writetest.Options{ContentType: contentType, Namespace: name, Eviction: true})
+			writetest.Run(t, c.Config(), writetest.Options{
+				ContentType: contentType, Namespace: name, Eviction: true,
+			})
 		})
 	}
 }

@@ -20,8 +20,9 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// ownedMap is a typical reconciler for controller-runtime. For each Deployment it creates an owned
-// ConfigMap with the number of replicas, and it sets a finalizer on the Deployment.
+// ownedMap is a typical reconciler for controller-runtime. For each Deployment
+// it creates an owned ConfigMap with the number of replicas, and it sets a
+// finalizer on the Deployment.
 type ownedMap struct{ client.Client }
 
 func (r *ownedMap) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
@@ -29,6 +30,7 @@ func (r *ownedMap) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Re
 	if err := r.Get(ctx, request.NamespacedName, d); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
+
 	const finalizer = "example.com/map"
 	if !d.DeletionTimestamp.IsZero() {
 		controllerutil.RemoveFinalizer(d, finalizer)
@@ -37,6 +39,7 @@ func (r *ownedMap) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Re
 	if controllerutil.AddFinalizer(d, finalizer) {
 		return ctrl.Result{}, r.Update(ctx, d)
 	}
+
 	m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: d.Name}}
 	_, err := controllerutil.CreateOrUpdate(ctx, r.Client, m, func() error {
 		m.Data = map[string]string{"generation": d.ResourceVersion}
@@ -45,22 +48,26 @@ func (r *ownedMap) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Re
 	return ctrl.Result{}, err
 }
 
-// The test uses the manager's cache, client, controller and finalizer, also after a restart of the
-// server.
+// The test uses the manager's cache, client, controller and finalizer, also
+// after a restart of the server.
 func TestHarktest_runsAControllerRuntimeManager(t *testing.T) {
 	log.SetLogger(logr.Discard())
 	server := harktest.Start(t)
 	again := true // a second run in this process has a controller of the same name
 	manager, err := ctrl.NewManager(server.Config(), ctrl.Options{
-		Metrics: metricsserver.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: &again},
+		Metrics:    metricsserver.Options{BindAddress: "0"},
+		Controller: config.Controller{SkipNameValidation: &again},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	reconciler := &ownedMap{manager.GetClient()}
-	if err := ctrl.NewControllerManagedBy(manager).For(&appsv1.Deployment{}).Owns(&corev1.ConfigMap{}).Complete(reconciler); err != nil {
+	if err := ctrl.NewControllerManagedBy(manager).
+		For(&appsv1.Deployment{}).Owns(&corev1.ConfigMap{}).Complete(reconciler); err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	running, stop := context.WithCancel(ctx)
@@ -74,12 +81,16 @@ func TestHarktest_runsAControllerRuntimeManager(t *testing.T) {
 			Selector: &metav1.LabelSelector{MatchLabels: labels},
 			Template: corev1.PodTemplateSpec{
 				ObjectMeta: metav1.ObjectMeta{Labels: labels},
-				Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "web", Image: "nginx:1.27"}}},
+				Spec: corev1.PodSpec{
+					Containers: []corev1.Container{{Name: "web", Image: "nginx:1.27"}},
+				},
 			},
 		},
 	}
 	rig.Must(t, server.Create(ctx, web))
-	await(ctx, t, server, "web", func(m *corev1.ConfigMap) bool { return m != nil && len(m.OwnerReferences) == 1 })
+	await(ctx, t, server, "web", func(m *corev1.ConfigMap) bool {
+		return m != nil && len(m.OwnerReferences) == 1
+	})
 
 	// The controller creates a deleted map again.
 	rig.Must(t, server.Delete(ctx, rig.ConfigMap("web")))
@@ -98,14 +109,19 @@ func TestHarktest_runsAControllerRuntimeManager(t *testing.T) {
 		}
 		<-time.After(10 * time.Millisecond)
 	}
+
 	stop()
 	if err := <-ended; err != nil {
 		t.Errorf("the manager ended with %v", err)
 	}
 }
 
-// await waits until ok returns true for a ConfigMap, which is nil if it does not exist.
-func await(ctx context.Context, t *testing.T, server *harktest.Server, name string, ok func(*corev1.ConfigMap) bool) {
+// await waits until ok returns true for a ConfigMap, which is nil if it does
+// not exist.
+func await(
+	ctx context.Context, t *testing.T, server *harktest.Server, name string,
+	ok func(*corev1.ConfigMap) bool,
+) {
 	t.Helper()
 	for {
 		m := rig.ConfigMap(name)
@@ -115,6 +131,7 @@ func await(ctx context.Context, t *testing.T, server *harktest.Server, name stri
 		if ok(m) {
 			return
 		}
+
 		select {
 		case <-time.After(10 * time.Millisecond):
 		case <-ctx.Done():

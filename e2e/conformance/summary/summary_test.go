@@ -16,11 +16,15 @@ import (
 func TestSummary(t *testing.T) {
 	ctrl.SetLogger(logr.Discard())
 	summarytest.Test(t, func(ctx context.Context, cfg *rest.Config) error {
-		manager, err := ctrl.NewManager(cfg, ctrl.Options{Metrics: metricsserver.Options{BindAddress: "0"}})
+		manager, err := ctrl.NewManager(cfg, ctrl.Options{
+			Metrics: metricsserver.Options{BindAddress: "0"},
+		})
 		if err != nil {
 			return err
 		}
-		if err := (&summary.Reconciler{Client: manager.GetClient()}).SetupWithManager(manager); err != nil {
+		if err := (&summary.Reconciler{
+			Client: manager.GetClient(),
+		}).SetupWithManager(manager); err != nil {
 			return err
 		}
 		return manager.Start(ctx)
